@@ -29,6 +29,8 @@ type Bundle struct {
 	Verdict *proof.Verdict
 	// Locked is its entry in outputs.lock.
 	Locked LockedOutput
+	// MatchesLock is false if outputs.lock has no result for these inputs, so that nothing was compared.
+	MatchesLock bool
 }
 
 // Jar is a changed jar.

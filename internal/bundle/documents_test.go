@@ -151,14 +151,33 @@ func TestNothingWeSayUsesTheTrademarkAsAName(t *testing.T) {
 }
 
 func TestOutputsThatDifferForTheSameDiffFail(t *testing.T) {
-	locked := LockedOutput{Generation: 1, Diff: "d", Jars: map[string]string{"a.jar": "1"}}
-	o := Outputs{Targets: map[string]LockedOutput{"t": locked}}
-	other := LockedOutput{Generation: 1, Diff: "d", Jars: map[string]string{"a.jar": "2"}}
-	assert.NoError(t, o.Check("t", locked))
-	assert.NoError(t, o.Check("new target", other))
-	assert.Equal(t, exit.Proof, exit.Code(o.Check("t", other)))
-	other.Diff = "another patch"
-	assert.NoError(t, o.Check("t", other))
+	result := func(jdk int, diff, jar string) LockedOutput {
+		return LockedOutput{JDK: jdk, Generation: 1, Diff: diff, Jars: map[string]string{"a.jar": jar}}
+	}
+	o := Outputs{Targets: map[string][]LockedOutput{}}
+	o.Put("t", result(21, "d", "replaced"))
+	o.Put("t", result(17, "d", "1"))
+	o.Put("t", result(21, "d", "2"))
+	for name, c := range map[string]struct {
+		target          string
+		got             LockedOutput
+		compared, fails bool
+	}{
+		"as locked for 17":        {"t", result(17, "d", "1"), true, false},
+		"as locked for 21":        {"t", result(21, "d", "2"), true, false},
+		"the jars of another JDK": {"t", result(17, "d", "2"), true, true},
+		"an unlocked JDK":         {"t", result(25, "d", "3"), false, false},
+		"an unlocked target":      {"u", result(17, "d", "3"), false, false},
+		"another patch":           {"t", result(17, "e", "3"), false, false},
+	} {
+		compared, err := o.Check(c.target, c.got)
+		assert.Equal(t, c.compared, compared, name)
+		if c.fails {
+			assert.Equal(t, exit.Proof, exit.Code(err), name)
+		} else {
+			assert.NoError(t, err, name)
+		}
+	}
 
 	dir := t.TempDir()
 	require.NoError(t, o.Write(filepath.Join(dir, OutputsFile)))

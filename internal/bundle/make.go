@@ -106,8 +106,8 @@ func fill(ctx context.Context, s Spec, dir string) (*Bundle, error) {
 			return nil, err
 		}
 	}
-	if s.JDK.Pinned && !s.Foreign {
-		if err := s.Outputs.Check(s.Target.String(), b.Locked); err != nil {
+	if !s.Foreign {
+		if b.MatchesLock, err = s.Outputs.Check(s.Target.String(), b.Locked); err != nil {
 			return nil, err
 		}
 	}

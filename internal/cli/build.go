@@ -22,11 +22,13 @@ import (
 type compilerFlags struct {
 	jdk    string
 	anyJDK bool
+	// recorded is the JDK version in the provenance of the bundle being verified.
+	recorded string
 }
 
 func (c *compilerFlags) flags(f *pflag.FlagSet) {
-	f.StringVar(&c.jdk, "jdk", "", "folder of the JDK; default: the pinned version in JAVA_HOME, on PATH or in the usual folders")
-	f.BoolVar(&c.anyJDK, "any-jdk", false, "accept a --jdk of another version than the pinned one; recorded in the provenance")
+	f.StringVar(&c.jdk, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
+	f.BoolVar(&c.anyJDK, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")
 }
 
 type buildFlags struct {
@@ -181,7 +183,7 @@ func (b *buildFlags) build(ctx context.Context, u *upstream, p planned, outputs 
 	}
 	if b.lockTo != "" && !s.Foreign && s.Theirs == nil {
 		// Written after each target: an interrupted matrix keeps what it has found.
-		outputs.Targets[name] = made.Locked
+		outputs.Put(name, made.Locked)
 		err = outputs.Write(b.lockTo)
 	}
 	return row, err

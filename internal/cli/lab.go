@@ -237,7 +237,9 @@ func (l *labFlags) jars(ctx context.Context, u *upstream, t release.Target, mode
 
 // java finds the JDK that runs the nodes of a release for which there are jars.
 func (l *labFlags) java(u *upstream, t release.Target) (toolchain.JDK, error) {
-	return toolchain.FindJDK(toolchain.Want{Major: u.lock.Releases[t.Release.String()].Javac, Home: l.jdk, AnyVersion: true})
+	locked := u.lock.Releases[t.Release.String()]
+	want := toolchain.Want{Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: l.jdk, AnyVersion: l.jdk != ""}
+	return toolchain.FindJDK(want)
 }
 
 // machine describes the computer on which times were measured.
@@ -333,7 +335,7 @@ func recheck(env *Env, root string, rewrite bool) ([]recheckRow, error) {
 func jarsAge(outputs bundle.Outputs, p scenario.Plan) string {
 	age := "not locked"
 	for _, mode := range []release.Mode{p.Mode, release.Both} {
-		if locked, ok := outputs.Targets[p.Release+"-"+string(mode)]; ok {
+		for _, locked := range outputs.Targets[p.Release+"-"+string(mode)] {
 			if maps.Equal(locked.Jars, p.Jars) {
 				return "current"
 			}

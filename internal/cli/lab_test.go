@@ -12,7 +12,11 @@ import (
 
 func TestEvidenceOfOtherJarsIsOld(t *testing.T) {
 	jars := map[string]string{"kafka.jar": "aa"}
-	outputs := bundle.Outputs{Targets: map[string]bundle.LockedOutput{"3.9.2-both": {Jars: jars}, "3.9.2-kraft": {Jars: nil}, "4.1.0-kraft": {Jars: map[string]string{"kafka.jar": "bb"}}}}
+	outputs := bundle.Outputs{Targets: map[string][]bundle.LockedOutput{
+		"3.9.2-both":  {{JDK: 17}, {JDK: 21, Jars: jars}},
+		"3.9.2-kraft": {{JDK: 17}},
+		"4.1.0-kraft": {{JDK: 17, Jars: map[string]string{"kafka.jar": "bb"}}},
+	}}
 	for version, want := range map[string]string{"3.9.2": "current", "4.1.0": "old", "4.3.1": "not locked"} {
 		require.Equal(t, want, jarsAge(outputs, scenario.Plan{Release: version, Mode: release.KRaft, Jars: jars}), version)
 	}

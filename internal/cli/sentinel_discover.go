@@ -123,7 +123,8 @@ func (u *upstream) addReleases(ctx context.Context, newcomers []sentinel.Newcome
 		}
 		text = release.AddEntry(text, as.Version, n.Entry)
 		t := n.Targets[0]
-		outputs.Targets[t.Target] = bundle.LockedOutput{Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
+		result := bundle.LockedOutput{JDK: t.JDK, Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
+		outputs.Put(t.Target, result)
 		added = append(added, n.Version)
 	}
 	if len(added) == 0 {

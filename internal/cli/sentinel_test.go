@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -90,8 +91,11 @@ func TestTheSentinelComparesABuildWithOutputsLock(t *testing.T) {
 	works(t, "build", "4.1.0", "--data", dir, "--out", out, "--update-outputs-lock", lock)
 	locked, err := bundle.ReadOutputs(os.DirFS(dir))
 	require.NoError(t, err)
-	jars := locked.Targets["4.1.0-kraft"].Jars
-	require.Len(t, jars, 1)
+	// The results of other JDKs are still those of the whole patch, which changes two jars.
+	results := locked.Targets["4.1.0-kraft"]
+	built := slices.IndexFunc(results, func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
+	require.NotEqual(t, -1, built)
+	jars := results[built].Jars
 	for name := range jars {
 		jars[name] = strings.Repeat("0", 64)
 	}

@@ -232,13 +232,14 @@ func (u *upstream) prepare(ctx context.Context, s *bundle.Spec, c *compilerFlags
 		return err
 	}
 	locked := lock.Releases[version]
-	if s.JDK, err = toolchain.FindJDK(toolchain.Want{Major: locked.Javac, Home: c.jdk, AnyVersion: c.anyJDK}); err != nil {
+	s.Scala = locked.Scalac[s.Target.Scala]
+	want := toolchain.Want{Oldest: locked.Javac, Scalac: s.Scala, Recorded: c.recorded, Home: c.jdk, AnyVersion: c.anyJDK}
+	if s.JDK, err = toolchain.FindJDK(want); err != nil {
 		return err
 	}
-	if !s.JDK.Pinned {
-		u.env.Log.Warn("compiling with another JDK than the pinned one", "jdk", s.JDK.Version, "pinned", locked.Javac)
+	if !s.JDK.Supported {
+		u.env.Log.Warn("compiling with a JDK that is not supported for this release", "jdk", s.JDK.Version)
 	}
-	s.Scala = locked.Scalac[s.Target.Scala]
 	if s.Classpath, err = u.maven.Resolve(ctx, classpath); err != nil {
 		return err
 	}

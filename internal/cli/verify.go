@@ -181,6 +181,7 @@ func (v *verifyFlags) spec(ctx context.Context, u *upstream, b *bundle.Checked, 
 	if err != nil {
 		return s, err
 	}
+	v.compiler.recorded = d.Internal.JDK.Version
 	if err := u.prepare(ctx, &s, &v.compiler); err != nil {
 		return s, err
 	}

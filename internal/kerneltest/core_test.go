@@ -58,7 +58,7 @@ func overlay(ctx context.Context, t *testing.T, version, without string) (*kerne
 // recipe returns what the patched classes of a release are compiled from.
 func recipe(ctx context.Context, t *testing.T, version string) (*kernel, build.Inputs, *patch.Plan) {
 	t.Helper()
-	jdk, err := toolchain.FindJDK(toolchain.Want{Major: 17})
+	jdk, err := toolchain.FindJDK(toolchain.Want{Scalac: maventest.OldestScalac})
 	require.NoError(t, err)
 	plan, sources := planOf(ctx, t, version)
 	k := &kernel{version: version, jdk: jdk, dir: t.TempDir()}

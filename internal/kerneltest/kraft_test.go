@@ -60,7 +60,7 @@ func targetOf(t *testing.T, version string) release.Target {
 // hook without is left out, if it is not empty.
 func newKernel(ctx context.Context, t *testing.T, version, without string) *kernel {
 	t.Helper()
-	jdk, err := toolchain.FindJDK(toolchain.Want{Major: 17})
+	jdk, err := toolchain.FindJDK(toolchain.Want{Scalac: maventest.OldestScalac})
 	require.NoError(t, err)
 
 	k := &kernel{version: version, jdk: jdk, dir: t.TempDir()}

@@ -45,7 +45,7 @@ func (k *kernel) defects(ctx context.Context, t *testing.T) []string {
 // stock returns the release without the patch.
 func stock(ctx context.Context, t *testing.T, version string) *kernel {
 	t.Helper()
-	jdk, err := toolchain.FindJDK(toolchain.Want{Major: 17})
+	jdk, err := toolchain.FindJDK(toolchain.Want{Scalac: maventest.OldestScalac})
 	require.NoError(t, err)
 	k := &kernel{version: version, jdk: jdk, dir: t.TempDir()}
 	for _, a := range maventest.Resolve(ctx, t, version, "classpath/2.13", nil) {

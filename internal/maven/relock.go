@@ -23,9 +23,8 @@ import (
 	"observer-patch/internal/release"
 )
 
-// PinnedJavac is the major version of the JDK that every release is compiled with: the
-// newest that runs each pinned scalac.
-const PinnedJavac = 17
+// oldestJavac is the major version of the oldest JDK that a newly locked release is compiled with.
+const oldestJavac = 17
 
 // Relock asks mvn for everything that the releases need and adds it to the lock. It changes
 // nothing that is known: other content or another list is an error of exit code 4.
@@ -169,7 +168,7 @@ func (r *Resolver) relockRelease(rel release.Release, lists map[string][]Coordin
 	v := rel.String()
 	entry := lock.Releases[v]
 	if entry == nil {
-		entry = &release.LockedRelease{Javac: PinnedJavac, Scalac: map[string]string{}, Uses: map[string][]Coordinates{}}
+		entry = &release.LockedRelease{Javac: oldestJavac, Scalac: map[string]string{}, Uses: map[string][]Coordinates{}}
 		lock.Releases[v] = entry
 	}
 	for _, use := range slices.Sorted(maps.Keys(lists)) {

@@ -34,7 +34,7 @@ type LockedRelease struct {
 	// CommitPrefix is the beginning of that commit as the release itself states it
 	// (kafka/kafka-version.properties in kafka-clients: 16 digits).
 	CommitPrefix string
-	// Javac is the major version of the JDK that compiles.
+	// Javac is the major version of the oldest JDK that compiles the release.
 	Javac int
 	// Scalac is the full compiler version by Scala binary version.
 	Scalac map[string]string

@@ -160,7 +160,7 @@ func (c *Checker) build(ctx context.Context, t release.Target, tree *source.Tree
 	if !ok || made == nil {
 		return
 	}
-	r.Jars = made.Locked.Jars
+	r.Jars, r.JDK = made.Locked.Jars, made.Locked.JDK
 	if c.run(r, Outputs, func() (string, error) { return "", c.outputs(t.String(), made.Locked) }) {
 		c.run(r, Whole, func() (string, error) {
 			n, err := bundle.Whole(ctx, s, tree.FS, dir)
@@ -174,16 +174,17 @@ func (c *Checker) build(ctx context.Context, t release.Target, tree *source.Tree
 
 // outputs compares a result with the lock. A target that is not locked is skipped, and the result says so.
 func (c *Checker) outputs(target string, got bundle.LockedOutput) error {
-	want, ok := c.Outputs.Targets[target]
+	want, ok := c.Outputs.Get(target, got.JDK)
 	switch {
 	case !ok:
-		return &skipped{target + " is not in " + bundle.OutputsFile}
+		return &skipped{fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK)}
 	case want.Generation != got.Generation:
 		return &skipped{fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation)}
 	case want.Diff != got.Diff:
 		return exit.With(exit.Proof, fmt.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff)))
 	}
-	return c.Outputs.Check(target, got)
+	_, err := c.Outputs.Check(target, got)
+	return err
 }
 
 func short(digest string) string { return digest[:min(len(digest), 16)] }

@@ -12,7 +12,8 @@ func TestResultsAreComparedWithTheLock(t *testing.T) {
 	result := func(generation int, diff, jar string) bundle.LockedOutput {
 		return bundle.LockedOutput{Generation: generation, Diff: diff, Jars: map[string]string{"a.jar": jar}}
 	}
-	c := Checker{Steps: []Step{Outputs}, Outputs: bundle.Outputs{Targets: map[string]bundle.LockedOutput{"4.1.0-kraft": result(1, "d", "j")}}}
+	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft": {result(1, "d", "j")}}
+	c := Checker{Steps: []Step{Outputs}, Outputs: bundle.Outputs{Targets: locked}}
 	for name, x := range map[string]struct {
 		target string
 		got    bundle.LockedOutput

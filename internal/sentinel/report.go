@@ -106,6 +106,8 @@ type Result struct {
 	// Diff is the SHA-256 of the diff without its header, Jars those of the jars by name.
 	Diff string            `json:"diff,omitempty"`
 	Jars map[string]string `json:"jars,omitempty"`
+	// JDK is the major version of the JDK that built Jars.
+	JDK int `json:"jdk,omitempty"`
 	// Level is the proof's.
 	Level string `json:"level,omitempty"`
 }

@@ -3,12 +3,15 @@
 package toolchain
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/Masterminds/semver/v3"
 
 	"observer-patch/internal/exit"
 )
@@ -23,8 +26,8 @@ type JDK struct {
 	Major int
 	// Vendor is IMPLEMENTOR of the release file, may be empty.
 	Vendor string
-	// Pinned reports whether Major is the one that was asked for.
-	Pinned bool
+	// Supported is false for a JDK that only Want.AnyVersion admitted.
+	Supported bool
 }
 
 // Tool returns the path of a program of the JDK, e.g. javac.
@@ -35,19 +38,56 @@ func (j JDK) String() string {
 	return strings.TrimSpace(fmt.Sprintf("JDK %s %s", j.Version, j.Vendor)) + " in " + j.Home
 }
 
-// Want describes which JDK FindJDK looks for.
+// supportedJDKs lists the JDKs that build Kafka, oldest first, each with the Scala compilers that work on it.
+var supportedJDKs = []struct {
+	major  int
+	scalac string
+}{
+	{17, "*"},
+	{21, "~2.12.18 || >=2.13.11"},
+	{25, "~2.12.21 || >=2.13.17"},
+}
+
+// Want describes which JDK FindJDK looks for. The zero value accepts JDK 17, 21 and 25.
 type Want struct {
-	// Major is the pinned major version (release.LockedRelease.Javac).
-	Major int
-	// Home is the folder given by --jdk; when set, only it is looked at.
+	// Oldest is the lowest acceptable major version (release.LockedRelease.Javac).
+	Oldest int
+	// Scalac is the version of the Scala compiler that must work on the JDK, e.g. 2.13.16; empty if none runs.
+	Scalac string
+	// Recorded is the JDK version in the provenance of a bundle being verified, e.g. 21.0.4. If set, only that major
+	// version is accepted, even with AnyVersion: another javac generates other bytes from the same sources.
+	Recorded string
+	// Home is the directory given by --jdk; if set, it is the only candidate.
 	Home string
-	// AnyVersion accepts a Home of another major version; the JDK then is not Pinned.
+	// AnyVersion (--any-jdk) accepts an unsupported JDK if no candidate is supported.
 	AnyVersion bool
 }
 
-// FindJDK looks at want.Home, or else at JAVA_HOME, the javac on PATH and the usual
-// folders, and returns the first JDK of the wanted major version. A Home
-// of another version without AnyVersion is a usage error.
+// Majors returns the supported major versions that satisfy Oldest and Scalac, in ascending order.
+func (w Want) Majors() ([]int, error) {
+	var majors []int
+	for _, s := range supportedJDKs {
+		works := true
+		if w.Scalac != "" {
+			scalac, verr := semver.NewVersion(w.Scalac)
+			compatible, cerr := semver.NewConstraint(s.scalac)
+			if err := cmp.Or(verr, cerr); err != nil {
+				return nil, fmt.Errorf("scalac version %q: %w", w.Scalac, err)
+			}
+			works = compatible.Check(scalac)
+		}
+		if works && s.major >= w.Oldest {
+			majors = append(majors, s.major)
+		}
+	}
+	if len(majors) == 0 {
+		return nil, fmt.Errorf("no supported JDK from %d on runs scalac %s; check versions.lock", w.Oldest, w.Scalac)
+	}
+	return majors, nil
+}
+
+// FindJDK returns the JDK in want.Home, or else the first usable one of JAVA_HOME, PATH and the usual directories.
+// The error names the JDKs found and those required; it has the code exit.Usage if want.Home is unusable.
 func FindJDK(want Want) (JDK, error) {
 	return findJDK(want, []string{
 		"/usr/lib/jvm/*", "/usr/java/*", "/opt/java/*", "/opt/jdk*",
@@ -58,44 +98,101 @@ func FindJDK(want Want) (JDK, error) {
 }
 
 func findJDK(want Want, patterns []string) (JDK, error) {
-	if want.Home != "" {
-		return givenJDK(want)
-	}
-	var looked []string
-	for _, home := range candidates(patterns) {
-		jdk, err := readJDK(home)
-		if err != nil {
-			looked = append(looked, err.Error())
-			continue
-		}
-		if jdk.Pinned = jdk.Major == want.Major; jdk.Pinned {
-			return jdk, nil
-		}
-		looked = append(looked, jdk.String())
-	}
-	found := "found none at all"
-	if len(looked) > 0 {
-		found = "found " + strings.Join(looked, "; ")
-	}
-	return JDK{}, fmt.Errorf("no JDK %d in JAVA_HOME, on PATH or in the usual folders: %s; install one (on Debian: apt-get install openjdk-%d-jdk-headless) or name it with --jdk DIR",
-		want.Major, found, want.Major)
-}
-
-func givenJDK(want Want) (JDK, error) {
-	home, err := filepath.Abs(want.Home)
+	majors, err := want.Majors()
 	if err != nil {
 		return JDK{}, err
 	}
-	jdk, err := readJDK(home)
+	required := majors
+	if want.Recorded != "" {
+		major, err := majorOf(want.Recorded)
+		if err != nil {
+			return JDK{}, exit.With(exit.Proof, fmt.Errorf("the bundle's provenance: JDK %w", err))
+		}
+		if !slices.Contains(majors, major) && !want.AnyVersion {
+			return JDK{}, fmt.Errorf("the bundle was built with JDK %d, but this release supports JDK %s; "+
+				"pass --any-jdk to verify it with JDK %[1]d", major, alternatives(majors))
+		}
+		required = []int{major}
+	}
+	jdks, found, err := installed(want.Home, patterns)
 	if err != nil {
-		return JDK{}, exit.With(exit.Usage, fmt.Errorf("--jdk: %w", err))
+		return JDK{}, err
 	}
-	jdk.Pinned = jdk.Major == want.Major
-	if !jdk.Pinned && !want.AnyVersion {
-		return JDK{}, exit.With(exit.Usage, fmt.Errorf("--jdk %s: expected JDK %d, which the lock pins, found %s; --any-jdk builds with it anyway and records it",
-			want.Home, want.Major, jdk.Version))
+	for _, jdk := range jdks {
+		if slices.Contains(required, jdk.Major) {
+			jdk.Supported = slices.Contains(majors, jdk.Major)
+			return jdk, nil
+		}
 	}
-	return jdk, nil
+	if want.AnyVersion && want.Recorded == "" && len(jdks) > 0 {
+		return jdks[0], nil
+	}
+	return JDK{}, want.unmet(required, found, len(jdks) > 0)
+}
+
+// unmet explains that none of the JDKs found has a required major version.
+func (w Want) unmet(required []int, found string, others bool) error {
+	need := "JDK " + alternatives(required) + " is required"
+	next := fmt.Sprintf("install it (Debian: apt-get install openjdk-%s-jdk-headless; "+
+		"conda-forge: openjdk=%[1]s) or select it with --jdk DIR", packageVersion(required))
+	switch {
+	case w.Recorded != "":
+		need += " to verify this bundle, which was built with it"
+	case w.Scalac != "":
+		need += " for this release (scalac " + w.Scalac + ")"
+	}
+	if others && w.Recorded == "" {
+		next += "; --any-jdk tries an unsupported JDK"
+	}
+	if w.Home != "" {
+		return exit.With(exit.Usage, fmt.Errorf("%s, but --jdk is %s; %s", need, found, next))
+	}
+	return fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories have %s; %s", need, found, next)
+}
+
+// packageVersion returns the version to put in a package name. Which of several exists depends on the distribution.
+func packageVersion(majors []int) string {
+	if len(majors) == 1 {
+		return strconv.Itoa(majors[0])
+	}
+	return "VERSION"
+}
+
+// alternatives formats one or more numbers as "17, 21 or 25".
+func alternatives(numbers []int) string {
+	text := strconv.Itoa(numbers[0])
+	for i, n := range numbers[1:] {
+		separator := ", "
+		if i == len(numbers)-2 {
+			separator = " or "
+		}
+		text += separator + strconv.Itoa(n)
+	}
+	return text
+}
+
+// installed returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones included.
+func installed(home string, patterns []string) (jdks []JDK, found string, err error) {
+	if home != "" {
+		if home, err = filepath.Abs(home); err != nil {
+			return nil, "", err
+		}
+		jdk, err := readJDK(home)
+		if err != nil {
+			return nil, "", exit.With(exit.Usage, fmt.Errorf("--jdk: %w", err))
+		}
+		return []JDK{jdk}, jdk.String(), nil
+	}
+	var seen []string
+	for _, home := range candidates(patterns) {
+		jdk, err := readJDK(home)
+		if err != nil {
+			seen = append(seen, err.Error())
+			continue
+		}
+		jdks, seen = append(jdks, jdk), append(seen, jdk.String())
+	}
+	return jdks, cmp.Or(strings.Join(seen, ", "), "no JDK"), nil
 }
 
 // candidates returns existing folders in the order they are tried, each once.
@@ -137,14 +234,23 @@ func readJDK(home string) (JDK, error) {
 		return JDK{}, fmt.Errorf("%s is not a JDK: expected its release file: %w", home, err)
 	}
 	jdk := JDK{Home: home, Version: property(string(text), "JAVA_VERSION"), Vendor: property(string(text), "IMPLEMENTOR")}
-	number := strings.TrimPrefix(jdk.Version, "1.")
+	if jdk.Major, err = majorOf(jdk.Version); err != nil {
+		return JDK{}, fmt.Errorf("%s: JAVA_VERSION %w", filepath.Join(home, "release"), err)
+	}
+	return jdk, nil
+}
+
+// majorOf returns 17 for 17.0.15, and 8 for 1.8.0_412.
+func majorOf(version string) (int, error) {
+	number := strings.TrimPrefix(version, "1.")
 	if i := strings.IndexFunc(number, func(r rune) bool { return r < '0' || r > '9' }); i >= 0 {
 		number = number[:i]
 	}
-	if jdk.Major, err = strconv.Atoi(number); err != nil {
-		return JDK{}, fmt.Errorf("%s: JAVA_VERSION %q in its release file: expected a version such as 17.0.15", home, jdk.Version)
+	major, err := strconv.Atoi(number)
+	if err != nil {
+		return 0, fmt.Errorf("%q: expected a version such as 17.0.15", version)
 	}
-	return jdk, nil
+	return major, nil
 }
 
 func property(text, name string) string {

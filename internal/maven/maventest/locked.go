@@ -47,10 +47,13 @@ func Sources(t testing.TB, version string) fs.FS {
 	return tree.FS // in memory
 }
 
-// JDK returns the pinned JDK.
+// OldestScalac is the oldest Scala compiler in versions.lock: a JDK that runs it runs all the others.
+const OldestScalac = "2.12.18"
+
+// JDK returns a JDK that builds every release.
 func JDK(t testing.TB) toolchain.JDK {
 	t.Helper()
-	jdk, err := toolchain.FindJDK(toolchain.Want{Major: maven.PinnedJavac})
+	jdk, err := toolchain.FindJDK(toolchain.Want{Scalac: OldestScalac})
 	require.NoError(t, err)
 	return jdk
 }
