@@ -67,6 +67,7 @@ checkstyle: build
 
 # lint has vetted the code. Some of the tests wait, hence three packages at a time on two cores.
 unit:
+	ci/prerequisites tests >/dev/null
 	$(GO) test -vet=off -p 3 -timeout 40m ./...
 
 ## quick: tests of pure logic, in seconds
@@ -86,6 +87,11 @@ image-test: jars
 login-test:
 	ci/prerequisites kerberos >/dev/null
 	$(GO) test -tags cluster -timeout 10m -count 1 -run SecurityProtocol ./internal/kafka
+
+## fresh-debian: the README's commands on new Debian 12 and 13, as root (ARGS="--suite trixie 'make quick'")
+.PHONY: fresh-debian
+fresh-debian:
+	ci/fresh-debian $(ARGS)
 
 ## controllers: lose the controllers' majority and bring it back, as docs/controllers.md describes
 controllers:

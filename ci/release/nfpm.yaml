@@ -12,7 +12,7 @@ description: |
   and operates clusters that have observers.
 overrides:
   deb:
-    recommends: [openjdk-17-jdk-headless, maven, openssh-client]
+    recommends: ["openjdk-17-jdk-headless | openjdk-21-jdk-headless", maven, openssh-client]
   rpm:
     recommends: [java-17-openjdk-devel, maven, openssh-clients]
 rpm:

@@ -18,7 +18,7 @@ import (
 )
 
 // javaPackages are what a broker and its scripts need of Debian.
-const javaPackages = "openjdk-17-jre-headless,base-files,bash,coreutils,dash,findutils"
+const javaPackages = "default-jre-headless,base-files,bash,coreutils,dash,findutils"
 
 // kafkaBase returns the name of an image with Java and the release's published jars. It is made once, and kept in the user's
 // cache.
@@ -62,7 +62,7 @@ func buildBase(t *testing.T, release, arch, image string) {
 		}
 	}
 	// The packages are only unpacked. That runs nothing, so it is as fast for another architecture.
-	java := fmt.Sprintf("localhost/observer-patch-test/java:17-%s", arch)
+	java := fmt.Sprintf("localhost/observer-patch-test/java:%s", arch)
 	run(t, "mmdebstrap", "-q", "--variant=extract", "--architectures="+arch, "--include="+javaPackages, "", filepath.Join(dir, "java.tar"), sources)
 	run(t, "podman", "import", "--os=linux", "--arch="+arch, filepath.Join(dir, "java.tar"), java)
 
