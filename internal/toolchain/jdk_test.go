@@ -94,7 +94,7 @@ func TestFindJDKTakesAGivenHomeOfAnotherVersionOnlyWhenTold(t *testing.T) {
 
 	jdk, err := findJDK(Want{Scalac: "2.13.11", Home: j25, AnyVersion: true}, patterns)
 	require.NoError(t, err)
-	require.Equal(t, "2.13.18", jdk.Major)
+	require.Equal(t, 25, jdk.Major)
 	require.False(t, jdk.Supported)
 
 	_, err = findJDK(Want{Scalac: "2.13.11", Home: root}, patterns)

@@ -1,0 +1,126 @@
+//go:build linux
+
+package ci
+
+import (
+	"archive/zip"
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cache"
+)
+
+// machine runs a copy of ci/prerequisites that pins a small distribution in a local mirror.
+type machine struct{ dir, archive, tools string }
+
+// newMachine puts a JDK in JAVA_HOME and a Gradle on PATH. Both only report their version.
+func newMachine(t *testing.T, jdk, gradle string) machine {
+	t.Helper()
+	script, err := os.ReadFile("prerequisites")
+	require.NoError(t, err)
+	version := string(regexp.MustCompile(`gradle_version=(\S+)`).FindSubmatch(script)[1])
+	name := "gradle-" + version
+
+	var archive bytes.Buffer
+	z := zip.NewWriter(&archive)
+	require.NoError(t, z.AddFS(fstest.MapFS{
+		name:                 {Mode: os.ModeDir | 0o755},
+		name + "/bin":        {Mode: os.ModeDir | 0o755},
+		name + "/lib":        {Mode: os.ModeDir | 0o755},
+		name + "/bin/gradle": {Mode: 0o755},
+		name + "/lib/gradle-launcher-" + version + ".jar": {Mode: 0o644},
+	}))
+	require.NoError(t, z.Close())
+	pin := fmt.Appendf(nil, "gradle_sha256=%x", sha256.Sum256(archive.Bytes()))
+	script = regexp.MustCompile(`gradle_sha256=\S+`).ReplaceAll(script, pin)
+
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+		"prerequisites":   {Mode: 0o755, Data: script},
+		"go.mod":          {Data: []byte("module m\ngo 1.21\n")},
+		name + "-bin.zip": {Data: archive.Bytes()},
+		"bin/gradle":      {Mode: 0o755, Data: []byte("#!/bin/sh\necho Gradle " + gradle)},
+		"bin/apt-get":     {Mode: 0o755, Data: []byte("#!/bin/sh\necho run ci/prerequisites tests first; exit 1")},
+		"jdk/bin/javac":   {Mode: 0o755},
+		"jdk/release":     {Data: fmt.Appendf(nil, "JAVA_VERSION=%q\n", jdk)},
+	}))
+	t.Setenv("PATH", filepath.Join(dir, "bin")+":"+os.Getenv("PATH"))
+	t.Setenv("JAVA_HOME", filepath.Join(dir, "jdk"))
+	t.Setenv("GRADLE_DISTRIBUTIONS", "file://"+dir)
+	t.Setenv(cache.Variable, filepath.Join(dir, "my cache"))
+	root, err := cache.Dir()
+	require.NoError(t, err)
+	return machine{dir, filepath.Join(dir, name+"-bin.zip"), filepath.Join(root, "tools")}
+}
+
+func (m machine) install(t *testing.T) (string, error) {
+	cmd := exec.CommandContext(t.Context(), "./prerequisites", "gradle")
+	cmd.Dir = m.dir
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func TestGradleIsInstalledUnlessPATHHasOneThatRunsOnTheJDK(t *testing.T) {
+	for _, c := range []struct {
+		jdk, gradle string
+		installs    bool
+	}{
+		{"17.0.15", "4.4.1", true},
+		{"21.0.4", "8.4", true},
+		{"21.0.4", "8.5", false},
+		{"21.0.4", "8.10.2", false},
+		{"25", "9.0.0", true},
+		{"25", "9.1.0", false},
+	} {
+		t.Run(c.gradle, func(t *testing.T) {
+			m := newMachine(t, c.jdk, c.gradle)
+			out, err := m.install(t)
+			require.NoError(t, err, out)
+			_, err = exec.LookPath(filepath.Join(m.tools, "gradle/bin/gradle"))
+			assert.Equal(t, c.installs, err == nil, out)
+		})
+	}
+}
+
+func TestAFailedDownloadInstallsNothing(t *testing.T) {
+	for message, damage := range map[string]func(string) error{
+		"could not download": os.Remove,
+		"expected SHA-256":   func(path string) error { return os.Truncate(path, 100) },
+	} {
+		m := newMachine(t, "21", "4.4.1")
+		require.NoError(t, damage(m.archive))
+		out, err := m.install(t)
+		require.Error(t, err)
+		assert.Contains(t, out, message)
+		left, err := os.ReadDir(m.tools)
+		require.NoError(t, err)
+		assert.Empty(t, left)
+	}
+}
+
+func TestConcurrentInvocationsInstallOnce(t *testing.T) {
+	m := newMachine(t, "21", "4.4.1")
+	outputs := make([]string, 4)
+	var all sync.WaitGroup
+	for i := range outputs {
+		all.Go(func() {
+			var err error
+			outputs[i], err = m.install(t)
+			assert.NoError(t, err, outputs[i])
+		})
+	}
+	all.Wait()
+	assert.Equal(t, 1, strings.Count(strings.Join(outputs, ""), "installing"), outputs)
+}
