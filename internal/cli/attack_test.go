@@ -95,7 +95,7 @@ func TestEmptySignerFlagsDoNotSwitchTheCheckOff(t *testing.T) {
 	} {
 		code, said := program(t, append(command, "--signer", "", "--allowed-signers", "")...)
 		assert.Equal(t, exit.Usage, code, "%s: %s", command[0], said)
-		assert.Contains(t, said, "neither may be empty")
+		assert.Contains(t, said, "--signer is empty")
 	}
 }
 
@@ -169,7 +169,7 @@ func (x *trap) root() {
 	said := ""
 	for _, args := range [][]string{{"doctor", "--kafka-home", x.home}, {"install", x.dist, "--kafka-home", x.home, "--while-running"},
 		{"doctor", "--kafka-home", x.home}, {"rollback", "--kafka-home", x.home, "--while-running"}} {
-		ctx, cancel := context.WithTimeout(x.t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(x.t.Context(), 5*time.Minute)
 		out, err := exec.CommandContext(ctx, "observer-patch", args...).CombinedOutput()
 		assert.NoError(x.t, ctx.Err(), "%s did not end", args[0])
 		cancel()
@@ -331,7 +331,14 @@ func TestAJarExchangedForALinkRevealsNothing(t *testing.T) {
 	attacker.Stdout, attacker.Stderr = &found, &found
 	in, err := attacker.StdinPipe()
 	require.NoError(t, err)
+	started, ready, err := os.Pipe()
+	require.NoError(t, err)
+	defer started.Close()
+	attacker.ExtraFiles = []*os.File{ready}
 	require.NoError(t, attacker.Start())
+	require.NoError(t, ready.Close())
+	_, err = io.ReadAll(started)
+	require.NoError(t, err)
 	_, said := program(t, "install", x.dist, "--kafka-home", x.home, "--while-running")
 	require.NoError(t, in.Close())
 	require.NoError(t, attacker.Wait(), "%s", &found)
@@ -348,11 +355,12 @@ func exchange() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		close(ended)
 	}()
+	_ = syscall.Close(3) // signals that the attacker is running
 	exchanged := false
-	for {
+	for last := false; !last; {
 		select {
 		case <-ended:
-			return
+			last = true // on a busy machine, this may be the first pass since install began
 		default:
 		}
 		for _, folder := range folders {

@@ -25,7 +25,10 @@ func Run(ctx context.Context, env *Env, args []string) int {
 	env = &own
 	root := newRoot(env)
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := rejectEmpty(root, args)
+	if err == nil {
+		err = root.ExecuteContext(ctx)
+	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		fmt.Fprintln(env.Err, "observer-patch: interrupted")
 	} else if err != nil && !errors.Is(err, errReported) {

@@ -13,20 +13,17 @@ import (
 // signatureFlags are the flags that ask for a signed bundle.
 type signatureFlags struct {
 	signer, allowed string
-	set             *pflag.FlagSet
 }
 
 func (s *signatureFlags) flags(f *pflag.FlagSet) {
-	s.set = f
 	f.StringVar(&s.signer, "signer", "", "who must have signed the bundle, as the allowed signers file names them")
 	f.StringVar(&s.allowed, "allowed-signers", "", "allowed signers file of ssh-keygen; with --signer")
 }
 
-// complete refuses one flag without the other, and a flag with an empty value: a script whose variable is not set must
-// not switch the check off.
+// complete refuses one flag without the other.
 func (s *signatureFlags) complete() error {
-	if (s.set.Changed("signer") || s.set.Changed("allowed-signers")) && (s.signer == "" || s.allowed == "") {
-		return exit.With(exit.Usage, errors.New("--signer and --allowed-signers go together, and neither may be empty"))
+	if (s.signer == "") != (s.allowed == "") {
+		return exit.With(exit.Usage, errors.New("--signer and --allowed-signers go together"))
 	}
 	return nil
 }

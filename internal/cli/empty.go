@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var errEmpty = errors.New("is empty (an unset shell variable?): give a value or omit it")
+
+// rejectEmpty returns a usage error if a flag value, an element of a list or a positional argument is empty or blank.
+// Commands treat "" as "not given", so --sign "$UNSET" would otherwise succeed without a signature.
+//
+// It sets no flag, and leaves all other mistakes to cobra.
+func rejectEmpty(root *cobra.Command, args []string) error {
+	if len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd) {
+		return nil // the shell passes the word to complete, which may be empty
+	}
+	cmd, rest, err := root.Find(args)
+	if err != nil {
+		return nil
+	}
+	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	flags.AddFlagSet(cmd.LocalFlags())
+	flags.AddFlagSet(cmd.InheritedFlags())
+	err = flags.ParseAll(rest, func(f *pflag.Flag, value string) error {
+		if isBlank(value) {
+			return fmt.Errorf("--%s %w", f.Name, errEmpty)
+		}
+		if strings.HasSuffix(f.Value.Type(), "Slice") && slices.ContainsFunc(strings.Split(value, ","), isBlank) {
+			return fmt.Errorf("an element of --%s %q %w", f.Name, value, errEmpty)
+		}
+		return nil
+	})
+	if errors.Is(err, errEmpty) {
+		return usageError(cmd, err)
+	}
+	if i := slices.IndexFunc(flags.Args(), isBlank); i >= 0 {
+		return usageError(cmd, fmt.Errorf("argument %d %w", i+1, errEmpty))
+	}
+	return nil
+}
+
+func isBlank(s string) bool { return strings.TrimSpace(s) == "" }
