@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/operate"
+	"observer-patch/internal/outdir"
 	"observer-patch/internal/patch"
 )
 
@@ -53,7 +53,7 @@ func newGenerateCommand(env *Env) *cobra.Command {
 				if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 					return err
 				}
-				if err := renameio.WriteFile(file, text, 0o644); err != nil {
+				if err := outdir.WriteFile(file, text); err != nil {
 					return err
 				}
 				rows = append(rows, written{Target: p.name(), Out: file, Whole: p.tree.Whole, Summary: p.Tree.Summary()})

@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/exit"
 	"observer-patch/internal/image"
+	"observer-patch/internal/outdir"
 	"observer-patch/internal/suggest"
 )
 
@@ -94,6 +95,9 @@ func (o *imageOptions) run(ctx context.Context, env *Env, dir string) (err error
 	}
 	bundle, err := o.signature.open(ctx, dir)
 	if err != nil {
+		return err
+	}
+	if err := outdir.CheckFile(o.out); err != nil {
 		return err
 	}
 	o.signature.warnUnsigned(env)

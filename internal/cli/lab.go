@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
@@ -22,6 +21,7 @@ import (
 	"observer-patch/internal/lab"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/outdir"
 	"observer-patch/internal/release"
 	"observer-patch/internal/toolchain"
 )
@@ -365,7 +365,7 @@ func newLabReportCommand(env *Env) *cobra.Command {
 				_, err = fmt.Fprint(env.Out, page)
 				return err
 			}
-			return renameio.WriteFile(out, []byte(page), 0o644)
+			return outdir.WriteFile(out, []byte(page))
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write the page to this file; default: standard output")

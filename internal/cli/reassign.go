@@ -8,13 +8,13 @@ import (
 	"os"
 	"slices"
 
-	"github.com/google/renameio/v2"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/exit"
 	"observer-patch/internal/kafka"
 	"observer-patch/internal/operate"
+	"observer-patch/internal/outdir"
 	"observer-patch/internal/placement"
 )
 
@@ -209,7 +209,7 @@ func writeBackup(path string, moves []operate.Move) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(path, append(text, '\n'), 0o644)
+	return outdir.WriteFile(path, append(text, '\n'))
 }
 
 // describe returns how far the moves are.

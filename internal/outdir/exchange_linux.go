@@ -20,3 +20,9 @@ func exchange(tmp, dir string) error {
 	}
 	return err
 }
+
+// isMountRoot reports whether dir is a mount point, including a bind mount within one file system (Linux 5.8).
+func isMountRoot(dir string) bool {
+	var st unix.Statx_t
+	return unix.Statx(unix.AT_FDCWD, dir, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+}

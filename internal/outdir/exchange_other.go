@@ -15,3 +15,6 @@ func exchange(tmp, dir string) error {
 	}
 	return renameAside(tmp, dir)
 }
+
+// isMountRoot reports false: without bind mounts, the device number identifies every mount point.
+func isMountRoot(string) bool { return false }

@@ -1,4 +1,4 @@
-// Package outdir writes output folders that appear whole or not at all.
+// Package outdir writes output directories and files without leaving partial results.
 package outdir
 
 import (
@@ -8,14 +8,23 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gofrs/flock"
 )
 
-// Write runs fill on an empty folder next to dir, and puts that folder in the place of dir in one step. If dir has something
-// in it and mayReplace returns an error, Write returns that error. If fill fails, the process is killed or the disk is full,
-// dir does not change.
+// tempPrefix starts the name of every temporary directory of this package.
+const tempPrefix = ".observer-patch-build-"
+
+// Write runs fill on an empty temporary directory and publishes the result as dir. If dir is not empty and mayReplace
+// returns an error, Write returns that error. On error, dir is left unchanged. fill must not call Write on tmp or on
+// one of its entries: tmp is locked.
+//
+// An existing dir is filled in place if it is empty, a mount point or a symbolic link, or if it is or contains the
+// working directory. It then keeps its inode, owner and permissions, and its parent need not be writable. This takes
+// one rename per entry, so a crash during these renames can leave an incomplete result, though never a mix of old and
+// new files. Any other dir is replaced atomically.
 func Write(ctx context.Context, dir string, mayReplace func() error, fill func(tmp string) error) (err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
@@ -24,7 +33,14 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	if err := check(dir, mayReplace); err != nil {
 		return err
 	}
-	parent := filepath.Dir(dir)
+	inPlace, err := needsInPlace(dir)
+	if err != nil {
+		return fmt.Errorf("output %s: %w", dir, err)
+	}
+	parent, publish := filepath.Dir(dir), exchange // parent is that of the temporary directory
+	if inPlace {
+		parent, publish = dir, replaceContents
+	}
 	var tmp string
 	var alive *flock.Flock
 	err = os.MkdirAll(parent, 0o755)
@@ -50,7 +66,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 		}
 		err := errors.Join(os.Chmod(tmp, 0o755), Sync(tmp))
 		if err == nil {
-			err = exchange(tmp, dir)
+			err = publish(tmp, dir)
 		}
 		if err != nil {
 			return fmt.Errorf("output %s: %w", dir, err)
@@ -61,7 +77,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 
 // check asks mayReplace about a folder that has something in it.
 func check(dir string, mayReplace func() error) error {
-	entries, err := os.ReadDir(dir)
+	entries, err := contents(dir)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
 		return nil
 	}
@@ -70,6 +86,14 @@ func check(dir string, mayReplace func() error) error {
 	}
 	return mayReplace()
 }
+
+// contents returns the entries of dir, except for temporary directories.
+func contents(dir string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(dir)
+	return slices.DeleteFunc(entries, isTemp), err
+}
+
+func isTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
 
 // locked calls f while no other run makes, exchanges or removes a folder in dir.
 func locked(dir string, f func() error) error {
@@ -82,13 +106,12 @@ func locked(dir string, f func() error) error {
 
 // newTemp makes a temporary folder, and removes those that killed runs left. A run holds a lock on its own.
 func newTemp(parent string) (string, *flock.Flock, error) {
-	const prefix = ".observer-patch-build-"
 	entries, err := os.ReadDir(parent)
 	if err != nil {
 		return "", nil, err
 	}
 	for _, e := range entries {
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), prefix) {
+		if !isTemp(e) {
 			continue
 		}
 		path := filepath.Join(parent, e.Name())
@@ -98,7 +121,7 @@ func newTemp(parent string) (string, *flock.Flock, error) {
 			_ = errors.Join(os.RemoveAll(path), lock.Unlock())
 		}
 	}
-	tmp, err := os.MkdirTemp(parent, prefix+"*")
+	tmp, err := os.MkdirTemp(parent, tempPrefix+"*")
 	if err != nil {
 		return "", nil, err
 	}
