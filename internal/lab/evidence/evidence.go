@@ -37,12 +37,17 @@ type Run struct {
 // Leg returns the release and mode of a run, which is the name of the folder above its own.
 func Leg(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
 
-// Record replaces whatever is stored of the scenario below root, and returns the new folder with a recorder for
-// its events.
+// Record removes the scenario's previous run below root, and returns its directory with a recorder for the new events.
+// Other files in that directory are kept.
 func Record(root string, p scenario.Plan) (dir string, rec *history.Recorder, err error) {
 	dir = filepath.Join(root, Leg(p), p.Scenario)
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", nil, fmt.Errorf("folder for evidence: %w", err)
+	}
+	for _, name := range []string{ResultFile, PageFile, EventsFile} {
+		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", nil, fmt.Errorf("remove the previous run: %w", err)
+		}
 	}
 	plan, err := json.Marshal(p)
 	if err != nil {

@@ -66,3 +66,15 @@ func TestEventsWithoutAPlanAreRefused(t *testing.T) {
 	_, err = Load(t.TempDir())
 	require.ErrorContains(t, err, "no run below")
 }
+
+func TestRecordRemovesOnlyThePreviousRun(t *testing.T) {
+	root := t.TempDir()
+	r := stored(t, root)
+	notes := filepath.Join(r.Dir, "notes.txt")
+	require.NoError(t, os.WriteFile(notes, nil, 0o644))
+	_, rec, err := Record(root, r.Plan)
+	require.NoError(t, err)
+	require.NoError(t, rec.Close())
+	require.FileExists(t, notes)
+	require.NoFileExists(t, filepath.Join(r.Dir, ResultFile))
+}
