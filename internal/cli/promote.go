@@ -159,7 +159,7 @@ func awaitISRs(ctx context.Context, env *Env, o *changeOptions, client *kafka.Cl
 
 // printFailing reports whether writes work now.
 func printFailing(ctx context.Context, env *Env, c *connection, client *kafka.Client) error {
-	s, err := client.Snapshot(ctx)
+	s, err := operate.SnapshotAfterChange(ctx, client)
 	if err != nil {
 		return err
 	}
