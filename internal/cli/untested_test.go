@@ -16,6 +16,7 @@ import (
 	observerpatch "observer-patch"
 	"observer-patch/internal/cache"
 	"observer-patch/internal/exit"
+	"observer-patch/internal/maven"
 	"observer-patch/internal/proof"
 )
 
@@ -54,6 +55,8 @@ func TestANewReleaseWithAFixIsBuiltAnywhereAndVerified(t *testing.T) {
 	t.Run("build", func(t *testing.T) {
 		t.Setenv("TZ", "Asia/Kathmandu")
 		t.Setenv("LC_ALL", "tr_TR.UTF-8")
+		// mvn ignores HOME, so it must still take the lock of the repository that other tests download into.
+		t.Setenv("MAVEN_OPTS", os.Getenv("MAVEN_OPTS")+" -Dmaven.repo.local="+maven.LocalRepositories()[0])
 		t.Setenv("HOME", t.TempDir())
 		old := syscall.Umask(0o077)
 		defer syscall.Umask(old)

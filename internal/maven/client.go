@@ -40,6 +40,11 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 	if err := os.MkdirAll(filepath.Join(dir, ".mvn"), 0o755); err != nil {
 		return err
 	}
+	unlock, err := lockRepository(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	r, err := toolchain.Run(ctx, toolchain.Command{
 		Path: path, Args: append([]string{"-B", "-f", filepath.Join(dir, "pom.xml")}, args...),
 		Dir: dir, Timeout: timeout, Line: line,

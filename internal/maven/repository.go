@@ -1,12 +1,16 @@
 package maven
 
 import (
+	"context"
 	"encoding/xml"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
 )
 
 // LocalRepositories returns the folders that may be the user's local Maven repository, the
@@ -36,6 +40,21 @@ func LocalRepositories() []string {
 		add(filepath.Join(home, ".m2", "repository"))
 	}
 	return out
+}
+
+// lockRepository serializes this tool's mvn processes on the local repository, which they share even if their caches
+// differ: Maven 3 does not coordinate concurrent downloads by default. A repository that cannot be locked is used
+// without the lock, so the only error is that of ctx.
+func lockRepository(ctx context.Context) (unlock func(), err error) {
+	dirs := LocalRepositories()
+	if len(dirs) == 0 || os.MkdirAll(dirs[0], 0o755) != nil {
+		return func() {}, nil
+	}
+	lock := flock.New(dirs[0], flock.SetFlag(os.O_RDONLY))
+	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {
+		return func() {}, ctx.Err()
+	}
+	return func() { _ = lock.Unlock() }, nil
 }
 
 var placeholder = regexp.MustCompile(`\$\{[^}]*\}`)

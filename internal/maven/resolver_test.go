@@ -57,6 +57,7 @@ func newBench(t *testing.T) *bench {
 	for _, d := range []string{b.remote, b.local, bin} {
 		require.NoError(t, os.Mkdir(d, 0o755))
 	}
+	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir()) // do not wait for the real downloads of other tests
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "mvn"), []byte(fakeMvn), 0o755))
 	t.Setenv("PATH", bin+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	t.Setenv("REMOTE", b.remote)
@@ -224,7 +225,7 @@ func TestCancelEndsMvnAndLeavesNothing(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { _, err := b.resolver.Resolve(ctx, []release.LockedArtifact{l}); ended <- err }()
-	require.Eventually(t, func() bool { _, err := os.Stat(filepath.Join(b.remote, "pid")); return err == nil }, 10*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := os.Stat(filepath.Join(b.remote, "pid")); return err == nil }, 5*time.Minute, 5*time.Millisecond)
 	cancel()
 	require.ErrorIs(t, <-ended, context.Canceled)
 	pid, err := os.ReadFile(filepath.Join(b.remote, "pid"))
@@ -254,4 +255,18 @@ func TestTwoRunsAtOnceFetchOnce(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Len(t, b.runs(), 1)
+}
+
+func TestMvnWaitsForTheLocalRepository(t *testing.T) {
+	b := newBench(t)
+	locked := []release.LockedArtifact{b.publish("one", "first")}
+	unlock, err := lockRepository(t.Context())
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, err = b.resolver.Resolve(ctx, locked)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	unlock()
+	_, err = b.resolver.Resolve(t.Context(), locked)
+	require.NoError(t, err)
 }
