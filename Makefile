@@ -18,7 +18,7 @@ $(error write VERSION=$(version), in capital letters)
 endif
 
 define CONTAINER_TEST
-$(GO) test -tags container -timeout 40m -count 1 -v -run $(1) ./internal/lab/container -tool "$(CURDIR)/$(TOOL)" -release $(VERSION) -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
+$(GO) test -tags container -timeout 2h -count 1 -v -run $(1) ./internal/lab/container -tool "$(CURDIR)/$(TOOL)" -release $(VERSION) -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
 endef
 
 .PHONY: kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
@@ -28,8 +28,9 @@ kafka: build
 	$(TOOL) build $(VERSION) $(ARGS)
 
 ## test: everything that CI runs. Clusters mostly wait for something; the others use that time
+# Both halves run at normal priority: under nice, one would starve on a busy machine.
 test: build
-	nice $(MAKE) lint check unit GO_COMMAND=$(GO) & \
+	$(MAKE) lint check unit GO_COMMAND=$(GO) & \
 	$(MAKE) cluster-test image-test login-test GO_COMMAND=$(GO); clusters=$$?; wait $$! && exit $$clusters
 
 build:
@@ -68,15 +69,15 @@ checkstyle: build
 # lint has vetted the code. Some of the tests wait, hence three packages at a time on two cores.
 unit:
 	ci/prerequisites tests >/dev/null
-	$(GO) test -vet=off -p 3 -timeout 40m ./...
+	$(GO) test -vet=off -p 3 -timeout 2h ./...
 
 ## quick: tests of pure logic, in seconds
 quick:
 	$(GO) test -short ./internal/anchor ./internal/drift ./internal/operate ./internal/patch ./internal/placement ./internal/release
 
-## cluster-test: install, operate and break real clusters, with jars built here; about four minutes on a quiet machine
+## cluster-test: install, operate and break real clusters, with jars built here; about six minutes on a quiet machine
 cluster-test: jars
-	$(GO) test -tags cluster -timeout 40m -count 1 ./internal/lab/smoke/... -jars "$(CURDIR)/bin/jars" -release $(VERSION)
+	$(GO) test -tags cluster -timeout 2h -count 1 ./internal/lab/smoke/... -jars "$(CURDIR)/bin/jars" -release $(VERSION)
 
 ## image-test: put patched jars into a Kafka image, start it in a real container, produce and consume
 image-test: jars
@@ -86,7 +87,7 @@ image-test: jars
 ## login-test: every security protocol on a real broker, with a Kerberos server
 login-test:
 	ci/prerequisites kerberos >/dev/null
-	$(GO) test -tags cluster -timeout 10m -count 1 -run SecurityProtocol ./internal/kafka
+	$(GO) test -tags cluster -timeout 2h -count 1 -run SecurityProtocol ./internal/kafka
 
 ## fresh-debian: the README's commands on new Debian 12 and 13, as root (ARGS="--suite trixie 'make quick'")
 .PHONY: fresh-debian

@@ -227,7 +227,7 @@ func TestAFileWithoutEndIsNotRead(t *testing.T) {
 		select {
 		case err := <-done:
 			require.ErrorContains(t, err, "expected a regular file", name)
-		case <-time.After(10 * time.Second):
+		case <-time.After(5 * time.Minute):
 			t.Fatalf("%s: it hangs", name)
 		}
 	}

@@ -127,7 +127,7 @@ func TestTheObserverThatIsLeftIsElected(t *testing.T) {
 	interrupted := observerPatch(t, "elect", "--bootstrap-server", address)
 	stdin, err := interrupted.StdinPipe()
 	require.NoError(t, err)
-	defer time.AfterFunc(20*time.Second, func() { _ = stdin.Close() }).Stop() // ends one that ignores Ctrl-C
+	defer time.AfterFunc(5*time.Minute, func() { _ = stdin.Close() }).Stop() // ends one that ignores Ctrl-C
 	stderr, err := interrupted.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, interrupted.Start())

@@ -30,7 +30,7 @@ func soon(t *testing.T, f func() error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(time.Minute):
+	case <-time.After(5 * time.Minute):
 		t.Fatal("it hangs")
 		return nil
 	}

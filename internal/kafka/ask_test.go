@@ -24,6 +24,9 @@ func faked(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
 
 // A broker that hangs is listed as alive until its session is over.
 func TestSnapshotDoesNotWaitForABrokerThatHangs(t *testing.T) {
+	// The gap between this and the deadline below separates a slow machine from a snapshot that waits for the timeout.
+	defer func(d time.Duration) { requestTimeout = d }(requestTimeout)
+	requestTimeout = 15 * time.Minute
 	fake, c := faked(t, 3)
 	_, err := c.Snapshot(t.Context())
 	require.NoError(t, err)
@@ -40,7 +43,7 @@ func TestSnapshotDoesNotWaitForABrokerThatHangs(t *testing.T) {
 		return nil, nil, false
 	})
 	for range 5 { // each asks other brokers
-		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout-time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s, err := c.Snapshot(ctx)
 		cancel()
 		require.NoError(t, err)

@@ -21,11 +21,13 @@ import (
 
 // A broker that hangs keeps its connections open. Requests give up on it soon and go to another broker.
 const (
-	requestTimeout = 8 * time.Second
 	requestRetries = 5
 	retryTimeout   = 50 * time.Second
 	retryBackoff   = 200 * time.Millisecond
 )
+
+// requestTimeout is how long a broker may take to respond. Tests extend it.
+var requestTimeout = 8 * time.Second
 
 // Client talks to a cluster. Close it.
 type Client struct {

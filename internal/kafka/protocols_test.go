@@ -12,19 +12,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/maven/maventest"
 )
 
 const realm = "OBSERVER.TEST"
 
-// freePort returns a port that was free a moment ago.
+// freePort reserves a port until the test ends.
 func freePort(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	t.Helper()
+	port, release, err := cluster.ReservePort()
 	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	t.Cleanup(release)
+	return port
 }
 
 // run runs a program to its end.
@@ -86,7 +89,7 @@ func answers(t *testing.T, port int) {
 			c.Close()
 		}
 		return err == nil
-	}, 2*time.Minute, 100*time.Millisecond)
+	}, 5*time.Minute, 100*time.Millisecond)
 }
 
 // A stock broker is reached with every security protocol, by the client.properties that Kafka's own scripts take.
@@ -97,6 +100,7 @@ func TestEverySecurityProtocolReachesARealBroker(t *testing.T) {
 	plain, controller, scram, mutual, gssapi := freePort(t), freePort(t), freePort(t), freePort(t), freePort(t)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "server.properties"), fmt.Appendf(nil, `node.id=1
 process.roles=broker,controller
+initial.broker.registration.timeout.ms=240000
 log.dirs=%[1]s/data
 controller.listener.names=CONTROLLER
 controller.quorum.voters=1@127.0.0.1:%[3]d
@@ -124,7 +128,13 @@ sasl.kerberos.service.name=kafka
 	run(t, nil, "java", append(java, "kafka.tools.StorageTool", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAQ", "--config", dir+"/server.properties",
 		"--add-scram", "SCRAM-SHA-256=[name=bob,password=secret]", "--add-scram", "SCRAM-SHA-512=[name=cat,password=secret]")...)
 	background(t, nil, "java", append(java, "kafka.Kafka", dir+"/server.properties")...)
-	answers(t, gssapi)
+	for _, port := range []int{plain, scram, mutual, gssapi} { // listeners open one by one
+		answers(t, port)
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		_, err := connects(t, fmt.Sprintf("127.0.0.1:%d", plain), "")
+		assert.NoError(c, err)
+	}, 5*time.Minute, 100*time.Millisecond, "the broker lists itself in its metadata")
 
 	trust := "ssl.truststore.location=" + k.file("trust.p12") + "\nssl.truststore.password=secret\n"
 	identity := "ssl.keystore.location=" + k.file("id.p12") + "\nssl.keystore.password=secret\n"

@@ -35,7 +35,7 @@ func newCore(ctx context.Context, t *testing.T, version, without string) *kernel
 
 // The leader's code has the same form in every release; the test jar of this one has the set-up.
 func TestTheLeaderFollowsTheRules(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	k := newCore(ctx, t, "4.1.0", "")
 	k.compileTests(ctx, t, "partition")

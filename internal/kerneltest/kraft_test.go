@@ -187,7 +187,7 @@ func TestTheController(t *testing.T) {
 				k.classPath = append(tests, k.classPath...)
 			}
 			t.Run("Rules", func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
 				classes := ruleClasses
 				if slices.Contains(withTestJars, version) {

@@ -17,7 +17,6 @@ import (
 
 // An observer whose log is not deleted has not given up anything, and no partition may lose its replica.
 func TestGivingUpCanFail(t *testing.T) {
-	operate.ShortenChangeLimit(t, 300*time.Millisecond)
 	for name, test := range map[string]struct {
 		log, assignment *kerr.Error
 		failure         string
@@ -28,6 +27,9 @@ func TestGivingUpCanFail(t *testing.T) {
 		"one partition cannot be left": {log: kerr.NotLeaderForPartition, assignment: kerr.InvalidReplicaAssignment, failure: "change the assignment of orders-1: INVALID_REPLICA_ASSIGNMENT"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if test.failure != "" {
+				operate.ShortenChangeLimit(t, 300*time.Millisecond)
+			}
 			c, client := fakeCluster(t, kfake.SeedTopics(2, "orders"))
 			s, err := client.Snapshot(t.Context())
 			require.NoError(t, err)

@@ -65,7 +65,7 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 		if n.role == roleZooKeeper {
-			if err := c.Await(ctx, 30*time.Second, "ZooKeeper answers", n.listening); err != nil {
+			if err := c.Await(ctx, startLimit, "ZooKeeper answers", n.listening); err != nil {
 				return err
 			}
 		}

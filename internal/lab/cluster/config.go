@@ -30,6 +30,8 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	case c.Spec.Mode == release.ZK:
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
+		// The default is the session timeout, which a JVM that starts on a busy machine can exceed.
+		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(startLimit.Milliseconds())
 		p["listeners"] = client
 	default:
 		p["node.id"] = fmt.Sprint(n.ID)

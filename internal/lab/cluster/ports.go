@@ -64,3 +64,14 @@ func (p *ports) release() {
 		_ = l.Close() // the kernel drops the lock with the process in any case
 	}
 }
+
+// ReservePort returns a free TCP port of 127.0.0.1 for a server that is not part of a Cluster. Unlike a port found by
+// listening on port 0, it is not given to outgoing connections, nor to other labs before release is called.
+func ReservePort() (port int, release func(), err error) {
+	p, err := newPorts()
+	if err != nil {
+		return 0, nil, err
+	}
+	port, err = p.take()
+	return port, p.release, err
+}

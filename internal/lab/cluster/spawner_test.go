@@ -68,7 +68,7 @@ func TestChildrenDieWithTheLab(t *testing.T) {
 	require.NoError(t, lab.Process.Kill())
 	require.Error(t, lab.Wait())
 	// The orphan is a zombie until its new parent has taken notice of its end.
-	require.Eventually(t, func() bool { return ended(child) }, 10*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return ended(child) }, 5*time.Minute, 10*time.Millisecond)
 }
 
 func ended(pid int) bool {

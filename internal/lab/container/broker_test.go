@@ -5,7 +5,6 @@ package container
 import (
 	"context"
 	"fmt"
-	"net"
 	"os/exec"
 	"strings"
 	"testing"
@@ -15,6 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/lab/cluster"
 )
 
 // broker is a container with a broker that listens on a port of this machine.
@@ -38,18 +40,24 @@ func start(t *testing.T, image string) broker {
 		out, err := exec.Command("podman", "inspect", "--format={{.State.Running}}", b.name).Output()
 		return err != nil || strings.TrimSpace(string(out)) != "true"
 	}
-	assert.Eventually(t, func() bool { return cl.Ping(t.Context()) == nil || ended() }, 10*time.Minute, 100*time.Millisecond)
-	require.NoError(t, cl.Ping(t.Context()), "the broker does not answer:\n%s", b.logs(t))
+	// A broker responds before its own metadata lists it, and topics cannot be created until then.
+	ready := func() bool {
+		m, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl)
+		return err == nil && len(m.Brokers) > 0
+	}
+	assert.Eventually(t, func() bool { return ready() || ended() }, 10*time.Minute, 100*time.Millisecond)
+	require.True(t, ready(), "the broker does not answer:\n%s", b.logs(t))
 	t.Logf("%s answers after %.1f s", image, time.Since(began).Seconds())
 	return b
 }
 
+// freePort reserves a port until the test ends.
 func freePort(t *testing.T) int {
 	t.Helper()
-	l, err := net.Listen("tcp", "localhost:0")
+	port, release, err := cluster.ReservePort()
 	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	t.Cleanup(release)
+	return port
 }
 
 func (b broker) logs(t *testing.T) string {
@@ -69,12 +77,14 @@ func (b broker) exec(t *testing.T, command ...string) string {
 // of both codecs, and reads them back. lz4-java silently falls back to Java if its library does not load.
 func (b broker) recompresses(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	codecs := map[string]kgo.CompressionCodec{"zstd": kgo.ZstdCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression()}
 	for from, to := range map[string]string{"zstd": "snappy", "snappy": "lz4", "lz4": "zstd"} {
 		topic := from + "-to-" + to
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codecs[from]), kgo.ConsumeTopics(topic))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.DefaultProduceTopic(topic),
+			kgo.ProducerBatchCompression(codecs[from]), kgo.ConsumeTopics(topic),
+			kgo.UnknownTopicRetries(-1)) // the broker learns of the topic after the controller has created it
 		require.NoError(t, err)
 		defer cl.Close()
 		created, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 1, map[string]*string{"compression.type": &to}, topic)

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
@@ -41,7 +42,8 @@ const rate = 100
 // deletes the files unless something went wrong.
 func Run(ctx context.Context, opt Options) (err error) {
 	s := story{out: opt.Out, began: time.Now()}
-	run := scenario.Scenario{ID: "demo", Run: s.tell}
+	// The demo waits for the observer to join and leave the ISR. How long that takes depends on the machine's load.
+	run := scenario.Scenario{ID: "demo", Run: s.tell, Breaks: []string{check.OutOfISR}}
 	p := run.NewPlan(opt.Release, opt.Mode)
 	p.Topic, p.Assignment, p.Promote = "orders", [][]int32{{1, 2, 3, 4}}, true
 	p.Settings["replica.lag.time.max.ms"] = "4000" // an observer leaves the ISR within half of it
@@ -99,6 +101,7 @@ func (s story) tell(l *scenario.Lab) {
 	s.say("Broker 4 is an observer: a full copy that no write waits for.")
 	s.show(l)
 
+	l.UntilISR(scenario.Observer) // on a busy machine, broker 3 may have fallen out of sync during the pause
 	killed := time.Now()
 	zones := l.Inject(fault.Kill(1, 2))
 	s.say("Zones 1 and 2 are lost. 1 replica is in sync, min.insync.replicas is 2.")

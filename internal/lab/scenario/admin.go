@@ -10,10 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/probe"
 )
@@ -42,21 +39,9 @@ func (l *Lab) Elect(how kadm.ElectLeadersHow, broker int32) {
 	}))
 }
 
-// CreateTopic creates a topic, unless it exists. An assignment is one list of brokers per partition, settings are name=value.
+// CreateTopic creates a topic unless it exists, and waits until the brokers serve it; see cluster.Cluster.CreateTopic.
 func (l *Lab) CreateTopic(name string, assignment [][]int32, settings ...string) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = 20000
-	req.Topics = append(req.Topics, cluster.Topic(name, assignment, settings...))
-	resp, err := l.Cluster.Request(l.ctx, req)
-	if err != nil {
-		return fmt.Errorf("create topic %s: %w", name, err)
-	}
-	for _, r := range resp.(*kmsg.CreateTopicsResponse).Topics {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // by a request that was not answered
-			return fmt.Errorf("create topic %s: %w", name, err)
-		}
-	}
-	return nil
+	return l.Cluster.CreateTopic(l.ctx, name, assignment, settings...)
 }
 
 // Look records one view of another topic as soon as the brokers know it.

@@ -88,7 +88,6 @@ func crashes() []Scenario {
 			ID: "S19", Title: "two zones lost, with and without the majority of the controllers",
 			Expect: "with a majority the observer joins the last in-sync replica, and writes continue; without one nobody is elected and nothing is acknowledged until it is back",
 			Setup:  func(p *Plan) { p.Controllers, p.Promote = 3, true },
-			Limit:  8 * time.Minute,
 			Run: func(l *Lab) {
 				l.Load()
 				zones := l.Inject(fault.Kill(1, 2))

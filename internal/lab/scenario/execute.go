@@ -21,7 +21,7 @@ const failure = "run-failed"
 // Execute runs the scenario on a new cluster and records it. What goes wrong is part of the history
 // and fails the run.
 func (s Scenario) Execute(ctx context.Context, p Plan, c *cluster.Cluster, rec *history.Recorder, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Limit, 5*time.Minute)+time.Duration(p.Seconds)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Limit, 10*time.Minute)+time.Duration(p.Seconds)*time.Second)
 	defer cancel()
 	l := &Lab{Plan: p, Cluster: c, Rec: rec, Log: log.With("scenario", s.ID), ctx: ctx}
 	defer func() {

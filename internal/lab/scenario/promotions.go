@@ -1,8 +1,6 @@
 package scenario
 
 import (
-	"time"
-
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 )
@@ -42,7 +40,6 @@ func promotions() []Scenario {
 		ID: "S17", Title: "automatic promotion: kill the in-sync replicas one after the other, bring them back",
 		Expect: "writes resume within 2 s after the ISR shrank; the observer takes over and hands back",
 		Setup:  func(p *Plan) { p.Promote = true },
-		Limit:  8 * time.Minute,
 		Run: func(l *Lab) {
 			l.Load()
 			third := l.Inject(fault.Kill(3))

@@ -22,9 +22,9 @@ func recordLosses() []Scenario {
 				p.TopicConfig = []string{"flush.messages=1000"}
 				maps.Copy(p.Settings, map[string]string{"log.flush.offset.checkpoint.interval.ms": "1000", "log.initial.task.delay.ms": "0"})
 			},
-			Breaks: []string{check.HighWatermark}, Limit: 8 * time.Minute,
-			Run:   func(l *Lab) { l.loseRecords(lose) },
-			Judge: judgeRecovery,
+			Breaks: []string{check.HighWatermark},
+			Run:    func(l *Lab) { l.loseRecords(lose) },
+			Judge:  judgeRecovery,
 		}
 	}
 	return []Scenario{

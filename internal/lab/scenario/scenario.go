@@ -23,7 +23,7 @@ type Scenario struct {
 	Applies func(p Plan) string
 	// Breaks are common rules that do not hold here; they become notes.
 	Breaks []string
-	// Limit bounds the run, 0 for five minutes.
+	// Limit bounds the run, 0 for ten minutes.
 	Limit time.Duration
 	Run   func(l *Lab)
 	// Judge adds to the common rules. It is a pure function of the history and the plan.

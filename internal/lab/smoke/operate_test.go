@@ -31,6 +31,9 @@ import (
 	"observer-patch/internal/release"
 )
 
+// bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
+const bothDiverged = "Observer 4 has stopped copying orders-0 and orders-1"
+
 // site is a cluster of four zones, and somebody who has only the documented rights.
 type site struct {
 	*testing.T
@@ -42,9 +45,9 @@ type site struct {
 // is left, and after a disk was replaced.
 func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 	s := newSite(t, version, mode, bundle)
-	defer func() { require.NoError(t, s.cluster.Close()) }()
 	s.run(0, "demote", "3", "4")
-	s.createTopic()
+	require.NoError(t, s.cluster.CreateTopic(t.Context(), "orders", [][]int32{{1, 2, 3}, {2, 1, 3}}))
+	s.awaitISR(1, 2)
 	s.produce(100)
 	s.until("ALL WRITES WORK", "Observer 3 has every record")
 	s.reassign()
@@ -55,39 +58,43 @@ func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 	if mode == release.ZK { // does not tell the racks of dead brokers
 		dead = "dead: broker 2."
 	}
-	out := s.until("WRITES ARE FAILING   2 of 2 partitions are below min.insync.replicas", dead)
-	require.Contains(t, out, "observer-patch promote 4 --bootstrap-server")
-	require.Contains(t, out, "Do not restart broker 1: it is the only leader left.")
+	s.until("WRITES ARE FAILING   2 of 2 partitions are below min.insync.replicas", dead,
+		"observer-patch promote 4 --bootstrap-server", "Do not restart broker 1: it is the only leader left.")
 	require.Contains(t, s.run(0, "promote", "4"), "writes work on all partitions")
 	s.produce(100)
 	s.restart(2)
+	s.awaitISR(1, 2, 4)
 	s.until("ALL WRITES WORK")
 	s.run(0, "demote", "4")
+	s.awaitISR(1, 2)
 
 	// The last in-sync replica comes back with an empty disk: the observer keeps what everybody else has lost.
 	s.kill(2)
 	s.until("2 of 2 partitions are below")
 	s.kill(1)
-	require.Contains(t, s.until("2 of 2 partitions have no leader"), "observer-patch elect --bootstrap-server")
+	s.until("2 of 2 partitions have no leader", "observer-patch elect --bootstrap-server")
 	s.run(exit.Refused, "promote", "1")
 	require.NoError(t, s.cluster.ReplaceDisk(1))
 	s.restart(1)
 	s.restart(2) // with ELR, Kafka elects broker 1 when the others have come back after it
-	require.Contains(t, s.until("Observer 4 has stopped copying"), "Do not change observer.broker.ids")
+	s.awaitISR(1, 2)
+	s.until(bothDiverged, "Do not change observer.broker.ids")
 	s.run(exit.Refused, "promote", "4")
-	out = s.run(0, "elect")
+	out := s.run(0, "elect")
 	require.Contains(t, out, "4  200 records")
 	require.Contains(t, out, "stop brokers 1 and 2")
 
 	// Only the observer is left: it is elected, and gives everything back.
 	s.kill(1, 2)
-	s.until("2 of 2 partitions have no leader", "dead: broker 1", ", broker 2") // elect refuses while Kafka takes one for alive
+	s.until("2 of 2 partitions have no leader", "dead: broker 1", ", broker 2")
 	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "make broker 4 an observer again")
 	require.Regexp(t, `orders-0 +4 +leader +200 +0`, s.run(0, "lag", "orders-0"))
 	s.run(0, "elect", "--yes")
 	s.restart(1, 2)
+	s.awaitISR(1, 2, 4)
 	s.until("ALL WRITES WORK")
 	s.run(0, "demote", "4")
+	s.awaitISR(1, 2)
 	require.Equal(t, 6, strings.Count(s.run(0, "lag", "orders"), " 200 "), "every replica has every record again")
 
 	// Nobody has to wake up.
@@ -96,6 +103,7 @@ func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 	s.until("WRITES WORK", "Observer 4 replaces missing in-sync replicas of 2 partitions.")
 	s.produce(100)
 	s.restart(2)
+	s.awaitISR(1, 2)
 	s.until("ALL WRITES WORK")
 	s.run(0, "auto", "off")
 	if mode == release.ZK {
@@ -109,8 +117,10 @@ func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 	require.NoError(t, s.cluster.ReplaceDisk(1))
 	s.restart(1)
 	s.restart(2)
-	s.until("Observer 4 has stopped copying")
+	s.awaitISR(1, 2)
+	s.until(bothDiverged)
 	s.run(0, "elect", "--give-up", "4", "--yes")
+	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
 	s.until("ALL WRITES WORK")
 	require.Regexp(t, `orders-0 +4 +observer +0 +0`, s.run(0, "lag", "orders-0"))
 }
@@ -128,43 +138,28 @@ func (s *site) reassign() {
 
 	require.Contains(s, s.run(exit.Refused, "reassign", wrong), "min.insync.replicas is 2")
 	require.Contains(s, s.run(0, "reassign", placement, "orders", "--dry-run"), "20.0 MB to copy")
-	s.becomes("[1 2 3] [2 1 3]")
+	s.becomes([]int32{1, 2, 3}, []int32{2, 1, 3})
 	require.Contains(s, s.interrupt("% of", "reassign", placement, "orders", "--throttle", "1", "--backup", before), "Run the same command again")
+	s.stallMove(4)
 	require.Contains(s, s.run(0, "reassign", placement, "orders", "--throttle", "0"), "2 partitions moved")
-	s.becomes("[1 2 4] [2 1 4]")
+	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
 	s.interrupt("% of", "reassign", before, "--throttle", "1")
+	s.stallMove(3)
 	require.Regexp(s, `orders-0 +1 2 3 4 +1 2 4`, s.run(0, "reassign", "--cancel"), "the old observer stays while the new one copies")
-	s.becomes("[1 2 4] [2 1 4]")
+	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
 	require.Contains(s, s.run(0, "reassign", placement, "orders"), "every partition is where it should be")
 }
 
 // becomes waits until every broker knows the assignments, no observer is in the ISR, and no throttle is left. A new observer
 // is in the ISR for a moment, because Kafka ends no move before.
-func (s *site) becomes(assignments string) {
+func (s *site) becomes(assignments ...[]int32) {
 	s.Helper()
 	admin, err := s.cluster.Admin()
 	require.NoError(s, err)
-	metadata := kmsg.NewPtrMetadataRequest()
-	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = kmsg.StringPtr("orders")
-	metadata.Topics = append(metadata.Topics, topic)
-	require.NoError(s, s.cluster.Await(s.Context(), 2*time.Minute, assignments, func(ctx context.Context) error {
-		for _, b := range s.cluster.BrokerIDs() {
-			resp, err := s.cluster.Ask(ctx, b, metadata)
-			if err != nil {
-				return err
-			}
-			replicas := map[int32][]int32{}
-			for _, p := range resp.(*kmsg.MetadataResponse).Topics[0].Partitions {
-				replicas[p.Partition] = p.Replicas
-				if slices.Max(p.ISR) > 2 {
-					return fmt.Errorf("broker %d knows ISR %v of orders-%d", b, p.ISR, p.Partition)
-				}
-			}
-			if got := fmt.Sprint(replicas[0], replicas[1]); got != assignments {
-				return fmt.Errorf("broker %d knows %s", b, got)
-			}
-		}
+	s.awaitPartitions(fmt.Sprint("replicas ", assignments, " and ISR [1 2]"), func(p cluster.Partition) bool {
+		return slices.Equal(p.Replicas, assignments[p.Partition]) && slices.Equal(p.ISR, []int32{1, 2})
+	})
+	require.NoError(s, s.cluster.Await(s.Context(), 4*time.Minute, "no throttle is left", func(ctx context.Context) error {
 		configs, err := admin.DescribeTopicConfigs(ctx, "orders")
 		if err != nil {
 			return err
@@ -192,29 +187,59 @@ func newSite(t *testing.T, version string, mode release.Mode, bundle string) *si
 	}
 	patched, err := lab.Overlay(stock, bundle)
 	require.NoError(t, err)
-	spec := cluster.Spec{Mode: mode, Brokers: 4, Classpath: patched, Java: "java", Users: map[string]string{cluster.Admin: "secret", "ops": "secret"},
-		Properties: map[string]string{"replica.lag.time.max.ms": "4000"}}
+	// Sessions last 9 s, the default of KRaft. Shorter ones expire on a busy machine, which adds unplanned failovers.
+	spec := cluster.Spec{Mode: mode, Brokers: 4, Classpath: patched, Java: "java",
+		Users: map[string]string{cluster.Admin: "secret", "ops": "secret"}}
 	if mode == release.KRaft {
-		spec.Controllers, spec.Properties["broker.session.timeout.ms"] = 1, "4000"
+		spec.Controllers = 1
 	} else {
-		spec.First, spec.Properties["zookeeper.session.timeout.ms"] = 4, "4000"
+		spec.First, spec.Properties = 4, map[string]string{"zookeeper.session.timeout.ms": "9000"}
 	}
 	c, err := cluster.Start(t.Context(), spec, filepath.Join(dir, "cluster"), slog.New(slog.NewTextHandler(t.Output(), nil)))
 	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	s := &site{T: t, cluster: c, dir: dir}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.properties"), []byte(`security.protocol=SASL_PLAINTEXT
 sasl.mechanism=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`), 0o600))
 	admin, err := c.Admin()
 	require.NoError(t, err)
+	created := 0
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpAlter, kadm.OpAlterConfigs),
 		kadm.NewACLs().Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpRead, kadm.OpAlterConfigs),
 	} {
-		_, err := admin.CreateACLs(t.Context(), acls.Allow("User:ops").AllowHosts("*"))
+		results, err := admin.CreateACLs(t.Context(), acls.Allow("User:ops").AllowHosts("*"))
 		require.NoError(t, err)
+		for _, r := range results {
+			require.NoError(t, r.Err)
+		}
+		created += len(results)
 	}
+	s.awaitACLs(created)
 	return s
+}
+
+// awaitACLs waits until the authorizer of every broker has this many ACLs.
+func (s *site) awaitACLs(want int) {
+	s.Helper()
+	require.NoError(s, s.cluster.AwaitEachBroker(s.Context(), "the ACLs apply", func(ctx context.Context, id int32) error {
+		req := kmsg.NewPtrDescribeACLsRequest()
+		req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+		resp, err := s.cluster.Ask(ctx, id, req)
+		if err != nil {
+			return err
+		}
+		got := 0
+		for _, r := range resp.(*kmsg.DescribeACLsResponse).Resources {
+			got += len(r.ACLs)
+		}
+		if got != want {
+			return fmt.Errorf("%d of %d ACLs", got, want)
+		}
+		return nil
+	}))
 }
 
 // tool runs a command as the operator, and returns its exit code.
@@ -223,19 +248,22 @@ func (s *site) tool(ctx context.Context, out io.Writer, args ...string) int {
 	return cli.Run(ctx, &cli.Env{Out: out, Err: out, Data: observerpatch.Data(), Version: "smoke-test"}, args)
 }
 
-// run requires the command's exit code, and returns what it printed.
+// run runs a command once, requires its exit code, and returns what it printed. The brokers converge before and after.
 func (s *site) run(code int, args ...string) string {
 	s.Helper()
+	s.converge()
 	out, began := &bytes.Buffer{}, time.Now()
 	got := s.tool(s.Context(), out, args...)
 	s.Logf("%v, %.1f s:\n%s", args, time.Since(began).Seconds(), out)
 	require.Equal(s, code, got)
+	s.converge()
 	return out.String()
 }
 
-// until waits until status prints all texts, and returns the output.
-func (s *site) until(texts ...string) (out string) {
+// until waits until status prints all texts.
+func (s *site) until(texts ...string) {
 	s.Helper()
+	var out string
 	began := time.Now()
 	err := s.cluster.Await(s.Context(), 4*time.Minute, "status says "+strings.Join(texts, ", "), func(ctx context.Context) error {
 		b := &bytes.Buffer{}
@@ -247,12 +275,12 @@ func (s *site) until(texts ...string) (out string) {
 	})
 	require.NoError(s, err)
 	s.Logf("status, after %.1f s:\n%s", time.Since(began).Seconds(), out)
-	return out
 }
 
 // interrupt runs a command until it has printed the text, and returns its output.
 func (s *site) interrupt(text string, args ...string) string {
 	s.Helper()
+	s.converge()
 	ctx, stop := context.WithCancel(s.Context())
 	defer stop()
 	out := &watcher{text: text, found: stop}
@@ -277,10 +305,12 @@ func (w *watcher) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// kill kills the brokers and waits until their sessions have expired.
 func (s *site) kill(ids ...int32) {
 	for _, id := range ids {
 		require.NoError(s, s.cluster.Node(id).Kill())
 	}
+	s.converge()
 }
 
 func (s *site) restart(ids ...int32) {
@@ -293,16 +323,41 @@ func (s *site) restart(ids ...int32) {
 	s.Logf("started %v, %.1f s", ids, time.Since(began).Seconds())
 }
 
-func (s *site) createTopic() {
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Topics = append(create.Topics, cluster.Topic("orders", [][]int32{{1, 2, 3}, {2, 1, 3}}))
-	resp, err := s.cluster.Request(s.Context(), create)
+// converge waits until it no longer matters which broker the next command or producer asks.
+func (s *site) converge() {
+	s.Helper()
+	require.NoError(s, s.cluster.AwaitConvergence(s.Context()))
+}
+
+// awaitISR waits until every broker reports this ISR, given in ascending order, for both partitions.
+func (s *site) awaitISR(isr ...int32) {
+	s.Helper()
+	s.awaitPartitions(fmt.Sprint("ISR ", isr), func(p cluster.Partition) bool {
+		return p.Leader >= 0 && slices.Equal(p.ISR, isr)
+	})
+}
+
+func (s *site) awaitPartitions(what string, cond func(cluster.Partition) bool) {
+	s.Helper()
+	require.NoError(s, s.cluster.AwaitPartitions(s.Context(), "orders", 2, what, cond))
+}
+
+// stallMove keeps an interrupted reassignment to the broker from completing before the next command, and waits until
+// every broker knows of it. At the lowest rate that the command accepts, it would complete within seconds.
+func (s *site) stallMove(broker int32) {
+	s.Helper()
+	admin, err := s.cluster.Admin()
 	require.NoError(s, err)
-	require.Zero(s, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+	rate := []kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: kmsg.StringPtr("1")}}
+	results, err := admin.AlterBrokerConfigs(s.Context(), rate, broker)
+	require.NoError(s, err)
+	require.NoError(s, results[0].Err)
+	s.awaitPartitions("4 replicas", func(p cluster.Partition) bool { return len(p.Replicas) == 4 })
 }
 
 // produce writes n records of 100 kB to each partition; all in-sync replicas confirm them.
 func (s *site) produce(n int) {
+	s.converge()
 	client, err := kgo.NewClient(append(s.cluster.Login(), kgo.SeedBrokers(s.cluster.Addrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 	require.NoError(s, err)
 	defer client.Close()
