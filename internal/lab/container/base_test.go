@@ -78,5 +78,6 @@ func buildBase(t *testing.T, release, arch, image string) {
 	if arch != runtime.GOARCH {
 		emulated = "yes"
 	}
-	run(t, "podman", "build", "--platform=linux/"+arch, "--build-arg=JAVA="+java, "--build-arg=EMULATED="+emulated, "-t", image, filepath.Join(dir, "context"))
+	run(t, "podman", "build", "--network=host", "--platform=linux/"+arch,
+		"--build-arg=JAVA="+java, "--build-arg=EMULATED="+emulated, "-t", image, filepath.Join(dir, "context"))
 }

@@ -65,7 +65,8 @@ func TestAPatchedImageRuns(t *testing.T) {
 
 	t.Run("Containerfile", func(t *testing.T) {
 		const name = "localhost/observer-patch-test/containerfile"
-		run(t, "podman", "build", "--pull=false", "-f", "../../../ci/Containerfile", "--build-arg=BASE="+base, "-t", name, *bundle)
+		run(t, "podman", "build", "--network=host", "--pull=false",
+			"-f", "../../../ci/Containerfile", "--build-arg=BASE="+base, "-t", name, *bundle)
 		t.Cleanup(func() { remove(t, name) })
 		sameFiles(t, base, name, "/opt/kafka")
 		start(t, name).recompresses(t)
@@ -101,7 +102,7 @@ func derive(t *testing.T, from, name, lines string) string {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "Containerfile"), []byte("FROM "+from+"\n"+lines), 0o644))
-	run(t, "podman", "build", "--pull=false", "-t", name, dir)
+	run(t, "podman", "build", "--network=host", "--pull=false", "-t", name, dir)
 	t.Cleanup(func() { remove(t, name) })
 	return name
 }

@@ -21,6 +21,8 @@ func needContainers(t *testing.T) {
 	// crun refuses hybrid cgroups. By default podman asks for higher limits than this process may have.
 	text := fmt.Sprintf("[engine]\nruntime = \"runc\"\n[containers]\ndefault_ulimits = [\"nofile=%[1]d:%[1]d\", \"nproc=%[2]d:%[2]d\"]\n",
 		hardLimit(t, syscall.RLIMIT_NOFILE), hardLimit(t, 6)) // 6 is RLIMIT_NPROC
+	// A bridge network would need nftables or iptables, and change the host's firewall.
+	text += "netns = \"host\"\n"
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o644))
 	t.Setenv("CONTAINERS_CONF", config)
 	// Images and containers of these tests stay apart from the user's own.
