@@ -25,6 +25,7 @@ func TestTheCompilerRunsNothingThatThePatchBrings(t *testing.T) {
 	proof := filepath.Join(folder, "code-was-run")
 
 	evil, err := build.Compile(t.Context(), jdk, build.Unit{Module: "metadata", Classpath: append(classpath, scalac...),
+		Options: build.Options{JavaFlags: []string{"-proc:none"}}, // the class path has Log4j's annotation processor
 		Files: []build.Source{{Path: "metadata/src/main/java/evil/Impl.java", Text: []byte(`package evil;
 public class Impl { public static <T> T run(scala.reflect.macros.blackbox.Context c) { return null; } }
 class Impl$ {
