@@ -21,15 +21,19 @@ define CONTAINER_TEST
 $(GO) test -tags container -timeout 2h -count 1 -v -run $(1) ./internal/lab/container -tool "$(CURDIR)/$(TOOL)" -release $(VERSION) -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
 endef
 
-.PHONY: kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
+.PHONY: gradle kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
 
 ## kafka: patched, proven jars of one release in dist/ (make kafka VERSION=4.1.0)
-kafka: build
-	$(TOOL) build $(VERSION) $(ARGS)
+kafka: build gradle
+	$(TOOL) apply --version '$(VERSION)' $(ARGS)
+
+## gradle: install the pinned Gradle, unless PATH has a recent one
+gradle:
+	@ci/prerequisites gradle >/dev/null
 
 ## test: everything that CI runs. Clusters mostly wait for something; the others use that time
 # Both halves run at normal priority: under nice, one would starve on a busy machine.
-test: build
+test: build gradle
 	$(MAKE) lint check unit GO_COMMAND=$(GO) & \
 	$(MAKE) cluster-test image-test login-test GO_COMMAND=$(GO); clusters=$$?; wait $$! && exit $$clusters
 
@@ -40,9 +44,9 @@ build:
 program-%:
 	CGO_ENABLED=0 GOARCH=$* $(GO) build $(STAMP) -o $(TOOL)-linux-$* ./cmd/observer-patch
 
-# For clusters and images, in a folder of its own: dist/ is the user's.
-jars: build
-	$(TOOL) build --version $(VERSION) --mode kraft --out bin/jars
+# The cluster and image tests run the jars that this test builds with 'apply' and Gradle.
+jars: build gradle
+	$(GO) test -tags cluster -timeout 2h -count 1 -run TestApplyFromGit ./internal/cli -jars "$(CURDIR)/bin/jars" -release $(VERSION)
 
 lint:
 	ci/words
@@ -67,7 +71,7 @@ checkstyle: build
 	ci/checkstyle $(TOOL) $(GIT)
 
 # lint has vetted the code. Some of the tests wait, hence three packages at a time on two cores.
-unit:
+unit: gradle
 	ci/prerequisites tests >/dev/null
 	$(GO) test -vet=off -p 3 -timeout 2h ./...
 
@@ -150,7 +154,7 @@ docs:
 	bin/venv/bin/zensical build --clean --strict
 
 ## bench: how long check, build and verify take, measured in one run
-bench: build
+bench: build gradle
 	ci/bench $(TOOL) $(GO)
 
 ## release: static binaries, SBOMs, Debian and RPM packages of the last commit, built twice and compared (make release SIGN=KEY)

@@ -3,14 +3,14 @@ package build
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
-	"observer-patch/internal/toolchain"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"observer-patch/internal/toolchain"
 )
 
 // Compile compiles one unit with compilers of its own.
@@ -55,7 +55,12 @@ func (c *Compilers) Compile(ctx context.Context, u Unit) (out Output, err error)
 			return Output{}, err
 		}
 	}
-	out.Classes, err = readClasses(one.out)
+	root, err := os.OpenRoot(one.out)
+	if err != nil {
+		return Output{}, err
+	}
+	defer root.Close()
+	out.Classes, err = ReadClasses(root, ".")
 	return out, err
 }
 
@@ -119,28 +124,6 @@ func classpath(jars []string, ahead ...string) string {
 	return strings.Join(append(ahead, jars...), string(filepath.ListSeparator))
 }
 
-// linkOrCopy makes a file readable for all at another path. It copies only between file systems, or when not everybody
-// may read the original.
-func linkOrCopy(from, to string) error {
-	info, err := os.Stat(from)
-	if err != nil {
-		return err
-	}
-	if info.Mode()&0o004 != 0 {
-		if err := os.Link(from, to); err == nil || errors.Is(err, fs.ErrExist) {
-			return nil
-		}
-	}
-	text, err := os.ReadFile(from)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(to, text, 0o644); err != nil {
-		return err
-	}
-	return os.Chmod(to, 0o644)
-}
-
 func (c *compilation) scalac(ctx context.Context, out *Output) error {
 	jars, err := c.compilers.paths(c.unit.Classpath)
 	if err != nil {
@@ -195,21 +178,18 @@ func (c *compilation) run(ctx context.Context, compiler string, args []string, o
 	return nil
 }
 
-func readClasses(dir string) (map[string][]byte, error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
+// ReadClasses returns the files below a compiler's output directory by jar entry name. Anything but regular files
+// and directories is an error; a missing directory is [fs.ErrNotExist].
+func ReadClasses(root *os.Root, dir string) (map[string][]byte, error) {
 	classes := map[string][]byte{}
-	err = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(root.FS(), dir, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		if !d.Type().IsRegular() {
 			return fmt.Errorf("the compiler left %s, which is not a regular file", name)
 		}
-		classes[name], err = root.ReadFile(name)
+		classes[strings.TrimPrefix(name, dir+"/")], err = root.ReadFile(name)
 		return err
 	})
 	return classes, err

@@ -21,9 +21,9 @@ import (
 // limit ends a compiler that hangs; whole core takes two minutes on a busy machine, and much longer under emulation.
 const limit = time.Hour
 
-// jvmFlags are those of the JVM that compiles. The first compiler tier only: a compilation
+// JVMFlags are those of the JVM that compiles. The first compiler tier only: a compilation
 // of a few files ends before the second pays for itself (half the processor time).
-func jvmFlags() []string {
+func JVMFlags() []string {
 	return append(toolchain.CompilerFlags(), "-Xss4m", "-Xmx2g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
 }
 
@@ -48,7 +48,7 @@ type Compilers struct {
 
 // Start starts the compilers. scalac is the class path of the Scala compiler; it may be empty for Java units. Stop ends them.
 func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *Compilers, err error) {
-	dir, err := os.MkdirTemp("", "observer-patch-compile-")
+	dir, err := toolchain.MkdirTemp("observer-patch-compile-")
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 		defer close(c.ended)
 		defer stdin.Close()
 		c.result, c.err = toolchain.Run(ctx, toolchain.Command{
-			Path: jdk.Tool("java"), Args: append(jvmFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin, Line: c.answer,
+			Path: jdk.Tool("java"), Args: append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin, Line: c.answer,
 			Env: toolchain.CompilerEnv(), Timeout: limit, Keep: 16 << 20, Writable: filepath.Join(dir, "out"), Descendants: true,
 		})
 	}()
@@ -140,7 +140,7 @@ func (c *Compilers) paths(jars []maven.Artifact) ([]string, error) {
 		paths[i] = l.Path
 		if os.Geteuid() == 0 {
 			paths[i] = filepath.Join(c.dir, "jars", l.SHA256+"-"+filepath.Base(l.Path))
-			if err := linkOrCopy(l.Path, paths[i]); err != nil {
+			if err := toolchain.LinkOrCopy(l.Path, paths[i]); err != nil {
 				return nil, fmt.Errorf("%s: %w", l.Path, err)
 			}
 		}

@@ -20,7 +20,7 @@ func (c *Compilers) compileOnce(ctx context.Context, dir string, u Unit) (out Ou
 		return c.Compile(ctx, u)
 	}
 	const version = 1 // to be raised when Compile gives another result for the same unit
-	input, err := json.Marshal([]any{version, u, c.jdk.Version, c.jdk.Vendor, jvmFlags(), program})
+	input, err := json.Marshal([]any{version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), program})
 	if err != nil {
 		return Output{}, err
 	}

@@ -15,7 +15,7 @@ type News struct {
 	Owner string
 	// BodyLine is the line in the hook's own text, from 1; 0 is the comment above it.
 	BodyLine int
-	// Hint is where the hook's text is kept, when the caller knows.
+	// Hint is where the hook's text is kept; empty for other patches.
 	Hint string
 }
 
@@ -90,7 +90,7 @@ func attribute(f patch.File, d Diagnostic) News {
 	n := News{Diagnostic: d}
 	for _, e := range f.Edits {
 		if e.NewLines.First <= d.Line && d.Line < e.NewLines.First+e.NewLines.Count {
-			n.Owner = e.Owner
+			n.Owner, n.Hint = e.Owner, e.Pos
 			n.BodyLine = d.Line - e.NewLines.First
 			if f.Before == nil {
 				n.BodyLine++ // a whole file has no comment above it

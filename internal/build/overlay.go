@@ -182,7 +182,7 @@ func (in Inputs) unit(m *Module, which bool, ahead map[string][]byte) (u Unit, e
 			scala = scala || strings.HasSuffix(f.Path, ".scala")
 		}
 	}
-	u.Options = optionsFor(m.Name, in.Target.Release, in.Target.Scala, in.Scalac, in.Scala)
+	u.Options = in.Options(m.Name)
 	if !scala {
 		u.Options.Scalac, u.Options.Scala, u.Options.ScalaFlags = nil, "", nil
 	} else if u.Signatures, err = signatureSources(in.Upstream, m.Name, u.Files); err != nil {

@@ -33,7 +33,7 @@ func Whole(ctx context.Context, in Inputs, fsys fs.FS, module string) (Output, e
 		}
 	}
 	u := Unit{Module: module, Classpath: in.Classpath, Own: JarOf(in.Classpath, module, in.Target.Scala),
-		Options: optionsFor(module, in.Target.Release, in.Target.Scala, in.Scalac, in.Scala)}
+		Options: in.Options(module)}
 	var paths []string
 	for path := range texts {
 		paths = append(paths, path)

@@ -3,7 +3,12 @@
 // bundle appears whole or not at all, and the same inputs give the same bytes.
 package bundle
 
-import "observer-patch/internal/proof"
+import (
+	"observer-patch/internal/build"
+	"observer-patch/internal/maven"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/proof"
+)
 
 // Names of the files in a bundle, beside the jars.
 const (
@@ -22,17 +27,6 @@ const (
 	PropertiesEntry = "META-INF/observer-patch.properties"
 )
 
-// Bundle is a finished folder.
-type Bundle struct {
-	Jars []Jar
-	// Verdict is nil when the proof was skipped.
-	Verdict *proof.Verdict
-	// Locked is its entry in outputs.lock.
-	Locked LockedOutput
-	// MatchesLock is false if outputs.lock has no result for these inputs, so that nothing was compared.
-	MatchesLock bool
-}
-
 // Jar is a changed jar.
 type Jar struct {
 	// Name is the release's own file name, e.g. kafka_2.13-4.1.0.jar.
@@ -44,22 +38,41 @@ type Jar struct {
 	Replaced []string `json:"replaced"`
 	Added    []string `json:"added"`
 	Removed  []string `json:"removed"`
-}
-
-// Contents has the content of a bundle's documents, before they are written.
-type Contents struct {
-	Spec
-	Jars []Jar
-	JDK  JDK
-	// Unconfined names the rights that the compilers kept, see build.Output.
-	Unconfined []string
-	HookDigest string
-	// Notice and License are upstream's own texts, from the release's core jar.
-	Notice, License []byte
+	// Path is the temporary file that holds the jar during the build.
+	Path string `json:"-"`
 }
 
 // JDK is the Java that compiled.
 type JDK struct {
 	Version string `json:"version"`
 	Vendor  string `json:"vendor,omitempty"`
+}
+
+// Contents is everything that a bundle records. The pipeline fills it in, stage by stage.
+type Contents struct {
+	build.Inputs
+	// Tool is the version of observer-patch.
+	Tool string
+	// Sources are the sources jars that the tree was read from, and Commit its git commit. At most one is set.
+	Sources []maven.Artifact
+	Commit  string
+
+	// Foreign is set if Tree is a custom patch instead of the observer patch.
+	Foreign bool
+	// Theirs is the extra patch that Tree includes, or nil.
+	Theirs *patch.Theirs
+	// Diff is the content of DiffFile, and HookDigest the result of [patch.Tree.Digest].
+	Diff       []byte
+	HookDigest string
+
+	Jars []Jar
+	// Notice and License are upstream's own texts, from the release's core jar.
+	Notice, License []byte
+	// Unconfined names the privileges that this system could not remove from the direct compile.
+	Unconfined []string
+	// Gradle is nil if Gradle did not run.
+	Gradle *build.GradleRun
+	// Verdict is nil if the proof was skipped.
+	Verdict *proof.Verdict
+	Natives Natives
 }

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/maven"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/release"
+	"observer-patch/internal/toolchain"
 )
 
 func contents() Contents {
@@ -25,17 +26,16 @@ func contents() Contents {
 	core := maven.Artifact{Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: "kafka_2.13", Version: "4.1.0", Extension: "jar"}, SHA256: strings.Repeat("a", 64)}
 	zstd := maven.Artifact{Coordinates: maven.Coordinates{Group: "com.github.luben", Artifact: "zstd-jni", Version: "1.5.6-10", Extension: "jar"}, SHA256: strings.Repeat("b", 64)}
 	return Contents{
-		Spec: Spec{Inputs: build.Inputs{Classpath: []maven.Artifact{core, zstd},
+		Inputs: build.Inputs{JDK: toolchain.JDK{Version: "17.0.1"}, Classpath: []maven.Artifact{core, zstd},
 			Target: release.Target{Release: release.Release{Version: v, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
 			Tree: patch.Tree{Files: []patch.File{
 				{Path: "core/src/main/scala/A.scala", Before: []byte("a\n"), After: []byte("b\na\n"), Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}},
 				{Path: "core/src/main/scala/B.scala", After: []byte("b\n"), Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}},
 			}}},
-			Diff: []byte("diff\n"), Tool: "test",
-		},
+		Diff: []byte("diff\n"), Tool: "test",
 		HookDigest: strings.Repeat("c", 64),
 		Jars:       []Jar{{Name: "kafka_2.13-4.1.0.jar", Module: "core", SHA256: strings.Repeat("d", 64), Release: core.SHA256, Added: []string{"B.class"}}},
-		Notice:     []byte("Upstream\nCopyright somebody.\n"), License: []byte("licence\n"), JDK: JDK{Version: "17.0.1"},
+		Notice:     []byte("Upstream\nCopyright somebody.\n"), License: []byte("licence\n"),
 	}
 }
 

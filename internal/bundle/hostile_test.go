@@ -25,11 +25,20 @@ func TestAFolderThatIsNotABundleIsNotReplaced(t *testing.T) {
 	dir := t.TempDir()
 	work := filepath.Join(dir, "work.txt")
 	require.NoError(t, os.WriteFile(work, []byte("mine"), 0o600))
-	_, err := Make(t.Context(), Spec{}, dir)
+	err := Write(t.Context(), dir, nil, "")
 	require.ErrorContains(t, err, "is not a bundle")
 	require.Equal(t, exit.Refused, exit.Code(err))
-	require.NoError(t, settle(dir))
+	require.NoError(t, syncFiles(dir))
 	info, err := os.Stat(work)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o644), info.Mode().Perm(), "files of a bundle can be read by all, whatever the umask")
+}
+
+func TestWriteKeepsFilesAddedToABundle(t *testing.T) {
+	_, b := made(t)
+	require.NoError(t, CheckDir(b.Dir))
+	approval := filepath.Join(b.Dir, "approval.pdf")
+	require.NoError(t, os.WriteFile(approval, nil, 0o644))
+	require.ErrorContains(t, Write(t.Context(), b.Dir, b.Files, ""), "contains approval.pdf")
+	require.FileExists(t, approval)
 }

@@ -2,6 +2,8 @@ package bundle
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"observer-patch/internal/jar"
 	"observer-patch/internal/maven"
@@ -11,10 +13,23 @@ import (
 // of Amazon Linux 2, the oldest arm64 system in use for brokers.
 const oldestGlibc = "2.26"
 
-// nativesOf lists the native libraries of every jar of the closure that has some, by
-// coordinates. One without a usable Linux aarch64 library is an error.
-func nativesOf(closure []maven.Artifact) ([]byte, error) {
-	found := map[string][]jar.Native{}
+// Natives lists the native libraries of each jar that has any, by Maven coordinates.
+type Natives map[string][]jar.Native
+
+// Artifacts returns the artifact ids of the jars, such as "zstd-jni", sorted.
+func (n Natives) Artifacts() []string {
+	var ids []string
+	for coordinates := range n {
+		ids = append(ids, strings.Split(coordinates, ":")[1])
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// CheckARM64 finds the native libraries on a class path. A jar that has some, but no usable one for
+// linux/aarch64, is an error.
+func CheckARM64(closure []maven.Artifact) (Natives, error) {
+	found := Natives{}
 	for _, a := range closure {
 		list, err := jar.Natives(a.Path)
 		if err != nil {
@@ -28,5 +43,5 @@ func nativesOf(closure []maven.Artifact) ([]byte, error) {
 		}
 		found[a.Coordinates.String()] = list
 	}
-	return writeJSON(found)
+	return found, nil
 }

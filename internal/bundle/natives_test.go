@@ -16,13 +16,13 @@ import (
 func TestABundleIsRefusedWhenALibraryOfTheClosureLacksARM64(t *testing.T) {
 	found := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", func(c maven.Coordinates) bool { return c.Artifact == "lz4-java" })
 	require.Len(t, found, 1)
-	_, err := nativesOf(found)
+	_, err := CheckARM64(found)
 	require.NoError(t, err, "as it is published")
 
 	without := found[0]
 	without.Path = filepath.Join(t.TempDir(), filepath.Base(without.Path))
 	require.Positive(t, leaveOut(t, found[0].Path, without.Path, "linux/aarch64/"))
-	_, err = nativesOf([]maven.Artifact{without})
+	_, err = CheckARM64([]maven.Artifact{without})
 	require.ErrorContains(t, err, without.Coordinates.String())
 	require.ErrorContains(t, err, "arm64")
 }

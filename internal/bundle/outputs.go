@@ -66,9 +66,9 @@ func (o Outputs) Write(path string) error {
 	return renameio.WriteFile(path, append([]byte(outputsHead), text...), os.FileMode(0o644))
 }
 
-// locked returns the entry for what was built.
-func (c Contents) locked() LockedOutput {
-	l := LockedOutput{JDK: c.Inputs.JDK.Major, Generation: release.Generation, Diff: c.HookDigest,
+// Locked returns the entry for what was built.
+func (c Contents) Locked() LockedOutput {
+	l := LockedOutput{JDK: c.JDK.Major, Generation: release.Generation, Diff: c.HookDigest,
 		Jars: map[string]string{}}
 	for _, j := range c.Jars {
 		l.Jars[j.Name] = j.SHA256

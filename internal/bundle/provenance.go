@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/build"
 	"observer-patch/internal/exit"
 	"observer-patch/internal/maven"
 	"observer-patch/internal/release"
@@ -73,6 +74,10 @@ type Internal struct {
 	SourceSHA256 string `json:"sourceSha256"`
 	JDK          JDK    `json:"jdk"`
 	Scalac       string `json:"scalac,omitempty"`
+	// Commit is the git commit of the sources; empty if they did not come from git.
+	Commit string `json:"commit,omitempty"`
+	// Gradle describes the Gradle build that produced the same classes; nil if none ran.
+	Gradle *build.GradleRun `json:"gradle,omitempty"`
 	// Unconfined names the rights that the system which built could not take away from the compilers.
 	Unconfined []string `json:"unconfined,omitempty"`
 }
@@ -97,7 +102,9 @@ func (c Contents) provenance() ([]byte, error) {
 	d := &s.Predicate.BuildDefinition
 	d.BuildType = overlayType
 	d.External = External{Release: c.Target.Release.String(), Mode: string(c.Target.Mode), Scala: c.Target.Scala, Proof: "proven"}
-	d.Internal = Internal{Generation: release.Generation, HooksSHA256: c.HookDigest, SourceSHA256: c.Tree.SourceDigest(), JDK: c.JDK, Scalac: c.Scala, Unconfined: c.Unconfined}
+	d.Internal = Internal{Generation: release.Generation, HooksSHA256: c.HookDigest, SourceSHA256: c.Tree.SourceDigest(),
+		Commit: c.Commit, JDK: JDK{Version: c.JDK.Version, Vendor: c.JDK.Vendor}, Scalac: c.Scala,
+		Gradle: c.Gradle, Unconfined: c.Unconfined}
 	if c.SkipUnpatched {
 		d.External.Proof = "skipped"
 	}
@@ -135,6 +142,10 @@ func readProvenance(data []byte) (Statement, error) {
 	}
 	// These are copied into other documents, so they must be plain words.
 	words := map[string]string{"the version of the builder": s.Tool(), "the version of the jdk": d.Internal.JDK.Version}
+	words["the commit"] = d.Internal.Commit
+	if g := d.Internal.Gradle; g != nil {
+		words["the version of Gradle"], words["the Gradle build"] = g.Version, g.Build
+	}
 	if d.External.With != nil {
 		words["the name of the patch"] = d.External.With.Name
 	}
@@ -151,6 +162,13 @@ var plainWord = regexp.MustCompile(`^[\w.+-]{0,255}$`)
 // Tool returns the version of the tool that made the bundle.
 func (s Statement) Tool() string {
 	return strings.TrimPrefix(s.Predicate.RunDetails.Builder.ID, builderPrefix)
+}
+
+// HasSourcesJars reports whether the bundle was built from Maven's sources jars.
+func (s Statement) HasSourcesJars() bool {
+	return slices.ContainsFunc(s.Predicate.BuildDefinition.ResolvedDependencies, func(r Resource) bool {
+		return strings.Contains(r.URI, "classifier=sources")
+	})
 }
 
 func writeJSON(v any) ([]byte, error) {

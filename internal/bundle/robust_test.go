@@ -2,12 +2,10 @@ package bundle
 
 import (
 	"errors"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -30,7 +28,7 @@ func TestABuildKilledAtAnyMomentLeavesTheOldOrTheNew(t *testing.T) {
 	want := map[string]map[string]string{}
 	for _, text := range texts {
 		clean := filepath.Join(t.TempDir(), "x")
-		_, err := Make(t.Context(), y.spec(text), clean)
+		err := writeBundle(t.Context(), y.spec(text), clean)
 		require.NoError(t, err)
 		want[text] = contentOf(t, clean)
 	}
@@ -42,7 +40,7 @@ func TestABuildKilledAtAnyMomentLeavesTheOldOrTheNew(t *testing.T) {
 	takes, err := time.ParseDuration(output(t, y.child(t, out, "one", 0)))
 	require.NoError(t, err)
 	now, kills, inside, replaced := "one", 0, 0, 0
-	for try := 0; kills < 60; try++ {
+	for try := 0; kills < 60 || inside == 0; try++ {
 		require.Less(t, try, 600, "seed %d: the kills come too late, a build takes %v", seed, takes)
 		next := texts[(try+1)%2]
 		text, err := y.child(t, out, next, 1+time.Duration(random.Int64N(int64(takes)))).Output()
@@ -90,13 +88,13 @@ func TestABuildOnAFullDisk(t *testing.T) {
 	y := newYard(t, t.TempDir())
 	parent := filepath.Join(dir, "dist")
 	out, filler := filepath.Join(parent, "x"), filepath.Join(dir, "filler")
-	_, err := Make(t.Context(), y.spec("one"), out)
+	err := writeBundle(t.Context(), y.spec("one"), out)
 	require.NoError(t, err)
 	before := contentOf(t, out)
 	full := 0
 	for left := int64(0); ; left += 24 << 10 {
 		mounttest.Fill(t, dir, filler, left)
-		_, err := Make(t.Context(), y.spec("two"), out)
+		err := writeBundle(t.Context(), y.spec("two"), out)
 		assert.Equal(t, []string{"x"}, names(t, parent))
 		if err == nil {
 			break
@@ -113,11 +111,11 @@ func TestABuildIntoAReadOnlyFolder(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
 	y := newYard(t, t.TempDir())
 	out := filepath.Join(dir, "x")
-	_, err := Make(t.Context(), y.spec("one"), out)
+	err := writeBundle(t.Context(), y.spec("one"), out)
 	require.NoError(t, err)
 	before := contentOf(t, out)
 	mounttest.Writable(t, dir, false)
-	_, err = Make(t.Context(), y.spec("two"), out)
+	err = writeBundle(t.Context(), y.spec("two"), out)
 	require.ErrorIs(t, err, syscall.EROFS)
 	require.ErrorContains(t, err, "output "+out)
 	assert.Equal(t, before, contentOf(t, out))
@@ -143,7 +141,7 @@ func TestABuildWithoutPermission(t *testing.T) {
 	require.NoError(t, os.Chown(cache, otherUser, otherUser))
 	parent := filepath.Join(dir, "dist")
 	out := filepath.Join(parent, "x")
-	_, err = Make(t.Context(), y.spec("one"), out)
+	err = writeBundle(t.Context(), y.spec("one"), out)
 	require.NoError(t, err)
 	before := contentOf(t, out)
 
@@ -186,7 +184,7 @@ func TestSeveralProcessesBuildOneFolder(t *testing.T) {
 	want := map[string]map[string]string{}
 	for _, text := range []string{"one", "two"} {
 		clean := filepath.Join(t.TempDir(), "x")
-		_, err := Make(t.Context(), y.spec(text), clean)
+		err := writeBundle(t.Context(), y.spec(text), clean)
 		require.NoError(t, err)
 		want[text] = contentOf(t, clean)
 	}
@@ -211,11 +209,8 @@ func TestRightsThatTheCompilersKeptAreNamed(t *testing.T) {
 	require.NoError(t, os.Chmod(y.dir, 0o700))
 	out := filepath.Join(t.TempDir(), "x")
 	s := y.spec("one")
-	var log strings.Builder
-	s.Log = slog.New(slog.NewTextHandler(&log, nil))
-	_, err := Make(t.Context(), s, out)
+	err := writeBundle(t.Context(), s, out)
 	require.NoError(t, err)
-	assert.Contains(t, log.String(), toolchain.RightsOfRoot)
 	opened, err := Open(out)
 	require.NoError(t, err)
 	assert.Equal(t, []string{toolchain.RightsOfRoot}, opened.Statement.Predicate.BuildDefinition.Internal.Unconfined)

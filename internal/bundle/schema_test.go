@@ -99,10 +99,11 @@ func TestEachDocumentIsValidByItsOwnSchema(t *testing.T) {
 	for name, foreign := range map[string]bool{"our hooks": false, "somebody else's patch": true} {
 		t.Run(name, func(t *testing.T) {
 			s := y.spec("one")
-			s.Foreign, s.SignKey = foreign, key
+			s.Foreign = foreign
 			dir := filepath.Join(t.TempDir(), "x")
-			_, err := Make(t.Context(), s, dir)
+			rendered, err := render(t.Context(), s)
 			require.NoError(t, err)
+			require.NoError(t, Write(t.Context(), dir, rendered, key))
 			files := contentOf(t, dir)
 			assert.Empty(t, wrong(t, parts, []byte(files[SBOMFile])))
 			assert.Empty(t, wrong(t, provenance, []byte(files[ProvenanceFile])))

@@ -14,11 +14,11 @@ import (
 )
 
 // made makes a bundle, and returns what it was made from.
-func made(t *testing.T) (Spec, *Checked) {
+func made(t *testing.T) (Contents, *Checked) {
 	t.Helper()
 	s := newYard(t, t.TempDir()).spec("one")
 	dir := filepath.Join(t.TempDir(), "x")
-	_, err := Make(t.Context(), s, dir)
+	err := writeBundle(t.Context(), s, dir)
 	require.NoError(t, err)
 	b, err := Open(dir)
 	require.NoError(t, err)
@@ -27,9 +27,9 @@ func made(t *testing.T) (Spec, *Checked) {
 
 func TestABundleIsBuiltAgain(t *testing.T) {
 	s, b := made(t)
-	require.NoError(t, Verify(t.Context(), s, b, t.TempDir()))
+	require.NoError(t, reproduce(t, s, b))
 	s.JDK.Version = "17.0.99"
-	require.NoError(t, Verify(t.Context(), s, b, t.TempDir()), "with another JDK that writes the same classes")
+	require.NoError(t, reproduce(t, s, b), "with another JDK that writes the same classes")
 }
 
 // Who forges a file can write sums and signatures of his own, so that these are left out here.
@@ -47,7 +47,7 @@ func TestEveryForgedFileIsFound(t *testing.T) {
 		if content == nil {
 			delete(b.Files, name)
 		}
-		return Verify(t.Context(), s, b, t.TempDir())
+		return reproduce(t, s, b)
 	}
 	for name, text := range genuine {
 		for what, content := range map[string][]byte{"longer": append(bytes.Clone(text), '\n'), "shorter": text[:len(text)/2], "missing": nil} {
@@ -64,14 +64,22 @@ func TestEveryForgedFileIsFound(t *testing.T) {
 
 // Verify proves a bundle even if its builder did not. The documents still say what was done then, and with which JDK.
 func TestDocumentsDescribeTheMachineThatBuilt(t *testing.T) {
-	v := &proof.Verdict{Toolchain: []build.Toolchain{{Javac: "javac 17.0.99"}}}
 	c := contents()
-	assert.Same(t, v, c.asClaimed(v), "a new bundle")
-	c.claimed = &Statement{}
-	d := &c.claimed.Predicate.BuildDefinition
+	c.Verdict = &proof.Verdict{Toolchain: []build.Toolchain{{Javac: "javac 17.0.99"}}}
+	var claimed Statement
+	d := &claimed.Predicate.BuildDefinition
 	d.External.Proof, d.Internal.JDK.Version = "proven", "17.0.1"
-	assert.Equal(t, "javac 17.0.1", c.asClaimed(v).Toolchain[0].Javac)
-	assert.Equal(t, "javac 17.0.99", v.Toolchain[0].Javac)
+	c.AdoptMachine(claimed)
+	assert.Equal(t, "javac 17.0.1", c.Verdict.Toolchain[0].Javac)
 	d.External.Proof = "skipped"
-	assert.Nil(t, c.asClaimed(v))
+	c.AdoptMachine(claimed)
+	assert.Nil(t, c.Verdict)
+}
+
+func reproduce(t *testing.T, c Contents, b *Checked) error {
+	t.Helper()
+	c.AdoptMachine(b.Statement)
+	want, err := render(t.Context(), c)
+	require.NoError(t, err)
+	return Compare(want, b.Files)
 }

@@ -61,12 +61,15 @@ func childBuilds() int {
 		panic(err)
 	}
 	y := yard{os.Getenv(childYard)}
-	s := y.spec(os.Getenv(childText))
+	files, err := render(context.Background(), y.spec(os.Getenv(childText)))
+	if err != nil {
+		panic(err)
+	}
 	began := time.Now()
 	if after > 0 {
 		time.AfterFunc(after, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
 	}
-	if _, err := Make(context.Background(), s, os.Getenv(childOut)); err != nil {
+	if err := Write(context.Background(), os.Getenv(childOut), files, ""); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -122,7 +125,7 @@ func newYard(t *testing.T, dir string) yard {
 }
 
 // spec is a build whose every file depends on text.
-func (y yard) spec(text string) Spec {
+func (y yard) spec(text string) Contents {
 	var closure []maven.Artifact
 	for _, name := range []string{"kafka-metadata", "kafka_2.13"} {
 		path := filepath.Join(y.dir, name+"-4.1.0.jar")
@@ -138,11 +141,11 @@ func (y yard) spec(text string) Spec {
 	if err != nil {
 		panic(err)
 	}
-	return Spec{Inputs: build.Inputs{
+	return Contents{Inputs: build.Inputs{
 		Target: release.Target{Release: release.Release{Version: semver.MustParse("4.1.0"), ClassRelease: 17, Modes: []release.Mode{release.KRaft}, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
 		Tree:   tree, Classpath: closure, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
 		JDK: toolchain.JDK{Home: filepath.Join(y.dir, "jdk"), Version: "17.0.0"},
-	}, Diff: diff, Tool: text}
+	}, Diff: diff, HookDigest: digest(diff), Tool: text}
 }
 
 // child is a build in a process of its own.
@@ -177,4 +180,30 @@ func names(t *testing.T, dir string) []string {
 		list = append(list, e.Name())
 	}
 	return list
+}
+
+// render compiles c with the fake JDK and returns the files of its bundle.
+func render(ctx context.Context, c Contents) (map[string][]byte, error) {
+	result, err := build.Direct{}.Compile(ctx, c.Inputs)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "jars-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	c.Unconfined = result.Unconfined
+	if err := c.RepackJars(result.Modules, dir); err != nil {
+		return nil, err
+	}
+	return c.Render()
+}
+
+func writeBundle(ctx context.Context, c Contents, dir string) error {
+	files, err := render(ctx, c)
+	if err != nil {
+		return err
+	}
+	return Write(ctx, dir, files, "")
 }

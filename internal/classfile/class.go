@@ -258,3 +258,13 @@ func generatedStem(name string) string {
 	}
 	return ""
 }
+
+// SourceFile returns the name of the file that a class was compiled from, such as "Partition.scala" (JVMS 4.7.10).
+// It is empty if the class has no such attribute. Malformed data is an error.
+func SourceFile(data []byte) (string, error) {
+	c, err := parse(data)
+	if err != nil {
+		return "", err
+	}
+	return c.source, nil
+}

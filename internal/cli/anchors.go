@@ -15,9 +15,11 @@ import (
 
 	"observer-patch/internal/exit"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/release"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/source"
+	"observer-patch/internal/upstream"
 )
 
 func newAnchorsCommand(env *Env) *cobra.Command {
@@ -67,15 +69,12 @@ func (s *explainFlags) run(ctx context.Context, env *Env) error {
 	if (s.ref == "") == (len(s.sel.versions) == 0) || len(s.sel.versions) > 1 || s.ref != "" && s.src.dir != "" {
 		return exit.With(exit.Usage, errors.New("expected --version with one release, or --ref without --dir"))
 	}
-	u, err := newUpstream(env, &s.src, nil)
+	p, err := s.src.newPipeline(env)
 	if err != nil {
 		return err
 	}
-	known, err := newUpstream(env, &sourceFlags{gitURL: s.src.gitURL, offline: s.src.offline}, nil)
-	if err != nil {
-		return err
-	}
-	tree, targets, err := s.open(ctx, u)
+	known := func(ctx context.Context, r release.Release) (*source.Tree, error) { return p.Upstream.Fetch(ctx, r) }
+	tree, targets, err := s.open(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -83,16 +82,16 @@ func (s *explainFlags) run(ctx context.Context, env *Env) error {
 	drifts := []sentinel.Drift{}
 	var text strings.Builder
 	for _, t := range targets {
-		p, err := patch.Make(tree.FS, u.catalog, t)
+		plan, err := patch.Make(tree.FS, p.Catalog, t)
 		if err != nil {
 			return err
 		}
-		for _, m := range p.Misses {
+		for _, m := range plan.Misses {
 			if seen[m.Pos] || len(s.hooks) > 0 && !slices.Contains(s.hooks, m.Hook) {
 				continue
 			}
 			seen[m.Pos] = true
-			e, err := sentinel.Explain(ctx, u.matrix, u.catalog, known.releaseTree, tree.FS, t, m)
+			e, err := sentinel.Explain(ctx, p.Upstream.Matrix, p.Catalog, known, tree.FS, t, m)
 			if err != nil {
 				return err
 			}
@@ -111,24 +110,24 @@ func (s *explainFlags) run(ctx context.Context, env *Env) error {
 }
 
 // open returns the tree that the flags name, and the targets to make of it.
-func (s *explainFlags) open(ctx context.Context, u *upstream) (*source.Tree, []release.Target, error) {
+func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, []release.Target, error) {
 	if s.ref == "" {
-		targets, err := s.sel.targets(u.matrix)
+		targets, err := s.sel.targets(p.Upstream.Matrix)
 		if err != nil {
 			return nil, nil, err
 		}
-		tree, err := u.releaseTree(ctx, targets[0].Release)
+		tree, err := p.Sources(ctx, targets[0].Release)
 		return tree, targets, err
 	}
-	list, err := u.findRefs(ctx, []string{s.ref})
+	list, err := sentinel.FindNewcomers(ctx, p.Upstream, []string{s.ref})
 	if err != nil {
 		return nil, nil, err
 	}
-	tree, err := u.newcomerTree(ctx, &list[0])
+	tree, err := list[0].Sources(ctx, p.Upstream)
 	if err != nil {
 		return nil, nil, err
 	}
-	as, err := list[0].As(u.matrix)
+	as, err := list[0].As(p.Upstream.Matrix)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -171,25 +170,28 @@ patch's own files, add new ones, and change the code between an OBSERVER PATCH c
 
 Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch, undo that
 patch first: 'patch -R -p1 <fix.diff' in the tree.`,
-		Example: `  observer-patch --data . apply 4.1.0 --out patched
+		Example: `  observer-patch --data . apply 4.1.0 --no-build --source maven --out patched
   observer-patch --data . anchors import 4.1.0 --from patched/source`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if env.DataDir == "" || from == "" {
 				return exit.With(exit.Usage, errors.New("expected --data with the folder to change, and --from with the patched tree"))
 			}
-			u, err := newUpstream(env, &src, &sel)
+			p, targets, err := src.open(env, &sel)
 			if err != nil {
 				return err
 			}
-			if len(u.targets) != 1 {
+			if len(targets) != 1 {
 				return exit.With(exit.Usage, errors.New("--from is the tree of one release and mode"))
 			}
-			edited, err := openTree(from)
+			edited, err := upstream.OpenDir(from)
 			if err != nil {
 				return err
 			}
-			return u.each(cmd.Context(), func(p planned) error {
-				changes, err := p.Import(p.tree.FS, edited.FS, env.Data)
+			return p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+				if err := b.Run(cmd.Context(), pipeline.Check); err != nil {
+					return err
+				}
+				changes, err := b.Plan.Import(b.Source.FS, edited.FS, env.Data)
 				if err != nil {
 					return exit.With(exit.Refused, err)
 				}

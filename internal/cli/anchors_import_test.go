@@ -54,7 +54,7 @@ func TestEditsOfAPatchedTreeBecomeHooks(t *testing.T) {
 			dir := t.TempDir()
 			data, first, second := filepath.Join(dir, "data"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
 			require.NoError(t, os.CopyFS(data, observerpatch.Data()))
-			works(t, "--data", data, "apply", c.release, "--mode", c.mode, "--out", first)
+			works(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", first)
 			tree := filepath.Join(first, "source")
 			before := contents(t, data)
 			assert.Empty(t, works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree))
@@ -80,7 +80,7 @@ func TestEditsOfAPatchedTreeBecomeHooks(t *testing.T) {
 			out := works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree)
 			assert.Contains(t, out, "patches/"+replicas)
 			require.NoError(t, os.Remove(filepath.Join(tree, "notes.txt")))
-			works(t, "--data", data, "apply", c.release, "--mode", c.mode, "--out", second)
+			works(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", second)
 			want, got := contents(t, tree), contents(t, filepath.Join(second, "source"))
 			require.Len(t, got, len(want))
 			for name := range want {
@@ -96,7 +96,7 @@ func TestOtherEditsOfAPatchedTreeAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	data, patched := filepath.Join(dir, "data"), filepath.Join(dir, "patched")
 	require.NoError(t, os.CopyFS(data, observerpatch.Data()))
-	works(t, "--data", data, "apply", "4.1.0", "--out", patched)
+	works(t, "--data", data, "apply", "--no-build", "--source", "maven", "4.1.0", "--out", patched)
 	before := contents(t, data)
 	for name, c := range map[string]struct {
 		file, pattern, by string

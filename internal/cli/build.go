@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,60 +10,48 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"observer-patch/internal/build"
 	"observer-patch/internal/bundle"
 	"observer-patch/internal/exit"
-	"observer-patch/internal/patch"
-	"observer-patch/internal/release"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/gradle"
 )
 
-// compilerFlags choose what compiles.
-type compilerFlags struct {
-	jdk    string
-	anyJDK bool
-	// recorded is the JDK version in the provenance of the bundle being verified.
-	recorded string
-}
-
-func (c *compilerFlags) flags(f *pflag.FlagSet) {
-	f.StringVar(&c.jdk, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
-	f.BoolVar(&c.anyJDK, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")
-}
-
+// buildFlags are the options of build and apply, which run the same pipeline.
 type buildFlags struct {
 	sel      selection
 	src      sourceFlags
 	compiler compilerFlags
 	format   format
 	out      string
-	file     string
 	sign     string
-	noProof  bool
 	dryRun   bool
-	lockTo   string
+
+	// build only
+	noProof bool
+	lockTo  string
+
+	// apply only
+	apply   bool
+	gradle  string
+	noBuild bool
 }
 
-// built is one line of build's output.
-type built struct {
-	Target string       `json:"target"`
-	Out    string       `json:"out,omitempty"`
-	Jars   []bundle.Jar `json:"jars"`
-	// Proof is the weakest likeness of the unpatched rebuild, or "skipped".
-	Proof string `json:"proof"`
-	JDK   string `json:"jdk"`
-	// Inputs are the release's own files: sources, libraries and the Scala compiler.
-	Inputs inputs `json:"inputs"`
-	// Untested means that versions.yaml does not have the release.
-	Untested bool `json:"untested,omitempty"`
-	// With is the file of --with-patch.
-	With string `json:"with,omitempty"`
-	patch.Summary
+func (o *buildFlags) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	o.sel.of(cmd)
+	o.src.flags(f)
+	o.src.withFlag(f)
+	o.compiler.flags(f)
+	o.format.flag(cmd)
+	f.StringVar(&o.out, "out", "", `output directory (default "dist")`)
+	f.StringVar(&o.src.only, "only-patch", "", "apply the unified diff in this `file` instead of the observer patch")
+	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
+	f.BoolVar(&o.dryRun, "dry-run", false, "check the sources, anchors and JDK, but compile and write nothing")
 }
 
 func newBuildCommand(env *Env) *cobra.Command {
-	var b buildFlags
+	var o buildFlags
 	cmd := &cobra.Command{
 		Use:   "build VERSION",
 		Short: "Build patched jars, and prove that only the patch differs",
@@ -78,147 +67,122 @@ The exit code is 4 if the proof fails or the result differs from outputs.lock.`,
 		Example: `  observer-patch build 4.1.0
   observer-patch build '>=3.7,<4' --scala all --sign release_key
   observer-patch build 4.1.0 --with-patch fix.diff`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := b.run(cmd.Context(), env)
-			if cmd.Context().Err() != nil && len(rows) == 0 {
-				fmt.Fprintln(env.Err, "No bundle was written.")
-			}
-			if b.format != "table" && len(rows) > 0 {
-				_, perr := b.format.encode(env.Out, rows)
-				err = errors.Join(err, perr)
-			}
-			return err
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
 	}
+	o.flags(cmd)
 	f := cmd.Flags()
-	b.sel.of(cmd)
-	b.src.flags(f)
-	b.src.withFlag(f)
-	b.compiler.flags(f)
-	b.format.flag(cmd)
-	f.StringVar(&b.out, "out", "dist", "folder for the bundles, <target>/ each")
-	f.StringVar(&b.file, "only-patch", "", "use this unified diff instead of this tool's own patch; the bundle is OUT/<release>-<mode>-patch/")
-	f.StringVar(&b.sign, "sign", "", "sign SHA256SUMS with this ssh key")
-	f.BoolVar(&b.noProof, "no-proof", false, "skip the proof; the bundle and its provenance record this")
-	f.BoolVar(&b.dryRun, "dry-run", false, "find the hooks and print what would be built, but compile and write nothing")
-	f.StringVar(&b.lockTo, "update-outputs-lock", "", "write the digests of the results into this file (outputs.lock) instead of comparing")
+	f.BoolVar(&o.noProof, "no-proof", false, "skip the proof; the bundle and its provenance record this")
+	f.StringVar(&o.lockTo, "update-outputs-lock", "", "write the digests of the jars to this `file` instead of comparing")
 	return cmd
 }
 
-func (b *buildFlags) run(ctx context.Context, env *Env) ([]built, error) {
-	if err := b.src.onlyWith(b.file); err != nil {
-		return nil, err
+func (o *buildFlags) run(ctx context.Context, env *Env) error {
+	if _, err := os.Stat(o.sign); o.sign != "" && err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--sign %s: there is no such key file", o.sign))
 	}
-	if b.sign != "" {
-		if _, err := os.Stat(b.sign); err != nil {
-			return nil, exit.With(exit.Usage, fmt.Errorf("--sign %s: there is no such key file", b.sign))
-		}
-	}
-	data := env.Data
-	if b.lockTo != "" {
-		data = os.DirFS(filepath.Dir(b.lockTo))
-	}
-	outputs, err := bundle.ReadOutputs(data)
+	p, targets, err := o.src.open(env, &o.sel)
 	if err != nil {
-		return nil, err
-	}
-	u, err := newUpstream(env, &b.src, &b.sel)
-	if err != nil {
-		return nil, err
-	}
-	var rows []built
-	err = u.each(ctx, func(p planned) error {
-		row, err := b.build(ctx, u, p, outputs)
-		if err == nil {
-			rows = append(rows, row)
-		}
 		return err
+	}
+	p.JDK, p.SkipProof, p.CacheUnpatched = o.compiler.Want, o.noProof, true
+	if o.lockTo == "" {
+		if p.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
+			return err
+		}
+	}
+	screen := &buildScreen{w: env.Out, progress: progress{w: env.Err}, flags: o, several: len(targets) > 1}
+	if o.format != "table" {
+		screen.w = io.Discard
+	}
+
+	var results []buildResult
+	err = p.ForEach(ctx, targets, func(b *pipeline.Build) error {
+		paths := o.outputPaths(b.Name(), len(targets))
+		if err := o.runStages(ctx, b, paths, screen); err != nil {
+			return err
+		}
+		if o.dryRun {
+			paths = outputPaths{}
+		}
+		if err := o.publish(ctx, b, paths); err != nil {
+			return err
+		}
+		results = append(results, newBuildResult(b, paths, o.src.with))
+		return screen.printOutputs(b, paths)
 	})
-	return rows, err
-}
-
-// build makes the bundle of one target, and prints each step when it is done.
-func (b *buildFlags) build(ctx context.Context, u *upstream, p planned, outputs bundle.Outputs) (built, error) {
-	s, name, err := b.spec(u, p)
-	if err != nil {
-		return built{}, err
-	}
-	out := u.env.Out
-	if b.format != "table" {
-		out = io.Discard
-	}
-	fmt.Fprintf(out, "Kafka %s (%s, Scala %s)\n", p.Target.Release, modeNames[p.Target.Mode], p.Target.Scala)
-	if err := u.prepare(ctx, &s, &b.compiler); err != nil {
-		return built{}, err
-	}
-	row := built{Target: name, Summary: s.Tree.Summary(), JDK: s.JDK.Version, Proof: "skipped", Untested: p.Target.Release.Status == release.Untested, With: b.src.with,
-		Inputs: countInputs(s.Sources, s.Classpath, s.Scalac)}
-	writeStep(out, "✓", "sources and libraries", fmt.Sprintf("%d files, %d MB", row.Inputs.Files, row.Inputs.Bytes>>20))
-	writeStep(out, "✓", "patch", addedLines(row.Summary))
-	if s.Foreign {
-		writeStep(out, "!", "other patch", b.file+" replaces this tool's patch: brokers have observers only if it adds them")
-	}
-	if b.dryRun {
-		_, err := fmt.Fprint(out, "\nNothing was compiled or written (--dry-run).\n")
-		return row, err
-	}
-	s.Kept = filepath.Join(u.maven.Cache.Root(), "unpatched")
-	s.Compiled = func() {
-		writeStep(out, "✓", "compiled", fmt.Sprintf("javac %s, scalac %s", s.JDK.Version, s.Scala))
-	}
-	if b.lockTo == "" {
-		s.Outputs = outputs
-	}
-	row.Out = filepath.Join(b.out, name)
-	made, err := bundle.Make(ctx, s, row.Out)
-	if err != nil {
-		return row, fmt.Errorf("%s: %w", name, hinted(p.Plan, err))
-	}
-	row.Jars = made.Jars
-	if made.Verdict != nil {
-		row.Proof = made.Verdict.Level.String()
-	}
-	if err := writeBuilt(out, row, p.Target.Release, len(u.targets) > 1); err != nil {
-		return row, err
-	}
-	if b.lockTo != "" && !s.Foreign && s.Theirs == nil {
-		// Written after each target: an interrupted matrix keeps what it has found.
-		outputs.Put(name, made.Locked)
-		err = outputs.Write(b.lockTo)
-	}
-	return row, err
-}
-
-// spec returns what a target's bundle is made from, without artifacts and JDK, and the name of its folder.
-func (b *buildFlags) spec(u *upstream, p planned) (s bundle.Spec, name string, err error) {
-	s = bundle.Spec{Inputs: build.Inputs{Target: p.Target, Tree: p.Tree, Upstream: p.tree.FS, SkipUnpatched: b.noProof},
-		Theirs: p.Theirs, Sources: p.tree.Jars, Tool: u.env.Version, SignKey: b.sign}
-	if b.file == "" {
-		s.Diff, err = diffText(u.env.Version, p.Plan)
-		return s, p.name(), err
-	}
-	if s.Diff, err = os.ReadFile(b.file); err != nil {
-		return s, "", err
-	}
-	if s.Tree, err = patch.ApplyDiff(p.tree.FS, s.Diff); err != nil {
-		return s, "", fmt.Errorf("%s: %w", b.file, err)
-	}
-	s.Foreign = true
-	return s, p.Target.String() + "-patch", nil
-}
-
-// hinted adds to compiler messages where the hook's own text is kept.
-func hinted(p *patch.Plan, err error) error {
-	var failed *build.Failed
-	if !errors.As(err, &failed) {
+	if len(results) == 0 {
+		if ctx.Err() != nil {
+			fmt.Fprintln(env.Err, "No bundle was written.")
+		}
 		return err
 	}
-	for i, n := range failed.News {
-		for _, l := range p.Located {
-			if l.Hook == n.Owner && l.Path == n.Path {
-				failed.News[i].Hint = l.Pos
-			}
+	_, printErr := o.format.encode(env.Out, results)
+	return errors.Join(err, printErr)
+}
+
+// outputPaths names the outputs of one target. Those that the command does not write are empty.
+type outputPaths struct {
+	Bundle    string `json:"out,omitempty"`
+	Tree      string `json:"tree,omitempty"`
+	GradleLog string `json:"gradleLog,omitempty"`
+}
+
+func (o *buildFlags) outputPaths(name string, targets int) outputPaths {
+	base := filepath.Join(cmp.Or(o.out, "dist"), name)
+	switch {
+	case !o.apply:
+		return outputPaths{Bundle: base}
+	case !o.noBuild:
+		return outputPaths{Bundle: base, Tree: base + "-source", GradleLog: base + "-gradle.log"}
+	case targets == 1 && o.out != "":
+		return outputPaths{Tree: o.out}
+	}
+	return outputPaths{Tree: base + "-source"}
+}
+
+// runStages runs the pipeline and prints each stage when it is done. Unusable outputs are refused first.
+func (o *buildFlags) runStages(ctx context.Context, b *pipeline.Build, paths outputPaths, screen *buildScreen) error {
+	if paths.Tree != "" {
+		if err := pipeline.CheckTreeDir(paths.Tree); err != nil {
+			return err
 		}
 	}
-	return err
+	if paths.Bundle != "" {
+		if err := bundle.CheckDir(paths.Bundle); err != nil {
+			return err
+		}
+	}
+	if o.apply {
+		b.UseGradle(gradle.Options{Path: o.gradle, LogFile: paths.GradleLog, Progress: screen.showTask})
+	}
+	last := pipeline.Bundle
+	if o.noBuild {
+		last = pipeline.Apply
+	} else if o.dryRun {
+		last = pipeline.Resolve
+	}
+	for stage := pipeline.Source; stage <= last; stage++ {
+		err := b.Run(ctx, stage)
+		if screen.progress.end(); err != nil {
+			return err
+		}
+		screen.printStage(b, stage)
+	}
+	return nil
+}
+
+// publish writes the bundle last, so that its presence means success.
+func (o *buildFlags) publish(ctx context.Context, b *pipeline.Build, paths outputPaths) error {
+	if paths.Tree != "" {
+		if err := b.WriteTree(ctx, paths.Tree); err != nil {
+			return err
+		}
+	}
+	if paths.Bundle == "" {
+		return nil
+	}
+	if err := b.WriteBundle(ctx, paths.Bundle, o.sign); err != nil || o.lockTo == "" {
+		return err
+	}
+	return b.LockOutputs(o.lockTo)
 }

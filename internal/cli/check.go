@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/anchor"
 	"observer-patch/internal/operate"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
 )
 
 // found is one line of check's output: a place of a hook in a target.
@@ -42,21 +43,24 @@ most similar lines. The exit code is then 3.`,
   observer-patch check 4.1.0 --verbose
   observer-patch check 4.1.0 --dir TREE`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := newUpstream(env, &src, &sel)
+			p, targets, err := src.open(env, &sel)
 			if err != nil {
 				return err
 			}
 			rows := []found{}
 			var plans []*patch.Plan
-			misses := u.each(cmd.Context(), func(p planned) error {
-				rows, plans = append(rows, foundIn(p.Plan)...), append(plans, p.Plan)
-				return p.Err()
+			misses := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+				err := b.Run(cmd.Context(), pipeline.Check)
+				if b.Plan != nil {
+					rows, plans = append(rows, foundIn(b.Plan)...), append(plans, b.Plan)
+				}
+				return err
 			})
 			if out != "table" || verbose {
 				err = printRows(env.Out, out, rows, table.Row{"target", "hook", "count", "file", "line"}, found.row)
 			}
 			if out == "table" && err == nil {
-				err = writeChecked(env.Out, plans, len(u.targets))
+				err = writeChecked(env.Out, plans, len(targets))
 			}
 			return errors.Join(misses, err)
 		},

@@ -56,7 +56,7 @@ func dataWithoutCommits(t *testing.T) string {
 }
 
 // repository makes a git repository of a folder, with the tag and another one that must not be cloned.
-func repository(t *testing.T, dir, tag string) {
+func repository(t *testing.T, dir, tag string) (commit string) {
 	t.Helper()
 	repo, err := git.PlainInit(dir, false)
 	require.NoError(t, err)
@@ -72,6 +72,7 @@ func repository(t *testing.T, dir, tag string) {
 	require.NoError(t, err)
 	_, err = repo.CreateTag(tag, head, &git.CreateTagOptions{Tagger: who, Message: tag})
 	require.NoError(t, err)
+	return head.String()
 }
 
 // The sources of these releases come through the tool from the published jars.
@@ -84,7 +85,7 @@ func TestAllSourcesGiveTheSameFilesAndTheSameDiff(t *testing.T) {
 			in := func(name string) string { return filepath.Join(work, name) }
 			full := []string{"--version", version}
 			upstream := unpatched(t, version)
-			works(t, append([]string{"apply", "-o", "json", "--out", in("patched")}, full...)...)
+			works(t, append([]string{"apply", "--no-build", "--source", "maven", "-o", "json", "--out", in("patched")}, full...)...)
 			repository(t, upstream, version)
 			url := "file://" + upstream
 
@@ -105,7 +106,7 @@ func TestAllSourcesGiveTheSameFilesAndTheSameDiff(t *testing.T) {
 			assertShallow(t, cache)
 			takenByRealPrograms(t, upstream, want)
 
-			works(t, append([]string{"apply", "--git-url", url, "--data", data, "--out", in("fromgit")}, full...)...)
+			works(t, append([]string{"apply", "--no-build", "--git-url", url, "--data", data, "--out", in("fromgit")}, full...)...)
 			assert.Equal(t, contents(t, in("patched/source")), contents(t, in("fromgit/source")))
 		})
 	}

@@ -41,18 +41,18 @@ they are built first.`,
 
 func runDemo(ctx context.Context, env *Env, version, events string) error {
 	l := labFlags{sel: selection{versions: []string{version}}, dist: "dist"}
-	u, err := newUpstream(env, &sourceFlags{}, &l.sel)
+	u, targets, err := new(sourceFlags).open(env, &l.sel)
 	if err != nil {
 		return err
 	}
-	t, mode := u.targets[0], u.targets[0].Mode
+	t, mode := targets[0], targets[0].Mode
 	if mode == release.Both {
 		mode = release.KRaft
 	}
 	if _, err := os.Stat(filepath.Join(l.dist, t.String())); errors.Is(err, os.ErrNotExist) {
 		fmt.Fprintf(env.Out, "Building the jars of Kafka %s first. This takes a minute or two.\n", t.Release)
 		b := buildFlags{sel: l.sel, out: l.dist}
-		if _, err := b.run(ctx, env); err != nil {
+		if err := b.run(ctx, env); err != nil {
 			return err
 		}
 	}

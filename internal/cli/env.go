@@ -9,8 +9,6 @@ import (
 	"log/slog"
 
 	"observer-patch/internal/anchor"
-	"observer-patch/internal/cache"
-	"observer-patch/internal/maven"
 	"observer-patch/internal/release"
 )
 
@@ -36,31 +34,10 @@ func (e *Env) matrix() (*release.Matrix, error) {
 	return release.ReadMatrix(text, "versions.yaml")
 }
 
-func (e *Env) lock() (*release.Lock, error) {
-	text, err := fs.ReadFile(e.Data, "versions.lock")
-	if err != nil {
-		return nil, err
-	}
-	return release.ReadLock(text, "versions.lock")
-}
-
 func (e *Env) catalog() (*anchor.Catalog, error) {
 	c, err := anchor.ReadCatalog(e.Data)
 	if err != nil {
 		err = fmt.Errorf("the catalog of hooks has mistakes:\n%w", err)
 	}
 	return c, err
-}
-
-// resolver returns what finds artifacts in the user's cache, in the local Maven repository, and with mvn.
-func (e *Env) resolver(offline bool) (*maven.Resolver, error) {
-	dir, err := cache.Dir()
-	if err != nil {
-		return nil, err
-	}
-	c, err := cache.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	return &maven.Resolver{Cache: c, Repositories: maven.LocalRepositories(), Offline: offline, Progress: e.Err, Log: e.Log}, nil
 }

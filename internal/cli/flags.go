@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,13 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/build"
 	"observer-patch/internal/exit"
-	"observer-patch/internal/maven"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/toolchain"
+	"observer-patch/internal/upstream"
 )
 
 // selection are the flags that choose targets: --version, --mode, --scala.
@@ -59,28 +57,33 @@ func (s *selection) targets(m *release.Matrix) ([]release.Target, error) {
 // shortVersion is a range that looks like one release.
 var shortVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
 
-// sourceFlags are the flags that select where upstream's files come from: a folder, a repository, or by default the
-// published sources and, where there are none, upstream's own repository.
+// sourceFlags select where upstream's files come from, and which patches are applied to them.
 type sourceFlags struct {
 	gitURL, dir string
 	offline     bool
-	// with is the file of somebody's diff that is applied to the sources first, withName its name in the documents.
-	with, withName string
-	withText       []byte
+	// policy starts as the command's default; --source overrides it.
+	policy upstream.Policy
+	// with and only are the files of --with-patch and --only-patch.
+	with, only string
 }
 
-// upstreamURL is where upstream is developed.
-const upstreamURL = "https://github.com/apache/kafka.git"
-
 func (s *sourceFlags) flags(f *pflag.FlagSet) {
-	f.StringVar(&s.dir, "dir", "", "take upstream's sources from this folder; default: from Maven, or from the release's tag")
-	f.StringVar(&s.gitURL, "git-url", "", "take upstream's sources from the release's tag in this repository: a URL or a path")
+	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
+		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
+		if !ok {
+			return errors.New("expected git or maven")
+		}
+		s.policy = policy
+		return nil
+	})
+	f.StringVar(&s.dir, "dir", "", "take upstream's sources from this directory")
+	f.StringVar(&s.gitURL, "git-url", "", "clone the release's tag from this repository: a URL or a path")
 	f.BoolVar(&s.offline, "offline", false, "use only what is in the cache and the local Maven repository")
 }
 
-// withFlag adds --with-patch, for the commands that make the patch.
+// withFlag adds --with-patch.
 func (s *sourceFlags) withFlag(f *pflag.FlagSet) {
-	f.Func("with-patch", "also apply your own patch, a unified diff in this `file`; it is applied before this tool's patch", func(name string) error {
+	f.Func("with-patch", "apply the unified diff in this `file` before the observer patch", func(name string) error {
 		if s.with != "" {
 			return errors.New("it can be given only once; put all your changes into one diff")
 		}
@@ -89,52 +92,77 @@ func (s *sourceFlags) withFlag(f *pflag.FlagSet) {
 	})
 }
 
-// onlyWith returns an error if there are both --only-patch and --with-patch.
-func (s *sourceFlags) onlyWith(patch string) error {
-	if patch == "" || s.with == "" {
-		return nil
-	}
-	return exit.With(exit.Usage, errors.New("--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them"))
-}
-
-// repository returns the URL of upstream's repository.
-func (s *sourceFlags) repository() string { return cmp.Or(s.gitURL, upstreamURL) }
-
-// readWith reads the diff of --with-patch.
-func (s *sourceFlags) readWith() (err error) {
-	if s.with == "" {
-		return nil
-	}
-	s.withName = notWord.ReplaceAllString(filepath.Base(s.with), "-")
-	if s.withText, err = os.ReadFile(s.with); errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%s does not exist", s.with)
-	} else if errors.Is(err, syscall.EISDIR) {
-		err = fmt.Errorf("%s is a folder; expected a file with a unified diff", s.with)
-	}
+// open returns the pipeline that the flags configure, and the selected targets.
+func (s *sourceFlags) open(env *Env, sel *selection) (*pipeline.Pipeline, []release.Target, error) {
+	p, err := s.newPipeline(env)
 	if err != nil {
-		err = exit.With(exit.Usage, fmt.Errorf("--with-patch: %w", err))
+		return nil, nil, err
 	}
-	return err
+	targets, err := sel.targets(p.Upstream.Matrix)
+	return p, targets, err
 }
 
-// withSources returns the sources jars that --with-patch needs and this tool's patch does not.
-func (s *sourceFlags) withSources(r release.Release) (out []maven.Coordinates) {
-	for _, m := range build.ModulesIn(s.withText) {
-		if m != "core" && m != "metadata" {
-			c := maven.ModuleJar(r, build.ArtifactOf(m, r.Scala[0]))
-			c.Classifier = "sources"
-			out = append(out, c)
-		}
+func (s *sourceFlags) newPipeline(env *Env) (p *pipeline.Pipeline, err error) {
+	if s.with != "" && s.only != "" {
+		return nil, exit.With(exit.Usage,
+			errors.New("--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them"))
 	}
-	return out
+	p = &pipeline.Pipeline{Tool: env.Version, Log: env.Log}
+	if p.CustomPatch, err = readPatch("--only-patch", s.only); err != nil {
+		return nil, err
+	}
+	if p.ExtraPatch, err = readPatch("--with-patch", s.with); err != nil {
+		return nil, err
+	}
+	if p.ExtraPatch != nil { // its name becomes part of file names and documents
+		p.ExtraPatch.Name = notWord.ReplaceAllString(filepath.Base(s.with), "-")
+	}
+	if p.Catalog, err = env.catalog(); err != nil {
+		return nil, err
+	}
+	p.Upstream, err = s.newClient(env)
+	return p, err
+}
+
+func (s *sourceFlags) newClient(env *Env) (*upstream.Client, error) {
+	opts := upstream.Options{
+		Policy: s.policy, Dir: s.dir, GitURL: s.gitURL, Offline: s.offline, MavenProgress: env.Err, Log: env.Log,
+		OnFallback: func(reason error) {
+			fmt.Fprintf(env.Err, "git is unreachable (%s); using Maven's sources\n", printable(reason.Error()))
+		},
+	}
+	if s.gitURL != "" && s.policy == upstream.PreferMaven {
+		opts.Policy = upstream.OnlyGit
+	}
+	if isTerminal(env.Err) { // git's counter rewrites its line, which would clutter a log
+		opts.GitProgress = plainText{env.Err, "\r\n\t"}
+	}
+	return upstream.New(env.Data, opts)
 }
 
 var notWord = regexp.MustCompile(`[^\w.+-]+`)
 
-// plan returns the patch of a target, together with that of --with-patch.
-func (s *sourceFlags) plan(tree *source.Tree, c *anchor.Catalog, t release.Target) (*patch.Plan, error) {
-	if s.with == "" {
-		return patch.Make(tree.FS, c, t)
+// readPatch reads the diff that a flag names. It returns nil if the flag is not set.
+func readPatch(flag, file string) (*patch.Theirs, error) {
+	if file == "" {
+		return nil, nil
 	}
-	return patch.MakeWith(tree.FS, c, t, patch.Theirs{Name: s.withName, Text: s.withText})
+	text, err := os.ReadFile(file)
+	switch {
+	case err == nil:
+		return &patch.Theirs{Name: file, Text: text}, nil
+	case errors.Is(err, fs.ErrNotExist):
+		err = fmt.Errorf("%s does not exist", file)
+	case errors.Is(err, syscall.EISDIR):
+		err = fmt.Errorf("%s is a folder; expected a file with a unified diff", file)
+	}
+	return nil, exit.With(exit.Usage, fmt.Errorf("%s: %w", flag, err))
+}
+
+// compilerFlags choose the JDK.
+type compilerFlags struct{ toolchain.Want }
+
+func (c *compilerFlags) flags(f *pflag.FlagSet) {
+	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
+	f.BoolVar(&c.AnyVersion, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")
 }

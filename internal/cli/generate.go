@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,15 +13,14 @@ import (
 	"observer-patch/internal/operate"
 	"observer-patch/internal/outdir"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
 )
 
-// written is one line of generate's and apply's output.
+// written is one line of generate's output.
 type written struct {
 	Target string `json:"target"`
-	// Out is the file or folder; empty for a dry run.
+	// Out is the file.
 	Out string `json:"out,omitempty"`
-	// Whole is false for a tree that upstream's own build cannot run in.
-	Whole bool `json:"wholeTree"`
 	patch.Summary
 }
 
@@ -36,27 +34,26 @@ func newGenerateCommand(env *Env) *cobra.Command {
 		Short:   "Write the patch as a diff, for patch -p1 or git apply",
 		Example: "  observer-patch generate 4.1.0 --out 4.1.0.diff",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := newUpstream(env, &src, &sel)
+			p, targets, err := src.open(env, &sel)
 			if err != nil {
 				return err
 			}
 			var rows []written
-			err = u.each(cmd.Context(), func(p planned) error {
-				text, err := diffText(env.Version, p.Plan)
-				if err != nil {
+			err = p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+				if err := b.Run(cmd.Context(), pipeline.Apply); err != nil {
 					return err
 				}
-				file := filepath.Join(out, p.name()+".diff")
-				if len(u.targets) == 1 && filepath.Ext(out) == ".diff" {
+				file := filepath.Join(out, b.Name()+".diff")
+				if len(targets) == 1 && filepath.Ext(out) == ".diff" {
 					file = out
 				}
 				if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 					return err
 				}
-				if err := outdir.WriteFile(file, text); err != nil {
+				if err := outdir.WriteFile(file, b.Diff); err != nil {
 					return err
 				}
-				rows = append(rows, written{Target: p.name(), Out: file, Whole: p.tree.Whole, Summary: p.Tree.Summary()})
+				rows = append(rows, written{Target: b.Name(), Out: file, Summary: b.Tree.Summary()})
 				return nil
 			})
 			return errors.Join(err, printWritten(env, format, rows))
@@ -70,16 +67,6 @@ func newGenerateCommand(env *Env) *cobra.Command {
 	return cmd
 }
 
-// diffText returns the diff file of a plan as a version of this tool writes it, with its header. A plan with misses is an
-// error.
-func diffText(version string, p *patch.Plan) ([]byte, error) {
-	if err := p.Err(); err != nil {
-		return nil, err
-	}
-	text, err := p.Tree.Diff()
-	return append([]byte(p.Tree.Header(p.Target, version)), text...), err
-}
-
 // printWritten prints a line about the patch and the output of each target.
 func printWritten(env *Env, f format, rows []written) error {
 	if len(rows) == 0 {
@@ -89,13 +76,8 @@ func printWritten(env *Env, f format, rows []written) error {
 		return err
 	}
 	var out strings.Builder
-	partial := false
 	for _, r := range rows {
-		partial = partial || !r.Whole && r.Out != "" && filepath.Ext(r.Out) != ".diff"
-		fmt.Fprintf(&out, "✓ %-24s %s   %s\n", r.Target, addedLines(r.Summary), cmp.Or(r.Out, "(nothing was written)"))
-	}
-	if partial {
-		out.WriteString("\nGradle cannot build these sources: Maven has only a part of them. For the whole tree, add --dir or --git-url.\n")
+		fmt.Fprintf(&out, "✓ %-24s %s   %s\n", r.Target, addedLines(r.Summary), r.Out)
 	}
 	_, err := io.WriteString(env.Out, out.String())
 	return err

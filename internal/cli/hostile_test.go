@@ -27,8 +27,8 @@ func TestSourcesOfAnAttackerAreNotProven(t *testing.T) {
 
 	dist := t.TempDir()
 	code, out, errs := tool(t, t.Context(), "build", "4.1.0", "--dir", tree, "--out", dist)
-	assert.Equal(t, exit.Usage, code, out)
-	assert.Contains(t, errs, "nothing proves that "+tree+" has the sources of Kafka 4.1.0")
+	assert.Equal(t, exit.Proof, code, out)
+	assert.Contains(t, errs, file+" differs from the locked sources of Kafka 4.1.0")
 	if code == exit.Done {
 		code, out, _ = tool(t, t.Context(), "verify", filepath.Join(dist, "4.1.0-kraft"), "--dir", tree)
 		assert.NotEqual(t, exit.Done, code, out)

@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
 	"observer-patch/internal/outdir"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/release"
 	"observer-patch/internal/toolchain"
 )
@@ -138,13 +139,13 @@ func (l *labFlags) run(ctx context.Context, env *Env, ids []string) ([]labResult
 			scenarios = append(scenarios, s)
 		}
 	}
-	u, err := newUpstream(env, &sourceFlags{offline: l.offline}, &l.sel)
+	u, targets, err := (&sourceFlags{offline: l.offline}).open(env, &l.sel)
 	if err != nil {
 		return nil, err
 	}
 	var rows []labResult
 	bad := 0
-	for _, t := range u.targets {
+	for _, t := range targets {
 		modes := []release.Mode{t.Mode}
 		if t.Mode == release.Both {
 			modes = []release.Mode{release.ZK, release.KRaft}
@@ -170,7 +171,7 @@ func (l *labFlags) run(ctx context.Context, env *Env, ids []string) ([]labResult
 }
 
 // one runs one scenario on one release and mode.
-func (l *labFlags) one(ctx context.Context, u *upstream, t release.Target, mode release.Mode, s scenario.Scenario) (labResult, error) {
+func (l *labFlags) one(ctx context.Context, u *pipeline.Pipeline, t release.Target, mode release.Mode, s scenario.Scenario) (labResult, error) {
 	began := time.Now()
 	p := s.NewPlan(t.Release.String(), mode)
 	r := labResult{Leg: evidence.Leg(p), Scenario: s.ID}
@@ -180,11 +181,11 @@ func (l *labFlags) one(ctx context.Context, u *upstream, t release.Target, mode 
 			return r, nil
 		}
 	}
-	p.Machine, p.Commit, p.Seed, p.Seconds = machine(), u.env.Version, l.seed, l.seconds
+	p.Machine, p.Commit, p.Seed, p.Seconds = machine(), u.Tool, l.seed, l.seconds
 	if p.Seed == 0 {
 		p.Seed = rand.Uint64N(1 << 32)
 	}
-	opt := lab.Options{Out: l.out, Keep: l.keep, Log: u.env.Log}
+	opt := lab.Options{Out: l.out, Keep: l.keep, Log: u.Log}
 	var err error
 	if opt.Jars, err = l.jars(ctx, u, t, mode); err != nil {
 		return r, err
@@ -195,7 +196,7 @@ func (l *labFlags) one(ctx context.Context, u *upstream, t release.Target, mode 
 	}
 	opt.Java, p.Java = jdk.Tool("java"), "JDK "+jdk.Version
 	if p.Next != "" {
-		next, err := u.matrix.Target(p.Next, string(release.KRaft), l.sel.scala)
+		next, err := u.Upstream.Matrix.Target(p.Next, string(release.KRaft), l.sel.scala)
 		if err != nil {
 			return r, err
 		}
@@ -209,7 +210,7 @@ func (l *labFlags) one(ctx context.Context, u *upstream, t release.Target, mode 
 }
 
 // jars returns the class paths of a release: as it was published, and with the jars of its bundle.
-func (l *labFlags) jars(ctx context.Context, u *upstream, t release.Target, mode release.Mode) (jars lab.Jars, err error) {
+func (l *labFlags) jars(ctx context.Context, u *pipeline.Pipeline, t release.Target, mode release.Mode) (jars lab.Jars, err error) {
 	own, both := t, t
 	own.Mode, both.Mode = mode, release.Both
 	bundle := filepath.Join(l.dist, both.String()) // what 'build' makes for 3.x unless a mode is named
@@ -220,11 +221,7 @@ func (l *labFlags) jars(ctx context.Context, u *upstream, t release.Target, mode
 		return jars, exit.With(exit.Usage, fmt.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s", own, l.dist, t.Release, mode, l.dist))
 	}
 	// The jars of the release as it was published, with a logging library, in the locked order.
-	list, err := u.lock.Artifacts(t.Release.String(), "lab/"+t.Scala)
-	if err != nil {
-		return jars, err
-	}
-	artifacts, err := u.maven.Resolve(ctx, list)
+	artifacts, err := u.Upstream.Artifacts(ctx, t.Release, "lab/"+t.Scala)
 	if err != nil {
 		return jars, err
 	}
@@ -236,8 +233,8 @@ func (l *labFlags) jars(ctx context.Context, u *upstream, t release.Target, mode
 }
 
 // java finds the JDK that runs the nodes of a release for which there are jars.
-func (l *labFlags) java(u *upstream, t release.Target) (toolchain.JDK, error) {
-	locked := u.lock.Releases[t.Release.String()]
+func (l *labFlags) java(u *pipeline.Pipeline, t release.Target) (toolchain.JDK, error) {
+	locked := u.Upstream.Lock.Releases[t.Release.String()]
 	want := toolchain.Want{Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: l.jdk, AnyVersion: l.jdk != ""}
 	return toolchain.FindJDK(want)
 }

@@ -23,22 +23,19 @@ entries never change: if a published file has another digest than the locked one
 		Example: "  observer-patch lock --data .",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			m, err := env.matrix()
+			client, err := new(sourceFlags).newClient(env)
 			if err != nil {
 				return err
 			}
-			releases, err := m.Select(exprs...)
+			releases, err := client.Matrix.Select(exprs...)
 			if err != nil {
 				return err
 			}
 			if env.DataDir == "" {
 				return exit.With(exit.Usage, fmt.Errorf("lock writes versions.lock into a folder: name it with --data (the repository: --data .)"))
 			}
-			lock, err := env.lock()
-			if err != nil {
-				return err
-			}
-			resolver, err := env.resolver(false)
+			lock := client.Lock
+			resolver, err := client.Maven()
 			if err != nil {
 				return err
 			}

@@ -135,4 +135,5 @@ func (p *progress) end() {
 	if p.last != "" && isTerminal(p.w) {
 		fmt.Fprint(p.w, "\r\x1b[K")
 	}
+	p.last = ""
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -33,6 +34,9 @@ func Run(ctx context.Context, env *Env, args []string) int {
 		fmt.Fprintln(env.Err, "observer-patch: interrupted")
 	} else if err != nil && !errors.Is(err, errReported) {
 		fmt.Fprintf(env.Err, "observer-patch: %s\n", printable(err.Error()))
+		if errors.Is(err, syscall.ENOSPC) {
+			fmt.Fprintln(env.Err, "Free some space on that file system and run the command again.")
+		}
 	}
 	return exit.Code(err)
 }
@@ -225,7 +229,7 @@ type group struct {
 // groups lists all commands as the help page shows them.
 func groups(env *Env) []group {
 	return []group{
-		{"Build a patched Kafka", []*cobra.Command{newVersionsCommand(env), newBuildCommand(env), newApplyCommand(env), newGenerateCommand(env),
+		{"Build a patched Kafka", []*cobra.Command{newVersionsCommand(env), newApplyCommand(env), newBuildCommand(env), newGenerateCommand(env),
 			newVerifyCommand(env), newImageCommand(env)}},
 		{"Install it on hosts", []*cobra.Command{newInstallCommand(env), newRollbackCommand(env), newDoctorCommand(env)}},
 		{"Run a cluster", []*cobra.Command{newStatusCommand(env), newLagCommand(env), newPromoteCommand(env), newDemoteCommand(env),

@@ -16,6 +16,7 @@ import (
 
 	"observer-patch/internal/bundle"
 	"observer-patch/internal/exit"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/release"
 	"observer-patch/internal/sentinel"
 )
@@ -83,15 +84,15 @@ func (s *sentinelFlags) watch(ctx context.Context, env *Env, sel selection, shar
 	if err != nil {
 		return err
 	}
-	u, err := newUpstream(env, &s.src, &sel)
+	p, targets, err := s.src.open(env, &sel)
 	if err != nil {
 		return err
 	}
-	targets, err := sentinel.Shard(u.targets, shard)
+	targets, err = sentinel.Shard(targets, shard)
 	if err != nil {
 		return err
 	}
-	c := s.checker(u, steps)
+	c := s.checker(p, steps)
 	if c.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
 		return err
 	}
@@ -109,7 +110,7 @@ func (s *sentinelFlags) watch(ctx context.Context, env *Env, sel selection, shar
 		}
 	})
 	shown.end()
-	if err := errors.Join(err, os.RemoveAll(c.Work)); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := s.report(env, &r); err != nil {
@@ -130,11 +131,9 @@ func (s *sentinelFlags) check() ([]sentinel.Step, error) {
 }
 
 // checker takes targets through the steps.
-func (s *sentinelFlags) checker(u *upstream, steps []sentinel.Step) *sentinel.Checker {
-	return &sentinel.Checker{
-		Catalog: u.catalog, Steps: steps, Tool: u.env.Version, Work: filepath.Join(s.out, "work"), Open: u.releaseTree,
-		Prepare: func(ctx context.Context, spec *bundle.Spec) error { return u.prepare(ctx, spec, &s.compiler) },
-	}
+func (s *sentinelFlags) checker(p *pipeline.Pipeline, steps []sentinel.Step) *sentinel.Checker {
+	p.JDK = s.compiler.Want
+	return &sentinel.Checker{Pipeline: p, Steps: steps, Open: p.Sources}
 }
 
 // report writes the report's files and prints it.

@@ -43,7 +43,7 @@ func TestAPatchThatCannotGoInLeavesNothingBehind(t *testing.T) {
 			require.NoError(t, os.WriteFile(file, []byte(c.text), 0o644))
 			for _, command := range []string{"build", "apply", "generate"} {
 				out := filepath.Join(dir, "out")
-				code, _, errs := tool(t, t.Context(), command, "4.1.0", "--with-patch", file, "--out", out)
+				code, _, errs := tool(t, t.Context(), command, "4.1.0", "--source", "maven", "--with-patch", file, "--out", out)
 				assert.Equal(t, c.code, code, errs)
 				for _, w := range c.want {
 					assert.Contains(t, errs, w)

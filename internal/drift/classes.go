@@ -2,6 +2,7 @@ package drift
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"slices"
@@ -143,4 +144,22 @@ func methodsOf(jarPath, file string) (out map[string]methods, err error) {
 		slices.Sort(m.digests)
 	}
 	return out, nil
+}
+
+// Summary describes what upstream changed around the hooks.
+func (c Changes) Summary() string {
+	if len(c.Files) == 0 {
+		return fmt.Sprintf("Upstream changed none of the %d files that the patch changes since %s.", c.Of, c.Since)
+	}
+	text := fmt.Sprintf("Upstream changed %d of the %d files that the patch changes since %s", len(c.Files), c.Of, c.Since)
+	var hooks []string
+	for _, f := range c.Files {
+		for _, h := range f.Hooks {
+			hooks = append(hooks, h+" in "+path.Base(f.Path))
+		}
+	}
+	if len(hooks) == 0 {
+		return text + ", but no method with a hook."
+	}
+	return text + ", and the methods of these hooks: " + strings.Join(hooks, ", ") + "."
 }

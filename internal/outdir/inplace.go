@@ -32,7 +32,7 @@ func needsInPlace(dir string) (bool, error) {
 		return false, err
 	}
 	mounted := info.Sys().(*syscall.Stat_t).Dev != parent.Sys().(*syscall.Stat_t).Dev || isMountRoot(dir)
-	inUse := slices.ContainsFunc(entries, isTemp) // by another run that writes in place
+	inUse := slices.ContainsFunc(entries, IsTemp) // by another run that writes in place
 	return len(entries) == 0 || link || mounted || inUse || containsWorkingDir(dir), nil
 }
 

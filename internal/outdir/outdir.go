@@ -30,7 +30,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	if err != nil {
 		return err
 	}
-	if err := check(dir, mayReplace); err != nil {
+	if err := Check(dir, mayReplace); err != nil {
 		return err
 	}
 	inPlace, err := needsInPlace(dir)
@@ -61,7 +61,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 		return err
 	}
 	return locked(parent, func() error {
-		if err := check(dir, mayReplace); err != nil { // another run may have filled it
+		if err := Check(dir, mayReplace); err != nil { // another run may have filled it
 			return err
 		}
 		err := errors.Join(os.Chmod(tmp, 0o755), Sync(tmp))
@@ -75,8 +75,8 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	})
 }
 
-// check asks mayReplace about a folder that has something in it.
-func check(dir string, mayReplace func() error) error {
+// Check asks mayReplace about a folder that has something in it.
+func Check(dir string, mayReplace func() error) error {
 	entries, err := contents(dir)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
 		return nil
@@ -90,10 +90,11 @@ func check(dir string, mayReplace func() error) error {
 // contents returns the entries of dir, except for temporary directories.
 func contents(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
-	return slices.DeleteFunc(entries, isTemp), err
+	return slices.DeleteFunc(entries, IsTemp), err
 }
 
-func isTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
+// IsTemp reports whether e is a temporary directory of [Write]. A mayReplace function must ignore those.
+func IsTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
 
 // locked calls f while no other run makes, exchanges or removes a folder in dir.
 func locked(dir string, f func() error) error {
@@ -111,7 +112,7 @@ func newTemp(parent string) (string, *flock.Flock, error) {
 		return "", nil, err
 	}
 	for _, e := range entries {
-		if !isTemp(e) {
+		if !IsTemp(e) {
 			continue
 		}
 		path := filepath.Join(parent, e.Name())

@@ -2,6 +2,7 @@ package patch
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"strings"
 
@@ -137,4 +138,16 @@ func (t Tree) Summary() Summary {
 		}
 	}
 	return s
+}
+
+// DiffFile returns the unified diff, preceded by the header that the given version of the tool writes.
+func (t Tree) DiffFile(target release.Target, tool string) ([]byte, error) {
+	body, err := t.Diff()
+	return append([]byte(t.Header(target, tool)), body...), err
+}
+
+// Digest returns the SHA-256 of the diff without its header, in lower-case hexadecimal.
+func (t Tree) Digest() (string, error) {
+	body, err := t.Diff()
+	return fmt.Sprintf("%x", sha256.Sum256(body)), err
 }

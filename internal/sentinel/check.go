@@ -2,38 +2,26 @@ package sentinel
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/build"
 	"observer-patch/internal/bundle"
 	"observer-patch/internal/exit"
-	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/release"
 	"observer-patch/internal/source"
 )
 
 // Checker takes targets through the steps.
 type Checker struct {
-	Catalog *anchor.Catalog
-	Outputs bundle.Outputs
-	Steps   []Step
+	Pipeline *pipeline.Pipeline
+	Outputs  bundle.Outputs
+	Steps    []Step
 	// Open returns a release's sources, checked against the lock.
 	Open func(context.Context, release.Release) (*source.Tree, error)
-	// Prepare adds artifacts and compilers to what a bundle is made from.
-	Prepare func(context.Context, *bundle.Spec) error
-	// Tool is the version of observer-patch.
-	Tool string
-	// Work is a folder for bundles, each removed when it was judged.
-	Work string
 }
 
 func (c *Checker) wants(s Step) bool { return slices.Contains(c.Steps, s) }
@@ -108,67 +96,54 @@ type skipped struct{ why string }
 
 func (s *skipped) Error() string { return s.why }
 
+// target runs the pipeline on one target, as far as the steps ask, and records each step in r.
 func (c *Checker) target(ctx context.Context, t release.Target, tree *source.Tree, r *Result) {
-	var plan *patch.Plan
-	var diff []byte
-	ok := c.run(r, Check, func() (string, error) {
-		var err error
-		if plan, err = patch.Make(tree.FS, c.Catalog, t); err != nil {
-			return "", err
+	p := *c.Pipeline
+	p.SkipProof = !c.wants(Proof)
+	b := p.Start(t)
+	defer b.Close()
+	b.Source = tree
+	for _, step := range []Step{Check, Generate, Build, Proof, Outputs, Whole} {
+		if !c.run(r, step, func() (string, error) { return c.advance(ctx, b, step) }) {
+			break
 		}
-		r.Misses = plan.Misses
-		return fmt.Sprintf("%d places", len(plan.Located)), plan.Err()
-	}) && c.run(r, Generate, func() (string, error) {
-		var err error
-		if diff, err = plan.Tree.Diff(); err != nil {
-			return "", err
-		}
-		sum := sha256.Sum256(diff)
-		r.Diff = hex.EncodeToString(sum[:])
-		return "", nil
-	})
-	if !ok || !c.wants(Build) {
-		return
 	}
-	c.build(ctx, t, tree, plan, diff, r)
+	if b.Plan != nil {
+		r.Misses = b.Plan.Misses
+	}
+	if b.Verdict != nil {
+		r.Level = b.Verdict.Level.String()
+	}
+	if r.Diff = b.HookDigest; b.Files != nil {
+		r.Jars, r.JDK = b.Locked().Jars, b.JDK.Major
+	}
 }
 
-// build makes the bundle in a folder of its own and judges it.
-func (c *Checker) build(ctx context.Context, t release.Target, tree *source.Tree, plan *patch.Plan, diff []byte, r *Result) {
-	dir := filepath.Join(c.Work, t.String())
-	s := bundle.Spec{Inputs: build.Inputs{Target: t, Tree: plan.Tree, Upstream: tree.FS, SkipUnpatched: !c.wants(Proof)}, Sources: tree.Jars, Tool: c.Tool,
-		Diff: append([]byte(plan.Tree.Header(t, c.Tool)), diff...)}
-	var made *bundle.Bundle
-	var unproven error
-	ok := c.run(r, Build, func() (string, error) {
-		err := c.Prepare(ctx, &s)
-		if err == nil {
-			made, err = bundle.Make(ctx, s, dir)
+// advance runs the stages that make up a step, and returns the detail for the report.
+func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (string, error) {
+	switch step {
+	case Check:
+		if err := b.Run(ctx, pipeline.Check); err != nil {
+			return "", err
 		}
-		// Build and proof are one call: a proof that does not hold is the proof's step.
-		if c.wants(Proof) && exit.Code(err) == exit.Proof && s.JDK.Home != "" && len(s.Classpath) > 0 {
-			unproven, err = err, nil
+		return fmt.Sprintf("%d places", len(b.Plan.Located)), nil
+	case Generate:
+		return "", b.Run(ctx, pipeline.Apply)
+	case Build:
+		if c.wants(Proof) {
+			return "", b.Run(ctx, pipeline.Compile)
 		}
-		return "", err
-	}) && c.run(r, Proof, func() (string, error) {
-		if unproven != nil {
-			return "", unproven
+		return "", b.Run(ctx, pipeline.Bundle)
+	case Proof:
+		if err := b.Run(ctx, pipeline.Bundle); err != nil {
+			return "", err
 		}
-		r.Level = made.Verdict.Level.String()
-		return r.Level, nil
-	})
-	if !ok || made == nil {
-		return
-	}
-	r.Jars, r.JDK = made.Locked.Jars, made.Locked.JDK
-	if c.run(r, Outputs, func() (string, error) { return "", c.outputs(t.String(), made.Locked) }) {
-		c.run(r, Whole, func() (string, error) {
-			n, err := bundle.Whole(ctx, s, tree.FS, dir)
-			return fmt.Sprintf("%d classes agree", n), err
-		})
-	}
-	if err := os.RemoveAll(dir); err != nil {
-		r.Steps = append(r.Steps, StepResult{Step: Build, Status: Failed, Detail: err.Error()})
+		return b.Verdict.Level.String(), nil
+	case Outputs:
+		return "", c.outputs(b.Target.String(), b.Locked())
+	default:
+		classes, err := b.VerifyWholeModules(ctx)
+		return fmt.Sprintf("%d classes agree", classes), err
 	}
 }
 

@@ -4,12 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
-
-	"github.com/Masterminds/semver/v3"
 
 	"observer-patch/internal/anchor"
 	"observer-patch/internal/drift"
@@ -193,22 +189,4 @@ func (e Explained) Drift() Drift {
 		}
 	}
 	return d
-}
-
-var gradleVersion = regexp.MustCompile(`(?m)^version=([0-9]+\.[0-9]+\.[0-9]+)(-SNAPSHOT)?\s*$`)
-
-// VersionOf reads the version that a whole tree will have when it is released.
-func VersionOf(tree fs.FS) (string, error) {
-	text, err := fs.ReadFile(tree, "gradle.properties")
-	if err != nil {
-		return "", fmt.Errorf("the tree's version: %w", err)
-	}
-	m := gradleVersion.FindSubmatch(text)
-	if m == nil {
-		return "", errors.New("gradle.properties: expected a line version=<three numbers>, perhaps with -SNAPSHOT")
-	}
-	if _, err := semver.StrictNewVersion(string(m[1])); err != nil {
-		return "", err
-	}
-	return string(m[1]), nil
 }

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/anchor"
 	"observer-patch/internal/drift"
 	"observer-patch/internal/exit"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/release"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/source"
@@ -34,7 +35,7 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 		"anchors/Barn.yaml": {Data: []byte("file: " + barn + "\nhooks:\n- id: fox\n  why: the fox is near\n  in: class Barn\n  before: feed(\n  text: bark()\n")},
 	})
 	require.NoError(t, err)
-	return &sentinel.Checker{Catalog: c, Steps: steps, Tool: "test", Work: t.TempDir(),
+	return &sentinel.Checker{Pipeline: &pipeline.Pipeline{Catalog: c, Tool: "test"}, Steps: steps,
 		Open: func(_ context.Context, r release.Release) (*source.Tree, error) {
 			f.opened = append(f.opened, r.String())
 			text := "class Barn {\n  feed(1)\n}\n"
@@ -146,7 +147,7 @@ func TestANewcomerIsTriedAndItsDriftExplainedBesideTheLastGoodRelease(t *testing
 	f := &farm{}
 	m := matrix("4.0.0", "4.1.0")
 	c := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate)
-	scout := &sentinel.Scout{Matrix: m, Catalog: c.Catalog, Known: c.Open,
+	scout := &sentinel.Scout{Matrix: m, Catalog: c.Pipeline.Catalog, Known: c.Open,
 		New: func(ctx context.Context, n *sentinel.Newcomer) (*source.Tree, error) {
 			if n.Version == "4.3.0" {
 				return nil, errors.New("no sources\nanywhere")
@@ -187,11 +188,11 @@ func TestANewcomerIsTriedAndItsDriftExplainedBesideTheLastGoodRelease(t *testing
 }
 
 func TestTheVersionOfABranchStandsInItsFiles(t *testing.T) {
-	v, err := sentinel.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("group=x\nversion=4.4.0-SNAPSHOT\nscalaVersion=2.13.18\n")}})
+	v, err := source.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("group=x\nversion=4.4.0-SNAPSHOT\nscalaVersion=2.13.18\n")}})
 	require.NoError(t, err)
 	assert.Equal(t, "4.4.0", v)
-	_, err = sentinel.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("version=trunk\n")}})
+	_, err = source.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("version=trunk\n")}})
 	assert.ErrorContains(t, err, "expected a line version=")
-	_, err = sentinel.VersionOf(fstest.MapFS{})
+	_, err = source.VersionOf(fstest.MapFS{})
 	assert.Error(t, err)
 }

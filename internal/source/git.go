@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -58,10 +57,10 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	dir := filepath.Join(s.Cache, "git", hex.EncodeToString(name[:8])+"-"+key)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		if s.Offline {
-			return nil, fmt.Errorf("%s of %s is not in the cache, and --offline forbids to clone it", what, Redacted(s.URL))
+			return nil, &UnreachableError{fmt.Sprintf("%s of %s is not in the cache, and --offline forbids to clone it", what, Redacted(s.URL))}
 		}
 		if err := clone(ctx, s, ref, dir); err != nil {
-			return nil, fmt.Errorf("clone %s of %s: %w", what, Redacted(s.URL), redactedError{err, s.URL})
+			return nil, fmt.Errorf("clone %s of %s: %w", what, Redacted(s.URL), err)
 		}
 	} else if err != nil {
 		return nil, err
@@ -78,7 +77,9 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 		if s.Branch != "" {
 			return nil, errors.Join(fmt.Errorf("%s of %s moved to %s while it was fetched, expected %s; try again", what, Redacted(s.URL), hash, s.Commit), os.RemoveAll(dir))
 		}
-		return nil, exit.With(exit.Proof, fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream", s.Tag, Redacted(s.URL), hash, s.Commit))
+		err := fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream. "+
+			"Name another repository with --git-url, or use --source maven", s.Tag, Redacted(s.URL), hash, s.Commit)
+		return nil, exit.With(exit.Proof, errors.Join(err, os.RemoveAll(dir))) // the tag may be repaired later
 	}
 	commit, err := repo.CommitObject(*hash)
 	if err != nil {
@@ -128,6 +129,10 @@ func (s hashing) EncodedObject(t plumbing.ObjectType, id plumbing.Hash) (plumbin
 }
 
 func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir string) (err error) {
+	s.URL = rewriteURL(ctx, s.URL)
+	if err := awaitResponse(ctx, s.URL); err != nil {
+		return err
+	}
 	parent := filepath.Dir(dir)
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return err
@@ -141,8 +146,8 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 		URL: s.URL, ReferenceName: ref,
 		SingleBranch: true, Depth: 1, Tags: git.NoTags, Progress: s.Progress,
 	})
-	if host := new(net.DNSError); errors.As(err, &host) {
-		return fmt.Errorf("%s cannot be reached: its address is unknown", host.Name)
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	if errors.Is(err, git.NoMatchingRefSpecError{}) {
 		return errors.New("that repository does not have it; if it is a copy, run 'git fetch --tags' there")
@@ -150,8 +155,8 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 	if odd := new(plumbing.UnexpectedError); errors.As(err, &odd) && errors.Is(odd.Err, plumbing.ErrReferenceNotFound) {
 		return errors.New("that repository has a detached HEAD; check out a branch there, for example 'git checkout trunk'")
 	}
-	if err = errors.Join(err, ctx.Err()); err != nil {
-		return err
+	if err != nil {
+		return classifyCloneError(err, s.URL)
 	}
 	if err := os.Rename(tmp, dir); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

@@ -221,7 +221,7 @@ func TestAMissingTagOrRepositoryLeavesNothingInTheCache(t *testing.T) {
 	_, err = source.Git(t.Context(), source.GitSpec{URL: filepath.Join(url, "none"), Tag: "9.9.9", Cache: cache})
 	assert.ErrorContains(t, err, "clone tag 9.9.9")
 	_, err = source.Git(t.Context(), source.GitSpec{URL: "https://git.invalid/kafka.git", Tag: "9.9.9", Cache: cache})
-	assert.ErrorContains(t, err, "git.invalid cannot be reached")
+	assert.ErrorContains(t, err, "cannot resolve git.invalid")
 	_, err = source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.9", Cache: cache, Offline: true})
 	assert.ErrorContains(t, err, "--offline forbids")
 	assert.Empty(t, clonesIn(t, cache))

@@ -2,10 +2,12 @@ package toolchain
 
 import (
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"unsafe"
 
@@ -26,7 +28,7 @@ func confine(c Command) (user *syscall.Credential, missing []string, err error) 
 	}
 	if os.Geteuid() == 0 {
 		id := firstUser + rand.IntN(lastUser-firstUser+1)
-		if mayChangeUser() && othersReach(c.Path) && othersReach(c.Dir) && othersReach(c.Writable) && os.Chown(c.Writable, id, id) == nil {
+		if mayChangeUser() && c.runsAsAnyUser() && chownTree(c.Writable, id) == nil {
 			user = &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}
 		} else {
 			missing = append(missing, RightsOfRoot)
@@ -39,7 +41,8 @@ func confine(c Command) (user *syscall.Credential, missing []string, err error) 
 	if !complete {
 		missing = append(missing, RightToWrite)
 	}
-	if denySockets() != nil {
+	isolated := c.Network != Loopback || isolateNetwork() == nil
+	if denySockets(c.Network) != nil || !isolated {
 		missing = append(missing, RightToConnect)
 	}
 	return user, missing, nil
@@ -57,21 +60,6 @@ func capable(need uint32) bool {
 	return unix.Capget(&h, &have[0]) == nil && have[0].Effective&need == need
 }
 
-// othersReach reports whether any user can read a file, or enter a folder.
-func othersReach(path string) bool {
-	path, err := filepath.EvalSymlinks(path)
-	for ; err == nil; path = filepath.Dir(path) {
-		var info os.FileInfo
-		if info, err = os.Stat(path); err != nil || info.Mode()&0o001 == 0 {
-			return false
-		}
-		if path == filepath.Dir(path) {
-			return true
-		}
-	}
-	return false
-}
-
 // denyWrites limits changes of files to those below a folder, and /dev/null. It reports whether the kernel can
 // prevent all of them; truncating needs Linux 6.2.
 func denyWrites(below string) (complete bool, err error) {
@@ -83,6 +71,9 @@ func denyWrites(below string) (complete bool, err error) {
 		unix.LANDLOCK_ACCESS_FS_MAKE_CHAR | unix.LANDLOCK_ACCESS_FS_MAKE_DIR | unix.LANDLOCK_ACCESS_FS_MAKE_REG | unix.LANDLOCK_ACCESS_FS_MAKE_SOCK |
 		unix.LANDLOCK_ACCESS_FS_MAKE_FIFO | unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_SYM)
 	file := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE)
+	if abi >= 2 {
+		rights |= unix.LANDLOCK_ACCESS_FS_REFER // renames between directories
+	}
 	if abi >= 3 {
 		rights |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 		file |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
@@ -111,8 +102,8 @@ func denyWrites(below string) (complete bool, err error) {
 	return abi >= 3, nil
 }
 
-// denySockets makes every new socket fail, of whatever kind: a local one can lead to a container engine.
-func denySockets() error {
+// denySockets makes the creation of sockets fail, except for IP and netlink sockets where network allows them.
+func denySockets(network Network) error {
 	arch, ok := map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}[runtime.GOARCH]
 	if !ok {
 		return unix.ENOTSUP
@@ -121,17 +112,73 @@ func denySockets() error {
 		load, equal, least, answer = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, unix.BPF_RET | unix.BPF_K
 		otherABI                   = 0x40000000 // marks amd64's x32 system calls, which have other numbers
 	)
-	// The system call's number is at offset 0, the architecture at 4 (linux/seccomp.h, seccomp_data).
+	const deny = unix.SECCOMP_RET_ERRNO | uint32(unix.EACCES)
+	ipSockets := uint32(unix.SECCOMP_RET_ALLOW)
+	if network == NoNetwork {
+		ipSockets = deny
+	}
+	// Offsets in seccomp_data (linux/seccomp.h): 0 is the system call, 4 the architecture, 16 the first argument.
 	filter := []unix.SockFilter{
 		{Code: load, K: 4},
-		{Code: equal, K: arch, Jf: 5}, // 32-bit programs
+		{Code: equal, K: arch, Jf: 9}, // 32-bit programs
 		{Code: load, K: 0},
-		{Code: least, K: otherABI, Jt: 3},
-		{Code: equal, K: unix.SYS_SOCKET, Jt: 2},
-		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 1}, // opens sockets, too
+		{Code: least, K: otherABI, Jt: 7},
+		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 6}, // opens sockets, too
+		{Code: equal, K: unix.SYS_SOCKET, Jt: 1},
 		{Code: answer, K: unix.SECCOMP_RET_ALLOW},
-		{Code: answer, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EACCES)},
+		{Code: load, K: 16},
+		{Code: equal, K: unix.AF_INET, Jt: 3},
+		{Code: equal, K: unix.AF_INET6, Jt: 2},
+		{Code: equal, K: unix.AF_NETLINK, Jt: 1}, // getaddrinfo lists the interfaces
+		{Code: answer, K: deny},
+		{Code: answer, K: ipSockets},
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	return unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0, 0)
+}
+
+// isolateNetwork moves the calling thread into a new network namespace that has only a loopback interface.
+func isolateNetwork() error {
+	if !capable(1<<unix.CAP_SYS_ADMIN | 1<<unix.CAP_NET_ADMIN) {
+		return unix.EPERM
+	}
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		return err
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	loopback, err := unix.NewIfreq("lo")
+	if err != nil {
+		return err
+	}
+	loopback.SetUint16(unix.IFF_UP)
+	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, loopback)
+}
+
+// runsAsAnyUser reports whether a user who owns only c.Writable can reach all that the command needs.
+func (c Command) runsAsAnyUser() bool {
+	for _, path := range append([]string{c.Path, c.Dir, filepath.Dir(c.Writable)}, c.Reads...) {
+		if !strings.HasPrefix(path+"/", c.Writable+"/") && !othersReach(path) {
+			return false
+		}
+	}
+	return true
+}
+
+// chownTree gives a directory and its contents to a user, without following symbolic links.
+func chownTree(dir string, id int) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return root.Lchown(name, id, id)
+	})
 }

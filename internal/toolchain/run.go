@@ -36,13 +36,30 @@ type Command struct {
 	// Line, when set, is called with each line of the standard output as it comes.
 	Line func(line string)
 	// Writable, when set, confines the command, as one that works on texts of strangers: it can change files below
-	// this folder only, has no network and no terminal, and does not run as root. Result.Unconfined names the exceptions.
+	// this folder only, has no terminal, and does not run as root. Result.Unconfined names the exceptions.
 	Writable string
+	// Network is the network access of a confined command.
+	Network Network
+	// Reads lists directories that a confined command must be able to enter, in addition to Dir.
+	Reads []string
+	// Log, if not nil, receives all of both outputs. It must be safe for concurrent use.
+	Log io.Writer
 	// Descendants ends, together with the group, every descendant that left it, such as a
 	// daemon in a session of its own; also after a command that ended by itself. They are
 	// known by a variable in their environment, which Linux shows; elsewhere only the group ends.
 	Descendants bool
 }
+
+// Network is a level of network access. No level allows Unix sockets, which can lead to a container engine or an
+// SSH agent.
+type Network int
+
+// The levels of network access.
+const (
+	NoNetwork Network = iota
+	Loopback          // a private network namespace; creating it takes CAP_SYS_ADMIN
+	Internet
+)
 
 // Result is what a process left.
 type Result struct {
@@ -118,6 +135,9 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	stdout, stderr := &tail{max: keep, line: c.Line}, &tail{max: keep}
 	cmd := exec.CommandContext(limited, c.Path, c.Args...)
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Dir, c.Env, c.Stdin, stdout, stderr
+	if c.Log != nil {
+		cmd.Stdout, cmd.Stderr = io.MultiWriter(stdout, c.Log), io.MultiWriter(stderr, c.Log)
+	}
 	cmd.SysProcAttr = Attributes(c.Writable != "")
 	cmd.SysProcAttr.Credential = user
 	var children descendants

@@ -1,0 +1,112 @@
+package gradle
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/build"
+	"observer-patch/internal/maven"
+	"observer-patch/internal/source"
+)
+
+//go:embed generated.gradle
+var buildScript []byte
+
+const properties = "org.gradle.jvmargs=-Xmx768m -Xss4m -XX:+UseSerialGC -XX:TieredStopAtLevel=1\n"
+
+// module is an entry of modules.json. Paths are relative to the root of the project.
+type module struct {
+	Name          string   `json:"name"`
+	Jar           string   `json:"jar"`
+	DependsOn     []string `json:"dependsOn"`
+	Include       []string `json:"include"` // patterns of Java sources; empty for all
+	Classpath     []string `json:"classpath"`
+	JavacOptions  []string `json:"javacOptions"`
+	Scalac        []string `json:"scalac,omitempty"`
+	ScalacOptions []string `json:"scalacOptions,omitempty"`
+	JVMOptions    []string `json:"jvmOptions,omitempty"`
+}
+
+// WriteProject writes the patched sources to dir, which must be empty or missing. A tree that has its own Gradle
+// build keeps it unchanged. Any other gets the generated build, with copies of in.Classpath and in.Scalac.
+func WriteProject(ctx context.Context, tree *source.Tree, in build.Inputs, dir string) error {
+	if err := in.Tree.Write(ctx, tree.FS, dir); err != nil || tree.Whole {
+		return err
+	}
+	if err := os.Mkdir(filepath.Join(dir, "libs"), 0o755); err != nil {
+		return err
+	}
+	for _, jar := range slices.Concat(in.Classpath, in.Scalac) {
+		content, err := os.ReadFile(jar.Path)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, libPath(jar)), content, 0o644); err != nil {
+			return err
+		}
+	}
+	modules, err := json.MarshalIndent(describeModules(in), "", "  ")
+	if err != nil {
+		return err
+	}
+	settings := fmt.Sprintf("rootProject.name = 'observer-patch'\ninclude '%s'\n",
+		strings.Join(build.Modules(in.Tree), "', '"))
+	for name, content := range map[string][]byte{
+		"build.gradle":      buildScript,
+		"settings.gradle":   []byte(settings),
+		"gradle.properties": []byte(properties),
+		"modules.json":      modules,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func describeModules(in build.Inputs) []module {
+	names := build.Modules(in.Tree)
+	modules := make([]module, len(names))
+	for i, name := range names {
+		options := in.Options(name)
+		m := module{
+			Name:         name,
+			Jar:          libPath(build.JarOf(in.Classpath, name, in.Target.Scala)),
+			DependsOn:    names[:i],
+			Include:      []string{},
+			Classpath:    libPaths(in.Classpath),
+			JavacOptions: options.JavaFlags,
+		}
+		if len(options.Scalac) > 0 {
+			m.Scalac, m.ScalacOptions, m.JVMOptions = libPaths(options.Scalac), options.ScalaFlags, build.JVMFlags()
+			// With the module's own bytecode on the class path, scalac inlines more than in upstream's build.
+			m.Classpath = slices.DeleteFunc(m.Classpath, func(jar string) bool { return jar == m.Jar })
+		}
+		if build.Shaded(name) {
+			for _, f := range in.Tree.Files {
+				if file, ok := strings.CutPrefix(f.Path, name+"/src/main/java/"); ok {
+					m.Include = append(m.Include, file)
+				}
+			}
+		}
+		modules[i] = m
+	}
+	return modules
+}
+
+func libPath(jar maven.Artifact) string { return path.Join("libs", jar.Coordinates.File()) }
+
+func libPaths(jars []maven.Artifact) []string {
+	paths := make([]string, len(jars))
+	for i, jar := range jars {
+		paths[i] = libPath(jar)
+	}
+	return paths
+}

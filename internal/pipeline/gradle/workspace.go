@@ -1,0 +1,205 @@
+package gradle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"observer-patch/internal/build"
+	"observer-patch/internal/toolchain"
+)
+
+// timeout stops a build that hangs. Upstream's build takes about five CPU minutes, and far more under emulation.
+const timeout = 2 * time.Hour
+
+// Directories of a workspace. Gradle can write only below sandboxDir.
+const (
+	sandboxDir  = "sandbox"
+	projectDir  = sandboxDir + "/project"
+	tempDir     = sandboxDir + "/tmp"
+	userHomeDir = sandboxDir + "/.gradle"
+)
+
+var (
+	// userSettings are copied from the user's Gradle home, so that a build script cannot change the originals.
+	userSettings = []string{"gradle.properties", "init.gradle", "init.gradle.kts", "init.d"}
+	// downloads are the relocatable parts of a Gradle user home. They are kept between runs.
+	downloads = []string{"caches/modules-2", "wrapper/dists"}
+	// userVariable matches the environment that a tree's own build inherits: no CI tokens or cloud credentials.
+	userVariable = regexp.MustCompile(
+		`^((?i:(https?|all|no)_proxy)|GRADLE_\w+|ORG_GRADLE_\w+|JAVA_OPTS|SSL_CERT_\w+|CURL_CA_BUNDLE)=`)
+)
+
+// workspace is the temporary directory of one build.
+type workspace struct {
+	*Compiler
+	jdk toolchain.JDK
+	dir string
+	log *os.File
+}
+
+func newWorkspace(c *Compiler, jdk toolchain.JDK) (*workspace, error) {
+	if err := os.MkdirAll(filepath.Dir(c.LogFile), 0o755); err != nil {
+		return nil, err
+	}
+	log, err := os.OpenFile(c.LogFile, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := toolchain.MkdirTemp("observer-patch-gradle-")
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	return &workspace{Compiler: c, jdk: jdk, dir: dir, log: log}, nil
+}
+
+func (w *workspace) path(elem ...string) string { return filepath.Join(w.dir, filepath.Join(elem...)) }
+
+func (w *workspace) cachePath(download string) string {
+	return filepath.Join(w.CacheDir, "gradle", path.Base(download))
+}
+
+// populate writes the project and, for a tree's own build, the user's settings and earlier downloads.
+func (w *workspace) populate(ctx context.Context, in build.Inputs) error {
+	for _, dir := range []string{tempDir, userHomeDir} {
+		if err := os.MkdirAll(w.path(dir), 0o700); err != nil { // the settings may hold credentials
+			return err
+		}
+	}
+	if err := WriteProject(ctx, w.Tree, in, w.path(projectDir)); err != nil || !w.Tree.Whole {
+		return err
+	}
+	home := cmp.Or(os.Getenv("GRADLE_USER_HOME"), filepath.Join(os.Getenv("HOME"), ".gradle"))
+	for _, name := range userSettings {
+		err := toolchain.CopyTree(filepath.Join(home, name), w.path(userHomeDir, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("read Gradle settings: %w", err)
+		}
+	}
+	for _, name := range downloads {
+		// Moved rather than shared: concurrent builds run as different users. On failure Gradle downloads again.
+		_ = move(w.cachePath(name), w.path(userHomeDir, name))
+	}
+	return nil
+}
+
+// close returns Gradle's downloads to the cache, as far as possible, and removes the workspace.
+func (w *workspace) close() error {
+	if root, err := os.OpenRoot(w.dir); err == nil {
+		defer root.Close()
+		for _, name := range downloads {
+			if w.Tree.Whole && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
+				_ = move(w.path(path.Base(name)), w.cachePath(name))
+			}
+		}
+	}
+	return errors.Join(w.log.Close(), os.RemoveAll(w.dir))
+}
+
+// move renames a directory, or copies it between file systems. It follows no symbolic links, and the destination
+// appears atomically.
+func move(from, to string) error {
+	if info, err := os.Lstat(from); err != nil || !info.IsDir() {
+		return cmp.Or(err, error(syscall.ENOTDIR))
+	}
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(from, to); !errors.Is(err, syscall.EXDEV) {
+		return err
+	}
+	tmp, err := os.MkdirTemp(filepath.Dir(to), ".move-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
+	if err := os.CopyFS(tmp, os.DirFS(from)); err != nil {
+		return err
+	}
+	if err := os.Rename(tmp, to); err != nil {
+		return err
+	}
+	return os.RemoveAll(from)
+}
+
+// stage returns a path at which the sandbox's user can execute a launcher. A distribution in a private
+// directory, such as root's home, is linked into the workspace.
+func (w *workspace) stage(launcher string) (string, error) {
+	if launcher == wrapper {
+		staged := w.path(projectDir, wrapper)
+		return staged, os.Chmod(staged, 0o755)
+	}
+	resolved, err := filepath.EvalSymlinks(launcher)
+	if err != nil {
+		return "", err
+	}
+	home := filepath.Dir(filepath.Dir(resolved))
+	if jars, _ := fs.Glob(os.DirFS(home), "lib/gradle-launcher-*.jar"); len(jars) == 0 {
+		return launcher, nil // a shim of a version manager, for example
+	}
+	staged, err := toolchain.Expose(home, w.dir)
+	return staged + strings.TrimPrefix(resolved, home), err
+}
+
+// run runs a launcher in the sandbox.
+func (w *workspace) run(ctx context.Context, launcher string, args ...string) (toolchain.Result, error) {
+	network := toolchain.Loopback // Gradle talks to its single-use daemon over TCP
+	if w.online() {
+		network = toolchain.Internet
+	}
+	result, err := toolchain.Run(ctx, toolchain.Command{
+		Path:        launcher,
+		Args:        args,
+		Dir:         w.path(projectDir),
+		Env:         w.environment(),
+		Timeout:     timeout,
+		Log:         w.log,
+		Line:        w.reportTask,
+		Writable:    w.path(sandboxDir),
+		Reads:       []string{w.jdk.Home},
+		Network:     network,
+		Descendants: true,
+	})
+	if _, failed := errors.AsType[*toolchain.Failure](err); failed {
+		return result, w.diagnose(result)
+	}
+	return result, err
+}
+
+func (w *workspace) reportTask(line string) {
+	// Tasks that had nothing to do have a suffix, such as NO-SOURCE.
+	if task, ok := strings.CutPrefix(line, "> Task "); ok && w.Progress != nil && !strings.Contains(task, " ") {
+		w.Progress(task)
+	}
+}
+
+// environment returns Gradle's environment. Of two entries with the same name, the later one wins.
+func (w *workspace) environment() []string {
+	env := toolchain.CompilerEnv()
+	jvmOptions := fmt.Sprintf(`-XX:-UsePerfData "-Djava.io.tmpdir=%s" "-Duser.home=%s"`,
+		w.path(tempDir), w.path(sandboxDir))
+	if w.Tree.Whole {
+		jvmOptions = os.Getenv("JAVA_TOOL_OPTIONS") + " " + jvmOptions
+		for _, entry := range os.Environ() {
+			if userVariable.MatchString(entry) {
+				env = append(env, entry)
+			}
+		}
+	}
+	return append(env,
+		"HOME="+w.path(sandboxDir),
+		"TMPDIR="+w.path(tempDir),
+		"GRADLE_USER_HOME="+w.path(userHomeDir),
+		"JAVA_HOME="+w.jdk.Home,
+		"JAVA_TOOL_OPTIONS="+jvmOptions,
+	)
+}

@@ -1,0 +1,139 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/sumdb/dirhash"
+
+	"observer-patch/internal/bundle"
+	"observer-patch/internal/cache"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/outdir"
+	"observer-patch/internal/pipeline/gradle"
+	"observer-patch/internal/suggest"
+)
+
+// WriteBundle runs the remaining stages and writes the bundle to dir; see [bundle.Write].
+func (b *Build) WriteBundle(ctx context.Context, dir, signingKey string) error {
+	if err := b.Run(ctx, Bundle); err != nil {
+		return err
+	}
+	return bundle.Write(ctx, dir, b.Files, signingKey)
+}
+
+// treeSumFile holds a digest of a tree as it was written. People edit these trees, so only an unmodified one may
+// be replaced.
+const treeSumFile = ".observer-patch.sum"
+
+// WriteTree writes a patched tree that Gradle can build to dir/source, and its diff to dir/observer-patch.diff.
+// It refuses what [CheckTreeDir] refuses. On error, dir is left unchanged.
+func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
+	if err := b.Run(ctx, Apply); err != nil {
+		return err
+	}
+	if !b.Source.Whole && b.Classpath == nil {
+		if err := b.resolveLibraries(ctx); err != nil {
+			return err
+		}
+	}
+	in := b.Inputs
+	if in.Tree, err = in.Tree.WithoutHeaderCheck(b.Source.FS); err != nil {
+		return err
+	}
+	diff, err := in.Tree.DiffFile(b.Target, b.Tool)
+	if err != nil {
+		return err
+	}
+	if len(b.Source.LeftOut) > 0 {
+		b.Log.Warn("left out, because they are not regular files", "paths", b.Source.LeftOut)
+	}
+	return outdir.Write(ctx, dir, requireUnmodifiedTree(dir), func(tmp string) error {
+		if err := os.WriteFile(filepath.Join(tmp, bundle.DiffFile), diff, 0o644); err != nil {
+			return err
+		}
+		if err := gradle.WriteProject(ctx, b.Source, in, filepath.Join(tmp, "source")); err != nil {
+			return err
+		}
+		sum, err := hashTree(tmp)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(filepath.Join(tmp, treeSumFile), []byte(sum), 0o644)
+	})
+}
+
+// CheckTreeDir refuses a directory unless it is missing, empty, or an unmodified result of [Build.WriteTree].
+func CheckTreeDir(dir string) error { return outdir.Check(dir, requireUnmodifiedTree(dir)) }
+
+func requireUnmodifiedTree(dir string) func() error {
+	return func() error {
+		problem := "the directory is not empty"
+		if want, err := os.ReadFile(filepath.Join(dir, treeSumFile)); err == nil {
+			if got, err := hashTree(dir); err == nil && got == string(want) {
+				return nil
+			}
+			problem = "the tree was modified after 'apply' wrote it"
+		}
+		return exit.With(exit.Refused,
+			fmt.Errorf("output %s: %s; remove it or choose another with --out", dir, problem))
+	}
+}
+
+func hashTree(dir string) (string, error) {
+	tree := os.DirFS(dir)
+	var names, special []string
+	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case outdir.IsTemp(d):
+			return fs.SkipDir
+		case d.IsDir() || name == treeSumFile:
+			return nil
+		case !d.Type().IsRegular():
+			special = append(special, name)
+		}
+		names = append(names, name)
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	return dirhash.Hash1(names, func(name string) (io.ReadCloser, error) {
+		if slices.Contains(special, name) {
+			target, err := fs.ReadLink(tree, name)
+			return io.NopCloser(strings.NewReader(target)), err
+		}
+		return tree.Open(name)
+	})
+}
+
+// LockOutputs records the digests of the jars in file, an outputs.lock. Builds with a user's patch are not recorded.
+func (b *Build) LockOutputs(file string) error {
+	if b.Foreign || b.Theirs != nil {
+		return nil
+	}
+	outputs, err := bundle.ReadOutputs(os.DirFS(filepath.Dir(file)))
+	if err != nil {
+		return err
+	}
+	outputs.Put(b.Target.String(), b.Locked())
+	return outputs.Write(file)
+}
+
+// GradleCommand returns the shell command that builds the jars in the tree of [Build.WriteTree].
+func (b *Build) GradleCommand() string {
+	cacheDir, _ := cache.Dir() // without a cache, there is no Gradle in it
+	command := suggest.Word((&gradle.Compiler{Tree: b.Source, CacheDir: cacheDir}).Launcher())
+	if b.Source.Whole {
+		command += " -PscalaVersion=" + b.Target.Scala
+	}
+	return command + " jar"
+}

@@ -1,0 +1,154 @@
+// Package pipeline turns a Kafka version into verified, patched jars:
+//
+//	source → check anchors → apply hunks → compile → verify → bundle
+//
+// Start reading at [Build.Run]. The commands check, generate, apply, build, verify and sentinel differ only in how
+// they configure a [Pipeline], how far they run it, and what they do with the result.
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"observer-patch/internal/anchor"
+	"observer-patch/internal/build"
+	"observer-patch/internal/bundle"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/gradle"
+	"observer-patch/internal/release"
+	"observer-patch/internal/source"
+	"observer-patch/internal/toolchain"
+	"observer-patch/internal/upstream"
+)
+
+// Stage is a step of the pipeline.
+type Stage int
+
+// The stages, in order. Each comment names the fields of [Build] that the stage sets.
+const (
+	Source  Stage = iota // Source
+	Check                // Plan, even if an anchor does not match
+	Apply                // Tree, Diff
+	Resolve              // Classpath, Scalac, JDK
+	Compile              // Jars, Gradle
+	Verify               // Verdict, GradleClasses, MatchesLock
+	Bundle               // Natives, Files
+)
+
+// Run runs the stages that have not run yet, up to and including last. It writes only to the cache, temporary
+// directories and Gradle's log; [Build.WriteBundle] and [Build.WriteTree] publish the results.
+func (b *Build) Run(ctx context.Context, last Stage) error {
+	stages := [...]func(context.Context) error{
+		Source:  b.fetchSources,  // clone the tag, or unpack Maven's sources jars
+		Check:   b.checkAnchors,  // each anchor must match exactly once
+		Apply:   b.applyHunks,    // insert the Scala and Java hunks
+		Resolve: b.resolveInputs, // the JDK, and the libraries that versions.lock pins
+		Compile: b.compile,       // Gradle and the direct compile; repack the release's jars
+		Verify:  b.verify,        // only the patch differs from the release, and both compilers agree
+		Bundle:  b.bundle,        // arm64 check, NOTICE, SBOM, provenance, checksums
+	}
+	for ; b.next <= last; b.next++ {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := stages[b.next](ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Pipeline is the configuration that the builds of all targets share.
+type Pipeline struct {
+	Upstream *upstream.Client
+	Catalog  *anchor.Catalog
+	// Tool is the version of observer-patch, for the diff header and the provenance.
+	Tool string
+	// ExtraPatch is applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
+	ExtraPatch, CustomPatch *patch.Theirs
+	// JDK has the user's choice of a JDK. The release's requirements are added to it.
+	JDK toolchain.Want
+	// Outputs has the expected digests of the jars. The zero value expects none.
+	Outputs bundle.Outputs
+	// SkipProof omits the comparison with the release. The bundle records that.
+	SkipProof bool
+	// CacheUnpatched reuses what the unpatched sources compiled to in an earlier build.
+	CacheUnpatched bool
+	Log            *slog.Logger
+}
+
+// Build is one target on its way through the pipeline. It is not safe for concurrent use.
+type Build struct {
+	bundle.Contents
+	// Source may be set before the first call of Run, to share a tree between the targets of a release.
+	Source *source.Tree
+	// Plan is nil for a custom patch, which has no anchors.
+	Plan *patch.Plan
+	// GradleClasses counts the classes from Gradle that were compared with those in the jars.
+	GradleClasses int
+	// MatchesLock is false if [Pipeline.Outputs] has nothing to compare the jars with.
+	MatchesLock bool
+	// Files has the content of every file of the bundle, by name.
+	Files map[string][]byte
+
+	config        *Pipeline
+	next          Stage
+	gradleOptions *gradle.Options
+	direct, whole *build.Result
+	jarDir        string
+}
+
+// Start returns a build on which no stage has run. The caller closes it.
+func (p *Pipeline) Start(target release.Target) *Build {
+	b := &Build{config: p}
+	b.Target, b.Tool, b.Log = target, p.Tool, p.Log
+	b.Theirs, b.Foreign, b.SkipUnpatched = p.ExtraPatch, p.CustomPatch != nil, p.SkipProof
+	return b
+}
+
+// UseGradle adds Gradle to the Compile stage. Without it, a build runs no build script.
+func (b *Build) UseGradle(options gradle.Options) { b.gradleOptions = &options }
+
+// Close removes the build's temporary files.
+func (b *Build) Close() error { return os.RemoveAll(b.jarDir) }
+
+// Name returns the base name of the build's outputs, such as "4.1.0-kraft" or "4.1.0-kraft-with-fix".
+func (b *Build) Name() string {
+	switch {
+	case b.Foreign:
+		return b.Target.String() + "-patch"
+	case b.Theirs != nil:
+		return b.Target.String() + "-with-" + strings.TrimSuffix(b.Theirs.Name, filepath.Ext(b.Theirs.Name))
+	}
+	return b.Target.String()
+}
+
+// ForEach calls fn with a new build of each target, in order, and joins the errors. A target that fails does not
+// stop the others, unless its sources cannot be fetched.
+func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn func(*Build) error) error {
+	first, last := targets[0].Release.String(), targets[len(targets)-1].Release.String()
+	if p.Upstream.Dir != "" && first != last {
+		return exit.With(exit.Usage,
+			fmt.Errorf("--dir is the tree of one release, but --version selects those from %s to %s", first, last))
+	}
+	var errs []error
+	var previous *Build
+	for _, target := range targets {
+		b := p.Start(target)
+		if previous != nil && previous.Target.Release.Version.Equal(target.Release.Version) {
+			b.Source = previous.Source
+		}
+		errs = append(errs, fn(b), b.Close())
+		if b.Source == nil || ctx.Err() != nil {
+			break
+		}
+		previous = b
+	}
+	return errors.Join(append(errs, ctx.Err())...)
+}

@@ -1,0 +1,116 @@
+package pipeline
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"observer-patch/internal/bundle"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/maven"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/release"
+)
+
+// Reproduce builds and proves a bundle again and compares every file. The caller closes the returned build.
+//
+// The pipeline's configuration decides which patch the jars must have. The bundle is untrusted: it names its
+// release and describes the machine that built it, nothing more. No build script runs and no cached class is used.
+func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Checked) (*Build, error) {
+	definition := claimed.Statement.Predicate.BuildDefinition
+	external := definition.External
+	target, err := p.Upstream.Matrix.Target(external.Release, external.Mode, external.Scala)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkPatches(claimed); err != nil {
+		return nil, exit.With(exit.Proof, err)
+	}
+
+	config := *p
+	config.SkipProof, config.CacheUnpatched = false, false
+	config.Tool, config.JDK.Recorded = claimed.Statement.Tool(), definition.Internal.JDK.Version
+	if p.ExtraPatch != nil { // the file may have been renamed since
+		config.ExtraPatch = &patch.Theirs{Name: external.With.Name, Text: p.ExtraPatch.Text}
+	}
+	b := config.Start(target)
+	if err := b.reproduce(ctx, claimed); err != nil {
+		if exit.Code(err) == exit.Proof && config.Tool != p.Tool {
+			err = fmt.Errorf("%w\nobserver-patch %s made this bundle, and this is %s. "+
+				"Verify it with the version that made it", err, config.Tool, p.Tool)
+		}
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// checkPatches requires that the user named exactly the patches that the bundle declares.
+func (p *Pipeline) checkPatches(claimed *bundle.Checked) error {
+	declared := claimed.Statement.Predicate.BuildDefinition.External
+	extra, custom := declared.With, declared.Patch != ""
+	dir, diffFile := claimed.Dir, filepath.Join(claimed.Dir, bundle.DiffFile)
+	switch {
+	case p.CustomPatch != nil && !custom:
+		return fmt.Errorf("%s says that it has no patch of somebody else; leave out --only-patch", dir)
+	case p.CustomPatch != nil && !bytes.Equal(p.CustomPatch.Text, claimed.Files[bundle.DiffFile]):
+		return fmt.Errorf("%s differs from %s", p.CustomPatch.Name, diffFile)
+	case p.CustomPatch == nil && custom:
+		return fmt.Errorf("%s has somebody else's patch; read %s, and then prove that the jars have this patch "+
+			"and nothing else with --only-patch %[2]s", dir, diffFile)
+	case p.ExtraPatch == nil && extra != nil:
+		return fmt.Errorf("%s also has somebody's patch, %s (SHA-256 %s). Read that patch, and then name it with "+
+			"--with-patch", dir, extra.Name, extra.Digest["sha256"])
+	case p.ExtraPatch != nil && extra == nil:
+		return fmt.Errorf("%s has only this tool's patch; leave out --with-patch", dir)
+	case p.ExtraPatch != nil && p.ExtraPatch.SHA256() != extra.Digest["sha256"]:
+		return fmt.Errorf("%s is not the patch that %s has: expected SHA-256 %s, found %s",
+			p.ExtraPatch.Name, dir, extra.Digest["sha256"], p.ExtraPatch.SHA256())
+	}
+	return nil
+}
+
+func (b *Build) reproduce(ctx context.Context, claimed *bundle.Checked) error {
+	if err := b.Run(ctx, Apply); err != nil {
+		return err
+	}
+	if !bytes.Equal(b.Diff, claimed.Files[bundle.DiffFile]) {
+		return exit.With(exit.Proof, fmt.Errorf("%s has another patch than this tool", claimed.Dir))
+	}
+	if err := b.Run(ctx, Verify); err != nil {
+		return err
+	}
+	if err := b.adoptOrigin(claimed.Statement); err != nil {
+		return err
+	}
+	b.AdoptMachine(claimed.Statement)
+	if err := b.Run(ctx, Bundle); err != nil {
+		return err
+	}
+	return bundle.Compare(b.Files, claimed.Files)
+}
+
+// adoptOrigin lets a bundle that was built from git be verified with Maven's sources, and the reverse, provided
+// that the origin it declares is the locked one.
+func (b *Build) adoptOrigin(claimed bundle.Statement) error {
+	client, r := b.config.Upstream, b.Target.Release
+	b.Commit = claimed.Predicate.BuildDefinition.Internal.Commit
+	if locked := client.LockedCommit(r); b.Commit != "" && !strings.HasPrefix(b.Commit, locked) {
+		return exit.With(exit.Proof,
+			fmt.Errorf("%s names commit %s, but tag %s is locked at %s", bundle.ProvenanceFile, b.Commit, r.Tag, locked))
+	}
+	if !claimed.HasSourcesJars() {
+		b.Sources = nil
+		return nil
+	}
+	if b.Sources != nil || r.Status == release.Untested {
+		return nil
+	}
+	locked, err := client.Lock.Artifacts(r.String(), "source")
+	for _, jar := range locked {
+		b.Sources = append(b.Sources, maven.Artifact{Coordinates: jar.Coordinates, SHA256: jar.SHA256})
+	}
+	return err
+}

@@ -1,0 +1,81 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"observer-patch/internal/build"
+	"observer-patch/internal/drift"
+	"observer-patch/internal/maven"
+	"observer-patch/internal/release"
+	"observer-patch/internal/source"
+	"observer-patch/internal/upstream"
+)
+
+// Sources returns the tree of a release, with every module that the configured patches touch. If an untested
+// release has no sources, the [*upstream.UnavailableError] describes what its jars reveal.
+func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree, error) {
+	tree, err := p.Upstream.Sources(ctx, r, p.extraSources(r)...)
+	if unavailable, ok := errors.AsType[*upstream.UnavailableError](err); ok && r.Status == release.Untested {
+		if changes, err := p.UpstreamChanges(ctx, r); err == nil {
+			unavailable.Note = "Its jars are published. " + changes.Summary()
+		}
+	}
+	return tree, err
+}
+
+// extraSources returns the sources jars that the user's patch needs beyond core and metadata.
+func (p *Pipeline) extraSources(r release.Release) (jars []maven.Coordinates) {
+	userPatch := cmp.Or(p.ExtraPatch, p.CustomPatch)
+	if userPatch == nil {
+		return nil
+	}
+	for _, module := range build.ModulesIn(userPatch.Text) {
+		if module != "core" && module != "metadata" {
+			jar := maven.ModuleJar(r, build.ArtifactOf(module, r.Scala[0]))
+			jar.Classifier = "sources"
+			jars = append(jars, jar)
+		}
+	}
+	return jars
+}
+
+// UpstreamChanges compares the published jars of an untested release with those of the supported release before
+// it, in the files that the patch changes. It does not need the new release's sources.
+func (p *Pipeline) UpstreamChanges(ctx context.Context, r release.Release) (drift.Changes, error) {
+	resolver, err := p.Upstream.Maven()
+	if err != nil {
+		return drift.Changes{}, err
+	}
+	previous := p.Upstream.Matrix.Before(r.Version)
+	target := release.Target{Release: previous, Mode: previous.Modes[0], Scala: previous.Scala[0]}
+	jars := map[string][2]string{}
+	for _, f := range p.Catalog.For(target) {
+		module, err := build.ModuleOf(f.Path)
+		if _, seen := jars[module]; err != nil || seen || f.New != nil {
+			continue
+		}
+		artifact := build.ArtifactOf(module, target.Scala)
+		after, err := resolver.New(ctx, []maven.Coordinates{maven.ModuleJar(r, artifact)})
+		if err != nil {
+			return drift.Changes{}, err
+		}
+		locked := release.LockedArtifact{Coordinates: maven.ModuleJar(previous, artifact)}
+		locked.Digest = p.Upstream.Lock.Digests[locked.Coordinates]
+		before, err := resolver.Resolve(ctx, []release.LockedArtifact{locked})
+		if err != nil {
+			return drift.Changes{}, err
+		}
+		jars[module] = [2]string{before[0].Path, after[0].Path}
+	}
+	sourcesJars, err := p.Upstream.Artifacts(ctx, previous, "source")
+	if err != nil {
+		return drift.Changes{}, err
+	}
+	sources, err := source.Maven(sourcesJars)
+	if err != nil {
+		return drift.Changes{}, err
+	}
+	return drift.Classes(target, sources.FS, p.Catalog, jars)
+}

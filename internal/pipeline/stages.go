@@ -1,0 +1,207 @@
+package pipeline
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"observer-patch/internal/build"
+	"observer-patch/internal/bundle"
+	"observer-patch/internal/cache"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/gradle"
+	"observer-patch/internal/proof"
+	"observer-patch/internal/release"
+	"observer-patch/internal/toolchain"
+)
+
+func (b *Build) fetchSources(ctx context.Context) (err error) {
+	if r := b.Target.Release; b.Source == nil {
+		if b.Source, err = b.config.Sources(ctx, r); err != nil {
+			return err
+		}
+		if r.Status == release.Untested {
+			b.Log.Warn("nobody has tested the patch on this release",
+				"release", r.String(), "with the hooks of", b.config.Upstream.Matrix.Before(r.Version).String())
+		}
+	}
+	b.Upstream, b.Sources, b.Commit = b.Source.FS, b.Source.Jars, b.Source.Commit
+	return nil
+}
+
+func (b *Build) checkAnchors(context.Context) (err error) {
+	var plan *patch.Plan
+	switch p := b.config; {
+	case p.CustomPatch != nil:
+		return nil
+	case p.ExtraPatch != nil:
+		plan, err = patch.MakeWith(b.Source.FS, p.Catalog, b.Target, *p.ExtraPatch)
+	default:
+		plan, err = patch.Make(b.Source.FS, p.Catalog, b.Target)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", b.Target, err)
+	}
+	b.Plan = plan
+	return plan.Err()
+}
+
+func (b *Build) applyHunks(context.Context) (err error) {
+	if custom := b.config.CustomPatch; custom != nil {
+		b.Diff = custom.Text
+		if b.Tree, err = patch.ApplyDiff(b.Source.FS, custom.Text); err != nil {
+			return fmt.Errorf("%s: %w", custom.Name, err)
+		}
+	} else {
+		b.Tree = b.Plan.Tree
+		if b.Diff, err = b.Tree.DiffFile(b.Target, b.Tool); err != nil {
+			return err
+		}
+	}
+	b.HookDigest, err = b.Tree.Digest()
+	return err
+}
+
+func (b *Build) resolveInputs(ctx context.Context) error {
+	if err := b.checkDirectory(ctx); err != nil {
+		return err
+	}
+	pins, err := b.config.Upstream.Pins(ctx, b.Target.Release)
+	if err != nil {
+		return err
+	}
+	b.Scala = pins.Scalac[b.Target.Scala]
+	want := b.config.JDK
+	want.Oldest, want.Scalac = pins.Javac, b.Scala
+	if b.JDK, err = toolchain.FindJDK(want); err != nil {
+		return fmt.Errorf("%s: %w", b.Target, err)
+	}
+	if !b.JDK.Supported {
+		b.Log.Warn("compiling with a JDK that is not supported for this release", "jdk", b.JDK.Version)
+	}
+	return b.resolveLibraries(ctx)
+}
+
+func (b *Build) resolveLibraries(ctx context.Context) (err error) {
+	client, t := b.config.Upstream, b.Target
+	if b.Classpath, err = client.Artifacts(ctx, t.Release, "classpath/"+t.Scala); err != nil {
+		return err
+	}
+	b.Scalac, err = client.Artifacts(ctx, t.Release, "scalac/"+t.Scala)
+	return err
+}
+
+// checkDirectory makes sure that only locked sources reach the jars when the user names a directory. The proof is
+// not enough: a source file can be crafted to compile to the release's classes until a hunk is inserted.
+func (b *Build) checkDirectory(ctx context.Context) error {
+	client, r := b.config.Upstream, b.Target.Release
+	if client.Dir == "" || r.Status == release.Untested {
+		return nil
+	}
+	locked, err := client.Fetch(ctx, r, b.config.extraSources(r)...)
+	if err != nil {
+		return err
+	}
+	for _, f := range b.Tree.Files {
+		if want, _ := fs.ReadFile(locked.FS, f.Path); !bytes.Equal(want, f.Before) {
+			return exit.With(exit.Proof, fmt.Errorf(
+				"%s differs from the locked sources of Kafka %s; restore it, and pass your changes with --with-patch",
+				filepath.Join(client.Dir, f.Path), r))
+		}
+	}
+	b.Upstream, b.Sources, b.Commit = locked.FS, locked.Jars, locked.Commit
+	return nil
+}
+
+func (b *Build) compile(ctx context.Context) error {
+	cacheDir, err := cache.Dir()
+	if err != nil {
+		return err
+	}
+	if b.config.CacheUnpatched {
+		b.Kept = filepath.Join(cacheDir, "unpatched")
+	}
+	compilers := []build.Compiler{build.Direct{}}
+	if b.gradleOptions != nil {
+		compilers = append(compilers, &gradle.Compiler{
+			Options: *b.gradleOptions, Tree: b.Source, CacheDir: cacheDir, Offline: b.config.Upstream.Offline,
+		})
+	}
+	results, err := compileAll(ctx, compilers, b.Inputs)
+	if err != nil {
+		return fmt.Errorf("%s: %w", b.Name(), err)
+	}
+	b.direct, b.Unconfined = results[0], results[0].Unconfined
+	if len(b.Unconfined) > 0 {
+		b.Log.Warn("this system cannot fully sandbox the compilers", "kept", strings.Join(b.Unconfined, ", "))
+	}
+	if b.gradleOptions != nil {
+		b.whole, b.Gradle = results[1], results[1].Gradle
+	}
+	if b.jarDir, err = os.MkdirTemp("", "observer-patch-jars-"); err != nil {
+		return err
+	}
+	return b.RepackJars(b.direct.Modules, b.jarDir)
+}
+
+// compileAll runs the compilers concurrently. An error cancels the others, except for a failed Gradle build: if a
+// compile error is its cause, the direct compile can name the hunk.
+func compileAll(ctx context.Context, compilers []build.Compiler, in build.Inputs) ([]*build.Result, error) {
+	results := make([]*build.Result, len(compilers))
+	var gradleErr error
+	group, ctx := errgroup.WithContext(ctx)
+	for i, compiler := range compilers {
+		group.Go(func() (err error) {
+			results[i], err = compiler.Compile(ctx, in)
+			if _, ok := errors.AsType[*gradle.BuildError](err); ok {
+				gradleErr, err = err, nil
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	return results, cmp.Or(err, gradleErr)
+}
+
+func (b *Build) verify(context.Context) (err error) {
+	if err := b.prove(); err != nil {
+		return fmt.Errorf("%s: %w", b.Name(), err)
+	}
+	if !b.Foreign {
+		b.MatchesLock, err = b.config.Outputs.Check(b.Target.String(), b.Locked())
+	}
+	return err
+}
+
+func (b *Build) prove() (err error) {
+	modules, jars := b.direct.Modules, b.JarPaths()
+	if !b.config.SkipProof {
+		if err := proof.Links(modules, b.Classpath); err != nil {
+			return err
+		}
+		if b.Verdict, err = proof.Prove(modules, jars, bundle.PropertiesEntry); err != nil {
+			return err
+		}
+	}
+	if b.whole != nil {
+		b.GradleClasses, err = proof.CompareGradle(modules, b.whole.Modules, jars)
+	}
+	return err
+}
+
+func (b *Build) bundle(context.Context) (err error) {
+	if b.Natives, err = bundle.CheckARM64(b.Classpath); err != nil {
+		return err
+	}
+	b.Files, err = b.Render()
+	return err
+}

@@ -1,0 +1,70 @@
+package pipeline
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/build"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/proof"
+)
+
+// VerifyWholeModules compiles all sources of the patched modules, without Gradle, and compares each class with the
+// jars. This finds stale copies that scalac inlined into unpatched files. It takes minutes, and returns the number
+// of classes compared.
+func (b *Build) VerifyWholeModules(ctx context.Context) (classes int, err error) {
+	if err := b.Run(ctx, Verify); err != nil {
+		return 0, err
+	}
+	patched := b.Inputs
+	patched.Classpath = slices.Clone(b.Classpath)
+	for _, jar := range b.Jars {
+		i := slices.Index(b.Classpath, build.JarOf(b.Classpath, jar.Module, b.Target.Scala))
+		patched.Classpath[i].Path, patched.Classpath[i].SHA256 = jar.Path, jar.SHA256
+	}
+	for _, jar := range b.Jars {
+		if build.Shaded(jar.Module) {
+			continue // Java only: javac inlines nothing but constants, and the proof refuses changes to those
+		}
+		n, err := b.verifyWholeModule(ctx, patched, jar.Module, jar.Path)
+		if err != nil {
+			return 0, err
+		}
+		classes += n
+	}
+	return classes, nil
+}
+
+func (b *Build) verifyWholeModule(ctx context.Context, patched build.Inputs, module, jar string) (int, error) {
+	after, err := build.Whole(ctx, patched, b.Upstream, module)
+	if err != nil {
+		return 0, err
+	}
+	_, problems, err := proof.Compare(jar, &after)
+	if err != nil || len(problems) == 0 {
+		return len(after.Classes), err
+	}
+	// A class that compiles to the same bytes without the patch differs only because upstream used another javac.
+	unpatched := b.Inputs
+	unpatched.Tree = patch.Tree{}
+	before, err := build.Whole(ctx, unpatched, b.Upstream, module)
+	if err != nil {
+		return 0, err
+	}
+	var lines []string
+	for _, entry := range slices.Sorted(maps.Keys(problems)) {
+		if !bytes.Equal(before.Classes[entry], after.Classes[entry]) {
+			lines = append(lines, entry+" "+problems[entry])
+		}
+	}
+	if len(lines) > 0 {
+		return 0, exit.With(exit.Proof,
+			fmt.Errorf("module %s compiled whole differs from the bundle:\n%s", module, strings.Join(lines, "\n")))
+	}
+	return len(after.Classes), nil
+}

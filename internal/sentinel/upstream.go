@@ -1,0 +1,131 @@
+package sentinel
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/google/renameio/v2"
+
+	"observer-patch/internal/bundle"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/release"
+	"observer-patch/internal/source"
+	"observer-patch/internal/upstream"
+)
+
+// FindNewcomers returns the named refs, or what Maven has and the matrix has not.
+func FindNewcomers(ctx context.Context, client *upstream.Client, refs []string) ([]Newcomer, error) {
+	if len(refs) > 0 {
+		return findRefs(ctx, client, refs)
+	}
+	resolver, err := client.Maven()
+	if err != nil {
+		return nil, err
+	}
+	versions, err := resolver.Published(ctx, client.Matrix.Releases[len(client.Matrix.Releases)-1].String())
+	return NewVersions(client.Matrix, versions), err
+}
+
+// findRefs returns branches and tags of upstream by their names.
+func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Newcomer, error) {
+	list, err := source.ListRefs(ctx, client.Repository())
+	if err != nil {
+		return nil, err
+	}
+	var out []Newcomer
+	for _, ref := range refs {
+		n := Newcomer{Name: ref}
+		if commit, ok := list.Branches[ref]; ok {
+			n.Branch, n.Commit = ref, commit
+		} else if commit, ok := list.Tags[ref]; ok {
+			n.Tag, n.Commit = ref, commit
+		} else {
+			return nil, exit.With(exit.Usage, fmt.Errorf("--ref %q: %s has %d branches and %d tags, none of that name", ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags)))
+		}
+		out = append(out, n)
+	}
+	return out, nil
+}
+
+// Sources returns a newcomer's tree: the published sources, else git's.
+func (n *Newcomer) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
+	if n.Published {
+		as, err := n.As(client.Matrix)
+		if err != nil {
+			return nil, err
+		}
+		tree, err := client.Sources(ctx, as)
+		if err == nil {
+			n.Commit = cmp.Or(tree.Commit, n.Commit)
+		}
+		return tree, err
+	}
+	tree, err := client.Clone(ctx, source.GitSpec{Tag: n.Tag, Branch: n.Branch, Commit: n.Commit})
+	if err != nil {
+		return nil, err
+	}
+	if n.Version == "" {
+		if n.Version, err = source.VersionOf(tree.FS); err != nil {
+			return nil, err
+		}
+	}
+	if n.Tag != "" && strings.TrimPrefix(n.Tag, "v") != n.Version && !strings.Contains(n.Tag, "-rc") {
+		client.Log.Warn("the tag's name is not the version that its files have", "tag", n.Tag, "version", n.Version)
+	}
+	return tree, nil
+}
+
+// AddReleases writes the releases that were built and proven into versions.yaml, versions.lock and outputs.lock.
+func AddReleases(ctx context.Context, client *upstream.Client, dir string, newcomers []Newcomer) error {
+	resolver, err := client.Maven()
+	if err != nil {
+		return err
+	}
+	outputs, err := bundle.ReadOutputs(os.DirFS(dir))
+	if err != nil {
+		return err
+	}
+	text, err := fs.ReadFile(os.DirFS(dir), "versions.yaml")
+	if err != nil {
+		return err
+	}
+	var added []string
+	for _, n := range newcomers {
+		if !n.Proven() {
+			continue
+		}
+		as, err := n.As(client.Matrix)
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(n.Entry, "maven") {
+			as.Sources = nil
+		}
+		if err := resolver.Relock(ctx, []release.Release{as}, client.Lock); err != nil {
+			return err
+		}
+		text = release.AddEntry(text, as.Version, n.Entry)
+		t := n.Targets[0]
+		result := bundle.LockedOutput{JDK: t.JDK, Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
+		outputs.Put(t.Target, result)
+		added = append(added, n.Version)
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	if _, err := release.ReadMatrix(text, "versions.yaml"); err != nil {
+		return err
+	}
+	for name, text := range map[string][]byte{"versions.yaml": text, "versions.lock": client.Lock.Format()} {
+		if err := renameio.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+			return err
+		}
+	}
+	client.Log.Info("added to versions.yaml, versions.lock and "+bundle.OutputsFile, "releases", strings.Join(added, ", "))
+	return outputs.Write(filepath.Join(dir, bundle.OutputsFile))
+}

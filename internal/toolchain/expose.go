@@ -1,0 +1,109 @@
+package toolchain
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// MkdirTemp creates a temporary directory that a confined command can enter, and returns its absolute path. The
+// caller removes it.
+func MkdirTemp(prefix string) (string, error) {
+	parent, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return "", err
+	}
+	dir, err := os.MkdirTemp(parent, prefix)
+	if err != nil || os.Geteuid() != 0 {
+		return dir, err
+	}
+	return dir, os.Chmod(dir, 0o755)
+}
+
+// Expose returns a path at which a confined command can read the directory dir. That is dir itself, unless the
+// command runs as another user who has no access: then it is a tree of hard links or copies below workspace.
+func Expose(dir, workspace string) (string, error) {
+	if os.Geteuid() != 0 || othersReach(dir) {
+		return dir, nil
+	}
+	exposed, err := os.MkdirTemp(workspace, filepath.Base(dir)+"-")
+	if err != nil {
+		return "", err
+	}
+	return exposed, mirror(dir, exposed, LinkOrCopy)
+}
+
+// CopyTree copies a file or directory of the user's, following symbolic links. The copy is world-readable.
+func CopyTree(from, to string) error { return mirror(from, to, copyFile) }
+
+func mirror(from, to string, transfer func(from, to string) error) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() {
+		return transfer(from, to)
+	}
+	entries, err := os.ReadDir(from)
+	if err := errors.Join(err, os.MkdirAll(to, 0o755), os.Chmod(to, 0o755)); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		err := mirror(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()), transfer)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a dangling link
+			return err
+		}
+	}
+	return nil
+}
+
+// LinkOrCopy makes a file world-readable at another path, with a hard link where that is possible. Never use it
+// below [Command.Writable]: the command could change the original.
+func LinkOrCopy(from, to string) error {
+	info, err := os.Lstat(from)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(to); err == nil {
+		return nil
+	}
+	if info.Mode().IsRegular() && info.Mode()&0o004 != 0 && os.Link(from, to) == nil {
+		return nil
+	}
+	return copyFile(from, to)
+}
+
+func copyFile(from, to string) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	content, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o644)
+	if info.Mode()&0o100 != 0 {
+		mode = 0o755
+	}
+	if err := os.WriteFile(to, content, mode); err != nil {
+		return err
+	}
+	return os.Chmod(to, mode)
+}
+
+// othersReach reports whether every user can execute a file or enter a directory.
+func othersReach(path string) bool {
+	path, err := filepath.EvalSymlinks(path)
+	for ; err == nil; path = filepath.Dir(path) {
+		var info os.FileInfo
+		if info, err = os.Stat(path); err != nil || info.Mode()&0o001 == 0 {
+			return false
+		}
+		if path == filepath.Dir(path) {
+			return true
+		}
+	}
+	return false
+}

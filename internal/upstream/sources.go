@@ -1,0 +1,152 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/exit"
+	"observer-patch/internal/maven"
+	"observer-patch/internal/release"
+	"observer-patch/internal/source"
+)
+
+// Sources returns the source tree of a release: that in [Options.Dir], or else that of [Client.Fetch].
+func (c *Client) Sources(ctx context.Context, r release.Release, extra ...maven.Coordinates) (*source.Tree, error) {
+	if c.Dir == "" {
+		return c.Fetch(ctx, r, extra...)
+	}
+	tree, err := OpenDir(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if version, err := source.VersionOf(tree.FS); err == nil && version != r.String() {
+		c.Log.Warn("the folder of --dir has the sources of another release", "expected", r.String(), "found", version)
+	}
+	return tree, nil
+}
+
+// OpenDir returns the tree in a directory that has the layout of upstream's repository.
+func OpenDir(dir string) (*source.Tree, error) {
+	if _, err := os.Stat(filepath.Join(dir, "core", "src", "main")); err != nil {
+		return nil, exit.With(exit.Usage, fmt.Errorf("%s is not a Kafka source tree: it has no core/src/main", dir))
+	}
+	return source.Dir(dir)
+}
+
+// Fetch returns the source tree of a release from git or Maven, following the policy. A tree from Maven has the
+// modules core and metadata, and the sources jars in extra. If both were tried, the error is an [*UnavailableError].
+func (c *Client) Fetch(ctx context.Context, r release.Release, extra ...maven.Coordinates) (*source.Tree, error) {
+	isFinal := func(err error) bool { return ctx.Err() != nil || exit.Code(err) != exit.Failed }
+	var gitErr error
+	if c.Policy == PreferGit || c.Policy == OnlyGit {
+		tree, err := c.fromTag(ctx, r)
+		unreachable, ok := errors.AsType[*source.UnreachableError](err)
+		if !ok || c.Policy == OnlyGit || isFinal(err) {
+			return tree, err
+		}
+		if gitErr = err; c.unreachable.Swap(unreachable) == nil && c.OnFallback != nil {
+			c.OnFallback(unreachable)
+		}
+	}
+	tree, mavenErr := c.fromMaven(ctx, r, extra)
+	if c.Policy == OnlyMaven || isFinal(mavenErr) {
+		return tree, mavenErr
+	}
+	if gitErr == nil {
+		if tree, gitErr = c.fromTag(ctx, r); gitErr == nil {
+			c.Log.Info("the sources are those of upstream's tag, because Maven does not have them",
+				"release", r.String(), "repository", source.Redacted(c.Repository()))
+		}
+		if isFinal(gitErr) {
+			return tree, gitErr
+		}
+	}
+	return nil, &UnavailableError{Release: r, Maven: mavenErr, Git: gitErr}
+}
+
+func (c *Client) fromMaven(ctx context.Context, r release.Release, extra []maven.Coordinates) (*source.Tree, error) {
+	if !slices.Contains(r.Sources, "maven") {
+		return nil, fmt.Errorf("no sources of %s in Maven", r)
+	}
+	resolver, err := c.Maven()
+	if err != nil {
+		return nil, err
+	}
+	var locked []maven.Artifact
+	if r.Status == release.Untested {
+		extra = append(maven.SourcesOf(r), extra...)
+	} else if locked, err = c.Artifacts(ctx, r, "source"); err != nil {
+		return nil, err
+	}
+	unlocked, err := resolver.New(ctx, extra)
+	if r.Status == release.Untested && maven.NotPublished(err) {
+		if _, err := resolver.New(ctx, []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.NotPublished(err) {
+			return nil, exit.With(exit.Usage, fmt.Errorf("there is no Kafka %s; the nearest releases are %s",
+				r, strings.Join(c.Matrix.Around(r.Version), " and ")))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return source.Maven(append(locked, unlocked...))
+}
+
+func (c *Client) fromTag(ctx context.Context, r release.Release) (*source.Tree, error) {
+	return c.Clone(ctx, source.GitSpec{Tag: r.Tag, Commit: c.LockedCommit(r)})
+}
+
+// LockedCommit returns the commit id of a release's tag, or a prefix of it. It is empty if none is locked.
+func (c *Client) LockedCommit(r release.Release) string {
+	if locked := c.Lock.Releases[r.String()]; locked != nil {
+		return cmp.Or(locked.Commit, locked.CommitPrefix)
+	}
+	return ""
+}
+
+// Clone returns the tree of ref.Tag or ref.Branch, which must be at ref.Commit. It sets the other fields of ref.
+func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, error) {
+	resolver, err := c.Maven()
+	if err != nil {
+		return nil, err
+	}
+	earlier := c.unreachable.Load()
+	ref.URL, ref.Cache, ref.Progress = c.Repository(), resolver.Cache.Root(), c.GitProgress
+	ref.Offline = c.Offline || earlier != nil
+	tree, err := source.Git(ctx, ref)
+	if _, uncached := errors.AsType[*source.UnreachableError](err); uncached && earlier != nil {
+		return nil, earlier
+	}
+	return tree, err
+}
+
+// UnavailableError reports that neither Maven nor git provided the sources of a release.
+type UnavailableError struct {
+	Release    release.Release
+	Maven, Git error
+	// Note is an optional line with what is known about the release without its sources.
+	Note string
+}
+
+// Error implements error.
+func (e *UnavailableError) Error() string {
+	mavenReason := e.Maven.Error()
+	if maven.NotPublished(e.Maven) {
+		mavenReason = "the sources jars are not published"
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "the sources of Kafka %s could not be fetched\n", e.Release)
+	fmt.Fprintf(&b, "  from Maven: %s\n  from git: %v\n", mavenReason, e.Git)
+	if e.Note != "" {
+		fmt.Fprintln(&b, e.Note)
+	}
+	b.WriteString("Get the sources, and name them:\n")
+	fmt.Fprintf(&b, "  --dir TREE      the unpacked source release, kafka-%s-src.tgz\n", e.Release)
+	fmt.Fprintf(&b, "  --git-url URL   a copy of upstream's repository with the tag %s", e.Release.Tag)
+	return b.String()
+}

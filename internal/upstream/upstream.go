@@ -1,0 +1,153 @@
+// Package upstream obtains the sources and libraries of Kafka releases from git, Maven or a directory, and checks
+// them against versions.lock.
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"observer-patch/internal/cache"
+	"observer-patch/internal/exit"
+	"observer-patch/internal/maven"
+	"observer-patch/internal/release"
+	"observer-patch/internal/source"
+)
+
+// DefaultGitURL is the repository in which Kafka is developed.
+const DefaultGitURL = "https://github.com/apache/kafka.git"
+
+// Policy selects between git and Maven.
+type Policy int
+
+// The policies. A digest or commit that differs from versions.lock never causes a fallback.
+const (
+	PreferMaven Policy = iota // the sources jars, or the tag if they cannot be fetched
+	PreferGit                 // the tag, or the sources jars if the repository is unreachable
+	OnlyMaven
+	OnlyGit
+)
+
+// Options configure a [Client].
+type Options struct {
+	Policy Policy
+	// Dir is a source tree to use instead of git and Maven.
+	Dir string
+	// GitURL is a URL or path that replaces DefaultGitURL.
+	GitURL string
+	// Offline allows only the cache and the local Maven repository.
+	Offline bool
+	// MavenProgress and GitProgress receive download progress. Either may be nil.
+	MavenProgress, GitProgress io.Writer
+	// OnFallback, if not nil, is called once if PreferGit falls back to Maven.
+	OnFallback func(reason error)
+	// Log must not be nil.
+	Log *slog.Logger
+}
+
+// Client fetches upstream's files. It is safe for concurrent use.
+type Client struct {
+	Options
+	Matrix *release.Matrix
+	Lock   *release.Lock
+
+	resolver func() (*maven.Resolver, error)
+	// unreachable spares a range of releases from waiting for the same timeout once per release.
+	unreachable atomic.Pointer[source.UnreachableError]
+}
+
+// New returns a client for the releases in data's versions.yaml and versions.lock. It does not use the network.
+func New(data fs.FS, opts Options) (*Client, error) {
+	if opts.Dir != "" && opts.GitURL != "" {
+		return nil, exit.With(exit.Usage,
+			errors.New("--dir and --git-url both say where the sources are; expected one of them"))
+	}
+	matrix, err := load(data, "versions.yaml", release.ReadMatrix)
+	if err != nil {
+		return nil, err
+	}
+	lock, err := load(data, "versions.lock", release.ReadLock)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{Options: opts, Matrix: matrix, Lock: lock, resolver: sync.OnceValues(opts.newResolver)}, nil
+}
+
+func load[T any](data fs.FS, name string, parse func([]byte, string) (*T, error)) (*T, error) {
+	text, err := fs.ReadFile(data, name)
+	if err != nil {
+		return nil, err
+	}
+	return parse(text, name)
+}
+
+func (o Options) newResolver() (*maven.Resolver, error) {
+	dir, err := cache.Dir()
+	if err != nil {
+		return nil, err
+	}
+	store, err := cache.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &maven.Resolver{
+		Cache:        store,
+		Repositories: maven.LocalRepositories(),
+		Offline:      o.Offline,
+		Progress:     o.MavenProgress,
+		Log:          o.Log,
+	}, nil
+}
+
+// Maven returns the artifact resolver. The first call opens the cache, and fails if it cannot be created.
+func (c *Client) Maven() (*maven.Resolver, error) { return c.resolver() }
+
+// Repository returns the URL or path of the git repository. It may contain credentials; see [source.Redacted].
+func (c *Client) Repository() string { return cmp.Or(c.GitURL, DefaultGitURL) }
+
+// Pins returns the compiler versions and artifacts of a release. Those of a release that versions.lock does not
+// have are pinned in the cache on first use.
+func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRelease, error) {
+	lock, err := c.lockFor(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if lock.Releases[r.String()] == nil {
+		return nil, fmt.Errorf("versions.lock does not have release %s; add it with 'observer-patch lock'", r)
+	}
+	return lock.Releases[r.String()], nil
+}
+
+// Artifacts fetches the files of one use of a release, such as "classpath/2.13", in their locked order.
+func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) ([]maven.Artifact, error) {
+	lock, err := c.lockFor(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	locked, err := lock.Artifacts(r.String(), use)
+	if err != nil {
+		return nil, err
+	}
+	resolver, err := c.Maven()
+	if err != nil {
+		return nil, err
+	}
+	return resolver.Resolve(ctx, locked)
+}
+
+func (c *Client) lockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
+	if r.Status != release.Untested {
+		return c.Lock, nil
+	}
+	resolver, err := c.Maven()
+	if err != nil {
+		return nil, err
+	}
+	return resolver.FirstUse(ctx, r)
+}
