@@ -49,6 +49,48 @@ jobs:
           path: report
           if-no-files-found: error
 
+  # The whole pipeline on upstream's tags, with upstream's own Gradle build. --source git rules out the fallback.
+  apply:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [3.6.2-zk, 3.7.1-zk, 3.8.1-zk, 3.9.1-zk, 3.7.1-kraft, 4.0.0-kraft, 4.1.0-kraft]
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    env:
+      TARGET: ${{ matrix.target }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: "17"
+      - name: Apply
+        shell: bash
+        run: |
+          make build GO_COMMAND=go
+          bin/observer-patch apply --version "${TARGET%-*}" --mode "${TARGET#*-}" --source git 2>&1 | tee apply.log
+      - name: Report
+        if: failure()
+        run: |
+          mkdir report
+          { printf '## apply %s failed\n\n' "$TARGET"; tail -n 30 apply.log | sed 's/^/    /'; } > report/report.md
+          if [ -f "dist/$TARGET-gradle.log" ]; then cp "dist/$TARGET-gradle.log" report; fi
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: report-apply-${{ matrix.target }}
+          path: report
+      - uses: actions/upload-artifact@v4
+        with:
+          name: bundle-${{ matrix.target }}
+          path: dist/${{ matrix.target }}
+
   discover:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
@@ -98,8 +140,8 @@ jobs:
           if-no-files-found: error
 
   issue:
-    needs: [watch, discover]
-    if: always() && (needs.watch.result == 'failure' || needs.discover.result == 'failure')
+    needs: [watch, apply, discover]
+    if: always() && contains(needs.*.result, 'failure')
     runs-on: ubuntu-24.04
     permissions:
       contents: read
