@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -38,9 +37,11 @@ func TestAConfinedCommandLeavesNoProcess(t *testing.T) {
 	}
 	dir := confinedFolder(t)
 	// The process leaves group and session, and removes the variable by which descendants are known.
-	leave := "env -i setsid sh -c ': >away; sleep 1; : >late' >/dev/null 2>&1 </dev/null & until [ -e away ]; do sleep 0.01; done"
+	// It holds a file lock for as long as it lives.
+	leave := "env -i setsid flock alive sh -c ': >away; sleep 600' >/dev/null 2>&1 </dev/null & " +
+		"until [ -e away ]; do sleep 0.01; done"
 	_, err := Run(t.Context(), Command{Path: "/bin/sh", Args: []string{"-c", leave},
 		Dir: filepath.Join(dir, "out"), Writable: filepath.Join(dir, "out"), Descendants: true})
 	require.NoError(t, err)
-	require.Never(t, func() bool { _, err := os.Stat(filepath.Join(dir, "out", "late")); return err == nil }, 3*time.Second, 50*time.Millisecond)
+	require.NoError(t, exec.CommandContext(t.Context(), "flock", "-n", filepath.Join(dir, "out", "alive"), "true").Run())
 }
