@@ -200,7 +200,7 @@ func clonesIn(t *testing.T, cache string) []string {
 	return append(names, hidden...)
 }
 
-func TestADetachedHeadIsExplained(t *testing.T) {
+func TestCloneFromDetachedHead(t *testing.T) {
 	url, commit := repository(t, "9.9.9")
 	repo, err := git.PlainOpen(url)
 	require.NoError(t, err)
@@ -210,7 +210,7 @@ func TestADetachedHeadIsExplained(t *testing.T) {
 	require.NoError(t, repo.Storer.SetReference(plumbing.NewHashReference(plumbing.HEAD, plumbing.NewHash(commit))))
 	require.NoError(t, repo.Storer.RemoveReference(plumbing.Master))
 	_, err = source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.9", Cache: t.TempDir()})
-	assert.ErrorContains(t, err, "check out a branch there")
+	require.NoError(t, err)
 }
 
 func TestAMissingTagOrRepositoryLeavesNothingInTheCache(t *testing.T) {
