@@ -78,6 +78,10 @@ func (w *workspace) populate(ctx context.Context, in build.Inputs) error {
 	if err := WriteProject(ctx, w.Tree, in, w.path(projectDir)); err != nil || !w.Tree.Whole {
 		return err
 	}
+	// Behind a firewall that drops packets, the wrapper's curl would wait minutes for each attempt.
+	if err := os.WriteFile(w.path(sandboxDir, ".curlrc"), []byte("connect-timeout = 15\n"), 0o644); err != nil {
+		return err
+	}
 	home := cmp.Or(os.Getenv("GRADLE_USER_HOME"), filepath.Join(os.Getenv("HOME"), ".gradle"))
 	for _, name := range userSettings {
 		err := toolchain.CopyTree(filepath.Join(home, name), w.path(userHomeDir, name))
@@ -96,6 +100,13 @@ func (w *workspace) populate(ctx context.Context, in build.Inputs) error {
 func (w *workspace) close() error {
 	if root, err := os.OpenRoot(w.dir); err == nil {
 		defer root.Close()
+		// The build may have left read-only directories. RemoveAll reports any that this cannot repair.
+		_ = fs.WalkDir(root.FS(), sandboxDir, func(name string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				_ = root.Chmod(name, 0o700)
+			}
+			return nil
+		})
 		for _, name := range downloads {
 			if w.Tree.Whole && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
 				_ = move(w.path(path.Base(name)), w.cachePath(name))
@@ -156,19 +167,24 @@ func (w *workspace) run(ctx context.Context, launcher string, args ...string) (t
 	if w.online() {
 		network = toolchain.Internet
 	}
-	result, err := toolchain.Run(ctx, toolchain.Command{
+	watched, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	result, err := toolchain.Run(watched, toolchain.Command{
 		Path:        launcher,
 		Args:        args,
 		Dir:         w.path(projectDir),
 		Env:         w.environment(),
 		Timeout:     timeout,
-		Log:         w.log,
+		Log:         &watchedLog{file: w.log, abort: abort},
 		Line:        w.reportTask,
 		Writable:    w.path(sandboxDir),
 		Reads:       []string{w.jdk.Home},
 		Network:     network,
 		Descendants: true,
 	})
+	if cause := context.Cause(watched); cause != nil && ctx.Err() == nil {
+		return result, cause
+	}
 	if _, failed := errors.AsType[*toolchain.Failure](err); failed {
 		return result, w.diagnose(result)
 	}

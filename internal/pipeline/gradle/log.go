@@ -1,0 +1,43 @@
+package gradle
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"sync"
+)
+
+// curlUnreachable matches curl's errors for an unknown proxy or host, a refused connection and a timeout. Upstream's
+// wrapper script fetches its jar with curl, and would try up to twelve times.
+var curlUnreachable = regexp.MustCompile(`(?m)^(curl: \((?:5|6|7|28)\) .*)\n`)
+
+// maxPartialLine bounds the memory for output without line breaks, in bytes.
+const maxPartialLine = 4096
+
+// watchedLog writes Gradle's output to a file, and aborts a run that cannot succeed.
+type watchedLog struct {
+	file  *os.File
+	abort context.CancelCauseFunc
+
+	mu      sync.Mutex
+	partial []byte
+}
+
+// Write implements io.Writer. It is safe for concurrent use.
+func (l *watchedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n, err := l.file.Write(p)
+	if err != nil {
+		l.abort(fmt.Errorf("save Gradle's log: %w", err))
+	}
+	l.partial = append(l.partial, p...)
+	if m := curlUnreachable.FindSubmatch(l.partial); m != nil {
+		l.abort(fmt.Errorf("the Gradle wrapper could not be downloaded:\n  %s\n"+
+			"Set https_proxy, name an installed Gradle with --gradle, or add --source maven", m[1]))
+	}
+	l.partial = l.partial[max(bytes.LastIndexByte(l.partial, '\n')+1, len(l.partial)-maxPartialLine):]
+	return n, err
+}

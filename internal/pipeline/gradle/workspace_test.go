@@ -1,0 +1,48 @@
+package gradle
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/source"
+	"observer-patch/internal/toolchain"
+)
+
+// runScript runs a shell script in place of Gradle, and requires that its workspace can be removed.
+func runScript(t *testing.T, logFile, script string) error {
+	t.Helper()
+	c := &Compiler{Options: Options{LogFile: logFile}, Tree: &source.Tree{Whole: true}, CacheDir: t.TempDir()}
+	w, err := newWorkspace(c, toolchain.JDK{Home: "/"})
+	require.NoError(t, err)
+	require.NoError(t, os.MkdirAll(w.path(projectDir), 0o755))
+	_, err = w.run(t.Context(), "/bin/sh", "-c", script)
+	require.NoError(t, w.close())
+	require.NoDirExists(t, w.dir)
+	return err
+}
+
+func TestWrapperIsStoppedWhenItsHostIsUnreachable(t *testing.T) {
+	err := runScript(t, filepath.Join(t.TempDir(), "log"),
+		"echo 'curl: (6) Could not resolve host: example.invalid' >&2; exec sleep 20")
+	require.ErrorContains(t, err, "example.invalid")
+	require.ErrorContains(t, err, "--gradle")
+	require.ErrorContains(t, err, "--source maven")
+}
+
+func TestFullDiskUnderTheLogIsReported(t *testing.T) {
+	if _, err := os.Stat("/dev/full"); err != nil {
+		t.Skip("this system has no /dev/full")
+	}
+	require.ErrorIs(t, runScript(t, "/dev/full", "exec yes"), syscall.ENOSPC)
+}
+
+func TestReadOnlyDirectoriesOfTheBuildAreRemoved(t *testing.T) {
+	if os.Geteuid() == 0 {
+		t.Skip("permissions do not restrict root")
+	}
+	require.NoError(t, runScript(t, os.DevNull, "mkdir -p a/b/c && chmod 500 a/b && chmod 0 a"))
+}
