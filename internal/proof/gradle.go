@@ -21,6 +21,8 @@ const maxListed = 20
 //
 // Classes of patched files must be byte-identical. All other Scala classes, into which scalac may have inlined
 // patched code, must be equivalent to the release's: its optimizer does not number local variables reproducibly.
+// Equivalence also suffices for patched files on scalac 2.12, whose debug tables for inlined code depend on
+// whether the callee was read from a jar.
 //
 // Classes of unpatched Java files are not compared: their bytes depend on the version of javac, and the jars keep
 // the release's.
@@ -36,19 +38,21 @@ func CompareGradle(direct, gradle []build.Module, jars map[string]string) (compa
 		maps.Copy(all, built)
 		entries := slices.Sorted(maps.Keys(all))
 		patched := build.OwnEntries(entries, &module.Patched, module.Unpatched)
+		scala212 := strings.HasPrefix(module.Patched.Toolchain.Scalac, "2.12.")
 		for _, entry := range entries {
 			isPatched := slices.Contains(patched, entry)
 			if !isPatched && !isScala(shipped[entry]) && !isScala(built[entry]) {
 				continue
 			}
 			compared++
+			exact := isPatched && (!scala212 || !isScala(shipped[entry]))
 			switch {
 			case built[entry] == nil:
 				problems = append(problems, entry+" is missing from Gradle's output")
 			case shipped[entry] == nil:
 				problems = append(problems, entry+" is only in Gradle's output")
 			case bytes.Equal(built[entry], shipped[entry]):
-			case isPatched || !equivalent(shipped[entry], built[entry]):
+			case exact || !equivalent(shipped[entry], built[entry]):
 				problems = append(problems, entry+" differs")
 			}
 		}

@@ -3,6 +3,7 @@ package proof
 import (
 	"bytes"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -51,6 +52,10 @@ func TestCompareGradle(t *testing.T) {
 				return
 			}
 			assert.ErrorContains(t, err, tc.entry+" "+tc.want)
+
+			direct[0].Patched.Toolchain.Scalac = "2.12.18"
+			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})
+			assert.Equal(t, strings.HasPrefix(name, "debug information"), err == nil, "with Scala 2.12: %v", err)
 		})
 	}
 }
