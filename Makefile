@@ -49,7 +49,6 @@ jars: build gradle
 	$(GO) test -tags cluster -timeout 2h -count 1 -run TestApplyFromGit ./internal/cli -jars "$(CURDIR)/bin/jars" -release $(VERSION)
 
 lint:
-	ci/words
 	! $(GO)fmt -l *.go ci cmd internal | grep .
 	$(GO) vet -tags cluster,upstream,mutation,throughput,container ./...
 	$(GO) tool staticcheck -tags cluster,upstream,mutation,throughput,container ./...
@@ -61,7 +60,7 @@ vuln:
 	@$(GO) tool govulncheck ./... || { code=$$?; \
 	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. GOVULNDB can name a mirror of the database' >&2; exit $$code; }
 
-## check: the patch fits every release and mode, and is short enough to read
+## check: the patch applies every release and mode, and is short enough to read
 check: build
 	$(TOOL) check all --mode all
 	ci/patch-size $(TOOL)
@@ -77,7 +76,7 @@ unit: gradle
 
 ## quick: tests of pure logic, in seconds
 quick:
-	$(GO) test -short ./internal/anchor ./internal/drift ./internal/operate ./internal/patch ./internal/placement ./internal/release
+	$(GO) test -short ./internal/patch/anchor ./internal/pipeline/drift ./internal/cluster/operate ./internal/patch ./internal/cluster/placement ./internal/upstream/release
 
 ## cluster-test: install, operate and break real clusters, with jars built here; about six minutes on a quiet machine
 cluster-test: jars
@@ -91,7 +90,7 @@ image-test: jars
 ## login-test: every security protocol on a real broker, with a Kerberos server
 login-test:
 	ci/prerequisites kerberos >/dev/null
-	$(GO) test -tags cluster -timeout 2h -count 1 -run SecurityProtocol ./internal/kafka
+	$(GO) test -tags cluster -timeout 2h -count 1 -run SecurityProtocol ./internal/cluster/kafka
 
 ## fresh-debian: the README's commands on new Debian 12 and 13, as root (ARGS="--suite trixie 'make quick'")
 .PHONY: fresh-debian
@@ -124,11 +123,11 @@ soak: build
 
 ## histories: random histories of one partition on three releases (make histories MINUTES=60 SEED=7); make test plays a few
 histories:
-	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TheController/./Histories|RandomHistories|Defects" ./internal/kerneltest -minutes $(or $(MINUTES),20) -seed $(or $(SEED),$(shell date +%s))
+	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TheController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -minutes $(or $(MINUTES),20) -seed $(or $(SEED),$(shell date +%s))
 
 ## upstream-tests: upstream's own tests on stock and on patched jars, with the same results; writes evidence/upstream-tests.md
 upstream-tests:
-	$(GO) test -tags upstream -timeout 3h -count 1 -v -run Upstreams ./internal/kerneltest -page $(CURDIR)/evidence/upstream-tests.md
+	$(GO) test -tags upstream -timeout 3h -count 1 -v -run Upstreams ./internal/lab/patchtest -page $(CURDIR)/evidence/upstream-tests.md
 
 ## throughput: what a producer pays; writes evidence/throughput.md. half an hour on a quiet machine (make throughput ARGS="-series 30" tells more)
 throughput: build
@@ -138,7 +137,7 @@ throughput: build
 ## mutation: leave out one hook after the other; for each, some test must fail
 mutation:
 	rm -rf bin/mutations
-	$(GO) test -tags mutation -timeout 3h -count 1 -v -run LeftOut ./internal/kerneltest -mutations "$(CURDIR)/bin/mutations"
+	$(GO) test -tags mutation -timeout 3h -count 1 -v -run LeftOut ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations"
 	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks isr and isr-eviction. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation

@@ -3,7 +3,7 @@ site_name: observer-patch
 site_description: Observer replicas for Apache Kafka
 docs_dir: docs
 site_dir: bin/site
-use_directory_urls: false # works from a folder, too
+use_directory_urls: false # works from a directory, too
 theme:
   name: material
   font: false # nothing is loaded from elsewhere

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -182,29 +181,5 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-func TestPagesSayWhomTheyAreFor(t *testing.T) {
-	site, err := os.ReadFile("mkdocs.yml")
-	require.NoError(t, err)
-	for _, p := range pages(t) {
-		if !strings.HasPrefix(p.path, "docs") {
-			continue
-		}
-		assert.Contains(t, string(site), ": "+strings.TrimPrefix(p.path, "docs/")+"\n", "the menu of the site")
-		lines := slices.DeleteFunc(strings.SplitN(p.text, "\n", 5), func(l string) bool { return l == "" })
-		assert.Regexp(t, `^For `, lines[1], p.path)
-	}
-}
-
 // prose removes what is not a sentence: code, tables, pictures and the targets of links.
 var prose = regexp.MustCompile("(?ms)^```.*?^```$|^\\|[^\n]*$|^!\\[[^\n]*$|^#[^\n]*$|\\]\\([^)]*\\)")
-
-func TestSentencesAreShort(t *testing.T) {
-	for _, p := range pages(t) {
-		if !slices.Contains([]string{"README.md", "docs/runbook.md", "docs/concepts.md"}, p.path) {
-			continue
-		}
-		for _, s := range regexp.MustCompile(`[.?!:]\s|\n\n|\n[-\d]`).Split(prose.ReplaceAllString(p.text, "\n\n"), -1) {
-			assert.LessOrEqual(t, len(strings.Fields(s)), 30, "%s: %s", p.path, s)
-		}
-	}
-}

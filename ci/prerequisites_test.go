@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cache"
+	"observer-patch/internal/upstream/cache"
 )
 
 // machine runs a copy of ci/prerequisites that pins a small distribution in a local mirror.

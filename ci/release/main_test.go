@@ -25,7 +25,7 @@ func TestEveryCommandHasAManualPage(t *testing.T) {
 	}
 }
 
-// Neither the folder nor the times of the files get into a package.
+// Neither the directory nor the times of the files get into a package.
 func TestPackagesAreReproducible(t *testing.T) {
 	t.Setenv("SOURCE_DATE_EPOCH", "1700000000")
 	packages := func(at time.Time) map[string]string {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,13 +12,13 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
 	"observer-patch/internal/sentinel"
-	"observer-patch/internal/source"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 func newAnchorsCommand(env *Env) *cobra.Command {
@@ -67,7 +66,7 @@ The release does not have to be in versions.yaml. With --ref, use a branch or ta
 
 func (s *explainFlags) run(ctx context.Context, env *Env) error {
 	if (s.ref == "") == (len(s.sel.versions) == 0) || len(s.sel.versions) > 1 || s.ref != "" && s.src.dir != "" {
-		return exit.With(exit.Usage, errors.New("expected --version with one release, or --ref without --dir"))
+		return errkind.Invalid.Errorf("expected --version with one release, or --ref without --dir")
 	}
 	p, err := s.src.newPipeline(env)
 	if err != nil {
@@ -82,11 +81,11 @@ func (s *explainFlags) run(ctx context.Context, env *Env) error {
 	drifts := []sentinel.Drift{}
 	var text strings.Builder
 	for _, t := range targets {
-		plan, err := patch.Make(tree.FS, p.Catalog, t)
+		plan, err := patch.NewPlan(tree.FS, p.Catalog, t)
 		if err != nil {
 			return err
 		}
-		for _, m := range plan.Misses {
+		for _, m := range plan.Mismatches {
 			if seen[m.Pos] || len(s.hooks) > 0 && !slices.Contains(s.hooks, m.Hook) {
 				continue
 			}
@@ -119,7 +118,7 @@ func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.
 		tree, err := p.Sources(ctx, targets[0].Release)
 		return tree, targets, err
 	}
-	list, err := sentinel.FindNewcomers(ctx, p.Upstream, []string{s.ref})
+	list, err := sentinel.FindCandidates(ctx, p.Upstream, []string{s.ref})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -127,7 +126,7 @@ func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.
 	if err != nil {
 		return nil, nil, err
 	}
-	as, err := list[0].As(p.Upstream.Matrix)
+	as, err := list[0].Release(p.Upstream.Matrix)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -137,7 +136,7 @@ func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.
 }
 
 // writeExplained writes a miss for people, with upstream's change.
-func writeExplained(b *strings.Builder, e sentinel.Explained) {
+func writeExplained(b *strings.Builder, e sentinel.Explanation) {
 	fmt.Fprintf(b, "%s\n", e.Miss.Error())
 	if len(e.Elsewhere) > 0 {
 		fmt.Fprintf(b, "perhaps now in %s\n", strings.Join(e.Elsewhere, ", "))
@@ -165,7 +164,7 @@ func newImportCommand(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import VERSION --from TREE",
 		Short: "Copy your edits of a patched tree into anchors/ and patches/",
-		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the folder of --data. You can change this
+		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the directory of --data. You can change this
 patch's own files, add new ones, and change the code between an OBSERVER PATCH comment and upstream's next line.
 
 Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch, undo that
@@ -174,14 +173,14 @@ patch first: 'patch -R -p1 <fix.diff' in the tree.`,
   observer-patch --data . anchors import 4.1.0 --from patched/source`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if env.DataDir == "" || from == "" {
-				return exit.With(exit.Usage, errors.New("expected --data with the folder to change, and --from with the patched tree"))
+				return errkind.Invalid.Errorf("expected --data with the directory to change, and --from with the patched tree")
 			}
 			p, targets, err := src.open(env, &sel)
 			if err != nil {
 				return err
 			}
 			if len(targets) != 1 {
-				return exit.With(exit.Usage, errors.New("--from is the tree of one release and mode"))
+				return errkind.Invalid.Errorf("--from is the tree of one release and mode")
 			}
 			edited, err := upstream.OpenDir(from)
 			if err != nil {
@@ -193,7 +192,7 @@ patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 				}
 				changes, err := b.Plan.Import(b.Source.FS, edited.FS, env.Data)
 				if err != nil {
-					return exit.With(exit.Refused, err)
+					return errkind.Refused.Wrap(err)
 				}
 				for _, f := range changes.Files {
 					file := filepath.Join(env.DataDir, filepath.FromSlash(f.Path))

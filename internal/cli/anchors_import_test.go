@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 )
 
-// contents returns the files below a folder with their text.
+// contents returns the files below a directory with their text.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := map[string]string{}

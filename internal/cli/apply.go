@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream"
 )
 
@@ -32,7 +30,7 @@ The exit code is 3 if an anchor does not match, and 4 if the tag was moved or th
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, flag := range []string{"sign", "gradle", "jdk", "any-jdk"} {
 				if o.noBuild && cmd.Flags().Changed(flag) {
-					return exit.With(exit.Usage, fmt.Errorf("--%s has no effect with --no-build; remove one of them", flag))
+					return errkind.Invalid.Errorf("--%s has no effect with --no-build; remove one of them", flag)
 				}
 			}
 			return o.run(cmd.Context(), env)

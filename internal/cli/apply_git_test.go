@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/bundle"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
 )
 
 var (
@@ -49,7 +49,7 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Contains(t, string(applied.Files[bundle.NoticeFile]), "MODIFIED")
 	recorded := applied.Statement.Predicate.BuildDefinition.Internal
 	assert.Equal(t, commit, recorded.Commit)
-	assert.Equal(t, build.GeneratedBuild, recorded.Gradle.Build)
+	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
 
 	works(t, "--data", data, "verify", dir) // from Maven's sources, with the direct compile

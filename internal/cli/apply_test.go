@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/bundle"
 	"observer-patch/internal/cli"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/pipeline/bundle"
 )
 
 // smallTree is a source tree with its own Gradle build, and a custom patch that adds the only class.
@@ -81,9 +81,9 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 	require.NoError(t, err)
 	_, statErr := os.Stat(escape)
 	for privilege, used := range map[string]bool{
-		toolchain.RightsOfRoot:   bytes.Contains(log, []byte("uid=0")),
-		toolchain.RightToWrite:   statErr == nil,
-		toolchain.RightToConnect: bytes.Contains(log, []byte("opened a socket")),
+		toolchain.PrivilegeRoot:    bytes.Contains(log, []byte("uid=0")),
+		toolchain.PrivilegeWrite:   statErr == nil,
+		toolchain.PrivilegeNetwork: bytes.Contains(log, []byte("opened a socket")),
 	} {
 		if used {
 			assert.Contains(t, applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Unconfined, privilege)

@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/install/installtest"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/pipeline/bundle"
 )
 
 // program runs observer-patch as a process of its own, and returns its exit code and what it wrote.
@@ -35,13 +35,13 @@ func program(t *testing.T, args ...string) (int, string) {
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// A local user can write the folder of a signed bundle. He exchanges a jar, and puts a named pipe in the place of
+// A local user can write the directory of a signed bundle. He exchanges a jar, and puts a named pipe in the place of
 // SHA256SUMS: the first reader gets the sums that were signed, the next one those of his jar.
 func TestSumsThatAnswerTwiceDoNotPassAsSigned(t *testing.T) {
 	dir := t.TempDir()
 	home, dist, key := filepath.Join(dir, "kafka"), filepath.Join(dir, "dist"), filepath.Join(dir, "key")
-	require.NoError(t, installtest.MakeHome(home))
-	require.NoError(t, installtest.MakeBundle(dist, "1", "full", true))
+	require.NoError(t, hosttest.MakeHome(home))
+	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	sums := filepath.Join(dist, bundle.SumsFile)
 	for _, args := range [][]string{{"-q", "-t", "ed25519", "-N", "", "-f", key}, {"-q", "-Y", "sign", "-f", key, "-n", "observer-patch", sums}} {
 		out, err := exec.CommandContext(t.Context(), "ssh-keygen", args...).CombinedOutput()
@@ -86,8 +86,8 @@ func TestSumsThatAnswerTwiceDoNotPassAsSigned(t *testing.T) {
 func TestEmptySignerFlagsDoNotSwitchTheCheckOff(t *testing.T) {
 	dir := t.TempDir()
 	home, dist := filepath.Join(dir, "kafka"), filepath.Join(dir, "dist")
-	require.NoError(t, installtest.MakeHome(home))
-	require.NoError(t, installtest.MakeBundle(dist, "1", "full", true))
+	require.NoError(t, hosttest.MakeHome(home))
+	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	for _, command := range [][]string{
 		{"install", dist, "--kafka-home", home, "--while-running", "--dry-run"},
 		{"image", dist, "--base", home, "--dry-run"},
@@ -122,10 +122,10 @@ func newTrap(t *testing.T) *trap {
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755)) // the user can reach it
 	x := &trap{t: t, home: filepath.Join(dir, "kafka"), dist: filepath.Join(dir, "dist"), outside: filepath.Join(dir, "outside")}
 	x.libs, x.secret = filepath.Join(x.home, "libs"), filepath.Join(x.outside, "secret")
-	require.NoError(t, installtest.MakeHome(x.home))
-	require.NoError(t, installtest.MakeBundle(x.dist, "1", "full", true))
+	require.NoError(t, hosttest.MakeHome(x.home))
+	require.NoError(t, hosttest.MakeBundle(x.dist, "1", "full", true))
 	// Another Kafka home, of root, and a secret.
-	require.NoError(t, installtest.MakeHome(x.outside))
+	require.NoError(t, hosttest.MakeHome(x.outside))
 	require.NoError(t, os.WriteFile(x.secret, []byte(secretText), 0o600))
 	return x
 }
@@ -240,33 +240,33 @@ func TestTheOwnerOfAHomeGainsNothingFromRoot(t *testing.T) {
 		},
 		"links to files of root": func(x *trap) {
 			x.link(x.secret, ".observer-patch/state.json.new")
-			x.link(x.secret, "libs/.observer-patch/"+installtest.Core+".new")
-			x.link(x.secret, "libs/.observer-patch/"+installtest.Metadata)
+			x.link(x.secret, "libs/.observer-patch/"+hosttest.Core+".new")
+			x.link(x.secret, "libs/.observer-patch/"+hosttest.Metadata)
 		},
-		"links to folders of root": func(x *trap) {
+		"links to directories of root": func(x *trap) {
 			x.link(x.outside, ".observer-patch")
 			x.link(x.outside, "libs/.observer-patch")
 		},
 		"the jars of root's own Kafka": func(x *trap) { x.link(filepath.Join(x.outside, "libs"), "libs") },
-		"a secret as a jar":            func(x *trap) { x.link(x.secret, "libs/"+installtest.Core) },
+		"a secret as a jar":            func(x *trap) { x.link(x.secret, "libs/"+hosttest.Core) },
 		"named pipes": func(x *trap) {
-			for _, name := range []string{".observer-patch/state.json", "libs/.observer-patch/" + installtest.Core, "libs/x.jar", "config/server.properties"} {
+			for _, name := range []string{".observer-patch/state.json", "libs/.observer-patch/" + hosttest.Core, "libs/x.jar", "config/server.properties"} {
 				x.pipe(name)
 			}
 		},
-		"named pipes instead of folders": func(x *trap) {
+		"named pipes instead of directories": func(x *trap) {
 			x.pipe("libs/.observer-patch")
 			x.pipe("config")
 		},
 		"a named pipe instead of all jars": func(x *trap) { x.pipe("libs") },
 		"commands for the terminal": func(x *trap) {
 			x.write("libs/\x1b[2J.jar", "x")
-			entries := installtest.Changed("\x1b[31m", "full")[installtest.Core]
-			require.NoError(x.t, installtest.WriteJar(filepath.Join(x.libs, installtest.Core), entries, time.Now()))
+			entries := hosttest.Changed("\x1b[31m", "full")[hosttest.Core]
+			require.NoError(x.t, hosttest.WriteJar(filepath.Join(x.libs, hosttest.Core), entries, time.Now()))
 		},
 		"a stock jar that is a program": func(x *trap) {
-			x.write("libs/.observer-patch/"+installtest.Core, "a shell")
-			require.NoError(x.t, os.Chmod(filepath.Join(x.libs, ".observer-patch", installtest.Core), 0o755|fs.ModeSetuid))
+			x.write("libs/.observer-patch/"+hosttest.Core, "a shell")
+			require.NoError(x.t, os.Chmod(filepath.Join(x.libs, ".observer-patch", hosttest.Core), 0o755|fs.ModeSetuid))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -281,13 +281,13 @@ func TestTheOwnerOfAHomeGainsNothingFromRoot(t *testing.T) {
 // The owner of a home runs a broker that names a secret of root as its list of observers.
 func TestDoctorDoesNotShowASecretOfRoot(t *testing.T) {
 	x := newTrap(t)
-	for _, name := range []string{installtest.Core, installtest.Metadata} {
+	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
 		text, err := os.ReadFile(filepath.Join(x.dist, name))
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(x.libs, name), text, 0o644))
 	}
 	x.arm()
-	broker := exec.CommandContext(t.Context(), "sh", "-c", "read x", "-cp", filepath.Join(x.libs, installtest.Core), "kafka.Kafka")
+	broker := exec.CommandContext(t.Context(), "sh", "-c", "read x", "-cp", filepath.Join(x.libs, hosttest.Core), "kafka.Kafka")
 	broker.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + x.secret}
 	broker.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
 	in, err := broker.StdinPipe()
@@ -303,12 +303,12 @@ func TestDoctorDoesNotShowASecretOfRoot(t *testing.T) {
 // Root asks whether the broker's user can read what the broker needs.
 func TestDoctorLooksWithTheRightsOfTheBrokersUser(t *testing.T) {
 	x := newTrap(t)
-	require.NoError(t, os.Chmod(filepath.Join(x.libs, installtest.Core), 0o600))
+	require.NoError(t, os.Chmod(filepath.Join(x.libs, hosttest.Core), 0o600))
 	code, said := program(t, "doctor", x.home)
 	assert.Equal(t, exit.Done, code, "root can read it: %s", said)
 	code, said = program(t, "doctor", x.home, "--as-user", fmt.Sprint(user))
 	assert.Equal(t, exit.Failed, code)
-	assert.Contains(t, said, "error unreadable-jar: user 65534 cannot read "+installtest.Core)
+	assert.Contains(t, said, "error unreadable-jar: user 65534 cannot read "+hosttest.Core)
 }
 
 // The owner of a home waits until install has judged the jars, and exchanges one for a link to a secret of root.
@@ -325,7 +325,7 @@ func TestAJarExchangedForALinkRevealsNothing(t *testing.T) {
 	require.NoError(t, err)
 	copied := filepath.Join(filepath.Dir(x.home), "attacker")
 	require.NoError(t, os.WriteFile(copied, text, 0o755))
-	attacker := exec.CommandContext(t.Context(), copied, x.home, installtest.Core, x.secret)
+	attacker := exec.CommandContext(t.Context(), copied, x.home, hosttest.Core, x.secret)
 	attacker.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
 	var found bytes.Buffer
 	attacker.Stdout, attacker.Stderr = &found, &found
@@ -349,7 +349,7 @@ func TestAJarExchangedForALinkRevealsNothing(t *testing.T) {
 // exchange is the attacker's program: exchange HOME JAR SECRET. It ends with its input.
 func exchange() {
 	home, jar, secret := os.Args[1], os.Args[2], os.Args[3]
-	folders := []string{filepath.Join(home, ".observer-patch", "originals"), filepath.Join(home, "libs", ".observer-patch")}
+	directories := []string{filepath.Join(home, ".observer-patch", "originals"), filepath.Join(home, "libs", ".observer-patch")}
 	ended := make(chan bool)
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -363,15 +363,15 @@ func exchange() {
 			last = true // on a busy machine, this may be the first pass since install began
 		default:
 		}
-		for _, folder := range folders {
-			if _, err := os.Stat(folder); err != nil {
+		for _, directory := range directories {
+			if _, err := os.Stat(directory); err != nil {
 				continue
 			}
 			if path := filepath.Join(home, "libs", jar); !exchanged {
 				exchanged = os.Remove(path) == nil && os.Symlink(secret, path) == nil
 				fmt.Println("exchanged")
 			}
-			f, err := os.Open(filepath.Join(folder, jar))
+			f, err := os.Open(filepath.Join(directory, jar))
 			if err != nil {
 				continue
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/operate"
+	"observer-patch/internal/cluster/operate"
 )
 
 func newAutoCommand(env *Env) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 )
 
 // BenchmarkCheckOfAllReleasesCached is the bound that the README names: at most one second.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
 )
 
@@ -78,13 +78,13 @@ The exit code is 4 if the proof fails or the result differs from outputs.lock.`,
 
 func (o *buildFlags) run(ctx context.Context, env *Env) error {
 	if _, err := os.Stat(o.sign); o.sign != "" && err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("--sign %s: there is no such key file", o.sign))
+		return errkind.Invalid.Errorf("--sign %s: there is no such key file", o.sign)
 	}
 	p, targets, err := o.src.open(env, &o.sel)
 	if err != nil {
 		return err
 	}
-	p.JDK, p.SkipProof, p.CacheUnpatched = o.compiler.Want, o.noProof, true
+	p.JDK, p.SkipProof, p.CacheUnpatched = o.compiler.JDKRequirement, o.noProof, true
 	if o.lockTo == "" {
 		if p.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
 			return err

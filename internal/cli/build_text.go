@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/maven"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
 )
 
 var modeNames = map[release.Mode]string{release.KRaft: "KRaft", release.ZK: "ZooKeeper", release.Both: "KRaft and ZooKeeper"}
@@ -56,9 +56,9 @@ type buildResult struct {
 	// Proof is the lowest similarity between an unpatched class and the release's, or "skipped".
 	Proof string `json:"proof"`
 	// Locked reports whether the jars were compared with outputs.lock.
-	Locked bool             `json:"locked"`
-	JDK    string           `json:"jdk"`
-	Gradle *build.GradleRun `json:"gradle,omitempty"`
+	Locked bool               `json:"locked"`
+	JDK    string             `json:"jdk"`
+	Gradle *compile.GradleRun `json:"gradle,omitempty"`
 	// ARM64 lists the dependencies whose native libraries passed the arm64 check.
 	ARM64  []string `json:"arm64,omitempty"`
 	Inputs inputs   `json:"inputs"`
@@ -123,10 +123,10 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 			s.passf("source", "directory %s", s.flags.src.dir)
 		}
 	case pipeline.Check:
-		if b.Foreign {
+		if b.CustomPatch {
 			s.warnf("custom", "%s replaces this tool's patch: brokers have observers only if it adds them", s.flags.src.only)
 		} else {
-			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Located))
+			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Matches))
 		}
 	case pipeline.Apply:
 		s.passf("patch", "%s", addedLines(b.Tree.Summary()))
@@ -140,7 +140,7 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 }
 
 func (s *buildScreen) printCompiled(b *pipeline.Build) {
-	modules := strings.Join(slices.Sorted(slices.Values(build.Modules(b.Tree))), ", ")
+	modules := strings.Join(slices.Sorted(slices.Values(compile.Modules(b.Tree))), ", ")
 	if b.Gradle == nil {
 		s.passf("compiled", "%s (javac %s, scalac %s)", modules, b.JDK.Version, b.Scala)
 		return
@@ -166,7 +166,7 @@ func (s *buildScreen) printVerified(b *pipeline.Build) {
 	}
 	if b.Target.Release.Status == release.Untested {
 		s.warnf("untested", "nobody has tried the patch on this release: start with a test cluster")
-	} else if !b.MatchesLock && !b.Foreign && extraPatch == "" && s.flags.lockTo == "" {
+	} else if !b.MatchesLock && !b.CustomPatch && extraPatch == "" && s.flags.lockTo == "" {
 		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d", bundle.OutputsFile, b.JDK.Major)
 	}
 }
@@ -201,15 +201,15 @@ func (s *buildScreen) printOutputs(b *pipeline.Build, paths outputPaths) error {
 
 func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	if paths.Bundle == "" {
-		return fmt.Sprintf("cd %s && %s", suggest.Word(filepath.Join(paths.Tree, "source")), b.GradleCommand())
+		return fmt.Sprintf("cd %s && %s", textutil.ShellQuote(filepath.Join(paths.Tree, "source")), b.GradleCommand())
 	}
-	dir := suggest.Word(paths.Bundle)
+	dir := textutil.ShellQuote(paths.Bundle)
 	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
 		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
 		dir, b.Target.Release)
 	if extraPatch := s.flags.src.with; extraPatch != "" && b.Gradle == nil {
 		return fmt.Sprintf("observer-patch verify %s --with-patch %s --whole   # checks inlining; takes minutes\nthen: %s",
-			dir, suggest.Word(extraPatch), steps)
+			dir, textutil.ShellQuote(extraPatch), steps)
 	}
 	return steps
 }

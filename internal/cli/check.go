@@ -10,10 +10,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/operate"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/textutil"
 )
 
 // found is one line of check's output: a place of a hook in a target.
@@ -26,7 +26,7 @@ type found struct {
 	Count int    `json:"count"`
 	Place string `json:"place"`
 	// Miss describes what happened when Count is not 1.
-	Miss *anchor.Miss `json:"miss,omitempty"`
+	Miss *anchor.Mismatch `json:"miss,omitempty"`
 }
 
 func newCheckCommand(env *Env) *cobra.Command {
@@ -36,7 +36,7 @@ func newCheckCommand(env *Env) *cobra.Command {
 	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
-		Short: "Check that the patch fits the sources of a release",
+		Short: "Check that the patch applies the sources of a release",
 		Long: `Find the place of every change in upstream's files. If a place is not found exactly once, print the cause and the
 most similar lines. The exit code is then 3.`,
 		Example: `  observer-patch check all
@@ -78,20 +78,20 @@ func writeChecked(w io.Writer, list []*patch.Plan, targets int) error {
 	var out strings.Builder
 	good := 0
 	for _, p := range list {
-		if len(p.Misses) > 0 {
-			fmt.Fprintf(&out, "✗ %-24s does not fit: %d of %d places were not found exactly once\n", p.Target, len(p.Misses), len(p.Misses)+len(p.Located))
+		if len(p.Mismatches) > 0 {
+			fmt.Fprintf(&out, "✗ %-24s does not fit: %d of %d places were not found exactly once\n", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
 			continue
 		}
 		good++
 		s := p.Tree.Summary()
 		fits := "fits"
-		if p.Theirs != nil {
-			fits += " with " + p.Theirs.Name
+		if p.ExtraPatch != nil {
+			fits += " with " + p.ExtraPatch.Name
 		}
-		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, fits, operate.Count(len(p.Located), "change"), operate.Count(s.Files-s.Added, "file"), operate.Count(s.Added, "new file"))
+		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, fits, textutil.Count(len(p.Matches), "change"), textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
 	}
 	if targets > 1 {
-		fmt.Fprintf(&out, "\nThe patch fits %d of %d targets.\n", good, targets)
+		fmt.Fprintf(&out, "\nThe patch applies %d of %d targets.\n", good, targets)
 	}
 	_, err := io.WriteString(w, out.String())
 	return err
@@ -105,10 +105,10 @@ func foundIn(p *patch.Plan) []found {
 			rows = append(rows, found{Target: t, Hook: f.Edits[0].Owner, Path: f.Path, Line: 1, Count: 1, Place: "new file"})
 		}
 	}
-	for _, l := range p.Located {
+	for _, l := range p.Matches {
 		rows = append(rows, found{Target: t, Hook: l.Hook, Path: l.Path, Line: l.Start, Count: 1, Place: l.Place})
 	}
-	for _, m := range p.Misses {
+	for _, m := range p.Mismatches {
 		rows = append(rows, found{Target: t, Hook: m.Hook, Path: m.Path, Count: m.Count, Place: string(m.Cause), Miss: &m})
 	}
 	sort.SliceStable(rows, func(i, j int) bool {

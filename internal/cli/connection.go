@@ -2,15 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/kafka"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // connection are the flags of all commands that talk to a cluster.
@@ -33,13 +32,13 @@ func (c *connection) addressFlags(f *pflag.FlagSet) {
 func (c *connection) connect(env *Env) (*kafka.Client, error) {
 	s, err := kafka.Resolve(c.settings)
 	if err != nil {
-		return nil, exit.With(exit.Usage, err)
+		return nil, errkind.Invalid.Wrap(err)
 	}
 	if s.Assumed {
 		fmt.Fprintf(env.Err, "context: %s\n", s.Context)
 	}
 	client, err := kafka.Connect(s, func(text string) { env.Log.Warn(text) })
-	return client, exit.With(exit.Usage, err)
+	return client, errkind.Invalid.Wrap(err)
 }
 
 // connectToChange connects, and returns a snapshot for a command that changes something, which is impossible without a
@@ -51,7 +50,7 @@ func (c *connection) connectToChange(ctx context.Context, env *Env, topics ...st
 	}
 	s, err := client.Snapshot(ctx, topics...)
 	if err == nil && s.NoController {
-		err = exit.With(exit.Refused, errors.New("no controller answers, so nothing can be changed; 'observer-patch status' says what helps"))
+		err = errkind.Refused.Errorf("no controller answers, so nothing can be changed; 'observer-patch status' says what helps")
 	}
 	if err != nil {
 		client.Close()
@@ -67,7 +66,7 @@ func (c *connection) command(line string) string {
 		{" --context ", c.settings.Context},
 	} {
 		if value := flag[1]; value != "" {
-			line += flag[0] + suggest.Word(value)
+			line += flag[0] + textutil.ShellQuote(value)
 		}
 	}
 	return line

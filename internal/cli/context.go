@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -10,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/kafka"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
 )
 
 func newContextCommand(env *Env) *cobra.Command {
@@ -26,11 +25,11 @@ $` + kafka.ContextVariable + ` selects another one.`,
 		Args:    oneArgument("a name for the cluster"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(c.settings.Bootstrap) == 0 {
-				return exit.With(exit.Usage, errors.New("--bootstrap-server is missing"))
+				return errkind.Invalid.Errorf("--bootstrap-server is missing")
 			}
 			path, err := kafka.ContextsFile()
 			if err != nil {
-				return exit.With(exit.Usage, err)
+				return errkind.Invalid.Wrap(err)
 			}
 			client, err := c.connect(env)
 			if err != nil {

@@ -19,10 +19,10 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/maven/maventest"
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/patch"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/internal/upstream/release"
 )
 
 // tool runs the command line with the repository's data and gives its exit code and output.
@@ -41,7 +41,7 @@ func works(t *testing.T, args ...string) string {
 	return out
 }
 
-// dataWithoutCommits returns a folder with the tool's data in which no commit is locked: a
+// dataWithoutCommits returns a directory with the tool's data in which no commit is locked: a
 // repository made from sources jars cannot have upstream's commits.
 func dataWithoutCommits(t *testing.T) string {
 	t.Helper()
@@ -55,7 +55,7 @@ func dataWithoutCommits(t *testing.T) string {
 	return dir
 }
 
-// repository makes a git repository of a folder, with the tag and another one that must not be cloned.
+// repository makes a git repository of a directory, with the tag and another one that must not be cloned.
 func repository(t *testing.T, dir, tag string) (commit string) {
 	t.Helper()
 	repo, err := git.PlainInit(dir, false)
@@ -157,7 +157,7 @@ func TestEveryTargetChecksAndGenerates(t *testing.T) {
 	assert.Len(t, targets, len(want))
 }
 
-// unpatched returns a folder with upstream's files, as far as they are published.
+// unpatched returns a directory with upstream's files, as far as they are published.
 func unpatched(t *testing.T, version string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "upstream")

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/lab/demo"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 func newDemoCommand(env *Env) *cobra.Command {
@@ -30,7 +30,7 @@ they are built first.`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if runtime.GOOS != "linux" {
-				return exit.With(exit.Refused, fmt.Errorf("the demo needs Linux, this is %s", runtime.GOOS))
+				return errkind.Refused.Errorf("the demo needs Linux, this is %s", runtime.GOOS)
 			}
 			return runDemo(cmd.Context(), env, append(args, "4.1.0")[0], events)
 		},

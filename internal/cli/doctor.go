@@ -11,7 +11,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/install"
+	"observer-patch/internal/deploy/host"
 )
 
 func newDoctorCommand(env *Env) *cobra.Command {
@@ -29,7 +29,7 @@ of the broker that runs from this home.`,
   observer-patch doctor /opt/kafka --as-user kafka`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			home, err := install.Open(cmp.Or(strings.Join(args, ""), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
+			home, err := host.Open(cmp.Or(strings.Join(args, ""), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
 			if err != nil {
 				return err
 			}
@@ -38,7 +38,7 @@ of the broker that runs from this home.`,
 			if err != nil {
 				return err
 			}
-			r, err := home.Examine(ids)
+			r, err := home.Diagnose(ids)
 			if err != nil {
 				return err
 			}
@@ -59,17 +59,17 @@ of the broker that runs from this home.`,
 }
 
 // actAsReader drops root's rights and returns the text file of observers that the broker of the home uses.
-func actAsReader(home *install.Home, asUser string) (idsFile string, err error) {
-	broker, brokersFile := home.Broker(procDir, install.IDsFileVariable)
+func actAsReader(home *host.Home, asUser string) (idsFile string, err error) {
+	broker, brokersFile := home.Broker(procDir, host.IDsFileVariable)
 	if asUser != "" {
-		err = install.ActAs(asUser)
+		err = host.DropPrivileges(asUser)
 	} else if err = home.ActAsOwner(); err == nil && os.Geteuid() == 0 && broker != nil {
-		err = install.ActAs(strconv.Itoa(broker.UID))
+		err = host.DropPrivileges(strconv.Itoa(broker.UID))
 	}
-	return cmp.Or(os.Getenv(install.IDsFileVariable), brokersFile, install.DefaultIDsFile), err
+	return cmp.Or(os.Getenv(host.IDsFileVariable), brokersFile, host.DefaultIDsFile), err
 }
 
-func printReport(w io.Writer, f format, r *install.Report) error {
+func printReport(w io.Writer, f format, r *host.Report) error {
 	if done, err := f.encode(w, r); done {
 		return err
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/kafka"
-	"observer-patch/internal/operate"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 type electOptions struct {
@@ -46,7 +46,7 @@ cluster, READ on the topics, ALTER_CONFIGS on the cluster to elect an observer, 
 	}
 	o.connection.flags(cmd.Flags())
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
-	cmd.Flags().Int32Var(&o.giveUp, "give-up", kafka.None, "delete what this observer keeps and its leaders have lost, and copy the partitions again")
+	cmd.Flags().Int32Var(&o.giveUp, "discard-diverged", kafka.None, "delete what this observer keeps and its leaders have lost, and copy the partitions again")
 	return cmd
 }
 
@@ -99,27 +99,27 @@ func electUnclean(ctx context.Context, env *Env, o *electOptions, client *kafka.
 		}
 	}
 	if len(possible) == 0 {
-		return exit.With(exit.Refused, errors.New("nobody can be elected now: see the last column"))
+		return errkind.Refused.Errorf("nobody can be elected now: see the last column")
 	}
 	if len(dead) > 0 {
 		slices.Sort(dead)
 		dead = slices.Compact(dead)
 		fmt.Fprintf(env.Out, "\nWhat only %s had is lost for good: records after those of the column 'last record'.\nIf you can start a dead broker with its disk, do that instead, unless you have stopped it to keep these records.\n\n",
-			operate.Brokers(dead))
+			textutil.Brokers(dead))
 	}
 	unlist, err := operate.Unlisted(s, possible)
 	if err != nil {
 		return err
 	}
-	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Elect %s?", operate.Count(len(possible), "leader"))); err != nil {
+	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Elect %s?", textutil.Count(len(possible), "leader"))); err != nil {
 		return err
 	}
 	if err = operate.ElectUnclean(ctx, client, s, possible); err == nil {
-		fmt.Fprintf(env.Out, "%s elected\n", operate.Count(len(possible), "leader"))
+		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(possible), "leader"))
 		err = printFailing(ctx, env, &o.connection, client)
 	}
 	if len(unlist) > 0 {
-		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n", operate.Brokers(unlist), o.command("observer-patch demote "+joined(unlist)))
+		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n", textutil.Brokers(unlist), o.command("observer-patch demote "+joined(unlist)))
 	}
 	if errors.Is(err, errReported) { // the election itself has worked
 		return nil
@@ -172,10 +172,10 @@ func printDiverged(env *Env, o *electOptions, s *kafka.Snapshot, diverged []oper
 	}
 	slices.Sort(stop)
 	slices.Sort(observers)
-	fmt.Fprintf(env.Out, "\nTo keep the observer's records, stop %s, and run\n  %s\n", operate.Brokers(slices.Compact(stop)), o.command("observer-patch elect"+names))
+	fmt.Fprintf(env.Out, "\nTo keep the observer's records, stop %s, and run\n  %s\n", textutil.Brokers(slices.Compact(stop)), o.command("observer-patch elect"+names))
 	fmt.Fprintf(env.Out, "To keep the leader's records, run\n")
 	for _, b := range slices.Compact(observers) {
-		fmt.Fprintf(env.Out, "  %s\n", o.command(fmt.Sprintf("observer-patch elect --give-up %d", b)))
+		fmt.Fprintf(env.Out, "  %s\n", o.command(fmt.Sprintf("observer-patch elect --discard-diverged %d", b)))
 	}
 }
 
@@ -190,7 +190,7 @@ func giveUp(ctx context.Context, env *Env, o *electOptions, client *kafka.Client
 	diverged = slices.DeleteFunc(diverged, func(l operate.DivergedReplica) bool { return l.Observer != o.giveUp })
 	if len(diverged) == 0 {
 		if !slices.Contains(s.Observers.IDs, o.giveUp) {
-			return exit.With(exit.Usage, fmt.Errorf("--give-up %d: expected an observer; the cluster has %s", o.giveUp, cmp.Or(operate.List(s.Observers.IDs), "none")))
+			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s", o.giveUp, cmp.Or(textutil.JoinIDs(s.Observers.IDs), "none"))
 		}
 		fmt.Fprintf(env.Out, "observer %d keeps nothing that its leaders have lost\n", o.giveUp)
 		return nil
@@ -201,10 +201,10 @@ func giveUp(ctx context.Context, env *Env, o *electOptions, client *kafka.Client
 	if err := confirm(ctx, env, o.yes, "Delete these records for good?"); err != nil {
 		return err
 	}
-	if err := operate.GiveUp(ctx, client, s, diverged); err != nil {
+	if err := operate.DiscardDiverged(ctx, client, s, diverged); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "observer %d copies %s again; '%s' shows how far it is\n", o.giveUp, operate.Count(len(diverged), "partition"), o.command("observer-patch lag"))
+	fmt.Fprintf(env.Out, "observer %d copies %s again; '%s' shows how far it is\n", o.giveUp, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
 	return nil
 }
 
@@ -223,8 +223,8 @@ func chosenExist(s *kafka.Snapshot, names []string) error {
 	}
 	for _, name := range names {
 		if !known[name] {
-			hint := cmp.Or(suggest.DidYouMean(name, "", slices.Sorted(maps.Keys(known))), ", or you need DESCRIBE on it")
-			return exit.With(exit.Usage, fmt.Errorf("there is no topic or partition %q%s", name, hint))
+			hint := cmp.Or(textutil.DidYouMean(name, "", slices.Sorted(maps.Keys(known))), ", or you need DESCRIBE on it")
+			return errkind.Invalid.Errorf("there is no topic or partition %q%s", name, hint)
 		}
 	}
 	if len(known) == 0 {
@@ -256,7 +256,7 @@ func confirm(ctx context.Context, env *Env, yes bool, question string) error {
 		return ctx.Err()
 	}
 	if strings.TrimSpace(answer) != "yes" {
-		return exit.With(exit.Refused, errors.New("nothing was changed; type yes, or use --yes"))
+		return errkind.Refused.Errorf("nothing was changed; type yes, or use --yes")
 	}
 	return nil
 }

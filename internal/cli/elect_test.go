@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 )
 
 // leaderless is a cluster in which only broker 3 is alive: an observer of the one partition, which has no leader. It can

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 )
 
 func TestEmptyValuesAreUsageErrors(t *testing.T) {

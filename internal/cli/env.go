@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"log/slog"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/release"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
 // Env is what commands get from the process.
@@ -18,7 +18,7 @@ type Env struct {
 	Out, Err io.Writer
 	// Data has versions.yaml, versions.lock, anchors/ and patches/; --data replaces it.
 	Data fs.FS
-	// DataDir is the folder named by --data, empty for the embedded data.
+	// DataDir is the directory named by --data, empty for the embedded data.
 	DataDir string
 	// Log writes to Err at the level of --log-level.
 	Log *slog.Logger

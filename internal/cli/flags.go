@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
-	"observer-patch/internal/toolchain"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
 )
 
 // selection are the flags that choose targets: --version, --mode, --scala.
@@ -48,7 +48,7 @@ const versionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all; 
 func (s *selection) targets(m *release.Matrix) ([]release.Target, error) {
 	for _, expr := range s.versions {
 		if r, err := m.Select(expr); err == nil && len(r) > 1 && shortVersion.MatchString(expr) {
-			return nil, exit.With(exit.Usage, fmt.Errorf("which %s? There are %s; '~%[1]s' selects all of them", expr, strings.ReplaceAll(joined(r), " ", ", ")))
+			return nil, errkind.Invalid.Errorf("which %s? There are %s; '~%[1]s' selects all of them", expr, strings.ReplaceAll(joined(r), " ", ", "))
 		}
 	}
 	return m.Targets(s.versions, s.mode, s.scala)
@@ -104,8 +104,7 @@ func (s *sourceFlags) open(env *Env, sel *selection) (*pipeline.Pipeline, []rele
 
 func (s *sourceFlags) newPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 	if s.with != "" && s.only != "" {
-		return nil, exit.With(exit.Usage,
-			errors.New("--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them"))
+		return nil, errkind.Invalid.Errorf("--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
 	}
 	p = &pipeline.Pipeline{Tool: env.Version, Log: env.Log}
 	if p.CustomPatch, err = readPatch("--only-patch", s.only); err != nil {
@@ -143,24 +142,24 @@ func (s *sourceFlags) newClient(env *Env) (*upstream.Client, error) {
 var notWord = regexp.MustCompile(`[^\w.+-]+`)
 
 // readPatch reads the diff that a flag names. It returns nil if the flag is not set.
-func readPatch(flag, file string) (*patch.Theirs, error) {
+func readPatch(flag, file string) (*patch.ExtraPatch, error) {
 	if file == "" {
 		return nil, nil
 	}
 	text, err := os.ReadFile(file)
 	switch {
 	case err == nil:
-		return &patch.Theirs{Name: file, Text: text}, nil
+		return &patch.ExtraPatch{Name: file, Text: text}, nil
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%s does not exist", file)
 	case errors.Is(err, syscall.EISDIR):
-		err = fmt.Errorf("%s is a folder; expected a file with a unified diff", file)
+		err = fmt.Errorf("%s is a directory; expected a file with a unified diff", file)
 	}
-	return nil, exit.With(exit.Usage, fmt.Errorf("%s: %w", flag, err))
+	return nil, errkind.Invalid.Errorf("%s: %w", flag, err)
 }
 
 // compilerFlags choose the JDK.
-type compilerFlags struct{ toolchain.Want }
+type compilerFlags struct{ toolchain.JDKRequirement }
 
 func (c *compilerFlags) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")

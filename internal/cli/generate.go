@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/operate"
-	"observer-patch/internal/outdir"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
 )
 
 // written is one line of generate's output.
@@ -63,7 +63,7 @@ func newGenerateCommand(env *Env) *cobra.Command {
 	src.flags(cmd.Flags())
 	src.withFlag(cmd.Flags())
 	format.flag(cmd)
-	cmd.Flags().StringVar(&out, "out", "dist", "folder for the diffs, <target>.diff each; or, for one release, a file that ends in .diff")
+	cmd.Flags().StringVar(&out, "out", "dist", "directory for the diffs, <target>.diff each; or, for one release, a file that ends in .diff")
 	return cmd
 }
 
@@ -84,7 +84,7 @@ func printWritten(env *Env, f format, rows []written) error {
 }
 
 func addedLines(s patch.Summary) string {
-	text := operate.Count(s.Inserted, "added line") + " in " + operate.Count(s.Files, "file")
+	text := textutil.Count(s.Inserted, "added line") + " in " + textutil.Count(s.Files, "file")
 	if s.Added > 0 {
 		text += fmt.Sprintf(", %d of them new", s.Added)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/install/installtest"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/deploy/host/hosttest"
 )
 
 // Without the patch, this tree compiles to the release's classes: the compiler leaves out a branch for which an empty text
@@ -35,12 +35,12 @@ func TestSourcesOfAnAttackerAreNotProven(t *testing.T) {
 	}
 }
 
-// Whoever owns a Kafka home names its folders. Root sees the name, and may copy the command.
+// Whoever owns a Kafka home names its directories. Root sees the name, and may copy the command.
 func TestTheNameOfAHomeRunsNoCommands(t *testing.T) {
 	dir := t.TempDir()
 	home, dist := filepath.Join(dir, "kafka\x1b[2J$(id)"), filepath.Join(dir, "dist")
-	require.NoError(t, installtest.MakeHome(home))
-	require.NoError(t, installtest.MakeBundle(dist, "1", "full", true))
+	require.NoError(t, hosttest.MakeHome(home))
+	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	out := works(t, "install", dist, "--kafka-home", home, "--while-running")
 	assert.NotContains(t, out, "\x1b")
 	assert.Contains(t, out, "rollback --kafka-home '"+dir+"/kafka")

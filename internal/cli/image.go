@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/image"
-	"observer-patch/internal/outdir"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
 )
 
 // imageOptions are the flags of image.
@@ -58,7 +58,7 @@ The image also gets the observer-patch program. SBOM and provenance are attached
 	f.StringVar(&o.out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
 	f.StringVar(&o.sign, "sign", "", "sign the pushed image with this ECDSA key, in the format of cosign")
 	f.StringSliceVar(&o.platforms, "platform", nil, "make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
-	f.StringArrayVar(&o.libs, "libs", nil, "folder with the jars to replace; repeat it for several (default: the one that brokers run)")
+	f.StringArrayVar(&o.libs, "libs", nil, "directory with the jars to replace; repeat it for several (default: the one that brokers run)")
 	f.BoolVar(&o.noProgram, "no-program", false, "leave the observer-patch program out of the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
 	f.BoolVar(&o.registry.Insecure, "insecure", false, "connect to registries by plain HTTP; loopback addresses do not need this")
@@ -70,13 +70,13 @@ The image also gets the observer-patch program. SBOM and provenance are attached
 func (o *imageOptions) check() error {
 	switch info, err := os.Stat(o.out); {
 	case o.base == "":
-		return exit.With(exit.Usage, errors.New("--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0"))
+		return errkind.Invalid.Errorf("--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
 	case o.out == "" && o.push == "" && !o.dryRun:
-		return exit.With(exit.Usage, errors.New("where should the image go? --push NAME sends it to a registry, --out FILE writes a file"))
+		return errkind.Invalid.Errorf("where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
 	case o.sign != "" && o.push == "":
-		return exit.With(exit.Usage, errors.New("--sign needs --push: a registry keeps the signature, a file cannot"))
+		return errkind.Invalid.Errorf("--sign needs --push: a registry keeps the signature, a file cannot")
 	case o.out != "" && err == nil && info.IsDir():
-		return exit.With(exit.Usage, fmt.Errorf("--out %s is a folder; expected a file, for example %s", o.out, filepath.Join(o.out, "kafka.tar")))
+		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s", o.out, filepath.Join(o.out, "kafka.tar"))
 	}
 	if o.push != "" {
 		if err := o.registry.Check(o.push); err != nil {
@@ -116,7 +116,7 @@ func (o *imageOptions) run(ctx context.Context, env *Env, dir string) (err error
 			return fmt.Errorf("find this program, to put it into the image (--no-program leaves it out): %w", err)
 		}
 	}
-	made, err := image.Make(ctx, spec)
+	made, err := image.Build(ctx, spec)
 	if err != nil {
 		return err
 	}
@@ -139,12 +139,12 @@ func (o *imageOptions) run(ctx context.Context, env *Env, dir string) (err error
 
 // imageResult is what image prints.
 type imageResult struct {
-	Release string       `json:"release"`
-	Name    string       `json:"name"`
-	Digest  string       `json:"digest"`
-	File    string       `json:"file,omitempty"`
-	Pushed  string       `json:"pushed,omitempty"`
-	Images  []image.Made `json:"images"`
+	Release string                `json:"release"`
+	Name    string                `json:"name"`
+	Digest  string                `json:"digest"`
+	File    string                `json:"file,omitempty"`
+	Pushed  string                `json:"pushed,omitempty"`
+	Images  []image.PlatformImage `json:"images"`
 }
 
 func (r imageResult) print(env *Env, o *imageOptions) error {
@@ -168,7 +168,7 @@ func (r imageResult) print(env *Env, o *imageOptions) error {
 		case i.Program != "":
 			fmt.Fprintf(&b, "    added      %s\n", i.Program)
 		case !o.noProgram:
-			fmt.Fprintf(&b, "    missing    the observer-patch program: put %s next to this one (in a checkout: make program-%s)\n", image.ProgramName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
+			fmt.Fprintf(&b, "    missing    the observer-patch program: put %s next to this one (in a checkout: make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
 		}
 	}
 	switch {
@@ -182,7 +182,7 @@ func (r imageResult) print(env *Env, o *imageOptions) error {
 		}
 	}
 	if r.File != "" && !o.dryRun {
-		fmt.Fprintf(&b, "\nNext: podman load -i %[1]s        (or: docker load -i %[1]s)\n      podman run %s\n", suggest.Word(r.File), r.Name)
+		fmt.Fprintf(&b, "\nNext: podman load -i %[1]s        (or: docker load -i %[1]s)\n      podman run %s\n", textutil.ShellQuote(r.File), r.Name)
 	}
 	_, err := fmt.Fprint(env.Out, b.String())
 	return err

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"observer-patch/internal/install/installtest"
+	"observer-patch/internal/deploy/host/hosttest"
 )
 
 // kafkaBase writes what 'docker save' makes of an image with the release that kafka-home's bundle is for: kafka-base FILE.
@@ -21,7 +21,7 @@ func kafkaBase(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: kafka-base FILE")
 	}
 	root := ts.MkAbs(args[0] + ".root")
-	ts.Check(installtest.MakeHome(filepath.Join(root, "opt", "kafka")))
+	ts.Check(hosttest.MakeHome(filepath.Join(root, "opt", "kafka")))
 	packed, err := os.Create(root + ".tar")
 	ts.Check(err)
 	w := tar.NewWriter(packed)

@@ -8,9 +8,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/install"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // procDir is where Linux shows its processes.
@@ -18,14 +18,14 @@ const procDir = "/proc"
 
 // homeFlags are what install and rollback have in common.
 type homeFlags struct {
-	install.Options
+	host.Options
 	home   string
 	format format
 }
 
 func (h *homeFlags) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&h.home, "kafka-home", "", "the Kafka home: the folder with bin, config and libs")
+	f.StringVar(&h.home, "kafka-home", "", "the Kafka home: the directory with bin, config and libs")
 	f.BoolVar(&h.WhileRunning, "while-running", false, "continue although a process runs from that home; it keeps the "+
 		"jars that it opened until it is restarted")
 	f.BoolVar(&h.DryRun, "dry-run", false, "check everything, change nothing")
@@ -35,14 +35,14 @@ func (h *homeFlags) flags(cmd *cobra.Command) {
 func (h *homeFlags) check(env *Env) error {
 	h.Proc, h.Log = procDir, env.Log
 	if h.home == "" {
-		return exit.With(exit.Usage, errors.New("--kafka-home is missing; expected the folder with bin, config and libs"))
+		return errkind.Invalid.Errorf("--kafka-home is missing; expected the directory with bin, config and libs")
 	}
 	return nil
 }
 
 // open opens the home. From then on the process has the rights of its owner, also when root started it.
-func (h *homeFlags) open() (*install.Home, error) {
-	home, err := install.Open(h.home)
+func (h *homeFlags) open() (*host.Home, error) {
+	home, err := host.Open(h.home)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ Started by root, it works with the rights of the user who owns the Kafka home.`,
 			if err != nil {
 				return err
 			}
-			return h.print(env, jars, " To go back: observer-patch rollback --kafka-home "+suggest.Word(home.Dir))
+			return h.print(env, jars, " To go back: observer-patch rollback --kafka-home "+textutil.ShellQuote(home.Dir))
 		},
 	}
 	h.flags(cmd)
@@ -122,7 +122,7 @@ not overwritten (exit code 5).`,
 				_, err := fmt.Fprintf(env.Out, "nothing is installed in %s\n", home.Dir)
 				return err
 			}
-			return h.print(env, append([]install.Jar{}, jars...), "")
+			return h.print(env, append([]host.Jar{}, jars...), "")
 		},
 	}
 	h.flags(cmd)
@@ -130,9 +130,9 @@ not overwritten (exit code 5).`,
 }
 
 // print prints what was done with the jars, and for people also what to do next.
-func (h *homeFlags) print(env *Env, jars []install.Jar, undo string) error {
-	err := printRows(env.Out, h.format, jars, nil, func(j install.Jar) table.Row { return table.Row{j.Name, j.Action} })
-	changed := slices.ContainsFunc(jars, func(j install.Jar) bool { return j.Was != j.Is })
+func (h *homeFlags) print(env *Env, jars []host.Jar, undo string) error {
+	err := printRows(env.Out, h.format, jars, nil, func(j host.Jar) table.Row { return table.Row{j.Name, j.Action} })
+	changed := slices.ContainsFunc(jars, func(j host.Jar) bool { return j.Was != j.Is })
 	if err != nil || !changed || h.DryRun || h.format != "table" {
 		return err
 	}

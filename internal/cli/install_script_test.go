@@ -7,7 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"observer-patch/internal/install/installtest"
+	"observer-patch/internal/deploy/host/hosttest"
 )
 
 // kafkaHome makes a small Kafka home and a bundle that fits it: kafka-home HOME BUNDLE. It
@@ -17,8 +17,8 @@ func kafkaHome(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: kafka-home HOME BUNDLE")
 	}
 	home := ts.MkAbs(args[0])
-	ts.Check(installtest.MakeHome(home))
-	ts.Check(installtest.MakeBundle(ts.MkAbs(args[1]), "1", "full", true))
+	ts.Check(hosttest.MakeHome(home))
+	ts.Check(hosttest.MakeBundle(ts.MkAbs(args[1]), "1", "full", true))
 	real, err := filepath.EvalSymlinks(home)
 	ts.Check(err)
 	ts.Setenv("HOME_DIR", real)

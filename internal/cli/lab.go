@@ -16,15 +16,15 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/lab"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
-	"observer-patch/internal/outdir"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/upstream/release"
 )
 
 func newLabCommand(env *Env) *cobra.Command {
@@ -115,18 +115,18 @@ fails, or shows nothing because the fault did not take place (inconclusive).`,
 	f.BoolVar(&l.offline, "offline", false, "use only what is in the cache and the local Maven repository")
 	f.Uint64Var(&l.seed, "seed", 0, "seed of random faults (S16); default: a new one, recorded with the run")
 	f.IntVar(&l.seconds, "seconds", 60, "how long random faults continue (S16)")
-	f.StringVar(&l.dist, "dist", "dist", "folder with bundles")
-	f.StringVar(&l.out, "out", filepath.Join("dist", "lab"), "folder for evidence")
-	f.StringVar(&l.jdk, "jdk", "", "folder of the JDK that runs the nodes; default: the one that 'build' finds")
+	f.StringVar(&l.dist, "dist", "dist", "directory with bundles")
+	f.StringVar(&l.out, "out", filepath.Join("dist", "lab"), "directory for evidence")
+	f.StringVar(&l.jdk, "jdk", "", "directory of the JDK that runs the nodes; default: the one that 'build' finds")
 	return cmd
 }
 
 func (l *labFlags) run(ctx context.Context, env *Env, ids []string) ([]labResult, error) {
 	if runtime.GOOS != "linux" {
-		return nil, exit.With(exit.Refused, fmt.Errorf("the lab needs Linux, this is %s", runtime.GOOS))
+		return nil, errkind.Refused.Errorf("the lab needs Linux, this is %s", runtime.GOOS)
 	}
 	if l.all == (len(ids) > 0) {
-		return nil, exit.With(exit.Usage, errors.New("name scenarios, or use --all; 'observer-patch lab list' shows them"))
+		return nil, errkind.Invalid.Errorf("name scenarios, or use --all; 'observer-patch lab list' shows them")
 	}
 	scenarios := scenario.All()
 	if !l.all {
@@ -134,7 +134,7 @@ func (l *labFlags) run(ctx context.Context, env *Env, ids []string) ([]labResult
 		for _, id := range ids {
 			s, err := scenario.Find(id)
 			if err != nil {
-				return nil, exit.With(exit.Usage, err)
+				return nil, errkind.Invalid.Wrap(err)
 			}
 			scenarios = append(scenarios, s)
 		}
@@ -218,7 +218,7 @@ func (l *labFlags) jars(ctx context.Context, u *pipeline.Pipeline, t release.Tar
 		bundle = filepath.Join(l.dist, own.String())
 	}
 	if _, err := os.Stat(bundle); err != nil {
-		return jars, exit.With(exit.Usage, fmt.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s", own, l.dist, t.Release, mode, l.dist))
+		return jars, errkind.Invalid.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s", own, l.dist, t.Release, mode, l.dist)
 	}
 	// The jars of the release as it was published, with a logging library, in the locked order.
 	artifacts, err := u.Upstream.Artifacts(ctx, t.Release, "lab/"+t.Scala)
@@ -235,7 +235,7 @@ func (l *labFlags) jars(ctx context.Context, u *pipeline.Pipeline, t release.Tar
 // java finds the JDK that runs the nodes of a release for which there are jars.
 func (l *labFlags) java(u *pipeline.Pipeline, t release.Target) (toolchain.JDK, error) {
 	locked := u.Upstream.Lock.Releases[t.Release.String()]
-	want := toolchain.Want{Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: l.jdk, AnyVersion: l.jdk != ""}
+	want := toolchain.JDKRequirement{Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: l.jdk, AnyVersion: l.jdk != ""}
 	return toolchain.FindJDK(want)
 }
 
@@ -269,7 +269,7 @@ func newLabRecheckCommand(env *Env) *cobra.Command {
 the stored one. A difference is exit code 1, and so is a run with other jars than those of
 outputs.lock. Runs whose events are not stored are left out.`,
 		Example: "  observer-patch lab recheck evidence",
-		Args:    oneArgument("the folder with runs"),
+		Args:    oneArgument("the directory with runs"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			rows, err := recheck(env, args[0], rewrite)
 			if len(rows) == 0 {
@@ -346,9 +346,9 @@ func newLabReportCommand(env *Env) *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:     "report DIR",
-		Short:   "Write a summary of all runs in a folder",
+		Short:   "Write a summary of all runs in a directory",
 		Example: "  observer-patch lab report evidence --out evidence/README.md",
-		Args:    oneArgument("the folder with runs"),
+		Args:    oneArgument("the directory with runs"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			runs, err := evidence.Load(args[0])
 			if err != nil {

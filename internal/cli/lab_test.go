@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/bundle"
 	"observer-patch/internal/lab/scenario"
-	"observer-patch/internal/release"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/release"
 )
 
 func TestEvidenceOfOtherJarsIsOld(t *testing.T) {

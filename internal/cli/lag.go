@@ -8,8 +8,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/kafka"
-	"observer-patch/internal/operate"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 )
 
 // lagRow is one replica in the output of lag.

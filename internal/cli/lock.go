@@ -9,8 +9,8 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/release"
 )
 
 func newLockCommand(env *Env) *cobra.Command {
@@ -18,7 +18,7 @@ func newLockCommand(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lock --data DIR",
 		Short: "Update versions.lock, the digests of all inputs",
-		Long: `Add the digests of everything that releases are built from to versions.lock, in the folder of --data. Existing
+		Long: `Add the digests of everything that releases are built from to versions.lock, in the directory of --data. Existing
 entries never change: if a published file has another digest than the locked one, the exit code is 4.`,
 		Example: "  observer-patch lock --data .",
 		Args:    cobra.NoArgs,
@@ -32,7 +32,7 @@ entries never change: if a published file has another digest than the locked one
 				return err
 			}
 			if env.DataDir == "" {
-				return exit.With(exit.Usage, fmt.Errorf("lock writes versions.lock into a folder: name it with --data (the repository: --data .)"))
+				return errkind.Invalid.Errorf("lock writes versions.lock into a directory: name it with --data (the repository: --data .)")
 			}
 			lock := client.Lock
 			resolver, err := client.Maven()

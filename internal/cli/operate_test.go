@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 )
 
 // fakeKafka starts a cluster of three brokers with the topic orders: kafka. It sets KAFKA to its address.

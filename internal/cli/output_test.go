@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/cache"
 	"observer-patch/internal/cli"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/install/installtest"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/upstream/cache"
 )
 
 // fullDisk takes nothing.
@@ -37,7 +37,7 @@ func TestAResultThatCannotBePrintedIsAFailure(t *testing.T) {
 // The names in a bundle are texts of whoever wrote it. This one would clear the screen and print a verdict.
 func TestEscapeSequencesOfABundleDoNotReachTheTerminal(t *testing.T) {
 	dist := filepath.Join(t.TempDir(), "dist")
-	require.NoError(t, installtest.MakeBundle(dist, "1", "full", true))
+	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	require.NoError(t, os.WriteFile(filepath.Join(dist, "\x1b[2Jproven"), nil, 0o644))
 	code, out, errs := tool(t, t.Context(), "verify", dist)
 	assert.Equal(t, exit.Proof, code)

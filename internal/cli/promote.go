@@ -12,9 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/kafka"
-	"observer-patch/internal/operate"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 type changeOptions struct {
@@ -109,7 +110,7 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, brokers []int32)
 		done = "in sync"
 	}
 	if operate.Observes(s, c) {
-		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", operate.Brokers(brokers), done, time.Since(began).Seconds())
+		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(brokers), done, time.Since(began).Seconds())
 	}
 	return printFailing(ctx, env, &o.connection, client)
 }
@@ -149,7 +150,7 @@ func awaitISRs(ctx context.Context, env *Env, o *changeOptions, client *kafka.Cl
 	defer cancel()
 	shown := &progress{w: env.Err}
 	defer shown.end()
-	err := operate.Wait(ctx, client, c, func(left int) { shown.show("waiting for the ISRs of " + operate.Count(left, "partition")) })
+	err := operate.Wait(ctx, client, c, func(left int) { shown.show("waiting for the ISRs of " + textutil.Count(left, "partition")) })
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("the ISRs have not followed after %s; Kafka continues without this command, and '%s' shows how far it is",
 			o.timeout, o.command("observer-patch lag"))
@@ -181,9 +182,9 @@ func printFailing(ctx context.Context, env *Env, c *connection, client *kafka.Cl
 		fmt.Fprintln(env.Out, "writes work on all partitions")
 		return nil
 	case failing == 0:
-		return fmt.Errorf("it is not known whether writes work on %s: %s", operate.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
+		return fmt.Errorf("it is not known whether writes work on %s: %s", textutil.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
 	}
-	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' says what helps\n", operate.Count(failing, "partition"), c.command("observer-patch status"))
+	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' says what helps\n", textutil.Count(failing, "partition"), c.command("observer-patch status"))
 	return errReported
 }
 
@@ -199,7 +200,7 @@ func printCost(env *Env, c operate.Cost) {
 		{c.Stay, "nothing changes yet on %s: the others are not enough for min.insync.replicas"},
 	} {
 		if line.n > 0 {
-			fmt.Fprintf(env.Out, line.text+"\n", operate.Count(line.n, "partition"))
+			fmt.Fprintf(env.Out, line.text+"\n", textutil.Count(line.n, "partition"))
 		}
 	}
 }
@@ -210,7 +211,7 @@ func brokerIDs(args []string) ([]int32, error) {
 		for word := range strings.SplitSeq(arg, ",") {
 			id, err := strconv.ParseInt(word, 10, 32)
 			if err != nil || id < 0 {
-				return nil, exit.With(exit.Usage, fmt.Errorf("%q is not a broker id; expected a number, for example 4", word))
+				return nil, errkind.Invalid.Errorf("%q is not a broker id; expected a number, for example 4", word)
 			}
 			out = append(out, int32(id))
 		}

@@ -11,11 +11,12 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/kafka"
-	"observer-patch/internal/operate"
-	"observer-patch/internal/outdir"
-	"observer-patch/internal/placement"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/placement"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
 )
 
 type reassignOptions struct {
@@ -59,14 +60,14 @@ You need ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 
 func runReassign(ctx context.Context, env *Env, o *reassignOptions, args []string) error {
 	if o.throttle < 0 || o.throttle > 100_000 { // kafka-reassign-partitions takes bytes
-		return exit.With(exit.Usage, fmt.Errorf("--throttle %d: expected MB per second, or 0", o.throttle))
+		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", o.throttle)
 	}
 	topics := args
 	var file *placement.File
 	if !o.cancel {
 		var err error
 		if file, topics, err = readPlacement(args); err != nil {
-			return exit.With(exit.Usage, err)
+			return errkind.Invalid.Wrap(err)
 		}
 	}
 	client, s, err := o.connectToChange(ctx, env, topics...)
@@ -119,7 +120,7 @@ func runReassign(ctx context.Context, env *Env, o *reassignOptions, args []strin
 	if len(moves) == 0 {
 		return nil
 	}
-	fmt.Fprintf(env.Out, "%s moved\n", operate.Count(moved, "partition"))
+	fmt.Fprintf(env.Out, "%s moved\n", textutil.Count(moved, "partition"))
 	if o.backup != "" {
 		fmt.Fprintf(env.Out, "undo: %s\n", o.command("observer-patch reassign "+o.backup))
 	}
@@ -166,7 +167,7 @@ func cancelMoves(ctx context.Context, env *Env, o *reassignOptions, client *kafk
 	if err := operate.Cancel(ctx, client, s, moves); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "%s cancelled\n", operate.Count(len(moves), "move"))
+	fmt.Fprintf(env.Out, "%s cancelled\n", textutil.Count(len(moves), "move"))
 	return nil
 }
 
@@ -199,7 +200,7 @@ func sizeOf(n int64) string {
 // writeBackup never replaces a file: when a move is resumed, that has the assignments from before it began.
 func writeBackup(path string, moves []operate.Move) error {
 	if _, err := os.Lstat(path); err == nil {
-		return exit.With(exit.Refused, fmt.Errorf("--backup: %s exists, and may be what undoes an unfinished move; leave --backup out to finish that, or name another file", path))
+		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; leave --backup out to finish that, or name another file", path)
 	}
 	before := placement.File{Version: 1}
 	for _, m := range moves {
@@ -214,7 +215,7 @@ func writeBackup(path string, moves []operate.Move) error {
 
 // describe returns how far the moves are.
 func describe(p operate.Progress) string {
-	text := operate.Count(p.Left, "partition") + " left"
+	text := textutil.Count(p.Left, "partition") + " left"
 	if p.Total > 0 {
 		text = fmt.Sprintf("%d%% of %s copied, %s", 100*p.Copied/p.Total, sizeOf(p.Total), text)
 	}

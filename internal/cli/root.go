@@ -15,8 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // Run parses args, runs the command and returns its exit code. It prints errors to env.Err.
@@ -66,7 +67,7 @@ func newRoot(env *Env) *cobra.Command {
 	root.SetFlagErrorFunc(flagError)
 	root.Flags().BoolVar(&version, "version", false, "print the version of this tool")
 	root.PersistentFlags().StringVar(&logLevel, "log-level", "info", "debug, info, warn or error")
-	root.PersistentFlags().StringVar(&env.DataDir, "data", "", "folder with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones")
+	root.PersistentFlags().StringVar(&env.DataDir, "data", "", "directory with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones")
 	cobra.EnableCommandSorting = false // the groups have their own order
 	for _, g := range groups(env) {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
@@ -85,7 +86,7 @@ func newRoot(env *Env) *cobra.Command {
 func setUp(env *Env, logLevel string) error {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(logLevel)); err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("--log-level %q: expected debug, info, warn or error", logLevel))
+		return errkind.Invalid.Errorf("--log-level %q: expected debug, info, warn or error", logLevel)
 	}
 	env.Log = slog.New(slog.NewTextHandler(env.Err, &slog.HandlerOptions{Level: level}))
 	if env.DataDir != "" {
@@ -94,7 +95,7 @@ func setUp(env *Env, logLevel string) error {
 			err = fmt.Errorf("%s is a file", env.DataDir)
 		}
 		if err != nil {
-			return exit.With(exit.Usage, fmt.Errorf("--data: %w; expected a folder with versions.yaml, versions.lock, anchors and patches", err))
+			return errkind.Invalid.Errorf("--data: %w; expected a directory with versions.yaml, versions.lock, anchors and patches", err)
 		}
 		env.Data = os.DirFS(env.DataDir)
 	}
@@ -107,7 +108,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if errors.As(err, &unknown) {
 		var known []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
-		err = fmt.Errorf("%w%s", err, suggest.DidYouMean(unknown.GetSpecifiedName(), "--", known))
+		err = fmt.Errorf("%w%s", err, textutil.DidYouMean(unknown.GetSpecifiedName(), "--", known))
 	}
 	var invalid *pflag.InvalidValueError
 	if errors.As(err, &invalid) {
@@ -130,7 +131,7 @@ func usageError(cmd *cobra.Command, err error) error {
 	if !strings.HasSuffix(err.Error(), "?") {
 		err = fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	}
-	return exit.With(exit.Usage, err)
+	return errkind.Invalid.Wrap(err)
 }
 
 // helpCommand returns the help command. It also prints the documentation, because the program may be all that somebody has.
@@ -162,8 +163,8 @@ func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
 			for i, page := range pages {
 				pages[i] = strings.TrimSuffix(path.Base(page), ".md")
 			}
-			return exit.With(exit.Usage, fmt.Errorf("no help for %q%s", strings.Join(args, " "),
-				cmp.Or(didYouMeanCommand(cmd, rest), suggest.DidYouMean(args[0], "", pages), "; 'observer-patch help README.md' lists the pages")))
+			return errkind.Invalid.Errorf("no help for %q%s", strings.Join(args, " "),
+				cmp.Or(didYouMeanCommand(cmd, rest), textutil.DidYouMean(args[0], "", pages), "; 'observer-patch help README.md' lists the pages"))
 		},
 	}
 }
@@ -205,7 +206,7 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 	for _, c := range parent.Commands() {
 		known = append(known, c.Name())
 	}
-	return suggest.DidYouMean(args[0], "", known)
+	return textutil.DidYouMean(args[0], "", known)
 }
 
 // oneArgument requires exactly one argument, and names it in the error.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,11 +13,11 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/sentinel"
+	"observer-patch/internal/upstream/release"
 )
 
 // sentinelFlags are what the sentinel and its discovery have in common.
@@ -33,7 +32,7 @@ type sentinelFlags struct {
 func (s *sentinelFlags) flags(cmd *cobra.Command, steps []string) {
 	f := cmd.Flags()
 	f.StringSliceVar(&s.steps, "steps", steps, "steps to run for each target, in addition to those that they need: check, generate, build, proof, outputs, whole")
-	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "folder for report.md, report.json and junit.xml")
+	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "directory for report.md, report.json and junit.xml")
 	s.format.flag(cmd)
 	s.compiler.flags(f)
 }
@@ -125,20 +124,20 @@ func now() string { return time.Now().UTC().Format(time.RFC3339) }
 // check looks at the flags that need nothing else.
 func (s *sentinelFlags) check() ([]sentinel.Step, error) {
 	if s.src.dir != "" {
-		return nil, exit.With(exit.Usage, errors.New("--dir is the tree of one release, but the sentinel checks several"))
+		return nil, errkind.Invalid.Errorf("--dir is the tree of one release, but the sentinel checks several")
 	}
 	return sentinel.ParseSteps(s.steps)
 }
 
 // checker takes targets through the steps.
 func (s *sentinelFlags) checker(p *pipeline.Pipeline, steps []sentinel.Step) *sentinel.Checker {
-	p.JDK = s.compiler.Want
+	p.JDK = s.compiler.JDKRequirement
 	return &sentinel.Checker{Pipeline: p, Steps: steps, Open: p.Sources}
 }
 
 // report writes the report's files and prints it.
 func (s *sentinelFlags) report(env *Env, r *sentinel.Report) error {
-	r.Judge()
+	r.Evaluate()
 	if err := os.MkdirAll(s.out, 0o755); err != nil {
 		return err
 	}

@@ -2,15 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/sentinel"
-	"observer-patch/internal/source"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 type discoverFlags struct {
@@ -23,7 +22,7 @@ func newDiscoverCommand(env *Env) *cobra.Command {
 	var d discoverFlags
 	cmd := &cobra.Command{
 		Use:   "discover",
-		Short: "Check whether the patch fits new releases and branches of upstream",
+		Short: "Check whether the patch applies new releases and branches of upstream",
 		Long: `Look for releases on Maven that versions.yaml does not have, and try the newest hooks on each. The report says whether the patch works, which anchors moved, and what to add to versions.yaml and
 versions.lock. With --ref, try a branch before there is a release.
 
@@ -38,7 +37,7 @@ those of 'sentinel', and 1 if a release cannot be tried.`,
 	f := cmd.Flags()
 	f.StringArrayVar(&d.refs, "ref", nil, "try this branch (trunk, 4.3) or tag, instead of looking for new releases; may be given several times")
 	f.StringVar(&d.src.gitURL, "git-url", "", "upstream's repository: a URL or a path")
-	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, versions.lock and outputs.lock in the folder of --data")
+	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, versions.lock and outputs.lock in the directory of --data")
 	d.flags(cmd, []string{"check", "generate"})
 	return cmd
 }
@@ -49,21 +48,21 @@ func (d *discoverFlags) run(ctx context.Context, env *Env) error {
 		return err
 	}
 	if d.add && (env.DataDir == "" || !slices.Contains(steps, sentinel.Proof)) {
-		return exit.With(exit.Usage, errors.New("--add writes releases that were proven into the folder of --data: it needs --data . and --steps proof"))
+		return errkind.Invalid.Errorf("--add writes releases that were proven into the directory of --data: it needs --data . and --steps proof")
 	}
 	p, err := d.src.newPipeline(env)
 	if err != nil {
 		return err
 	}
 	r := sentinel.Report{Tool: env.Version, Generation: release.Generation, Started: now(), Steps: steps}
-	if r.Newcomers, err = sentinel.FindNewcomers(ctx, p.Upstream, d.refs); err != nil {
+	if r.Candidates, err = sentinel.FindCandidates(ctx, p.Upstream, d.refs); err != nil {
 		return err
 	}
-	scout := &sentinel.Scout{Matrix: p.Upstream.Matrix, Catalog: p.Catalog, Known: p.Sources, Changes: p.UpstreamChanges,
-		New: func(ctx context.Context, n *sentinel.Newcomer) (*source.Tree, error) {
+	scout := &sentinel.Discoverer{Matrix: p.Upstream.Matrix, Catalog: p.Catalog, Known: p.Sources, Changes: p.UpstreamChanges,
+		New: func(ctx context.Context, n *sentinel.Candidate) (*source.Tree, error) {
 			return n.Sources(ctx, p.Upstream)
 		},
-		Checker: func(n sentinel.Newcomer) *sentinel.Checker {
+		Checker: func(n sentinel.Candidate) *sentinel.Checker {
 			if n.Published {
 				return d.checker(p, steps)
 			}
@@ -71,21 +70,21 @@ func (d *discoverFlags) run(ctx context.Context, env *Env) error {
 				return !slices.Contains([]sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate}, s)
 			}))
 		}}
-	for i := range r.Newcomers {
-		n := &r.Newcomers[i]
+	for i := range r.Candidates {
+		n := &r.Candidates[i]
 		if err := scout.Try(ctx, n); err != nil {
 			return err
 		}
-		env.Log.Info("tried", "newcomer", n.Name, "verdict", n.Verdict)
+		env.Log.Info("tried", "candidate", n.Name, "verdict", n.Verdict)
 	}
 	if err := d.report(env, &r); err != nil {
 		return err
 	}
-	if len(r.Newcomers) == 0 {
+	if len(r.Candidates) == 0 {
 		env.Log.Info("upstream has nothing that versions.yaml does not have")
 	}
 	if d.add {
-		if err := sentinel.AddReleases(ctx, p.Upstream, env.DataDir, r.Newcomers); err != nil {
+		if err := sentinel.AddReleases(ctx, p.Upstream, env.DataDir, r.Candidates); err != nil {
 			return err
 		}
 	}

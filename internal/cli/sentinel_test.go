@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/sentinel"
 )
 

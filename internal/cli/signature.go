@@ -2,12 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
 )
 
 // signatureFlags are the flags that ask for a signed bundle.
@@ -23,13 +22,13 @@ func (s *signatureFlags) flags(f *pflag.FlagSet) {
 // complete refuses one flag without the other.
 func (s *signatureFlags) complete() error {
 	if (s.signer == "") != (s.allowed == "") {
-		return exit.With(exit.Usage, errors.New("--signer and --allowed-signers go together"))
+		return errkind.Invalid.Errorf("--signer and --allowed-signers go together")
 	}
 	return nil
 }
 
 // open reads a bundle, and checks its signature if the flags ask for one.
-func (s *signatureFlags) open(ctx context.Context, dir string) (*bundle.Checked, error) {
+func (s *signatureFlags) open(ctx context.Context, dir string) (*bundle.Bundle, error) {
 	b, err := bundle.Open(dir)
 	if err != nil || s.signer == "" {
 		return b, err

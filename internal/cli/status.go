@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/operate"
-	"observer-patch/internal/status"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/status"
 )
 
 type statusOptions struct {
@@ -52,7 +52,7 @@ func runStatus(ctx context.Context, env *Env, o *statusOptions) error {
 	if err := operate.ReadObservers(ctx, client, s); err != nil {
 		return err
 	}
-	r := status.Make(s)
+	r := status.NewReport(s)
 	if err := printStatus(env.Out, o, r); err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
-	"observer-patch/internal/kafka/kafkatest"
-	"observer-patch/internal/status"
+	"observer-patch/internal/cluster/kafka/kafkatest"
+	"observer-patch/internal/cluster/status"
 )
 
 // Each file has a situation and, below a line of dashes, the screen that was specified for it.
@@ -26,7 +26,7 @@ func TestScreens(t *testing.T) {
 			situation, screen, found := strings.Cut(string(text), "---\n")
 			require.True(t, found)
 			var b strings.Builder
-			require.NoError(t, cli.WriteStatus(&b, status.Make(kafkatest.Snapshot(t, situation)), false))
+			require.NoError(t, cli.WriteStatus(&b, status.NewReport(kafkatest.Snapshot(t, situation)), false))
 			assert.Equal(t, screen, b.String())
 		})
 	}

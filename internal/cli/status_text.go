@@ -8,8 +8,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"observer-patch/internal/operate"
-	"observer-patch/internal/status"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/textutil"
 )
 
 var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
@@ -58,7 +58,7 @@ func writeNextLoss(b *strings.Builder, r *status.Report) {
 	for _, z := range r.Zones {
 		if z.Stops > 0 {
 			safe = false
-			fmt.Fprintf(b, "  The loss of zone %s would stop writes on %s.\n", z.Zone, operate.Count(z.Stops, "partition"))
+			fmt.Fprintf(b, "  The loss of zone %s would stop writes on %s.\n", z.Zone, textutil.Count(z.Stops, "partition"))
 		}
 		if z.Majority.V {
 			safe = false
@@ -119,9 +119,9 @@ func writeDetails(w io.Writer, r *status.Report) error {
 func consequence(stops, leaderless int) string {
 	switch {
 	case leaderless > 0:
-		return operate.Count(leaderless, "partition") + " without a leader"
+		return textutil.Count(leaderless, "partition") + " without a leader"
 	case stops > 0:
-		return "writes stop on " + operate.Count(stops, "partition")
+		return "writes stop on " + textutil.Count(stops, "partition")
 	}
 	return "nothing stops"
 }

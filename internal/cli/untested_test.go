@@ -14,13 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
-	"observer-patch/internal/cache"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/maven"
-	"observer-patch/internal/proof"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/maven"
 )
 
-// dataWithout returns a folder with the tool's data as it was before a release.
+// dataWithout returns a directory with the tool's data as it was before a release.
 func dataWithout(t *testing.T, version string) string {
 	t.Helper()
 	dir := t.TempDir()

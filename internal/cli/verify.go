@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/install"
+	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/release"
 )
 
 // checked is one step of verify that went well.
@@ -45,7 +45,7 @@ compare every class. With --signer, check the signature of SHA256SUMS.`,
 		Example: `  observer-patch verify dist/4.1.0-kraft
   observer-patch verify dist/4.1.0-kraft --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
   observer-patch verify dist/4.1.0-kraft-patch --only-patch theirs.diff`,
-		Args: oneArgument("a bundle's folder"),
+		Args: oneArgument("a bundle's directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return v.run(cmd.Context(), env, args[0])
 		},
@@ -70,7 +70,7 @@ func (v *verifyFlags) run(ctx context.Context, env *Env, dir string) error {
 	if err != nil {
 		return err
 	}
-	p.JDK = v.compiler.Want
+	p.JDK = v.compiler.JDKRequirement
 	claimed, err := v.sig.open(ctx, dir)
 	if err != nil {
 		return err
@@ -99,14 +99,14 @@ func (v *verifyFlags) run(ctx context.Context, env *Env, dir string) error {
 	}
 	_, err = fmt.Fprintf(env.Out, "\nVerified: these are the jars of Kafka %s with %s, %s.\n", r, v.patches(), scope)
 	if v.home == "" {
-		fmt.Fprintf(env.Out, "\nNext: observer-patch install %s --kafka-home /opt/kafka\n", suggest.Word(dir))
+		fmt.Fprintf(env.Out, "\nNext: observer-patch install %s --kafka-home /opt/kafka\n", textutil.ShellQuote(dir))
 	}
 	return err
 }
 
 // verify runs the checks that the flags ask for, and returns the release of the bundle.
 func (v *verifyFlags) verify(
-	ctx context.Context, p *pipeline.Pipeline, claimed *bundle.Checked, done func(check, result string),
+	ctx context.Context, p *pipeline.Pipeline, claimed *bundle.Bundle, done func(check, result string),
 ) (release.Release, error) {
 	b, err := p.Reproduce(ctx, claimed)
 	if err != nil {
@@ -124,7 +124,7 @@ func (v *verifyFlags) verify(
 		done("whole modules", fmt.Sprintf("%d classes agree", classes))
 	}
 	if v.home != "" {
-		if err := install.CheckInstalled(v.home, claimed); err != nil {
+		if err := host.CheckInstalled(v.home, claimed); err != nil {
 			return release.Release{}, err
 		}
 		done("Kafka home", v.home+" has these jars")

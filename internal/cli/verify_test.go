@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 )
 
 // forger changes a bundle, and writes sums and provenance that match: nothing but the proof can tell.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 func newVersionCommand(env *Env) *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 func newVersionsCommand(env *Env) *cobra.Command {

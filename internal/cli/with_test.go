@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/maven/maventest"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/upstream/maven/maventest"
 )
 
 // fix is a diff of a file of a release with a line after another one. Upstream's text is read when the test runs.
@@ -70,7 +70,7 @@ func TestCheckTriesAPatchOnEveryRelease(t *testing.T) {
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "3.9.2-both: fix.diff: the patch does not match the sources")
 	assert.Contains(t, out, "✓ 4.1.0-kraft")
-	assert.Contains(t, out, "The patch fits 1 of 2 targets.")
+	assert.Contains(t, out, "The patch applies 1 of 2 targets.")
 }
 
 func TestSourcesOfAnotherReleaseAreNoticed(t *testing.T) {
@@ -78,7 +78,7 @@ func TestSourcesOfAnotherReleaseAreNoticed(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "core", "src", "main"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "gradle.properties"), []byte("version=4.3.1\n"), 0o644))
 	_, _, errs := tool(t, t.Context(), "check", "4.3.0", "--dir", dir)
-	assert.Contains(t, errs, `the folder of --dir has the sources of another release" expected=4.3.0 found=4.3.1`)
+	assert.Contains(t, errs, `the directory of --dir has the sources of another release" expected=4.3.0 found=4.3.1`)
 	_, _, errs = tool(t, t.Context(), "check", "4.3.1", "--dir", dir)
 	assert.NotContains(t, errs, "another release")
 }

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // Jars are the class paths that nodes are started on.
@@ -46,7 +46,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	}
 	dir, err := os.MkdirTemp("", "observer-patch-lab-")
 	if err != nil {
-		return run, fmt.Errorf("folder for a cluster: %w", err)
+		return run, fmt.Errorf("directory for a cluster: %w", err)
 	}
 	spec := cluster.Spec{Mode: p.Mode, Brokers: p.Brokers, Controllers: p.Controllers, Properties: p.Settings, Java: opt.Java,
 		Classpath: opt.Jars.Patched, Jars: map[string][]string{scenario.Stock: opt.Jars.Stock, scenario.Next: opt.Next.Patched}, NodeJars: map[int32]string{}}
@@ -108,7 +108,7 @@ func (j Jars) Digests() (map[string]string, error) {
 // Overlay returns the class path with the jars of a bundle in place of those with the same names. Each has
 // to replace exactly one: with two copies of a class, which one wins is unpredictable.
 func Overlay(stock []string, bundle string) ([]string, error) {
-	bundle, err := filepath.Abs(bundle) // every node has a working folder of its own
+	bundle, err := filepath.Abs(bundle) // every node has a working directory of its own
 	if err != nil {
 		return nil, fmt.Errorf("bundle: %w", err)
 	}

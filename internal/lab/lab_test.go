@@ -17,7 +17,7 @@ func TestOverlayReplacesEachJarExactlyOnce(t *testing.T) {
 
 	patched, err := Overlay(stock, "dist")
 	require.NoError(t, err)
-	require.True(t, filepath.IsAbs(patched[1]), "every node has a working folder of its own: %s", patched[1])
+	require.True(t, filepath.IsAbs(patched[1]), "every node has a working directory of its own: %s", patched[1])
 	require.Equal(t, []string{stock[0], patched[1], stock[2]}, patched)
 	sums, err := Jars{Stock: stock, Patched: patched}.Digests()
 	require.NoError(t, err)

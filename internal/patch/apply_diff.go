@@ -12,8 +12,8 @@ import (
 
 	"github.com/sourcegraph/go-diff/diff"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch/anchor"
 )
 
 // ApplyDiff applies somebody's unified diff to a tree: one of git, of git format-patch or of diff -ruN. It is strict: every
@@ -38,7 +38,7 @@ func applyFiles(fsys fs.FS, files []*diff.FileDiff) (Tree, error) {
 			err = fmt.Errorf("%s is listed twice in the patch; put all changes into one diff", name)
 		}
 		if err != nil {
-			return Tree{}, exit.With(exit.Refused, fmt.Errorf("refused: %w", err))
+			return Tree{}, errkind.Refused.Errorf("refused: %w", err)
 		}
 		seen[name] = true
 		var before []byte
@@ -47,8 +47,8 @@ func applyFiles(fsys fs.FS, files []*diff.FileDiff) (Tree, error) {
 				return Tree{}, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", name)
 			}
 			if before, err = fs.ReadFile(fsys, name); errors.Is(err, fs.ErrNotExist) {
-				return Tree{}, exit.With(exit.Drift, fmt.Errorf("the patch changes %s, which the sources do not have; "+
-					"leave that file out, or use a patch for this release", name))
+				return Tree{}, errkind.Drift.Errorf("the patch changes %s, which the sources do not have; "+
+					"leave that file out, or use a patch for this release", name)
 			} else if err != nil {
 				return Tree{}, err
 			}
@@ -56,17 +56,17 @@ func applyFiles(fsys fs.FS, files []*diff.FileDiff) (Tree, error) {
 				before = []byte{}
 			}
 		} else if _, err := fs.Stat(fsys, name); !errors.Is(err, fs.ErrNotExist) {
-			return Tree{}, exit.With(exit.Drift, fmt.Errorf("the patch adds %s, which the tree already has", name))
+			return Tree{}, errkind.Drift.Errorf("the patch adds %s, which the tree already has", name)
 		}
 		f, bad := applyHunks(name, before, d.Hunks)
 		if len(bad) == 0 && len(before) > 0 && len(f.After) == 0 {
-			return Tree{}, exit.With(exit.Refused, fmt.Errorf("refused: %w", deleted(name)))
+			return Tree{}, errkind.Refused.Errorf("refused: %w", deleted(name))
 		}
 		mismatches = append(mismatches, bad...)
 		t.Files = append(t.Files, f)
 	}
 	if len(mismatches) > 0 {
-		return Tree{}, exit.With(exit.Drift, fmt.Errorf("the patch does not match the sources:\n%w\nMake it against the tag of this release, without this tool's changes", errors.Join(mismatches...)))
+		return Tree{}, errkind.Drift.Errorf("the patch does not match the sources:\n%w\nMake it against the tag of this release, without this tool's changes", errors.Join(mismatches...))
 	}
 	sortFiles(t.Files)
 	return t, nil
@@ -79,11 +79,11 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	// Binary content never reaches the parser, which would pass over it.
 	for _, l := range strings.Split(string(text), "\n") {
 		if strings.HasPrefix(l, "GIT binary patch") || strings.HasPrefix(l, "Binary files ") {
-			return nil, exit.With(exit.Refused, fmt.Errorf("refused: the patch has a binary hunk (%q)", anchor.Excerpt(l)))
+			return nil, errkind.Refused.Errorf("refused: the patch has a binary hunk (%q)", anchor.Excerpt(l))
 		}
 	}
 	if bytes.IndexByte(text, 0) >= 0 {
-		return nil, exit.With(exit.Refused, errors.New("refused: the patch has a NUL byte; expected text in UTF-8"))
+		return nil, errkind.Refused.Errorf("refused: the patch has a NUL byte; expected text in UTF-8")
 	}
 	files, err = diff.ParseMultiFileDiffOptions(mailFooter.ReplaceAll(text, nil), diff.ParseOptions{KeepCR: true})
 	if err != nil {
@@ -157,7 +157,7 @@ func checkFile(fsys fs.FS, d *diff.FileDiff) (name string, isNew bool, err error
 	}
 	for p := name; p != "."; p = path.Dir(p) {
 		if i, err := fs.Lstat(fsys, p); err == nil && i.Mode()&fs.ModeSymlink != 0 {
-			return "", false, fmt.Errorf("%s leads through the link %s; expected plain files and folders", name, p)
+			return "", false, fmt.Errorf("%s leads through the link %s; expected plain files and directories", name, p)
 		}
 	}
 	return name, isNew, nil
@@ -168,7 +168,7 @@ func deleted(name string) error {
 	return fmt.Errorf("the patch deletes %s; leave that out of the diff, and the file stays as it is", name)
 }
 
-// inTree returns the path that a name in a diff has in the tree. It strips the first folder as patch -p1 does, unless the
+// inTree returns the path that a name in a diff has in the tree. It strips the first directory as patch -p1 does, unless the
 // name is bare.
 func inTree(name string, bare bool) (string, error) {
 	first, rest, ok := strings.Cut(name, "/")

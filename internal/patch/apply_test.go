@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/anchor"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 )
 
 func hook(id string, p anchor.Place, body string) anchor.Hook {
@@ -71,6 +71,6 @@ func TestTwoReplacementsInOneLineAreRefused(t *testing.T) {
 }
 
 func TestAPlaceOfAnotherFileIsRefused(t *testing.T) {
-	_, _, err := patch.Apply([]byte("a\n"), []anchor.Located{{Hook: "h", Path: "F", Op: anchor.Before, Start: 3, End: 3}})
+	_, _, err := patch.Apply([]byte("a\n"), []anchor.Match{{Hook: "h", Path: "F", Op: anchor.Before, Start: 3, End: 3}})
 	assert.ErrorContains(t, err, "F has 1 lines, the place is lines 3 to 3")
 }

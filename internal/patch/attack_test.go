@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 )
 
@@ -20,7 +20,7 @@ func refused(t *testing.T, text, want string) {
 	t.Helper()
 	tree, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte(text))
 	require.Error(t, err)
-	assert.Equal(t, exit.Refused, exit.Code(err), err)
+	assert.Equal(t, errkind.Refused, errkind.Of(err), err)
 	assert.Contains(t, err.Error(), want)
 	assert.Empty(t, tree.Files)
 }
@@ -38,7 +38,7 @@ func TestAnAbsolutePathIsRefused(t *testing.T) {
 	refused(t, "--- a/C:\\x\n+++ b/C:\\x\n"+change, "absolute path")
 }
 
-func TestAPatchIntoGitsOwnFolderIsRefused(t *testing.T) {
+func TestAPatchIntoGitsOwnDirectoryIsRefused(t *testing.T) {
 	refused(t, "--- /dev/null\n+++ b/.git/hooks/post-checkout\n@@ -0,0 +1,1 @@\n+h\n", "git's own")
 	refused(t, "--- /dev/null\n+++ b/x/.GIT/config\n@@ -0,0 +1,1 @@\n+h\n", "git's own")
 }
@@ -66,10 +66,10 @@ func TestRenamesDeletionsModesAndDoublesAreRefused(t *testing.T) {
 }
 
 func TestAFileThatCannotBeReadIsNotReportedAsMissing(t *testing.T) {
-	_, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("--- a/b\n+++ b/b\n"+change)) // b is a folder
+	_, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("--- a/b\n+++ b/b\n"+change)) // b is a directory
 	require.Error(t, err)
 	assert.NotContains(t, err.Error(), "do not have")
-	assert.Equal(t, exit.Failed, exit.Code(err))
+	assert.Equal(t, errkind.Other, errkind.Of(err))
 }
 
 func TestALinkThatLeadsOutOfTheTreeIsNotFollowed(t *testing.T) {
@@ -78,15 +78,15 @@ func TestALinkThatLeadsOutOfTheTreeIsNotFollowed(t *testing.T) {
 	require.NoError(t, os.Symlink(outside, filepath.Join(tree, "b")))
 	_, err := patch.ApplyDiff(os.DirFS(tree), []byte("--- a/b/G.scala\n+++ b/b/G.scala\n"+change))
 	require.Error(t, err)
-	assert.Equal(t, exit.Refused, exit.Code(err))
+	assert.Equal(t, errkind.Refused, errkind.Of(err))
 	assert.Contains(t, err.Error(), "leads through the link b")
 
 	err = patch.Tree{}.Write(t.Context(), os.DirFS(tree), t.TempDir())
-	assert.Equal(t, exit.Refused, exit.Code(err), "an absolute link is not copied")
+	assert.Equal(t, errkind.Refused, errkind.Of(err), "an absolute link is not copied")
 	require.NoError(t, os.Remove(filepath.Join(tree, "b")))
 	require.NoError(t, os.Symlink("../elsewhere", filepath.Join(tree, "b")))
 	err = patch.Tree{}.Write(t.Context(), os.DirFS(tree), t.TempDir())
-	assert.Equal(t, exit.Refused, exit.Code(err), "a climbing link is not copied")
+	assert.Equal(t, errkind.Refused, errkind.Of(err), "a climbing link is not copied")
 	require.NoError(t, os.Remove(filepath.Join(tree, "b")))
 	require.NoError(t, os.Symlink("c", filepath.Join(tree, "b")))
 	out := t.TempDir()
@@ -115,7 +115,7 @@ func TestAHunkThatDoesNotFitSaysWhereItWould(t *testing.T) {
 		})
 	}
 	_, err := patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- a/a/F.scala\n+++ b/a/F.scala\n@@ -1,1 +1,1 @@\n-x\n+y\n@@ -5,1 +5,1 @@\n-five\n+5\n"))
-	assert.Equal(t, exit.Drift, exit.Code(err), "one bad hunk fails the whole patch")
+	assert.Equal(t, errkind.Drift, errkind.Of(err), "one bad hunk fails the whole patch")
 	_, err = patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- a/a/Gone.scala\n+++ b/a/Gone.scala\n"+change))
 	assert.ErrorContains(t, err, "a/Gone.scala")
 	_, err = patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- /dev/null\n+++ b/a/F.scala\n@@ -0,0 +1,1 @@\n+h\n"))

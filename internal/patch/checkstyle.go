@@ -7,7 +7,7 @@ import (
 	"path"
 	"strings"
 
-	"observer-patch/internal/anchor"
+	"observer-patch/internal/patch/anchor"
 )
 
 // suppressions lists the exceptions of upstream's checkstyle.
@@ -33,7 +33,7 @@ func (t Tree) WithoutHeaderCheck(fsys fs.FS) (Tree, error) {
 		if strings.TrimSpace(l) != "<suppressions>" {
 			continue
 		}
-		after, edits, err := Apply(src, []anchor.Located{{Hook: "checkstyle", Path: suppressions, Op: anchor.After, Start: i + 1, End: i + 1,
+		after, edits, err := Apply(src, []anchor.Match{{Hook: "checkstyle", Path: suppressions, Op: anchor.After, Start: i + 1, End: i + 1,
 			Body: fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|"))}})
 		t.Files = append([]File{{Path: suppressions, Before: src, After: after, Edits: edits}}, t.Files...)
 		return t, err

@@ -8,8 +8,8 @@ import (
 
 	"github.com/sourcegraph/go-diff/diff"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/release"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
 // contextLines is the number of unchanged lines around a change.

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/anchor"
 	"observer-patch/internal/patch"
-	"observer-patch/internal/release"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
 var zk = release.Target{Release: release.Release{Version: semver.MustParse("3.7.1"), Scala: []string{"2.13"}}, Mode: release.ZK, Scala: "2.13"}

@@ -5,23 +5,23 @@ import (
 	"sort"
 	"strings"
 
-	"observer-patch/internal/anchor"
+	"observer-patch/internal/patch/anchor"
 )
 
 // section is what one hook writes, and before which line (from 0).
 type section struct {
 	gap   int
 	after bool // belongs to the line above the gap
-	loc   anchor.Located
+	loc   anchor.Match
 }
 
 // Apply writes the sections of located places into a file and returns the new text with its
 // edits, in the order of lines. Sections at one gap keep the order of located, those after
 // the line above before those of the line below. Line ends are those of the anchored line.
-func Apply(src []byte, located []anchor.Located) ([]byte, []Edit, error) {
+func Apply(src []byte, located []anchor.Match) ([]byte, []Edit, error) {
 	lines := anchor.SplitLines(src)
 	var inserts []section
-	replaces := map[int]anchor.Located{}
+	replaces := map[int]anchor.Match{}
 	for _, l := range located {
 		if l.Start < 1 || l.End > len(lines) || l.Start > l.End {
 			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, the place is lines %d to %d; locate it in this very file", l.Hook, l.Path, len(lines), l.Start, l.End)
@@ -83,7 +83,7 @@ type writer struct {
 	bare bool
 }
 
-func (w *writer) insert(gap int, l anchor.Located, atEnd bool) {
+func (w *writer) insert(gap int, l anchor.Match, atEnd bool) {
 	e := Edit{Owner: l.Hook, Pos: l.Pos, OldLines: Lines{gap + 1, 0}, NewLines: Lines{First: len(w.out) + 1}}
 	if atEnd && w.bare {
 		last := len(w.out) - 1
@@ -100,7 +100,7 @@ func (w *writer) insert(gap int, l anchor.Located, atEnd bool) {
 	w.edits = append(w.edits, e)
 }
 
-func (w *writer) replace(i int, line string, l anchor.Located) {
+func (w *writer) replace(i int, line string, l anchor.Match) {
 	e := Edit{Owner: l.Hook, Pos: l.Pos, OldLines: Lines{i + 1, 1}, NewLines: Lines{First: len(w.out) + 1}}
 	text := strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")
 	first, others, more := strings.Cut(anchor.Fill(l.Body, l.Fragment), "\n")
@@ -116,7 +116,7 @@ func (w *writer) replace(i int, line string, l anchor.Located) {
 }
 
 // write adds the reason of a change, as a comment, and its lines.
-func (w *writer) write(l anchor.Located, text string) {
+func (w *writer) write(l anchor.Match, text string) {
 	if l.Why != "" {
 		text = l.Indent + anchor.Mark + l.Why + "\n" + text
 	}

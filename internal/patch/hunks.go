@@ -8,7 +8,7 @@ import (
 
 	"github.com/sourcegraph/go-diff/diff"
 
-	"observer-patch/internal/anchor"
+	"observer-patch/internal/patch/anchor"
 )
 
 // line is one line of a hunk: its sign and its text with the line end.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/anchor"
+	"observer-patch/internal/patch/anchor"
 )
 
 // Import returns the files of anchors/ and patches/ in data that have to change so that the plan writes the edited tree: a
@@ -33,7 +33,7 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 	if err != nil {
 		return Tree{}, err
 	}
-	now, err := Make(upstream, catalog, p.Target)
+	now, err := NewPlan(upstream, catalog, p.Target)
 	if err == nil {
 		err = now.Err()
 	}
@@ -102,7 +102,7 @@ func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
 		if slices.Equal(code, was[i][1:e.NewLines.Count]) {
 			continue
 		}
-		l := p.Located[slices.IndexFunc(p.Located, func(l anchor.Located) bool { return l.Pos == e.Pos })]
+		l := p.Matches[slices.IndexFunc(p.Matches, func(l anchor.Match) bool { return l.Pos == e.Pos })]
 		body := f.body(l, code)
 		for _, o := range l.Source.Older {
 			if strings.Contains(body+l.Source.Place.Body, o.From) {
@@ -139,7 +139,7 @@ func sections(text []byte) [][]string {
 }
 
 // body returns code as its hook has it: without the indentation, and without what upstream has around a replacement.
-func (f File) body(l anchor.Located, code []string) string {
+func (f File) body(l anchor.Match, code []string) string {
 	text := strings.TrimSuffix(strings.Join(code, ""), "\n")
 	if l.Op == anchor.Replace {
 		line := strings.TrimSuffix(anchor.SplitLines(f.Before)[l.Start-1], "\n")

@@ -9,26 +9,26 @@ import (
 	"path"
 	"strings"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
 // Plan is a target's patch before anything is written: what was found, what it changes,
 // and what was not found.
 type Plan struct {
-	Target  release.Target
-	Located []anchor.Located
-	Misses  []anchor.Miss
+	Target     release.Target
+	Matches    []anchor.Match
+	Mismatches []anchor.Mismatch
 	// Tree has the files whose hooks were all found.
 	Tree Tree
-	// Theirs is somebody's patch that Tree has, too; nil for none.
-	Theirs *Theirs
+	// ExtraPatch is somebody's patch that Tree has, too; nil for none.
+	ExtraPatch *ExtraPatch
 }
 
-// Make locates the hooks of a target in upstream's files and makes the patched texts. A
+// NewPlan locates the hooks of a target in upstream's files and makes the patched texts. A
 // hook that is not found is not an error here: see Plan.Err.
-func Make(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
+func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 	p := &Plan{Target: t}
 	for _, f := range c.For(t) {
 		src, err := fs.ReadFile(fsys, f.Path)
@@ -40,15 +40,15 @@ func Make(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 			p.Tree.Files = append(p.Tree.Files, added(f.Path, f.New))
 			continue
 		case f.New != nil:
-			p.Misses = append(p.Misses, anchor.Miss{Hook: ownerOf(f.Path), Path: f.Path, Cause: anchor.Patched, Pos: "patches/" + f.Path})
+			p.Mismatches = append(p.Mismatches, anchor.Mismatch{Hook: ownerOf(f.Path), Path: f.Path, Cause: anchor.Patched, Pos: "patches/" + f.Path})
 			continue
 		case missing:
-			p.Misses = append(p.Misses, anchor.FileMisses(f.Path, f.Hooks)...)
+			p.Mismatches = append(p.Mismatches, anchor.MissingFile(f.Path, f.Hooks)...)
 			continue
 		}
 		located, misses := anchor.Locate(f.Path, src, f.Hooks, t)
-		p.Located = append(p.Located, located...)
-		p.Misses = append(p.Misses, misses...)
+		p.Matches = append(p.Matches, located...)
+		p.Mismatches = append(p.Mismatches, misses...)
 		if len(misses) > 0 {
 			continue
 		}
@@ -72,21 +72,21 @@ func ownerOf(name string) string { return strings.TrimSuffix(path.Base(name), pa
 // Err returns nil when every hook was found. An already patched tree is refused (exit code
 // 5), any other miss is drift (exit code 3); the text has every miss.
 func (p *Plan) Err() error {
-	if len(p.Misses) == 0 {
+	if len(p.Mismatches) == 0 {
 		return nil
 	}
 	patched := ""
 	var b strings.Builder
-	for _, m := range p.Misses {
+	for _, m := range p.Mismatches {
 		if m.Cause == anchor.Patched {
 			patched = m.Path
 		}
 		b.WriteString("\n" + m.Error())
 	}
 	if patched != "" {
-		return exit.With(exit.Refused, fmt.Errorf("%s: %s is already patched; to undo that, run 'patch -R -p1 <../observer-patch.diff' in the tree", p.Target, patched))
+		return errkind.Refused.Errorf("%s: %s is already patched; to undo that, run 'patch -R -p1 <../observer-patch.diff' in the tree", p.Target, patched)
 	}
-	return exit.With(exit.Drift, fmt.Errorf("%s: %d of %d hook places were not found exactly once%s", p.Target, len(p.Misses), len(p.Misses)+len(p.Located), b.String()))
+	return errkind.Drift.Errorf("%s: %d of %d hook places were not found exactly once%s", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches), b.String())
 }
 
 // SourceDigest returns the SHA-256 of upstream's files that the patch changes, in lower-case

@@ -12,20 +12,20 @@ import (
 
 	"github.com/sourcegraph/go-diff/diff"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
-// Theirs is somebody's own patch: a unified diff that is applied before the hooks.
-type Theirs struct {
+// ExtraPatch is somebody's own patch: a unified diff that is applied before the hooks.
+type ExtraPatch struct {
 	// Name is the name of the file, for messages and documents.
 	Name string
 	Text []byte
 }
 
 // SHA256 returns the digest of the diff in lower-case hexadecimal.
-func (t Theirs) SHA256() string {
+func (t ExtraPatch) SHA256() string {
 	sum := sha256.Sum256(t.Text)
 	return hex.EncodeToString(sum[:])
 }
@@ -33,10 +33,10 @@ func (t Theirs) SHA256() string {
 // notInJars matches the names of tests and documentation in a diff.
 var notInJars = regexp.MustCompile(`/src/test/|(?m)^([^/\n]+/)?(docs|tests)/`)
 
-// MakeWith is like Make for a tree to which somebody's patch is applied first. Every edit in the plan belongs to a hook or
+// NewPlanWith is like Make for a tree to which somebody's patch is applied first. Every edit in the plan belongs to a hook or
 // to a hunk of that patch, with the owner "<name>#<hunk of the file>". A patch that does not match the tree, or that
 // changes the place of a hook, is exit code 3. Tests and documentation in the patch are left out.
-func MakeWith(fsys fs.FS, c *anchor.Catalog, t release.Target, their Theirs) (*Plan, error) {
+func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, their ExtraPatch) (*Plan, error) {
 	diffs, err := parseDiff(their.Text)
 	if err == nil {
 		diffs = slices.DeleteFunc(diffs, func(d *diff.FileDiff) bool { return notInJars.MatchString(d.OrigName + "\n" + d.NewName) })
@@ -49,18 +49,18 @@ func MakeWith(fsys fs.FS, c *anchor.Catalog, t release.Target, their Theirs) (*P
 		theirs, err = applyFiles(fsys, diffs)
 	}
 	if err != nil {
-		return nil, exit.With(exit.Code(err), fmt.Errorf("%s: %w", their.Name, err))
+		return nil, errkind.Of(err).Errorf("%s: %w", their.Name, err)
 	}
 	for _, f := range theirs.Files {
 		for i := range f.Edits {
 			f.Edits[i].Owner = their.Name + strings.TrimPrefix(f.Edits[i].Owner, f.Path)
 		}
 	}
-	p, err := Make(changed{fsys, theirs}, c, t)
+	p, err := NewPlan(changed{fsys, theirs}, c, t)
 	if err != nil {
 		return nil, err
 	}
-	if len(p.Misses) > 0 {
+	if len(p.Mismatches) > 0 {
 		return p, theirs.conflict(fsys, c, t, p, their.Name)
 	}
 	for _, f := range theirs.Files {
@@ -70,11 +70,11 @@ func MakeWith(fsys fs.FS, c *anchor.Catalog, t release.Target, their Theirs) (*P
 			continue
 		}
 		if p.Tree.Files[i], err = join(f, p.Tree.Files[i]); err != nil {
-			return nil, exit.With(exit.Drift, fmt.Errorf("%s conflicts with this tool's patch: %w%s", their.Name, err, howToMerge))
+			return nil, errkind.Drift.Errorf("%s conflicts with this tool's patch: %w%s", their.Name, err, howToMerge)
 		}
 	}
 	sortFiles(p.Tree.Files)
-	p.Theirs = &their
+	p.ExtraPatch = &their
 	return p, nil
 }
 
@@ -82,20 +82,20 @@ const howToMerge = "\n'observer-patch help build.md' describes how to merge them
 
 // conflict returns an error that names the hunk next to the first hook that is found without the patch, and not with it.
 func (t Tree) conflict(fsys fs.FS, c *anchor.Catalog, target release.Target, p *Plan, name string) error {
-	plain, err := Make(fsys, c, target)
+	plain, err := NewPlan(fsys, c, target)
 	if err != nil {
 		return err
 	}
-	for _, m := range p.Misses {
-		place := slices.IndexFunc(plain.Located, func(l anchor.Located) bool { return l.Pos == m.Pos && l.Path == m.Path })
+	for _, m := range p.Mismatches {
+		place := slices.IndexFunc(plain.Matches, func(l anchor.Match) bool { return l.Pos == m.Pos && l.Path == m.Path })
 		file := slices.IndexFunc(t.Files, func(f File) bool { return f.Path == m.Path })
 		if place < 0 || file < 0 {
 			continue
 		}
-		line := plain.Located[place].Start
+		line := plain.Matches[place].Start
 		nearest := slices.MinFunc(t.Files[file].Edits, func(a, b Edit) int { return a.distance(line) - b.distance(line) })
-		return exit.With(exit.Drift, fmt.Errorf("%s conflicts with this tool's patch: %s: hunk %s changes the code around line %d, which the hook %s needs%s",
-			name, m.Path, nearest.Owner, line, m.Hook, howToMerge))
+		return errkind.Drift.Errorf("%s conflicts with this tool's patch: %s: hunk %s changes the code around line %d, which the hook %s needs%s",
+			name, m.Path, nearest.Owner, line, m.Hook, howToMerge)
 	}
 	return nil // the hooks do not fit without the patch either: see Plan.Err
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 )
 
 const stable = `package farm
@@ -81,7 +81,7 @@ func TestSomebodysPatchGoesInBeforeTheHooks(t *testing.T) {
 		"after the hook's line":     {"    water()\n", "    water(2)\n", "    hay(2 * 1)\n    water(2)\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, err := patch.MakeWith(upstream, stableHooks(t), zk, patch.Theirs{Name: "cve.diff", Text: changing(t, c.old, c.now)})
+			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.diff", Text: changing(t, c.old, c.now)})
 			require.NoError(t, err)
 			require.NoError(t, p.Err())
 			require.Len(t, p.Tree.Files, 2)
@@ -116,7 +116,7 @@ func TestDiffsOfAllToolsAreRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			text = strings.ReplaceAll(text, "F/", "core/src/main/scala/farm/")
-			p, err := patch.MakeWith(upstream, stableHooks(t), zk, patch.Theirs{Name: "cve.diff", Text: []byte(text)})
+			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.diff", Text: []byte(text)})
 			require.NoError(t, err)
 			require.Len(t, p.Tree.Files, 4)
 			assert.Equal(t, "class Egg\n", string(p.Tree.Files[1].After))
@@ -129,7 +129,7 @@ func TestDiffsOfAllToolsAreRead(t *testing.T) {
 func TestFilesThatOnlyTheirPatchChangesAreKeptAndTestsAreLeftOut(t *testing.T) {
 	upstream := fstest.MapFS{"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)}, "core/src/main/scala/farm/Hen.scala": {Data: []byte("class Hen\n")}}
 	text := append(diffOf(t, "core/src/main/scala/farm/Hen.scala", "class Hen\n", "class Hen(eggs: Int)\n"), diffOf(t, "core/src/test/scala/farm/HenTest.scala", "class HenTest\n", "class Eggs\n")...)
-	p, err := patch.MakeWith(upstream, stableHooks(t), zk, patch.Theirs{Name: "cve.diff", Text: text})
+	p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.diff", Text: text})
 	require.NoError(t, err)
 	require.Len(t, p.Tree.Files, 3)
 	assert.Equal(t, "class Hen(eggs: Int)\n", string(p.Tree.Files[1].After))
@@ -140,24 +140,24 @@ func TestAPatchThatDoesNotGoTogetherWithAHookIsRefusedWithItsHunk(t *testing.T) 
 	upstream := fstest.MapFS{"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)}}
 	for name, c := range map[string]struct {
 		text []byte
-		code int
+		code errkind.Kind
 		want string
 	}{
-		"the same line":       {changing(t, "hay(1)", "hay(1, dry)"), exit.Drift, "Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay goes"},
-		"the anchor is gone":  {changing(t, "    dark()\n", "    night()\n"), exit.Drift, "Stable.scala: hunk cve.diff#1 changes the code around line 19, which the hook fox needs"},
-		"the method is gone":  {changing(t, "def close()", "def shut()"), exit.Drift, "which the hook fox needs"},
-		"another release":     {[]byte(strings.Replace(string(changing(t, "light()", "lamp()")), "-    light()", "-    candle()", 1)), exit.Drift, "cve.diff: the patch does not match the sources:\n"},
-		"a binary file":       {[]byte("diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n"), exit.Refused, "cve.diff: refused: the patch has a binary hunk"},
-		"only a test":         {[]byte("--- /dev/null\n+++ b/core/src/test/scala/farm/DogTest.scala\n@@ -0,0 +1,1 @@\n+object DogTest\n"), exit.Failed, "changes only tests and documentation"},
-		"a file of our patch": {[]byte("--- /dev/null\n+++ b/core/src/main/scala/farm/Dog.scala\n@@ -0,0 +1,1 @@\n+object Dog\n"), exit.Refused, "Dog.scala"},
+		"the same line":       {changing(t, "hay(1)", "hay(1, dry)"), errkind.Drift, "Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay goes"},
+		"the anchor is gone":  {changing(t, "    dark()\n", "    night()\n"), errkind.Drift, "Stable.scala: hunk cve.diff#1 changes the code around line 19, which the hook fox needs"},
+		"the method is gone":  {changing(t, "def close()", "def shut()"), errkind.Drift, "which the hook fox needs"},
+		"another release":     {[]byte(strings.Replace(string(changing(t, "light()", "lamp()")), "-    light()", "-    candle()", 1)), errkind.Drift, "cve.diff: the patch does not match the sources:\n"},
+		"a binary file":       {[]byte("diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n"), errkind.Refused, "cve.diff: refused: the patch has a binary hunk"},
+		"only a test":         {[]byte("--- /dev/null\n+++ b/core/src/test/scala/farm/DogTest.scala\n@@ -0,0 +1,1 @@\n+object DogTest\n"), errkind.Other, "changes only tests and documentation"},
+		"a file of our patch": {[]byte("--- /dev/null\n+++ b/core/src/main/scala/farm/Dog.scala\n@@ -0,0 +1,1 @@\n+object Dog\n"), errkind.Refused, "Dog.scala"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, err := patch.MakeWith(upstream, stableHooks(t), zk, patch.Theirs{Name: "cve.diff", Text: c.text})
+			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.diff", Text: c.text})
 			if err == nil {
 				err = p.Err()
 			}
 			require.ErrorContains(t, err, c.want)
-			assert.Equal(t, c.code, exit.Code(err))
+			assert.Equal(t, c.code, errkind.Of(err))
 		})
 	}
 }
@@ -196,7 +196,7 @@ func TestRandomPatchesGoTogetherExactlyOrAreRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := patch.MakeWith(fileSystem(src), catalog, zk, patch.Theirs{Name: "fix.diff", Text: text})
+		p, err := patch.NewPlanWith(fileSystem(src), catalog, zk, patch.ExtraPatch{Name: "fix.diff", Text: text})
 		if err != nil {
 			apart++
 			continue

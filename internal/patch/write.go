@@ -3,16 +3,15 @@ package patch
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 )
 
-// Write copies a tree into dir, which is empty, with the files of t in place of their originals. Folders .git are not
+// Write copies a tree into dir, which is empty, with the files of t in place of their originals. Directories .git are not
 // copied. Links are kept when they lead to somewhere in the tree, and refused (exit code 5) when they lead out.
 func (t Tree) Write(ctx context.Context, fsys fs.FS, dir string) error {
 	changed := map[string][]byte{}
@@ -32,7 +31,7 @@ func (t Tree) Write(ctx context.Context, fsys fs.FS, dir string) error {
 		case d.Type()&fs.ModeSymlink != 0:
 			return copyLink(fsys, name, to)
 		case !d.Type().IsRegular():
-			return exit.With(exit.Refused, fmt.Errorf("refused: %s is a %s; expected files, folders and links", name, d.Type()))
+			return errkind.Refused.Errorf("refused: %s is a %s; expected files, directories and links", name, d.Type())
 		}
 		info, err := d.Info()
 		if err != nil {
@@ -65,7 +64,7 @@ func copyLink(fsys fs.FS, name, to string) error {
 		return err
 	}
 	if path.IsAbs(target) || !fs.ValidPath(path.Join(path.Dir(name), target)) {
-		return exit.With(exit.Refused, fmt.Errorf("refused: the link %s leads out of the tree, to %s", name, target))
+		return errkind.Refused.Errorf("refused: the link %s leads out of the tree, to %s", name, target)
 	}
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err

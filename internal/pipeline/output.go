@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -12,12 +11,12 @@ import (
 
 	"golang.org/x/mod/sumdb/dirhash"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/cache"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/outdir"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
-	"observer-patch/internal/suggest"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/cache"
 )
 
 // WriteBundle runs the remaining stages and writes the bundle to dir; see [bundle.Write].
@@ -38,7 +37,7 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 	if err := b.Run(ctx, Apply); err != nil {
 		return err
 	}
-	if !b.Source.Whole && b.Classpath == nil {
+	if !b.Source.HasBuild && b.Classpath == nil {
 		if err := b.resolveLibraries(ctx); err != nil {
 			return err
 		}
@@ -51,8 +50,8 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	if len(b.Source.LeftOut) > 0 {
-		b.Log.Warn("left out, because they are not regular files", "paths", b.Source.LeftOut)
+	if len(b.Source.Skipped) > 0 {
+		b.Log.Warn("left out, because they are not regular files", "paths", b.Source.Skipped)
 	}
 	return outdir.Write(ctx, dir, requireUnmodifiedTree(dir), func(tmp string) error {
 		if err := os.WriteFile(filepath.Join(tmp, bundle.DiffFile), diff, 0o644); err != nil {
@@ -81,8 +80,7 @@ func requireUnmodifiedTree(dir string) func() error {
 			}
 			problem = "the tree was modified after 'apply' wrote it"
 		}
-		return exit.With(exit.Refused,
-			fmt.Errorf("output %s: %s; remove it or choose another with --out", dir, problem))
+		return errkind.Refused.Errorf("output %s: %s; remove it or choose another with --out", dir, problem)
 	}
 }
 
@@ -117,7 +115,7 @@ func hashTree(dir string) (string, error) {
 
 // LockOutputs records the digests of the jars in file, an outputs.lock. Builds with a user's patch are not recorded.
 func (b *Build) LockOutputs(file string) error {
-	if b.Foreign || b.Theirs != nil {
+	if b.CustomPatch || b.ExtraPatch != nil {
 		return nil
 	}
 	outputs, err := bundle.ReadOutputs(os.DirFS(filepath.Dir(file)))
@@ -131,8 +129,8 @@ func (b *Build) LockOutputs(file string) error {
 // GradleCommand returns the shell command that builds the jars in the tree of [Build.WriteTree].
 func (b *Build) GradleCommand() string {
 	cacheDir, _ := cache.Dir() // without a cache, there is no Gradle in it
-	command := suggest.Word((&gradle.Compiler{Tree: b.Source, CacheDir: cacheDir}).Launcher())
-	if b.Source.Whole {
+	command := textutil.ShellQuote((&gradle.Compiler{Tree: b.Source, CacheDir: cacheDir}).Launcher())
+	if b.Source.HasBuild {
 		command += " -PscalaVersion=" + b.Target.Scala
 	}
 	return command + " jar"

@@ -9,22 +9,21 @@ package pipeline
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/build"
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/gradle"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
-	"observer-patch/internal/toolchain"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 // Stage is a step of the pipeline.
@@ -71,9 +70,9 @@ type Pipeline struct {
 	// Tool is the version of observer-patch, for the diff header and the provenance.
 	Tool string
 	// ExtraPatch is applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
-	ExtraPatch, CustomPatch *patch.Theirs
+	ExtraPatch, CustomPatch *patch.ExtraPatch
 	// JDK has the user's choice of a JDK. The release's requirements are added to it.
-	JDK toolchain.Want
+	JDK toolchain.JDKRequirement
 	// Outputs has the expected digests of the jars. The zero value expects none.
 	Outputs bundle.Outputs
 	// SkipProof omits the comparison with the release. The bundle records that.
@@ -100,7 +99,7 @@ type Build struct {
 	config        *Pipeline
 	next          Stage
 	gradleOptions *gradle.Options
-	direct, whole *build.Result
+	direct, whole *compile.Result
 	jarDir        string
 }
 
@@ -108,7 +107,7 @@ type Build struct {
 func (p *Pipeline) Start(target release.Target) *Build {
 	b := &Build{config: p}
 	b.Target, b.Tool, b.Log = target, p.Tool, p.Log
-	b.Theirs, b.Foreign, b.SkipUnpatched = p.ExtraPatch, p.CustomPatch != nil, p.SkipProof
+	b.ExtraPatch, b.CustomPatch, b.SkipUnpatched = p.ExtraPatch, p.CustomPatch != nil, p.SkipProof
 	return b
 }
 
@@ -121,10 +120,10 @@ func (b *Build) Close() error { return os.RemoveAll(b.jarDir) }
 // Name returns the base name of the build's outputs, such as "4.1.0-kraft" or "4.1.0-kraft-with-fix".
 func (b *Build) Name() string {
 	switch {
-	case b.Foreign:
+	case b.CustomPatch:
 		return b.Target.String() + "-patch"
-	case b.Theirs != nil:
-		return b.Target.String() + "-with-" + strings.TrimSuffix(b.Theirs.Name, filepath.Ext(b.Theirs.Name))
+	case b.ExtraPatch != nil:
+		return b.Target.String() + "-with-" + strings.TrimSuffix(b.ExtraPatch.Name, filepath.Ext(b.ExtraPatch.Name))
 	}
 	return b.Target.String()
 }
@@ -134,8 +133,7 @@ func (b *Build) Name() string {
 func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn func(*Build) error) error {
 	first, last := targets[0].Release.String(), targets[len(targets)-1].Release.String()
 	if p.Upstream.Dir != "" && first != last {
-		return exit.With(exit.Usage,
-			fmt.Errorf("--dir is the tree of one release, but --version selects those from %s to %s", first, last))
+		return errkind.Invalid.Errorf("--dir is the tree of one release, but --version selects those from %s to %s", first, last)
 	}
 	var errs []error
 	var previous *Build

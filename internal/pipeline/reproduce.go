@@ -8,18 +8,18 @@ import (
 	"path/filepath"
 	"strings"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/maven"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
-	"observer-patch/internal/release"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
 )
 
 // Reproduce builds and proves a bundle again and compares every file. The caller closes the returned build.
 //
 // The pipeline's configuration decides which patch the jars must have. The bundle is untrusted: it names its
 // release and describes the machine that built it, nothing more. No build script runs and no cached class is used.
-func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Checked) (*Build, error) {
+func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Build, error) {
 	definition := claimed.Statement.Predicate.BuildDefinition
 	external := definition.External
 	target, err := p.Upstream.Matrix.Target(external.Release, external.Mode, external.Scala)
@@ -27,18 +27,18 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Checked) (*Bui
 		return nil, err
 	}
 	if err := p.checkPatches(claimed); err != nil {
-		return nil, exit.With(exit.Proof, err)
+		return nil, errkind.Integrity.Wrap(err)
 	}
 
 	config := *p
 	config.SkipProof, config.CacheUnpatched = false, false
 	config.Tool, config.JDK.Recorded = claimed.Statement.Tool(), definition.Internal.JDK.Version
 	if p.ExtraPatch != nil { // the file may have been renamed since
-		config.ExtraPatch = &patch.Theirs{Name: external.With.Name, Text: p.ExtraPatch.Text}
+		config.ExtraPatch = &patch.ExtraPatch{Name: external.With.Name, Text: p.ExtraPatch.Text}
 	}
 	b := config.Start(target)
 	if err := b.reproduce(ctx, claimed); err != nil {
-		if exit.Code(err) == exit.Proof && config.Tool != p.Tool {
+		if errkind.Of(err) == errkind.Integrity && config.Tool != p.Tool {
 			err = fmt.Errorf("%w\nobserver-patch %s made this bundle, and this is %s. "+
 				"Verify it with the version that made it", err, config.Tool, p.Tool)
 		}
@@ -48,7 +48,7 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Checked) (*Bui
 }
 
 // checkPatches requires that the user named exactly the patches that the bundle declares.
-func (p *Pipeline) checkPatches(claimed *bundle.Checked) error {
+func (p *Pipeline) checkPatches(claimed *bundle.Bundle) error {
 	declared := claimed.Statement.Predicate.BuildDefinition.External
 	extra, custom := declared.With, declared.Patch != ""
 	dir, diffFile := claimed.Dir, filepath.Join(claimed.Dir, bundle.DiffFile)
@@ -72,12 +72,12 @@ func (p *Pipeline) checkPatches(claimed *bundle.Checked) error {
 	return nil
 }
 
-func (b *Build) reproduce(ctx context.Context, claimed *bundle.Checked) error {
+func (b *Build) reproduce(ctx context.Context, claimed *bundle.Bundle) error {
 	if err := b.Run(ctx, Apply); err != nil {
 		return err
 	}
 	if !bytes.Equal(b.Diff, claimed.Files[bundle.DiffFile]) {
-		return exit.With(exit.Proof, fmt.Errorf("%s has another patch than this tool", claimed.Dir))
+		return errkind.Integrity.Errorf("%s has another patch than this tool", claimed.Dir)
 	}
 	if err := b.Run(ctx, Verify); err != nil {
 		return err
@@ -98,8 +98,7 @@ func (b *Build) adoptOrigin(claimed bundle.Statement) error {
 	client, r := b.config.Upstream, b.Target.Release
 	b.Commit = claimed.Predicate.BuildDefinition.Internal.Commit
 	if locked := client.LockedCommit(r); b.Commit != "" && !strings.HasPrefix(b.Commit, locked) {
-		return exit.With(exit.Proof,
-			fmt.Errorf("%s names commit %s, but tag %s is locked at %s", bundle.ProvenanceFile, b.Commit, r.Tag, locked))
+		return errkind.Integrity.Errorf("%s names commit %s, but tag %s is locked at %s", bundle.ProvenanceFile, b.Commit, r.Tag, locked)
 	}
 	if !claimed.HasSourcesJars() {
 		b.Sources = nil

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/drift"
-	"observer-patch/internal/maven"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 // Sources returns the tree of a release, with every module that the configured patches touch. If an untested
@@ -31,9 +31,9 @@ func (p *Pipeline) extraSources(r release.Release) (jars []maven.Coordinates) {
 	if userPatch == nil {
 		return nil
 	}
-	for _, module := range build.ModulesIn(userPatch.Text) {
+	for _, module := range compile.ModulesIn(userPatch.Text) {
 		if module != "core" && module != "metadata" {
-			jar := maven.ModuleJar(r, build.ArtifactOf(module, r.Scala[0]))
+			jar := maven.ModuleJar(r, compile.ArtifactOf(module, r.Scala[0]))
 			jar.Classifier = "sources"
 			jars = append(jars, jar)
 		}
@@ -52,12 +52,12 @@ func (p *Pipeline) UpstreamChanges(ctx context.Context, r release.Release) (drif
 	target := release.Target{Release: previous, Mode: previous.Modes[0], Scala: previous.Scala[0]}
 	jars := map[string][2]string{}
 	for _, f := range p.Catalog.For(target) {
-		module, err := build.ModuleOf(f.Path)
+		module, err := compile.ModuleOf(f.Path)
 		if _, seen := jars[module]; err != nil || seen || f.New != nil {
 			continue
 		}
-		artifact := build.ArtifactOf(module, target.Scala)
-		after, err := resolver.New(ctx, []maven.Coordinates{maven.ModuleJar(r, artifact)})
+		artifact := compile.ArtifactOf(module, target.Scala)
+		after, err := resolver.ResolveUnlocked(ctx, []maven.Coordinates{maven.ModuleJar(r, artifact)})
 		if err != nil {
 			return drift.Changes{}, err
 		}

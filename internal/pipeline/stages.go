@@ -13,15 +13,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/cache"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/gradle"
-	"observer-patch/internal/proof"
-	"observer-patch/internal/release"
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/release"
 )
 
 func (b *Build) fetchSources(ctx context.Context) (err error) {
@@ -44,9 +44,9 @@ func (b *Build) checkAnchors(context.Context) (err error) {
 	case p.CustomPatch != nil:
 		return nil
 	case p.ExtraPatch != nil:
-		plan, err = patch.MakeWith(b.Source.FS, p.Catalog, b.Target, *p.ExtraPatch)
+		plan, err = patch.NewPlanWith(b.Source.FS, p.Catalog, b.Target, *p.ExtraPatch)
 	default:
-		plan, err = patch.Make(b.Source.FS, p.Catalog, b.Target)
+		plan, err = patch.NewPlan(b.Source.FS, p.Catalog, b.Target)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", b.Target, err)
@@ -67,7 +67,7 @@ func (b *Build) applyHunks(context.Context) (err error) {
 			return err
 		}
 	}
-	b.HookDigest, err = b.Tree.Digest()
+	b.PatchDigest, err = b.Tree.Digest()
 	return err
 }
 
@@ -113,9 +113,9 @@ func (b *Build) checkDirectory(ctx context.Context) error {
 	}
 	for _, f := range b.Tree.Files {
 		if want, _ := fs.ReadFile(locked.FS, f.Path); !bytes.Equal(want, f.Before) {
-			return exit.With(exit.Proof, fmt.Errorf(
+			return errkind.Integrity.Errorf(
 				"%s differs from the locked sources of Kafka %s; restore it, and pass your changes with --with-patch",
-				filepath.Join(client.Dir, f.Path), r))
+				filepath.Join(client.Dir, f.Path), r)
 		}
 	}
 	b.Upstream, b.Sources, b.Commit = locked.FS, locked.Jars, locked.Commit
@@ -128,9 +128,9 @@ func (b *Build) compile(ctx context.Context) error {
 		return err
 	}
 	if b.config.CacheUnpatched {
-		b.Kept = filepath.Join(cacheDir, "unpatched")
+		b.CacheDir = filepath.Join(cacheDir, "unpatched")
 	}
-	compilers := []build.Compiler{build.Direct{}}
+	compilers := []compile.Compiler{compile.Direct{}}
 	if b.gradleOptions != nil {
 		compilers = append(compilers, &gradle.Compiler{
 			Options: *b.gradleOptions, Tree: b.Source, CacheDir: cacheDir, Offline: b.config.Upstream.Offline,
@@ -155,8 +155,8 @@ func (b *Build) compile(ctx context.Context) error {
 
 // compileAll runs the compilers concurrently. An error cancels the others, except for a failed Gradle build: if a
 // compile error is its cause, the direct compile can name the hunk.
-func compileAll(ctx context.Context, compilers []build.Compiler, in build.Inputs) ([]*build.Result, error) {
-	results := make([]*build.Result, len(compilers))
+func compileAll(ctx context.Context, compilers []compile.Compiler, in compile.Inputs) ([]*compile.Result, error) {
+	results := make([]*compile.Result, len(compilers))
 	var gradleErr error
 	group, ctx := errgroup.WithContext(ctx)
 	for i, compiler := range compilers {
@@ -176,7 +176,7 @@ func (b *Build) verify(context.Context) (err error) {
 	if err := b.prove(); err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
 	}
-	if !b.Foreign {
+	if !b.CustomPatch {
 		b.MatchesLock, err = b.config.Outputs.Check(b.Target.String(), b.Locked())
 	}
 	return err
@@ -185,7 +185,7 @@ func (b *Build) verify(context.Context) (err error) {
 func (b *Build) prove() (err error) {
 	modules, jars := b.direct.Modules, b.JarPaths()
 	if !b.config.SkipProof {
-		if err := proof.Links(modules, b.Classpath); err != nil {
+		if err := proof.CheckLinkage(modules, b.Classpath); err != nil {
 			return err
 		}
 		if b.Verdict, err = proof.Prove(modules, jars, bundle.PropertiesEntry); err != nil {

@@ -3,15 +3,14 @@ package pipeline
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
-	"observer-patch/internal/proof"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
 )
 
 // VerifyWholeModules compiles all sources of the patched modules, without Gradle, and compares each class with the
@@ -24,11 +23,11 @@ func (b *Build) VerifyWholeModules(ctx context.Context) (classes int, err error)
 	patched := b.Inputs
 	patched.Classpath = slices.Clone(b.Classpath)
 	for _, jar := range b.Jars {
-		i := slices.Index(b.Classpath, build.JarOf(b.Classpath, jar.Module, b.Target.Scala))
+		i := slices.Index(b.Classpath, compile.JarOf(b.Classpath, jar.Module, b.Target.Scala))
 		patched.Classpath[i].Path, patched.Classpath[i].SHA256 = jar.Path, jar.SHA256
 	}
 	for _, jar := range b.Jars {
-		if build.Shaded(jar.Module) {
+		if compile.Shaded(jar.Module) {
 			continue // Java only: javac inlines nothing but constants, and the proof refuses changes to those
 		}
 		n, err := b.verifyWholeModule(ctx, patched, jar.Module, jar.Path)
@@ -40,8 +39,8 @@ func (b *Build) VerifyWholeModules(ctx context.Context) (classes int, err error)
 	return classes, nil
 }
 
-func (b *Build) verifyWholeModule(ctx context.Context, patched build.Inputs, module, jar string) (int, error) {
-	after, err := build.Whole(ctx, patched, b.Upstream, module)
+func (b *Build) verifyWholeModule(ctx context.Context, patched compile.Inputs, module, jar string) (int, error) {
+	after, err := compile.WholeModule(ctx, patched, b.Upstream, module)
 	if err != nil {
 		return 0, err
 	}
@@ -52,7 +51,7 @@ func (b *Build) verifyWholeModule(ctx context.Context, patched build.Inputs, mod
 	// A class that compiles to the same bytes without the patch differs only because upstream used another javac.
 	unpatched := b.Inputs
 	unpatched.Tree = patch.Tree{}
-	before, err := build.Whole(ctx, unpatched, b.Upstream, module)
+	before, err := compile.WholeModule(ctx, unpatched, b.Upstream, module)
 	if err != nil {
 		return 0, err
 	}
@@ -63,8 +62,7 @@ func (b *Build) verifyWholeModule(ctx context.Context, patched build.Inputs, mod
 		}
 	}
 	if len(lines) > 0 {
-		return 0, exit.With(exit.Proof,
-			fmt.Errorf("module %s compiled whole differs from the bundle:\n%s", module, strings.Join(lines, "\n")))
+		return 0, errkind.Integrity.Errorf("module %s compiled whole differs from the bundle:\n%s", module, strings.Join(lines, "\n"))
 	}
 	return len(after.Classes), nil
 }

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 // Checker takes targets through the steps.
@@ -109,12 +109,12 @@ func (c *Checker) target(ctx context.Context, t release.Target, tree *source.Tre
 		}
 	}
 	if b.Plan != nil {
-		r.Misses = b.Plan.Misses
+		r.Mismatches = b.Plan.Mismatches
 	}
 	if b.Verdict != nil {
 		r.Level = b.Verdict.Level.String()
 	}
-	if r.Diff = b.HookDigest; b.Files != nil {
+	if r.Diff = b.PatchDigest; b.Files != nil {
 		r.Jars, r.JDK = b.Locked().Jars, b.JDK.Major
 	}
 }
@@ -126,7 +126,7 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 		if err := b.Run(ctx, pipeline.Check); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%d places", len(b.Plan.Located)), nil
+		return fmt.Sprintf("%d places", len(b.Plan.Matches)), nil
 	case Generate:
 		return "", b.Run(ctx, pipeline.Apply)
 	case Build:
@@ -156,7 +156,7 @@ func (c *Checker) outputs(target string, got bundle.LockedOutput) error {
 	case want.Generation != got.Generation:
 		return &skipped{fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation)}
 	case want.Diff != got.Diff:
-		return exit.With(exit.Proof, fmt.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff)))
+		return errkind.Integrity.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}
 	_, err := c.Outputs.Check(target, got)
 	return err

@@ -7,31 +7,31 @@ import (
 	"io/fs"
 	"slices"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/drift"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/drift"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
-// Scout tries newcomers.
-type Scout struct {
+// Discoverer tries candidates.
+type Discoverer struct {
 	Matrix  *release.Matrix
 	Catalog *anchor.Catalog
 	// Known returns the sources of a release of the matrix; the caller closes the tree.
 	Known func(context.Context, release.Release) (*source.Tree, error)
-	// New returns a newcomer's sources; it may correct the newcomer's version and commit.
-	New func(context.Context, *Newcomer) (*source.Tree, error)
+	// New returns a candidate's sources; it may correct the candidate's version and commit.
+	New func(context.Context, *Candidate) (*source.Tree, error)
 	// Changes compares the published jars with those of the release before.
 	Changes func(context.Context, release.Release) (drift.Changes, error)
-	// Checker takes a newcomer through the steps. It needs no Open.
-	Checker func(Newcomer) *Checker
+	// Checker takes a candidate through the steps. It needs no Open.
+	Checker func(Candidate) *Checker
 }
 
-// Try takes a newcomer through the steps in every mode and Scala version, and explains what does not fit. What cannot
+// Try takes a candidate through the steps in every mode and Scala version, and explains what does not fit. What cannot
 // be tried is in the verdict; an error is one of this run.
-func (s *Scout) Try(ctx context.Context, n *Newcomer) error {
+func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 	if n.Published {
-		as, err := n.As(s.Matrix)
+		as, err := n.Release(s.Matrix)
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (s *Scout) Try(ctx context.Context, n *Newcomer) error {
 		return ctx.Err()
 	}
 	n.Origin = tree.Origin
-	as, err := n.As(s.Matrix)
+	as, err := n.Release(s.Matrix)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (s *Scout) Try(ctx context.Context, n *Newcomer) error {
 	if err := s.explain(ctx, n, targets, tree.FS); err != nil {
 		return err
 	}
-	n.Judge()
+	n.Evaluate()
 	if n.Branch == "" {
 		n.Entry, err = as.Entry()
 	}
@@ -79,10 +79,10 @@ func (s *Scout) Try(ctx context.Context, n *Newcomer) error {
 }
 
 // explain judges each missing place once, compared with the last release that has it.
-func (s *Scout) explain(ctx context.Context, n *Newcomer, targets []release.Target, tree fs.FS) error {
+func (s *Discoverer) explain(ctx context.Context, n *Candidate, targets []release.Target, tree fs.FS) error {
 	seen := map[string]bool{}
 	for i, r := range n.Targets {
-		for _, m := range r.Misses {
+		for _, m := range r.Mismatches {
 			if seen[m.Pos+string(m.Cause)] {
 				continue
 			}
@@ -97,8 +97,8 @@ func (s *Scout) explain(ctx context.Context, n *Newcomer, targets []release.Targ
 	return nil
 }
 
-// Explained is a miss with everything that can be said of it.
-type Explained struct {
+// Explanation is a miss with everything that can be said of it.
+type Explanation struct {
 	drift.Change
 	// LastGood is the release that has the place still, empty when none has.
 	LastGood string
@@ -107,8 +107,8 @@ type Explained struct {
 }
 
 // Explain looks for the last release before the target's that has the hook, and compares the two sources.
-func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context, release.Release) (*source.Tree, error), tree fs.FS, t release.Target, miss anchor.Miss) (Explained, error) {
-	out := Explained{Change: drift.Change{Miss: miss}}
+func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context, release.Release) (*source.Tree, error), tree fs.FS, t release.Target, miss anchor.Mismatch) (Explanation, error) {
+	out := Explanation{Change: drift.Change{Miss: miss}}
 	h, ok := hookOf(c, t, miss)
 	if !ok {
 		return out, nil
@@ -146,7 +146,7 @@ func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known fu
 }
 
 // hookOf finds the catalog's entry that a miss is about.
-func hookOf(c *anchor.Catalog, t release.Target, miss anchor.Miss) (anchor.Hook, bool) {
+func hookOf(c *anchor.Catalog, t release.Target, miss anchor.Mismatch) (anchor.Hook, bool) {
 	for _, f := range c.For(t) {
 		if f.Path != miss.Path {
 			continue
@@ -177,8 +177,8 @@ func sourceOf(ctx context.Context, known func(context.Context, release.Release) 
 }
 
 // Drift returns the lines for a report: positions, causes and excerpts, no text of upstream's.
-func (e Explained) Drift() Drift {
-	d := Drift{Miss: e.Miss, LastGood: e.LastGood, Member: anchor.Excerpt(e.Member), Elsewhere: e.Elsewhere}
+func (e Explanation) Drift() Drift {
+	d := Drift{Mismatch: e.Miss, LastGood: e.LastGood, Member: anchor.Excerpt(e.Member), Elsewhere: e.Elsewhere}
 	for line := range bytes.Lines(e.Diff) {
 		switch {
 		case bytes.HasPrefix(line, []byte("---")), bytes.HasPrefix(line, []byte("+++")):

@@ -44,14 +44,14 @@ type junitMessage struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit returns a suite for each target and newcomer, a case for each step. Drift and a proof
+// JUnit returns a suite for each target and candidate, a case for each step. Drift and a proof
 // that does not hold are failures, anything else that went wrong is an error.
 func (r Report) JUnit() ([]byte, error) {
 	all := junitSuites{junitCounts: junitCounts{Name: "observer-patch sentinel"}}
 	for _, t := range r.Targets {
 		all.add(t, t.Target, r.Started)
 	}
-	for _, n := range r.Newcomers {
+	for _, n := range r.Candidates {
 		for _, t := range n.Targets {
 			all.add(t, n.Name+" "+t.Target, r.Started)
 		}

@@ -46,22 +46,22 @@ func (r Report) Text() string {
 	for _, t := range r.Targets {
 		line(t.Target, t.Status() == Passed, t.said(), t.total())
 	}
-	for _, n := range r.Newcomers {
+	for _, n := range r.Candidates {
 		line(n.Name, n.Status == Passed, n.Verdict, 0)
 	}
 	return b.String()
 }
 
 // done is what a step that passed means for the patch.
-var done = map[Step]string{Check: "the patch fits", Build: "built", Proof: "proven", Outputs: "as in outputs.lock", Whole: "whole modules agree"}
+var done = map[Step]string{Check: "the patch applies", Build: "built", Proof: "proven", Outputs: "as in outputs.lock", Whole: "whole modules agree"}
 
 // said describes a target: everything that was done, or the first thing that went wrong.
 func (r Result) said() string {
 	var list []string
 	for _, s := range r.Steps {
 		switch {
-		case s.Status == Drifted && len(r.Misses) > 0:
-			return fmt.Sprintf("the patch does not fit: %d places were not found exactly once", len(r.Misses))
+		case s.Status == Drifted && len(r.Mismatches) > 0:
+			return fmt.Sprintf("the patch does not fit: %d places were not found exactly once", len(r.Mismatches))
 		case s.Status == Skipped:
 			list = append(list, s.Detail)
 		case s.Status != Passed:
@@ -89,9 +89,9 @@ func (r Report) Markdown() []byte {
 			fmt.Fprintf(&b, "- %s. In %s.\n", f.text, strings.Join(f.of, ", "))
 		}
 	}
-	if len(r.Newcomers) > 0 {
+	if len(r.Candidates) > 0 {
 		b.WriteString("\n## New upstream\n")
-		for _, n := range r.Newcomers {
+		for _, n := range r.Candidates {
 			n.markdown(&b)
 		}
 	}
@@ -113,7 +113,7 @@ func (r Report) Markdown() []byte {
 	return []byte(b.String())
 }
 
-// finding is one thing that is wrong, in Markdown, with the targets and newcomers that have it.
+// finding is one thing that is wrong, in Markdown, with the targets and candidates that have it.
 type finding struct {
 	text string
 	of   []string
@@ -132,14 +132,14 @@ func (r Report) findings() []finding {
 		}
 	}
 	targets := slices.Clone(r.Targets)
-	for _, n := range r.Newcomers {
+	for _, n := range r.Candidates {
 		targets = append(targets, n.Targets...)
 		if len(n.Targets) == 0 && n.Status != Passed {
 			add(n.Name, plain(n.Verdict))
 		}
 	}
 	for _, t := range targets {
-		for _, m := range t.Misses {
+		for _, m := range t.Mismatches {
 			text := fmt.Sprintf("hook %s in %s: %s", m.Hook, m.Path, m.Cause)
 			if m.Wanted != "" {
 				text += fmt.Sprintf(": expected once, found %d: %q", m.Count, m.Wanted)
@@ -147,7 +147,7 @@ func (r Report) findings() []finding {
 			add(t.Target, "`"+m.Pos+"` "+plain(text))
 		}
 		for _, s := range t.Steps {
-			if s.Status != Passed && s.Status != Skipped && (s.Status != Drifted || len(t.Misses) == 0) {
+			if s.Status != Passed && s.Status != Skipped && (s.Status != Drifted || len(t.Mismatches) == 0) {
 				add(t.Target, plain(string(s.Step)+": "+firstLine(s.Detail)))
 			}
 		}
@@ -164,7 +164,7 @@ func headline(worst Status) string {
 	case Failed:
 		return "a step failed"
 	}
-	return "the patch fits"
+	return "the patch applies"
 }
 
 func stepNames(steps []Step) string {

@@ -8,14 +8,14 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/drift"
-	"observer-patch/internal/release"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/drift"
+	"observer-patch/internal/upstream/release"
 )
 
-// Newcomer is a release, release candidate or branch of upstream that the matrix does not have,
+// Candidate is a release, release candidate or branch of upstream that the matrix does not have,
 // and how the newest rules fare with it.
-type Newcomer struct {
+type Candidate struct {
 	// Name is the version, or the branch's name.
 	Name string `json:"name"`
 	// Version is what its files say, e.g. 4.4.0; a branch's is that of the release it leads to.
@@ -42,10 +42,10 @@ type Newcomer struct {
 	Entry string `json:"entry,omitempty"`
 }
 
-// Drift is a place that a newcomer does not have exactly once, compared with the last release
+// Drift is a place that a candidate does not have exactly once, compared with the last release
 // that has it.
 type Drift struct {
-	anchor.Miss
+	anchor.Mismatch
 	// LastGood is that release, empty when there is none.
 	LastGood string `json:"lastGood,omitempty"`
 	// Member is the beginning of the enclosing method's first line, at most 60 characters.
@@ -58,7 +58,7 @@ type Drift struct {
 }
 
 // NewVersions returns the published versions that the matrix does not have and that are newer than its oldest one.
-func NewVersions(m *release.Matrix, published []string) []Newcomer {
+func NewVersions(m *release.Matrix, published []string) []Candidate {
 	var found []*semver.Version
 	for _, text := range published {
 		v, err := semver.StrictNewVersion(text)
@@ -67,15 +67,15 @@ func NewVersions(m *release.Matrix, published []string) []Newcomer {
 		}
 	}
 	slices.SortFunc(found, (*semver.Version).Compare)
-	out := make([]Newcomer, len(found))
+	out := make([]Candidate, len(found))
 	for i, v := range found {
-		out[i] = Newcomer{Name: v.String(), Version: v.String(), Published: true}
+		out[i] = Candidate{Name: v.String(), Version: v.String(), Published: true}
 	}
 	return out
 }
 
-// As returns the release that a newcomer is taken for.
-func (n Newcomer) As(m *release.Matrix) (release.Release, error) {
+// Release returns the release that a candidate is taken for.
+func (n Candidate) Release(m *release.Matrix) (release.Release, error) {
 	v, err := semver.StrictNewVersion(n.Version)
 	if err != nil {
 		return release.Release{}, fmt.Errorf("version %q of %s: expected three numbers", n.Version, n.Name)
@@ -85,9 +85,9 @@ func (n Newcomer) As(m *release.Matrix) (release.Release, error) {
 	return r, err
 }
 
-// Judge sets verdict and status from the results of the targets. A branch's drift is a warning
+// Evaluate sets verdict and status from the results of the targets. A branch's drift is a warning
 // of what comes; it counts like a release's.
-func (n *Newcomer) Judge() {
+func (n *Candidate) Evaluate() {
 	n.Status = Passed
 	built, proven := false, false
 	var wrong string
@@ -122,7 +122,7 @@ func (n *Newcomer) Judge() {
 }
 
 // Proven reports whether every target was built and proven.
-func (n Newcomer) Proven() bool {
+func (n Candidate) Proven() bool {
 	return n.Status == Passed && len(n.Targets) > 0 && !slices.ContainsFunc(n.Targets, func(t Result) bool {
 		s, ok := t.Step(Proof)
 		return !ok || s.Status != Passed
@@ -131,7 +131,7 @@ func (n Newcomer) Proven() bool {
 
 // driftVerdict distinguishes moved anchors, which somebody can rewrite, from code that is gone or
 // that upstream adopted, where a hook has to be thought over.
-func (n *Newcomer) driftVerdict() string {
+func (n *Candidate) driftVerdict() string {
 	head := "anchors moved"
 	var list []string
 	for _, d := range n.Drifts {
@@ -146,7 +146,7 @@ func (n *Newcomer) driftVerdict() string {
 	return head + ": " + strings.Join(slices.Compact(list), ", ")
 }
 
-func (n Newcomer) markdown(b *strings.Builder) {
+func (n Candidate) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", n.Name, plain(n.Verdict))
 	if n.Origin != "" {
 		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", plain(n.Origin), n.Against)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"observer-patch/internal/bundle"
+	"observer-patch/internal/pipeline/bundle"
 )
 
 func TestResultsAreComparedWithTheLock(t *testing.T) {

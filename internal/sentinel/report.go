@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
 // Step is one thing that is done with a target.
@@ -45,7 +45,7 @@ func ParseSteps(names []string) ([]Step, error) {
 	for _, n := range names {
 		s := Step(n)
 		if !slices.Contains(allSteps(), s) {
-			return nil, exit.With(exit.Usage, fmt.Errorf("step %q: expected some of %v", n, allSteps()))
+			return nil, errkind.Invalid.Errorf("step %q: expected some of %v", n, allSteps())
 		}
 		asked[s] = true
 		switch s {
@@ -74,12 +74,12 @@ const (
 
 // statusOf returns the status that an error stands for.
 func statusOf(err error) Status {
-	switch exit.Code(err) {
-	case exit.Done:
+	switch errkind.Of(err) {
+	case errkind.None:
 		return Passed
-	case exit.Drift:
+	case errkind.Drift:
 		return Drifted
-	case exit.Proof:
+	case errkind.Integrity:
 		return Unproven
 	}
 	return Failed
@@ -101,8 +101,8 @@ type Result struct {
 	Mode    release.Mode `json:"mode"`
 	Scala   string       `json:"scala"`
 	Steps   []StepResult `json:"steps"`
-	// Misses are the places that were not found exactly once.
-	Misses []anchor.Miss `json:"misses,omitempty"`
+	// Mismatches are the places that were not found exactly once.
+	Mismatches []anchor.Mismatch `json:"misses,omitempty"`
 	// Diff is the SHA-256 of the diff without its header, Jars those of the jars by name.
 	Diff string            `json:"diff,omitempty"`
 	Jars map[string]string `json:"jars,omitempty"`
@@ -152,19 +152,19 @@ type Report struct {
 	Shard string `json:"shard,omitempty"`
 	// Targets are in the order of the matrix.
 	Targets []Result `json:"targets"`
-	// Newcomers are upstream's releases and branches that the matrix does not have.
-	Newcomers []Newcomer `json:"newcomers,omitempty"`
+	// Candidates are upstream's releases and branches that the matrix does not have.
+	Candidates []Candidate `json:"candidates,omitempty"`
 	// Worst is the worst status of all.
 	Worst Status `json:"worst"`
 }
 
-// Judge sets Worst.
-func (r *Report) Judge() {
+// Evaluate sets Worst.
+func (r *Report) Evaluate() {
 	r.Worst = Passed
 	for _, t := range r.Targets {
 		r.Worst = worse(r.Worst, t.Status())
 	}
-	for _, n := range r.Newcomers {
+	for _, n := range r.Candidates {
 		r.Worst = worse(r.Worst, n.Status)
 	}
 }
@@ -175,7 +175,7 @@ func (r Report) Err() error {
 	for _, t := range r.Targets {
 		counts[t.Status()]++
 	}
-	for _, n := range r.Newcomers {
+	for _, n := range r.Candidates {
 		counts[n.Status]++
 	}
 	var failed []string
@@ -187,14 +187,14 @@ func (r Report) Err() error {
 			failed = append(failed, fmt.Sprintf(kind.text, n))
 		}
 	}
-	err := fmt.Errorf("of %d targets, %s", len(r.Targets)+len(r.Newcomers), strings.Join(failed, ", "))
+	err := fmt.Errorf("of %d targets, %s", len(r.Targets)+len(r.Candidates), strings.Join(failed, ", "))
 	switch r.Worst {
 	case Unproven:
-		return exit.With(exit.Proof, err)
+		return errkind.Integrity.Wrap(err)
 	case Drifted:
-		return exit.With(exit.Drift, err)
+		return errkind.Drift.Wrap(err)
 	case Failed:
-		return exit.With(exit.Failed, err)
+		return errkind.Other.Wrap(err)
 	}
 	return nil
 }

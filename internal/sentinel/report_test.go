@@ -10,20 +10,20 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/drift"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/sentinel"
+	"observer-patch/internal/upstream/release"
 )
 
 var update = flag.Bool("update", false, "write the goldens instead of comparing them")
 
 // sample has one of everything: what passed, drift in two targets for one reason, a proof that
-// does not hold, a build that failed, what was not reached and not locked, and newcomers.
+// does not hold, a build that failed, what was not reached and not locked, and candidates.
 func sample() sentinel.Report {
 	steps := []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs}
-	miss := anchor.Miss{Hook: "lock-door", Path: "core/src/main/scala/farm/Barn.scala", Cause: anchor.Renamed, Wanted: `dark("<b>")`, Pos: "anchors/Barn.yaml:15",
+	miss := anchor.Mismatch{Hook: "lock-door", Path: "core/src/main/scala/farm/Barn.scala", Cause: anchor.Renamed, Wanted: `dark("<b>")`, Pos: "anchors/Barn.yaml:15",
 		Candidates: []anchor.Candidate{{Line: 8, Similarity: 0.83, Excerpt: "darl()"}}}
 	step := func(s sentinel.Step, status sentinel.Status, seconds float64, detail string) sentinel.StepResult {
 		return sentinel.StepResult{Step: s, Status: status, Seconds: seconds, Detail: detail}
@@ -40,7 +40,7 @@ func sample() sentinel.Report {
 			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+miss.Error()),
 			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
 			step(sentinel.Proof, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: check"))
-		t.Misses = []anchor.Miss{miss}
+		t.Mismatches = []anchor.Mismatch{miss}
 		return t
 	}
 	unproven := target("4.3.0-kraft", "4.3.0", step(sentinel.Source, sentinel.Passed, 0, ""), step(sentinel.Check, sentinel.Passed, 0, ""), step(sentinel.Generate, sentinel.Passed, 0, ""),
@@ -49,17 +49,17 @@ func sample() sentinel.Report {
 		step(sentinel.Generate, sentinel.Skipped, 0, "not reached: source"), step(sentinel.Build, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Proof, sentinel.Skipped, 0, "not reached: source"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: source"))
 	ahead := drifted("4.4.0-kraft")
-	next := sentinel.Newcomer{Name: "trunk", Version: "4.4.0", Branch: "trunk", Commit: strings.Repeat("c", 40), Origin: "git upstream trunk", Against: "4.3.1", Targets: []sentinel.Result{ahead},
-		Drifts: []sentinel.Drift{{Miss: miss, LastGood: "4.3.1", Member: "def sleep(): Unit = {", Removed: 1, Added: 2, Elsewhere: []string{"core/src/main/scala/farm/Shed.scala:3"}}}}
-	next.Judge()
-	same := sentinel.Newcomer{Name: "4.3.2", Version: "4.3.2", Tag: "4.3.2", Published: true, Origin: "maven", Against: "4.3.1", Targets: []sentinel.Result{fits}, Entry: "- version: 4.3.2\n",
+	next := sentinel.Candidate{Name: "trunk", Version: "4.4.0", Branch: "trunk", Commit: strings.Repeat("c", 40), Origin: "git upstream trunk", Against: "4.3.1", Targets: []sentinel.Result{ahead},
+		Drifts: []sentinel.Drift{{Mismatch: miss, LastGood: "4.3.1", Member: "def sleep(): Unit = {", Removed: 1, Added: 2, Elsewhere: []string{"core/src/main/scala/farm/Shed.scala:3"}}}}
+	next.Evaluate()
+	same := sentinel.Candidate{Name: "4.3.2", Version: "4.3.2", Tag: "4.3.2", Published: true, Origin: "maven", Against: "4.3.1", Targets: []sentinel.Result{fits}, Entry: "- version: 4.3.2\n",
 		Changes: &drift.Changes{Since: "4.3.1", Of: 9, Files: []drift.FileChange{{Path: "core/src/main/scala/farm/Barn.scala", Methods: []string{"sleep", "wake"}, Hooks: []string{"lock-door"}},
 			{Path: "core/src/main/scala/farm/Shed.scala", Methods: []string{"fields"}}}}}
-	same.Judge()
-	out := sentinel.Newcomer{Name: "4.2.2", Version: "4.2.2", Published: true, Verdict: "not tried: no sources", Status: sentinel.Failed}
+	same.Evaluate()
+	out := sentinel.Candidate{Name: "4.2.2", Version: "4.2.2", Published: true, Verdict: "not tried: no sources", Status: sentinel.Failed}
 	r := sentinel.Report{Tool: "test", Generation: 1, Started: "2026-01-02T03:04:05Z", Steps: steps, Shard: "1/2",
-		Targets: []sentinel.Result{fits, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed}, Newcomers: []sentinel.Newcomer{out, same, next}}
-	r.Judge()
+		Targets: []sentinel.Result{fits, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed}, Candidates: []sentinel.Candidate{out, same, next}}
+	r.Evaluate()
 	return r
 }
 
@@ -89,20 +89,20 @@ func TestEveryFormOfAReportHasAGolden(t *testing.T) {
 func TestTheWorstWinsAndHasItsExitCode(t *testing.T) {
 	for _, c := range []struct {
 		statuses []sentinel.Status
-		want     int
+		want     errkind.Kind
 	}{
-		{nil, exit.Done},
-		{[]sentinel.Status{sentinel.Passed, sentinel.Skipped}, exit.Done},
-		{[]sentinel.Status{sentinel.Passed, sentinel.Failed}, exit.Failed},
-		{[]sentinel.Status{sentinel.Failed, sentinel.Drifted}, exit.Drift},
-		{[]sentinel.Status{sentinel.Drifted, sentinel.Unproven, sentinel.Failed}, exit.Proof},
+		{nil, errkind.None},
+		{[]sentinel.Status{sentinel.Passed, sentinel.Skipped}, errkind.None},
+		{[]sentinel.Status{sentinel.Passed, sentinel.Failed}, errkind.Other},
+		{[]sentinel.Status{sentinel.Failed, sentinel.Drifted}, errkind.Drift},
+		{[]sentinel.Status{sentinel.Drifted, sentinel.Unproven, sentinel.Failed}, errkind.Integrity},
 	} {
 		var r sentinel.Report
 		for _, s := range c.statuses {
 			r.Targets = append(r.Targets, sentinel.Result{Steps: []sentinel.StepResult{{Step: sentinel.Check, Status: s}}})
 		}
-		r.Judge()
-		assert.Equal(t, c.want, exit.Code(r.Err()), c.statuses)
+		r.Evaluate()
+		assert.Equal(t, c.want, errkind.Of(r.Err()), c.statuses)
 	}
 }
 
@@ -114,5 +114,5 @@ func TestStepsBringWhatTheyNeed(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Outputs}, got)
 	_, err = sentinel.ParseSteps([]string{"compile"})
-	assert.Equal(t, exit.Usage, exit.Code(err))
+	assert.Equal(t, errkind.Invalid, errkind.Of(err))
 }

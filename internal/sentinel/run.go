@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/release"
 )
 
 // Run takes targets through the checker, jobs releases at a time, and returns the results in the
@@ -54,7 +54,7 @@ func Shard(targets []release.Target, text string) ([]release.Target, error) {
 	}
 	var index, count int
 	if _, err := fmt.Sscanf(text, "%d/%d", &index, &count); err != nil || fmt.Sprintf("%d/%d", index, count) != text || index < 1 || index > count {
-		return nil, exit.With(exit.Usage, fmt.Errorf("--shard %q: expected i/n with 1 ≤ i ≤ n, such as 2/6", text))
+		return nil, errkind.Invalid.Errorf("--shard %q: expected i/n with 1 ≤ i ≤ n, such as 2/6", text)
 	}
 	var out []release.Target
 	for i := index - 1; i < len(targets); i += count {

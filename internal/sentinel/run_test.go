@@ -11,13 +11,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/anchor"
-	"observer-patch/internal/drift"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/release"
+	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/sentinel"
-	"observer-patch/internal/source"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 // farm is a matrix of our own: three releases, of which the last drifted and the middle one
@@ -95,8 +95,8 @@ func TestStepsAfterAMissAreSkippedAndSaySo(t *testing.T) {
 		assert.Equal(t, sentinel.Skipped, s.Status)
 		assert.Equal(t, "not reached: check", s.Detail)
 	}
-	require.Len(t, got[0].Misses, 1)
-	assert.Equal(t, anchor.Renamed, got[0].Misses[0].Cause)
+	require.Len(t, got[0].Mismatches, 1)
+	assert.Equal(t, anchor.Renamed, got[0].Mismatches[0].Cause)
 }
 
 func TestShardsTakeEveryTargetOnce(t *testing.T) {
@@ -117,7 +117,7 @@ func TestShardsTakeEveryTargetOnce(t *testing.T) {
 	}
 	for _, bad := range []string{"0/3", "4/3", "1", "a/b", "1/3x", "-1/3", "01/3"} {
 		_, err := sentinel.Shard(targets, bad)
-		assert.Equal(t, exit.Usage, exit.Code(err), bad)
+		assert.Equal(t, errkind.Invalid, errkind.Of(err), bad)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestNewVersionsAreThoseThatTheMatrixLacks(t *testing.T) {
 	}
 	assert.Equal(t, []string{"3.9.1", "4.3.0", "4.10.0"}, names)
 
-	as, err := found[1].As(m)
+	as, err := found[1].Release(m)
 	require.NoError(t, err)
 	entry, err := as.Entry()
 	require.NoError(t, err)
@@ -138,30 +138,30 @@ func TestNewVersionsAreThoseThatTheMatrixLacks(t *testing.T) {
 	read, err := release.ReadMatrix([]byte("releases:\n"+entry), "proposed")
 	require.NoError(t, err, "the proposed entry is one that versions.yaml takes")
 	assert.Equal(t, "4.3.0", read.Releases[0].String())
-	as, err = sentinel.Newcomer{Name: "trunk", Version: "4.4.0", Tag: "4.4.0-rc1"}.As(m)
+	as, err = sentinel.Candidate{Name: "trunk", Version: "4.4.0", Tag: "4.4.0-rc1"}.Release(m)
 	require.NoError(t, err)
 	assert.Equal(t, "4.4.0-rc1", as.Tag)
 }
 
-func TestANewcomerIsTriedAndItsDriftExplainedBesideTheLastGoodRelease(t *testing.T) {
+func TestACandidateIsTriedAndItsDriftExplainedBesideTheLastGoodRelease(t *testing.T) {
 	f := &farm{}
 	m := matrix("4.0.0", "4.1.0")
 	c := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate)
-	scout := &sentinel.Scout{Matrix: m, Catalog: c.Pipeline.Catalog, Known: c.Open,
-		New: func(ctx context.Context, n *sentinel.Newcomer) (*source.Tree, error) {
+	scout := &sentinel.Discoverer{Matrix: m, Catalog: c.Pipeline.Catalog, Known: c.Open,
+		New: func(ctx context.Context, n *sentinel.Candidate) (*source.Tree, error) {
 			if n.Version == "4.3.0" {
 				return nil, errors.New("no sources\nanywhere")
 			}
-			as, err := n.As(m)
+			as, err := n.Release(m)
 			require.NoError(t, err)
 			return c.Open(ctx, as)
 		},
 		Changes: func(context.Context, release.Release) (drift.Changes, error) {
 			return drift.Changes{Since: "4.1.0", Of: 3}, nil
 		},
-		Checker: func(sentinel.Newcomer) *sentinel.Checker { return c }}
-	try := func(version string) sentinel.Newcomer {
-		n := sentinel.Newcomer{Name: version, Version: version, Published: true}
+		Checker: func(sentinel.Candidate) *sentinel.Checker { return c }}
+	try := func(version string) sentinel.Candidate {
+		n := sentinel.Candidate{Name: version, Version: version, Published: true}
 		require.NoError(t, scout.Try(t.Context(), &n))
 		return n
 	}

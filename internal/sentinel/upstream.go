@@ -3,7 +3,6 @@ package sentinel
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,15 +10,15 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"observer-patch/internal/bundle"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
-// FindNewcomers returns the named refs, or what Maven has and the matrix has not.
-func FindNewcomers(ctx context.Context, client *upstream.Client, refs []string) ([]Newcomer, error) {
+// FindCandidates returns the named refs, or what Maven has and the matrix has not.
+func FindCandidates(ctx context.Context, client *upstream.Client, refs []string) ([]Candidate, error) {
 	if len(refs) > 0 {
 		return findRefs(ctx, client, refs)
 	}
@@ -32,30 +31,30 @@ func FindNewcomers(ctx context.Context, client *upstream.Client, refs []string) 
 }
 
 // findRefs returns branches and tags of upstream by their names.
-func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Newcomer, error) {
+func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Candidate, error) {
 	list, err := source.ListRefs(ctx, client.Repository())
 	if err != nil {
 		return nil, err
 	}
-	var out []Newcomer
+	var out []Candidate
 	for _, ref := range refs {
-		n := Newcomer{Name: ref}
+		n := Candidate{Name: ref}
 		if commit, ok := list.Branches[ref]; ok {
 			n.Branch, n.Commit = ref, commit
 		} else if commit, ok := list.Tags[ref]; ok {
 			n.Tag, n.Commit = ref, commit
 		} else {
-			return nil, exit.With(exit.Usage, fmt.Errorf("--ref %q: %s has %d branches and %d tags, none of that name", ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags)))
+			return nil, errkind.Invalid.Errorf("--ref %q: %s has %d branches and %d tags, none of that name", ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags))
 		}
 		out = append(out, n)
 	}
 	return out, nil
 }
 
-// Sources returns a newcomer's tree: the published sources, else git's.
-func (n *Newcomer) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
+// Sources returns a candidate's tree: the published sources, else git's.
+func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
 	if n.Published {
-		as, err := n.As(client.Matrix)
+		as, err := n.Release(client.Matrix)
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +80,7 @@ func (n *Newcomer) Sources(ctx context.Context, client *upstream.Client) (*sourc
 }
 
 // AddReleases writes the releases that were built and proven into versions.yaml, versions.lock and outputs.lock.
-func AddReleases(ctx context.Context, client *upstream.Client, dir string, newcomers []Newcomer) error {
+func AddReleases(ctx context.Context, client *upstream.Client, dir string, candidates []Candidate) error {
 	resolver, err := client.Maven()
 	if err != nil {
 		return err
@@ -95,11 +94,11 @@ func AddReleases(ctx context.Context, client *upstream.Client, dir string, newco
 		return err
 	}
 	var added []string
-	for _, n := range newcomers {
+	for _, n := range candidates {
 		if !n.Proven() {
 			continue
 		}
-		as, err := n.As(client.Matrix)
+		as, err := n.Release(client.Matrix)
 		if err != nil {
 			return err
 		}

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/exit"
-	"observer-patch/internal/maven"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 // Sources returns the source tree of a release: that in [Options.Dir], or else that of [Client.Fetch].
@@ -26,7 +26,7 @@ func (c *Client) Sources(ctx context.Context, r release.Release, extra ...maven.
 		return nil, err
 	}
 	if version, err := source.VersionOf(tree.FS); err == nil && version != r.String() {
-		c.Log.Warn("the folder of --dir has the sources of another release", "expected", r.String(), "found", version)
+		c.Log.Warn("the directory of --dir has the sources of another release", "expected", r.String(), "found", version)
 	}
 	return tree, nil
 }
@@ -34,7 +34,7 @@ func (c *Client) Sources(ctx context.Context, r release.Release, extra ...maven.
 // OpenDir returns the tree in a directory that has the layout of upstream's repository.
 func OpenDir(dir string) (*source.Tree, error) {
 	if _, err := os.Stat(filepath.Join(dir, "core", "src", "main")); err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("%s is not a Kafka source tree: it has no core/src/main", dir))
+		return nil, errkind.Invalid.Errorf("%s is not a Kafka source tree: it has no core/src/main", dir)
 	}
 	return source.Dir(dir)
 }
@@ -42,7 +42,7 @@ func OpenDir(dir string) (*source.Tree, error) {
 // Fetch returns the source tree of a release from git or Maven, following the policy. A tree from Maven has the
 // modules core and metadata, and the sources jars in extra. If both were tried, the error is an [*UnavailableError].
 func (c *Client) Fetch(ctx context.Context, r release.Release, extra ...maven.Coordinates) (*source.Tree, error) {
-	isFinal := func(err error) bool { return ctx.Err() != nil || exit.Code(err) != exit.Failed }
+	isFinal := func(err error) bool { return ctx.Err() != nil || errkind.Of(err) != errkind.Other }
 	var gitErr error
 	if c.Policy == PreferGit || c.Policy == OnlyGit {
 		tree, err := c.fromTag(ctx, r)
@@ -84,11 +84,11 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, extra []maven
 	} else if locked, err = c.Artifacts(ctx, r, "source"); err != nil {
 		return nil, err
 	}
-	unlocked, err := resolver.New(ctx, extra)
-	if r.Status == release.Untested && maven.NotPublished(err) {
-		if _, err := resolver.New(ctx, []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.NotPublished(err) {
-			return nil, exit.With(exit.Usage, fmt.Errorf("there is no Kafka %s; the nearest releases are %s",
-				r, strings.Join(c.Matrix.Around(r.Version), " and ")))
+	unlocked, err := resolver.ResolveUnlocked(ctx, extra)
+	if r.Status == release.Untested && maven.IsNotPublished(err) {
+		if _, err := resolver.ResolveUnlocked(ctx, []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.IsNotPublished(err) {
+			return nil, errkind.Invalid.Errorf("there is no Kafka %s; the nearest releases are %s",
+				r, strings.Join(c.Matrix.Around(r.Version), " and "))
 		}
 	}
 	if err != nil {
@@ -136,7 +136,7 @@ type UnavailableError struct {
 // Error implements error.
 func (e *UnavailableError) Error() string {
 	mavenReason := e.Maven.Error()
-	if maven.NotPublished(e.Maven) {
+	if maven.IsNotPublished(e.Maven) {
 		mavenReason = "the sources jars are not published"
 	}
 	var b strings.Builder

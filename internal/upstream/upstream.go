@@ -5,7 +5,6 @@ package upstream
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -13,11 +12,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"observer-patch/internal/cache"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/maven"
-	"observer-patch/internal/release"
-	"observer-patch/internal/source"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
 )
 
 // DefaultGitURL is the repository in which Kafka is developed.
@@ -65,8 +64,7 @@ type Client struct {
 // New returns a client for the releases in data's versions.yaml and versions.lock. It does not use the network.
 func New(data fs.FS, opts Options) (*Client, error) {
 	if opts.Dir != "" && opts.GitURL != "" {
-		return nil, exit.With(exit.Usage,
-			errors.New("--dir and --git-url both say where the sources are; expected one of them"))
+		return nil, errkind.Invalid.Errorf("--dir and --git-url both say where the sources are; expected one of them")
 	}
 	matrix, err := load(data, "versions.yaml", release.ReadMatrix)
 	if err != nil {

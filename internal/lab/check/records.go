@@ -1,8 +1,9 @@
 package check
 
 import (
-	"observer-patch/internal/lab/history"
 	"slices"
+
+	"observer-patch/internal/lab/history"
 )
 
 // LossBound is the mark with which a scenario says how many acknowledged records of a partition an

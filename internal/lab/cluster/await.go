@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/kafka"
-	"observer-patch/internal/release"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/upstream/release"
 )
 
 // pollEvery is the pause between two looks at a condition.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // Cluster is a running cluster. Close it, whatever happened.
@@ -82,7 +82,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	return nil
 }
 
-// prepareNodes reserves ports and writes every node's folder.
+// prepareNodes reserves ports and writes every node's directory.
 func (c *Cluster) prepareNodes() (err error) {
 	if c.spawner, err = newSpawner(); err != nil {
 		return err
@@ -186,7 +186,7 @@ func (c *Cluster) Close() error {
 // Remove deletes the cluster's files; the cluster must be closed.
 func (c *Cluster) Remove() error {
 	if err := os.RemoveAll(c.Dir); err != nil {
-		return fmt.Errorf("remove cluster folder: %w", err)
+		return fmt.Errorf("remove cluster directory: %w", err)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // properties returns the node's server properties.
@@ -111,10 +111,10 @@ appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=[%d] %p %m (%c)%n
 `
 
-// writeFiles makes the node's folder with properties and logging.
+// writeFiles makes the node's directory with properties and logging.
 func (c *Cluster) writeFiles(n *Node) error {
 	if err := os.MkdirAll(n.DataDir(), 0o755); err != nil {
-		return fmt.Errorf("folder of node %d: %w", n.ID, err)
+		return fmt.Errorf("directory of node %d: %w", n.ID, err)
 	}
 	p := c.properties(n)
 	var b strings.Builder

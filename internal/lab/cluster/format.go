@@ -13,7 +13,7 @@ import (
 	"regexp"
 	"strings"
 
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // format formats the storage of every KRaft node. Upstream's StorageTool formats the first

@@ -53,7 +53,7 @@ func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
 // IDsPath is where the node looks for a text file with observers. The lab's clusters start without one.
 func (n *Node) IDsPath() string { return filepath.Join(n.Dir, "observer.ids") }
 
-// DataDir is the folder with partitions.
+// DataDir is the directory with partitions.
 func (n *Node) DataDir() string { return filepath.Join(n.Dir, "data") }
 
 // Start starts the process on the node's data. It does not wait for readiness.

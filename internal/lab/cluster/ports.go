@@ -27,7 +27,7 @@ type ports struct {
 func newPorts() (*ports, error) {
 	dir := filepath.Join(os.TempDir(), "observer-patch-ports")
 	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return nil, fmt.Errorf("folder for port locks: %w", err)
+		return nil, fmt.Errorf("directory for port locks: %w", err)
 	}
 	return &ports{dir: dir}, nil
 }

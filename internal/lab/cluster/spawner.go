@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"runtime"
 
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/jvm/toolchain"
 )
 
 // spawner starts processes from one operating system thread that lives as long as the cluster.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // Spec describes a cluster.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/maven/maventest"
+	"observer-patch/internal/upstream/maven/maventest"
 )
 
 // javaPackages are what a broker and its scripts need of Debian.
@@ -42,7 +42,7 @@ func kafkaBase(t *testing.T, release, arch string) string {
 	return image
 }
 
-// cacheDir returns the folder that keeps what is slow to make.
+// cacheDir returns the directory that keeps what is slow to make.
 func cacheDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.UserCacheDir()

@@ -23,7 +23,7 @@ import (
 
 var (
 	tool    = flag.String("tool", "", "the observer-patch program, built without cgo")
-	bundle  = flag.String("bundle", "", "the folder with patched jars of the release")
+	bundle  = flag.String("bundle", "", "the directory with patched jars of the release")
 	release = flag.String("release", "4.1.0", "the Kafka release to test")
 )
 
@@ -45,7 +45,7 @@ func TestAPatchedImageRuns(t *testing.T) {
 		require.NotContains(t, b.logs(t), "[warning][cds]")
 	})
 
-	t.Run("a folder below opt", func(t *testing.T) {
+	t.Run("a directory below opt", func(t *testing.T) {
 		home := "/opt/kafka_2.13-" + *release
 		mine := derive(t, base, "localhost/my-kafka:"+*release, "USER root\nRUN mv /opt/kafka "+home+"\nUSER appuser\n")
 		documented(t, registry, "image.md", "An image of your own")
@@ -162,7 +162,7 @@ func documented(t *testing.T, registry, page, section string) string {
 	return string(out)
 }
 
-// files lists the files of a folder of an image with their owners and modes.
+// files lists the files of a directory of an image with their owners and modes.
 func files(t *testing.T, image, dir string) []string {
 	t.Helper()
 	lines := strings.Split(run(t, "podman", "run", "--rm", "--pull=never", image, "find", dir, "-printf", `%p %u:%g %m\n`), "\n")

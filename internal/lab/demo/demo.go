@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/scenario"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // Options describe the cluster of a demo.
@@ -52,7 +52,7 @@ func Run(ctx context.Context, opt Options) (err error) {
 
 	dir, err := os.MkdirTemp("", "observer-patch-demo-")
 	if err != nil {
-		return fmt.Errorf("folder for the cluster: %w", err)
+		return fmt.Errorf("directory for the cluster: %w", err)
 	}
 	defer func() {
 		if err != nil && ctx.Err() == nil {

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/lab/scenario"
 )
 
-// The files of a run's folder.
+// The files of a run's directory.
 const (
 	EventsFile = "events.jsonl.zst"
 	ResultFile = "result.json"
@@ -28,13 +28,13 @@ const planMark = "plan"
 
 // Run is a stored run.
 type Run struct {
-	// Dir is its folder, <release>-<mode>/<scenario> below the root.
+	// Dir is its directory, <release>-<mode>/<scenario> below the root.
 	Dir     string           `json:"-"`
 	Plan    scenario.Plan    `json:"plan"`
 	Outcome scenario.Outcome `json:"outcome"`
 }
 
-// Leg returns the release and mode of a run, which is the name of the folder above its own.
+// Leg returns the release and mode of a run, which is the name of the directory above its own.
 func Leg(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
 
 // Record removes the scenario's previous run below root, and returns its directory with a recorder for the new events.
@@ -42,7 +42,7 @@ func Leg(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
 func Record(root string, p scenario.Plan) (dir string, rec *history.Recorder, err error) {
 	dir = filepath.Join(root, Leg(p), p.Scenario)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", nil, fmt.Errorf("folder for evidence: %w", err)
+		return "", nil, fmt.Errorf("directory for evidence: %w", err)
 	}
 	for _, name := range []string{ResultFile, PageFile, EventsFile} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -101,7 +101,7 @@ func (r Run) Write() error {
 	return nil
 }
 
-// Load returns all runs below root with their stored outcomes, sorted by folder.
+// Load returns all runs below root with their stored outcomes, sorted by directory.
 func Load(root string) ([]Run, error) {
 	var runs []Run
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -126,7 +126,7 @@ func Load(root string) ([]Run, error) {
 		return nil, fmt.Errorf("look for runs: %w", err)
 	}
 	if len(runs) == 0 {
-		return nil, fmt.Errorf("no run below %s: expected folders with %s", root, ResultFile)
+		return nil, fmt.Errorf("no run below %s: expected directories with %s", root, ResultFile)
 	}
 	return runs, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/lab/scenario"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // stored makes a small stored run.

@@ -88,7 +88,7 @@ func PowerLoss(nodes ...int32) Fault {
 		}}
 }
 
-// cutLogs cuts every partition in the folder back to its recovery point, 0 for those without one.
+// cutLogs cuts every partition in the directory back to its recovery point, 0 for those without one.
 func cutLogs(data string) error {
 	text, err := os.ReadFile(filepath.Join(data, "recovery-point-offset-checkpoint"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // missing: no log was flushed yet
@@ -160,7 +160,7 @@ func File(kind string, good string, nodes ...int32) Fault {
 }
 
 // Damages are the ways in which a text file can be damaged.
-var Damages = []string{"too large", "garbage", "deleted", "a folder", "rewritten in place"}
+var Damages = []string{"too large", "garbage", "deleted", "a directory", "rewritten in place"}
 
 var damages = map[string]func(ctx context.Context, path string, good []byte) error{
 	"too large": func(_ context.Context, path string, _ []byte) error {
@@ -170,7 +170,7 @@ var damages = map[string]func(ctx context.Context, path string, good []byte) err
 		return os.WriteFile(path, []byte("\x00\xff{not an id}\n"), 0o644)
 	},
 	"deleted": func(_ context.Context, path string, _ []byte) error { return os.Remove(path) },
-	"a folder": func(_ context.Context, path string, _ []byte) error {
+	"a directory": func(_ context.Context, path string, _ []byte) error {
 		return errors.Join(os.Remove(path), os.Mkdir(path, 0o755))
 	},
 	// Readers meet it empty and half full.

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/traffic"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // ledByObserver is a condition for samples.

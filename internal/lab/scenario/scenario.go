@@ -9,7 +9,7 @@ import (
 
 	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/history"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // Scenario is one row of the fault matrix.

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/lab/history"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 func TestARunThatShowedNothingDoesNotPass(t *testing.T) {

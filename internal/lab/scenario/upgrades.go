@@ -8,7 +8,7 @@ import (
 	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 // upgrades are the scenarios in which not all nodes run the same jars.

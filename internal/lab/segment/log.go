@@ -21,7 +21,7 @@ type Summary struct {
 	End int64
 }
 
-// Summarize reads all segments in a partition's folder. It returns ErrDamaged, with the file and the
+// Summarize reads all segments in a partition's directory. It returns ErrDamaged, with the file and the
 // byte, where a batch is not sound or does not come after the one before it.
 func Summarize(dir string) (Summary, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))

@@ -15,10 +15,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/lab/cluster"
-	"observer-patch/internal/maven/maventest"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/internal/upstream/release"
 )
 
 // patchedLine is what a patched node logs when it starts.

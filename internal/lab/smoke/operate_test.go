@@ -24,11 +24,11 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
-	"observer-patch/internal/exit"
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/lab"
 	"observer-patch/internal/lab/cluster"
-	"observer-patch/internal/maven/maventest"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/internal/upstream/release"
 )
 
 // bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
@@ -119,7 +119,7 @@ func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 	s.restart(2)
 	s.awaitISR(1, 2)
 	s.until(bothDiverged)
-	s.run(0, "elect", "--give-up", "4", "--yes")
+	s.run(0, "elect", "--discard-diverged", "4", "--yes")
 	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
 	s.until("ALL WRITES WORK")
 	require.Regexp(t, `orders-0 +4 +observer +0 +0`, s.run(0, "lag", "orders-0"))

@@ -18,11 +18,11 @@ import (
 	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/release"
 )
 
 var (
-	jars    = flag.String("jars", "", "folder with the bundle of the release")
+	jars    = flag.String("jars", "", "directory with the bundle of the release")
 	version = flag.String("release", "4.1.0", "release, with KRaft")
 )
 

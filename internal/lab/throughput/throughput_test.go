@@ -22,12 +22,12 @@ import (
 
 	"observer-patch/internal/lab"
 	"observer-patch/internal/lab/cluster"
-	"observer-patch/internal/maven/maventest"
-	"observer-patch/internal/release"
+	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/internal/upstream/release"
 )
 
 var (
-	dist    = flag.String("dist", "", "folder with the bundle of the release")
+	dist    = flag.String("dist", "", "directory with the bundle of the release")
 	version = flag.String("release", "4.1.0", "release")
 	series  = flag.Int("series", 12, "how often the cluster is started; each takes about two minutes")
 	page    = flag.String("page", "", "file for the result; empty: none")

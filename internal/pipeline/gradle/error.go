@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/jvm/toolchain"
 )
 
 // BuildError reports that Gradle exited with a failure.
@@ -48,7 +48,7 @@ func (c *Compiler) diagnose(result toolchain.Result) *BuildError {
 	switch {
 	case strings.Contains(output, "No space left on device"):
 		e.Advice = fmt.Sprintf("The disk is full. Free some space in %s, or set TMPDIR.", os.TempDir())
-	case c.Tree.Whole && downloadError.MatchString(output):
+	case c.Tree.HasBuild && downloadError.MatchString(output):
 		e.Advice = "Gradle, a plugin or a library could not be downloaded. Configure a proxy or mirror in your " +
 			"Gradle user home, or add --source maven: that build needs no plugins."
 	case memoryError.MatchString(output):

@@ -20,9 +20,9 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/exit"
-	"observer-patch/internal/source"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/source"
 )
 
 // Options configure a run of Gradle.
@@ -36,7 +36,7 @@ type Options struct {
 	Progress func(task string)
 }
 
-// Compiler is the [build.Compiler] that runs Gradle.
+// Compiler is the [compile.Compiler] that runs Gradle.
 type Compiler struct {
 	Options
 	// Tree has the unpatched sources.
@@ -49,7 +49,7 @@ type Compiler struct {
 
 // Compile builds the modules that the patch touches and returns all their classes. No process outlives the call,
 // even if ctx is canceled. If Gradle runs and fails, the error is a [*BuildError].
-func (c *Compiler) Compile(ctx context.Context, in build.Inputs) (_ *build.Result, err error) {
+func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.Result, err error) {
 	launchers, err := c.launchers()
 	if err != nil {
 		return nil, err
@@ -71,24 +71,24 @@ func (c *Compiler) Compile(ctx context.Context, in build.Inputs) (_ *build.Resul
 		return nil, err
 	}
 
-	run := &build.GradleRun{Version: version, Build: build.GeneratedBuild, Unconfined: output.Unconfined}
-	if c.Tree.Whole {
-		run.Build = build.TreeBuild
+	run := &compile.GradleRun{Version: version, Build: compile.GeneratedBuild, Unconfined: output.Unconfined}
+	if c.Tree.HasBuild {
+		run.Build = compile.TreeBuild
 	}
-	result := &build.Result{Gradle: run}
-	for _, name := range build.Modules(in.Tree) {
+	result := &compile.Result{Gradle: run}
+	for _, name := range compile.Modules(in.Tree) {
 		classes, err := w.classes(name)
 		if err != nil {
 			return nil, fmt.Errorf("read Gradle's output for module %s: %w", name, err)
 		}
-		result.Modules = append(result.Modules, build.Module{Name: name, Patched: build.Output{Classes: classes}})
+		result.Modules = append(result.Modules, compile.Module{Name: name, Patched: compile.Output{Classes: classes}})
 	}
 	return result, nil
 }
 
-func (c *Compiler) online() bool { return c.Tree.Whole && !c.Offline }
+func (c *Compiler) online() bool { return c.Tree.HasBuild && !c.Offline }
 
-func (c *Compiler) arguments(in build.Inputs) []string {
+func (c *Compiler) arguments(in compile.Inputs) []string {
 	args := []string{
 		"--no-daemon", "--no-build-cache", "--no-configuration-cache", "--no-scan", "--no-watch-fs", "--rerun-tasks",
 		"--console=plain", "-Dorg.gradle.java.home=" + in.JDK.Home, "-PscalaVersion=" + in.Scala,
@@ -96,7 +96,7 @@ func (c *Compiler) arguments(in build.Inputs) []string {
 	if !c.online() {
 		args = append(args, "--offline")
 	}
-	for _, name := range build.Modules(in.Tree) {
+	for _, name := range compile.Modules(in.Tree) {
 		args = append(args, ":"+name+":classes")
 	}
 	return args
@@ -122,12 +122,12 @@ func (c *Compiler) launchers() ([]string, error) {
 	if c.Path != "" {
 		found := executables(c.Path, filepath.Join(c.Path, "bin", "gradle"))
 		if len(found) == 0 {
-			return nil, exit.With(exit.Usage, fmt.Errorf(
-				"--gradle %s: not found; expected the gradle executable or a directory with bin/gradle", c.Path))
+			return nil, errkind.Invalid.Errorf(
+				"--gradle %s: not found; expected the gradle executable or a directory with bin/gradle", c.Path)
 		}
 		return found[:1], nil
 	}
-	if _, err := fs.Stat(c.Tree.FS, path.Clean(wrapper)); err == nil && c.Tree.Whole {
+	if _, err := fs.Stat(c.Tree.FS, path.Clean(wrapper)); err == nil && c.Tree.HasBuild {
 		return []string{wrapper}, nil
 	}
 	found := executables("gradle", filepath.Join(c.CacheDir, "tools", "gradle", "bin", "gradle"))
@@ -213,7 +213,7 @@ func (w *workspace) classes(module string) (map[string][]byte, error) {
 	defer root.Close()
 	classes := map[string][]byte{}
 	for _, language := range []string{"java", "scala"} {
-		found, err := build.ReadClasses(root, path.Join(projectDir, module, "build/classes", language, "main"))
+		found, err := compile.ReadClasses(root, path.Join(projectDir, module, "build/classes", language, "main"))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

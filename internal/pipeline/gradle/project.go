@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/maven"
-	"observer-patch/internal/source"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/source"
 )
 
 //go:embed generated.gradle
@@ -36,8 +36,8 @@ type module struct {
 
 // WriteProject writes the patched sources to dir, which must be empty or missing. A tree that has its own Gradle
 // build keeps it unchanged. Any other gets the generated build, with copies of in.Classpath and in.Scalac.
-func WriteProject(ctx context.Context, tree *source.Tree, in build.Inputs, dir string) error {
-	if err := in.Tree.Write(ctx, tree.FS, dir); err != nil || tree.Whole {
+func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir string) error {
+	if err := in.Tree.Write(ctx, tree.FS, dir); err != nil || tree.HasBuild {
 		return err
 	}
 	if err := os.Mkdir(filepath.Join(dir, "libs"), 0o755); err != nil {
@@ -57,7 +57,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in build.Inputs, dir s
 		return err
 	}
 	settings := fmt.Sprintf("rootProject.name = 'observer-patch'\ninclude '%s'\n",
-		strings.Join(build.Modules(in.Tree), "', '"))
+		strings.Join(compile.Modules(in.Tree), "', '"))
 	for name, content := range map[string][]byte{
 		"build.gradle":      buildScript,
 		"settings.gradle":   []byte(settings),
@@ -71,25 +71,25 @@ func WriteProject(ctx context.Context, tree *source.Tree, in build.Inputs, dir s
 	return nil
 }
 
-func describeModules(in build.Inputs) []module {
-	names := build.Modules(in.Tree)
+func describeModules(in compile.Inputs) []module {
+	names := compile.Modules(in.Tree)
 	modules := make([]module, len(names))
 	for i, name := range names {
 		options := in.Options(name)
 		m := module{
 			Name:         name,
-			Jar:          libPath(build.JarOf(in.Classpath, name, in.Target.Scala)),
+			Jar:          libPath(compile.JarOf(in.Classpath, name, in.Target.Scala)),
 			DependsOn:    names[:i],
 			Include:      []string{},
 			Classpath:    libPaths(in.Classpath),
 			JavacOptions: options.JavaFlags,
 		}
 		if len(options.Scalac) > 0 {
-			m.Scalac, m.ScalacOptions, m.JVMOptions = libPaths(options.Scalac), options.ScalaFlags, build.JVMFlags()
+			m.Scalac, m.ScalacOptions, m.JVMOptions = libPaths(options.Scalac), options.ScalaFlags, compile.JVMFlags()
 			// With the module's own bytecode on the class path, scalac inlines more than in upstream's build.
 			m.Classpath = slices.DeleteFunc(m.Classpath, func(jar string) bool { return jar == m.Jar })
 		}
-		if build.Shaded(name) {
+		if compile.Shaded(name) {
 			for _, f := range in.Tree.Files {
 				if file, ok := strings.CutPrefix(f.Path, name+"/src/main/java/"); ok {
 					m.Include = append(m.Include, file)

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"observer-patch/internal/build"
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/pipeline/compile"
 )
 
 // timeout stops a build that hangs. Upstream's build takes about five CPU minutes, and far more under emulation.
@@ -69,13 +69,13 @@ func (w *workspace) cachePath(download string) string {
 }
 
 // populate writes the project and, for a tree's own build, the user's settings and earlier downloads.
-func (w *workspace) populate(ctx context.Context, in build.Inputs) error {
+func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 	for _, dir := range []string{tempDir, userHomeDir} {
 		if err := os.MkdirAll(w.path(dir), 0o700); err != nil { // the settings may hold credentials
 			return err
 		}
 	}
-	if err := WriteProject(ctx, w.Tree, in, w.path(projectDir)); err != nil || !w.Tree.Whole {
+	if err := WriteProject(ctx, w.Tree, in, w.path(projectDir)); err != nil || !w.Tree.HasBuild {
 		return err
 	}
 	// Behind a firewall that drops packets, the wrapper's curl would wait minutes for each attempt.
@@ -108,7 +108,7 @@ func (w *workspace) close() error {
 			return nil
 		})
 		for _, name := range downloads {
-			if w.Tree.Whole && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
+			if w.Tree.HasBuild && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
 				_ = move(w.path(path.Base(name)), w.cachePath(name))
 			}
 		}
@@ -185,7 +185,7 @@ func (w *workspace) run(ctx context.Context, launcher string, args ...string) (t
 	if cause := context.Cause(watched); cause != nil && ctx.Err() == nil {
 		return result, cause
 	}
-	if _, failed := errors.AsType[*toolchain.Failure](err); failed {
+	if _, failed := errors.AsType[*toolchain.ExitError](err); failed {
 		return result, w.diagnose(result)
 	}
 	return result, err
@@ -203,7 +203,7 @@ func (w *workspace) environment() []string {
 	env := toolchain.CompilerEnv()
 	jvmOptions := fmt.Sprintf(`-XX:-UsePerfData "-Djava.io.tmpdir=%s" "-Duser.home=%s"`,
 		w.path(tempDir), w.path(sandboxDir))
-	if w.Tree.Whole {
+	if w.Tree.HasBuild {
 		jvmOptions = os.Getenv("JAVA_TOOL_OPTIONS") + " " + jvmOptions
 		for _, entry := range os.Environ() {
 			if userVariable.MatchString(entry) {

@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/source"
-	"observer-patch/internal/toolchain"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/upstream/source"
 )
 
 // runScript runs a shell script in place of Gradle, and requires that its workspace can be removed.
 func runScript(t *testing.T, logFile, script string) error {
 	t.Helper()
-	c := &Compiler{Options: Options{LogFile: logFile}, Tree: &source.Tree{Whole: true}, CacheDir: t.TempDir()}
+	c := &Compiler{Options: Options{LogFile: logFile}, Tree: &source.Tree{HasBuild: true}, CacheDir: t.TempDir()}
 	w, err := newWorkspace(c, toolchain.JDK{Home: "/"})
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(w.path(projectDir), 0o755))

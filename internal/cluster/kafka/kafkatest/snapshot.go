@@ -1,0 +1,129 @@
+// Package kafkatest writes snapshots of clusters down in a few words.
+package kafkatest
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// Snapshot reads a snapshot, one thing per line:
+//
+//	broker 2 b dead
+//	broker 4 d observer
+//	listed 9                                          (an observer that is not in the cluster)
+//	controllers 101 102 103!                          (! is dead)
+//	no-controller
+//	auto-promotion
+//	text-file                                         (observer.broker.ids is not set)
+//	missing reassignments: you need DESCRIBE
+//	orders-0 min=2 leader=1 replicas=1,2,3,4 isr=1 elr=2 last=1 ends=1:100,4:90/3 diverged=4:80 adding=5 throttled=0:5
+//
+// min is 2, leader the first of the isr (none for 'none') and isr the replicas, unless the line says otherwise. An end is
+// BROKER:OFFSET or BROKER:OFFSET/EPOCH.
+func Snapshot(t testing.TB, text string) *kafka.Snapshot {
+	t.Helper()
+	s := &kafka.Snapshot{ClusterID: "test"}
+	s.Observers.Set = true
+	for line := range strings.Lines(text) {
+		words := strings.Fields(line)
+		if len(words) == 0 {
+			continue
+		}
+		switch words[0] {
+		case "broker":
+			b := kafka.Broker{ID: ids(t, words[1])[0], Rack: words[2], Host: "kafka", Port: 9092, Alive: !slices.Contains(words, "dead"),
+				Unpatched: slices.Contains(words, "unpatched"), Outdated: slices.Contains(words, "outdated"), Silent: slices.Contains(words, "silent")}
+			s.Brokers = append(s.Brokers, b)
+			if slices.Contains(words, "observer") {
+				s.Observers.IDs = append(s.Observers.IDs, b.ID)
+			}
+		case "listed":
+			s.Observers.IDs = append(s.Observers.IDs, ids(t, words[1])...)
+		case "controllers":
+			now := time.Unix(1000, 0)
+			s.Quorum = &kafka.Quorum{Leader: ids(t, strings.Trim(words[1], "!"))[0]}
+			for _, w := range words[1:] {
+				v := kafka.Voter{ID: ids(t, strings.Trim(w, "!"))[0], Fetched: kafka.Known(now)}
+				if strings.HasSuffix(w, "!") {
+					v.Fetched = kafka.Known(now.Add(-time.Minute))
+				}
+				s.Quorum.Voters = append(s.Quorum.Voters, v)
+			}
+		case "no-controller":
+			s.NoController = true
+		case "auto-promotion":
+			s.Observers.AutoPromotion = true
+		case "text-file":
+			s.Observers.Set = false
+		case "missing":
+			s.Missing = append(s.Missing, strings.Join(words[1:], " "))
+			s.Observers.Unknown = s.Observers.Unknown || words[1] == "observers:"
+		default:
+			partition(t, s, words)
+		}
+	}
+	return s
+}
+
+func partition(t testing.TB, s *kafka.Snapshot, words []string) {
+	t.Helper()
+	values := map[string]string{"min": "2"}
+	for _, w := range words[1:] {
+		key, value, _ := strings.Cut(w, "=")
+		values[key] = value
+	}
+	dash := strings.LastIndex(words[0], "-")
+	require.Positive(t, dash, "expected TOPIC-NUMBER, found %s", words[0])
+	p := kafka.Partition{ID: ids(t, words[0][dash+1:])[0], Replicas: ids(t, values["replicas"]), Adding: ids(t, values["adding"]),
+		Removing: ids(t, values["removing"]), ELR: ids(t, values["elr"]), LastLeader: ids(t, values["last"]), Leader: kafka.None}
+	p.ISR = p.Replicas
+	if isr, found := values["isr"]; found {
+		p.ISR = ids(t, isr)
+	}
+	switch leader := values["leader"]; {
+	case leader != "" && leader != "none":
+		p.Leader = ids(t, leader)[0]
+	case leader == "" && len(p.ISR) > 0:
+		p.Leader = p.ISR[0]
+	}
+	for end := range strings.FieldsFuncSeq(values["ends"], func(r rune) bool { return r == ',' }) {
+		parts := strings.FieldsFunc(end, func(r rune) bool { return r == ':' || r == '/' })
+		l := kafka.Log{Broker: ids(t, parts[0])[0], End: kafka.Known(int64(ids(t, parts[1])[0])), LastEpoch: kafka.Known[int32](0)}
+		if len(parts) > 2 {
+			l.LastEpoch = kafka.Known(ids(t, parts[2])[0])
+		}
+		p.Logs = append(p.Logs, l)
+	}
+	slices.SortFunc(p.Logs, func(a, b kafka.Log) int { return cmp.Compare(a.Broker, b.Broker) })
+	if broker, common, found := strings.Cut(values["diverged"], ":"); found {
+		i := slices.IndexFunc(p.Logs, func(l kafka.Log) bool { return l.Broker == ids(t, broker)[0] })
+		p.Logs[i].Diverged, p.Logs[i].Common = true, kafka.Known(int64(ids(t, common)[0]))
+	}
+	topic := s.Topic(words[0][:dash])
+	if topic == nil {
+		s.Topics = append(s.Topics, kafka.Topic{Name: words[0][:dash], MinISR: kafka.Known(ids(t, values["min"])[0])})
+		slices.SortFunc(s.Topics, func(a, b kafka.Topic) int { return strings.Compare(a.Name, b.Name) })
+		topic = s.Topic(words[0][:dash])
+	}
+	topic.Throttled = cmp.Or(topic.Throttled, values["throttled"])
+	topic.Partitions = append(topic.Partitions, p)
+}
+
+func ids(t testing.TB, list string) []int32 {
+	t.Helper()
+	var out []int32
+	for word := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		id, err := strconv.ParseInt(word, 10, 32)
+		require.NoError(t, err)
+		out = append(out, int32(id))
+	}
+	return out
+}

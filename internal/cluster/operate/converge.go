@@ -1,0 +1,60 @@
+package operate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// propagationTimeout is how long SnapshotAfterChange waits for the brokers to agree.
+const propagationTimeout = 5 * time.Second
+
+// SnapshotAfterChange returns a snapshot for reporting the result of a change that one broker has confirmed. Other
+// brokers may still serve the old metadata, so partitions that appear to reject writes are read again once all
+// responsive brokers agree on them, or after 5 s.
+func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snapshot, error) {
+	s, err := client.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var topics []string
+	for t, p := range s.Partitions() {
+		if StateNow(t, p) != Writable {
+			topics = append(topics, t.Name)
+		}
+	}
+	if topics = slices.Compact(topics); len(topics) == 0 {
+		return s, nil
+	}
+	wait, cancel := context.WithTimeout(ctx, propagationTimeout)
+	defer cancel()
+	for wait.Err() == nil && !brokersAgree(wait, client, s.Brokers, topics) {
+		time.Sleep(pollEvery)
+	}
+	return client.Snapshot(ctx)
+}
+
+// brokersAgree reports whether all responsive brokers report the same leaders and ISRs for the topics.
+func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Broker, topics []string) bool {
+	var first *kafka.Snapshot
+	for _, b := range brokers {
+		if !b.Alive || b.Silent {
+			continue
+		}
+		view, err := client.Metadata(ctx, b.ID, topics...)
+		if err != nil {
+			return false
+		}
+		if first == nil {
+			first = view
+		}
+		for t, p := range view.Partitions() {
+			if q := first.Partition(t.Name, p.ID); q == nil || q.Leader != p.Leader || !slices.Equal(q.ISR, p.ISR) {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,103 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// Diverged returns the partitions of which the broker keeps records that their leaders lack.
+func Diverged(s *kafka.Snapshot, broker int32) []string {
+	var out []string
+	for t, p := range s.Partitions() {
+		if p.Log(broker).Diverged {
+			out = append(out, Name(t, p))
+		}
+	}
+	return out
+}
+
+// DivergedReplica is an observer that keeps records which the leader of its partition has lost. It has stopped copying.
+type DivergedReplica struct {
+	Topic     string
+	Partition int32
+	Observer  int32
+	Leader    int32
+	// OnlyObserver counts the records that only the observer has, OnlyLeader those that only the leader has. Both are
+	// unknown without READ on the topic.
+	OnlyObserver, OnlyLeader kafka.Value[int64]
+}
+
+func (d DivergedReplica) String() string { return fmt.Sprintf("%s-%d", d.Topic, d.Partition) }
+
+// DivergedReplicas returns all observers that keep records which their leaders have lost.
+func DivergedReplicas(s *kafka.Snapshot) []DivergedReplica {
+	var out []DivergedReplica
+	for t, p := range s.Partitions() {
+		for _, l := range p.Logs {
+			if !l.Diverged {
+				continue
+			}
+			d := DivergedReplica{Topic: t.Name, Partition: p.ID, Observer: l.Broker, Leader: p.Leader}
+			if l.Common.Known {
+				d.OnlyObserver = kafka.Known(l.End.V - l.Common.V)
+				d.OnlyLeader = kafka.Known(p.Log(p.Leader).End.V - l.Common.V)
+			}
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// DiscardDiverged deletes the logs of diverged observers, which copy everything from the leaders again: their replicas leave the
+// assignment, and return when the logs are gone. Once it has begun, ctx does not interrupt it.
+func DiscardDiverged(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, diverged []DivergedReplica) error {
+	ctx = context.WithoutCancel(ctx)
+	var out, back kadm.AlterPartitionAssignmentsReq
+	for _, l := range diverged {
+		replicas := s.Partition(l.Topic, l.Partition).Replicas
+		out.Assign(l.Topic, l.Partition, slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return b == l.Observer }))
+		back.Assign(l.Topic, l.Partition, replicas)
+	}
+	if err := setAssignments(ctx, client, out); err != nil {
+		return errors.Join(err, setAssignments(ctx, client, back)) // other partitions may have changed
+	}
+	failed := awaitDeleted(ctx, client, s, diverged)
+	if err := setAssignments(ctx, client, back); err != nil {
+		return errors.Join(failed, fmt.Errorf("%w; %s has lost a replica: add it again with 'observer-patch reassign'", err, diverged[0]))
+	}
+	return failed
+}
+
+// awaitDeleted waits until the observers answer that they have no logs of the partitions.
+func awaitDeleted(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, diverged []DivergedReplica) error {
+	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	defer cancel()
+	for {
+		err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
+			return slices.ContainsFunc(diverged, func(l DivergedReplica) bool { return l.Topic == t.Name && l.Partition == p.ID && l.Observer == b })
+		})
+		var left []string
+		for _, l := range diverged {
+			problem := s.Partition(l.Topic, l.Partition).Log(l.Observer).Problem
+			if problem != kerr.NotLeaderForPartition.Message && problem != kerr.UnknownTopicOrPartition.Message {
+				left = append(left, l.String())
+			}
+		}
+		if len(left) == 0 {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("observer %d has not deleted its log of %s within %s; run the command again", diverged[0].Observer, textutil.JoinFirst(left), changeLimit)
+		}
+		time.Sleep(pollEvery)
+	}
+}

@@ -1,0 +1,212 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// Election is the choice of a leader for a partition without one.
+type Election struct {
+	Topic     string
+	Partition int32
+	// Leader is the live replica with the best log, kafka.None when nobody can be elected; Problem says why.
+	Leader  int32
+	Problem string
+	// Logs are those of the live replicas, the best first.
+	Logs []kafka.Log
+	// Dead are the replicas whose logs are unknown. What only they have is lost.
+	Dead []int32
+	// Safe is whether Leader has every record that was confirmed to producers with acks=all: fewer replicas are dead than
+	// min.insync.replicas, so a live one has each of these records, and the best log has what any live one has.
+	Safe bool
+	// Replicas is the assignment that makes the controller choose Leader: it takes the first live replica.
+	Replicas []int32
+	// Reorder is whether Replicas differs from the present assignment.
+	Reorder bool
+}
+
+func (e Election) String() string { return fmt.Sprintf("%s-%d", e.Topic, e.Partition) }
+
+// Elections chooses a leader for every partition without one. The snapshot needs their logs with epochs.
+func Elections(s *kafka.Snapshot) []Election {
+	var out []Election
+	for t, p := range s.Partitions() {
+		if p.Leader == kafka.None {
+			out = append(out, elect(s, t, p))
+		}
+	}
+	return out
+}
+
+func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
+	e := Election{Topic: t.Name, Partition: p.ID, Leader: kafka.None, Replicas: p.Replicas}
+	for _, b := range p.Replicas {
+		switch l := p.Log(b); {
+		case !s.Broker(b).Alive:
+			e.Dead = append(e.Dead, b)
+		case !l.End.Known || !l.LastEpoch.Known:
+			e.Problem = cmp.Or(e.Problem, fmt.Sprintf("the log of broker %d cannot be read (%s)", b, l.Problem))
+		default:
+			e.Logs = append(e.Logs, l)
+		}
+	}
+	if e.Problem != "" {
+		return e
+	}
+	if len(e.Logs) == 0 {
+		e.Problem = "no replica is alive"
+		return e
+	}
+	// Of equal logs the one that Kafka would choose comes first.
+	last := LastInSync(p)
+	rank := func(b int32) int {
+		switch {
+		case slices.Contains(last, b):
+			return 0
+		case s.Observer(t, p, b):
+			return 2
+		}
+		return 1
+	}
+	compare := func(a, b kafka.Log) int {
+		return cmp.Or(cmp.Compare(b.LastEpoch.V, a.LastEpoch.V), cmp.Compare(b.End.V, a.End.V))
+	}
+	slices.SortStableFunc(e.Logs, func(a, b kafka.Log) int { return cmp.Or(compare(a, b), cmp.Compare(rank(a.Broker), rank(b.Broker))) })
+	best := e.Logs[0]
+	e.Leader = best.Broker
+	lost := len(e.Dead) // an empty log may be that of a new disk
+	for _, l := range e.Logs {
+		if l.End.V == 0 && best.End.V > 0 {
+			lost++
+		}
+	}
+	e.Safe = t.MinISR.Known && lost < MinISR(t, p)
+	// Kafka prefers replicas that were in sync last, although their disks may have been replaced, and observers come last.
+	var stop []int32
+	for _, l := range e.Logs[1:] {
+		if s.Observer(t, p, best.Broker) || rank(l.Broker) == 0 && compare(best, l) != 0 {
+			stop = append(stop, l.Broker)
+		}
+	}
+	if len(stop) > 0 {
+		e.Problem = fmt.Sprintf("broker %d has the best log; stop %s first, or Kafka would elect an older log", best.Broker, textutil.Brokers(stop))
+		e.Leader = kafka.None
+		return e
+	}
+	if first := slices.IndexFunc(p.Replicas, func(b int32) bool { return s.Broker(b).Alive }); p.Replicas[first] != e.Leader {
+		e.Replicas = append([]int32{e.Leader}, slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return b == e.Leader })...)
+		e.Reorder = true
+	}
+	return e
+}
+
+// Unlisted returns the observers that the elections would make leaders. They have to leave the list first, because Kafka
+// does not elect an observer. Its controllers may learn of the new list late, so an observer is only chosen where no other
+// replica is alive.
+func Unlisted(s *kafka.Snapshot, elections []Election) ([]int32, error) {
+	var out []int32
+	for _, e := range elections {
+		if e.Leader == kafka.None || !s.Observer(s.Topic(e.Topic), s.Partition(e.Topic, e.Partition), e.Leader) || slices.Contains(out, e.Leader) {
+			continue
+		}
+		if d := Diverged(s, e.Leader); len(d) > 0 {
+			return nil, refuse("%s needs observer %d as its leader, but that would also delete what observer %d keeps of %s; stop the leaders of these partitions first",
+				e, e.Leader, e.Leader, textutil.JoinFirst(d))
+		}
+		out = append(out, e.Leader)
+	}
+	return out, nil
+}
+
+// ReadLeaderless reads the logs of all partitions without a leader, with epochs.
+func ReadLeaderless(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
+	return client.ReadLogs(ctx, s, true, func(_ *kafka.Topic, p *kafka.Partition, _ int32) bool { return p.Leader == kafka.None })
+}
+
+// electLeaders asks for unclean elections.
+func electLeaders(ctx context.Context, client *kafka.Client, elections []Election) error {
+	set := kadm.TopicsSet{}
+	for _, e := range elections {
+		set.Add(e.Topic, e.Partition)
+	}
+	results, err := client.Admin().ElectLeaders(ctx, kadm.ElectLiveReplica, set)
+	if err != nil {
+		return fmt.Errorf("elect leaders: %s", kafka.Reason(err, "ALTER on the cluster"))
+	}
+	var errs []error
+	for _, e := range elections {
+		r := results[e.Topic][e.Partition]
+		if r.Err != nil && !errors.Is(r.Err, kerr.ElectionNotNeeded) {
+			errs = append(errs, fmt.Errorf("%s: %s", e, cmp.Or(r.ErrMessage, r.Err.Error())))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// changeLimit is how long live brokers and the controller may take to follow a change. Tests shorten it.
+var changeLimit = 15 * time.Second
+
+// ElectUnclean makes the chosen replicas leaders, although records may be lost. It first takes observers that are to lead off
+// the list, and puts the chosen replica first in the assignment where the controller would take another one.
+func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, elections []Election) error {
+	unlist, err := Unlisted(s, elections)
+	if err != nil {
+		return err
+	}
+	if len(unlist) > 0 {
+		after := slices.DeleteFunc(slices.Clone(s.Observers.IDs), func(b int32) bool { return slices.Contains(unlist, b) })
+		if err := client.SetObservers(ctx, after); err != nil {
+			return err
+		}
+	}
+	var reorder kadm.AlterPartitionAssignmentsReq
+	for _, e := range elections {
+		if e.Reorder {
+			reorder.Assign(e.Topic, e.Partition, e.Replicas)
+		}
+	}
+	if err := setAssignments(ctx, client, reorder); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	defer cancel()
+	for {
+		failed := electLeaders(ctx, client, elections)
+		var topics []string
+		for _, e := range elections {
+			topics = append(topics, e.Topic)
+		}
+		slices.Sort(topics)
+		now, err := client.Snapshot(ctx, slices.Compact(topics)...)
+		if err != nil {
+			return errors.Join(failed, err)
+		}
+		var left []Election
+		for _, e := range elections {
+			p := now.Partition(e.Topic, e.Partition)
+			if p != nil && p.Leader == kafka.None {
+				left = append(left, e)
+			} else if p != nil && p.Leader != e.Leader {
+				return fmt.Errorf("%s is led by broker %d, not by %d as planned: another replica came back in the meantime", e, p.Leader, e.Leader)
+			}
+		}
+		if elections = left; len(left) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return cmp.Or(failed, fmt.Errorf("%s still has no leader", left[0]))
+		case <-time.After(pollEvery):
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package operate_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/kafkatest"
+	"observer-patch/internal/cluster/operate"
+)
+
+func TestWhoIsElected(t *testing.T) {
+	for name, c := range map[string]struct {
+		brokers, partition string
+		leader             int32
+		safe               bool
+		replicas           []int32
+		problem            string
+	}{
+		"the epoch counts before the offset": {"1! 2 3 4o!", "isr=1 ends=2:90/5,3:100/4", 2, false, []int32{1, 2, 3, 4}, ""},
+		"the best is put first":              {"1! 2 3 4o!", "isr=1 ends=2:90/4,3:100/4", 3, false, []int32{3, 1, 2, 4}, ""},
+		"one dead replica of min 2":          {"1! 2 3 4o", "isr=1 ends=2:90,3:100,4:80", 3, true, []int32{3, 1, 2, 4}, ""},
+		"one dead replica of min 1":          {"1! 2 3 4o", "min=1 isr=1 ends=2:90,3:100,4:80", 3, false, []int32{3, 1, 2, 4}, ""},
+		"only the observer is left":          {"1! 2! 3! 4o", "isr=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
+		"an observer as good as another":     {"1! 2 3! 4o", "isr=1 ends=2:80,4:80", 2, false, []int32{1, 2, 3, 4}, ""},
+		"the observer has the best log":      {"1! 2 3! 4o", "isr=1 ends=2:70,4:80", kafka.None, false, nil, "stop broker 2 first"},
+		"Kafka would elect a new disk":       {"1 2 3! 4o", "isr= last=1 ends=1:0,2:200,4:200", kafka.None, false, nil, "broker 2 has the best log; stop broker 1 first"},
+		"and does not when it is stopped":    {"1! 2 3! 4o", "isr= last=1 ends=2:200,4:200", 2, false, []int32{1, 2, 3, 4}, ""},
+		"a new disk counts as dead":          {"1 2! 3 4o", "isr=2 ends=1:0,3:100,4:90", 3, false, []int32{3, 1, 2, 4}, ""},
+		"the last in-sync one wins a tie":    {"1 2 3 4o", "isr= elr=3 ends=1:9,2:9,3:9,4:9", 3, true, []int32{3, 1, 2, 4}, ""},
+		"nobody is alive":                    {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "no replica is alive"},
+		"one does not answer":                {"1! 2 3 4o!", "isr=1 ends=2:70", kafka.None, false, nil, "the log of broker 3 cannot be read"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			text := ""
+			for b := range strings.FieldsSeq(c.brokers) {
+				text += "broker " + b[:1] + " a"
+				if strings.Contains(b, "o") {
+					text += " observer"
+				}
+				if strings.Contains(b, "!") {
+					text += " dead"
+				}
+				text += "\n"
+			}
+			s := kafkatest.Snapshot(t, text+"orders-0 leader=none replicas=1,2,3,4 "+c.partition)
+			elections := operate.Elections(s)
+			require.Len(t, elections, 1)
+			e := elections[0]
+			assert.Equal(t, c.leader, e.Leader, e.Problem)
+			assert.Contains(t, e.Problem, c.problem)
+			if c.leader != kafka.None {
+				assert.Equal(t, c.safe, e.Safe)
+				assert.Equal(t, c.replicas, e.Replicas)
+			}
+		})
+	}
+}
+
+// history is one partition without disk failures and unclean elections, as upstream replicates it.
+type history struct {
+	r             *rand.Rand
+	min           int
+	logs          [][]entry // of each replica
+	alive         []bool
+	isr           []int
+	leader        int // -1 for none
+	epoch         int32
+	highWatermark int
+	confirmed     []entry
+	steps         int
+}
+
+type entry struct {
+	epoch  int32
+	number int
+}
+
+func (h *history) step() {
+	i := h.r.IntN(len(h.logs))
+	switch h.r.IntN(7) {
+	case 0, 1: // a producer
+		if h.leader >= 0 && len(h.isr) >= h.min {
+			h.steps++
+			h.logs[h.leader] = append(h.logs[h.leader], entry{h.epoch, h.steps})
+		}
+	case 2, 3, 4: // a follower fetches
+		if h.leader >= 0 && i != h.leader && h.alive[i] {
+			same := 0
+			for same < min(len(h.logs[i]), len(h.logs[h.leader])) && h.logs[i][same] == h.logs[h.leader][same] {
+				same++
+			}
+			h.logs[i] = h.logs[i][:same:same]
+			if same < len(h.logs[h.leader]) {
+				h.logs[i] = append(h.logs[i], h.logs[h.leader][same])
+			}
+			if len(h.logs[i]) >= h.highWatermark && len(h.logs[i]) == len(h.logs[h.leader]) && !slices.Contains(h.isr, i) {
+				h.isr = append(h.isr, i)
+			}
+		}
+	case 5: // the leader removes a slow follower
+		if h.leader >= 0 && i != h.leader {
+			h.isr = slices.DeleteFunc(h.isr, func(b int) bool { return b == i })
+		}
+	case 6:
+		h.alive[i] = !h.alive[i]
+		if !h.alive[i] && len(h.isr) > 1 {
+			h.isr = slices.DeleteFunc(h.isr, func(b int) bool { return b == i })
+		}
+		if h.leader < 0 || !h.alive[h.leader] {
+			h.leader = -1
+			for _, b := range h.isr {
+				if h.alive[b] {
+					h.leader = b
+					h.epoch++
+					break
+				}
+			}
+		}
+	}
+	if h.leader < 0 {
+		return
+	}
+	end := len(h.logs[h.leader])
+	for _, b := range h.isr {
+		end = min(end, len(h.logs[b]))
+	}
+	// Followers in the ISR have a prefix of the leader's log once they have fetched under its epoch.
+	for _, b := range h.isr {
+		if !slices.Equal(h.logs[b][:end], h.logs[h.leader][:end]) {
+			return
+		}
+	}
+	for ; h.highWatermark < end; h.highWatermark++ {
+		if len(h.isr) >= h.min {
+			h.confirmed = append(h.confirmed, h.logs[h.leader][h.highWatermark])
+		}
+	}
+}
+
+// A leader that is called safe has every record that was confirmed with acks=all, whatever happened before.
+func TestASafeLeaderHasEveryConfirmedRecord(t *testing.T) {
+	safe := 0
+	for seed := range uint64(2_000) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		n := 3 + r.IntN(2)
+		h := &history{r: r, min: 1 + r.IntN(3), logs: make([][]entry, n), alive: make([]bool, n)}
+		for i := range n {
+			h.alive[i] = true
+			h.isr = append(h.isr, i)
+		}
+		for range 150 {
+			h.step()
+			if h.leader >= 0 {
+				continue
+			}
+			brokers, replicas, ends := "", "", ""
+			for i, alive := range h.alive {
+				replicas += fmt.Sprintf("%d,", i)
+				if !alive {
+					brokers += fmt.Sprintf("broker %d a dead\n", i)
+					continue
+				}
+				brokers += fmt.Sprintf("broker %d a\n", i)
+				epoch := int32(0)
+				if end := len(h.logs[i]); end > 0 {
+					epoch = h.logs[i][end-1].epoch
+				}
+				ends += fmt.Sprintf("%d:%d/%d,", i, len(h.logs[i]), epoch)
+			}
+			s := kafkatest.Snapshot(t, fmt.Sprintf("%st-0 leader=none min=%d replicas=%s isr=%d ends=%s", brokers, h.min, replicas, h.isr[0], ends))
+			if e := operate.Elections(s)[0]; e.Safe && e.Leader != kafka.None {
+				safe++
+				for _, c := range h.confirmed {
+					require.Contains(t, h.logs[e.Leader], c, "seed %d: min %d, logs %v, alive %v, leader %d", seed, h.min, h.logs, h.alive, e.Leader)
+				}
+			}
+		}
+	}
+	require.Greater(t, safe, 500, "the rule was hardly tried")
+}

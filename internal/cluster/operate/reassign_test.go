@@ -1,0 +1,377 @@
+package operate_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/kafkatest"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/placement"
+	"observer-patch/internal/errkind"
+)
+
+const sixBrokers = `
+broker 1 a
+broker 2 b
+broker 3 c
+broker 4 r observer
+broker 5 r observer
+broker 6 a
+`
+
+func assign(replicas ...int32) []placement.Assignment {
+	return []placement.Assignment{{Topic: "orders", Replicas: replicas}}
+}
+
+func TestMoves(t *testing.T) {
+	for name, c := range map[string]struct {
+		state   string
+		to      []int32
+		refused string
+		copies  []int32
+		// step is the first assignment that is requested; nil for none.
+		step []int32
+	}{
+		"a replica": {
+			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{6, 2, 3}, copies: []int32{6}, step: []int32{6, 2, 3}},
+		"an observer replaces another": {
+			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9", to: []int32{1, 2, 3, 5}, copies: []int32{5}, step: []int32{1, 2, 3, 5, 4}},
+		"an observer that lags is still better than none": {
+			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:2", to: []int32{1, 2, 3, 5}, copies: []int32{5}, step: []int32{1, 2, 3, 5, 4}},
+		"a dead observer does not stay": {
+			state: "broker 7 r dead observer\norders-0 replicas=1,2,3,7 isr=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 2, 3, 5}, copies: []int32{5}, step: []int32{1, 2, 3, 5}},
+		"interrupted while the new observer copies": {
+			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:3", to: []int32{1, 2, 3, 5}, copies: []int32{5}},
+		"interrupted before the old observer was removed": {
+			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:9", to: []int32{1, 2, 3, 5}, step: []int32{1, 2, 3, 5}},
+		"the observers are in a text file": {
+			state: "text-file\norders-0 replicas=1,2 ends=1:9,2:9", to: []int32{1, 3}, copies: []int32{3}, step: []int32{1, 3, 2}},
+		"another order": {
+			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{3, 2, 1}, step: []int32{3, 2, 1}},
+		"no such broker": {
+			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 2, 9}, refused: "broker 9 is not running"},
+		"no leader": {
+			state: "orders-0 leader=none replicas=1,2,3 isr=1", to: []int32{2, 3, 6}, refused: "no leader"},
+		"the last in-sync replica": {
+			state: "orders-0 min=1 replicas=1,2,3 isr=1 ends=1:9,2:8,3:8", to: []int32{2, 3}, refused: "only 0 of these replicas would be in sync (now: [1])"},
+		"too few in sync": {
+			state: "orders-0 replicas=1,2,3 isr=1,2 ends=1:9,2:9,3:8", to: []int32{1, 3}, refused: "only 1 of these replicas would be in sync"},
+		"too few that are not observers": {
+			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 4, 5}, refused: "only 1 of its replicas would not be observers, and min.insync.replicas is 2"},
+		"records that only the observer has": {
+			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7", to: []int32{1, 2, 3, 5}, refused: "observer-patch elect"},
+		"another reassignment": {
+			state: "orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3}, refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observer-patch reassign --cancel orders'"},
+		"more brokers than another reassignment adds": {
+			state: "orders-0 replicas=1,2,3,6 adding=6 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3, 6, 5}, copies: []int32{6, 5}, step: []int32{1, 2, 3, 6, 5}},
+		"without the broker that is being added": {
+			state: "orders-0 replicas=1,2,6 adding=6 isr=1,2 ends=1:9,2:9,6:4", to: []int32{1, 2}, refused: "is being reassigned to [1 2 6]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, sixBrokers+c.state)
+			moves, err := operate.Moves(s, assign(c.to...))
+			if c.refused != "" {
+				require.Equal(t, errkind.Refused, errkind.Of(err))
+				require.ErrorContains(t, err, c.refused)
+				return
+			}
+			require.NoError(t, err)
+			require.Len(t, moves, 1)
+			assert.ElementsMatch(t, c.copies, moves[0].Copies)
+			req, left := operate.Next(s, moves)
+			assert.Equal(t, c.step, req["orders"][0])
+			assert.Equal(t, operate.Progress{Left: 1}, left)
+		})
+	}
+}
+
+func TestNothingMovesTwice(t *testing.T) {
+	for _, state := range []string{
+		"orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9",
+		"orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7",
+	} {
+		moves, err := operate.Moves(kafkatest.Snapshot(t, sixBrokers+state), assign(1, 2, 3, 4))
+		require.NoError(t, err)
+		assert.Empty(t, moves)
+	}
+}
+
+func TestAMoveIsNotCompleteWithoutTheNewObserver(t *testing.T) {
+	s := kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=1,2,3 ends=1:9,2:9,3:9")
+	moves, err := operate.Moves(s, assign(1, 2, 3, 5))
+	require.NoError(t, err)
+	died := kafkatest.Snapshot(t, strings.Replace(sixBrokers, "5 r observer", "5 r dead observer", 1)+"orders-0 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9")
+	_, left := operate.Next(died, moves)
+	assert.Equal(t, operate.Progress{Left: 1, Waiting: "orders-0: broker 5 is not running, and the move would wait for it"}, left)
+}
+
+func TestPlace(t *testing.T) {
+	f, err := placement.Parse([]byte(`{"replicas":[{"count":1,"constraints":{"rack":"a"}},{"count":2}],"observers":[{"count":1,"constraints":{"rack":"r"}}]}`))
+	require.NoError(t, err)
+	s := kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=1,2,3\norders-1 replicas=2,3,1\norders-2 replicas=3,4,1")
+	got, err := operate.Place(s, f)
+	require.NoError(t, err)
+	assert.Equal(t, []placement.Assignment{
+		{Topic: "orders", Partition: 0, Replicas: []int32{1, 2, 3, 5}},
+		{Topic: "orders", Partition: 1, Replicas: []int32{2, 3, 1, 4}},
+		{Topic: "orders", Partition: 2, Replicas: []int32{3, 1, 6, 4}},
+	}, got)
+}
+
+func TestCancelled(t *testing.T) {
+	s := kafkatest.Snapshot(t, sixBrokers+`
+orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4
+orders-1 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:4
+orders-2 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9,5:9
+`)
+	s.Topics[0].Throttled = "1:5,2:5"
+	moves, err := operate.Cancelled(s)
+	require.NoError(t, err)
+	assert.Equal(t, []operate.Move{
+		{Topic: "orders", Partition: 0, From: []int32{1, 2, 6, 3}, To: []int32{1, 2, 3}},
+		{Topic: "orders", Partition: 1, From: []int32{1, 2, 3, 5, 4}, To: []int32{1, 2, 3, 4}},
+	}, moves, "partition 2 is complete")
+
+	_, err = operate.Cancelled(kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=6,1 adding=6 removing=1 isr=6 ends=1:2,6:9"))
+	assert.ErrorContains(t, err, "only its new replicas [6] are in sync")
+}
+
+// Of two throttled topics one is done: broker 1 still copies for the other.
+func TestTheThrottleOfOthersStays(t *testing.T) {
+	c, client := fakeCluster(t, kfake.SeedTopics(1, "done", "other"))
+	set := func(name, value string) []kadm.AlterConfig { return []kadm.AlterConfig{{Name: name, Value: &value}} }
+	for topic, list := range map[string]string{"done": "0:1,0:2", "other": "0:1"} {
+		_, err := client.Admin().AlterTopicConfigs(t.Context(), set(kafka.ThrottledReplicas, list), topic)
+		require.NoError(t, err)
+	}
+	var changed []string // kfake has one configuration for all brokers
+	c.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		for _, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
+			changed = append(changed, r.ResourceName+" "+r.Configs[0].Name)
+		}
+		return nil, nil, false
+	})
+	s, err := client.Snapshot(t.Context(), "done")
+	require.NoError(t, err)
+	require.NoError(t, operate.Cancel(t.Context(), client, s, nil))
+
+	all, err := client.Snapshot(t.Context())
+	require.NoError(t, err)
+	assert.Empty(t, all.Topic("done").Throttled)
+	assert.Equal(t, "0:1", all.Topic("other").Throttled)
+	const rate = " follower.replication.throttled.rate"
+	assert.Equal(t, []string{"0" + rate, "2" + rate, "done " + kafka.ThrottledReplicas}, changed)
+}
+
+// model is a partition and its controller, as far as reassignments are concerned.
+type model struct {
+	random                          *rand.Rand
+	replicas, adding, removing, isr []int32
+	end                             map[int32]int
+	dead                            map[int32]bool
+	leader                          int32
+	// allInSync means that a reassignment waits for all replicas, as from 3.8 to 4.2; else only for new ones.
+	allInSync bool
+}
+
+func observer(b int32) bool { return b == 4 || b == 5 }
+
+func without(all, gone []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(all), func(b int32) bool { return slices.Contains(gone, b) })
+}
+
+func (m *model) snapshot(t *testing.T) *kafka.Snapshot {
+	var text strings.Builder
+	for b := int32(1); b <= 6; b++ {
+		fmt.Fprintf(&text, "broker %d a", b)
+		if observer(b) {
+			text.WriteString(" observer")
+		}
+		if m.dead[b] {
+			text.WriteString(" dead")
+		}
+		text.WriteString("\n")
+	}
+	words := func(ids []int32) string { return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",") }
+	var ends []string
+	for _, b := range m.replicas {
+		if !m.dead[b] {
+			ends = append(ends, fmt.Sprintf("%d:%d", b, m.end[b]))
+		}
+	}
+	fmt.Fprintf(&text, "orders-0 leader=%d replicas=%s adding=%s removing=%s isr=%s ends=%s", m.leader, words(m.replicas), words(m.adding), words(m.removing), words(m.isr), strings.Join(ends, ","))
+	return kafkatest.Snapshot(t, text.String())
+}
+
+// reassign does what a controller does with a new assignment.
+func (m *model) reassign(to []int32) {
+	present := without(m.replicas, m.adding)
+	for _, b := range without(to, m.replicas) {
+		m.end[b] = 0
+	}
+	m.adding, m.removing = without(to, present), without(m.replicas, to)
+	m.replicas = append(slices.Clone(to), m.removing...)
+	m.complete()
+}
+
+func (m *model) complete() {
+	to := without(m.replicas, m.removing)
+	await := m.adding
+	if m.allInSync {
+		await = to
+	}
+	inSync := without(m.isr, m.removing)
+	for _, b := range await {
+		if !observer(b) && !slices.Contains(m.isr, b) {
+			return
+		}
+	}
+	if len(inSync) > 0 && len(m.adding)+len(m.removing) > 0 {
+		m.replicas, m.adding, m.removing, m.isr = to, nil, nil, inSync
+		if !slices.Contains(m.isr, m.leader) {
+			m.leader = m.isr[0]
+			for b := range m.end { // nobody keeps what was not committed
+				m.end[b] = min(m.end[b], m.end[m.leader])
+			}
+		}
+	}
+}
+
+// live lets records arrive, and replicas copy them, fail and return.
+func (m *model) live(failures bool) {
+	m.end[m.leader] += m.random.IntN(3)
+	for _, b := range m.replicas {
+		if failures && b != m.leader && m.random.IntN(10) == 0 {
+			m.dead[b] = !m.dead[b]
+		}
+		if m.dead[b] {
+			m.isr = without(m.isr, []int32{b})
+			continue
+		}
+		m.end[b] = min(m.end[m.leader], m.end[b]+m.random.IntN(8))
+		if m.end[b] == m.end[m.leader] && !observer(b) && !slices.Contains(m.isr, b) {
+			m.isr = append(m.isr, b)
+		}
+	}
+	m.complete()
+}
+
+// Every move that is not refused ends. On the way, the last complete observer is never removed before its successor
+// is complete, and nobody removes in-sync replicas that writes need. The command may be killed and started again.
+func TestRandomMovesEndAndLoseNothing(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	moved := 0
+	for range 400 {
+		m := &model{random: random, end: map[int32]int{}, dead: map[int32]bool{}, allInSync: random.IntN(2) == 0}
+		pick := func() []int32 {
+			full, observers := []int32{1, 2, 3, 6}, []int32{4, 5}
+			random.Shuffle(len(full), func(i, j int) { full[i], full[j] = full[j], full[i] })
+			random.Shuffle(len(observers), func(i, j int) { observers[i], observers[j] = observers[j], observers[i] })
+			return append(full[:1+random.IntN(4)], observers[:random.IntN(3)]...)
+		}
+		m.replicas = pick()
+		m.isr = slices.DeleteFunc(slices.Clone(m.replicas), observer)
+		m.leader = m.isr[0]
+		for _, b := range m.replicas {
+			m.end[b] = 20
+		}
+		to := pick()
+		moves, err := operate.Moves(m.snapshot(t), assign(to...))
+		if err != nil || len(moves) == 0 {
+			continue
+		}
+		moved++
+		history := []string{fmt.Sprintf("%v isr %v -> %v", m.replicas, m.isr, to)}
+		for step := 0; ; step++ {
+			require.Less(t, step, 200, "the move does not end: %v", history)
+			s := m.snapshot(t)
+			if m.random.IntN(5) == 0 { // started again: it refuses or goes on, and forgets nothing
+				if again, err := operate.Moves(s, assign(to...)); err == nil && len(again) > 0 {
+					moves = again
+				}
+			}
+			req, left := operate.Next(s, moves)
+			if left.Left == 0 {
+				break
+			}
+			complete := func(b int32) bool { return observer(b) && !m.dead[b] && m.end[b] == m.end[m.leader] }
+			had, inSync := slices.ContainsFunc(m.replicas, complete), len(m.isr)
+			if next := req["orders"][0]; next != nil {
+				m.reassign(next)
+				history = append(history, fmt.Sprintf("%v: %v adding %v removing %v isr %v dead %v", next, m.replicas, m.adding, m.removing, m.isr, m.dead))
+			}
+			if had && slices.ContainsFunc(to, observer) {
+				require.True(t, slices.ContainsFunc(m.replicas, complete), "no complete observer is left: %v", history)
+			}
+			require.GreaterOrEqual(t, len(m.isr), min(2, inSync, len(to)), "writes stop: %v", history)
+			m.live(step < 100)
+			if step == 100 {
+				clear(m.dead)
+			}
+		}
+		require.Equal(t, to, m.replicas, history)
+	}
+	require.Greater(t, moved, 100)
+}
+
+// fakeCluster has three brokers, and ends with the test.
+func fakeCluster(t *testing.T, topics kfake.Opt) (*kfake.Cluster, *kafka.Client) {
+	t.Helper()
+	c := kfake.MustCluster(kfake.NumBrokers(3), topics)
+	t.Cleanup(c.Close)
+	client, err := kafka.Connect(kafka.Settings{Bootstrap: c.ListenAddrs()}, func(string) {})
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return c, client
+}
+
+// A topic can be deleted while its partitions move. The other moves go on.
+func TestTheMoveOfADeletedTopicIsOver(t *testing.T) {
+	_, client := fakeCluster(t, kfake.SeedTopics(1, "deleted", "kept"))
+	s, err := client.Snapshot(t.Context(), "deleted", "kept")
+	require.NoError(t, err)
+	moves := []operate.Move{
+		{Topic: "deleted", To: []int32{9}}, // waits for a broker that is not there
+		{Topic: "kept", To: s.Partition("kept", 0).Replicas},
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	moved, err := operate.MoveAll(ctx, client, s, moves, 0, func(p operate.Progress) {
+		if p.Left > 0 {
+			_, err := client.Admin().DeleteTopic(t.Context(), "deleted")
+			assert.NoError(t, err)
+		}
+	})
+	require.NoError(t, err)
+	assert.Equal(t, 1, moved)
+}
+
+func TestAChangeDoesNotWaitForADeletedTopic(t *testing.T) {
+	_, client := fakeCluster(t, kfake.SeedTopics(1, "deleted"))
+	s, err := client.Snapshot(t.Context())
+	require.NoError(t, err)
+	change, err := operate.Demote(s, []int32{2})
+	require.NoError(t, err)
+	require.NoError(t, operate.Apply(t.Context(), client, s, change))
+	waited := false
+	err = operate.Wait(t.Context(), client, change, func(int) { // no replica leaves an ISR here
+		waited = true
+		_, err := client.Admin().DeleteTopic(t.Context(), "deleted")
+		assert.NoError(t, err)
+	})
+	require.NoError(t, err)
+	assert.True(t, waited)
+}

@@ -1,0 +1,158 @@
+package operate_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/kafkatest"
+	"observer-patch/internal/cluster/operate"
+)
+
+const zones = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
+
+func TestWhatAnEventDoesToAPartition(t *testing.T) {
+	lost := func(b ...int32) operate.Event { return operate.Event{Lost: b} }
+	started := func(b ...int32) operate.Event { return operate.Event{Started: b} }
+	promoted := func(b ...int32) operate.Event { return operate.Event{Promoted: b} }
+	const twoDead = "broker 1 a\nbroker 2 b dead\nbroker 3 c dead\nbroker 4 d observer\n"
+	for name, c := range map[string]struct {
+		cluster, partition string
+		event              operate.Event
+		want               operate.State
+	}{
+		"one zone of three":                         {zones, "isr=1,2,3", lost(1), operate.Writable},
+		"the observer's zone":                       {zones, "isr=1,2,3", lost(4), operate.Writable},
+		"two zones of three":                        {zones, "isr=1,2,3", lost(1, 2), operate.BelowMinISR},
+		"two zones with automatic promotion":        {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), operate.Writable},
+		"all in-sync zones":                         {zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), operate.Leaderless},
+		"an observer that has stopped copying":      {zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), operate.BelowMinISR},
+		"the last leader":                           {twoDead, "isr=1", lost(1), operate.Leaderless},
+		"one that was in sync comes back":           {twoDead, "isr=1", started(2), operate.Writable},
+		"min.insync.replicas 3 needs both":          {twoDead, "min=3 isr=1", started(2), operate.BelowMinISR},
+		"both of them":                              {twoDead, "min=3 isr=1", started(2, 3), operate.Writable},
+		"promotion":                                 {twoDead, "isr=1", promoted(4), operate.Writable},
+		"promotion without a leader":                {twoDead, "isr=2 leader=none", promoted(4), operate.Leaderless},
+		"the last in-sync replica comes back":       {twoDead, "isr=2 leader=none", started(2), operate.Writable},
+		"another one comes back":                    {twoDead, "isr=2 leader=none", started(3), operate.Leaderless},
+		"one of two eligible leader replicas":       {twoDead, "isr= elr=2,3 leader=none", started(3), operate.Leaderless},
+		"both eligible leader replicas":             {twoDead, "isr= elr=2,3 leader=none", started(2, 3), operate.Writable},
+		"without the last leader":                   {twoDead, "isr= elr=2 last=3 leader=none", started(2), operate.Leaderless},
+		"min.insync.replicas above the replication": {zones, "min=9 isr=1,2,3,4", lost(), operate.Writable},
+		"a broker without a replica":                {zones, "isr=1,2,3", lost(9), operate.Writable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, c.cluster+"\norders-0 replicas=1,2,3,4 "+c.partition)
+			assert.Equal(t, c.want, operate.StateAfter(s, &s.Topics[0], &s.Topics[0].Partitions[0], c.event))
+		})
+	}
+}
+
+// randomSnapshot makes a cluster in which anything may have happened that Kafka allows.
+func randomSnapshot(t *testing.T, r *rand.Rand) *kafka.Snapshot {
+	text, alive := "", map[int]bool{}
+	for b := 1; b <= 5; b++ {
+		text += fmt.Sprintf("broker %d %c", b, 'a'+rune(r.IntN(3)))
+		if alive[b] = r.IntN(3) > 0; !alive[b] {
+			text += " dead"
+		}
+		if r.IntN(3) == 0 {
+			text += " observer"
+		}
+		text += "\n"
+	}
+	if r.IntN(2) == 0 {
+		text += "auto-promotion\n"
+	}
+	for p := range 4 {
+		replicas := r.Perm(5)[:1+r.IntN(4)]
+		var list, isr, ends []int
+		for _, b := range replicas {
+			list = append(list, b+1)
+		}
+		leader := "none"
+		for _, b := range list {
+			if alive[b] && r.IntN(2) == 0 {
+				isr = append(isr, b)
+				leader = fmt.Sprint(b)
+			}
+			if alive[b] {
+				ends = append(ends, b)
+			}
+		}
+		if leader == "none" { // the last member stays in the ISR when it dies
+			for _, b := range list {
+				if !alive[b] {
+					isr = []int{b}
+				}
+			}
+			if len(isr) == 0 {
+				continue
+			}
+		}
+		text += fmt.Sprintf("t-%d min=%d leader=%s replicas=%s isr=%s ends=", p, 1+r.IntN(3), leader, join(list), join(isr))
+		for _, b := range ends {
+			text += fmt.Sprintf("%d:%d/%d,", b, r.IntN(4), r.IntN(3))
+		}
+		text += "\n"
+	}
+	return kafkatest.Snapshot(t, text)
+}
+
+func join(ids []int) string {
+	text := ""
+	for _, id := range ids {
+		text += fmt.Sprintf("%d,", id)
+	}
+	return text
+}
+
+func TestRulesOnRandomClusters(t *testing.T) {
+	for seed := range uint64(3_000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		s := randomSnapshot(t, r)
+		var dead, alive []int32
+		for _, b := range s.Brokers {
+			if b.Alive {
+				alive = append(alive, b.ID)
+			} else {
+				dead = append(dead, b.ID)
+			}
+		}
+		for topic, p := range s.Partitions() {
+			at := []any{"seed %d, %s: %+v", seed, operate.Name(topic, p), p}
+			now := operate.StateNow(topic, p)
+			require.Equal(t, now, operate.StateAfter(s, topic, p, operate.Event{}), at...)
+			for _, b := range dead {
+				require.LessOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Started: []int32{b}}), now, at...)
+			}
+			for _, b := range alive {
+				require.LessOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Promoted: []int32{b}}), now, at...)
+				if !s.Observers.AutoPromotion { // it may be about to help
+					require.GreaterOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Lost: []int32{b}}), now, at...)
+				}
+			}
+			require.Equal(t, operate.Leaderless, operate.StateAfter(s, topic, p, operate.Event{Lost: alive}), at...)
+		}
+		for _, e := range operate.Elections(s) {
+			p := s.Partition(e.Topic, e.Partition)
+			if e.Leader == kafka.None {
+				require.NotEmpty(t, e.Problem)
+				continue
+			}
+			best := p.Log(e.Leader)
+			require.ElementsMatch(t, p.Replicas, e.Replicas, "seed %d", seed)
+			first := slices.IndexFunc(e.Replicas, func(b int32) bool { return s.Broker(b).Alive })
+			require.Equal(t, e.Leader, e.Replicas[first], "seed %d: the controller takes the first live replica", seed)
+			for _, l := range p.Logs {
+				require.False(t, l.LastEpoch.V > best.LastEpoch.V || l.LastEpoch.V == best.LastEpoch.V && l.End.V > best.End.V, "seed %d: %d has a better log", seed, l.Broker)
+				require.False(t, l.Broker != e.Leader && s.Observer(s.Topic(e.Topic), p, e.Leader), "seed %d: another replica than the observer is alive", seed)
+			}
+		}
+	}
+}

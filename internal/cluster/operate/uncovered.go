@@ -1,0 +1,42 @@
+package operate
+
+import (
+	"fmt"
+	"slices"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// Uncovered describes the topics that automatic promotion cannot help: those with a partition that has no
+// observer, and those with min.insync.replicas=1, which no ISR with a leader falls below.
+func Uncovered(s *kafka.Snapshot) []string {
+	if s.Observers.Unknown || !s.Observers.Set {
+		return nil // a text file may list observers
+	}
+	var none, alone []string
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		switch {
+		case slices.ContainsFunc(t.Partitions, func(p kafka.Partition) bool {
+			return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.Observer(t, &p, id) })
+		}):
+			none = append(none, t.Name)
+		case t.MinISR.Known && t.MinISR.V <= 1:
+			alone = append(alone, t.Name)
+		}
+	}
+	var out []string
+	for _, u := range []struct {
+		topics []string
+		why    string
+	}{
+		{none, "have partitions without an observer"},
+		{alone, "have min.insync.replicas=1, so that one broker alone confirms writes"},
+	} {
+		if len(u.topics) > 0 {
+			out = append(out, fmt.Sprintf("It does not help topics that %s: %s", u.why, textutil.JoinFirst(u.topics)))
+		}
+	}
+	return out
+}

@@ -1,0 +1,362 @@
+package host_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+// noProcesses stands for a /proc without processes: looking through a real one takes long on
+// a busy machine, and processes_test.go does it.
+const noProcesses = "testdata/proc"
+
+// site is a Kafka home with a bundle that fits it.
+type site struct {
+	t                *testing.T
+	dir, home, dist  string
+	log              strings.Builder
+	original, change map[string]string // what libs has before and after
+}
+
+// newSite makes a site in memory where that is possible: many small syncs take long on a busy disk.
+func newSite(t *testing.T) *site {
+	t.Helper()
+	const memory = "/dev/shm"
+	if info, err := os.Stat(memory); err != nil || !info.IsDir() {
+		return siteIn(t, t.TempDir())
+	}
+	dir, err := os.MkdirTemp(memory, "observer-patch-install-")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return siteIn(t, dir)
+}
+
+func siteIn(t *testing.T, dir string) *site {
+	t.Helper()
+	s := &site{t: t, dir: dir, home: filepath.Join(dir, "kafka_2.13-4.1.0"), dist: filepath.Join(dir, "dist")}
+	require.NoError(t, hosttest.MakeHome(s.home))
+	require.NoError(t, hosttest.MakeBundle(s.dist, "1", "full", true))
+	require.NoError(t, os.Chmod(s.lib(hosttest.Core), 0o640))
+	old := time.Date(2025, 1, 2, 3, 4, 5, 678, time.UTC)
+	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
+		require.NoError(t, os.Chtimes(s.lib(name), old, old))
+	}
+	s.original = s.libs()
+	s.change = s.libs()
+	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
+		s.change[name] = digest(t, filepath.Join(s.dist, name))
+	}
+	return s
+}
+
+func (s *site) lib(name string) string { return filepath.Join(s.home, "libs", name) }
+
+// libs returns the SHA-256 of every file in libs.
+func (s *site) libs() map[string]string {
+	s.t.Helper()
+	out := map[string]string{}
+	entries, err := os.ReadDir(filepath.Join(s.home, "libs"))
+	require.NoError(s.t, err)
+	for _, e := range entries {
+		if e.IsDir() {
+			continue
+		}
+		out[e.Name()] = digest(s.t, s.lib(e.Name()))
+	}
+	return out
+}
+
+func digest(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return fmt.Sprintf("%x", sha256.Sum256(text))
+}
+
+func (s *site) options() host.Options {
+	s.log.Reset()
+	return host.Options{Proc: noProcesses, Log: slog.New(slog.NewTextHandler(&s.log, nil))}
+}
+
+// installs installs the bundle as the command does, but for the user that it runs as.
+func installs(ctx context.Context, home, dist string, o host.Options) ([]host.Jar, error) {
+	b, err := bundle.Open(dist)
+	if err != nil {
+		return nil, err
+	}
+	h, err := host.Open(home)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close()
+	return h.Install(ctx, b, o)
+}
+
+func rollsBack(ctx context.Context, home string, o host.Options) ([]host.Jar, error) {
+	h, err := host.Open(home)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close()
+	return h.Rollback(ctx, o)
+}
+
+func (s *site) install() error {
+	_, err := installs(s.t.Context(), s.home, s.dist, s.options())
+	return err
+}
+
+func (s *site) rollback() error {
+	_, err := rollsBack(s.t.Context(), s.home, s.options())
+	return err
+}
+
+// snapshot returns everything below the home: mode, owner, time and content of files, mode of directories.
+func (s *site) snapshot() map[string]string {
+	s.t.Helper()
+	out := map[string]string{}
+	require.NoError(s.t, filepath.WalkDir(s.home, func(path string, d fs.DirEntry, err error) error {
+		require.NoError(s.t, err)
+		info, err := d.Info()
+		require.NoError(s.t, err)
+		out[path] = info.Mode().String()
+		if info.Mode().IsRegular() {
+			uid, gid := ids(info)
+			out[path] += fmt.Sprintf(" %d:%d %s %s", uid, gid, info.ModTime().UTC(), digest(s.t, path))
+		}
+		return nil
+	}))
+	return out
+}
+
+func TestInstallAndRollback(t *testing.T) {
+	s := newSite(t)
+	before := s.snapshot()
+
+	o := s.options()
+	o.DryRun = true
+	jars, err := installs(t.Context(), s.home, s.dist, o)
+	require.NoError(t, err)
+	require.Len(t, jars, 2)
+	assert.Equal(t, "would be installed", jars[0].Action)
+	assert.Equal(t, before, s.snapshot(), "a dry run changes nothing")
+
+	began := time.Now().Add(-time.Second)
+	jars, err = installs(t.Context(), s.home, s.dist, s.options())
+	require.NoError(t, err)
+	assert.Equal(t, []host.Jar{
+		{Name: hosttest.Metadata, Action: "installed", Was: s.original[hosttest.Metadata], Is: s.change[hosttest.Metadata]},
+		{Name: hosttest.Core, Action: "installed", Was: s.original[hosttest.Core], Is: s.change[hosttest.Core]},
+	}, jars, "core needs metadata, not the other way round")
+	assert.Equal(t, s.change, s.libs())
+	for i, mode := range []fs.FileMode{0o644, 0o640} {
+		info, err := os.Stat(s.lib(jars[i].Name))
+		require.NoError(t, err)
+		assert.Equal(t, mode, info.Mode())
+		assert.True(t, info.ModTime().After(began), "the time is that of the installation")
+	}
+
+	jars, err = installs(t.Context(), s.home, s.dist, s.options())
+	require.NoError(t, err, "the same bundle again")
+	assert.Equal(t, "installed already", jars[0].Action)
+
+	o = s.options()
+	o.DryRun = true
+	installed := s.snapshot()
+	jars, err = rollsBack(t.Context(), s.home, o)
+	require.NoError(t, err)
+	assert.Equal(t, "would be put back", jars[0].Action)
+	assert.Equal(t, installed, s.snapshot())
+
+	require.NoError(t, s.rollback())
+	assert.Equal(t, before, s.snapshot(), "bytes, mode, owner and time of every file are what they were")
+	jars, err = rollsBack(t.Context(), s.home, s.options())
+	require.NoError(t, err, "nothing to do")
+	assert.Empty(t, jars)
+	assert.Equal(t, before, s.snapshot())
+}
+
+func TestHomesAreFoundThroughLinks(t *testing.T) {
+	s := newSite(t)
+	link := filepath.Join(s.dir, "kafka")
+	require.NoError(t, os.Symlink("kafka_2.13-4.1.0", link))
+	_, err := installs(t.Context(), link, s.dist, s.options())
+	require.NoError(t, err)
+	assert.Equal(t, s.change, s.libs())
+	require.NoError(t, s.rollback(), "by the other name")
+	assert.Equal(t, s.original, s.libs())
+
+	libs := filepath.Join(s.home, "libs")
+	require.NoError(t, os.Rename(libs, filepath.Join(s.home, "jars")))
+	require.NoError(t, os.Symlink("jars", libs))
+	require.NoError(t, s.install())
+	assert.Equal(t, s.change, s.libs())
+	require.NoError(t, s.rollback())
+	assert.Equal(t, s.original, s.libs())
+}
+
+// What does not fit is refused before anything changes.
+func TestRefusals(t *testing.T) {
+	type change map[string]string // entry → content, "" takes it out
+	with := func(jar string, c change) func(*site) {
+		return func(s *site) {
+			entries := hosttest.Release()[jar]
+			for name, text := range c {
+				if entries[name] = text; text == "" {
+					delete(entries, name)
+				}
+			}
+			require.NoError(s.t, hosttest.WriteJar(s.lib(jar), entries, time.Now()))
+		}
+	}
+	copyJar := func(from, to string) func(*site) {
+		return func(s *site) {
+			text, err := os.ReadFile(s.lib(from))
+			require.NoError(s.t, err)
+			require.NoError(s.t, os.WriteFile(s.lib(to), text, 0o644))
+		}
+	}
+	rename := func(from, to string) func(*site) {
+		return func(s *site) { require.NoError(s.t, os.Rename(s.lib(from), s.lib(to))) }
+	}
+	bundleOf := func(generation, set string, proven bool) func(*site) {
+		return func(s *site) {
+			require.NoError(s.t, os.RemoveAll(s.dist))
+			require.NoError(s.t, hosttest.MakeBundle(s.dist, generation, set, proven))
+		}
+	}
+	both := func(list ...func(*site)) func(*site) {
+		return func(s *site) {
+			for _, f := range list {
+				f(s)
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		set  func(*site)
+		code errkind.Kind
+		says string
+	}{
+		"as released":                    {func(*site) {}, errkind.None, ""},
+		"packed again":                   {with(hosttest.Core, nil), errkind.None, ""},
+		"a manifest of another build":    {with(hosttest.Core, change{"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nCreated-By: somebody\r\nVersion: 4.1.0\r\n\r\n"}), errkind.None, ""},
+		"a manifest with a class path":   {with(hosttest.Core, change{"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n"}), errkind.Refused, "MANIFEST.MF has other content"},
+		"packed again, bundle unproven":  {both(with(hosttest.Core, nil), bundleOf("1", "full", false)), errkind.Refused, "this bundle has no proof"},
+		"as released, bundle unproven":   {bundleOf("1", "full", false), errkind.None, ""},
+		"another class that is left":     {with(hosttest.Core, change{"kafka/Kafka.class": "other"}), errkind.Refused, "kafka/Kafka.class has other content"},
+		"another class that is replaced": {with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}), errkind.Refused, "Partition.class has other content"},
+		"another class that is removed":  {with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}), errkind.Refused, "Partition$1.class has other content"},
+		"an additional class":            {with(hosttest.Core, change{"kafka/Extra.class": "x"}), errkind.Refused, "kafka/Extra.class is there, which the release lacks"},
+		"a class of ours":                {with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}), errkind.Refused, "ObserverIds.class is there"},
+		"a missing class":                {with(hosttest.Core, change{"kafka/Kafka.class": ""}), errkind.Refused, "kafka/Kafka.class is missing"},
+		"another license":                {with(hosttest.Core, change{"LICENSE": "other"}), errkind.Refused, "LICENSE has other content"},
+		"another release":                {both(rename(hosttest.Core, "kafka_2.13-4.1.1.jar"), rename(hosttest.Metadata, "kafka-metadata-4.1.1.jar")), errkind.Refused, "the bundle is for Kafka 4.1.0 and replaces kafka_2.13-4.1.0.jar; found kafka_2.13-4.1.1.jar"},
+		"another Scala version":          {rename(hosttest.Core, "kafka_2.12-4.1.0.jar"), errkind.Refused, "found kafka_2.12-4.1.0.jar"},
+		"a missing jar":                  {func(s *site) { require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata))) }, errkind.Refused, "replaces kafka-metadata-4.1.0.jar; found no such jar"},
+		"a truncated jar":                {func(s *site) { require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000)) }, errkind.Refused, "kafka-metadata-4.1.0.jar is damaged"},
+		"a copy that is a jar":           {copyJar(hosttest.Core, "kafka_2.13-4.1.0-old.jar"), errkind.Refused, "2 files with the classes of kafka_2.13-4.1.0.jar"},
+		"a copy named .bak":              {copyJar(hosttest.Core, "kafka_2.13-4.1.0.jar.bak"), errkind.Refused, "kafka_2.13-4.1.0.jar.bak"},
+		"a copy named .bak.jar":          {copyJar(hosttest.Metadata, "m.bak.jar"), errkind.Refused, "m.bak.jar"},
+		"a hidden copy on the wildcard":  {copyJar(hosttest.Core, ".old.jar"), errkind.Refused, ".old.jar"},
+		"a hidden copy on no class path": {copyJar(hosttest.Core, ".kafka_2.13-4.1.0.jar.bak"), errkind.None, ""},
+		"a directory of classes":         {func(s *site) { require.NoError(s.t, os.MkdirAll(s.lib("a/kafka"), 0o755)) }, errkind.Refused, "it is a directory"},
+		"a jar that only a JVM can read": {func(s *site) { copyJar(hosttest.Core, "a.jar")(s); appendComment(s.t, s.lib("a.jar")) }, errkind.Refused, "cannot see which classes"},
+		"a file that is not a jar":       {func(s *site) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) }, errkind.None, ""},
+		"another release beside it":      {copyJar(hosttest.Metadata, "kafka-metadata-4.0.0.jar"), errkind.Refused, "kafka-metadata-4.0.0.jar"},
+		"not a Kafka home":               {func(s *site) { require.NoError(s.t, os.RemoveAll(filepath.Join(s.home, "libs"))) }, errkind.Invalid, "it has no directory libs"},
+		"a bundle with another jar":      {func(s *site) { require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, hosttest.Core), nil, 0o644)) }, errkind.Integrity, "does not match its SHA256SUMS"},
+		"a bundle with another file":     {func(s *site) { require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, "x"), nil, 0o644)) }, errkind.Integrity, "x is not expected"},
+		"not a bundle":                   {func(s *site) { require.NoError(s.t, os.RemoveAll(s.dist)) }, errkind.Invalid, "is not a bundle: there is no such directory"},
+		"patched by hand":                {func(s *site) { require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s))) }, errkind.Refused, "is patched already (generation 1, mode kraft"},
+		"another bundle is installed":    {both(func(s *site) { require.NoError(s.t, s.install()) }, bundleOf("1", "base", true)), errkind.Refused, "already has a patch; run 'observer-patch rollback --kafka-home "},
+		"changed since it was installed": {both(func(s *site) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})), errkind.Refused, "already has a patch; run 'observer-patch rollback --kafka-home "},
+		"the jar is a symbolic link":     {both(rename(hosttest.Core, ".hidden"), func(s *site) { require.NoError(s.t, os.Symlink(".hidden", s.lib(hosttest.Core))) }), errkind.Refused, "is a symbolic link"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			c.set(s)
+			before := s.snapshot()
+			err := s.install()
+			assert.Equal(t, c.code, errkind.Of(err), "%v", err)
+			if c.code == errkind.None {
+				require.NoError(t, err)
+				assert.Equal(t, s.change[hosttest.Core], s.libs()[hosttest.Core])
+				return
+			}
+			require.ErrorContains(t, err, c.says)
+			assert.Equal(t, before, s.snapshot())
+		})
+	}
+}
+
+// onlyJars returns the changed jars of the bundle.
+func onlyJars(s *site) fs.FS {
+	dir := s.t.TempDir()
+	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
+		text, err := os.ReadFile(filepath.Join(s.dist, name))
+		require.NoError(s.t, err)
+		require.NoError(s.t, os.WriteFile(filepath.Join(dir, name), text, 0o644))
+		require.NoError(s.t, os.Remove(s.lib(name)))
+	}
+	return os.DirFS(dir)
+}
+
+func TestRollbackRefusesWhatItCannotUndo(t *testing.T) {
+	kept := func(s *site) string { return filepath.Join(s.home, "libs", ".observer-patch", hosttest.Core) }
+	for name, c := range map[string]struct {
+		set  func(*site)
+		says string
+	}{
+		"the installed jar was replaced": {func(s *site) { require.NoError(s.t, os.WriteFile(s.lib(hosttest.Core), []byte("x"), 0o644)) }, "was changed or removed since the patch was installed; to get the stock jar back: mv "},
+		"the installed jar is gone":      {func(s *site) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) }, "to get the stock jar back: mv "},
+		"the stock jar is damaged":       {func(s *site) { require.NoError(s.t, os.Truncate(kept(s), 1000)) }, "the stock jar that was kept is damaged"},
+		"the stock jars were removed":    {func(s *site) { require.NoError(s.t, os.RemoveAll(filepath.Dir(kept(s)))) }, "no stock jar was kept"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			require.NoError(t, s.install())
+			c.set(s)
+			before := s.snapshot()
+			err := s.rollback()
+			require.ErrorContains(t, err, c.says)
+			assert.Equal(t, errkind.Refused, errkind.Of(err))
+			assert.Equal(t, before, s.snapshot())
+		})
+	}
+}
+
+// A refused rollback names commands. They work.
+func TestTheCommandsInARefusalWork(t *testing.T) {
+	for _, command := range []string{"mv ", "rm "} {
+		s := newSite(t)
+		require.NoError(t, s.install())
+		require.NoError(t, os.WriteFile(s.lib(hosttest.Core), []byte("x"), 0o644))
+		err := s.rollback()
+		require.ErrorContains(t, err, command)
+		_, rest, _ := strings.Cut(err.Error(), command)
+		line, _, _ := strings.Cut(rest, ";")
+		out, err := exec.CommandContext(t.Context(), "sh", "-c", command+line).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		require.NoError(t, s.rollback())
+		assert.Equal(t, s.original[hosttest.Metadata], s.libs()[hosttest.Metadata])
+		if command == "mv " {
+			assert.Equal(t, s.original, s.libs())
+		}
+	}
+}

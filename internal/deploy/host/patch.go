@@ -1,0 +1,41 @@
+package host
+
+import (
+	"fmt"
+	"strings"
+
+	"observer-patch/internal/pipeline/bundle"
+)
+
+const propertiesEntry = bundle.PropertiesEntry
+
+// Patch is how a patched jar describes its patch.
+type Patch struct {
+	// Foreign is set when somebody else's patch was applied; it has no generation.
+	Foreign    bool   `json:"foreign,omitempty"`
+	Generation string `json:"generation,omitempty"`
+	Mode       string `json:"mode"`
+	Release    string `json:"release"`
+	Scala      string `json:"scala"`
+	// HooksSHA256 is the digest of the diff without its header.
+	HooksSHA256 string `json:"hooksSha256"`
+}
+
+// String names a patch for people.
+func (p Patch) String() string {
+	if p.Foreign {
+		return fmt.Sprintf("somebody else's patch (mode %s, for %s)", p.Mode, p.Release)
+	}
+	return fmt.Sprintf("generation %s, mode %s, for %s with Scala %s, hooks %.12s", p.Generation, p.Mode, p.Release, p.Scala, p.HooksSHA256)
+}
+
+// parsePatch reads the key=value lines of META-INF/observer-patch.properties.
+func parsePatch(text string) *Patch {
+	v := map[string]string{}
+	for line := range strings.Lines(text) {
+		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(key, "#") {
+			v[key] = value
+		}
+	}
+	return &Patch{Foreign: v["patch"] == "foreign", Generation: v["generation"], Mode: v["mode"], Release: v["release"], Scala: v["scala"], HooksSHA256: v["hooks.sha256"]}
+}

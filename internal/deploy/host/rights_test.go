@@ -1,0 +1,61 @@
+package host_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/host"
+)
+
+// What the kernel says about the rights of a thread: user and group (real, effective, saved, for files), further groups
+// and capabilities.
+var rights = regexp.MustCompile(`(?m)^(Uid|Gid|Groups|CapInh|CapPrm|CapEff|CapAmb):.*`)
+
+// printRights acts as the owner of the home, and prints the rights that the threads of this process have then.
+func printRights() int {
+	h, err := host.Open(os.Getenv(childHome))
+	if err == nil {
+		err = h.ActAsOwner()
+	}
+	if err != nil {
+		fmt.Println(err)
+		return 1
+	}
+	found := map[string]bool{}
+	threads, _ := filepath.Glob("/proc/self/task/*/status")
+	for _, t := range threads {
+		text, err := os.ReadFile(t)
+		if err != nil {
+			fmt.Println(err)
+			return 1
+		}
+		for _, line := range rights.FindAllString(string(text), -1) {
+			found[line] = true
+		}
+	}
+	for _, line := range slices.Sorted(maps.Keys(found)) {
+		fmt.Println(line)
+	}
+	return 0
+}
+
+func TestNoThreadKeepsARightOfRoot(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("NOT TESTED: needs to run as root")
+	}
+	s := newSite(t)
+	require.NoError(t, os.Chown(s.home, nobody, nobody))
+	out, err := s.command("rights", 0, 0).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	none := "\t0000000000000000\n"
+	assert.Equal(t, "CapAmb:"+none+"CapEff:"+none+"CapInh:"+none+"CapPrm:"+none+
+		"Gid:\t65534\t65534\t65534\t65534\nGroups:\t \nUid:\t65534\t65534\t65534\t65534\n", string(out))
+}

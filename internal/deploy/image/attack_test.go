@@ -1,0 +1,127 @@
+package image_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/errkind"
+)
+
+// interrupted is an image that calls a function when its layers are read.
+type interrupted struct {
+	v1.Image
+	before func()
+}
+
+func (i interrupted) Layers() ([]v1.Layer, error) {
+	i.before()
+	return i.Image.Layers()
+}
+
+// A local user who can write to the bundle exchanges a jar after the check.
+func TestAJarThatIsExchangedAfterTheCheckIsNotPacked(t *testing.T) {
+	changed := bundleOf(t)
+	base := interrupted{based(t, both[0], released(t, "opt/kafka/libs")), func() {
+		require.NoError(t, os.WriteFile(filepath.Join(changed.Dir, hosttest.Core), []byte("evil"), 0o644))
+	}}
+	r, err := image.Build(t.Context(), image.Spec{Bundle: changed, Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir()})
+	require.NoError(t, err)
+	packed := seen(t, images(t, r.Index)[0])["opt/kafka/libs/"+hosttest.Core]
+	require.Equal(t, fmt.Sprintf("%x", sha256.Sum256(changed.Files[hosttest.Core])), packed.PAXRecords["sha256"])
+}
+
+// Somebody changes a layer of a base image on the disk.
+func TestABlobThatDoesNotMatchItsDigestIsRefused(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "layout")
+	p, err := layout.Write(dir, empty.Index)
+	require.NoError(t, err)
+	i := based(t, both[0], released(t, "opt/kafka/libs"))
+	require.NoError(t, p.AppendImage(i))
+	_, err = image.Open(t.Context(), dir, image.Registry{}, t.TempDir())
+	require.NoError(t, err)
+
+	layers, err := i.Layers()
+	require.NoError(t, err)
+	digest, err := layers[0].Digest()
+	require.NoError(t, err)
+	other, err := based(t, both[0], []file{{name: "evil", content: []byte("evil")}}).Layers()
+	require.NoError(t, err)
+	content, err := other[0].Compressed()
+	require.NoError(t, err)
+	text, err := io.ReadAll(content)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "blobs", "sha256", digest.Hex), text, 0o644))
+	packed := filepath.Join(t.TempDir(), "layout.tar")
+	out, err := exec.Command("tar", "-cf", packed, "-C", dir, ".").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, from := range []string{dir, packed} {
+		_, err = image.Open(t.Context(), from, image.Registry{}, t.TempDir())
+		require.ErrorContains(t, err, digest.Hex+" is damaged")
+		require.Equal(t, errkind.Integrity, errkind.Of(err))
+	}
+}
+
+// bomb is a layer with a huge file. It is never held in memory.
+type bomb struct {
+	v1.Layer
+	name string
+	size int64
+}
+
+func (b bomb) Uncompressed() (io.ReadCloser, error) {
+	var head bytes.Buffer
+	if err := tar.NewWriter(&head).WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: b.name, Size: b.size}); err != nil {
+		return nil, err
+	}
+	return io.NopCloser(io.MultiReader(&head, io.LimitReader(zeros{}, b.size+1024))), nil
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
+
+type bombed struct {
+	v1.Image
+	layer v1.Layer
+}
+
+func (b bombed) Layers() ([]v1.Layer, error) {
+	layers, err := b.Image.Layers()
+	return append(layers, b.layer), err
+}
+
+// A base of a few megabytes fills the disk.
+func TestABaseThatUnpacksToGigabytesIsRefused(t *testing.T) {
+	layer := bomb{static.NewLayer(nil, types.OCILayer), "opt/kafka/libs/zeros.jar", 2<<30 + 512}
+	base := bombed{based(t, both[0], released(t, "opt/kafka/libs")), layer}
+	_, err := image.Build(t.Context(), image.Spec{Bundle: bundleOf(t), Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir()})
+	require.ErrorContains(t, err, "more than 2 GB of files")
+	require.Equal(t, errkind.Refused, errkind.Of(err))
+
+	dir := t.TempDir()
+	huge := filepath.Join(dir, "huge")
+	require.NoError(t, os.WriteFile(huge, nil, 0o644))
+	require.NoError(t, os.Truncate(huge, 6<<30))
+	packed := filepath.Join(dir, "sparse.tar")
+	out, err := exec.Command("tar", "--format=posix", "-Scf", packed, "-C", dir, "huge").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	_, err = image.Open(t.Context(), packed, image.Registry{}, t.TempDir())
+	require.ErrorContains(t, err, "more than its own size")
+	require.Equal(t, errkind.Refused, errkind.Of(err))
+}

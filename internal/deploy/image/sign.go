@@ -1,0 +1,105 @@
+package image
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"strings"
+
+	"observer-patch/internal/errkind"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/ssh"
+)
+
+// cosign's signature format, which admission policies read (sigstore/cosign, specs/SIGNATURE_SPEC.md).
+const (
+	payloadType  = "application/vnd.dev.cosign.simplesigning.v1+json"
+	signatureKey = "dev.cosignproject.cosign/signature"
+)
+
+// ReadKey reads the private key that signs images, in the format of ssh-keygen or openssl. Only ECDSA keys on P-256 are
+// accepted, because every admission policy knows them.
+func ReadKey(file string) (*ecdsa.PrivateKey, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, errkind.Invalid.Errorf("signing key: %w", err)
+	}
+	any, err := ssh.ParseRawPrivateKey(text)
+	if key, ok := any.(*ecdsa.PrivateKey); ok && key.Curve == elliptic.P256() {
+		return key, nil
+	}
+	if err == nil {
+		err = errors.New("it is another kind of key")
+	}
+	return nil, errkind.Invalid.Errorf("signing key %s: expected an ECDSA key on P-256 without a passphrase, such as 'ssh-keygen -t ecdsa' makes: %w", file, err)
+}
+
+// payload is what is signed (containers/image, docs/containers-signature.5.md).
+type payload struct {
+	Critical struct {
+		Identity struct {
+			Reference string `json:"docker-reference"`
+		} `json:"identity"`
+		Image struct {
+			Digest string `json:"docker-manifest-digest"`
+		} `json:"image"`
+		Type string `json:"type"`
+	} `json:"critical"`
+	Optional map[string]string `json:"optional"`
+}
+
+// sign adds a signature of a digest to those that the registry has for it.
+func sign(ctx context.Context, key *ecdsa.PrivateKey, to name.Reference, digest v1.Hash, options []remote.Option) error {
+	var p payload
+	p.Critical.Identity.Reference = to.Name()
+	p.Critical.Image.Digest = digest.String()
+	p.Critical.Type = "cosign container image signature"
+	text, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	tag := to.Context().Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
+	signatures, err := remote.Image(tag, options...)
+	if missing := (&transport.Error{}); errors.As(err, &missing) && missing.StatusCode == http.StatusNotFound {
+		signatures, err = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON), nil
+	}
+	if err != nil {
+		return err
+	}
+	m, err := signatures.Manifest()
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256(text)
+	for _, l := range m.Layers {
+		old, err := base64.StdEncoding.DecodeString(l.Annotations[signatureKey])
+		if err == nil && ecdsa.VerifyASN1(&key.PublicKey, sum[:], old) {
+			return nil
+		}
+	}
+	signature, err := ecdsa.SignASN1(rand.Reader, key, sum[:])
+	if err != nil {
+		return err
+	}
+	signatures, err = mutate.Append(signatures, mutate.Addendum{Layer: static.NewLayer(text, payloadType),
+		Annotations: map[string]string{signatureKey: base64.StdEncoding.EncodeToString(signature)}})
+	if err != nil {
+		return err
+	}
+	return remote.Write(tag, signatures, options...)
+}

@@ -1,0 +1,146 @@
+package jar
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"syscall"
+
+	"github.com/klauspost/compress/flate"
+)
+
+// Jar is an open jar.
+type Jar struct {
+	path    string
+	in      io.ReaderAt
+	file    *os.File // nil for a jar that New opened
+	records []record
+	index   map[string]int
+}
+
+// FormatError is the error of a file that is not a jar, is damaged, or could be understood in two ways.
+type FormatError struct {
+	Path string
+	Err  error
+}
+
+// Error names the file and what is wrong with it.
+func (e *FormatError) Error() string { return fmt.Sprintf("%s is not a valid jar: %v", e.Path, e.Err) }
+
+// Unwrap returns what is wrong with the file.
+func (e *FormatError) Unwrap() error { return e.Err }
+
+// Open opens a jar and checks its structure. A file that does not hold exactly one meaning is an *Invalid error.
+func Open(path string) (*Jar, error) {
+	// Without O_NONBLOCK a named pipe would wait for a writer.
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	var j *Jar
+	info, err := file.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = &FormatError{Path: path, Err: errors.New("not a regular file")}
+	}
+	if err == nil {
+		j, err = New(path, file, info.Size())
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	j.file = file
+	return j, nil
+}
+
+// New opens the jar in the first size bytes of r, with the checks of Open. The path is for messages. The caller keeps r
+// open while the jar is used, and closes it.
+func New(path string, r io.ReaderAt, size int64) (*Jar, error) {
+	records, err := readArchive(r, size)
+	if err != nil {
+		return nil, &FormatError{Path: path, Err: err}
+	}
+	j := &Jar{path: path, in: r, records: records, index: make(map[string]int, len(records))}
+	for i := range records {
+		j.index[records[i].name] = i
+	}
+	return j, nil
+}
+
+// Close closes the file that Open opened.
+func (j *Jar) Close() error {
+	if j.file == nil {
+		return nil
+	}
+	return j.file.Close()
+}
+
+// Names returns all entries, directories included, in the order of the jar.
+func (j *Jar) Names() []string {
+	names := make([]string, len(j.records))
+	for i := range j.records {
+		names[i] = j.records[i].name
+	}
+	return names
+}
+
+// Has reports whether the jar has an entry of that name.
+func (j *Jar) Has(name string) bool {
+	_, ok := j.index[name]
+	return ok
+}
+
+// Read unpacks one entry. A missing entry is os.ErrNotExist.
+func (j *Jar) Read(name string) ([]byte, error) {
+	i, ok := j.index[name]
+	if !ok {
+		return nil, fmt.Errorf("entry %q of %s: %w", name, j.path, os.ErrNotExist)
+	}
+	r := &j.records[i]
+	content := bytes.NewBuffer(make([]byte, 0, r.unpacked()))
+	err := j.unpack(r, content)
+	return content.Bytes(), err
+}
+
+// unpack writes the content of an entry to out and checks its size and CRC-32.
+func (j *Jar) unpack(r *record, out io.Writer) error {
+	// The deflater takes no byte too many from a bufio.Reader, so that what is left shows.
+	packed := bufio.NewReader(io.NewSectionReader(j.in, r.data, r.packed()))
+	var in io.Reader = packed
+	if r.method() == methodDeflate {
+		in = flate.NewReader(packed)
+	}
+	sum := crc32.NewIEEE()
+	n, err := io.Copy(io.MultiWriter(out, sum), io.LimitReader(in, r.unpacked()+1))
+	if err == nil {
+		_, left := packed.ReadByte()
+		switch {
+		case n != r.unpacked() || !errors.Is(left, io.EOF):
+			err = fmt.Errorf("its content has another size than the %d bytes of the directory", r.unpacked())
+		case sum.Sum32() != r.crc():
+			err = fmt.Errorf("its CRC-32 is %08x; expected %08x", sum.Sum32(), r.crc())
+		}
+	}
+	if err != nil {
+		return &FormatError{Path: j.path, Err: fmt.Errorf("entry %q: %w", r.name, err)}
+	}
+	return nil
+}
+
+// Digests unpacks every entry and returns the lower-case hexadecimal SHA-256 of its content, by name.
+func (j *Jar) Digests() (map[string]string, error) {
+	sums := make(map[string]string, len(j.records))
+	for i := range j.records {
+		sum := sha256.New()
+		if err := j.unpack(&j.records[i], sum); err != nil {
+			return nil, err
+		}
+		sums[j.records[i].name] = hex.EncodeToString(sum.Sum(nil))
+	}
+	return sums, nil
+}

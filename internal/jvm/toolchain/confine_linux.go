@@ -1,0 +1,184 @@
+package toolchain
+
+import (
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// When this process is root, each confined command runs as a user of its own: one that has no name and that nobody
+// else is, so that no other process can write its results. systemd takes users for services from the same range.
+const firstUser, lastUser = 61184, 65519
+
+// confine takes the rights away from the calling thread that a confined command does not need, so that the command
+// inherits what is left. It returns the user to run it as, nil for the same, and names what could not be taken away.
+//
+// Landlock and seccomp need no privileges and no namespaces, so they also work in containers.
+func confine(c Command) (user *syscall.Credential, missing []string, err error) {
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return nil, nil, fmt.Errorf("prctl: %w", err)
+	}
+	if os.Geteuid() == 0 {
+		id := firstUser + rand.IntN(lastUser-firstUser+1)
+		if mayChangeUser() && c.runsAsAnyUser() && chownTree(c.Writable, id) == nil {
+			user = &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}
+		} else {
+			missing = append(missing, PrivilegeRoot)
+		}
+	}
+	complete, err := denyWrites(c.Writable)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !complete {
+		missing = append(missing, PrivilegeWrite)
+	}
+	isolated := c.Network != Loopback || isolateNetwork() == nil
+	if denySockets(c.Network) != nil || !isolated {
+		missing = append(missing, PrivilegeNetwork)
+	}
+	return user, missing, nil
+}
+
+// mayChangeUser reports whether this process can start another one as any user.
+func mayChangeUser() bool {
+	return capable(1<<unix.CAP_CHOWN | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETUID)
+}
+
+// capable reports whether this process has capabilities; need has a bit for each.
+func capable(need uint32) bool {
+	h := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var have [2]unix.CapUserData
+	return unix.Capget(&h, &have[0]) == nil && have[0].Effective&need == need
+}
+
+// denyWrites limits changes of files to those below a directory, and /dev/null. It reports whether the kernel can
+// prevent all of them; truncating needs Linux 6.2.
+func denyWrites(below string) (complete bool, err error) {
+	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
+	if errno != 0 {
+		return false, nil
+	}
+	rights := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE | unix.LANDLOCK_ACCESS_FS_REMOVE_DIR | unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
+		unix.LANDLOCK_ACCESS_FS_MAKE_CHAR | unix.LANDLOCK_ACCESS_FS_MAKE_DIR | unix.LANDLOCK_ACCESS_FS_MAKE_REG | unix.LANDLOCK_ACCESS_FS_MAKE_SOCK |
+		unix.LANDLOCK_ACCESS_FS_MAKE_FIFO | unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_SYM)
+	file := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE)
+	if abi >= 2 {
+		rights |= unix.LANDLOCK_ACCESS_FS_REFER // renames between directories
+	}
+	if abi >= 3 {
+		rights |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+		file |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+	}
+	attr := unix.LandlockRulesetAttr{Handled_access_fs: rights}
+	rules, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr.Handled_access_fs), 0)
+	if errno != 0 {
+		return false, fmt.Errorf("create a Landlock ruleset: %w", errno)
+	}
+	defer unix.Close(int(rules))
+	for path, allowed := range map[string]uint64{below: rights, os.DevNull: file} {
+		fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return false, fmt.Errorf("open %s: %w", path, err)
+		}
+		beneath := unix.LandlockPathBeneathAttr{Allowed_access: allowed, Parent_fd: int32(fd)}
+		_, _, errno = unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, rules, unix.LANDLOCK_RULE_PATH_BENEATH, uintptr(unsafe.Pointer(&beneath)), 0, 0, 0)
+		unix.Close(fd)
+		if errno != 0 {
+			return false, fmt.Errorf("add %s to a Landlock ruleset: %w", path, errno)
+		}
+	}
+	if _, _, errno := unix.Syscall(unix.SYS_LANDLOCK_RESTRICT_SELF, rules, 0, 0); errno != 0 {
+		return false, fmt.Errorf("apply a Landlock ruleset: %w", errno)
+	}
+	return abi >= 3, nil
+}
+
+// denySockets makes the creation of sockets fail, except for IP and netlink sockets where network allows them.
+func denySockets(network Network) error {
+	arch, ok := map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}[runtime.GOARCH]
+	if !ok {
+		return unix.ENOTSUP
+	}
+	const (
+		load, equal, least, answer = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, unix.BPF_RET | unix.BPF_K
+		otherABI                   = 0x40000000 // marks amd64's x32 system calls, which have other numbers
+	)
+	const deny = unix.SECCOMP_RET_ERRNO | uint32(unix.EACCES)
+	ipSockets := uint32(unix.SECCOMP_RET_ALLOW)
+	if network == NoNetwork {
+		ipSockets = deny
+	}
+	// Offsets in seccomp_data (linux/seccomp.h): 0 is the system call, 4 the architecture, 16 the first argument.
+	filter := []unix.SockFilter{
+		{Code: load, K: 4},
+		{Code: equal, K: arch, Jf: 9}, // 32-bit programs
+		{Code: load, K: 0},
+		{Code: least, K: otherABI, Jt: 7},
+		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 6}, // opens sockets, too
+		{Code: equal, K: unix.SYS_SOCKET, Jt: 1},
+		{Code: answer, K: unix.SECCOMP_RET_ALLOW},
+		{Code: load, K: 16},
+		{Code: equal, K: unix.AF_INET, Jt: 3},
+		{Code: equal, K: unix.AF_INET6, Jt: 2},
+		{Code: equal, K: unix.AF_NETLINK, Jt: 1}, // getaddrinfo lists the interfaces
+		{Code: answer, K: deny},
+		{Code: answer, K: ipSockets},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	return unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0, 0)
+}
+
+// isolateNetwork moves the calling thread into a new network namespace that has only a loopback interface.
+func isolateNetwork() error {
+	if !capable(1<<unix.CAP_SYS_ADMIN | 1<<unix.CAP_NET_ADMIN) {
+		return unix.EPERM
+	}
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		return err
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	loopback, err := unix.NewIfreq("lo")
+	if err != nil {
+		return err
+	}
+	loopback.SetUint16(unix.IFF_UP)
+	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, loopback)
+}
+
+// runsAsAnyUser reports whether a user who owns only c.Writable can reach all that the command needs.
+func (c Command) runsAsAnyUser() bool {
+	for _, path := range append([]string{c.Path, c.Dir, filepath.Dir(c.Writable)}, c.Reads...) {
+		if !strings.HasPrefix(path+"/", c.Writable+"/") && !othersReach(path) {
+			return false
+		}
+	}
+	return true
+}
+
+// chownTree gives a directory and its contents to a user, without following symbolic links.
+func chownTree(dir string, id int) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return root.Lchown(name, id, id)
+	})
+}

@@ -1,0 +1,96 @@
+package toolchain
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// attempt tries everything that a confined command must not do, and what it may.
+const attempt = `
+id -u
+(echo x >"$1/out/allowed") 2>/dev/null && echo wrote below its directory
+(echo x >/dev/null) 2>/dev/null && echo wrote to /dev/null
+(echo x >"$1/other/new") 2>/dev/null && echo created another file
+(: >"$1/other/old") 2>/dev/null && echo truncated another file
+rm "$1/other/old" 2>/dev/null && echo removed another file
+perl -MSocket -e 'socket(S, PF_INET, SOCK_STREAM, 0) or exit 1' && echo opened a network socket
+perl -MSocket -e 'socket(S, PF_UNIX, SOCK_STREAM, 0) or exit 1' && echo opened a local socket
+true`
+
+// confinedDirectory has a directory that the command may write to, and one that everybody else may write to as well.
+func confinedDirectory(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
+	for _, name := range []string{"out", "other"} {
+		require.NoError(t, os.Mkdir(filepath.Join(dir, name), 0o755))
+		require.NoError(t, os.Chmod(filepath.Join(dir, name), 0o777))
+	}
+	old := filepath.Join(dir, "other", "old")
+	require.NoError(t, os.WriteFile(old, []byte("text"), 0o644))
+	require.NoError(t, os.Chmod(old, 0o666))
+	return dir
+}
+
+func try(t *testing.T, dir, writable string) (string, Result) {
+	t.Helper()
+	r, err := Run(t.Context(), Command{Path: "/bin/sh", Args: []string{"-c", attempt, "sh", dir}, Dir: "/", Writable: writable})
+	require.NoError(t, err)
+	return strings.ReplaceAll(strings.TrimSpace(string(r.Stdout)), "\n", "; "), r
+}
+
+func TestAConfinedCommandHasNoRightsThatACompilerDoesNotNeed(t *testing.T) {
+	dir := confinedDirectory(t)
+	free, _ := try(t, dir, "")
+	require.Contains(t, free, "created another file; truncated another file; removed another file; opened a network socket; opened a local socket", "without confinement")
+
+	dir = confinedDirectory(t)
+	said, r := try(t, dir, filepath.Join(dir, "out"))
+	assert.Empty(t, r.Unconfined)
+	user, did, _ := strings.Cut(said, "; ")
+	if os.Geteuid() == 0 {
+		assert.Regexp(t, `^6[1-5]\d{3}$`, user, "a user of its own: nobody else can write what it writes")
+	} else {
+		assert.True(t, strings.HasPrefix(free, user+";"), "the same user")
+	}
+	assert.Equal(t, "wrote below its directory; wrote to /dev/null", did)
+	assert.NoError(t, os.WriteFile(filepath.Join(dir, "other", "ours"), nil, 0o644), "this process keeps its rights")
+}
+
+// The same for an ordinary user: this test runs itself as one.
+func TestAnOrdinaryUserCanConfineACommand(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("this user is an ordinary one, so TestAConfinedCommand shows it")
+	}
+	program := filepath.Join(confinedDirectory(t), "test")
+	self, err := os.Executable()
+	require.NoError(t, err)
+	text, err := os.ReadFile(self)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(program, text, 0o755))
+	cmd := exec.CommandContext(t.Context(), program, "-test.run", "TestAConfinedCommand", "-test.v")
+	cmd.Dir = "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 1234, Gid: 1234}}
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	assert.Contains(t, string(out), "--- PASS: TestAConfinedCommand")
+}
+
+// A directory that only root can enter would stop another user: root's rights stay then, and the result says so.
+func TestWhatCannotBeTakenAwayIsNamed(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can make a directory that another user cannot enter")
+	}
+	dir := confinedDirectory(t)
+	require.NoError(t, os.Chmod(dir, 0o700))
+	said, r := try(t, dir, filepath.Join(dir, "out"))
+	assert.Equal(t, []string{PrivilegeRoot}, r.Unconfined)
+	assert.Equal(t, "0; wrote below its directory; wrote to /dev/null", said)
+}

@@ -1,0 +1,74 @@
+package toolchain
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// daemon is a shell that starts another in a session of its own, with no pipe of its parent's
+// unless it is told to keep them, and then does as told.
+func daemon(t *testing.T, keep, then string) (Command, string) {
+	t.Helper()
+	pids := filepath.Join(t.TempDir(), "pids")
+	c := sh(`setsid sh -c 'trap "" TERM; echo $$ $PPID > "$1.new"; mv "$1.new" "$1"; while :; do sleep 1; done' sh "$1" `+keep+` &
+while [ ! -f "$1" ]; do sleep 0.01; done; `+then, pids)
+	c.Descendants = true
+	return c, pids
+}
+
+const apart = "</dev/null >/dev/null 2>&1"
+
+func TestADaemonInASessionOfItsOwnIsEndedToo(t *testing.T) {
+	for name, c := range map[string]struct {
+		keep, then string
+		cancel     bool
+	}{
+		"cancelled":                       {apart, "while :; do sleep 1; done", true},
+		"ended by itself":                 {apart, "exit 0", false},
+		"ended with the outputs in use":   {"", "exit 0", false},
+		"failed":                          {apart, "exit 3", false},
+		"cancelled, with outputs in use ": {"", "while :; do sleep 1; done", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			command, pids := daemon(t, c.keep, c.then)
+			ctx, cancel := context.WithCancel(context.Background())
+			defer cancel()
+			ended := make(chan error, 1)
+			go func() { _, err := Run(ctx, command); ended <- err }()
+			require.Eventually(t, func() bool { _, err := os.Stat(pids); return err == nil }, time.Minute, 5*time.Millisecond)
+			if c.cancel {
+				cancel()
+			}
+			err := <-ended
+			switch {
+			case c.cancel:
+				require.ErrorIs(t, err, context.Canceled)
+			case c.then == "exit 3":
+				var f *ExitError
+				require.ErrorAs(t, err, &f)
+			default:
+				require.NoError(t, err)
+			}
+			requireGone(t, pids)
+		})
+	}
+}
+
+// Without the mark the daemon would live on: the group does not reach it.
+func TestTheGroupAloneDoesNotReachADaemon(t *testing.T) {
+	command, pids := daemon(t, apart, "exit 0")
+	command.Descendants = false
+	children := newDescendants()
+	command.Env = append(os.Environ(), children.variable())
+	_, err := Run(context.Background(), command)
+	require.NoError(t, err)
+	assert.NotEmpty(t, children.list())
+	require.NoError(t, children.end())
+	requireGone(t, pids)
+}

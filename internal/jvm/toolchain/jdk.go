@@ -1,0 +1,263 @@
+// Package toolchain finds the compilers and runs every process the tool starts: in a
+// process group of its own, with a time limit, bounded output and a fixed environment.
+package toolchain
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"observer-patch/internal/errkind"
+
+	"github.com/Masterminds/semver/v3"
+)
+
+// JDK is an installed Java development kit.
+type JDK struct {
+	// Home is the directory with bin/javac and the release file.
+	Home string
+	// Version is JAVA_VERSION of the release file, e.g. 17.0.15.
+	Version string
+	// Major is its first number, e.g. 17 (8 for 1.8).
+	Major int
+	// Vendor is IMPLEMENTOR of the release file, may be empty.
+	Vendor string
+	// Supported is false for a JDK that only Want.AnyVersion admitted.
+	Supported bool
+}
+
+// Tool returns the path of a program of the JDK, e.g. javac.
+func (j JDK) Tool(name string) string { return filepath.Join(j.Home, "bin", name) }
+
+// String returns version, vendor and place for people.
+func (j JDK) String() string {
+	return strings.TrimSpace(fmt.Sprintf("JDK %s %s", j.Version, j.Vendor)) + " in " + j.Home
+}
+
+// supportedJDKs lists the JDKs that build Kafka, oldest first, each with the Scala compilers that work on it.
+var supportedJDKs = []struct {
+	major  int
+	scalac string
+}{
+	{17, "*"},
+	{21, "~2.12.18 || >=2.13.11"},
+	{25, "~2.12.21 || >=2.13.17"},
+}
+
+// JDKRequirement describes which JDK FindJDK looks for. The zero value accepts JDK 17, 21 and 25.
+type JDKRequirement struct {
+	// Oldest is the lowest acceptable major version (release.LockedRelease.Javac).
+	Oldest int
+	// Scalac is the version of the Scala compiler that must work on the JDK, e.g. 2.13.16; empty if none runs.
+	Scalac string
+	// Recorded is the JDK version in the provenance of a bundle being verified, e.g. 21.0.4. If set, only that major
+	// version is accepted, even with AnyVersion: another javac generates other bytes from the same sources.
+	Recorded string
+	// Home is the directory given by --jdk; if set, it is the only candidate.
+	Home string
+	// AnyVersion (--any-jdk) accepts an unsupported JDK if no candidate is supported.
+	AnyVersion bool
+}
+
+// Majors returns the supported major versions that satisfy Oldest and Scalac, in ascending order.
+func (w JDKRequirement) Majors() ([]int, error) {
+	var majors []int
+	for _, s := range supportedJDKs {
+		works := true
+		if w.Scalac != "" {
+			scalac, verr := semver.NewVersion(w.Scalac)
+			compatible, cerr := semver.NewConstraint(s.scalac)
+			if err := cmp.Or(verr, cerr); err != nil {
+				return nil, fmt.Errorf("scalac version %q: %w", w.Scalac, err)
+			}
+			works = compatible.Check(scalac)
+		}
+		if works && s.major >= w.Oldest {
+			majors = append(majors, s.major)
+		}
+	}
+	if len(majors) == 0 {
+		return nil, fmt.Errorf("no supported JDK from %d on runs scalac %s; check versions.lock", w.Oldest, w.Scalac)
+	}
+	return majors, nil
+}
+
+// FindJDK returns the JDK in want.Home, or else the first usable one of JAVA_HOME, PATH and the usual directories.
+// The error names the JDKs found and those required; it has the code errkind.Invalid if want.Home is unusable.
+func FindJDK(want JDKRequirement) (JDK, error) {
+	return findJDK(want, []string{
+		"/usr/lib/jvm/*", "/usr/java/*", "/opt/java/*", "/opt/jdk*",
+		"/Library/Java/JavaVirtualMachines/*/Contents/Home",
+		filepath.Join(os.Getenv("HOME"), ".sdkman/candidates/java/*"),
+		filepath.Join(os.Getenv("HOME"), ".jdks/*"),
+	})
+}
+
+func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
+	majors, err := want.Majors()
+	if err != nil {
+		return JDK{}, err
+	}
+	required := majors
+	if want.Recorded != "" {
+		major, err := majorOf(want.Recorded)
+		if err != nil {
+			return JDK{}, errkind.Integrity.Errorf("the bundle's provenance: JDK %w", err)
+		}
+		if !slices.Contains(majors, major) && !want.AnyVersion {
+			return JDK{}, fmt.Errorf("the bundle was built with JDK %d, but this release supports JDK %s; "+
+				"pass --any-jdk to verify it with JDK %[1]d", major, alternatives(majors))
+		}
+		required = []int{major}
+	}
+	jdks, found, err := installed(want.Home, patterns)
+	if err != nil {
+		return JDK{}, err
+	}
+	for _, jdk := range jdks {
+		if slices.Contains(required, jdk.Major) {
+			jdk.Supported = slices.Contains(majors, jdk.Major)
+			return jdk, nil
+		}
+	}
+	if want.AnyVersion && want.Recorded == "" && len(jdks) > 0 {
+		return jdks[0], nil
+	}
+	return JDK{}, want.unmet(required, found, len(jdks) > 0)
+}
+
+// unmet explains that none of the JDKs found has a required major version.
+func (w JDKRequirement) unmet(required []int, found string, others bool) error {
+	need := "JDK " + alternatives(required) + " is required"
+	next := fmt.Sprintf("install it (Debian: apt-get install openjdk-%s-jdk-headless; "+
+		"conda-forge: openjdk=%[1]s) or select it with --jdk DIR", packageVersion(required))
+	switch {
+	case w.Recorded != "":
+		need += " to verify this bundle, which was built with it"
+	case w.Scalac != "":
+		need += " for this release (scalac " + w.Scalac + ")"
+	}
+	if others && w.Recorded == "" {
+		next += "; --any-jdk tries an unsupported JDK"
+	}
+	if w.Home != "" {
+		return errkind.Invalid.Errorf("%s, but --jdk is %s; %s", need, found, next)
+	}
+	return fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories have %s; %s", need, found, next)
+}
+
+// packageVersion returns the version to put in a package name. Which of several exists depends on the distribution.
+func packageVersion(majors []int) string {
+	if len(majors) == 1 {
+		return strconv.Itoa(majors[0])
+	}
+	return "VERSION"
+}
+
+// alternatives formats one or more numbers as "17, 21 or 25".
+func alternatives(numbers []int) string {
+	text := strconv.Itoa(numbers[0])
+	for i, n := range numbers[1:] {
+		separator := ", "
+		if i == len(numbers)-2 {
+			separator = " or "
+		}
+		text += separator + strconv.Itoa(n)
+	}
+	return text
+}
+
+// installed returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones included.
+func installed(home string, patterns []string) (jdks []JDK, found string, err error) {
+	if home != "" {
+		if home, err = filepath.Abs(home); err != nil {
+			return nil, "", err
+		}
+		jdk, err := readJDK(home)
+		if err != nil {
+			return nil, "", errkind.Invalid.Errorf("--jdk: %w", err)
+		}
+		return []JDK{jdk}, jdk.String(), nil
+	}
+	var seen []string
+	for _, home := range candidates(patterns) {
+		jdk, err := readJDK(home)
+		if err != nil {
+			seen = append(seen, err.Error())
+			continue
+		}
+		jdks, seen = append(jdks, jdk), append(seen, jdk.String())
+	}
+	return jdks, cmp.Or(strings.Join(seen, ", "), "no JDK"), nil
+}
+
+// candidates returns existing directories in the order they are tried, each once.
+func candidates(patterns []string) []string {
+	var out []string
+	add := func(home string) {
+		real, err := filepath.EvalSymlinks(home)
+		if err == nil && !slices.Contains(out, real) {
+			out = append(out, real)
+		}
+	}
+	if home := os.Getenv("JAVA_HOME"); home != "" {
+		add(home)
+	}
+	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
+		if javac, err := filepath.EvalSymlinks(filepath.Join(dir, "javac")); err == nil {
+			add(filepath.Dir(filepath.Dir(javac)))
+		}
+	}
+	for _, p := range patterns {
+		// The patterns are fixed and well formed; no match is not an error.
+		homes, _ := filepath.Glob(p)
+		for _, home := range homes {
+			if _, err := os.Stat(filepath.Join(home, "bin", "javac")); err == nil {
+				add(home)
+			}
+		}
+	}
+	return out
+}
+
+// readJDK reads the release file that every JDK since 7 has (JEP 223 for the version).
+func readJDK(home string) (JDK, error) {
+	if _, err := os.Stat(filepath.Join(home, "bin", "javac")); err != nil {
+		return JDK{}, fmt.Errorf("%s is not a JDK: expected bin/javac: %w", home, err)
+	}
+	text, err := os.ReadFile(filepath.Join(home, "release"))
+	if err != nil {
+		return JDK{}, fmt.Errorf("%s is not a JDK: expected its release file: %w", home, err)
+	}
+	jdk := JDK{Home: home, Version: property(string(text), "JAVA_VERSION"), Vendor: property(string(text), "IMPLEMENTOR")}
+	if jdk.Major, err = majorOf(jdk.Version); err != nil {
+		return JDK{}, fmt.Errorf("%s: JAVA_VERSION %w", filepath.Join(home, "release"), err)
+	}
+	return jdk, nil
+}
+
+// majorOf returns 17 for 17.0.15, and 8 for 1.8.0_412.
+func majorOf(version string) (int, error) {
+	number := strings.TrimPrefix(version, "1.")
+	if i := strings.IndexFunc(number, func(r rune) bool { return r < '0' || r > '9' }); i >= 0 {
+		number = number[:i]
+	}
+	major, err := strconv.Atoi(number)
+	if err != nil {
+		return 0, fmt.Errorf("%q: expected a version such as 17.0.15", version)
+	}
+	return major, nil
+}
+
+func property(text, name string) string {
+	for line := range strings.Lines(text) {
+		if value, ok := strings.CutPrefix(strings.TrimSpace(line), name+"="); ok {
+			return strings.Trim(value, `"`)
+		}
+	}
+	return ""
+}

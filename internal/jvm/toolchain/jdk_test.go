@@ -1,0 +1,156 @@
+package toolchain
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"observer-patch/internal/errkind"
+
+	"github.com/stretchr/testify/require"
+)
+
+// fakeJDK makes a directory that looks like a JDK of that version.
+func fakeJDK(t *testing.T, dir, version string) string {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "bin"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "bin", "javac"), []byte("#!/bin/sh\n"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "release"), []byte("IMPLEMENTOR=\"Maker\"\nJAVA_VERSION=\""+version+"\"\nSOURCE=\"x\"\n"), 0o644))
+	real, err := filepath.EvalSymlinks(dir)
+	require.NoError(t, err)
+	return real
+}
+
+// only sets the variables by which a JDK is found, and empties the others.
+func only(t *testing.T, env map[string]string) {
+	t.Helper()
+	for _, name := range []string{"JAVA_HOME", "PATH"} {
+		t.Setenv(name, env[name])
+	}
+}
+
+func TestFindJDKTakesTheFirstUsableOne(t *testing.T) {
+	root := t.TempDir()
+	j25 := fakeJDK(t, filepath.Join(root, "home25"), "25.0.3")
+	j17 := fakeJDK(t, filepath.Join(root, "home17"), "17.0.15")
+	jvm17 := fakeJDK(t, filepath.Join(root, "jvm", "java-17"), "17.0.2")
+	path17 := fakeJDK(t, filepath.Join(root, "path17"), "17.0.9")
+	fakeJDK(t, filepath.Join(root, "jvm", "java-8"), "1.8.0_412")
+	links := filepath.Join(root, "links")
+	require.NoError(t, os.Mkdir(links, 0o755))
+	require.NoError(t, os.Symlink(filepath.Join(path17, "bin", "javac"), filepath.Join(links, "javac")))
+	require.NoError(t, os.Symlink(jvm17, filepath.Join(root, "jvm", "default")))
+	patterns := []string{filepath.Join(root, "jvm", "*"), filepath.Join(root, "nothing", "*")}
+
+	for name, c := range map[string]struct {
+		env    map[string]string
+		scalac string
+		want   string
+	}{
+		"JAVA_HOME first":                {map[string]string{"JAVA_HOME": j17, "PATH": links}, "2.13.11", j17},
+		"JAVA_HOME of another version":   {map[string]string{"JAVA_HOME": j25, "PATH": links}, "2.13.11", path17},
+		"javac on PATH is a link":        {map[string]string{"PATH": links}, "2.13.11", path17},
+		"known directories":              {map[string]string{"PATH": root}, "2.13.11", jvm17},
+		"JAVA_HOME that is not there":    {map[string]string{"JAVA_HOME": root + "/none"}, "2.13.11", jvm17},
+		"a recent scalac runs on JDK 25": {map[string]string{"JAVA_HOME": j25}, "2.13.18", j25},
+	} {
+		t.Run(name, func(t *testing.T) {
+			only(t, c.env)
+			jdk, err := findJDK(JDKRequirement{Scalac: c.scalac}, patterns)
+			require.NoError(t, err)
+			want, err := filepath.EvalSymlinks(c.want)
+			require.NoError(t, err)
+			require.Equal(t, want, jdk.Home)
+			require.True(t, jdk.Supported)
+			require.Equal(t, "Maker", jdk.Vendor)
+			require.Equal(t, filepath.Join(want, "bin", "javac"), jdk.Tool("javac"))
+		})
+	}
+}
+
+func TestFindJDKSaysWhatItLookedAt(t *testing.T) {
+	only(t, nil)
+	root := t.TempDir()
+	fakeJDK(t, filepath.Join(root, "jvm", "java-25"), "25.0.3")
+	fakeJDK(t, filepath.Join(root, "jvm", "odd"), "early")
+	_, err := findJDK(JDKRequirement{Scalac: "2.13.11"}, []string{filepath.Join(root, "jvm", "*")})
+	require.ErrorContains(t, err, "JDK 17 or 21 is required for this release (scalac 2.13.11)")
+	require.ErrorContains(t, err, "JDK 25.0.3 Maker in ")
+	require.ErrorContains(t, err, `JAVA_VERSION "early"`)
+	require.ErrorContains(t, err, "--jdk DIR")
+	_, err = findJDK(JDKRequirement{Scalac: "2.13.11"}, nil)
+	require.ErrorContains(t, err, "have no JDK")
+}
+
+func TestFindJDKTakesAGivenHomeOfAnotherVersionOnlyWhenTold(t *testing.T) {
+	root := t.TempDir()
+	j25 := fakeJDK(t, filepath.Join(root, "j25"), "25.0.3")
+	fakeJDK(t, filepath.Join(root, "jvm", "java-17"), "17.0.15")
+	patterns := []string{filepath.Join(root, "jvm", "*")}
+
+	_, err := findJDK(JDKRequirement{Scalac: "2.13.11", Home: j25}, patterns)
+	require.ErrorContains(t, err, "but --jdk is JDK 25.0.3")
+	require.Equal(t, errkind.Invalid, errkind.Of(err))
+
+	jdk, err := findJDK(JDKRequirement{Scalac: "2.13.11", Home: j25, AnyVersion: true}, patterns)
+	require.NoError(t, err)
+	require.Equal(t, 25, jdk.Major)
+	require.False(t, jdk.Supported)
+
+	_, err = findJDK(JDKRequirement{Scalac: "2.13.11", Home: root}, patterns)
+	require.ErrorContains(t, err, "is not a JDK: expected bin/javac")
+	require.Equal(t, errkind.Invalid, errkind.Of(err))
+}
+
+func TestFindJDKFindsTheOneThatBuildsKafkaHere(t *testing.T) {
+	jdk, err := FindJDK(JDKRequirement{Scalac: "2.13.11"})
+	require.NoError(t, err)
+	require.True(t, jdk.Supported)
+	require.FileExists(t, jdk.Tool("javac"))
+}
+
+func TestAnyVersionNeedsNoHomeAndPrefersASupportedJDK(t *testing.T) {
+	root := t.TempDir()
+	only(t, map[string]string{"JAVA_HOME": fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")})
+	_, err := findJDK(JDKRequirement{}, nil)
+	require.ErrorContains(t, err, "JDK 17, 21 or 25 is required")
+	require.ErrorContains(t, err, "--any-jdk")
+
+	jdk, err := findJDK(JDKRequirement{AnyVersion: true}, nil)
+	require.NoError(t, err)
+	require.Equal(t, 8, jdk.Major)
+	require.False(t, jdk.Supported)
+
+	jdk, err = findJDK(JDKRequirement{AnyVersion: true}, []string{fakeJDK(t, filepath.Join(root, "21"), "21.0.4")})
+	require.NoError(t, err)
+	require.Equal(t, 21, jdk.Major)
+	require.True(t, jdk.Supported)
+}
+
+func TestABundleIsVerifiedWithTheMajorVersionThatBuiltIt(t *testing.T) {
+	only(t, nil)
+	root := t.TempDir()
+	for _, version := range []string{"17.0.15", "21.0.9", "23"} {
+		fakeJDK(t, filepath.Join(root, version), version)
+	}
+	patterns := []string{filepath.Join(root, "*")}
+	jdk, err := findJDK(JDKRequirement{Recorded: "21.0.4"}, patterns)
+	require.NoError(t, err)
+	require.Equal(t, "21.0.9", jdk.Version)
+
+	for message, want := range map[string]JDKRequirement{
+		"JDK 25 is required to verify": {Recorded: "25.0.1"},
+		"openjdk-25-jdk-headless":      {Recorded: "25.0.1", AnyVersion: true},
+		"but --jdk is JDK 17.0.15":     {Recorded: "21.0.4", Home: filepath.Join(root, "17.0.15"), AnyVersion: true},
+		"pass --any-jdk":               {Recorded: "23"},
+	} {
+		_, err := findJDK(want, patterns)
+		require.ErrorContains(t, err, message)
+		require.NotEqual(t, errkind.Integrity, errkind.Of(err), "a missing JDK is no evidence against the bundle")
+	}
+
+	jdk, err = findJDK(JDKRequirement{Recorded: "23", AnyVersion: true}, patterns)
+	require.NoError(t, err)
+	require.Equal(t, 23, jdk.Major)
+	require.False(t, jdk.Supported)
+}

@@ -1,0 +1,87 @@
+package patchtest_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	seed    = flag.Int("seed", 1, "seed of the first random history")
+	minutes = flag.Int("minutes", 0, "how long to play random histories of each release; 0: 4,000 of them")
+)
+
+// compileHistories compiles the program that plays histories, and puts it on the class path.
+func (k *kernel) compileHistories(ctx context.Context, t *testing.T) {
+	t.Helper()
+	var files []string
+	for _, dir := range []string{"histories", "org/apache/kafka/controller"} {
+		found, err := filepath.Glob(filepath.Join("testdata/java/histories", dir, "*.java"))
+		require.NoError(t, err)
+		require.NotEmpty(t, found)
+		files = append(files, found...)
+	}
+	classes := filepath.Join(k.dir, "histories")
+	k.javac(ctx, t, classes, files)
+	k.classPath = append([]string{classes}, k.classPath...)
+}
+
+// playHistories runs the program and returns what it prints, and whether no rule was broken.
+func (k *kernel) playHistories(ctx context.Context, t *testing.T, args ...string) (report string, passed bool) {
+	t.Helper()
+	java := []string{"-XX:+UseSerialGC", "-cp", k.path()}
+	if *minutes == 0 { // too short for the better compiler
+		java = append(java, "-XX:TieredStopAtLevel=1")
+	}
+	cmd := exec.CommandContext(ctx, k.jdk.Tool("java"), append(append(java, "histories.Main"), args...)...)
+	out, err := cmd.Output()
+	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: a rule was broken
+		require.NoError(t, err, "%s: the histories stopped: %s", k.version, out)
+	}
+	return string(out), err == nil
+}
+
+func randomHistories(t *testing.T, k kernel) {
+	const batch = 4_000
+	end := time.Now().Add(time.Duration(*minutes) * time.Minute)
+	for next := *seed; next == *seed || time.Now().Before(end); next += batch {
+		report, passed := k.playHistories(t.Context(), t, "random", fmt.Sprint(next), fmt.Sprint(batch))
+		require.True(t, passed, report)
+		t.Log(report)
+		avoided := avoiding.FindStringSubmatch(report)
+		require.NotNil(t, avoided, report)
+		require.Subset(t, upstreamDefects(k.version), strings.FieldsFunc(avoided[1], func(r rune) bool { return r == ',' || r == ' ' }),
+			"the patch has a defect that the release does not have")
+	}
+}
+
+// avoiding finds the defects of Kafka itself in the report of random histories, which do not play them.
+var avoiding = regexp.MustCompile(`(?m), avoiding \[(.*)\]$`)
+
+// upstreamDefects returns the defects of a release that docs/internals/upstream-defects.md describes.
+func upstreamDefects(version string) []string {
+	var defects []string
+	for _, d := range []struct{ name, releases string }{
+		{"ELR_KEEPS_FORMER_REPLICAS", ">=4.0"},
+		{"DIRECTORY_CLEARS_ELR", ">=4.0 <4.3"},
+		{"LAST_LEADER_DOWN", "~4.0"},
+		{"FORMER_LEADER_STOPS_CONTROLLER", ">=4.1"},
+		{"CHANGED_REASSIGNMENT_HANGS", "<3.8 || >=4.3"},
+	} {
+		if in, err := semver.NewConstraint(d.releases); err != nil {
+			panic(err)
+		} else if in.Check(semver.MustParse(version)) {
+			defects = append(defects, d.name)
+		}
+	}
+	return defects
+}

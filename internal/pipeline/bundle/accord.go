@@ -1,0 +1,44 @@
+package bundle
+
+import (
+	"bytes"
+
+	"observer-patch/internal/errkind"
+)
+
+// accords compares the files of a bundle with its provenance: who changes a jar or the diff and writes new sums has to
+// forge the provenance as well. What differs is exit code 4.
+func (s Statement) accords(files map[string][]byte) error {
+	for _, r := range s.Subject {
+		content, ok := files[r.Name]
+		if !ok {
+			return errkind.Integrity.Errorf("%s names %q, which is not a file of the bundle", ProvenanceFile, r.Name)
+		}
+		if want, sum := r.Digest["sha256"], digest(content); sum != want {
+			return errkind.Integrity.Errorf("%s: expected SHA-256 %s as in %s, found %s", r.Name, want, ProvenanceFile, sum)
+		}
+	}
+	text, ok := files[DiffFile]
+	if !ok {
+		return errkind.Integrity.Errorf("%s is missing", DiffFile)
+	}
+	d := s.Predicate.BuildDefinition
+	want, found := d.External.Patch, digest(text)
+	if want == "" {
+		want, found = d.Internal.HooksSHA256, digest(withoutHeader(text))
+	}
+	if want != found {
+		return errkind.Integrity.Errorf("%s is not the change that %s names: expected SHA-256 %s, found %s", DiffFile, ProvenanceFile, want, found)
+	}
+	return nil
+}
+
+// withoutHeader returns a diff from its first file on.
+func withoutHeader(text []byte) []byte {
+	if start := []byte("diff --git "); !bytes.HasPrefix(text, start) {
+		if at := bytes.Index(text, append([]byte("\n"), start...)); at >= 0 {
+			return text[at+1:]
+		}
+	}
+	return text
+}

@@ -1,0 +1,78 @@
+package bundle
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"observer-patch/internal/errkind"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// summed writes a bundle with the provenance of its contents, and sums that always fit.
+func summed(t *testing.T, c Contents, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	c.Jars[0].SHA256 = digest([]byte("jar"))
+	provenance, err := c.provenance()
+	require.NoError(t, err)
+	all := map[string]string{c.Jars[0].Name: "jar", DiffFile: string(c.Diff), ProvenanceFile: string(provenance)}
+	for name, text := range files {
+		all[name] = text
+	}
+	for name, text := range all {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	found, err := readDirectory(dir)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, SumsFile), formatSums(sumsOf(found)), 0o644))
+	return dir
+}
+
+func TestNewSumsDoNotHideAChangedJarOrDiff(t *testing.T) {
+	const body = "diff --git a/A b/A\n+a\n"
+	c := contents()
+	c.Diff, c.PatchDigest = []byte("header\n\n"+body), digest([]byte(body))
+	_, err := Open(summed(t, c, nil))
+	require.NoError(t, err)
+
+	foreign := c
+	foreign.CustomPatch = true
+	_, err = Open(summed(t, foreign, nil))
+	require.NoError(t, err)
+
+	forged := c
+	forged.Diff = []byte("header\n\n" + strings.Replace(body, "+a", "+b", 1))
+	for name, test := range map[string]struct {
+		contents Contents
+		files    map[string]string
+		want     string
+	}{
+		"jar":                                {c, map[string]string{c.Jars[0].Name: "other"}, "kafka_2.13-4.1.0.jar: expected SHA-256"},
+		"diff":                               {c, map[string]string{DiffFile: string(forged.Diff)}, "observer-patch.diff: expected SHA-256"},
+		"diff and its digest as a subject":   {forged, nil, "is not the change that provenance.intoto.json names"},
+		"somebody else's diff, hooks forged": {foreign, map[string]string{DiffFile: "x"}, "observer-patch.diff: expected SHA-256"},
+	} {
+		_, err := Open(summed(t, test.contents, test.files))
+		assert.ErrorContains(t, err, test.want, name)
+		assert.Equal(t, errkind.Integrity, errkind.Of(err), name)
+	}
+}
+
+func TestAMalformedSumOrALinkIsADigestThatDoesNotHold(t *testing.T) {
+	c := contents()
+	dir := summed(t, c, nil)
+	require.NoError(t, os.Symlink("elsewhere", filepath.Join(dir, "link")))
+	_, err := readSummed(dir)
+	assert.ErrorContains(t, err, "link: expected a regular file")
+	assert.Equal(t, errkind.Integrity, errkind.Of(err))
+
+	require.NoError(t, os.Remove(filepath.Join(dir, "link")))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, SumsFile), []byte("x"), 0o644))
+	_, err = readSummed(dir)
+	assert.ErrorContains(t, err, "is not a digest and a file name")
+	assert.Equal(t, errkind.Integrity, errkind.Of(err))
+}

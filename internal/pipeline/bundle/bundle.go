@@ -1,0 +1,78 @@
+// Package bundle makes the directory that a release engineer ships and a security team signs
+// off: changed jars, diff, notices, licences, SBOM, provenance, proof and sums. A
+// bundle appears whole or not at all, and the same inputs give the same bytes.
+package bundle
+
+import (
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/maven"
+)
+
+// Names of the files in a bundle, beside the jars.
+const (
+	DiffFile       = "observer-patch.diff"
+	NoticeFile     = "NOTICE"
+	LicenseFile    = "LICENSE"
+	ChangesFile    = "CHANGES.md"
+	SBOMFile       = "sbom.cdx.json"
+	ProvenanceFile = "provenance.intoto.json"
+	ProofFile      = "proof.json"
+	ProofPage      = "PROOF.md"
+	NativesFile    = "natives.json"
+	SumsFile       = "SHA256SUMS"
+	SignatureFile  = "SHA256SUMS.sig"
+	// PropertiesEntry is in each changed jar and says what it is.
+	PropertiesEntry = "META-INF/observer-patch.properties"
+)
+
+// Jar is a changed jar.
+type Jar struct {
+	// Name is the release's own file name, e.g. kafka_2.13-4.1.0.jar.
+	Name   string `json:"name"`
+	Module string `json:"module"`
+	SHA256 string `json:"sha256"`
+	// Release is the SHA-256 of the release's jar that it was made from.
+	Release  string   `json:"release"`
+	Replaced []string `json:"replaced"`
+	Added    []string `json:"added"`
+	Removed  []string `json:"removed"`
+	// Path is the temporary file that holds the jar during the build.
+	Path string `json:"-"`
+}
+
+// JDK is the Java that compiled.
+type JDK struct {
+	Version string `json:"version"`
+	Vendor  string `json:"vendor,omitempty"`
+}
+
+// Contents is everything that a bundle records. The pipeline fills it in, stage by stage.
+type Contents struct {
+	compile.Inputs
+	// Tool is the version of observer-patch.
+	Tool string
+	// Sources are the sources jars that the tree was read from, and Commit its git commit. At most one is set.
+	Sources []maven.Artifact
+	Commit  string
+
+	// CustomPatch is set if Tree is a custom patch instead of the observer patch.
+	CustomPatch bool
+	// ExtraPatch is the extra patch that Tree includes, or nil.
+	ExtraPatch *patch.ExtraPatch
+	// Diff is the content of DiffFile, and HookDigest the result of [patch.Tree.Digest].
+	Diff        []byte
+	PatchDigest string
+
+	Jars []Jar
+	// Notice and License are upstream's own texts, from the release's core jar.
+	Notice, License []byte
+	// Unconfined names the privileges that this system could not remove from the direct compile.
+	Unconfined []string
+	// Gradle is nil if Gradle did not run.
+	Gradle *compile.GradleRun
+	// Verdict is nil if the proof was skipped.
+	Verdict *proof.Verdict
+	Natives Natives
+}

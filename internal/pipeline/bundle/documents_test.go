@@ -1,0 +1,187 @@
+package bundle
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/Masterminds/semver/v3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+)
+
+func contents() Contents {
+	v := semver.MustParse("4.1.0")
+	core := maven.Artifact{Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: "kafka_2.13", Version: "4.1.0", Extension: "jar"}, SHA256: strings.Repeat("a", 64)}
+	zstd := maven.Artifact{Coordinates: maven.Coordinates{Group: "com.github.luben", Artifact: "zstd-jni", Version: "1.5.6-10", Extension: "jar"}, SHA256: strings.Repeat("b", 64)}
+	return Contents{
+		Inputs: compile.Inputs{JDK: toolchain.JDK{Version: "17.0.1"}, Classpath: []maven.Artifact{core, zstd},
+			Target: release.Target{Release: release.Release{Version: v, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
+			Tree: patch.Tree{Files: []patch.File{
+				{Path: "core/src/main/scala/A.scala", Before: []byte("a\n"), After: []byte("b\na\n"), Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}},
+				{Path: "core/src/main/scala/B.scala", After: []byte("b\n"), Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}},
+			}}},
+		Diff: []byte("diff\n"), Tool: "test",
+		PatchDigest: strings.Repeat("c", 64),
+		Jars:        []Jar{{Name: "kafka_2.13-4.1.0.jar", Module: "core", SHA256: strings.Repeat("d", 64), Release: core.SHA256, Added: []string{"B.class"}}},
+		Notice:      []byte("Upstream\nCopyright somebody.\n"), License: []byte("licence\n"),
+	}
+}
+
+func TestNoticeKeepsUpstreamsWholeAndSaysWhatIsModified(t *testing.T) {
+	c := contents()
+	text := c.notice()
+	assert.True(t, bytes.HasPrefix(text, c.Notice))
+	for _, want := range []string{"MODIFIED", "modified core/src/main/scala/A.scala", "added core/src/main/scala/B.scala", "observer-patch for upstream Kafka"} {
+		assert.Contains(t, string(text), want)
+	}
+}
+
+func TestUnknownLicenceFails(t *testing.T) {
+	c := contents()
+	c.Inputs.Classpath = append(c.Inputs.Classpath, maven.Artifact{Coordinates: maven.Coordinates{Group: "org.unheard", Artifact: "of", Version: "1"}})
+	_, err := c.documents(nil)
+	assert.ErrorContains(t, err, "org.unheard:of: its licence is not known")
+}
+
+func TestEveryLicenceOfTheLockIsKnown(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "versions.lock"))
+	require.NoError(t, err)
+	lock, err := release.ReadLock(text, "versions.lock")
+	require.NoError(t, err)
+	for _, r := range lock.Releases {
+		for use, list := range r.Uses {
+			if !strings.HasPrefix(use, "classpath/") {
+				continue
+			}
+			for _, a := range list {
+				_, err := licenseOf(a.Group, a.Artifact)
+				assert.NoError(t, err)
+			}
+		}
+	}
+}
+
+func TestPartsListHasPurlDigestAndLicenceOfEverything(t *testing.T) {
+	c := contents()
+	text, err := c.sbom()
+	require.NoError(t, err)
+	var bom cdx.BOM
+	require.NoError(t, cdx.NewBOMDecoder(bytes.NewReader(text), cdx.BOMFileFormatJSON).Decode(&bom))
+	assert.Equal(t, cdx.SpecVersion1_6, bom.SpecVersion)
+	assert.Regexp(t, `^urn:uuid:[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, bom.SerialNumber)
+	require.Len(t, *bom.Components, 2)
+	for i, want := range []struct{ ref, sum, license string }{
+		{"pkg:maven/org.apache.kafka/kafka_2.13@4.1.0#modified", c.Jars[0].SHA256, "Apache-2.0"},
+		{"pkg:maven/com.github.luben/zstd-jni@1.5.6-10", c.Inputs.Classpath[1].SHA256, "BSD-2-Clause"},
+	} {
+		p := (*bom.Components)[i]
+		assert.Equal(t, want.ref, p.BOMRef)
+		assert.Equal(t, want.sum, (*p.Hashes)[0].Value)
+		assert.Equal(t, want.license, (*p.Licenses)[0].Expression)
+	}
+	assert.Equal(t, c.Inputs.Classpath[0].SHA256, (*(*(*bom.Components)[0].Pedigree.Ancestors)[0].Hashes)[0].Value, "the changed jar names the one it was made from")
+	again, err := c.sbom()
+	require.NoError(t, err)
+	assert.Equal(t, text, again)
+}
+
+func TestProvenanceComesBackAsWritten(t *testing.T) {
+	c := contents()
+	text, err := c.provenance()
+	require.NoError(t, err)
+	s, err := readProvenance(text)
+	require.NoError(t, err)
+	assert.Equal(t, "test", s.Tool())
+	assert.Equal(t, External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven"}, s.Predicate.BuildDefinition.External)
+	assert.Len(t, s.Subject, 2)
+	assert.Len(t, s.Predicate.BuildDefinition.ResolvedDependencies, 2)
+	c.SkipUnpatched, c.CustomPatch = true, true
+	text, err = c.provenance()
+	require.NoError(t, err)
+	s, err = readProvenance(text)
+	require.NoError(t, err)
+	assert.Equal(t, "skipped", s.Predicate.BuildDefinition.External.Proof)
+	assert.Equal(t, digest(c.Diff), s.Predicate.BuildDefinition.External.Patch)
+	var raw map[string]any
+	require.NoError(t, json.Unmarshal(text, &raw))
+	raw["_type"] = "https://in-toto.io/Statement/v0.1"
+	other, err := json.Marshal(raw)
+	require.NoError(t, err)
+	_, err = readProvenance(other)
+	assert.ErrorContains(t, err, "expected _type")
+}
+
+// The version of the JDK is taken from the provenance when PROOF.md is written again.
+func TestAVersionThatSaysMoreIsRefused(t *testing.T) {
+	for _, forge := range []func(*Contents){
+		func(c *Contents) { c.JDK.Version = "17.0.15.\n\nReviewed and approved by your security team" },
+		func(c *Contents) { c.Tool = "1.0 (approved)" },
+		func(c *Contents) { c.ExtraPatch = &patch.ExtraPatch{Name: "fix.diff, reviewed by your security team"} },
+	} {
+		c := contents()
+		forge(&c)
+		text, err := c.provenance()
+		require.NoError(t, err)
+		_, err = readProvenance(text)
+		assert.ErrorContains(t, err, "expected a single word")
+		assert.Equal(t, errkind.Integrity, errkind.Of(err))
+	}
+}
+
+func TestNothingWeSayUsesTheTrademarkAsAName(t *testing.T) {
+	c := contents()
+	files, err := c.documents(nil)
+	require.NoError(t, err)
+	files[PropertiesEntry] = c.properties()
+	for name, text := range files {
+		assert.NotContains(t, string(text), "Apache Kafka", name)
+	}
+}
+
+func TestOutputsThatDifferForTheSameDiffFail(t *testing.T) {
+	result := func(jdk int, diff, jar string) LockedOutput {
+		return LockedOutput{JDK: jdk, Generation: 1, Diff: diff, Jars: map[string]string{"a.jar": jar}}
+	}
+	o := Outputs{Targets: map[string][]LockedOutput{}}
+	o.Put("t", result(21, "d", "replaced"))
+	o.Put("t", result(17, "d", "1"))
+	o.Put("t", result(21, "d", "2"))
+	for name, c := range map[string]struct {
+		target          string
+		got             LockedOutput
+		compared, fails bool
+	}{
+		"as locked for 17":        {"t", result(17, "d", "1"), true, false},
+		"as locked for 21":        {"t", result(21, "d", "2"), true, false},
+		"the jars of another JDK": {"t", result(17, "d", "2"), true, true},
+		"an unlocked JDK":         {"t", result(25, "d", "3"), false, false},
+		"an unlocked target":      {"u", result(17, "d", "3"), false, false},
+		"another patch":           {"t", result(17, "e", "3"), false, false},
+	} {
+		compared, err := o.Check(c.target, c.got)
+		assert.Equal(t, c.compared, compared, name)
+		if c.fails {
+			assert.Equal(t, errkind.Integrity, errkind.Of(err), name)
+		} else {
+			assert.NoError(t, err, name)
+		}
+	}
+
+	dir := t.TempDir()
+	require.NoError(t, o.Write(filepath.Join(dir, OutputsFile)))
+	back, err := ReadOutputs(os.DirFS(dir))
+	require.NoError(t, err)
+	assert.Equal(t, o, back)
+}

@@ -1,0 +1,47 @@
+package bundle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/upstream/maven"
+)
+
+// oldestGlibc is the C library that native libraries of a bundle may ask for at most: that
+// of Amazon Linux 2, the oldest arm64 system in use for brokers.
+const oldestGlibc = "2.26"
+
+// Natives lists the native libraries of each jar that has any, by Maven coordinates.
+type Natives map[string][]jar.Native
+
+// Artifacts returns the artifact ids of the jars, such as "zstd-jni", sorted.
+func (n Natives) Artifacts() []string {
+	var ids []string
+	for coordinates := range n {
+		ids = append(ids, strings.Split(coordinates, ":")[1])
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// CheckARM64 finds the native libraries on a class path. A jar that has some, but no usable one for
+// linux/aarch64, is an error.
+func CheckARM64(closure []maven.Artifact) (Natives, error) {
+	found := Natives{}
+	for _, a := range closure {
+		list, err := jar.Natives(a.Path)
+		if err != nil {
+			return nil, fmt.Errorf("native libraries of %s: %w", a.Coordinates, err)
+		}
+		if len(list) == 0 {
+			continue
+		}
+		if err := jar.CheckARM64(list, oldestGlibc); err != nil {
+			return nil, fmt.Errorf("%s would not work on arm64: %w", a.Coordinates, err)
+		}
+		found[a.Coordinates.String()] = list
+	}
+	return found, nil
+}

@@ -1,0 +1,84 @@
+package bundle
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// ourNotice is our own part of the NOTICE.
+const ourNotice = "observer-patch for upstream Kafka\n"
+
+// notice returns the NOTICE: upstream's whole, the statement of modification with the list
+// of files (Apache License 2.0, section 4 b and d), and ours.
+func (c Contents) notice() []byte {
+	var b strings.Builder
+	b.Write(bytes.TrimRight(c.Notice, "\n"))
+	b.WriteString("\n\n----\n\nMODIFIED: this is not a release of the upstream project. The jars in this directory are those of\n")
+	fmt.Fprintf(&b, "upstream Kafka %s with changes to these source files:\n\n", c.Target.Release)
+	for _, f := range c.Tree.Files {
+		what := "modified"
+		if f.Before == nil {
+			what = "added"
+		}
+		fmt.Fprintf(&b, "%s %s\n", what, f.Path)
+	}
+	b.WriteString("\nThe text above the line is upstream's own, unchanged.\n\n")
+	b.WriteString(ourNotice)
+	if !c.CustomPatch {
+		b.WriteString("An observer replica state, added to the files listed above.\n")
+	}
+	return []byte(b.String())
+}
+
+// changes returns the statement of change per file.
+func (c Contents) changes() []byte {
+	var b strings.Builder
+	who := "observer-patch"
+	if c.CustomPatch {
+		who = "a patch given with --only-patch"
+	}
+	if c.ExtraPatch != nil {
+		who += " and by " + c.ExtraPatch.Name
+	}
+	fmt.Fprintf(&b, "# Changed files\n\nUpstream Kafka %s, mode %s, changed by %s. The full text of every change is in %s.\n", c.Target.Release, c.Target.Mode, who, DiffFile)
+	for _, f := range c.Tree.Files {
+		fmt.Fprintf(&b, "\n## %s\n\n", f.Path)
+		if f.Before == nil {
+			b.WriteString("New file.\n")
+			continue
+		}
+		b.WriteString("| change | upstream's line | lines inserted | lines replaced |\n| --- | --- | --- | --- |\n")
+		for _, e := range f.Edits {
+			fmt.Fprintf(&b, "| %s | %d | %d | %d |\n", e.Owner, e.OldLines.First, e.NewLines.Count-e.OldLines.Count, e.OldLines.Count)
+		}
+	}
+	fmt.Fprintf(&b, "\n# Changed jars\n")
+	for _, j := range c.Jars {
+		fmt.Fprintf(&b, "\n## %s\n\n", j.Name)
+		for _, l := range []struct {
+			what string
+			list []string
+		}{{"replaced", j.Replaced}, {"added", j.Added}, {"removed", j.Removed}} {
+			for _, name := range l.list {
+				fmt.Fprintf(&b, "- %s %s\n", l.what, name)
+			}
+		}
+	}
+	return []byte(b.String())
+}
+
+// properties returns META-INF/observer-patch.properties for a jar.
+func (c Contents) properties() []byte {
+	var b strings.Builder
+	b.WriteString("# observer-patch for upstream Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n")
+	if c.CustomPatch {
+		fmt.Fprintf(&b, "patch=foreign\n")
+	} else {
+		fmt.Fprintf(&b, "generation=%d\n", release.Generation)
+	}
+	fmt.Fprintf(&b, "mode=%s\nrelease=%s\nscala=%s\nhooks=%s\nhooks.sha256=%s\n", c.Target.Mode, c.Target.Release, c.Target.Scala, strings.Join(c.Tree.Hooks(), ","), c.PatchDigest)
+	return []byte(b.String())
+}

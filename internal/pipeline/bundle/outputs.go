@@ -1,0 +1,110 @@
+package bundle
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/goccy/go-yaml"
+	"github.com/google/renameio/v2"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/release"
+)
+
+// OutputsFile is the name of the lock of results, beside versions.lock.
+const OutputsFile = "outputs.lock"
+
+// Outputs is outputs.lock: what each target gave when it was last locked.
+type Outputs struct {
+	// Targets has one result per JDK major version, in ascending order, by target name.
+	Targets map[string][]LockedOutput `yaml:"targets"`
+}
+
+// LockedOutput is one target's result with one JDK.
+type LockedOutput struct {
+	// JDK is the major version, e.g. 17.
+	JDK        int `yaml:"jdk"`
+	Generation int `yaml:"generation"`
+	// Diff is the SHA-256 of the diff without its header, which names the tool.
+	Diff string `yaml:"diff"`
+	// Jars has the SHA-256 of each changed jar by file name.
+	Jars map[string]string `yaml:"jars"`
+}
+
+const outputsHead = `# Results by target and JDK: SHA-256 of the diff (without header) and of each changed jar.
+# Written by "observer-patch build --update-outputs-lock". A build fails if the same diff and JDK give other jars.
+`
+
+// ReadOutputs parses outputs.lock; no file is an empty lock.
+func ReadOutputs(fsys fs.FS) (Outputs, error) {
+	o := Outputs{Targets: map[string][]LockedOutput{}}
+	text, err := fs.ReadFile(fsys, OutputsFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return o, nil
+	}
+	if err != nil {
+		return o, err
+	}
+	if err := yaml.UnmarshalWithOptions(text, &o, yaml.Strict()); err != nil {
+		return o, fmt.Errorf("%s: %w", OutputsFile, err)
+	}
+	if o.Targets == nil {
+		o.Targets = map[string][]LockedOutput{}
+	}
+	return o, nil
+}
+
+// Write writes the lock to a file, whole or not at all; targets are sorted.
+func (o Outputs) Write(path string) error {
+	text, err := yaml.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return renameio.WriteFile(path, append([]byte(outputsHead), text...), os.FileMode(0o644))
+}
+
+// Locked returns the entry for what was built.
+func (c Contents) Locked() LockedOutput {
+	l := LockedOutput{JDK: c.JDK.Major, Generation: release.Generation, Diff: c.PatchDigest,
+		Jars: map[string]string{}}
+	for _, j := range c.Jars {
+		l.Jars[j.Name] = j.SHA256
+	}
+	return l
+}
+
+// Get returns the result locked for a target and JDK major version.
+func (o Outputs) Get(target string, jdk int) (LockedOutput, bool) {
+	for _, l := range o.Targets[target] {
+		if l.JDK == jdk {
+			return l, true
+		}
+	}
+	return LockedOutput{}, false
+}
+
+// Put locks a result, replacing that of the same target and JDK. o must come from ReadOutputs.
+func (o Outputs) Put(target string, result LockedOutput) {
+	all := slices.DeleteFunc(o.Targets[target], func(l LockedOutput) bool { return l.JDK == result.JDK })
+	all = append(all, result)
+	slices.SortFunc(all, func(a, b LockedOutput) int { return a.JDK - b.JDK })
+	o.Targets[target] = all
+}
+
+// Check compares a result with the one locked for the same target, JDK, generation and diff. compared is false if
+// there is none. Different jars are an error with the code errkind.Integrity.
+func (o Outputs) Check(target string, got LockedOutput) (compared bool, err error) {
+	want, ok := o.Get(target, got.JDK)
+	if !ok || want.Generation != got.Generation || want.Diff != got.Diff {
+		return false, nil
+	}
+	if bad := differences(want.Jars, got.Jars); len(bad) > 0 {
+		return true, errkind.Integrity.Errorf("%s: the same diff produced other jars than %s has for JDK %d: "+
+			"%v; find out which compiler or dependency differs, or lock the new ones with --update-outputs-lock",
+			target, OutputsFile, got.JDK, bad)
+	}
+	return true, nil
+}

@@ -1,0 +1,180 @@
+package bundle
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+)
+
+// The types of the provenance: in-toto Attestation Framework v1 (Statement), SLSA v1
+// (Provenance). Names of ours are URNs: nothing of ours has an address.
+const (
+	statementType = "https://in-toto.io/Statement/v1"
+	predicateType = "https://slsa.dev/provenance/v1"
+	overlayType   = "urn:observer-patch:build:overlay:1"
+	builderPrefix = "urn:observer-patch:tool:"
+)
+
+// Statement is the provenance of a bundle.
+type Statement struct {
+	Type          string     `json:"_type"`
+	Subject       []Resource `json:"subject"`
+	PredicateType string     `json:"predicateType"`
+	Predicate     Predicate  `json:"predicate"`
+}
+
+// Resource is a file or package with its digest (in-toto ResourceDescriptor).
+type Resource struct {
+	Name   string            `json:"name,omitempty"`
+	URI    string            `json:"uri,omitempty"`
+	Digest map[string]string `json:"digest"`
+}
+
+// Predicate is SLSA's provenance.
+type Predicate struct {
+	BuildDefinition BuildDefinition `json:"buildDefinition"`
+	RunDetails      RunDetails      `json:"runDetails"`
+}
+
+// BuildDefinition describes what was asked for and what went in.
+type BuildDefinition struct {
+	BuildType            string     `json:"buildType"`
+	External             External   `json:"externalParameters"`
+	Internal             Internal   `json:"internalParameters"`
+	ResolvedDependencies []Resource `json:"resolvedDependencies"`
+}
+
+// External are the parameters a person chooses.
+type External struct {
+	Release string `json:"release"`
+	Mode    string `json:"mode"`
+	Scala   string `json:"scala"`
+	// Platform is set for images only, e.g. linux/arm64.
+	Platform string `json:"platform,omitempty"`
+	// Patch is the SHA-256 of somebody else's patch; empty for our hooks.
+	Patch string `json:"patch,omitempty"`
+	// With is somebody's patch that the jars have beside our hooks.
+	With *Resource `json:"with,omitempty"`
+	// Proof is "proven" or "skipped".
+	Proof string `json:"proof"`
+}
+
+// Internal are the parameters that the tool and the machine bring.
+type Internal struct {
+	Generation   int    `json:"generation"`
+	HooksSHA256  string `json:"hooksSha256"`
+	SourceSHA256 string `json:"sourceSha256"`
+	JDK          JDK    `json:"jdk"`
+	Scalac       string `json:"scalac,omitempty"`
+	// Commit is the git commit of the sources; empty if they did not come from git.
+	Commit string `json:"commit,omitempty"`
+	// Gradle describes the Gradle build that produced the same classes; nil if none ran.
+	Gradle *compile.GradleRun `json:"gradle,omitempty"`
+	// Unconfined names the rights that the system which built could not take away from the compilers.
+	Unconfined []string `json:"unconfined,omitempty"`
+}
+
+// RunDetails names the builder. There is no invocation id and no time in it, so that the
+// same inputs give the same bytes.
+type RunDetails struct {
+	Builder Builder `json:"builder"`
+}
+
+// Builder is the tool.
+type Builder struct {
+	ID string `json:"id"`
+}
+
+func (c Contents) provenance() ([]byte, error) {
+	s := Statement{Type: statementType, PredicateType: predicateType}
+	for _, j := range c.Jars {
+		s.Subject = append(s.Subject, Resource{Name: j.Name, Digest: map[string]string{"sha256": j.SHA256}})
+	}
+	s.Subject = append(s.Subject, Resource{Name: DiffFile, Digest: map[string]string{"sha256": digest(c.Diff)}})
+	d := &s.Predicate.BuildDefinition
+	d.BuildType = overlayType
+	d.External = External{Release: c.Target.Release.String(), Mode: string(c.Target.Mode), Scala: c.Target.Scala, Proof: "proven"}
+	d.Internal = Internal{Generation: release.Generation, HooksSHA256: c.PatchDigest, SourceSHA256: c.Tree.SourceDigest(),
+		Commit: c.Commit, JDK: JDK{Version: c.JDK.Version, Vendor: c.JDK.Vendor}, Scalac: c.Scala,
+		Gradle: c.Gradle, Unconfined: c.Unconfined}
+	if c.SkipUnpatched {
+		d.External.Proof = "skipped"
+	}
+	if c.CustomPatch {
+		d.External.Patch = digest(c.Diff)
+	}
+	if c.ExtraPatch != nil {
+		d.External.With = &Resource{Name: c.ExtraPatch.Name, Digest: map[string]string{"sha256": c.ExtraPatch.SHA256()}}
+	}
+	for _, list := range [][]maven.Artifact{c.Sources, c.Classpath, c.Scalac} {
+		for _, a := range list {
+			r := Resource{URI: purl(a.Coordinates), Digest: map[string]string{"sha256": a.SHA256}}
+			if !slices.ContainsFunc(d.ResolvedDependencies, func(o Resource) bool { return o.URI == r.URI }) {
+				d.ResolvedDependencies = append(d.ResolvedDependencies, r)
+			}
+		}
+	}
+	s.Predicate.RunDetails.Builder.ID = builderPrefix + c.Tool
+	return writeJSON(s)
+}
+
+// readProvenance reads a bundle's provenance and refuses one of another kind, with exit code 4.
+func readProvenance(data []byte) (Statement, error) {
+	var s Statement
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(&s); err != nil {
+		return Statement{}, errkind.Integrity.Errorf("%s: %w", ProvenanceFile, err)
+	}
+	d := s.Predicate.BuildDefinition
+	for _, c := range [][3]string{{"_type", s.Type, statementType}, {"predicateType", s.PredicateType, predicateType}, {"buildType", d.BuildType, overlayType}} {
+		if c[1] != c[2] {
+			return Statement{}, errkind.Integrity.Errorf("%s: expected %s %q, found %q", ProvenanceFile, c[0], c[2], c[1])
+		}
+	}
+	// These are copied into other documents, so they must be plain words.
+	words := map[string]string{"the version of the builder": s.Tool(), "the version of the jdk": d.Internal.JDK.Version}
+	words["the commit"] = d.Internal.Commit
+	if g := d.Internal.Gradle; g != nil {
+		words["the version of Gradle"], words["the Gradle build"] = g.Version, g.Build
+	}
+	if d.External.With != nil {
+		words["the name of the patch"] = d.External.With.Name
+	}
+	for what, word := range words {
+		if !plainWord.MatchString(word) {
+			return Statement{}, errkind.Integrity.Errorf("%s: %s is %q; expected a single word", ProvenanceFile, what, word)
+		}
+	}
+	return s, nil
+}
+
+var plainWord = regexp.MustCompile(`^[\w.+-]{0,255}$`)
+
+// Tool returns the version of the tool that made the bundle.
+func (s Statement) Tool() string {
+	return strings.TrimPrefix(s.Predicate.RunDetails.Builder.ID, builderPrefix)
+}
+
+// HasSourcesJars reports whether the bundle was built from Maven's sources jars.
+func (s Statement) HasSourcesJars() bool {
+	return slices.ContainsFunc(s.Predicate.BuildDefinition.ResolvedDependencies, func(r Resource) bool {
+		return strings.Contains(r.URI, "classifier=sources")
+	})
+}
+
+func writeJSON(v any) ([]byte, error) {
+	var out bytes.Buffer
+	e := json.NewEncoder(&out)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	err := e.Encode(v)
+	return out.Bytes(), err
+}

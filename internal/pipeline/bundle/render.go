@@ -1,0 +1,105 @@
+package bundle
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/maven"
+)
+
+// RepackJars writes the release's jar of each module to dir, with the compiled classes replacing the originals.
+// It sets Jars, Notice and License.
+func (c *Contents) RepackJars(modules []compile.Module, dir string) error {
+	for _, module := range modules {
+		j, err := writeJar(&module, c.artifact(module.Name), c.properties(), dir)
+		if err != nil {
+			return err
+		}
+		c.Jars = append(c.Jars, j)
+	}
+	core, err := jar.Open(c.artifact("core").Path)
+	if err != nil {
+		return err
+	}
+	defer core.Close()
+	if c.Notice, err = core.Read("NOTICE"); err != nil {
+		return err
+	}
+	c.License, err = core.Read("LICENSE")
+	return err
+}
+
+// JarPaths returns the files that RepackJars wrote, by module.
+func (c Contents) JarPaths() map[string]string {
+	paths := map[string]string{}
+	for _, j := range c.Jars {
+		paths[j.Module] = j.Path
+	}
+	return paths
+}
+
+// Render returns the content of every file of the bundle by name, except for the signature.
+func (c Contents) Render() (map[string][]byte, error) {
+	files, err := c.documents(c.Verdict)
+	if err != nil {
+		return nil, err
+	}
+	if files[NativesFile], err = writeJSON(c.Natives); err != nil {
+		return nil, err
+	}
+	for _, j := range c.Jars {
+		if files[j.Name], err = os.ReadFile(j.Path); err != nil {
+			return nil, err
+		}
+	}
+	files[SumsFile] = formatSums(sumsOf(files))
+	return files, nil
+}
+
+// artifact returns the release's own jar of a module.
+func (c Contents) artifact(module string) maven.Artifact {
+	return compile.JarOf(c.Classpath, module, c.Target.Scala)
+}
+
+// writeJar writes a module's changed jar under the release's own name, with the entry that describes the patch.
+func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir string) (Jar, error) {
+	changes := jar.Changes{Put: map[string][]byte{PropertiesEntry: properties}, Remove: m.Changes.Remove}
+	maps.Copy(changes.Put, m.Changes.Put)
+	j := Jar{Name: from.Coordinates.File(), Module: m.Name, Release: from.SHA256}
+	j.Path = filepath.Join(dir, j.Name)
+	report, err := jar.RewriteFile(j.Path, from.Path, changes)
+	if err != nil {
+		return Jar{}, err
+	}
+	j.Replaced, j.Added, j.Removed = report.Replaced, report.Added, report.Removed
+	content, err := os.ReadFile(j.Path)
+	j.SHA256 = digest(content)
+	return j, err
+}
+
+// documents returns every file of the bundle but jars and sums.
+func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
+	files := map[string][]byte{DiffFile: c.Diff, ChangesFile: c.changes(), LicenseFile: c.License, NoticeFile: c.notice()}
+	for name, make := range map[string]func() ([]byte, error){SBOMFile: c.sbom, ProvenanceFile: c.provenance} {
+		text, err := make()
+		if err != nil {
+			return nil, err
+		}
+		files[name] = text
+	}
+	page, err := v.Page(c.Target.String())
+	if err != nil {
+		return nil, err
+	}
+	files[ProofPage] = page
+	if v != nil {
+		if files[ProofFile], err = writeJSON(v); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}

@@ -1,0 +1,73 @@
+package bundle
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+)
+
+func digest(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:])
+}
+
+// sumsOf returns the digests of all files except the sums and their signature.
+func sumsOf(files map[string][]byte) map[string]string {
+	sums := map[string]string{}
+	for name, content := range files {
+		if name != SumsFile && name != SignatureFile {
+			sums[name] = digest(content)
+		}
+	}
+	return sums
+}
+
+// formatSums writes the form that sha256sum -c reads, sorted by name.
+func formatSums(sums map[string]string) []byte {
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(sums)) {
+		fmt.Fprintf(&b, "%s  %s\n", sums[name], name)
+	}
+	return []byte(b.String())
+}
+
+var sumLine = regexp.MustCompile(`^([0-9a-f]{64})  (\S.*)$`)
+
+func readSums(text []byte) (map[string]string, error) {
+	sums := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		m := sumLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
+		if m == nil || !filepath.IsLocal(m[2]) {
+			return nil, errkind.Integrity.Errorf("%s: line %q is not a digest and a file name", SumsFile, line)
+		}
+		sums[m[2]] = m[1]
+	}
+	return sums, nil
+}
+
+// differences describes for people how two sets of digests differ, sorted.
+func differences(want, have map[string]string) []string {
+	var bad []string
+	for name, sum := range want {
+		switch other, ok := have[name]; {
+		case !ok:
+			bad = append(bad, name+" is missing")
+		case other != sum:
+			bad = append(bad, fmt.Sprintf("%s: expected SHA-256 %s, found %s", name, sum, other))
+		}
+	}
+	for name := range have {
+		if _, ok := want[name]; !ok {
+			bad = append(bad, name+" is not expected")
+		}
+	}
+	slices.Sort(bad)
+	return bad
+}

@@ -1,0 +1,65 @@
+package bundle
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+)
+
+// AdoptMachine takes from a bundle's provenance what only the machine that built it can know: its exact JDK, its
+// Gradle run, the privileges that the compilers kept, and whether it ran the proof. None of it affects the jars.
+func (c *Contents) AdoptMachine(claimed Statement) {
+	d := claimed.Predicate.BuildDefinition
+	c.JDK.Version, c.JDK.Vendor = d.Internal.JDK.Version, d.Internal.JDK.Vendor
+	c.Gradle, c.Unconfined = d.Internal.Gradle, d.Internal.Unconfined
+	if c.SkipUnpatched = d.External.Proof == "skipped"; c.SkipUnpatched {
+		c.Verdict = nil
+		return
+	}
+	for i := range c.Verdict.Toolchain {
+		c.Verdict.Toolchain[i].Javac = "javac " + c.JDK.Version
+	}
+}
+
+// Compare compares the files of a bundle with what they should be. The signature is not compared.
+func Compare(want, have map[string][]byte) error {
+	all := maps.Clone(want)
+	maps.Copy(all, have)
+	delete(all, SignatureFile)
+	var bad []string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		expected, known := want[name]
+		found, there := have[name]
+		switch {
+		case !there:
+			bad = append(bad, name+" is missing")
+		case !known:
+			bad = append(bad, name+" does not belong to a bundle")
+		case bytes.Equal(expected, found):
+		case path.Ext(name) == ".jar":
+			bad = append(bad, fmt.Sprintf("%s is not the release's jar with this patch: expected SHA-256 %s, found %s", name, digest(expected), digest(found)))
+		default:
+			bad = append(bad, name+": "+firstDifference(expected, found))
+		}
+	}
+	if len(bad) > 0 {
+		return errkind.Integrity.Wrap(errors.New(strings.Join(bad, "\n")))
+	}
+	return nil
+}
+
+// firstDifference describes the first line in which two texts differ.
+func firstDifference(want, found []byte) string {
+	a, b := strings.Split(string(want), "\n"), strings.Split(string(found), "\n")
+	i := 0
+	for i < min(len(a), len(b))-1 && a[i] == b[i] {
+		i++
+	}
+	return fmt.Sprintf("line %d: expected %.200q, found %.200q", i+1, a[i], b[i])
+}

@@ -1,0 +1,85 @@
+package bundle
+
+import (
+	"bytes"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
+)
+
+// made makes a bundle, and returns what it was made from.
+func made(t *testing.T) (Contents, *Bundle) {
+	t.Helper()
+	s := newYard(t, t.TempDir()).spec("one")
+	dir := filepath.Join(t.TempDir(), "x")
+	err := writeBundle(t.Context(), s, dir)
+	require.NoError(t, err)
+	b, err := Open(dir)
+	require.NoError(t, err)
+	return s, b
+}
+
+func TestABundleIsBuiltAgain(t *testing.T) {
+	s, b := made(t)
+	require.NoError(t, reproduce(t, s, b))
+	s.JDK.Version = "17.0.99"
+	require.NoError(t, reproduce(t, s, b), "with another JDK that writes the same classes")
+}
+
+// Who forges a file can write sums and signatures of his own, so that these are left out here.
+func TestEveryForgedFileIsFound(t *testing.T) {
+	s, b := made(t)
+	require.Len(t, b.Files, 10)
+	genuine := b.Files
+	forged := func(name string, content []byte) error {
+		b.Files = map[string][]byte{name: content}
+		for other, text := range genuine {
+			if other != name {
+				b.Files[other] = text
+			}
+		}
+		if content == nil {
+			delete(b.Files, name)
+		}
+		return reproduce(t, s, b)
+	}
+	for name, text := range genuine {
+		for what, content := range map[string][]byte{"longer": append(bytes.Clone(text), '\n'), "shorter": text[:len(text)/2], "missing": nil} {
+			err := forged(name, content)
+			assert.ErrorContains(t, err, name, what)
+			assert.Equal(t, errkind.Integrity, errkind.Of(err), "%s %s", name, what)
+		}
+	}
+	assert.ErrorContains(t, forged("kafka-clients-4.1.0.jar", []byte("x")), "kafka-clients-4.1.0.jar does not belong to a bundle")
+	assert.ErrorContains(t, forged(NoticeFile, bytes.Replace(genuine[NoticeFile], []byte("Upstream"), []byte("Somebody"), 1)),
+		`NOTICE: line 1: expected "Upstream.", found "Somebody."`)
+	assert.NoError(t, forged(SignatureFile, []byte("x")), "a signature is checked elsewhere")
+}
+
+// Verify proves a bundle even if its builder did not. The documents still say what was done then, and with which JDK.
+func TestDocumentsDescribeTheMachineThatBuilt(t *testing.T) {
+	c := contents()
+	c.Verdict = &proof.Verdict{Toolchain: []compile.Toolchain{{Javac: "javac 17.0.99"}}}
+	var claimed Statement
+	d := &claimed.Predicate.BuildDefinition
+	d.External.Proof, d.Internal.JDK.Version = "proven", "17.0.1"
+	c.AdoptMachine(claimed)
+	assert.Equal(t, "javac 17.0.1", c.Verdict.Toolchain[0].Javac)
+	d.External.Proof = "skipped"
+	c.AdoptMachine(claimed)
+	assert.Nil(t, c.Verdict)
+}
+
+func reproduce(t *testing.T, c Contents, b *Bundle) error {
+	t.Helper()
+	c.AdoptMachine(b.Statement)
+	want, err := render(t.Context(), c)
+	require.NoError(t, err)
+	return Compare(want, b.Files)
+}

@@ -1,0 +1,209 @@
+package bundle
+
+import (
+	"archive/zip"
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"log/slog"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/safefs/mounttest"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+)
+
+// yard builds bundles of a tiny release whose javac is a script, so that a build takes
+// moments. The variable names a directory that all processes of a test use.
+type yard struct {
+	dir string // holds release, JDK and cache
+}
+
+// The environment of a child that builds and may be killed on the way.
+const (
+	childYard  = "BUNDLE_TEST_YARD"
+	childOut   = "BUNDLE_TEST_OUT"
+	childText  = "BUNDLE_TEST_TEXT"
+	childAfter = "BUNDLE_TEST_AFTER" // how long after its beginning it is killed; 0s for never
+)
+
+func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "java" {
+		compilesAsJava()
+		return
+	}
+	if os.Getenv(childYard) != "" {
+		os.Exit(childBuilds())
+	}
+	os.Exit(mounttest.Main(m))
+}
+
+// childBuilds builds as a process of its own and prints how long that took.
+func childBuilds() int {
+	after, err := time.ParseDuration(os.Getenv(childAfter))
+	if err != nil {
+		panic(err)
+	}
+	y := yard{os.Getenv(childYard)}
+	files, err := render(context.Background(), y.spec(os.Getenv(childText)))
+	if err != nil {
+		panic(err)
+	}
+	began := time.Now()
+	if after > 0 {
+		time.AfterFunc(after, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
+	}
+	if err := Write(context.Background(), os.Getenv(childOut), files, ""); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	fmt.Print(time.Since(began))
+	return 0
+}
+
+// compilesAsJava stands for a JVM that compiles. It makes of each source a 'class' with its text.
+func compilesAsJava() {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		parts := strings.Split(lines.Text(), "\x00")
+		out := parts[slices.Index(parts, "-d")+1]
+		for _, path := range parts {
+			if _, class, source := strings.Cut(path, "/src/main/java/"); source {
+				text, err := os.ReadFile(path)
+				class = filepath.Join(out, strings.TrimSuffix(class, ".java")+".class")
+				if err := errors.Join(err, os.MkdirAll(filepath.Dir(class), 0o755), os.WriteFile(class, text, 0o644)); err != nil {
+					panic(err)
+				}
+			}
+		}
+		fmt.Println(parts[0], "true")
+	}
+}
+
+const electionsPath = "metadata/src/main/java/k/Elections.java"
+
+func newYard(t *testing.T, dir string) yard {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "jdk", "bin"), 0o755))
+	self, err := os.Executable()
+	require.NoError(t, err)
+	program, err := os.ReadFile(self)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "jdk", "bin", "java"), program, 0o755))
+	for name, entries := range map[string]map[string]string{
+		"kafka-metadata-4.1.0.jar": {"k/Elections.class": "old", "k/Other.class": strings.Repeat("another class ", 20000)},
+		"kafka_2.13-4.1.0.jar":     {"NOTICE": "Upstream.\n", "LICENSE": "A licence.\n"},
+	} {
+		f, err := os.Create(filepath.Join(dir, name))
+		require.NoError(t, err)
+		z := zip.NewWriter(f)
+		for _, entry := range slices.Sorted(maps.Keys(entries)) {
+			text := []byte(entries[entry])
+			w, err := z.CreateRaw(&zip.FileHeader{Name: entry, CRC32: crc32.ChecksumIEEE(text), CompressedSize64: uint64(len(text)), UncompressedSize64: uint64(len(text))})
+			require.NoError(t, err)
+			_, err = w.Write(text)
+			require.NoError(t, err)
+		}
+		require.NoError(t, errors.Join(z.Close(), f.Close()))
+	}
+	return yard{dir}
+}
+
+// spec is a build whose every file depends on text.
+func (y yard) spec(text string) Contents {
+	var closure []maven.Artifact
+	for _, name := range []string{"kafka-metadata", "kafka_2.13"} {
+		path := filepath.Join(y.dir, name+"-4.1.0.jar")
+		content, err := os.ReadFile(path)
+		if err != nil {
+			panic(err)
+		}
+		closure = append(closure, maven.Artifact{Path: path, SHA256: digest(content), Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: name, Version: "4.1.0", Extension: "jar"}})
+	}
+	tree := patch.Tree{Files: []patch.File{{Path: electionsPath, Before: []byte("old\n"), After: []byte(text + "\nold\n"),
+		Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}}}
+	diff, err := tree.Diff()
+	if err != nil {
+		panic(err)
+	}
+	return Contents{Inputs: compile.Inputs{
+		Target: release.Target{Release: release.Release{Version: semver.MustParse("4.1.0"), ClassRelease: 17, Modes: []release.Mode{release.KRaft}, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
+		Tree:   tree, Classpath: closure, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
+		JDK: toolchain.JDK{Home: filepath.Join(y.dir, "jdk"), Version: "17.0.0"},
+	}, Diff: diff, PatchDigest: digest(diff), Tool: text}
+}
+
+// child is a build in a process of its own.
+func (y yard) child(t *testing.T, out, text string, after time.Duration) *exec.Cmd {
+	t.Helper()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	cmd := exec.CommandContext(t.Context(), self)
+	cmd.Env = append(os.Environ(), "TMPDIR="+y.dir, childYard+"="+y.dir, childOut+"="+out, childText+"="+text, childAfter+"="+after.String())
+	return cmd
+}
+
+// contentOf returns every file of a bundle; a bundle that does not read is an error of the test.
+func contentOf(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	b, err := Open(dir)
+	require.NoError(t, err)
+	files := map[string]string{}
+	for name, text := range b.Files {
+		files[name] = string(text)
+	}
+	return files
+}
+
+// names lists a directory, hidden entries too.
+func names(t *testing.T, dir string) []string {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	list := []string{}
+	for _, e := range entries {
+		list = append(list, e.Name())
+	}
+	return list
+}
+
+// render compiles c with the fake JDK and returns the files of its bundle.
+func render(ctx context.Context, c Contents) (map[string][]byte, error) {
+	result, err := compile.Direct{}.Compile(ctx, c.Inputs)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "jars-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	c.Unconfined = result.Unconfined
+	if err := c.RepackJars(result.Modules, dir); err != nil {
+		return nil, err
+	}
+	return c.Render()
+}
+
+func writeBundle(ctx context.Context, c Contents, dir string) error {
+	files, err := render(ctx, c)
+	if err != nil {
+		return err
+	}
+	return Write(ctx, dir, files, "")
+}

@@ -1,0 +1,196 @@
+package compile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/jvm/toolchain"
+)
+
+// Compile compiles one unit with compilers of its own.
+func Compile(ctx context.Context, jdk toolchain.JDK, u Unit) (Output, error) {
+	c, err := Start(ctx, jdk, u.Options.Scalac)
+	if err != nil {
+		return Output{}, err
+	}
+	out, err := c.Compile(ctx, u)
+	_, serr := c.Stop()
+	return out, cmp.Or(err, serr)
+}
+
+// Compile compiles a unit. The result depends on the unit and the JDK only. Errors in the sources are a *Failed.
+func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
+	one := compilation{compilers: c, unit: u}
+	if one.dir, err = os.MkdirTemp(c.dir, "unit-"); err != nil {
+		return Output{}, err
+	}
+	one.out = filepath.Join(c.dir, "out", filepath.Base(one.dir))
+	if err := one.write(); err != nil {
+		return Output{}, err
+	}
+	out.Toolchain.Javac = "javac " + c.jdk.Version
+	var java []string
+	for _, s := range u.Files {
+		if strings.HasSuffix(s.Path, ".java") {
+			java = append(java, one.source(s))
+		}
+	}
+	if len(java) < len(u.Files) {
+		if len(u.Options.Scalac) == 0 {
+			return Output{}, fmt.Errorf("module %s has Scala files, but no Scala compiler is given", u.Module)
+		}
+		out.Toolchain.Scalac = u.Options.Scala
+		if err := one.scalac(ctx, &out); err != nil {
+			return Output{}, err
+		}
+	}
+	if len(java) > 0 {
+		if err := one.javac(ctx, java, &out); err != nil {
+			return Output{}, err
+		}
+	}
+	root, err := os.OpenRoot(one.out)
+	if err != nil {
+		return Output{}, err
+	}
+	defer root.Close()
+	out.Classes, err = ReadClasses(root, ".")
+	return out, err
+}
+
+// compilation is a unit with its directories: dir has src (with upstream's paths) and ahead, and out is for the classes.
+type compilation struct {
+	compilers *Server
+	unit      Unit
+	dir, out  string
+}
+
+// source returns the name of a source file, as the compilers know it.
+func (c *compilation) source(s Source) string {
+	return filepath.Base(c.dir) + "/src/" + s.Path
+}
+
+func (c *compilation) write() error {
+	if err := os.Mkdir(filepath.Join(c.dir, "ahead"), 0o755); err != nil { // a missing directory is worth a warning to javac
+		return err
+	}
+	put := func(base, name string, text []byte) error {
+		if !filepath.IsLocal(filepath.FromSlash(name)) {
+			return fmt.Errorf("module %s: path %q leaves its directory", c.unit.Module, name)
+		}
+		path := filepath.Join(c.dir, base, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		return os.WriteFile(path, text, 0o644)
+	}
+	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
+		if err := put("src", s.Path, s.Text); err != nil {
+			return err
+		}
+	}
+	for name, class := range c.unit.Ahead {
+		if err := put("ahead", name, class); err != nil {
+			return err
+		}
+	}
+	return readable(c.dir)
+}
+
+// readable lets every user read a directory, whatever the umask is: when root builds, the compilers run as another user.
+func readable(dir string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() {
+			return os.Chmod(path, 0o755)
+		}
+		return os.Chmod(path, 0o644)
+	})
+}
+
+// classpath puts what was compiled already ahead of the jars.
+func classpath(jars []string, ahead ...string) string {
+	return strings.Join(append(ahead, jars...), string(filepath.ListSeparator))
+}
+
+func (c *compilation) scalac(ctx context.Context, out *Output) error {
+	jars, err := c.compilers.paths(c.unit.Classpath)
+	if err != nil {
+		return err
+	}
+	without, err := c.hideSources(jars)
+	if err != nil {
+		return err
+	}
+	// scalac runs macros, and finds them on its class path unless it is told another one: the classes that were
+	// compiled before must not be on it.
+	args := append([]string{"-Ymacro-classpath", classpath(jars), "-classpath", classpath(without, filepath.Join(c.dir, "ahead")), "-d", c.out}, c.unit.Options.ScalaFlags...)
+	// Java files go along for their signatures; javac compiles them afterwards.
+	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
+		args = append(args, c.source(s))
+	}
+	return c.run(ctx, "scalac", args, out)
+}
+
+func (c *compilation) javac(ctx context.Context, files []string, out *Output) error {
+	jars, err := c.compilers.paths(c.unit.Classpath)
+	if err != nil {
+		return err
+	}
+	args := append([]string{"-cp", classpath(jars, c.out, filepath.Join(c.dir, "ahead")), "-d", c.out}, c.unit.Options.JavaFlags...)
+	return c.run(ctx, "javac", append(args, files...), out)
+}
+
+// run runs a compiler and adds what it reported to out.
+func (c *compilation) run(ctx context.Context, compiler string, args []string, out *Output) error {
+	printed, succeeded, err := c.compilers.run(ctx, compiler, args)
+	if err != nil {
+		return fmt.Errorf("compile %s: %w", c.unit.Module, err)
+	}
+	list, rest := parseDiagnostics(strings.ReplaceAll(printed, c.source(Source{}), ""))
+	out.Diagnostics = append(out.Diagnostics, list...)
+	failed := &Error{Module: c.unit.Module}
+	for _, d := range list {
+		if d.Severity == SeverityError {
+			failed.Diagnostics = append(failed.Diagnostics, HunkDiagnostic{Diagnostic: d})
+		}
+	}
+	if len(failed.Diagnostics) > 0 {
+		return failed
+	}
+	if !succeeded {
+		return fmt.Errorf("compile %s: %s failed: %s", c.unit.Module, compiler, strings.Join(rest, "\n"))
+	}
+	if len(rest) > 0 {
+		return fmt.Errorf("compile %s: the compiler printed something unexpected: %s", c.unit.Module, strings.Join(rest, "\n"))
+	}
+	return nil
+}
+
+// ReadClasses returns the files below a compiler's output directory by jar entry name. Anything but regular files
+// and directories is an error; a missing directory is [fs.ErrNotExist].
+func ReadClasses(root *os.Root, dir string) (map[string][]byte, error) {
+	classes := map[string][]byte{}
+	err := fs.WalkDir(root.FS(), dir, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		if !d.Type().IsRegular() {
+			return fmt.Errorf("the compiler left %s, which is not a regular file", name)
+		}
+		classes[strings.TrimPrefix(name, dir+"/")], err = root.ReadFile(name)
+		return err
+	})
+	return classes, err
+}

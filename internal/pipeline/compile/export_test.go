@@ -1,0 +1,10 @@
+package compile
+
+import "observer-patch/internal/patch"
+
+// UnpatchedUnit returns the compilation that Overlay makes of one unpatched file of core.
+func UnpatchedUnit(in Inputs, path string, text []byte) (Unit, error) {
+	m := Module{Name: "core", Jar: JarOf(in.Classpath, "core", in.Target.Scala), Files: []patch.File{{Path: path, Before: text, After: text}}}
+	u, err := in.unit(&m, unpatched, nil)
+	return u, err
+}

@@ -1,0 +1,65 @@
+package compile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/patch"
+	"observer-patch/internal/upstream/maven"
+)
+
+// moduleOrder lists the modules that patches may change, each after those that its sources
+// depend on in upstream's build.gradle.
+var moduleOrder = []string{"clients", "server-common", "raft", "metadata", "storage", "coordinator-common", "group-coordinator",
+	"transaction-coordinator", "share-coordinator", "server", "core"}
+
+// ModuleOf returns upstream's Gradle module of a source path, e.g. core for
+// core/src/main/scala/kafka/cluster/Partition.scala.
+func ModuleOf(path string) (string, error) {
+	for _, m := range moduleOrder {
+		for _, lang := range []string{"java", "scala"} {
+			if strings.HasPrefix(path, m+"/src/main/"+lang+"/") {
+				return m, nil
+			}
+		}
+	}
+	return "", fmt.Errorf("%s: no module that can be rebuilt; expected a path below src/main/java or src/main/scala of %s", path, strings.Join(moduleOrder, ", "))
+}
+
+// ArtifactOf returns the artifact id of a module's jar for a Scala binary version.
+func ArtifactOf(module, scala string) string {
+	if module == "core" {
+		return "kafka_" + scala
+	}
+	return "kafka-" + module
+}
+
+// JarOf returns the release's own jar of a module in a class path; its Path is empty when there is none.
+func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
+	for _, a := range classpath {
+		if a.Coordinates.Group == "org.apache.kafka" && a.Coordinates.Artifact == ArtifactOf(module, scala) && a.Coordinates.Classifier == "" {
+			return a
+		}
+	}
+	return maven.Artifact{}
+}
+
+// Modules returns the modules that a patch touches, in the order of dependency. Files of no
+// such module are left out; Overlay refuses them.
+func Modules(t patch.Tree) []string {
+	return slices.DeleteFunc(slices.Clone(moduleOrder), func(m string) bool {
+		return !slices.ContainsFunc(t.Files, func(f patch.File) bool {
+			of, err := ModuleOf(f.Path)
+			return err == nil && of == m
+		})
+	})
+}
+
+// ModulesIn returns the modules of the files that a unified diff names, each once, in the order of dependency.
+func ModulesIn(diff []byte) []string {
+	return slices.DeleteFunc(slices.Clone(moduleOrder), func(m string) bool {
+		return !regexp.MustCompile(`(?m)^\+\+\+ ([^/\s]+/)?` + regexp.QuoteMeta(m) + `/src/main/`).Match(diff)
+	})
+}

@@ -1,0 +1,91 @@
+package compile_test
+
+import (
+	"context"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/jvm/classfile"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/maven/maventest"
+)
+
+// unit returns the compilation of one unpatched file of a release's core, as build makes it.
+func unit(t *testing.T, version, path string) compile.Unit {
+	t.Helper()
+	in := compile.Inputs{Target: maventest.Target(t, version), Upstream: maventest.Sources(t, version), Scala: maventest.Lock(t).Releases[version].Scalac["2.13"]}
+	in.Classpath = maventest.Resolve(t.Context(), t, version, "classpath/2.13", nil)
+	in.Scalac = maventest.Resolve(t.Context(), t, version, "scalac/2.13", nil)
+	text, err := fs.ReadFile(in.Upstream, path)
+	require.NoError(t, err)
+	u, err := compile.UnpatchedUnit(in, path, text)
+	require.NoError(t, err)
+	return u
+}
+
+// Each row but the right ones is one thing that an unpatched rebuild can get wrong. Most files
+// compile to the same bytes with another compiler; these do not.
+func TestTheProofTellsTheRightCompilationFromNearOnes(t *testing.T) {
+	const alterPartition, replicaManager = "core/src/main/scala/kafka/server/AlterPartitionManager.scala", "core/src/main/scala/kafka/server/ReplicaManager.scala"
+	compilers := map[string]*compile.Server{} // by the version of scalac
+	defer func() {
+		for _, c := range compilers {
+			_, err := c.Stop()
+			require.NoError(t, err)
+		}
+	}()
+	for _, c := range []struct {
+		name, version, path string
+		change              func(u *compile.Unit)
+		refused             string // the class that the proof refuses; empty when all classes are the release's bytes
+	}{
+		{"right", "4.1.0", alterPartition, func(*compile.Unit) {}, ""},
+		{"no packages to inline from", "4.1.0", alterPartition, func(u *compile.Unit) {
+			all := len(u.Options.ScalaFlags)
+			u.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(u.Options.ScalaFlags), func(f string) bool { return strings.HasPrefix(f, "-opt-inline-from") })
+			require.Len(t, u.Options.ScalaFlags, all-2)
+		}, "kafka/server/DefaultAlterPartitionManager.class"},
+		{"an older scalac that inlines less", "4.1.0", alterPartition, func(u *compile.Unit) {
+			u.Options.Scalac = maventest.Resolve(t.Context(), t, "3.7.1", "scalac/2.13", nil)
+			u.Options.Scala = maventest.Lock(t).Releases["3.7.1"].Scalac["2.13"]
+			require.NotEqual(t, maventest.Lock(t).Releases["4.1.0"].Scalac["2.13"], u.Options.Scala)
+		}, "kafka/server/DefaultAlterPartitionManager.class"},
+		{"right, with Java sources beside", "3.7.1", replicaManager, func(*compile.Unit) {}, ""},
+		{"no Java sources beside", "3.7.1", replicaManager, func(u *compile.Unit) {
+			require.NotEmpty(t, u.Signatures)
+			u.Signatures = nil
+		}, "kafka/server/ReplicaManager.class"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			u := unit(t, c.version, c.path)
+			c.change(&u)
+			scalac := compilers[u.Options.Scala]
+			if scalac == nil {
+				var err error
+				scalac, err = compile.Start(context.Background(), maventest.JDK(t), u.Options.Scalac)
+				require.NoError(t, err)
+				compilers[u.Options.Scala] = scalac
+			}
+			out, err := scalac.Compile(t.Context(), u)
+			require.NoError(t, err)
+			classes, problems, err := proof.Compare(u.Own.Path, &out)
+			require.NoError(t, err)
+			t.Logf("scalac %s: %d classes, %d problems", out.Toolchain.Scalac, len(classes), len(problems))
+			if c.refused != "" {
+				assert.Contains(t, problems[c.refused], "is different from the jar's")
+				return
+			}
+			assert.Empty(t, problems)
+			require.NotEmpty(t, classes)
+			for _, class := range classes {
+				assert.Equal(t, classfile.Identical, class.Level, class.Entry)
+			}
+		})
+	}
+}

@@ -1,0 +1,169 @@
+// Package drift explains what upstream did to a hook's place. It compares the last source in which
+// the place was found against the new one.
+// Upstream's text is read in place and never stored.
+package drift
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/release"
+)
+
+// Source is an upstream file of one target.
+type Source struct {
+	Target release.Target
+	Text   []byte
+}
+
+// Change is what became of a place between two sources.
+type Change struct {
+	// Miss has the cause as both sources show it together.
+	Miss anchor.Mismatch
+	// Member is the first line of the method (or field) around the place in the old source,
+	// trimmed; empty when the old source does not have the place either.
+	Member string
+	// Diff is the unified diff of that member, empty when nothing in it changed. It is
+	// upstream's text: for the eyes, not for files.
+	Diff []byte
+
+	old, new []string
+	// place is the one that was not found in the new source.
+	place anchor.Place
+	// oldLine is the anchored line in old, oldSpan and newSpan the member's lines; from 1, last included.
+	oldLine          int
+	oldSpan, newSpan span
+}
+
+type span struct{ first, last int }
+
+func (s span) of(lines []string) []string {
+	if s.first < 1 {
+		return nil
+	}
+	out := lines[s.first-1 : min(s.last, len(lines))]
+	for len(out) > 0 && strings.TrimSpace(out[len(out)-1]) == "" {
+		out = out[:len(out)-1]
+	}
+	return out
+}
+
+// Explain compares a miss in the new source with the old one, in which the hook was found. A
+// miss that the old source has as well comes back as it is, without a member.
+func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
+	c := Change{Miss: m, old: trimEnds(old.Text), new: trimEnds(now.Text)}
+	place := h.PlaceIn(now.Target)
+	found, misses := anchor.Locate(m.Path, old.Text, []anchor.Hook{h}, old.Target)
+	if len(misses) > 0 || len(found) == 0 {
+		return c
+	}
+	c.place, c.oldLine = place, found[0].Start
+	if found[0].Op == anchor.After {
+		c.oldLine = found[0].End
+	}
+	c.oldSpan.first, c.oldSpan.last = proof.Member(c.old, c.oldLine)
+	c.Member = strings.TrimSpace(c.old[c.oldSpan.first-1])
+	renamed := c.findMember()
+	c.Miss = c.classify(renamed)
+	c.Diff = diff.Diff(old.Target.Release.String(), joined(c.oldSpan.of(c.old)), now.Target.Release.String(), joined(c.newSpan.of(c.new)))
+	return c
+}
+
+func trimEnds(text []byte) []string {
+	lines := anchor.SplitLines(text)
+	for i, l := range lines {
+		lines[i] = strings.TrimRight(l, "\r\n")
+	}
+	return lines
+}
+
+func joined(lines []string) []byte {
+	if len(lines) == 0 {
+		return nil
+	}
+	return []byte(strings.Join(lines, "\n") + "\n")
+}
+
+// classify corrects the cause: what stood in the old source as well is neither the moved line nor
+// the renamed one.
+func (c *Change) classify(renamed bool) anchor.Mismatch {
+	m := c.Miss
+	wanted, header := c.wanted()
+	if wanted == nil {
+		return m // a fragment: the line itself was found
+	}
+	switch m.Cause {
+	case anchor.Moved:
+		now := len(wanted.In(trimmed(c.new), 0, len(c.new)))
+		if now == 0 || now >= len(wanted.In(trimmed(c.old), 0, len(c.old))) {
+			return m // 0: the lines are there, but no longer one after the other
+		}
+		m.Lines = nil
+	case anchor.Renamed, anchor.Deleted:
+	default:
+		return m
+	}
+	if header && renamed {
+		line := strings.TrimSpace(c.new[c.newSpan.first-1])
+		m.Cause, m.Candidates = anchor.Renamed, []anchor.Candidate{{Line: c.newSpan.first, Similarity: similarity(c.oldSpan.of(c.old), c.newSpan.of(c.new)), Excerpt: anchor.Excerpt(line)}}
+		return m
+	}
+	m.Cause, m.Candidates = anchor.Deleted, c.addedLines(wanted, header)
+	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= similar {
+		m.Cause = anchor.Renamed
+	}
+	return m
+}
+
+// addedLines returns the lines like the wanted that the old source did not have, best first: in the
+// member that the place was in, or, for a header, anywhere.
+func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate {
+	where := c.newSpan
+	if header || where.first < 1 || c.oldSpan.first == c.oldLine {
+		where = span{1, len(c.new)}
+	}
+	lines, had, has := trimmed(c.new), counts(c.old), counts(c.new)
+	return wanted.Nearest(lines, where.first-1, min(where.last, len(lines)), func(at int) bool {
+		isNew := func(l string) bool { return has[l] > had[l] }
+		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) && strings.HasPrefix(lines[at], "//") == strings.HasPrefix(wanted[0], "//")
+	})
+}
+
+// similar is the similarity from which a line that upstream added is taken for the old one's
+// successor. The new file alone asks for more (package anchor), since most lines are old.
+const similar = 0.5
+
+// wanted returns the anchor or header that was not found, and whether it is a header; nil for a
+// replacement's fragment.
+func (c *Change) wanted() (lines anchor.Lines, header bool) {
+	for _, in := range c.place.In {
+		if in.String() == c.Miss.Wanted {
+			return in, true
+		}
+	}
+	if c.place.Anchor.String() == c.Miss.Wanted {
+		return c.place.Anchor, false
+	}
+	return nil, false
+}
+
+// counts returns how often each trimmed line is in a text.
+func counts(lines []string) map[string]int {
+	out := map[string]int{}
+	for _, l := range lines {
+		out[strings.TrimSpace(l)]++
+	}
+	return out
+}
+
+func trimmed(lines []string) []string {
+	out := make([]string, len(lines))
+	for i, l := range lines {
+		out[i] = strings.TrimSpace(l)
+	}
+	return out
+}

@@ -1,0 +1,70 @@
+package drift_test
+
+import (
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/drift"
+	"observer-patch/internal/upstream/maven/maventest"
+)
+
+// One line of getOutOfSyncReplicas is changed.
+func TestTheDiffOfAMethodHasTheChangedLineAndNoOther(t *testing.T) {
+	target := maventest.Target(t, "4.3.1")
+	all := subjects(t, maventest.Sources(t, "4.3.1"), target)
+	s := all[slices.IndexFunc(all, func(s *subject) bool { return s.found.Hook == "isr-eviction" })]
+	c := s.clone()
+	c.lines[c.anchorLine()].text = strings.Replace(c.lines[c.anchorLine()].text, "candidateReplicaIds", "unfit = candidateReplicaIds", 1)
+	h := s.found.Source
+	_, misses := anchor.Locate(c.path, c.text(), []anchor.Hook{h}, target)
+	require.Len(t, misses, 1)
+	change := drift.Explain(misses[0], h, drift.Source{Target: target, Text: s.text()}, drift.Source{Target: target, Text: c.text()})
+	assert.Equal(t, anchor.Renamed, change.Miss.Cause)
+	assert.Contains(t, change.Member, "getOutOfSyncReplicas")
+	changed := 0
+	for _, l := range strings.Split(string(change.Diff), "\n") {
+		if (strings.HasPrefix(l, "-") || strings.HasPrefix(l, "+")) && !strings.HasPrefix(l, "---") && !strings.HasPrefix(l, "+++") {
+			changed++
+		}
+	}
+	assert.Equal(t, 2, changed, "%s", change.Diff)
+}
+
+func TestAFileThatUpstreamMovedIsFoundElsewhere(t *testing.T) {
+	target := maventest.Target(t, "4.1.0")
+	tree := maventest.Sources(t, "4.1.0")
+	const old = "metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java"
+	text, err := fs.ReadFile(tree, old)
+	require.NoError(t, err)
+	i := slices.IndexFunc(catalog(t).For(target), func(f anchor.FileHooks) bool { return f.Path == old })
+	h := catalog(t).For(target)[i].Hooks[0]
+	const moved = "server/src/main/java/org/apache/kafka/server/Reassignment.java"
+	got, err := drift.Elsewhere(fstest.MapFS{moved: {Data: text}, "a/src/main/scala/PartitionReassignmentReplicas.scala": {Data: []byte("x")}, "a/src/test/java/PartitionReassignmentReplicas.java": {Data: text}}, old, h, target)
+	require.NoError(t, err)
+	require.Len(t, got, 2)
+	assert.Equal(t, "a/src/main/scala/PartitionReassignmentReplicas.scala", got[0])
+	assert.Contains(t, got[1], moved+":")
+}
+
+func TestADeletedFileIsReportedForEachOfItsHooks(t *testing.T) {
+	for _, version := range []string{"3.7.1", "4.1.0"} {
+		target := maventest.Target(t, version)
+		for _, f := range catalog(t).For(target) {
+			if f.New != nil {
+				continue
+			}
+			misses := anchor.MissingFile(f.Path, f.Hooks)
+			require.Len(t, misses, len(f.Hooks))
+			for _, m := range misses {
+				assert.Equal(t, anchor.NoFile, m.Cause)
+			}
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package drift
+
+import (
+	"regexp"
+	"strings"
+
+	"observer-patch/internal/pipeline/proof"
+)
+
+var (
+	declared = regexp.MustCompile(`\b(?:def|class|object|trait|interface|enum|record|val|var)\s+(\w+)`)
+	called   = regexp.MustCompile(`(\w+)\s*\(`)
+)
+
+// nameOf returns the name that a header declares, empty when it declares none.
+func nameOf(header string) string {
+	if m := declared.FindStringSubmatch(header); m != nil {
+		return m[1]
+	}
+	if m := called.FindStringSubmatch(header); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// findMember sets newSpan to what the old member became: the one of the same name that is most
+// like it, else one with a new name that has most of its lines. It reports whether that is
+// another name or another header.
+func (c *Change) findMember() (renamed bool) {
+	name := nameOf(c.Member)
+	before := c.oldSpan.of(c.old)
+	headers := map[string]bool{}
+	for _, s := range members(c.old, indentOf(c.old[c.oldSpan.first-1])) {
+		headers[nameOf(c.old[s.first-1])] = true
+	}
+	best, score := span{}, -1.0
+	successor, bestScore := span{}, 0.5
+	for _, s := range members(c.new, indentOf(c.old[c.oldSpan.first-1])) {
+		here := nameOf(c.new[s.first-1])
+		switch {
+		case here == name:
+			if l := similarity(before, s.of(c.new)); l > score {
+				best, score = s, l
+			}
+		case here != "" && !headers[here]:
+			if l := similarity(before, s.of(c.new)); l >= bestScore {
+				successor, bestScore = s, l
+			}
+		}
+	}
+	if score >= 0 {
+		c.newSpan = best
+		return score >= 0.5 && strings.TrimSpace(c.new[best.first-1]) != c.Member
+	}
+	c.newSpan = successor
+	return successor.first > 0
+}
+
+// members returns the spans of the members that begin at an indentation.
+func members(lines []string, indent int) []span {
+	var out []span
+	for i := 1; i <= len(lines); i++ {
+		text := strings.TrimSpace(lines[i-1])
+		if text == "" || indentOf(lines[i-1]) != indent || strings.ContainsAny(text[:1], ")]}{*@/") {
+			continue
+		}
+		m := span{}
+		m.first, m.last = proof.Member(lines, i)
+		out = append(out, m)
+		i = max(i, m.last)
+	}
+	return out
+}
+
+func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
+
+// similarity returns the share of lines below the headers that two members have in common, 0 to 1; blank
+// lines and lone brackets do not count.
+func similarity(a, b []string) float64 {
+	count := map[string]int{}
+	total := 0
+	for _, l := range a[min(1, len(a)):] {
+		if s := strings.TrimSpace(l); len(s) > 1 {
+			count[s]++
+			total++
+		}
+	}
+	common := 0
+	for _, l := range b[min(1, len(b)):] {
+		s := strings.TrimSpace(l)
+		if len(s) <= 1 {
+			continue
+		}
+		if count[s] > 0 {
+			count[s]--
+			common++
+		} else {
+			total++
+		}
+	}
+	if total == 0 {
+		return 0
+	}
+	return float64(common) / float64(total)
+}

@@ -1,0 +1,77 @@
+package proof
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/compile"
+)
+
+// compareEntries compares the patched jar with the release's. Every difference must come from the build; it returns a
+// message for each that does not.
+func compareEntries(m compile.Module, patched, properties string) (Entries, []string, error) {
+	before, err := jar.Digests(m.Jar.Path)
+	if err != nil {
+		return Entries{}, nil, err
+	}
+	sums, err := jar.Digests(patched)
+	if err != nil {
+		return Entries{}, nil, err
+	}
+	c := jar.Compare(before, sums)
+	e := Entries{Replaced: []Change{}, Added: []Change{}, Removed: []Change{}}
+	h := sha256.New()
+	for _, name := range c.Identical {
+		e.Identical++
+		fmt.Fprintf(h, "%s  %s\n", sums[name], name)
+	}
+	e.Digest = hex.EncodeToString(h.Sum(nil))
+	var problems []string
+	expect := func(name, what string) {
+		_, ours := m.Patched.Classes[name]
+		if name != properties && !ours {
+			problems = append(problems, fmt.Sprintf("entry %s is %s, but no compiled file gives it", name, what))
+		}
+	}
+	for _, name := range c.Replaced {
+		expect(name, "replaced")
+		e.Replaced = append(e.Replaced, Change{Entry: name, ReleaseSHA256: before[name]})
+	}
+	for _, name := range c.Added {
+		if strings.HasSuffix(name, "/") {
+			continue
+		}
+		expect(name, "added")
+		e.Added = append(e.Added, Change{Entry: name})
+	}
+	for _, name := range c.Removed {
+		if !slices.Contains(m.Vanished, name) {
+			problems = append(problems, fmt.Sprintf("entry %s is lost", name))
+		}
+		e.Removed = append(e.Removed, Change{Entry: name, ReleaseSHA256: before[name]})
+	}
+	for name, class := range m.Patched.Classes {
+		switch sum, there := sums[name]; {
+		case !there:
+			problems = append(problems, fmt.Sprintf("entry %s is missing, though compiling the patched files gives it", name))
+		case hash(class) != sum:
+			problems = append(problems, fmt.Sprintf("entry %s is not what compiling the patched files gives", name))
+		}
+	}
+	for _, name := range m.Vanished {
+		if _, there := sums[name]; there {
+			problems = append(problems, fmt.Sprintf("entry %s is left from the unpatched class", name))
+		}
+	}
+	slices.Sort(problems)
+	return e, problems, nil
+}
+
+func hash(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,94 @@
+package proof
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/classfile"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/compile"
+)
+
+// maxListed limits how many differing classes an error names.
+const maxListed = 20
+
+// CompareGradle compares Gradle's output with the patched jars (paths by module), and returns how many classes it
+// compared. direct and gradle list the same modules in the same order.
+//
+// Classes of patched files must be byte-identical. All other Scala classes, into which scalac may have inlined
+// patched code, must be equivalent to the release's: its optimizer does not number local variables reproducibly.
+// Equivalence also suffices for patched files on scalac 2.12, whose debug tables for inlined code depend on
+// whether the callee was read from a jar.
+//
+// Classes of unpatched Java files are not compared: their bytes depend on the version of javac, and the jars keep
+// the release's.
+func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (compared int, err error) {
+	var problems []string
+	for i, module := range direct {
+		shipped, err := readClasses(jars[module.Name])
+		if err != nil {
+			return 0, err
+		}
+		built := gradle[i].Patched.Classes
+		all := maps.Clone(shipped)
+		maps.Copy(all, built)
+		entries := slices.Sorted(maps.Keys(all))
+		patched := compile.OwnEntries(entries, &module.Patched, module.Unpatched)
+		scala212 := strings.HasPrefix(module.Patched.Toolchain.Scalac, "2.12.")
+		for _, entry := range entries {
+			isPatched := slices.Contains(patched, entry)
+			if !isPatched && !isScala(shipped[entry]) && !isScala(built[entry]) {
+				continue
+			}
+			compared++
+			exact := isPatched && (!scala212 || !isScala(shipped[entry]))
+			switch {
+			case built[entry] == nil:
+				problems = append(problems, entry+" is missing from Gradle's output")
+			case shipped[entry] == nil:
+				problems = append(problems, entry+" is only in Gradle's output")
+			case bytes.Equal(built[entry], shipped[entry]):
+			case exact || !equivalent(shipped[entry], built[entry]):
+				problems = append(problems, entry+" differs")
+			}
+		}
+	}
+	if len(problems) > 0 {
+		return 0, errkind.Integrity.Errorf(
+			"the Gradle build and the verified jars disagree on %d of %d classes:\n  %s\n"+
+				"Look for Gradle settings or init scripts that change the compiler or its options; --source maven "+
+				"uses none. An extra patch causes this if it changes a method that scalac inlines into other files",
+			len(problems), compared, strings.Join(problems[:min(len(problems), maxListed)], "\n  "))
+	}
+	return compared, nil
+}
+
+func equivalent(a, b []byte) bool {
+	result, err := classfile.Compare(a, b)
+	return err == nil && result.Level <= classfile.Idioms
+}
+
+func isScala(class []byte) bool {
+	file, err := classfile.SourceFile(class)
+	return err == nil && strings.HasSuffix(file, ".scala")
+}
+
+func readClasses(path string) (map[string][]byte, error) {
+	archive, err := jar.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer archive.Close()
+	classes := map[string][]byte{}
+	for _, name := range archive.Names() {
+		if strings.HasSuffix(name, ".class") {
+			if classes[name], err = archive.Read(name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return classes, nil
+}

@@ -1,0 +1,291 @@
+package proof
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/classfile"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/maven"
+)
+
+// linker finds classes of upstream: the patched ones, and those in its jars.
+type linker struct {
+	patched map[string][]byte // by entry
+	jars    []*jar.Jar
+	// gone are classes, and members as "<class> <name> <descriptor>", that the patched classes no longer have. Each of those
+	// members is also there without its class.
+	gone map[string]bool
+	// wanted are the abstract methods that the patch adds, by the class that has them. Scalac compiles the fields
+	// of a trait to such methods, too.
+	wanted map[string][]string
+}
+
+// CheckLinkage checks that the classes which are not compiled again still find everything that they use. Without this check, a
+// patch that changes the type of a parameter compiles, and its unchanged callers fail in the broker. What is missing is an
+// error of exit code 3.
+func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
+	l := linker{patched: map[string][]byte{}, gone: map[string]bool{}, wanted: map[string][]string{}}
+	for _, a := range classpath {
+		if a.Coordinates.Group == "org.apache.kafka" {
+			j, err := jar.Open(a.Path)
+			if err != nil {
+				return err
+			}
+			defer j.Close()
+			l.jars = append(l.jars, j)
+		}
+	}
+	for _, m := range modules {
+		for entry, class := range m.Patched.Classes {
+			l.patched[entry] = class
+		}
+		for _, entry := range m.Vanished {
+			l.gone[strings.TrimSuffix(entry, ".class")] = true
+		}
+	}
+	for _, m := range modules {
+		if m.Unpatched == nil {
+			return errors.New("the unpatched files were not compiled: nothing can be compared")
+		}
+		for entry, class := range m.Unpatched.Classes {
+			if now := l.patched[entry]; now != nil && !bytes.Equal(class, now) {
+				if err := l.compare(class, now); err != nil {
+					return fmt.Errorf("%s: %w", entry, err)
+				}
+			}
+		}
+	}
+	if len(l.gone)+len(l.wanted) == 0 {
+		return nil
+	}
+	return l.check()
+}
+
+// compare adds what only one of two builds of a class has.
+func (l *linker) compare(before, after []byte) error {
+	old, err := classfile.Methods(before)
+	if err != nil {
+		return err
+	}
+	now, err := classfile.Methods(after)
+	if err != nil {
+		return err
+	}
+	if (old.Access^now.Access)&classfile.Interface != 0 {
+		l.gone[old.Name] = true // callers and subclasses have to be compiled again
+	}
+	for member, access := range now.Members {
+		if was, had := old.Members[member]; access&classfile.Abstract != 0 && (!had || was&classfile.Abstract == 0) {
+			l.wanted[now.Name] = append(l.wanted[now.Name], member)
+		}
+	}
+	for _, super := range now.Supers {
+		if !slices.Contains(old.Supers, super) {
+			if err := l.want(super); err != nil {
+				return err
+			}
+		}
+	}
+	for member, was := range old.Members {
+		access, still := now.Members[member]
+		if !still {
+			if still, err = l.inherits(now, member, 0); err != nil {
+				return err
+			}
+		} else if (was^access)&classfile.Static != 0 {
+			still = false // callers have to be compiled again
+		}
+		if !still {
+			l.gone[old.Name+" "+member], l.gone[member] = true, true
+		}
+	}
+	return nil
+}
+
+// want adds the abstract methods of a class or interface that a patched class extends now, and of those above it.
+func (l *linker) want(name string) error {
+	class, err := l.find(name + ".class")
+	if err != nil || class == nil {
+		return err
+	}
+	o, err := classfile.Methods(class)
+	if err != nil {
+		return err
+	}
+	for member, access := range o.Members {
+		if access&classfile.Abstract != 0 {
+			l.wanted[name] = append(l.wanted[name], member)
+		}
+	}
+	for _, super := range o.Supers {
+		if err := l.want(super); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inherits reports whether a class inherits a member that does not have the access flag without; 0 allows all. It assumes
+// that classes which are not upstream's lack the member: nearly every class implements an interface of Java or Scala.
+func (l *linker) inherits(o classfile.Outline, member string, without int) (bool, error) {
+	if strings.HasPrefix(member, "<init> ") {
+		return false, nil // a constructor is not inherited
+	}
+	for _, super := range o.Supers {
+		if super == "java/lang/Object" {
+			if slices.Contains([]string{"toString ()Ljava/lang/String;", "equals (Ljava/lang/Object;)Z", "hashCode ()I"}, member) {
+				return true, nil
+			}
+			continue
+		}
+		class, err := l.find(super + ".class")
+		if err != nil {
+			return false, err
+		}
+		if class == nil {
+			continue
+		}
+		above, err := classfile.Methods(class)
+		if err != nil {
+			return false, err
+		}
+		if access, has := above.Members[member]; has && access&without == 0 && !l.gone[above.Name+" "+member] {
+			return true, nil
+		}
+		if has, err := l.inherits(above, member, without); has || err != nil {
+			return has, err
+		}
+	}
+	return false, nil
+}
+
+// unimplemented returns a method that the patch adds to a class or interface above o, and that o does not implement.
+func (l *linker) unimplemented(o, above classfile.Outline) (string, error) {
+	for _, super := range above.Supers {
+		for _, method := range l.wanted[super] {
+			if access, has := o.Members[method]; has && access&classfile.Abstract == 0 {
+				continue
+			}
+			if has, err := l.inherits(o, method, classfile.Abstract); !has || err != nil {
+				return super + " " + method, err
+			}
+		}
+		class, err := l.find(super + ".class")
+		if err != nil {
+			return "", err
+		}
+		if class == nil {
+			continue
+		}
+		further, err := classfile.Methods(class)
+		if err != nil {
+			return "", err
+		}
+		if method, err := l.unimplemented(o, further); method != "" || err != nil {
+			return method, err
+		}
+	}
+	return "", nil
+}
+
+// find returns a class of upstream, or nil.
+func (l *linker) find(entry string) ([]byte, error) {
+	if class := l.patched[entry]; class != nil {
+		return class, nil
+	}
+	for _, j := range l.jars {
+		if j.Has(entry) {
+			return j.Read(entry)
+		}
+	}
+	return nil, nil
+}
+
+// lost reports whether a class, or a member, is gone. If a subclass uses what it inherits, its class file names the subclass
+// as the owner, and the subclass may be unpatched.
+func (l *linker) lost(use string) (bool, error) {
+	owner, member, _ := strings.Cut(use, " ")
+	if l.gone[use] || !l.gone[member] {
+		return l.gone[use], nil
+	}
+	class, err := l.find(owner + ".class")
+	if err != nil || class == nil {
+		return false, err
+	}
+	o, err := classfile.Methods(class)
+	if err != nil {
+		return false, err
+	}
+	if _, has := o.Members[member]; has {
+		return false, nil
+	}
+	if inherited, err := l.inherits(o, member, 0); inherited || err != nil {
+		return false, err
+	}
+	for _, super := range o.Supers {
+		if lost, err := l.lost(super + " " + member); lost || err != nil {
+			return lost, err
+		}
+	}
+	return false, nil // it is Java's or Scala's
+}
+
+// check returns an error that names each unpatched class that misses something.
+func (l *linker) check() error {
+	var problems []error
+	for _, j := range l.jars {
+		for _, entry := range j.Names() {
+			name, ok := strings.CutSuffix(entry, ".class")
+			if !ok || l.patched[entry] != nil || l.gone[name] {
+				continue
+			}
+			class, err := j.Read(entry)
+			if err != nil {
+				return err
+			}
+			problem, err := l.problem(class)
+			if err != nil {
+				return fmt.Errorf("%s: %w", entry, err)
+			}
+			if problem != "" {
+				problems = append(problems, fmt.Errorf("  %s %s", name, problem))
+			}
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return errkind.Drift.Errorf("the patch changes or removes what these classes need, and they are not compiled again:\n%w\n"+
+		"Keep the old members beside the new ones, and give new methods a body. If you cannot, build with Gradle: see 'observer-patch help build.md'", errors.Join(problems...))
+}
+
+// problem describes the first thing that an unpatched class misses, or returns "".
+func (l *linker) problem(class []byte) (string, error) {
+	uses, err := classfile.Uses(class)
+	if err != nil {
+		return "", err
+	}
+	for _, use := range uses {
+		if lost, err := l.lost(use); lost || err != nil {
+			return "uses " + use, err
+		}
+	}
+	if len(l.wanted) == 0 {
+		return "", nil
+	}
+	o, err := classfile.Methods(class)
+	if err != nil || o.Access&classfile.Abstract != 0 {
+		return "", err
+	}
+	method, err := l.unimplemented(o, o)
+	if method != "" {
+		method = "does not implement " + method
+	}
+	return method, err
+}

@@ -1,0 +1,85 @@
+package proof
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/jvm/classfile"
+)
+
+// Page returns the proof for people, in Markdown. A nil Verdict says that nothing was proven.
+func (v *Verdict) Page(target string) ([]byte, error) {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Proof of %s\n\n", target)
+	if v == nil {
+		b.WriteString("NOT PROVEN: the build was told to skip the proof (--no-proof).\n")
+		return []byte(b.String()), nil
+	}
+	b.WriteString("Compiled without the patch, the same files give the release's classes again. Compiled with the patch, only the entries below\n" +
+		"differ from the release's jars, and each changed method belongs to a change of the patch. Entries for which no change is\nnamed were compiled again together with changed ones, and do the same.\n")
+	var tools []string
+	for _, t := range v.Toolchain {
+		tools = append(tools, t.Javac)
+		if t.Scalac != "" {
+			tools = append(tools, "scalac "+t.Scalac)
+		}
+	}
+	slices.Sort(tools)
+	fmt.Fprintf(&b, "Compilers: %s.\n", strings.Join(slices.Compact(tools), ", "))
+	for _, m := range v.Modules {
+		m.page(&b)
+	}
+	return []byte(b.String()), nil
+}
+
+// similarity describes how a class that was compiled without the patch differs from the release's.
+func similarity(l classfile.Level) string {
+	if l == classfile.Idioms {
+		return "equivalent but for known differences between compilers"
+	}
+	return l.String()
+}
+
+func (m Module) page(b *strings.Builder) {
+	fmt.Fprintf(b, "\n## %s (module %s)\n\n", m.Jar, m.Module)
+	counts := map[classfile.Level]int{}
+	for _, c := range m.Unpatched {
+		counts[c.Level]++
+	}
+	fmt.Fprintf(b, "Compiled without the patch: %d classes", len(m.Unpatched))
+	for _, l := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(b, ", %d %s", counts[l], similarity(l))
+	}
+	b.WriteString(".\n")
+	for _, c := range m.Unpatched {
+		if c.Level == classfile.Identical {
+			continue
+		}
+		fmt.Fprintf(b, "- `%s`: %s", c.Entry, similarity(c.Level))
+		for _, name := range slices.Sorted(maps.Keys(c.Idioms)) {
+			fmt.Fprintf(b, ", %s x%d", name, c.Idioms[name])
+		}
+		if c.Debug {
+			b.WriteString(", debug attributes differ")
+		}
+		b.WriteString("\n")
+	}
+	fmt.Fprintf(b, "\nEntries with the release's own content: %d (SHA-256 over them %s).\n\n| entry | what | changes |\n| --- | --- | --- |\n", m.Entries.Identical, m.Entries.Digest)
+	for _, l := range []struct {
+		what string
+		list []Change
+	}{{"replaced", m.Entries.Replaced}, {"added", m.Entries.Added}, {"removed", m.Entries.Removed}} {
+		for _, c := range l.list {
+			fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Entry, l.what, strings.Join(c.Owners, ", "))
+		}
+	}
+	if len(m.Methods) == 0 {
+		return
+	}
+	b.WriteString("\n| class | method | what | changes |\n| --- | --- | --- | --- |\n")
+	for _, c := range m.Methods {
+		fmt.Fprintf(b, "| `%s` | `%s%s` | %s | %s |\n", strings.TrimSuffix(c.Entry, ".class"), c.Name, c.Desc, c.Change, strings.Join(c.Owners, ", "))
+	}
+}

@@ -1,0 +1,105 @@
+package proof
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/classfile"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/compile"
+)
+
+// Prove compares the unpatched rebuild of every module with the release, the patched jar
+// (by module name in jars) with the release's, and the changed methods with the edits.
+// properties is the entry that describes the patch. What does not hold is an error of exit
+// code 4 with everything that was found.
+func Prove(modules []compile.Module, jars map[string]string, properties string) (*Verdict, error) {
+	v := &Verdict{}
+	var problems []error
+	for _, m := range modules {
+		if m.Unpatched == nil {
+			return nil, fmt.Errorf("module %s was not compiled unpatched: nothing can be proven", m.Name)
+		}
+		out := Module{Module: m.Name, Jar: path.Base(jars[m.Name])}
+		var found []string
+		classes, different, err := Compare(m.Jar.Path, m.Unpatched)
+		if err != nil {
+			return nil, err
+		}
+		out.Unpatched = classes
+		for _, entry := range slices.Sorted(maps.Keys(different)) {
+			found = append(found, fmt.Sprintf("without the patch, %s %s", entry, different[entry]))
+		}
+		for _, c := range classes {
+			v.Level = max(v.Level, c.Level)
+		}
+		o, err := attribute(m)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, o.problems...)
+		out.Methods = o.methods
+		entries, bad, err := compareEntries(m, jars[m.Name], properties)
+		if err != nil {
+			return nil, err
+		}
+		out.Entries = entries
+		found = append(found, bad...)
+		for _, list := range [][]Change{out.Entries.Replaced, out.Entries.Added, out.Entries.Removed} {
+			for i := range list {
+				list[i].Owners = o.owners[list[i].Entry]
+			}
+		}
+		for _, text := range found {
+			problems = append(problems, fmt.Errorf("%s: %s", out.Jar, text))
+		}
+		v.Modules = append(v.Modules, out)
+		v.Toolchain = append(v.Toolchain, m.Patched.Toolchain)
+	}
+	slices.SortFunc(v.Toolchain, func(a, b compile.Toolchain) int { return strings.Compare(a.Javac+a.Scalac, b.Javac+b.Scalac) })
+	v.Toolchain = slices.Compact(v.Toolchain)
+	if len(problems) > 0 {
+		return nil, errkind.Integrity.Errorf("the proof failed:\n%w", errors.Join(problems...))
+	}
+	return v, nil
+}
+
+// Compare compares the classes that files compile to with those of a jar. Problems are, by entry, classes below
+// 'equivalent up to idioms', and those that only one side has.
+func Compare(jarPath string, compiled *compile.Output) (classes []Class, problems map[string]string, err error) {
+	j, err := jar.Open(jarPath)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer j.Close()
+	problems = map[string]string{}
+	for _, entry := range slices.Sorted(maps.Keys(compiled.Classes)) {
+		if !j.Has(entry) {
+			problems[entry] = "is not in the jar"
+			continue
+		}
+		theirs, err := j.Read(entry)
+		if err != nil {
+			return nil, nil, err
+		}
+		r, err := classfile.Compare(theirs, compiled.Classes[entry])
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", entry, err)
+		}
+		classes = append(classes, Class{Entry: entry, Level: r.Level, Idioms: r.Idioms, Debug: r.DebugDiffers})
+		if r.Level > classfile.Idioms {
+			problems[entry] = "is different from the jar's: other sources, another compiler, option or dependency?\n" + strings.Join(r.Diff, "\n")
+		}
+	}
+	for _, entry := range compile.OwnEntries(j.Names(), compiled) {
+		if _, ok := compiled.Classes[entry]; !ok {
+			problems[entry] = "is in the jar, but the compiler does not write it"
+		}
+	}
+	return classes, problems, nil
+}

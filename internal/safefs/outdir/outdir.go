@@ -1,0 +1,153 @@
+// Package outdir writes output directories and files without leaving partial results.
+package outdir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gofrs/flock"
+)
+
+// tempPrefix starts the name of every temporary directory of this package.
+const tempPrefix = ".observer-patch-build-"
+
+// Write runs fill on an empty temporary directory and publishes the result as dir. If dir is not empty and mayReplace
+// returns an error, Write returns that error. On error, dir is left unchanged. fill must not call Write on tmp or on
+// one of its entries: tmp is locked.
+//
+// An existing dir is filled in place if it is empty, a mount point or a symbolic link, or if it is or contains the
+// working directory. It then keeps its inode, owner and permissions, and its parent need not be writable. This takes
+// one rename per entry, so a crash during these renames can leave an incomplete result, though never a mix of old and
+// new files. Any other dir is replaced atomically.
+func Write(ctx context.Context, dir string, mayReplace func() error, fill func(tmp string) error) (err error) {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	if err := Check(dir, mayReplace); err != nil {
+		return err
+	}
+	inPlace, err := needsInPlace(dir)
+	if err != nil {
+		return fmt.Errorf("output %s: %w", dir, err)
+	}
+	parent, publish := filepath.Dir(dir), exchange // parent is that of the temporary directory
+	if inPlace {
+		parent, publish = dir, replaceContents
+	}
+	var tmp string
+	var alive *flock.Flock
+	err = os.MkdirAll(parent, 0o755)
+	if err == nil {
+		err = locked(parent, func() error {
+			tmp, alive, err = newTemp(parent)
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("output %s: %w", dir, err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(tmp), alive.Unlock()) }()
+	if err := fill(tmp); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return locked(parent, func() error {
+		if err := Check(dir, mayReplace); err != nil { // another run may have filled it
+			return err
+		}
+		err := errors.Join(os.Chmod(tmp, 0o755), Sync(tmp))
+		if err == nil {
+			err = publish(tmp, dir)
+		}
+		if err != nil {
+			return fmt.Errorf("output %s: %w", dir, err)
+		}
+		return Sync(parent)
+	})
+}
+
+// Check asks mayReplace about a directory that has something in it.
+func Check(dir string, mayReplace func() error) error {
+	entries, err := contents(dir)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("output: %w", err)
+	}
+	return mayReplace()
+}
+
+// contents returns the entries of dir, except for temporary directories.
+func contents(dir string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(dir)
+	return slices.DeleteFunc(entries, IsTemp), err
+}
+
+// IsTemp reports whether e is a temporary directory of [Write]. A mayReplace function must ignore those.
+func IsTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
+
+// locked calls f while no other run makes, exchanges or removes a directory in dir.
+func locked(dir string, f func() error) error {
+	lock := flock.New(dir, flock.SetFlag(os.O_RDONLY))
+	if err := lock.Lock(); err != nil {
+		return err
+	}
+	return errors.Join(f(), lock.Unlock())
+}
+
+// newTemp makes a temporary directory, and removes those that killed runs left. A run holds a lock on its own.
+func newTemp(parent string) (string, *flock.Flock, error) {
+	entries, err := os.ReadDir(parent)
+	if err != nil {
+		return "", nil, err
+	}
+	for _, e := range entries {
+		if !IsTemp(e) {
+			continue
+		}
+		path := filepath.Join(parent, e.Name())
+		lock := flock.New(path, flock.SetFlag(os.O_RDONLY))
+		if free, _ := lock.TryLock(); free {
+			// What another user left stays: it is in nobody's way.
+			_ = errors.Join(os.RemoveAll(path), lock.Unlock())
+		}
+	}
+	tmp, err := os.MkdirTemp(parent, tempPrefix+"*")
+	if err != nil {
+		return "", nil, err
+	}
+	alive := flock.New(tmp, flock.SetFlag(os.O_RDONLY))
+	return tmp, alive, alive.Lock()
+}
+
+// Sync syncs a directory, or a file, to the disk.
+func Sync(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// renameAside is for systems that cannot exchange two names: dir goes to a second name
+// beside tmp for the moment between two renames, and comes back when the second fails.
+func renameAside(tmp, dir string) error {
+	old := tmp + ".old"
+	if err := os.Rename(dir, old); err != nil {
+		return err
+	}
+	if err := os.Rename(tmp, dir); err != nil {
+		return errors.Join(err, os.Rename(old, dir))
+	}
+	return os.Rename(old, tmp)
+}

@@ -1,0 +1,72 @@
+package outdir
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var errOccupied = errors.New("occupied")
+
+func never() error { return errOccupied }
+
+func always() error { return nil }
+
+func write(text string) func(string) error {
+	return func(tmp string) error { return os.WriteFile(filepath.Join(tmp, "f"), []byte(text), 0o600) }
+}
+
+func TestReplacingLeavesTheOldOrTheNewWhole(t *testing.T) {
+	ctx, base := context.Background(), t.TempDir()
+	dir := filepath.Join(base, "dist", "x")
+	require.NoError(t, Write(ctx, dir, never, write("one")))
+	require.NoError(t, Write(ctx, dir, always, write("two")))
+	failure := errors.New("disk full")
+	err := Write(ctx, dir, always, func(tmp string) error { return errors.Join(write("three")(tmp), failure) })
+	assert.ErrorIs(t, err, failure)
+	cancelled, cancel := context.WithCancel(ctx)
+	err = Write(cancelled, dir, always, func(tmp string) error { cancel(); return write("four")(tmp) })
+	assert.ErrorIs(t, err, context.Canceled)
+	err = Write(ctx, dir, never, func(string) error { t.Error("filled"); return nil })
+	assert.ErrorIs(t, err, errOccupied)
+	text, err := os.ReadFile(filepath.Join(dir, "f"))
+	require.NoError(t, err)
+	assert.Equal(t, "two", string(text))
+	info, err := os.Stat(dir)
+	require.NoError(t, err)
+	assert.Equal(t, os.FileMode(0o755), info.Mode().Perm(), "whatever the umask")
+	left, err := os.ReadDir(filepath.Dir(dir))
+	require.NoError(t, err)
+	assert.Len(t, left, 1, "nothing is left beside it")
+}
+
+func TestWhatAKilledRunLeftIsRemovedAndARunningOneIsNot(t *testing.T) {
+	dist := t.TempDir()
+	left := filepath.Join(dist, ".observer-patch-build-123")
+	require.NoError(t, os.Mkdir(left, 0o755))
+	require.NoError(t, Write(t.Context(), filepath.Join(dist, "x"), never, func(running string) error {
+		require.NoError(t, os.Mkdir(left+"4", 0o755))
+		require.NoError(t, Write(t.Context(), filepath.Join(dist, "y"), never, write("one")))
+		assert.DirExists(t, running)
+		return write("two")(running)
+	}))
+	assert.NoDirExists(t, left)
+	assert.NoDirExists(t, left+"4")
+}
+
+func TestOfTwoRunsIntoOneDirectoryTheSecondIsRefused(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "out")
+	err := Write(t.Context(), dir, never, func(tmp string) error {
+		require.NoError(t, Write(t.Context(), dir, never, write("first")), "it is done while the second writes")
+		return write("second")(tmp)
+	})
+	assert.ErrorIs(t, err, errOccupied)
+	text, err := os.ReadFile(filepath.Join(dir, "f"))
+	require.NoError(t, err)
+	assert.Equal(t, "first", string(text))
+}

@@ -1,0 +1,104 @@
+// Package safefs reads files in directories that somebody else may change at any moment. A named pipe in place of a file
+// does not block the reader, and a link does not lead it out of the directory.
+package safefs
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Open opens a regular file below root for reading. Anything else is an error.
+func Open(root *os.Root, name string) (*os.File, error) {
+	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = &fs.PathError{Op: "open", Path: f.Name(), Err: fmt.Errorf("expected a regular file, found %s", kind(info.Mode()))}
+	}
+	if err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// Read returns the content of a regular file below root. A file of more than limit bytes is an error.
+func Read(root *os.Root, name string, limit int64) ([]byte, error) {
+	f, err := Open(root, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(content)) > limit {
+		err = &fs.PathError{Op: "read", Path: f.Name(), Err: fmt.Errorf("larger than %d bytes", limit)}
+	}
+	return content, err
+}
+
+// FS returns the directories and regular files below root. Anything else cannot be opened.
+func FS(root *os.Root) fs.FS { return tree{root.FS().(fs.ReadLinkFS), root} }
+
+type tree struct {
+	fs.ReadLinkFS
+	root *os.Root
+}
+
+// Open implements fs.FS.
+func (t tree) Open(name string) (fs.File, error) {
+	if !fs.ValidPath(name) {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
+	}
+	if info, err := t.root.Stat(name); err == nil && info.IsDir() {
+		return OpenDir(t.root, name)
+	}
+	return Open(t.root, name)
+}
+
+// ReadProcFile returns the command line or the environment of a process from /proc; nothing if it cannot be read. Every
+// user can start a process that claims to have terabytes of them. Linux itself accepts at most 6 MB.
+func ReadProcFile(file string) []byte {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.LimitReader(f, 6<<20)) // it may end meanwhile
+	return text
+}
+
+// ReadDir returns the entries of a directory below root, sorted by name.
+func ReadDir(root *os.Root, name string) ([]fs.DirEntry, error) {
+	d, err := OpenDir(root, name)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	entries, err := d.ReadDir(-1)
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, err
+}
+
+// OpenDir opens a directory below root. Anything else is an error.
+func OpenDir(root *os.Root, name string) (*os.File, error) {
+	return root.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+}
+
+func kind(m fs.FileMode) string {
+	switch {
+	case m.IsDir():
+		return "a directory"
+	case m&fs.ModeNamedPipe != 0:
+		return "a named pipe"
+	case m&fs.ModeSocket != 0:
+		return "a socket"
+	}
+	return "a device"
+}

@@ -1,0 +1,44 @@
+package safefs_test
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/safefs"
+)
+
+func TestOnlyRegularFilesOfTheDirectoryAreRead(t *testing.T) {
+	outside, dir := filepath.Join(t.TempDir(), "secret"), t.TempDir()
+	require.NoError(t, os.WriteFile(outside, []byte("secret"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "file"), []byte("text"), 0o600))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "directory"), 0o700))
+	require.NoError(t, os.Symlink(outside, filepath.Join(dir, "link")))
+	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600))
+	root, err := os.OpenRoot(dir)
+	require.NoError(t, err)
+	defer root.Close()
+
+	text, err := safefs.Read(root, "file", 4)
+	require.NoError(t, err)
+	assert.Equal(t, "text", string(text))
+	for name, want := range map[string]string{
+		"directory": "found a directory", "link": "path escapes from parent", "pipe": "found a named pipe", "none": "no such file",
+	} {
+		_, err := safefs.Read(root, name, 100)
+		assert.ErrorContains(t, err, want, name)
+	}
+	entries, err := safefs.ReadDir(root, ".")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"file", "directory", "link", "pipe"}, []string{entries[0].Name(), entries[1].Name(), entries[2].Name(), entries[3].Name()})
+	for _, name := range []string{"file", "link", "pipe", "none"} {
+		_, err := safefs.ReadDir(root, name)
+		assert.Error(t, err, name)
+	}
+	_, err = safefs.Read(root, "file", 3)
+	assert.ErrorContains(t, err, "larger than 3 bytes")
+}

@@ -1,0 +1,120 @@
+package maven
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"observer-patch/internal/jvm/toolchain"
+)
+
+// timeout bounds one run of mvn.
+const timeout = 30 * time.Minute
+
+// DownloadError is mvn's message about a file that it could not fetch.
+type DownloadError struct {
+	// Reason is mvn's own line.
+	Reason string
+	Err    error
+}
+
+// Error returns mvn's line.
+func (r *DownloadError) Error() string { return "mvn: " + r.Reason }
+
+// Unwrap returns the error of the process.
+func (r *DownloadError) Unwrap() error { return r.Err }
+
+// run starts mvn, with the user's own settings, mirrors and credentials, in batch mode in dir, which has a pom.xml. mvn takes options of its JVM, and extensions, from the next
+// directory .mvn above that file, whoever made it: an empty one next to it ends the search.
+func run(ctx context.Context, dir string, line func(string), args ...string) error {
+	path, err := exec.LookPath("mvn")
+	if err != nil {
+		return fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: apt-get install maven), or use --offline with a filled cache", err)
+	}
+	if err := os.MkdirAll(filepath.Join(dir, ".mvn"), 0o755); err != nil {
+		return err
+	}
+	unlock, err := lockRepository(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	r, err := toolchain.Run(ctx, toolchain.Command{
+		Path: path, Args: append([]string{"-B", "-f", filepath.Join(dir, "pom.xml")}, args...),
+		Dir: dir, Timeout: timeout, Line: line,
+	})
+	var failure *toolchain.ExitError
+	if errors.As(err, &failure) {
+		return &DownloadError{Reason: reason(string(r.Stdout), failure), Err: err}
+	}
+	return err
+}
+
+var (
+	color  = regexp.MustCompile("\x1b\\[[0-9;]*m")
+	prefix = regexp.MustCompile(`^\[ERROR\] `)
+)
+
+// reason returns the first error line of mvn's output, without colour, or the failure itself
+// when mvn wrote none.
+func reason(stdout string, failure error) string {
+	for text := range strings.Lines(color.ReplaceAllString(stdout, "")) {
+		text = strings.TrimSpace(text)
+		if prefix.MatchString(text) {
+			return strings.TrimSpace(strings.TrimSuffix(prefix.ReplaceAllString(text, ""), "-> [Help 1]"))
+		}
+	}
+	return failure.Error()
+}
+
+type artifactItem struct {
+	Group      string `xml:"groupId"`
+	Artifact   string `xml:"artifactId"`
+	Version    string `xml:"version"`
+	Type       string `xml:"type"`
+	Classifier string `xml:"classifier,omitempty"`
+	Output     string `xml:"outputDirectory"`
+	Name       string `xml:"destFileName"`
+}
+
+type copyProject struct {
+	project
+	PluginGroup string         `xml:"build>plugins>plugin>groupId"`
+	PluginName  string         `xml:"build>plugins>plugin>artifactId"`
+	Items       []artifactItem `xml:"build>plugins>plugin>configuration>artifactItems>artifactItem"`
+}
+
+// copyFiles fetches exactly the named files, without what they depend on, into dir, and returns
+// their paths in the same order. With fresh, mvn works on an empty local repository in dir
+// instead of the user's, so that nothing damaged is copied from there.
+func copyFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
+	p := copyProject{project: newProject("inputs"), PluginGroup: "org.apache.maven.plugins", PluginName: "maven-dependency-plugin"}
+	paths := make([]string, len(files))
+	out := filepath.Join(dir, "files")
+	for i, f := range files {
+		name := fmt.Sprintf("%d-%s", i, f.File())
+		paths[i] = filepath.Join(out, name)
+		p.Items = append(p.Items, artifactItem{Group: f.Group, Artifact: f.Artifact, Version: f.Version,
+			Type: f.Extension, Classifier: f.Classifier, Output: out, Name: name})
+	}
+	if err := os.MkdirAll(out, 0o755); err != nil {
+		return nil, err
+	}
+	if err := writePOM(dir, p); err != nil {
+		return nil, err
+	}
+	args := []string{"dependency:copy"}
+	if fresh {
+		args = append(args, "-Dmaven.repo.local="+filepath.Join(dir, "repository"))
+	}
+	if err := run(ctx, dir, line, args...); err != nil {
+		return nil, err
+	}
+	return paths, nil
+}

@@ -1,0 +1,83 @@
+// Package maventest provides tests with what releases are built from: the published files that versions.lock names, and the
+// pinned JDK.
+package maventest
+
+import (
+	"context"
+	"io/fs"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/internal/upstream/source"
+)
+
+// Lock returns the repository's versions.lock.
+func Lock(t testing.TB) *release.Lock {
+	t.Helper()
+	text, err := fs.ReadFile(observerpatch.Data(), "versions.lock")
+	require.NoError(t, err)
+	lock, err := release.ReadLock(text, "versions.lock")
+	require.NoError(t, err)
+	return lock
+}
+
+// Target returns a release's target in its first mode and with its first Scala version.
+func Target(t testing.TB, version string) release.Target {
+	t.Helper()
+	text, err := fs.ReadFile(observerpatch.Data(), "versions.yaml")
+	require.NoError(t, err)
+	matrix, err := release.ReadMatrix(text, "versions.yaml")
+	require.NoError(t, err)
+	target, err := matrix.Target(version, "", "")
+	require.NoError(t, err)
+	return target
+}
+
+// Sources returns upstream's files of a release, as far as they are published.
+func Sources(t testing.TB, version string) fs.FS {
+	t.Helper()
+	tree, err := source.Maven(Resolve(t.Context(), t, version, "source", nil))
+	require.NoError(t, err)
+	return tree.FS // in memory
+}
+
+// OldestScalac is the oldest Scala compiler in versions.lock: a JDK that runs it runs all the others.
+const OldestScalac = "2.12.18"
+
+// JDK returns a JDK that builds every release.
+func JDK(t testing.TB) toolchain.JDK {
+	t.Helper()
+	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: OldestScalac})
+	require.NoError(t, err)
+	return jdk
+}
+
+// Resolve returns the files of a release's use (classpath/2.13, source, ...) for which keep is
+// true, in the locked order; nil keeps all. They are there until the test ends.
+func Resolve(ctx context.Context, t testing.TB, version, use string, keep func(maven.Coordinates) bool) []maven.Artifact {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs published files")
+	}
+	all, err := Lock(t).Artifacts(version, use)
+	require.NoError(t, err)
+	var wanted []release.LockedArtifact
+	for _, a := range all {
+		if keep == nil || keep(a.Coordinates) {
+			wanted = append(wanted, a)
+		}
+	}
+	dir, err := cache.Dir()
+	require.NoError(t, err)
+	c, err := cache.Open(dir)
+	require.NoError(t, err)
+	found, err := (&maven.Resolver{Cache: c, Repositories: maven.LocalRepositories()}).Resolve(ctx, wanted)
+	require.NoError(t, err)
+	return found
+}

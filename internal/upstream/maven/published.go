@@ -1,0 +1,129 @@
+package maven
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// Published asks mvn which versions of the core artifact there are, all of them in the order of
+// the repository's own list. above is a version that exists: mvn resolves the range from there
+// on, which makes it fetch the list again.
+func (r *Resolver) Published(ctx context.Context, above string) (versions []string, err error) {
+	if r.Offline {
+		return nil, errors.New("--offline: the published versions cannot be asked for")
+	}
+	err = r.Cache.Stage(ctx, func(dir string) error {
+		versions, err = versionsOf(ctx, dir, jar(kafka, "kafka_2.13", "["+above+",)"))
+		return err
+	})
+	return versions, err
+}
+
+// versionsOf has mvn resolve a range and reads the list that it kept next to the file it chose.
+func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, error) {
+	p := newProject("published")
+	p.Dependencies = []dependency{{Group: within.Group, Artifact: within.Artifact, Version: within.Version, Type: "jar", Exclusions: []exclusion{{"*", "*"}}}}
+	if err := writePOM(dir, p); err != nil {
+		return nil, err
+	}
+	if err := run(ctx, dir, nil, "-U", "dependency:build-classpath", "-Dmdep.outputFile=classpath.txt"); err != nil {
+		return nil, fmt.Errorf("ask mvn for the versions of %s:%s: %w", within.Group, within.Artifact, err)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "classpath.txt"))
+	if err != nil {
+		return nil, fmt.Errorf("mvn succeeded, but wrote no class path: %w", err)
+	}
+	directory := filepath.Dir(filepath.Dir(strings.TrimSpace(string(text))))
+	lists, err := filepath.Glob(filepath.Join(directory, "maven-metadata-*.xml"))
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	for _, l := range lists {
+		text, err := os.ReadFile(l)
+		if err != nil {
+			return nil, err
+		}
+		found, err := readVersions(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", l, err)
+		}
+		for _, v := range found {
+			if !slices.Contains(out, v) {
+				out = append(out, v)
+			}
+		}
+	}
+	if len(out) == 0 {
+		return nil, fmt.Errorf("mvn resolved %s:%s, but left no list of versions in %s; expected maven-metadata-*.xml", within.Group, within.Artifact, directory)
+	}
+	return out, nil
+}
+
+func readVersions(text []byte) ([]string, error) {
+	var m struct {
+		Versions []string `xml:"versioning>versions>version"`
+	}
+	err := xml.Unmarshal(text, &m)
+	return m.Versions, err
+}
+
+// SourcesOf returns the published sources that the patch needs.
+func SourcesOf(rel release.Release) []Coordinates {
+	return []Coordinates{classified("kafka_2.13", rel.String(), "sources"), classified("kafka-metadata", rel.String(), "sources")}
+}
+
+// ModuleJar returns the jar of one of upstream's own artifacts.
+func ModuleJar(rel release.Release, artifact string) Coordinates {
+	return jar(kafka, artifact, rel.String())
+}
+
+// ResolveUnlocked fetches files that no lock has yet: their digests are computed, not compared. What the local Maven repository
+// has is taken from there.
+func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]Artifact, error) {
+	lock := release.NewLock()
+	var missing []Coordinates
+	for _, f := range files {
+		if !r.inRepository(f, lock) {
+			missing = append(missing, f)
+		}
+	}
+	if len(missing) > 0 {
+		if r.Offline {
+			return nil, fmt.Errorf("--offline: %s is not in the local Maven repository", missing[0])
+		}
+		if err := r.Cache.Stage(ctx, func(dir string) error { return r.digests(ctx, dir, missing, lock) }); err != nil {
+			return nil, err
+		}
+	}
+	locked := make([]release.LockedArtifact, len(files))
+	for i, f := range files {
+		locked[i] = release.LockedArtifact{Coordinates: f, Digest: lock.Digests[f]}
+	}
+	return r.Resolve(ctx, locked)
+}
+
+// IsNotPublished reports whether mvn found out that a file does not exist. Any other failure says nothing about that.
+func IsNotPublished(err error) bool {
+	var refused *DownloadError
+	return errors.As(err, &refused) && (strings.Contains(refused.Reason, "Could not find artifact") || strings.Contains(refused.Reason, "was not found in"))
+}
+
+// inRepository looks for a whole file in the local repositories and adds its digest.
+func (r *Resolver) inRepository(c Coordinates, lock *release.Lock) bool {
+	for _, repository := range r.Repositories {
+		if d, err := digest(filepath.Join(repository, filepath.FromSlash(c.Path()))); err == nil {
+			lock.Digests[c] = d
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,85 @@
+package maven
+
+import (
+	"context"
+	"encoding/xml"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+)
+
+// LocalRepositories returns the directories that may be the user's local Maven repository, the
+// most likely first: maven.repo.local in MAVEN_ARGS or MAVEN_OPTS, localRepository in the
+// user's settings.xml, and ~/.m2/repository. A wrong guess does no harm, since every file
+// is recognised by its digest.
+func LocalRepositories() []string {
+	var out []string
+	add := func(dir string) {
+		if dir != "" && !slices.Contains(out, dir) {
+			out = append(out, dir)
+		}
+	}
+	for _, name := range []string{"MAVEN_ARGS", "MAVEN_OPTS"} {
+		for _, word := range strings.Fields(os.Getenv(name)) {
+			if dir, ok := strings.CutPrefix(word, "-Dmaven.repo.local="); ok {
+				add(dir)
+			}
+		}
+	}
+	if home := os.Getenv("HOME"); home != "" {
+		// No settings, or none that can be read, leave the default.
+		text, err := os.ReadFile(filepath.Join(home, ".m2", "settings.xml"))
+		if err == nil {
+			add(settingsRepository(text))
+		}
+		add(filepath.Join(home, ".m2", "repository"))
+	}
+	return out
+}
+
+// lockRepository serializes this tool's mvn processes on the local repository, which they share even if their caches
+// differ: Maven 3 does not coordinate concurrent downloads by default. A repository that cannot be locked is used
+// without the lock, so the only error is that of ctx.
+func lockRepository(ctx context.Context) (unlock func(), err error) {
+	dirs := LocalRepositories()
+	if len(dirs) == 0 || os.MkdirAll(dirs[0], 0o755) != nil {
+		return func() {}, nil
+	}
+	lock := flock.New(dirs[0], flock.SetFlag(os.O_RDONLY))
+	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {
+		return func() {}, ctx.Err()
+	}
+	return func() { _ = lock.Unlock() }, nil
+}
+
+var placeholder = regexp.MustCompile(`\$\{[^}]*\}`)
+
+// settingsRepository returns localRepository of a settings.xml, empty when there is none or
+// when it has a property other than user.home and env.*.
+func settingsRepository(text []byte) string {
+	var settings struct {
+		LocalRepository string `xml:"localRepository"`
+	}
+	if err := xml.Unmarshal(text, &settings); err != nil {
+		return ""
+	}
+	dir := placeholder.ReplaceAllStringFunc(strings.TrimSpace(settings.LocalRepository), func(p string) string {
+		name := p[2 : len(p)-1]
+		if name == "user.home" {
+			return os.Getenv("HOME")
+		}
+		if variable, ok := strings.CutPrefix(name, "env."); ok {
+			return os.Getenv(variable)
+		}
+		return p
+	})
+	if strings.Contains(dir, "${") {
+		return ""
+	}
+	return dir
+}

@@ -1,0 +1,180 @@
+package maven
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/release"
+)
+
+// Resolver finds locked files: in the cache, then in the local Maven repository, then
+// through the mvn client.
+type Resolver struct {
+	// Cache is where checked files are kept.
+	Cache *cache.Cache
+	// Repositories are directories to look in before mvn is started; see LocalRepositories.
+	Repositories []string
+	// Offline forbids mvn to be started.
+	Offline bool
+	// Progress takes lines, or bars when it is a terminal; nil for silence.
+	Progress io.Writer
+	// Log takes what is unusual (damaged copies); nil for silence.
+	Log *slog.Logger
+}
+
+// Resolve returns the files in the order asked for, each with the locked SHA-256, computed
+// again in this call. A digest that stays different after a fresh download is an error of
+// exit code 4.
+func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact) ([]Artifact, error) {
+	out := make([]Artifact, len(locked))
+	var missing []int // into locked
+	for i, l := range locked {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		path, err := r.local(l)
+		if errors.Is(err, fs.ErrNotExist) {
+			missing = append(missing, i)
+		} else if err != nil {
+			return nil, err
+		}
+		out[i] = Artifact{Coordinates: l.Coordinates, SHA256: l.SHA256, Path: path}
+	}
+	if len(missing) == 0 {
+		return out, nil
+	}
+	if r.Offline {
+		return nil, r.offline(locked, missing)
+	}
+	err := r.Cache.Stage(ctx, func(dir string) error { return r.fetch(ctx, dir, locked, missing, out) })
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// local looks in the cache and in the local repositories; fs.ErrNotExist means that mvn
+// has to be asked.
+func (r *Resolver) local(l release.LockedArtifact) (string, error) {
+	k := key(l.Coordinates, l.Digest)
+	path, err := r.Cache.Get(k)
+	if err == nil {
+		return path, nil
+	}
+	if err := r.ignoreMismatch(err, "the cached copy is damaged and will be replaced"); err != nil {
+		return "", err
+	}
+	for _, repository := range r.Repositories {
+		path, err := r.Cache.Put(k, filepath.Join(repository, filepath.FromSlash(l.Coordinates.Path())))
+		if err == nil {
+			return path, nil
+		}
+		if err := r.ignoreMismatch(err, "the copy in the local Maven repository is not the locked file and is not used"); err != nil {
+			return "", err
+		}
+	}
+	return "", fs.ErrNotExist
+}
+
+// ignoreMismatch logs a mismatch. It returns err only if that is neither a mismatch nor a missing file.
+func (r *Resolver) ignoreMismatch(err error, what string) error {
+	var m *cache.MismatchError
+	switch {
+	case errors.As(err, &m):
+		if r.Log != nil {
+			r.Log.Warn(what, "detail", m.Error())
+		}
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	}
+	return err
+}
+
+// fetch runs mvn for what another process has not brought meanwhile. What comes with other content than locked is
+// fetched once more, into an empty local repository: the user's may have a damaged copy.
+func (r *Resolver) fetch(ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact) error {
+	var left []int
+	for _, i := range missing {
+		if path, err := r.Cache.Get(key(locked[i].Coordinates, locked[i].Digest)); err == nil {
+			out[i].Path = path
+		} else {
+			left = append(left, i)
+		}
+	}
+	var wrong error
+	for _, fresh := range []bool{false, true} {
+		if len(left) == 0 {
+			return nil
+		}
+		files := make([]release.LockedArtifact, len(left))
+		for n, i := range left {
+			files[n] = locked[i]
+		}
+		paths, bad, err := r.copy(ctx, filepath.Join(dir, fmt.Sprint("fresh-", fresh)), files, fresh)
+		if err != nil {
+			return err
+		}
+		for n, i := range left {
+			out[i].Path = paths[n]
+		}
+		left = slices.DeleteFunc(left, func(i int) bool { return out[i].Path != "" })
+		wrong = bad
+	}
+	if wrong != nil {
+		wrong = fmt.Errorf("%w\nA second download did not help. Find out who changed it, a mirror or upstream. "+
+			"The lock is never updated automatically", wrong)
+	}
+	return errkind.Integrity.Wrap(wrong)
+}
+
+// copy has mvn copy files into the cache, and returns their paths. Those that differ from the lock have none; wrong says how
+// they differ.
+func (r *Resolver) copy(ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool) (paths []string, wrong, err error) {
+	files := make([]Coordinates, len(locked))
+	var bytes int64
+	for i, l := range locked {
+		files[i], bytes = l.Coordinates, bytes+l.Size
+	}
+	bar := startProgress(r.Progress, len(files), bytes)
+	copied, err := copyFiles(ctx, dir, files, fresh, bar.line)
+	bar.end(err == nil)
+	if err != nil {
+		return nil, nil, fmt.Errorf("fetch %d files, beginning with %s: %w", len(files), files[0], err)
+	}
+	paths = make([]string, len(files))
+	for i, l := range locked {
+		path, err := r.Cache.Put(key(files[i], l.Digest), copied[i])
+		var m *cache.MismatchError
+		switch {
+		case err == nil:
+			paths[i] = path
+		case errors.As(err, &m):
+			wrong = errors.Join(wrong, fmt.Errorf("%s differs from versions.lock: %w", files[i], m))
+		default:
+			return nil, nil, fmt.Errorf("%s: mvn succeeded, but the file is missing: %w", files[i], err)
+		}
+	}
+	return paths, wrong, nil
+}
+
+func (r *Resolver) offline(locked []release.LockedArtifact, missing []int) error {
+	var names []string
+	for _, i := range missing[:min(3, len(missing))] {
+		names = append(names, locked[i].Coordinates.String())
+	}
+	if len(missing) > len(names) {
+		names = append(names, fmt.Sprintf("and %d more", len(missing)-len(names)))
+	}
+	return fmt.Errorf("--offline: %d files are neither in the cache %s nor in the local Maven repository (%s): %s; run once without --offline",
+		len(missing), r.Cache.Root(), strings.Join(r.Repositories, ", "), strings.Join(names, ", "))
+}

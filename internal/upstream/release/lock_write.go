@@ -1,0 +1,97 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"observer-patch/internal/errkind"
+
+	"github.com/goccy/go-yaml"
+)
+
+const lockHeader = `# Inputs of every build, by SHA-256 and size in bytes. Written by "observer-patch lock", which only
+# adds: a known file whose digest changes is an error. A use may begin with "+" and another
+# use of the same release, which stands for that list. Order counts in class paths.
+`
+
+// NewLock returns an empty lock.
+func NewLock() *Lock {
+	return &Lock{Digests: map[Coordinates]Digest{}, Releases: map[string]*LockedRelease{}}
+}
+
+// Add records a file. One that is known with another digest is an error of exit code 4.
+func (l *Lock) Add(c Coordinates, d Digest) error {
+	known, ok := l.Digests[c]
+	if ok && known != d {
+		return errkind.Integrity.Errorf("%s: versions.lock has SHA-256 %s (%d bytes), found %s (%d bytes); published files do not change: find out which is right before touching the lock",
+			c, known.SHA256, known.Size, d.SHA256, d.Size)
+	}
+	l.Digests[c] = d
+	return nil
+}
+
+// Put records a use of a release. A use that is known with other files is an error of exit
+// code 4, since every build with it would change.
+func (l *Lock) Put(version, use string, list []Coordinates) error {
+	r := l.Releases[version]
+	if known, ok := r.Uses[use]; ok && !slices.Equal(known, list) {
+		return errkind.Integrity.Errorf("release %s, use %s: the lock has %d files, Maven now gives %d: only there %v, only here %v",
+			version, use, len(known), len(list), without(known, list), without(list, known))
+	}
+	r.Uses[use] = list
+	return nil
+}
+
+func without(a, b []Coordinates) []Coordinates {
+	return slices.DeleteFunc(slices.Clone(a), func(c Coordinates) bool { return slices.Contains(b, c) })
+}
+
+// Format returns the lock's file form: sorted, one file a line.
+func (l *Lock) Format() []byte {
+	f := lockFile{Releases: map[string]lockedEntry{}, Artifacts: map[string]string{}}
+	for version, r := range l.Releases {
+		uses := map[string][]string{}
+		for use, list := range r.Uses {
+			if other := r.beginning(use); other != "" {
+				uses[use] = []string{"+" + other}
+				list = list[len(r.Uses[other]):]
+			}
+			for _, c := range list {
+				uses[use] = append(uses[use], c.String())
+			}
+		}
+		f.Releases[version] = lockedEntry{Commit: quoted(r.Commit), CommitPrefix: quoted(r.CommitPrefix), Javac: r.Javac, Scalac: r.Scalac, Uses: uses}
+	}
+	for c, d := range l.Digests {
+		f.Artifacts[c.String()] = fmt.Sprintf("%s %d", d.SHA256, d.Size)
+	}
+	text, err := yaml.Marshal(f)
+	if err != nil {
+		panic(err) // it has texts and numbers only
+	}
+	return append([]byte(lockHeader), text...)
+}
+
+// quoted is a text that might be read as a number, such as 12e4567.
+type quoted string
+
+// MarshalYAML writes the text with quotes.
+func (q quoted) MarshalYAML() ([]byte, error) { return strconv.AppendQuote(nil, string(q)), nil }
+
+// beginning returns the class path that the use begins with, empty when there is none. Class
+// paths are always written out, so that an abbreviation never leads to another.
+func (r *LockedRelease) beginning(use string) string {
+	if strings.HasPrefix(use, "classpath/") {
+		return ""
+	}
+	list, best := r.Uses[use], ""
+	for _, other := range r.useNames() {
+		head := r.Uses[other]
+		if strings.HasPrefix(other, "classpath/") && len(head) > 1 && len(head) <= len(list) && slices.Equal(head, list[:len(head)]) {
+			best = other
+		}
+	}
+	return best
+}

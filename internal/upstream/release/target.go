@@ -1,0 +1,64 @@
+// Package release holds the matrix of supported upstream Kafka releases, the lock of
+// their inputs and the targets that can be built from them.
+package release
+
+import (
+	"github.com/Masterminds/semver/v3"
+)
+
+// Mode is the controller a set of jars is for.
+type Mode string
+
+const (
+	// Both serves ZooKeeper and KRaft nodes with one set of jars; the default on 3.x.
+	Both Mode = "both"
+	// ZK patches what a ZooKeeper cluster runs and nothing else (3.x).
+	ZK Mode = "zk"
+	// KRaft patches what a KRaft cluster runs; the only mode of 4.x.
+	KRaft Mode = "kraft"
+)
+
+// Includes reports whether jars of mode m run on clusters of mode want (zk or kraft).
+func (m Mode) Includes(want Mode) bool { return m == want || m == Both }
+
+// Release is one upstream release as versions.yaml describes it.
+type Release struct {
+	// Version is upstream's version, e.g. 4.1.0.
+	Version *semver.Version `yaml:"version" json:"version"`
+	// Tag is the tag of that version in upstream's git.
+	Tag string `yaml:"tag" json:"tag"`
+	// Modes are the modes it can be built in, the default first.
+	Modes []Mode `yaml:"modes,flow" json:"modes"`
+	// Scala are the Scala binary versions upstream published, the default first.
+	Scala []string `yaml:"scala,flow" json:"scala"`
+	// ClassRelease is the Java release of core's and metadata's class files (8 or 17),
+	// given to javac --release and scalac -release.
+	ClassRelease int `yaml:"class-release" json:"class-release"`
+	// Sources are the ways to upstream's sources: maven (sources jars), git (the tag).
+	Sources []string `yaml:"sources,flow" json:"sources"`
+	// Status is supported, or Untested for a release that versions.yaml does not have.
+	Status string `yaml:"status" json:"status"`
+}
+
+// Untested is the status of a release that nobody has tried with the patch.
+const Untested = "untested"
+
+// String returns the version, e.g. "4.1.0".
+func (r Release) String() string { return r.Version.String() }
+
+// Target is one thing that can be built.
+type Target struct {
+	Release Release
+	Mode    Mode
+	Scala   string
+}
+
+// String returns the name of the target's output directory:
+// <release>-<mode>[-scala2.12].
+func (t Target) String() string {
+	s := t.Release.String() + "-" + string(t.Mode)
+	if t.Scala != t.Release.Scala[0] {
+		s += "-scala" + t.Scala
+	}
+	return s
+}

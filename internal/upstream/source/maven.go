@@ -1,0 +1,85 @@
+package source
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"testing/fstest"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/upstream/maven"
+)
+
+// generated are the packages of a module that upstream's build generates: they are in its
+// sources jar, and not in its source tree.
+var generated = map[string]string{
+	"metadata":                "org/apache/kafka/common/metadata/",
+	"clients":                 "org/apache/kafka/common/message/",
+	"group-coordinator":       "org/apache/kafka/coordinator/group/generated/",
+	"transaction-coordinator": "org/apache/kafka/coordinator/transaction/generated/",
+	"share-coordinator":       "org/apache/kafka/coordinator/share/generated/",
+	"storage":                 "org/apache/kafka/server/log/remote/metadata/storage/generated/",
+}
+
+// module returns upstream's Gradle module of an artifact: kafka_2.13 is core, kafka-metadata
+// is metadata, and so on.
+func module(artifact string) (string, error) {
+	if strings.HasPrefix(artifact, "kafka_") {
+		return "core", nil
+	}
+	if m, ok := strings.CutPrefix(artifact, "kafka-"); ok && m != "" {
+		return m, nil
+	}
+	return "", fmt.Errorf("artifact %s: expected kafka_<scala> or kafka-<module>", artifact)
+}
+
+// Maven returns the tree in a release's sources jars, with the paths of upstream's repository:
+// <module>/src/main/java and <module>/src/main/scala.
+func Maven(jars []maven.Artifact) (*Tree, error) {
+	files := fstest.MapFS{}
+	var names []string
+	for _, j := range jars {
+		m, err := module(j.Coordinates.Artifact)
+		if err == nil {
+			err = addSources(files, m, j.Path)
+		}
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, j.Coordinates.File())
+	}
+	return &Tree{FS: files, Origin: "maven " + strings.Join(names, ", "), Jars: jars}, nil
+}
+
+// addSources adds the source files in a module's sources jar.
+func addSources(files fstest.MapFS, module, path string) error {
+	j, err := jar.Open(path)
+	if err != nil {
+		return err
+	}
+	defer j.Close()
+	for _, name := range j.Names() {
+		if p, ok := upstreamPath(module, name); ok {
+			text, err := j.Read(name)
+			if err != nil {
+				return err
+			}
+			files[p] = &fstest.MapFile{Data: text, Mode: 0o644}
+		}
+	}
+	return nil
+}
+
+// upstreamPath returns the place of a jar's entry in upstream's repository; false for what is
+// not a source file there.
+func upstreamPath(module, entry string) (string, bool) {
+	ext := path.Ext(entry)
+	if ext != ".java" && ext != ".scala" || !fs.ValidPath(entry) {
+		return "", false
+	}
+	if g, ok := generated[module]; ok && strings.HasPrefix(entry, g) {
+		return "", false
+	}
+	return path.Join(module, "src/main", ext[1:], entry), true
+}
