@@ -21,11 +21,15 @@ define CONTAINER_TEST
 $(GO) test -tags container -timeout 2h -count 1 -v -run $(1) ./internal/lab/container -tool "$(CURDIR)/$(TOOL)" -release $(VERSION) -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
 endef
 
-.PHONY: gradle kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
+.PHONY: help race cover fuzz gradle kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
 
 ## kafka: patched, proven jars of one release in dist/ (make kafka VERSION=4.1.0)
 kafka: build gradle
 	$(TOOL) apply --version '$(VERSION)' $(ARGS)
+
+## help: list the targets
+help:
+	@sed -n 's/^## //p' Makefile | awk -F ': ' '{ printf "%-15s %s\n", $$1, substr($$0, length($$1) + 3) }'
 
 ## gradle: install the pinned Gradle, unless PATH has a recent one
 gradle:
@@ -34,9 +38,10 @@ gradle:
 ## test: everything that CI runs. Clusters mostly wait for something; the others use that time
 # Both halves run at normal priority: under nice, one would starve on a busy machine.
 test: build gradle
-	$(MAKE) lint check unit GO_COMMAND=$(GO) & \
+	$(MAKE) lint check unit race GO_COMMAND=$(GO) & \
 	$(MAKE) cluster-test image-test login-test GO_COMMAND=$(GO); clusters=$$?; wait $$! && exit $$clusters
 
+## build: the binary, in bin/
 build:
 	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(TOOL) ./cmd/observer-patch
 
@@ -48,10 +53,10 @@ program-%:
 jars: build gradle
 	$(GO) test -tags cluster -timeout 2h -count 1 -run TestApplyFromGit ./internal/cli -jars "$(CURDIR)/bin/jars" -release $(VERSION)
 
+## lint: golangci-lint (layers included), actionlint and a tidy go.mod
 lint:
-	! $(GO)fmt -l *.go ci cmd internal | grep .
-	$(GO) vet -tags cluster,upstream,mutation,throughput,container ./...
-	$(GO) tool staticcheck -tags cluster,upstream,mutation,throughput,container ./...
+	ci/prerequisites lint >/dev/null
+	PATH="$$($(GO) env GOROOT)/bin:$$PATH" GOGC=200 GOMEMLIMIT=3GiB bin/tools/golangci-lint run
 	$(GO) tool actionlint
 	$(GO) mod tidy -diff
 
@@ -60,7 +65,7 @@ vuln:
 	@$(GO) tool govulncheck ./... || { code=$$?; \
 	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. GOVULNDB can name a mirror of the database' >&2; exit $$code; }
 
-## check: the patch applies every release and mode, and is short enough to read
+## check: the patch applies to every release and mode, and is short enough to read
 check: build
 	$(TOOL) check all --mode all
 	ci/patch-size $(TOOL)
@@ -69,10 +74,32 @@ check: build
 checkstyle: build
 	ci/checkstyle $(TOOL) $(GIT)
 
+## unit: all Go tests that need no cluster
 # lint has vetted the code. Some of the tests wait, hence three packages at a time on two cores.
 unit: gradle
 	ci/prerequisites tests >/dev/null
 	$(GO) test -vet=off -p 3 -timeout 2h ./...
+
+## race: the concurrent packages under the race detector
+CONCURRENT = cluster/kafka cluster/operate jvm/toolchain lab/cluster lab/history lab/traffic pipeline/compile \
+  safefs/outdir sentinel upstream/cache upstream/maven upstream/source
+race:
+	ci/prerequisites tests >/dev/null
+	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 2h $(addprefix ./internal/,$(CONCURRENT))
+
+## cover: statement coverage of the unit tests, in bin/coverage.html (make cover PACKAGES=./internal/patch/...)
+PACKAGES ?= ./internal/...
+cover: gradle
+	ci/prerequisites tests >/dev/null
+	mkdir -p bin
+	$(GO) test -vet=off -timeout 2h -coverpkg $(PACKAGES) -coverprofile bin/coverage.out $(PACKAGES)
+	$(GO) tool cover -html bin/coverage.out -o bin/coverage.html
+	$(GO) tool cover -func bin/coverage.out | tail -n 1
+
+## fuzz: run every fuzz target (make fuzz FUZZTIME=5m)
+FUZZTIME ?= 30s
+fuzz:
+	ci/fuzz $(GO) $(FUZZTIME)
 
 ## quick: tests of pure logic, in seconds
 quick:
@@ -160,5 +187,6 @@ bench: build gradle
 release:
 	ci/release-build "$(GO)" dist/release $(SIGN)
 
+## clean: remove bin/ and dist/
 clean:
 	rm -rf bin dist
