@@ -7,6 +7,7 @@ ARGS    ?=
 GO = $(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))
 STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD 2>/dev/null || echo -dirty)"
 TOOL  = bin/observer-patch
+LAB   = bin/observer-lab
 # Go's cache then serves every clone, and programs and logs have no path of the machine.
 export GOFLAGS += -trimpath
 # Go's tools, and the tests, collect garbage less often: a third less processor time.
@@ -137,16 +138,21 @@ controllers:
 matrix: build
 	ci/matrix $(TOOL)
 
+## build-lab: the fault injection binary, bin/observer-lab
+.PHONY: build-lab
+build-lab:
+	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(LAB) ./cmd/observer-lab
+
 ## lab: the fault matrix on five releases; writes evidence/. Several hours
-lab: build
+lab: build build-lab
 	ci/lab $(TOOL)
 
 ## soak: random faults against automatic promotion, about 6 a minute; adds to evidence/soak (make soak MINUTES=60 SEED=7)
 soak: SEED ?= 1
-soak: build
+soak: build build-lab
 	$(TOOL) build --version $(VERSION) --out dist
-	TMPDIR=$${TMPDIR:-/dev/shm} $(TOOL) lab run S16 --version $(VERSION) --seconds $$((60 * $(or $(MINUTES),30))) --seed $(SEED) --out evidence/soak/$(SEED)
-	$(TOOL) lab report evidence --out evidence/README.md
+	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) run S16 --version $(VERSION) --seconds $$((60 * $(or $(MINUTES),30))) --seed $(SEED) --out evidence/soak/$(SEED)
+	$(LAB) report evidence --out evidence/README.md
 
 ## histories: random histories of one partition on three releases (make histories MINUTES=60 SEED=7); make test plays a few
 histories:

@@ -44,7 +44,7 @@ var (
 	fence  = regexp.MustCompile("(?ms)^```[a-z]*\n(.*?)^```$")
 	inline = regexp.MustCompile("`([^`\n]+)`")
 	// call is a command line of the tool, with its arguments.
-	call = regexp.MustCompile(`^(?:\$ +)?(?:[a-z]+ exec \S+ +)?(?:bin/)?observer-patch +(.*)$`)
+	call = regexp.MustCompile(`^(?:\$ +)?(?:[a-z]+ exec \S+ +)?(?:bin/)?(observer-(?:patch|lab) +.*)$`)
 	// word is an argument as a shell sees it.
 	word = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s]+`)
 )
@@ -52,7 +52,12 @@ var (
 // check reports why the tool would refuse a command line. It does not look at arguments that are incomplete in a
 // sentence, as in 'observer-patch promote'.
 func check(line string, complete bool) error {
-	root := cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
+	binary, line, _ := strings.Cut(line, " ")
+	commands := cli.Commands
+	if binary == "observer-lab" {
+		commands = cli.LabCommands
+	}
+	root := commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
 	var args []string
 	for _, w := range word.FindAllString(line, -1) {
 		if strings.ContainsAny(w[:1], "|#>&") {
@@ -118,6 +123,7 @@ func TestHelpFitsAndItsExamplesExist(t *testing.T) {
 			visit(sub)
 		}
 	}
+	visit(cli.LabCommands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
 	visit(cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
 }
 

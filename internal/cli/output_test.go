@@ -26,12 +26,16 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left
 func TestAResultThatCannotBePrintedIsAFailure(t *testing.T) {
 	t.Setenv(cache.Variable, t.TempDir())
 	t.Setenv("HOME", t.TempDir())
-	for _, args := range [][]string{{"versions"}, {"versions", "-o", "json"}, {"lab", "list", "-o", "json"}} {
+	for _, args := range [][]string{{"versions"}, {"versions", "-o", "json"}} {
 		var errs bytes.Buffer
 		code := cli.Run(t.Context(), &cli.Env{Out: fullDisk{}, Err: &errs, Data: observerpatch.Data(), Version: "test"}, args)
 		assert.Equal(t, exit.Failed, code, args)
 		assert.Contains(t, errs.String(), "no space left on device", args)
 	}
+	var errs bytes.Buffer
+	code := cli.RunLab(t.Context(), &cli.Env{Out: fullDisk{}, Err: &errs}, []string{"list", "-o", "json"})
+	assert.Equal(t, exit.Failed, code)
+	assert.Contains(t, errs.String(), "no space left on device")
 }
 
 // The names in a bundle are texts of whoever wrote it. This one would clear the screen and print a verdict.

@@ -1,3 +1,5 @@
+// Package cli assembles the command trees of observer-patch and observer-lab. Its subpackages define the commands:
+// they parse flags, call the libraries and print the results.
 package cli
 
 import (
@@ -15,26 +17,42 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"observer-patch/internal/cli/buildcmd"
+	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli/deploycmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cli/labcmd"
+	"observer-patch/internal/cli/maintaincmd"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
-// Run parses args, runs the command and returns its exit code. It prints errors to env.Err.
-func Run(ctx context.Context, env *Env, args []string) int {
+// Env is the process environment of a command.
+type Env = cmdutil.Env
+
+// Run runs observer-patch with args and returns its exit code. It prints errors to env.Err.
+func Run(ctx context.Context, env *Env, args []string) int { return execute(ctx, env, Commands, args) }
+
+// RunLab is like [Run], for observer-lab.
+func RunLab(ctx context.Context, env *Env, args []string) int {
+	return execute(ctx, env, LabCommands, args)
+}
+
+func execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, args []string) int {
 	own := *env
-	own.Out = plainText{env.Out, "\n\t"}
+	own.Out = cmdutil.SanitizingWriter{Writer: env.Out, Allowed: "\n\t"}
 	env = &own
-	root := newRoot(env)
+	root := commands(env)
 	root.SetArgs(args)
 	err := rejectEmpty(root, args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		fmt.Fprintln(env.Err, "observer-patch: interrupted")
-	} else if err != nil && !errors.Is(err, errReported) {
-		fmt.Fprintf(env.Err, "observer-patch: %s\n", printable(err.Error()))
+		fmt.Fprintf(env.Err, "%s: interrupted\n", root.Name())
+	} else if err != nil && !errors.Is(err, cmdutil.ErrReported) {
+		fmt.Fprintf(env.Err, "%s: %s\n", root.Name(), cmdutil.Sanitize(err.Error()))
 		if errors.Is(err, syscall.ENOSPC) {
 			fmt.Fprintln(env.Err, "Free some space on that file system and run the command again.")
 		}
@@ -42,20 +60,48 @@ func Run(ctx context.Context, env *Env, args []string) int {
 	return exit.Code(err)
 }
 
-// Commands returns the whole tree of commands, for manual pages and completions.
-func Commands(env *Env) *cobra.Command { return newRoot(env) }
+// Commands returns the command tree of observer-patch.
+func Commands(env *Env) *cobra.Command {
+	root := newRoot(env, "observer-patch", "Observer replicas for Apache Kafka: build a patched Kafka, and run it")
+	for _, g := range groups(env) {
+		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
+		for _, cmd := range g.commands {
+			cmd.GroupID = g.title
+			root.AddCommand(cmd)
+		}
+	}
+	root.SetHelpCommand(helpCommand(env, root))
+	checkArguments(root)
+	fitHelp(root)
+	return root
+}
 
-func newRoot(env *Env) *cobra.Command {
+// LabCommands returns the command tree of observer-lab.
+func LabCommands(env *Env) *cobra.Command {
+	root := newRoot(env, "observer-lab", "Inject faults into patched Kafka clusters and record the evidence")
+	root.AddCommand(
+		labcmd.NewRun(env),
+		labcmd.NewList(env),
+		labcmd.NewRecheck(env),
+		labcmd.NewReport(env),
+	)
+	checkArguments(root)
+	fitHelp(root)
+	return root
+}
+
+// newRoot returns a root command with the global flags.
+func newRoot(env *Env, name, short string) *cobra.Command {
 	var logLevel string
 	var version bool
 	root := &cobra.Command{
-		Use:           "observer-patch",
-		Short:         "Observer replicas for Apache Kafka: build a patched Kafka, and run it",
+		Use:           name,
+		Short:         short,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version { // not cobra's own flag, which wins over a misspelled command
-				_, err := fmt.Fprintf(env.Out, "observer-patch version %s\n", env.Version)
+				_, err := fmt.Fprintf(env.Out, "%s version %s\n", name, env.Version)
 				return err
 			}
 			return cmd.Help()
@@ -69,16 +115,6 @@ func newRoot(env *Env) *cobra.Command {
 	root.PersistentFlags().StringVar(&logLevel, "log-level", "info", "debug, info, warn or error")
 	root.PersistentFlags().StringVar(&env.DataDir, "data", "", "directory with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones")
 	cobra.EnableCommandSorting = false // the groups have their own order
-	for _, g := range groups(env) {
-		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
-		for _, cmd := range g.commands {
-			cmd.GroupID = g.title
-			root.AddCommand(cmd)
-		}
-	}
-	root.SetHelpCommand(helpCommand(env, root))
-	checkArguments(root)
-	fitHelp(root)
 	return root
 }
 
@@ -209,16 +245,6 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 	return textutil.DidYouMean(args[0], "", known)
 }
 
-// oneArgument requires exactly one argument, and names it in the error.
-func oneArgument(what string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return fmt.Errorf("expected %s, found %d arguments", what, len(args))
-		}
-		return nil
-	}
-}
-
 // tryIt is the title of the group for newcomers.
 const tryIt = "Try it"
 
@@ -230,13 +256,38 @@ type group struct {
 // groups lists all commands as the help page shows them.
 func groups(env *Env) []group {
 	return []group{
-		{"Build a patched Kafka", []*cobra.Command{newVersionsCommand(env), newApplyCommand(env), newBuildCommand(env), newGenerateCommand(env),
-			newVerifyCommand(env), newImageCommand(env)}},
-		{"Install it on hosts", []*cobra.Command{newInstallCommand(env), newRollbackCommand(env), newDoctorCommand(env)}},
-		{"Run a cluster", []*cobra.Command{newStatusCommand(env), newLagCommand(env), newPromoteCommand(env), newDemoteCommand(env),
-			newAutoCommand(env), newElectCommand(env), newReassignCommand(env), newContextCommand(env)}},
-		{tryIt, []*cobra.Command{newDemoCommand(env)}},
-		{"Maintain the patch", []*cobra.Command{newCheckCommand(env), newSentinelCommand(env), newAnchorsCommand(env), newLockCommand(env),
-			newLabCommand(env), newVersionCommand(env)}},
+		{"Build a patched Kafka", []*cobra.Command{
+			buildcmd.NewVersions(env),
+			buildcmd.NewApply(env),
+			buildcmd.NewBuild(env),
+			buildcmd.NewGenerate(env),
+			buildcmd.NewVerify(env),
+			deploycmd.NewImage(env),
+		}},
+		{"Install it on hosts", []*cobra.Command{
+			deploycmd.NewInstall(env),
+			deploycmd.NewRollback(env),
+			deploycmd.NewDoctor(env),
+		}},
+		{"Run a cluster", []*cobra.Command{
+			clustercmd.NewStatus(env),
+			clustercmd.NewLag(env),
+			clustercmd.NewPromote(env),
+			clustercmd.NewDemote(env),
+			clustercmd.NewAuto(env),
+			clustercmd.NewElect(env),
+			clustercmd.NewReassign(env),
+			clustercmd.NewContext(env),
+		}},
+		{tryIt, []*cobra.Command{
+			labcmd.NewDemo(env),
+		}},
+		{"Maintain the patch", []*cobra.Command{
+			maintaincmd.NewCheck(env),
+			maintaincmd.NewSentinel(env),
+			maintaincmd.NewAnchors(env),
+			maintaincmd.NewLock(env),
+			newVersionCommand(env),
+		}},
 	}
 }

@@ -22,7 +22,8 @@ func TestMain(m *testing.M) {
 			defer stop()
 			os.Exit(cli.Run(ctx, env, os.Args[1:]))
 		},
-		"attacker": exchange,
+		"observer-lab": func() { os.Exit(cli.Main(cli.RunLab, "test")) },
+		"attacker":     exchange,
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/status"
 )
@@ -26,7 +26,7 @@ func TestScreens(t *testing.T) {
 			situation, screen, found := strings.Cut(string(text), "---\n")
 			require.True(t, found)
 			var b strings.Builder
-			require.NoError(t, cli.WriteStatus(&b, status.NewReport(kafkatest.Snapshot(t, situation)), false))
+			require.NoError(t, clustercmd.WriteStatus(&b, status.NewReport(kafkatest.Snapshot(t, situation)), false))
 			assert.Equal(t, screen, b.String())
 		})
 	}

@@ -292,3 +292,8 @@ func ReadObservers(ctx context.Context, client *kafka.Client, s *kafka.Snapshot)
 	}
 	return client.FindDiverged(ctx, s)
 }
+
+// Changed returns those of c.Brokers that actually join or leave observer.broker.ids.
+func (c Change) Changed() []int32 {
+	return slices.DeleteFunc(slices.Clone(c.Brokers), func(b int32) bool { return slices.Contains(c.Before, b) == slices.Contains(c.After, b) })
+}

@@ -101,3 +101,17 @@ func awaitDeleted(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 		time.Sleep(pollEvery)
 	}
 }
+
+// CompetingBrokers returns the sorted IDs of the brokers that must stop before the diverged observers can be elected.
+func CompetingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
+	var stop []int32
+	for _, l := range diverged {
+		for _, b := range s.Partition(l.Topic, l.Partition).Replicas {
+			if b != l.Observer && s.Broker(b).Alive {
+				stop = append(stop, b)
+			}
+		}
+	}
+	slices.Sort(stop)
+	return slices.Compact(stop)
+}

@@ -210,3 +210,19 @@ func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 		}
 	}
 }
+
+// Electable returns the elections that have a candidate, and the sorted IDs of the offline brokers that may hold
+// acknowledged records which these elections lose.
+func Electable(elections []Election) (possible []Election, offline []int32) {
+	for _, e := range elections {
+		if e.Leader == kafka.None {
+			continue
+		}
+		possible = append(possible, e)
+		if !e.Safe {
+			offline = append(offline, e.Dead...)
+		}
+	}
+	slices.Sort(offline)
+	return possible, slices.Compact(offline)
+}

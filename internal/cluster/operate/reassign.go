@@ -381,3 +381,24 @@ func allKnow(ctx context.Context, client *kafka.Client, req kadm.AlterPartitionA
 	}
 	return true
 }
+
+// PlanReassignment returns the moves that satisfy the file's assignments or constraints. See [Place] and [Moves].
+func PlanReassignment(s *kafka.Snapshot, f *placement.File) ([]Move, error) {
+	if len(f.Partitions) > 0 {
+		return Moves(s, f.Partitions)
+	}
+	assignments, err := Place(s, f)
+	if err != nil {
+		return nil, err
+	}
+	return Moves(s, assignments)
+}
+
+// RollbackPlan returns the assignments that undo the moves, in the format of kafka-reassign-partitions.
+func RollbackPlan(moves []Move) placement.File {
+	before := placement.File{Version: 1}
+	for _, m := range moves {
+		before.Partitions = append(before.Partitions, placement.Assignment{Topic: m.Topic, Partition: m.Partition, Replicas: m.From})
+	}
+	return before
+}

@@ -137,3 +137,18 @@ func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 
 // Name returns the partition's name as Kafka writes it: TOPIC-NUMBER.
 func Name(t *kafka.Topic, p *kafka.Partition) string { return fmt.Sprintf("%s-%d", t.Name, p.ID) }
+
+// CountUnwritable counts all partitions, those on which acks=all writes fail, and those for which that is unknown
+// because min.insync.replicas could not be read.
+func CountUnwritable(s *kafka.Snapshot) (partitions, failing, unknown int) {
+	silent := func(id int32) bool { return s.Broker(id).Silent } // acks=all waits for it
+	for t, p := range s.Partitions() {
+		partitions++
+		if StateNow(t, p) != Writable || slices.ContainsFunc(p.ISR, silent) {
+			failing++
+		} else if !t.MinISR.Known {
+			unknown++
+		}
+	}
+	return partitions, failing, unknown
+}

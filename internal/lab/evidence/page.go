@@ -129,7 +129,7 @@ func Report(root string, runs []Run) (string, error) {
 		return filepath.ToSlash(rel) + "/" + PageFile, err
 	}
 	var b strings.Builder
-	b.WriteString("# What was shown on real clusters\n\nFor everybody who wants evidence before trusting the patch. We break real clusters, record what happens, and judge the recording.\n`observer-patch lab report` writes this page. `observer-patch lab recheck` computes every verdict again from the recorded events.\n\n| claim | figure | run | date |\n| --- | --- | --- | --- |\n")
+	b.WriteString("# What was shown on real clusters\n\nFor everybody who wants evidence before trusting the patch. We break real clusters, record what happens, and judge the recording.\n`observer-lab report` writes this page. `observer-lab recheck` computes every verdict again from the recorded events.\n\n| claim | figure | run | date |\n| --- | --- | --- | --- |\n")
 	for _, c := range claims {
 		for _, r := range slices.Backward(runs) { // the newest release first
 			if r.Plan.Scenario != c.scenario || r.Outcome.Verdict != scenario.Pass {

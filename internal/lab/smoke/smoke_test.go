@@ -58,7 +58,8 @@ func TestZooKeeper(t *testing.T) {
 // runLab runs a scenario, and judges its recording a second time. How long an observer may stay in an ISR is left out.
 func runLab(t *testing.T, version, dist, id string) {
 	out := t.TempDir()
-	run(t, "lab", "run", id, "--version", version, "--dist", dist, "--out", out)
+	env := &cli.Env{Out: t.Output(), Err: t.Output(), Data: observerpatch.Data(), Version: "smoke-test"}
+	cli.RunLab(t.Context(), env, []string{"run", id, "--version", version, "--dist", dist, "--out", out})
 	runs, err := evidence.Load(out)
 	require.NoError(t, err)
 	require.Len(t, runs, 1)
@@ -68,7 +69,7 @@ func runLab(t *testing.T, version, dist, id string) {
 	for _, f := range r.Outcome.Findings {
 		require.True(t, f.OK || f.Rule == check.OutOfISR, "%s: %s", f.Rule, f.Detail)
 	}
-	command(t, "lab", "recheck", out)
+	require.Zero(t, cli.RunLab(t.Context(), env, []string{"recheck", out}))
 }
 
 // command runs the tool, which has to succeed, and returns what it printed.

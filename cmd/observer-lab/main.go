@@ -1,0 +1,13 @@
+// Command observer-lab injects faults into patched Kafka clusters and records the evidence.
+package main
+
+import (
+	"os"
+
+	"observer-patch/internal/cli"
+)
+
+// stamp is the version or commit, set with -ldflags.
+var stamp string
+
+func main() { os.Exit(cli.Main(cli.RunLab, stamp)) }

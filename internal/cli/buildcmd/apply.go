@@ -1,0 +1,46 @@
+package buildcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream"
+)
+
+// NewApply returns the apply command.
+func NewApply(env *cmdutil.Env) *cobra.Command {
+	o := buildFlags{apply: true, src: cmdutil.SourceFlags{Policy: upstream.PreferGit}}
+	cmd := &cobra.Command{
+		Use:   "apply VERSION",
+		Short: "Clone, patch and build a release with Gradle, and verify the jars",
+		Long: `Clone the tag of a release, check that each anchor matches exactly once, apply the hunks, run Gradle, verify
+that only the patch differs from the release, and check the native libraries for arm64. The outputs are:
+
+  OUT/<target>             the bundle: jars, NOTICE, SBOM, provenance, proof
+  OUT/<target>-source      the patched tree and its diff
+  OUT/<target>-gradle.log  Gradle's output
+
+If git is unreachable, the sources come from Maven, with a generated Gradle build that needs no plugins.
+'observer-patch build' gives the same jars in a fraction of the time, without Gradle.
+
+The exit code is 3 if an anchor does not match, and 4 if the tag was moved or the verification fails.`,
+		Example: `  observer-patch apply --version 4.1.0
+  observer-patch apply --version '>=3.6.2 <=4.1.0'
+  observer-patch apply --version 3.9.1 --mode zk --source maven
+  observer-patch apply --version 4.1.0 --no-build --out patched`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			for _, flag := range []string{"sign", "gradle", "jdk", "any-jdk"} {
+				if o.noBuild && cmd.Flags().Changed(flag) {
+					return errkind.Invalid.Errorf("--%s has no effect with --no-build; remove one of them", flag)
+				}
+			}
+			return o.run(cmd.Context(), env)
+		},
+	}
+	o.flags(cmd)
+	f := cmd.Flags()
+	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: the tree's wrapper, then PATH")
+	f.BoolVar(&o.noBuild, "no-build", false, "stop at a tree that Gradle can build; a single tree goes directly into --out")
+	return cmd
+}

@@ -1,0 +1,197 @@
+// Package buildcmd implements the commands that build and verify patched jars.
+package buildcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/gradle"
+)
+
+// buildFlags are the options of build and apply, which run the same pipeline.
+type buildFlags struct {
+	sel      cmdutil.TargetFlags
+	src      cmdutil.SourceFlags
+	compiler cmdutil.CompilerFlags
+	format   cmdutil.Format
+	out      string
+	sign     string
+	dryRun   bool
+
+	// build only
+	noProof bool
+	lockTo  string
+
+	// apply only
+	apply   bool
+	gradle  string
+	noBuild bool
+}
+
+func (o *buildFlags) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	o.sel.AddFlagsAndArgs(cmd)
+	o.src.AddFlags(f)
+	o.src.AddExtraPatchFlag(f)
+	o.compiler.AddFlags(f)
+	o.format.AddFlag(cmd)
+	f.StringVar(&o.out, "out", "", `output directory (default "dist")`)
+	f.StringVar(&o.src.CustomPatch, "only-patch", "", "apply the unified diff in this `file` instead of the observer patch")
+	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
+	f.BoolVar(&o.dryRun, "dry-run", false, "check the sources, anchors and JDK, but compile and write nothing")
+}
+
+// NewBuild returns the build command.
+func NewBuild(env *cmdutil.Env) *cobra.Command {
+	var o buildFlags
+	cmd := &cobra.Command{
+		Use:   "build VERSION",
+		Short: "Build patched jars, and prove that only the patch differs",
+		Long: `Build the patched jars of a release, and prove that only the patch differs from it. The result is a
+bundle in OUT/<target>: jars, diff, NOTICE, SBOM, provenance, proof and SHA256SUMS.
+
+With --with-patch, the jars also have your own patch, such as a security fix. The proof assigns each changed method to
+your patch or to this tool's. The bundle of fix.diff is OUT/<target>-with-fix.
+
+With --only-patch, the build uses the diff in that file instead of this tool's own patch.
+
+The exit code is 4 if the proof fails or the result differs from outputs.lock.`,
+		Example: `  observer-patch build 4.1.0
+  observer-patch build '>=3.7,<4' --scala all --sign release_key
+  observer-patch build 4.1.0 --with-patch fix.diff`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
+	}
+	o.flags(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&o.noProof, "no-proof", false, "skip the proof; the bundle and its provenance record this")
+	f.StringVar(&o.lockTo, "update-outputs-lock", "", "write the digests of the jars to this `file` instead of comparing")
+	return cmd
+}
+
+func (o *buildFlags) run(ctx context.Context, env *cmdutil.Env) error {
+	if _, err := os.Stat(o.sign); o.sign != "" && err != nil {
+		return errkind.Invalid.Errorf("--sign %s: there is no such key file", o.sign)
+	}
+	p, targets, err := o.src.Open(env, &o.sel)
+	if err != nil {
+		return err
+	}
+	p.JDK, p.SkipProof, p.CacheUnpatched = o.compiler.JDKRequirement, o.noProof, true
+	if o.lockTo == "" {
+		if p.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
+			return err
+		}
+	}
+	screen := &buildScreen{w: env.Out, progress: cmdutil.Progress{Out: env.Err}, flags: o, several: len(targets) > 1}
+	if o.format != "table" {
+		screen.w = io.Discard
+	}
+
+	var results []buildResult
+	err = p.ForEach(ctx, targets, func(b *pipeline.Build) error {
+		paths := o.outputPaths(b.Name(), len(targets))
+		if err := o.runStages(ctx, b, paths, screen); err != nil {
+			return err
+		}
+		if o.dryRun {
+			paths = outputPaths{}
+		}
+		if err := o.publish(ctx, b, paths); err != nil {
+			return err
+		}
+		results = append(results, newBuildResult(b, paths, o.src.ExtraPatch))
+		return screen.printOutputs(b, paths)
+	})
+	if len(results) == 0 {
+		if ctx.Err() != nil {
+			fmt.Fprintln(env.Err, "No bundle was written.")
+		}
+		return err
+	}
+	_, printErr := o.format.EncodeJSON(env.Out, results)
+	return errors.Join(err, printErr)
+}
+
+// outputPaths names the outputs of one target. Those that the command does not write are empty.
+type outputPaths struct {
+	Bundle    string `json:"out,omitempty"`
+	Tree      string `json:"tree,omitempty"`
+	GradleLog string `json:"gradleLog,omitempty"`
+}
+
+func (o *buildFlags) outputPaths(name string, targets int) outputPaths {
+	base := filepath.Join(cmp.Or(o.out, "dist"), name)
+	switch {
+	case !o.apply:
+		return outputPaths{Bundle: base}
+	case !o.noBuild:
+		return outputPaths{Bundle: base, Tree: base + "-source", GradleLog: base + "-gradle.log"}
+	case targets == 1 && o.out != "":
+		return outputPaths{Tree: o.out}
+	}
+	return outputPaths{Tree: base + "-source"}
+}
+
+// runStages runs the pipeline and prints each stage when it is done. Unusable outputs are refused first.
+func (o *buildFlags) runStages(ctx context.Context, b *pipeline.Build, paths outputPaths, screen *buildScreen) error {
+	if paths.Tree != "" {
+		if err := pipeline.CheckTreeDir(paths.Tree); err != nil {
+			return err
+		}
+	}
+	if paths.Bundle != "" {
+		if err := bundle.CheckDir(paths.Bundle); err != nil {
+			return err
+		}
+	}
+	if o.apply {
+		b.UseGradle(gradle.Options{Path: o.gradle, LogFile: paths.GradleLog, Progress: screen.showTask})
+	}
+	last := pipeline.Bundle
+	if o.noBuild {
+		last = pipeline.Apply
+	} else if o.dryRun {
+		last = pipeline.Resolve
+	}
+	for stage := pipeline.Source; stage <= last; stage++ {
+		err := b.Run(ctx, stage)
+		if screen.progress.Clear(); err != nil {
+			return err
+		}
+		screen.printStage(b, stage)
+	}
+	return nil
+}
+
+// publish writes the bundle last, so that its presence means success.
+func (o *buildFlags) publish(ctx context.Context, b *pipeline.Build, paths outputPaths) error {
+	if paths.Tree != "" {
+		if err := b.WriteTree(ctx, paths.Tree); err != nil {
+			return err
+		}
+	}
+	if paths.Bundle == "" {
+		return nil
+	}
+	if err := b.WriteBundle(ctx, paths.Bundle, o.sign); err != nil || o.lockTo == "" {
+		return err
+	}
+	return b.LockOutputs(o.lockTo)
+}
+
+// Build runs the build command without printing its stages, and writes the bundle of a release under dir.
+func Build(ctx context.Context, env *cmdutil.Env, version, dir string) error {
+	o := buildFlags{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir}
+	return o.run(ctx, env)
+}

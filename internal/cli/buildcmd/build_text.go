@@ -1,0 +1,216 @@
+package buildcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+)
+
+var modeNames = map[release.Mode]string{release.KRaft: "KRaft", release.ZK: "ZooKeeper", release.Both: "KRaft and ZooKeeper"}
+
+// inputs counts the files that a bundle is built from.
+type inputs struct {
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"`
+}
+
+func countInputs(lists ...[]maven.Artifact) (n inputs) {
+	for _, list := range lists {
+		for _, a := range list {
+			n.Files++
+			if info, err := os.Stat(a.Path); err == nil {
+				n.Bytes += info.Size()
+			}
+		}
+	}
+	return n
+}
+
+// onlyDiffer describes what a proof has shown. With is the file of --with-patch.
+func onlyDiffer(with string) string {
+	if with != "" {
+		return "only the patch and " + filepath.Base(with) + " differ from the release"
+	}
+	return "only the patch differs from the release"
+}
+
+// buildResult is the JSON output of build and apply for one target.
+type buildResult struct {
+	Target string `json:"target"`
+	outputPaths
+	// Source describes the origin of the tree, and Commit is set if that is git.
+	Source string       `json:"source"`
+	Commit string       `json:"commit,omitempty"`
+	Jars   []bundle.Jar `json:"jars"`
+	// Proof is the lowest similarity between an unpatched class and the release's, or "skipped".
+	Proof string `json:"proof"`
+	// Locked reports whether the jars were compared with outputs.lock.
+	Locked bool               `json:"locked"`
+	JDK    string             `json:"jdk"`
+	Gradle *compile.GradleRun `json:"gradle,omitempty"`
+	// ARM64 lists the dependencies whose native libraries passed the arm64 check.
+	ARM64  []string `json:"arm64,omitempty"`
+	Inputs inputs   `json:"inputs"`
+	// Untested means that versions.yaml does not have the release.
+	Untested bool `json:"untested,omitempty"`
+	// With is the file of --with-patch.
+	With string `json:"with,omitempty"`
+	patch.Summary
+}
+
+func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatch string) buildResult {
+	r := buildResult{
+		Target:      b.Name(),
+		outputPaths: paths,
+		Source:      b.Source.Origin,
+		Commit:      b.Source.Commit,
+		Jars:        b.Jars,
+		Proof:       "skipped",
+		Locked:      b.MatchesLock,
+		JDK:         b.JDK.Version,
+		Gradle:      b.Gradle,
+		ARM64:       b.Natives.Artifacts(),
+		Inputs:      countInputs(b.Sources, b.Classpath, b.Scalac),
+		Untested:    b.Target.Release.Status == release.Untested,
+		With:        extraPatch,
+		Summary:     b.Tree.Summary(),
+	}
+	if b.Verdict != nil {
+		r.Proof = b.Verdict.Level.String()
+	}
+	return r
+}
+
+// buildScreen prints the text output of build and apply.
+type buildScreen struct {
+	w        io.Writer
+	progress cmdutil.Progress
+	flags    *buildFlags
+	several  bool // more than one target
+}
+
+func (s *buildScreen) passf(step, format string, args ...any) {
+	fmt.Fprintf(s.w, "  ✓ %-9s %s\n", step, fmt.Sprintf(format, args...))
+}
+
+func (s *buildScreen) warnf(step, format string, args ...any) {
+	fmt.Fprintf(s.w, "  ! %-9s %s\n", step, fmt.Sprintf(format, args...))
+}
+
+func (s *buildScreen) showTask(task string) { s.progress.Show("  … gradle    " + task) }
+
+func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
+	switch stage {
+	case pipeline.Source:
+		fmt.Fprintf(s.w, "Kafka %s (%s, Scala %s)\n", b.Target.Release, modeNames[b.Target.Mode], b.Target.Scala)
+		switch {
+		case b.Source.Commit != "":
+			s.passf("source", "tag %s, commit %.16s", b.Target.Release.Tag, b.Source.Commit)
+		case len(b.Source.Jars) > 0:
+			s.passf("source", "%d sources jars from Maven", len(b.Source.Jars))
+		default:
+			s.passf("source", "directory %s", s.flags.src.Dir)
+		}
+	case pipeline.Check:
+		if b.CustomPatch {
+			s.warnf("custom", "%s replaces this tool's patch: brokers have observers only if it adds them", s.flags.src.CustomPatch)
+		} else {
+			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Matches))
+		}
+	case pipeline.Apply:
+		s.passf("patch", "%s", addedLines(b.Tree.Summary()))
+	case pipeline.Compile:
+		s.printCompiled(b)
+	case pipeline.Verify:
+		s.printVerified(b)
+	case pipeline.Bundle:
+		s.passf("arm64", "linux/aarch64 libraries in %s", strings.Join(b.Natives.Artifacts(), ", "))
+	}
+}
+
+func (s *buildScreen) printCompiled(b *pipeline.Build) {
+	modules := strings.Join(slices.Sorted(slices.Values(compile.Modules(b.Tree))), ", ")
+	if b.Gradle == nil {
+		s.passf("compiled", "%s (javac %s, scalac %s)", modules, b.JDK.Version, b.Scala)
+		return
+	}
+	s.passf("gradle", "%s (Gradle %s, %s build, JDK %d)", modules, b.Gradle.Version, b.Gradle.Build, b.JDK.Major)
+	if kept := b.Gradle.Unconfined; len(kept) > 0 {
+		s.warnf("sandbox", "Gradle could not be denied %s; see 'observer-patch help security'", strings.Join(kept, ", "))
+	}
+}
+
+func (s *buildScreen) printVerified(b *pipeline.Build) {
+	extraPatch := s.flags.src.ExtraPatch
+	switch {
+	case b.Verdict == nil:
+		s.warnf("proof", "not verified: skipped with --no-proof")
+	case b.Gradle != nil:
+		s.passf("verified", "%s; Gradle agrees on %d classes", onlyDiffer(extraPatch), b.GradleClasses)
+	default:
+		s.passf("verified", "%s", onlyDiffer(extraPatch))
+	}
+	if extraPatch != "" && b.Gradle == nil {
+		s.warnf("inlining", "not checked: scalac may have inlined methods that %s changes into other classes", extraPatch)
+	}
+	if b.Target.Release.Status == release.Untested {
+		s.warnf("untested", "nobody has tried the patch on this release: start with a test cluster")
+	} else if !b.MatchesLock && !b.CustomPatch && extraPatch == "" && s.flags.lockTo == "" {
+		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d", bundle.OutputsFile, b.JDK.Major)
+	}
+}
+
+// printOutputs lists what was written and, for a single target, the next step.
+func (s *buildScreen) printOutputs(b *pipeline.Build, paths outputPaths) error {
+	var out strings.Builder
+	out.WriteString("\n")
+	if s.flags.dryRun {
+		out.WriteString("Nothing was compiled or written (--dry-run).\n")
+	}
+	if paths.Bundle != "" {
+		fmt.Fprintln(&out, paths.Bundle)
+		for _, jar := range b.Jars {
+			fmt.Fprintf(&out, "  %s", jar.Name)
+		}
+		fmt.Fprintf(&out, "  %s  %s\n", bundle.NoticeFile, bundle.SBOMFile)
+	}
+	for _, path := range []string{paths.Tree, paths.GradleLog} {
+		if path != "" {
+			fmt.Fprintln(&out, path)
+		}
+	}
+	if s.several {
+		out.WriteString("\n")
+	} else if !s.flags.dryRun {
+		fmt.Fprintf(&out, "\nNext: %s\n", s.nextSteps(b, paths))
+	}
+	_, err := io.WriteString(s.w, out.String())
+	return err
+}
+
+func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
+	if paths.Bundle == "" {
+		return fmt.Sprintf("cd %s && %s", textutil.ShellQuote(filepath.Join(paths.Tree, "source")), b.GradleCommand())
+	}
+	dir := textutil.ShellQuote(paths.Bundle)
+	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
+		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
+		dir, b.Target.Release)
+	if extraPatch := s.flags.src.ExtraPatch; extraPatch != "" && b.Gradle == nil {
+		return fmt.Sprintf("observer-patch verify %s --with-patch %s --whole   # checks inlining; takes minutes\nthen: %s",
+			dir, textutil.ShellQuote(extraPatch), steps)
+	}
+	return steps
+}

@@ -1,0 +1,94 @@
+package buildcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
+)
+
+// written is one line of generate's output.
+type written struct {
+	Target string `json:"target"`
+	// Out is the file.
+	Out string `json:"out,omitempty"`
+	patch.Summary
+}
+
+// NewGenerate returns the generate command.
+func NewGenerate(env *cmdutil.Env) *cobra.Command {
+	var sel cmdutil.TargetFlags
+	var src cmdutil.SourceFlags
+	var format cmdutil.Format
+	var out string
+	cmd := &cobra.Command{
+		Use:     "generate VERSION",
+		Short:   "Write the patch as a diff, for patch -p1 or git apply",
+		Example: "  observer-patch generate 4.1.0 --out 4.1.0.diff",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, targets, err := src.Open(env, &sel)
+			if err != nil {
+				return err
+			}
+			var rows []written
+			err = p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+				if err := b.Run(cmd.Context(), pipeline.Apply); err != nil {
+					return err
+				}
+				file := filepath.Join(out, b.Name()+".diff")
+				if len(targets) == 1 && filepath.Ext(out) == ".diff" {
+					file = out
+				}
+				if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+					return err
+				}
+				if err := outdir.WriteFile(file, b.Diff); err != nil {
+					return err
+				}
+				rows = append(rows, written{Target: b.Name(), Out: file, Summary: b.Tree.Summary()})
+				return nil
+			})
+			return errors.Join(err, printWritten(env, format, rows))
+		},
+	}
+	sel.AddFlagsAndArgs(cmd)
+	src.AddFlags(cmd.Flags())
+	src.AddExtraPatchFlag(cmd.Flags())
+	format.AddFlag(cmd)
+	cmd.Flags().StringVar(&out, "out", "dist", "directory for the diffs, <target>.diff each; or, for one release, a file that ends in .diff")
+	return cmd
+}
+
+// printWritten prints a line about the patch and the output of each target.
+func printWritten(env *cmdutil.Env, f cmdutil.Format, rows []written) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	if done, err := f.EncodeJSON(env.Out, rows); done {
+		return err
+	}
+	var out strings.Builder
+	for _, r := range rows {
+		fmt.Fprintf(&out, "✓ %-24s %s   %s\n", r.Target, addedLines(r.Summary), r.Out)
+	}
+	_, err := io.WriteString(env.Out, out.String())
+	return err
+}
+
+func addedLines(s patch.Summary) string {
+	text := textutil.Count(s.Inserted, "added line") + " in " + textutil.Count(s.Files, "file")
+	if s.Added > 0 {
+		text += fmt.Sprintf(", %d of them new", s.Added)
+	}
+	return text
+}

@@ -1,0 +1,152 @@
+package buildcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/release"
+)
+
+// checked is one step of verify that went well.
+type checked struct {
+	Check  string `json:"check"`
+	Result string `json:"result"`
+}
+
+type verifyFlags struct {
+	src      cmdutil.SourceFlags
+	compiler cmdutil.CompilerFlags
+	format   cmdutil.Format
+	home     string
+	whole    bool
+	sig      cmdutil.SignatureFlags
+}
+
+// NewVerify returns the verify command.
+func NewVerify(env *cmdutil.Env) *cobra.Command {
+	var v verifyFlags
+	cmd := &cobra.Command{
+		Use:   "verify DIST",
+		Short: "Prove that jars differ from the release by the patch alone",
+		Long: `Prove that the jars of a bundle are the release's jars plus this tool's own patch, and nothing else. To do so,
+build and prove the bundle again, and compare every file.
+
+A bundle with another patch fails. Read that patch first. Then name it: with --with-patch if it was added to this tool's
+patch, and with --only-patch if it replaces this tool's patch.
+
+With --kafka-home, also check that a Kafka installation has these jars. With --whole, compile whole modules and
+compare every class. With --signer, check the signature of SHA256SUMS.`,
+		Example: `  observer-patch verify dist/4.1.0-kraft
+  observer-patch verify dist/4.1.0-kraft --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
+  observer-patch verify dist/4.1.0-kraft-patch --only-patch theirs.diff`,
+		Args: cmdutil.ExactlyOneArg("a bundle's directory"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return v.run(cmd.Context(), env, args[0])
+		},
+	}
+	f := cmd.Flags()
+	v.src.AddFlags(f)
+	v.src.AddExtraPatchFlag(f)
+	v.compiler.AddFlags(f)
+	v.format.AddFlag(cmd)
+	f.StringVar(&v.src.CustomPatch, "only-patch", "", "the unified diff that the jars should have, instead of this tool's own patch")
+	f.StringVar(&v.home, "kafka-home", "", "also check that this Kafka home has the jars of the bundle")
+	f.BoolVar(&v.whole, "whole", false, "compile whole modules and compare class by class (takes minutes)")
+	v.sig.AddFlags(f)
+	return cmd
+}
+
+func (v *verifyFlags) run(ctx context.Context, env *cmdutil.Env, dir string) error {
+	if err := v.sig.Validate(); err != nil {
+		return err
+	}
+	p, err := v.src.NewPipeline(env)
+	if err != nil {
+		return err
+	}
+	p.JDK = v.compiler.JDKRequirement
+	claimed, err := v.sig.Open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	steps := []checked{}
+	done := func(check, result string) { steps = append(steps, checked{check, result}) }
+	if v.sig.Signer != "" {
+		done("signature", "signed by "+v.sig.Signer)
+	}
+	done("files", "as listed in "+bundle.SumsFile)
+	r, err := v.verify(ctx, p, claimed, done)
+	if isJSON, printErr := v.format.EncodeJSON(env.Out, steps); isJSON {
+		return errors.Join(err, printErr)
+	}
+
+	fmt.Fprintln(env.Out, dir)
+	for _, s := range steps {
+		writeStep(env.Out, "✓", s.Check, s.Result)
+	}
+	if err != nil {
+		return err
+	}
+	scope := "and nothing else"
+	if r.Status == release.Untested {
+		scope = "if its sources and libraries are genuine: versions.lock does not have this release"
+	}
+	_, err = fmt.Fprintf(env.Out, "\nVerified: these are the jars of Kafka %s with %s, %s.\n", r, v.patches(), scope)
+	if v.home == "" {
+		fmt.Fprintf(env.Out, "\nNext: observer-patch install %s --kafka-home /opt/kafka\n", textutil.ShellQuote(dir))
+	}
+	return err
+}
+
+// verify runs the checks that the flags ask for, and returns the release of the bundle.
+func (v *verifyFlags) verify(
+	ctx context.Context, p *pipeline.Pipeline, claimed *bundle.Bundle, done func(check, result string),
+) (release.Release, error) {
+	b, err := p.Reproduce(ctx, claimed)
+	if err != nil {
+		return release.Release{}, err
+	}
+	defer b.Close()
+	done("patch", v.patches())
+	done("built again", "every file is the same")
+	done("proof", onlyDiffer(v.src.ExtraPatch))
+	if v.whole {
+		classes, err := b.VerifyWholeModules(ctx)
+		if err != nil {
+			return release.Release{}, err
+		}
+		done("whole modules", fmt.Sprintf("%d classes agree", classes))
+	}
+	if v.home != "" {
+		if err := host.CheckInstalled(v.home, claimed); err != nil {
+			return release.Release{}, err
+		}
+		done("Kafka home", v.home+" has these jars")
+	}
+	return b.Target.Release, nil
+}
+
+// patches describes what the jars are expected to contain.
+func (v *verifyFlags) patches() string {
+	switch {
+	case v.src.CustomPatch != "":
+		return "the patch in " + v.src.CustomPatch
+	case v.src.ExtraPatch != "":
+		return "this tool's patch and the patch in " + v.src.ExtraPatch
+	}
+	return "this tool's patch"
+}
+
+// writeStep writes a line about one step of a command: ✓ for done, ! for left out.
+func writeStep(w io.Writer, mark, what, result string) {
+	fmt.Fprintf(w, "  %s %-22s %s\n", mark, what, result)
+}

@@ -1,0 +1,71 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/operate"
+)
+
+// NewAuto returns the auto command.
+func NewAuto(env *cmdutil.Env) *cobra.Command {
+	var c connection
+	cmd := &cobra.Command{
+		Use:   "auto [on|off]",
+		Short: "Let observers take over by themselves when replicas fail",
+		Long: `Show or change observer.promotion. When it is on, an observer that has every record joins the ISR as soon as
+that is smaller than min.insync.replicas, and leaves it when the others are enough again. When it is off, a person
+decides with 'observer-patch promote'.
+
+You need DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change it.`,
+		Example: "  observer-patch auto on --bootstrap-server kafka-1:9092",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 1 || len(args) == 1 && args[0] != "on" && args[0] != "off" {
+				return fmt.Errorf("expected on or off, found %s", strings.Join(args, " "))
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runAuto(cmd.Context(), env, &c, args)
+		},
+	}
+	c.flags(cmd.Flags())
+	return cmd
+}
+
+func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, args []string) error {
+	client, s, err := c.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	on := s.Observers.AutoPromotion
+	if len(args) == 1 {
+		on = args[0] == "on"
+		if s, err = operate.SetAuto(ctx, client, on); err != nil {
+			return err
+		}
+	}
+	if s.Observers.Unknown || len(args) == 0 && len(s.Missing) > 0 {
+		return errors.New(strings.Join(s.Missing, "; "))
+	}
+	if err := operate.Patched(s); err != nil && on {
+		return err
+	}
+	text := "automatic promotion is off: a person decides with 'observer-patch promote'"
+	if on {
+		text = "automatic promotion is on: observers join when an ISR is smaller than min.insync.replicas"
+	}
+	fmt.Fprintln(env.Out, text)
+	if on {
+		for _, line := range operate.Uncovered(s) {
+			fmt.Fprintln(env.Out, line)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,219 @@
+package clustercmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type electOptions struct {
+	connection
+	yes    bool
+	giveUp int32
+}
+
+// NewElect returns the elect command.
+func NewElect(env *cmdutil.Env) *cobra.Command {
+	var o electOptions
+	cmd := &cobra.Command{
+		Use:   "elect [TOPIC | PARTITION]...",
+		Short: "Give partitions a leader when the last in-sync replicas are gone",
+		Long: `For partitions without a leader, compare the logs of all live replicas by (leader epoch, log end offset), show which
+one would lead and what may be lost, and ask you.
+
+Also show the partitions of which an observer keeps records that the leader has lost, and how to keep them.
+
+Start dead brokers instead, if they can come back with their disks: that loses nothing. You need ALTER on the
+cluster, READ on the topics, ALTER_CONFIGS on the cluster to elect an observer, and the rights that
+'observer-patch status' needs.`,
+		Example: `  observer-patch elect --bootstrap-server kafka-4:9092
+  observer-patch elect orders-0 --bootstrap-server kafka-4:9092`,
+		RunE: func(cmd *cobra.Command, args []string) error { return runElect(cmd.Context(), env, &o, args) },
+	}
+	o.connection.flags(cmd.Flags())
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	cmd.Flags().Int32Var(&o.giveUp, "discard-diverged", kafka.None, "delete what this observer keeps and its leaders have lost, and copy the partitions again")
+	return cmd
+}
+
+func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions, names operate.Selector) error {
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := names.Validate(s); err != nil {
+		return err
+	}
+	if err := errors.Join(operate.ReadObservers(ctx, client, s), operate.ReadLeaderless(ctx, client, s)); err != nil {
+		return err
+	}
+	diverged := slices.DeleteFunc(operate.DivergedReplicas(s), func(l operate.DivergedReplica) bool { return !names.Matches(l.Topic, l.String()) })
+	if o.giveUp != kafka.None {
+		return giveUp(ctx, env, o, client, s, diverged)
+	}
+	elections := slices.DeleteFunc(operate.Elections(s), func(e operate.Election) bool { return !names.Matches(e.Topic, e.String()) })
+	if len(diverged) > 0 {
+		printDiverged(env, o, s, diverged)
+	}
+	if len(elections) == 0 {
+		switch {
+		case len(diverged) > 0:
+		case len(names) > 0:
+			fmt.Fprintln(env.Out, "every partition that you named has a leader")
+		default:
+			fmt.Fprintln(env.Out, "every partition has a leader")
+		}
+		return nil
+	}
+	return electUnclean(ctx, env, o, client, s, elections)
+}
+
+func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot, elections []operate.Election) error {
+	if err := cmdutil.PrintRows(env.Out, "table", elections, electionHeader, electionRow); err != nil {
+		return err
+	}
+	possible, offline := operate.Electable(elections)
+	if len(possible) == 0 {
+		return errkind.Refused.Errorf("nobody can be elected now: see the last column")
+	}
+	if len(offline) > 0 {
+		fmt.Fprintf(env.Out, "\nWhat only %s had is lost for good: records after those of the column 'last record'.\nIf you can start a dead broker with its disk, do that instead, unless you have stopped it to keep these records.\n\n",
+			textutil.Brokers(offline))
+	}
+	unlist, err := operate.Unlisted(s, possible)
+	if err != nil {
+		return err
+	}
+	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Elect %s?", textutil.Count(len(possible), "leader"))); err != nil {
+		return err
+	}
+	if err = operate.ElectUnclean(ctx, client, s, possible); err == nil {
+		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(possible), "leader"))
+		err = printFailing(ctx, env, &o.connection, client)
+	}
+	if len(unlist) > 0 {
+		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n", textutil.Brokers(unlist), o.command("observer-patch demote "+cmdutil.Join(unlist)))
+	}
+	if errors.Is(err, cmdutil.ErrReported) { // the election itself has worked
+		return nil
+	}
+	return err
+}
+
+var electionHeader = table.Row{"partition", "leader", "log end", "last record (UTC)", "other live logs", "dead", "loss"}
+
+func electionRow(e operate.Election) table.Row {
+	if e.Leader == kafka.None {
+		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Dead), e.Problem}
+	}
+	best, others, last := e.Logs[0], []string{}, ""
+	for _, l := range e.Logs[1:] {
+		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.V))
+	}
+	if best.End.V > 0 {
+		last = best.LastTime.UTC().Format(time.DateTime)
+	}
+	loss := "what only the dead had"
+	if e.Safe {
+		loss = "nothing that acks=all has confirmed"
+	}
+	return table.Row{e, e.Leader, best.End.V, last, strings.Join(others, ", "), cmdutil.Join(e.Dead), loss}
+}
+
+// printDiverged shows what each side has, and the two ways out.
+func printDiverged(env *cmdutil.Env, o *electOptions, s *kafka.Snapshot, diverged []operate.DivergedReplica) {
+	fmt.Fprintln(env.Out, "Observers have stopped copying these partitions, because they have records that the leaders have lost:")
+	_ = cmdutil.PrintRows(env.Out, "table", diverged, table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}, func(l operate.DivergedReplica) table.Row {
+		return table.Row{l, l.Observer, records(l.OnlyObserver), l.Leader, records(l.OnlyLeader)}
+	})
+	for _, l := range diverged {
+		if !l.OnlyObserver.Known {
+			fmt.Fprintf(env.Out, "\nThe number of records is not known: %s\n", s.Partition(l.Topic, l.Partition).Log(l.Observer).Problem)
+			break
+		}
+	}
+	names, observers := "", []int32{}
+	for _, l := range diverged {
+		names += " " + l.String()
+		observers = append(observers, l.Observer)
+	}
+	slices.Sort(observers)
+	fmt.Fprintf(env.Out, "\nTo keep the observer's records, stop %s, and run\n  %s\n", textutil.Brokers(operate.CompetingBrokers(s, diverged)), o.command("observer-patch elect"+names))
+	fmt.Fprintf(env.Out, "To keep the leader's records, run\n")
+	for _, b := range slices.Compact(observers) {
+		fmt.Fprintf(env.Out, "  %s\n", o.command(fmt.Sprintf("observer-patch elect --discard-diverged %d", b)))
+	}
+}
+
+func records(n kafka.Value[int64]) string {
+	if !n.Known {
+		return "some records"
+	}
+	return fmt.Sprintf("%d records", n.V)
+}
+
+func giveUp(ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot, diverged []operate.DivergedReplica) error {
+	diverged = slices.DeleteFunc(diverged, func(l operate.DivergedReplica) bool { return l.Observer != o.giveUp })
+	if len(diverged) == 0 {
+		if !slices.Contains(s.Observers.IDs, o.giveUp) {
+			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s", o.giveUp, cmp.Or(textutil.JoinIDs(s.Observers.IDs), "none"))
+		}
+		fmt.Fprintf(env.Out, "observer %d keeps nothing that its leaders have lost\n", o.giveUp)
+		return nil
+	}
+	for _, l := range diverged {
+		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and copies the partition again\n", l, l.Observer, records(l.OnlyObserver), l.Leader)
+	}
+	if err := confirm(ctx, env, o.yes, "Delete these records for good?"); err != nil {
+		return err
+	}
+	if err := operate.DiscardDiverged(ctx, client, s, diverged); err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Out, "observer %d copies %s again; '%s' shows how far it is\n", o.giveUp, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
+	return nil
+}
+
+// confirm asks on the terminal. Only yes is a yes.
+func confirm(ctx context.Context, env *cmdutil.Env, yes bool, question string) error {
+	if yes {
+		return nil
+	}
+	fmt.Fprintf(env.Err, "%s Type yes: ", question)
+	answers := make(chan string, 1)
+	go func() {
+		answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
+		answers <- answer
+	}()
+	answer := ""
+	select {
+	case answer = <-answers:
+	case <-ctx.Done():
+	}
+	if !strings.HasSuffix(answer, "\n") {
+		fmt.Fprintln(env.Err)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if strings.TrimSpace(answer) != "yes" {
+		return errkind.Refused.Errorf("nothing was changed; type yes, or use --yes")
+	}
+	return nil
+}

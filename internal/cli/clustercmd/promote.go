@@ -1,0 +1,213 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type changeOptions struct {
+	connection
+	promote bool
+	dryRun  bool
+	timeout time.Duration
+}
+
+// NewPromote returns the promote command.
+func NewPromote(env *cmdutil.Env) *cobra.Command {
+	return newChangeCommand(env, true, &cobra.Command{
+		Use:   "promote BROKER...",
+		Short: "Make observers full members, so that writes work again",
+		Long: `Take brokers off the list of observers (observer.broker.ids) and wait until they are in the ISRs. A
+broker that has every record joins within a second. No records are lost. Partitions without a leader
+need 'observer-patch elect' instead.
+
+You need ALTER_CONFIGS on the cluster, and the rights that 'observer-patch status' needs.`,
+		Example: "  observer-patch promote 4 --bootstrap-server kafka-1:9092",
+	})
+}
+
+// NewDemote returns the demote command.
+func NewDemote(env *cmdutil.Env) *cobra.Command {
+	return newChangeCommand(env, false, &cobra.Command{
+		Use:   "demote BROKER...",
+		Short: "Make brokers observers",
+		Long: `Put brokers on the list of observers (observer.broker.ids) and wait until they have left the ISRs, which
+takes up to half of replica.lag.time.max.ms. Writes never stop: an observer stays in the ISR while the others
+are not enough for min.insync.replicas.
+
+You need ALTER_CONFIGS on the cluster, and the rights that 'observer-patch status' needs.`,
+		Example: "  observer-patch demote 4 --dry-run --bootstrap-server kafka-1:9092",
+	})
+}
+
+// newChangeCommand adds to a command what promote and demote have in common.
+func newChangeCommand(env *cmdutil.Env, promote bool, cmd *cobra.Command) *cobra.Command {
+	o := changeOptions{promote: promote}
+	o.connection.flags(cmd.Flags())
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print what would happen, and change nothing")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait until the ISRs have followed")
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return errors.New("which broker? Name its id, for example 4")
+		}
+		return nil
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		brokers, err := brokerIDs(args)
+		if err != nil {
+			return err
+		}
+		return runChange(cmd.Context(), env, &o, brokers)
+	}
+	return cmd
+}
+
+func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers []int32) error {
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := operate.ReadObservers(ctx, client, s); err != nil {
+		return err
+	}
+	decide := operate.Demote
+	if o.promote {
+		decide = operate.Promote
+	}
+	c, err := decide(s, brokers)
+	if err != nil {
+		return err
+	}
+	printChange(env, s, c)
+	if o.dryRun {
+		fmt.Fprintln(env.Out, "dry run: nothing was changed")
+		return nil
+	}
+	began := time.Now()
+	if err := operate.Apply(ctx, client, s, c); err != nil {
+		return err
+	}
+	if c.Needed() {
+		defer printUndo(env, o, s, c)
+	}
+	if err := awaitISRs(ctx, env, o, client, c); err != nil {
+		return err
+	}
+	done := "observer"
+	if o.promote {
+		done = "in sync"
+	}
+	if operate.Observes(s, c) {
+		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(brokers), done, time.Since(began).Seconds())
+	}
+	return printFailing(ctx, env, &o.connection, client)
+}
+
+// printChange shows the old and the new list of observers, and what a demotion costs.
+func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
+	if !c.Promote {
+		printCost(env, operate.CostOf(s, c))
+	}
+	if !s.Observers.Set {
+		fmt.Fprintln(env.Out, "observer.broker.ids was not set. Brokers that read a text file of observers ignore it from now on.")
+	}
+	before, after := cmp.Or(cmdutil.Join(c.Before), "none"), cmp.Or(cmdutil.Join(c.After), "none")
+	if c.Needed() {
+		fmt.Fprintf(env.Out, "observers: %s -> %s\n", before, after)
+	} else {
+		fmt.Fprintf(env.Out, "observers: %s, as before\n", before)
+	}
+}
+
+// printUndo names only the brokers that have joined or left the list.
+func printUndo(env *cmdutil.Env, o *changeOptions, s *kafka.Snapshot, c operate.Change) {
+	label, command := "undo", "promote"
+	if o.promote {
+		command = "demote"
+		if slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive }) {
+			label = "undo, when the others are back"
+		}
+	}
+	fmt.Fprintf(env.Out, "%s: %s\n", label, o.command("observer-patch "+command+" "+cmdutil.Join(c.Changed())))
+}
+
+// awaitISRs waits until the ISRs have followed a change, and shows how many are left.
+func awaitISRs(ctx context.Context, env *cmdutil.Env, o *changeOptions, client *kafka.Client, c operate.Change) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	shown := &cmdutil.Progress{Out: env.Err}
+	defer shown.Clear()
+	err := operate.Wait(ctx, client, c, func(left int) { shown.Show("waiting for the ISRs of " + textutil.Count(left, "partition")) })
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("the ISRs have not followed after %s; Kafka continues without this command, and '%s' shows how far it is",
+			o.timeout, o.command("observer-patch lag"))
+	}
+	return err
+}
+
+// printFailing reports whether writes work now.
+func printFailing(ctx context.Context, env *cmdutil.Env, c *connection, client *kafka.Client) error {
+	s, err := operate.SnapshotAfterChange(ctx, client)
+	if err != nil {
+		return err
+	}
+	partitions, failing, unknown := operate.CountUnwritable(s)
+	switch {
+	case partitions == 0:
+		fmt.Fprintln(env.Out, operate.ErrNoTopics)
+		return nil
+	case failing+unknown == 0:
+		fmt.Fprintln(env.Out, "writes work on all partitions")
+		return nil
+	case failing == 0:
+		return fmt.Errorf("it is not known whether writes work on %s: %s", textutil.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
+	}
+	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' says what helps\n", textutil.Count(failing, "partition"), c.command("observer-patch status"))
+	return cmdutil.ErrReported
+}
+
+func printCost(env *cmdutil.Env, c operate.Cost) {
+	for _, line := range []struct {
+		n    int
+		text string
+	}{
+		{c.Fewer, "one in-sync replica less on %s"},
+		{c.Fragile, "writes stop on %s if another one fails"},
+		{c.Leads, "another leader on %s"},
+		{c.None, "no observer on %s: all brokers that hold a replica are on the list"},
+		{c.Stay, "nothing changes yet on %s: the others are not enough for min.insync.replicas"},
+	} {
+		if line.n > 0 {
+			fmt.Fprintf(env.Out, line.text+"\n", textutil.Count(line.n, "partition"))
+		}
+	}
+}
+
+func brokerIDs(args []string) ([]int32, error) {
+	var out []int32
+	for _, arg := range args {
+		for word := range strings.SplitSeq(arg, ",") {
+			id, err := strconv.ParseInt(word, 10, 32)
+			if err != nil || id < 0 {
+				return nil, errkind.Invalid.Errorf("%q is not a broker id; expected a number, for example 4", word)
+			}
+			out = append(out, int32(id))
+		}
+	}
+	return out, nil
+}

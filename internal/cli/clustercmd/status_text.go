@@ -1,0 +1,128 @@
+package clustercmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/textutil"
+)
+
+var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
+
+// WriteStatus writes the report for people; verbose adds brokers, zones and the partitions in trouble.
+func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
+	for _, c := range r.Cause {
+		fmt.Fprintf(&b, "  %s\n", c)
+	}
+	for _, u := range r.Unknown {
+		fmt.Fprintf(&b, "  not known: %s\n", u)
+	}
+	if len(r.Do) > 0 {
+		title := "Do this:"
+		if r.Verdict == status.Failing && len(r.Do) > 1 {
+			title = "Do one of these:"
+		}
+		fmt.Fprintf(&b, "\n  %s\n", title)
+		for _, a := range r.Do {
+			fmt.Fprintf(&b, "    %-32s   %s\n", a.Command, a.Effect)
+		}
+	}
+	if len(r.DoNot) > 0 {
+		b.WriteString("\n")
+	}
+	for _, d := range r.DoNot {
+		fmt.Fprintf(&b, "  %s\n", d)
+	}
+	if r.Verdict == status.OK {
+		writeNextLoss(&b, r)
+	}
+	if _, err := io.WriteString(w, b.String()); err != nil || !verbose {
+		return err
+	}
+	return writeDetails(w, r)
+}
+
+// writeNextLoss prints what the loss of a zone would stop.
+func writeNextLoss(b *strings.Builder, r *status.Report) {
+	if len(r.Zones) < 2 {
+		return
+	}
+	safe := true
+	for _, z := range r.Zones {
+		if z.Stops > 0 {
+			safe = false
+			fmt.Fprintf(b, "  The loss of zone %s would stop writes on %s.\n", z.Zone, textutil.Count(z.Stops, "partition"))
+		}
+		if z.Majority.V {
+			safe = false
+			fmt.Fprintf(b, "  The loss of zone %s would take the majority of the controllers.\n", z.Zone)
+		}
+	}
+	if safe {
+		b.WriteString("  Writes survive the loss of any one zone.\n")
+	}
+}
+
+func writeDetails(w io.Writer, r *status.Report) error {
+	o, ids, promotion := r.Observers, "not set", "off"
+	if o.AutoPromotion {
+		promotion = "on"
+	}
+	if o.Set {
+		ids = cmp.Or(cmdutil.Join(o.Brokers), "none")
+	}
+	fmt.Fprintf(w, "\ncluster %s   observer.broker.ids: %s   automatic promotion: %s   observer.topics: %s\n\n", r.Cluster, ids, promotion, o.Topics)
+	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now"}, func(b status.Broker) table.Row {
+		state, then := "running", consequence(b.Stops, b.Leaderless)
+		if !b.Alive {
+			state, then = "dead", ""
+		}
+		if b.Observer {
+			state += ", observer"
+		}
+		return table.Row{b.ID, b.Zone, state, b.Replicas, b.InSync, b.Leads, then}
+	}); err != nil {
+		return err
+	}
+	if len(r.Zones) > 0 {
+		fmt.Fprintln(w)
+		if err := cmdutil.PrintRows(w, "table", r.Zones, table.Row{"zone", "brokers", "if it is lost"}, func(z status.Loss) table.Row {
+			text := consequence(z.Stops, z.Leaderless)
+			if z.Majority.V {
+				text += "; the controllers lose their majority"
+			}
+			return table.Row{z.Zone, cmdutil.Join(z.Brokers), text}
+		}); err != nil {
+			return err
+		}
+	}
+	if len(r.Trouble) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	return cmdutil.PrintRows(w, "table", r.Trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, func(p status.Partition) table.Row {
+		leader := "none"
+		if p.Leader >= 0 {
+			leader = fmt.Sprint(p.Leader)
+		}
+		return table.Row{p.Name, p.Problem, leader, cmdutil.Join(p.Replicas), cmdutil.Join(p.ISR)}
+	})
+}
+
+func consequence(stops, leaderless int) string {
+	switch {
+	case leaderless > 0:
+		return textutil.Count(leaderless, "partition") + " without a leader"
+	case stops > 0:
+		return "writes stop on " + textutil.Count(stops, "partition")
+	}
+	return "nothing stops"
+}

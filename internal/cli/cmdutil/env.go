@@ -1,0 +1,46 @@
+// Package cmdutil provides the environment, flags and output helpers that commands share.
+package cmdutil
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
+)
+
+// Env is what commands get from the process.
+type Env struct {
+	// Out takes results, Err progress and logs.
+	Out, Err io.Writer
+	// Data has versions.yaml, versions.lock, anchors/ and patches/; --data replaces it.
+	Data fs.FS
+	// DataDir is the directory named by --data, empty for the embedded data.
+	DataDir string
+	// Log writes to Err at the level of --log-level.
+	Log *slog.Logger
+	// Version names this build of the tool.
+	Version string
+}
+
+func (e *Env) Matrix() (*release.Matrix, error) {
+	text, err := fs.ReadFile(e.Data, "versions.yaml")
+	if err != nil {
+		return nil, err
+	}
+	return release.ReadMatrix(text, "versions.yaml")
+}
+
+func (e *Env) catalog() (*anchor.Catalog, error) {
+	c, err := anchor.ReadCatalog(e.Data)
+	if err != nil {
+		err = fmt.Errorf("the catalog of hooks has mistakes:\n%w", err)
+	}
+	return c, err
+}
+
+// ErrReported makes a command exit with code 1 and no further message, because its output explains the failure.
+var ErrReported = errors.New("see the output")

@@ -1,0 +1,177 @@
+package cmdutil
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+)
+
+// TargetFlags are the flags that choose targets: --version, --mode, --scala.
+type TargetFlags struct {
+	Versions    []string
+	Mode, Scala string
+}
+
+// AddFlagsAndArgs lets a command take versions as arguments, too: build 4.1.0.
+func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
+	s.AddFlags(cmd.Flags())
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		s.Versions = append(s.Versions, args...)
+		return nil
+	}
+}
+
+func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
+	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
+	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: the release's first")
+	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: the release's first")
+}
+
+const VersionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all; may be given several times"
+
+// Targets returns what the flags choose, in the order of the matrix. It refuses 4.1 if there are several such releases.
+func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {
+	for _, expr := range s.Versions {
+		if r, err := m.Select(expr); err == nil && len(r) > 1 && shortVersion.MatchString(expr) {
+			return nil, errkind.Invalid.Errorf("which %s? There are %s; '~%[1]s' selects all of them", expr, strings.ReplaceAll(Join(r), " ", ", "))
+		}
+	}
+	return m.Targets(s.Versions, s.Mode, s.Scala)
+}
+
+// shortVersion is a range that looks like one release.
+var shortVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
+
+// SourceFlags select where upstream's files come from, and which patches are applied to them.
+type SourceFlags struct {
+	GitURL, Dir string
+	Offline     bool
+	// Policy starts as the command's default; --source overrides it.
+	Policy upstream.Policy
+	// ExtraPatch and CustomPatch are the files of --with-patch and --only-patch.
+	ExtraPatch, CustomPatch string
+}
+
+func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
+	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
+		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
+		if !ok {
+			return errors.New("expected git or maven")
+		}
+		s.Policy = policy
+		return nil
+	})
+	f.StringVar(&s.Dir, "dir", "", "take upstream's sources from this directory")
+	f.StringVar(&s.GitURL, "git-url", "", "clone the release's tag from this repository: a URL or a path")
+	f.BoolVar(&s.Offline, "offline", false, "use only what is in the cache and the local Maven repository")
+}
+
+// AddExtraPatchFlag adds --with-patch.
+func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
+	f.Func("with-patch", "apply the unified diff in this `file` before the observer patch", func(name string) error {
+		if s.ExtraPatch != "" {
+			return errors.New("it can be given only once; put all your changes into one diff")
+		}
+		s.ExtraPatch = name
+		return nil
+	})
+}
+
+// Open returns the pipeline that the flags configure, and the selected targets.
+func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []release.Target, error) {
+	p, err := s.NewPipeline(env)
+	if err != nil {
+		return nil, nil, err
+	}
+	targets, err := sel.Targets(p.Upstream.Matrix)
+	return p, targets, err
+}
+
+func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
+	if s.ExtraPatch != "" && s.CustomPatch != "" {
+		return nil, errkind.Invalid.Errorf("--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
+	}
+	p = &pipeline.Pipeline{Tool: env.Version, Log: env.Log}
+	if p.CustomPatch, err = readPatch("--only-patch", s.CustomPatch); err != nil {
+		return nil, err
+	}
+	if p.ExtraPatch, err = readPatch("--with-patch", s.ExtraPatch); err != nil {
+		return nil, err
+	}
+	if p.ExtraPatch != nil { // its name becomes part of file names and documents
+		p.ExtraPatch.Name = notWord.ReplaceAllString(filepath.Base(s.ExtraPatch), "-")
+	}
+	if p.Catalog, err = env.catalog(); err != nil {
+		return nil, err
+	}
+	p.Upstream, err = s.NewClient(env)
+	return p, err
+}
+
+func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
+	opts := upstream.Options{
+		Policy: s.Policy, Dir: s.Dir, GitURL: s.GitURL, Offline: s.Offline, MavenProgress: env.Err, Log: env.Log,
+		OnFallback: func(reason error) {
+			fmt.Fprintf(env.Err, "git is unreachable (%s); using Maven's sources\n", Sanitize(reason.Error()))
+		},
+	}
+	if s.GitURL != "" && s.Policy == upstream.PreferMaven {
+		opts.Policy = upstream.OnlyGit
+	}
+	if isTerminal(env.Err) { // git's counter rewrites its line, which would clutter a log
+		opts.GitProgress = SanitizingWriter{Writer: env.Err, Allowed: "\r\n\t"}
+	}
+	return upstream.New(env.Data, opts)
+}
+
+var notWord = regexp.MustCompile(`[^\w.+-]+`)
+
+// readPatch reads the diff that a flag names. It returns nil if the flag is not set.
+func readPatch(flag, file string) (*patch.ExtraPatch, error) {
+	if file == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(file)
+	switch {
+	case err == nil:
+		return &patch.ExtraPatch{Name: file, Text: text}, nil
+	case errors.Is(err, fs.ErrNotExist):
+		err = fmt.Errorf("%s does not exist", file)
+	case errors.Is(err, syscall.EISDIR):
+		err = fmt.Errorf("%s is a directory; expected a file with a unified diff", file)
+	}
+	return nil, errkind.Invalid.Errorf("%s: %w", flag, err)
+}
+
+// CompilerFlags choose the JDK.
+type CompilerFlags struct{ toolchain.JDKRequirement }
+
+func (c *CompilerFlags) AddFlags(f *pflag.FlagSet) {
+	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
+	f.BoolVar(&c.AnyVersion, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")
+}
+
+// ExactlyOneArg requires exactly one argument, and names it in the error.
+func ExactlyOneArg(what string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return fmt.Errorf("expected %s, found %d arguments", what, len(args))
+		}
+		return nil
+	}
+}

@@ -1,0 +1,94 @@
+package deploycmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/deploy/host"
+)
+
+// NewDoctor returns the doctor command.
+func NewDoctor(env *cmdutil.Env) *cobra.Command {
+	var dir, asUser string
+	var format cmdutil.Format
+	cmd := &cobra.Command{
+		Use:   "doctor [KAFKA_HOME]",
+		Short: "Check which release and patch a Kafka home has, and find problems",
+		Long: `Check the jars and the configuration of a Kafka home, and change nothing. Without an argument, check $KAFKA_HOME
+or /opt/kafka. The exit code is 1 if there is an error or a warning. 'observer-patch help install.md' explains each finding.
+
+If root starts it, it works with the rights of the user who owns the Kafka home. If that is root, it uses those
+of the broker that runs from this home.`,
+		Example: `  observer-patch doctor
+  observer-patch doctor /opt/kafka --as-user kafka`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			home, err := host.Open(cmp.Or(strings.Join(args, ""), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
+			if err != nil {
+				return err
+			}
+			defer home.Close()
+			ids, err := actAsReader(home, asUser)
+			if err != nil {
+				return err
+			}
+			r, err := home.Diagnose(ids)
+			if err != nil {
+				return err
+			}
+			if err := printReport(env.Out, format, r); err != nil {
+				return err
+			}
+			if !r.Healthy() {
+				return fmt.Errorf("%s is not healthy: see the findings", r.Home)
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&dir, "kafka-home", "", "the same as the argument")
+	f.StringVar(&asUser, "as-user", "", "work with the rights of this user (name or number), for example the broker's")
+	format.AddFlag(cmd)
+	return cmd
+}
+
+// actAsReader drops root's rights and returns the text file of observers that the broker of the home uses.
+func actAsReader(home *host.Home, asUser string) (idsFile string, err error) {
+	broker, brokersFile := home.Broker(procDir, host.IDsFileVariable)
+	if asUser != "" {
+		err = host.DropPrivileges(asUser)
+	} else if err = home.ActAsOwner(); err == nil && os.Geteuid() == 0 && broker != nil {
+		err = host.DropPrivileges(strconv.Itoa(broker.UID))
+	}
+	return cmp.Or(os.Getenv(host.IDsFileVariable), brokersFile, host.DefaultIDsFile), err
+}
+
+func printReport(w io.Writer, f cmdutil.Format, r *host.Report) error {
+	if done, err := f.EncodeJSON(w, r); done {
+		return err
+	}
+	facts := [][2]string{
+		{"home", r.Home}, {"release", cmp.Or(r.Release, "none")}, {"scala", cmp.Or(r.Scala, "none")}, {"patch", "none"},
+		{"installation", r.Installation},
+	}
+	if r.Patch != nil {
+		facts[3][1] = r.Patch.String()
+	}
+	for _, j := range r.Jars {
+		facts = append(facts, [2]string{"patched jar", j.Name})
+	}
+	err := cmdutil.PrintRows(w, f, facts, nil, func(fact [2]string) table.Row { return table.Row{fact[0], fact[1]} })
+	for _, f := range r.Findings {
+		_, ferr := fmt.Fprintf(w, "%s %s: %s\n  to do: %s\n", f.Severity, f.Code, f.Text, f.Do)
+		err = cmp.Or(err, ferr)
+	}
+	return err
+}

@@ -1,0 +1,191 @@
+package deploycmd
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
+)
+
+// imageOptions are the flags of image.
+type imageOptions struct {
+	base, out, push string
+	sign            string
+	platforms, libs []string
+	noProgram       bool
+	dryRun          bool
+	registry        image.Registry
+	signature       cmdutil.SignatureFlags
+	format          cmdutil.Format
+}
+
+// NewImage returns the image command.
+func NewImage(env *cmdutil.Env) *cobra.Command {
+	var o imageOptions
+	cmd := &cobra.Command{
+		Use:   "image BUNDLE --base IMAGE",
+		Short: "Put patched jars into a Kafka image",
+		Long: `Replace Kafka's jars in IMAGE by those of BUNDLE, for every platform of IMAGE, and push the result
+or write it to a file. No container engine is needed. The patched image runs like the one it is made
+from: owners, modes, user, entry point and environment stay.
+
+IMAGE is a name in a registry, an archive of 'podman save' or 'docker save', or an OCI layout. Its
+jars must be those that BUNDLE was built for. If they are not, nothing is written (exit code 5).
+
+The image also gets the observer-patch program. SBOM and provenance are attached to it.`,
+		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --push registry.example/kafka:4.1.0-observer
+  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
+		Args: cmdutil.ExactlyOneArg("a bundle"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.check(); err != nil {
+				return err
+			}
+			return o.run(cmd.Context(), env, args[0])
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.base, "base", "", "the Kafka image to patch: a name with its registry, an archive or an OCI layout")
+	f.StringVar(&o.push, "push", "", "push the image to a registry under this name")
+	f.StringVar(&o.out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
+	f.StringVar(&o.sign, "sign", "", "sign the pushed image with this ECDSA key, in the format of cosign")
+	f.StringSliceVar(&o.platforms, "platform", nil, "make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
+	f.StringArrayVar(&o.libs, "libs", nil, "directory with the jars to replace; repeat it for several (default: the one that brokers run)")
+	f.BoolVar(&o.noProgram, "no-program", false, "leave the observer-patch program out of the image")
+	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
+	f.BoolVar(&o.registry.Insecure, "insecure", false, "connect to registries by plain HTTP; loopback addresses do not need this")
+	o.signature.AddFlags(f)
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+func (o *imageOptions) check() error {
+	switch info, err := os.Stat(o.out); {
+	case o.base == "":
+		return errkind.Invalid.Errorf("--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
+	case o.out == "" && o.push == "" && !o.dryRun:
+		return errkind.Invalid.Errorf("where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
+	case o.sign != "" && o.push == "":
+		return errkind.Invalid.Errorf("--sign needs --push: a registry keeps the signature, a file cannot")
+	case o.out != "" && err == nil && info.IsDir():
+		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s", o.out, filepath.Join(o.out, "kafka.tar"))
+	}
+	if o.push != "" {
+		if err := o.registry.Check(o.push); err != nil {
+			return err
+		}
+	}
+	return o.signature.Validate()
+}
+
+func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (err error) {
+	var key *ecdsa.PrivateKey
+	if o.sign != "" {
+		if key, err = image.ReadKey(o.sign); err != nil {
+			return err
+		}
+	}
+	bundle, err := o.signature.Open(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if err := outdir.CheckFile(o.out); err != nil {
+		return err
+	}
+	o.signature.WarnUnsigned(env)
+	temp, err := os.MkdirTemp("", "observer-patch-image-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+	base, err := image.Open(ctx, o.base, o.registry, temp)
+	if err != nil {
+		return err
+	}
+	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
+	if !o.noProgram {
+		if spec.Program, err = os.Executable(); err != nil {
+			return fmt.Errorf("find this program, to put it into the image (--no-program leaves it out): %w", err)
+		}
+	}
+	made, err := image.Build(ctx, spec)
+	if err != nil {
+		return err
+	}
+	result := imageResult{Release: made.Release, Digest: made.Digest, Images: made.Images, File: o.out, Name: o.push}
+	if result.Name == "" {
+		result.Name = "localhost/kafka-observer:" + made.Release
+	}
+	if o.out != "" && !o.dryRun {
+		if err := made.Write(o.out, result.Name); err != nil {
+			return err
+		}
+	}
+	if o.push != "" && !o.dryRun {
+		if result.Pushed, err = made.Push(ctx, o.push, o.registry, key); err != nil {
+			return err
+		}
+	}
+	return result.print(env, o)
+}
+
+// imageResult is what image prints.
+type imageResult struct {
+	Release string                `json:"release"`
+	Name    string                `json:"name"`
+	Digest  string                `json:"digest"`
+	File    string                `json:"file,omitempty"`
+	Pushed  string                `json:"pushed,omitempty"`
+	Images  []image.PlatformImage `json:"images"`
+}
+
+func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
+	if done, err := o.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n", r.Release, o.base)
+	for _, i := range r.Images {
+		fmt.Fprintf(&b, "  %s  %s\n", i.Platform, i.Digest)
+		for _, j := range i.Jars {
+			fmt.Fprintf(&b, "    replaced   %s\n", j.Path)
+		}
+		for _, name := range i.Removed {
+			fmt.Fprintf(&b, "    removed    %s (class data archive of the stock jars)\n", name)
+		}
+		for _, name := range i.Unchanged {
+			fmt.Fprintf(&b, "    unchanged  %s (not a broker's)\n", name)
+		}
+		switch {
+		case i.Program != "":
+			fmt.Fprintf(&b, "    added      %s\n", i.Program)
+		case !o.noProgram:
+			fmt.Fprintf(&b, "    missing    the observer-patch program: put %s next to this one (in a checkout: make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
+		}
+	}
+	switch {
+	case o.dryRun:
+		b.WriteString("\nNothing was written: this was a dry run.\n")
+	case r.Pushed != "":
+		fmt.Fprintf(&b, "\nPushed %s\n", r.Pushed)
+		if o.sign != "" {
+			fmt.Fprintf(&b, "Signed. To check it: ssh-keygen -e -m PKCS8 -f %s > image.pem\n"+
+				"                     cosign verify --key image.pem --insecure-ignore-tlog %s\n", o.sign, r.Pushed)
+		}
+	}
+	if r.File != "" && !o.dryRun {
+		fmt.Fprintf(&b, "\nNext: podman load -i %[1]s        (or: docker load -i %[1]s)\n      podman run %s\n", textutil.ShellQuote(r.File), r.Name)
+	}
+	_, err := fmt.Fprint(env.Out, b.String())
+	return err
+}

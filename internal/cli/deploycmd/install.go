@@ -1,0 +1,145 @@
+// Package deploycmd implements the commands that deploy a bundle to hosts and container images.
+package deploycmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// procDir is where Linux shows its processes.
+const procDir = "/proc"
+
+// homeFlags are what install and rollback have in common.
+type homeFlags struct {
+	host.Options
+	home   string
+	format cmdutil.Format
+}
+
+func (h *homeFlags) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&h.home, "kafka-home", "", "the Kafka home: the directory with bin, config and libs")
+	f.BoolVar(&h.WhileRunning, "while-running", false, "continue although a process runs from that home; it keeps the "+
+		"jars that it opened until it is restarted")
+	f.BoolVar(&h.DryRun, "dry-run", false, "check everything, change nothing")
+	h.format.AddFlag(cmd)
+}
+
+func (h *homeFlags) check(env *cmdutil.Env) error {
+	h.Proc, h.Log = procDir, env.Log
+	if h.home == "" {
+		return errkind.Invalid.Errorf("--kafka-home is missing; expected the directory with bin, config and libs")
+	}
+	return nil
+}
+
+// open opens the home. From then on the process has the rights of its owner, also when root started it.
+func (h *homeFlags) open() (*host.Home, error) {
+	home, err := host.Open(h.home)
+	if err != nil {
+		return nil, err
+	}
+	if err := home.ActAsOwner(); err != nil {
+		return nil, errors.Join(err, home.Close())
+	}
+	return home, nil
+}
+
+// NewInstall returns the install command.
+func NewInstall(env *cmdutil.Env) *cobra.Command {
+	var h homeFlags
+	var sig cmdutil.SignatureFlags
+	cmd := &cobra.Command{
+		Use:   "install BUNDLE --kafka-home DIR",
+		Short: "Replace the stock jars of a Kafka home with patched ones",
+		Long: `Check that BUNDLE is complete and that the Kafka home has exactly the jars that it was made for,
+keep those in DIR/libs/.observer-patch, and put the patched jars in their place, each in one step.
+If anything does not fit, nothing is changed (exit code 5). Brokers use the new jars after their next
+restart, and there are no observers until you list some.
+
+Without --signer this finds damaged files only: whoever can change the bundle can change its checksums.
+
+Started by root, it works with the rights of the user who owns the Kafka home.`,
+		Example: `  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --dry-run
+  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --signer release@example.org --allowed-signers signers`,
+		Args: cmdutil.ExactlyOneArg("a bundle"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := errors.Join(h.check(env), sig.Validate()); err != nil {
+				return err
+			}
+			b, err := sig.Open(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			home, err := h.open()
+			if err != nil {
+				return err
+			}
+			defer home.Close()
+			sig.WarnUnsigned(env)
+			jars, err := home.Install(cmd.Context(), b, h.Options)
+			if err != nil {
+				return err
+			}
+			return h.print(env, jars, " To go back: observer-patch rollback --kafka-home "+textutil.ShellQuote(home.Dir))
+		},
+	}
+	h.flags(cmd)
+	sig.AddFlags(cmd.Flags())
+	return cmd
+}
+
+// NewRollback returns the rollback command.
+func NewRollback(env *cmdutil.Env) *cobra.Command {
+	var h homeFlags
+	cmd := &cobra.Command{
+		Use:   "rollback --kafka-home DIR",
+		Short: "Put the stock jars back, byte for byte",
+		Long: `Put the jars that install kept back in their place, each in one step, with their owner, mode and time.
+This also finishes what an interrupted install or rollback left. A jar that somebody changed since is
+not overwritten (exit code 5).`,
+		Example: "  observer-patch rollback --kafka-home /opt/kafka",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := h.check(env); err != nil {
+				return err
+			}
+			home, err := h.open()
+			if err != nil {
+				return err
+			}
+			defer home.Close()
+			jars, err := home.Rollback(cmd.Context(), h.Options)
+			if err != nil {
+				return err
+			}
+			if len(jars) == 0 && h.format == "table" {
+				_, err := fmt.Fprintf(env.Out, "nothing is installed in %s\n", home.Dir)
+				return err
+			}
+			return h.print(env, append([]host.Jar{}, jars...), "")
+		},
+	}
+	h.flags(cmd)
+	return cmd
+}
+
+// print prints what was done with the jars, and for people also what to do next.
+func (h *homeFlags) print(env *cmdutil.Env, jars []host.Jar, undo string) error {
+	err := cmdutil.PrintRows(env.Out, h.format, jars, nil, func(j host.Jar) table.Row { return table.Row{j.Name, j.Action} })
+	changed := slices.ContainsFunc(jars, func(j host.Jar) bool { return j.Was != j.Is })
+	if err != nil || !changed || h.DryRun || h.format != "table" {
+		return err
+	}
+	_, err = fmt.Fprintf(env.Out, "\nNext: restart the broker.%s\n", undo)
+	return err
+}

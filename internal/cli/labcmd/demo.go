@@ -1,0 +1,75 @@
+package labcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/buildcmd"
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/lab"
+	"observer-patch/internal/lab/demo"
+	"observer-patch/internal/upstream/release"
+)
+
+// NewDemo returns the demo command.
+func NewDemo(env *cmdutil.Env) *cobra.Command {
+	var events string
+	cmd := &cobra.Command{
+		Use:   "demo [VERSION]",
+		Short: "Lose two zones of a real cluster on this machine, and keep writing",
+		Long: `Start a patched Kafka with four brokers on this machine, lose two of its zones, and
+see the observer take over. It takes a minute and about 2 GB of memory. Nothing is left
+behind, also after Ctrl-C.
+
+The jars come from dist/, where 'observer-patch build' puts them. If they are not there,
+they are built first.`,
+		Example: "  observer-patch demo",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if runtime.GOOS != "linux" {
+				return errkind.Refused.Errorf("the demo needs Linux, this is %s", runtime.GOOS)
+			}
+			return runDemo(cmd.Context(), env, append(args, "4.1.0")[0], events)
+		},
+	}
+	cmd.Flags().StringVar(&events, "events", "", "keep the recorded events in this file (jsonl.zst)")
+	return cmd
+}
+
+func runDemo(ctx context.Context, env *cmdutil.Env, version, events string) error {
+	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{version}})
+	if err != nil {
+		return err
+	}
+	runner := lab.Runner{Upstream: p.Upstream, Dist: "dist"}
+	t, mode := targets[0], targets[0].Mode
+	if mode == release.Both {
+		mode = release.KRaft
+	}
+	if _, err := os.Stat(filepath.Join(runner.Dist, t.String())); errors.Is(err, os.ErrNotExist) {
+		fmt.Fprintf(env.Out, "Building the jars of Kafka %s first. This takes a minute or two.\n", t.Release)
+		if err := buildcmd.Build(ctx, env, version, runner.Dist); err != nil {
+			return err
+		}
+	}
+	jars, err := runner.FindJars(ctx, t, mode)
+	if err != nil {
+		return err
+	}
+	jdk, err := runner.FindJDK(t)
+	if err != nil {
+		return err
+	}
+	err = demo.Run(ctx, demo.Options{Release: t.Release.String(), Mode: mode, Classpath: jars.Patched, Java: jdk.Tool("java"), Events: events, Out: env.Out})
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted; the cluster is stopped and deleted")
+	}
+	return err
+}

@@ -1,0 +1,179 @@
+// Package labcmd implements the commands that start local clusters: those of observer-lab, and demo.
+package labcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/lab"
+	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/safefs/outdir"
+)
+
+// scenarioRow is one line of the output of list.
+type scenarioRow struct {
+	ID     string `json:"id"`
+	Title  string `json:"title"`
+	Expect string `json:"expect"`
+}
+
+// NewList returns the list command.
+func NewList(env *cmdutil.Env) *cobra.Command {
+	var format cmdutil.Format
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List the scenarios of the fault matrix",
+		Example: "  observer-lab list -o json",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			var rows []scenarioRow
+			for _, s := range scenario.All() {
+				rows = append(rows, scenarioRow{ID: s.ID, Title: s.Title, Expect: s.Expect})
+			}
+			return cmdutil.PrintRows(env.Out, format, rows, table.Row{"id", "scenario", "expected"}, func(r scenarioRow) table.Row {
+				return table.Row{r.ID, r.Title, r.Expect}
+			})
+		},
+	}
+	format.AddFlag(cmd)
+	return cmd
+}
+
+type runOptions struct {
+	sel          cmdutil.TargetFlags
+	runner       lab.Runner
+	format       cmdutil.Format
+	all, offline bool
+}
+
+// NewRun returns the run command.
+func NewRun(env *cmdutil.Env) *cobra.Command {
+	var o runOptions
+	cmd := &cobra.Command{
+		Use:   "run [SCENARIO...] --version V",
+		Short: "Run scenarios on real clusters and store the evidence",
+		Long: `Run scenarios on real clusters that run the jars of a bundle, and store the events, the
+outcome and a page to read in OUT/<release>-<mode>/<scenario>. The exit code is 1 when a run
+fails, or shows nothing because the fault did not take place (inconclusive).`,
+		Example: "  observer-lab run S17 S18 --version 4.1.0",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			rows, err := o.run(cmd.Context(), env, args)
+			if len(rows) > 0 {
+				err = errors.Join(err, cmdutil.PrintRows(env.Out, o.format, rows, table.Row{"leg", "scenario", "verdict", "took", "why"}, func(r lab.Summary) table.Row {
+					return table.Row{r.Leg, r.Scenario, r.Verdict, r.Took.Round(time.Second), r.Reason}
+				}))
+			}
+			return err
+		},
+	}
+	f := cmd.Flags()
+	o.sel.AddFlags(f)
+	o.format.AddFlag(cmd)
+	f.BoolVar(&o.all, "all", false, "run every scenario")
+	f.BoolVar(&o.runner.Keep, "keep", false, "keep the files of the clusters even if everything passed")
+	f.BoolVar(&o.offline, "offline", false, "use only what is in the cache and the local Maven repository")
+	f.Uint64Var(&o.runner.Seed, "seed", 0, "seed of random faults (S16); default: a new one, recorded with the run")
+	f.IntVar(&o.runner.Seconds, "seconds", 60, "how long random faults continue (S16)")
+	f.StringVar(&o.runner.Dist, "dist", "dist", "directory with bundles")
+	f.StringVar(&o.runner.Out, "out", filepath.Join("dist", "lab"), "directory for evidence")
+	f.StringVar(&o.runner.JDKHome, "jdk", "", "directory of the JDK that runs the nodes; default: the one that 'build' finds")
+	return cmd
+}
+
+func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([]lab.Summary, error) {
+	if runtime.GOOS != "linux" {
+		return nil, errkind.Refused.Errorf("the lab needs Linux, this is %s", runtime.GOOS)
+	}
+	if o.all == (len(ids) > 0) {
+		return nil, errkind.Invalid.Errorf("name scenarios, or use --all; 'observer-lab list' shows them")
+	}
+	scenarios := scenario.All()
+	if !o.all {
+		scenarios = nil
+		for _, id := range ids {
+			s, err := scenario.Find(id)
+			if err != nil {
+				return nil, errkind.Invalid.Wrap(err)
+			}
+			scenarios = append(scenarios, s)
+		}
+	}
+	p, targets, err := (&cmdutil.SourceFlags{Offline: o.offline}).Open(env, &o.sel)
+	if err != nil {
+		return nil, err
+	}
+	o.runner.Upstream, o.runner.Version, o.runner.Log = p.Upstream, env.Version, env.Log
+	o.runner.NextScala = o.sel.Scala
+	return o.runner.RunAll(ctx, targets, scenarios)
+}
+
+// NewRecheck returns the recheck command.
+func NewRecheck(env *cmdutil.Env) *cobra.Command {
+	var format cmdutil.Format
+	var rewrite bool
+	cmd := &cobra.Command{
+		Use:   "recheck DIR",
+		Short: "Compute every verdict again from the stored events",
+		Long: `Compute the outcome of every run below DIR again, from its events alone, and compare it with
+the stored one. A difference is exit code 1, and so is a run with other jars than those of
+outputs.lock. Runs whose events are not stored are left out.`,
+		Example: "  observer-lab recheck evidence",
+		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			outputs, err := bundle.ReadOutputs(env.Data)
+			if err != nil {
+				return err
+			}
+			rows, err := lab.Recheck(args[0], outputs, rewrite)
+			if len(rows) == 0 {
+				return err
+			}
+			header := table.Row{"leg", "scenario", "stored", "now", "same in every detail", "jars"}
+			return errors.Join(err, cmdutil.PrintRows(env.Out, format, rows, header, func(r lab.RecheckResult) table.Row {
+				return table.Row{r.Leg, r.Scenario, r.Stored, r.Now, r.Same, r.Jars}
+			}))
+		},
+	}
+	format.AddFlag(cmd)
+	cmd.Flags().BoolVar(&rewrite, "rewrite", false, "store the computed outcomes: for events that were recorded before a rule was corrected")
+	return cmd
+}
+
+// NewReport returns the report command.
+func NewReport(env *cmdutil.Env) *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:     "report DIR",
+		Short:   "Write a summary of all runs in a directory",
+		Example: "  observer-lab report evidence --out evidence/README.md",
+		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			runs, err := evidence.Load(args[0])
+			if err != nil {
+				return err
+			}
+			page, err := evidence.Report(args[0], runs)
+			if err != nil {
+				return err
+			}
+			if out == "" {
+				_, err = fmt.Fprint(env.Out, page)
+				return err
+			}
+			return outdir.WriteFile(out, []byte(page))
+		},
+	}
+	cmd.Flags().StringVar(&out, "out", "", "write the page to this file; default: standard output")
+	return cmd
+}

@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	observerpatch "observer-patch"
+)
+
+// Main calls run, which is [Run] or [RunLab], with the arguments, streams and signals of the process, and returns the
+// exit code. An empty version is reported as "devel".
+func Main(run func(context.Context, *Env, []string) int, version string) int {
+	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	env := &Env{Out: os.Stdout, Err: os.Stderr, Data: observerpatch.Data(), Version: cmp.Or(version, "devel")}
+	return run(ctx, env, os.Args[1:])
+}
+
+// stopSignals returns the signals on which a command cleans up and exits.
+func stopSignals() []os.Signal {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // a handler would defeat nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}

@@ -1,0 +1,128 @@
+// Package maintaincmd implements the commands that keep the patch in step with upstream.
+package maintaincmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sort"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/textutil"
+)
+
+// found is one line of check's output: a place of a hook in a target.
+type found struct {
+	Target string `json:"target"`
+	Hook   string `json:"hook"`
+	Path   string `json:"path"`
+	// Line is the first anchored line, from 1; 0 when it was not found once.
+	Line  int    `json:"line"`
+	Count int    `json:"count"`
+	Place string `json:"place"`
+	// Miss describes what happened when Count is not 1.
+	Miss *anchor.Mismatch `json:"miss,omitempty"`
+}
+
+// NewCheck returns the check command.
+func NewCheck(env *cmdutil.Env) *cobra.Command {
+	var sel cmdutil.TargetFlags
+	var src cmdutil.SourceFlags
+	var out cmdutil.Format
+	var verbose bool
+	cmd := &cobra.Command{
+		Use:   "check VERSION",
+		Short: "Check that the patch applies the sources of a release",
+		Long: `Find the place of every change in upstream's files. If a place is not found exactly once, print the cause and the
+most similar lines. The exit code is then 3.`,
+		Example: `  observer-patch check all
+  observer-patch check 4.1.0 --verbose
+  observer-patch check 4.1.0 --dir TREE`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, targets, err := src.Open(env, &sel)
+			if err != nil {
+				return err
+			}
+			rows := []found{}
+			var plans []*patch.Plan
+			misses := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+				err := b.Run(cmd.Context(), pipeline.Check)
+				if b.Plan != nil {
+					rows, plans = append(rows, foundIn(b.Plan)...), append(plans, b.Plan)
+				}
+				return err
+			})
+			if out != "table" || verbose {
+				err = cmdutil.PrintRows(env.Out, out, rows, table.Row{"target", "hook", "count", "file", "line"}, found.row)
+			}
+			if out == "table" && err == nil {
+				err = writeChecked(env.Out, plans, len(targets))
+			}
+			return errors.Join(misses, err)
+		},
+	}
+	sel.AddFlagsAndArgs(cmd)
+	src.AddFlags(cmd.Flags())
+	src.AddExtraPatchFlag(cmd.Flags())
+	out.AddFlag(cmd)
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the file and line of every change")
+	return cmd
+}
+
+// writeChecked writes one line for each target, and a verdict if there are several.
+func writeChecked(w io.Writer, list []*patch.Plan, targets int) error {
+	var out strings.Builder
+	good := 0
+	for _, p := range list {
+		if len(p.Mismatches) > 0 {
+			fmt.Fprintf(&out, "✗ %-24s does not fit: %d of %d places were not found exactly once\n", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
+			continue
+		}
+		good++
+		s := p.Tree.Summary()
+		fits := "fits"
+		if p.ExtraPatch != nil {
+			fits += " with " + p.ExtraPatch.Name
+		}
+		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, fits, textutil.Count(len(p.Matches), "change"), textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
+	}
+	if targets > 1 {
+		fmt.Fprintf(&out, "\nThe patch applies %d of %d targets.\n", good, targets)
+	}
+	_, err := io.WriteString(w, out.String())
+	return err
+}
+
+func foundIn(p *patch.Plan) []found {
+	var rows []found
+	t := p.Target.String()
+	for _, f := range p.Tree.Files {
+		if f.Before == nil {
+			rows = append(rows, found{Target: t, Hook: f.Edits[0].Owner, Path: f.Path, Line: 1, Count: 1, Place: "new file"})
+		}
+	}
+	for _, l := range p.Matches {
+		rows = append(rows, found{Target: t, Hook: l.Hook, Path: l.Path, Line: l.Start, Count: 1, Place: l.Place})
+	}
+	for _, m := range p.Mismatches {
+		rows = append(rows, found{Target: t, Hook: m.Hook, Path: m.Path, Count: m.Count, Place: string(m.Cause), Miss: &m})
+	}
+	sort.SliceStable(rows, func(i, j int) bool {
+		return rows[i].Path < rows[j].Path || rows[i].Path == rows[j].Path && rows[i].Line < rows[j].Line
+	})
+	return rows
+}
+
+func (f found) row() table.Row {
+	if f.Line == 0 {
+		return table.Row{f.Target, f.Hook, f.Count, f.Path, f.Place}
+	}
+	return table.Row{f.Target, f.Hook, f.Count, f.Path, f.Line}
+}

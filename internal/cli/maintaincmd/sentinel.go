@@ -1,0 +1,136 @@
+package maintaincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/sentinel"
+	"observer-patch/internal/upstream/release"
+)
+
+// sentinelFlags are what the sentinel and its discovery have in common.
+type sentinelFlags struct {
+	src      cmdutil.SourceFlags
+	compiler cmdutil.CompilerFlags
+	steps    []string
+	out      string
+	format   cmdutil.Format
+}
+
+func (s *sentinelFlags) flags(cmd *cobra.Command, steps []string) {
+	f := cmd.Flags()
+	f.StringSliceVar(&s.steps, "steps", steps, "steps to run for each target, in addition to those that they need: check, generate, build, proof, outputs, whole")
+	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "directory for report.md, report.json and junit.xml")
+	s.format.AddFlag(cmd)
+	s.compiler.AddFlags(f)
+}
+
+// NewSentinel returns the sentinel command.
+func NewSentinel(env *cmdutil.Env) *cobra.Command {
+	var s sentinelFlags
+	sel := cmdutil.TargetFlags{}
+	var shard string
+	var whole bool
+	var jobs int
+	cmd := &cobra.Command{
+		Use:   "sentinel",
+		Short: "Check, build and prove every target, and report what fails",
+		Long: `Check the patch on every release, mode and Scala version: get the sources, find the place of every hook, build,
+prove, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary), report.json
+and junit.xml.
+
+The exit code is 4 if a proof or digest is wrong, otherwise 3 if a hook does not match, otherwise 1 if something
+else failed.`,
+		Example: `  observer-patch sentinel --steps check,generate      # takes seconds
+  observer-patch sentinel --jobs 2 --whole
+  observer-patch sentinel --shard 2/6
+  observer-patch sentinel discover --ref trunk        # the next release`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if whole {
+				s.steps = append(s.steps, string(sentinel.Whole))
+			}
+			return s.watch(cmd.Context(), env, sel, shard, jobs)
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&sel.Versions, "version", []string{release.All}, cmdutil.VersionsHelp)
+	f.StringVar(&sel.Mode, "mode", release.All, "zk, kraft, both or all")
+	f.StringVar(&sel.Scala, "scala", release.All, "2.12, 2.13 or all")
+	f.StringVar(&shard, "shard", "", "only part i of n (\"2/6\"), for the jobs of a CI engine")
+	f.IntVar(&jobs, "jobs", 0, "releases at a time; default: the cores, half of them when something is built")
+	f.BoolVar(&whole, "whole", false, "also compile whole modules and compare class by class (takes minutes for each target)")
+	s.src.AddFlags(f)
+	s.flags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
+	cmd.AddCommand(newDiscoverCommand(env))
+	return cmd
+}
+
+// watch is the sentinel's run over the matrix.
+func (s *sentinelFlags) watch(ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, shard string, jobs int) error {
+	steps, err := s.check()
+	if err != nil {
+		return err
+	}
+	p, targets, err := s.src.Open(env, &sel)
+	if err != nil {
+		return err
+	}
+	targets, err = sentinel.Shard(targets, shard)
+	if err != nil {
+		return err
+	}
+	p.JDK = s.compiler.JDKRequirement
+	c := sentinel.NewChecker(p, steps)
+	if c.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
+		return err
+	}
+	if jobs <= 0 {
+		jobs = sentinel.DefaultJobs(steps)
+	}
+	r := sentinel.NewReport(env.Version, steps)
+	r.Shard = shard
+	shown, n := cmdutil.Progress{Out: env.Err}, 0
+	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
+		if n++; slices.Contains(steps, sentinel.Build) { // the others take seconds
+			shown.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
+		}
+	})
+	shown.Clear()
+	if err != nil {
+		return err
+	}
+	if err := s.report(env, r); err != nil {
+		return err
+	}
+	return r.Err()
+}
+
+// check looks at the flags that need nothing else.
+func (s *sentinelFlags) check() ([]sentinel.Step, error) {
+	if s.src.Dir != "" {
+		return nil, errkind.Invalid.Errorf("--dir is the tree of one release, but the sentinel checks several")
+	}
+	return sentinel.ParseSteps(s.steps)
+}
+
+// report writes the report's files and prints it.
+func (s *sentinelFlags) report(env *cmdutil.Env, r *sentinel.Report) error {
+	r.Evaluate()
+	if err := r.WriteFiles(s.out); err != nil {
+		return err
+	}
+	if done, err := s.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+	_, err := io.WriteString(env.Out, cmdutil.Sanitize(r.Text()))
+	return err
+}

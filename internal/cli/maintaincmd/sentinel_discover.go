@@ -1,0 +1,73 @@
+package maintaincmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/sentinel"
+)
+
+type discoverFlags struct {
+	sentinelFlags
+	refs []string
+	add  bool
+}
+
+func newDiscoverCommand(env *cmdutil.Env) *cobra.Command {
+	var d discoverFlags
+	cmd := &cobra.Command{
+		Use:   "discover",
+		Short: "Check whether the patch applies new releases and branches of upstream",
+		Long: `Look for releases on Maven that versions.yaml does not have, and try the newest hooks on each. The report says whether the patch works, which anchors moved, and what to add to versions.yaml and
+versions.lock. With --ref, try a branch before there is a release.
+
+Branches are checked but not built, because there are no published jars to compile against. The exit codes are
+those of 'sentinel', and 1 if a release cannot be tried.`,
+		Example: `  observer-patch sentinel discover
+  observer-patch sentinel discover --steps build,proof
+  observer-patch sentinel discover --ref trunk --ref 4.3`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd.Context(), env) },
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&d.refs, "ref", nil, "try this branch (trunk, 4.3) or tag, instead of looking for new releases; may be given several times")
+	f.StringVar(&d.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
+	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, versions.lock and outputs.lock in the directory of --data")
+	d.flags(cmd, []string{"check", "generate"})
+	return cmd
+}
+
+func (d *discoverFlags) run(ctx context.Context, env *cmdutil.Env) error {
+	steps, err := d.check()
+	if err != nil {
+		return err
+	}
+	if d.add && (env.DataDir == "" || !slices.Contains(steps, sentinel.Proof)) {
+		return errkind.Invalid.Errorf("--add writes releases that were proven into the directory of --data: it needs --data . and --steps proof")
+	}
+	p, err := d.src.NewPipeline(env)
+	if err != nil {
+		return err
+	}
+	p.JDK = d.compiler.JDKRequirement
+	r, err := sentinel.Discover(ctx, p, steps, d.refs)
+	if err != nil {
+		return err
+	}
+	if err := d.report(env, r); err != nil {
+		return err
+	}
+	if len(r.Candidates) == 0 {
+		env.Log.Info("upstream has nothing that versions.yaml does not have")
+	}
+	if d.add {
+		if err := sentinel.AddReleases(ctx, p.Upstream, env.DataDir, r.Candidates); err != nil {
+			return err
+		}
+	}
+	return r.Err()
+}

@@ -1,0 +1,78 @@
+package lab
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+
+	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/release"
+)
+
+// RecheckResult compares the stored verdict of a run with the one recomputed from its events.
+type RecheckResult struct {
+	Leg      string `json:"leg"`
+	Scenario string `json:"scenario"`
+	Stored   string `json:"stored"`
+	Now      string `json:"now"`
+	// Same reports whether the whole outcome is identical, not only the verdict.
+	Same bool `json:"same"`
+	// Jars compares the run's jars with outputs.lock: "current", "old" or "not locked".
+	Jars string `json:"jars"`
+}
+
+// Recheck recomputes the outcome of every run under root that has stored events. Along with the results, it returns
+// an error if a run used outdated jars or an outcome differs. With rewrite, it stores differing outcomes instead.
+func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult, error) {
+	results := []RecheckResult{}
+	runs, err := evidence.Load(root)
+	if err != nil {
+		return results, err
+	}
+	different, old := 0, 0
+	for _, stored := range runs {
+		if !stored.HasEvents() {
+			continue
+		}
+		now, err := evidence.Judge(stored.Dir)
+		if err != nil {
+			return results, err
+		}
+		same := reflect.DeepEqual(stored, now)
+		if !same {
+			different++
+		}
+		results = append(results, RecheckResult{Leg: evidence.Leg(now.Plan), Scenario: now.Plan.Scenario, Stored: stored.Outcome.Verdict, Now: now.Outcome.Verdict, Same: same, Jars: jarsAge(outputs, now.Plan)})
+		if results[len(results)-1].Jars == "old" {
+			old++
+		}
+		if rewrite {
+			if err := now.Write(); err != nil {
+				return results, err
+			}
+		}
+	}
+	if different > 0 && !rewrite {
+		return results, fmt.Errorf("%d of %d stored outcomes do not match their events", different, len(results))
+	}
+	if old > 0 {
+		return results, fmt.Errorf("%d of %d runs used other jars than those of %s: run them again, or delete them", old, len(results), bundle.OutputsFile)
+	}
+	return results, nil
+}
+
+// jarsAge compares the patched jars of a run with those that outputs.lock has for its release.
+func jarsAge(outputs bundle.Outputs, p scenario.Plan) string {
+	age := "not locked"
+	for _, mode := range []release.Mode{p.Mode, release.Both} {
+		for _, locked := range outputs.Targets[p.Release+"-"+string(mode)] {
+			if maps.Equal(locked.Jars, p.Jars) {
+				return "current"
+			}
+			age = "old"
+		}
+	}
+	return age
+}

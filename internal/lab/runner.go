@@ -1,0 +1,155 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+)
+
+// Runner runs scenarios against the bundles in a directory.
+type Runner struct {
+	Upstream  *upstream.Client
+	Log       *slog.Logger
+	Version   string // version of this tool, recorded in the evidence
+	Dist      string // directory that contains the bundles
+	Out       string // directory that receives the evidence
+	JDKHome   string // JDK that runs the nodes; empty to detect one
+	NextScala string // Scala version of the release that upgrade scenarios move to; empty for its default
+	Keep      bool   // keep a cluster's files even if its run passed
+	Seed      uint64 // seed of random faults; 0 picks one per run
+	Seconds   int    // duration of random faults
+}
+
+// NotApplicable is the verdict of a scenario that does not apply to a release or mode.
+const NotApplicable = "not applicable"
+
+// Summary is the outcome of one scenario on one leg (RELEASE-MODE). Dir is the directory with its evidence.
+type Summary struct {
+	Leg      string        `json:"leg"`
+	Scenario string        `json:"scenario"`
+	Verdict  string        `json:"verdict"`
+	Reason   string        `json:"reason,omitempty"`
+	Dir      string        `json:"dir,omitempty"`
+	Took     time.Duration `json:"took_ns"`
+}
+
+// RunAll runs each scenario on each target, in both modes where a target has both. It stops at the first run that
+// cannot be carried out. It returns the summaries so far, and an error unless every applicable run passed.
+func (r *Runner) RunAll(ctx context.Context, targets []release.Target, scenarios []scenario.Scenario) ([]Summary, error) {
+	var summaries []Summary
+	failed := 0
+	for _, t := range targets {
+		modes := []release.Mode{t.Mode}
+		if t.Mode == release.Both {
+			modes = []release.Mode{release.ZK, release.KRaft}
+		}
+		for _, mode := range modes {
+			for _, s := range scenarios {
+				sum, err := r.runOne(ctx, t, mode, s)
+				if err != nil {
+					return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, t.Release, mode, err)
+				}
+				r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took", sum.Took.Round(time.Second), "why", sum.Reason)
+				summaries = append(summaries, sum)
+				if sum.Verdict != scenario.Pass && sum.Verdict != NotApplicable {
+					failed++
+				}
+			}
+		}
+	}
+	if failed > 0 {
+		return summaries, fmt.Errorf("%d of %d runs did not pass", failed, len(summaries))
+	}
+	return summaries, nil
+}
+
+func (r *Runner) runOne(ctx context.Context, t release.Target, mode release.Mode, s scenario.Scenario) (Summary, error) {
+	start := time.Now()
+	p := s.NewPlan(t.Release.String(), mode)
+	sum := Summary{Leg: evidence.Leg(p), Scenario: s.ID}
+	if s.Applies != nil {
+		if sum.Reason = s.Applies(p); sum.Reason != "" {
+			sum.Verdict = NotApplicable
+			return sum, nil
+		}
+	}
+	p.Machine, p.Commit, p.Seed, p.Seconds = describeHost(), r.Version, r.Seed, r.Seconds
+	if p.Seed == 0 {
+		p.Seed = rand.Uint64N(1 << 32)
+	}
+	opt := Options{Out: r.Out, Keep: r.Keep, Log: r.Log}
+	var err error
+	if opt.Jars, err = r.FindJars(ctx, t, mode); err != nil {
+		return sum, err
+	}
+	jdk, err := r.FindJDK(t)
+	if err != nil {
+		return sum, err
+	}
+	opt.Java, p.Java = jdk.Tool("java"), "JDK "+jdk.Version
+	if p.Next != "" {
+		next, err := r.Upstream.Matrix.Target(p.Next, string(release.KRaft), r.NextScala)
+		if err != nil {
+			return sum, err
+		}
+		if opt.Next, err = r.FindJars(ctx, next, release.KRaft); err != nil {
+			return sum, err
+		}
+	}
+	run, err := Run(ctx, s, p, opt)
+	sum.Verdict, sum.Reason, sum.Dir, sum.Took = run.Outcome.Verdict, run.Outcome.Reason(), run.Dir, time.Since(start)
+	return sum, err
+}
+
+// FindJars returns the stock and patched class paths of a target. A missing bundle is an [errkind.Invalid] error.
+func (r *Runner) FindJars(ctx context.Context, t release.Target, mode release.Mode) (jars Jars, err error) {
+	own, both := t, t
+	own.Mode, both.Mode = mode, release.Both
+	bundle := filepath.Join(r.Dist, both.String()) // what 'build' makes for 3.x unless a mode is named
+	if _, err := os.Stat(bundle); errors.Is(err, os.ErrNotExist) {
+		bundle = filepath.Join(r.Dist, own.String())
+	}
+	if _, err := os.Stat(bundle); err != nil {
+		return jars, errkind.Invalid.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s", own, r.Dist, t.Release, mode, r.Dist)
+	}
+	// The jars of the release as it was published, with a logging library, in the locked order.
+	artifacts, err := r.Upstream.Artifacts(ctx, t.Release, "lab/"+t.Scala)
+	if err != nil {
+		return jars, err
+	}
+	for _, a := range artifacts {
+		jars.Stock = append(jars.Stock, a.Path)
+	}
+	jars.Patched, err = Overlay(jars.Stock, bundle)
+	return jars, err
+}
+
+// FindJDK returns the JDK that runs the nodes of a target.
+func (r *Runner) FindJDK(t release.Target) (toolchain.JDK, error) {
+	locked := r.Upstream.Lock.Releases[t.Release.String()]
+	want := toolchain.JDKRequirement{Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: r.JDKHome, AnyVersion: r.JDKHome != ""}
+	return toolchain.FindJDK(want)
+}
+
+// describeHost describes the host, so that recorded timings can be interpreted.
+func describeHost() string {
+	load := "unknown"
+	if text, err := os.ReadFile("/proc/loadavg"); err == nil {
+		load, _, _ = strings.Cut(string(text), " ")
+	}
+	return fmt.Sprintf("%d cores, load average %s at the start", runtime.NumCPU(), load)
+}

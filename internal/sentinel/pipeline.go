@@ -1,0 +1,58 @@
+package sentinel
+
+import (
+	"context"
+	"runtime"
+	"slices"
+
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/upstream/source"
+)
+
+// NewChecker returns a checker that runs the steps on the sources that p provides.
+func NewChecker(p *pipeline.Pipeline, steps []Step) *Checker {
+	return &Checker{Pipeline: p, Steps: steps, Open: p.Sources}
+}
+
+// DefaultJobs returns how many releases to check concurrently: one per CPU, or half as many if the steps compile.
+func DefaultJobs(steps []Step) int {
+	if slices.Contains(steps, Build) {
+		return max(1, runtime.NumCPU()/2)
+	}
+	return runtime.NumCPU()
+}
+
+// Discover runs the steps on the given git refs or, without refs, on the published releases that versions.yaml
+// lacks. Failures of a candidate are recorded in the report, not returned.
+func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []string) (*Report, error) {
+	report := NewReport(p.Tool, steps)
+	var err error
+	if report.Candidates, err = FindCandidates(ctx, p.Upstream, refs); err != nil {
+		return nil, err
+	}
+	// An unpublished candidate has no jars to compile against.
+	sourceSteps := slices.DeleteFunc(slices.Clone(steps), func(s Step) bool {
+		return s != Source && s != Check && s != Generate
+	})
+	d := &Discoverer{
+		Matrix:  p.Upstream.Matrix,
+		Catalog: p.Catalog,
+		Known:   p.Sources,
+		Changes: p.UpstreamChanges,
+		New:     func(ctx context.Context, c *Candidate) (*source.Tree, error) { return c.Sources(ctx, p.Upstream) },
+		Checker: func(c Candidate) *Checker {
+			if c.Published {
+				return NewChecker(p, steps)
+			}
+			return NewChecker(p, sourceSteps)
+		},
+	}
+	for i := range report.Candidates {
+		c := &report.Candidates[i]
+		if err := d.Try(ctx, c); err != nil {
+			return nil, err
+		}
+		p.Log.Info("tried", "candidate", c.Name, "verdict", c.Verdict)
+	}
+	return report, nil
+}
