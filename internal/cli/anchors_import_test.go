@@ -78,7 +78,7 @@ func TestEditsOfAPatchedTreeBecomeHooks(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(tree, "notes.txt"), nil, 0o644))
 
 			out := works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree)
-			assert.Contains(t, out, "patches/"+replicas)
+			assert.Contains(t, out, "patches/metadata/ObserverReplicas.java")
 			require.NoError(t, os.Remove(filepath.Join(tree, "notes.txt")))
 			works(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", second)
 			want, got := contents(t, tree), contents(t, filepath.Join(second, "source"))
@@ -110,7 +110,7 @@ func TestOtherEditsOfAPatchedTreeAreRefused(t *testing.T) {
 		"less indentation":            {partition, `\n +mayJoinIsr\(replica.brokerId\)`, "\n mayJoinIsr(replica.brokerId)", 1, "expected"},
 		"a changed comment":           {partition, `// OBSERVER PATCH: deleting`, "// OBSERVER PATCH: removing", 0, "a comment of this patch"},
 		"a comment twice":             {partition, `( *// OBSERVER PATCH: deleting.*\n)`, "$1$1", 1, "a comment of this patch"},
-		"a text for several releases": {partition, `case state => state.replicas`, "case other => other.replicas", -3, "anchors/Partition.yaml:4"},
+		"a text for several releases": {partition, `case state => state.replicas`, "case other => other.replicas", -3, "patches/core/Partition.scala:4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tree := filepath.Join(t.TempDir(), "tree")

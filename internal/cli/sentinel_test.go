@@ -53,8 +53,7 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	const file = "anchors/PartitionReassignmentReplicas.yaml"
 	text, err := os.ReadFile(filepath.Join(dir, file))
 	require.NoError(t, err)
-	before, _, found := strings.Cut(strings.Replace(string(text), `releases: ">=3.8 <4.3"`, `releases: ">=3.8"`, 1), "- id: reassignment\n  why: do not wait")
-	require.True(t, found)
+	before := strings.NewReplacer(`">=3.8 <4.3"`, `">=3.8"`, `">=4.3"`, `">=99"`).Replace(string(text))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(before), 0o644))
 	args := []string{"anchors", "explain", "--data", dir, "--version", "4.3.1"}
 	out := works(t, args...)
@@ -78,6 +77,7 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 func TestTheSentinelComparesABuildWithOutputsLock(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	require.NoError(t, os.CopyFS(dir, observerpatch.Data()))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "patches", "core")))
 	anchors, err := filepath.Glob(filepath.Join(dir, "anchors", "*.yaml"))
 	require.NoError(t, err)
 	for _, name := range anchors {

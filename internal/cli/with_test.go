@@ -34,7 +34,7 @@ func TestAPatchThatCannotGoInLeavesNothingBehind(t *testing.T) {
 		code int
 		want []string
 	}{
-		"another release":  {strings.Replace(good, "  def logStartOffset: Long = {", "  def logStart: Long = {", 1), exit.Drift, []string{partition, "hunk 1", "fits nowhere"}},
+		"another release":  {strings.Replace(good, "  def logStartOffset: Long = {", "  def logStart: Long = {", 1), exit.Drift, []string{partition, "hunk 1", "does not apply"}},
 		"a binary file":    {"diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n", exit.Refused, []string{"binary hunk"}},
 		"a library's list": {"--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n", exit.Drift, []string{"gradle/dependencies.gradle", "do not have"}},
 		"not a diff":       {"hello\n", exit.Failed, []string{"fix.diff", "unified diff"}},

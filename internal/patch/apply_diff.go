@@ -16,10 +16,11 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// ApplyDiff applies somebody's unified diff to a tree: one of git, of git format-patch or of diff -ruN. It is strict: every
-// hunk matches exactly at its line, or nothing is returned. The owner of an edit is its hunk, "<path>#<number>". Names that
-// leave the tree, links, binary hunks, renames, deletions and changes of mode are refused (exit code 5). Hunks that do not
-// fit are exit code 3 and an error that lists where each would fit.
+// ApplyDiff applies a unified diff from git diff, git format-patch or diff -ruN. Every hunk must match at its stated
+// line, without offset or fuzz. The owner of each edit is "<path>#<hunk number>".
+//
+// Path traversal, symbolic links, binary hunks, renames, deletions and mode changes are [errkind.Refused]. Hunks that
+// do not apply are [errkind.Drift]; the error says where each would apply.
 func ApplyDiff(fsys fs.FS, text []byte) (Tree, error) {
 	files, err := parseDiff(text)
 	if err != nil {
@@ -58,25 +59,26 @@ func applyFiles(fsys fs.FS, files []*diff.FileDiff) (Tree, error) {
 		} else if _, err := fs.Stat(fsys, name); !errors.Is(err, fs.ErrNotExist) {
 			return Tree{}, errkind.Drift.Errorf("the patch adds %s, which the tree already has", name)
 		}
-		f, bad := applyHunks(name, before, d.Hunks)
-		if len(bad) == 0 && len(before) > 0 && len(f.After) == 0 {
-			return Tree{}, errkind.Refused.Errorf("refused: %w", deleted(name))
+		f, errs := applyHunks(name, before, d.Hunks)
+		if len(errs) == 0 && len(before) > 0 && len(f.After) == 0 {
+			return Tree{}, errkind.Refused.Errorf("refused: %w", deletionError(name))
 		}
-		mismatches = append(mismatches, bad...)
+		mismatches = append(mismatches, errs...)
 		t.Files = append(t.Files, f)
 	}
 	if len(mismatches) > 0 {
-		return Tree{}, errkind.Drift.Errorf("the patch does not match the sources:\n%w\nMake it against the tag of this release, without this tool's changes", errors.Join(mismatches...))
+		return Tree{}, errkind.Drift.Errorf("the patch does not match the sources:\n%w\n"+
+			"Make it against the tag of this release, without this tool's changes", errors.Join(mismatches...))
 	}
 	sortFiles(t.Files)
 	return t, nil
 }
 
-// mailFooter is what git format-patch writes below a diff. Its first line looks like a removed line.
+// mailFooter matches the signature of git format-patch, whose first line looks like a deletion.
 var mailFooter = regexp.MustCompile(`(?m)^-- ?\r?\n[0-9][^\n]*\n*`)
 
 func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
-	// Binary content never reaches the parser, which would pass over it.
+	// The parser would skip binary hunks silently.
 	for _, l := range strings.Split(string(text), "\n") {
 		if strings.HasPrefix(l, "GIT binary patch") || strings.HasPrefix(l, "Binary files ") {
 			return nil, errkind.Refused.Errorf("refused: the patch has a binary hunk (%q)", anchor.Excerpt(l))
@@ -94,7 +96,7 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	}
 	for _, f := range files {
 		for _, h := range f.Hunks {
-			if err := countLines(h); err != nil {
+			if err := validateHunk(h); err != nil {
 				return nil, fmt.Errorf("the patch is damaged: %s: %w", f.NewName, err)
 			}
 		}
@@ -102,8 +104,8 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	return files, nil
 }
 
-// countLines compares a hunk's lines with its header. It removes empty lines below the hunk.
-func countLines(h *diff.Hunk) error {
+// validateHunk validates a hunk against the line counts in its header, after dropping trailing empty lines.
+func validateHunk(h *diff.Hunk) error {
 	o, n := sides(h)
 	for len(o) > int(h.OrigLines) && len(n) > int(h.NewLines) && bytes.HasSuffix(h.Body, []byte("\n\n")) {
 		h.Body, o, n = h.Body[:len(h.Body)-1], o[:len(o)-1], n[:len(n)-1]
@@ -123,7 +125,7 @@ func hunkHeader(h *diff.Hunk) string {
 
 var newMode = regexp.MustCompile(`^new (?:file )?mode ([0-7]{6})`)
 
-// checkFile returns the file that a part of a diff is about, and whether it adds it. It refuses everything else.
+// checkFile returns the path that a file diff modifies or adds. Any other operation is an error.
 func checkFile(fsys fs.FS, d *diff.FileDiff) (name string, isNew bool, err error) {
 	// git diff --no-prefix writes the same name twice.
 	bare := d.OrigName == d.NewName || slices.Contains(d.Extended, "diff --git "+d.NewName+" "+d.NewName)
@@ -131,16 +133,16 @@ func checkFile(fsys fs.FS, d *diff.FileDiff) (name string, isNew bool, err error
 		return "", false, fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", d.OrigName)
 	}
 	if d.NewName == devNull {
-		if name, err = inTree(d.OrigName, bare); err == nil {
-			err = deleted(name)
+		if name, err = treePath(d.OrigName, bare); err == nil {
+			err = deletionError(name)
 		}
 		return "", false, err
 	}
-	if name, err = inTree(d.NewName, bare); err != nil {
+	if name, err = treePath(d.NewName, bare); err != nil {
 		return "", false, err
 	}
 	if isNew = d.OrigName == devNull; !isNew {
-		old, err := inTree(d.OrigName, bare)
+		old, err := treePath(d.OrigName, bare)
 		if err != nil {
 			return "", false, err
 		}
@@ -163,14 +165,14 @@ func checkFile(fsys fs.FS, d *diff.FileDiff) (name string, isNew bool, err error
 	return name, isNew, nil
 }
 
-// deleted returns the error for a file that a diff deletes: classes that are not compiled again may need it.
-func deleted(name string) error {
+// deletionError returns the error for a deleted file, which classes that are not recompiled may still need.
+func deletionError(name string) error {
 	return fmt.Errorf("the patch deletes %s; leave that out of the diff, and the file stays as it is", name)
 }
 
-// inTree returns the path that a name in a diff has in the tree. It strips the first directory as patch -p1 does, unless the
-// name is bare.
-func inTree(name string, bare bool) (string, error) {
+// treePath converts a name in a diff to a path in the tree. Unless bare is set, it strips one component, like patch
+// -p1.
+func treePath(name string, bare bool) (string, error) {
 	first, rest, ok := strings.Cut(name, "/")
 	if bare {
 		first, rest, ok = "", name, true

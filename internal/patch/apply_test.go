@@ -23,10 +23,11 @@ const meadow = `def graze(): Unit = {
 }
 `
 
-func TestChangesHaveTheirReasonAndIndentationAndAreInTheDefinedOrder(t *testing.T) {
+func TestApplyOrderAndIndentation(t *testing.T) {
 	f := apply(t, []byte(meadow), []anchor.Hook{
 		hook("b1", anchor.Place{Op: anchor.Before, Anchor: anchor.Lines{"if ("}}, "one()\n\n  two()"),
-		hook("r", anchor.Place{Op: anchor.Replace, Anchor: anchor.Lines{"if ("}, Fragment: "near(grass)"}, "(UPSTREAM ||\n  near(hay))"),
+		hook("r", anchor.Place{Op: anchor.Replace, Anchor: anchor.Lines{"if ("}, Fragment: "near(grass)"},
+			"(UPSTREAM ||\n  near(hay))"),
 		hook("b2", anchor.Place{Op: anchor.Before, Anchor: anchor.Lines{"if ("}}, "three()"),
 		hook("a1", anchor.Place{Op: anchor.After, Anchor: anchor.Lines{"walk()"}}, "four()"),
 		hook("a2", anchor.Place{Op: anchor.After, Anchor: anchor.Lines{"if ("}}, "five()"),
@@ -59,18 +60,18 @@ func TestChangesHaveTheirReasonAndIndentationAndAreInTheDefinedOrder(t *testing.
 	}, f.Edits)
 }
 
-func TestTwoReplacementsInOneLineAreRefused(t *testing.T) {
+func TestApplyRejectsOverlappingReplacements(t *testing.T) {
 	hooks := []anchor.Hook{
 		hook("r1", anchor.Place{Op: anchor.Replace, Anchor: anchor.Lines{"if ("}, Fragment: "hungry"}, "!UPSTREAM"),
 		hook("r2", anchor.Place{Op: anchor.Replace, Anchor: anchor.Lines{"if ("}, Fragment: "grass"}, "f(UPSTREAM)"),
 	}
-	located, misses := anchor.Locate("F", []byte(meadow), hooks, zk)
-	require.Empty(t, misses)
-	_, _, err := patch.Apply([]byte(meadow), located)
+	matches, mismatches := anchor.Locate("F", []byte(meadow), hooks, zk)
+	require.Empty(t, mismatches)
+	_, _, err := patch.Apply([]byte(meadow), matches)
 	assert.ErrorContains(t, err, "hooks r1 and r2 replace in the same line 3")
 }
 
-func TestAPlaceOfAnotherFileIsRefused(t *testing.T) {
+func TestApplyRejectsMatchOutOfRange(t *testing.T) {
 	_, _, err := patch.Apply([]byte("a\n"), []anchor.Match{{Hook: "h", Path: "F", Op: anchor.Before, Start: 3, End: 3}})
 	assert.ErrorContains(t, err, "F has 1 lines, the place is lines 3 to 3")
 }

@@ -15,7 +15,7 @@ import (
 
 const change = "@@ -1,1 +1,1 @@\n-g\n+h\n"
 
-// refused requires a diff to be refused by the safety rules before anything is made of it.
+// refused asserts that a safety check rejects the diff.
 func refused(t *testing.T, text, want string) {
 	t.Helper()
 	tree, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte(text))
@@ -25,54 +25,58 @@ func refused(t *testing.T, text, want string) {
 	assert.Empty(t, tree.Files)
 }
 
-func TestAPathThatClimbsOutOfTheTreeIsRefused(t *testing.T) {
+func TestApplyDiffRefusesPathTraversal(t *testing.T) {
 	refused(t, "--- a/../../etc/passwd\n+++ b/../../etc/passwd\n"+change, "leaves the tree")
 	refused(t, "--- a/b/../../../x\n+++ b/b/../../../x\n"+change, "leaves the tree")
 	refused(t, "--- /dev/null\n+++ b/../x\n@@ -0,0 +1,1 @@\n+h\n", "leaves the tree")
 	refused(t, "--- a/b/G.scala\n+++ ../b/G.scala\n"+change, "leaves the tree")
 }
 
-func TestAnAbsolutePathIsRefused(t *testing.T) {
+func TestApplyDiffRefusesAbsolutePath(t *testing.T) {
 	refused(t, "--- /etc/passwd\n+++ /etc/passwd\n"+change, "absolute path")
 	refused(t, "--- a//etc/passwd\n+++ b//etc/passwd\n"+change, "leaves the tree")
 	refused(t, "--- a/C:\\x\n+++ b/C:\\x\n"+change, "absolute path")
 }
 
-func TestAPatchIntoGitsOwnDirectoryIsRefused(t *testing.T) {
+func TestApplyDiffRefusesGitDirectory(t *testing.T) {
 	refused(t, "--- /dev/null\n+++ b/.git/hooks/post-checkout\n@@ -0,0 +1,1 @@\n+h\n", "git's own")
 	refused(t, "--- /dev/null\n+++ b/x/.GIT/config\n@@ -0,0 +1,1 @@\n+h\n", "git's own")
 }
 
-func TestANewLinkIsRefused(t *testing.T) {
+func TestApplyDiffRefusesNewSymlink(t *testing.T) {
 	refused(t, "diff --git a/l b/l\nnew file mode 120000\n--- /dev/null\n+++ b/l\n@@ -0,0 +1,1 @@\n+/etc\n", "mode 120000")
-	refused(t, "diff --git a/l b/l\nnew file mode 160000\n--- /dev/null\n+++ b/l\n@@ -0,0 +1,1 @@\n+Subproject commit 1\n", "mode 160000")
+	refused(t, "diff --git a/l b/l\nnew file mode 160000\n--- /dev/null\n+++ b/l\n@@ -0,0 +1,1 @@\n"+
+		"+Subproject commit 1\n", "mode 160000")
 }
 
-func TestABinaryHunkIsRefused(t *testing.T) {
+func TestApplyDiffRefusesBinaryHunk(t *testing.T) {
 	refused(t, "diff --git a/x.jar b/x.jar\nindex 1..2 100644\nGIT binary patch\nliteral 3\nKc$\n", "binary hunk")
 	refused(t, "diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n", "binary hunk")
 	refused(t, "--- a/b/G.scala\n+++ b/b/G.scala\n@@ -1,1 +1,1 @@\n-g\n+\x00\n", "NUL byte")
 }
 
-func TestRenamesDeletionsModesAndDoublesAreRefused(t *testing.T) {
-	refused(t, "diff --git a/b/G.scala b/c\nsimilarity index 100%\nrename from b/G.scala\nrename to c\n", "b/G.scala is renamed to c")
+func TestApplyDiffRefusesFileOperations(t *testing.T) {
+	refused(t, "diff --git a/b/G.scala b/c\nsimilarity index 100%\nrename from b/G.scala\nrename to c\n",
+		"b/G.scala is renamed to c")
 	refused(t, "diff --git a/b/G.scala b/b/G.scala\nold mode 100644\nnew mode 100755\n", "b/G.scala gets the mode 100755")
 	refused(t, "--- a/b/G.scala\n+++ /dev/null\n@@ -1,1 +0,0 @@\n-g\n", "deletes b/G.scala")
-	refused(t, "diff --git a/b/G.scala b/b/G.scala\ndeleted file mode 100644\n--- a/b/G.scala\n+++ /dev/null\n@@ -1,1 +0,0 @@\n-g\n", "deletes b/G.scala")
-	refused(t, "--- a/a/F.scala\t2025-12-01 00:00:00.000000000 +0000\n+++ b/a/F.scala\t1970-01-01 00:00:00.000000000 +0000\n@@ -1,1 +0,0 @@\n-f\n", "deletes a/F.scala")
+	refused(t, "diff --git a/b/G.scala b/b/G.scala\ndeleted file mode 100644\n--- a/b/G.scala\n+++ /dev/null\n"+
+		"@@ -1,1 +0,0 @@\n-g\n", "deletes b/G.scala")
+	refused(t, "--- a/a/F.scala\t2025-12-01 00:00:00.000000000 +0000\n"+
+		"+++ b/a/F.scala\t1970-01-01 00:00:00.000000000 +0000\n@@ -1,1 +0,0 @@\n-f\n", "deletes a/F.scala")
 	refused(t, "Only in new/b: G.scala\n", "make it with diff -ruN")
 	refused(t, "--- a/b/G.scala\n+++ b/c\n"+change, "is renamed")
 	refused(t, "--- a/b/G.scala\n+++ b/b/G.scala\n"+change+"--- a/b/G.scala\n+++ b/b/G.scala\n"+change, "is listed twice")
 }
 
-func TestAFileThatCannotBeReadIsNotReportedAsMissing(t *testing.T) {
+func TestApplyDiffReportsReadError(t *testing.T) {
 	_, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("--- a/b\n+++ b/b\n"+change)) // b is a directory
 	require.Error(t, err)
 	assert.NotContains(t, err.Error(), "do not have")
 	assert.Equal(t, errkind.Other, errkind.Of(err))
 }
 
-func TestALinkThatLeadsOutOfTheTreeIsNotFollowed(t *testing.T) {
+func TestApplyDiffRefusesEscapingSymlink(t *testing.T) {
 	outside, tree := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "G.scala"), []byte("g\n"), 0o644))
 	require.NoError(t, os.Symlink(outside, filepath.Join(tree, "b")))
@@ -96,16 +100,19 @@ func TestALinkThatLeadsOutOfTheTreeIsNotFollowed(t *testing.T) {
 	assert.Equal(t, "c", to)
 }
 
-func TestAHunkThatDoesNotFitSaysWhereItWould(t *testing.T) {
+func TestApplyDiffDiagnosesMismatch(t *testing.T) {
 	src := "one\ntwo\nthree\nfour\nfive\n"
 	cases := map[string]struct{ hunk, want string }{
-		"elsewhere":     {"@@ -3,2 +3,3 @@\n one\n+new\n two\n", "hunk 1 @@ -3,2 +3,3 @@: would fit at line 1"},
+		"elsewhere":     {"@@ -3,2 +3,3 @@\n one\n+new\n two\n", "hunk 1 @@ -3,2 +3,3 @@: would apply at line 1"},
 		"counts differ": {"@@ -2,1 +2,2 @@\n zero\n-zero\n+one\n+two\n", "damaged"},
 		"applied":       {"@@ -1,1 +1,2 @@\n-zero\n+one\n+two\n", "is already applied at line 1"},
-		"nearly":        {"@@ -2,3 +2,2 @@\n two\n-drei\n four\n", "2 of its 3 lines match from line 2 on, the first that differs is line 3: expected \"drei\""},
-		"nowhere":       {"@@ -2,1 +2,1 @@\n-zwei\n+zwo\n", "fits nowhere"},
-		"Windows":       {"@@ -2,1 +2,1 @@\n-two\r\n+zwo\r\n", "its lines end with CRLF, those of the file with LF"},
-		"past the end":  {"@@ -9,0 +10,1 @@\n+six\n", "expected a gap at line 9, the file has 5 lines"},
+		"nearly": {
+			"@@ -2,3 +2,2 @@\n two\n-drei\n four\n",
+			"2 of its 3 lines match from line 2 on, the first that differs is line 3: expected \"drei\"",
+		},
+		"nowhere":      {"@@ -2,1 +2,1 @@\n-zwei\n+zwo\n", "does not apply"},
+		"Windows":      {"@@ -2,1 +2,1 @@\n-two\r\n+zwo\r\n", "its lines end with CRLF, those of the file with LF"},
+		"past the end": {"@@ -9,0 +10,1 @@\n+six\n", "expected a gap at line 9, the file has 5 lines"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -114,7 +121,8 @@ func TestAHunkThatDoesNotFitSaysWhereItWould(t *testing.T) {
 			assert.Contains(t, err.Error(), c.want)
 		})
 	}
-	_, err := patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- a/a/F.scala\n+++ b/a/F.scala\n@@ -1,1 +1,1 @@\n-x\n+y\n@@ -5,1 +5,1 @@\n-five\n+5\n"))
+	_, err := patch.ApplyDiff(fileSystem([]byte(src)),
+		[]byte("--- a/a/F.scala\n+++ b/a/F.scala\n@@ -1,1 +1,1 @@\n-x\n+y\n@@ -5,1 +5,1 @@\n-five\n+5\n"))
 	assert.Equal(t, errkind.Drift, errkind.Of(err), "one bad hunk fails the whole patch")
 	_, err = patch.ApplyDiff(fileSystem([]byte(src)), []byte("--- a/a/Gone.scala\n+++ b/a/Gone.scala\n"+change))
 	assert.ErrorContains(t, err, "a/Gone.scala")
@@ -124,9 +132,10 @@ func TestAHunkThatDoesNotFitSaysWhereItWould(t *testing.T) {
 	assert.Error(t, err)
 }
 
-func FuzzStrictApplyNeverPanicsAndStaysInTheTree(f *testing.F) {
+func FuzzApplyDiff(f *testing.F) {
 	f.Add("--- a/b/G.scala\n+++ b/b/G.scala\n"+change, "f\n")
-	f.Add("diff --git a/a/F.scala b/a/F.scala\n--- a/a/F.scala\n+++ b/a/F.scala\n@@ -1,1 +1,2 @@\n f\n+g\n\\ No newline at end of file\n", "f\n")
+	f.Add("diff --git a/a/F.scala b/a/F.scala\n--- a/a/F.scala\n+++ b/a/F.scala\n@@ -1,1 +1,2 @@\n f\n+g\n"+
+		"\\ No newline at end of file\n", "f\n")
 	f.Add("--- /dev/null\n+++ b/../x\n@@ -0,0 +1,1 @@\n+h\n", "")
 	f.Fuzz(func(t *testing.T, text, src string) {
 		tree, err := patch.ApplyDiff(fileSystem([]byte(src)), []byte(text))
@@ -142,10 +151,11 @@ func FuzzStrictApplyNeverPanicsAndStaysInTheTree(f *testing.F) {
 	})
 }
 
-func TestAFileWithoutHunksIsADamagedPatch(t *testing.T) {
+func TestApplyDiffRejectsFileWithoutHunks(t *testing.T) {
 	_, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("--- a/b/G.scala\n+++ b/b/G.scala\n"))
 	assert.ErrorContains(t, err, "it names b/G.scala and has no hunk for it")
-	tree, err := patch.ApplyDiff(fileSystem([]byte("f\n")), []byte("diff --git a/b/E b/b/E\nnew file mode 100644\nindex 0..1\n"))
+	tree, err := patch.ApplyDiff(fileSystem([]byte("f\n")),
+		[]byte("diff --git a/b/E b/b/E\nnew file mode 100644\nindex 0..1\n"))
 	require.NoError(t, err, "a new empty file has none")
 	assert.Len(t, tree.Files, 1)
 }

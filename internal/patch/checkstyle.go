@@ -13,8 +13,8 @@ import (
 // suppressions lists the exceptions of upstream's checkstyle.
 const suppressions = "checkstyle/suppressions.xml"
 
-// WithoutHeaderCheck returns the tree with one more change: the files that the patch adds are exempt from upstream's
-// check of the license header, which they cannot have. A tree without checkstyle stays as it is.
+// WithoutHeaderCheck adds a checkstyle suppression for the new classes, which cannot carry the ASF license header. If
+// fsys has no checkstyle configuration, t is returned unchanged.
 func (t Tree) WithoutHeaderCheck(fsys fs.FS) (Tree, error) {
 	src, err := fs.ReadFile(fsys, suppressions)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -33,8 +33,10 @@ func (t Tree) WithoutHeaderCheck(fsys fs.FS) (Tree, error) {
 		if strings.TrimSpace(l) != "<suppressions>" {
 			continue
 		}
-		after, edits, err := Apply(src, []anchor.Match{{Hook: "checkstyle", Path: suppressions, Op: anchor.After, Start: i + 1, End: i + 1,
-			Body: fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|"))}})
+		after, edits, err := Apply(src, []anchor.Match{
+			{Hook: "checkstyle", Path: suppressions, Op: anchor.After, Start: i + 1, End: i + 1,
+				Body: fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|"))},
+		})
 		t.Files = append([]File{{Path: suppressions, Before: src, After: after, Edits: edits}}, t.Files...)
 		return t, err
 	}

@@ -10,12 +10,19 @@ import (
 	"observer-patch/internal/patch"
 )
 
-func TestOurFilesAreExcusedFromTheLicenseHeader(t *testing.T) {
-	tree := patch.Tree{Files: []patch.File{{Path: "core/A.java", Before: []byte("a\n")}, {Path: "core/Ours.java", After: []byte("b\n")}}}
-	got, err := tree.WithoutHeaderCheck(fstest.MapFS{"checkstyle/suppressions.xml": {Data: []byte("<!-- <suppressions> -->\n<suppressions>\n    <suppress/>\n</suppressions>\n")}})
+func TestWithoutHeaderCheck(t *testing.T) {
+	tree := patch.Tree{
+		Files: []patch.File{{Path: "core/A.java", Before: []byte("a\n")}, {Path: "core/Ours.java", After: []byte("b\n")}},
+	}
+	got, err := tree.WithoutHeaderCheck(fstest.MapFS{
+		"checkstyle/suppressions.xml": {
+			Data: []byte("<!-- <suppressions> -->\n<suppressions>\n    <suppress/>\n</suppressions>\n"),
+		},
+	})
 	require.NoError(t, err)
 	require.Len(t, got.Files, 3)
-	assert.Equal(t, "<!-- <suppressions> -->\n<suppressions>\n    <suppress checks=\"Header\" files=\"(Ours.java)$\"/>\n    <suppress/>\n</suppressions>\n", string(got.Files[0].After))
+	assert.Equal(t, "<!-- <suppressions> -->\n<suppressions>\n    <suppress checks=\"Header\" "+
+		"files=\"(Ours.java)$\"/>\n    <suppress/>\n</suppressions>\n", string(got.Files[0].After))
 
 	got, err = tree.WithoutHeaderCheck(fstest.MapFS{})
 	require.NoError(t, err)

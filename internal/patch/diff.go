@@ -18,8 +18,8 @@ const contextLines = 3
 // devNull stands for the missing side of a file that is added.
 const devNull = "/dev/null"
 
-// Header returns the lines above a diff: what it is, for which target, from which bytes.
-// patch and git apply skip them.
+// Header returns the preamble of a diff: target, generation, hooks, tool version and source digest. patch and git
+// apply ignore it.
 func (t Tree) Header(target release.Target, tool string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "observer-patch for upstream Kafka %s, mode %s\n", target.Release, target.Mode)
@@ -30,8 +30,7 @@ func (t Tree) Header(target release.Target, tool string) string {
 	return b.String()
 }
 
-// Diff returns the unified diff of the tree without a header, in the form that git writes:
-// paths begin with a/ and b/, patch -p1 and git apply take it. It depends on the tree only.
+// Diff returns the unified diff in git's format, with a/ and b/ prefixes and without a preamble. It is deterministic.
 func (t Tree) Diff() ([]byte, error) {
 	var out bytes.Buffer
 	for _, f := range t.Files {
@@ -51,13 +50,13 @@ func (t Tree) Diff() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// start returns the index (from 0) of the first line of a run, or of the gap that it is.
+// start returns the 0-based index of the first line, or of the insertion point.
 func (l Lines) start() int { return l.First - 1 }
 
-// end returns the index after the last line of a run.
+// end returns the 0-based index after the last line.
 func (l Lines) end() int { return l.First - 1 + l.Count }
 
-// hunks makes the hunks of a file from its edits; changes that are near share one.
+// hunks groups edits into diff hunks, merging those whose context would overlap.
 func hunks(before, after []string, edits []Edit) []*diff.Hunk {
 	var out []*diff.Hunk
 	for len(edits) > 0 {
@@ -75,8 +74,11 @@ func hunk(before, after []string, edits []Edit) *diff.Hunk {
 	from := max(0, edits[0].OldLines.start()-contextLines)
 	last := edits[len(edits)-1]
 	to := min(len(before), last.OldLines.end()+contextLines)
-	h := &diff.Hunk{OrigStartLine: int32(from + 1), NewStartLine: int32(from + 1 + edits[0].NewLines.start() - edits[0].OldLines.start())}
-	b := body{hunk: h}
+	h := &diff.Hunk{
+		OrigStartLine: int32(from + 1),
+		NewStartLine:  int32(from + 1 + edits[0].NewLines.start() - edits[0].OldLines.start()),
+	}
+	b := hunkWriter{hunk: h}
 	at := from
 	for _, e := range edits {
 		b.add(' ', before[at:e.OldLines.start()])
@@ -85,7 +87,7 @@ func hunk(before, after []string, edits []Edit) *diff.Hunk {
 		at = e.OldLines.end()
 	}
 	b.add(' ', before[at:to])
-	// A side without lines is the gap after the line that is named.
+	// By convention, an empty range names the line before it.
 	if h.OrigLines == 0 {
 		h.OrigStartLine--
 	}
@@ -95,10 +97,10 @@ func hunk(before, after []string, edits []Edit) *diff.Hunk {
 	return h
 }
 
-// body writes the lines of a hunk.
-type body struct{ hunk *diff.Hunk }
+// hunkWriter writes the lines of a hunk.
+type hunkWriter struct{ hunk *diff.Hunk }
 
-func (b body) add(sign byte, lines []string) {
+func (b hunkWriter) add(sign byte, lines []string) {
 	h := b.hunk
 	for _, l := range lines {
 		h.Body = append(append(h.Body, sign), l...)
@@ -115,7 +117,7 @@ func (b body) add(sign byte, lines []string) {
 	}
 }
 
-// Summary counts what a tree changes.
+// Summary is the diffstat of a tree. Added counts files; Inserted and Deleted count lines.
 type Summary struct {
 	Files    int `json:"files"`
 	Added    int `json:"addedFiles"`

@@ -20,7 +20,11 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-var zk = release.Target{Release: release.Release{Version: semver.MustParse("3.7.1"), Scala: []string{"2.13"}}, Mode: release.ZK, Scala: "2.13"}
+var zk = release.Target{
+	Release: release.Release{Version: semver.MustParse("3.7.1"), Scala: []string{"2.13"}},
+	Mode:    release.ZK,
+	Scala:   "2.13",
+}
 
 // randomCase makes a file and hooks whose anchors are lines that occur in it once.
 func randomCase(r *rand.Rand) (src []byte, hooks []anchor.Hook) {
@@ -73,9 +77,9 @@ func randomCase(r *rand.Rand) (src []byte, hooks []anchor.Hook) {
 
 func apply(t *testing.T, src []byte, hooks []anchor.Hook) patch.File {
 	t.Helper()
-	located, misses := anchor.Locate("a/F.scala", src, hooks, zk)
-	require.Empty(t, misses)
-	after, edits, err := patch.Apply(src, located)
+	matches, mismatches := anchor.Locate("a/F.scala", src, hooks, zk)
+	require.Empty(t, mismatches)
+	after, edits, err := patch.Apply(src, matches)
 	require.NoError(t, err)
 	return patch.File{Path: "a/F.scala", Before: src, After: after, Edits: edits}
 }
@@ -85,7 +89,7 @@ func fileSystem(src []byte) fstest.MapFS {
 	return fstest.MapFS{"a/F.scala": &fstest.MapFile{Data: src}, "b/G.scala": &fstest.MapFile{Data: []byte("g\n")}}
 }
 
-func TestTheDiffAppliedStrictlyGivesThePatchedBytes(t *testing.T) {
+func TestDiffRoundTrip(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		src, hooks := randomCase(r)
@@ -105,7 +109,7 @@ func TestTheDiffAppliedStrictlyGivesThePatchedBytes(t *testing.T) {
 	}
 }
 
-// run runs a real program in dir and requires it to succeed without a word of complaint.
+// run runs a command in dir, and requires it to succeed without warnings.
 func run(t *testing.T, dir, stdin string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...)
@@ -117,7 +121,7 @@ func run(t *testing.T, dir, stdin string, name string, args ...string) string {
 	return string(out)
 }
 
-func TestPatchAndGitTakeTheDiffCleanly(t *testing.T) {
+func TestDiffAppliesWithPatchAndGit(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		src, hooks := randomCase(r)

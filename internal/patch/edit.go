@@ -8,32 +8,34 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// section is what one hook writes, and before which line (from 0).
-type section struct {
+// insertion is a hunk to insert before the line with index gap.
+type insertion struct {
 	gap   int
 	after bool // belongs to the line above the gap
 	loc   anchor.Match
 }
 
-// Apply writes the sections of located places into a file and returns the new text with its
-// edits, in the order of lines. Sections at one gap keep the order of located, those after
-// the line above before those of the line below. Line ends are those of the anchored line.
-func Apply(src []byte, located []anchor.Match) ([]byte, []Edit, error) {
+// Apply inserts the matched hunks into src, and returns the new text and its edits in line order. At one insertion
+// point, After hunks precede Before hunks, and otherwise keep their order. Line endings follow the file's. It fails
+// if a match is out of range or two replacements share a line.
+func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 	lines := anchor.SplitLines(src)
-	var inserts []section
+	var inserts []insertion
 	replaces := map[int]anchor.Match{}
-	for _, l := range located {
+	for _, l := range matches {
 		if l.Start < 1 || l.End > len(lines) || l.Start > l.End {
-			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, the place is lines %d to %d; locate it in this very file", l.Hook, l.Path, len(lines), l.Start, l.End)
+			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, the place is lines %d to %d; locate it in this very file",
+				l.Hook, l.Path, len(lines), l.Start, l.End)
 		}
 		switch l.Op {
 		case anchor.Before:
-			inserts = append(inserts, section{gap: l.Start - 1, loc: l})
+			inserts = append(inserts, insertion{gap: l.Start - 1, loc: l})
 		case anchor.After:
-			inserts = append(inserts, section{gap: l.End, after: true, loc: l})
+			inserts = append(inserts, insertion{gap: l.End, after: true, loc: l})
 		case anchor.Replace:
 			if other, taken := replaces[l.Start-1]; taken {
-				return nil, nil, fmt.Errorf("%s: hooks %s and %s replace in the same line %d; make them one entry", l.Path, other.Hook, l.Hook, l.Start)
+				return nil, nil, fmt.Errorf("%s: hooks %s and %s replace in the same line %d; make them one entry",
+					l.Path, other.Hook, l.Hook, l.Start)
 			}
 			replaces[l.Start-1] = l
 		default:
@@ -78,13 +80,18 @@ type writer struct {
 	out   []string
 	edits []Edit
 	eol   string
-	// bare means that the file's last line has no line end. Whatever is written after it gives
-	// it one and has none itself.
+	// bare is set if the file has no trailing newline, which the output preserves.
 	bare bool
 }
 
 func (w *writer) insert(gap int, l anchor.Match, atEnd bool) {
-	e := Edit{Owner: l.Hook, Pos: l.Pos, OldLines: Lines{gap + 1, 0}, NewLines: Lines{First: len(w.out) + 1}}
+	e := Edit{
+		Owner:    l.Hook,
+		Pos:      l.Pos,
+		HunkPos:  l.Source.HunkPos,
+		OldLines: Lines{gap + 1, 0},
+		NewLines: Lines{First: len(w.out) + 1},
+	}
 	if atEnd && w.bare {
 		last := len(w.out) - 1
 		if len(w.edits) == 0 || w.edits[len(w.edits)-1].OldLines.First+w.edits[len(w.edits)-1].OldLines.Count <= gap {
@@ -101,7 +108,13 @@ func (w *writer) insert(gap int, l anchor.Match, atEnd bool) {
 }
 
 func (w *writer) replace(i int, line string, l anchor.Match) {
-	e := Edit{Owner: l.Hook, Pos: l.Pos, OldLines: Lines{i + 1, 1}, NewLines: Lines{First: len(w.out) + 1}}
+	e := Edit{
+		Owner:    l.Hook,
+		Pos:      l.Pos,
+		HunkPos:  l.Source.HunkPos,
+		OldLines: Lines{i + 1, 1},
+		NewLines: Lines{First: len(w.out) + 1},
+	}
 	text := strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")
 	first, others, more := strings.Cut(anchor.Fill(l.Body, l.Fragment), "\n")
 	if more {

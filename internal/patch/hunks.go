@@ -38,7 +38,7 @@ func linesOf(h *diff.Hunk) []line {
 	return out
 }
 
-// sides returns the lines of a hunk before and after.
+// sides returns the preimage and postimage of a hunk.
 func sides(h *diff.Hunk) (before, after []string) {
 	for _, p := range linesOf(h) {
 		if p.sign != '+' {
@@ -51,12 +51,12 @@ func sides(h *diff.Hunk) (before, after []string) {
 	return before, after
 }
 
-// applyHunks applies the hunks of one file. For each that does not match it returns an error that says where it would.
+// applyHunks applies the hunks of one file, and returns an error for each that does not apply.
 func applyHunks(name string, src []byte, hs []*diff.Hunk) (File, []error) {
 	f := File{Path: name, Before: src}
 	lines := anchor.SplitLines(src)
 	var out []string
-	var bad []error
+	var errs []error
 	next := 0
 	for i, h := range hs {
 		before, after := sides(h)
@@ -64,8 +64,8 @@ func applyHunks(name string, src []byte, hs []*diff.Hunk) (File, []error) {
 		if h.OrigLines == 0 {
 			at++
 		}
-		if at < next || !matchAt(lines, before, at) || !lineEndsFit(lines, h, at) {
-			bad = append(bad, mismatch(name, i+1, h, lines, before, after))
+		if at < next || !matchAt(lines, before, at) || !newlinesValid(lines, h, at) {
+			errs = append(errs, diagnoseHunk(name, i+1, h, lines, before, after))
 			continue
 		}
 		out = append(out, lines[next:at]...)
@@ -88,18 +88,19 @@ func applyHunks(name string, src []byte, hs []*diff.Hunk) (File, []error) {
 	}
 	out = append(out, lines[next:]...)
 	f.After = []byte(strings.Join(out, ""))
-	return f, bad
+	return f, errs
 }
 
 // editAt returns the edit that ends at these lines, or a new one. A line that is removed after others were added begins
 // another edit: Diff writes the removed lines of an edit first, and has to give the same text again.
-func (f *File) editAt(owner string, old, now int, sign byte) *Edit {
+func (f *File) editAt(owner string, old, updated int, sign byte) *Edit {
 	if n := len(f.Edits); n > 0 {
-		if e := &f.Edits[n-1]; e.Owner == owner && e.OldLines.end() == old && e.NewLines.end() == now && (sign == '+' || e.NewLines.Count == 0) {
+		if e := &f.Edits[n-1]; e.Owner == owner && e.OldLines.end() == old && e.NewLines.end() == updated &&
+			(sign == '+' || e.NewLines.Count == 0) {
 			return e
 		}
 	}
-	f.Edits = append(f.Edits, Edit{Owner: owner, OldLines: Lines{First: old + 1}, NewLines: Lines{First: now + 1}})
+	f.Edits = append(f.Edits, Edit{Owner: owner, OldLines: Lines{First: old + 1}, NewLines: Lines{First: updated + 1}})
 	return &f.Edits[len(f.Edits)-1]
 }
 
@@ -108,8 +109,8 @@ func matchAt(text, lines []string, at int) bool {
 	return at >= 0 && at+len(lines) <= len(text) && slices.Equal(text[at:at+len(lines)], lines)
 }
 
-// lineEndsFit reports whether no line but the last one of the file would lack its end.
-func lineEndsFit(lines []string, h *diff.Hunk, at int) bool {
+// newlinesValid reports whether only the last line of the result can lack a newline.
+func newlinesValid(lines []string, h *diff.Hunk, at int) bool {
 	_, after := sides(h)
 	for i, l := range after {
 		if !strings.HasSuffix(l, "\n") && (i < len(after)-1 || at+int(h.OrigLines) < len(lines)) {
@@ -119,22 +120,22 @@ func lineEndsFit(lines []string, h *diff.Hunk, at int) bool {
 	return true
 }
 
-// mismatch describes where else a hunk would match, or how much of it does.
-func mismatch(name string, n int, h *diff.Hunk, lines, before, after []string) error {
-	say := func(format string, args ...any) error {
+// diagnoseHunk describes where else a hunk would match, or how much of it does.
+func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []string) error {
+	errorf := func(format string, args ...any) error {
 		return fmt.Errorf("  %s: hunk %d %s: %s", name, n, hunkHeader(h), fmt.Sprintf(format, args...))
 	}
 	if len(before) == 0 {
-		return say("expected a gap at line %d, the file has %d lines", h.OrigStartLine, len(lines))
+		return errorf("expected a gap at line %d, the file has %d lines", h.OrigStartLine, len(lines))
 	}
 	if strings.HasSuffix(before[0], "\r\n") && len(lines) > 0 && !strings.HasSuffix(lines[0], "\r\n") {
-		return say("its lines end with CRLF, those of the file with LF; convert the patch with dos2unix")
+		return errorf("its lines end with CRLF, those of the file with LF; convert the patch with dos2unix")
 	}
-	var fits, applied []string
+	var offsets, applied []string
 	best, score := 0, 0
 	for at := 0; at < len(lines); at++ {
 		if matchAt(lines, before, at) {
-			fits = append(fits, fmt.Sprint(at+1))
+			offsets = append(offsets, fmt.Sprint(at+1))
 		}
 		if len(after) > 0 && matchAt(lines, after, at) {
 			applied = append(applied, fmt.Sprint(at+1))
@@ -151,19 +152,20 @@ func mismatch(name string, n int, h *diff.Hunk, lines, before, after []string) e
 	}
 	switch {
 	case len(applied) > 0:
-		return say("is already applied at line %s", strings.Join(applied, ", "))
-	case len(fits) > 0:
-		return say("would fit at line %s", strings.Join(fits, ", "))
+		return errorf("is already applied at line %s", strings.Join(applied, ", "))
+	case len(offsets) > 0:
+		return errorf("would apply at line %s", strings.Join(offsets, ", "))
 	case score == 0:
-		return say("fits nowhere; none of its %d lines is in the file", len(before))
+		return errorf("does not apply; none of its %d lines is in the file", len(before))
 	}
 	for i, w := range before {
 		if best+i >= len(lines) || lines[best+i] != w {
-			return say("fits nowhere; %d of its %d lines match from line %d on, the first that differs is line %d: expected %q",
+			return errorf(
+				"does not apply; %d of its %d lines match from line %d on, the first that differs is line %d: expected %q",
 				score, len(before), best+1, best+i+1, anchor.Excerpt(strings.TrimSpace(w)))
 		}
 	}
-	return say("overlaps the hunk before it")
+	return errorf("overlaps the hunk before it")
 }
 
 func sortFiles(files []File) {

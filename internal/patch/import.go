@@ -1,6 +1,7 @@
 package patch
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,15 +12,15 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// Import returns the files of anchors/ and patches/ in data that have to change so that the plan writes the edited tree: a
-// patched tree in which somebody changed the code of hooks, or files of ours. Any other edit is an error with its line.
+// Import returns the files in patches/ that must change for the plan to produce the edited tree. Only hunks and new
+// classes may have been edited; any other edit is an error that names its line. data holds the current catalog.
 func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
-	was, err := p.Tree.WithoutHeaderCheck(upstream)
+	original, err := p.Tree.WithoutHeaderCheck(upstream)
 	if err != nil {
 		return Tree{}, err
 	}
 	var out Tree
-	for _, f := range was.Files {
+	for _, f := range original.Files {
 		text, err := fs.ReadFile(edited, f.Path)
 		if err == nil && f.Before != nil && string(text) != string(f.After) {
 			f, err = p.importHooks(f, text, data)
@@ -29,13 +30,13 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 			return Tree{}, err
 		}
 	}
-	catalog, err := anchor.ReadCatalog(changed{data, out})
+	catalog, err := anchor.ReadCatalog(overlayFS{data, out})
 	if err != nil {
 		return Tree{}, err
 	}
-	now, err := NewPlan(upstream, catalog, p.Target)
+	updated, err := NewPlan(upstream, catalog, p.Target)
 	if err == nil {
-		err = now.Err()
+		err = updated.Err()
 	}
 	compare := func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && d.Name() == ".git" {
@@ -54,12 +55,9 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 			return err
 		}
 		if ours {
-			if old, err := fs.ReadFile(data, "patches/"+name); err != nil || string(old) != string(text) {
-				out.Files = append(out.Files, File{Path: "patches/" + name, After: text})
-			}
-			return nil
+			return out.importClass(name, text, data)
 		}
-		want, err := fs.ReadFile(changed{changed{upstream, was}, now.Tree}, name)
+		want, err := fs.ReadFile(overlayFS{overlayFS{upstream, original}, updated.Tree}, name)
 		if err != nil {
 			return err
 		}
@@ -73,60 +71,75 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 	return out, err
 }
 
-// checkSame returns an error for the first line that is not the wanted one.
-func checkSame(name string, want, now []string) error {
-	for i := range max(len(want), len(now)) {
-		if line := append(want, "")[min(i, len(want))]; i >= len(now) || now[i] != line {
-			return fmt.Errorf("%s:%d: expected %q; only code between a comment of this patch and upstream's next line can be imported", name, i+1, anchor.Excerpt(line))
+// importClass adds the file in patches/ for a class that upstream does not have, unless data has it already.
+func (t *Tree) importClass(name string, text []byte, data fs.FS) error {
+	file := anchor.PatchFile(name)
+	if want, _ := anchor.NewClassPath(file, text); want != name {
+		return fmt.Errorf("%s: the package clause does not match the directory; correct one of them", name)
+	}
+	old, err := fs.ReadFile(data, file)
+	if owner, _ := anchor.NewClassPath(file, old); err == nil && owner != name {
+		return fmt.Errorf("%s: %s already belongs to another class; rename the new one", name, file)
+	}
+	if !bytes.Equal(old, text) {
+		t.Files = append(t.Files, File{Path: file, After: text})
+	}
+	return nil
+}
+
+// checkSame reports the first line that differs.
+func checkSame(name string, want, updated []string) error {
+	for i := range max(len(want), len(updated)) {
+		if line := append(want, "")[min(i, len(want))]; i >= len(updated) || updated[i] != line {
+			return fmt.Errorf("%s:%d: expected %q; only code between a comment of this patch and upstream's next line can "+
+				"be imported", name, i+1, anchor.Excerpt(line))
 		}
 	}
 	return nil
 }
 
-// importHooks returns the file of anchors/ with the code that an edited file has between our comments and upstream's next lines.
+// importHooks returns the hunk file of f, updated with the code that follows each marker comment in text.
 func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
-	was, now := sections(f.After), sections(text)
-	edits := slices.DeleteFunc(slices.Clone(f.Edits), func(e Edit) bool { return !strings.Contains(e.Pos, ":") }) // imports
+	original, updated := sections(f.After), sections(text)
+	edits := slices.DeleteFunc(slices.Clone(f.Edits), func(e Edit) bool { return e.HunkPos == "" }) // imports
 	var out File
-	var yaml []string
 	line := 1
-	for i := range max(len(was), len(now)) {
-		if i >= len(was) || i >= len(now) || i > 0 && now[i][0] != was[i][0] {
+	for i := range max(len(original), len(updated)) {
+		if i >= len(original) || i >= len(updated) || i > 0 && updated[i][0] != original[i][0] {
 			return File{}, fmt.Errorf("%s:%d: a comment of this patch was added, removed or changed here or above", f.Path, line)
 		}
-		if line += len(now[i]); i == 0 {
+		if line += len(updated[i]); i == 0 {
 			continue
 		}
 		e := edits[i-1]
-		code := now[i][1:max(1, len(now[i])-len(was[i])+e.NewLines.Count)]
-		if slices.Equal(code, was[i][1:e.NewLines.Count]) {
+		code := updated[i][1:max(1, len(updated[i])-len(original[i])+e.NewLines.Count)]
+		if slices.Equal(code, original[i][1:e.NewLines.Count]) {
 			continue
 		}
 		l := p.Matches[slices.IndexFunc(p.Matches, func(l anchor.Match) bool { return l.Pos == e.Pos })]
 		body := f.body(l, code)
 		for _, o := range l.Source.Older {
 			if strings.Contains(body+l.Source.Place.Body, o.From) {
-				return File{}, fmt.Errorf("%s:%d: the code of hook %s depends on the release: where others have %q, %s has %q; edit it in %s",
-					f.Path, line-len(now[i])+1, l.Hook, o.From, o.Releases, o.To, l.Pos)
+				return File{}, fmt.Errorf(
+					"%s:%d: the code of hook %s depends on the release: where others have %q, %s has %q; edit it in %s",
+					f.Path, line-len(updated[i])+1, l.Hook, o.From, o.Releases, o.To, l.Source.HunkPos)
 			}
 		}
-		if yaml == nil {
-			out.Path, _, _ = strings.Cut(l.Pos, ":")
-			text, err := fs.ReadFile(data, out.Path)
-			if err != nil {
+		var err error
+		if out.After == nil {
+			out.Path = anchor.PatchFile(f.Path)
+			if out.After, err = fs.ReadFile(data, out.Path); err != nil {
 				return File{}, err
 			}
-			yaml = anchor.SplitLines(text)
 		}
-		if err := anchor.SetText(yaml, l.Pos, body); err != nil {
+		if out.After, err = anchor.ReplaceHunk(out.Path, out.After, l.Source.Hunk, body); err != nil {
 			return File{}, err
 		}
 	}
-	out.After = []byte(strings.Join(yaml, ""))
 	return out, nil
 }
 
-// sections splits a file before each comment of ours.
+// sections splits a file before each marker comment.
 func sections(text []byte) [][]string {
 	out := [][]string{nil}
 	for _, l := range anchor.SplitLines(text) {
@@ -138,14 +151,14 @@ func sections(text []byte) [][]string {
 	return out
 }
 
-// body returns code as its hook has it: without the indentation, and without what upstream has around a replacement.
+// body strips the indentation, and upstream's text around a replacement, from applied code.
 func (f File) body(l anchor.Match, code []string) string {
 	text := strings.TrimSuffix(strings.Join(code, ""), "\n")
 	if l.Op == anchor.Replace {
 		line := strings.TrimSuffix(anchor.SplitLines(f.Before)[l.Start-1], "\n")
 		text = strings.TrimSuffix(strings.TrimPrefix(text, line[:l.Column]), line[l.Column+len(l.Fragment):])
-		if strings.Contains(l.Source.Place.Body, anchor.Gap) {
-			text = strings.Replace(text, l.Fragment, anchor.Gap, 1)
+		if strings.Contains(l.Source.Place.Body, anchor.Placeholder) {
+			text = strings.Replace(text, l.Fragment, anchor.Placeholder, 1)
 		}
 	}
 	return strings.ReplaceAll(strings.TrimPrefix(text, l.Indent), "\n"+l.Indent, "\n")

@@ -14,20 +14,19 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Plan is a target's patch before anything is written: what was found, what it changes,
-// and what was not found.
+// Plan is the result of locating and applying a target's hooks in memory.
 type Plan struct {
 	Target     release.Target
 	Matches    []anchor.Match
 	Mismatches []anchor.Mismatch
-	// Tree has the files whose hooks were all found.
+	// Tree has the files whose anchors all matched.
 	Tree Tree
-	// ExtraPatch is somebody's patch that Tree has, too; nil for none.
+	// ExtraPatch is the extra patch that Tree includes, or nil.
 	ExtraPatch *ExtraPatch
 }
 
-// NewPlan locates the hooks of a target in upstream's files and makes the patched texts. A
-// hook that is not found is not an error here: see Plan.Err.
+// NewPlan applies a target's hooks to upstream's sources in fsys. Anchors that do not match are reported by
+// [Plan.Err], not here.
 func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 	p := &Plan{Target: t}
 	for _, f := range c.For(t) {
@@ -37,22 +36,24 @@ func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 		case err != nil && !missing:
 			return nil, err
 		case f.New != nil && missing:
-			p.Tree.Files = append(p.Tree.Files, added(f.Path, f.New))
+			p.Tree.Files = append(p.Tree.Files, newFile(f.Path, f.New))
 			continue
 		case f.New != nil:
-			p.Mismatches = append(p.Mismatches, anchor.Mismatch{Hook: ownerOf(f.Path), Path: f.Path, Cause: anchor.Patched, Pos: "patches/" + f.Path})
+			p.Mismatches = append(p.Mismatches, anchor.Mismatch{
+				Hook: ownerOf(f.Path), Path: f.Path, Cause: anchor.Patched, Pos: anchor.PatchFile(f.Path),
+			})
 			continue
 		case missing:
 			p.Mismatches = append(p.Mismatches, anchor.MissingFile(f.Path, f.Hooks)...)
 			continue
 		}
-		located, misses := anchor.Locate(f.Path, src, f.Hooks, t)
-		p.Matches = append(p.Matches, located...)
-		p.Mismatches = append(p.Mismatches, misses...)
-		if len(misses) > 0 {
+		matches, mismatches := anchor.Locate(f.Path, src, f.Hooks, t)
+		p.Matches = append(p.Matches, matches...)
+		p.Mismatches = append(p.Mismatches, mismatches...)
+		if len(mismatches) > 0 {
 			continue
 		}
-		after, edits, err := Apply(src, located)
+		after, edits, err := Apply(src, matches)
 		if err != nil {
 			return nil, err
 		}
@@ -61,16 +62,20 @@ func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 	return p, nil
 }
 
-// added returns a file that upstream does not have. Its owner is the name of its class.
-func added(name string, text []byte) File {
+// newFile returns a file that upstream does not have. Its owner is the name of its class.
+func newFile(name string, text []byte) File {
 	count := len(anchor.SplitLines(text))
-	return File{Path: name, After: text, Edits: []Edit{{Owner: ownerOf(name), OldLines: Lines{First: 1}, NewLines: Lines{First: 1, Count: count}}}}
+	return File{
+		Path:  name,
+		After: text,
+		Edits: []Edit{{Owner: ownerOf(name), OldLines: Lines{First: 1}, NewLines: Lines{First: 1, Count: count}}},
+	}
 }
 
 func ownerOf(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
 
-// Err returns nil when every hook was found. An already patched tree is refused (exit code
-// 5), any other miss is drift (exit code 3); the text has every miss.
+// Err returns nil if every anchor matched. An already patched tree is [errkind.Refused]; other mismatches are
+// [errkind.Drift], and the message lists them all.
 func (p *Plan) Err() error {
 	if len(p.Mismatches) == 0 {
 		return nil
@@ -81,12 +86,14 @@ func (p *Plan) Err() error {
 		if m.Cause == anchor.Patched {
 			patched = m.Path
 		}
-		b.WriteString("\n" + m.Error())
+		b.WriteString("\n" + m.String())
 	}
 	if patched != "" {
-		return errkind.Refused.Errorf("%s: %s is already patched; to undo that, run 'patch -R -p1 <../observer-patch.diff' in the tree", p.Target, patched)
+		return errkind.Refused.Errorf(
+			"%s: %s is already patched; to undo that, run 'patch -R -p1 <../observer-patch.diff' in the tree", p.Target, patched)
 	}
-	return errkind.Drift.Errorf("%s: %d of %d hook places were not found exactly once%s", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches), b.String())
+	return errkind.Drift.Errorf("%s: %d of %d anchors do not match exactly once%s",
+		p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches), b.String())
 }
 
 // SourceDigest returns the SHA-256 of upstream's files that the patch changes, in lower-case
@@ -103,7 +110,7 @@ func (t Tree) SourceDigest() string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// Hooks returns the ids of the hooks in the tree, each once, in the order in which they come.
+// Hooks returns the distinct owners of the edits, in order of first appearance.
 func (t Tree) Hooks() []string {
 	var ids []string
 	seen := map[string]bool{}

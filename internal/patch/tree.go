@@ -1,16 +1,17 @@
-// Package patch turns located hooks into edits, and edits into files and diffs. It also applies other people's diffs.
+// Package patch applies hooks and user-supplied diffs to source files, records which hunk owns each changed line, and
+// renders the result as a unified diff.
 package patch
 
-// Lines is a run of lines; First counts from 1. Count 0 is the gap before First.
+// Lines is a range of lines. First is 1-based; an empty range is the insertion point before First.
 type Lines struct{ First, Count int }
 
-// Edit is one contiguous change and the hook (or, for a foreign patch, the hunk) that owns it.
+// Edit is one contiguous change. Owner is a hook's ID, or names a hunk of the user's diff.
 type Edit struct {
 	Owner    string
 	OldLines Lines
 	NewLines Lines
-	// Pos is where the catalog has the hook; empty for others.
-	Pos string
+	// Pos and HunkPos are those of the [anchor.Hook]; both are empty for a user's diff.
+	Pos, HunkPos string
 }
 
 // File is one changed file, with upstream's path.

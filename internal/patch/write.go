@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Write copies a tree into dir, which is empty, with the files of t in place of their originals. Directories .git are not
-// copied. Links are kept when they lead to somewhere in the tree, and refused (exit code 5) when they lead out.
+// Write copies fsys to the empty directory dir, with the patch applied. It skips .git directories. Special files, and
+// symbolic links that point outside the tree, are [errkind.Refused].
 func (t Tree) Write(ctx context.Context, fsys fs.FS, dir string) error {
 	changed := map[string][]byte{}
 	for _, f := range t.Files {

@@ -37,7 +37,7 @@ func sample() sentinel.Report {
 	fits.Diff, fits.Level, fits.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64)}
 	drifted := func(name string) sentinel.Result {
 		t := target(name, "4.2.0", step(sentinel.Source, sentinel.Passed, 0.5, ""),
-			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+miss.Error()),
+			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+miss.String()),
 			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
 			step(sentinel.Proof, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: check"))
 		t.Mismatches = []anchor.Mismatch{miss}

@@ -32,7 +32,8 @@ const barn = "core/src/main/scala/farm/Barn.scala"
 func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 	t.Helper()
 	c, err := anchor.ReadCatalog(fstest.MapFS{
-		"anchors/Barn.yaml": {Data: []byte("file: " + barn + "\nhooks:\n- id: fox\n  why: the fox is near\n  in: class Barn\n  before: feed(\n  text: bark()\n")},
+		"anchors/Barn.yaml":       {Data: []byte("file: " + barn + "\nanchors:\n- hunk: fox\n  in: class Barn\n  before: feed(\n")},
+		"patches/core/Barn.scala": {Data: []byte("// region fox: the fox is near\nbark()\n// endregion\n")},
 	})
 	require.NoError(t, err)
 	return &sentinel.Checker{Pipeline: &pipeline.Pipeline{Catalog: c, Tool: "test"}, Steps: steps,

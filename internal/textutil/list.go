@@ -3,9 +3,12 @@ package textutil
 import (
 	"fmt"
 	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 )
 
-// JoinIDs writes ids for people: "1, 2 and 3".
+// JoinIDs formats ids as "1, 2 and 3".
 func JoinIDs(ids []int32) string {
 	words := make([]string, len(ids))
 	for i, id := range ids {
@@ -14,7 +17,7 @@ func JoinIDs(ids []int32) string {
 	return JoinAnd(words)
 }
 
-// Brokers names brokers for people: "broker 1", "brokers 1 and 2".
+// Brokers formats ids as "broker 1" or "brokers 1 and 2".
 func Brokers(ids []int32) string {
 	if len(ids) == 1 {
 		return fmt.Sprintf("broker %d", ids[0])
@@ -22,15 +25,12 @@ func Brokers(ids []int32) string {
 	return "brokers " + JoinIDs(ids)
 }
 
-// JoinAnd joins words for people: "a, b and c".
+// JoinAnd formats words as "a, b and c".
 func JoinAnd(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
+	return english.WordSeries(words, "and")
 }
 
-// JoinFirst names the first few of many.
+// JoinFirst is like [JoinAnd], but abbreviates more than four names: "a, b, c and 7 more".
 func JoinFirst(names []string) string {
 	const most = 3
 	if len(names) <= most+1 {
@@ -39,14 +39,7 @@ func JoinFirst(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 
-// Count writes a number with separators and its unit: "1 partition", "3,750 records".
+// Count formats a quantity as "1 partition" or "3,750 records".
 func Count[N int | int64](n N, unit string) string {
-	digits := fmt.Sprint(n)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	if n != 1 {
-		unit += "s"
-	}
-	return digits + " " + unit
+	return humanize.Comma(int64(n)) + " " + english.PluralWord(int(n), unit, unit+"s")
 }

@@ -7,8 +7,8 @@ import (
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// ShellQuote returns a text as one word of a command for a shell. People copy the commands that this tool prints, and the name of
-// a file may be an attacker's.
+// ShellQuote quotes text as one POSIX shell word, if necessary. Users paste the commands that we print, and file
+// names are untrusted.
 func ShellQuote(text string) string {
 	if plainWord.MatchString(text) {
 		return text

@@ -139,7 +139,7 @@ func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.
 
 // writeExplained writes a miss for people, with upstream's change.
 func writeExplained(b *strings.Builder, e sentinel.Explanation) {
-	fmt.Fprintf(b, "%s\n", e.Miss.Error())
+	fmt.Fprintf(b, "%s\n", e.Miss.String())
 	if len(e.Elsewhere) > 0 {
 		fmt.Fprintf(b, "perhaps now in %s\n", strings.Join(e.Elsewhere, ", "))
 	}

@@ -1,5 +1,7 @@
-// Package anchor reads the hooks (anchors/*.yaml) and our own files (patches/), and finds the
-// places of the hooks in upstream's files: each exactly once, or a miss that says what happened.
+// Package anchor reads the catalog of hooks and locates them in upstream's sources.
+//
+// A hook consists of hunks, the code in patches/, and their anchors in anchors/. Every anchor must match exactly
+// once; a [Mismatch] diagnoses one that does not. docs/internals/hooks.md specifies both formats.
 package anchor
 
 import (
@@ -10,7 +12,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Op is what a hook does at its place.
+// Op is the operation that a hook performs at its anchor.
 type Op string
 
 const (
@@ -20,17 +22,17 @@ const (
 	After Op = "after"
 	// Replace changes a fragment of an anchored line.
 	Replace Op = "replace"
-	// Import adds an import where the others are.
+	// Import adds an import statement in sorted position.
 	Import Op = "import"
 )
 
-// Gap is the word that stands for the replaced fragment in the text of a replacement.
-const Gap = "UPSTREAM"
+// Placeholder stands for the replaced fragment in the hunk of a [Replace].
+const Placeholder = "UPSTREAM"
 
-// Mark begins the comment above every change in upstream's files.
+// Mark is the prefix of the comment above every applied hunk.
 const Mark = "// OBSERVER PATCH: "
 
-// Lines is an anchor: the beginnings of consecutive trimmed lines.
+// Lines is an anchor: prefixes of consecutive lines, ignoring indentation.
 type Lines []string
 
 // String returns the lines joined by " / ".
@@ -39,16 +41,16 @@ func (l Lines) String() string { return strings.Join(l, lineBreak) }
 // lineBreak separates the lines of an anchor in messages.
 const lineBreak = " / "
 
-// Place is where a hook goes, and what it writes there.
+// Place is an anchor and its hunk, resolved for one release.
 type Place struct {
-	// In are the enclosing headers, outermost first.
+	// In lists the headers of the enclosing scopes, outermost first.
 	In []Lines
 	Op Op
-	// Anchor names the lines at which the hook works.
+	// Anchor must match exactly once within the innermost scope.
 	Anchor Lines
 	// Fragment is the text that a replacement changes; empty for the other operations.
 	Fragment string
-	// Body is what the hook writes, without a newline at its end.
+	// Body is the code of the hunk, without a trailing newline.
 	Body string
 }
 
@@ -65,27 +67,29 @@ func (p Place) String() string {
 	return b.String()
 }
 
-// Hook is one change of one upstream file. Hooks with the same ID belong together.
+// Hook is one hunk at one anchor. Entries with the same ID together implement one rule.
 type Hook struct {
 	ID string
 	// Why is the reason, one line; it is written above the change.
 	Why      string
 	Modes    []release.Mode
 	Releases Range
-	// Place is the place in the newest release. PlaceIn returns that of any other.
+	// Place applies to the newest release; see [Hook.PlaceIn] for the others.
 	Place Place
 	Older []Older
-	// Pos is where the catalog has the hook: "anchors/Partition.yaml:12".
+	// Pos is the location of the anchor's definition: "anchors/Partition.yaml:12".
 	Pos string
+	// Hunk is the name of the region with the code, and HunkPos its location: "patches/core/Partition.scala:4".
+	Hunk, HunkPos string
 }
 
-// Older describes what a hook has in older releases in place of From.
+// Older is a text substitution that adapts a hook to a range of older releases.
 type Older struct {
 	Releases Range
 	From, To string
 }
 
-// PlaceIn returns the hook's place in the target's release.
+// PlaceIn returns h.Place with the substitutions for the target's release.
 func (h Hook) PlaceIn(t release.Target) Place {
 	p := h.Place
 	for _, o := range h.Older {
@@ -112,14 +116,14 @@ func (h Hook) PlaceIn(t release.Target) Place {
 
 // FileHooks are the hooks of one upstream file for one target.
 type FileHooks struct {
-	// Path is upstream's path.
+	// Path is relative to the root of upstream's repository.
 	Path string
 	// New is the text of a file that upstream does not have; Hooks is empty then.
 	New   []byte
 	Hooks []Hook
 }
 
-// Catalog holds all hooks and all files of ours.
+// Catalog holds the hooks and new classes of all releases. It is immutable.
 type Catalog struct {
 	hooks map[string][]Hook
 	files map[string][]byte

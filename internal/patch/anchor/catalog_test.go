@@ -1,8 +1,10 @@
 package anchor_test
 
 import (
+	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -16,7 +18,11 @@ import (
 )
 
 func target(version string, mode release.Mode) release.Target {
-	return release.Target{Release: release.Release{Version: semver.MustParse(version), Scala: []string{"2.13"}}, Mode: mode, Scala: "2.13"}
+	return release.Target{
+		Release: release.Release{Version: semver.MustParse(version), Scala: []string{"2.13"}},
+		Mode:    mode,
+		Scala:   "2.13",
+	}
 }
 
 // data makes the tool's data from pairs of path and text.
@@ -28,87 +34,108 @@ func data(pairs ...string) fstest.MapFS {
 	return fsys
 }
 
-const head = "file: a/Pond.scala\nhooks:\n- id: duck\n  why: it quacks\n"
+const head = "file: a/Pond.scala\nanchors:\n- hunk: duck\n"
 
-func TestEveryMistakeInTheCatalogIsNamedWithFileAndLine(t *testing.T) {
-	for name, c := range map[string]struct{ yaml, want string }{
-		"unknown field":         {head + "  colour: red\n  before: x\n  text: quack()\n", `anchors/Pond.yaml:5: unknown field "colour"`},
-		"no YAML":               {"file: [\n", "anchors/Pond.yaml:1: "},
-		"empty file":            {"", "anchors/Pond.yaml: expected one YAML document"},
-		"only a comment":        {"# ducks\n", "anchors/Pond.yaml: expected one YAML document"},
-		"two documents":         {head + "  before: x\n---\nfile: b\n", "expected one YAML document"},
-		"bad path":              {strings.Replace(head, "a/Pond.scala", "../Pond.scala", 1) + "  before: x\n  text: y\n", `file "../Pond.scala": expected upstream's path`},
-		"bad id":                {strings.Replace(head, "duck", "Duck!", 1) + "  before: x\n  text: y\n", `anchors/Pond.yaml:3: id "Duck!"`},
-		"no reason":             {strings.Replace(head, "it quacks", "", 1) + "  before: x\n  text: y\n", "anchors/Pond.yaml:3: hook duck: why:"},
-		"reason of two lines":   {strings.Replace(head, "it quacks", `"a\nb"`, 1) + "  before: x\n  text: y\n", "expected the reason for the change, on one line"},
-		"mode both":             {"modes: [both]\n" + head + "  before: x\n  text: y\n", `mode "both": expected zk or kraft`},
-		"no hooks":              {"file: a/Pond.scala\nhooks: []\n", "anchors/Pond.yaml: found no hooks"},
-		"two operations":        {head + "  before: x\n  after: y\n  text: z\n", "anchors/Pond.yaml:3: hook duck: found 2 of before:, after: and at:"},
-		"no operation":          {head + "  in: x\n  text: y\n", "found 0 of before:"},
-		"bad range":             {head + "  releases: soon\n  before: x\n  text: y\n", `range "soon"`},
-		"indented anchor":       {head + "  before: \" x\"\n  text: y\n", `before: " x": expected the beginning of one trimmed line`},
-		"empty anchor":          {head + "  before: \"\"\n  text: y\n", `before: ""`},
-		"no text":               {head + "  before: x\n", `hook duck: text: "": expected code`},
-		"gap in an insertion":   {head + "  before: x\n  text: UPSTREAM\n", "found the word UPSTREAM 1 times"},
-		"two gaps":              {head + "  at: x\n  replace: y\n  text: UPSTREAM + UPSTREAM\n", "found the word UPSTREAM 2 times"},
-		"nothing to replace":    {head + "  at: x\n  text: y\n", `replace: "": expected a part of the line`},
-		"replace without at":    {head + "  before: x\n  replace: y\n  text: y\n", `replace: "y": expected a part of the line`},
-		"fragment of two lines": {head + "  at: x\n  replace: \"a\\nb\"\n  text: UPSTREAM\n", "expected a part of the line"},
-		"older of nothing":      {head + "  before: x\n  text: y\n  older: [{releases: \"<4\", from: z, to: w}]\n", `older: from: "z" is not in the hook`},
+func region(header, code string) string {
+	return "// region " + header + "\n" + code + "\n// endregion\n"
+}
+
+func duck(code string) string { return region("duck: it quacks", code) }
+
+func TestReadCatalogErrors(t *testing.T) {
+	const insert, replace = head + "  before: x\n", head + "  at: x\n  replace: y\n"
+	ok := duck("quack()")
+	for name, tc := range map[string]struct{ anchors, hunks, want string }{
+		"unknown field":      {insert + "  color: red\n", ok, `anchors/Pond.yaml:5: unknown field "color"`},
+		"invalid YAML":       {"file: [\n", ok, "anchors/Pond.yaml:1: "},
+		"empty file":         {"", ok, "anchors/Pond.yaml: expected one YAML document"},
+		"only a comment":     {"# ducks\n", ok, "anchors/Pond.yaml: expected one YAML document"},
+		"two documents":      {insert + "---\nfile: b\n", ok, "expected one YAML document"},
+		"invalid path":       {"file: ../Pond.scala\n", ok, `file "../Pond.scala": expected upstream's path`},
+		"no hunk file":       {"file: a/Lake.scala\n", ok, "patches/a/Lake.scala"},
+		"mode both":          {"modes: [both]\n" + insert, ok, `mode "both": expected zk or kraft`},
+		"no anchors":         {"file: a/Pond.scala\nanchors: []\n", ok, "anchors/Pond.yaml: found no anchors"},
+		"two operations":     {insert + "  after: y\n", ok, "anchors/Pond.yaml:3: hunk duck: found 2 of before:"},
+		"no operation":       {head + "  in: x\n", ok, "found 0 of before:"},
+		"invalid range":      {insert + "  releases: soon\n", ok, `range "soon"`},
+		"indented anchor":    {head + "  before: ' x'\n", ok, `before: " x": expected the beginning of one trimmed`},
+		"empty anchor":       {head + "  before: ''\n", ok, `before: ""`},
+		"at without replace": {head + "  at: x\n", ok, `replace: "": expected a part of the line`},
+		"replace without at": {insert + "  replace: y\n", ok, `replace: "y": expected a part of the line`},
+		"multiline fragment": {head + "  at: x\n  replace: \"a\\nb\"\n", ok, "expected a part of the line"},
+		"unused older":       {insert + "  older: [{releases: '<4', from: z, to: w}]\n", ok, `"z" is not in the hook`},
+
+		"invalid name":        {insert, region("Duck!: why", "x"), "patches/a/Pond.scala:1: expected '// region"},
+		"no reason":           {insert, region("duck", "x"), "patches/a/Pond.scala:1: expected '// region"},
+		"undefined hunk":      {insert, "", `anchors/Pond.yaml:3: patches/a/Pond.scala has no region "duck"`},
+		"unused hunk":         {insert, ok + region("swan: why", "x"), "Pond.scala:4: no anchor refers to hunk swan"},
+		"duplicate hunk":      {insert, ok + ok, "Pond.scala:4: region duck is defined twice"},
+		"unterminated":        {insert, "// region duck: why\nx\n", "Pond.scala:1: region duck has no"},
+		"nested":              {insert, duck(ok), "Pond.scala:1: region duck has no"},
+		"code outside region": {insert, ok + "x\n", "Pond.scala:4: code outside a region"},
+		"empty hunk":          {insert, duck(""), `Pond.scala:1: hunk duck: "": expected code`},
+		"placeholder, insert": {insert, duck("UPSTREAM"), "found the word UPSTREAM 1 times"},
+		"two placeholders":    {replace, duck("UPSTREAM + UPSTREAM"), "found the word UPSTREAM 2 times"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := anchor.ReadCatalog(data("anchors/Pond.yaml", c.yaml))
-			require.Error(t, err)
-			assert.Contains(t, err.Error(), c.want)
-			assert.Contains(t, err.Error(), "anchors/Pond.yaml")
+			_, err := anchor.ReadCatalog(data("anchors/Pond.yaml", tc.anchors, "patches/a/Pond.scala", tc.hunks))
+			assert.ErrorContains(t, err, tc.want)
 		})
 	}
 }
 
-func TestAllMistakesAreReportedAtOnce(t *testing.T) {
-	_, err := anchor.ReadCatalog(data("anchors/A.yaml", head+"  before: x\n", "anchors/B.yaml", head+"  colour: red\n"))
+func TestReadCatalogReportsAllErrors(t *testing.T) {
+	_, err := anchor.ReadCatalog(data(
+		"anchors/A.yaml", head,
+		"anchors/B.yaml", head+"  color: red\n",
+		"anchors/C.yaml", head+"  before: x\n",
+		"patches/a/Pond.scala", duck("x"),
+		"patches/a/Orphan.scala", duck("x"),
+		"patches/a/b/Deep.scala", "package b\n",
+	))
 	assert.ErrorContains(t, err, "anchors/A.yaml:3")
-	assert.ErrorContains(t, err, "anchors/B.yaml:5")
-	_, err = anchor.ReadCatalog(data("anchors/A.yaml", head+"  before: x\n  text: y\n", "anchors/B.yaml", head+"  before: x\n  text: y\n"))
-	assert.ErrorContains(t, err, "anchors/B.yaml: another YAML file is about a/Pond.scala")
+	assert.ErrorContains(t, err, "anchors/B.yaml:4")
+	assert.ErrorContains(t, err, "anchors/C.yaml: another YAML file is about a/Pond.scala")
+	assert.ErrorContains(t, err, "patches/a/Orphan.scala: no file in anchors/ refers to it")
+	assert.ErrorContains(t, err, "patches/a/b/Deep.scala: expected patches/MODULE/FILE")
 	_, err = anchor.ReadCatalog(data("patches/a/Duck.scala", "quack()\n"))
 	assert.ErrorContains(t, err, "found no anchors/*.yaml")
 }
 
+var pondHunks = duck("new(UPSTREAM)") + region("swan/part: it hisses", "hiss()")
+
 const pond = `file: a/Pond.scala
 import: a.Bird
-hooks:
-- id: duck
-  why: it quacks
+anchors:
+- hunk: duck
   modes: [zk]
   releases: ">=3.7"
   in: [["class", "with"], def now]
   at: now
   replace: beak
-  text: new(UPSTREAM)
   older:
   - {releases: "<4", from: now, to: then}
   - {releases: "<4", from: new, to: old}
-- id: swan
-  why: it hisses
+- hunk: swan/part
   releases: ">=4"
   after: [one, two]
-  text: hiss()
 `
 
-func TestTargetsGetTheHooksOfTheirModeAndRelease(t *testing.T) {
-	c, err := anchor.ReadCatalog(data("anchors/Pond.yaml", pond, "patches/a/Egg.java", "class Egg {}\n", "patches/README.md", "no egg\n"))
+func TestCatalogFor(t *testing.T) {
+	c, err := anchor.ReadCatalog(data("anchors/Pond.yaml", pond, "patches/a/Pond.scala", pondHunks, "patches/A/Egg.java",
+		"package b.c;\nclass Egg {}\n", "patches/README.md", "no egg\n"))
 	require.NoError(t, err)
+	const egg = "A/src/main/java/b/c/Egg.java"
 	for _, x := range []struct {
 		version string
 		mode    release.Mode
 		want    []string
 	}{
-		{"3.7.0", release.ZK, []string{"a/Egg.java", "a/Pond.scala", "import", "duck"}},
-		{"3.6.2", release.ZK, []string{"a/Egg.java"}}, // an import alone is not a reason to touch a file
-		{"3.7.0", release.KRaft, []string{"a/Egg.java"}},
-		{"4.0.0", release.Both, []string{"a/Egg.java", "a/Pond.scala", "import", "duck", "swan"}},
-		{"4.0.0-rc1", release.KRaft, []string{"a/Egg.java", "a/Pond.scala", "import", "swan"}},
+		{"3.7.0", release.ZK, []string{egg, "a/Pond.scala", "import", "duck"}},
+		{"3.6.2", release.ZK, []string{egg}}, // an import alone is not a reason to touch a file
+		{"3.7.0", release.KRaft, []string{egg}},
+		{"4.0.0", release.Both, []string{egg, "a/Pond.scala", "import", "duck", "swan"}},
+		{"4.0.0-rc1", release.KRaft, []string{egg, "a/Pond.scala", "import", "swan"}},
 	} {
 		var got []string
 		for _, f := range c.For(target(x.version, x.mode)) {
@@ -122,17 +149,29 @@ func TestTargetsGetTheHooksOfTheirModeAndRelease(t *testing.T) {
 
 	duck := c.For(target("3.7.0", release.ZK))[1].Hooks[1]
 	assert.Equal(t, "anchors/Pond.yaml:4", duck.Pos)
-	assert.Equal(t, anchor.Place{In: []anchor.Lines{{"class", "with"}, {"def now"}}, Op: anchor.Replace, Anchor: anchor.Lines{"now"}, Fragment: "beak", Body: "new(UPSTREAM)"},
+	assert.Equal(t, anchor.Place{
+		In:       []anchor.Lines{{"class", "with"}, {"def now"}},
+		Op:       anchor.Replace,
+		Anchor:   anchor.Lines{"now"},
+		Fragment: "beak",
+		Body:     "new(UPSTREAM)",
+	},
 		duck.PlaceIn(target("4.0.0", release.ZK)))
-	assert.Equal(t, anchor.Place{In: []anchor.Lines{{"class", "with"}, {"def then"}}, Op: anchor.Replace, Anchor: anchor.Lines{"then"}, Fragment: "beak", Body: "old(UPSTREAM)"},
+	assert.Equal(t, anchor.Place{
+		In:       []anchor.Lines{{"class", "with"}, {"def then"}},
+		Op:       anchor.Replace,
+		Anchor:   anchor.Lines{"then"},
+		Fragment: "beak",
+		Body:     "old(UPSTREAM)",
+	},
 		duck.PlaceIn(target("3.9.2", release.ZK)))
 }
 
-func FuzzTheCatalogNeverPanics(f *testing.F) {
-	f.Add(pond, "x\n")
-	f.Add(head+"  at: [a, b]\n  replace: c\n  text: UPSTREAM\n", "a\nb c\n")
-	f.Fuzz(func(t *testing.T, yaml, text string) {
-		c, err := anchor.ReadCatalog(data("anchors/Pond.yaml", yaml))
+func FuzzReadCatalog(f *testing.F) {
+	f.Add(pond, pondHunks, "x\n")
+	f.Add(head+"  at: [a, b]\n  replace: c\n", duck("UPSTREAM"), "a\nb c\n")
+	f.Fuzz(func(t *testing.T, yaml, hunks, text string) {
+		c, err := anchor.ReadCatalog(data("anchors/Pond.yaml", yaml, "patches/a/Pond.scala", hunks))
 		if err != nil {
 			return
 		}
@@ -143,7 +182,7 @@ func FuzzTheCatalogNeverPanics(f *testing.F) {
 	})
 }
 
-func TestThePageAboutThePatchNamesEveryHook(t *testing.T) {
+func TestEveryHookIsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/patch.md")
 	require.NoError(t, err)
 	c, err := anchor.ReadCatalog(os.DirFS("../../.."))
@@ -155,4 +194,17 @@ func TestThePageAboutThePatchNamesEveryHook(t *testing.T) {
 			assert.True(t, h.Place.Op == anchor.Import || strings.Contains(string(page), h.ID), h.ID)
 		}
 	}
+}
+
+func TestPatchesReadmeListsEveryFile(t *testing.T) {
+	patches := os.DirFS("../../../patches")
+	readme, err := fs.ReadFile(patches, "README.md")
+	require.NoError(t, err)
+	files, err := fs.Glob(patches, "*/*")
+	require.NoError(t, err)
+	var listed []string
+	for _, link := range regexp.MustCompile(`(?m)^\| \[\w+\]\((.*?)\)`).FindAllSubmatch(readme, -1) {
+		listed = append(listed, string(link[1]))
+	}
+	assert.ElementsMatch(t, files, listed)
 }

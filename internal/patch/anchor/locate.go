@@ -7,16 +7,16 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Match is a place that was found.
+// Match is the location of an anchor that matched exactly once.
 type Match struct {
 	Hook string
 	// Why is written above the change; an import has none.
 	Why string
-	// Path is upstream's path.
+	// Path is relative to the root of upstream's repository.
 	Path string
 	Op   Op
-	// Start and End are the first and last anchored line, from 1. For a replacement both are
-	// the line that has the fragment.
+	// Start and End are the 1-based numbers of the first and last matched line. For a replacement, both are the line
+	// that contains Fragment.
 	Start, End int
 	// Indent is the white space that goes before the comment and the lines of the body.
 	Indent string
@@ -24,16 +24,15 @@ type Match struct {
 	// Column is the offset in bytes of Fragment in line Start; replacements only.
 	Column   int
 	Fragment string
-	// Place is the place for people, Pos where the catalog has it.
+	// Place describes the anchor for messages, and Pos is [Hook.Pos].
 	Place, Pos string
-	// Source is what the catalog has there, for all releases.
+	// Source is the catalog entry, before substitutions for older releases.
 	Source Hook
 }
 
-// Locate finds the places of hooks in a file, in the order of hooks. Every hook has either
-// one Located or one Miss.
+// Locate searches src for the anchors of hooks. Each hook yields one Match or one Mismatch, in order.
 func Locate(path string, src []byte, hooks []Hook, t release.Target) ([]Match, []Mismatch) {
-	x := text{path: path, lines: SplitLines(src)}
+	x := sourceFile{path: path, lines: SplitLines(src)}
 	marked := 0
 	for i, l := range x.lines {
 		x.trimmed = append(x.trimmed, strings.TrimSpace(l))
@@ -42,27 +41,27 @@ func Locate(path string, src []byte, hooks []Hook, t release.Target) ([]Match, [
 		}
 	}
 	var found []Match
-	var misses []Mismatch
+	var mismatches []Mismatch
 	for _, h := range hooks {
 		if marked > 0 {
-			misses = append(misses, Mismatch{Hook: h.ID, Path: path, Pos: h.Pos, Cause: Patched, Lines: []int{marked}})
+			mismatches = append(mismatches, Mismatch{Hook: h.ID, Path: path, Pos: h.Pos, Cause: Patched, Lines: []int{marked}})
 		} else if l, m := x.locate(h, h.PlaceIn(t)); m != nil {
-			misses = append(misses, *m)
+			mismatches = append(mismatches, *m)
 		} else {
 			found = append(found, l)
 		}
 	}
-	return found, misses
+	return found, mismatches
 }
 
-// text is a file as the search sees it. Line indexes count from 0 here.
-type text struct {
+// sourceFile is a source file split into lines. Its methods use 0-based line indexes.
+type sourceFile struct {
 	path    string
 	lines   []string
 	trimmed []string
 }
 
-func (x text) locate(h Hook, p Place) (Match, *Mismatch) {
+func (x sourceFile) locate(h Hook, p Place) (Match, *Mismatch) {
 	if p.Op == Import {
 		return x.locateImport(h, p)
 	}
@@ -70,18 +69,26 @@ func (x text) locate(h Hook, p Place) (Match, *Mismatch) {
 	for _, header := range p.In {
 		at := x.matches(header, lo, hi)
 		if len(at) != 1 {
-			return Match{}, x.miss(h, p, header, at, lo, hi, "")
+			return Match{}, x.diagnose(h, p, header, at, lo, hi, "")
 		}
 		last := at[0] + len(header) - 1
 		lo, hi = last+1, x.scopeEnd(at[0], last+1, hi)
 	}
 	at := x.matches(p.Anchor, lo, hi)
 	if len(at) != 1 {
-		return Match{}, x.miss(h, p, p.Anchor, at, lo, hi, p.Body)
+		return Match{}, x.diagnose(h, p, p.Anchor, at, lo, hi, p.Body)
 	}
 	first, last := at[0], at[0]+len(p.Anchor)-1
-	if there := x.besidePlace(p, first, last, p.Body); there >= 0 {
-		return Match{}, &Mismatch{Hook: h.ID, Path: x.path, Cause: Present, Wanted: p.Anchor.String(), Count: 1, Lines: []int{there + 1}, Pos: h.Pos}
+	if there := x.findAdjacent(p, first, last, p.Body); there >= 0 {
+		return Match{}, &Mismatch{
+			Hook:   h.ID,
+			Path:   x.path,
+			Cause:  Present,
+			Wanted: p.Anchor.String(),
+			Count:  1,
+			Lines:  []int{there + 1},
+			Pos:    h.Pos,
+		}
 	}
 	out := Match{Hook: h.ID, Why: h.Why, Path: x.path, Op: p.Op, Start: first + 1, End: last + 1, Body: p.Body,
 		Fragment: p.Fragment, Place: p.String(), Pos: h.Pos, Source: h}
@@ -104,7 +111,7 @@ func (x text) locate(h Hook, p Place) (Match, *Mismatch) {
 			}
 		}
 		if len(where) != 1 {
-			return Match{}, x.fragmentMiss(h, p, where, first)
+			return Match{}, x.diagnoseFragment(h, p, where, first)
 		}
 		n := where[0]
 		out.Start, out.End, out.Indent = n+1, n+1, x.indent(n)
@@ -115,33 +122,37 @@ func (x text) locate(h Hook, p Place) (Match, *Mismatch) {
 	return out, nil
 }
 
-// locateImport finds the place of an import: behind the last one that sorts before it among those of
-// the same organisation, or at the end of the imports if there are none.
-func (x text) locateImport(h Hook, p Place) (Match, *Mismatch) {
-	organisation := regexp.MustCompile(`^import \w+(\.\w+)?`).FindString(p.Body)
+// locateImport places an import in sorted position among those of the same organization, such as org.apache, or after
+// all imports if there are none.
+func (x sourceFile) locateImport(h Hook, p Place) (Match, *Mismatch) {
+	organization := regexp.MustCompile(`^import \w+(\.\w+)?`).FindString(p.Body)
 	at, op := -1, After
 	for i, l := range x.trimmed {
 		switch {
 		case strings.TrimSuffix(l, ";") == strings.TrimSuffix(p.Body, ";"):
-			return Match{}, &Mismatch{Hook: h.ID, Path: x.path, Cause: Present, Wanted: p.Body, Count: 1, Lines: []int{i + 1}, Pos: h.Pos}
+			return Match{}, &Mismatch{
+				Hook: h.ID, Path: x.path, Cause: Present, Wanted: p.Body, Count: 1, Lines: []int{i + 1}, Pos: h.Pos,
+			}
 		case !strings.HasPrefix(x.lines[i], "import ") || strings.HasPrefix(l, "import static "):
-		case strings.HasPrefix(l, organisation) && l < p.Body:
+		case strings.HasPrefix(l, organization) && l < p.Body:
 			at, op = i, After
-		case strings.HasPrefix(l, organisation) && (at < 0 || !strings.HasPrefix(x.trimmed[at], organisation)):
+		case strings.HasPrefix(l, organization) && (at < 0 || !strings.HasPrefix(x.trimmed[at], organization)):
 			at, op = i, Before
-		case at < 0 || !strings.HasPrefix(x.trimmed[at], organisation):
+		case at < 0 || !strings.HasPrefix(x.trimmed[at], organization):
 			at, op = i, After
 		}
 	}
 	if at < 0 {
 		return Match{}, &Mismatch{Hook: h.ID, Path: x.path, Cause: Deleted, Wanted: p.Anchor.String(), Pos: h.Pos}
 	}
-	return Match{Hook: h.ID, Path: x.path, Op: op, Start: at + 1, End: at + 1, Body: p.Body, Place: p.Body, Pos: h.Pos}, nil
+	return Match{
+		Hook: h.ID, Path: x.path, Op: op, Start: at + 1, End: at + 1, Body: p.Body, Place: p.Body, Pos: h.Pos,
+	}, nil
 }
 
-func (x text) matches(a Lines, lo, hi int) []int { return a.In(x.trimmed, lo, hi) }
+func (x sourceFile) matches(a Lines, lo, hi int) []int { return a.In(x.trimmed, lo, hi) }
 
-// In returns the indexes in [lo,hi) at which trimmed lines begin as the anchor's do.
+// In returns the 0-based indexes in [lo,hi) at which the anchor matches the trimmed lines.
 func (l Lines) In(trimmed []string, lo, hi int) []int {
 	var at []int
 	for i := lo; i+len(l) <= hi; i++ {
@@ -158,7 +169,7 @@ func (l Lines) In(trimmed []string, lo, hi int) []int {
 
 // scopeEnd returns the end of the scope of a header: the first line from next on that is
 // indented no deeper. Lines that close or open a bracket belong to a header of several lines.
-func (x text) scopeEnd(header, next, hi int) int {
+func (x sourceFile) scopeEnd(header, next, hi int) int {
 	depth := len(x.indent(header))
 	for i := next; i < hi; i++ {
 		if s := x.trimmed[i]; s != "" && len(x.indent(i)) <= depth && !strings.ContainsAny(s[:1], ")]{") {
@@ -168,7 +179,7 @@ func (x text) scopeEnd(header, next, hi int) int {
 	return hi
 }
 
-func (x text) indent(i int) string {
+func (x sourceFile) indent(i int) string {
 	l := x.lines[i]
 	return l[:len(l)-len(strings.TrimLeft(l, " \t"))]
 }

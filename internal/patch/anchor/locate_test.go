@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// farm is our own; it has the shapes of code that anchors meet.
+// farm is a synthetic source file with the constructs that anchors have to handle.
 const farm = `package farm
 
 class Barn(
@@ -52,14 +52,16 @@ class Shed {
 // hooks reads one hook from its place (YAML flow) and text, for farm.
 func hooks(t *testing.T, place, text string) []anchor.Hook {
 	t.Helper()
-	c, err := anchor.ReadCatalog(data("anchors/Farm.yaml", fmt.Sprintf("file: a/Farm.scala\nhooks:\n- {id: fox, why: it is sly, text: %q, %s}\n", text, strings.Trim(place, "{}"))))
+	c, err := anchor.ReadCatalog(data("anchors/Farm.yaml",
+		fmt.Sprintf("file: a/Farm.scala\nanchors:\n- {hunk: fox, %s}\n", strings.Trim(place, "{}")), "patches/a/Farm.scala",
+		region("fox: it is sly", strings.TrimSuffix(text, "\n"))))
 	require.NoError(t, err)
 	return c.For(farmTarget)[0].Hooks
 }
 
 var farmTarget = target("3.7.1", release.Both)
 
-func TestPlacesAreFoundInTheirScope(t *testing.T) {
+func TestLocateInScope(t *testing.T) {
 	cases := map[string]struct {
 		place      string
 		start, end int
@@ -80,8 +82,8 @@ func TestPlacesAreFoundInTheirScope(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			found, misses := anchor.Locate("a/Farm.scala", []byte(farm), hooks(t, c.place, "bark()"), farmTarget)
-			require.Empty(t, misses)
+			found, mismatches := anchor.Locate("a/Farm.scala", []byte(farm), hooks(t, c.place, "bark()"), farmTarget)
+			require.Empty(t, mismatches)
 			require.Len(t, found, 1)
 			assert.Equal(t, [2]int{c.start, c.end}, [2]int{found[0].Start, found[0].End})
 			assert.Equal(t, c.indent, found[0].Indent)
@@ -89,14 +91,15 @@ func TestPlacesAreFoundInTheirScope(t *testing.T) {
 	}
 }
 
-func TestAFragmentIsFoundInTheLineThatHasIt(t *testing.T) {
-	found, misses := anchor.Locate("a/Farm.scala", []byte(farm), hooks(t, `at: ["cows +", "hens"], replace: hens`, "(UPSTREAM - eaten)"), farmTarget)
-	require.Empty(t, misses)
+func TestLocateFragment(t *testing.T) {
+	found, mismatches := anchor.Locate("a/Farm.scala", []byte(farm),
+		hooks(t, `at: ["cows +", "hens"], replace: hens`, "(UPSTREAM - eaten)"), farmTarget)
+	require.Empty(t, mismatches)
 	assert.Equal(t, 27, found[0].Start)
 	assert.Equal(t, 6, found[0].Column)
 }
 
-func TestAMissSaysWhatHappened(t *testing.T) {
+func TestMismatchCause(t *testing.T) {
 	cases := map[string]struct {
 		place, body string
 		cause       anchor.Cause
@@ -108,19 +111,24 @@ func TestAMissSaysWhatHappened(t *testing.T) {
 		"header duplicated": {`{in: "def feed(", before: "spread("}`, "bark()", anchor.Duplicated, 2, []int{8, 33}, 0},
 		"moved":             {`{in: "class Shed", before: "kick()"}`, "bark()", anchor.Moved, 0, []int{20}, 0},
 		"header moved":      {`{in: ["class Shed", "def milk("], before: "kick()"}`, "bark()", anchor.Moved, 0, []int{13}, 0},
-		"renamed":           {`{in: "def feed(amount: Int): Unit = {", before: "val hays = amounts"}`, "bark()", anchor.Renamed, 0, nil, 9},
-		"header renamed":    {`{in: "def milks(", before: "kick()"}`, "bark()", anchor.Renamed, 0, nil, 13},
-		"deleted":           {`{in: "class Shed", before: "while (raining) drip()"}`, "bark()", anchor.Deleted, 0, nil, 0},
-		"already upstream":  {`{in: "class Shed", before: "while (raining) drip()"}`, "val hay = amount\nspread(hay)", anchor.Present, 0, []int{9}, 0},
-		"fragment gone":     {`at: "cows +", replace: pigs`, "UPSTREAM", anchor.Renamed, 0, nil, 26},
-		"fragment twice":    {`at: "package farm", replace: a`, "UPSTREAM", anchor.Duplicated, 3, []int{1, 1, 1}, 0},
+		"renamed": {
+			`{in: "def feed(amount: Int): Unit = {", before: "val hays = amounts"}`, "bark()", anchor.Renamed, 0, nil, 9,
+		},
+		"header renamed": {`{in: "def milks(", before: "kick()"}`, "bark()", anchor.Renamed, 0, nil, 13},
+		"deleted":        {`{in: "class Shed", before: "while (raining) drip()"}`, "bark()", anchor.Deleted, 0, nil, 0},
+		"already upstream": {
+			`{in: "class Shed", before: "while (raining) drip()"}`, "val hay = amount\nspread(hay)", anchor.Present,
+			0, []int{9}, 0,
+		},
+		"fragment gone":  {`at: "cows +", replace: pigs`, "UPSTREAM", anchor.Renamed, 0, nil, 26},
+		"fragment twice": {`at: "package farm", replace: a`, "UPSTREAM", anchor.Duplicated, 3, []int{1, 1, 1}, 0},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			found, misses := anchor.Locate("a/Farm.scala", []byte(farm), hooks(t, c.place, c.body), farmTarget)
+			found, mismatches := anchor.Locate("a/Farm.scala", []byte(farm), hooks(t, c.place, c.body), farmTarget)
 			assert.Empty(t, found)
-			require.Len(t, misses, 1)
-			m := misses[0]
+			require.Len(t, mismatches, 1)
+			m := mismatches[0]
 			assert.Equal(t, c.cause, m.Cause)
 			assert.Equal(t, c.count, m.Count)
 			assert.Equal(t, c.lines, m.Lines)
@@ -128,21 +136,21 @@ func TestAMissSaysWhatHappened(t *testing.T) {
 				require.NotEmpty(t, m.Candidates)
 				assert.Equal(t, c.nearest, m.Candidates[0].Line)
 			}
-			assert.Contains(t, m.Error(), "anchors/Farm.yaml:")
-			assert.Contains(t, m.Error(), "fox")
+			assert.Contains(t, m.String(), "anchors/Farm.yaml:")
+			assert.Contains(t, m.String(), "fox")
 		})
 	}
 }
 
-func TestAFileWithChangesOfOursIsAlreadyPatched(t *testing.T) {
+func TestLocateDetectsPatchedFile(t *testing.T) {
 	src := "a\n  // OBSERVER PATCH: it is sly\nb\n"
-	_, misses := anchor.Locate("a/Farm.scala", []byte(src), hooks(t, `{before: a}`, "bark()"), farmTarget)
-	require.Len(t, misses, 1)
-	assert.Equal(t, anchor.Patched, misses[0].Cause)
-	assert.Equal(t, []int{2}, misses[0].Lines)
+	_, mismatches := anchor.Locate("a/Farm.scala", []byte(src), hooks(t, `{before: a}`, "bark()"), farmTarget)
+	require.Len(t, mismatches, 1)
+	assert.Equal(t, anchor.Patched, mismatches[0].Cause)
+	assert.Equal(t, []int{2}, mismatches[0].Lines)
 }
 
-func TestImportsGoWhereTheyBelong(t *testing.T) {
+func TestLocateImport(t *testing.T) {
 	for name, c := range map[string]struct{ src, want string }{
 		"among its own":         {"import a.b.c\nimport a.b.z\nimport java.util\n", "after 1"},
 		"behind all":            {"import a.b.c\nimport a.b.d\n\nimport java.util\n", "after 2"},
@@ -153,10 +161,13 @@ func TestImportsGoWhereTheyBelong(t *testing.T) {
 		"there are none":        {"class X\n", "deleted"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := anchor.Hook{ID: "import", Place: anchor.Place{Op: anchor.Import, Anchor: anchor.Lines{"import "}, Body: "import a.b.foxes"}}
-			found, misses := anchor.Locate("a/Farm.scala", []byte(c.src), []anchor.Hook{h}, farmTarget)
-			if len(misses) == 1 {
-				assert.Equal(t, c.want, string(misses[0].Cause))
+			h := anchor.Hook{
+				ID:    "import",
+				Place: anchor.Place{Op: anchor.Import, Anchor: anchor.Lines{"import "}, Body: "import a.b.foxes"},
+			}
+			found, mismatches := anchor.Locate("a/Farm.scala", []byte(c.src), []anchor.Hook{h}, farmTarget)
+			if len(mismatches) == 1 {
+				assert.Equal(t, c.want, string(mismatches[0].Cause))
 				return
 			}
 			require.Len(t, found, 1)
@@ -165,28 +176,35 @@ func TestImportsGoWhereTheyBelong(t *testing.T) {
 	}
 }
 
-func TestMessagesShowAtMostSixtyCharactersOfALine(t *testing.T) {
+func TestExcerptLength(t *testing.T) {
 	src := strings.Repeat("abcdefghij", 30) + "\n"
-	_, misses := anchor.Locate("a/Farm.scala", []byte(src), hooks(t, `{before: "abcdefghijX"}`, "bark()"), farmTarget)
-	require.Len(t, misses, 1)
-	require.NotEmpty(t, misses[0].Candidates)
-	assert.Len(t, []rune(misses[0].Candidates[0].Excerpt), 60)
+	_, mismatches := anchor.Locate("a/Farm.scala", []byte(src), hooks(t, `{before: "abcdefghijX"}`, "bark()"), farmTarget)
+	require.Len(t, mismatches, 1)
+	require.NotEmpty(t, mismatches[0].Candidates)
+	assert.Len(t, []rune(mismatches[0].Candidates[0].Excerpt), 60)
 }
 
-func FuzzLocateNeverPanics(f *testing.F) {
+func FuzzLocate(f *testing.F) {
 	f.Add(farm, "def feed(", "val hay", "hay")
 	f.Add("\r\n\xff\n// OBSERVER PATCH: ", "a", "b", "c")
 	f.Fuzz(func(t *testing.T, src, header, line, fragment string) {
-		p := anchor.Place{In: []anchor.Lines{{header}}, Op: anchor.Replace, Anchor: anchor.Lines{line, line}, Fragment: fragment,
-			Body: "x" + anchor.Gap}
+		p := anchor.Place{
+			In:       []anchor.Lines{{header}},
+			Op:       anchor.Replace,
+			Anchor:   anchor.Lines{line, line},
+			Fragment: fragment,
+			Body:     "x" + anchor.Placeholder,
+		}
 		q := p
 		q.In, q.Op, q.Anchor = nil, anchor.After, anchor.Lines{line}
-		found, misses := anchor.Locate("f", []byte(src), []anchor.Hook{{ID: "a", Place: p}, {ID: "b", Place: q}}, farmTarget)
-		if len(found)+len(misses) != 2 {
-			t.Fatalf("2 hooks gave %d places and %d misses", len(found), len(misses))
+		found, mismatches := anchor.Locate("f", []byte(src), []anchor.Hook{
+			{ID: "a", Place: p}, {ID: "b", Place: q},
+		}, farmTarget)
+		if len(found)+len(mismatches) != 2 {
+			t.Fatalf("2 hooks gave %d places and %d misses", len(found), len(mismatches))
 		}
-		for _, m := range misses {
-			_ = m.Error()
+		for _, m := range mismatches {
+			_ = m.String()
 		}
 	})
 }

@@ -24,8 +24,7 @@ func parseRange(text string) (Range, error) {
 	return Range{text: text, constraints: c}, nil
 }
 
-// Matches reports whether the range has the release. A pre-release (4.4.0-rc1) counts as the
-// release that it becomes: its files are those of the release.
+// Matches reports whether v is in the range. The pre-release suffix is ignored: 4.4.0-rc1 counts as 4.4.0.
 func (r Range) Matches(v *semver.Version) bool {
 	if r.constraints == nil {
 		return true

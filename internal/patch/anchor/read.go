@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml"
@@ -16,18 +16,17 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// document is one YAML file, which has the hooks of one upstream file; docs/internals/hooks.md describes it.
+// document is a file in anchors/. docs/internals/hooks.md specifies the format.
 type document struct {
-	File     string      `yaml:"file"`
-	Releases string      `yaml:"releases"`
-	Modes    []string    `yaml:"modes"`
-	Import   string      `yaml:"import"`
-	Hooks    []hookEntry `yaml:"hooks"`
+	File     string        `yaml:"file"`
+	Releases string        `yaml:"releases"`
+	Modes    []string      `yaml:"modes"`
+	Import   string        `yaml:"import"`
+	Anchors  []anchorEntry `yaml:"anchors"`
 }
 
-type hookEntry struct {
-	ID       string       `yaml:"id"`
-	Why      string       `yaml:"why"`
+type anchorEntry struct {
+	Hunk     string       `yaml:"hunk"`
 	Modes    []string     `yaml:"modes"`
 	Releases string       `yaml:"releases"`
 	In       headers      `yaml:"in"`
@@ -35,7 +34,6 @@ type hookEntry struct {
 	After    lineList     `yaml:"after"`
 	At       lineList     `yaml:"at"`
 	Replace  string       `yaml:"replace"`
-	Text     string       `yaml:"text"`
 	Older    []olderEntry `yaml:"older"`
 
 	line int
@@ -53,13 +51,13 @@ type lineList []string
 // headers is a string, or a list of strings and of lists of strings.
 type headers []lineList
 
-// UnmarshalYAML reads the entry and keeps its line.
-func (h *hookEntry) UnmarshalYAML(n ast.Node) error {
-	type plain hookEntry
+// UnmarshalYAML decodes the entry and records its line number.
+func (h *anchorEntry) UnmarshalYAML(n ast.Node) error {
+	type plain anchorEntry
 	if m, ok := n.(*ast.MappingNode); ok && len(m.Values) > 0 {
 		h.line = m.Values[0].Key.GetToken().Position.Line
 	}
-	return strictly(n, (*plain)(h))
+	return decodeStrict(n, (*plain)(h))
 }
 
 // UnmarshalYAML takes a string or a list of strings.
@@ -70,26 +68,28 @@ func (h *headers) UnmarshalYAML(n ast.Node) error { return oneOrMore(n, (*[]line
 
 func oneOrMore[T any](n ast.Node, list *[]T) error {
 	if n.Type() == ast.SequenceType {
-		return strictly(n, list)
+		return decodeStrict(n, list)
 	}
 	*list = make([]T, 1)
-	return strictly(n, &(*list)[0])
+	return decodeStrict(n, &(*list)[0])
 }
 
-func strictly(n ast.Node, into any) error { return yaml.NodeToValue(n, into, yaml.Strict()) }
+func decodeStrict(n ast.Node, into any) error { return yaml.NodeToValue(n, into, yaml.Strict()) }
 
 // parseDocument reads one YAML file. Errors begin with "name:line".
 func parseDocument(name string, text []byte) (d document, err error) {
 	file, err := parser.ParseBytes(text, 0)
 	if err == nil && (len(file.Docs) != 1 || file.Docs[0].Body == nil) {
-		return d, fmt.Errorf("%s: expected one YAML document with file and hooks, as docs/internals/hooks.md describes", name)
+		return d, fmt.Errorf("%s: expected one YAML document with file and anchors, as docs/internals/hooks.md describes",
+			name)
 	}
 	if err == nil {
-		err = strictly(file.Docs[0].Body, &d)
+		err = decodeStrict(file.Docs[0].Body, &d)
 	}
 	var ye yaml.Error
 	if errors.As(err, &ye) && ye.GetToken() != nil && ye.GetToken().Position != nil {
-		return d, fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format", name, ye.GetToken().Position.Line, ye.GetMessage())
+		return d, fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format",
+			name, ye.GetToken().Position.Line, ye.GetMessage())
 	}
 	if err != nil {
 		return d, fmt.Errorf("%s: %w", name, err)
@@ -97,8 +97,7 @@ func parseDocument(name string, text []byte) (d document, err error) {
 	return d, nil
 }
 
-// ReadCatalog reads anchors/*.yaml and the Java and Scala files below patches/. It reports every
-// mistake with file and line.
+// ReadCatalog reads anchors/*.yaml and patches/. The error joins all problems, each with its file and line.
 func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 	names, err := fs.Glob(fsys, "anchors/*.yaml")
 	if err != nil {
@@ -108,7 +107,7 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		return nil, errors.New("found no anchors/*.yaml; expected one for each upstream file that is changed")
 	}
 	c := &Catalog{hooks: map[string][]Hook{}, files: map[string][]byte{}}
-	r := reader{}
+	r := reader{fsys: fsys, hunkFiles: map[string]bool{}}
 	for _, name := range names {
 		text, err := fs.ReadFile(fsys, name)
 		var d document
@@ -120,37 +119,66 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 			continue
 		}
 		if _, twice := c.hooks[d.File]; twice {
-			r.wrong(name, "another YAML file is about %s, too; write its hooks into one", d.File)
+			r.errorf(name, "another YAML file is about %s, too; write its hooks into one", d.File)
 		}
 		c.hooks[d.File] = r.document(name, d)
 	}
-	if err := fs.WalkDir(fsys, "patches", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !isSource(name) {
+	err = fs.WalkDir(fsys, "patches", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || !isSource(name) || r.hunkFiles[name] {
 			return err
 		}
 		text, err := fs.ReadFile(fsys, name)
-		c.files[strings.TrimPrefix(name, "patches/")] = text
-		return err
-	}); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.errs = append(r.errs, err)
-	}
+		if err != nil {
+			return err
+		}
+		upstreamPath, err := NewClassPath(name, text)
+		c.files[upstreamPath], r.errs = text, append(r.errs, err)
+		return nil
+	})
+	r.errs = append(r.errs, err)
 	return c, errors.Join(r.errs...)
 }
 
 func isSource(name string) bool { return path.Ext(name) == ".java" || path.Ext(name) == ".scala" }
 
-type reader struct{ errs []error }
+// reader collects errors, so that one run reports all of them.
+type reader struct {
+	fsys      fs.FS
+	hunkFiles map[string]bool
+	errs      []error
+}
 
-func (r *reader) wrong(pos, format string, args ...any) {
+func (r *reader) readHunks(file string) ([]hunk, error) {
+	r.hunkFiles[file] = true
+	text, err := fs.ReadFile(r.fsys, file)
+	if err != nil {
+		return nil, err
+	}
+	return parseHunks(file, SplitLines(text))
+}
+
+func (r *reader) errorf(pos, format string, args ...any) {
 	r.errs = append(r.errs, fmt.Errorf("%s: %w", pos, fmt.Errorf(format, args...)))
 }
 
 func (r *reader) document(name string, d document) []Hook {
 	if !fs.ValidPath(d.File) || !isSource(d.File) {
-		r.wrong(name, "file %q: expected upstream's path of a .java or .scala file", d.File)
+		r.errorf(name, "file %q: expected upstream's path of a .java or .scala file", d.File)
 	}
-	if len(d.Hooks) == 0 {
-		r.wrong(name, "found no hooks")
+	if len(d.Anchors) == 0 {
+		r.errorf(name, "found no anchors")
+	}
+	hunkFile := PatchFile(d.File)
+	hunks, err := r.readHunks(hunkFile)
+	if err != nil {
+		r.errorf(name, "%w", err)
+		return nil
+	}
+	hunkPos := func(h hunk) string { return fmt.Sprintf("%s:%d", hunkFile, h.first+1) }
+	for _, h := range hunks {
+		if !slices.ContainsFunc(d.Anchors, func(e anchorEntry) bool { return e.Hunk == h.name }) {
+			r.errorf(hunkPos(h), "no anchor refers to hunk %s; add one to %s", h.name, name)
+		}
 	}
 	all := Hook{Modes: r.modes(name, d.Modes), Releases: r.releases(name, d.Releases), Pos: name}
 	var out []Hook
@@ -162,25 +190,24 @@ func (r *reader) document(name string, d document) []Hook {
 		}
 		out = append(out, h)
 	}
-	for _, e := range d.Hooks {
+	for _, e := range d.Anchors {
 		h := all
 		h.Pos = fmt.Sprintf("%s:%d", name, e.line)
-		r.hook(&h, e)
+		i := indexOfHunk(hunks, e.Hunk)
+		if i < 0 {
+			r.errorf(h.Pos, "%s has no region %q", hunkFile, e.Hunk)
+			continue
+		}
+		h.HunkPos = hunkPos(hunks[i])
+		r.hook(&h, e, hunks[i])
 		out = append(out, h)
 	}
 	return out
 }
 
-var idForm = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
-
-func (r *reader) hook(h *Hook, e hookEntry) {
-	h.ID, h.Why = e.ID, e.Why
-	if !idForm.MatchString(e.ID) {
-		r.wrong(h.Pos, "id %q: expected small letters, digits and single hyphens", e.ID)
-	}
-	if e.Why == "" || strings.ContainsAny(e.Why, "\r\n") {
-		r.wrong(h.Pos, "hook %s: why: %q: expected the reason for the change, on one line", e.ID, e.Why)
-	}
+func (r *reader) hook(h *Hook, e anchorEntry, code hunk) {
+	h.ID, _, _ = strings.Cut(code.name, "/")
+	h.Hunk, h.Why = code.name, code.why
 	if e.Releases != "" {
 		h.Releases = r.releases(h.Pos, e.Releases)
 	}
@@ -202,30 +229,31 @@ func (r *reader) hook(h *Hook, e hookEntry) {
 		}
 	}
 	if ops != 1 {
-		r.wrong(h.Pos, "hook %s: found %d of before:, after: and at:, expected exactly one", e.ID, ops)
+		r.errorf(h.Pos, "hunk %s: found %d of before:, after: and at:, expected exactly one", e.Hunk, ops)
 	}
-	h.Place.Fragment, h.Place.Body = e.Replace, strings.TrimSuffix(e.Text, "\n")
+	h.Place.Fragment, h.Place.Body = e.Replace, code.body
 	if (h.Place.Op == Replace) != (strings.TrimSpace(e.Replace) != "") || strings.ContainsAny(e.Replace, "\r\n") {
-		r.wrong(h.Pos, "hook %s: replace: %q: expected a part of the line that at: names, and nothing without at:", e.ID, e.Replace)
+		r.errorf(h.Pos, "hunk %s: replace: %q: expected a part of the line that at: names, and nothing without at:",
+			e.Hunk, e.Replace)
 	}
 	if err := checkBody(h.Place.Body, h.Place.Op); err != nil {
-		r.wrong(h.Pos, "hook %s: text: %w", e.ID, err)
+		r.errorf(h.HunkPos, "hunk %s: %w", e.Hunk, err)
 	}
 	for _, o := range e.Older {
 		h.Older = append(h.Older, Older{Releases: r.releases(h.Pos, o.Releases), From: o.From, To: o.To})
 		if o.From == "" || !strings.Contains(h.Place.String()+h.Place.Body, o.From) {
-			r.wrong(h.Pos, "hook %s: older: from: %q is not in the hook", e.ID, o.From)
+			r.errorf(h.Pos, "hunk %s: older: from: %q is not in the hook", e.Hunk, o.From)
 		}
 	}
 }
 
 func (r *reader) lines(pos, what string, l lineList) Lines {
 	if len(l) == 0 {
-		r.wrong(pos, "%s: is empty; expected the beginning of a line", what)
+		r.errorf(pos, "%s: is empty; expected the beginning of a line", what)
 	}
 	for _, s := range l {
 		if strings.TrimSpace(s) == "" || strings.TrimLeft(s, " \t") != s || strings.ContainsAny(s, "\r\n") {
-			r.wrong(pos, "%s: %q: expected the beginning of one trimmed line", what, s)
+			r.errorf(pos, "%s: %q: expected the beginning of one trimmed line", what, s)
 		}
 	}
 	return Lines(l)
@@ -234,12 +262,12 @@ func (r *reader) lines(pos, what string, l lineList) Lines {
 func (r *reader) releases(pos, text string) Range {
 	out, err := parseRange(text)
 	if err != nil {
-		r.wrong(pos, "%w", err)
+		r.errorf(pos, "%w", err)
 	}
 	return out
 }
 
-// modes returns the modes of the clusters that need a file's hooks: without names, all.
+// modes parses a list of controller modes. An empty list means all modes.
 func (r *reader) modes(pos string, names []string) []release.Mode {
 	if len(names) == 0 {
 		return []release.Mode{release.ZK, release.KRaft}
@@ -249,27 +277,28 @@ func (r *reader) modes(pos string, names []string) []release.Mode {
 		if mode := release.Mode(m); mode == release.ZK || mode == release.KRaft {
 			out = append(out, mode)
 		} else {
-			r.wrong(pos, "mode %q: expected zk or kraft", m)
+			r.errorf(pos, "mode %q: expected zk or kraft", m)
 		}
 	}
 	return out
 }
 
-var gapWord = regexp.MustCompile(`\b` + Gap + `\b`)
+var placeholderWord = regexp.MustCompile(`\b` + Placeholder + `\b`)
 
 func checkBody(text string, op Op) error {
 	if strings.TrimSpace(text) == "" || strings.Contains(text, "\r") {
 		return fmt.Errorf("%q: expected code, with plain newlines", text)
 	}
-	if n := len(gapWord.FindAllString(text, -1)); op == Replace && n > 1 || op != Replace && n > 0 {
-		return fmt.Errorf("found the word %s %d times; a replacement may have it once, for the text that it replaces", Gap, n)
+	if n := len(placeholderWord.FindAllString(text, -1)); op == Replace && n > 1 || op != Replace && n > 0 {
+		return fmt.Errorf("found the word %s %d times; a replacement may have it once, for the text that it replaces",
+			Placeholder, n)
 	}
 	return nil
 }
 
-// Fill returns the text of a replacement with the replaced fragment in place of the gap.
+// Fill substitutes fragment for the placeholder in body.
 func Fill(body, fragment string) string {
-	return gapWord.ReplaceAllLiteralString(body, fragment)
+	return placeholderWord.ReplaceAllLiteralString(body, fragment)
 }
 
 // SplitLines returns the lines of a text, each with its own terminator; the last may have none.
@@ -279,28 +308,4 @@ func SplitLines(src []byte) []string {
 		lines = lines[:len(lines)-1]
 	}
 	return lines
-}
-
-// SetText changes the text of the hook at pos ("anchors/Partition.yaml:12") in the lines of that file. The slice keeps its
-// length, so that the positions of other hooks stay valid.
-func SetText(lines []string, pos, text string) error {
-	at, err := strconv.Atoi(pos[strings.LastIndex(pos, ":")+1:])
-	if err != nil {
-		return err
-	}
-	for at < len(lines) && !strings.HasPrefix(lines[at-1], "  text:") {
-		at++
-	}
-	for i := at; i < len(lines) && (lines[i] == "\n" || strings.HasPrefix(lines[i], "   ")); i++ {
-		lines[i] = ""
-	}
-	if strings.Contains(text, "\n") {
-		text += "\n"
-	}
-	entry, err := yaml.MarshalWithOptions(map[string]string{"text": text}, yaml.UseLiteralStyleIfMultiline(strings.TrimLeft(text, " \n") == text))
-	lines[at-1] = ""
-	for l := range strings.Lines(string(entry)) {
-		lines[at-1] += strings.TrimRight("  "+l, " \n") + "\n"
-	}
-	return err
 }

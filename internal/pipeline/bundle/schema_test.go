@@ -150,7 +150,7 @@ func run(t *testing.T, dir string, name string, args ...string) string {
 func TestOurFilesHaveALicenseHeader(t *testing.T) {
 	count := 0
 	require.NoError(t, filepath.WalkDir(filepath.Join("..", "..", "..", "patches"), func(path string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || d.Name() == "README.md" {
 			return err
 		}
 		text, err := os.ReadFile(path)

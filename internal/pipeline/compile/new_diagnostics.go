@@ -90,7 +90,7 @@ func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 	n := HunkDiagnostic{Diagnostic: d}
 	for _, e := range f.Edits {
 		if e.NewLines.First <= d.Line && d.Line < e.NewLines.First+e.NewLines.Count {
-			n.Owner, n.Hint = e.Owner, e.Pos
+			n.Owner, n.Hint = e.Owner, e.HunkPos
 			n.BodyLine = d.Line - e.NewLines.First
 			if f.Before == nil {
 				n.BodyLine++ // a whole file has no comment above it

@@ -416,5 +416,5 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 		original.WriteString(l.text)
 	}
 	change := drift.Explain(misses[i], h, drift.Source{Target: target, Text: []byte(original.String())}, drift.Source{Target: target, Text: text})
-	assert.Contains(t, m.want, change.Miss.Cause, "%s\nfrom the file alone: %s\nbeside the old one: %s", what, misses[i].Error(), change.Miss.Error())
+	assert.Contains(t, m.want, change.Miss.Cause, "%s\nfrom the file alone: %s\nbeside the old one: %s", what, misses[i].String(), change.Miss.String())
 }

@@ -8,41 +8,41 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"observer-patch/internal/textutil"
+	"github.com/agnivade/levenshtein"
 )
 
-// Cause describes what happened to a place.
+// Cause is the likely reason for a mismatch.
 type Cause string
 
 const (
-	// NoFile: upstream's file is not in the tree.
+	// NoFile means that the tree does not have the file.
 	NoFile Cause = "no file"
-	// Patched: the file has changes of ours already.
+	// Patched means that the file already contains applied hunks.
 	Patched Cause = "already patched"
-	// Present: the file has the hook's own lines, without our comment.
+	// Present means that upstream has adopted the hunk's code.
 	Present Cause = "already upstream"
-	// Moved: the lines are in the file, but not in the scope.
+	// Moved means that the anchor matches outside its scope, or that its lines are no longer consecutive.
 	Moved Cause = "moved"
-	// Renamed: a similar line is in the scope.
+	// Renamed means that the scope has a similar line.
 	Renamed Cause = "renamed"
-	// Duplicated: more than one place matches.
+	// Duplicated means that the anchor matches more than once.
 	Duplicated Cause = "duplicated"
-	// Deleted: nothing like it is left.
+	// Deleted means that the scope has no similar line.
 	Deleted Cause = "deleted"
 )
 
-// Mismatch is a place that was not found exactly once.
+// Mismatch describes an anchor that did not match exactly once.
 type Mismatch struct {
 	Hook  string `json:"hook"`
 	Path  string `json:"path"`
 	Cause Cause  `json:"cause"`
-	// Wanted is the anchor or header that was not found once.
+	// Wanted is the anchor or scope header that failed.
 	Wanted string `json:"wanted,omitempty"`
-	// Count is how often it was found in its scope.
+	// Count is the number of matches in the scope.
 	Count int `json:"count"`
-	// Lines are where it was found, in the scope or (moved) outside, from 1.
+	// Lines are the 1-based line numbers of the matches, which for Moved may be outside the scope.
 	Lines []int `json:"lines,omitempty"`
-	// Candidates are the lines most like it, best first.
+	// Candidates are the most similar lines, best first.
 	Candidates []Candidate `json:"candidates,omitempty"`
 	Pos        string      `json:"pos"`
 }
@@ -50,22 +50,22 @@ type Mismatch struct {
 // Candidate is a line that resembles an anchor.
 type Candidate struct {
 	Line int `json:"line"`
-	// Similarity is 1 less the edit distance over the anchor's length, 0 to 1.
+	// Similarity is 1 minus the Levenshtein distance divided by the anchor's length; it ranges from 0 to 1.
 	Similarity float64 `json:"similarity"`
 	// Excerpt is at most 60 characters of the line.
 	Excerpt string `json:"excerpt"`
 }
 
-// similar is the similarity from which a line is taken for the renamed anchor.
-const similar = 0.6
+// minSimilarity is the minimum similarity at which a line counts as the renamed anchor.
+const minSimilarity = 0.6
 
-// candidates is how many are shown.
-const candidates = 3
+// maxCandidates limits the similar lines in a mismatch.
+const maxCandidates = 3
 
 // excerptLength is the longest piece of upstream's text that a message shows.
 const excerptLength = 60
 
-// MissingFile returns a miss for each hook of a file that the tree does not have.
+// MissingFile returns a NoFile mismatch for each hook.
 func MissingFile(path string, hooks []Hook) []Mismatch {
 	var out []Mismatch
 	for _, h := range hooks {
@@ -74,8 +74,8 @@ func MissingFile(path string, hooks []Hook) []Mismatch {
 	return out
 }
 
-// Error returns the miss on one line, then one line for each candidate.
-func (m Mismatch) Error() string {
+// String returns a summary line, followed by one line per candidate.
+func (m Mismatch) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "hook %s: %s: %s", m.Hook, m.Path, m.Cause)
 	if m.Wanted != "" {
@@ -97,7 +97,7 @@ func (m Mismatch) Error() string {
 	return b.String()
 }
 
-func (x text) miss(h Hook, p Place, wanted Lines, at []int, lo, hi int, body string) *Mismatch {
+func (x sourceFile) diagnose(h Hook, p Place, wanted Lines, at []int, lo, hi int, body string) *Mismatch {
 	m := &Mismatch{Hook: h.ID, Path: x.path, Wanted: wanted.String(), Count: len(at), Pos: h.Pos}
 	if len(at) > 1 {
 		m.Cause, m.Lines = Duplicated, lineNumbers(at)
@@ -121,20 +121,19 @@ func (x text) miss(h Hook, p Place, wanted Lines, at []int, lo, hi int, body str
 	}
 	m.Candidates = x.nearest(wanted, lo, hi)
 	m.Cause = Deleted
-	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= similar {
+	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= minSimilarity {
 		m.Cause = Renamed
 		return m
 	}
 	// Nothing in the scope: perhaps it went elsewhere under another name.
-	if wide := x.nearest(wanted, 0, len(x.lines)); len(wide) > 0 && wide[0].Similarity >= similar {
+	if wide := x.nearest(wanted, 0, len(x.lines)); len(wide) > 0 && wide[0].Similarity >= minSimilarity {
 		m.Candidates = wide
 	}
 	return m
 }
 
-// besidePlace returns the index at which the hook's own lines are next to the anchored ones, or in
-// them, without our comment; -1 when they are not.
-func (x text) besidePlace(p Place, first, last int, body string) int {
+// findAdjacent returns the index at which the hunk's code already adjoins the anchor, or -1.
+func (x sourceFile) findAdjacent(p Place, first, last int, body string) int {
 	want := codeLines(strings.Split(body, "\n"))
 	if len(want) == 0 {
 		return -1
@@ -150,14 +149,14 @@ func (x text) besidePlace(p Place, first, last int, body string) int {
 	if p.Op == Before { // right before the anchored lines
 		have = have[max(0, len(have)-len(want)):]
 	}
-	if !x.begins(have, want) {
+	if !x.hasPrefix(have, want) {
 		return -1
 	}
 	return have[0]
 }
 
-// indexes returns those of the lines in [from,to) that are wanted.
-func (x text) indexes(from, to int, want func(trimmed string) bool) []int {
+// indexes returns the indexes in [from,to) of the lines that satisfy want.
+func (x sourceFile) indexes(from, to int, want func(trimmed string) bool) []int {
 	var at []int
 	for i := from; i < to; i++ {
 		if want(x.trimmed[i]) {
@@ -167,14 +166,16 @@ func (x text) indexes(from, to int, want func(trimmed string) bool) []int {
 	return at
 }
 
-// begins reports whether the first lines at the indexes are the wanted ones.
-func (x text) begins(at []int, want []string) bool {
-	return len(at) >= len(want) && slices.EqualFunc(at[:len(want)], want, func(i int, w string) bool { return x.trimmed[i] == w })
+// hasPrefix reports whether want is a prefix of the lines at the given indexes.
+func (x sourceFile) hasPrefix(at []int, want []string) bool {
+	return len(at) >= len(want) && slices.EqualFunc(at[:len(want)], want, func(i int, w string) bool {
+		return x.trimmed[i] == w
+	})
 }
 
-// findReplaced returns the index of the line in [lo,hi) that reads as a replacement would make it, -1
-// when none does. Bodies of several lines are not looked for.
-func (x text) findReplaced(p Place, body string, lo, hi int) int {
+// findReplaced returns the index in [lo,hi) of a line that already has the replacement, or -1. It ignores multiline
+// hunks.
+func (x sourceFile) findReplaced(p Place, body string, lo, hi int) int {
 	if p.Op != Replace || body == "" || strings.Contains(body, "\n") {
 		return -1
 	}
@@ -207,12 +208,11 @@ func isComment(trimmed string) bool {
 	return strings.HasPrefix(trimmed, "//") || strings.HasPrefix(trimmed, "/*") || strings.HasPrefix(trimmed, "*")
 }
 
-// gap is how many lines may have come between two anchored ones for them to count as the same.
-const gap = 5
+// maxGap is the maximum number of lines that findApart allows between two lines of an anchor.
+const maxGap = 5
 
-// findApart returns the indexes at which the lines of an anchor are in their order within [lo,hi),
-// no longer one after the other but near; nil when they do not, or do so at several places.
-func (x text) findApart(wanted Lines, lo, hi int) []int {
+// findApart returns the indexes of a unique match in [lo,hi) whose lines are in order but not consecutive, or nil.
+func (x sourceFile) findApart(wanted Lines, lo, hi int) []int {
 	if len(wanted) < 2 {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (x text) findApart(wanted Lines, lo, hi int) []int {
 		at[len(at)-1] = end
 		ok := true
 		for i := len(wanted) - 2; ok && i >= 0; i-- {
-			before := x.matches(wanted[i:i+1], max(lo, at[i+1]-gap-1), at[i+1])
+			before := x.matches(wanted[i:i+1], max(lo, at[i+1]-maxGap-1), at[i+1])
 			if ok = len(before) > 0; ok {
 				at[i] = before[len(before)-1]
 			}
@@ -237,20 +237,22 @@ func (x text) findApart(wanted Lines, lo, hi int) []int {
 	return found
 }
 
-func (x text) fragmentMiss(h Hook, p Place, where []int, first int) *Mismatch {
+func (x sourceFile) diagnoseFragment(h Hook, p Place, where []int, first int) *Mismatch {
 	m := &Mismatch{Hook: h.ID, Path: x.path, Wanted: p.Fragment, Count: len(where), Cause: Renamed, Pos: h.Pos}
 	if len(where) > 1 {
 		m.Cause, m.Lines = Duplicated, lineNumbers(where)
 		return m
 	}
 	for i, a := range p.Anchor {
-		m.Candidates = append(m.Candidates, Candidate{Line: first + i + 1, Similarity: similarity(a, x.trimmed[first+i]), Excerpt: Excerpt(x.trimmed[first+i])})
+		m.Candidates = append(m.Candidates, Candidate{
+			Line: first + i + 1, Similarity: similarity(a, x.trimmed[first+i]), Excerpt: Excerpt(x.trimmed[first+i]),
+		})
 	}
 	return m
 }
 
 // findBody returns the index at which the body's lines begin, -1 when they are not there. Blank lines do not count.
-func (x text) findBody(body string) int {
+func (x sourceFile) findBody(body string) int {
 	var want []string
 	for line := range strings.Lines(body) {
 		if s := strings.TrimSpace(line); s != "" {
@@ -261,15 +263,15 @@ func (x text) findBody(body string) int {
 		return -1
 	}
 	for have := x.indexes(0, len(x.trimmed), func(s string) bool { return s != "" }); len(have) > 0; have = have[1:] {
-		if x.begins(have, want) {
+		if x.hasPrefix(have, want) {
 			return have[0]
 		}
 	}
 	return -1
 }
 
-// Nearest returns the places among the trimmed lines [lo,hi) that are most like an anchor, the best first. keep selects places
-// by the index of their first line.
+// Nearest returns up to three locations in trimmed[lo:hi] that are most similar to the anchor, best first. keep
+// filters them by the 0-based index of their first line.
 func (l Lines) Nearest(trimmed []string, lo, hi int, keep func(at int) bool) []Candidate {
 	var all []Candidate
 	for i := lo; i+len(l) <= hi && len(l) > 0; i++ {
@@ -288,20 +290,20 @@ func (l Lines) Nearest(trimmed []string, lo, hi int, keep func(at int) bool) []C
 		}
 	}
 	sort.SliceStable(all, func(i, j int) bool { return all[i].Similarity > all[j].Similarity })
-	return all[:min(len(all), candidates)]
+	return all[:min(len(all), maxCandidates)]
 }
 
-func (x text) nearest(wanted Lines, lo, hi int) []Candidate {
+func (x sourceFile) nearest(wanted Lines, lo, hi int) []Candidate {
 	return wanted.Nearest(x.trimmed, lo, hi, func(int) bool { return true })
 }
 
-var modifiers = regexp.MustCompile(`^(?:(?:public|private|protected|static|final|abstract|override|implicit|lazy|sealed|synchronized)(?:\[\w+\])? )+`)
+var modifiers = regexp.MustCompile(
+	`^(?:(?:public|private|protected|static|final|abstract|override|implicit|lazy|sealed|synchronized)(?:\[\w+\])? )+`)
 
-// withoutModifiers returns a declaration without its modifiers: those come and go.
+// withoutModifiers strips the modifiers of a declaration, which upstream changes often.
 func withoutModifiers(line string) string { return modifiers.ReplaceAllString(line, "") }
 
-// similarityOf returns how much the beginning of a trimmed line is like an anchor, 0 to 1: 1 less the
-// edit distance over the anchor's length, with or without modifiers, whichever is more.
+// similarityOf returns the higher of the similarities with and without modifiers.
 func similarityOf(anchor, line string) float64 {
 	plain := similarity(anchor, line)
 	if a, l := withoutModifiers(anchor), withoutModifiers(line); len(a) < len(anchor) || len(l) < len(line) {
@@ -321,10 +323,10 @@ func similarity(anchor, line string) float64 {
 	if slices.Equal(a, b) {
 		return 1
 	}
-	return 1 - float64(textutil.Distance(a, b))/float64(max(len(a), len(b)))
+	return 1 - float64(levenshtein.ComputeDistance(string(a), string(b)))/float64(max(len(a), len(b)))
 }
 
-// Excerpt returns at most 60 characters of a text of upstream, for messages.
+// Excerpt truncates s to 60 runes of valid UTF-8, for messages.
 func Excerpt(s string) string {
 	s = strings.ToValidUTF8(s, "?")
 	if utf8.RuneCountInString(s) <= excerptLength {
@@ -333,7 +335,7 @@ func Excerpt(s string) string {
 	return string([]rune(s)[:excerptLength-1]) + "…"
 }
 
-// lineNumbers returns the numbers of lines, from 1, for indexes.
+// lineNumbers converts 0-based indexes to 1-based line numbers.
 func lineNumbers(at []int) []int {
 	out := make([]int, len(at))
 	for i, n := range at {

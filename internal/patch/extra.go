@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// ExtraPatch is somebody's own patch: a unified diff that is applied before the hooks.
+// ExtraPatch is a unified diff that the user supplies, such as a security fix.
 type ExtraPatch struct {
 	// Name is the name of the file, for messages and documents.
 	Name string
@@ -33,54 +33,56 @@ func (t ExtraPatch) SHA256() string {
 // notInJars matches the names of tests and documentation in a diff.
 var notInJars = regexp.MustCompile(`/src/test/|(?m)^([^/\n]+/)?(docs|tests)/`)
 
-// NewPlanWith is like Make for a tree to which somebody's patch is applied first. Every edit in the plan belongs to a hook or
-// to a hunk of that patch, with the owner "<name>#<hunk of the file>". A patch that does not match the tree, or that
-// changes the place of a hook, is exit code 3. Tests and documentation in the patch are left out.
-func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, their ExtraPatch) (*Plan, error) {
-	diffs, err := parseDiff(their.Text)
+// NewPlanWith is like [NewPlan], but first applies an extra patch, omitting its tests and documentation. Its edits
+// have the owner "<name>#<hunk number in the file>". A patch that does not apply, or that breaks an anchor, is
+// [errkind.Drift].
+func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, extra ExtraPatch) (*Plan, error) {
+	diffs, err := parseDiff(extra.Text)
 	if err == nil {
-		diffs = slices.DeleteFunc(diffs, func(d *diff.FileDiff) bool { return notInJars.MatchString(d.OrigName + "\n" + d.NewName) })
+		diffs = slices.DeleteFunc(diffs, func(d *diff.FileDiff) bool {
+			return notInJars.MatchString(d.OrigName + "\n" + d.NewName)
+		})
 		if len(diffs) == 0 {
 			err = errors.New("the patch changes only tests and documentation, which the jars do not have")
 		}
 	}
-	var theirs Tree
+	var extraTree Tree
 	if err == nil {
-		theirs, err = applyFiles(fsys, diffs)
+		extraTree, err = applyFiles(fsys, diffs)
 	}
 	if err != nil {
-		return nil, errkind.Of(err).Errorf("%s: %w", their.Name, err)
+		return nil, errkind.Of(err).Errorf("%s: %w", extra.Name, err)
 	}
-	for _, f := range theirs.Files {
+	for _, f := range extraTree.Files {
 		for i := range f.Edits {
-			f.Edits[i].Owner = their.Name + strings.TrimPrefix(f.Edits[i].Owner, f.Path)
+			f.Edits[i].Owner = extra.Name + strings.TrimPrefix(f.Edits[i].Owner, f.Path)
 		}
 	}
-	p, err := NewPlan(changed{fsys, theirs}, c, t)
+	p, err := NewPlan(overlayFS{fsys, extraTree}, c, t)
 	if err != nil {
 		return nil, err
 	}
 	if len(p.Mismatches) > 0 {
-		return p, theirs.conflict(fsys, c, t, p, their.Name)
+		return p, extraTree.conflict(fsys, c, t, p, extra.Name)
 	}
-	for _, f := range theirs.Files {
+	for _, f := range extraTree.Files {
 		i := slices.IndexFunc(p.Tree.Files, func(o File) bool { return o.Path == f.Path })
 		if i < 0 {
 			p.Tree.Files = append(p.Tree.Files, f)
 			continue
 		}
-		if p.Tree.Files[i], err = join(f, p.Tree.Files[i]); err != nil {
-			return nil, errkind.Drift.Errorf("%s conflicts with this tool's patch: %w%s", their.Name, err, howToMerge)
+		if p.Tree.Files[i], err = compose(f, p.Tree.Files[i]); err != nil {
+			return nil, errkind.Drift.Errorf("%s conflicts with this tool's patch: %w%s", extra.Name, err, howToMerge)
 		}
 	}
 	sortFiles(p.Tree.Files)
-	p.ExtraPatch = &their
+	p.ExtraPatch = &extra
 	return p, nil
 }
 
 const howToMerge = "\n'observer-patch help build.md' describes how to merge them"
 
-// conflict returns an error that names the hunk next to the first hook that is found without the patch, and not with it.
+// conflict blames the first anchor that the extra patch broke on the nearest hunk of that patch.
 func (t Tree) conflict(fsys fs.FS, c *anchor.Catalog, target release.Target, p *Plan, name string) error {
 	plain, err := NewPlan(fsys, c, target)
 	if err != nil {
@@ -94,10 +96,11 @@ func (t Tree) conflict(fsys fs.FS, c *anchor.Catalog, target release.Target, p *
 		}
 		line := plain.Matches[place].Start
 		nearest := slices.MinFunc(t.Files[file].Edits, func(a, b Edit) int { return a.distance(line) - b.distance(line) })
-		return errkind.Drift.Errorf("%s conflicts with this tool's patch: %s: hunk %s changes the code around line %d, which the hook %s needs%s",
+		return errkind.Drift.Errorf(
+			"%s conflicts with this tool's patch: %s: hunk %s changes the code around line %d, which the hook %s needs%s",
 			name, m.Path, nearest.Owner, line, m.Hook, howToMerge)
 	}
-	return nil // the hooks do not fit without the patch either: see Plan.Err
+	return nil // the anchors do not match without the patch either: see Plan.Err
 }
 
 // distance returns how many lines of the old text are between an edit and a line.
@@ -105,9 +108,9 @@ func (e Edit) distance(line int) int {
 	return max(e.OldLines.First-line, line-(e.OldLines.First+max(e.OldLines.Count, 1)-1), 0)
 }
 
-// join returns the change from the first file's old text to the second one's new text, with the edits of both. The second
-// file's old text is the first one's new text. Edits that overlap are an error.
-func join(first, second File) (File, error) {
+// compose composes two successive changes of a file; second.Before must equal first.After. Overlapping edits are an
+// error.
+func compose(first, second File) (File, error) {
 	out := File{Path: first.Path, Before: first.Before, After: second.After}
 	a, b := slices.Clone(first.Edits), second.Edits
 	after := anchor.SplitLines(second.After)
@@ -125,14 +128,15 @@ func join(first, second File) (File, error) {
 			grownA += e.NewLines.Count - e.OldLines.Count
 			out.Edits, a = append(out.Edits, e), a[1:]
 		case b[0].OldLines.Count == 0 && strings.HasPrefix(after[b[0].NewLines.start()], "import "):
-			// An import may go between theirs: what they add is then in two parts.
+			// Our import may split a block of imports that the extra patch adds.
 			rest := a[0]
 			a[0].NewLines.Count = b[0].OldLines.start() - a[0].NewLines.start()
 			rest.OldLines = Lines{First: a[0].OldLines.end() + 1}
 			rest.NewLines = Lines{First: a[0].NewLines.end() + 1, Count: rest.NewLines.Count - a[0].NewLines.Count}
 			a = slices.Insert(a, 1, rest)
 		default:
-			return File{}, fmt.Errorf("%s: hunk %s changes line %d, where the hook %s goes", first.Path, a[0].Owner, a[0].OldLines.First, b[0].Owner)
+			return File{}, fmt.Errorf("%s: hunk %s changes line %d, where the hook %s goes",
+				first.Path, a[0].Owner, a[0].OldLines.First, b[0].Owner)
 		}
 	}
 	if first.Before == nil { // a file that is new as a whole has one edit
@@ -141,14 +145,14 @@ func join(first, second File) (File, error) {
 	return out, nil
 }
 
-// changed is a tree with some files in another version.
-type changed struct {
+// overlayFS overlays a file system with the patched files of a tree.
+type overlayFS struct {
 	fs.FS
 	tree Tree
 }
 
 // ReadFile returns the text after the change.
-func (c changed) ReadFile(name string) ([]byte, error) {
+func (c overlayFS) ReadFile(name string) ([]byte, error) {
 	for _, f := range c.tree.Files {
 		if f.Path == name {
 			return f.After, nil
