@@ -155,7 +155,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		case "bool":
 			want = "expected true or false"
 		case "duration":
-			want = "expected a time, for example 30s or 2m"
+			want = "expected a duration, for example 30s or 2m"
 		}
 		err = fmt.Errorf("--%s %q: %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 	}

@@ -70,7 +70,7 @@ func TestCheckTriesAPatchOnEveryRelease(t *testing.T) {
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "3.9.2-both: fix.diff: the patch does not match the sources")
 	assert.Contains(t, out, "✓ 4.1.0-kraft")
-	assert.Contains(t, out, "The patch applies 1 of 2 targets.")
+	assert.Contains(t, out, "The patch applies to 1 of 2 targets.")
 }
 
 func TestSourcesOfAnotherReleaseAreNoticed(t *testing.T) {

@@ -166,7 +166,7 @@ func (s *buildScreen) printVerified(b *pipeline.Build) {
 		s.warnf("inlining", "not checked: scalac may have inlined methods that %s changes into other classes", extraPatch)
 	}
 	if b.Target.Release.Status == release.Untested {
-		s.warnf("untested", "nobody has tried the patch on this release: start with a test cluster")
+		s.warnf("untested", "the patch has not been tested on this release: start with a test cluster")
 	} else if !b.MatchesLock && !b.CustomPatch && extraPatch == "" && s.flags.lockTo == "" {
 		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d", bundle.OutputsFile, b.JDK.Major)
 	}

@@ -17,7 +17,7 @@ func NewAuto(env *cmdutil.Env) *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
 		Use:   "auto [on|off]",
-		Short: "Let observers take over by themselves when replicas fail",
+		Short: "Show or set automatic promotion of observers",
 		Long: `Show or change observer.promotion. When it is on, an observer that has every record joins the ISR as soon as
 that is smaller than min.insync.replicas, and leaves it when the others are enough again. When it is off, a person
 decides with 'observer-patch promote'.
@@ -57,7 +57,7 @@ func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, args []string
 	if err := operate.Patched(s); err != nil && on {
 		return err
 	}
-	text := "automatic promotion is off: a person decides with 'observer-patch promote'"
+	text := "automatic promotion is off: fail over manually with 'observer-patch promote'"
 	if on {
 		text = "automatic promotion is on: observers join when an ISR is smaller than min.insync.replicas"
 	}

@@ -27,7 +27,7 @@ func (c *connection) flags(f *pflag.FlagSet) {
 // addressFlags are those that a context can stand for.
 func (c *connection) addressFlags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.settings.Bootstrap, "bootstrap-server", nil, "HOST:PORT of a broker, or of several")
-	f.StringVar(&c.settings.CommandConfig, "command-config", "", "client.properties with the login, as for Kafka's own scripts")
+	f.StringVar(&c.settings.CommandConfig, "command-config", "", "client.properties with TLS and SASL settings, as for Kafka's own scripts")
 }
 
 // connect returns a client for the cluster that the flags, the environment or a context name. Close it.
@@ -52,7 +52,7 @@ func (c *connection) connectToChange(ctx context.Context, env *cmdutil.Env, topi
 	}
 	s, err := client.Snapshot(ctx, topics...)
 	if err == nil && s.NoController {
-		err = errkind.Refused.Errorf("no controller answers, so nothing can be changed; 'observer-patch status' says what helps")
+		err = errkind.Refused.Errorf("no controller responds, so nothing can be changed; 'observer-patch status' shows the next steps")
 	}
 	if err != nil {
 		client.Close()

@@ -19,7 +19,7 @@ func NewContext(env *cmdutil.Env) *cobra.Command {
 	var c connection
 	cmd := &cobra.Command{
 		Use:   "context NAME",
-		Short: "Save how to reach a cluster, so that later commands need no flags",
+		Short: "Save the connection settings of a cluster",
 		Long: `Save the addresses of all live brokers and the path of client.properties under a name.
 Commands without --bootstrap-server use the context that was saved last. --context or
 $` + kafka.ContextVariable + ` selects another one.`,

@@ -32,7 +32,7 @@ func NewElect(env *cmdutil.Env) *cobra.Command {
 	var o electOptions
 	cmd := &cobra.Command{
 		Use:   "elect [TOPIC | PARTITION]...",
-		Short: "Give partitions a leader when the last in-sync replicas are gone",
+		Short: "Run unclean leader elections and resolve diverged observers",
 		Long: `For partitions without a leader, compare the logs of all live replicas by (leader epoch, log end offset), show which
 one would lead and what may be lost, and ask you.
 
@@ -46,8 +46,8 @@ cluster, READ on the topics, ALTER_CONFIGS on the cluster to elect an observer, 
 		RunE: func(cmd *cobra.Command, args []string) error { return runElect(cmd.Context(), env, &o, args) },
 	}
 	o.connection.flags(cmd.Flags())
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
-	cmd.Flags().Int32Var(&o.giveUp, "discard-diverged", kafka.None, "delete what this observer keeps and its leaders have lost, and copy the partitions again")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().Int32Var(&o.giveUp, "discard-diverged", kafka.None, "delete this observer's diverged logs and replicate them again from the leaders")
 	return cmd
 }
 
@@ -90,10 +90,10 @@ func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client
 	}
 	possible, offline := operate.Electable(elections)
 	if len(possible) == 0 {
-		return errkind.Refused.Errorf("nobody can be elected now: see the last column")
+		return errkind.Refused.Errorf("no replica is electable: see the last column")
 	}
 	if len(offline) > 0 {
-		fmt.Fprintf(env.Out, "\nWhat only %s had is lost for good: records after those of the column 'last record'.\nIf you can start a dead broker with its disk, do that instead, unless you have stopped it to keep these records.\n\n",
+		fmt.Fprintf(env.Out, "\nRecords held only by %s will be lost permanently: those after 'last record'.\nIf an offline broker still has its disk, start it instead, unless you stopped it to keep the observer's records.\n\n",
 			textutil.Brokers(offline))
 	}
 	unlist, err := operate.Unlisted(s, possible)
@@ -116,7 +116,7 @@ func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client
 	return err
 }
 
-var electionHeader = table.Row{"partition", "leader", "log end", "last record (UTC)", "other live logs", "dead", "loss"}
+var electionHeader = table.Row{"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline", "loss"}
 
 func electionRow(e operate.Election) table.Row {
 	if e.Leader == kafka.None {
@@ -129,16 +129,16 @@ func electionRow(e operate.Election) table.Row {
 	if best.End.V > 0 {
 		last = best.LastTime.UTC().Format(time.DateTime)
 	}
-	loss := "what only the dead had"
+	loss := "records held only by offline replicas"
 	if e.Safe {
-		loss = "nothing that acks=all has confirmed"
+		loss = "no records acknowledged with acks=all"
 	}
 	return table.Row{e, e.Leader, best.End.V, last, strings.Join(others, ", "), cmdutil.Join(e.Dead), loss}
 }
 
 // printDiverged shows what each side has, and the two ways out.
 func printDiverged(env *cmdutil.Env, o *electOptions, s *kafka.Snapshot, diverged []operate.DivergedReplica) {
-	fmt.Fprintln(env.Out, "Observers have stopped copying these partitions, because they have records that the leaders have lost:")
+	fmt.Fprintln(env.Out, "Observers have stopped replicating these partitions, because they have records that the leaders have lost:")
 	_ = cmdutil.PrintRows(env.Out, "table", diverged, table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}, func(l operate.DivergedReplica) table.Row {
 		return table.Row{l, l.Observer, records(l.OnlyObserver), l.Leader, records(l.OnlyLeader)}
 	})
@@ -178,15 +178,15 @@ func giveUp(ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafk
 		return nil
 	}
 	for _, l := range diverged {
-		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and copies the partition again\n", l, l.Observer, records(l.OnlyObserver), l.Leader)
+		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and replicates the partition again\n", l, l.Observer, records(l.OnlyObserver), l.Leader)
 	}
-	if err := confirm(ctx, env, o.yes, "Delete these records for good?"); err != nil {
+	if err := confirm(ctx, env, o.yes, "Delete these records permanently?"); err != nil {
 		return err
 	}
 	if err := operate.DiscardDiverged(ctx, client, s, diverged); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "observer %d copies %s again; '%s' shows how far it is\n", o.giveUp, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
+	fmt.Fprintf(env.Out, "observer %d is replicating %s again; '%s' shows the progress\n", o.giveUp, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
 	return nil
 }
 

@@ -19,7 +19,7 @@ func NewLag(env *cmdutil.Env) *cobra.Command {
 	var format cmdutil.Format
 	cmd := &cobra.Command{
 		Use:   "lag [TOPIC | PARTITION]...",
-		Short: "Show how many records each replica lacks, also without a leader",
+		Short: "Show the log end offset and lag of each replica",
 		Long: `Ask each broker where its own logs end. Without arguments you see only the replicas that lack something, or
 whose partition has no leader.
 

@@ -30,7 +30,7 @@ type changeOptions struct {
 func NewPromote(env *cmdutil.Env) *cobra.Command {
 	return newChangeCommand(env, true, &cobra.Command{
 		Use:   "promote BROKER...",
-		Short: "Make observers full members, so that writes work again",
+		Short: "Promote observers into the ISR",
 		Long: `Take brokers off the list of observers (observer.broker.ids) and wait until they are in the ISRs. A
 broker that has every record joins within a second. No records are lost. Partitions without a leader
 need 'observer-patch elect' instead.
@@ -44,7 +44,7 @@ You need ALTER_CONFIGS on the cluster, and the rights that 'observer-patch statu
 func NewDemote(env *cmdutil.Env) *cobra.Command {
 	return newChangeCommand(env, false, &cobra.Command{
 		Use:   "demote BROKER...",
-		Short: "Make brokers observers",
+		Short: "Demote brokers to observers",
 		Long: `Put brokers on the list of observers (observer.broker.ids) and wait until they have left the ISRs, which
 takes up to half of replica.lag.time.max.ms. Writes never stop: an observer stays in the ISR while the others
 are not enough for min.insync.replicas.
@@ -59,7 +59,7 @@ func newChangeCommand(env *cmdutil.Env, promote bool, cmd *cobra.Command) *cobra
 	o := changeOptions{promote: promote}
 	o.connection.flags(cmd.Flags())
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print what would happen, and change nothing")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait until the ISRs have followed")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return errors.New("which broker? Name its id, for example 4")
@@ -154,7 +154,7 @@ func awaitISRs(ctx context.Context, env *cmdutil.Env, o *changeOptions, client *
 	defer shown.Clear()
 	err := operate.Wait(ctx, client, c, func(left int) { shown.Show("waiting for the ISRs of " + textutil.Count(left, "partition")) })
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("the ISRs have not followed after %s; Kafka continues without this command, and '%s' shows how far it is",
+		return fmt.Errorf("timed out waiting for ISR changes after %s; Kafka continues without this command, and '%s' shows the progress",
 			o.timeout, o.command("observer-patch lag"))
 	}
 	return err
@@ -177,7 +177,7 @@ func printFailing(ctx context.Context, env *cmdutil.Env, c *connection, client *
 	case failing == 0:
 		return fmt.Errorf("it is not known whether writes work on %s: %s", textutil.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
 	}
-	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' says what helps\n", textutil.Count(failing, "partition"), c.command("observer-patch status"))
+	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' shows the next steps\n", textutil.Count(failing, "partition"), c.command("observer-patch status"))
 	return cmdutil.ErrReported
 }
 
@@ -186,11 +186,11 @@ func printCost(env *cmdutil.Env, c operate.Cost) {
 		n    int
 		text string
 	}{
-		{c.Fewer, "one in-sync replica less on %s"},
+		{c.Fewer, "the ISR shrinks on %s"},
 		{c.Fragile, "writes stop on %s if another one fails"},
-		{c.Leads, "another leader on %s"},
+		{c.Leads, "leadership moves on %s"},
 		{c.None, "no observer on %s: all brokers that hold a replica are on the list"},
-		{c.Stay, "nothing changes yet on %s: the others are not enough for min.insync.replicas"},
+		{c.Stay, "nothing changes yet on %s: the ISR would fall below min.insync.replicas"},
 	} {
 		if line.n > 0 {
 			fmt.Fprintf(env.Out, line.text+"\n", textutil.Count(line.n, "partition"))

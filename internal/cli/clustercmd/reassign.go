@@ -54,9 +54,9 @@ You need ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 		RunE: func(cmd *cobra.Command, args []string) error { return runReassign(cmd.Context(), env, &o, args) },
 	}
 	o.connection.flags(cmd.Flags())
-	cmd.Flags().Int64Var(&o.throttle, "throttle", 50, "MB per second that each broker may copy; 0 for no limit")
-	cmd.Flags().StringVar(&o.backup, "backup", "", "write the present assignments to this file first; 'reassign' with it undoes the move")
-	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "undo moves that are not complete, and remove their throttle")
+	cmd.Flags().Int64Var(&o.throttle, "throttle", 50, "replication rate limit per broker in MB/s; 0 for no limit")
+	cmd.Flags().StringVar(&o.backup, "backup", "", "write the current assignments to this file first; 'reassign' with it undoes the move")
+	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel ongoing reassignments and remove their throttle")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would move, and change nothing")
 	return cmd
 }
@@ -105,7 +105,7 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 	moved, err := operate.MoveAll(ctx, client, s, moves, o.throttle*1_000_000, func(p operate.Progress) { shown.Show(describe(p)) })
 	shown.Clear()
 	if errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted; Kafka continues to copy")
+		err = errors.New("interrupted; the reassignment continues in Kafka")
 	}
 	if err != nil {
 		again := ""
@@ -175,7 +175,7 @@ func printMoves(ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *
 	}
 	sizes := operate.Sizes(ctx, client, s)
 	var total int64
-	_ = cmdutil.PrintRows(env.Out, "table", moves, table.Row{"PARTITION", "NOW", "THEN", "COPY TO", "SIZE"}, func(m operate.Move) table.Row {
+	_ = cmdutil.PrintRows(env.Out, "table", moves, table.Row{"PARTITION", "CURRENT", "TARGET", "COPY TO", "SIZE"}, func(m operate.Move) table.Row {
 		size := sizes[operate.Replica{Topic: m.Topic, Partition: m.Partition, Broker: s.Partition(m.Topic, m.Partition).Leader}]
 		total += size * int64(len(m.Copies))
 		return table.Row{m, cmdutil.Join(m.From), cmdutil.Join(m.To), cmdutil.Join(m.Copies), formatSize(size)}

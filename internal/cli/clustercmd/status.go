@@ -23,19 +23,19 @@ func NewStatus(env *cmdutil.Env) *cobra.Command {
 	var o statusOptions
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show whether writes work, and what to do if they do not",
+		Short: "Show write availability and recovery steps",
 		Long: `Look at a cluster and change nothing. The first line is the verdict. Then come its cause, what to do,
 and what not to do. With -v you also see each broker and zone, and what would stop without it.
 
 The exit code is 0 when nothing is wrong, and 1 otherwise. You need DESCRIBE and DESCRIBE_CONFIGS on the
-topics and on the cluster. READ on the topics shows why an observer has stopped copying.`,
+topics and on the cluster. READ on the topics shows why an observer has stopped replicating.`,
 		Example: `  observer-patch status --bootstrap-server kafka-1:9092
   observer-patch status -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runStatus(cmd.Context(), env, &o) },
 	}
 	o.connection.flags(cmd.Flags())
-	cmd.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and partitions in trouble")
+	cmd.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and unhealthy partitions")
 	o.format.AddFlag(cmd)
 	return cmd
 }

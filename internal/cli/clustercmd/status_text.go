@@ -23,7 +23,7 @@ func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 		fmt.Fprintf(&b, "  %s\n", c)
 	}
 	for _, u := range r.Unknown {
-		fmt.Fprintf(&b, "  not known: %s\n", u)
+		fmt.Fprintf(&b, "  unknown: %s\n", u)
 	}
 	if len(r.Do) > 0 {
 		title := "Do this:"
@@ -63,7 +63,7 @@ func writeNextLoss(b *strings.Builder, r *status.Report) {
 		}
 		if z.Majority.V {
 			safe = false
-			fmt.Fprintf(b, "  The loss of zone %s would take the majority of the controllers.\n", z.Zone)
+			fmt.Fprintf(b, "  The loss of zone %s would break the controller quorum.\n", z.Zone)
 		}
 	}
 	if safe {
@@ -83,7 +83,7 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now"}, func(b status.Broker) table.Row {
 		state, then := "running", consequence(b.Stops, b.Leaderless)
 		if !b.Alive {
-			state, then = "dead", ""
+			state, then = "offline", ""
 		}
 		if b.Observer {
 			state += ", observer"
@@ -97,7 +97,7 @@ func writeDetails(w io.Writer, r *status.Report) error {
 		if err := cmdutil.PrintRows(w, "table", r.Zones, table.Row{"zone", "brokers", "if it is lost"}, func(z status.Loss) table.Row {
 			text := consequence(z.Stops, z.Leaderless)
 			if z.Majority.V {
-				text += "; the controllers lose their majority"
+				text += "; the controller quorum is lost"
 			}
 			return table.Row{z.Zone, cmdutil.Join(z.Brokers), text}
 		}); err != nil {

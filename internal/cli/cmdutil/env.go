@@ -37,7 +37,7 @@ func (e *Env) Matrix() (*release.Matrix, error) {
 func (e *Env) catalog() (*anchor.Catalog, error) {
 	c, err := anchor.ReadCatalog(e.Data)
 	if err != nil {
-		err = fmt.Errorf("the catalog of hooks has mistakes:\n%w", err)
+		err = fmt.Errorf("invalid hook catalog:\n%w", err)
 	}
 	return c, err
 }

@@ -42,7 +42,7 @@ func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: the release's first")
 }
 
-const VersionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all; may be given several times"
+const VersionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all (repeatable)"
 
 // Targets returns what the flags choose, in the order of the matrix. It refuses 4.1 if there are several such releases.
 func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {

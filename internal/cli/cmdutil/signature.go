@@ -17,7 +17,7 @@ type SignatureFlags struct {
 }
 
 func (s *SignatureFlags) AddFlags(f *pflag.FlagSet) {
-	f.StringVar(&s.Signer, "signer", "", "who must have signed the bundle, as the allowed signers file names them")
+	f.StringVar(&s.Signer, "signer", "", "principal in the allowed signers file that must have signed the bundle")
 	f.StringVar(&s.allowed, "allowed-signers", "", "allowed signers file of ssh-keygen; with --signer")
 }
 
@@ -41,7 +41,7 @@ func (s *SignatureFlags) Open(ctx context.Context, dir string) (*bundle.Bundle, 
 // WarnUnsigned warns about what a bundle without a checked signature does not protect against.
 func (s *SignatureFlags) WarnUnsigned(env *Env) {
 	if s.Signer == "" {
-		env.Log.Warn("the bundle's signature was not checked: this finds damaged files, but not files that somebody " +
-			"changed on purpose; use --signer and --allowed-signers")
+		env.Log.Warn("the bundle's signature was not checked: checksums detect corruption, " +
+			"but not tampering; use --signer and --allowed-signers")
 	}
 }

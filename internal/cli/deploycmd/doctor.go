@@ -21,7 +21,7 @@ func NewDoctor(env *cmdutil.Env) *cobra.Command {
 	var format cmdutil.Format
 	cmd := &cobra.Command{
 		Use:   "doctor [KAFKA_HOME]",
-		Short: "Check which release and patch a Kafka home has, and find problems",
+		Short: "Diagnose the jars and configuration of a Kafka home",
 		Long: `Check the jars and the configuration of a Kafka home, and change nothing. Without an argument, check $KAFKA_HOME
 or /opt/kafka. The exit code is 1 if there is an error or a warning. 'observer-patch help install.md' explains each finding.
 
@@ -55,7 +55,7 @@ of the broker that runs from this home.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&dir, "kafka-home", "", "the same as the argument")
-	f.StringVar(&asUser, "as-user", "", "work with the rights of this user (name or number), for example the broker's")
+	f.StringVar(&asUser, "as-user", "", "run with the privileges of this user (name or UID), for example the broker's")
 	format.AddFlag(cmd)
 	return cmd
 }

@@ -43,7 +43,7 @@ from: owners, modes, user, entry point and environment stay.
 IMAGE is a name in a registry, an archive of 'podman save' or 'docker save', or an OCI layout. Its
 jars must be those that BUNDLE was built for. If they are not, nothing is written (exit code 5).
 
-The image also gets the observer-patch program. SBOM and provenance are attached to it.`,
+The image also gets the observer-patch binary. SBOM and provenance are attached to it.`,
 		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --push registry.example/kafka:4.1.0-observer
   observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
@@ -61,7 +61,7 @@ The image also gets the observer-patch program. SBOM and provenance are attached
 	f.StringVar(&o.sign, "sign", "", "sign the pushed image with this ECDSA key, in the format of cosign")
 	f.StringSliceVar(&o.platforms, "platform", nil, "make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
 	f.StringArrayVar(&o.libs, "libs", nil, "directory with the jars to replace; repeat it for several (default: the one that brokers run)")
-	f.BoolVar(&o.noProgram, "no-program", false, "leave the observer-patch program out of the image")
+	f.BoolVar(&o.noProgram, "no-program", false, "leave the observer-patch binary out of the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
 	f.BoolVar(&o.registry.Insecure, "insecure", false, "connect to registries by plain HTTP; loopback addresses do not need this")
 	o.signature.AddFlags(f)
@@ -115,7 +115,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
 	if !o.noProgram {
 		if spec.Program, err = os.Executable(); err != nil {
-			return fmt.Errorf("find this program, to put it into the image (--no-program leaves it out): %w", err)
+			return fmt.Errorf("locate this binary to add it to the image (--no-program leaves it out): %w", err)
 		}
 	}
 	made, err := image.Build(ctx, spec)
@@ -170,7 +170,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 		case i.Program != "":
 			fmt.Fprintf(&b, "    added      %s\n", i.Program)
 		case !o.noProgram:
-			fmt.Fprintf(&b, "    missing    the observer-patch program: put %s next to this one (in a checkout: make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
+			fmt.Fprintf(&b, "    missing    the observer-patch binary: put %s next to this one (in a checkout: make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
 		}
 	}
 	switch {

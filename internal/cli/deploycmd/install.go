@@ -103,7 +103,7 @@ func NewRollback(env *cmdutil.Env) *cobra.Command {
 	var h homeFlags
 	cmd := &cobra.Command{
 		Use:   "rollback --kafka-home DIR",
-		Short: "Put the stock jars back, byte for byte",
+		Short: "Restore the stock jars",
 		Long: `Put the jars that install kept back in their place, each in one step, with their owner, mode and time.
 This also finishes what an interrupted install or rollback left. A jar that somebody changed since is
 not overwritten (exit code 5).`,

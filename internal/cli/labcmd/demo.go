@@ -23,7 +23,7 @@ func NewDemo(env *cmdutil.Env) *cobra.Command {
 	var events string
 	cmd := &cobra.Command{
 		Use:   "demo [VERSION]",
-		Short: "Lose two zones of a real cluster on this machine, and keep writing",
+		Short: "Run a two-zone failover on a local cluster",
 		Long: `Start a patched Kafka with four brokers on this machine, lose two of its zones, and
 see the observer take over. It takes a minute and about 2 GB of memory. Nothing is left
 behind, also after Ctrl-C.

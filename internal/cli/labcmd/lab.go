@@ -124,7 +124,7 @@ func NewRecheck(env *cmdutil.Env) *cobra.Command {
 	var rewrite bool
 	cmd := &cobra.Command{
 		Use:   "recheck DIR",
-		Short: "Compute every verdict again from the stored events",
+		Short: "Recompute every verdict from the stored events",
 		Long: `Compute the outcome of every run below DIR again, from its events alone, and compare it with
 the stored one. A difference is exit code 1, and so is a run with other jars than those of
 outputs.lock. Runs whose events are not stored are left out.`,

@@ -62,7 +62,7 @@ The release does not have to be in versions.yaml. With --ref, use a branch or ta
 	s.src.AddFlags(f)
 	s.format.AddFlag(cmd)
 	f.StringVar(&s.ref, "ref", "", "a branch (trunk, 4.3) or tag of upstream's git, instead of --version")
-	f.StringArrayVar(&s.hooks, "hook", nil, "only this hook; may be given several times")
+	f.StringArrayVar(&s.hooks, "hook", nil, "only this hook (repeatable)")
 	return cmd
 }
 

@@ -39,7 +39,7 @@ func NewCheck(env *cmdutil.Env) *cobra.Command {
 	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
-		Short: "Check that the patch applies the sources of a release",
+		Short: "Check that the patch applies to the sources of a release",
 		Long: `Find the place of every change in upstream's files. If a place is not found exactly once, print the cause and the
 most similar lines. The exit code is then 3.`,
 		Example: `  observer-patch check all
@@ -72,7 +72,7 @@ most similar lines. The exit code is then 3.`,
 	src.AddFlags(cmd.Flags())
 	src.AddExtraPatchFlag(cmd.Flags())
 	out.AddFlag(cmd)
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the file and line of every change")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the file and line of every anchor")
 	return cmd
 }
 
@@ -82,19 +82,19 @@ func writeChecked(w io.Writer, list []*patch.Plan, targets int) error {
 	good := 0
 	for _, p := range list {
 		if len(p.Mismatches) > 0 {
-			fmt.Fprintf(&out, "✗ %-24s does not fit: %d of %d places were not found exactly once\n", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
+			fmt.Fprintf(&out, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
 			continue
 		}
 		good++
 		s := p.Tree.Summary()
-		fits := "fits"
+		fits := "applies"
 		if p.ExtraPatch != nil {
 			fits += " with " + p.ExtraPatch.Name
 		}
-		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, fits, textutil.Count(len(p.Matches), "change"), textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
+		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, fits, textutil.Count(len(p.Matches), "hunk"), textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
 	}
 	if targets > 1 {
-		fmt.Fprintf(&out, "\nThe patch applies %d of %d targets.\n", good, targets)
+		fmt.Fprintf(&out, "\nThe patch applies to %d of %d targets.\n", good, targets)
 	}
 	_, err := io.WriteString(w, out.String())
 	return err

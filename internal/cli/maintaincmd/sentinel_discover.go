@@ -21,7 +21,7 @@ func newDiscoverCommand(env *cmdutil.Env) *cobra.Command {
 	var d discoverFlags
 	cmd := &cobra.Command{
 		Use:   "discover",
-		Short: "Check whether the patch applies new releases and branches of upstream",
+		Short: "Check whether the patch applies to new releases and branches of upstream",
 		Long: `Look for releases on Maven that versions.yaml does not have, and try the newest hooks on each. The report says whether the patch works, which anchors moved, and what to add to versions.yaml and
 versions.lock. With --ref, try a branch before there is a release.
 
@@ -34,7 +34,7 @@ those of 'sentinel', and 1 if a release cannot be tried.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd.Context(), env) },
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&d.refs, "ref", nil, "try this branch (trunk, 4.3) or tag, instead of looking for new releases; may be given several times")
+	f.StringArrayVar(&d.refs, "ref", nil, "try this branch (trunk, 4.3) or tag, instead of looking for new releases (repeatable)")
 	f.StringVar(&d.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
 	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, versions.lock and outputs.lock in the directory of --data")
 	d.flags(cmd, []string{"check", "generate"})

@@ -70,7 +70,7 @@ func (c *Client) unreachable(err error) error {
 	}
 	var refused *kerr.Error
 	if errors.Is(err, kerr.IllegalSaslState) {
-		return fmt.Errorf("%s expects no login; is it the port of a controller?", where)
+		return fmt.Errorf("%s does not expect SASL; is it the port of a controller?", where)
 	}
 	if errors.As(err, &refused) {
 		return fmt.Errorf("%s refuses this client: %w", where, err)
@@ -83,13 +83,13 @@ func (c *Client) unreachable(err error) error {
 	case errors.As(err, &unknown):
 		err = errors.New("the certificate is signed by an unknown authority; name a trust store with ssl.truststore.location in --command-config")
 	case errors.As(err, &closed):
-		err = errors.New("the connection was closed; does this port expect TLS or a login (--command-config), or is it a controller's?")
+		err = errors.New("the connection was closed; does this port expect TLS or SASL (--command-config), or is it a controller's?")
 	case errors.As(err, &dns):
 		err = fmt.Errorf("no address for %s", dns.Name)
 	case errors.As(err, &reason):
 		err = reason
 	case errors.Is(err, context.DeadlineExceeded):
-		err = errors.New("no answer")
+		err = errors.New("request timed out")
 	}
 	hint := ""
 	if len(c.seeds()) == 1 && errors.As(err, &reason) {

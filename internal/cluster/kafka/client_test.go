@@ -36,8 +36,8 @@ func TestWhatABrokerExpects(t *testing.T) {
 		settings, want string
 	}{
 		"a trust store": {secure, "security.protocol=SSL", "signed by an unknown authority; name a trust store with ssl.truststore.location"},
-		"TLS":           {secure, "", "does this port expect TLS or a login"},
-		"a login":       {kfake.EnableSASL(), "", "does this port expect TLS or a login"},
+		"TLS":           {secure, "", "does this port expect TLS or SASL"},
+		"a login":       {kfake.EnableSASL(), "", "does this port expect TLS or SASL"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake := kfake.MustCluster(kfake.NumBrokers(1), c.broker)

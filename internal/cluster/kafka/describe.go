@@ -241,7 +241,7 @@ func (c *Client) quorum(ctx context.Context, pick func(int) kmsg.Requestor) (*Qu
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("the answer has %d topics, expected one with one partition", len(resp.Topics))
+		return nil, fmt.Errorf("the response has %d topics, expected one with one partition", len(resp.Topics))
 	}
 	p := resp.Topics[0].Partitions[0]
 	q := &Quorum{Leader: p.LeaderID}
@@ -369,7 +369,7 @@ func (c *Client) elr(ctx context.Context, some bool, s *Snapshot) error {
 			return nil
 		}
 		if at := req.Cursor; at != nil && (next.Topic < at.Topic || next.Topic == at.Topic && next.Partition <= at.Partition) {
-			return fmt.Errorf("the cursor of the answer does not move on from %s-%d", at.Topic, at.Partition)
+			return fmt.Errorf("the response cursor does not advance past %s-%d", at.Topic, at.Partition)
 		}
 		cursor := kmsg.NewDescribeTopicPartitionsRequestCursor()
 		cursor.Topic, cursor.Partition = next.Topic, next.Partition

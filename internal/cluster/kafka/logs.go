@@ -51,7 +51,7 @@ func (c *Client) ReadLogs(ctx context.Context, s *Snapshot, epochs bool, want fu
 			var logs []Log
 			for _, b := range p.Replicas {
 				if want(t, p, b) {
-					logs = append(logs, Log{Broker: b, Problem: "no answer"})
+					logs = append(logs, Log{Broker: b, Problem: "no response"})
 				}
 			}
 			if len(logs) == 0 {
@@ -63,7 +63,7 @@ func (c *Client) ReadLogs(ctx context.Context, s *Snapshot, epochs bool, want fu
 				l := &p.Logs[k]
 				switch {
 				case !s.Broker(l.Broker).Alive:
-					l.Problem = "the broker is not alive"
+					l.Problem = "the broker is offline"
 				case l.Broker == p.Leader:
 					leaders[l.Broker] = append(leaders[l.Broker], replica{i, j, k})
 				default:
@@ -211,7 +211,7 @@ func (c *Client) batchAt(ctx context.Context, broker int32, topic *Topic, partit
 		return 0, written, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, written, errors.New("the broker did not answer for the partition")
+		return 0, written, errors.New("the Fetch response omits the partition")
 	}
 	answer := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
@@ -277,7 +277,7 @@ func (c *Client) commonEnd(ctx context.Context, t *Topic, p *Partition, l *Log) 
 	}
 	answer, ok := answers[t.Name][p.ID]
 	if !ok {
-		return 0, errors.New("the leader did not answer for the partition")
+		return 0, errors.New("the OffsetForLeaderEpoch response omits the partition")
 	}
 	return min(max(answer.EndOffset, 0), l.End.V), answer.Err
 }

@@ -144,7 +144,7 @@ type Log struct {
 	// LastTime is the newest time stamp of the last batch: by default the producer's clock.
 	LastTime time.Time
 	// Diverged is whether the log has records that its leader lacks; FindDiverged fills it in. Where that lasts,
-	// the replica has stopped copying. Common is the offset up to which the two logs are the same.
+	// the replica has stopped replicating. Common is the offset up to which the two logs are the same.
 	Diverged bool
 	Common   Value[int64]
 	// Problem describes why something is unknown.

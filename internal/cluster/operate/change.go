@@ -49,8 +49,8 @@ func Promote(s *kafka.Snapshot, brokers []int32) (Change, error) {
 			return Change{}, refuse("broker %d keeps records of %s that the leader has lost, and would delete them after a promotion; run 'observer-patch elect' to decide which records to keep", b, textutil.JoinFirst(d))
 		}
 		if d := unprotected(s, b); len(d) > 0 {
-			return Change{}, refuse("no leader: %s. Observer %d protects its copy from a leader that has lost records, and would not after a promotion; "+
-				"'observer-patch status' says what helps", textutil.JoinFirst(d), b)
+			return Change{}, refuse("no leader: %s. Observer %d protects its log from a leader that has lost records, and would not after a promotion; "+
+				"'observer-patch status' shows the next steps", textutil.JoinFirst(d), b)
 		}
 	}
 	after := slices.DeleteFunc(slices.Clone(s.Observers.IDs), func(b int32) bool { return slices.Contains(brokers, b) })
@@ -95,7 +95,7 @@ func Demote(s *kafka.Snapshot, brokers []int32) (Change, error) {
 
 func checkBrokers(s *kafka.Snapshot, brokers []int32) error {
 	if s.Observers.Unknown {
-		return refuse("the present list of observers cannot be read, and would be lost: %s", strings.Join(s.Missing, "; "))
+		return refuse("the current list of observers cannot be read, and would be lost: %s", strings.Join(s.Missing, "; "))
 	}
 	for _, b := range brokers {
 		if !slices.ContainsFunc(s.Brokers, func(k kafka.Broker) bool { return k.ID == b }) {
@@ -243,7 +243,7 @@ func SetAuto(ctx context.Context, client *kafka.Client, on bool) (*kafka.Snapsho
 			return s, err
 		}
 		if time.Since(began) > changeLimit {
-			return nil, fmt.Errorf("the brokers have not followed within %s; 'observer-patch auto' shows whether they do later", changeLimit)
+			return nil, fmt.Errorf("the brokers did not apply the change within %s; check again with 'observer-patch auto'", changeLimit)
 		}
 	}
 }

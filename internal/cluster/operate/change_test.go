@@ -19,10 +19,10 @@ func TestWhenAPromotionIsRefused(t *testing.T) {
 		"it is gone":                {"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1", ""},
 		"it is not registered":      {"broker 1 a\nlisted 4\norders-0 replicas=1", ""},
 		"there is no such broker":   {"broker 1 a\nbroker 2 b", "there is no broker 4; the cluster has 1 and 2"},
-		"nobody tells the list":     {zones + "missing observers: REQUEST_TIMED_OUT", "the present list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT"},
+		"nobody tells the list":     {zones + "missing observers: REQUEST_TIMED_OUT", "the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT"},
 		"a leader has lost records": {zones + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60", "keeps records of orders-0 that the leader has lost"},
 		"nobody leads one partition": {zones + "orders-0 replicas=1,2,3,4 isr=1\norders-1 replicas=1,2,3,4 isr=2 leader=none",
-			"no leader: orders-1. Observer 4 protects its copy"},
+			"no leader: orders-1. Observer 4 protects its log"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			change, err := operate.Promote(kafkatest.Snapshot(t, c.cluster), []int32{4})
@@ -86,7 +86,7 @@ func TestTopicsThatAutomaticPromotionCannotHelp(t *testing.T) {
 		"none":            {zones + fine, nil},
 		"nobody observes": {"broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2", []string{"It does not help topics that have partitions without an observer: orders"}},
 		"no observer":     {zones + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3", []string{"It does not help topics that have partitions without an observer: __consumer_offsets"}},
-		"one is enough":   {zones + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{"It does not help topics that have min.insync.replicas=1, so that one broker alone confirms writes: logs"}},
+		"one is enough":   {zones + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs"}},
 		"nobody knows":    {zones + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
 	} {
 		assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, c.cluster)), name)

@@ -25,7 +25,7 @@ func Diverged(s *kafka.Snapshot, broker int32) []string {
 	return out
 }
 
-// DivergedReplica is an observer that keeps records which the leader of its partition has lost. It has stopped copying.
+// DivergedReplica is an observer that keeps records which the leader of its partition has lost. It has stopped replicating.
 type DivergedReplica struct {
 	Topic     string
 	Partition int32

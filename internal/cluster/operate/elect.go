@@ -64,7 +64,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		return e
 	}
 	if len(e.Logs) == 0 {
-		e.Problem = "no replica is alive"
+		e.Problem = "all replicas are offline"
 		return e
 	}
 	// Of equal logs the one that Kafka would choose comes first.

@@ -34,7 +34,7 @@ func TestWhoIsElected(t *testing.T) {
 		"and does not when it is stopped":    {"1! 2 3! 4o", "isr= last=1 ends=2:200,4:200", 2, false, []int32{1, 2, 3, 4}, ""},
 		"a new disk counts as dead":          {"1 2! 3 4o", "isr=2 ends=1:0,3:100,4:90", 3, false, []int32{3, 1, 2, 4}, ""},
 		"the last in-sync one wins a tie":    {"1 2 3 4o", "isr= elr=3 ends=1:9,2:9,3:9,4:9", 3, true, []int32{3, 1, 2, 4}, ""},
-		"nobody is alive":                    {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "no replica is alive"},
+		"nobody is alive":                    {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "all replicas are offline"},
 		"one does not answer":                {"1! 2 3 4o!", "isr=1 ends=2:70", kafka.None, false, nil, "the log of broker 3 cannot be read"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -96,7 +96,7 @@ func target(p *kafka.Partition) []int32 {
 // forbidden returns why the partition must not move; it is empty when it may.
 func forbidden(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) string {
 	if p.Leader == kafka.None {
-		return "it has no leader to copy from; see 'observer-patch elect'"
+		return "it has no leader to replicate from; see 'observer-patch elect'"
 	}
 	// Kafka 3.6, 3.7 and 4.3 never complete a reassignment that is changed so that it no longer adds a broker.
 	if slices.ContainsFunc(p.Adding, func(b int32) bool { return !slices.Contains(to, b) }) {

@@ -31,7 +31,7 @@ func TestWhatAnEventDoesToAPartition(t *testing.T) {
 		"two zones of three":                        {zones, "isr=1,2,3", lost(1, 2), operate.BelowMinISR},
 		"two zones with automatic promotion":        {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), operate.Writable},
 		"all in-sync zones":                         {zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), operate.Leaderless},
-		"an observer that has stopped copying":      {zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), operate.BelowMinISR},
+		"an observer that has stopped replicating":      {zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), operate.BelowMinISR},
 		"the last leader":                           {twoDead, "isr=1", lost(1), operate.Leaderless},
 		"one that was in sync comes back":           {twoDead, "isr=1", started(2), operate.Writable},
 		"min.insync.replicas 3 needs both":          {twoDead, "min=3 isr=1", started(2), operate.BelowMinISR},

@@ -32,7 +32,7 @@ func Uncovered(s *kafka.Snapshot) []string {
 		why    string
 	}{
 		{none, "have partitions without an observer"},
-		{alone, "have min.insync.replicas=1, so that one broker alone confirms writes"},
+		{alone, "have min.insync.replicas=1, so that a single broker acknowledges writes"},
 	} {
 		if len(u.topics) > 0 {
 			out = append(out, fmt.Sprintf("It does not help topics that %s: %s", u.why, textutil.JoinFirst(u.topics)))

@@ -27,15 +27,15 @@ func (m *maker) causes() {
 		dead = append(dead, fmt.Sprintf("controller %d", id))
 	}
 	if len(dead) > 0 {
-		text := "dead: " + many(dead) + "."
+		text := "offline: " + many(dead) + "."
 		if q := m.s.Quorum; q != nil && len(q.Alive()) < len(q.Voters) && 2*len(q.Alive()) > len(q.Voters) {
-			text += " The controllers still have a majority."
+			text += " The controller quorum is intact."
 		}
 		m.addCause("%s", text)
 	}
 	if m.s.NoController {
-		m.addCause("No controller answers: they have lost their majority. Until they are back, no partition gets a new leader,")
-		m.addCause("no broker can start, and no setting can change.")
+		m.addCause("No controller responds: the quorum is lost. Until it is restored, no leader can be elected,")
+		m.addCause("no broker can start, and no configuration can change.")
 	}
 	for _, b := range m.Brokers {
 		if b.Alive && b.slow > 0 {
@@ -58,9 +58,9 @@ func (m *maker) causes() {
 		}
 	}
 	if len(silent) > 0 {
-		text := subject("Broker", silent, "does", "do") + " not answer."
+		text := subject("Broker", silent, "does", "do") + " not respond."
 		if !m.s.NoController {
-			text += " Kafka notices dead brokers within seconds: run this command again."
+			text += " Kafka detects broker failures within seconds: run this command again."
 		}
 		m.addCause("%s", text)
 	}
@@ -68,10 +68,10 @@ func (m *maker) causes() {
 		m.addCause("%s without the patch: %s not know which brokers are observers.", subject("Broker", unpatched, "runs", "run"), plural(len(unpatched), "it does", "they do"))
 	}
 	if len(outdated) > 0 {
-		m.addCause("%s not heard of the last change of the observers.", subject("Broker", outdated, "has", "have"))
+		m.addCause("%s not applied the latest observer configuration.", subject("Broker", outdated, "has", "have"))
 	}
 	if throttled := slices.IndexFunc(m.s.Topics, func(t kafka.Topic) bool { return t.Throttled != "" }); throttled >= 0 {
-		m.addCause("A reassignment of %s is not complete, and slows down copies: finish it, or run 'observer-patch reassign --cancel'.", m.s.Topics[throttled].Name)
+		m.addCause("A reassignment of %s is not complete, and throttles replication: finish it, or run 'observer-patch reassign --cancel'.", m.s.Topics[throttled].Name)
 	}
 	m.observerCauses()
 }
@@ -89,7 +89,7 @@ func (m *maker) deadControllers() []int32 {
 	return out
 }
 
-// observerCauses describes which observers have everything, which do not, and which have stopped copying.
+// observerCauses describes which observers have everything, which do not, and which have stopped replicating.
 func (m *maker) observerCauses() {
 	var complete, helping []int32
 	helped := 0
@@ -99,7 +99,7 @@ func (m *maker) observerCauses() {
 		case b.Diverged > 0:
 			m.stoppedCopying(b)
 		case b.Lagging > 0:
-			m.addCause("Observer %d lacks %s of %s.", b.ID, textutil.Count(b.Behind, "record"), partitions(b.Lagging))
+			m.addCause("Observer %d lags by %s on %s.", b.ID, textutil.Count(b.Behind, "record"), partitions(b.Lagging))
 		case b.helps > 0:
 			helping = append(helping, b.ID)
 			helped += b.helps
@@ -112,7 +112,7 @@ func (m *maker) observerCauses() {
 	}
 	for _, id := range m.s.Observers.IDs {
 		if !slices.ContainsFunc(m.Brokers, func(b Broker) bool { return b.ID == id }) {
-			m.addCause("Broker %d is on the list of observers, but not in the cluster: 'observer-patch promote %d' removes it from the list.", id, id)
+			m.addCause("Broker %d is in observer.broker.ids, but not in the cluster: 'observer-patch promote %d' removes it from the list.", id, id)
 		}
 	}
 	if led := m.Partitions - m.Leaderless; len(complete) > 0 && led > 0 {
@@ -136,7 +136,7 @@ func (m *maker) stoppedCopying(b Broker) {
 	if known {
 		keeps = textutil.Count(records, "record")
 	}
-	m.addCause("Observer %d has stopped copying %s: it keeps %s that %s lost.", b.ID, textutil.JoinFirst(operate.Diverged(m.s, b.ID)), keeps,
+	m.addCause("Observer %d has stopped replicating %s: it keeps %s that %s lost.", b.ID, textutil.JoinFirst(operate.Diverged(m.s, b.ID)), keeps,
 		plural(b.Diverged, "the leader has", "their leaders have"))
 }
 
@@ -174,7 +174,7 @@ func (m *maker) best(brokers []int32, event func([]int32) operate.Event) ([]int3
 // actions lists the commands that help.
 func (m *maker) actions() {
 	if m.diverged > 0 {
-		m.addAction("observer-patch elect", "shows what each side has, and how to keep the records that you need")
+		m.addAction("observer-patch elect", "compares the diverged logs, and shows how to keep either one")
 	}
 	var dead, observers []int32
 	for _, b := range m.Brokers {
@@ -186,23 +186,23 @@ func (m *maker) actions() {
 		}
 	}
 	if m.s.NoController {
-		m.addAction("start the dead controllers", "loses nothing; more than half of them have to run")
-		m.addAction("observer-patch help controllers", "says what to do if they have lost their disks")
+		m.addAction("start the offline controllers", "no data loss; a quorum needs a majority")
+		m.addAction("observer-patch help controllers", "explains recovery if their disks are lost")
 		return
 	}
 	if m.BelowMinISR+m.Leaderless == 0 {
 		if len(dead) > 0 {
-			effect := "loses nothing"
+			effect := "no data loss"
 			if !slices.ContainsFunc(m.Brokers, func(b Broker) bool { return !b.Alive && b.Replicas > 0 }) {
 				effect = "or remove it with kafka-cluster.sh unregister: it has no replicas"
 			}
 			m.addAction("start "+m.group(dead), effect)
 		}
 		if controllers := m.deadControllers(); len(controllers) > 0 {
-			m.addAction("start controller "+textutil.JoinIDs(controllers), "loses nothing")
+			m.addAction("start controller "+textutil.JoinIDs(controllers), "no data loss")
 		}
 		if m.diverged == 0 && slices.ContainsFunc(m.Brokers, func(b Broker) bool { return b.Alive && b.slow > 0 }) {
-			m.addAction("observer-patch lag", "shows how many records are left to copy")
+			m.addAction("observer-patch lag", "shows the lag of each replica")
 		}
 		return
 	}
@@ -211,11 +211,11 @@ func (m *maker) actions() {
 		if impact.Led > 0 {
 			effect = plural(impact.Resumes-impact.Led+1, "brings back ", "also brings back ") + plural(impact.Led, m.first, partitions(impact.Led))
 		}
-		m.addAction("start "+m.group(start), "loses nothing; "+effect)
+		m.addAction("start "+m.group(start), "no data loss; "+effect)
 	}
 	m.promotion(observers)
 	if m.Leaderless > 0 {
-		effect := "compares the logs that are left, and asks you"
+		effect := "compares the remaining logs, and asks for confirmation"
 		if len(m.lastInSync) > 0 {
 			effect = fmt.Sprintf("if %s %s: may lose records of %s", m.group(m.lastInSync),
 				plural(len(m.lastInSync), "has lost its disk", "have lost their disks"), plural(m.Leaderless, m.first, partitions(m.Leaderless)))
@@ -240,7 +240,7 @@ func (m *maker) promotion(observers []int32) {
 	}
 	effect := "writes resume on " + partitions(impact.Resumes)
 	if behind > 0 {
-		effect += fmt.Sprintf(" after it has copied %s", textutil.Count(behind, "record"))
+		effect += fmt.Sprintf(" after it has replicated %s", textutil.Count(behind, "record"))
 	}
 	switch {
 	case m.s.Observers.AutoPromotion:
@@ -249,13 +249,13 @@ func (m *maker) promotion(observers []int32) {
 	case m.Leaderless > 0:
 		command = "observer-patch auto on"
 	}
-	m.addAction(command, "loses nothing; "+effect)
+	m.addAction(command, "no data loss; "+effect)
 }
 
 // warnings lists what would make it worse.
 func (m *maker) warnings() {
 	if m.s.NoController {
-		m.addWarning("Do not restart any broker: it could not come back.")
+		m.addWarning("Do not restart any broker: it could not register again.")
 		return
 	}
 	led := m.Partitions - m.Leaderless
@@ -297,7 +297,7 @@ func (m *maker) warnings() {
 		}
 	}
 	if q := m.s.Quorum; q != nil && len(q.Alive()) < len(q.Voters) && 2*(len(q.Alive())-1) <= len(q.Voters) {
-		m.addWarning("Do not lose another controller: the majority would be gone.")
+		m.addWarning("Do not lose another controller: the quorum would be lost.")
 	}
 }
 
@@ -327,7 +327,7 @@ func (m *maker) verdict() {
 	case m.diverged > 0:
 		m.Verdict, m.Headline = Failing, fmt.Sprintf("RECORDS WERE LOST   the %s of %s lost records that an observer still has", plural(m.diverged, "leader", "leaders"), partitions(m.diverged)+plural(m.diverged, " has", " have"))
 	case m.silent > 0:
-		m.Verdict, m.Headline = Degraded, fmt.Sprintf("WRITES MAY FAIL   %s %s for a broker that does not answer", partitions(m.silent), plural(m.silent, "waits", "wait"))
+		m.Verdict, m.Headline = Degraded, fmt.Sprintf("WRITES MAY FAIL   %s %s for an unresponsive broker", partitions(m.silent), plural(m.silent, "waits", "wait"))
 	case m.underReplicated > 0:
 		m.Verdict, m.Headline = Degraded, fmt.Sprintf("WRITES WORK   but %s %s under-replicated", partitions(m.underReplicated), plural(m.underReplicated, "is", "are"))
 	case controllers || broken:

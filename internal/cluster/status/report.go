@@ -40,7 +40,7 @@ type Report struct {
 	Brokers   []Broker         `json:"brokers"`
 	Zones     []Loss           `json:"zones"`
 	Observers ObserverSettings `json:"observers"`
-	// Trouble lists the first partitions that refuse writes or whose observers have stopped copying.
+	// Trouble lists the first partitions that refuse writes or whose observers have stopped replicating.
 	Trouble []Partition `json:"trouble"`
 }
 

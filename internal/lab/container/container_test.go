@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	tool    = flag.String("tool", "", "the observer-patch program, built without cgo")
+	tool    = flag.String("tool", "", "the observer-patch binary, built without cgo")
 	bundle  = flag.String("bundle", "", "the directory with patched jars of the release")
 	release = flag.String("release", "4.1.0", "the Kafka release to test")
 )

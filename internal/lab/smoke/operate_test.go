@@ -32,7 +32,7 @@ import (
 )
 
 // bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
-const bothDiverged = "Observer 4 has stopped copying orders-0 and orders-1"
+const bothDiverged = "Observer 4 has stopped replicating orders-0 and orders-1"
 
 // site is a cluster of four zones, and somebody who has only the documented rights.
 type site struct {
@@ -54,9 +54,9 @@ func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 
 	// One of two full replicas is lost: writes stop until the observer is promoted.
 	s.kill(2)
-	dead := "dead: broker 2 (zone zone-2)."
+	dead := "offline: broker 2 (zone zone-2)."
 	if mode == release.ZK { // does not tell the racks of dead brokers
-		dead = "dead: broker 2."
+		dead = "offline: broker 2."
 	}
 	s.until("WRITES ARE FAILING   2 of 2 partitions are below min.insync.replicas", dead,
 		"observer-patch promote 4 --bootstrap-server", "Do not restart broker 1: it is the only leader left.")
@@ -86,7 +86,7 @@ func operate(t *testing.T, version string, mode release.Mode, bundle string) {
 
 	// Only the observer is left: it is elected, and gives everything back.
 	s.kill(1, 2)
-	s.until("2 of 2 partitions have no leader", "dead: broker 1", ", broker 2")
+	s.until("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
 	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "make broker 4 an observer again")
 	require.Regexp(t, `orders-0 +4 +leader +200 +0`, s.run(0, "lag", "orders-0"))
 	s.run(0, "elect", "--yes")
@@ -137,7 +137,7 @@ func (s *site) reassign() {
 	before := filepath.Join(s.dir, "before.json")
 
 	require.Contains(s, s.run(exit.Refused, "reassign", wrong), "min.insync.replicas is 2")
-	require.Contains(s, s.run(0, "reassign", placement, "orders", "--dry-run"), "20.0 MB to copy")
+	require.Contains(s, s.run(0, "reassign", placement, "orders", "--dry-run"), "20 MB to copy")
 	s.becomes([]int32{1, 2, 3}, []int32{2, 1, 3})
 	require.Contains(s, s.interrupt("% of", "reassign", placement, "orders", "--throttle", "1", "--backup", before), "Run the same command again")
 	s.stallMove(4)
