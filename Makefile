@@ -156,11 +156,11 @@ soak: build build-lab
 
 ## histories: random histories of one partition on three releases (make histories MINUTES=60 SEED=7); make test plays a few
 histories:
-	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TheController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -minutes $(or $(MINUTES),20) -seed $(or $(SEED),$(shell date +%s))
+	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -minutes $(or $(MINUTES),20) -seed $(or $(SEED),$(shell date +%s))
 
 ## upstream-tests: upstream's own tests on stock and on patched jars, with the same results; writes evidence/upstream-tests.md
 upstream-tests:
-	$(GO) test -tags upstream -timeout 3h -count 1 -v -run Upstreams ./internal/lab/patchtest -page $(CURDIR)/evidence/upstream-tests.md
+	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./internal/lab/patchtest -page $(CURDIR)/evidence/upstream-tests.md
 
 ## throughput: what a producer pays; writes evidence/throughput.md. half an hour on a quiet machine (make throughput ARGS="-series 30" tells more)
 throughput: build
@@ -170,7 +170,7 @@ throughput: build
 ## mutation: leave out one hook after the other; for each, some test must fail
 mutation:
 	rm -rf bin/mutations
-	$(GO) test -tags mutation -timeout 3h -count 1 -v -run LeftOut ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations"
+	$(GO) test -tags mutation -timeout 3h -count 1 -v -run Mutants ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations"
 	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks isr and isr-eviction. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
@@ -189,9 +189,21 @@ docs:
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
 
-## release: static binaries, SBOMs, Debian and RPM packages of the last commit, built twice and compared (make release SIGN=KEY)
+## release: static binaries, SBOMs, Debian and RPM packages of HEAD in bin/release, built twice and compared (make release SIGN=KEY)
 release:
-	ci/release-build "$(GO)" dist/release $(SIGN)
+	ci/prerequisites release >/dev/null
+	PATH="$(CURDIR)/bin/tools:$$($(GO) env GOROOT)/bin:$$PATH" ci/build-twice $(SIGN)
+
+.PHONY: timeline proof-table
+## timeline: redraw docs/images/timeline.svg from a run of the demo
+timeline: build
+	$(TOOL) demo --events bin/demo.jsonl.zst
+	$(GO) run ./ci/timeline bin/demo.jsonl.zst >bin/timeline.svg
+	mv bin/timeline.svg docs/images/timeline.svg
+
+## proof-table: the figures of docs/internals/proof-measured.md, from the bundles in dist/; needs jq
+proof-table:
+	@ci/proof-table $(dir $(wildcard dist/*/proof.json))
 
 ## clean: remove bin/ and dist/
 clean:

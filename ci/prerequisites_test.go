@@ -72,7 +72,7 @@ func (m machine) install(t *testing.T) (string, error) {
 	return string(out), err
 }
 
-func TestGradleIsInstalledUnlessPATHHasOneThatRunsOnTheJDK(t *testing.T) {
+func TestGradleVersionDetection(t *testing.T) {
 	for _, c := range []struct {
 		jdk, gradle string
 		installs    bool
@@ -94,7 +94,7 @@ func TestGradleIsInstalledUnlessPATHHasOneThatRunsOnTheJDK(t *testing.T) {
 	}
 }
 
-func TestAFailedDownloadInstallsNothing(t *testing.T) {
+func TestFailedDownloadInstallsNothing(t *testing.T) {
 	for message, damage := range map[string]func(string) error{
 		"could not download": os.Remove,
 		"expected SHA-256":   func(path string) error { return os.Truncate(path, 100) },

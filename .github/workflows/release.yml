@@ -22,24 +22,24 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
-      - name: The key
+      - name: Write the signing key
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
         run: |
           umask 077
           echo "${SIGNING_KEY:?add this secret to the repository}" > "$RUNNER_TEMP/key"
       - run: make release SIGN="$RUNNER_TEMP/key" GO_COMMAND=go
-      - name: Images
+      - name: Publish images
         run: |
           echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          tool=dist/release/observer-patch-linux-amd64
+          tool=bin/release/observer-patch-linux-amd64
           $tool build --version '>=3.7' --mode kraft --sign "$RUNNER_TEMP/key"
           for bundle in dist/*-kraft; do
             kafka=$(basename "$bundle" -kraft)
             $tool image "$bundle" --base "docker.io/apache/kafka:$kafka" --sign "$RUNNER_TEMP/key" \
               --push "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$kafka-${GITHUB_REF_NAME#v}"
           done
-      - name: The tool
+      - name: Publish the release
         run: |
-          ssh-keygen -y -f "$RUNNER_TEMP/key" > dist/release/signing_key.pub
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
+          ssh-keygen -y -f "$RUNNER_TEMP/key" > bin/release/signing_key.pub
+          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes bin/release/*

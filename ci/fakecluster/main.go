@@ -1,5 +1,5 @@
-// Fakecluster answers like a cluster with many partitions, until its standard input ends: what
-// ci/bench measures status against. It prints host:port of one of its five brokers.
+// Command fakecluster serves a five-broker kfake cluster with many partitions, for ci/bench. It prints a bootstrap
+// address and exits when stdin is closed.
 package main
 
 import (

@@ -1,7 +1,4 @@
-// Command timeline draws what happened to the first partition of a recorded run, as SVG:
-//
-//	observer-patch demo --events events.jsonl.zst
-//	go run ./ci/timeline events.jsonl.zst >docs/images/timeline.svg
+// Command timeline renders partition 0 of a recorded run as SVG. See 'make timeline'.
 package main
 
 import (
@@ -26,13 +23,13 @@ func main() {
 	draw(os.Stdout, h)
 }
 
-// The picture, in pixels: one row for each broker, and one for the writes.
+// Layout in pixels: one row per broker, and one for writes.
 const (
 	left, width = 70, 560
 	top, row    = 50, 34
 )
 
-// roles are what a replica can be, as CSS class and as text.
+// roles is the legend: CSS class and label.
 var roles = [][2]string{{"leader", "leader"}, {"sync", "in sync"}, {"copying", "copies, not in sync"}, {"down", "down"},
 	{"writes", "writes are acknowledged"}}
 
@@ -44,21 +41,25 @@ func draw(w io.Writer, h history.History) {
 	writes, end := acknowledged(h)
 	x := func(ms float64) float64 { return left + width*ms/end }
 	bottom := top + row*(len(replicas)+1)
-	fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %d" role="img" aria-labelledby="t">
+	fmt.Fprintf(w,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %d" role="img" aria-labelledby="t">
 <title id="t">Leader, ISR and acknowledged records of one partition</title>
 <style>
   text { font: 13px system-ui, sans-serif; fill: #24292f }
   .note { fill: #57606a; font-size: 12px }
-  .leader { fill: #1a7f37 } .sync { fill: #7cc68d } .copying { fill: #0969da } .down { fill: #d0d7de } .writes { fill: #57606a }
+  .leader { fill: #1a7f37 } .sync { fill: #7cc68d } .copying { fill: #0969da }
+  .down { fill: #d0d7de } .writes { fill: #57606a }
   @media (prefers-color-scheme: dark) {
     text { fill: #e6edf3 } .note { fill: #9da7b3 }
-    .leader { fill: #3fb950 } .sync { fill: #1f6f35 } .copying { fill: #1f6feb } .down { fill: #30363d } .writes { fill: #9da7b3 }
+    .leader { fill: #3fb950 } .sync { fill: #1f6f35 } .copying { fill: #1f6feb }
+    .down { fill: #30363d } .writes { fill: #9da7b3 }
   }
 </style>
 `, left+width+12, bottom+24)
 	at := 0
 	for _, r := range roles {
-		fmt.Fprintf(w, `<rect class="%s" x="%d" y="12" width="14" height="14"/><text x="%d" y="24">%s</text>`+"\n", r[0], at, at+20, r[1])
+		fmt.Fprintf(w, `<rect class="%s" x="%d" y="12" width="14" height="14"/><text x="%d" y="24">%s</text>`+"\n", r[0],
+			at, at+20, r[1])
 		at += 44 + 7*len(r[1])
 	}
 	rows := map[string][]span{"writes": writes}
@@ -70,7 +71,8 @@ func draw(w io.Writer, h history.History) {
 	for i, name := range append(names, "writes") {
 		fmt.Fprintf(w, `<text x="0" y="%d">%s</text>`+"\n", top+i*row+17, name)
 		for _, s := range rows[name] {
-			fmt.Fprintf(w, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="24"/>`+"\n", s.role, x(s.from), top+i*row, x(s.to)-x(s.from))
+			fmt.Fprintf(w, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="24"/>`+"\n", s.role, x(s.from), top+i*row,
+				x(s.to)-x(s.from))
 		}
 	}
 	for second := 0; float64(second)*1000 < end-1000; second += 5 {
@@ -79,8 +81,8 @@ func draw(w io.Writer, h history.History) {
 	fmt.Fprintln(w, "</svg>")
 }
 
-// acknowledged returns the times in which a record of partition 0 was acknowledged at least every half second, and
-// when the last one was.
+// acknowledged returns the spans in which partition 0 acknowledged a record at least every 500 ms, and the time of
+// the last acknowledgement.
 func acknowledged(h history.History) (writes []span, end float64) {
 	var times []float64
 	for _, op := range h.Ops() {
@@ -98,13 +100,13 @@ func acknowledged(h history.History) (writes []span, end float64) {
 	return writes, end
 }
 
-// span is a time in which a replica had one role, in milliseconds since the run began.
+// span is an interval in which a replica had one role, in milliseconds since the start of the run.
 type span struct {
 	role     string
 	from, to float64
 }
 
-// spans returns what the broker's replica of partition 0 was, until end.
+// spans returns the successive roles of the broker's replica of partition 0.
 func spans(h history.History, broker int32, end float64) []span {
 	var out []span
 	down := false

@@ -19,26 +19,27 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Jars are the class paths that nodes are started on.
+// Jars holds the class paths of one release.
 type Jars struct {
-	// Stock is the release as it was published, Patched the same with the jars of a bundle.
+	// Stock is the published class path. Patched has a bundle's jars substituted.
 	Stock, Patched []string
 }
 
-// Options describe the runs.
+// Options configures [Run].
 type Options struct {
 	Jars Jars
-	// Next are the jars of the release that nodes are upgraded to, for plans that name one.
+	// Next holds the jars of Plan.Next, for upgrade scenarios.
 	Next Jars
 	Java string
-	// Out takes the evidence.
+	// Out is the root directory for evidence.
 	Out string
-	// Keep leaves the files of a cluster although its run passed.
+	// Keep retains the cluster's files even if the run passes.
 	Keep bool
 	Log  *slog.Logger
 }
 
-// Run runs one scenario on a new cluster, judges it and stores it.
+// Run executes a scenario on a new cluster and stores the evidence. A failed scenario is reported in the outcome,
+// not as an error.
 func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options) (run evidence.Run, err error) {
 	p.Date = time.Now().UTC().Format("2006-01-02 15:04 UTC")
 	if p.Jars, err = opt.Jars.Digests(); err != nil {
@@ -48,14 +49,22 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	if err != nil {
 		return run, fmt.Errorf("directory for a cluster: %w", err)
 	}
-	spec := cluster.Spec{Mode: p.Mode, Brokers: p.Brokers, Controllers: p.Controllers, Properties: p.Settings, Java: opt.Java,
-		Classpath: opt.Jars.Patched, Jars: map[string][]string{scenario.Stock: opt.Jars.Stock, scenario.Next: opt.Next.Patched}, NodeJars: map[int32]string{}}
+	spec := cluster.Spec{
+		Mode:        p.Mode,
+		Brokers:     p.Brokers,
+		Controllers: p.Controllers,
+		Properties:  p.Settings,
+		Java:        opt.Java,
+		Classpath:   opt.Jars.Patched,
+		Jars:        map[string][]string{scenario.Stock: opt.Jars.Stock, scenario.Next: opt.Next.Patched},
+		NodeJars:    map[int32]string{},
+	}
 	for _, id := range p.Stock {
 		spec.NodeJars[id] = scenario.Stock
 	}
 	if p.Linked != 0 {
 		if err := cluster.CanLink(); err != nil {
-			return run, fmt.Errorf("%s needs a link that can be cut: %w", s.ID, err)
+			return run, fmt.Errorf("%s needs network fault injection: %w", s.ID, err)
 		}
 		spec.Linked = p.Linked
 		if p.Mode == release.ZK {
@@ -76,19 +85,19 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	if err := errors.Join(ctx.Err(), rec.Close()); err != nil {
 		return run, err
 	}
-	// Judged from what was stored, as recheck does.
-	if run, err = evidence.Judge(stored); err != nil {
+	// Evaluate the stored history, as recheck does.
+	if run, err = evidence.Evaluate(stored); err != nil {
 		return run, err
 	}
 	if run.Outcome.Verdict != scenario.Pass || opt.Keep {
-		opt.Log.Info("the files of the cluster are kept", "dir", dir)
+		opt.Log.Info("keeping the cluster directory", "dir", dir)
 	} else if err := errors.Join(c.Close(), c.Remove()); err != nil {
 		return run, err
 	}
 	return run, run.Write()
 }
 
-// Digests returns the SHA-256 of the jars that the patched class path has in place of stock ones, by file name.
+// Digests returns the hex SHA-256 of each patched jar by file name.
 func (j Jars) Digests() (map[string]string, error) {
 	out := map[string]string{}
 	for _, path := range j.Patched {
@@ -105,10 +114,10 @@ func (j Jars) Digests() (map[string]string, error) {
 	return out, nil
 }
 
-// Overlay returns the class path with the jars of a bundle in place of those with the same names. Each has
-// to replace exactly one: with two copies of a class, which one wins is unpredictable.
+// Overlay returns stock with the jars in the bundle directory substituted by file name. It fails unless each
+// replaces exactly one entry.
 func Overlay(stock []string, bundle string) ([]string, error) {
-	bundle, err := filepath.Abs(bundle) // every node has a working directory of its own
+	bundle, err := filepath.Abs(bundle) // nodes run in their own working directories
 	if err != nil {
 		return nil, fmt.Errorf("bundle: %w", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOverlayReplacesEachJarExactlyOnce(t *testing.T) {
+func TestOverlay(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.Mkdir("dist", 0o755))
 	jar := filepath.Join("dist", "kafka_2.13-4.1.0.jar")

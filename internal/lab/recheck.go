@@ -36,7 +36,7 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 		if !stored.HasEvents() {
 			continue
 		}
-		now, err := evidence.Judge(stored.Dir)
+		now, err := evidence.Evaluate(stored.Dir)
 		if err != nil {
 			return results, err
 		}
@@ -44,7 +44,14 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 		if !same {
 			different++
 		}
-		results = append(results, RecheckResult{Leg: evidence.Leg(now.Plan), Scenario: now.Plan.Scenario, Stored: stored.Outcome.Verdict, Now: now.Outcome.Verdict, Same: same, Jars: jarsAge(outputs, now.Plan)})
+		results = append(results, RecheckResult{
+			Leg:      evidence.Leg(now.Plan),
+			Scenario: now.Plan.Scenario,
+			Stored:   stored.Outcome.Verdict,
+			Now:      now.Outcome.Verdict,
+			Same:     same,
+			Jars:     jarsAge(outputs, now.Plan),
+		})
 		if results[len(results)-1].Jars == "old" {
 			old++
 		}
@@ -58,7 +65,8 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 		return results, fmt.Errorf("%d of %d stored outcomes do not match their events", different, len(results))
 	}
 	if old > 0 {
-		return results, fmt.Errorf("%d of %d runs used other jars than those of %s: run them again, or delete them", old, len(results), bundle.OutputsFile)
+		return results, fmt.Errorf("%d of %d runs used other jars than those of %s: run them again, or delete them",
+			old, len(results), bundle.OutputsFile)
 	}
 	return results, nil
 }

@@ -49,7 +49,9 @@ type Summary struct {
 
 // RunAll runs each scenario on each target, in both modes where a target has both. It stops at the first run that
 // cannot be carried out. It returns the summaries so far, and an error unless every applicable run passed.
-func (r *Runner) RunAll(ctx context.Context, targets []release.Target, scenarios []scenario.Scenario) ([]Summary, error) {
+func (r *Runner) RunAll(
+	ctx context.Context, targets []release.Target, scenarios []scenario.Scenario,
+) ([]Summary, error) {
 	var summaries []Summary
 	failed := 0
 	for _, t := range targets {
@@ -63,7 +65,8 @@ func (r *Runner) RunAll(ctx context.Context, targets []release.Target, scenarios
 				if err != nil {
 					return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, t.Release, mode, err)
 				}
-				r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took", sum.Took.Round(time.Second), "why", sum.Reason)
+				r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
+					sum.Took.Round(time.Second), "why", sum.Reason)
 				summaries = append(summaries, sum)
 				if sum.Verdict != scenario.Pass && sum.Verdict != NotApplicable {
 					failed++
@@ -77,12 +80,14 @@ func (r *Runner) RunAll(ctx context.Context, targets []release.Target, scenarios
 	return summaries, nil
 }
 
-func (r *Runner) runOne(ctx context.Context, t release.Target, mode release.Mode, s scenario.Scenario) (Summary, error) {
+func (r *Runner) runOne(
+	ctx context.Context, t release.Target, mode release.Mode, s scenario.Scenario,
+) (Summary, error) {
 	start := time.Now()
 	p := s.NewPlan(t.Release.String(), mode)
 	sum := Summary{Leg: evidence.Leg(p), Scenario: s.ID}
-	if s.Applies != nil {
-		if sum.Reason = s.Applies(p); sum.Reason != "" {
+	if s.SkipReason != nil {
+		if sum.Reason = s.SkipReason(p); sum.Reason != "" {
 			sum.Verdict = NotApplicable
 			return sum, nil
 		}
@@ -124,7 +129,8 @@ func (r *Runner) FindJars(ctx context.Context, t release.Target, mode release.Mo
 		bundle = filepath.Join(r.Dist, own.String())
 	}
 	if _, err := os.Stat(bundle); err != nil {
-		return jars, errkind.Invalid.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s", own, r.Dist, t.Release, mode, r.Dist)
+		return jars, errkind.Invalid.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s "+
+			"--mode %s --out %s", own, r.Dist, t.Release, mode, r.Dist)
 	}
 	// The jars of the release as it was published, with a logging library, in the locked order.
 	artifacts, err := r.Upstream.Artifacts(ctx, t.Release, "lab/"+t.Scala)
@@ -141,7 +147,9 @@ func (r *Runner) FindJars(ctx context.Context, t release.Target, mode release.Mo
 // FindJDK returns the JDK that runs the nodes of a target.
 func (r *Runner) FindJDK(t release.Target) (toolchain.JDK, error) {
 	locked := r.Upstream.Lock.Releases[t.Release.String()]
-	want := toolchain.JDKRequirement{Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: r.JDKHome, AnyVersion: r.JDKHome != ""}
+	want := toolchain.JDKRequirement{
+		Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: r.JDKHome, AnyVersion: r.JDKHome != "",
+	}
 	return toolchain.FindJDK(want)
 }
 

@@ -87,7 +87,7 @@ func printReport(w io.Writer, f cmdutil.Format, r *host.Report) error {
 	}
 	err := cmdutil.PrintRows(w, f, facts, nil, func(fact [2]string) table.Row { return table.Row{fact[0], fact[1]} })
 	for _, f := range r.Findings {
-		_, ferr := fmt.Fprintf(w, "%s %s: %s\n  to do: %s\n", f.Severity, f.Code, f.Text, f.Do)
+		_, ferr := fmt.Fprintf(w, "%s %s: %s\n  to do: %s\n", f.Severity, f.Code, f.Text, f.Remedy)
 		err = cmp.Or(err, ferr)
 	}
 	return err

@@ -114,7 +114,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 	}
 	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
 	if !o.noProgram {
-		if spec.Program, err = os.Executable(); err != nil {
+		if spec.Binary, err = os.Executable(); err != nil {
 			return fmt.Errorf("locate this binary to add it to the image (--no-program leaves it out): %w", err)
 		}
 	}
@@ -167,8 +167,8 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 			fmt.Fprintf(&b, "    unchanged  %s (not a broker's)\n", name)
 		}
 		switch {
-		case i.Program != "":
-			fmt.Fprintf(&b, "    added      %s\n", i.Program)
+		case i.Binary != "":
+			fmt.Fprintf(&b, "    added      %s\n", i.Binary)
 		case !o.noProgram:
 			fmt.Fprintf(&b, "    missing    the observer-patch binary: put %s next to this one (in a checkout: make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
 		}

@@ -136,7 +136,7 @@ not overwritten (exit code 5).`,
 // print prints what was done with the jars, and for people also what to do next.
 func (h *homeFlags) print(env *cmdutil.Env, jars []host.Jar, undo string) error {
 	err := cmdutil.PrintRows(env.Out, h.format, jars, nil, func(j host.Jar) table.Row { return table.Row{j.Name, j.Action} })
-	changed := slices.ContainsFunc(jars, func(j host.Jar) bool { return j.Was != j.Is })
+	changed := slices.ContainsFunc(jars, func(j host.Jar) bool { return j.Before != j.After })
 	if err != nil || !changed || h.DryRun || h.format != "table" {
 		return err
 	}

@@ -12,13 +12,13 @@ import (
 	"observer-patch/internal/deploy/host/hosttest"
 )
 
-// examine looks at the home, with a file of observers that does not exist.
-func (s *site) examine() *host.Report {
+// diagnose diagnoses the home without an observer ids file.
+func (s *fixture) diagnose() *host.Report {
 	s.t.Helper()
-	return s.examineWith(filepath.Join(s.dir, "no-such-file"))
+	return s.diagnoseWith(filepath.Join(s.dir, "no-such-file"))
 }
 
-func (s *site) examineWith(ids string) *host.Report {
+func (s *fixture) diagnoseWith(ids string) *host.Report {
 	s.t.Helper()
 	h, err := host.Open(s.home)
 	require.NoError(s.t, err)
@@ -37,9 +37,9 @@ func codes(r *host.Report) []string {
 }
 
 func TestDoctorFindings(t *testing.T) {
-	installed := func(s *site) { require.NoError(s.t, s.install()) }
-	put := func(jar, generation, set string) func(*site) {
-		return func(s *site) {
+	installed := func(s *fixture) { require.NoError(s.t, s.install()) }
+	put := func(jar, generation, set string) func(*fixture) {
+		return func(s *fixture) {
 			other := filepath.Join(s.dir, "other")
 			require.NoError(s.t, hosttest.MakeBundle(other, generation, set, true))
 			text, err := os.ReadFile(filepath.Join(other, jar))
@@ -47,73 +47,125 @@ func TestDoctorFindings(t *testing.T) {
 			require.NoError(s.t, os.WriteFile(s.lib(jar), text, 0o644))
 		}
 	}
-	write := func(path, text string) func(*site) {
-		return func(s *site) {
+	write := func(path, text string) func(*fixture) {
+		return func(s *fixture) {
 			path := filepath.Join(s.dir, path)
 			require.NoError(s.t, os.MkdirAll(filepath.Dir(path), 0o755))
 			require.NoError(s.t, os.WriteFile(path, []byte(text), 0o644))
 		}
 	}
-	chmod := func(path string, mode os.FileMode) func(*site) {
-		return func(s *site) { require.NoError(s.t, os.Chmod(filepath.Join(s.dir, path), mode)) }
+	chmod := func(path string, mode os.FileMode) func(*fixture) {
+		return func(s *fixture) { require.NoError(s.t, os.Chmod(filepath.Join(s.dir, path), mode)) }
 	}
 	const ids = "etc/observer.ids"
 	for name, c := range map[string]struct {
-		set  []func(*site)
-		ids  string // below the site
+		set  []func(*fixture)
+		ids  string // relative to the fixture
 		want []string
 	}{
-		"unpatched":                    {nil, ids, []string{}},
-		"installed":                    {[]func(*site){installed}, ids, []string{}},
-		"with a text file":             {[]func(*site){installed, write(ids, "4\n")}, ids, []string{}},
-		"the text file is a directory": {[]func(*site){installed, write(ids+"/x", "")}, ids, []string{"error ids-file-unusable"}},
-		"others may write":             {[]func(*site){installed, write(ids, "4"), chmod(ids, 0o666)}, ids, []string{"warning ids-file-writable"}},
-		"inside the versioned home":    {[]func(*site){installed, write("kafka_2.13-4.1.0/observer.ids", "4")}, "kafka_2.13-4.1.0/observer.ids", []string{"warning ids-file-in-home"}},
-		"core only":                    {[]func(*site){put(hosttest.Core, "1", "full")}, ids, []string{"error half-patched", "note not-installed"}},
-		"metadata only":                {[]func(*site){put(hosttest.Metadata, "1", "full")}, ids, []string{"error half-patched", "note not-installed"}},
-		"came with the image":          {[]func(*site){put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "1", "full")}, ids, []string{"note not-installed"}},
-		"two generations":              {[]func(*site){put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "2", "full")}, ids, []string{"error mixed-patches", "note not-installed"}},
-		"two sets":                     {[]func(*site){installed, put(hosttest.Metadata, "1", "base")}, ids, []string{"error mixed-patches"}},
-		"a jar put back by hand": {[]func(*site){installed, func(s *site) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.Release()[hosttest.Core], released))
+		"unpatched":        {nil, ids, []string{}},
+		"installed":        {[]func(*fixture){installed}, ids, []string{}},
+		"with a text file": {[]func(*fixture){installed, write(ids, "4\n")}, ids, []string{}},
+		"the text file is a directory": {
+			[]func(*fixture){installed, write(ids+"/x", "")}, ids, []string{"error ids-file-unusable"},
+		},
+		"others may write": {
+			[]func(*fixture){installed, write(ids, "4"), chmod(ids, 0o666)}, ids, []string{"warning ids-file-writable"},
+		},
+		"inside the versioned home": {
+			[]func(*fixture){installed, write("kafka_2.13-4.1.0/observer.ids", "4")}, "kafka_2.13-4.1.0/observer.ids",
+			[]string{"warning ids-file-in-home"},
+		},
+		"core only": {
+			[]func(*fixture){put(hosttest.Core, "1", "full")}, ids, []string{"error half-patched", "note not-installed"},
+		},
+		"metadata only": {
+			[]func(*fixture){put(hosttest.Metadata, "1", "full")}, ids, []string{"error half-patched", "note not-installed"},
+		},
+		"came with the image": {
+			[]func(*fixture){
+				put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "1", "full"),
+			}, ids, []string{"note not-installed"},
+		},
+		"two generations": {
+			[]func(*fixture){
+				put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "2", "full"),
+			}, ids, []string{"error mixed-patches", "note not-installed"},
+		},
+		"two sets": {[]func(*fixture){installed, put(hosttest.Metadata, "1", "base")}, ids, []string{"error mixed-patches"}},
+		"a jar put back by hand": {[]func(*fixture){installed, func(s *fixture) {
+			require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.Release()[hosttest.Core], repackTime))
 		}}, ids, []string{"error half-patched", "error changed-since"}},
-		"a second core": {[]func(*site){func(s *site) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), hosttest.Release()[hosttest.Core], released))
+		"a second core": {[]func(*fixture){func(s *fixture) {
+			require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), hosttest.Release()[hosttest.Core], repackTime))
 		}}, ids, []string{"error duplicate-jar"}},
-		"a jar of another release": {[]func(*site){installed, func(s *site) { require.NoError(s.t, os.Rename(s.lib(hosttest.Core), s.lib("kafka_2.13-4.1.1.jar"))) }}, ids, []string{"error other-release", "error changed-since"}},
-		"no metadata":              {[]func(*site){func(s *site) { require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata))) }}, ids, []string{"error no-metadata"}},
-		"a truncated jar":          {[]func(*site){func(s *site) { require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000)) }}, ids, []string{"error damaged-jar"}},
-		"links": {[]func(*site){func(s *site) {
+		"a jar of another release": {
+			[]func(*fixture){
+				installed, func(s *fixture) {
+					require.NoError(s.t, os.Rename(s.lib(hosttest.Core), s.lib("kafka_2.13-4.1.1.jar")))
+				},
+			}, ids, []string{"error other-release", "error changed-since"},
+		},
+		"no metadata": {
+			[]func(*fixture){
+				func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata))) },
+			}, ids, []string{"error no-metadata"},
+		},
+		"a truncated jar": {
+			[]func(*fixture){func(s *fixture) { require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000)) }}, ids,
+			[]string{"error damaged-jar"},
+		},
+		"links": {[]func(*fixture){func(s *fixture) {
 			agent := filepath.Join(s.dir, "agent.jar")
-			require.NoError(s.t, hosttest.WriteJar(agent, hosttest.Contents{"Agent.class": "x"}, released))
+			require.NoError(s.t, hosttest.WriteJar(agent, hosttest.Contents{"Agent.class": "x"}, repackTime))
 			require.NoError(s.t, os.Symlink(agent, s.lib("agent.jar")))
 			require.NoError(s.t, os.Symlink("nowhere", s.lib("dangling.jar")))
 		}}, ids, []string{}},
-		"another file with one class of core": {[]func(*site){func(s *site) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"kafka/Kafka.class": "x"}, released))
+		"another file with one class of core": {[]func(*fixture){func(s *fixture) {
+			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"kafka/Kafka.class": "x"}, repackTime))
 		}}, ids, []string{"error duplicate-jar"}},
-		"a class of core for newer Javas": {[]func(*site){func(s *site) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"META-INF/versions/9/kafka/Kafka.class": "x"}, released))
-		}}, ids, []string{"error duplicate-jar"}},
-		"a directory with a class of core": {[]func(*site){write("kafka_2.13-4.1.0/libs/a/kafka/Kafka.class", "x")}, ids, []string{"error damaged-jar"}},
-		"a link to a second core": {[]func(*site){func(s *site) {
-			require.NoError(s.t, hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.Release()[hosttest.Core], released))
+		"a class of core for newer Javas": {
+			[]func(*fixture){
+				func(s *fixture) {
+					require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{
+						"META-INF/versions/9/kafka/Kafka.class": "x",
+					}, repackTime))
+				},
+			}, ids, []string{"error duplicate-jar"},
+		},
+		"a directory with a class of core": {
+			[]func(*fixture){write("kafka_2.13-4.1.0/libs/a/kafka/Kafka.class", "x")}, ids, []string{"error damaged-jar"},
+		},
+		"a link to a second core": {[]func(*fixture){func(s *fixture) {
+			require.NoError(s.t,
+				hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.Release()[hosttest.Core], repackTime))
 			require.NoError(s.t, os.Symlink(filepath.Join(s.dir, "core.jar"), s.lib("core.jar")))
 		}}, ids, []string{"error duplicate-jar"}},
-		"the stock jar is damaged": {[]func(*site){installed, func(s *site) {
+		"the stock jar is damaged": {[]func(*fixture){installed, func(s *fixture) {
 			require.NoError(s.t, os.Truncate(filepath.Join(s.home, "libs/.observer-patch", hosttest.Core), 1000))
 		}}, ids, []string{"warning original-damaged"}},
-		"an interrupted run":            {[]func(*site){func(s *site) { require.NoError(s.t, os.Mkdir(s.lib(".observer-patch"), 0o755)) }}, ids, []string{"error interrupted"}},
-		"a ZooKeeper configuration":     {[]func(*site){installed, write("kafka_2.13-4.1.0/config/server.properties", "zookeeper.connect = localhost:2181\n")}, ids, []string{"note other-mode"}},
-		"only a broker's configuration": {[]func(*site){installed, write("kafka_2.13-4.1.0/config/server.properties", "#process.roles=controller\nprocess.roles=broker\n")}, ids, []string{}},
+		"an interrupted run": {
+			[]func(*fixture){func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib(".observer-patch"), 0o755)) }}, ids,
+			[]string{"error interrupted"},
+		},
+		"a ZooKeeper configuration": {
+			[]func(*fixture){
+				installed, write("kafka_2.13-4.1.0/config/server.properties", "zookeeper.connect = localhost:2181\n"),
+			}, ids, []string{"note other-mode"},
+		},
+		"only a broker's configuration": {
+			[]func(*fixture){
+				installed, write("kafka_2.13-4.1.0/config/server.properties", "#process.roles=controller\nprocess.roles=broker\n"),
+			}, ids, []string{},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newFixture(t)
 			for _, f := range c.set {
 				f(s)
 			}
 			before := s.snapshot()
-			assert.Equal(t, c.want, codes(s.examineWith(filepath.Join(s.dir, c.ids))))
+			assert.Equal(t, c.want, codes(s.diagnoseWith(filepath.Join(s.dir, c.ids))))
 			assert.Equal(t, before, s.snapshot(), "doctor changes nothing")
 		})
 	}

@@ -1,7 +1,7 @@
-// Package host puts the patched jars of a bundle into a Kafka home, restores the stock jars, and examines homes.
+// Package host installs a bundle's jars into a Kafka home, rolls them back, and diagnoses installations.
 //
-// The stock jars are kept in libs/.observer-patch, as hard links. There is no other record of an installation: a jar that
-// is patched and has its stock jar there was installed. Each jar is replaced by one rename, so that it is always whole.
+// Stock jars are backed up as hard links in libs/.observer-patch. That directory is the only installation state: a
+// patched jar with a backup counts as installed. Each jar is replaced atomically by a rename.
 package host
 
 import (
@@ -19,26 +19,27 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// Home is an open Kafka home.
+// Home is an open Kafka installation directory. It is not safe for concurrent use.
 type Home struct {
-	// Dir is the home and Libs its directory libs, both without symbolic links.
+	// Dir and Libs are the absolute paths of the home and its libs directory, with symlinks resolved.
 	Dir, Libs string
-	// root keeps every access inside the home, and in this directory even if its path leads elsewhere by now.
+	// root confines file access to the home, even if its path is redirected later.
 	root *os.Root
-	// files are those in libs that a class path may contain, sorted by name.
-	files []file
+	// files are the potential class path entries in libs, sorted by name.
+	files []libFile
 }
 
-// file is a jar in libs, or a copy of one under another name.
-type file struct {
+// libFile is a jar in libs, whatever its extension.
+type libFile struct {
 	name    string
-	patch   *Patch // nil for a jar that is not patched
-	link    bool   // a symbolic link
-	damaged error  // why a jar cannot be read
+	patch   *Patch // nil if unpatched
+	link    bool   // is a symlink
+	readErr error  // non-nil if unreadable
 	classes map[string]bool
 }
 
-// Open opens a Kafka home: the directory with bin, config and libs.
+// Open opens the Kafka home at dir, which contains bin, config and libs. The error is [errkind.Invalid] if dir is
+// not a home, and [errkind.Refused] if libs is a symlink that escapes it.
 func Open(dir string) (*Home, error) {
 	home, err := filepath.Abs(dir)
 	if err == nil {
@@ -60,7 +61,7 @@ func Open(dir string) (*Home, error) {
 		return nil, errkind.Invalid.Errorf("%s is not a Kafka home: it has no directory libs; %s", dir, hint)
 	}
 	if rel, err := filepath.Rel(home, libs); err != nil || !filepath.IsLocal(rel) {
-		return nil, refused("%s/libs is a link to %s, outside the Kafka home; other homes may use that directory, too",
+		return nil, refusef("%s/libs is a link to %s, outside the Kafka home; other homes may use that directory, too",
 			home, libs)
 	}
 	root, err := os.OpenRoot(home)
@@ -70,10 +71,10 @@ func Open(dir string) (*Home, error) {
 	return &Home{Dir: home, Libs: libs, root: root}, nil
 }
 
-// Close closes the home.
+// Close releases the directory handle.
 func (h *Home) Close() error { return h.root.Close() }
 
-// scan reads which classes are in the jars of libs.
+// scan indexes the classes of every jar in libs.
 func (h *Home) scan() error {
 	entries, err := safefs.ReadDir(h.root, "libs")
 	if err != nil {
@@ -84,37 +85,37 @@ func (h *Home) scan() error {
 		if !onClassPath(e.Name()) {
 			continue
 		}
-		f := file{name: e.Name(), link: e.Type()&fs.ModeSymlink != 0}
+		f := libFile{name: e.Name(), link: e.Type()&fs.ModeSymlink != 0}
 		if e.IsDir() {
-			inside, err := safefs.ReadDir(h.root, inLibs(e.Name()))
+			inside, err := safefs.ReadDir(h.root, libPath(e.Name()))
 			if len(inside) > 0 || err != nil {
-				f.damaged = cmp.Or(err, errDirectory)
+				f.readErr = cmp.Or(err, errDirectory)
 				h.files = append(h.files, f)
 			}
 			continue
 		}
-		f.damaged = h.read(&f)
+		f.readErr = h.read(&f)
 		var invalid *jar.FormatError
-		if errors.As(f.damaged, &invalid) {
-			f.damaged = invalid.Err // without the path
+		if errors.As(f.readErr, &invalid) {
+			f.readErr = invalid.Err // strip the path
 		}
-		isZip := invalid != nil && !errors.Is(f.damaged, jar.ErrNotZip)
-		if errors.Is(f.damaged, fs.ErrNotExist) || f.damaged != nil && !isZip && !strings.HasSuffix(f.name, ".jar") {
-			continue // a dangling link, or a text: a JVM ignores them
+		isZip := invalid != nil && !errors.Is(f.readErr, jar.ErrNotZip)
+		if errors.Is(f.readErr, fs.ErrNotExist) || f.readErr != nil && !isZip && !strings.HasSuffix(f.name, ".jar") {
+			continue // the JVM ignores dangling symlinks and non-zip files
 		}
 		h.files = append(h.files, f)
 	}
 	return nil
 }
 
-// errDirectory is why a directory in libs counts as damaged: bin/kafka-run-class.sh puts it on the class path like a jar.
+// errDirectory marks a subdirectory of libs, which bin/kafka-run-class.sh adds to the class path.
 var errDirectory = errors.New("it is a directory, in which a JVM looks for classes")
 
-func (h *Home) read(f *file) error {
+func (h *Home) read(f *libFile) error {
 	list := func(j *jar.Jar) error {
 		f.classes = map[string]bool{}
 		for _, name := range j.Names() {
-			if name = versioned.ReplaceAllString(name, ""); isClass(name) {
+			if name = multiReleasePrefix.ReplaceAllString(name, ""); isClass(name) {
 				f.classes[name] = true
 			}
 		}
@@ -126,9 +127,9 @@ func (h *Home) read(f *file) error {
 		return err
 	}
 	if !f.link {
-		return h.openJar(inLibs(f.name), list)
+		return h.openJar(libPath(f.name), list)
 	}
-	// A class path may contain jars from elsewhere, such as an agent. They are only looked at.
+	// Symlinks may point outside the home, e.g. to an agent. Their targets are only read.
 	j, err := jar.Open(filepath.Join(h.Libs, f.name))
 	if err != nil {
 		return err
@@ -137,7 +138,7 @@ func (h *Home) read(f *file) error {
 	return list(j)
 }
 
-// openJar opens a jar of the home while use runs.
+// openJar opens a jar relative to the home, calls use, and closes it.
 func (h *Home) openJar(name string, use func(*jar.Jar) error) error {
 	f, err := safefs.Open(h.root, name)
 	if err != nil {
@@ -155,45 +156,45 @@ func (h *Home) openJar(name string, use func(*jar.Jar) error) error {
 	return use(j)
 }
 
-func inLibs(name string) string { return "libs/" + name }
+func libPath(name string) string { return "libs/" + name }
 
-// notOnClassPath are the names that upstream's bin/kafka-run-class.sh leaves out of the class path.
+// notOnClassPath matches the names that bin/kafka-run-class.sh excludes.
 var notOnClassPath = regexp.MustCompile(`(-(test|test-sources|src|scaladoc|javadoc)\.jar|jar.asc|connect-file.*\.jar)$`)
 
-// onClassPath reports whether a file in libs can be on a class path: bin/kafka-run-class.sh takes every file whose name
-// does not begin with a dot, jar or not; a JVM's wildcard (libs/*) takes names that end with .jar or .JAR, hidden or not.
+// onClassPath reports whether a file in libs can end up on the class path. bin/kafka-run-class.sh adds non-hidden
+// files of any extension; the wildcard libs/* adds *.jar and *.JAR, hidden or not.
 func onClassPath(name string) bool {
 	wildcard := strings.HasSuffix(name, ".jar") || strings.HasSuffix(name, ".JAR")
 	return wildcard || !strings.HasPrefix(name, ".") && !notOnClassPath.MatchString(name)
 }
 
-// versioned is where a jar has classes for some versions of Java only. A JVM finds them there, too.
-var versioned = regexp.MustCompile(`^META-INF/versions/\d+/`)
+// multiReleasePrefix matches the version prefix in a multi-release jar (JEP 238).
+var multiReleasePrefix = regexp.MustCompile(`^META-INF/versions/\d+/`)
 
-// isClass reports whether two jars with an entry of that name hide each other's on one class path.
+// isClass reports whether entry is a class that can shadow one in another jar.
 func isClass(entry string) bool {
 	base := entry[strings.LastIndexByte(entry, '/')+1:]
 	return strings.HasSuffix(entry, ".class") && !strings.HasPrefix(entry, "META-INF/") &&
 		base != "module-info.class" && base != "package-info.class"
 }
 
-// filesWith returns the files that have one of the classes.
-func (h *Home) filesWith(classes ...string) []file {
-	return slices.DeleteFunc(slices.Clone(h.files), func(f file) bool {
+// filesWith returns the files that contain any of the classes.
+func (h *Home) filesWith(classes ...string) []libFile {
+	return slices.DeleteFunc(slices.Clone(h.files), func(f libFile) bool {
 		return !slices.ContainsFunc(classes, func(c string) bool { return f.classes[c] })
 	})
 }
 
-// file returns a file of libs by its name; nil when there is none.
-func (h *Home) file(name string) *file {
-	i := slices.IndexFunc(h.files, func(f file) bool { return f.name == name })
+// file returns the named file in libs, or nil.
+func (h *Home) file(name string) *libFile {
+	i := slices.IndexFunc(h.files, func(f libFile) bool { return f.name == name })
 	if i < 0 {
 		return nil
 	}
 	return &h.files[i]
 }
 
-func fileNames(files []file) string {
+func fileNames(files []libFile) string {
 	names := make([]string, len(files))
 	for i, f := range files {
 		names[i] = f.name
@@ -201,16 +202,16 @@ func fileNames(files []file) string {
 	return strings.Join(names, ", ")
 }
 
-// coreJar is the name of the core jar: Scala version, release and whatever follows it.
+// coreJar captures the Scala version and the release, including any vendor suffix.
 var coreJar = regexp.MustCompile(`^kafka_(\d+\.\d+)-(\d+\.\d+\.\d+\S*?)\.jar$`)
 
-// The classes by which a module's jar is recognized, whatever its name.
+// Marker classes identify a module regardless of its file name.
 const (
 	coreClass     = "kafka/cluster/Partition.class"
 	metadataClass = "org/apache/kafka/controller/ReplicationControlManager.class"
 )
 
-// release returns the release and the Scala version in the name of the core jar.
+// release parses the Kafka and Scala versions from the core jar's name.
 func (h *Home) release() (version, scala string) {
 	for _, f := range h.filesWith(coreClass) {
 		if m := coreJar.FindStringSubmatch(f.name); m != nil {
@@ -220,6 +221,6 @@ func (h *Home) release() (version, scala string) {
 	return "", ""
 }
 
-func refused(format string, args ...any) error {
+func refusef(format string, args ...any) error {
 	return errkind.Refused.Errorf(format, args...)
 }

@@ -22,34 +22,33 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// noProcesses stands for a /proc without processes: looking through a real one takes long on
-// a busy machine, and processes_test.go does it.
+// noProcesses is an empty procfs. Scanning the real one is slow on a busy machine.
 const noProcesses = "testdata/proc"
 
-// site is a Kafka home with a bundle that fits it.
-type site struct {
+// fixture is a Kafka home and a compatible bundle.
+type fixture struct {
 	t                *testing.T
 	dir, home, dist  string
 	log              strings.Builder
-	original, change map[string]string // what libs has before and after
+	original, change map[string]string // digests of libs before and after installation
 }
 
-// newSite makes a site in memory where that is possible: many small syncs take long on a busy disk.
-func newSite(t *testing.T) *site {
+// newFixture prefers tmpfs, because fsync is slow on a busy disk.
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	const memory = "/dev/shm"
 	if info, err := os.Stat(memory); err != nil || !info.IsDir() {
-		return siteIn(t, t.TempDir())
+		return newFixtureIn(t, t.TempDir())
 	}
 	dir, err := os.MkdirTemp(memory, "observer-patch-install-")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
-	return siteIn(t, dir)
+	return newFixtureIn(t, dir)
 }
 
-func siteIn(t *testing.T, dir string) *site {
+func newFixtureIn(t *testing.T, dir string) *fixture {
 	t.Helper()
-	s := &site{t: t, dir: dir, home: filepath.Join(dir, "kafka_2.13-4.1.0"), dist: filepath.Join(dir, "dist")}
+	s := &fixture{t: t, dir: dir, home: filepath.Join(dir, "kafka_2.13-4.1.0"), dist: filepath.Join(dir, "dist")}
 	require.NoError(t, hosttest.MakeHome(s.home))
 	require.NoError(t, hosttest.MakeBundle(s.dist, "1", "full", true))
 	require.NoError(t, os.Chmod(s.lib(hosttest.Core), 0o640))
@@ -65,10 +64,10 @@ func siteIn(t *testing.T, dir string) *site {
 	return s
 }
 
-func (s *site) lib(name string) string { return filepath.Join(s.home, "libs", name) }
+func (s *fixture) lib(name string) string { return filepath.Join(s.home, "libs", name) }
 
 // libs returns the SHA-256 of every file in libs.
-func (s *site) libs() map[string]string {
+func (s *fixture) libs() map[string]string {
 	s.t.Helper()
 	out := map[string]string{}
 	entries, err := os.ReadDir(filepath.Join(s.home, "libs"))
@@ -89,13 +88,13 @@ func digest(t *testing.T, path string) string {
 	return fmt.Sprintf("%x", sha256.Sum256(text))
 }
 
-func (s *site) options() host.Options {
+func (s *fixture) options() host.Options {
 	s.log.Reset()
 	return host.Options{Proc: noProcesses, Log: slog.New(slog.NewTextHandler(&s.log, nil))}
 }
 
-// installs installs the bundle as the command does, but for the user that it runs as.
-func installs(ctx context.Context, home, dist string, o host.Options) ([]host.Jar, error) {
+// runInstall mirrors the install command, without dropping privileges.
+func runInstall(ctx context.Context, home, dist string, o host.Options) ([]host.Jar, error) {
 	b, err := bundle.Open(dist)
 	if err != nil {
 		return nil, err
@@ -108,7 +107,7 @@ func installs(ctx context.Context, home, dist string, o host.Options) ([]host.Ja
 	return h.Install(ctx, b, o)
 }
 
-func rollsBack(ctx context.Context, home string, o host.Options) ([]host.Jar, error) {
+func runRollback(ctx context.Context, home string, o host.Options) ([]host.Jar, error) {
 	h, err := host.Open(home)
 	if err != nil {
 		return nil, err
@@ -117,18 +116,18 @@ func rollsBack(ctx context.Context, home string, o host.Options) ([]host.Jar, er
 	return h.Rollback(ctx, o)
 }
 
-func (s *site) install() error {
-	_, err := installs(s.t.Context(), s.home, s.dist, s.options())
+func (s *fixture) install() error {
+	_, err := runInstall(s.t.Context(), s.home, s.dist, s.options())
 	return err
 }
 
-func (s *site) rollback() error {
-	_, err := rollsBack(s.t.Context(), s.home, s.options())
+func (s *fixture) rollback() error {
+	_, err := runRollback(s.t.Context(), s.home, s.options())
 	return err
 }
 
-// snapshot returns everything below the home: mode, owner, time and content of files, mode of directories.
-func (s *site) snapshot() map[string]string {
+// snapshot captures the mode, owner, mtime and content of every file in the home, and directory modes.
+func (s *fixture) snapshot() map[string]string {
 	s.t.Helper()
 	out := map[string]string{}
 	require.NoError(s.t, filepath.WalkDir(s.home, func(path string, d fs.DirEntry, err error) error {
@@ -146,23 +145,28 @@ func (s *site) snapshot() map[string]string {
 }
 
 func TestInstallAndRollback(t *testing.T) {
-	s := newSite(t)
+	s := newFixture(t)
 	before := s.snapshot()
 
 	o := s.options()
 	o.DryRun = true
-	jars, err := installs(t.Context(), s.home, s.dist, o)
+	jars, err := runInstall(t.Context(), s.home, s.dist, o)
 	require.NoError(t, err)
 	require.Len(t, jars, 2)
 	assert.Equal(t, "would be installed", jars[0].Action)
 	assert.Equal(t, before, s.snapshot(), "a dry run changes nothing")
 
 	began := time.Now().Add(-time.Second)
-	jars, err = installs(t.Context(), s.home, s.dist, s.options())
+	jars, err = runInstall(t.Context(), s.home, s.dist, s.options())
 	require.NoError(t, err)
 	assert.Equal(t, []host.Jar{
-		{Name: hosttest.Metadata, Action: "installed", Was: s.original[hosttest.Metadata], Is: s.change[hosttest.Metadata]},
-		{Name: hosttest.Core, Action: "installed", Was: s.original[hosttest.Core], Is: s.change[hosttest.Core]},
+		{
+			Name:   hosttest.Metadata,
+			Action: "installed",
+			Before: s.original[hosttest.Metadata],
+			After:  s.change[hosttest.Metadata],
+		},
+		{Name: hosttest.Core, Action: "installed", Before: s.original[hosttest.Core], After: s.change[hosttest.Core]},
 	}, jars, "core needs metadata, not the other way round")
 	assert.Equal(t, s.change, s.libs())
 	for i, mode := range []fs.FileMode{0o644, 0o640} {
@@ -172,31 +176,31 @@ func TestInstallAndRollback(t *testing.T) {
 		assert.True(t, info.ModTime().After(began), "the time is that of the installation")
 	}
 
-	jars, err = installs(t.Context(), s.home, s.dist, s.options())
+	jars, err = runInstall(t.Context(), s.home, s.dist, s.options())
 	require.NoError(t, err, "the same bundle again")
 	assert.Equal(t, "installed already", jars[0].Action)
 
 	o = s.options()
 	o.DryRun = true
 	installed := s.snapshot()
-	jars, err = rollsBack(t.Context(), s.home, o)
+	jars, err = runRollback(t.Context(), s.home, o)
 	require.NoError(t, err)
 	assert.Equal(t, "would be put back", jars[0].Action)
 	assert.Equal(t, installed, s.snapshot())
 
 	require.NoError(t, s.rollback())
 	assert.Equal(t, before, s.snapshot(), "bytes, mode, owner and time of every file are what they were")
-	jars, err = rollsBack(t.Context(), s.home, s.options())
+	jars, err = runRollback(t.Context(), s.home, s.options())
 	require.NoError(t, err, "nothing to do")
 	assert.Empty(t, jars)
 	assert.Equal(t, before, s.snapshot())
 }
 
-func TestHomesAreFoundThroughLinks(t *testing.T) {
-	s := newSite(t)
+func TestOpenFollowsSymlinks(t *testing.T) {
+	s := newFixture(t)
 	link := filepath.Join(s.dir, "kafka")
 	require.NoError(t, os.Symlink("kafka_2.13-4.1.0", link))
-	_, err := installs(t.Context(), link, s.dist, s.options())
+	_, err := runInstall(t.Context(), link, s.dist, s.options())
 	require.NoError(t, err)
 	assert.Equal(t, s.change, s.libs())
 	require.NoError(t, s.rollback(), "by the other name")
@@ -211,11 +215,11 @@ func TestHomesAreFoundThroughLinks(t *testing.T) {
 	assert.Equal(t, s.original, s.libs())
 }
 
-// What does not fit is refused before anything changes.
-func TestRefusals(t *testing.T) {
-	type change map[string]string // entry → content, "" takes it out
-	with := func(jar string, c change) func(*site) {
-		return func(s *site) {
+// An incompatible home is refused and left unchanged.
+func TestInstallRefusals(t *testing.T) {
+	type change map[string]string // content by entry; "" deletes the entry
+	with := func(jar string, c change) func(*fixture) {
+		return func(s *fixture) {
 			entries := hosttest.Release()[jar]
 			for name, text := range c {
 				if entries[name] = text; text == "" {
@@ -225,71 +229,159 @@ func TestRefusals(t *testing.T) {
 			require.NoError(s.t, hosttest.WriteJar(s.lib(jar), entries, time.Now()))
 		}
 	}
-	copyJar := func(from, to string) func(*site) {
-		return func(s *site) {
+	copyJar := func(from, to string) func(*fixture) {
+		return func(s *fixture) {
 			text, err := os.ReadFile(s.lib(from))
 			require.NoError(s.t, err)
 			require.NoError(s.t, os.WriteFile(s.lib(to), text, 0o644))
 		}
 	}
-	rename := func(from, to string) func(*site) {
-		return func(s *site) { require.NoError(s.t, os.Rename(s.lib(from), s.lib(to))) }
+	rename := func(from, to string) func(*fixture) {
+		return func(s *fixture) { require.NoError(s.t, os.Rename(s.lib(from), s.lib(to))) }
 	}
-	bundleOf := func(generation, set string, proven bool) func(*site) {
-		return func(s *site) {
+	bundleOf := func(generation, set string, proven bool) func(*fixture) {
+		return func(s *fixture) {
 			require.NoError(s.t, os.RemoveAll(s.dist))
 			require.NoError(s.t, hosttest.MakeBundle(s.dist, generation, set, proven))
 		}
 	}
-	both := func(list ...func(*site)) func(*site) {
-		return func(s *site) {
+	both := func(list ...func(*fixture)) func(*fixture) {
+		return func(s *fixture) {
 			for _, f := range list {
 				f(s)
 			}
 		}
 	}
 	for name, c := range map[string]struct {
-		set  func(*site)
+		set  func(*fixture)
 		code errkind.Kind
 		says string
 	}{
-		"as released":                    {func(*site) {}, errkind.None, ""},
-		"packed again":                   {with(hosttest.Core, nil), errkind.None, ""},
-		"a manifest of another build":    {with(hosttest.Core, change{"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nCreated-By: somebody\r\nVersion: 4.1.0\r\n\r\n"}), errkind.None, ""},
-		"a manifest with a class path":   {with(hosttest.Core, change{"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n"}), errkind.Refused, "MANIFEST.MF has other content"},
-		"packed again, bundle unproven":  {both(with(hosttest.Core, nil), bundleOf("1", "full", false)), errkind.Refused, "this bundle has no proof"},
-		"as released, bundle unproven":   {bundleOf("1", "full", false), errkind.None, ""},
-		"another class that is left":     {with(hosttest.Core, change{"kafka/Kafka.class": "other"}), errkind.Refused, "kafka/Kafka.class has other content"},
-		"another class that is replaced": {with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}), errkind.Refused, "Partition.class has other content"},
-		"another class that is removed":  {with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}), errkind.Refused, "Partition$1.class has other content"},
-		"an additional class":            {with(hosttest.Core, change{"kafka/Extra.class": "x"}), errkind.Refused, "kafka/Extra.class is there, which the release lacks"},
-		"a class of ours":                {with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}), errkind.Refused, "ObserverIds.class is there"},
-		"a missing class":                {with(hosttest.Core, change{"kafka/Kafka.class": ""}), errkind.Refused, "kafka/Kafka.class is missing"},
-		"another license":                {with(hosttest.Core, change{"LICENSE": "other"}), errkind.Refused, "LICENSE has other content"},
-		"another release":                {both(rename(hosttest.Core, "kafka_2.13-4.1.1.jar"), rename(hosttest.Metadata, "kafka-metadata-4.1.1.jar")), errkind.Refused, "the bundle is for Kafka 4.1.0 and replaces kafka_2.13-4.1.0.jar; found kafka_2.13-4.1.1.jar"},
-		"another Scala version":          {rename(hosttest.Core, "kafka_2.12-4.1.0.jar"), errkind.Refused, "found kafka_2.12-4.1.0.jar"},
-		"a missing jar":                  {func(s *site) { require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata))) }, errkind.Refused, "replaces kafka-metadata-4.1.0.jar; found no such jar"},
-		"a truncated jar":                {func(s *site) { require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000)) }, errkind.Refused, "kafka-metadata-4.1.0.jar is damaged"},
-		"a copy that is a jar":           {copyJar(hosttest.Core, "kafka_2.13-4.1.0-old.jar"), errkind.Refused, "2 files with the classes of kafka_2.13-4.1.0.jar"},
-		"a copy named .bak":              {copyJar(hosttest.Core, "kafka_2.13-4.1.0.jar.bak"), errkind.Refused, "kafka_2.13-4.1.0.jar.bak"},
+		"as released":  {func(*fixture) {}, errkind.None, ""},
+		"packed again": {with(hosttest.Core, nil), errkind.None, ""},
+		"a manifest of another build": {
+			with(hosttest.Core, change{
+				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nCreated-By: somebody\r\nVersion: 4.1.0\r\n\r\n",
+			}), errkind.None, "",
+		},
+		"a manifest with a class path": {
+			with(hosttest.Core, change{
+				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
+			}), errkind.Refused, "MANIFEST.MF differs from the release",
+		},
+		"packed again, bundle unproven": {
+			both(with(hosttest.Core, nil), bundleOf("1", "full", false)), errkind.Refused, "this bundle has no proof",
+		},
+		"as released, bundle unproven": {bundleOf("1", "full", false), errkind.None, ""},
+		"another class that is left": {
+			with(hosttest.Core, change{"kafka/Kafka.class": "other"}), errkind.Refused,
+			"kafka/Kafka.class differs from the release",
+		},
+		"another class that is replaced": {
+			with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}), errkind.Refused,
+			"Partition.class differs from the release",
+		},
+		"another class that is removed": {
+			with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}), errkind.Refused,
+			"Partition$1.class differs from the release",
+		},
+		"an additional class": {
+			with(hosttest.Core, change{"kafka/Extra.class": "x"}), errkind.Refused, "kafka/Extra.class is not in the release",
+		},
+		"a class of ours": {
+			with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}), errkind.Refused, "ObserverIds.class is there",
+		},
+		"a missing class": {
+			with(hosttest.Core, change{"kafka/Kafka.class": ""}), errkind.Refused, "kafka/Kafka.class is missing",
+		},
+		"another license": {
+			with(hosttest.Core, change{"LICENSE": "other"}), errkind.Refused, "LICENSE differs from the release",
+		},
+		"another release": {
+			both(rename(hosttest.Core, "kafka_2.13-4.1.1.jar"), rename(hosttest.Metadata, "kafka-metadata-4.1.1.jar")),
+			errkind.Refused, "the bundle is for Kafka 4.1.0 and replaces kafka_2.13-4.1.0.jar; found kafka_2.13-4.1.1.jar",
+		},
+		"another Scala version": {
+			rename(hosttest.Core, "kafka_2.12-4.1.0.jar"), errkind.Refused, "found kafka_2.12-4.1.0.jar",
+		},
+		"a missing jar": {
+			func(s *fixture) {
+				require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata)))
+			}, errkind.Refused, "replaces kafka-metadata-4.1.0.jar; found no such jar",
+		},
+		"a truncated jar": {
+			func(s *fixture) {
+				require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000))
+			}, errkind.Refused, "kafka-metadata-4.1.0.jar is damaged",
+		},
+		"a copy that is a jar": {
+			copyJar(hosttest.Core, "kafka_2.13-4.1.0-old.jar"), errkind.Refused,
+			"2 files with the classes of kafka_2.13-4.1.0.jar",
+		},
+		"a copy named .bak": {
+			copyJar(hosttest.Core, "kafka_2.13-4.1.0.jar.bak"), errkind.Refused, "kafka_2.13-4.1.0.jar.bak",
+		},
 		"a copy named .bak.jar":          {copyJar(hosttest.Metadata, "m.bak.jar"), errkind.Refused, "m.bak.jar"},
 		"a hidden copy on the wildcard":  {copyJar(hosttest.Core, ".old.jar"), errkind.Refused, ".old.jar"},
 		"a hidden copy on no class path": {copyJar(hosttest.Core, ".kafka_2.13-4.1.0.jar.bak"), errkind.None, ""},
-		"a directory of classes":         {func(s *site) { require.NoError(s.t, os.MkdirAll(s.lib("a/kafka"), 0o755)) }, errkind.Refused, "it is a directory"},
-		"a jar that only a JVM can read": {func(s *site) { copyJar(hosttest.Core, "a.jar")(s); appendComment(s.t, s.lib("a.jar")) }, errkind.Refused, "cannot see which classes"},
-		"a file that is not a jar":       {func(s *site) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) }, errkind.None, ""},
-		"another release beside it":      {copyJar(hosttest.Metadata, "kafka-metadata-4.0.0.jar"), errkind.Refused, "kafka-metadata-4.0.0.jar"},
-		"not a Kafka home":               {func(s *site) { require.NoError(s.t, os.RemoveAll(filepath.Join(s.home, "libs"))) }, errkind.Invalid, "it has no directory libs"},
-		"a bundle with another jar":      {func(s *site) { require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, hosttest.Core), nil, 0o644)) }, errkind.Integrity, "does not match its SHA256SUMS"},
-		"a bundle with another file":     {func(s *site) { require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, "x"), nil, 0o644)) }, errkind.Integrity, "x is not expected"},
-		"not a bundle":                   {func(s *site) { require.NoError(s.t, os.RemoveAll(s.dist)) }, errkind.Invalid, "is not a bundle: there is no such directory"},
-		"patched by hand":                {func(s *site) { require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s))) }, errkind.Refused, "is patched already (generation 1, mode kraft"},
-		"another bundle is installed":    {both(func(s *site) { require.NoError(s.t, s.install()) }, bundleOf("1", "base", true)), errkind.Refused, "already has a patch; run 'observer-patch rollback --kafka-home "},
-		"changed since it was installed": {both(func(s *site) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})), errkind.Refused, "already has a patch; run 'observer-patch rollback --kafka-home "},
-		"the jar is a symbolic link":     {both(rename(hosttest.Core, ".hidden"), func(s *site) { require.NoError(s.t, os.Symlink(".hidden", s.lib(hosttest.Core))) }), errkind.Refused, "is a symbolic link"},
+		"a directory of classes": {
+			func(s *fixture) {
+				require.NoError(s.t, os.MkdirAll(s.lib("a/kafka"), 0o755))
+			}, errkind.Refused, "it is a directory",
+		},
+		"a jar that only a JVM can read": {
+			func(s *fixture) {
+				copyJar(hosttest.Core, "a.jar")(s)
+				appendComment(s.t, s.lib("a.jar"))
+			}, errkind.Refused, "cannot list the classes",
+		},
+		"a file that is not a jar": {
+			func(s *fixture) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) }, errkind.None, "",
+		},
+		"another release beside it": {
+			copyJar(hosttest.Metadata, "kafka-metadata-4.0.0.jar"), errkind.Refused, "kafka-metadata-4.0.0.jar",
+		},
+		"not a Kafka home": {
+			func(s *fixture) {
+				require.NoError(s.t, os.RemoveAll(filepath.Join(s.home, "libs")))
+			}, errkind.Invalid, "it has no directory libs",
+		},
+		"a bundle with another jar": {
+			func(s *fixture) {
+				require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, hosttest.Core), nil, 0o644))
+			}, errkind.Integrity, "does not match its SHA256SUMS",
+		},
+		"a bundle with another file": {
+			func(s *fixture) {
+				require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, "x"), nil, 0o644))
+			}, errkind.Integrity, "x is not expected",
+		},
+		"not a bundle": {
+			func(s *fixture) {
+				require.NoError(s.t, os.RemoveAll(s.dist))
+			}, errkind.Invalid, "is not a bundle: there is no such directory",
+		},
+		"patched by hand": {
+			func(s *fixture) {
+				require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s)))
+			}, errkind.Refused, "is patched already (generation 1, mode kraft",
+		},
+		"another bundle is installed": {
+			both(func(s *fixture) { require.NoError(s.t, s.install()) }, bundleOf("1", "base", true)), errkind.Refused,
+			"already has a patch; run 'observer-patch rollback --kafka-home ",
+		},
+		"changed since it was installed": {
+			both(func(s *fixture) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})), errkind.Refused,
+			"already has a patch; run 'observer-patch rollback --kafka-home ",
+		},
+		"the jar is a symbolic link": {
+			both(rename(hosttest.Core, ".hidden"), func(s *fixture) {
+				require.NoError(s.t, os.Symlink(".hidden", s.lib(hosttest.Core)))
+			}), errkind.Refused, "is a symbolic link",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newFixture(t)
 			c.set(s)
 			before := s.snapshot()
 			err := s.install()
@@ -305,8 +397,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// onlyJars returns the changed jars of the bundle.
-func onlyJars(s *site) fs.FS {
+// onlyJars returns the bundle's patched jars.
+func onlyJars(s *fixture) fs.FS {
 	dir := s.t.TempDir()
 	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
 		text, err := os.ReadFile(filepath.Join(s.dist, name))
@@ -317,19 +409,29 @@ func onlyJars(s *site) fs.FS {
 	return os.DirFS(dir)
 }
 
-func TestRollbackRefusesWhatItCannotUndo(t *testing.T) {
-	kept := func(s *site) string { return filepath.Join(s.home, "libs", ".observer-patch", hosttest.Core) }
+func TestRollbackRefusals(t *testing.T) {
+	kept := func(s *fixture) string { return filepath.Join(s.home, "libs", ".observer-patch", hosttest.Core) }
 	for name, c := range map[string]struct {
-		set  func(*site)
+		set  func(*fixture)
 		says string
 	}{
-		"the installed jar was replaced": {func(s *site) { require.NoError(s.t, os.WriteFile(s.lib(hosttest.Core), []byte("x"), 0o644)) }, "was changed or removed since the patch was installed; to get the stock jar back: mv "},
-		"the installed jar is gone":      {func(s *site) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) }, "to get the stock jar back: mv "},
-		"the stock jar is damaged":       {func(s *site) { require.NoError(s.t, os.Truncate(kept(s), 1000)) }, "the stock jar that was kept is damaged"},
-		"the stock jars were removed":    {func(s *site) { require.NoError(s.t, os.RemoveAll(filepath.Dir(kept(s)))) }, "no stock jar was kept"},
+		"the installed jar was replaced": {
+			func(s *fixture) {
+				require.NoError(s.t, os.WriteFile(s.lib(hosttest.Core), []byte("x"), 0o644))
+			}, "was changed or removed since the patch was installed; to restore the stock jar: mv ",
+		},
+		"the installed jar is gone": {
+			func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) }, "to restore the stock jar: mv ",
+		},
+		"the stock jar is damaged": {
+			func(s *fixture) { require.NoError(s.t, os.Truncate(kept(s), 1000)) }, "the backup of the stock jar is damaged",
+		},
+		"the stock jars were removed": {
+			func(s *fixture) { require.NoError(s.t, os.RemoveAll(filepath.Dir(kept(s)))) }, "no stock jar was kept",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newFixture(t)
 			require.NoError(t, s.install())
 			c.set(s)
 			before := s.snapshot()
@@ -341,10 +443,10 @@ func TestRollbackRefusesWhatItCannotUndo(t *testing.T) {
 	}
 }
 
-// A refused rollback names commands. They work.
-func TestTheCommandsInARefusalWork(t *testing.T) {
+// The shell commands suggested by a refused rollback must work.
+func TestRollbackHints(t *testing.T) {
 	for _, command := range []string{"mv ", "rm "} {
-		s := newSite(t)
+		s := newFixture(t)
 		require.NoError(t, s.install())
 		require.NoError(t, os.WriteFile(s.lib(hosttest.Core), []byte("x"), 0o644))
 		err := s.rollback()

@@ -15,60 +15,61 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Options are what install and rollback have in common.
+// Options configures Install and Rollback.
 type Options struct {
-	// WhileRunning accepts that a JVM runs from the home.
+	// WhileRunning permits changes while a JVM is using the home.
 	WhileRunning bool
-	// DryRun checks everything and changes nothing.
+	// DryRun runs all checks but makes no changes.
 	DryRun bool
-	// Proc is where the kernel shows its processes: /proc.
+	// Proc is the procfs mount point, normally /proc.
 	Proc string
 	Log  *slog.Logger
-	// Step is called before every change, with its name; an error ends the run there. Tests end the process in it.
+	// Step, if set, is called before each file system change; an error aborts the operation. Tests use it to inject
+	// crashes.
 	Step func(what string) error
 }
 
-// Jar describes what was done with a jar, or would be done.
+// Jar reports the action taken on one jar, or planned in a dry run.
 type Jar struct {
 	Name   string `json:"jar"`
 	Action string `json:"action"`
-	// Was and Is are the SHA-256 before and after.
-	Was string `json:"was"`
-	Is  string `json:"is"`
+	// Before and After are hex SHA-256 digests.
+	Before string `json:"was"`
+	After  string `json:"is"`
 }
 
-// run is one install or rollback on a locked home.
-type run struct {
+// operation is one install or rollback on a locked home.
+type operation struct {
 	*Home
 	Options
 	ctx context.Context
 }
 
-// begin locks the home, checks that this process may change it, and reads what is installed.
-func (h *Home) begin(ctx context.Context, o Options) (r *run, i *installation, unlock func() error, err error) {
-	// The lock is on the directory itself: it leaves no file behind, and the kernel releases it when the process ends.
+// begin locks the home, checks permissions, and loads the installation state.
+func (h *Home) begin(ctx context.Context, o Options) (r *operation, i *installation, unlock func() error, err error) {
+	// Locking the directory itself leaves no lock file, and the kernel releases the lock on exit.
 	lock := flock.New(h.Dir, flock.SetFlag(os.O_RDONLY))
-	free, err := lock.TryLock()
-	if err == nil && !free {
+	locked, err := lock.TryLock()
+	if err == nil && !locked {
 		o.Log.Info("waiting for another run on this Kafka home", "home", h.Dir)
 		_, err = lock.TryLockContext(ctx, 50*time.Millisecond)
 	}
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("lock %s: %w", h.Dir, err)
 	}
-	if err = h.checkRights(); err == nil {
+	if err = h.checkPermissions(); err == nil {
 		err = h.scan()
 	}
 	if err == nil {
-		i, err = h.installation()
+		i, err = h.loadInstallation()
 	}
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, lock.Unlock())
 	}
-	return &run{h, o, ctx}, i, lock.Unlock, nil
+	return &operation{h, o, ctx}, i, lock.Unlock, nil
 }
 
-func (r *run) step(what string) error {
+func (r *operation) step(what string) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
@@ -78,10 +79,10 @@ func (r *run) step(what string) error {
 	return nil
 }
 
-// Install replaces the stock jars of a home by the patched ones of a bundle. It refuses what does not fit (exit code 5)
-// before it changes anything, and undoes an installation that fails.
+// Install replaces the home's stock jars with those of b, and rolls back on failure. It is idempotent. A home that
+// is incompatible, in use or owned by another user is left unchanged, with an [errkind.Refused] error.
 func (h *Home) Install(ctx context.Context, b *bundle.Bundle, o Options) (jars []Jar, err error) {
-	d, err := readDist(b)
+	d, err := loadInstallSet(b)
 	if err != nil {
 		return nil, err
 	}
@@ -91,26 +92,26 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, o Options) (jars [
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	if before != nil && !before.interrupted {
-		return r.installed(d, before)
+		return r.checkSameBundle(d, before)
 	}
 	if before != nil {
 		if o.DryRun {
-			return nil, refused("an install or rollback of %s was interrupted: run 'observer-patch rollback' first",
+			return nil, refusef("an install or rollback of %s was interrupted: run 'observer-patch rollback' first",
 				h.Dir)
 		}
 		o.Log.Warn("an install or rollback was interrupted; undoing it first")
-		if err := r.putBack(before); err != nil {
+		if err := r.restore(before); err != nil {
 			return nil, fmt.Errorf("undo the interrupted run: %w", err)
 		}
 		if err := h.scan(); err != nil {
 			return nil, err
 		}
 	}
-	if jars, err = h.fit(d, o.Log); err != nil {
+	if jars, err = h.planInstall(d, o.Log); err != nil {
 		return nil, err
 	}
 	for _, j := range jars {
-		if err := h.checkOwner(inLibs(j.Name)); err != nil {
+		if err := h.checkOwner(libPath(j.Name)); err != nil {
 			return nil, err
 		}
 	}
@@ -123,32 +124,32 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, o Options) (jars [
 	return jars, r.replace(d, jars)
 }
 
-// installed returns the jars of a home that has an installation. Another bundle than the installed one is refused.
-func (r *run) installed(d *dist, before *installation) ([]Jar, error) {
+// checkSameBundle succeeds if the existing installation is the same bundle, and refuses otherwise.
+func (r *operation) checkSameBundle(d *installSet, before *installation) ([]Jar, error) {
 	var jars []Jar
 	for _, j := range d.jars {
-		now, err := r.digest(inLibs(j.name))
+		now, err := r.digest(libPath(j.name))
 		if err != nil || now != j.sha256 || !slices.Contains(before.names, j.name) || len(before.names) != len(d.jars) {
-			return nil, refused("%s already has a patch; run 'observer-patch rollback --kafka-home %s' first",
+			return nil, refusef("%s already has a patch; run 'observer-patch rollback --kafka-home %s' first",
 				r.Libs, textutil.ShellQuote(r.Dir))
 		}
-		jars = append(jars, Jar{Name: j.name, Action: "installed already", Was: now, Is: now})
+		jars = append(jars, Jar{Name: j.name, Action: "installed already", Before: now, After: now})
 	}
 	return jars, nil
 }
 
-// checkRunning refuses a home that a process runs from, unless that was accepted.
-func (r *run) checkRunning(jars []Jar) error {
+// checkRunning refuses a home that is in use, unless WhileRunning is set.
+func (r *operation) checkRunning(jars []Jar) error {
 	var names []string
 	for _, j := range jars {
 		names = append(names, j.Name)
 	}
-	found, seen := r.running(r.Proc, names)
+	found, seen := r.findProcesses(r.Proc, names)
 	switch {
 	case !seen:
-		r.Log.Warn("cannot see whether a broker runs from this home: there is no " + r.Proc)
+		r.Log.Warn("cannot detect running brokers: there is no " + r.Proc)
 	case len(found) > 0 && !r.WhileRunning:
-		return refused("process %d (%s) runs from %s; stop it, or use --while-running: it keeps the jars that it "+
+		return refusef("process %d (%s) runs from %s; stop it, or use --while-running: it keeps the jars that it "+
 			"opened until it is restarted", found[0].PID, found[0].Main, r.Dir)
 	case len(found) > 0:
 		r.Log.Warn("a process runs from this home and keeps the jars that it opened until it is restarted",
@@ -157,8 +158,8 @@ func (r *run) checkRunning(jars []Jar) error {
 	return nil
 }
 
-// replace keeps the stock jars, and puts the patched ones in their place. It undoes what it did if anything fails.
-func (r *run) replace(d *dist, jars []Jar) error {
+// replace backs up the stock jars and swaps in the patched ones, rolling back on error.
+func (r *operation) replace(d *installSet, jars []Jar) error {
 	err := r.replaceSteps(d, jars)
 	if err == nil {
 		return nil
@@ -170,43 +171,43 @@ func (r *run) replace(d *dist, jars []Jar) error {
 	return fmt.Errorf("install into %s: %w; nothing was changed", r.Libs, err)
 }
 
-// undo puts back what an installation that failed has replaced. It does not end because that was told to.
-func (r *run) undo() error {
-	u := &run{Home: r.Home, ctx: context.WithoutCancel(r.ctx)}
+// undo rolls back a failed installation. It ignores cancellation.
+func (r *operation) undo() error {
+	u := &operation{Home: r.Home, ctx: context.WithoutCancel(r.ctx)}
 	if err := u.scan(); err != nil {
 		return err
 	}
-	i, err := u.installation()
+	i, err := u.loadInstallation()
 	if err == nil && i != nil {
-		err = u.putBack(i)
+		err = u.restore(i)
 	}
 	return err
 }
 
-func (r *run) replaceSteps(d *dist, jars []Jar) error {
+func (r *operation) replaceSteps(d *installSet, jars []Jar) error {
 	type step struct {
 		what string
 		do   func() error
 	}
-	steps := []step{{"make the directory for the stock jars", func() error {
-		if err := r.root.Mkdir(keptDir, 0o755); err != nil {
+	steps := []step{{"create the backup directory", func() error {
+		if err := r.root.Mkdir(backupDir, 0o755); err != nil {
 			return err
 		}
-		return r.root.Chmod(keptDir, 0o755) // whatever the umask: doctor may run as another user
+		return r.root.Chmod(backupDir, 0o755) // override the umask: doctor may run as another user
 	}}}
 	for _, j := range jars {
-		steps = append(steps, step{"keep " + j.Name, func() error { return r.keep(j) }})
+		steps = append(steps, step{"keep " + j.Name, func() error { return r.backUp(j) }})
 	}
 	for i, j := range jars {
-		steps = append(steps, step{"write " + j.Name, func() error { return r.write(j.Name, d.jars[i].content) }})
+		steps = append(steps, step{"write " + j.Name, func() error { return r.stage(j.Name, d.jars[i].content) }})
 	}
-	steps = append(steps, step{"sync", func() error { return errors.Join(r.sync(keptDir), r.sync("libs")) }})
+	steps = append(steps, step{"sync", func() error { return errors.Join(r.syncDir(backupDir), r.syncDir("libs")) }})
 	for _, j := range jars {
 		steps = append(steps, step{"install " + j.Name, func() error {
-			if err := r.root.Rename(kept(j.Name)+newSuffix, inLibs(j.Name)); err != nil {
+			if err := r.root.Rename(backupPath(j.Name)+stagedSuffix, libPath(j.Name)); err != nil {
 				return err
 			}
-			return r.sync("libs")
+			return r.syncDir("libs")
 		}})
 	}
 	for _, s := range steps {
@@ -217,28 +218,28 @@ func (r *run) replaceSteps(d *dist, jars []Jar) error {
 			return fmt.Errorf("%s: %w", s.what, err)
 		}
 	}
-	return r.sync(keptDir)
+	return r.syncDir(backupDir)
 }
 
-// keep links a stock jar to its directory, and checks that it is still the one that was judged.
-func (r *run) keep(j Jar) error {
-	if err := r.root.Link(inLibs(j.Name), kept(j.Name)); err != nil {
+// backUp hard-links a stock jar into backupDir and verifies that it has not changed since it was checked.
+func (r *operation) backUp(j Jar) error {
+	if err := r.root.Link(libPath(j.Name), backupPath(j.Name)); err != nil {
 		return fmt.Errorf("%w (this needs a file system with hard links)", err)
 	}
-	now, err := r.digest(kept(j.Name))
-	if err == nil && now != j.Was {
-		err = errors.New("somebody changed it at this moment")
+	now, err := r.digest(backupPath(j.Name))
+	if err == nil && now != j.Before {
+		err = errors.New("it was modified concurrently")
 	}
 	return err
 }
 
-// write writes a patched jar next to its stock jar, with the mode and the group of that.
-func (r *run) write(name string, content []byte) (err error) {
-	stock, err := r.root.Lstat(kept(name))
+// stage writes a patched jar next to its backup, with the same mode and group.
+func (r *operation) stage(name string, content []byte) (err error) {
+	stock, err := r.root.Lstat(backupPath(name))
 	if err != nil {
 		return err
 	}
-	f, err := r.root.OpenFile(kept(name)+newSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := r.root.OpenFile(backupPath(name)+stagedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -262,8 +263,8 @@ func (r *run) write(name string, content []byte) (err error) {
 	return f.Sync()
 }
 
-// Rollback restores the stock jars, byte for byte, with their owner, mode and time. A home without an installation is
-// left as it is; one that was patched in another way is refused.
+// Rollback restores the stock jars, including owner, mode and mtime. It is a no-op on an unpatched home. The error
+// is [errkind.Refused] if the jars were not patched by Install, or were replaced since.
 func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) {
 	r, i, unlock, err := h.begin(ctx, o)
 	if err != nil {
@@ -273,8 +274,8 @@ func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) 
 	if i == nil {
 		for _, f := range h.files {
 			if f.patch != nil {
-				return nil, refused("%s is patched, but 'observer-patch install' did not do it: no stock jar was "+
-					"kept; take %[2]s from the release's archive", h.path(inLibs(f.name)), f.name)
+				return nil, refusef("%s is patched, but 'observer-patch install' did not do it: no stock jar was "+
+					"kept; take %[2]s from the release's archive", h.path(libPath(f.name)), f.name)
 			}
 		}
 		return nil, nil
@@ -282,7 +283,7 @@ func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) 
 	if i.interrupted {
 		o.Log.Warn("an install or rollback was interrupted")
 	}
-	back, err := r.toPutBack(i)
+	pending, err := r.planRestore(i)
 	if err != nil {
 		return nil, err
 	}
@@ -291,13 +292,13 @@ func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) 
 		action = "would be put back"
 	}
 	for _, name := range slices.Backward(i.names) {
-		was, werr := h.digest(inLibs(name))
-		is, ierr := h.digest(kept(name))
+		was, werr := h.digest(libPath(name))
+		is, ierr := h.digest(backupPath(name))
 		if err := errors.Join(werr, ierr); err != nil {
 			return nil, err
 		}
-		j := Jar{Name: name, Action: action, Was: was, Is: is}
-		if !slices.Contains(back, name) {
+		j := Jar{Name: name, Action: action, Before: was, After: is}
+		if !slices.Contains(pending, name) {
 			j.Action = "is the stock jar already"
 		}
 		jars = append(jars, j)
@@ -305,5 +306,5 @@ func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) 
 	if err := r.checkRunning(jars); err != nil || o.DryRun {
 		return jars, err
 	}
-	return jars, r.putBack(i)
+	return jars, r.restore(i)
 }

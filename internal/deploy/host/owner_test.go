@@ -11,5 +11,5 @@ func ids(info fs.FileInfo) (uid, gid int) {
 	return int(s.Uid), int(s.Gid)
 }
 
-// released is a packing time other than the fixture's.
-var released = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
+// repackTime is a timestamp that differs from the fixture's.
+var repackTime = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)

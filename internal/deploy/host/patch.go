@@ -9,10 +9,10 @@ import (
 
 const propertiesEntry = bundle.PropertiesEntry
 
-// Patch is how a patched jar describes its patch.
+// Patch is the content of a jar's META-INF/observer-patch.properties.
 type Patch struct {
-	// Foreign is set when somebody else's patch was applied; it has no generation.
-	Foreign    bool   `json:"foreign,omitempty"`
+	// Custom is set for a custom patch (--only-patch), which has no generation.
+	Custom     bool   `json:"foreign,omitempty"`
 	Generation string `json:"generation,omitempty"`
 	Mode       string `json:"mode"`
 	Release    string `json:"release"`
@@ -21,12 +21,13 @@ type Patch struct {
 	HooksSHA256 string `json:"hooksSha256"`
 }
 
-// String names a patch for people.
+// String returns a human-readable summary.
 func (p Patch) String() string {
-	if p.Foreign {
-		return fmt.Sprintf("somebody else's patch (mode %s, for %s)", p.Mode, p.Release)
+	if p.Custom {
+		return fmt.Sprintf("custom patch (mode %s, for %s)", p.Mode, p.Release)
 	}
-	return fmt.Sprintf("generation %s, mode %s, for %s with Scala %s, hooks %.12s", p.Generation, p.Mode, p.Release, p.Scala, p.HooksSHA256)
+	return fmt.Sprintf("generation %s, mode %s, for %s with Scala %s, hooks %.12s",
+		p.Generation, p.Mode, p.Release, p.Scala, p.HooksSHA256)
 }
 
 // parsePatch reads the key=value lines of META-INF/observer-patch.properties.
@@ -37,5 +38,12 @@ func parsePatch(text string) *Patch {
 			v[key] = value
 		}
 	}
-	return &Patch{Foreign: v["patch"] == "foreign", Generation: v["generation"], Mode: v["mode"], Release: v["release"], Scala: v["scala"], HooksSHA256: v["hooks.sha256"]}
+	return &Patch{
+		Custom:      v["patch"] == "foreign",
+		Generation:  v["generation"],
+		Mode:        v["mode"],
+		Release:     v["release"],
+		Scala:       v["scala"],
+		HooksSHA256: v["hooks.sha256"],
+	}
 }

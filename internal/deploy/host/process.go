@@ -11,23 +11,23 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// Process is a JVM that runs from a home.
+// Process is a JVM that uses a Kafka home.
 type Process struct {
 	PID int
-	// UID is the user who runs it.
+	// UID is the process owner.
 	UID int
-	// Main is what it runs, e.g. kafka.Kafka.
+	// Main is the main class, e.g. kafka.Kafka.
 	Main string
 }
 
-// Broker returns the first process that has the jars of the home on its class path, and the value of a variable in its
-// environment. It returns nil when it sees none.
+// Broker returns the first process in the procfs at proc with the home on its class path, and its value of the
+// environment variable. The process is nil if none is visible.
 func (h *Home) Broker(proc, variable string) (*Process, string) {
-	found, _ := h.running(proc, nil)
+	found, _ := h.findProcesses(proc, nil)
 	if len(found) == 0 {
 		return nil, ""
 	}
-	// Only root and its own user see the environment of a process.
+	// The environment is readable only by the owner and root.
 	text := safefs.ReadProcFile(filepath.Join(proc, strconv.Itoa(found[0].PID), "environ"))
 	for pair := range strings.SplitSeq(string(text), "\x00") {
 		if value, ok := strings.CutPrefix(pair, variable+"="); ok {
@@ -37,9 +37,9 @@ func (h *Home) Broker(proc, variable string) (*Process, string) {
 	return &found[0], ""
 }
 
-// running returns the processes that have a jar of libs open or on their class path, as far as proc (Linux: /proc) shows
-// them: only root sees the open files of other users. Where there is no proc, seen is false.
-func (h *Home) running(proc string, jars []string) (found []Process, seen bool) {
+// findProcesses returns the processes that have libs on their class path or one of jars open. Only root sees other
+// users' open files. seen is false if procfs is unavailable.
+func (h *Home) findProcesses(proc string, jars []string) (found []Process, seen bool) {
 	entries, err := os.ReadDir(proc)
 	if err != nil {
 		return nil, false
@@ -50,12 +50,12 @@ func (h *Home) running(proc string, jars []string) (found []Process, seen bool) 
 			continue
 		}
 		dir := filepath.Join(proc, e.Name())
-		// A process that ends meanwhile, or hides itself, is not seen.
+		// Processes that have exited or are hidden read as empty.
 		line := safefs.ReadProcFile(filepath.Join(dir, "cmdline"))
 		args := strings.Split(string(bytes.TrimRight(line, "\x00")), "\x00")
 		cwd, _ := os.Readlink(filepath.Join(dir, "cwd"))
-		main, onPath := classPathHas(args, cwd, h.Libs)
-		if !onPath && (len(jars) == 0 || !h.opens(filepath.Join(dir, "fd"), jars)) {
+		main, onPath := parseJavaCommand(args, cwd, h.Libs)
+		if !onPath && (len(jars) == 0 || !h.hasOpenJar(filepath.Join(dir, "fd"), jars)) {
 			continue
 		}
 		if info, err := os.Stat(dir); err == nil {
@@ -66,8 +66,8 @@ func (h *Home) running(proc string, jars []string) (found []Process, seen bool) 
 	return found, true
 }
 
-// classPathHas reports whether a JVM's class path has a directory, and returns its main class.
-func classPathHas(args []string, cwd, libs string) (main string, has bool) {
+// parseJavaCommand returns the main class of a JVM command line and whether its class path includes libs.
+func parseJavaCommand(args []string, cwd, libs string) (main string, has bool) {
 	main = filepath.Base(args[0])
 	for i := 1; i < len(args); i++ {
 		if !slices.Contains([]string{"-cp", "-classpath", "--class-path"}, args[i]) || i+1 >= len(args) {
@@ -90,8 +90,8 @@ func classPathHas(args []string, cwd, libs string) (main string, has bool) {
 	return main, false
 }
 
-// opens reports whether one of the open files below fd is one of the jars.
-func (h *Home) opens(fd string, jars []string) bool {
+// hasOpenJar reports whether any descriptor in the procfs directory fd refers to one of jars.
+func (h *Home) hasOpenJar(fd string, jars []string) bool {
 	links, err := os.ReadDir(fd)
 	if err != nil {
 		return false
@@ -102,9 +102,9 @@ func (h *Home) opens(fd string, jars []string) bool {
 		if err != nil || !slices.Contains(jars, filepath.Base(target)) {
 			continue
 		}
-		theirs, terr := os.Stat(path)
-		ours, oerr := h.root.Stat(inLibs(filepath.Base(target)))
-		if terr == nil && oerr == nil && os.SameFile(theirs, ours) {
+		opened, terr := os.Stat(path)
+		inBundle, oerr := h.root.Stat(libPath(filepath.Base(target)))
+		if terr == nil && oerr == nil && os.SameFile(opened, inBundle) {
 			return true
 		}
 	}

@@ -10,12 +10,14 @@ import (
 	"observer-patch/internal/deploy/host"
 )
 
-// Any user can start a process whose command line and environment have, as /proc shows them, terabytes.
-func TestAProcessWithAnEndlessCommandLineIsNoDanger(t *testing.T) {
+// An unprivileged process can make its cmdline and environ appear terabytes long.
+func TestHugeProcessCommandLine(t *testing.T) {
 	home, proc := t.TempDir(), t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(home, "libs"), 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(proc, "1234567"), 0o755))
-	for name, text := range map[string]string{"cmdline": "java\x00-cp\x00" + home + "/libs/*\x00kafka.Kafka\x00", "environ": "IDS=x\x00"} {
+	for name, text := range map[string]string{
+		"cmdline": "java\x00-cp\x00" + home + "/libs/*\x00kafka.Kafka\x00", "environ": "IDS=x\x00",
+	} {
 		file := filepath.Join(proc, "1234567", name)
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
 		require.NoError(t, os.Truncate(file, 1<<40))

@@ -1,8 +1,7 @@
-// Package image makes images of patched brokers. It adds a layer with the changed jars of a bundle to a base image, and
-// attaches the bundle's documents. It needs no container engine.
+// Package image builds OCI images of patched brokers without a container engine. It appends a layer with a bundle's
+// jars to a base image, and attaches the bundle's documents as referrers.
 //
-// Sources: OCI Image Format Specification 1.1 (image layout, manifest, index, annotations, referrers
-// by 'subject'), OCI Distribution Specification 1.1.
+// It follows the OCI Image Format and Distribution specifications, version 1.1.
 package image
 
 import (
@@ -35,36 +34,36 @@ import (
 
 // Limits that keep a crafted base image from exhausting disk, memory or time.
 const (
-	// maxBase is how many bytes the files of an image may have.
-	maxBase = 64 << 30
-	// maxHeaders is how many bytes the names and attributes of its files may have, with 512 for each file.
-	maxHeaders = 256 << 20
-	// maxConfig is how many bytes its configuration may have.
-	maxConfig = 16 << 20
+	// maxBaseBytes limits the total file size, in bytes.
+	maxBaseBytes = 64 << 30
+	// maxHeaderBytes limits the total size of tar headers, in bytes: 512 per file, plus names and attributes.
+	maxHeaderBytes = 256 << 20
+	// maxConfigBytes limits the image config, in bytes.
+	maxConfigBytes = 16 << 20
 )
 
-// Base is a base image, for one platform or several.
+// Base is a single- or multi-platform base image.
 type Base struct {
-	// Name is the registry reference; empty for directories and files, whose names say nothing elsewhere.
+	// Name is the registry reference. It is empty for local images, whose paths are not portable.
 	Name   string
 	Images []v1.Image
 }
 
-// Registry is how to connect to registries. The credentials are those of docker and podman.
+// Registry configures registry access. Credentials come from the Docker and Podman keychains.
 type Registry struct {
 	// Insecure allows plain HTTP. Loopback addresses do not need it.
 	Insecure bool
-	// Timeout is how long a registry may take to answer a request. The default is two minutes.
+	// Timeout bounds the wait for response headers. Zero means two minutes.
 	Timeout time.Duration
 }
 
-// Check reports whether an image can have this name in a registry.
+// Check returns an [errkind.Invalid] error unless ref is a valid reference with an explicit registry.
 func (r Registry) Check(ref string) error {
 	_, err := r.parse(ref)
 	return err
 }
 
-// parse parses a reference, which has to name its registry.
+// parse parses a fully qualified reference.
 func (r Registry) parse(ref string) (name.Reference, error) {
 	var options []name.Option
 	if r.Insecure {
@@ -74,9 +73,10 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 	if err != nil {
 		return nil, errkind.Invalid.Errorf("image %q: %w", ref, err)
 	}
-	// ParseReference reads kafka:4.1.0 as index.docker.io/library/kafka:4.1.0.
+	// ParseReference would silently assume a default registry.
 	if host, _, ok := strings.Cut(ref, "/"); !ok || !strings.ContainsAny(host, ".:") && host != "localhost" {
-		return nil, errkind.Invalid.Errorf("image %q: name the registry, for example docker.io/%s", ref, strings.TrimPrefix(parsed.Context().RepositoryStr(), "index.docker.io/")+":"+parsed.Identifier())
+		return nil, errkind.Invalid.Errorf("image %q: name the registry, for example docker.io/%s",
+			ref, strings.TrimPrefix(parsed.Context().RepositoryStr(), "index.docker.io/")+":"+parsed.Identifier())
 	}
 	return parsed, nil
 }
@@ -84,19 +84,22 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 func (r Registry) options(ctx context.Context) []remote.Option {
 	transport := remote.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = cmp.Or(r.Timeout, 2*time.Minute)
-	return []remote.Option{remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithTransport(transport)}
+	return []remote.Option{
+		remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithTransport(transport),
+	}
 }
 
-// withLogin adds what to do to the error of a registry that does not know the user.
-func withLogin(err error) error {
+// withLoginHint adds login instructions to an HTTP 401 error.
+func withLoginHint(err error) error {
 	if e := (&transport.Error{}); errors.As(err, &e) && e.StatusCode == http.StatusUnauthorized {
 		return fmt.Errorf("%w; log in with 'docker login', or name the file of 'podman login' in REGISTRY_AUTH_FILE", err)
 	}
 	return err
 }
 
-// Open opens a base image: an OCI layout (a directory), an archive (of 'podman save' or 'docker save') or a reference to a
-// registry. An image of a directory or an archive needs the directory temp as long as it is used.
+// Open opens a base image. ref is an OCI layout directory, a 'podman save' or 'docker save' archive, or a registry
+// reference. Local images are copied into temp, which must outlive the result. A blob that does not match its digest
+// is an [errkind.Integrity] error.
 func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, error) {
 	info, err := os.Stat(ref)
 	switch {
@@ -115,7 +118,8 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 	}
 	found, err := remote.Get(parsed, r.options(ctx)...)
 	if err != nil {
-		return nil, fmt.Errorf("base image %[1]s: %[2]w; if only this machine has the image, run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withLogin(err))
+		return nil, fmt.Errorf("base image %[1]s: %[2]w; if only this machine has the image, "+
+			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withLoginHint(err))
 	}
 	b := &Base{Name: ref}
 	if found.MediaType.IsIndex() {
@@ -127,16 +131,16 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 			return nil, fmt.Errorf("base image %s: %w", ref, err)
 		}
 	} else {
-		one, err := found.Image()
+		img, err := found.Image()
 		if err != nil {
 			return nil, fmt.Errorf("base image %s: %w", ref, err)
 		}
-		b.Images = []v1.Image{one}
+		b.Images = []v1.Image{img}
 	}
 	return b, nil
 }
 
-// download copies an image of a registry to a directory, because each layer is read several times.
+// download caches a remote image in dir, because each layer is read several times.
 func download(i v1.Image, dir string) (v1.Image, error) {
 	digest, err := i.Digest()
 	if err != nil {
@@ -152,7 +156,7 @@ func download(i v1.Image, dir string) (v1.Image, error) {
 	return to.Image(digest)
 }
 
-// openLocal opens a copy in directory private, which nobody else can change after its digests were checked.
+// openLocal copies the image into the directory private, so that it cannot change after its digests are verified.
 func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Base, error) {
 	if isDir {
 		if _, err := os.Stat(filepath.Join(ref, "index.json")); err != nil {
@@ -161,22 +165,22 @@ func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Ba
 		if err := copyFiles(ref, private); err != nil {
 			return nil, err
 		}
-	} else if err := unpack(ref, private); err != nil {
+	} else if err := extractArchive(ref, private); err != nil {
 		return nil, err
 	}
 	if err := checkBlobs(private); err != nil {
 		return nil, err
 	}
 	index, err := layout.ImageIndexFromPath(private)
-	if errors.Is(err, fs.ErrNotExist) { // an archive of Docker before version 25
-		one, err := tarball.ImageFromPath(ref, nil)
+	if errors.Is(err, fs.ErrNotExist) { // legacy format, before Docker 25
+		img, err := tarball.ImageFromPath(ref, nil)
 		if err != nil {
 			return nil, fmt.Errorf("expected an archive of 'podman save' or 'docker save': %w", err)
 		}
-		if one, err = compress(ctx, one, private); err != nil {
+		if img, err = compress(ctx, img, private); err != nil {
 			return nil, err
 		}
-		return &Base{Images: []v1.Image{one}}, nil
+		return &Base{Images: []v1.Image{img}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -185,14 +189,14 @@ func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Ba
 	return b, b.collect(index, map[v1.Hash]bool{})
 }
 
-// copyFiles copies a directory. A link becomes a copy of the file that it leads to, which has to be in the directory, too.
+// copyFiles copies a directory tree, dereferencing symlinks. Links that escape the tree are an error.
 func copyFiles(from, to string) error {
 	root, err := os.OpenRoot(from)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	left := int64(maxBase)
+	remaining := int64(maxBaseBytes)
 	return fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -209,15 +213,15 @@ func copyFiles(from, to string) error {
 		if err != nil {
 			return err
 		}
-		n, err := io.Copy(out, io.LimitReader(in, left+1))
-		if left -= n; err == nil && left < 0 {
-			err = refused("it has more than %d GB", int64(maxBase)>>30)
+		n, err := io.Copy(out, io.LimitReader(in, remaining+1))
+		if remaining -= n; err == nil && remaining < 0 {
+			err = refusef("it has more than %d GB", int64(maxBaseBytes)>>30)
 		}
 		return errors.Join(err, out.Close())
 	})
 }
 
-// checkBlobs compares each blob of an OCI layout with the digest in its name.
+// checkBlobs verifies the digest of every blob in an OCI layout.
 func checkBlobs(dir string) error {
 	blobs := filepath.Join(dir, "blobs", "sha256")
 	entries, err := os.ReadDir(blobs)
@@ -240,8 +244,8 @@ func checkBlobs(dir string) error {
 	return err
 }
 
-// unpack unpacks the regular files of an archive. Names that leave the directory are an error.
-func unpack(file, dir string) error {
+// extractArchive extracts the regular files of a tar archive, rejecting path traversal.
+func extractArchive(file, dir string) error {
 	in, err := os.Open(file)
 	if err != nil {
 		return err
@@ -259,7 +263,7 @@ func unpack(file, dir string) error {
 		return err
 	}
 	defer root.Close()
-	left := info.Size()
+	remaining := info.Size()
 	for r := tar.NewReader(in); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) {
@@ -271,9 +275,9 @@ func unpack(file, dir string) error {
 		if h.Typeflag != tar.TypeReg {
 			continue
 		}
-		// Only sparse files are larger than the archive that has them.
-		if left -= h.Size; left < 0 {
-			return refused("the archive unpacks to more than its own size")
+		// Only sparse files can exceed the size of the archive.
+		if remaining -= h.Size; remaining < 0 {
+			return refusef("the archive unpacks to more than its own size")
 		}
 		if err := root.MkdirAll(filepath.Dir(filepath.Clean(h.Name)), 0o755); err != nil {
 			return err
@@ -289,12 +293,12 @@ func unpack(file, dir string) error {
 	}
 }
 
-func refused(format string, args ...any) error {
+func refusef(format string, args ...any) error {
 	return errkind.Refused.Errorf(format, args...)
 }
 
-// collect adds the images of an index and of the indexes in it, but not attachments such as an SBOM. An index that is
-// there several times is read once: 40 indexes could otherwise stand for 2^40.
+// collect recursively adds the images of an index, skipping artifacts. Each index is visited once; otherwise 40
+// nested indexes could expand to 2^40.
 func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
 	m, err := index.IndexManifest()
 	if err != nil {
@@ -314,35 +318,37 @@ func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
 				return err
 			}
 		case d.MediaType.IsImage():
-			one, err := index.Image(d.Digest)
+			img, err := index.Image(d.Digest)
 			if err == nil {
-				_, err = one.RawManifest()
+				_, err = img.RawManifest()
 			}
 			if errors.Is(err, fs.ErrNotExist) {
-				continue // 'docker save' names all platforms, but saves only those that the machine has
+				continue // 'docker save' lists all platforms but includes only those pulled
 			}
 			if err != nil {
 				return err
 			}
-			b.Images = append(b.Images, one)
+			b.Images = append(b.Images, img)
 		}
 	}
 	return nil
 }
 
-// isArtifact reports whether a descriptor is of an artifact. Some tools describe an image as one with its configuration's type.
+// isArtifact reports whether d describes an artifact. Some tools set the artifactType of ordinary images to the
+// config media type.
 func isArtifact(d v1.Descriptor) bool {
 	return d.ArtifactType != "" && !types.MediaType(d.ArtifactType).IsConfig()
 }
 
-// Platform returns an image's platform as people write it, e.g. linux/arm64 or linux/arm/v7.
+// Platform returns the image's os/arch[/variant], e.g. linux/arm64 or linux/arm/v7.
 func Platform(i v1.Image) (string, error) {
 	m, err := i.Manifest()
 	if err != nil {
 		return "", fmt.Errorf("manifest of the base image: %w", err)
 	}
-	if m.Config.Size < 0 || m.Config.Size > maxConfig {
-		return "", refused("the configuration of the base image has %d bytes; at most %d are accepted", m.Config.Size, maxConfig)
+	if m.Config.Size < 0 || m.Config.Size > maxConfigBytes {
+		return "", refusef("the configuration of the base image has %d bytes; at most %d are accepted",
+			m.Config.Size, maxConfigBytes)
 	}
 	c, err := i.ConfigFile()
 	if err != nil {
@@ -355,8 +361,8 @@ func Platform(i v1.Image) (string, error) {
 	return p, nil
 }
 
-// SelectPlatforms returns the base's image for each platform, in that order; without platforms, all images. If a platform is missing, or
-// there twice, the exit code is 5.
+// SelectPlatforms returns one image per platform, in order, or all images if platforms is empty. A missing or
+// ambiguous platform is an [errkind.Refused] error.
 func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
 	has := map[string][]v1.Image{}
 	var names []string
@@ -369,7 +375,7 @@ func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
 		names = append(names, p)
 	}
 	if len(names) == 0 {
-		return nil, refused("the base has no image")
+		return nil, refusef("the base has no image")
 	}
 	if len(platforms) == 0 {
 		platforms = names
@@ -378,11 +384,11 @@ func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
 	for _, p := range platforms {
 		switch len(has[p]) {
 		case 0:
-			return nil, refused("the base has no image for %s, only for %s", p, strings.Join(names, ", "))
+			return nil, refusef("the base has no image for %s, only for %s", p, strings.Join(names, ", "))
 		case 1:
 			out = append(out, has[p][0])
 		default:
-			return nil, refused("the base has %d images for %s; expected one", len(has[p]), p)
+			return nil, refusef("the base has %d images for %s; expected one", len(has[p]), p)
 		}
 	}
 	return out, nil

@@ -17,21 +17,21 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// compressed is a layer in a file.
-type compressed struct {
+// gzipLayer is a layer backed by a gzip file.
+type gzipLayer struct {
 	v1.Layer
 	file   string
 	digest v1.Hash
 	size   int64
 }
 
-func (c compressed) Digest() (v1.Hash, error)             { return c.digest, nil }
-func (c compressed) Size() (int64, error)                 { return c.size, nil }
-func (c compressed) MediaType() (types.MediaType, error)  { return types.DockerLayer, nil }
-func (c compressed) Compressed() (io.ReadCloser, error)   { return os.Open(c.file) }
-func (c compressed) Uncompressed() (io.ReadCloser, error) { return gunzip(c.file) }
+func (c gzipLayer) Digest() (v1.Hash, error)             { return c.digest, nil }
+func (c gzipLayer) Size() (int64, error)                 { return c.size, nil }
+func (c gzipLayer) MediaType() (types.MediaType, error)  { return types.DockerLayer, nil }
+func (c gzipLayer) Compressed() (io.ReadCloser, error)   { return os.Open(c.file) }
+func (c gzipLayer) Uncompressed() (io.ReadCloser, error) { return gunzip(c.file) }
 
-// compress compresses the layers of an archive into a directory. The library would do that again whenever it needs a digest.
+// compress gzips each layer into dir once. go-containerregistry would recompress for every digest.
 func compress(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 	layers, err := i.Layers()
 	if err != nil {
@@ -42,7 +42,7 @@ func compress(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 		return nil, err
 	}
 	for n, l := range layers {
-		c := compressed{Layer: l, file: filepath.Join(dir, fmt.Sprintf("layer-%d.gz", n))}
+		c := gzipLayer{Layer: l, file: filepath.Join(dir, fmt.Sprintf("layer-%d.gz", n))}
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func compress(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 	return mutate.ConfigFile(i, config)
 }
 
-func (c *compressed) write() error {
+func (c *gzipLayer) write() error {
 	text, err := c.Layer.Uncompressed()
 	if err != nil {
 		return err

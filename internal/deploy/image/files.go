@@ -18,11 +18,11 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// files are the files of an image as a container sees them, by path without a leading slash.
-type files map[string]*tar.Header
+// fileTree is the flattened file system of an image, keyed by path without a leading slash.
+type fileTree map[string]*tar.Header
 
-// each calls visit for every file of an image as a container sees them. Layers whose names leave the root are an error.
-func each(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reader) error) (err error) {
+// walkFiles calls visit for every file of the flattened image. Paths that escape the root are an error.
+func walkFiles(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reader) error) (err error) {
 	stream := mutate.Extract(i)
 	defer func() { err = errors.Join(err, stream.Close()) }()
 	for r := tar.NewReader(stream); ; {
@@ -43,29 +43,29 @@ func each(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reader) er
 	}
 }
 
-func listFiles(ctx context.Context, i v1.Image) (files, error) {
-	all := files{}
-	return all, each(ctx, i, func(h *tar.Header, _ io.Reader) error {
+func listFiles(ctx context.Context, i v1.Image) (fileTree, error) {
+	all := fileTree{}
+	return all, walkFiles(ctx, i, func(h *tar.Header, _ io.Reader) error {
 		all[h.Name] = h
 		return nil
 	})
 }
 
-// repacked is an image whose layers are in a directory, with a compression that is many times as fast as gzip. They are read
-// twice, and gzip takes longer than everything else. Without compression, a small layer could fill the disk.
-type repacked struct {
+// cachedImage is an image whose layers are cached on disk in S2 format. Layers are read twice, and gzip would dominate
+// the run time; uncompressed, they could fill the disk.
+type cachedImage struct {
 	v1.Image
 	layers []v1.Layer
 }
 
-func (r repacked) Layers() ([]v1.Layer, error) { return r.layers, nil }
+func (r cachedImage) Layers() ([]v1.Layer, error) { return r.layers, nil }
 
-type repackedLayer struct {
+type cachedLayer struct {
 	v1.Layer
 	file string
 }
 
-func (l repackedLayer) Uncompressed() (io.ReadCloser, error) {
+func (l cachedLayer) Uncompressed() (io.ReadCloser, error) {
 	in, err := os.Open(l.file)
 	if err != nil {
 		return nil, err
@@ -73,21 +73,21 @@ func (l repackedLayer) Uncompressed() (io.ReadCloser, error) {
 	return readCloser{s2.NewReader(in), in}, nil
 }
 
-// readCloser reads from one and closes the other.
+// readCloser pairs a decompressor with its underlying file.
 type readCloser struct {
 	io.Reader
 	io.Closer
 }
 
-// repack writes the layers of an image into a directory. It refuses an image whose files are too large or too many.
-// A few kilobytes can unpack to names of gigabytes, and to a file with a hole that takes years to read.
-func repack(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
+// cacheLayers caches the layers in dir, enforcing the size limits. A few compressed kilobytes can expand to gigabytes
+// of headers or an enormous sparse file.
+func cacheLayers(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 	layers, err := i.Layers()
 	if err != nil {
 		return nil, err
 	}
-	repacked := repacked{Image: i}
-	content, headers := int64(maxBase), maxHeaders
+	repacked := cachedImage{Image: i}
+	content, headers := int64(maxBaseBytes), maxHeaderBytes
 	check := func(text io.Reader) error {
 		for r := tar.NewReader(text); ; {
 			h, err := r.Next()
@@ -102,7 +102,8 @@ func repack(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 				headers -= len(key) + len(value)
 			}
 			if content -= h.Size; content < 0 || headers < 0 {
-				return refused("they have more than %d GB, or names and attributes of more than %d MB", int64(maxBase)>>30, maxHeaders>>20)
+				return refusef("they have more than %d GB, or names and attributes of more than %d MB",
+					int64(maxBaseBytes)>>30, maxHeaderBytes>>20)
 			}
 		}
 	}
@@ -123,15 +124,15 @@ func repack(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 		if err := errors.Join(err, fast.Close(), out.Close()); err != nil {
 			return nil, fmt.Errorf("files of the base image: %w", err)
 		}
-		repacked.layers = append(repacked.layers, repackedLayer{l, file})
+		repacked.layers = append(repacked.layers, cachedLayer{l, file})
 	}
 	return repacked, nil
 }
 
-// resolve follows the links in a path of the image.
-func (f files) resolve(name string) string {
+// resolve resolves hard and symbolic links within the image.
+func (f fileTree) resolve(name string) string {
 	name = strings.TrimPrefix(path.Clean("/"+name), "/")
-	for range 40 { // as many as Linux follows
+	for range 40 { // Linux's MAXSYMLINKS
 		above := append(parents(name), name)
 		i := slices.IndexFunc(above, func(p string) bool { return f.target(p) != "" })
 		if i < 0 {
@@ -142,8 +143,8 @@ func (f files) resolve(name string) string {
 	return name
 }
 
-// target returns where a link leads, from the root of the image, and "" for what is not a link.
-func (f files) target(name string) string {
+// target returns the absolute target of a link, or "" if name is not a link.
+func (f fileTree) target(name string) string {
 	h := f[name]
 	switch {
 	case h == nil:
@@ -158,7 +159,7 @@ func (f files) target(name string) string {
 	return ""
 }
 
-// parents returns the directories above a path, the highest first.
+// parents returns the ancestors of name, outermost first.
 func parents(name string) []string {
 	var out []string
 	for i, c := range name {
@@ -169,12 +170,12 @@ func parents(name string) []string {
 	return out
 }
 
-// serverScript starts a broker. Only a Kafka home has it; other programs bring Kafka's jars, too (Cruise Control).
+// serverScript distinguishes a Kafka home from other applications that ship Kafka's jars, such as Cruise Control.
 const serverScript = "bin/kafka-server-start.sh"
 
-// brokerLibs returns the directory whose jars brokers run: the one that has the jars of the bundle. If several have them, it is
-// the one in a Kafka home. The others are returned, too.
-func (f files) brokerLibs(jars []string) (libs string, others []string, err error) {
+// brokerLibs returns the directory that contains jars. If several do, it selects the one in a Kafka home and returns
+// the rest as others.
+func (f fileTree) brokerLibs(jars []string) (libs string, others []string, err error) {
 	directories := map[string]bool{}
 	for _, jar := range jars {
 		for name := range f {
@@ -185,21 +186,24 @@ func (f files) brokerLibs(jars []string) (libs string, others []string, err erro
 	}
 	found := slices.Sorted(maps.Keys(directories))
 	if len(found) == 0 {
-		return "", nil, f.noJars(jars)
+		return "", nil, f.missingJarsError(jars)
 	}
 	homes := found
 	if len(found) > 1 {
-		homes = slices.DeleteFunc(slices.Clone(found), func(dir string) bool { return f[path.Join(path.Dir(dir), serverScript)] == nil })
+		homes = slices.DeleteFunc(slices.Clone(found), func(dir string) bool {
+			return f[path.Join(path.Dir(dir), serverScript)] == nil
+		})
 	}
 	if len(homes) != 1 {
-		return "", nil, refused("the base image has %s in several directories: /%s. Name the one that brokers run with --libs", jars[0], strings.Join(found, ", /"))
+		return "", nil, refusef("the base image has %s in several directories: /%s. "+
+			"Name the one that brokers run with --libs", jars[0], strings.Join(found, ", /"))
 	}
 	libs = homes[0]
 	return libs, slices.DeleteFunc(found, func(dir string) bool { return dir == libs }), nil
 }
 
-// noJars returns an error that names the Kafka the base image has instead.
-func (f files) noJars(jars []string) error {
+// missingJarsError reports which Kafka version the base contains instead, if any.
+func (f fileTree) missingJarsError(jars []string) error {
 	var other []string
 	for name := range f {
 		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
@@ -208,7 +212,8 @@ func (f files) noJars(jars []string) error {
 	}
 	slices.Sort(other)
 	if len(other) == 0 {
-		return refused("the base image has no Kafka: found no %s", jars[0])
+		return refusef("the base image has no Kafka: found no %s", jars[0])
 	}
-	return refused("the base image has another Kafka than the bundle, which replaces %s: found %s", strings.Join(jars, " and "), strings.Join(other, ", "))
+	return refusef("the base image has a different Kafka version from the bundle, which replaces %s: found %s",
+		strings.Join(jars, " and "), strings.Join(other, ", "))
 }

@@ -22,78 +22,78 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Title is what every image of ours is called.
+// Title is the org.opencontainers.image.title of every built image.
 const Title = "observer-patch for upstream Kafka"
 
-// Spec is what an image is made from.
+// Spec holds the inputs of [Build].
 type Spec struct {
-	// Bundle has the changed jars.
+	// Bundle provides the patched jars.
 	Bundle *bundle.Bundle
 	Base   *Base
-	// Platforms are the images to make, e.g. linux/arm64; none means all of the base.
+	// Platforms selects platforms, e.g. linux/arm64. Empty means all platforms of the base.
 	Platforms []string
-	// Libs are the directories of the base whose jars are replaced; none means the one that brokers run.
+	// Libs lists the directories in the base to patch. Empty means autodetect.
 	Libs []string
-	// Program is the observer-patch program to put into the images; empty for none.
-	Program string
-	// Tool is the version of this tool.
+	// Binary is the path of an observer-patch binary to include. Optional.
+	Binary string
+	// Tool is the observer-patch version recorded in the provenance.
 	Tool string
-	// Temp takes unpacked files and the layers; it is needed until the result is written.
+	// Temp is a scratch directory that must outlive the Result.
 	Temp string
 }
 
-// Jar is a jar that an image has in another form than its base.
+// Jar is a jar that was replaced in the base image.
 type Jar struct {
 	Path string `json:"path"`
-	// Was is the base's digest, Is the changed jar's (SHA-256).
-	Was string `json:"was"`
-	Is  string `json:"is"`
+	// Before and After are hex SHA-256 digests.
+	Before string `json:"was"`
+	After  string `json:"is"`
 }
 
-// PlatformImage is the image of one platform.
+// PlatformImage describes the image built for one platform.
 type PlatformImage struct {
 	Platform string `json:"platform"`
 	Digest   string `json:"digest"`
 	Base     string `json:"base"`
 	Jars     []Jar  `json:"jars"`
-	// Removed are class data archives of the base. They fit only the jars that were replaced.
+	// Removed lists the class data sharing (CDS) archives that the new jars invalidated.
 	Removed []string `json:"removed"`
-	// Unchanged are directories that have the same jars, but that brokers do not run.
+	// Unchanged lists directories with stock jars that brokers do not use.
 	Unchanged []string `json:"unchanged"`
-	// Program is where the image has the observer-patch program; empty if there is none for its platform.
-	Program string `json:"program,omitempty"`
-	// ProgramSHA256 is the digest of that program.
-	ProgramSHA256 string `json:"programSha256,omitempty"`
+	// Binary is the path of observer-patch in the image, or empty if none was available for the platform.
+	Binary string `json:"program,omitempty"`
+	// BinarySHA256 is the hex digest of that binary.
+	BinarySHA256 string `json:"programSha256,omitempty"`
 }
 
-// Result is an index with the images of all platforms, and what is attached to them.
+// Result is a multi-platform index and its attachments.
 type Result struct {
 	Release string
 	Index   v1.ImageIndex
 	Digest  string
 	Images  []PlatformImage
 
-	images, attached []v1.Image
+	images, attachments []v1.Image
 }
 
-// Build makes the images. The jars of the base must be the release's own, as install demands of a Kafka home; if they are not,
-// the exit code is 5. The same base, bundle and program give the same digests.
+// Build builds one image per platform. The same base, bundle and binary yield the same digests. The error is
+// [errkind.Refused] if the base fails [host.CheckCompatible].
 func Build(ctx context.Context, s Spec) (*Result, error) {
 	bases, err := s.Base.SelectPlatforms(s.Platforms)
 	if err != nil {
 		return nil, err
 	}
-	labels := describe(s.Bundle.Statement)
+	labels := bundleLabels(s.Bundle.Statement)
 	r := &Result{Release: s.Bundle.Statement.Predicate.BuildDefinition.External.Release}
 	for n, base := range bases {
-		if err := s.one(ctx, r, labels, base, filepath.Join(s.Temp, fmt.Sprint("platform-", n))); err != nil {
+		if err := s.buildPlatform(ctx, r, labels, base, filepath.Join(s.Temp, fmt.Sprint("platform-", n))); err != nil {
 			return nil, err
 		}
 		if err := s.attach(r); err != nil {
 			return nil, err
 		}
 	}
-	if r.Index, err = newIndex(r.images, r.attached, labels); err != nil {
+	if r.Index, err = newIndex(r.images, r.attachments, labels); err != nil {
 		return nil, err
 	}
 	digest, err := r.Index.Digest()
@@ -101,8 +101,10 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 	return r, err
 }
 
-// one adds the image of one platform to the result.
-func (s Spec) one(ctx context.Context, r *Result, labels map[string]string, base v1.Image, temp string) error {
+// buildPlatform adds the image for one platform to r.
+func (s Spec) buildPlatform(
+	ctx context.Context, r *Result, labels map[string]string, base v1.Image, temp string,
+) error {
 	platform, err := Platform(base)
 	if err != nil {
 		return err
@@ -117,7 +119,7 @@ func (s Spec) one(ctx context.Context, r *Result, labels map[string]string, base
 		}
 	}
 	m := PlatformImage{Platform: platform, Base: digest.String(), Removed: []string{}, Unchanged: []string{}}
-	top, err := s.layer(ctx, &m, base, temp)
+	top, err := s.buildLayer(ctx, &m, base, temp)
 	if err != nil {
 		return fmt.Errorf("%s: %w", platform, err)
 	}
@@ -138,11 +140,11 @@ func (s Spec) one(ctx context.Context, r *Result, labels map[string]string, base
 	return nil
 }
 
-// layer checks the base's jars and packs what replaces them.
-func (s Spec) layer(ctx context.Context, m *PlatformImage, base v1.Image, temp string) (v1.Layer, error) {
+// buildLayer verifies the base's jars and returns the layer that replaces them.
+func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, temp string) (v1.Layer, error) {
 	layers := filepath.Join(temp, "layers")
 	defer os.RemoveAll(layers)
-	base, err := repack(ctx, base, layers)
+	base, err := cacheLayers(ctx, base, layers)
 	if err != nil {
 		return nil, err
 	}
@@ -171,58 +173,58 @@ func (s Spec) layer(ctx context.Context, m *PlatformImage, base v1.Image, temp s
 	for n, libs := range directories {
 		homes[below.resolve(libs)] = filepath.Join(temp, fmt.Sprint(n))
 	}
-	stale, err := below.unpack(ctx, base, homes, changed)
+	stale, err := below.extractLibs(ctx, base, homes, changed)
 	if err != nil {
 		return nil, err
 	}
-	top := entries{base: below, all: map[string]entry{}}
+	top := layerBuilder{base: below, all: map[string]entry{}}
 	for _, libs := range slices.Sorted(maps.Keys(homes)) {
 		rows, err := host.CheckCompatible(homes[libs], s.Bundle)
 		if errors.Is(err, host.ErrPatched) {
-			return nil, refused("the base image is patched already; use the stock image as --base")
+			return nil, refusef("the base image is patched already; use the stock image as --base")
 		}
 		if err != nil {
-			// The message names the directory that was unpacked. People know only the one in the image.
+			// Report the path in the image, not the temporary one.
 			text := strings.ReplaceAll(err.Error(), filepath.Join(homes[libs], "libs"), "/"+libs)
 			return nil, errkind.Of(err).Errorf("base image: %s", text)
 		}
 		for _, row := range rows {
 			name := path.Join(libs, row.Name)
 			header := *below[below.resolve(name)]
-			// A JVM trusts a class data archive if the jars have the size and time that it remembers.
+			// The JVM validates a CDS archive only by the size and mtime of its jars.
 			header.ModTime = header.ModTime.Add(time.Second)
 			top.add(name, header, s.Bundle.Files[row.Name])
-			m.Jars = append(m.Jars, Jar{Path: "/" + name, Was: row.Was, Is: row.Is})
+			m.Jars = append(m.Jars, Jar{Path: "/" + name, Before: row.Before, After: row.After})
 		}
 	}
 	for _, name := range stale {
 		top.remove(name)
 		m.Removed = append(m.Removed, "/"+name)
 	}
-	if err := s.addProgram(top, m); err != nil {
+	if err := s.addBinary(top, m); err != nil {
 		return nil, err
 	}
 	return top.write(filepath.Join(temp, "layer.tar.gz"))
 }
 
-// assemble puts a layer on a base. The result has OCI's media types, whatever the base had. Labels by which the base
-// describes itself are replaced.
+// assemble appends top to base, converts to OCI media types, and replaces the base's descriptive labels.
 func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, error) {
 	below, err := base.Layers()
 	if err != nil {
 		return nil, fmt.Errorf("layers of the base: %w", err)
 	}
-	was, err := base.ConfigFile()
+	baseConfig, err := base.ConfigFile()
 	if err != nil {
 		return nil, fmt.Errorf("configuration of the base: %w", err)
 	}
-	c := was.DeepCopy()
-	if len(below) != len(was.RootFS.DiffIDs) {
-		return nil, refused("the base has %d layers, but its configuration names %d", len(below), len(was.RootFS.DiffIDs))
+	c := baseConfig.DeepCopy()
+	if len(below) != len(baseConfig.RootFS.DiffIDs) {
+		return nil, refusef("the base has %d layers, but its configuration names %d",
+			len(below), len(baseConfig.RootFS.DiffIDs))
 	}
 	var all []mutate.Addendum
 	for n, l := range below {
-		all = append(all, mutate.Addendum{Layer: baseLayer{l, was.RootFS.DiffIDs[n]}})
+		all = append(all, mutate.Addendum{Layer: baseLayer{l, baseConfig.RootFS.DiffIDs[n]}})
 	}
 	all = append(all, mutate.Addendum{Layer: top})
 	content, err := top.DiffID()
@@ -230,16 +232,18 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 		return nil, err
 	}
 	c.RootFS.DiffIDs = append(c.RootFS.DiffIDs, content)
-	c.History = append(c.History, v1.History{Created: was.Created, CreatedBy: "observer-patch image", Comment: Title})
+	c.History = append(c.History, v1.History{
+		Created: baseConfig.Created, CreatedBy: "observer-patch image", Comment: Title,
+	})
 	c.Author = ""
-	c.Config.Labels = keep(c.Config.Labels)
+	c.Config.Labels = inheritedLabels(c.Config.Labels)
 	maps.Copy(c.Config.Labels, labels)
-	if !was.Created.IsZero() {
-		c.Config.Labels["org.opencontainers.image.created"] = was.Created.UTC().Format(time.RFC3339)
+	if !baseConfig.Created.IsZero() {
+		c.Config.Labels["org.opencontainers.image.created"] = baseConfig.Created.UTC().Format(time.RFC3339)
 	}
 	img := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	if img, err = mutate.Append(img, all...); err != nil {
-		return nil, fmt.Errorf("put layers together: %w", err)
+		return nil, fmt.Errorf("append layers: %w", err)
 	}
 	if img, err = mutate.ConfigFile(img, c); err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
@@ -247,33 +251,36 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	return mutate.Annotations(img, labels).(v1.Image), nil
 }
 
-// keep returns the labels without those by which a base describes itself.
-func keep(labels map[string]string) map[string]string {
+// inheritedLabels returns labels without those that describe the base image itself.
+func inheritedLabels(labels map[string]string) map[string]string {
 	out := maps.Clone(labels)
 	if out == nil {
 		out = map[string]string{}
 	}
 	maps.DeleteFunc(out, func(key, _ string) bool {
-		return strings.HasPrefix(key, "org.opencontainers.image.") || strings.HasPrefix(key, "org.label-schema.") || slices.Contains([]string{"maintainer", "description", "name", "summary", "vendor"}, key)
+		return strings.HasPrefix(key, "org.opencontainers.image.") || strings.HasPrefix(key, "org.label-schema.") ||
+			slices.Contains([]string{"maintainer", "description", "name", "summary", "vendor"}, key)
 	})
 	return out
 }
 
-// describe returns the labels of an image made from a bundle (OCI image specification, annotations).
-func describe(s bundle.Statement) map[string]string {
+// bundleLabels returns the labels for a bundle (OCI image spec, "Annotations").
+func bundleLabels(s bundle.Statement) map[string]string {
 	d := s.Predicate.BuildDefinition
 	what := ""
 	if d.External.Patch != "" {
 		what = "another patch, SHA-256 " + d.External.Patch + ", "
 	}
 	return map[string]string{
-		"org.opencontainers.image.title":       Title,
-		"org.opencontainers.image.description": fmt.Sprintf("Upstream Kafka %s with jars changed by observer-patch (%smode %s). Not a release of, nor endorsed by, the project whose code it changes.", d.External.Release, what, d.External.Mode),
-		"org.opencontainers.image.version":     d.External.Release,
-		"org.opencontainers.image.licenses":    "Apache-2.0",
-		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
-		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
-		"observer-patch.proof":                 d.External.Proof,
-		"observer-patch.tool":                  s.Tool(),
+		"org.opencontainers.image.title": Title,
+		"org.opencontainers.image.description": fmt.Sprintf("Upstream Kafka %s with jars changed by observer-patch "+
+			"(%smode %s). Not a release of, nor endorsed by, the project whose code it changes.", d.External.Release, what,
+			d.External.Mode),
+		"org.opencontainers.image.version":  d.External.Release,
+		"org.opencontainers.image.licenses": "Apache-2.0",
+		"observer-patch.generation":         fmt.Sprint(d.Internal.Generation),
+		"observer-patch.hooks.sha256":       d.Internal.HooksSHA256,
+		"observer-patch.proof":              d.External.Proof,
+		"observer-patch.tool":               s.Tool(),
 	}
 }

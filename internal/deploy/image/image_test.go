@@ -43,8 +43,8 @@ import (
 
 var both = []string{"linux/amd64", "linux/arm64"}
 
-// bundleOf makes a small bundle.
-func bundleOf(t *testing.T) *bundle.Bundle {
+// newBundle makes a small bundle.
+func newBundle(t *testing.T) *bundle.Bundle {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "bundle")
 	require.NoError(t, hosttest.MakeBundle(dir, "1", "full", true))
@@ -61,8 +61,8 @@ type file struct {
 	uid        int
 }
 
-// released returns the release's jars in directory libs, which belongs to a user without rights, as in upstream's image.
-func released(t *testing.T, libs string) []file {
+// stockFiles returns the stock jars under libs, owned by an unprivileged user as in the upstream image.
+func stockFiles(t *testing.T, libs string) []file {
 	t.Helper()
 	home := t.TempDir()
 	require.NoError(t, hosttest.MakeHome(home))
@@ -80,13 +80,20 @@ func released(t *testing.T, libs string) []file {
 	return out
 }
 
-// based makes an image of those files, as Docker would, with labels that describe it.
-func based(t *testing.T, platform string, files []file) v1.Image {
+// newBaseImage builds a labeled Docker-format image from files.
+func newBaseImage(t *testing.T, platform string, files []file) v1.Image {
 	t.Helper()
 	var text bytes.Buffer
 	w := tar.NewWriter(&text)
 	for _, f := range files {
-		h := &tar.Header{Name: f.name, Mode: f.mode, Uid: f.uid, Size: int64(len(f.content)), Typeflag: tar.TypeReg, ModTime: time.Unix(1700000000, 0)}
+		h := &tar.Header{
+			Name:     f.name,
+			Mode:     f.mode,
+			Uid:      f.uid,
+			Size:     int64(len(f.content)),
+			Typeflag: tar.TypeReg,
+			ModTime:  time.Unix(1700000000, 0),
+		}
 		if f.link != "" {
 			h.Typeflag, h.Linkname = tar.TypeSymlink, f.link
 		} else if strings.HasSuffix(f.name, "/") {
@@ -97,7 +104,9 @@ func based(t *testing.T, platform string, files []file) v1.Image {
 		require.NoError(t, err)
 	}
 	require.NoError(t, w.Close())
-	l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text.Bytes())), nil })
+	l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader(text.Bytes())), nil
+	})
 	require.NoError(t, err)
 	i, err := mutate.AppendLayers(empty.Image, l)
 	require.NoError(t, err)
@@ -107,21 +116,23 @@ func based(t *testing.T, platform string, files []file) v1.Image {
 	c.OS, c.Architecture, _ = strings.Cut(platform, "/")
 	c.Created = v1.Time{Time: time.Unix(1700000000, 0).UTC()}
 	c.Author = "somebody"
-	c.Config.Labels = map[string]string{"org.opencontainers.image.title": "The Base", "maintainer": "Its Makers", "ours": "kept"}
+	c.Config.Labels = map[string]string{
+		"org.opencontainers.image.title": "The Base", "maintainer": "Its Makers", "ours": "kept",
+	}
 	c.Config.Env = []string{"A=b"}
 	i, err = mutate.ConfigFile(i, c)
 	require.NoError(t, err)
 	return i
 }
 
-func baseOf(t *testing.T, libs string) *image.Base { return baseWith(t, released(t, libs)) }
+func baseOf(t *testing.T, libs string) *image.Base { return baseWith(t, stockFiles(t, libs)) }
 
 // baseWith makes a base image for both platforms.
 func baseWith(t *testing.T, files []file) *image.Base {
 	t.Helper()
 	b := &image.Base{}
 	for _, p := range both {
-		b.Images = append(b.Images, based(t, p, files))
+		b.Images = append(b.Images, newBaseImage(t, p, files))
 	}
 	return b
 }
@@ -131,8 +142,8 @@ func makeImage(t *testing.T, b *image.Base, changed *bundle.Bundle) (*image.Resu
 	return image.Build(t.Context(), image.Spec{Bundle: changed, Base: b, Tool: "test", Temp: t.TempDir()})
 }
 
-// seen returns the files of an image as a container sees them.
-func seen(t *testing.T, i v1.Image) map[string]*tar.Header {
+// flatten returns the flattened file system of an image.
+func flatten(t *testing.T, i v1.Image) map[string]*tar.Header {
 	t.Helper()
 	out := map[string]*tar.Header{}
 	stream := mutate.Extract(i)
@@ -151,8 +162,8 @@ func seen(t *testing.T, i v1.Image) map[string]*tar.Header {
 	}
 }
 
-// written writes a result to an archive and returns the directory that it unpacks to.
-func written(t *testing.T, r *image.Result) string {
+// writeAndExtract writes r to an archive, extracts it, and returns the directory.
+func writeAndExtract(t *testing.T, r *image.Result) string {
 	t.Helper()
 	file, dir := filepath.Join(t.TempDir(), "image.tar"), t.TempDir()
 	require.NoError(t, r.Write(file, "localhost/kafka:x"))
@@ -161,10 +172,10 @@ func written(t *testing.T, r *image.Result) string {
 	return dir
 }
 
-// valid checks all that an archive of the result has against its digests and types.
-func valid(t *testing.T, r *image.Result) {
+// requireValid validates the digests and media types in r's archive.
+func requireValid(t *testing.T, r *image.Result) {
 	t.Helper()
-	top, err := layout.ImageIndexFromPath(written(t, r))
+	top, err := layout.ImageIndexFromPath(writeAndExtract(t, r))
 	require.NoError(t, err)
 	m, err := top.IndexManifest()
 	require.NoError(t, err)
@@ -183,7 +194,7 @@ func valid(t *testing.T, r *image.Result) {
 	}
 }
 
-// images returns the images of an index, without what is attached to them.
+// images returns the images of an index, without attachments.
 func images(t *testing.T, index v1.ImageIndex) []v1.Image {
 	t.Helper()
 	m, err := index.IndexManifest()
@@ -199,7 +210,7 @@ func images(t *testing.T, index v1.ImageIndex) []v1.Image {
 	return out
 }
 
-// jar returns the file with a jar, to change it.
+// jar returns a pointer to the named jar in files.
 func jar(t *testing.T, files []file, name string) *file {
 	t.Helper()
 	i := slices.IndexFunc(files, func(f file) bool { return path.Base(f.name) == name })
@@ -207,16 +218,16 @@ func jar(t *testing.T, files []file, name string) *file {
 	return &files[i]
 }
 
-func TestOnlyTheJarsDiffer(t *testing.T) {
-	changed, b := bundleOf(t), baseOf(t, "opt/kafka/libs")
+func TestBuildChangesOnlyJars(t *testing.T) {
+	changed, b := newBundle(t), baseOf(t, "opt/kafka/libs")
 	r, err := makeImage(t, b, changed)
 	require.NoError(t, err)
-	valid(t, r)
+	requireValid(t, r)
 	for n, i := range images(t, r.Index) {
 		platform, err := image.Platform(i)
 		require.NoError(t, err)
 		require.Equal(t, both[n], platform)
-		before, after := seen(t, b.Images[n]), seen(t, i)
+		before, after := flatten(t, b.Images[n]), flatten(t, i)
 		require.Equal(t, slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
 		for file, h := range after {
 			want := before[file].PAXRecords["sha256"]
@@ -231,12 +242,14 @@ func TestOnlyTheJarsDiffer(t *testing.T) {
 		layers, err := i.Layers()
 		require.NoError(t, err)
 		require.Len(t, layers, 2)
-		require.Equal(t, []string{"opt/", "opt/kafka/", "opt/kafka/libs/", "opt/kafka/libs/" + hosttest.Metadata, "opt/kafka/libs/" + hosttest.Core}, entriesOf(t, layers[1], 1001),
+		require.Equal(t, []string{
+			"opt/", "opt/kafka/", "opt/kafka/libs/", "opt/kafka/libs/" + hosttest.Metadata, "opt/kafka/libs/" + hosttest.Core,
+		}, entriesOf(t, layers[1], 1001),
 			"podman and Docker give directories that a layer does not mention to root")
 	}
 }
 
-// entriesOf returns the names in a layer, all of which belong to a user.
+// entriesOf returns the entry names of a layer and asserts that uid owns them.
 func entriesOf(t *testing.T, l v1.Layer, uid int) []string {
 	t.Helper()
 	content, err := l.Uncompressed()
@@ -254,8 +267,8 @@ func entriesOf(t *testing.T, l v1.Layer, uid int) []string {
 	}
 }
 
-func TestLabelsDescribeTheNewImage(t *testing.T) {
-	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), bundleOf(t))
+func TestBuildLabels(t *testing.T) {
+	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
 	i := images(t, r.Index)[1]
 	c, err := i.ConfigFile()
@@ -281,8 +294,8 @@ func TestLabelsDescribeTheNewImage(t *testing.T) {
 	require.NotContains(t, strings.ToLower(string(all)), "apache kafka")
 }
 
-func TestTheSameInputsGiveTheSameBytes(t *testing.T) {
-	changed, b := bundleOf(t), baseOf(t, "opt/kafka/libs")
+func TestBuildReproducible(t *testing.T) {
+	changed, b := newBundle(t), baseOf(t, "opt/kafka/libs")
 	var found [2][]byte
 	for n := range found {
 		r, err := makeImage(t, b, changed)
@@ -295,8 +308,8 @@ func TestTheSameInputsGiveTheSameBytes(t *testing.T) {
 	require.Equal(t, sha256.Sum256(found[0]), sha256.Sum256(found[1]))
 }
 
-func TestAttachmentsNameTheirImage(t *testing.T) {
-	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), bundleOf(t))
+func TestAttachmentSubjects(t *testing.T) {
+	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
 	index, err := r.Index.IndexManifest()
 	require.NoError(t, err)
@@ -334,8 +347,8 @@ func TestAttachmentsNameTheirImage(t *testing.T) {
 	require.ElementsMatch(t, slices.Repeat([]string{image.SBOMType, image.ProvenanceType, image.DocumentsType}, 2), got)
 }
 
-func TestABaseThatDoesNotFitIsRefused(t *testing.T) {
-	changed := bundleOf(t)
+func TestBuildRefusesIncompatibleBase(t *testing.T) {
+	changed := newBundle(t)
 	other := hosttest.Release()[hosttest.Core]
 	other["kafka/Kafka.class"] = "another build"
 	copied := func(name string) func(*testing.T, []file) []file {
@@ -348,16 +361,19 @@ func TestABaseThatDoesNotFitIsRefused(t *testing.T) {
 		want string
 	}{
 		"another build of the release": {func(t *testing.T, f []file) []file {
-			jar(t, f, hosttest.Core).content = repacked(t, other)
+			jar(t, f, hosttest.Core).content = repackJar(t, other)
 			return f
-		}, "has other content than the release's"},
+		}, "differs from the release"},
 		"patched already": {func(t *testing.T, f []file) []file {
 			jar(t, f, hosttest.Core).content = changed.Files[hosttest.Core]
 			return f
 		}, "patched already"},
 		"two copies in the directory": {copied("opt/kafka/libs/copy.jar"), "2 files with the classes"},
-		"two directories":             {copied("opt/old/" + hosttest.Core), "in several directories: /opt/kafka/libs, /opt/old. Name the one that brokers run with --libs"},
-		"no Kafka":                    {func(_ *testing.T, f []file) []file { return f[:1] }, "the base image has no Kafka"},
+		"two directories": {
+			copied("opt/old/" + hosttest.Core),
+			"in several directories: /opt/kafka/libs, /opt/old. Name the one that brokers run with --libs",
+		},
+		"no Kafka": {func(_ *testing.T, f []file) []file { return f[:1] }, "the base image has no Kafka"},
 		"another release": {func(t *testing.T, f []file) []file {
 			jar(t, f, hosttest.Core).name = "opt/kafka/libs/kafka_2.13-4.0.0.jar"
 			return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Metadata })
@@ -365,23 +381,27 @@ func TestABaseThatDoesNotFitIsRefused(t *testing.T) {
 		"core is missing": {func(_ *testing.T, f []file) []file {
 			return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Core })
 		}, "found no such jar"},
-		"a link to a copy elsewhere": {func(t *testing.T, f []file) []file {
-			return append(f, file{name: "opt/kafka/libs/x.jar", link: "../../java/x.jar"}, file{name: "opt/java/x.jar", content: jar(t, f, hosttest.Core).content})
-		}, "2 files with the classes"},
+		"a link to a copy elsewhere": {
+			func(t *testing.T, f []file) []file {
+				return append(f, file{
+					name: "opt/kafka/libs/x.jar", link: "../../java/x.jar",
+				}, file{name: "opt/java/x.jar", content: jar(t, f, hosttest.Core).content})
+			}, "2 files with the classes",
+		},
 		"a link to a copy": {func(_ *testing.T, f []file) []file {
 			return append(f, file{name: "opt/kafka/libs/kafka.jar", link: hosttest.Core})
 		}, "2 files with the classes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := makeImage(t, baseWith(t, c.edit(t, released(t, "opt/kafka/libs"))), changed)
+			_, err := makeImage(t, baseWith(t, c.edit(t, stockFiles(t, "opt/kafka/libs"))), changed)
 			require.ErrorContains(t, err, c.want)
 			require.Equal(t, errkind.Refused, errkind.Of(err))
 		})
 	}
 }
 
-// repacked packs a jar again, with other times than the release's.
-func repacked(t *testing.T, entries hosttest.Contents) []byte {
+// repackJar repackages a jar with different timestamps.
+func repackJar(t *testing.T, entries hosttest.Contents) []byte {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "x.jar")
 	require.NoError(t, hosttest.WriteJar(to, entries, time.Unix(1600000000, 0)))
@@ -390,10 +410,10 @@ func repacked(t *testing.T, entries hosttest.Contents) []byte {
 	return text
 }
 
-func TestAJarThatIsPackedInAnotherWayIsAccepted(t *testing.T) {
-	files := released(t, "l")
-	jar(t, files, hosttest.Core).content = repacked(t, hosttest.Release()[hosttest.Core])
-	_, err := makeImage(t, baseWith(t, files), bundleOf(t))
+func TestBuildAcceptsRepackagedJar(t *testing.T) {
+	files := stockFiles(t, "l")
+	jar(t, files, hosttest.Core).content = repackJar(t, hosttest.Release()[hosttest.Core])
+	_, err := makeImage(t, baseWith(t, files), newBundle(t))
 	require.NoError(t, err)
 }
 
@@ -415,14 +435,17 @@ func TestPlatforms(t *testing.T) {
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 
-// Strimzi's image has Kafka's jars twice: those of the brokers, and those of Cruise Control.
-func TestTheJarsThatBrokersRunAreReplaced(t *testing.T) {
-	files := released(t, "opt/kafka/libs")
+// Strimzi's image ships Kafka's jars twice: for brokers and for Cruise Control.
+func TestBuildSelectsBrokerLibs(t *testing.T) {
+	files := stockFiles(t, "opt/kafka/libs")
 	files = append(files, file{name: "opt/kafka/bin/kafka-server-start.sh", mode: 0o755},
-		file{name: "opt/cruise-control/libs/" + hosttest.Core, content: jar(t, files, hosttest.Core).content}, file{name: "srv/kafka", link: "../opt/kafka"})
+		file{name: "opt/cruise-control/libs/" + hosttest.Core, content: jar(t, files, hosttest.Core).content},
+		file{name: "srv/kafka", link: "../opt/kafka"})
 	paths := func(libs ...string) (out, unchanged []string) {
 		t.Helper()
-		r, err := image.Build(t.Context(), image.Spec{Bundle: bundleOf(t), Base: baseWith(t, files), Libs: libs, Temp: t.TempDir()})
+		r, err := image.Build(t.Context(), image.Spec{
+			Bundle: newBundle(t), Base: baseWith(t, files), Libs: libs, Temp: t.TempDir(),
+		})
 		require.NoError(t, err)
 		for _, j := range r.Images[0].Jars {
 			out = append(out, path.Dir(j.Path))
@@ -435,44 +458,51 @@ func TestTheJarsThatBrokersRunAreReplaced(t *testing.T) {
 	chosen, _ = paths("/srv/kafka/libs/")
 	require.Equal(t, []string{"/opt/kafka/libs"}, chosen, "a link is followed")
 
-	files = append(files, file{name: "opt/cruise-control/libs/" + hosttest.Metadata, content: jar(t, files, hosttest.Metadata).content})
+	files = append(files, file{
+		name: "opt/cruise-control/libs/" + hosttest.Metadata, content: jar(t, files, hosttest.Metadata).content,
+	})
 	chosen, _ = paths("/opt/kafka/libs", "/opt/cruise-control/libs")
 	require.Equal(t, []string{"/opt/cruise-control/libs", "/opt/kafka/libs"}, chosen)
 
-	_, err := image.Build(t.Context(), image.Spec{Bundle: bundleOf(t), Base: baseWith(t, files), Libs: []string{"/opt/nothing"}, Temp: t.TempDir()})
+	_, err := image.Build(t.Context(), image.Spec{
+		Bundle: newBundle(t), Base: baseWith(t, files), Libs: []string{"/opt/nothing"}, Temp: t.TempDir(),
+	})
 	require.ErrorContains(t, err, "/opt/nothing")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 
-// Some images have their jars elsewhere, and agents in libs as links.
-func TestLinksInTheDirectoryAreFollowed(t *testing.T) {
-	files := released(t, "opt/kafka/libs")
+// Some images symlink jars and agents into libs.
+func TestBuildFollowsLinks(t *testing.T) {
+	files := stockFiles(t, "opt/kafka/libs")
 	core := jar(t, files, hosttest.Core)
 	core.name = "usr/share/java/kafka.jar"
-	files = append(files, file{name: "opt/kafka/libs/" + hosttest.Core, link: "/usr/share/java/kafka.jar"}, file{name: "opt/kafka/libs/agent.jar", link: "/missing/agent.jar"})
-	changed := bundleOf(t)
+	files = append(files, file{name: "opt/kafka/libs/" + hosttest.Core, link: "/usr/share/java/kafka.jar"},
+		file{name: "opt/kafka/libs/agent.jar", link: "/missing/agent.jar"})
+	changed := newBundle(t)
 	r, err := makeImage(t, baseWith(t, files), changed)
 	require.NoError(t, err)
-	after := seen(t, images(t, r.Index)[0])["opt/kafka/libs/"+hosttest.Core]
+	after := flatten(t, images(t, r.Index)[0])["opt/kafka/libs/"+hosttest.Core]
 	require.Equal(t, fmt.Sprintf("%x", sha256.Sum256(changed.Files[hosttest.Core])), after.PAXRecords["sha256"])
 	require.Equal(t, byte(tar.TypeReg), after.Typeflag)
 	require.Equal(t, int64(0o640), after.Mode)
 }
 
-func TestStaleClassDataArchivesAreRemoved(t *testing.T) {
-	zeros := make([]byte, 1<<20-7) // the name lies across two buffers
-	files := append(released(t, "opt/kafka/libs"), file{name: "opt/kafka/kafka.jsa", content: append(zeros, "/opt/kafka/libs/"+hosttest.Core+"\x00"...)},
+func TestBuildRemovesStaleCDSArchives(t *testing.T) {
+	zeros := make([]byte, 1<<20-7) // the name straddles a buffer boundary
+	files := append(stockFiles(t, "opt/kafka/libs"), file{
+		name: "opt/kafka/kafka.jsa", content: append(zeros, "/opt/kafka/libs/"+hosttest.Core+"\x00"...),
+	},
 		file{name: "usr/lib/jvm/classes.jsa", content: []byte("/usr/lib/jvm/modules")})
-	r, err := makeImage(t, baseWith(t, files), bundleOf(t))
+	r, err := makeImage(t, baseWith(t, files), newBundle(t))
 	require.NoError(t, err)
 	require.Equal(t, []string{"/opt/kafka/kafka.jsa"}, r.Images[0].Removed)
-	after := seen(t, images(t, r.Index)[0])
+	after := flatten(t, images(t, r.Index)[0])
 	require.NotContains(t, after, "opt/kafka/kafka.jsa")
 	require.Contains(t, after, "usr/lib/jvm/classes.jsa")
 }
 
-func TestTheProgramIsAddedWhereThereIsOne(t *testing.T) {
-	program := func(name, arch string) string {
+func TestBuildAddsBinary(t *testing.T) {
+	binary := func(name, arch string) string {
 		file := filepath.Join(t.TempDir(), name)
 		main := filepath.Join(t.TempDir(), "main.go")
 		require.NoError(t, os.WriteFile(main, []byte("package main\n\nfunc main() {}\n"), 0o644))
@@ -482,24 +512,29 @@ func TestTheProgramIsAddedWhereThereIsOne(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return file
 	}
-	s := image.Spec{Bundle: bundleOf(t), Base: baseWith(t, append(released(t, "opt/kafka/libs"), file{name: "usr/local/bin", link: "../bin"})), Program: program("observer-patch", "amd64"), Temp: t.TempDir()}
+	s := image.Spec{
+		Bundle: newBundle(t),
+		Base:   baseWith(t, append(stockFiles(t, "opt/kafka/libs"), file{name: "usr/local/bin", link: "../bin"})),
+		Binary: binary("observer-patch", "amd64"),
+		Temp:   t.TempDir(),
+	}
 	r, err := image.Build(t.Context(), s)
 	require.NoError(t, err)
-	require.Equal(t, "/usr/bin/observer-patch", r.Images[0].Program)
-	require.Empty(t, r.Images[1].Program)
-	h := seen(t, images(t, r.Index)[0])["usr/bin/observer-patch"]
+	require.Equal(t, "/usr/bin/observer-patch", r.Images[0].Binary)
+	require.Empty(t, r.Images[1].Binary)
+	h := flatten(t, images(t, r.Index)[0])["usr/bin/observer-patch"]
 	require.NotNil(t, h)
 	require.Equal(t, int64(0o755), h.Mode)
 
-	other := program("observer-patch-linux-arm64", "arm64")
-	require.NoError(t, os.Rename(other, filepath.Join(filepath.Dir(s.Program), filepath.Base(other))))
+	other := binary("observer-patch-linux-arm64", "arm64")
+	require.NoError(t, os.Rename(other, filepath.Join(filepath.Dir(s.Binary), filepath.Base(other))))
 	s.Temp = t.TempDir()
 	r, err = image.Build(t.Context(), s)
 	require.NoError(t, err)
-	require.Equal(t, "/usr/bin/observer-patch", r.Images[1].Program)
+	require.Equal(t, "/usr/bin/observer-patch", r.Images[1].Binary)
 }
 
-func TestBasesComeFromLayoutsArchivesAndRegistries(t *testing.T) {
+func TestOpenSources(t *testing.T) {
 	b, dir := baseOf(t, "opt/kafka/libs"), t.TempDir()
 	index := v1.ImageIndex(empty.Index)
 	for _, i := range b.Images {
@@ -520,7 +555,7 @@ func TestBasesComeFromLayoutsArchivesAndRegistries(t *testing.T) {
 	cancel()
 	_, err = image.Open(interrupted, saved, image.Registry{}, t.TempDir())
 	require.ErrorIs(t, err, context.Canceled)
-	host := loopback(t, false)
+	host := startRegistry(t, false)
 	ref, err := name.ParseReference(host + "/base:1")
 	require.NoError(t, err)
 	require.NoError(t, remote.WriteIndex(ref, index))
@@ -529,15 +564,15 @@ func TestBasesComeFromLayoutsArchivesAndRegistries(t *testing.T) {
 		temp := t.TempDir()
 		opened, err := image.Open(t.Context(), from, image.Registry{}, temp)
 		require.NoError(t, err, from)
-		r, err := image.Build(t.Context(), image.Spec{Bundle: bundleOf(t), Base: opened, Temp: temp})
+		r, err := image.Build(t.Context(), image.Spec{Bundle: newBundle(t), Base: opened, Temp: temp})
 		require.NoError(t, err, from)
-		valid(t, r)
+		requireValid(t, r)
 		require.Len(t, r.Images, len(platforms))
 	}
 }
 
-// 'docker save' names all platforms of an image, but saves only those that were pulled.
-func TestPlatformsThatWereNotSavedAreLeftOut(t *testing.T) {
+// 'docker save' lists all platforms but includes only those pulled.
+func TestOpenSkipsUnsavedPlatforms(t *testing.T) {
 	b, dir := baseOf(t, "opt/kafka/libs"), t.TempDir()
 	p, err := layout.Write(dir, empty.Index)
 	require.NoError(t, err)
@@ -555,7 +590,7 @@ func TestPlatformsThatWereNotSavedAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestBasesThatCannotBeOpened(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	junk := filepath.Join(t.TempDir(), "junk")
 	require.NoError(t, os.WriteFile(junk, []byte("junk"), 0o644))
 	for from, want := range map[string]string{
@@ -571,23 +606,25 @@ func TestBasesThatCannotBeOpened(t *testing.T) {
 	}
 }
 
-func TestWhoIsNotLoggedInHearsHow(t *testing.T) {
-	closed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+func TestUnauthorizedHint(t *testing.T) {
+	closed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
 	defer closed.Close()
 	ref := strings.TrimPrefix(closed.URL, "http://") + "/kafka:1"
 	_, err := image.Open(t.Context(), ref, image.Registry{}, t.TempDir())
 	require.ErrorContains(t, err, "log in with 'docker login'")
 	require.ErrorContains(t, err, "podman save -o base.tar "+ref)
-	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), bundleOf(t))
+	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
 	_, err = r.Push(t.Context(), ref, image.Registry{}, nil)
 	require.ErrorContains(t, err, "log in with 'docker login'")
 }
 
-func TestPushedImagesComeBackWithTheirAttachments(t *testing.T) {
+func TestPushRoundTrip(t *testing.T) {
 	for _, referrers := range []bool{true, false} {
-		host := loopback(t, referrers)
-		r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), bundleOf(t))
+		host := startRegistry(t, referrers)
+		r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 		require.NoError(t, err)
 		at, err := r.Push(t.Context(), host+"/observer:4.1.0", image.Registry{}, nil)
 		require.NoError(t, err)
@@ -621,14 +658,14 @@ func TestPushedImagesComeBackWithTheirAttachments(t *testing.T) {
 		again, err := image.Open(t.Context(), host+"/observer:4.1.0", image.Registry{}, t.TempDir())
 		require.NoError(t, err)
 		require.Len(t, again.Images, 2, "attachments are not images")
-		_, err = makeImage(t, again, bundleOf(t))
+		_, err = makeImage(t, again, newBundle(t))
 		require.ErrorContains(t, err, "patched already")
 	}
 }
 
 // Docker without the containerd image store reads manifest.json only.
-func TestDockerFindsEachPlatform(t *testing.T) {
-	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), bundleOf(t))
+func TestWriteDockerManifest(t *testing.T) {
+	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "image.tar")
 	require.NoError(t, r.Write(file, "localhost/kafka:x"))
@@ -640,14 +677,15 @@ func TestDockerFindsEachPlatform(t *testing.T) {
 		got, err := image.Platform(i)
 		require.NoError(t, err)
 		require.Equal(t, platform, got)
-		require.Contains(t, seen(t, i), "opt/kafka/libs/"+hosttest.Core)
+		require.Contains(t, flatten(t, i), "opt/kafka/libs/"+hosttest.Core)
 	}
 }
 
-// loopback runs a registry for the test and returns its host:port.
-func loopback(t *testing.T, referrers bool) string {
+// startRegistry runs a registry for the test and returns its host:port.
+func startRegistry(t *testing.T, referrers bool) string {
 	t.Helper()
-	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0)), registry.WithReferrersSupport(referrers)))
+	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0)),
+		registry.WithReferrersSupport(referrers)))
 	t.Cleanup(s.Close)
 	return strings.TrimPrefix(s.URL, "http://")
 }

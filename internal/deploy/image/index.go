@@ -11,18 +11,17 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// listed is an image with its entry in an index. The library's own entry would describe it as an artifact with the type
-// of its configuration.
-type listed struct {
+// indexedImage overrides an image's index descriptor, in which go-containerregistry would set artifactType.
+type indexedImage struct {
 	v1.Image
 	entry v1.Descriptor
 }
 
-// Descriptor returns the entry.
-func (l listed) Descriptor() (*v1.Descriptor, error) { return &l.entry, nil }
+// Descriptor implements the optional interface used by partial.Descriptor.
+func (l indexedImage) Descriptor() (*v1.Descriptor, error) { return &l.entry, nil }
 
-// newIndex makes an index of images and of what is attached to them. The latter has the platform and the annotations by
-// which Docker, containerd and podman know that it is not an image to run.
+// newIndex indexes images and attachments. Attachments get the platform unknown/unknown and attestation annotations,
+// so that container engines never run them.
 func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIndex, error) {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, i := range slices.Concat(images, attached) {
@@ -38,7 +37,10 @@ func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIn
 		if subject := manifest.Subject; subject != nil {
 			entry.ArtifactType = string(manifest.Config.MediaType)
 			entry.Platform = &v1.Platform{OS: "unknown", Architecture: "unknown"}
-			entry.Annotations = map[string]string{"vnd.docker.reference.type": "attestation-manifest", "vnd.docker.reference.digest": subject.Digest.String()}
+			entry.Annotations = map[string]string{
+				"vnd.docker.reference.type":   "attestation-manifest",
+				"vnd.docker.reference.digest": subject.Digest.String(),
+			}
 		} else {
 			c, err := i.ConfigFile()
 			if err != nil {
@@ -46,13 +48,13 @@ func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIn
 			}
 			entry.Platform = c.Platform()
 		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: listed{i, entry}})
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: indexedImage{i, entry}})
 	}
 	return mutate.Annotations(index, labels).(v1.ImageIndex), nil
 }
 
-// baseLayer is a layer of the base under OCI's media type; the bytes are the same. Its content was named by the base's
-// configuration, so nobody has to unpack it for that.
+// baseLayer presents a base layer under its OCI media type. The diff ID comes from the base's config, which avoids
+// decompression.
 type baseLayer struct {
 	v1.Layer
 	content v1.Hash
@@ -61,7 +63,7 @@ type baseLayer struct {
 // DiffID returns the digest of the unpacked layer.
 func (l baseLayer) DiffID() (v1.Hash, error) { return l.content, nil }
 
-// MediaType returns OCI's name for the layer's media type.
+// MediaType returns the OCI equivalent of the layer's media type.
 func (l baseLayer) MediaType() (types.MediaType, error) {
 	t, err := l.Layer.MediaType()
 	switch t {

@@ -15,24 +15,24 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// entry is a file or directory of a layer, or the removal of a file below it.
+// entry is a file, directory or whiteout in a layer.
 type entry struct {
 	header  *tar.Header
 	content []byte
 }
 
-// whiteout before a file's name removes that file of the layers below.
-const whiteout = ".wh."
+// whiteoutPrefix is the name prefix that deletes a file from lower layers.
+const whiteoutPrefix = ".wh."
 
-// entries are those of a layer on top of a base image, by path.
-type entries struct {
-	base files
+// layerBuilder accumulates the entries of a new layer by path.
+type layerBuilder struct {
+	base fileTree
 	all  map[string]entry
 }
 
-// add adds an entry, and one for each directory above it. A directory that a layer does not mention would belong to root
-// in podman and Docker, whoever owns it in the base.
-func (e entries) add(name string, header tar.Header, content []byte) {
+// add adds an entry and its parent directories. Podman and Docker would reset the owner of an omitted parent to
+// root.
+func (e layerBuilder) add(name string, header tar.Header, content []byte) {
 	for _, dir := range parents(name) {
 		directory := tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, ModTime: header.ModTime}
 		if below := e.base[dir]; below != nil {
@@ -45,19 +45,21 @@ func (e entries) add(name string, header tar.Header, content []byte) {
 	e.all[name] = entry{header: &header, content: content}
 }
 
-// remove removes a file of the base.
-func (e entries) remove(name string) {
-	e.add(path.Join(path.Dir(name), whiteout+path.Base(name)), tar.Header{Typeflag: tar.TypeReg, ModTime: e.base[name].ModTime}, nil)
+// remove adds a whiteout for name.
+func (e layerBuilder) remove(name string) {
+	e.add(path.Join(path.Dir(name), whiteoutPrefix+path.Base(name)), tar.Header{
+		Typeflag: tar.TypeReg, ModTime: e.base[name].ModTime,
+	}, nil)
 }
 
-// write packs the entries into a file. The same entries give the same bytes on every machine.
-func (e entries) write(file string) (v1.Layer, error) {
+// write writes the layer to file, reproducibly.
+func (e layerBuilder) write(file string) (v1.Layer, error) {
 	out, err := os.Create(file)
 	if err != nil {
 		return nil, err
 	}
 	defer out.Close()
-	// Jars are compressed already: the fastest level loses nothing.
+	// Jars are already compressed.
 	z, err := gzip.NewWriterLevel(out, gzip.BestSpeed)
 	if err != nil {
 		return nil, err

@@ -13,13 +13,14 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// maxUnpacked is how many bytes are unpacked from a base image at most. Kafka's own jars have 0.15 GB.
-const maxUnpacked = 2 << 30
+// maxExtractedBytes limits the bytes extracted from a base image. Kafka's jars total about 150 MB.
+const maxExtractedBytes = 2 << 30
 
-// unpack copies the jars of some directories to this machine, where they can be checked like those of a Kafka home. homes has the
-// directory on this machine for each directory of the image. Links become copies. It also returns the class data archives of the image
-// that mention one of the changed jars.
-func (f files) unpack(ctx context.Context, i v1.Image, homes map[string]string, changed []string) (archives []string, err error) {
+// extractLibs extracts jar directories, dereferencing links, so that package host can check them. homes maps each
+// directory in the image to a local Kafka home. It returns the CDS archives that reference a changed jar.
+func (f fileTree) extractLibs(
+	ctx context.Context, i v1.Image, homes map[string]string, changed []string,
+) (archives []string, err error) {
 	copies := map[string][]string{}
 	for name := range f {
 		if home, ok := homes[path.Dir(name)]; ok {
@@ -32,13 +33,13 @@ func (f files) unpack(ctx context.Context, i v1.Image, homes map[string]string, 
 			return nil, err
 		}
 	}
-	left := int64(maxUnpacked)
-	err = each(ctx, i, func(h *tar.Header, content io.Reader) error {
+	remaining := int64(maxExtractedBytes)
+	err = walkFiles(ctx, i, func(h *tar.Header, content io.Reader) error {
 		if h.Typeflag != tar.TypeReg {
 			return nil
 		}
 		if path.Ext(h.Name) == ".jsa" {
-			stale, err := mentions(content, changed)
+			stale, err := containsAny(content, changed)
 			if stale {
 				archives = append(archives, h.Name)
 			}
@@ -47,16 +48,16 @@ func (f files) unpack(ctx context.Context, i v1.Image, homes map[string]string, 
 		if len(copies[h.Name]) == 0 {
 			return nil
 		}
-		if left -= h.Size * int64(len(copies[h.Name])); left < 0 {
-			return refused("the directory with Kafka's jars has more than %d GB of files", maxUnpacked>>30)
+		if remaining -= h.Size * int64(len(copies[h.Name])); remaining < 0 {
+			return refusef("the directory with Kafka's jars has more than %d GB of files", maxExtractedBytes>>30)
 		}
-		return write(content, copies[h.Name])
+		return writeCopies(content, copies[h.Name])
 	})
 	return archives, err
 }
 
-// write writes the same content to several files.
-func write(content io.Reader, names []string) (err error) {
+// writeCopies writes the same content to several files.
+func writeCopies(content io.Reader, names []string) (err error) {
 	var all []io.Writer
 	for _, name := range names {
 		out, err := os.Create(name)
@@ -70,9 +71,9 @@ func write(content io.Reader, names []string) (err error) {
 	return err
 }
 
-// mentions reports whether one of the words is in a text.
-func mentions(text io.Reader, words []string) (bool, error) {
-	const overlap = 255 // the longest file name
+// containsAny reports whether the stream contains any of words.
+func containsAny(text io.Reader, words []string) (bool, error) {
+	const overlap = 255 // NAME_MAX
 	buffer := make([]byte, 1<<20)
 	kept := 0
 	for {

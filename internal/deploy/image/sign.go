@@ -32,24 +32,25 @@ const (
 	signatureKey = "dev.cosignproject.cosign/signature"
 )
 
-// ReadKey reads the private key that signs images, in the format of ssh-keygen or openssl. Only ECDSA keys on P-256 are
-// accepted, because every admission policy knows them.
+// ReadKey reads an unencrypted OpenSSH or PEM private key. Only ECDSA P-256 is accepted, which all admission
+// controllers support. Errors are [errkind.Invalid].
 func ReadKey(file string) (*ecdsa.PrivateKey, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, errkind.Invalid.Errorf("signing key: %w", err)
 	}
-	any, err := ssh.ParseRawPrivateKey(text)
-	if key, ok := any.(*ecdsa.PrivateKey); ok && key.Curve == elliptic.P256() {
+	parsed, err := ssh.ParseRawPrivateKey(text)
+	if key, ok := parsed.(*ecdsa.PrivateKey); ok && key.Curve == elliptic.P256() {
 		return key, nil
 	}
 	if err == nil {
-		err = errors.New("it is another kind of key")
+		err = errors.New("unsupported key type")
 	}
-	return nil, errkind.Invalid.Errorf("signing key %s: expected an ECDSA key on P-256 without a passphrase, such as 'ssh-keygen -t ecdsa' makes: %w", file, err)
+	return nil, errkind.Invalid.Errorf("signing key %s: expected an ECDSA key on P-256 without a passphrase, "+
+		"such as 'ssh-keygen -t ecdsa' makes: %w", file, err)
 }
 
-// payload is what is signed (containers/image, docs/containers-signature.5.md).
+// payload is the simple signing payload; see containers-signature(5).
 type payload struct {
 	Critical struct {
 		Identity struct {
@@ -63,8 +64,10 @@ type payload struct {
 	Optional map[string]string `json:"optional"`
 }
 
-// sign adds a signature of a digest to those that the registry has for it.
-func sign(ctx context.Context, key *ecdsa.PrivateKey, to name.Reference, digest v1.Hash, options []remote.Option) error {
+// sign pushes a signature for digest, unless key has already signed it.
+func sign(
+	ctx context.Context, key *ecdsa.PrivateKey, to name.Reference, digest v1.Hash, options []remote.Option,
+) error {
 	var p payload
 	p.Critical.Identity.Reference = to.Name()
 	p.Critical.Image.Digest = digest.String()
@@ -76,7 +79,8 @@ func sign(ctx context.Context, key *ecdsa.PrivateKey, to name.Reference, digest 
 	tag := to.Context().Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
 	signatures, err := remote.Image(tag, options...)
 	if missing := (&transport.Error{}); errors.As(err, &missing) && missing.StatusCode == http.StatusNotFound {
-		signatures, err = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON), nil
+		signatures, err = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
+			types.OCIConfigJSON), nil
 	}
 	if err != nil {
 		return err

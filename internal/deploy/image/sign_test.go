@@ -21,7 +21,7 @@ import (
 	"observer-patch/internal/deploy/image"
 )
 
-// newKey makes a key of a type, and returns its file.
+// newKey generates a key and returns its path.
 func newKey(t *testing.T, kind, passphrase string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
@@ -73,12 +73,12 @@ func content(t *testing.T, i v1.Image, digest v1.Hash) []byte {
 	return text
 }
 
-func TestSignaturesAreCosigns(t *testing.T) {
-	host := loopback(t, true)
-	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), bundleOf(t))
+func TestCosignCompatibility(t *testing.T) {
+	host := startRegistry(t, true)
+	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
 	first, second := newKey(t, "ecdsa", ""), newKey(t, "ecdsa", "")
-	for _, file := range []string{first, second, first} { // a second push adds no second signature, another key does
+	for _, file := range []string{first, second, first} { // one signature per key
 		key, err := image.ReadKey(file)
 		require.NoError(t, err)
 		_, err = r.Push(t.Context(), host+"/observer:4.1.0", image.Registry{}, key)
@@ -92,11 +92,12 @@ func TestSignaturesAreCosigns(t *testing.T) {
 	}
 }
 
-func TestKeysThatPoliciesMayNotKnowAreRefused(t *testing.T) {
+func TestReadKeyRefusesUnsupportedKeys(t *testing.T) {
 	other := filepath.Join(t.TempDir(), "cosign.key")
-	require.NoError(t, os.WriteFile(other, []byte("-----BEGIN ENCRYPTED SIGSTORE PRIVATE KEY-----\naGVsbG8=\n-----END ENCRYPTED SIGSTORE PRIVATE KEY-----\n"), 0o600))
+	require.NoError(t, os.WriteFile(other, []byte(
+		"-----BEGIN ENCRYPTED SIGSTORE PRIVATE KEY-----\naGVsbG8=\n-----END ENCRYPTED SIGSTORE PRIVATE KEY-----\n"), 0o600))
 	for file, want := range map[string]string{
-		newKey(t, "ed25519", ""):         "another kind of key",
+		newKey(t, "ed25519", ""):         "unsupported key type",
 		newKey(t, "ecdsa", "secret"):     "passphrase protected",
 		newKey(t, "ecdsa", "") + ".pub":  "no key found",
 		other:                            "unsupported key type",

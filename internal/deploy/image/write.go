@@ -19,10 +19,9 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Write writes an archive that 'podman load' and 'docker load' take. It is an OCI layout, with the manifest.json that Docker
-// without the containerd image store needs. The file appears whole or not at all.
-//
-// Such a Docker keeps one platform for each name. If there are several, their names end with the architecture.
+// Write atomically writes an archive for 'podman load' or 'docker load', tagged name. It is an OCI layout, plus
+// manifest.json for Docker's classic image store. That store holds one platform per tag, so in a multi-platform
+// archive its tags get an architecture suffix.
 func (r *Result) Write(file, name string) (err error) {
 	out, err := renameio.NewPendingFile(file, renameio.WithPermissions(0o644))
 	if err != nil {
@@ -30,7 +29,7 @@ func (r *Result) Write(file, name string) (err error) {
 	}
 	defer func() { err = errors.Join(err, out.Cleanup()) }()
 	a := archive{tar: tar.NewWriter(out), done: map[string]bool{}}
-	if err := a.result(r, name); err != nil {
+	if err := a.writeResult(r, name); err != nil {
 		return fmt.Errorf("output %s: %w", file, err)
 	}
 	if err := a.tar.Close(); err != nil {
@@ -52,21 +51,23 @@ type dockerImage struct {
 	Layers   []string
 }
 
-func (a archive) result(r *Result, name string) error {
+func (a archive) writeResult(r *Result, name string) error {
 	top, err := partial.Descriptor(r.Index)
 	if err != nil {
 		return err
 	}
 	top.Annotations = map[string]string{"org.opencontainers.image.ref.name": name, "io.containerd.image.name": name}
-	if err := a.json("index.json", v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: []v1.Descriptor{*top}}); err != nil {
+	if err := a.writeJSON("index.json", v1.IndexManifest{
+		SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: []v1.Descriptor{*top},
+	}); err != nil {
 		return err
 	}
-	if err := a.json("oci-layout", map[string]string{"imageLayoutVersion": "1.0.0"}); err != nil {
+	if err := a.writeJSON("oci-layout", map[string]string{"imageLayoutVersion": "1.0.0"}); err != nil {
 		return err
 	}
 	var docker []dockerImage
 	for n, i := range r.images {
-		d, err := a.image(i)
+		d, err := a.writeImage(i)
 		if err != nil {
 			return err
 		}
@@ -77,8 +78,8 @@ func (a archive) result(r *Result, name string) error {
 		}
 		docker = append(docker, d)
 	}
-	for _, i := range r.attached {
-		if _, err := a.image(i); err != nil {
+	for _, i := range r.attachments {
+		if _, err := a.writeImage(i); err != nil {
 			return err
 		}
 	}
@@ -86,14 +87,14 @@ func (a archive) result(r *Result, name string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := a.blob(top.Digest, top.Size, bytes.NewReader(raw)); err != nil {
+	if _, err := a.writeBlob(top.Digest, top.Size, bytes.NewReader(raw)); err != nil {
 		return err
 	}
-	return a.json("manifest.json", docker)
+	return a.writeJSON("manifest.json", docker)
 }
 
-// image writes the manifest, configuration and layers of an image, and returns their names.
-func (a archive) image(i v1.Image) (d dockerImage, err error) {
+// writeImage writes the manifest, configuration and layers of an image, and returns their names.
+func (a archive) writeImage(i v1.Image) (d dockerImage, err error) {
 	m, err := i.Manifest()
 	if err != nil {
 		return d, err
@@ -102,7 +103,7 @@ func (a archive) image(i v1.Image) (d dockerImage, err error) {
 	if err != nil {
 		return d, err
 	}
-	if d.Config, err = a.blob(m.Config.Digest, m.Config.Size, bytes.NewReader(config)); err != nil {
+	if d.Config, err = a.writeBlob(m.Config.Digest, m.Config.Size, bytes.NewReader(config)); err != nil {
 		return d, err
 	}
 	for _, l := range m.Layers {
@@ -114,7 +115,7 @@ func (a archive) image(i v1.Image) (d dockerImage, err error) {
 		if err != nil {
 			return d, err
 		}
-		file, err := a.blob(l.Digest, l.Size, content)
+		file, err := a.writeBlob(l.Digest, l.Size, content)
 		if err := errors.Join(err, content.Close()); err != nil {
 			return d, err
 		}
@@ -128,11 +129,11 @@ func (a archive) image(i v1.Image) (d dockerImage, err error) {
 	if err != nil {
 		return d, err
 	}
-	_, err = a.blob(digest, int64(len(raw)), bytes.NewReader(raw))
+	_, err = a.writeBlob(digest, int64(len(raw)), bytes.NewReader(raw))
 	return d, err
 }
 
-func (a archive) blob(digest v1.Hash, size int64, content io.Reader) (string, error) {
+func (a archive) writeBlob(digest v1.Hash, size int64, content io.Reader) (string, error) {
 	name := "blobs/" + digest.Algorithm + "/" + digest.Hex
 	if a.done[name] {
 		return name, nil
@@ -141,7 +142,7 @@ func (a archive) blob(digest v1.Hash, size int64, content io.Reader) (string, er
 	return name, a.file(name, size, content)
 }
 
-func (a archive) json(name string, value any) error {
+func (a archive) writeJSON(name string, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
@@ -159,26 +160,25 @@ func (a archive) file(name string, size int64, content io.Reader) error {
 	return nil
 }
 
-// Push sends the images and what is attached to a registry, and returns the reference by digest. In a registry without the
-// referrers API, the attachments are found by the fallback tags of the distribution specification. With a key, the index
-// and the image of every platform are signed: a policy may ask for either.
+// Push uploads the images and attachments to ref and returns the digest reference. Registries without the referrers
+// API get fallback tags. If key is non-nil, the index and each image are signed, since a policy may verify either.
 func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *ecdsa.PrivateKey) (string, error) {
 	to, err := registry.parse(ref)
 	if err != nil {
 		return "", err
 	}
-	// One after the other: a fallback tag that two attachments change at once would lose one of them.
-	for _, i := range slices.Concat(r.images, r.attached) {
+	// Push sequentially: concurrent updates of a fallback tag would lose referrers.
+	for _, i := range slices.Concat(r.images, r.attachments) {
 		digest, err := i.Digest()
 		if err != nil {
 			return "", err
 		}
 		if err := remote.Write(to.Context().Digest(digest.String()), i, registry.options(ctx)...); err != nil {
-			return "", fmt.Errorf("push %s: %w", ref, withLogin(err))
+			return "", fmt.Errorf("push %s: %w", ref, withLoginHint(err))
 		}
 	}
 	if err := remote.WriteIndex(to, r.Index, registry.options(ctx)...); err != nil {
-		return "", fmt.Errorf("push %s: %w", ref, withLogin(err))
+		return "", fmt.Errorf("push %s: %w", ref, withLoginHint(err))
 	}
 	if key != nil {
 		signed := []interface{ Digest() (v1.Hash, error) }{r.Index}

@@ -1,5 +1,7 @@
-// Package check holds the rules that every run is judged by: pure functions from a history to
-// findings. None of them touches a cluster, so a stored history can be judged again.
+// Package check implements the invariants of a lab run as pure functions of its history, so that stored runs can be
+// rechecked offline.
+//
+// Rule and detail strings are stored in evidence/ and compared on recheck. Rewording them invalidates those runs.
 package check
 
 import (
@@ -7,46 +9,46 @@ import (
 	"strings"
 )
 
-// Finding is one rule's answer for a run.
+// Finding is the result of checking one invariant.
 type Finding struct {
-	// Rule describes what was asked, as a statement that should be true.
+	// Rule states the invariant.
 	Rule string `json:"rule"`
 	OK   bool   `json:"ok"`
-	// Detail describes what was counted, or the first violations.
+	// Detail holds statistics on success, and the first violations on failure.
 	Detail string `json:"detail"`
 }
 
-// That returns a finding with a formatted detail.
-func That(rule string, ok bool, format string, args ...any) Finding {
+// NewFinding returns a finding with a formatted detail.
+func NewFinding(rule string, ok bool, format string, args ...any) Finding {
 	return Finding{Rule: rule, OK: ok, Detail: fmt.Sprintf(format, args...)}
 }
 
-// shown bounds how many violations a finding names.
-const shown = 3
+// maxExamples limits the violations listed in a finding.
+const maxExamples = 3
 
-// tally collects the violations of one rule.
-type tally struct {
+// violations collects the violations of one rule.
+type violations struct {
 	rule  string
 	total int
 	first []string
 }
 
-func (t *tally) add(format string, args ...any) {
+func (t *violations) add(format string, args ...any) {
 	t.total++
-	if len(t.first) < shown {
+	if len(t.first) < maxExamples {
 		t.first = append(t.first, fmt.Sprintf(format, args...))
 	}
 }
 
-// finding returns OK with the detail when nothing was collected.
-func (t *tally) finding(format string, args ...any) Finding {
+// finding reports the violations, or success with the given detail if there are none.
+func (t *violations) finding(format string, args ...any) Finding {
 	if t.total == 0 {
-		return That(t.rule, true, format, args...)
+		return NewFinding(t.rule, true, format, args...)
 	}
-	return That(t.rule, false, "%d violations: %s", t.total, strings.Join(t.first, "; "))
+	return NewFinding(t.rule, false, "%d violations: %s", t.total, strings.Join(t.first, "; "))
 }
 
-// partition is a key for maps.
+// partition identifies a topic partition.
 type partition struct {
 	topic string
 	id    int32

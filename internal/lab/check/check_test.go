@@ -34,8 +34,8 @@ func bound(at float64, n int64) history.Event {
 	return history.Event{At: at, Mark: &history.Mark{Name: LossBound, Value: n}}
 }
 
-// bad returns the rules that do not hold.
-func bad(fs ...Finding) []string {
+// violatedRules returns the violated rules.
+func violatedRules(fs ...Finding) []string {
 	var out []string
 	for _, f := range fs {
 		if !f.OK {
@@ -58,23 +58,44 @@ func TestRecords(t *testing.T) {
 		h    history.History
 		want []string
 	}{
-		"all there":                       {append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2))...), nil},
-		"unknown may be there":            {append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 2))...), nil},
-		"unknown may be missing":          {append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 1))...), nil},
-		"last one lost":                   {append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...), []string{loses}},
-		"middle one lost":                 {append(history.History{acked(0, 0), acked(1, 1), acked(2, 2)}, read(run(0, 0, 1), run(2, 2, 1))...), []string{loses}},
-		"lost within the bound":           {append(history.History{acked(0, 0), acked(1, 1), bound(1, 1)}, read(run(0, 0, 1))...), nil},
-		"lost beyond the bound":           {append(history.History{acked(0, 0), acked(1, 1), acked(2, 2), bound(1, 1)}, read(run(0, 0, 1))...), []string{bounded}},
-		"at another offset":               {append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1), run(5, 1, 1))...), []string{loses}},
-		"nothing acknowledged":            {append(history.History{unknown(0)}, read(run(0, 0, 1))...), []string{loses}},
-		"not read":                        {history.History{acked(0, 0)}, []string{loses}},
-		"twice":                           {append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2), run(2, 1, 1))...), []string{twice, order}},
-		"swapped":                         {append(history.History{acked(0, 1), acked(1, 0)}, read(run(0, 1, 1), run(1, 0, 1))...), []string{order}},
-		"never sent":                      {append(history.History{acked(0, 0)}, read(run(0, 0, 1), run(1, 1, 1))...), []string{phantom}},
-		"read_committed sees another log": {append(history.History{acked(0, 0)}, read(run(0, 0, 1))[0], history.Event{Read: &history.Read{Topic: topic, Committed: true}}), []string{same}},
+		"all there":              {append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2))...), nil},
+		"unknown may be there":   {append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 2))...), nil},
+		"unknown may be missing": {append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 1))...), nil},
+		"last one lost": {
+			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...), []string{loses},
+		},
+		"middle one lost": {
+			append(history.History{acked(0, 0), acked(1, 1), acked(2, 2)}, read(run(0, 0, 1), run(2, 2, 1))...), []string{loses},
+		},
+		"lost within the bound": {
+			append(history.History{acked(0, 0), acked(1, 1), bound(1, 1)}, read(run(0, 0, 1))...), nil,
+		},
+		"lost beyond the bound": {
+			append(history.History{acked(0, 0), acked(1, 1), acked(2, 2), bound(1, 1)}, read(run(0, 0, 1))...),
+			[]string{bounded},
+		},
+		"at another offset": {
+			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1), run(5, 1, 1))...), []string{loses},
+		},
+		"nothing acknowledged": {append(history.History{unknown(0)}, read(run(0, 0, 1))...), []string{loses}},
+		"not read":             {history.History{acked(0, 0)}, []string{loses}},
+		"twice": {
+			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2), run(2, 1, 1))...), []string{twice, order},
+		},
+		"swapped": {
+			append(history.History{acked(0, 1), acked(1, 0)}, read(run(0, 1, 1), run(1, 0, 1))...), []string{order},
+		},
+		"never sent": {
+			append(history.History{acked(0, 0)}, read(run(0, 0, 1), run(1, 1, 1))...), []string{phantom},
+		},
+		"read_committed sees another log": {
+			append(history.History{acked(0, 0)}, read(run(0, 0, 1))[0], history.Event{
+				Read: &history.Read{Topic: topic, Committed: true},
+			}), []string{same},
+		},
 	}
 	for name, c := range cases {
-		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, bad(Records(c.h)...)) })
+		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, violatedRules(Records(c.h)...)) })
 	}
 }
 
@@ -88,7 +109,8 @@ func view(at float64, p history.Partition) history.Event {
 
 func TestWatermarks(t *testing.T) {
 	hw := func(at float64, w int64) history.Event { return view(at, history.Partition{HW: w}) }
-	require.True(t, Watermarks(history.History{hw(20, 5), hw(30, -1), hw(40, 5), hw(50, 9)}, topic).OK, "grows, once unknown")
+	require.True(t, Watermarks(history.History{hw(20, 5), hw(30, -1), hw(40, 5), hw(50, 9)}, topic).OK,
+		"grows, once unknown")
 	require.False(t, Watermarks(history.History{hw(20, 5), hw(30, 4)}, topic).OK, "goes back")
 	require.False(t, Watermarks(nil, topic).OK, "nothing sampled")
 }
@@ -105,7 +127,9 @@ func TestEpochs(t *testing.T) {
 
 func TestReplicas(t *testing.T) {
 	log := func(broker int32, digest string, damage string) history.Event {
-		return history.Event{Log: &history.ReplicaLog{Broker: broker, Topic: topic, Batches: 1, End: 1, SHA256: digest, Err: damage}}
+		return history.Event{
+			Log: &history.ReplicaLog{Broker: broker, Topic: topic, Batches: 1, End: 1, SHA256: digest, Err: damage},
+		}
 	}
 	seen := view(20, history.Partition{Replicas: []int32{1, 4}})
 	require.True(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "aa", "")}, topic).OK)
@@ -141,21 +165,64 @@ func TestObservers(t *testing.T) {
 		"joins without promotion":                 {history.History{config(1, false, 4), isr(50, 1), isr(90, 1, 4)}, false},
 		"joins when it is needed":                 {history.History{config(1, true, 4), isr(50, 1), isr(90, 1, 4)}, true},
 		"joins in the sample that shows the need": {history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 4)}, true},
-		"joins without need":                      {history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 2, 4)}, false},
-		"taken off the list":                      {history.History{config(1, false, 4), isr(50, 1, 2), config(60, false), isr(90, 1, 2, 4)}, true},
-		"leaves in time":                          {history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(900, 1, 2, 4), isr(1000, 1, 2)}, true},
-		"stays too long":                          {history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(1200, 1, 2, 4)}, false},
-		"stays while the leader is dead":          {history.History{config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), isr(1200, 1, 2, 4), led(1300, 2, 2, 4)}, true},
-		"stays while there is no controller":      {history.History{config(1, true, 4), isr(50, 1, 2, 4), controlled(-1, isr(1200, 1, 2, 4)), isr(1300, 1, 2)}, true},
-		"stays while the controller is dead":      {history.History{config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 3), controlled(3, isr(1200, 1, 2, 4)), isr(1300, 1, 2)}, true},
-		"stays after the leader has returned":     {history.History{config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), fault(70, history.Heal, 1), isr(80, 1, 2, 4), isr(1200, 1, 2, 4)}, false},
-		"hands over and then leaves":              {history.History{config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1000, 1, 1, 2, 4), led(1900, 1, 1, 2, 4), isr(2100, 1, 2)}, true},
-		"leads too long":                          {history.History{config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1200, 4, 1, 2, 4)}, false},
-		"all replicas are on listed brokers":      {history.History{config(1, false, 1, 2, 3, 4), isr(50, 1, 2), isr(90, 1, 2, 4)}, false},
-		"added by a reassignment":                 {history.History{config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2)}, true},
-		"added, and joins again":                  {history.History{config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2), added(950, 1, 2, 5)}, false},
-		"added, and stays too long":               {history.History{config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(1200, 1, 2, 5)}, false},
-		"nothing listed":                          {history.History{isr(50, 1, 2)}, false},
+		"joins without need": {
+			history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 2, 4)}, false,
+		},
+		"taken off the list": {
+			history.History{config(1, false, 4), isr(50, 1, 2), config(60, false), isr(90, 1, 2, 4)}, true,
+		},
+		"leaves in time": {
+			history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(900, 1, 2, 4), isr(1000, 1, 2)}, true,
+		},
+		"stays too long": {
+			history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(1200, 1, 2, 4)}, false,
+		},
+		"stays while the leader is dead": {
+			history.History{
+				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), isr(1200, 1, 2, 4), led(1300, 2, 2, 4),
+			}, true,
+		},
+		"stays while there is no controller": {
+			history.History{config(1, true, 4), isr(50, 1, 2, 4), controlled(-1, isr(1200, 1, 2, 4)), isr(1300, 1, 2)}, true,
+		},
+		"stays while the controller is dead": {
+			history.History{
+				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 3), controlled(3, isr(1200, 1, 2, 4)),
+				isr(1300, 1, 2),
+			}, true,
+		},
+		"stays after the leader has returned": {
+			history.History{
+				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), fault(70, history.Heal, 1), isr(80, 1, 2, 4),
+				isr(1200, 1, 2, 4),
+			}, false,
+		},
+		"hands over and then leaves": {
+			history.History{
+				config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1000, 1, 1, 2, 4), led(1900, 1, 1, 2, 4),
+				isr(2100, 1, 2),
+			}, true,
+		},
+		"leads too long": {
+			history.History{config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1200, 4, 1, 2, 4)}, false,
+		},
+		"all replicas are on listed brokers": {
+			history.History{config(1, false, 1, 2, 3, 4), isr(50, 1, 2), isr(90, 1, 2, 4)}, false,
+		},
+		"added by a reassignment": {
+			history.History{config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2)}, true,
+		},
+		"added, and joins again": {
+			history.History{
+				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2), added(950, 1, 2, 5),
+			}, false,
+		},
+		"added, and stays too long": {
+			history.History{
+				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(1200, 1, 2, 5),
+			}, false,
+		},
+		"nothing listed": {history.History{isr(50, 1, 2)}, false},
 	} {
 		f := Observers(c.h, topic, 2, 1000)
 		require.Equal(t, c.ok, f.OK, "%s: %s", name, f.Detail)

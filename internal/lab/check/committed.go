@@ -7,46 +7,45 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// name is what identifies a record wherever it is read.
-type name struct {
+// recordID identifies a record independently of its offset.
+type recordID struct {
 	partition
 	producer string
 	seq      int64
 }
 
-// fates returns the records whose outcome is not Acked.
-func fates(h history.History) map[name]string {
-	out := map[name]string{}
+// unackedOutcomes returns the outcome of every unacknowledged record.
+func unackedOutcomes(h history.History) map[recordID]string {
+	out := map[recordID]string{}
 	for _, op := range h.Ops() {
 		if op.Outcome != history.Acked {
-			out[name{partition{op.Topic, op.Partition}, op.Producer, op.Seq}] = op.Outcome
+			out[recordID{partition{op.Topic, op.Partition}, op.Producer, op.Seq}] = op.Outcome
 		}
 	}
 	return out
 }
 
-// committedView asks that read_committed consumers see what others see, in the same order and at the
-// same offsets, without the records of aborted transactions. Records whose transaction ended
-// without an answer may be there or not.
-func committedView(h history.History) Finding {
-	t := tally{rule: "read_committed consumers see the same log without aborted transactions"}
-	plain := map[partition][]history.Run{}
+// checkIsolation checks that the read_committed log equals the read_uncommitted log minus aborted records. Records
+// with an unknown outcome may be present or absent.
+func checkIsolation(h history.History) Finding {
+	t := violations{rule: "read_committed consumers see the same log without aborted transactions"}
+	uncommitted := map[partition][]history.Run{}
 	for _, r := range h.Reads(false) {
-		plain[partition{r.Topic, r.Partition}] = r.Runs
+		uncommitted[partition{r.Topic, r.Partition}] = r.Runs
 	}
 	committed := h.Reads(true)
-	if len(committed) != len(plain) {
-		t.add("%d partitions read committed, %d uncommitted", len(committed), len(plain))
+	if len(committed) != len(uncommitted) {
+		t.add("%d partitions read committed, %d uncommitted", len(committed), len(uncommitted))
 	}
-	fate, aborted := fates(h), 0
+	outcomes, aborted := unackedOutcomes(h), 0
 	for _, r := range committed {
 		p := partition{r.Topic, r.Partition}
-		if _, ok := plain[p]; !ok {
+		if _, ok := uncommitted[p]; !ok {
 			t.add("%v was read with read_committed only", p)
 		}
-		seen := spread(r.Runs)
-		for _, e := range spread(plain[p]) {
-			f := fate[name{p, e.producer, e.seq}]
+		seen := expandRuns(r.Runs)
+		for _, e := range expandRuns(uncommitted[p]) {
+			f := outcomes[recordID{p, e.producer, e.seq}]
 			if f == history.Aborted {
 				aborted++
 			}
@@ -60,20 +59,21 @@ func committedView(h history.History) Finding {
 			}
 		}
 		if len(seen) > 0 {
-			t.add("%v: %s %d at offset %d is read with read_committed only, or out of order", p, seen[0].producer, seen[0].seq, seen[0].offset)
+			t.add("%v: %s %d at offset %d is read with read_committed only, or out of order",
+				p, seen[0].producer, seen[0].seq, seen[0].offset)
 		}
 	}
-	return t.finding("%d partitions compared, %d records of aborted transactions in the logs", len(plain), aborted)
+	return t.finding("%d partitions compared, %d records of aborted transactions in the logs", len(uncommitted), aborted)
 }
 
-// entry is one record at its place.
+// entry is a record and its offset.
 type entry struct {
 	producer    string
 	seq, offset int64
 }
 
-// spread returns the records of runs one by one.
-func spread(runs []history.Run) []entry {
+// expandRuns decodes run-length encoded records.
+func expandRuns(runs []history.Run) []entry {
 	var out []entry
 	for _, r := range runs {
 		for i := range r.N {
@@ -83,10 +83,10 @@ func spread(runs []history.Run) []entry {
 	return out
 }
 
-// ThroughRack asks that read_committed consumers in the broker's rack were served by that broker
-// alone, and saw what the leader's read_committed consumers saw, record by record.
-func ThroughRack(h history.History, rack string, broker int32) Finding {
-	t := tally{rule: fmt.Sprintf("the read_committed view of broker %d equals the leader's", broker)}
+// FollowerFetch checks that read_committed consumers in rack fetched only from broker (KIP-392), and saw the same
+// records as consumers of the leader.
+func FollowerFetch(h history.History, rack string, broker int32) Finding {
+	t := violations{rule: fmt.Sprintf("the read_committed view of broker %d equals the leader's", broker)}
 	leader := map[partition]history.Read{}
 	for _, r := range h.Reads(true) {
 		leader[partition{r.Topic, r.Partition}] = r

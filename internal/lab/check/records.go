@@ -6,30 +6,31 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// LossBound is the mark with which a scenario says how many acknowledged records of a partition an
-// unclean promotion may cost, as it was printed before the election.
+// LossBound is the mark that declares, before an unclean election, how many acknowledged records a partition may
+// lose.
 const LossBound = "loss-bound"
 
-// Records compares what was acknowledged with what consumers read: nothing lost beyond the
-// recorded bounds, nothing twice, nothing out of order, nothing at another offset than acknowledged,
-// nothing that was never sent. A history without reads fails: nothing was shown.
+// Records compares produced with consumed records. It detects loss beyond any LossBound, duplicates, reordering,
+// changed offsets, phantom records and isolation violations. A history without reads fails.
 func Records(h history.History) []Finding {
 	ops := h.Ops()
 	reads := h.Reads(false)
-	return []Finding{lost(h, ops, reads), twice(reads), order(reads), phantom(ops, reads), committedView(h)}
+	return []Finding{
+		checkLoss(h, ops, reads), checkDuplicates(reads), checkOrder(reads), checkPhantoms(ops, reads), checkIsolation(h),
+	}
 }
 
-func lost(h history.History, ops []history.Op, reads []history.Read) Finding {
-	read, offsets := map[partition]bool{}, map[name]int64{}
+func checkLoss(h history.History, ops []history.Op, reads []history.Read) Finding {
+	read, offsets := map[partition]bool{}, map[recordID]int64{}
 	for _, r := range reads {
 		p := partition{r.Topic, r.Partition}
 		read[p] = true
-		for _, e := range slices.Backward(spread(r.Runs)) { // the first of several stays
-			offsets[name{p, e.producer, e.seq}] = e.offset
+		for _, e := range slices.Backward(expandRuns(r.Runs)) { // the first duplicate wins
+			offsets[recordID{p, e.producer, e.seq}] = e.offset
 		}
 	}
-	bounds := bounds(h)
-	t := tally{rule: "no acknowledged record is lost"}
+	bounds := lossBounds(h)
+	t := violations{rule: "no acknowledged record is lost"}
 	acked, missing := 0, map[partition]int64{}
 	for _, op := range ops {
 		if op.Outcome != history.Acked {
@@ -37,7 +38,7 @@ func lost(h history.History, ops []history.Op, reads []history.Read) Finding {
 		}
 		acked++
 		p := partition{op.Topic, op.Partition}
-		switch offset, found := offsets[name{p, op.Producer, op.Seq}]; {
+		switch offset, found := offsets[recordID{p, op.Producer, op.Seq}]; {
 		case !read[p]:
 			t.add("%v was not read back", p)
 		case found && offset != op.Offset:
@@ -65,7 +66,7 @@ func lost(h history.History, ops []history.Op, reads []history.Read) Finding {
 	return t.finding("%d acknowledged, %d lost", acked, sum)
 }
 
-func bounds(h history.History) map[int32]int64 {
+func lossBounds(h history.History) map[int32]int64 {
 	out := map[int32]int64{}
 	for _, e := range h.Marks(LossBound) {
 		out[e.Mark.Partition] += e.Mark.Value
@@ -73,13 +74,13 @@ func bounds(h history.History) map[int32]int64 {
 	return out
 }
 
-func twice(reads []history.Read) Finding {
-	t := tally{rule: "no record is in a log twice"}
+func checkDuplicates(reads []history.Read) Finding {
+	t := violations{rule: "no record is in a log twice"}
 	records := 0
 	for _, r := range reads {
-		seen := map[name]bool{}
-		for _, e := range spread(r.Runs) {
-			n := name{partition{r.Topic, r.Partition}, e.producer, e.seq}
+		seen := map[recordID]bool{}
+		for _, e := range expandRuns(r.Runs) {
+			n := recordID{partition{r.Topic, r.Partition}, e.producer, e.seq}
 			if seen[n] {
 				t.add("%v: %s %d again at offset %d", n.partition, e.producer, e.seq, e.offset)
 			}
@@ -90,13 +91,14 @@ func twice(reads []history.Read) Finding {
 	return t.finding("%d records read", records)
 }
 
-func order(reads []history.Read) Finding {
-	t := tally{rule: "a producer's records keep their order in every partition"}
+func checkOrder(reads []history.Read) Finding {
+	t := violations{rule: "a producer's records keep their order in every partition"}
 	for _, r := range reads {
 		next := map[string]int64{}
 		for _, run := range r.Runs {
 			if run.Seq < next[run.Producer] {
-				t.add("%s-%d: %s %d at offset %d comes after %d", r.Topic, r.Partition, run.Producer, run.Seq, run.Offset, next[run.Producer]-1)
+				t.add("%s-%d: %s %d at offset %d comes after %d", r.Topic, r.Partition, run.Producer, run.Seq, run.Offset,
+					next[run.Producer]-1)
 			}
 			next[run.Producer] = run.Seq + run.N
 		}
@@ -104,8 +106,8 @@ func order(reads []history.Read) Finding {
 	return t.finding("%d partitions read", len(reads))
 }
 
-func phantom(ops []history.Op, reads []history.Read) Finding {
-	t := tally{rule: "every record in a log was sent"}
+func checkPhantoms(ops []history.Op, reads []history.Read) Finding {
+	t := violations{rule: "every record in a log was sent"}
 	type from struct {
 		partition
 		producer string

@@ -11,9 +11,9 @@ import (
 // HighWatermark is the rule that Watermarks checks.
 const HighWatermark = "the high watermark never goes back"
 
-// Watermarks checks that the high watermark of a partition never goes back.
+// Watermarks checks that each partition's high watermark is monotonic. It fails if none was sampled.
 func Watermarks(h history.History, topic string) Finding {
-	t := tally{rule: HighWatermark}
+	t := violations{rule: HighWatermark}
 	high := map[partition]int64{}
 	n := 0
 	for _, s := range h.Samples(topic) {
@@ -33,11 +33,10 @@ func Watermarks(h history.History, topic string) Finding {
 	return t.finding("%d samples", n)
 }
 
-// Epochs checks that leader epochs never go back in the eyes of one broker, and that an epoch has one
-// leader whoever is asked. Two brokers may know different epochs at one time.
+// Epochs checks that leader epochs are monotonic per broker, and that all brokers agree on each epoch's leader.
 func Epochs(h history.History, topic string) Finding {
-	t := tally{rule: "leader epochs only grow and have one leader each"}
-	type eye struct {
+	t := violations{rule: "leader epochs only grow and have one leader each"}
+	type viewpoint struct {
 		partition
 		via int32
 	}
@@ -45,17 +44,16 @@ func Epochs(h history.History, topic string) Finding {
 		partition
 		epoch int32
 	}
-	newest, leaders := map[eye]int32{}, map[term]int32{}
+	newest, leaders := map[viewpoint]int32{}, map[term]int32{}
 	n := 0
 	for _, s := range h.Samples(topic) {
 		n++
-		e := eye{partition{s.Topic, s.ID}, s.Via}
+		e := viewpoint{partition{s.Topic, s.ID}, s.Via}
 		if old, ok := newest[e]; ok && s.Epoch < old {
 			t.add("%v: epoch %d after %d, as broker %d knows it, at %.0f ms", e.partition, s.Epoch, old, s.Via, s.At)
 		}
 		newest[e] = s.Epoch
-		// A broker that is not alive is shown as leader -1 with the old epoch in ZooKeeper mode,
-		// so only two different living leaders contradict each other.
+		// In ZooKeeper mode an offline leader appears as -1 without an epoch bump.
 		if s.Leader < 0 {
 			continue
 		}
@@ -71,10 +69,10 @@ func Epochs(h history.History, topic string) Finding {
 	return t.finding("%d samples", n)
 }
 
-// Replicas checks that all replicas of a partition are byte-identical and sound at the end, and that
-// every replica was read: a missing one fails.
+// Replicas checks that the final logs of all replicas are valid and byte-identical. A replica that was not read
+// fails the check.
 func Replicas(h history.History, topic string) Finding {
-	t := tally{rule: "all replicas are byte-identical, every batch's checksum right"}
+	t := violations{rule: "all replicas are byte-identical, every batch's checksum right"}
 	want := map[partition]int{}
 	for _, s := range h.Samples(topic) {
 		want[partition{s.Topic, s.ID}] = len(s.Replicas)

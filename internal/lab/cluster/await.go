@@ -15,20 +15,22 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// pollEvery is the pause between two looks at a condition.
-const pollEvery = 100 * time.Millisecond
+// pollInterval is how often Await evaluates its condition.
+const pollInterval = 100 * time.Millisecond
 
-// ErrAwait means that a condition did not come true in time.
-var ErrAwait = errors.New("condition not met in time")
+// ErrTimeout is wrapped by the error that Await returns on timeout.
+var ErrTimeout = errors.New("timed out")
 
-// errHopeless means that a condition can no longer come true.
-var errHopeless = errors.New("process has ended")
+// errExited makes Await fail immediately.
+var errExited = errors.New("process exited")
 
-// Await calls cond until it returns nil. After limit, or when ctx ends, it returns an error that names
-// what was waited for and the last reason why it was not so.
-func (c *Cluster) Await(ctx context.Context, limit time.Duration, what string, cond func(context.Context) error) error {
-	deadline := time.Now().Add(limit)
-	tick := time.NewTicker(pollEvery)
+// Await polls cond until it returns nil or ctx is done. After timeout it returns an error that wraps [ErrTimeout]
+// and cond's last error. what describes the condition in errors.
+func (c *Cluster) Await(
+	ctx context.Context, timeout time.Duration, what string, cond func(context.Context) error,
+) error {
+	deadline := time.Now().Add(timeout)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		err := cond(ctx)
@@ -38,11 +40,11 @@ func (c *Cluster) Await(ctx context.Context, limit time.Duration, what string, c
 		if ctx.Err() != nil {
 			return fmt.Errorf("waiting until %s: %w", what, ctx.Err())
 		}
-		if errors.Is(err, errHopeless) {
+		if errors.Is(err, errExited) {
 			return fmt.Errorf("waiting until %s: %w", what, err)
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("waiting %v until %s: %w; last: %w", limit, what, ErrAwait, err)
+			return fmt.Errorf("waiting %v until %s: %w; last: %w", timeout, what, ErrTimeout, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -51,17 +53,17 @@ func (c *Cluster) Await(ctx context.Context, limit time.Duration, what string, c
 	}
 }
 
-// startLimit is how long a start of a node may take on a busy machine.
-const startLimit = 240 * time.Second
+// startTimeout bounds node startup, allowing for a busy machine.
+const startTimeout = 240 * time.Second
 
-// AwaitBrokers waits until each of the brokers itself answers and lists all of them.
+// AwaitBrokers waits until each of the brokers lists all of them in its metadata.
 func (c *Cluster) AwaitBrokers(ctx context.Context, ids ...int32) error {
-	return c.Await(ctx, startLimit, fmt.Sprintf("brokers %v know each other", ids), func(ctx context.Context) error {
+	return c.Await(ctx, startTimeout, fmt.Sprintf("brokers %v are registered", ids), func(ctx context.Context) error {
 		for _, id := range ids {
 			if !c.byID[id].Running() {
-				return fmt.Errorf("broker %d, see %s/node.log: %w", id, filepath.Base(c.byID[id].Dir), errHopeless)
+				return fmt.Errorf("broker %d, see %s/node.log: %w", id, filepath.Base(c.byID[id].Dir), errExited)
 			}
-			known, err := c.knows(ctx, id)
+			known, err := c.knownBrokers(ctx, id)
 			if err != nil {
 				return err
 			}
@@ -75,11 +77,11 @@ func (c *Cluster) AwaitBrokers(ctx context.Context, ids ...int32) error {
 	})
 }
 
-// knows returns the brokers in the broker's own metadata.
-func (c *Cluster) knows(ctx context.Context, broker int32) ([]int32, error) {
+// knownBrokers returns the brokers in the broker's own metadata.
+func (c *Cluster) knownBrokers(ctx context.Context, broker int32) ([]int32, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := c.Ask(ctx, broker, req)
+	resp, err := c.RequestBroker(ctx, broker, req)
 	if err != nil {
 		return nil, err
 	}
@@ -90,20 +92,19 @@ func (c *Cluster) knows(ctx context.Context, broker int32) ([]int32, error) {
 	return out, nil
 }
 
-// ActiveController returns the id of the node that is the controller now, as the brokers know it:
-// the quorum's leader, or in ZooKeeper mode the controller in the metadata. It is -1 while
-// there is none.
+// ActiveController returns the ID of the KRaft quorum leader or the ZooKeeper-mode controller, or -1 if there is
+// none.
 func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
 	if c.Spec.Mode == release.ZK {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{}
-		resp, _, err := c.AskAny(ctx, req)
+		resp, _, err := c.RequestAny(ctx, req)
 		if err != nil {
 			return -1, err
 		}
 		return resp.(*kmsg.MetadataResponse).ControllerID, nil
 	}
-	resp, _, err := c.askAny(ctx, c.forwards, forwardTimeout, kafka.DescribeQuorumRequest())
+	resp, _, err := c.requestAny(ctx, c.forwards, forwardTimeout, kafka.DescribeQuorumRequest())
 	if err != nil {
 		return -1, err
 	}
@@ -121,24 +122,24 @@ func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
 	return p.LeaderID, nil
 }
 
-// Restart starts a broker or controller that is down on its data and waits until it takes part.
-// A ZooKeeper broker refuses to start while the registration of its killed predecessor is still
-// there, so its session is waited out first.
+// Restart starts a stopped node on its existing data and waits until it is ready. In ZooKeeper mode it first waits
+// for the old session to expire, because a stale registration prevents startup.
 func (c *Cluster) Restart(ctx context.Context, id int32) error {
 	n := c.byID[id]
-	if c.Spec.Mode == release.ZK && len(c.AnsweringBrokers()) > 0 {
-		err := c.Await(ctx, startLimit, fmt.Sprintf("the old registration of broker %d is gone", id), func(ctx context.Context) error {
-			for _, other := range c.AnsweringBrokers() {
-				known, err := c.knows(ctx, other)
-				if err != nil {
-					return err
+	if c.Spec.Mode == release.ZK && len(c.LiveBrokers()) > 0 {
+		err := c.Await(ctx, startTimeout, fmt.Sprintf("the old registration of broker %d is gone", id),
+			func(ctx context.Context) error {
+				for _, other := range c.LiveBrokers() {
+					known, err := c.knownBrokers(ctx, other)
+					if err != nil {
+						return err
+					}
+					if slices.Contains(known, id) {
+						return fmt.Errorf("broker %d still lists it", other)
+					}
 				}
-				if slices.Contains(known, id) {
-					return fmt.Errorf("broker %d still lists it", other)
-				}
-			}
-			return nil
-		})
+				return nil
+			})
 		if err != nil {
 			return err
 		}
@@ -147,7 +148,7 @@ func (c *Cluster) Restart(ctx context.Context, id int32) error {
 		return err
 	}
 	if !n.IsBroker() {
-		return c.Await(ctx, startLimit, fmt.Sprintf("node %d listens", id), n.listening)
+		return c.Await(ctx, startTimeout, fmt.Sprintf("node %d listens", id), n.listening)
 	}
 	return c.AwaitBrokers(ctx, id)
 }

@@ -16,26 +16,26 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
-// askTimeout bounds one question to one broker, so that a dead or frozen one costs little.
-const askTimeout = 2 * time.Second
+// requestTimeout bounds a single request, so that an unresponsive broker fails fast.
+const requestTimeout = 2 * time.Second
 
-// Ask sends req to one broker and to no other, and returns its response. Error codes inside the
-// response are the caller's.
-func (c *Cluster) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	return c.ask(ctx, c.clients, askTimeout, broker, req)
+// RequestBroker sends req to the given broker, without retries. The caller must check the response's error codes.
+func (c *Cluster) RequestBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	return c.requestBroker(ctx, c.clients, requestTimeout, broker, req)
 }
 
-// forwardTimeout bounds a question that the broker passes on to a controller. Such questions need the connections in
-// forwards: a broker answers one request of a connection after the other, and one that waits for a lost quorum would hold
-// up all others.
+// forwardTimeout bounds requests that brokers forward to the controller. They use separate connections, to avoid
+// head-of-line blocking when the quorum is lost.
 const forwardTimeout = time.Second
 
-func (c *Cluster) ask(ctx context.Context, clients map[int32]*kgo.Client, limit time.Duration, broker int32, req kmsg.Request) (kmsg.Response, error) {
+func (c *Cluster) requestBroker(
+	ctx context.Context, clients map[int32]*kgo.Client, timeout time.Duration, broker int32, req kmsg.Request,
+) (kmsg.Response, error) {
 	cl, err := c.client(clients, broker)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
 	if err != nil {
@@ -44,15 +44,17 @@ func (c *Cluster) ask(ctx context.Context, clients map[int32]*kgo.Client, limit 
 	return resp, nil
 }
 
-// AskAny asks the answering brokers in order until one responds, and returns its id.
-func (c *Cluster) AskAny(ctx context.Context, req kmsg.Request) (kmsg.Response, int32, error) {
-	return c.askAny(ctx, c.clients, askTimeout, req)
+// RequestAny tries the live brokers in turn, and returns the first response and the ID of its broker.
+func (c *Cluster) RequestAny(ctx context.Context, req kmsg.Request) (kmsg.Response, int32, error) {
+	return c.requestAny(ctx, c.clients, requestTimeout, req)
 }
 
-func (c *Cluster) askAny(ctx context.Context, clients map[int32]*kgo.Client, limit time.Duration, req kmsg.Request) (kmsg.Response, int32, error) {
-	errs := []error{errors.New("no broker answered")}
-	for _, id := range c.AnsweringBrokers() {
-		resp, err := c.ask(ctx, clients, limit, id, req)
+func (c *Cluster) requestAny(
+	ctx context.Context, clients map[int32]*kgo.Client, timeout time.Duration, req kmsg.Request,
+) (kmsg.Response, int32, error) {
+	errs := []error{errors.New("no broker responded")}
+	for _, id := range c.LiveBrokers() {
+		resp, err := c.requestBroker(ctx, clients, timeout, id, req)
 		if err == nil {
 			return resp, id, nil
 		}
@@ -67,7 +69,8 @@ func (c *Cluster) client(clients map[int32]*kgo.Client, broker int32) (*kgo.Clie
 	if cl, ok := clients[broker]; ok {
 		return cl, nil
 	}
-	cl, err := kgo.NewClient(append(c.Login(), kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0), kgo.DialTimeout(askTimeout))...)
+	cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0),
+		kgo.DialTimeout(requestTimeout))...)
 	if err != nil {
 		return nil, fmt.Errorf("client of broker %d: %w", broker, err)
 	}
@@ -75,20 +78,21 @@ func (c *Cluster) client(clients map[int32]*kgo.Client, broker int32) (*kgo.Clie
 	return cl, nil
 }
 
-// Login returns the options of a client that may do everything; none where nobody has to log in.
-func (c *Cluster) Login() []kgo.Opt {
+// AuthOpts returns the client options that authenticate as the superuser, or nil if SASL is disabled.
+func (c *Cluster) AuthOpts() []kgo.Opt {
 	if len(c.Spec.Users) == 0 {
 		return nil
 	}
 	return []kgo.Opt{kgo.SASL(plain.Auth{User: Admin, Pass: c.Spec.Users[Admin]}.AsMechanism())}
 }
 
-// Admin returns a client for administration, which finds the controller by itself.
+// Admin returns a shared admin client, which is closed with the cluster.
 func (c *Cluster) Admin() (*kadm.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.admin == nil {
-		cl, err := kgo.NewClient(append(c.Login(), kgo.SeedBrokers(c.Addrs()...), kgo.DialTimeout(askTimeout), kgo.RetryTimeout(20*time.Second), kgo.MetadataMinAge(100*time.Millisecond))...)
+		cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.Addrs()...), kgo.DialTimeout(requestTimeout),
+			kgo.RetryTimeout(20*time.Second), kgo.MetadataMinAge(100*time.Millisecond))...)
 		if err != nil {
 			return nil, fmt.Errorf("admin client: %w", err)
 		}
@@ -97,7 +101,7 @@ func (c *Cluster) Admin() (*kadm.Client, error) {
 	return kadm.NewClient(c.admin), nil
 }
 
-// Request sends an administrative request to whichever broker has to answer it.
+// Request sends req through the admin client, which routes and retries it.
 func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if _, err := c.Admin(); err != nil {
 		return nil, err
@@ -105,8 +109,8 @@ func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return c.admin.Request(ctx, req)
 }
 
-// Configure sets dynamic configurations for all brokers and controllers, as kafka-configs does with
-// --entity-type brokers --entity-default. It deletes those whose value is nil.
+// Configure sets cluster-wide dynamic configs, like kafka-configs --entity-type brokers --entity-default. A nil
+// value deletes the key.
 func (c *Cluster) Configure(ctx context.Context, values map[string]*string) error {
 	adm, err := c.Admin()
 	if err != nil {
@@ -120,11 +124,11 @@ func (c *Cluster) Configure(ctx context.Context, values map[string]*string) erro
 		}
 		changes = append(changes, change)
 	}
-	answers, err := adm.AlterBrokerConfigs(ctx, changes)
+	responses, err := adm.AlterBrokerConfigs(ctx, changes)
 	if err != nil {
 		return fmt.Errorf("configure %v: %w", slices.Sorted(maps.Keys(values)), err)
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		if a.Err != nil {
 			return fmt.Errorf("configure %v: %w (%s)", slices.Sorted(maps.Keys(values)), a.Err, a.ErrMessage)
 		}
@@ -132,8 +136,8 @@ func (c *Cluster) Configure(ctx context.Context, values map[string]*string) erro
 	return nil
 }
 
-// Topic returns the part of a CreateTopics request (KIP-4) for one topic with its assignment, one list of brokers per
-// partition. Settings are name=value.
+// Topic builds one topic of a CreateTopics request (KIP-4). assignment lists the replicas of each partition;
+// settings are name=value.
 func Topic(name string, assignment [][]int32, settings ...string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
@@ -151,7 +155,7 @@ func Topic(name string, assignment [][]int32, settings ...string) kmsg.CreateTop
 	return t
 }
 
-// listening reports whether somebody accepts connections on the node's port.
+// listening returns nil if the node accepts TCP connections.
 func (n *Node) listening(ctx context.Context) error {
 	d := net.Dialer{Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "tcp", n.Addr())

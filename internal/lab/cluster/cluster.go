@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Cluster is a running cluster. Close it, whatever happened.
+// Cluster is a running Kafka cluster. Callers must Close it.
 type Cluster struct {
 	Spec  Spec
 	Dir   string
@@ -30,18 +30,25 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	clients map[int32]*kgo.Client
-	// forwards are for requests that brokers pass on to a controller.
+	// forwards carries requests that brokers forward to the controller; see forwardTimeout.
 	forwards map[int32]*kgo.Client
 	admin    *kgo.Client
 }
 
-// Start makes a cluster below dir, which must be new or empty, and waits until every broker
-// knows every other one. On an error nothing is left running; the files stay.
+// Start launches a cluster in dir, which must be absent or empty, and waits until all brokers are registered. On
+// error, all processes are killed and dir is kept.
 func Start(ctx context.Context, spec Spec, dir string, log *slog.Logger) (*Cluster, error) {
 	if err := spec.validate(); err != nil {
 		return nil, err
 	}
-	c := &Cluster{Spec: spec, Dir: dir, byID: map[int32]*Node{}, clients: map[int32]*kgo.Client{}, forwards: map[int32]*kgo.Client{}, log: log}
+	c := &Cluster{
+		Spec:     spec,
+		Dir:      dir,
+		byID:     map[int32]*Node{},
+		clients:  map[int32]*kgo.Client{},
+		forwards: map[int32]*kgo.Client{},
+		log:      log,
+	}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -59,13 +66,13 @@ func (c *Cluster) start(ctx context.Context) error {
 		}
 	}
 	nodes := slices.Clone(c.Nodes)
-	slices.SortStableFunc(nodes, func(a, b *Node) int { return order(a, c.Spec.First) - order(b, c.Spec.First) })
+	slices.SortStableFunc(nodes, func(a, b *Node) int { return startOrder(a, c.Spec.First) - startOrder(b, c.Spec.First) })
 	for _, n := range nodes {
 		if err := n.Start(); err != nil {
 			return err
 		}
 		if n.role == roleZooKeeper {
-			if err := c.Await(ctx, startLimit, "ZooKeeper answers", n.listening); err != nil {
+			if err := c.Await(ctx, startTimeout, "ZooKeeper answers", n.listening); err != nil {
 				return err
 			}
 		}
@@ -78,7 +85,8 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.AwaitBrokers(ctx, c.BrokerIDs()...); err != nil {
 		return err
 	}
-	c.log.Info("cluster is up", "mode", c.Spec.Mode, "brokers", c.Spec.Brokers, "controllers", c.Spec.Controllers, "took", time.Since(began).Round(100*time.Millisecond))
+	c.log.Info("cluster is up", "mode", c.Spec.Mode, "brokers", c.Spec.Brokers, "controllers", c.Spec.Controllers,
+		"took", time.Since(began).Round(100*time.Millisecond))
 	return nil
 }
 
@@ -99,16 +107,16 @@ func (c *Cluster) prepareNodes() (err error) {
 		node.Dir = filepath.Join(c.Dir, fmt.Sprintf("node-%d", node.ID))
 		node.java, node.spawner, node.host = c.Spec.Java, c.spawner, "127.0.0.1"
 		if c.link != nil {
-			c.link.place(node, node.ID == c.Spec.Linked)
+			c.link.attach(node, node.ID == c.Spec.Linked)
 		}
 		if node.classpath, err = c.Spec.classpath(c.Spec.NodeJars[node.ID]); err != nil {
 			return err
 		}
-		if node.Port, err = c.ports.take(); err != nil {
+		if node.Port, err = c.ports.reserve(); err != nil {
 			return err
 		}
 		if node.role == roleCombined {
-			if node.quorumPort, err = c.ports.take(); err != nil {
+			if node.quorumPort, err = c.ports.reserve(); err != nil {
 				return err
 			}
 		}
@@ -123,8 +131,8 @@ func (c *Cluster) prepareNodes() (err error) {
 	return nil
 }
 
-// order returns when a node starts: ZooKeeper and controllers, the first broker, the others.
-func order(n *Node, first int32) int {
+// startOrder ranks nodes for startup: ZooKeeper and controllers, Spec.First, then the rest.
+func startOrder(n *Node, first int32) int {
 	switch {
 	case !n.IsBroker():
 		return 0
@@ -134,8 +142,8 @@ func order(n *Node, first int32) int {
 	return 2
 }
 
-// Swap changes the class path that the node's next start uses to the one with the name; empty means the usual one.
-func (c *Cluster) Swap(id int32, name string) error {
+// SetClasspath selects Spec.Jars[name] for the node's next start. An empty name selects Spec.Classpath.
+func (c *Cluster) SetClasspath(id int32, name string) error {
 	jars, err := c.Spec.classpath(name)
 	if err != nil {
 		return err
@@ -147,10 +155,10 @@ func (c *Cluster) Swap(id int32, name string) error {
 	return nil
 }
 
-// Rack is the zone of a broker: each is in one of its own.
+// Rack returns a broker's broker.rack. Every broker has its own.
 func Rack(broker int32) string { return fmt.Sprintf("zone-%d", broker) }
 
-// Close kills every process and waits until all are gone. It may be called more than once.
+// Close kills all processes and waits for them to exit. It is idempotent.
 func (c *Cluster) Close() error {
 	c.mu.Lock()
 	for _, clients := range []map[int32]*kgo.Client{c.clients, c.forwards} {
@@ -191,17 +199,19 @@ func (c *Cluster) Remove() error {
 	return nil
 }
 
-// Node returns the node with the id, nil when there is none.
+// Node returns the node with the given ID, or nil.
 func (c *Cluster) Node(id int32) *Node { return c.byID[id] }
 
 // BrokerIDs returns the ids of all brokers, running or not.
 func (c *Cluster) BrokerIDs() []int32 { return c.ids((*Node).IsBroker) }
 
-// AnsweringBrokers returns the ids of the brokers whose process is alive and not paused. Those that were started or
-// resumed last come last, because their metadata may be old.
-func (c *Cluster) AnsweringBrokers() []int32 {
-	ids := c.ids(func(n *Node) bool { return n.IsBroker() && n.Answers() })
-	slices.SortStableFunc(ids, func(a, b int32) int { return c.byID[a].undisturbed().Compare(c.byID[b].undisturbed()) })
+// LiveBrokers returns the running, unpaused brokers. Recently started or resumed brokers come last, because
+// their metadata may be stale.
+func (c *Cluster) LiveBrokers() []int32 {
+	ids := c.ids(func(n *Node) bool { return n.IsBroker() && n.Responsive() })
+	slices.SortStableFunc(ids, func(a, b int32) int {
+		return c.byID[a].responsiveSince().Compare(c.byID[b].responsiveSince())
+	})
 	return ids
 }
 
@@ -215,12 +225,12 @@ func (c *Cluster) ids(want func(*Node) bool) []int32 {
 	return out
 }
 
-// kafkaNodes are all nodes but ZooKeeper, the first one being in the quorum.
+// kafkaNodes returns all nodes except ZooKeeper. In KRaft mode the first is a voter.
 func (c *Cluster) kafkaNodes() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.role == roleZooKeeper })
 }
 
-// Addrs returns the addresses of all brokers, for clients of scenarios.
+// Addrs returns the host:port of every broker.
 func (c *Cluster) Addrs() []string {
 	var out []string
 	for _, id := range c.BrokerIDs() {

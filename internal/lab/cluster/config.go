@@ -20,7 +20,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		}
 	}
 	p := Settings()
-	maps.Copy(p, smallNodes(c.Spec.Brokers))
+	maps.Copy(p, footprintProperties(c.Spec.Brokers))
 	p["log.dirs"] = n.DataDir()
 	client := "PLAINTEXT://" + n.Addr()
 	if n.IsBroker() {
@@ -30,8 +30,8 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	case c.Spec.Mode == release.ZK:
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
-		// The default is the session timeout, which a JVM that starts on a busy machine can exceed.
-		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(startLimit.Milliseconds())
+		// The default, the session timeout, is too short for JVM startup on a busy machine.
+		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(startTimeout.Milliseconds())
 		p["listeners"] = client
 	default:
 		p["node.id"] = fmt.Sprint(n.ID)
@@ -54,8 +54,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	return p
 }
 
-// securityProperties returns what makes clients log in and the authorizer ask for their rights. Controllers are
-// reached by brokers only, without a login.
+// securityProperties enables SASL/PLAIN and ACLs if the spec has users. Controller listeners stay unauthenticated.
 func (c *Cluster) securityProperties(n *Node) map[string]string {
 	if len(c.Spec.Users) == 0 {
 		return nil
@@ -73,7 +72,8 @@ func (c *Cluster) securityProperties(n *Node) map[string]string {
 	}
 	p["inter.broker.listener.name"] = "PLAINTEXT"
 	p["sasl.enabled.mechanisms"], p["sasl.mechanism.inter.broker.protocol"] = "PLAIN", "PLAIN"
-	login := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q", Admin, c.Spec.Users[Admin])
+	login := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q",
+		Admin, c.Spec.Users[Admin])
 	for _, user := range slices.Sorted(maps.Keys(c.Spec.Users)) {
 		login += fmt.Sprintf(" user_%s=%q", user, c.Spec.Users[user])
 	}
@@ -81,7 +81,7 @@ func (c *Cluster) securityProperties(n *Node) map[string]string {
 	return p
 }
 
-// voters is the static quorum, id@host:port.
+// voters returns the value of controller.quorum.voters.
 func (c *Cluster) voters() string {
 	var v []string
 	for _, n := range c.Nodes {
@@ -111,7 +111,7 @@ appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=[%d] %p %m (%c)%n
 `
 
-// writeFiles makes the node's directory with properties and logging.
+// writeFiles creates the node's directory with its server and logging configuration.
 func (c *Cluster) writeFiles(n *Node) error {
 	if err := os.MkdirAll(n.DataDir(), 0o755); err != nil {
 		return fmt.Errorf("directory of node %d: %w", n.ID, err)
@@ -121,7 +121,9 @@ func (c *Cluster) writeFiles(n *Node) error {
 	for _, k := range slices.Sorted(maps.Keys(p)) {
 		fmt.Fprintf(&b, "%s=%s\n", k, p[k])
 	}
-	for name, text := range map[string]string{"node.properties": b.String(), "log4j.properties": log4j1, "log4j2.properties": log4j2} {
+	for name, text := range map[string]string{
+		"node.properties": b.String(), "log4j.properties": log4j1, "log4j2.properties": log4j2,
+	} {
 		if err := os.WriteFile(filepath.Join(n.Dir, name), []byte(text), 0o644); err != nil {
 			return fmt.Errorf("files of node %d: %w", n.ID, err)
 		}

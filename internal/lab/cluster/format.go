@@ -16,9 +16,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// format formats the storage of every KRaft node. Upstream's StorageTool formats the first
-// node; the others get its files with their own node and directory ids: one JVM instead of one
-// per node, and what is in the files is still what that release writes.
+// format formats all KRaft nodes. To save JVM launches, StorageTool formats only the first; the rest get copies with
+// their own node and directory IDs.
 func (c *Cluster) format(ctx context.Context) error {
 	first := c.kafkaNodes()[0]
 	args := append(jvmFlags(), "-Xmx128m",
@@ -50,7 +49,7 @@ func (c *Cluster) format(ctx context.Context) error {
 	return nil
 }
 
-// format writes the files of formatted storage, with a directory id of its own.
+// format writes the storage metadata with a fresh directory ID.
 func (n *Node) format(meta, boot []byte) error {
 	meta = directoryID.ReplaceAll(meta, []byte("directory.id="+uuid()))
 	return errors.Join(
@@ -58,7 +57,7 @@ func (n *Node) format(meta, boot []byte) error {
 		os.WriteFile(filepath.Join(n.DataDir(), "bootstrap.checkpoint"), boot, 0o644))
 }
 
-// ReplaceDisk replaces the disk of a broker that is down by an empty one, formatted as an operator would.
+// ReplaceDisk wipes and reformats a broker's log directory. It fails if the broker is running.
 func (c *Cluster) ReplaceDisk(id int32) error {
 	n := c.byID[id]
 	if n.Running() {
@@ -75,7 +74,7 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 		return fmt.Errorf("replace the disk of node %d: %w", id, err)
 	}
 	if c.Spec.Mode == release.ZK {
-		return nil // a broker formats its disk itself
+		return nil // ZooKeeper brokers format on startup
 	}
 	return n.format(files[0], files[1])
 }
@@ -85,8 +84,7 @@ var (
 	directoryID = regexp.MustCompile(`(?m)^directory\.id=.*$`)
 )
 
-// uuid returns a random id in Kafka's form: 16 bytes, base64 with the URL alphabet, no padding. A
-// leading dash is avoided, as Kafka itself does: command lines take it for a flag.
+// uuid returns a random Kafka Uuid: 16 bytes in unpadded base64url. Like Uuid.randomUuid, it avoids a leading dash.
 func uuid() string {
 	for {
 		var b [16]byte

@@ -12,22 +12,22 @@ import (
 	"time"
 )
 
-// link connects the machine with a network of its own, in which one broker runs. Every packet between them
-// passes through this process, which can delay and drop it. All other nodes listen on the near end's address:
-// they still talk to each other when the link is cut.
+// link connects the host to a network namespace that holds one broker. This process forwards all packets between two
+// TUN devices, and can delay or drop them. Other nodes listen on the host side, so they stay connected when the link
+// is cut.
 type link struct {
-	space     string // network namespace
+	namespace string // network namespace
 	near, far string // interfaces
 	nearAddr  string
 	farAddr   string
 	ends      []*os.File
 
 	isCut atomic.Bool
-	delay atomic.Int64 // nanoseconds that each packet needs
+	delay atomic.Int64 // one-way latency in nanoseconds
 	rate  atomic.Int64 // bits per second towards the broker, 0 for no limit
 }
 
-// CanLink returns why a broker cannot be put behind a link on this machine, nil when it can.
+// CanLink returns nil if this machine supports Spec.Linked, which requires root, ip(8) and /dev/net/tun.
 func CanLink() error {
 	if os.Geteuid() != 0 {
 		return errors.New("network namespaces need root")
@@ -43,7 +43,7 @@ func newLink() (*link, error) {
 	n := rand.IntN(1 << 14)
 	id := fmt.Sprintf("%x-%x", os.Getpid(), n)
 	net := fmt.Sprintf("10.%d.%d", 192+n>>8, n&0xff)
-	l := &link{space: "lab-" + id, near: "ln" + id, far: "lf" + id, nearAddr: net + ".1", farAddr: net + ".2"}
+	l := &link{namespace: "lab-" + id, near: "ln" + id, far: "lf" + id, nearAddr: net + ".1", farAddr: net + ".2"}
 	for _, name := range []string{l.near, l.far} {
 		end, err := openTUN(name)
 		if err != nil {
@@ -51,49 +51,49 @@ func newLink() (*link, error) {
 		}
 		l.ends = append(l.ends, end)
 	}
-	if err := ip("netns add " + l.space); err != nil {
+	if err := ip("netns add " + l.namespace); err != nil {
 		return nil, errors.Join(err, l.closeEnds())
 	}
 	for _, args := range []string{
-		"link set " + l.far + " netns " + l.space,
+		"link set " + l.far + " netns " + l.namespace,
 		"addr add " + l.nearAddr + "/30 dev " + l.near,
 		"link set " + l.near + " up",
-		"-n " + l.space + " addr add " + l.farAddr + "/30 dev " + l.far,
-		"-n " + l.space + " link set lo up",
-		"-n " + l.space + " link set " + l.far + " up",
+		"-n " + l.namespace + " addr add " + l.farAddr + "/30 dev " + l.far,
+		"-n " + l.namespace + " link set lo up",
+		"-n " + l.namespace + " link set " + l.far + " up",
 	} {
 		if err := ip(args); err != nil {
 			return nil, errors.Join(err, l.remove())
 		}
 	}
 	unlimited := new(atomic.Int64)
-	go l.carry(l.ends[0], l.ends[1], &l.rate)
-	go l.carry(l.ends[1], l.ends[0], unlimited)
+	go l.forward(l.ends[0], l.ends[1], &l.rate)
+	go l.forward(l.ends[1], l.ends[0], unlimited)
 	return l, nil
 }
 
-// packet is one that is on its way until due.
+// packet is in flight until due.
 type packet struct {
 	data []byte
 	due  time.Time
 }
 
-// longestQueue is how long a packet waits for its turn on a slow link. Later ones are dropped, as routers do.
-const longestQueue = 400 * time.Millisecond
+// maxQueueDelay bounds queueing on a rate-limited link. Excess packets are tail-dropped.
+const maxQueueDelay = 400 * time.Millisecond
 
-// carry takes packets from one end to the other until an end is closed.
-func (l *link) carry(from io.Reader, to io.Writer, rate *atomic.Int64) {
-	onTheWay := make(chan packet, 1<<16)
-	defer close(onTheWay)
+// forward relays packets in one direction until from is closed.
+func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
+	inFlight := make(chan packet, 1<<16)
+	defer close(inFlight)
 	go func() {
-		for p := range onTheWay {
+		for p := range inFlight {
 			time.Sleep(time.Until(p.due))
 			if !l.isCut.Load() {
-				_, _ = to.Write(p.data) // a packet that an interface refuses is lost, as on a wire
+				_, _ = to.Write(p.data) // a failed write is packet loss
 			}
 		}
 	}()
-	free := time.Now() // when the link has sent everything before
+	free := time.Now() // when the queue drains
 	for {
 		buf := make([]byte, 1500)
 		n, err := from.Read(buf)
@@ -104,28 +104,28 @@ func (l *link) carry(from io.Reader, to io.Writer, rate *atomic.Int64) {
 		if free.Before(now) {
 			free = now
 		}
-		if free.Sub(now) > longestQueue {
+		if free.Sub(now) > maxQueueDelay {
 			continue
 		}
 		if bits := rate.Load(); bits > 0 {
 			free = free.Add(time.Duration(n) * 8 * time.Second / time.Duration(bits))
 		}
-		onTheWay <- packet{buf[:n], free.Add(time.Duration(l.delay.Load()))}
+		inFlight <- packet{buf[:n], free.Add(time.Duration(l.delay.Load()))}
 	}
 }
 
-// place sets the address of a node, and its network when it is the one behind the link.
-func (l *link) place(n *Node, behind bool) {
+// attach assigns the node's address, and its namespace if it is behind the link.
+func (l *link) attach(n *Node, behind bool) {
 	n.host = l.nearAddr
 	if behind {
-		n.host, n.prefix = l.farAddr, l.inside()
+		n.host, n.prefix = l.farAddr, l.execPrefix()
 	}
 }
 
-func (l *link) inside() []string { return []string{"ip", "netns", "exec", l.space} }
+func (l *link) execPrefix() []string { return []string{"ip", "netns", "exec", l.namespace} }
 
-// remove deletes the network and the interfaces.
-func (l *link) remove() error { return errors.Join(ip("netns delete "+l.space), l.closeEnds()) }
+// remove deletes the namespace and interfaces.
+func (l *link) remove() error { return errors.Join(ip("netns delete "+l.namespace), l.closeEnds()) }
 
 // closeEnds closes the interfaces, which deletes them.
 func (l *link) closeEnds() error {
@@ -143,19 +143,19 @@ func ip(args string) error {
 	return nil
 }
 
-// Cut cuts the link of the linked broker, or joins it again. While it is cut, packets vanish: no connection is
-// closed, and nobody says that there is no way.
-func (c *Cluster) Cut(cut bool) error {
+// SetPartitioned partitions Spec.Linked from the network, or reconnects it. Packets are dropped silently, with no TCP
+// reset or ICMP error.
+func (c *Cluster) SetPartitioned(cut bool) error {
 	return c.onLink(func(l *link) { l.isCut.Store(cut) })
 }
 
-// Slow lets the link carry so many bits per second towards the broker; 0 ends the limit.
-func (c *Cluster) Slow(bits int) error {
+// SetBandwidth limits the bandwidth toward Spec.Linked, in bits per second. Zero removes the limit.
+func (c *Cluster) SetBandwidth(bits int) error {
 	return c.onLink(func(l *link) { l.rate.Store(int64(bits)) })
 }
 
-// Delay sets how long a packet travels between the linked broker and all others.
-func (c *Cluster) Delay(d time.Duration) error {
+// SetLatency sets the one-way latency between Spec.Linked and all other nodes.
+func (c *Cluster) SetLatency(d time.Duration) error {
 	return c.onLink(func(l *link) { l.delay.Store(int64(d)) })
 }
 

@@ -14,9 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hears reports whether anything at the address answers within a second; that nobody listens there is
-// an answer, that there is no way to it is a mistake of the link.
-func hears(t *testing.T, addr string) bool {
+// reachable reports whether addr responds within a second. A refused connection counts; a routing error fails the test.
+func reachable(t *testing.T, addr string) bool {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", net.JoinHostPort(addr, "1"), time.Second)
 	if err == nil {
@@ -32,25 +31,25 @@ func hears(t *testing.T, addr string) bool {
 	return false
 }
 
-// hearsFromInside is hears from behind the link.
-func hearsFromInside(t *testing.T, l *link) bool {
+// reachableFromNamespace probes the host from inside the namespace.
+func reachableFromNamespace(t *testing.T, l *link) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	args := append(l.inside(), "bash", "-c", "exec 3<>/dev/tcp/"+l.nearAddr+"/1")
+	args := append(l.execPrefix(), "bash", "-c", "exec 3<>/dev/tcp/"+l.nearAddr+"/1")
 	err := exec.CommandContext(ctx, args[0], args[1:]...).Run()
 	require.Error(t, err, "somebody took a connection to %s, where nobody listens", l.nearAddr)
 	return ctx.Err() == nil
 }
 
-func TestALinkThatIsCutIsSilentInBothDirections(t *testing.T) {
+func TestLinkPartition(t *testing.T) {
 	l, err := newLink()
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.remove()) })
 	both := func(want bool, when string) {
 		t.Helper()
-		require.Equal(t, want, hears(t, l.farAddr), when)
-		require.Equal(t, want, hearsFromInside(t, l), when)
+		require.Equal(t, want, reachable(t, l.farAddr), when)
+		require.Equal(t, want, reachableFromNamespace(t, l), when)
 	}
 	both(true, "at first")
 	l.isCut.Store(true)
@@ -59,13 +58,13 @@ func TestALinkThatIsCutIsSilentInBothDirections(t *testing.T) {
 	both(true, "when it is joined")
 }
 
-func TestAnAnswerTakesTwiceTheDelay(t *testing.T) {
+func TestLinkLatency(t *testing.T) {
 	l, err := newLink()
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.remove()) })
 	answer := func() time.Duration {
 		begin := time.Now()
-		require.True(t, hears(t, l.farAddr))
+		require.True(t, reachable(t, l.farAddr))
 		return time.Since(begin)
 	}
 	require.Less(t, answer(), 100*time.Millisecond)

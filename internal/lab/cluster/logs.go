@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// LogStart returns where the lines of the running process begin in the log.
+// LogStart returns the byte offset in the log at which the current process started.
 func (n *Node) LogStart() int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.logFrom
 }
 
-// CountLines returns how many lines after byte from have the text.
+// CountLines counts the complete log lines after byte offset from that contain text.
 func (n *Node) CountLines(from int64, text string) (int, error) {
 	file, err := os.Open(n.LogPath())
 	if err != nil {
@@ -30,7 +30,7 @@ func (n *Node) CountLines(from int64, text string) (int, error) {
 	for count := 0; ; {
 		line, err := in.ReadString('\n')
 		if errors.Is(err, io.EOF) {
-			return count, nil // a line without an end is still being written
+			return count, nil // ignore a partial last line
 		}
 		if err != nil {
 			return count, fmt.Errorf("log of node %d: %w", n.ID, err)

@@ -13,7 +13,7 @@ import (
 // The controller acknowledges a change before the brokers have applied it, and each broker applies it at its own
 // pace. The functions in this file wait for that propagation.
 
-// CreateTopic creates a topic unless it exists, and returns when every answering broker knows its leaders and serves
+// CreateTopic creates a topic unless it exists, and returns when every live broker knows its leaders and serves
 // its own replicas. See Topic for the arguments.
 func (c *Cluster) CreateTopic(ctx context.Context, name string, assignment [][]int32, settings ...string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -35,7 +35,7 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, assignment [][]i
 // Partition is a partition in the metadata of one broker.
 type Partition = kmsg.MetadataResponseTopicPartition
 
-// AwaitPartitions waits until every answering broker reports count partitions of the topic that all satisfy cond, and
+// AwaitPartitions waits until every live broker reports count partitions of the topic that all satisfy cond, and
 // serves its own replicas of them. cond sees the ISR sorted by broker id; what describes it in the error.
 func (c *Cluster) AwaitPartitions(
 	ctx context.Context, topic string, count int, what string, cond func(Partition) bool,
@@ -61,12 +61,12 @@ func (c *Cluster) AwaitPartitions(
 	})
 }
 
-// AwaitEachBroker waits until cond returns nil for all answering brokers in the same round.
+// AwaitEachBroker waits until cond returns nil for all live brokers in the same round.
 func (c *Cluster) AwaitEachBroker(ctx context.Context, what string, cond func(context.Context, int32) error) error {
-	return c.Await(ctx, startLimit, what, func(ctx context.Context) error {
-		brokers := c.AnsweringBrokers()
+	return c.Await(ctx, startTimeout, what, func(ctx context.Context) error {
+		brokers := c.LiveBrokers()
 		if len(brokers) == 0 {
-			return fmt.Errorf("no broker is running: %w", errHopeless)
+			return fmt.Errorf("no broker is running: %w", errExited)
 		}
 		for _, id := range brokers {
 			if err := cond(ctx, id); err != nil {
@@ -77,12 +77,12 @@ func (c *Cluster) AwaitEachBroker(ctx context.Context, what string, cond func(co
 	})
 }
 
-// AwaitConvergence waits until a client gets the same response whichever broker it asks: exactly the answering brokers
+// AwaitConvergence waits until a client gets the same response whichever broker it asks: exactly the live brokers
 // are listed as live, they agree on partitions and cluster-wide configuration, and each serves its replicas. After a
 // broker was killed, this includes the expiry of its session.
 func (c *Cluster) AwaitConvergence(ctx context.Context) error {
-	return c.Await(ctx, startLimit, "the brokers' metadata converges", func(ctx context.Context) error {
-		live := slices.Sorted(slices.Values(c.AnsweringBrokers()))
+	return c.Await(ctx, startTimeout, "the brokers' metadata converges", func(ctx context.Context) error {
+		live := slices.Sorted(slices.Values(c.LiveBrokers()))
 		var first []string
 		for i, id := range live {
 			state, err := c.brokerState(ctx, id, live)
@@ -102,7 +102,7 @@ func (c *Cluster) AwaitConvergence(ctx context.Context) error {
 // brokerState returns the broker's partitions and cluster-wide configuration as sorted lines. It fails if the broker
 // is visibly behind: it lists other brokers than live, or has not applied its own metadata.
 func (c *Cluster) brokerState(ctx context.Context, broker int32, live []int32) ([]string, error) {
-	known, err := c.knows(ctx, broker)
+	known, err := c.knownBrokers(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (c *Cluster) brokerState(ctx context.Context, broker int32, live []int32) (
 	}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}
-	resp, err := c.Ask(ctx, broker, req)
+	resp, err := c.RequestBroker(ctx, broker, req)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (c *Cluster) brokerState(ctx context.Context, broker int32, live []int32) (
 
 // metadata returns all topics as one broker knows them, with sorted ISRs.
 func (c *Cluster) metadata(ctx context.Context, broker int32) (*kmsg.MetadataResponse, error) {
-	resp, err := c.Ask(ctx, broker, kmsg.NewPtrMetadataRequest())
+	resp, err := c.RequestBroker(ctx, broker, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (c *Cluster) checkReplica(ctx context.Context, broker int32, topic string, 
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -2 // ListOffsetsRequest.DEBUGGING_REPLICA_ID: followers respond, too
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
-	resp, err := c.Ask(ctx, broker, req)
+	resp, err := c.RequestBroker(ctx, broker, req)
 	if err != nil {
 		return err
 	}

@@ -21,42 +21,42 @@ type Node struct {
 	role role
 	// Dir holds the node's data, properties and log.
 	Dir string
-	// Port is the client port of a broker, the quorum port of a controller.
+	// Port is a broker's client port or a controller's quorum port.
 	Port int
 
-	quorumPort int // of a combined node
+	quorumPort int // combined nodes only
 	host       string
-	prefix     []string // what runs java, e.g. in another network
+	prefix     []string // command prefix, e.g. ip netns exec
 	classpath  []string
 	java       string
 	spawner    *spawner
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd
-	exited chan struct{} // closed when the running process is gone
+	exited chan struct{} // closed when the process exits
 	paused bool
 	// since is when the process was started or resumed.
 	since time.Time
-	// logFrom is where the running process's lines begin in the log.
+	// logFrom is the size of the log when the process started.
 	logFrom int64
 }
 
 // IsBroker reports whether the node serves clients.
 func (n *Node) IsBroker() bool { return n.role == roleBroker || n.role == roleCombined }
 
-// Addr is host:port of the node's own listener.
+// Addr returns the host:port of the node's listener.
 func (n *Node) Addr() string { return n.host + ":" + strconv.Itoa(n.Port) }
 
-// LogPath is the file with everything the process has printed, over all its restarts.
+// LogPath returns the file that collects stdout and stderr across restarts.
 func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
 
-// IDsPath is where the node looks for a text file with observers. The lab's clusters start without one.
+// IDsPath returns the path of the node's observer ids file, which initially does not exist.
 func (n *Node) IDsPath() string { return filepath.Join(n.Dir, "observer.ids") }
 
-// DataDir is the directory with partitions.
+// DataDir returns the node's log.dirs.
 func (n *Node) DataDir() string { return filepath.Join(n.Dir, "data") }
 
-// Start starts the process on the node's data. It does not wait for readiness.
+// Start launches the process without waiting for readiness. It fails if the node is already running.
 func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -82,7 +82,7 @@ func (n *Node) Start() error {
 	}
 	n.cmd, n.exited, n.paused, n.since, n.logFrom = cmd, make(chan struct{}), false, time.Now(), info.Size()
 	go func(exited chan struct{}) {
-		_ = cmd.Wait() // how a killed process ended says nothing
+		_ = cmd.Wait() // nodes are killed on purpose
 		close(exited)
 	}(n.exited)
 	return nil
@@ -103,12 +103,14 @@ func (n *Node) arguments() []string {
 	return append(args, "kafka.Kafka", filepath.Join(n.Dir, "node.properties"))
 }
 
-// jvmFlags make a node cheap: many of them share two cores.
+// jvmFlags minimizes CPU use, since many nodes share one machine.
 func jvmFlags() []string {
-	return []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true"}
+	return []string{
+		"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true",
+	}
 }
 
-// Running reports whether the process is alive (a paused one is).
+// Running reports whether the process exists, even if paused.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -127,7 +129,7 @@ func (n *Node) running() bool {
 	}
 }
 
-// PID returns the id of the running process, 0 when it is not running.
+// PID returns the process ID, or 0 if the node is not running.
 func (n *Node) PID() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -137,8 +139,7 @@ func (n *Node) PID() int {
 	return n.cmd.Process.Pid
 }
 
-// signal sends sig to the process and returns the channel that is closed when it is gone, nil when
-// it was not running.
+// signal sends sig and returns a channel that is closed on exit, or nil if the node is not running.
 func (n *Node) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -151,22 +152,22 @@ func (n *Node) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	return n.exited, nil
 }
 
-// Kill sends SIGKILL and waits until the process is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() error {
-	gone, err := n.signal(syscall.SIGKILL)
-	if err == nil && gone != nil {
-		<-gone
+	exited, err := n.signal(syscall.SIGKILL)
+	if err == nil && exited != nil {
+		<-exited
 	}
 	return err
 }
 
-// Pause sends SIGSTOP: the process keeps its connections and answers nothing.
-func (n *Node) Pause() error { return n.freeze(syscall.SIGSTOP, true) }
+// Pause sends SIGSTOP. The node becomes unresponsive, but its connections stay open.
+func (n *Node) Pause() error { return n.setPaused(syscall.SIGSTOP, true) }
 
 // Resume sends SIGCONT.
-func (n *Node) Resume() error { return n.freeze(syscall.SIGCONT, false) }
+func (n *Node) Resume() error { return n.setPaused(syscall.SIGCONT, false) }
 
-func (n *Node) freeze(sig syscall.Signal, paused bool) error {
+func (n *Node) setPaused(sig syscall.Signal, paused bool) error {
 	_, err := n.signal(sig)
 	if err == nil {
 		n.mu.Lock()
@@ -176,29 +177,28 @@ func (n *Node) freeze(sig syscall.Signal, paused bool) error {
 	return err
 }
 
-// Answers reports whether the process is alive and not paused.
-func (n *Node) Answers() bool {
+// Responsive reports whether the process is alive and not paused.
+func (n *Node) Responsive() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.running() && !n.paused
 }
 
-// undisturbed returns when the process was started or resumed.
-func (n *Node) undisturbed() time.Time {
+// responsiveSince returns when the process was started or resumed.
+func (n *Node) responsiveSince() time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.since
 }
 
-// Stop asks the node to shut down in order and waits for it; a node that is still there when ctx
-// ends is an error.
+// Stop sends SIGTERM and waits for the controlled shutdown. It fails if ctx is done first.
 func (n *Node) Stop(ctx context.Context) error {
-	gone, err := n.signal(syscall.SIGTERM)
-	if err != nil || gone == nil {
+	exited, err := n.signal(syscall.SIGTERM)
+	if err != nil || exited == nil {
 		return err
 	}
 	select {
-	case <-gone:
+	case <-exited:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("node %d did not shut down: %w", n.ID, ctx.Err())

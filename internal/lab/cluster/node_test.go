@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyLinesAfterTheMarkCount(t *testing.T) {
+func TestCountLinesFromOffset(t *testing.T) {
 	n := &Node{ID: 1, Dir: t.TempDir()}
 	end := int64(len("old word\n"))
 	require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "node.log"), []byte("old word\n"), 0o644))
@@ -25,7 +25,7 @@ func TestOnlyLinesAfterTheMarkCount(t *testing.T) {
 	require.Zero(t, count(end, "half"), "a line without an end is still being written")
 }
 
-func TestPortsAreTakenOnce(t *testing.T) {
+func TestPortsUnique(t *testing.T) {
 	p, err := newPorts()
 	require.NoError(t, err)
 	defer p.release()
@@ -35,7 +35,7 @@ func TestPortsAreTakenOnce(t *testing.T) {
 	seen := map[int]bool{}
 	for range 50 {
 		for _, from := range []*ports{p, q} {
-			port, err := from.take()
+			port, err := from.reserve()
 			require.NoError(t, err)
 			require.False(t, seen[port], "port %d twice", port)
 			seen[port] = true
@@ -43,7 +43,7 @@ func TestPortsAreTakenOnce(t *testing.T) {
 	}
 }
 
-func TestBrokersWithOldMetadataAreAskedLast(t *testing.T) {
+func TestLiveBrokersOrder(t *testing.T) {
 	c := &Cluster{byID: map[int32]*Node{}}
 	began := time.Now()
 	for id, since := range []time.Duration{1: 3, 2: 1, 3: 2} {
@@ -53,5 +53,5 @@ func TestBrokersWithOldMetadataAreAskedLast(t *testing.T) {
 			c.byID[n.ID] = n
 		}
 	}
-	require.Equal(t, []int32{2, 3, 1}, c.AnsweringBrokers())
+	require.Equal(t, []int32{2, 3, 1}, c.LiveBrokers())
 }

@@ -10,15 +10,14 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// Ports are taken from below the range from which Linux gives ports to outgoing connections
-// (32768 and up), so that only another server can take one while its broker is down.
+// The range is below Linux's ephemeral ports (32768 and up), so outgoing connections cannot take a stopped broker's
+// port.
 const (
 	firstPort = 20000
 	lastPort  = 31999
 )
 
-// ports hands out free TCP ports of 127.0.0.1. A locked file per port keeps other labs on this
-// machine off it for as long as this one runs, also while no process listens.
+// ports reserves loopback TCP ports. A lock file per port excludes other labs, even while nothing is listening.
 type ports struct {
 	dir   string
 	locks []*flock.Flock
@@ -32,8 +31,8 @@ func newPorts() (*ports, error) {
 	return &ports{dir: dir}, nil
 }
 
-// take returns a port that nobody listens on and no other lab holds.
-func (p *ports) take() (int, error) {
+// reserve locks and returns a free port.
+func (p *ports) reserve() (int, error) {
 	for range 1000 {
 		port := firstPort + rand.IntN(lastPort-firstPort+1)
 		lock := flock.New(filepath.Join(p.dir, fmt.Sprint(port)))
@@ -46,7 +45,7 @@ func (p *ports) take() (int, error) {
 		}
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		if err != nil {
-			_ = lock.Close() // an unheld port is tried again later, by anybody
+			_ = lock.Close() // in use by another process
 			continue
 		}
 		if err := l.Close(); err != nil {
@@ -61,7 +60,7 @@ func (p *ports) take() (int, error) {
 // release unlocks all ports. The lock files stay: removing one would race with its next owner.
 func (p *ports) release() {
 	for _, l := range p.locks {
-		_ = l.Close() // the kernel drops the lock with the process in any case
+		_ = l.Close() // released on exit in any case
 	}
 }
 
@@ -72,6 +71,6 @@ func ReservePort() (port int, release func(), err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	port, err = p.take()
+	port, err = p.reserve()
 	return port, p.release, err
 }

@@ -7,9 +7,8 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 )
 
-// spawner starts processes from one operating system thread that lives as long as the cluster.
-// Linux sends a child its parent-death signal when the thread that forked it ends, and Go ends
-// threads as it likes; and the capability bounding set, which is reduced here, is a thread's own.
+// spawner forks all children from one long-lived OS thread. Linux delivers the parent-death signal when the forking
+// thread exits, and the capability bounding set is per thread.
 type spawner struct {
 	work chan func()
 	done chan struct{}
@@ -19,10 +18,10 @@ func newSpawner() (*spawner, error) {
 	s := &spawner{work: make(chan func()), done: make(chan struct{})}
 	ready := make(chan error)
 	go func() {
-		// Never unlocked: the thread must not serve other goroutines with its reduced set.
+		// Never unlocked: other goroutines must not inherit the reduced capabilities.
 		runtime.LockOSThread()
 		defer close(s.done)
-		ready <- dropFileOverride()
+		ready <- dropDACOverride()
 		for f := range s.work {
 			f()
 		}
@@ -34,8 +33,8 @@ func newSpawner() (*spawner, error) {
 	return s, nil
 }
 
-// start starts cmd in its own process group, so that Ctrl-C at a terminal reaches only the lab,
-// and has the kernel kill it when the lab dies.
+// start runs cmd in its own process group, so that Ctrl-C reaches only the lab. The kernel kills cmd if the lab
+// dies.
 func (s *spawner) start(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = toolchain.Attributes(false)
 	result := make(chan error)
@@ -43,7 +42,7 @@ func (s *spawner) start(cmd *exec.Cmd) error {
 	return <-result
 }
 
-// close ends the thread; the children must be gone before.
+// close stops the thread. All children must have exited.
 func (s *spawner) close() {
 	close(s.work)
 	<-s.done

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropFileOverride takes from future children the right to read what file modes forbid. Without
-// it a lab that runs as root could not show what an unreadable text file of observers does.
-func dropFileOverride() error {
+// dropDACOverride makes children subject to file permissions even as root, so that an unreadable observer ids file
+// can be tested.
+func dropDACOverride() error {
 	if os.Geteuid() != 0 {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// dropFileOverride fails: elsewhere nothing would end the children of a lab that dies.
+// dropFileOverride always fails: without a parent-death signal, a crashed lab would leak its children.
 func dropFileOverride() error { return errors.New("the lab needs Linux") }
 
 func openTUN(string) (*os.File, error) { return nil, errors.New("links between brokers need Linux") }

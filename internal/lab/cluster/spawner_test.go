@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestChildrenCannotReadWhatFileModesForbid(t *testing.T) {
+func TestSpawnerDropsDACOverride(t *testing.T) {
 	s, err := newSpawner()
 	require.NoError(t, err)
 	defer s.close()
@@ -30,7 +30,7 @@ func TestChildrenCannotReadWhatFileModesForbid(t *testing.T) {
 	require.Error(t, forbidden.Wait(), "also when the lab runs as root")
 }
 
-func TestChildrenHaveAProcessGroupOfTheirOwn(t *testing.T) {
+func TestSpawnerProcessGroup(t *testing.T) {
 	s, err := newSpawner()
 	require.NoError(t, err)
 	defer s.close()
@@ -43,9 +43,8 @@ func TestChildrenHaveAProcessGroupOfTheirOwn(t *testing.T) {
 	require.Error(t, cmd.Wait())
 }
 
-// TestChildrenDieWithTheLab runs this test binary as a lab that starts a child and is then killed
-// without a chance to clean up.
-func TestChildrenDieWithTheLab(t *testing.T) {
+// The test re-executes itself as a lab, starts a child, and kills the lab with SIGKILL.
+func TestSpawnerParentDeath(t *testing.T) {
 	if os.Getenv("LAB_OF_THE_TEST") == "1" {
 		s, err := newSpawner()
 		require.NoError(t, err)
@@ -55,7 +54,7 @@ func TestChildrenDieWithTheLab(t *testing.T) {
 		require.NoError(t, err)
 		select {}
 	}
-	lab := exec.Command(os.Args[0], "-test.run=^TestChildrenDieWithTheLab$")
+	lab := exec.Command(os.Args[0], "-test.run=^TestSpawnerParentDeath$")
 	lab.Env = append(os.Environ(), "LAB_OF_THE_TEST=1")
 	out, err := lab.StdoutPipe()
 	require.NoError(t, err)
@@ -67,16 +66,16 @@ func TestChildrenDieWithTheLab(t *testing.T) {
 	require.NoError(t, syscall.Kill(child, 0), "the child runs")
 	require.NoError(t, lab.Process.Kill())
 	require.Error(t, lab.Wait())
-	// The orphan is a zombie until its new parent has taken notice of its end.
-	require.Eventually(t, func() bool { return ended(child) }, 5*time.Minute, 10*time.Millisecond)
+	// The orphan is a zombie until it is reaped.
+	require.Eventually(t, func() bool { return hasExited(child) }, 5*time.Minute, 10*time.Millisecond)
 }
 
-func ended(pid int) bool {
+func hasExited(pid int) bool {
 	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
 	if err != nil {
 		return true
 	}
-	// pid (name) state: the name of this child has no parenthesis.
+	// The format is "pid (comm) state", and this comm has no parentheses.
 	for i, c := range stat {
 		if c == ')' {
 			return stat[i+2] == 'Z'

@@ -1,6 +1,5 @@
-// Package cluster runs real upstream Kafka clusters as processes on this machine: KRaft with
-// separate controllers or combined nodes, and ZooKeeper (3.x). Every process is ended by its
-// own id, also when the lab itself dies.
+// Package cluster runs Kafka clusters as local processes, in KRaft mode (dedicated or combined controllers) or
+// ZooKeeper mode. Nodes never outlive the calling process. It requires Linux.
 package cluster
 
 import (
@@ -15,39 +14,35 @@ import (
 type Spec struct {
 	// Mode is release.KRaft or release.ZK.
 	Mode release.Mode
-	// Brokers is how many brokers there are; their ids are 1, 2, ...
+	// Brokers is the number of brokers, 1 to 99. IDs start at 1.
 	Brokers int
-	// Controllers is how many separate KRaft controllers there are (ids 101, 102, ...); 0 makes
-	// every broker a combined node. It means nothing in ZooKeeper mode.
+	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. Zero selects combined
+	// nodes, and is required in ZooKeeper mode.
 	Controllers int
-	// Properties are added to every broker and controller and win over the lab's own.
+	// Properties overrides server properties on all brokers and controllers.
 	Properties map[string]string
-	// Classpath are the jars of every node, in order. Jars are other class paths by name; NodeJars
-	// names those on which some nodes start. Swap changes it later.
+	// Classpath is the default class path. Jars holds named alternatives, and NodeJars assigns them by node ID. See
+	// also [Cluster.SetClasspath].
 	Classpath []string
 	Jars      map[string][]string
 	NodeJars  map[int32]string
-	// First is a broker that takes part before any other starts, 0 for none. In ZooKeeper mode
-	// that makes it the controller.
+	// First, if nonzero, is the broker that registers first. In ZooKeeper mode it becomes the controller.
 	First int32
-	// Linked is a broker in a network of its own behind a link that can be cut, 0 for none. It needs
-	// root and ip(8); CanLink reports whether the machine has them.
+	// Linked, if nonzero, is the broker subject to network faults. See [CanLink].
 	Linked int32
-	// Users are names with passwords, Admin among them. With any, clients have to log in (SASL PLAIN)
-	// and an authorizer asks for their rights; the lab logs in as Admin, who may do everything.
+	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
 	Users map[string]string
-	// Java is the java program.
+	// Java is the path of the java binary.
 	Java string
 }
 
-// FirstController is the id of the first separate controller, ZooKeeperID that of the one
-// ZooKeeper server.
+// Node IDs of the first dedicated controller and the ZooKeeper server.
 const (
 	FirstController = 101
 	ZooKeeperID     = 100
 )
 
-// Admin is the user that may do everything where a cluster has users.
+// Admin is the name of the superuser.
 const Admin = "admin"
 
 func (s Spec) validate() error {
@@ -59,14 +54,14 @@ func (s Spec) validate() error {
 	case s.Brokers < 1 || s.Brokers > 99:
 		return fmt.Errorf("%d brokers: expected 1 to 99", s.Brokers)
 	case len(s.Classpath) == 0 || s.Java == "":
-		return fmt.Errorf("cluster without a class path or a java program")
+		return fmt.Errorf("cluster without a class path or a java binary")
 	case s.Mode == release.ZK && s.Controllers != 0:
 		return fmt.Errorf("%d separate controllers: a ZooKeeper cluster has none", s.Controllers)
 	}
 	return nil
 }
 
-// classpath returns the class path with the name, the usual one for an empty name.
+// classpath returns the named class path, or the default for "".
 func (s Spec) classpath(name string) ([]string, error) {
 	if name == "" {
 		return s.Classpath, nil
@@ -77,7 +72,7 @@ func (s Spec) classpath(name string) ([]string, error) {
 	return nil, fmt.Errorf("no jars named %q: the cluster has %v", name, slices.Sorted(maps.Keys(s.Jars)))
 }
 
-// role is what a node does.
+// role is a value of process.roles, or "zookeeper".
 type role string
 
 const (
@@ -87,7 +82,7 @@ const (
 	roleZooKeeper  role = "zookeeper"
 )
 
-// nodes lists the ids and roles of the spec, in the order in which they are started.
+// nodes returns the spec's nodes in startup order.
 func (s Spec) nodes() []*Node {
 	var out []*Node
 	if s.Mode == release.ZK {
@@ -106,8 +101,7 @@ func (s Spec) nodes() []*Node {
 	return out
 }
 
-// Settings are the properties that decide how fast a cluster reacts; they are recorded with
-// every run. Everything that is not named here is upstream's default.
+// Settings returns the server properties that affect failover behavior and timing. They are recorded with every run.
 func Settings() map[string]string {
 	return map[string]string{
 		"replica.lag.time.max.ms":        "10000",
@@ -115,16 +109,16 @@ func Settings() map[string]string {
 		"auto.create.topics.enable":      "false",
 		"auto.leader.rebalance.enable":   "false",
 		"unclean.leader.election.enable": "false",
-		// Every broker is a zone of its own; consumers without a rack do not notice.
+		// Affects only consumers that set client.rack.
 		"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
 	}
 }
 
-// smallNodes are properties that only make nodes small.
-func smallNodes(brokers int) map[string]string {
+// footprintProperties returns the properties that reduce a node's footprint.
+func footprintProperties(brokers int) map[string]string {
 	rf := fmt.Sprint(min(3, brokers))
 	return map[string]string{
-		// A busy machine may need longer than the default minute until a broker has registered.
+		// Registration can exceed the default minute on a busy machine.
 		"initial.broker.registration.timeout.ms":   "240000",
 		"num.network.threads":                      "2",
 		"num.io.threads":                           "4",

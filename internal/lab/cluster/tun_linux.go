@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openTUN creates a network interface whose packets are read from and written to the returned file. It
-// disappears when the file is closed.
+// openTUN creates a TUN device, which is removed when the returned file is closed.
 func openTUN(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -23,5 +22,5 @@ func openTUN(name string) (*os.File, error) {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("create network interface %s: %w", name, err)
 	}
-	return os.NewFile(uintptr(fd), name), nil // only now: the poller refuses a file without an interface
+	return os.NewFile(uintptr(fd), name), nil // must follow TUNSETIFF, or the poller rejects the descriptor
 }

@@ -17,11 +17,10 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-// javaPackages are what a broker and its scripts need of Debian.
+// javaPackages lists the Debian packages that a broker and its scripts require.
 const javaPackages = "default-jre-headless,base-files,bash,coreutils,dash,findutils"
 
-// kafkaBase returns the name of an image with Java and the release's published jars. It is made once, and kept in the user's
-// cache.
+// kafkaBase returns the name of a cached image with Java and the stock jars, building it on first use.
 func kafkaBase(t *testing.T, release, arch string) string {
 	t.Helper()
 	sum := sha256.New()
@@ -42,7 +41,7 @@ func kafkaBase(t *testing.T, release, arch string) string {
 	return image
 }
 
-// cacheDir returns the directory that keeps what is slow to make.
+// cacheDir returns the directory for cached test artifacts.
 func cacheDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.UserCacheDir()
@@ -61,9 +60,10 @@ func buildBase(t *testing.T, release, arch, image string) {
 			sources = filepath.Join("/etc/apt", name)
 		}
 	}
-	// The packages are only unpacked. That runs nothing, so it is as fast for another architecture.
+	// Extracting runs no maintainer scripts, so foreign architectures need no emulation.
 	java := fmt.Sprintf("localhost/observer-patch-test/java:%s", arch)
-	run(t, "mmdebstrap", "-q", "--variant=extract", "--architectures="+arch, "--include="+javaPackages, "", filepath.Join(dir, "java.tar"), sources)
+	run(t, "mmdebstrap", "-q", "--variant=extract", "--architectures="+arch, "--include="+javaPackages, "",
+		filepath.Join(dir, "java.tar"), sources)
 	run(t, "podman", "import", "--os=linux", "--arch="+arch, filepath.Join(dir, "java.tar"), java)
 
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "context"), os.DirFS("testdata/base")))

@@ -19,16 +19,17 @@ import (
 	"observer-patch/internal/lab/cluster"
 )
 
-// broker is a container with a broker that listens on a port of this machine.
+// broker is a containerized broker on a host port.
 type broker struct{ name, addr string }
 
-// start starts an image's broker and waits until it answers. An emulated one takes minutes.
+// start runs the image and waits for the broker, which takes minutes under emulation.
 func start(t *testing.T, image string) broker {
 	t.Helper()
 	client, controller := freePort(t), freePort(t)
 	b := broker{name: fmt.Sprintf("observer-patch-test-%d", client), addr: fmt.Sprintf("localhost:%d", client)}
 	began := time.Now()
-	run(t, "podman", "run", "-d", "--timeout=1200", "--pull=never", "--network=host", "--name="+b.name, image, "/opt/kafka/bin/kafka-server-start.sh", fmt.Sprint(client), fmt.Sprint(controller))
+	run(t, "podman", "run", "-d", "--timeout=1200", "--pull=never", "--network=host", "--name="+b.name, image,
+		"/opt/kafka/bin/kafka-server-start.sh", fmt.Sprint(client), fmt.Sprint(controller))
 	t.Cleanup(func() {
 		out, err := exec.Command("podman", "rm", "-f", "-t=0", b.name).CombinedOutput()
 		require.NoError(t, err, "%s", out)
@@ -73,13 +74,16 @@ func (b broker) exec(t *testing.T, command ...string) string {
 	return run(t, "podman", append([]string{"exec", b.name}, command...)...)
 }
 
-// recompresses sends records to topics with another compression.type, so that the broker has to load the native libraries
-// of both codecs, and reads them back. lz4-java silently falls back to Java if its library does not load.
-func (b broker) recompresses(t *testing.T) {
+// requireRecompression sends records to topics with another compression.type, so that the broker has to load the
+// native libraries of both codecs, and reads them back. lz4-java silently falls back to Java if its library does not
+// load.
+func (b broker) requireRecompression(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	codecs := map[string]kgo.CompressionCodec{"zstd": kgo.ZstdCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression()}
+	codecs := map[string]kgo.CompressionCodec{
+		"zstd": kgo.ZstdCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(),
+	}
 	for from, to := range map[string]string{"zstd": "snappy", "snappy": "lz4", "lz4": "zstd"} {
 		topic := from + "-to-" + to
 		cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.DefaultProduceTopic(topic),

@@ -27,40 +27,43 @@ var (
 	release = flag.String("release", "4.1.0", "the Kafka release to test")
 )
 
-// The examples of the pages are run as they are printed, each on an image with the layout that it is for.
-func TestAPatchedImageRuns(t *testing.T) {
-	needContainers(t)
-	base, registry := kafkaBase(t, *release, runtime.GOARCH), loopback(t)
+// Runs the documentation's examples verbatim, each against the image layout it describes.
+func TestPatchedImageRuns(t *testing.T) {
+	requireContainers(t)
+	base, registry := kafkaBase(t, *release, runtime.GOARCH), startRegistry(t)
 
 	t.Run("upstream's layout", func(t *testing.T) {
 		push(t, base, registry+"/apache/kafka:"+*release)
-		require.Contains(t, documented(t, registry, "image.md", "Try it on your machine"), "Next: podman load -i kafka.tar")
+		require.Contains(t, runDocExample(t, registry, "image.md", "Try it on your machine"),
+			"Next: podman load -i kafka.tar")
 		const home = "/opt/kafka"
 		isArchive := func(line string) bool { return strings.HasPrefix(line, home+"/kafka.jsa ") }
 		require.True(t, slices.ContainsFunc(files(t, base, home), isArchive), "the base has a class data archive")
 		name := "localhost/kafka-observer:" + *release
-		patched(t, base, name, home)
+		requirePatched(t, base, name, home)
 		b := start(t, name)
-		b.recompresses(t)
+		b.requireRecompression(t)
 		require.NotContains(t, b.logs(t), "[warning][cds]")
 	})
 
 	t.Run("a directory below opt", func(t *testing.T) {
 		home := "/opt/kafka_2.13-" + *release
 		mine := derive(t, base, "localhost/my-kafka:"+*release, "USER root\nRUN mv /opt/kafka "+home+"\nUSER appuser\n")
-		documented(t, registry, "image.md", "An image of your own")
-		patched(t, mine, "localhost/kafka-observer:"+*release, home)
+		runDocExample(t, registry, "image.md", "An image of your own")
+		requirePatched(t, mine, "localhost/kafka-observer:"+*release, home)
 	})
 
-	// Strimzi's user may not write to the home, and Cruise Control has jars of Kafka, too.
+	// In Strimzi's layout the home is read-only, and Cruise Control ships Kafka jars too.
 	t.Run("Strimzi", func(t *testing.T) {
-		strimzi := derive(t, base, "localhost/observer-patch-test/strimzi", "USER root\nRUN chown root:root /opt/kafka /opt/kafka/libs && mkdir -p /opt/cruise-control/libs && cp /opt/kafka/libs/kafka*.jar /opt/cruise-control/libs\nUSER 1001\n")
+		strimzi := derive(t, base, "localhost/observer-patch-test/strimzi", "USER root\nRUN chown root:root /opt/kafka "+
+			"/opt/kafka/libs && mkdir -p /opt/cruise-control/libs && cp /opt/kafka/libs/kafka*.jar "+
+			"/opt/cruise-control/libs\nUSER 1001\n")
 		push(t, strimzi, registry+"/strimzi/kafka:0.48.0-kafka-"+*release)
-		out := documented(t, registry, "kubernetes.md", "Strimzi")
+		out := runDocExample(t, registry, "kubernetes.md", "Strimzi")
 		require.Contains(t, out, "unchanged  /opt/cruise-control/libs")
 		name := registry + "/strimzi-kafka:" + *release + "-observer"
 		run(t, "podman", "pull", "--tls-verify=false", name)
-		patched(t, strimzi, name, "/opt/kafka")
+		requirePatched(t, strimzi, name, "/opt/kafka")
 	})
 
 	t.Run("Containerfile", func(t *testing.T) {
@@ -68,31 +71,32 @@ func TestAPatchedImageRuns(t *testing.T) {
 		run(t, "podman", "build", "--network=host", "--pull=false",
 			"-f", "../../../ci/Containerfile", "--build-arg=BASE="+base, "-t", name, *bundle)
 		t.Cleanup(func() { remove(t, name) })
-		sameFiles(t, base, name, "/opt/kafka")
-		start(t, name).recompresses(t)
+		requireSameFiles(t, base, name, "/opt/kafka")
+		start(t, name).requireRecompression(t)
 	})
 }
 
 // One of the platforms is emulated.
 func TestTwoPlatformsRun(t *testing.T) {
-	needContainers(t)
+	requireContainers(t)
 	const list = "localhost/observer-patch-test/list"
-	_ = exec.CommandContext(t.Context(), "podman", "manifest", "rm", list).Run() // an interrupted run leaves it
+	_ = exec.CommandContext(t.Context(), "podman", "manifest", "rm", list).Run() // left over from an interrupted run
 	run(t, "podman", "manifest", "create", list)
 	defer run(t, "podman", "manifest", "rm", list)
 	bases := map[string]string{"amd64": kafkaBase(t, *release, "amd64"), "arm64": kafkaBase(t, *release, "arm64")}
 	for _, base := range bases {
 		run(t, "podman", "manifest", "add", list, "containers-storage:"+base)
 	}
-	registry := loopback(t)
-	run(t, "podman", "manifest", "push", "--all", "--tls-verify=false", list, "docker://"+registry+"/apache/kafka:"+*release)
-	documented(t, registry, "image.md", "Kafka images with observers")
+	registry := startRegistry(t)
+	run(t, "podman", "manifest", "push", "--all", "--tls-verify=false", list,
+		"docker://"+registry+"/apache/kafka:"+*release)
+	runDocExample(t, registry, "image.md", "Kafka images with observers")
 	for arch, base := range bases {
 		t.Run(arch, func(t *testing.T) {
 			name := registry + "/kafka:" + *release + "-observer"
 			run(t, "podman", "pull", "--tls-verify=false", "--platform=linux/"+arch, name)
-			patched(t, base, name, "/opt/kafka")
-			start(t, name).recompresses(t)
+			requirePatched(t, base, name, "/opt/kafka")
+			start(t, name).requireRecompression(t)
 		})
 	}
 }
@@ -107,25 +111,26 @@ func derive(t *testing.T, from, name, lines string) string {
 	return name
 }
 
-// sameFiles checks that an image has the files of its base, with their owners and modes, but no class data archives.
-func sameFiles(t *testing.T, base, name, home string) {
+// requireSameFiles asserts that the image preserves its base's files, owners and modes, except for CDS archives.
+func requireSameFiles(t *testing.T, base, name, home string) {
 	t.Helper()
 	before := slices.DeleteFunc(files(t, base, home), func(line string) bool { return strings.Contains(line, ".jsa ") })
 	require.Equal(t, before, files(t, name, home))
 }
 
-// patched checks an image that observer-patch made, and removes it after the test.
-func patched(t *testing.T, base, name, home string) {
+// requirePatched verifies a patched image and removes it on cleanup.
+func requirePatched(t *testing.T, base, name, home string) {
 	t.Helper()
 	t.Cleanup(func() { remove(t, name) })
-	sameFiles(t, base, name, home)
+	requireSameFiles(t, base, name, home)
 	var seen struct{ Patched bool }
-	require.NoError(t, json.Unmarshal([]byte(run(t, "podman", "run", "--rm", "--pull=never", name, "observer-patch", "doctor", home, "-o", "json")), &seen))
+	require.NoError(t, json.Unmarshal(
+		[]byte(run(t, "podman", "run", "--rm", "--pull=never", name, "observer-patch", "doctor", home, "-o", "json")), &seen))
 	require.True(t, seen.Patched)
 }
 
-// loopback runs a registry for the test and returns its host:port.
-func loopback(t *testing.T) string {
+// startRegistry runs a registry for the test and returns its host:port.
+func startRegistry(t *testing.T) string {
 	t.Helper()
 	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	t.Cleanup(s.Close)
@@ -137,9 +142,9 @@ func push(t *testing.T, image, to string) {
 	run(t, "podman", "push", "--tls-verify=false", image, to)
 }
 
-// documented runs the first example of a section as it is printed there, except for registries, release and platform, and
-// returns what it printed.
-func documented(t *testing.T, registry, page, section string) string {
+// runDocExample runs the first example of a docs section, substituting registry, release and platform, and returns its
+// output.
+func runDocExample(t *testing.T, registry, page, section string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../../docs/" + page)
 	require.NoError(t, err)
@@ -152,9 +157,11 @@ func documented(t *testing.T, registry, page, section string) string {
 
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", *release+"-kraft"), os.DirFS(*bundle)))
-	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/", "4.1.0", *release, "linux/amd64", "linux/"+runtime.GOARCH,
+	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/",
+		"4.1.0", *release, "linux/amd64", "linux/"+runtime.GOARCH,
 		"observer-patch build", "true") // the test has a bundle
-	cmd := exec.CommandContext(t.Context(), "bash", "-exc", "trap 'podman rm -f --ignore -t=0 kafka' EXIT\n"+here.Replace(example))
+	cmd := exec.CommandContext(t.Context(), "bash", "-exc",
+		"trap 'podman rm -f --ignore -t=0 kafka' EXIT\n"+here.Replace(example))
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(*tool)+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
@@ -165,7 +172,8 @@ func documented(t *testing.T, registry, page, section string) string {
 // files lists the files of a directory of an image with their owners and modes.
 func files(t *testing.T, image, dir string) []string {
 	t.Helper()
-	lines := strings.Split(run(t, "podman", "run", "--rm", "--pull=never", image, "find", dir, "-printf", `%p %u:%g %m\n`), "\n")
+	lines := strings.Split(run(t, "podman", "run", "--rm", "--pull=never", image, "find", dir, "-printf",
+		`%p %u:%g %m\n`), "\n")
 	slices.Sort(lines)
 	return lines
 }

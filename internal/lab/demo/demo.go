@@ -1,4 +1,4 @@
-// Package demo shows on a real cluster what an observer is good for, and says what happens while it happens.
+// Package demo narrates an observer failover on a local cluster.
 package demo
 
 import (
@@ -22,31 +22,31 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Options describe the cluster of a demo.
+// Options configures [Run].
 type Options struct {
 	Release string
 	Mode    release.Mode
-	// Classpath are the jars of every node, Java is the java program.
+	// Classpath lists the jars of every node. Java is the path of the java binary.
 	Classpath []string
 	Java      string
-	// Events is a file for the recorded events, empty for none.
+	// Events, if set, is the file to record the history to.
 	Events string
-	// Out takes the story.
+	// Out receives the narration.
 	Out io.Writer
 }
 
-// rate is how many records the producer sends per second.
+// rate is the produce rate in records per second.
 const rate = 100
 
-// Run starts a cluster, takes two of its zones away and brings them back. It ends every process that it started, and
-// deletes the files unless something went wrong.
+// Run starts a cluster, fails two of its zones, and recovers them. All processes are stopped on return. On failure
+// the cluster's files are kept, and the error names their directory.
 func Run(ctx context.Context, opt Options) (err error) {
-	s := story{out: opt.Out, began: time.Now()}
+	s := narrator{out: opt.Out, began: time.Now()}
 	// The demo waits for the observer to join and leave the ISR. How long that takes depends on the machine's load.
-	run := scenario.Scenario{ID: "demo", Run: s.tell, Breaks: []string{check.OutOfISR}}
+	run := scenario.Scenario{ID: "demo", Run: s.run, ExpectedViolations: []string{check.OutOfISR}}
 	p := run.NewPlan(opt.Release, opt.Mode)
 	p.Topic, p.Assignment, p.Promote = "orders", [][]int32{{1, 2, 3, 4}}, true
-	p.Settings["replica.lag.time.max.ms"] = "4000" // an observer leaves the ISR within half of it
+	p.Settings["replica.lag.time.max.ms"] = "4000" // demotion takes up to half of this
 	p.Settings["broker.session.timeout.ms"] = "3000"
 	p.Settings["broker.heartbeat.interval.ms"] = "500"
 
@@ -59,12 +59,18 @@ func Run(ctx context.Context, opt Options) (err error) {
 			err = fmt.Errorf("%w; the logs of the brokers are in %s", err, dir)
 			return
 		}
-		err = errors.Join(ctx.Err(), os.RemoveAll(dir)) // what an interrupted step says does not matter
+		err = errors.Join(ctx.Err(), os.RemoveAll(dir)) // cancellation supersedes the step's error
 	}()
-	s.say("Starting Kafka %s: a controller and 4 brokers, each in a zone of its own.", opt.Release)
+	s.printf("Starting Kafka %s: a controller and 4 brokers, each in a zone of its own.", opt.Release)
 	quiet := slog.New(slog.DiscardHandler)
-	c, err := cluster.Start(ctx, cluster.Spec{Mode: p.Mode, Brokers: p.Brokers, Controllers: p.Controllers, Properties: p.Settings,
-		Classpath: opt.Classpath, Java: opt.Java}, filepath.Join(dir, "cluster"), quiet)
+	c, err := cluster.Start(ctx, cluster.Spec{
+		Mode:        p.Mode,
+		Brokers:     p.Brokers,
+		Controllers: p.Controllers,
+		Properties:  p.Settings,
+		Classpath:   opt.Classpath,
+		Java:        opt.Java,
+	}, filepath.Join(dir, "cluster"), quiet)
 	if err != nil {
 		return err
 	}
@@ -77,56 +83,57 @@ func Run(ctx context.Context, opt Options) (err error) {
 	if err := errors.Join(ctx.Err(), rec.Close()); err != nil {
 		return err
 	}
-	if o := run.JudgeRun(rec.History(), p); o.Verdict == scenario.Fail {
+	if o := run.Evaluate(rec.History(), p); o.Verdict == scenario.Fail {
 		return errors.New(o.Reason())
 	}
-	s.say("All %d acknowledged records are on all 4 brokers.", acknowledged(rec.History()))
+	s.printf("All %d acknowledged records are on all 4 brokers.", countAcked(rec.History()))
 	return nil
 }
 
-// story prints what happens, with the seconds since it began.
-type story struct {
+// narrator prints messages prefixed with the elapsed seconds.
+type narrator struct {
 	out   io.Writer
 	began time.Time
 }
 
-func (s story) say(format string, args ...any) {
+func (s narrator) printf(format string, args ...any) {
 	fmt.Fprintf(s.out, "%4.0f s  %s\n", time.Since(s.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (s story) tell(l *scenario.Lab) {
+func (s narrator) run(l *scenario.Lab) {
 	l.Produce("demo", rate, 0)
-	l.UntilISR(scenario.Observer)
-	l.UntilWritten()
-	s.say("Broker 4 is an observer: a full copy that no write waits for.")
-	s.show(l)
+	l.AwaitISRWithout(scenario.Observer)
+	l.AwaitWrites()
+	s.printf("Broker 4 is an observer: a full copy that no write waits for.")
+	s.printState(l)
 
-	l.UntilISR(scenario.Observer) // on a busy machine, broker 3 may have fallen out of sync during the pause
+	l.AwaitISRWithout(scenario.Observer) // on a busy machine, broker 3 may have fallen out of sync during the pause
 	killed := time.Now()
 	zones := l.Inject(fault.Kill(1, 2))
-	s.say("Zones 1 and 2 are lost. 1 replica is in sync, min.insync.replicas is 2.")
-	l.UntilISR(1, 2)
-	l.UntilWritten()
-	s.say("Writes continue after %.1f s: the observer has joined the ISR by itself.", time.Since(killed).Seconds())
-	s.show(l)
+	s.printf("Zones 1 and 2 are lost. 1 replica is in sync, min.insync.replicas is 2.")
+	l.AwaitISRWithout(1, 2)
+	l.AwaitWrites()
+	s.printf("Writes continue after %.1f s: the observer has joined the ISR by itself.", time.Since(killed).Seconds())
+	s.printState(l)
 
 	l.Heal(zones)
-	s.say("Both zones are back, and catch up.")
-	l.UntilISR(scenario.Observer)
-	l.UntilWritten()
-	s.say("Broker 4 is an observer again.")
-	s.show(l)
+	s.printf("Both zones are back, and catch up.")
+	l.AwaitISRWithout(scenario.Observer)
+	l.AwaitWrites()
+	s.printf("Broker 4 is an observer again.")
+	s.printState(l)
 }
 
-// show prints the partition as it is now, and lets the reader follow.
-func (s story) show(l *scenario.Lab) {
+// printState prints the partition state and pauses for the reader.
+func (s narrator) printState(l *scenario.Lab) {
 	p := l.View()[0]
 	slices.Sort(p.ISR)
-	fmt.Fprintf(s.out, "        leader: %d   ISR: %s   acknowledged: %d records\n", p.Leader, strings.Trim(fmt.Sprint(p.ISR), "[]"), acknowledged(l.Rec.History()))
-	l.Watch(2 * time.Second)
+	fmt.Fprintf(s.out, "        leader: %d   ISR: %s   acknowledged: %d records\n",
+		p.Leader, strings.Trim(fmt.Sprint(p.ISR), "[]"), countAcked(l.Rec.History()))
+	l.Hold(2 * time.Second)
 }
 
-func acknowledged(h history.History) int {
+func countAcked(h history.History) int {
 	n := 0
 	for _, op := range h.Ops() {
 		if op.Outcome == history.Acked {

@@ -1,4 +1,4 @@
-// Package evidence stores runs so that others can judge them again: the events, the outcome, and a page to read.
+// Package evidence stores the history, outcome and report of lab runs, so that anyone can recheck them.
 package evidence
 
 import (
@@ -16,25 +16,25 @@ import (
 	"observer-patch/internal/lab/scenario"
 )
 
-// The files of a run's directory.
+// File names within a run's directory.
 const (
 	EventsFile = "events.jsonl.zst"
 	ResultFile = "result.json"
 	PageFile   = "README.md"
 )
 
-// planMark is the first event of a run. It holds the plan, so that events and plan cannot be mixed up.
+// planMark is the first event of a run. Embedding the plan makes the history self-contained.
 const planMark = "plan"
 
 // Run is a stored run.
 type Run struct {
-	// Dir is its directory, <release>-<mode>/<scenario> below the root.
+	// Dir is <root>/<release>-<mode>/<scenario>.
 	Dir     string           `json:"-"`
 	Plan    scenario.Plan    `json:"plan"`
 	Outcome scenario.Outcome `json:"outcome"`
 }
 
-// Leg returns the release and mode of a run, which is the name of the directory above its own.
+// Leg returns the plan's column in the test matrix, e.g. "4.1.0-kraft".
 func Leg(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
 
 // Record removes the scenario's previous run below root, and returns its directory with a recorder for the new events.
@@ -60,8 +60,9 @@ func Record(root string, p scenario.Plan) (dir string, rec *history.Recorder, er
 	return dir, rec, nil
 }
 
-// Judge computes the outcome of a run from its stored events alone.
-func Judge(dir string) (Run, error) {
+// Evaluate recomputes the outcome of the run in dir from its events. It fails if they are corrupt, lack a plan, or name
+// an unknown scenario.
+func Evaluate(dir string) (Run, error) {
 	r := Run{Dir: dir}
 	h, err := history.Load(filepath.Join(dir, EventsFile))
 	if err != nil {
@@ -78,11 +79,11 @@ func Judge(dir string) (Run, error) {
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", dir, err)
 	}
-	r.Outcome = s.JudgeRun(h, r.Plan)
+	r.Outcome = s.Evaluate(h, r.Plan)
 	return r, nil
 }
 
-// Write stores the outcome and the page of a run.
+// Write writes ResultFile and PageFile, each atomically.
 func (r Run) Write() error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -101,7 +102,7 @@ func (r Run) Write() error {
 	return nil
 }
 
-// Load returns all runs below root with their stored outcomes, sorted by directory.
+// Load returns the stored runs under root, sorted by directory. It fails if there are none.
 func Load(root string) ([]Run, error) {
 	var runs []Run
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -131,7 +132,7 @@ func Load(root string) ([]Run, error) {
 	return runs, nil
 }
 
-// HasEvents reports whether the run's events are stored, so that Judge can judge it.
+// HasEvents reports whether the run's history is available for rechecking.
 func (r Run) HasEvents() bool {
 	_, err := os.Stat(filepath.Join(r.Dir, EventsFile))
 	return err == nil

@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// stored makes a small stored run.
-func stored(t *testing.T, root string) Run {
+// storeRun makes a small stored run.
+func storeRun(t *testing.T, root string) Run {
 	t.Helper()
 	s, err := scenario.Find("s17")
 	require.NoError(t, err)
@@ -20,34 +20,34 @@ func stored(t *testing.T, root string) Run {
 	require.NoError(t, err)
 	rec.Mark("some", 1, "mark")
 	require.NoError(t, rec.Close())
-	r, err := Judge(dir)
+	r, err := Evaluate(dir)
 	require.NoError(t, err)
 	require.NoError(t, r.Write())
 	return r
 }
 
-func TestAStoredRunIsJudgedAgainToTheSameOutcome(t *testing.T) {
+func TestEvaluateRoundTrip(t *testing.T) {
 	root := t.TempDir()
-	r := stored(t, root)
+	r := storeRun(t, root)
 	require.Equal(t, scenario.Fail, r.Outcome.Verdict, "nothing was recorded that shows anything")
 	runs, err := Load(root)
 	require.NoError(t, err)
 	require.Equal(t, []Run{r}, runs)
 	require.True(t, runs[0].HasEvents())
-	again, err := Judge(runs[0].Dir)
+	again, err := Evaluate(runs[0].Dir)
 	require.NoError(t, err)
 	require.Equal(t, runs[0], again)
 }
 
-func TestOnlyPassedRunsSupportAClaim(t *testing.T) {
+func TestReportClaimsRequirePass(t *testing.T) {
 	root := t.TempDir()
-	r := stored(t, root)
+	r := storeRun(t, root)
 	page, err := Report(root, []Run{r})
 	require.NoError(t, err)
 	require.Contains(t, page, "[fail](4.1.0-kraft/S17/README.md)")
 	require.NotContains(t, page, "S17 on 4.1.0-kraft")
 	r.Outcome.Verdict = scenario.Pass
-	r.Outcome.Measures = []scenario.Measure{{Name: claims[0].figure, MS: 1234}}
+	r.Outcome.Measurements = []scenario.Measurement{{Name: claims[0].figure, MS: 1234}}
 	r.Plan.Scenario = claims[0].scenario
 	page, err = Report(root, []Run{r})
 	require.NoError(t, err)
@@ -58,18 +58,18 @@ func TestOnlyPassedRunsSupportAClaim(t *testing.T) {
 	}
 }
 
-func TestEventsWithoutAPlanAreRefused(t *testing.T) {
-	r := stored(t, t.TempDir())
+func TestEvaluateRequiresPlan(t *testing.T) {
+	r := storeRun(t, t.TempDir())
 	require.NoError(t, os.WriteFile(filepath.Join(r.Dir, EventsFile), nil, 0o644))
-	_, err := Judge(r.Dir)
+	_, err := Evaluate(r.Dir)
 	require.Error(t, err)
 	_, err = Load(t.TempDir())
 	require.ErrorContains(t, err, "no run below")
 }
 
-func TestRecordRemovesOnlyThePreviousRun(t *testing.T) {
+func TestRecordKeepsUnrelatedFiles(t *testing.T) {
 	root := t.TempDir()
-	r := stored(t, root)
+	r := storeRun(t, root)
 	notes := filepath.Join(r.Dir, "notes.txt")
 	require.NoError(t, os.WriteFile(notes, nil, 0o644))
 	_, rec, err := Record(root, r.Plan)

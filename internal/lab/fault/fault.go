@@ -1,4 +1,4 @@
-// Package fault holds what can go wrong with a cluster. A scenario decides when it happens.
+// Package fault implements process, disk, network and configuration faults for lab clusters.
 package fault
 
 import (
@@ -17,30 +17,32 @@ import (
 	"observer-patch/internal/lab/segment"
 )
 
-// Fault is something bad that can be made to happen, and undone.
+// Fault is a failure that can be injected and healed.
 type Fault struct {
-	// Name goes into the history, for example "kill -9".
+	// Name is recorded in the history, e.g. "kill -9".
 	Name string
-	// Nodes are the ids of the nodes that it hits.
+	// Nodes lists the target node IDs.
 	Nodes []int32
-	// inject and heal act on one node. The nodes are hit side by side.
+	// inject and heal are called concurrently, once per target.
 	inject, heal func(context.Context, *cluster.Cluster, *cluster.Node) error
 }
 
-// Inject makes the fault happen. All nodes have to run.
+// Inject applies the fault. It fails if a target is stopped or paused.
 func (f Fault) Inject(ctx context.Context, c *cluster.Cluster) error {
 	for _, id := range f.Nodes {
-		if n := c.Node(id); n == nil || !n.Answers() {
+		if n := c.Node(id); n == nil || !n.Responsive() {
 			return fmt.Errorf("%s: node %d is not running", f.Name, id)
 		}
 	}
 	return f.each(ctx, c, f.inject)
 }
 
-// Heal undoes the fault. The nodes take part in the cluster again when it returns.
+// Heal reverts the fault and waits for restarted nodes to become ready.
 func (f Fault) Heal(ctx context.Context, c *cluster.Cluster) error { return f.each(ctx, c, f.heal) }
 
-func (f Fault) each(ctx context.Context, c *cluster.Cluster, do func(context.Context, *cluster.Cluster, *cluster.Node) error) error {
+func (f Fault) each(
+	ctx context.Context, c *cluster.Cluster, do func(context.Context, *cluster.Cluster, *cluster.Node) error,
+) error {
 	var g errgroup.Group
 	for _, id := range f.Nodes {
 		g.Go(func() error { return do(ctx, c, c.Node(id)) })
@@ -54,13 +56,13 @@ func restart(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error {
 	return c.Restart(ctx, n.ID)
 }
 
-// Kill is kill -9. Healing restarts the nodes on their data.
+// Kill sends SIGKILL. Healing restarts the nodes with their data intact.
 func Kill(nodes ...int32) Fault {
 	return Fault{Name: "kill -9", Nodes: nodes, inject: kill, heal: restart}
 }
 
-// Stop shuts brokers down in order, and kills those that do not manage it within 30 seconds: the last
-// one finds nobody to hand its partitions to.
+// Stop performs a controlled shutdown. It falls back to SIGKILL after 30 seconds, because the last broker cannot
+// hand off leadership.
 func Stop(nodes ...int32) Fault {
 	return Fault{Name: "stop", Nodes: nodes, heal: restart,
 		inject: func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node) error {
@@ -73,23 +75,23 @@ func Stop(nodes ...int32) Fault {
 		}}
 }
 
-// Pause is SIGSTOP: the node keeps its connections and answers nothing, as in a long garbage collection.
+// Pause sends SIGSTOP, which resembles a long GC pause.
 func Pause(nodes ...int32) Fault {
 	return Fault{Name: "pause", Nodes: nodes,
 		inject: func(_ context.Context, _ *cluster.Cluster, n *cluster.Node) error { return n.Pause() },
 		heal:   func(_ context.Context, _ *cluster.Cluster, n *cluster.Node) error { return n.Resume() }}
 }
 
-// PowerLoss kills brokers and then cuts every log back to its recovery point: what was not flushed is gone.
+// PowerLoss kills brokers and discards their unflushed data.
 func PowerLoss(nodes ...int32) Fault {
 	return Fault{Name: "power loss", Nodes: nodes, heal: restart,
 		inject: func(_ context.Context, _ *cluster.Cluster, n *cluster.Node) error {
-			return errors.Join(n.Kill(), cutLogs(n.DataDir()))
+			return errors.Join(n.Kill(), truncateLogs(n.DataDir()))
 		}}
 }
 
-// cutLogs cuts every partition in the directory back to its recovery point, 0 for those without one.
-func cutLogs(data string) error {
+// truncateLogs truncates every partition in data to its recovery point, or to 0 if it has none.
+func truncateLogs(data string) error {
 	text, err := os.ReadFile(filepath.Join(data, "recovery-point-offset-checkpoint"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // missing: no log was flushed yet
 		return fmt.Errorf("recovery points: %w", err)
@@ -111,58 +113,57 @@ func cutLogs(data string) error {
 		if strings.HasPrefix(filepath.Base(dir), "__cluster_metadata") {
 			continue // flushed with every write
 		}
-		if err := segment.Cut(dir, points[filepath.Base(dir)]); err != nil {
+		if err := segment.Truncate(dir, points[filepath.Base(dir)]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// NewDisk kills brokers and replaces their disks by empty ones.
-func NewDisk(nodes ...int32) Fault {
+// ReplaceDisk kills brokers and wipes their log directories.
+func ReplaceDisk(nodes ...int32) Fault {
 	return Fault{Name: "disk replaced", Nodes: nodes, heal: restart,
 		inject: func(_ context.Context, c *cluster.Cluster, n *cluster.Node) error {
 			return errors.Join(n.Kill(), c.ReplaceDisk(n.ID))
 		}}
 }
 
-// Cut cuts the link of the broker that is behind one. No connection is closed.
-func Cut(node int32) Fault {
+// Partition drops all packets to and from node, which must be cluster.Spec.Linked.
+func Partition(node int32) Fault {
 	return Fault{Name: "cut link", Nodes: []int32{node},
-		inject: func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.Cut(true) },
-		heal:   func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.Cut(false) }}
+		inject: func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.SetPartitioned(true) },
+		heal:   func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.SetPartitioned(false) }}
 }
 
-// Slow lets the link carry so many bits per second towards the broker that is behind it.
-func Slow(node int32, bits int) Fault {
+// LimitBandwidth limits the bandwidth toward the linked node, in bits per second.
+func LimitBandwidth(node int32, bits int) Fault {
 	return Fault{Name: "slow link", Nodes: []int32{node},
-		inject: func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.Slow(bits) },
-		heal:   func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.Slow(0) }}
+		inject: func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.SetBandwidth(bits) },
+		heal:   func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.SetBandwidth(0) }}
 }
 
-// Distant lets packets travel that long between all others and the broker that is behind the link.
-func Distant(node int32, oneWay time.Duration) Fault {
+// AddLatency delays packets to and from the linked node by oneWay.
+func AddLatency(node int32, oneWay time.Duration) Fault {
 	return Fault{Name: "distance", Nodes: []int32{node},
-		inject: func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.Delay(oneWay) },
-		heal:   func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.Delay(0) }}
+		inject: func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.SetLatency(oneWay) },
+		heal:   func(_ context.Context, c *cluster.Cluster, _ *cluster.Node) error { return c.SetLatency(0) }}
 }
 
-// File damages the text files with observers in one of the ways that Damages names. Healing writes
-// the good text again.
-func File(kind string, good string, nodes ...int32) Fault {
+// CorruptFile corrupts the nodes' observer ids files. kind is one of [Corruptions]. Healing writes good to the files.
+func CorruptFile(kind string, good string, nodes ...int32) Fault {
 	return Fault{Name: "text file: " + kind, Nodes: nodes,
 		inject: func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node) error {
-			return damages[kind](ctx, n.IDsPath(), []byte(good))
+			return corruptors[kind](ctx, n.IDsPath(), []byte(good))
 		},
 		heal: func(_ context.Context, _ *cluster.Cluster, n *cluster.Node) error {
 			return rewrite(n.IDsPath(), []byte(good))
 		}}
 }
 
-// Damages are the ways in which a text file can be damaged.
-var Damages = []string{"too large", "garbage", "deleted", "a directory", "rewritten in place"}
+// Corruptions lists the kinds that [CorruptFile] accepts.
+var Corruptions = []string{"too large", "garbage", "deleted", "a directory", "rewritten in place"}
 
-var damages = map[string]func(ctx context.Context, path string, good []byte) error{
+var corruptors = map[string]func(ctx context.Context, path string, good []byte) error{
 	"too large": func(_ context.Context, path string, _ []byte) error {
 		return os.WriteFile(path, bytes.Repeat([]byte("1\n"), 1<<20), 0o644)
 	},
@@ -173,7 +174,7 @@ var damages = map[string]func(ctx context.Context, path string, good []byte) err
 	"a directory": func(_ context.Context, path string, _ []byte) error {
 		return errors.Join(os.Remove(path), os.Mkdir(path, 0o755))
 	},
-	// Readers meet it empty and half full.
+	// Exposes readers to empty and partial content.
 	"rewritten in place": func(ctx context.Context, path string, good []byte) error {
 		tick := time.NewTicker(5 * time.Millisecond)
 		defer tick.Stop()
@@ -191,7 +192,7 @@ var damages = map[string]func(ctx context.Context, path string, good []byte) err
 	},
 }
 
-// rewrite replaces whatever is at the path by a file with the text.
+// rewrite replaces the file or directory at path with text.
 func rewrite(path string, text []byte) error {
 	if err := os.RemoveAll(path); err != nil {
 		return err

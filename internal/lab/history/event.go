@@ -1,10 +1,10 @@
-// Package history holds what a lab run recorded: every record produced, every view of the cluster,
-// every change and every fault, with its time. Verdicts are computed from it and from nothing else.
+// Package history records the events of a lab run: produced records, cluster samples, configuration changes and
+// faults. It is the only input to verdicts. All times are milliseconds since the start of the run.
 package history
 
 // Event is one line of events.jsonl. Exactly one of the pointers is set.
 type Event struct {
-	// At is when the event was complete, in milliseconds since the run began.
+	// At is the completion time, in milliseconds since the start of the run.
 	At   float64 `json:"t"`
 	Op   *Op     `json:"op,omitempty"`
 	View *View   `json:"view,omitempty"`
@@ -18,10 +18,10 @@ type Event struct {
 
 // Outcomes of a produced record.
 const (
-	Acked   = ""        // acknowledged with acks=all, its transaction committed when it has one
-	Failed  = "failed"  // the broker refused it: it is not in the log
-	Unknown = "unknown" // no answer: it may be in the log
-	Aborted = "aborted" // its transaction was aborted: in the log, but not for read_committed
+	Acked   = ""        // acknowledged with acks=all, and committed if transactional
+	Failed  = "failed"  // rejected; not in the log
+	Unknown = "unknown" // indeterminate; may be in the log
+	Aborted = "aborted" // in an aborted transaction; invisible to read_committed
 )
 
 // Op is one produced record. Seq counts from 0 per producer and partition.
@@ -33,18 +33,18 @@ type Op struct {
 	// Start and End are milliseconds since the run began.
 	Start float64 `json:"b"`
 	End   float64 `json:"e"`
-	// Offset is the acknowledged offset; it means nothing for other outcomes.
+	// Offset is valid only if Outcome is Acked.
 	Offset  int64  `json:"o"`
 	Outcome string `json:"x,omitempty"`
 	Err     string `json:"err,omitempty"`
 }
 
-// View is one sample of the cluster, taken in the order high watermarks, metadata, log end
-// offsets, so that a log end below the sampled watermark proves that the replica was behind.
+// View is one sample of the cluster. High watermarks are read first, then metadata, then log end offsets, so an LEO
+// below the HW proves that the replica lagged.
 type View struct {
 	// From is when the sample began, milliseconds since the run began.
 	From float64 `json:"from"`
-	// Via is the broker whose metadata this is; two brokers may know different things.
+	// Via is the broker that served the metadata. Brokers may disagree.
 	Via        int32       `json:"via"`
 	Controller int32       `json:"controller"`
 	Brokers    []int32     `json:"brokers"`
@@ -59,18 +59,18 @@ type Partition struct {
 	Epoch    int32   `json:"epoch"`
 	Replicas []int32 `json:"replicas"`
 	ISR      []int32 `json:"isr"`
-	// HW is the leader's high watermark, -1 when nobody answered.
+	// HW is the leader's high watermark, or -1 if unknown.
 	HW int64 `json:"hw"`
-	// LEO are log end offsets by broker; brokers that did not answer are missing.
+	// LEO maps broker IDs to log end offsets, omitting unresponsive brokers.
 	LEO map[int32]int64 `json:"leo,omitempty"`
 }
 
-// Config is who is an observer from now on, and whether observers are promoted automatically.
+// Config is the observer configuration in effect from this event on.
 type Config struct {
 	Observers []int32 `json:"observers"`
 	// Promote means that observer.promotion is under-min-isr.
 	Promote bool `json:"promote,omitempty"`
-	// Began is when the change was sent; Event.At is when it was answered.
+	// Began is when the request was sent; Event.At is when it was acknowledged.
 	Began float64 `json:"began"`
 }
 
@@ -80,7 +80,7 @@ const (
 	Heal   = "heal"
 )
 
-// Fault is the moment a fault was injected or healed.
+// Fault records the injection or healing of a fault.
 type Fault struct {
 	Name    string  `json:"name"`
 	Phase   string  `json:"phase"`
@@ -90,9 +90,10 @@ type Fault struct {
 	Detail string  `json:"detail,omitempty"`
 }
 
-// Stops reports whether a node that the fault hits can no longer do anything.
+// Stops reports whether the fault halts its targets.
 func (f Fault) Stops() bool {
-	return f.Name == "kill -9" || f.Name == "stop" || f.Name == "pause" || f.Name == "power loss" || f.Name == "disk replaced"
+	return f.Name == "kill -9" || f.Name == "stop" || f.Name == "pause" || f.Name == "power loss" ||
+		f.Name == "disk replaced"
 }
 
 // Run is N records of one producer with consecutive sequence numbers at consecutive offsets.
@@ -110,13 +111,13 @@ type Read struct {
 	Committed bool   `json:"committed"` // isolation level read_committed
 	End       int64  `json:"end"`       // the offset at which reading stopped
 	Runs      []Run  `json:"runs"`
-	// Rack is the consumer's rack (KIP-392), empty for one that reads from the leader; Broker is the
-	// broker that served its records, 0 when that was not one alone or was not looked at.
+	// Rack is the consumer's client.rack (KIP-392), or empty for leader reads. Broker served all records; it is 0 if
+	// several brokers or none did.
 	Rack   string `json:"rack,omitempty"`
 	Broker int32  `json:"broker,omitempty"`
 }
 
-// ReplicaLog is the content of one replica's segment files.
+// ReplicaLog summarizes one replica's segment files.
 type ReplicaLog struct {
 	Broker    int32  `json:"broker"`
 	Topic     string `json:"topic"`
@@ -124,15 +125,15 @@ type ReplicaLog struct {
 	Leader    bool   `json:"leader,omitempty"`
 	Batches   int64  `json:"batches"`
 	Bytes     int64  `json:"bytes"`
-	// SHA256 is over all batches in order, segment boundaries left out.
+	// SHA256 covers all batches in order, regardless of segment boundaries.
 	SHA256 string `json:"sha256"`
-	// End is the offset after the last record.
+	// End is the log end offset.
 	End int64 `json:"end"`
-	// Err is the first damage found (CRC, magic, order), empty for a sound log.
+	// Err describes the first corruption (CRC, magic, offset order), if any.
 	Err string `json:"err,omitempty"`
 }
 
-// Mark is a named moment or number of a scenario.
+// Mark is a named point in time or value, defined by a scenario.
 type Mark struct {
 	Name      string `json:"name"`
 	Partition int32  `json:"k,omitempty"`

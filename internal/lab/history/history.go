@@ -2,10 +2,10 @@ package history
 
 import "slices"
 
-// History is the events of one run in the order in which they were recorded.
+// History is the chronological list of a run's events.
 type History []Event
 
-// collect returns one part of the events that have it.
+// collect returns the non-nil results of part.
 func collect[T any](h History, part func(Event) *T) []T {
 	var out []T
 	for _, e := range h {
@@ -23,12 +23,12 @@ func (h History) reads(want func(Read) bool) []Read {
 // Ops returns the produced records.
 func (h History) Ops() []Op { return collect(h, func(e Event) *Op { return e.Op }) }
 
-// Reads returns what consumers read from leaders, with the given isolation level.
+// Reads returns the leader reads at the given isolation level.
 func (h History) Reads(committed bool) []Read {
 	return h.reads(func(r Read) bool { return r.Committed == committed && r.Rack == "" })
 }
 
-// RackReads returns what read_committed consumers with a rack read.
+// RackReads returns the rack-aware read_committed reads.
 func (h History) RackReads() []Read {
 	return h.reads(func(r Read) bool { return r.Committed && r.Rack != "" })
 }
@@ -51,25 +51,25 @@ func (h History) Mark(name string) (Event, bool) {
 	return Event{}, false
 }
 
-// Faults returns the events of a fault's phase. An empty name stands for any fault.
+// Faults returns the fault events with the given name and phase. An empty name matches all faults.
 func (h History) Faults(name, phase string) []Event {
 	return slices.DeleteFunc(slices.Clone(h), func(e Event) bool {
 		return e.Fault == nil || e.Fault.Phase != phase || name != "" && e.Fault.Name != name
 	})
 }
 
-// Sample is one partition at one time.
+// Sample is the state of one partition in one View.
 type Sample struct {
 	// From and At are when the sample began and ended, milliseconds since the run began.
 	From, At   float64
 	Via        int32
 	Controller int32
-	// Brokers are those that the metadata lists.
+	// Brokers lists the live brokers.
 	Brokers []int32
 	Partition
 }
 
-// Samples returns the partitions of a topic in the event's view, of all topics for an empty name.
+// Samples returns the event's samples of topic, or of all topics if topic is empty.
 func (e Event) Samples(topic string) []Sample {
 	if e.View == nil {
 		return nil
@@ -84,7 +84,7 @@ func (e Event) Samples(topic string) []Sample {
 	return out
 }
 
-// Samples returns all samples of a topic in order of time, of all topics for an empty name.
+// Samples returns the samples of topic in chronological order, or of all topics if topic is empty.
 func (h History) Samples(topic string) []Sample {
 	var out []Sample
 	for _, e := range h {
@@ -93,9 +93,9 @@ func (h History) Samples(topic string) []Sample {
 	return out
 }
 
-// AllParts returns the time, in milliseconds since the run began, at which the last of the topic's
-// partitions first met the condition in a sample that began at or after from.
-func (h History) AllParts(topic string, from float64, cond func(Sample) bool) (float64, bool) {
+// WhenAllPartitions returns the time by which every partition of topic had satisfied cond at least once since from. It
+// returns false if one never did.
+func (h History) WhenAllPartitions(topic string, from float64, cond func(Sample) bool) (float64, bool) {
 	met, seen := map[int32]float64{}, map[int32]bool{}
 	for _, s := range h.Samples(topic) {
 		seen[s.ID] = true

@@ -11,8 +11,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Load reads a file that a Recorder wrote. What a Recorder does not write is an error: an unknown
-// field, an event of no kind or of several, a time before the one above it.
+// Load reads a file written by a Recorder. It rejects unknown fields, events without exactly one payload, and
+// decreasing timestamps.
 func Load(path string) (History, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -34,7 +34,7 @@ func Load(path string) (History, error) {
 			return h, nil
 		}
 		if err == nil {
-			err = sound(e, h)
+			err = validateEvent(e, h)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("history %s, event %d: %w", path, len(h)+1, err)
@@ -43,7 +43,7 @@ func Load(path string) (History, error) {
 	}
 }
 
-func sound(e Event, before History) error {
+func validateEvent(e Event, before History) error {
 	kinds := 0
 	v := reflect.ValueOf(e)
 	for i := range v.NumField() {

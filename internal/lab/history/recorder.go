@@ -12,8 +12,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Recorder writes events to a zstd file of JSON lines as they happen, and keeps them.
-// It may be used from several goroutines.
+// Recorder appends events to a zstd-compressed JSON Lines file and retains them in memory. It is safe for concurrent
+// use.
 type Recorder struct {
 	start time.Time
 	mu    sync.Mutex
@@ -24,7 +24,7 @@ type Recorder struct {
 	all   History
 }
 
-// NewRecorder creates path; times count from now.
+// NewRecorder creates or truncates path and starts the run's clock.
 func NewRecorder(path string) (*Recorder, error) {
 	f, err := os.Create(path)
 	if err != nil {
@@ -45,7 +45,7 @@ func (r *Recorder) At(t time.Time) float64 {
 	return float64(t.Sub(r.start).Round(100*time.Microsecond)) / float64(time.Millisecond)
 }
 
-// Record adds e, completed now, and returns its time.
+// Record timestamps and appends e, and returns the timestamp. Write errors are deferred to Close.
 func (r *Recorder) Record(e Event) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,19 +61,19 @@ func (r *Recorder) Record(e Event) float64 {
 	return e.At
 }
 
-// Mark records a named number.
+// Mark records a Mark event and returns its timestamp.
 func (r *Recorder) Mark(name string, value int64, text string) float64 {
 	return r.Record(Event{Mark: &Mark{Name: name, Value: value, Text: text}})
 }
 
-// History returns what was recorded so far.
+// History returns the events so far. The caller must not modify them.
 func (r *Recorder) History() History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.all[:len(r.all):len(r.all)]
 }
 
-// Close completes the file and returns the first error of any write.
+// Close flushes and closes the file, and reports any earlier write error.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,12 +16,12 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-// newCore patches and compiles every module of a release and puts the classes ahead of the release's
-// own jars. The hook without is left out, if it is not empty.
-func newCore(ctx context.Context, t *testing.T, version, without string) *kernel {
+// newCoreHarness compiles all patched modules and prepends them to the stock class path. It omits the hook named by
+// without, if any.
+func newCoreHarness(ctx context.Context, t *testing.T, version, without string) *harness {
 	t.Helper()
-	k, modules := overlay(ctx, t, version, without)
-	classes := filepath.Join(k.dir, "classes")
+	h, modules := overlay(ctx, t, version, without)
+	classes := filepath.Join(h.dir, "classes")
 	for _, m := range modules {
 		for entry, class := range m.Patched.Classes {
 			name := filepath.Join(classes, entry)
@@ -29,56 +29,56 @@ func newCore(ctx context.Context, t *testing.T, version, without string) *kernel
 			require.NoError(t, os.WriteFile(name, class, 0o644))
 		}
 	}
-	k.classPath = append([]string{classes}, k.classPath...)
-	return k
+	h.classPath = append([]string{classes}, h.classPath...)
+	return h
 }
 
-// The leader's code has the same form in every release; the test jar of this one has the set-up.
-func TestTheLeaderFollowsTheRules(t *testing.T) {
+// The leader's hooks are the same in every release; this one's test jar provides the fixtures.
+func TestLeader(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	k := newCore(ctx, t, "4.1.0", "")
-	k.compileTests(ctx, t, "partition")
-	report, passed := k.junit(ctx, t, "PartitionTest", "NodeTest")
+	h := newCoreHarness(ctx, t, "4.1.0", "")
+	h.compileTests(ctx, t, "partition")
+	report, passed := h.junit(ctx, t, "PartitionTest", "NodeTest")
 	require.True(t, passed, report)
 }
 
-// overlay patches and compiles every module of a release, with the pinned compilers. The class
-// path is the release's own, with the tests behind it.
-func overlay(ctx context.Context, t *testing.T, version, without string) (*kernel, []compile.Module) {
+// overlay compiles all patched modules with the pinned compilers. The class path has the stock jars, then the test
+// jars.
+func overlay(ctx context.Context, t *testing.T, version, without string) (*harness, []compile.Module) {
 	t.Helper()
-	k, in, plan := recipe(ctx, t, version)
-	leaveOut(t, plan, without)
+	h, in, plan := compileInputs(ctx, t, version)
+	omitHook(t, plan, without)
 	in.Tree = plan.Tree
 	modules, _, err := compile.Overlay(ctx, in)
 	require.NoError(t, err)
-	return k, modules
+	return h, modules
 }
 
-// recipe returns what the patched classes of a release are compiled from.
-func recipe(ctx context.Context, t *testing.T, version string) (*kernel, compile.Inputs, *patch.Plan) {
+// compileInputs returns the compiler inputs and patch plan of a release.
+func compileInputs(ctx context.Context, t *testing.T, version string) (*harness, compile.Inputs, *patch.Plan) {
 	t.Helper()
 	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: maventest.OldestScalac})
 	require.NoError(t, err)
 	plan, sources := planOf(ctx, t, version)
-	k := &kernel{version: version, jdk: jdk, dir: t.TempDir()}
+	h := &harness{version: version, jdk: jdk, dir: t.TempDir()}
 	in := compile.Inputs{
 		Target: plan.Target, Tree: plan.Tree, Upstream: sources, SkipUnpatched: true,
 		Scala: maventest.Lock(t).Releases[version].Scalac["2.13"], JDK: jdk,
 	}
 	for _, a := range maventest.Resolve(ctx, t, version, "classpath/2.13", nil) {
 		in.Classpath = append(in.Classpath, a)
-		k.classPath = append(k.classPath, a.Path)
+		h.classPath = append(h.classPath, a.Path)
 	}
 	in.Scalac = maventest.Resolve(ctx, t, version, "scalac/2.13", nil)
 	for _, a := range maventest.Resolve(ctx, t, version, "test", nil) {
-		k.classPath = append(k.classPath, a.Path)
+		h.classPath = append(h.classPath, a.Path)
 	}
-	return k, in, plan
+	return h, in, plan
 }
 
-// leaveOut takes every change of a hook out of a plan.
-func leaveOut(t *testing.T, plan *patch.Plan, hook string) {
+// omitHook removes all hunks of a hook from plan.
+func omitHook(t *testing.T, plan *patch.Plan, hook string) {
 	t.Helper()
 	if hook == "" {
 		return

@@ -20,8 +20,8 @@ var (
 	minutes = flag.Int("minutes", 0, "how long to play random histories of each release; 0: 4,000 of them")
 )
 
-// compileHistories compiles the program that plays histories, and puts it on the class path.
-func (k *kernel) compileHistories(ctx context.Context, t *testing.T) {
+// compileHistories compiles the simulator and adds it to the class path.
+func (h *harness) compileHistories(ctx context.Context, t *testing.T) {
 	t.Helper()
 	var files []string
 	for _, dir := range []string{"histories", "org/apache/kafka/controller"} {
@@ -30,42 +30,44 @@ func (k *kernel) compileHistories(ctx context.Context, t *testing.T) {
 		require.NotEmpty(t, found)
 		files = append(files, found...)
 	}
-	classes := filepath.Join(k.dir, "histories")
-	k.javac(ctx, t, classes, files)
-	k.classPath = append([]string{classes}, k.classPath...)
+	classes := filepath.Join(h.dir, "histories")
+	h.javac(ctx, t, classes, files)
+	h.classPath = append([]string{classes}, h.classPath...)
 }
 
-// playHistories runs the program and returns what it prints, and whether no rule was broken.
-func (k *kernel) playHistories(ctx context.Context, t *testing.T, args ...string) (report string, passed bool) {
+// runHistories runs the simulator, and returns its report and whether all invariants held.
+func (h *harness) runHistories(ctx context.Context, t *testing.T, args ...string) (report string, passed bool) {
 	t.Helper()
-	java := []string{"-XX:+UseSerialGC", "-cp", k.path()}
-	if *minutes == 0 { // too short for the better compiler
+	java := []string{"-XX:+UseSerialGC", "-cp", h.path()}
+	if *minutes == 0 { // too short to benefit from the C2 compiler
 		java = append(java, "-XX:TieredStopAtLevel=1")
 	}
-	cmd := exec.CommandContext(ctx, k.jdk.Tool("java"), append(append(java, "histories.Main"), args...)...)
+	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), append(append(java, "histories.Main"), args...)...)
 	out, err := cmd.Output()
-	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: a rule was broken
-		require.NoError(t, err, "%s: the histories stopped: %s", k.version, out)
+	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: invariant violated
+		require.NoError(t, err, "%s: the histories stopped: %s", h.version, out)
 	}
 	return string(out), err == nil
 }
 
-func randomHistories(t *testing.T, k kernel) {
+func randomHistories(t *testing.T, h harness) {
 	const batch = 4_000
 	end := time.Now().Add(time.Duration(*minutes) * time.Minute)
 	for next := *seed; next == *seed || time.Now().Before(end); next += batch {
-		report, passed := k.playHistories(t.Context(), t, "random", fmt.Sprint(next), fmt.Sprint(batch))
+		report, passed := h.runHistories(t.Context(), t, "random", fmt.Sprint(next), fmt.Sprint(batch))
 		require.True(t, passed, report)
 		t.Log(report)
-		avoided := avoiding.FindStringSubmatch(report)
+		avoided := avoidedDefects.FindStringSubmatch(report)
 		require.NotNil(t, avoided, report)
-		require.Subset(t, upstreamDefects(k.version), strings.FieldsFunc(avoided[1], func(r rune) bool { return r == ',' || r == ' ' }),
+		require.Subset(t, upstreamDefects(h.version), strings.FieldsFunc(avoided[1], func(r rune) bool {
+			return r == ',' || r == ' '
+		}),
 			"the patch has a defect that the release does not have")
 	}
 }
 
-// avoiding finds the defects of Kafka itself in the report of random histories, which do not play them.
-var avoiding = regexp.MustCompile(`(?m), avoiding \[(.*)\]$`)
+// avoidedDefects matches the upstream defects that the simulator reports as excluded.
+var avoidedDefects = regexp.MustCompile(`(?m), avoiding \[(.*)\]$`)
 
 // upstreamDefects returns the defects of a release that docs/internals/upstream-defects.md describes.
 func upstreamDefects(version string) []string {

@@ -1,6 +1,6 @@
-// Package patchtest runs the Java tests of the patch: patched classes of a release, compiled
-// with upstream's own compiler options, held to a model of the rules and driven through the
-// controller's requests. The tests of upstream's published test jars lend their set-up.
+// Package patchtest runs the Java tests of the broker patch. It compiles the patched classes with upstream's
+// compiler options, drives them with controller requests, and compares them with a model. Fixtures come from
+// upstream's published test jars.
 package patchtest_test
 
 import (
@@ -28,19 +28,19 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// withTestJars are the releases whose test jars are locked.
+// withTestJars lists the releases whose test jars are pinned.
 var withTestJars = []string{"3.7.1", "3.9.2", "4.1.0", "4.3.1"}
 
 const metadataSources = "metadata/src/main/java/"
 
-// kernel is the patched metadata module of one release, ready to be tested.
-type kernel struct {
+// harness runs Java tests against the patched classes of one release.
+type harness struct {
 	version string
 	jdk     toolchain.JDK
 	dir     string
 	// classPath begins with the patched classes.
 	classPath []string
-	// env is added to the environment of the tests, jvm to the options of their JVM.
+	// env and jvm are extra environment variables and JVM options.
 	env, jvm []string
 }
 
@@ -56,45 +56,46 @@ func targetOf(t *testing.T, version string) release.Target {
 	return target
 }
 
-// newKernel patches and compiles the metadata module of a release, warnings being errors. The
-// hook without is left out, if it is not empty.
-func newKernel(ctx context.Context, t *testing.T, version, without string) *kernel {
+// newMetadataHarness compiles the patched metadata module with warnings as errors. It omits the hook named by
+// without, if any.
+func newMetadataHarness(ctx context.Context, t *testing.T, version, without string) *harness {
 	t.Helper()
 	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: maventest.OldestScalac})
 	require.NoError(t, err)
 
-	k := &kernel{version: version, jdk: jdk, dir: t.TempDir()}
+	h := &harness{version: version, jdk: jdk, dir: t.TempDir()}
 	for _, a := range maventest.Resolve(ctx, t, version, "classpath/2.13", nil) {
-		k.classPath = append(k.classPath, a.Path)
+		h.classPath = append(h.classPath, a.Path)
 	}
 	testsOf := version
 	if _, known := maventest.Lock(t).Releases[version].Uses["test"]; !known {
-		testsOf = withTestJars[0] // for JUnit alone
+		testsOf = withTestJars[0] // only for JUnit
 	}
 	for _, a := range maventest.Resolve(ctx, t, testsOf, "test", nil) {
 		if testsOf == version || strings.HasPrefix(a.Coordinates.Artifact, "junit-platform-console") {
-			k.classPath = append(k.classPath, a.Path)
+			h.classPath = append(h.classPath, a.Path)
 		}
 	}
 
 	plan, _ := planOf(ctx, t, version)
-	leaveOut(t, plan, without)
+	omitHook(t, plan, without)
 	var files []string
 	for _, f := range plan.Tree.Files {
 		if name, ok := strings.CutPrefix(f.Path, metadataSources); ok {
-			name = filepath.Join(k.dir, "sources", name)
+			name = filepath.Join(h.dir, "sources", name)
 			require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
 			require.NoError(t, os.WriteFile(name, f.After, 0o644))
 			files = append(files, name)
 		}
 	}
-	classes := filepath.Join(k.dir, "classes")
-	k.javac(ctx, t, classes, files, "-g", "--release", fmt.Sprint(plan.Target.Release.ClassRelease), "-Xlint:all", "-Xlint:-serial", "-Xlint:-try", "-Xlint:-options", "-Xlint:-path", "-Werror")
-	k.classPath = append([]string{classes}, k.classPath...)
-	return k
+	classes := filepath.Join(h.dir, "classes")
+	h.javac(ctx, t, classes, files, "-g", "--release", fmt.Sprint(plan.Target.Release.ClassRelease), "-Xlint:all",
+		"-Xlint:-serial", "-Xlint:-try", "-Xlint:-options", "-Xlint:-path", "-Werror")
+	h.classPath = append([]string{classes}, h.classPath...)
+	return h
 }
 
-// planOf returns the patch of a release in its first mode, and upstream's files.
+// planOf returns the patch plan for a release's first mode, and the upstream sources.
 func planOf(ctx context.Context, t *testing.T, version string) (*patch.Plan, fs.FS) {
 	t.Helper()
 	sources, err := source.Maven(maventest.Resolve(ctx, t, version, "source", nil))
@@ -107,19 +108,21 @@ func planOf(ctx context.Context, t *testing.T, version string) (*patch.Plan, fs.
 	return plan, sources.FS
 }
 
-func (k *kernel) javac(ctx context.Context, t *testing.T, into string, files []string, options ...string) {
+func (h *harness) javac(ctx context.Context, t *testing.T, into string, files []string, options ...string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(into, 0o755))
-	args := append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-encoding", "UTF-8", "-proc:none", "-cp", k.path(), "-d", into}, options...)
-	out, err := exec.CommandContext(ctx, k.jdk.Tool("javac"), append(args, files...)...).CombinedOutput()
-	require.NoError(t, err, "%s: %s", k.version, out)
-	require.Empty(t, string(out), k.version)
+	args := append([]string{
+		"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-encoding", "UTF-8", "-proc:none", "-cp", h.path(), "-d", into,
+	}, options...)
+	out, err := exec.CommandContext(ctx, h.jdk.Tool("javac"), append(args, files...)...).CombinedOutput()
+	require.NoError(t, err, "%s: %s", h.version, out)
+	require.Empty(t, string(out), h.version)
 }
 
-func (k *kernel) path() string { return strings.Join(k.classPath, string(os.PathListSeparator)) }
+func (h *harness) path() string { return strings.Join(h.classPath, string(os.PathListSeparator)) }
 
 // compileTests compiles directories below testdata/java and puts them on the class path.
-func (k *kernel) compileTests(ctx context.Context, t *testing.T, directories ...string) {
+func (h *harness) compileTests(ctx context.Context, t *testing.T, directories ...string) {
 	t.Helper()
 	var files []string
 	for _, f := range directories {
@@ -128,24 +131,28 @@ func (k *kernel) compileTests(ctx context.Context, t *testing.T, directories ...
 		require.NotEmpty(t, found)
 		files = append(files, found...)
 	}
-	tests := filepath.Join(k.dir, "tests")
-	k.javac(ctx, t, tests, files)
-	k.classPath = append([]string{tests}, k.classPath...)
+	tests := filepath.Join(h.dir, "tests")
+	h.javac(ctx, t, tests, files)
+	h.classPath = append([]string{tests}, h.classPath...)
 }
 
-// junit runs test classes in a JVM of their own and gives the report and whether all passed.
-// They start without a text file of observers. A class without a package is one of ours; Class#method is one of its tests.
-func (k *kernel) junit(ctx context.Context, t *testing.T, classes ...string) (report string, passed bool) {
+// junit runs test classes in a new JVM without an observer ids file, and returns the report and whether all passed.
+// Unqualified names are our classes; Class#method selects one test.
+func (h *harness) junit(ctx context.Context, t *testing.T, classes ...string) (report string, passed bool) {
 	t.Helper()
-	return k.launch(ctx, t, []string{"--details=tree", "--details-theme=ascii"}, classes...)
+	return h.launch(ctx, t, []string{"--details=tree", "--details-theme=ascii"}, classes...)
 }
 
-// launch runs JUnit's console with further options.
-func (k *kernel) launch(ctx context.Context, t *testing.T, options []string, classes ...string) (output string, passed bool) {
+// launch runs the JUnit console launcher with extra options.
+func (h *harness) launch(
+	ctx context.Context, t *testing.T, options []string, classes ...string,
+) (output string, passed bool) {
 	t.Helper()
 	ids := filepath.Join(t.TempDir(), "observer.ids")
-	args := append(slices.Clone(k.jvm), "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dkafka.version="+k.version, "-cp", k.path(),
-		"org.junit.platform.console.ConsoleLauncher", "execute", "--disable-banner", "--disable-ansi-colors", "--fail-if-no-tests")
+	args := append(slices.Clone(h.jvm), "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dkafka.version="+h.version,
+		"-cp", h.path(),
+		"org.junit.platform.console.ConsoleLauncher", "execute", "--disable-banner", "--disable-ansi-colors",
+		"--fail-if-no-tests")
 	args = append(args, options...)
 	for _, class := range classes {
 		if !strings.Contains(class, ".") {
@@ -157,34 +164,36 @@ func (k *kernel) launch(ctx context.Context, t *testing.T, options []string, cla
 			args = append(args, "-c", class)
 		}
 	}
-	cmd := exec.CommandContext(ctx, k.jdk.Tool("java"), args...)
+	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), args...)
 	cmd.Dir = t.TempDir() // upstream's tests write into the working directory
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "KAFKA_OBSERVER_IDS_FILE=" + ids, "KAFKA_OBSERVER_BROKER_IDS=7"}
-	cmd.Env = append(cmd.Env, k.env...)
+	cmd.Env = append(cmd.Env, h.env...)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := cmd.Run()
 	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: tests failed
-		require.NoError(t, err, "%s: JUnit did not come to its end: %s", k.version, out.String())
+		require.NoError(t, err, "%s: JUnit did not come to its end: %s", h.version, out.String())
 	}
 	return out.String(), err == nil
 }
 
-// ruleClasses need nothing but the release's own jars.
+// ruleClasses lists the tests that do not need upstream's test jars.
 var ruleClasses = []string{"ConfigTest", "ElectionTest", "PlacementTest", "ReassignmentTest"}
 
-// The releases have every form that upstream's controller had. Random histories are played on some of them.
-func TestTheController(t *testing.T) {
-	newest := newKernel(t.Context(), t, "4.3.1", "")
+// The releases cover every variant of the upstream controller. Some also run random histories.
+func TestController(t *testing.T) {
+	newest := newMetadataHarness(t.Context(), t, "4.3.1", "")
 	newest.compileTests(t.Context(), t, "rules", "controller")
 	newest.compileHistories(t.Context(), t)
-	tests := newest.classPath[:2:2] // they fit all releases
-	for version, histories := range map[string]bool{"3.6.2": false, "3.7.1": false, "3.9.2": true, "4.0.2": false, "4.1.0": true, newest.version: true} {
+	tests := newest.classPath[:2:2] // binary compatible with all releases
+	for version, histories := range map[string]bool{
+		"3.6.2": false, "3.7.1": false, "3.9.2": true, "4.0.2": false, "4.1.0": true, newest.version: true,
+	} {
 		t.Run(version, func(t *testing.T) {
-			k := newest
+			h := newest
 			if version != newest.version {
-				k = newKernel(t.Context(), t, version, "")
-				k.classPath = append(tests, k.classPath...)
+				h = newMetadataHarness(t.Context(), t, version, "")
+				h.classPath = append(tests, h.classPath...)
 			}
 			t.Run("Rules", func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -193,17 +202,17 @@ func TestTheController(t *testing.T) {
 				if slices.Contains(withTestJars, version) {
 					classes = append([]string{"ControllerTest"}, classes...)
 				}
-				report, passed := k.junit(ctx, t, classes...)
+				report, passed := h.junit(ctx, t, classes...)
 				require.True(t, passed, report)
 			})
 			if histories {
-				t.Run("Histories", func(t *testing.T) { randomHistories(t, *k) })
+				t.Run("Histories", func(t *testing.T) { randomHistories(t, *h) })
 			}
 		})
 	}
 }
 
-// result is one line of a report: the test's name, how long it took, its outcome.
+// result matches a report line: test name, duration and outcome.
 var result = regexp.MustCompile(`(?m)^[ |+'-]*(.+?)(?: \d+ ms)? (\[(?:OK|X|S|A)\].*)$`)
 
 // failures returns the test methods of a report that failed, sorted.

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// left are the hooks, the release in which each is left out, and the test class that has to notice.
-var left = []struct{ hook, version, class string }{
+// mutants lists each hook to omit, the release, and the test class that must fail.
+var mutants = []struct{ hook, version, class string }{
 	{"config", "4.1.0", "ControllerTest"},
 	{"initial-isr", "4.1.0", "ControllerTest"},
 	{"leader", "4.1.0", "ElectionTest"},
@@ -33,35 +33,36 @@ var left = []struct{ hook, version, class string }{
 	{"delete-records", "4.1.0", "PartitionTest"},
 }
 
-func TestSomeTestFailsForEveryHookThatIsLeftOut(t *testing.T) {
-	for _, l := range left {
+func TestHookMutants(t *testing.T) {
+	for _, l := range mutants {
 		t.Run(l.hook+"/"+l.version, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 			defer cancel()
-			patch, directories := newKernel, []string{"rules", "controller"}
+			patch, directories := newMetadataHarness, []string{"rules", "controller"}
 			if l.class == "PartitionTest" {
-				patch, directories = newCore, []string{"partition"}
+				patch, directories = newCoreHarness, []string{"partition"}
 			}
-			k := patch(ctx, t, l.version, l.hook)
-			k.compileTests(ctx, t, directories...)
-			report, passed := k.junit(ctx, t, l.class)
+			h := patch(ctx, t, l.version, l.hook)
+			h.compileTests(ctx, t, directories...)
+			report, passed := h.junit(ctx, t, l.class)
 			require.False(t, passed, "nothing fails without %s", l.hook)
 			require.NotEmpty(t, failures(report), report)
-			missed(t, l.hook, l.version, failures(report))
+			reportMutant(t, l.hook, l.version, failures(report))
 		})
 	}
 }
 
 var mutations = flag.String("mutations", "", "directory for one line per hook that was missed; empty: none")
 
-// missed logs which tests missed a hook, and writes it as a line of a table.
-func missed(t *testing.T, hook, version string, missedBy []string) {
+// reportMutant logs the tests that killed a mutant and writes them as a table row.
+func reportMutant(t *testing.T, hook, version string, missedBy []string) {
 	t.Helper()
 	t.Logf("without %s on %s: %s", hook, version, strings.Join(missedBy, ", "))
 	if *mutations == "" {
 		return
 	}
-	line := fmt.Sprintf("| %s | %s | %s | %s |\n", hook, version, strings.Join(missedBy, ", "), time.Now().UTC().Format("2006-01-02 15:04"))
+	line := fmt.Sprintf("| %s | %s | %s | %s |\n",
+		hook, version, strings.Join(missedBy, ", "), time.Now().UTC().Format("2006-01-02 15:04"))
 	require.NoError(t, os.MkdirAll(*mutations, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(*mutations, hook+"-"+version+".row"), []byte(line), 0o644))
 }

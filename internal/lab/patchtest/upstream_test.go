@@ -26,15 +26,18 @@ import (
 
 var page = flag.String("page", "", "write the results to this file, in Markdown")
 
-// upstreamClasses match upstream's own tests of what the hooks touch, in the test jar of each module.
+// upstreamClasses matches, per module, the upstream tests that cover patched code.
 var upstreamClasses = map[string]*regexp.Regexp{
-	"metadata": regexp.MustCompile(`^org/apache/kafka/(controller/(ReplicationControlManager|ClusterControlManager|PartitionChangeBuilder|PartitionReassignment)\w*Test|metadata/placement/\w+Test)\.class$`),
+	"metadata": regexp.MustCompile(
+		`^org/apache/kafka/(controller/(ReplicationControlManager|ClusterControlManager|` +
+			`PartitionChangeBuilder|PartitionReassignment)\w*Test|metadata/placement/\w+Test)\.class$`),
 	"core": regexp.MustCompile(`^kafka/(cluster|controller|server|admin)/` +
-		`(Partition\w*|Replica([A-Z]\w*)?|IsrExpiration\w*|AlterPartition\w*|ControllerIntegration\w*|AdminRackAware)Test\.class$`),
+		`(Partition\w*|Replica([A-Z]\w*)?|IsrExpiration\w*|AlterPartition\w*|` +
+		`ControllerIntegration\w*|AdminRackAware)Test\.class$`),
 }
 
 // Without observers, every test of upstream has the same outcome on stock and on patched jars.
-func TestUpstreamsTestsSeeNoDifference(t *testing.T) {
+func TestUpstreamSuite(t *testing.T) {
 	var rows, others strings.Builder
 	for _, version := range withTestJars {
 		for _, module := range []string{"metadata", "core"} {
@@ -61,7 +64,8 @@ func TestUpstreamsTestsSeeNoDifference(t *testing.T) {
 		}
 		text := fmt.Sprintf(`# Upstream's own tests
 
-Written by `+"`make upstream-tests`"+` on %s. Upstream's tests of the classes that the patch changes run on stock jars, and again on
+Written by `+"`make upstream-tests`"+
+			` on %s. Upstream's tests of the classes that the patch changes run on stock jars, and again on
 patched jars without observers.
 
 | release | module | tests on stock jars | on patched jars | same outcome of every test |
@@ -77,34 +81,39 @@ func runUpstream(t *testing.T, version, module string, patched bool) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Minute)
 	defer cancel()
-	k, in, _ := recipe(ctx, t, version)
+	h, in, _ := compileInputs(ctx, t, version)
 	if patched {
 		modules, _, err := compile.Overlay(ctx, in)
 		require.NoError(t, err)
 		for _, m := range modules {
-			at := slices.Index(k.classPath, m.Jar.Path)
+			at := slices.Index(h.classPath, m.Jar.Path)
 			require.GreaterOrEqual(t, at, 0, "%s is not on the class path", m.Jar.Path)
-			k.classPath[at] = filepath.Join(k.dir, m.Name+".jar")
-			_, err := jar.RewriteFile(k.classPath[at], m.Jar.Path, m.Changes)
+			h.classPath[at] = filepath.Join(h.dir, m.Name+".jar")
+			_, err := jar.RewriteFile(h.classPath[at], m.Jar.Path, m.Changes)
 			require.NoError(t, err)
 		}
 	}
-	for _, a := range maventest.Resolve(ctx, t, version, "lab/2.13", writesLog) {
-		k.classPath = append(k.classPath, a.Path)
+	for _, a := range maventest.Resolve(ctx, t, version, "lab/2.13", isLogBackend) {
+		h.classPath = append(h.classPath, a.Path)
 	}
-	reports := filepath.Join(k.dir, "reports")
-	k.jvm = []string{"-Djava.io.tmpdir=" + t.TempDir()}
-	for _, opened := range []string{"java.io", "java.nio", "java.nio.file", "java.util", "java.util.concurrent", "java.util.regex", "java.util.stream", "java.text", "java.time"} {
-		k.jvm = append(k.jvm, "--add-opens=java.base/"+opened+"=ALL-UNNAMED") // as upstream's build does
+	reports := filepath.Join(h.dir, "reports")
+	h.jvm = []string{"-Djava.io.tmpdir=" + t.TempDir()}
+	for _, opened := range []string{
+		"java.io", "java.nio", "java.nio.file", "java.util", "java.util.concurrent", "java.util.regex", "java.util.stream",
+		"java.text", "java.time",
+	} {
+		h.jvm = append(h.jvm, "--add-opens=java.base/"+opened+"=ALL-UNNAMED") // as upstream's build does
 	}
-	output, _ := k.launch(ctx, t, []string{"--details=none", "--reports-dir=" + reports}, testClasses(ctx, t, version, module)...)
+	output, _ := h.launch(ctx, t, []string{
+		"--details=none", "--reports-dir=" + reports,
+	}, testClasses(ctx, t, version, module)...)
 	outcomes := readReports(t, reports)
 	require.NotEmpty(t, outcomes, output)
 	return outcomes
 }
 
-// writesLog describes what the tests of 3.x need that read what was logged. The test jars' own list has no logger.
-func writesLog(c maven.Coordinates) bool { return strings.HasSuffix(c.Artifact, "reload4j") }
+// isLogBackend matches the logging backend that 3.x tests need to capture logs. The test jars do not declare one.
+func isLogBackend(c maven.Coordinates) bool { return strings.HasSuffix(c.Artifact, "reload4j") }
 
 // testClasses returns the names of a module's test classes that are run.
 func testClasses(ctx context.Context, t *testing.T, version, module string) []string {

@@ -1,5 +1,4 @@
-// Package probe looks at a running cluster from outside, as a client may: metadata, high
-// watermarks, and every replica's own log end offset.
+// Package probe samples metadata, high watermarks and log end offsets through the Kafka protocol.
 package probe
 
 import (
@@ -16,14 +15,14 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// Replica ids in a ListOffsets request: consumers get the high watermark from the leader alone,
-// the debugging id gets the log end offset from any replica, leader or not.
+// Special replica IDs of ListOffsets. A consumer gets the leader's high watermark; the debugging ID gets any
+// replica's log end offset.
 const (
-	consumer  = -1
-	debugging = -2
+	consumerReplicaID  = -1
+	debuggingReplicaID = -2
 )
 
-// Metadata asks one answering broker for the topics and returns its id in View.Via.
+// Metadata returns a view of the topics, without offsets, from any live broker.
 func Metadata(ctx context.Context, c *cluster.Cluster, topics ...string) (history.View, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
@@ -31,7 +30,7 @@ func Metadata(ctx context.Context, c *cluster.Cluster, topics ...string) (histor
 		t.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, t)
 	}
-	resp, via, err := c.AskAny(ctx, req)
+	resp, via, err := c.RequestAny(ctx, req)
 	if err != nil {
 		return history.View{}, fmt.Errorf("metadata: %w", err)
 	}
@@ -46,8 +45,15 @@ func Metadata(ctx context.Context, c *cluster.Cluster, topics ...string) (histor
 			return v, fmt.Errorf("metadata of %s: %w", *t.Topic, kerr.ErrorForCode(t.ErrorCode))
 		}
 		for _, p := range t.Partitions {
-			v.Partitions = append(v.Partitions, history.Partition{Topic: *t.Topic, ID: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch,
-				Replicas: p.Replicas, ISR: p.ISR, HW: -1})
+			v.Partitions = append(v.Partitions, history.Partition{
+				Topic:    *t.Topic,
+				ID:       p.Partition,
+				Leader:   p.Leader,
+				Epoch:    p.LeaderEpoch,
+				Replicas: p.Replicas,
+				ISR:      p.ISR,
+				HW:       -1,
+			})
 		}
 	}
 	slices.SortFunc(v.Partitions, func(x, y history.Partition) int {
@@ -56,14 +62,16 @@ func Metadata(ctx context.Context, c *cluster.Cluster, topics ...string) (histor
 	return v, nil
 }
 
-// Look takes one View. The order, watermarks, metadata, log ends, is what makes 'in the ISR with a
-// log end below the watermark' a proof: the watermark only grows, and so does the log end.
-func Look(ctx context.Context, c *cluster.Cluster, now func() float64, last history.View, topics ...string) (history.View, error) {
+// Sample takes one [history.View], reading high watermarks from the leaders in last. now supplies the run's clock. It
+// fails only if metadata is unavailable.
+func Sample(
+	ctx context.Context, c *cluster.Cluster, now func() float64, last history.View, topics ...string,
+) (history.View, error) {
 	from := now()
 	hw := map[key]int64{}
 	for _, p := range last.Partitions {
-		if p.Leader >= 0 && slices.Contains(c.AnsweringBrokers(), p.Leader) {
-			for k, offset := range offsets(ctx, c, p.Leader, consumer, []history.Partition{p}) {
+		if p.Leader >= 0 && slices.Contains(c.LiveBrokers(), p.Leader) {
+			for k, offset := range listOffsets(ctx, c, p.Leader, consumerReplicaID, []history.Partition{p}) {
 				hw[k] = offset
 			}
 		}
@@ -78,9 +86,9 @@ func Look(ctx context.Context, c *cluster.Cluster, now func() float64, last hist
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, b := range c.AnsweringBrokers() {
+	for _, b := range c.LiveBrokers() {
 		wg.Go(func() {
-			ends := offsets(ctx, c, b, debugging, v.Partitions)
+			ends := listOffsets(ctx, c, b, debuggingReplicaID, v.Partitions)
 			mu.Lock()
 			defer mu.Unlock()
 			for i := range v.Partitions {
@@ -109,9 +117,10 @@ type key struct {
 	partition int32
 }
 
-// offsets asks one broker for the end offsets of the partitions as the given replica id sees them.
-// Partitions it has no answer for are missing.
-func offsets(ctx context.Context, c *cluster.Cluster, broker, replica int32, parts []history.Partition) map[key]int64 {
+// listOffsets lists the latest offsets on broker using the given replica ID. Partitions with errors are omitted.
+func listOffsets(
+	ctx context.Context, c *cluster.Cluster, broker, replica int32, parts []history.Partition,
+) map[key]int64 {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = replica
 	for _, p := range parts {
@@ -126,7 +135,7 @@ func offsets(ctx context.Context, c *cluster.Cluster, broker, replica int32, par
 		t.Partitions = append(t.Partitions, q)
 	}
 	out := map[key]int64{}
-	resp, err := c.Ask(ctx, broker, req)
+	resp, err := c.RequestBroker(ctx, broker, req)
 	if err != nil {
 		return out
 	}

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// Sampler takes a View again and again.
+// Sampler records views periodically.
 type Sampler struct {
 	mu     sync.Mutex
 	topics []string
@@ -19,20 +19,20 @@ type Sampler struct {
 	done   chan struct{}
 }
 
-// Every is the time between two samples.
-const Every = 200 * time.Millisecond
+// Interval is the sampling period.
+const Interval = 200 * time.Millisecond
 
-// Start samples the topics into rec until Stop. A sample that nobody answers is left out.
+// Start samples the topics into rec until Stop is called. Failed samples are dropped.
 func Start(ctx context.Context, c *cluster.Cluster, rec *history.Recorder, topics ...string) *Sampler {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &Sampler{topics: topics, stop: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
-		tick := time.NewTicker(Every)
+		tick := time.NewTicker(Interval)
 		defer tick.Stop()
 		var last history.View
 		for {
-			v, err := Look(ctx, c, rec.Now, last, s.watched()...)
+			v, err := Sample(ctx, c, rec.Now, last, s.watched()...)
 			if err == nil && ctx.Err() == nil {
 				last = v
 				rec.Record(history.Event{View: &v})
@@ -50,7 +50,7 @@ func Start(ctx context.Context, c *cluster.Cluster, rec *history.Recorder, topic
 	return s
 }
 
-// Watch has the topic in every sample from now on; brokers must know it.
+// Watch adds an existing topic to subsequent samples.
 func (s *Sampler) Watch(topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,14 +63,14 @@ func (s *Sampler) watched() []string {
 	return s.topics
 }
 
-// Last returns the newest view; it is empty before the first one.
+// Last returns the latest view, or the zero View if there is none yet.
 func (s *Sampler) Last() history.View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last
 }
 
-// Stop ends sampling and waits for the sample under way.
+// Stop stops sampling and waits for the sample in flight.
 func (s *Sampler) Stop() {
 	s.stop()
 	<-s.done

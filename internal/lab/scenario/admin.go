@@ -21,10 +21,10 @@ func (l *Lab) admin() *kadm.Client {
 	return adm
 }
 
-// Elect asks for an election of every partition until the broker leads it.
+// Elect triggers elections until broker leads every partition of the plan's topic.
 func (l *Lab) Elect(how kadm.ElectLeadersHow, broker int32) {
 	l.Rec.Mark("elect", int64(how), "0: preferred, 1: unclean")
-	l.must(l.Cluster.Await(l.ctx, patience, fmt.Sprintf("broker %d leads", broker), func(ctx context.Context) error {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, fmt.Sprintf("broker %d leads", broker), func(ctx context.Context) error {
 		others := map[int32]struct{}{}
 		for _, p := range l.View() {
 			if p.Leader != broker {
@@ -44,10 +44,10 @@ func (l *Lab) CreateTopic(name string, assignment [][]int32, settings ...string)
 	return l.Cluster.CreateTopic(l.ctx, name, assignment, settings...)
 }
 
-// Look records one view of another topic as soon as the brokers know it.
-func (l *Lab) Look(topic string) {
-	l.must(l.Cluster.Await(l.ctx, patience, "brokers know "+topic, func(ctx context.Context) error {
-		v, err := probe.Look(ctx, l.Cluster, l.Rec.Now, history.View{}, topic)
+// SampleTopic records one view of topic, waiting for its metadata to propagate.
+func (l *Lab) SampleTopic(topic string) {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, "brokers know "+topic, func(ctx context.Context) error {
+		v, err := probe.Sample(ctx, l.Cluster, l.Rec.Now, history.View{}, topic)
 		if err == nil {
 			l.Rec.Record(history.Event{View: &v})
 		}
@@ -55,10 +55,10 @@ func (l *Lab) Look(topic string) {
 	}))
 }
 
-// Controller waits until a node other than the given one is the active controller, and returns it.
-func (l *Lab) Controller(other int32) int32 {
+// AwaitController waits for an active controller whose ID is not other, and returns its ID.
+func (l *Lab) AwaitController(other int32) int32 {
 	var active int32
-	l.must(l.Cluster.Await(l.ctx, patience, "a controller is active", func(ctx context.Context) (err error) {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, "a controller is active", func(ctx context.Context) (err error) {
 		active, err = l.Cluster.ActiveController(ctx)
 		if err == nil && (active < 0 || active == other) {
 			err = errors.New("none yet")
@@ -68,8 +68,8 @@ func (l *Lab) Controller(other int32) int32 {
 	return active
 }
 
-// Lines returns how many lines with the text all nodes have logged.
-func (l *Lab) Lines(text string) int {
+// CountLogLines counts the log lines that contain text, across all nodes.
+func (l *Lab) CountLogLines(text string) int {
 	n := 0
 	for _, node := range l.Cluster.Nodes {
 		lines, err := node.CountLines(0, text)
@@ -79,22 +79,24 @@ func (l *Lab) Lines(text string) int {
 	return n
 }
 
-// SetTopic changes a setting of the plan's topic; an empty value deletes it.
-func (l *Lab) SetTopic(name, value string) {
-	answers, err := l.admin().AlterTopicConfigs(l.ctx, []kadm.AlterConfig{alter(name, value)}, l.Plan.Topic)
-	l.altered(answers, err)
+// SetTopicConfig sets a config of the plan's topic. An empty value deletes it.
+func (l *Lab) SetTopicConfig(name, value string) {
+	responses, err := l.admin().AlterTopicConfigs(l.ctx, []kadm.AlterConfig{alter(name, value)}, l.Plan.Topic)
+	l.mustAlter(responses, err)
 }
 
-// Throttle limits what each leader sends to replicas outside of the ISR, in bytes per second; 0 ends the limit.
-// It makes an observer lag while it lives.
+// Throttle limits replication to out-of-sync replicas, in bytes per second per leader (KIP-73), which makes
+// observers lag. Zero removes the throttle.
 func (l *Lab) Throttle(rate int) {
 	replicas, value := "*", strconv.Itoa(rate)
 	if rate == 0 {
 		replicas, value = "", ""
 	}
-	l.SetTopic("leader.replication.throttled.replicas", replicas)
-	answers, err := l.admin().AlterBrokerConfigs(l.ctx, []kadm.AlterConfig{alter("leader.replication.throttled.rate", value)}, l.Cluster.BrokerIDs()...)
-	l.altered(answers, err)
+	l.SetTopicConfig("leader.replication.throttled.replicas", replicas)
+	responses, err := l.admin().AlterBrokerConfigs(l.ctx, []kadm.AlterConfig{
+		alter("leader.replication.throttled.rate", value),
+	}, l.Cluster.BrokerIDs()...)
+	l.mustAlter(responses, err)
 }
 
 func alter(name, value string) kadm.AlterConfig {
@@ -104,20 +106,20 @@ func alter(name, value string) kadm.AlterConfig {
 	return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
 }
 
-func (l *Lab) altered(answers []kadm.AlterConfigsResponse, err error) {
+func (l *Lab) mustAlter(responses []kadm.AlterConfigsResponse, err error) {
 	l.must(err)
-	for _, a := range answers {
+	for _, a := range responses {
 		l.must(a.Err)
 	}
 }
 
-// Reassign moves partitions of the plan's topic to other brokers and waits until that is complete. A nil
-// assignment cancels a move.
+// Reassign reassigns partitions of the plan's topic and waits for completion. to maps partitions to replicas; a nil
+// value cancels the reassignment.
 func (l *Lab) Reassign(to map[int32][]int32) {
 	l.startReassign(to)
 	partitions := kadm.TopicsSet{}
 	partitions.Add(l.Plan.Topic, slices.Collect(maps.Keys(to))...)
-	l.must(l.Cluster.Await(l.ctx, patience, "the reassignment is complete", func(ctx context.Context) error {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, "the reassignment is complete", func(ctx context.Context) error {
 		moving, err := l.admin().ListPartitionReassignments(ctx, partitions)
 		if err == nil && len(moving[l.Plan.Topic]) > 0 {
 			err = fmt.Errorf("still moving: %v", moving.Sorted())
@@ -135,27 +137,29 @@ func (l *Lab) startReassign(to map[int32][]int32) {
 			req.Assign(l.Plan.Topic, id, replicas)
 		}
 	}
-	answers, err := l.admin().AlterPartitionAssignments(l.ctx, req)
+	responses, err := l.admin().AlterPartitionAssignments(l.ctx, req)
 	l.must(err)
-	l.must(answers.Error())
+	l.must(responses.Error())
 	l.Rec.Mark("reassign", 0, fmt.Sprint(to))
 }
 
-// Roll restarts nodes one at a time on other jars (see Stock and Next), the patched ones of the release for an
-// empty name. After each broker it waits until the ISRs are whole but for observers.
-func (l *Lab) Roll(jars string, nodes ...int32) {
+// RollingRestart restarts nodes one at a time on the named class path: Stock, Next, or "" for the patched jars. After
+// each node it waits until all non-observers are in sync.
+func (l *Lab) RollingRestart(jars string, nodes ...int32) {
 	for _, id := range nodes {
 		stop, cancel := context.WithTimeout(l.ctx, time.Minute)
 		err := l.Cluster.Node(id).Stop(stop)
 		cancel()
 		l.must(err)
-		l.must(l.Cluster.Swap(id, jars))
+		l.must(l.Cluster.SetClasspath(id, jars))
 		l.must(l.Cluster.Restart(l.ctx, id))
 		l.Log.Info("restarted", "node", id, "jars", jars)
 		l.Rec.Mark("restarted", int64(id), jars)
-		l.Controller(-1)
-		l.Until("everybody but observers is in the ISR", func(p history.Partition) bool {
-			return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(b int32) bool { return b != Observer && !slices.Contains(p.ISR, b) })
+		l.AwaitController(-1)
+		l.Await("all non-observers are in the ISR", func(p history.Partition) bool {
+			return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(b int32) bool {
+				return b != Observer && !slices.Contains(p.ISR, b)
+			})
 		})
 	}
 }

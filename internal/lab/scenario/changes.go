@@ -10,28 +10,28 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// spare is the fifth broker of scenarios with two observers.
-const spare = int32(5)
+// secondObserver is the second observer in five-broker scenarios.
+const secondObserver = int32(5)
 
-// changes are the scenarios in which an operator changes something.
-func changes() []Scenario {
+// changeScenarios covers configuration changes and reassignments.
+func changeScenarios() []Scenario {
 	return []Scenario{
 		{
 			ID: "S5", Title: "promote an observer that is 30,000 records behind",
 			Expect: "it joins the ISR after it has caught up; the high watermark never goes back",
 			Run: func(l *Lab) {
-				l.Load()
+				l.StartLoad()
 				l.Throttle(5000)
 				l.Produce("bulk", 0, 12000).Wait()
-				l.List()
-				l.Watch(4 * time.Second)
+				l.SetObservers()
+				l.Hold(4 * time.Second)
 				l.Rec.Mark("catch-up", 0, "")
 				l.Throttle(0)
-				l.UntilISR()
-				l.List(Observer)
-				l.UntilISR(Observer)
+				l.AwaitISRWithout()
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(Observer)
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
+			Check: func(h history.History, p Plan, o *Outcome) {
 				begins, _ := h.Mark("catch-up")
 				lag := map[int32]int64{}
 				for _, s := range h.Samples(p.Topic) {
@@ -44,36 +44,41 @@ func changes() []Scenario {
 					sum += n
 				}
 				o.require("it was far behind when it was promoted", sum >= 30000, "%d records", sum)
-				early, all := count(h, p, 0, 0, func(s history.Sample) bool { return s.HW >= 0 && s.InISR(Observer) && s.LEO[Observer] < s.HW })
-				o.find("it is in the ISR only with everything that is committed", early == 0, "%d samples, %d without it", all, early)
-				o.took("until it had caught up and joined", h, p, begins.At, func(s history.Sample) bool { return s.InISR(Observer) })
+				early, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
+					return s.HW >= 0 && s.InISR(Observer) && s.LEO[Observer] < s.HW
+				})
+				o.assert("it is in the ISR only with everything that is committed", early == 0, "%d samples, %d without it",
+					all, early)
+				o.measureUntil("until it had caught up and joined", h, p, begins.At, func(s history.Sample) bool {
+					return s.InISR(Observer)
+				})
 			},
 		},
 		{
 			ID: "S6", Title: "brokers that miss changes of the list, one frozen and one dead",
 			Expect: "they follow the list as soon as they are back; no proposal is rejected after that",
 			Run: func(l *Lab) {
-				l.Load()
+				l.StartLoad()
 				frozen := l.Inject(fault.Pause(2))
-				l.List()
-				l.Watch(4 * time.Second)
+				l.SetObservers()
+				l.Hold(4 * time.Second)
 				l.Heal(frozen)
-				l.UntilISR()
-				dead := l.Inject(fault.Kill(3))
-				l.List(Observer)
-				l.UntilISR(3, Observer)
-				l.Heal(dead)
-				l.UntilISR(Observer)
-				l.UntilWritten()
-				before := l.Lines("INELIGIBLE_REPLICA")
-				l.Watch(5 * time.Second)
-				l.Rec.Mark("rejected", int64(l.Lines("INELIGIBLE_REPLICA")-before), "")
+				l.AwaitISRWithout()
+				killed := l.Inject(fault.Kill(3))
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(3, Observer)
+				l.Heal(killed)
+				l.AwaitISRWithout(Observer)
+				l.AwaitWrites()
+				before := l.CountLogLines("INELIGIBLE_REPLICA")
+				l.Hold(5 * time.Second)
+				l.Rec.Mark("rejected", int64(l.CountLogLines("INELIGIBLE_REPLICA")-before), "")
 			},
-			Judge: func(h history.History, _ Plan, o *Outcome) {
+			Check: func(h history.History, _ Plan, o *Outcome) {
 				n, ok := h.Mark("rejected")
 				o.require("the logs were read", ok, "")
 				if ok {
-					o.find("no proposal is rejected once all have the list", n.Mark.Value == 0, "%d rejected", n.Mark.Value)
+					o.assert("no proposal is rejected once all have the list", n.Mark.Value == 0, "%d rejected", n.Mark.Value)
 				}
 			},
 		},
@@ -84,30 +89,30 @@ func changes() []Scenario {
 			Run: func(l *Lab) {
 				text := "# observers\n4\n"
 				nodes := l.Plan.nodes()
-				l.Heal(fault.File("", text, nodes...)) // writes the file
-				l.Load()
-				l.UntilISR(Observer)
+				l.Heal(fault.CorruptFile("", text, nodes...)) // writes the file
+				l.StartLoad()
+				l.AwaitISRWithout(Observer)
 				l.Rec.Record(history.Event{Config: &history.Config{Observers: []int32{Observer}}})
-				for _, kind := range fault.Damages {
-					f := l.Inject(fault.File(kind, text, nodes...))
-					l.Watch(5 * time.Second) // the file is read every 2 s, and counts after two equal reads
+				for _, kind := range fault.Corruptions {
+					f := l.Inject(fault.CorruptFile(kind, text, nodes...))
+					l.Hold(5 * time.Second) // the file is polled every 2 s and applied after two identical reads
 					l.Heal(f)
 				}
-				l.UntilWritten()
+				l.AwaitWrites()
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
+			Check: func(h history.History, p Plan, o *Outcome) {
 				lost := 0
 				for _, op := range h.Ops() {
 					if op.Outcome != history.Acked {
 						lost++
 					}
 				}
-				o.find("all writes are acknowledged", lost == 0, "%d are not", lost)
+				o.assert("all writes are acknowledged", lost == 0, "%d are not", lost)
 				damaged := h.Faults("", history.Inject)
-				o.require("the file was damaged", len(damaged) == len(fault.Damages), "in %d ways", len(damaged))
+				o.require("the file was damaged", len(damaged) == len(fault.Corruptions), "in %d ways", len(damaged))
 				if len(damaged) > 0 {
-					in, all := count(h, p, damaged[0].Fault.Began, 0, func(s history.Sample) bool { return s.InISR(Observer) })
-					o.find("the observer stays an observer", in == 0 && all > 0, "in the ISR in %d of %d samples", in, all)
+					in, all := countSamples(h, p, damaged[0].Fault.Began, 0, func(s history.Sample) bool { return s.InISR(Observer) })
+					o.assert("the observer stays an observer", in == 0 && all > 0, "in the ISR in %d of %d samples", in, all)
 				}
 			},
 		},
@@ -115,33 +120,37 @@ func changes() []Scenario {
 			ID: "S9", Title: "reassign: add, move, replace, remove, cancel",
 			Expect: "every reassignment completes, and the ISR always has a full member",
 			Setup: func(p *Plan) {
-				p.Brokers, p.Observers = 5, []int32{Observer, spare}
+				p.Brokers, p.Observers = 5, []int32{Observer, secondObserver}
 				p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 2, 4, 5}, {1, 2, 3, 4}, {1, 2, 3, 4}, {1, 2, 3, 4}, {1, 2, 4, 5}}
 			},
 			Run: func(l *Lab) {
-				l.Load()
-				l.Reassign(moves)
-				l.Throttle(5000) // or the move would be over before it is cancelled
+				l.StartLoad()
+				l.Reassign(reassignments)
+				l.Throttle(5000) // keep the reassignment running until it is canceled
 				l.Rec.Mark("cancel", 0, "")
 				l.startReassign(map[int32][]int32{5: {3, 2, 4, 5}})
 				l.Reassign(map[int32][]int32{5: nil})
 				l.Throttle(0)
-				l.UntilISR(Observer, spare)
+				l.AwaitISRWithout(Observer, secondObserver)
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
+			Check: func(h history.History, p Plan, o *Outcome) {
 				last := map[int32]history.Sample{}
 				for _, s := range h.Samples(p.Topic) {
 					last[s.ID] = s
 				}
-				for i, name := range []string{"add an observer", "move a replica", "replace an observer", "remove an observer", "remove a replica", "cancel a move"} {
+				for i, name := range []string{
+					"add an observer", "move a replica", "replace an observer", "remove an observer", "remove a replica",
+					"cancel a move",
+				} {
 					want := p.Assignment[i]
-					if to, ok := moves[int32(i)]; ok {
+					if to, ok := reassignments[int32(i)]; ok {
 						want = to
 					}
-					o.find(name+" completes", slices.Equal(sorted(last[int32(i)].Replicas), sorted(want)), "replicas %v, wanted %v", last[int32(i)].Replicas, want)
+					o.assert(name+" completes", slices.Equal(sorted(last[int32(i)].Replicas), sorted(want)),
+						"replicas %v, wanted %v", last[int32(i)].Replicas, want)
 				}
-				none, all := count(h, p, 0, 0, func(s history.Sample) bool { return slices.Min(append(s.ISR, 99)) > 3 })
-				o.find("the ISR always has a full member", none == 0 && all > 0, "%d samples, %d without one", all, none)
+				none, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return slices.Min(append(s.ISR, 99)) > 3 })
+				o.assert("the ISR always has a full member", none == 0 && all > 0, "%d samples, %d without one", all, none)
 			},
 		},
 		{
@@ -149,62 +158,63 @@ func changes() []Scenario {
 			Expect: "the partition never goes offline; the leadership moves when somebody else can lead",
 			Setup:  func(p *Plan) { p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 3, 2, 4}} },
 			Run: func(l *Lab) {
-				l.Load()
-				l.List(1, Observer)
-				l.UntilLed(2, 3)
-				l.UntilISR(1, Observer)
-				l.List(Observer)
-				l.UntilISR(Observer)
+				l.StartLoad()
+				l.SetObservers(1, Observer)
+				l.AwaitLeader(2, 3)
+				l.AwaitISRWithout(1, Observer)
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(Observer)
 				l.Elect(kadm.ElectPreferredReplica, 1)
-				dead := l.Inject(fault.Kill(2, 3))
-				l.UntilISR(2, 3, Observer)
-				l.List(1, Observer)
-				l.Watch(8 * time.Second) // a leader looks every 5 s for whom to take out of the ISR
-				l.Heal(dead)
-				l.UntilLed(2, 3)
-				l.UntilISR(1, Observer)
-				l.List(Observer)
-				l.UntilISR(Observer)
+				killed := l.Inject(fault.Kill(2, 3))
+				l.AwaitISRWithout(2, 3, Observer)
+				l.SetObservers(1, Observer)
+				l.Hold(8 * time.Second) // leaders shrink the ISR every 5 s
+				l.Heal(killed)
+				l.AwaitLeader(2, 3)
+				l.AwaitISRWithout(1, Observer)
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(Observer)
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
-				none, all := count(h, p, 0, 0, func(s history.Sample) bool { return s.Leader < 0 })
-				o.find("there is always a leader", none == 0 && all > 0, "%d of %d samples have none", none, all)
+			Check: func(h history.History, p Plan, o *Outcome) {
+				none, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader < 0 })
+				o.assert("there is always a leader", none == 0 && all > 0, "%d of %d samples have none", none, all)
 			},
 		},
-		listed("S11", "list a member of the ISR, restart the other one twice, take it off the list; min.insync.replicas=1", 1, []int32{1, 4}),
-		listed("S11-min2", "the same with min.insync.replicas=2", 2, []int32{1, 2, 4}),
+		demotionScenario("S11", "list a member of the ISR, restart the other one twice, take it off the list; "+
+			"min.insync.replicas=1", 1, []int32{1, 4}),
+		demotionScenario("S11-min2", "the same with min.insync.replicas=2", 2, []int32{1, 2, 4}),
 		{
 			ID: "S12", Title: "two observers, one behind a slow link",
 			Expect: "the one that has everything joins; the other one stays out",
 			Setup: func(p *Plan) {
-				p.Brokers, p.Observers, p.Linked, p.Promote = 5, []int32{Observer, spare}, spare, true
+				p.Brokers, p.Observers, p.Linked, p.Promote = 5, []int32{Observer, secondObserver}, secondObserver, true
 				p.Assignment = [][]int32{{1, 2, 4, 5}, {2, 1, 5, 4}}
 			},
 			Run: func(l *Lab) {
-				l.Load()
-				slow := l.Inject(fault.Slow(spare, 50_000))
-				l.Until("one observer is behind", func(p history.Partition) bool { return p.HW-p.LEO[spare] > 100 })
-				dead := l.Inject(fault.Kill(2))
-				l.UntilISR(2, spare)
-				l.UntilWritten()
-				l.Heal(dead)
-				l.UntilISR(Observer, spare)
+				l.StartLoad()
+				slow := l.Inject(fault.LimitBandwidth(secondObserver, 50_000))
+				l.Await("one observer is behind", func(p history.Partition) bool { return p.HW-p.LEO[secondObserver] > 100 })
+				killed := l.Inject(fault.Kill(2))
+				l.AwaitISRWithout(2, secondObserver)
+				l.AwaitWrites()
+				l.Heal(killed)
+				l.AwaitISRWithout(Observer, secondObserver)
 				l.Heal(slow)
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
-				in, all := count(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(spare) })
-				o.find("the one that is behind never joins", in == 0 && all > 0, "in %d of %d samples", in, all)
-				o.resumed(h, p, 0) // clients and samples wait for the slow link, so there is no bound
+			Check: func(h history.History, p Plan, o *Outcome) {
+				in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(secondObserver) })
+				o.assert("the one that is behind never joins", in == 0 && all > 0, "in %d of %d samples", in, all)
+				o.measureFailover(h, p, 0) // unbounded: the slow link also delays clients and samples
 			},
 		},
 	}
 }
 
-// moves are the assignments that S9 ends with, by partition.
-var moves = map[int32][]int32{0: {1, 2, 3, 4, 5}, 1: {3, 2, 4, 5}, 2: {1, 2, 3, 5}, 3: {1, 2, 3}, 4: {1, 2, 4}}
+// reassignments holds the target replicas of S9 by partition.
+var reassignments = map[int32][]int32{0: {1, 2, 3, 4, 5}, 1: {3, 2, 4, 5}, 2: {1, 2, 3, 5}, 3: {1, 2, 3}, 4: {1, 2, 4}}
 
-// listed makes a member of a small ISR an observer while the others restart.
-func listed(id, title string, minISR int, replicas []int32) Scenario {
+// demotionScenario demotes a member of a small ISR while another restarts.
+func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 	return Scenario{
 		ID: id, Title: title,
 		Expect: "only members of the ISR are elected, so nothing is lost that a broker has committed alone",
@@ -212,24 +222,24 @@ func listed(id, title string, minISR int, replicas []int32) Scenario {
 			p.MinISR, p.Assignment, p.Observers = minISR, [][]int32{replicas, replicas}, nil
 		},
 		Run: func(l *Lab) {
-			l.Load()
-			l.UntilISR()
-			l.List(Observer)
-			first := l.Inject(fault.Kill(1)) // before a leader has had the time to take 4 out of the ISR
-			l.Until("broker 1 leads no more", func(p history.Partition) bool { return p.Leader != 1 })
+			l.StartLoad()
+			l.AwaitISRWithout()
+			l.SetObservers(Observer)
+			first := l.Inject(fault.Kill(1)) // before the leader can remove 4 from the ISR
+			l.Await("broker 1 is no longer the leader", func(p history.Partition) bool { return p.Leader != 1 })
 			l.Heal(first)
-			l.UntilISR(Observer)
-			l.UntilWritten()
+			l.AwaitISRWithout(Observer)
+			l.AwaitWrites()
 			l.Inject(first)
-			l.Until("broker 1 leads no more", func(p history.Partition) bool { return p.Leader != 1 })
-			l.List()
-			l.Watch(3 * time.Second)
+			l.Await("broker 1 is no longer the leader", func(p history.Partition) bool { return p.Leader != 1 })
+			l.SetObservers()
+			l.Hold(3 * time.Second)
 			l.Heal(first)
-			l.UntilISR()
-			l.UntilWritten()
+			l.AwaitISRWithout()
+			l.AwaitWrites()
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
-			in, _ := count(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) && !s.InISR(1) })
+		Check: func(h history.History, p Plan, o *Outcome) {
+			in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) && !s.InISR(1) })
 			o.require("the listed broker was still in the ISR when broker 1 died", in > 0, "%d samples", in)
 		},
 	}

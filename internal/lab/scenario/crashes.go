@@ -14,39 +14,40 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// ledByObserver is a condition for samples.
+// ledByObserver reports whether the observer is the leader.
 func ledByObserver(s history.Sample) bool { return s.Leader == Observer }
 
-// crashes are the scenarios in which nodes die and observers stay observers.
-func crashes() []Scenario {
+// crashScenarios covers broker, controller and zone failures.
+func crashScenarios() []Scenario {
 	return []Scenario{
-		crash("S1", "kill -9 of a leader", 1),
-		crash("S2", "kill -9 of a follower", 3),
-		crash("S3", "kill -9 of the observer", Observer),
+		crashScenario("S1", "kill -9 of a leader", 1),
+		crashScenario("S2", "kill -9 of a follower", 3),
+		crashScenario("S3", "kill -9 of the observer", Observer),
 		{
 			ID: "S4", Title: "kill -9 of all but the observer, which is behind",
-			Expect: "no leader, for good; after a comparison and an explicit election the observer leads, and at most its lag is lost",
-			Breaks: []string{check.HighWatermark},
+			Expect: "no leader, for good; after a comparison and an explicit election the observer leads, " +
+				"and at most its lag is lost",
+			ExpectedViolations: []string{check.HighWatermark},
 			Run: func(l *Lab) {
-				load := l.Load()
+				load := l.StartLoad()
 				l.Throttle(5000)
-				l.Until("the observer is 200 records behind", func(p history.Partition) bool { return p.HW-p.LEO[Observer] >= 200 })
+				l.Await("the observer is 200 records behind", func(p history.Partition) bool { return p.HW-p.LEO[Observer] >= 200 })
 				all := l.Inject(fault.Kill(1, 2, 3))
 				load.Abandon()
-				l.UntilLed(-1)
+				l.AwaitLeader(-1)
 				l.Rec.Mark("leaderless", 0, "")
-				l.Watch(5 * time.Second)
-				l.printLoss()
-				l.List()
+				l.Hold(5 * time.Second)
+				l.recordLossBound()
+				l.SetObservers()
 				l.Elect(kadm.ElectLiveReplica, Observer)
 				l.Heal(all)
 				l.Throttle(0)
-				l.UntilISR()
-				l.List(Observer)
-				l.UntilISR(Observer)
+				l.AwaitISRWithout()
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(Observer)
 				l.Write("after")
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
+			Check: func(h history.History, p Plan, o *Outcome) {
 				lag := int64(0)
 				for _, e := range h.Marks(check.LossBound) {
 					lag += e.Mark.Value
@@ -54,60 +55,63 @@ func crashes() []Scenario {
 				o.require("the observer was behind", lag >= 300, "%d records", lag)
 				none, _ := h.Mark("leaderless")
 				printed, _ := h.Mark(check.LossBound)
-				led, all := count(h, p, none.At, printed.At, func(s history.Sample) bool { return s.Leader >= 0 })
-				o.find("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
-				o.took("from the operator's decision until the observer leads", h, p, printed.At, ledByObserver)
+				led, all := countSamples(h, p, none.At, printed.At, func(s history.Sample) bool { return s.Leader >= 0 })
+				o.assert("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
+				o.measureUntil("from the operator's decision until the observer leads", h, p, printed.At, ledByObserver)
 			},
 		},
-		controllerLost("S8", "kill -9 of the active controller", 3),
-		controllerLost("S8-combined", "the same when every node is a broker and a controller", 0),
+		controllerFailoverScenario("S8", "kill -9 of the active controller", 3),
+		controllerFailoverScenario("S8-combined", "the same when every node is a broker and a controller", 0),
 		{
 			ID: "S14", Title: "cut the observer's zone for 12 s, and slow its link down",
 			Expect: "producers do not notice; the observer catches up, and serves the consumers of its zone",
 			Setup:  func(p *Plan) { p.Linked = Observer },
 			Run: func(l *Lab) {
-				load := l.Load()
-				for _, f := range []fault.Fault{fault.Cut(Observer), fault.Slow(Observer, 200_000)} {
+				load := l.StartLoad()
+				for _, f := range []fault.Fault{fault.Partition(Observer), fault.LimitBandwidth(Observer, 200_000)} {
 					l.Inject(f)
-					l.Watch(12 * time.Second) // longer than replica.lag.time.max.ms and the session of a broker
+					l.Hold(12 * time.Second) // exceeds replica.lag.time.max.ms and the session timeout
 					l.Heal(f)
-					l.UntilCopied(Observer)
+					l.AwaitCaughtUp(Observer)
 				}
 				load.Stop()
-				l.UntilCopied(Observer)
+				l.AwaitCaughtUp(Observer)
 				for _, p := range l.View() {
-					l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.View{End: p.HW, Committed: true, Rack: cluster.Rack(Observer), Limit: patience}, l.Rec))
+					l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.ReadOptions{
+						End: p.HW, Committed: true, Rack: cluster.Rack(Observer), Timeout: waitTimeout,
+					}, l.Rec))
 				}
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
-				unnoticed(h, p, o)
-				o.Findings = append(o.Findings, check.ThroughRack(h, cluster.Rack(Observer), Observer))
+			Check: func(h history.History, p Plan, o *Outcome) {
+				checkNoImpact(h, p, o)
+				o.Findings = append(o.Findings, check.FollowerFetch(h, cluster.Rack(Observer), Observer))
 			},
 		},
 		{
 			ID: "S19", Title: "two zones lost, with and without the majority of the controllers",
-			Expect: "with a majority the observer joins the last in-sync replica, and writes continue; without one nobody is elected and nothing is acknowledged until it is back",
-			Setup:  func(p *Plan) { p.Controllers, p.Promote = 3, true },
+			Expect: "with a majority the observer joins the last in-sync replica, and writes continue; " +
+				"without one nobody is elected and nothing is acknowledged until it is back",
+			Setup: func(p *Plan) { p.Controllers, p.Promote = 3, true },
 			Run: func(l *Lab) {
-				l.Load()
+				l.StartLoad()
 				zones := l.Inject(fault.Kill(1, 2))
-				l.UntilISR(1, 2)
-				l.UntilWritten()
+				l.AwaitISRWithout(1, 2)
+				l.AwaitWrites()
 				l.Heal(zones)
-				l.UntilISR(Observer)
+				l.AwaitISRWithout(Observer)
 				majority := l.Plan.controllers()
 				majority = majority[:(len(majority)+1)/2]
 				l.Inject(fault.Kill(append(majority, 1, 2)...))
 				l.Rec.Mark("without-majority", 0, "")
-				l.Watch(15 * time.Second)
+				l.Hold(15 * time.Second)
 				l.Rec.Mark("majority-returns", 0, "")
 				l.Heal(fault.Kill(majority...))
-				l.UntilISR(1, 2)
-				l.UntilWritten()
+				l.AwaitISRWithout(1, 2)
+				l.AwaitWrites()
 				l.Heal(zones)
-				l.UntilISR(Observer)
+				l.AwaitISRWithout(Observer)
 			},
-			Judge: func(h history.History, p Plan, o *Outcome) {
+			Check: func(h history.History, p Plan, o *Outcome) {
 				from, _ := h.Mark("without-majority")
 				to, ok := h.Mark("majority-returns")
 				o.require("the majority was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
@@ -117,15 +121,16 @@ func crashes() []Scenario {
 						done++
 					}
 				}
-				o.find("nothing is acknowledged without a majority", done == 0, "%d records", done)
-				o.took("from the return of the majority until another broker leads", h, p, to.At, func(s history.Sample) bool { return s.Leader >= 3 })
+				o.assert("nothing is acknowledged without a majority", done == 0, "%d records", done)
+				o.measureUntil("from the return of the majority until another broker leads", h, p, to.At,
+					func(s history.Sample) bool { return s.Leader >= 3 })
 			},
 		},
 	}
 }
 
-// crash kills one broker and starts it again.
-func crash(id, title string, broker int32) Scenario {
+// crashScenario kills and restarts one broker.
+func crashScenario(id, title string, broker int32) Scenario {
 	expect := "as upstream: another in-sync replica leads, never the observer"
 	if broker == Observer {
 		expect = "nothing changes for producers"
@@ -134,74 +139,78 @@ func crash(id, title string, broker int32) Scenario {
 		// Broker 1 leads everything.
 		Setup: func(p *Plan) { p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 3, 2, 4}} },
 		Run: func(l *Lab) {
-			l.Load()
-			dead := l.Inject(fault.Kill(broker))
+			l.StartLoad()
+			killed := l.Inject(fault.Kill(broker))
 			if broker == Observer {
-				l.Watch(12 * time.Second) // longer than the session of a broker
+				l.Hold(12 * time.Second) // exceeds the session timeout
 			} else {
-				l.UntilISR(broker, Observer)
+				l.AwaitISRWithout(broker, Observer)
 			}
-			l.UntilWritten()
-			l.Heal(dead)
-			l.UntilISR(Observer)
+			l.AwaitWrites()
+			l.Heal(killed)
+			l.AwaitISRWithout(Observer)
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
-			led, all := count(h, p, 0, 0, ledByObserver)
-			o.find("the observer is never elected", led == 0 && all > 0, "%d of %d samples", led, all)
+		Check: func(h history.History, p Plan, o *Outcome) {
+			led, all := countSamples(h, p, 0, 0, ledByObserver)
+			o.assert("the observer is never elected", led == 0 && all > 0, "%d of %d samples", led, all)
 			if broker == Observer {
-				unnoticed(h, p, o)
+				checkNoImpact(h, p, o)
 			}
 		},
 	}
 }
 
-// unnoticed asks that neither the ISR nor producers notice a fault of the observer.
-func unnoticed(h history.History, p Plan, o *Outcome) {
+// checkNoImpact checks that an observer fault affects neither the ISR nor producers.
+func checkNoImpact(h history.History, p Plan, o *Outcome) {
 	for _, f := range h.Faults("", history.Inject) {
-		o.measure("longest pause of writes after: "+f.Fault.Name, silence(h, p.Topic, f.Fault.Began, f.At+15000), 3000)
+		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, f.At+15000), 3000)
 	}
-	same, all := count(h, p, 0, 0, func(s history.Sample) bool { return len(s.ISR) == len(s.Replicas)-1 && s.Leader == s.Replicas[0] })
-	o.find("ISR and leaders stay", all > 0 && same == all, "in %d of %d samples", same, all)
+	same, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
+		return len(s.ISR) == len(s.Replicas)-1 && s.Leader == s.Replicas[0]
+	})
+	o.assert("ISR and leaders stay", all > 0 && same == all, "in %d of %d samples", same, all)
 }
 
-// printLoss records how many records of each partition an unclean election of the observer can lose at most.
-func (l *Lab) printLoss() {
+// recordLossBound records, per partition, the maximum loss from an unclean election of the observer.
+func (l *Lab) recordLossBound() {
 	committed := map[int32]int64{}
 	for _, op := range acked(l.Rec.History()) {
 		committed[op.Partition] = max(committed[op.Partition], op.Offset+1)
 	}
 	for _, p := range l.View() {
-		l.Rec.Record(history.Event{Mark: &history.Mark{Name: check.LossBound, Partition: p.ID, Value: max(0, committed[p.ID]-p.LEO[Observer])}})
+		l.Rec.Record(history.Event{
+			Mark: &history.Mark{Name: check.LossBound, Partition: p.ID, Value: max(0, committed[p.ID]-p.LEO[Observer])},
+		})
 	}
 }
 
-// controllerLost kills the active controller twice. With 0 controllers, all brokers are controllers, too.
-func controllerLost(id, title string, controllers int) Scenario {
+// controllerFailoverScenario kills the active controller twice. Zero controllers selects combined nodes.
+func controllerFailoverScenario(id, title string, controllers int) Scenario {
 	return Scenario{
 		ID: id, Title: title,
 		Expect: "the next controller knows the observers at once: new topics start without them",
 		Setup:  func(p *Plan) { p.Controllers = controllers },
-		Applies: func(p Plan) string {
+		SkipReason: func(p Plan) string {
 			if p.Mode == release.ZK && controllers == 0 {
 				return "every ZooKeeper broker can be the controller"
 			}
 			return ""
 		},
 		Run: func(l *Lab) {
-			l.Load()
+			l.StartLoad()
 			for _, topic := range []string{"s8-first", "s8-second"} {
-				old := l.Controller(-1)
-				dead := l.Inject(fault.Kill(old))
-				l.Controller(old)
-				l.must(l.Cluster.Await(l.ctx, patience, "a topic is created", func(context.Context) error {
+				old := l.AwaitController(-1)
+				killed := l.Inject(fault.Kill(old))
+				l.AwaitController(old)
+				l.must(l.Cluster.Await(l.ctx, waitTimeout, "a topic is created", func(context.Context) error {
 					return l.CreateTopic(topic, [][]int32{{4, 1, 2, 3}, {1, 2, 3, 4}})
 				}))
-				l.Look(topic)
-				l.Heal(dead)
-				l.UntilISR(Observer)
+				l.SampleTopic(topic)
+				l.Heal(killed)
+				l.AwaitISRWithout(Observer)
 			}
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
+		Check: func(h history.History, p Plan, o *Outcome) {
 			for _, topic := range []string{"s8-first", "s8-second"} {
 				seen, with := 0, 0
 				for _, s := range h.Samples(topic) {
@@ -210,10 +219,13 @@ func controllerLost(id, title string, controllers int) Scenario {
 						with++
 					}
 				}
-				o.find("a topic starts without the observer right after the failover: "+topic, seen >= 2 && with == 0, "%d new partitions, %d with the observer in the ISR", seen, with)
+				o.assert("a topic starts without the observer right after the failover: "+topic, seen >= 2 && with == 0,
+					"%d new partitions, %d with the observer in the ISR", seen, with)
 			}
 			for _, k := range h.Faults("", history.Inject) {
-				o.took("until another controller is active", h, p, k.At, func(s history.Sample) bool { return s.Controller >= 0 && s.Controller != k.Fault.Targets[0] })
+				o.measureUntil("until another controller is active", h, p, k.At, func(s history.Sample) bool {
+					return s.Controller >= 0 && s.Controller != k.Fault.Targets[0]
+				})
 			}
 		},
 	}

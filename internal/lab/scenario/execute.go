@@ -15,13 +15,12 @@ import (
 	"observer-patch/internal/lab/traffic"
 )
 
-// failure is the mark of a run that could not be finished.
-const failure = "run-failed"
+// failureMark records why a run was aborted.
+const failureMark = "run-failed"
 
-// Execute runs the scenario on a new cluster and records it. What goes wrong is part of the history
-// and fails the run.
+// Execute runs the scenario on the fresh cluster c. Errors are recorded in the history, where they fail the verdict.
 func (s Scenario) Execute(ctx context.Context, p Plan, c *cluster.Cluster, rec *history.Recorder, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Limit, 10*time.Minute)+time.Duration(p.Seconds)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Timeout, 10*time.Minute)+time.Duration(p.Seconds)*time.Second)
 	defer cancel()
 	l := &Lab{Plan: p, Cluster: c, Rec: rec, Log: log.With("scenario", s.ID), ctx: ctx}
 	defer func() {
@@ -35,35 +34,35 @@ func (s Scenario) Execute(ctx context.Context, p Plan, c *cluster.Cluster, rec *
 		if r == nil {
 			return
 		}
-		stop, ok := r.(stopped)
+		stop, ok := r.(abort)
 		if !ok {
 			panic(r)
 		}
-		log.Warn("the run ended early", "scenario", s.ID, "cause", stop.err)
-		rec.Mark(failure, 0, stop.err.Error())
+		log.Warn("run aborted", "scenario", s.ID, "cause", stop.err)
+		rec.Mark(failureMark, 0, stop.err.Error())
 	}()
 	l.prepare()
 	s.Run(l)
-	l.settle()
+	l.recordFinalState()
 }
 
-// prepare sets the observers, creates the topic and begins to sample.
+// prepare configures observers, creates the topic and starts sampling.
 func (l *Lab) prepare() {
 	if !l.Plan.TextFile {
-		l.List(l.Plan.Observers...)
+		l.SetObservers(l.Plan.Observers...)
 	}
-	l.must(l.CreateTopic(l.Plan.Topic, l.Plan.Assignment, append([]string{fmt.Sprintf("min.insync.replicas=%d", l.Plan.MinISR)}, l.Plan.TopicConfig...)...))
+	l.must(l.CreateTopic(l.Plan.Topic, l.Plan.Assignment,
+		append([]string{fmt.Sprintf("min.insync.replicas=%d", l.Plan.MinISR)}, l.Plan.TopicConfig...)...))
 	l.sampler = probe.Start(l.ctx, l.Cluster, l.Rec, l.Plan.Topic)
-	l.Until("every partition has a leader", func(p history.Partition) bool { return p.Leader >= 0 })
+	l.Await("every partition has a leader", func(p history.Partition) bool { return p.Leader >= 0 })
 }
 
-// settle waits until all replicas are equal, and records what is in them: the log as consumers read it,
-// and the segment files of every replica.
-func (l *Lab) settle() {
+// recordFinalState waits for the replicas to converge, then records the consumed log and each replica's segments.
+func (l *Lab) recordFinalState() {
 	for _, p := range l.producers {
 		p.Stop()
 	}
-	l.Until("all replicas have the same log end", func(p history.Partition) bool {
+	l.Await("all replicas have the same log end", func(p history.Partition) bool {
 		for _, b := range p.Replicas {
 			if end, ok := p.LEO[b]; !ok || end != p.HW {
 				return false
@@ -75,7 +74,9 @@ func (l *Lab) settle() {
 	l.sampler.Stop()
 	for _, p := range parts {
 		for _, committed := range []bool{false, true} {
-			l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.View{End: p.HW, Committed: committed, Limit: patience}, l.Rec))
+			l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.ReadOptions{
+				End: p.HW, Committed: committed, Timeout: waitTimeout,
+			}, l.Rec))
 		}
 		for _, b := range p.Replicas {
 			sum, err := segment.Summarize(filepath.Join(l.Cluster.Node(b).DataDir(), fmt.Sprintf("%s-%d", p.Topic, p.ID)))

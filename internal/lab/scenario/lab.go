@@ -16,64 +16,70 @@ import (
 	"observer-patch/internal/lab/traffic"
 )
 
-// Lab is what a scenario works with. Everything done through it is recorded. Like the methods of
-// testing.T, its methods end the run when something fails, so a scenario reads from top to bottom.
+// Lab drives a cluster on behalf of a scenario and records each action. Like testing.T.Fatal, its methods abort the
+// run on error, so they must be called from the scenario's goroutine.
 type Lab struct {
 	Plan    Plan
 	Cluster *cluster.Cluster
 	Rec     *history.Recorder
 	Log     *slog.Logger
 
-	ctx       context.Context // of the whole run
+	ctx       context.Context // spans the run
 	sampler   *probe.Sampler
 	producers []*traffic.Producer
 }
 
-// stopped ends a run from within; Execute recovers it.
-type stopped struct{ err error }
+// abort is the panic value that Execute recovers.
+type abort struct{ err error }
 
 func (l *Lab) must(err error) {
 	if err != nil {
-		panic(stopped{err})
+		panic(abort{err})
 	}
 }
 
-// patience is how long the lab waits for anything. It is for machines that are busy; what matters is
-// measured.
-const patience = 2 * time.Minute
+// waitTimeout bounds every wait. It is generous, because latencies are checked separately.
+const waitTimeout = 2 * time.Minute
 
-// Rate is how many records per second and partition the usual load has.
+// Rate is the default load in records per second per partition.
 const Rate = 50
 
-// Load starts the usual traffic and waits until every replica has some of it.
-func (l *Lab) Load() *traffic.Producer {
+// StartLoad starts the default producer and waits until every replica has records.
+func (l *Lab) StartLoad() *traffic.Producer {
 	p := l.Produce("load", Rate, 0)
-	l.Until("every replica has some records", func(p history.Partition) bool {
+	l.Await("every replica has some records", func(p history.Partition) bool {
 		return !slices.ContainsFunc(p.Replicas, func(b int32) bool { return p.LEO[b] < Rate })
 	})
 	return p
 }
 
-// Produce starts a producer that sends rate records per second to each partition, as many as it can for 0.
-// It ends after count records, with the run for 0.
+// Produce starts a producer that sends count records to each partition, at rate per second. Zero means unlimited for
+// either.
 func (l *Lab) Produce(name string, rate int, count int64) *traffic.Producer {
-	p, err := traffic.Start(l.ctx, l.Cluster.Addrs(), traffic.Options{Name: name, Topic: l.Plan.Topic, Partitions: int32(len(l.Plan.Assignment)),
-		Rate: rate, Count: count, Size: 300, Timeout: patience}, l.Rec)
+	p, err := traffic.Start(l.ctx, l.Cluster.Addrs(), traffic.Options{
+		Name:       name,
+		Topic:      l.Plan.Topic,
+		Partitions: int32(len(l.Plan.Assignment)),
+		Rate:       rate,
+		Count:      count,
+		Size:       300,
+		Timeout:    waitTimeout,
+	}, l.Rec)
 	l.must(err)
 	l.producers = append(l.producers, p)
 	return p
 }
 
-// Write produces some records to every partition and waits for their acknowledgements.
+// Write produces 100 records per partition and waits for their outcomes.
 func (l *Lab) Write(name string) { l.Produce(name, Rate, 100).Wait() }
 
-// Inject makes a fault happen.
+// Inject applies f and returns it for a later Heal.
 func (l *Lab) Inject(f fault.Fault) fault.Fault {
 	l.phase(history.Inject, f, f.Inject)
 	return f
 }
 
-// Heal undoes a fault.
+// Heal reverts f.
 func (l *Lab) Heal(f fault.Fault) { l.phase(history.Heal, f, f.Heal) }
 
 func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *cluster.Cluster) error) {
@@ -83,8 +89,8 @@ func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *clust
 	l.Rec.Record(history.Event{Fault: &history.Fault{Name: f.Name, Phase: phase, Targets: f.Nodes, Began: began}})
 }
 
-// List makes the brokers observers, and no others. Automatic promotion is as the plan says.
-func (l *Lab) List(observers ...int32) {
+// SetObservers sets observer.broker.ids, and sets observer.promotion according to the plan.
+func (l *Lab) SetObservers(observers ...int32) {
 	c := history.Config{Observers: append([]int32{}, observers...), Promote: l.Plan.Promote, Began: l.Rec.Now()}
 	l.Log.Info("list", "observers", observers, "promote", c.Promote)
 	list, promotion := strings.Trim(strings.ReplaceAll(fmt.Sprint(observers), " ", ","), "[]"), "none"
@@ -95,54 +101,60 @@ func (l *Lab) List(observers ...int32) {
 	l.Rec.Record(history.Event{Config: &c})
 }
 
-// ListIn makes the listed brokers observers in the topics that match the regular expression, and in no others. The
-// observers are those of the plan's topic from then on.
-func (l *Lab) ListIn(topics string, observers ...int32) {
+// SetObserverTopics sets observer.topics to a regular expression. observers is recorded as the resulting observer set
+// of the plan's topic.
+func (l *Lab) SetObserverTopics(topics string, observers ...int32) {
 	c := history.Config{Observers: append([]int32{}, observers...), Promote: l.Plan.Promote, Began: l.Rec.Now()}
 	l.Log.Info("list", "topics", topics)
 	l.must(l.Cluster.Configure(l.ctx, map[string]*string{"observer.topics": &topics}))
 	l.Rec.Record(history.Event{Config: &c})
 }
 
-// Until waits until every partition of the plan's topic meets the condition in one view that was taken
-// after the call.
-func (l *Lab) Until(what string, cond func(history.Partition) bool) {
+// Await waits for a fresh view in which every partition of the plan's topic satisfies cond.
+func (l *Lab) Await(what string, cond func(history.Partition) bool) {
 	called := l.Rec.Now()
-	l.must(l.Cluster.Await(l.ctx, patience, what, func(context.Context) error {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, what, func(context.Context) error {
 		v := l.sampler.Last()
 		if v.From < called {
 			return errors.New("no view of the cluster since then")
 		}
 		for _, p := range v.Partitions {
 			if p.Topic == l.Plan.Topic && !cond(p) {
-				return fmt.Errorf("%s-%d: leader %d, ISR %v, high watermark %d, log ends %v, as broker %d says", p.Topic, p.ID, p.Leader, p.ISR, p.HW, p.LEO, v.Via)
+				return fmt.Errorf("%s-%d: leader %d, ISR %v, high watermark %d, log ends %v, as broker %d says",
+					p.Topic, p.ID, p.Leader, p.ISR, p.HW, p.LEO, v.Via)
 			}
 		}
 		return nil
 	}))
 }
 
-// UntilISR waits until each partition has a leader and its ISR is all replicas but those named.
-func (l *Lab) UntilISR(without ...int32) {
-	l.Until(fmt.Sprintf("the ISRs are all replicas but %v", without), func(p history.Partition) bool {
-		return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(b int32) bool { return slices.Contains(without, b) == slices.Contains(p.ISR, b) })
+// AwaitISRWithout waits until every partition has a leader and an ISR of exactly its replicas minus without.
+func (l *Lab) AwaitISRWithout(without ...int32) {
+	l.Await(fmt.Sprintf("the ISRs are all replicas but %v", without), func(p history.Partition) bool {
+		return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(b int32) bool {
+			return slices.Contains(without, b) == slices.Contains(p.ISR, b)
+		})
 	})
 }
 
-// UntilLed waits until one of the brokers leads each partition, -1 standing for no leader.
-func (l *Lab) UntilLed(brokers ...int32) {
-	l.Until(fmt.Sprintf("the leader is one of %v", brokers), func(p history.Partition) bool { return slices.Contains(brokers, p.Leader) })
+// AwaitLeader waits until every partition is led by one of brokers. Pass -1 to wait for no leader.
+func (l *Lab) AwaitLeader(brokers ...int32) {
+	l.Await(fmt.Sprintf("the leader is one of %v", brokers), func(p history.Partition) bool {
+		return slices.Contains(brokers, p.Leader)
+	})
 }
 
-// UntilCopied waits until the broker has everything that the leaders have.
-func (l *Lab) UntilCopied(broker int32) {
-	l.Until(fmt.Sprintf("broker %d has caught up", broker), func(p history.Partition) bool { return p.HW >= 0 && p.LEO[broker] >= p.LEO[p.Leader] })
+// AwaitCaughtUp waits until broker has reached the leaders' log end offsets.
+func (l *Lab) AwaitCaughtUp(broker int32) {
+	l.Await(fmt.Sprintf("broker %d has caught up", broker), func(p history.Partition) bool {
+		return p.HW >= 0 && p.LEO[broker] >= p.LEO[p.Leader]
+	})
 }
 
-// UntilWritten waits until a record was acknowledged in every partition since the call.
-func (l *Lab) UntilWritten() {
+// AwaitWrites waits for a new acknowledgement in every partition.
+func (l *Lab) AwaitWrites() {
 	since := len(l.Rec.History())
-	l.must(l.Cluster.Await(l.ctx, patience, "writes are acknowledged", func(context.Context) error {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, "writes are acknowledged", func(context.Context) error {
 		done := map[int32]bool{}
 		for _, op := range acked(l.Rec.History()[since:]) {
 			done[op.Partition] = true
@@ -154,8 +166,8 @@ func (l *Lab) UntilWritten() {
 	}))
 }
 
-// Watch lets time pass while the sampler looks on: to show that something does not happen.
-func (l *Lab) Watch(d time.Duration) {
+// Hold keeps sampling for d, to show that something does not happen.
+func (l *Lab) Hold(d time.Duration) {
 	select {
 	case <-l.ctx.Done():
 		l.must(l.ctx.Err())
@@ -166,7 +178,7 @@ func (l *Lab) Watch(d time.Duration) {
 // View returns a fresh view of the partitions of the plan's topic.
 func (l *Lab) View() []history.Partition {
 	var out []history.Partition
-	l.Until("a view is taken", func(p history.Partition) bool {
+	l.Await("a view is taken", func(p history.Partition) bool {
 		if p.ID == 0 {
 			out = nil
 		}

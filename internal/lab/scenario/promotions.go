@@ -5,69 +5,72 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// promotions are the scenarios in which observers join the ISR.
-func promotions() []Scenario {
+// promotionScenarios covers manual and automatic promotion.
+func promotionScenarios() []Scenario {
 	const other = "s21-other"
 	return []Scenario{{
 		ID: "S21", Title: "promote the observer of one topic: leave the topic out of observer.topics",
 		Expect: "it joins the ISR of this topic and of no other; it does not lead while others can",
 		Setup:  func(p *Plan) { p.Assignment = [][]int32{{1, 4, 2, 3}, {2, 3, 1, 4}} }, // broker 4 comes after leader 1
 		Run: func(l *Lab) {
-			l.Load()
+			l.StartLoad()
 			l.must(l.CreateTopic(other, l.Plan.Assignment))
-			l.Look(other)
+			l.SampleTopic(other)
 			l.sampler.Watch(other)
 			l.Rec.Mark("promote", 0, "")
-			l.ListIn(other)
-			l.UntilISR()
+			l.SetObserverTopics(other)
+			l.AwaitISRWithout()
 			leader := l.Inject(fault.Stop(1))
-			l.UntilLed(2, 3)
+			l.AwaitLeader(2, 3)
 			l.Heal(leader)
-			l.UntilISR()
-			l.ListIn(".*", Observer)
-			l.UntilISR(Observer)
+			l.AwaitISRWithout()
+			l.SetObserverTopics(".*", Observer)
+			l.AwaitISRWithout(Observer)
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
+		Check: func(h history.History, p Plan, o *Outcome) {
 			from, _ := h.Mark("promote")
-			o.took("from the change until the observer is in the ISR", h, p, from.At, func(s history.Sample) bool { return s.InISR(Observer) })
-			led, _ := count(h, p, 0, 0, ledByObserver)
-			o.find("the promoted replica does not lead while others can", led == 0, "%d samples", led)
+			o.measureUntil("from the change until the observer is in the ISR", h, p, from.At, func(s history.Sample) bool {
+				return s.InISR(Observer)
+			})
+			led, _ := countSamples(h, p, 0, 0, ledByObserver)
+			o.assert("the promoted replica does not lead while others can", led == 0, "%d samples", led)
 			p.Topic = other
-			in, all := count(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) })
-			o.find("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
+			in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) })
+			o.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
 		},
 	}, {
 		ID: "S17", Title: "automatic promotion: kill the in-sync replicas one after the other, bring them back",
 		Expect: "writes resume within 2 s after the ISR shrank; the observer takes over and hands back",
 		Setup:  func(p *Plan) { p.Promote = true },
 		Run: func(l *Lab) {
-			l.Load()
+			l.StartLoad()
 			third := l.Inject(fault.Kill(3))
-			l.UntilISR(3, Observer)
-			l.UntilWritten()
+			l.AwaitISRWithout(3, Observer)
+			l.AwaitWrites()
 			second := l.Inject(fault.Kill(2))
-			l.UntilISR(2, 3) // the observer has joined
-			l.UntilWritten()
+			l.AwaitISRWithout(2, 3) // the observer has joined
+			l.AwaitWrites()
 			l.Heal(second)
-			l.UntilISR(3, Observer) // and has left
+			l.AwaitISRWithout(3, Observer) // and has left
 			first := l.Inject(fault.Kill(1))
-			l.UntilISR(1, 3)
-			l.UntilWritten()
+			l.AwaitISRWithout(1, 3)
+			l.AwaitWrites()
 			l.Inject(second)
-			l.UntilLed(Observer) // alone, so writes wait
+			l.AwaitLeader(Observer) // below min ISR, so writes block
 			l.Heal(second)
-			l.UntilISR(1, 3)
+			l.AwaitISRWithout(1, 3)
 			l.Heal(first)
-			l.UntilISR(3, Observer)
+			l.AwaitISRWithout(3, Observer)
 			l.Heal(third)
-			l.UntilISR(Observer)
+			l.AwaitISRWithout(Observer)
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
-			led, _ := count(h, p, 0, 0, func(s history.Sample) bool { return s.Leader == Observer })
+		Check: func(h history.History, p Plan, o *Outcome) {
+			led, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader == Observer })
 			o.require("the observer led for a while", led > 0, "%d samples", led)
-			o.resumed(h, p, 2000)
+			o.measureFailover(h, p, 2000)
 			if heals := h.Faults("", history.Heal); len(heals) == 4 {
-				o.took("from the return of the second broker until the observer has handed over and left the ISR", h, p, heals[2].At,
+				o.measureUntil("from the return of the second broker until the observer has handed over and left the ISR", h,
+					p, heals[2].At,
 					func(s history.Sample) bool { return s.Leader >= 0 && s.Leader != Observer && !s.InISR(Observer) })
 			}
 		},

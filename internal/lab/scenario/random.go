@@ -14,12 +14,12 @@ import (
 // cycleMark begins a random cycle and names its kind.
 const cycleMark = "cycle"
 
-// cycles are what a random cycle can do. Brokers 1 and 2 are full members, 3 and 4 observers, so every loss of a
-// full member needs a promotion. Each cycle leaves the cluster as it was.
+// cycles holds the fault and recovery cycles by name. Brokers 3 and 4 are observers, so losing 1 or 2 forces a
+// promotion. Each cycle restores the initial state.
 var cycles = map[string]func(l *Lab, r *rand.Rand){
 	"lose a full member": func(l *Lab, r *rand.Rand) {
-		lost := l.Inject(lose(r, 1+r.Int32N(2)))
-		l.Watch(time.Duration(r.IntN(8000)) * time.Millisecond)
+		lost := l.Inject(randomOutage(r, 1+r.Int32N(2)))
+		l.Hold(time.Duration(r.IntN(8000)) * time.Millisecond)
 		l.Heal(lost)
 	},
 	"lose both full members, one after the other": func(l *Lab, r *rand.Rand) {
@@ -27,56 +27,63 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		if r.IntN(2) == 0 {
 			a, b = b, a
 		}
-		first := l.Inject(lose(r, a))
-		l.Until("an observer has joined", func(p history.Partition) bool { return !slices.Contains(p.ISR, a) && len(p.ISR) == 2 })
-		l.UntilWritten()
-		second := l.Inject(lose(r, b))
-		l.Until("an observer leads", func(p history.Partition) bool { return p.Leader > 2 })
+		first := l.Inject(randomOutage(r, a))
+		l.Await("an observer has joined", func(p history.Partition) bool {
+			return !slices.Contains(p.ISR, a) && len(p.ISR) == 2
+		})
+		l.AwaitWrites()
+		second := l.Inject(randomOutage(r, b))
+		l.Await("an observer leads", func(p history.Partition) bool { return p.Leader > 2 })
 		l.Heal(first)
 		l.Heal(second)
 	},
 	"lose an observer while it is needed": func(l *Lab, r *rand.Rand) {
-		member := l.Inject(lose(r, 1+r.Int32N(2)))
-		observer := l.Inject(lose(r, 3+r.Int32N(2)))
-		l.Watch(time.Duration(r.IntN(8000)) * time.Millisecond)
+		member := l.Inject(randomOutage(r, 1+r.Int32N(2)))
+		observer := l.Inject(randomOutage(r, 3+r.Int32N(2)))
+		l.Hold(time.Duration(r.IntN(8000)) * time.Millisecond)
 		l.Heal(observer)
 		l.Heal(member)
 	},
 	"lose an observer": func(l *Lab, r *rand.Rand) {
-		observer := l.Inject(lose(r, 3+r.Int32N(2)))
-		l.Watch(time.Duration(r.IntN(5000)) * time.Millisecond)
+		observer := l.Inject(randomOutage(r, 3+r.Int32N(2)))
+		l.Hold(time.Duration(r.IntN(5000)) * time.Millisecond)
 		l.Heal(observer)
 	},
 	"lose the controller": func(l *Lab, _ *rand.Rand) {
 		l.Heal(l.Inject(fault.Kill(l.Plan.controllers()[0])))
 	},
 	"change the list": func(l *Lab, r *rand.Rand) {
-		l.List(3 + r.Int32N(2))
-		l.Watch(time.Duration(r.IntN(3000)) * time.Millisecond)
-		l.List(3, 4)
+		l.SetObservers(3 + r.Int32N(2))
+		l.Hold(time.Duration(r.IntN(3000)) * time.Millisecond)
+		l.SetObservers(3, 4)
 	},
 }
 
-// lose stops a broker in a random way.
-func lose(r *rand.Rand, broker int32) fault.Fault {
+// randomOutage returns a kill, pause or controlled shutdown of broker.
+func randomOutage(r *rand.Rand, broker int32) fault.Fault {
 	return []func(...int32) fault.Fault{fault.Kill, fault.Pause, fault.Stop}[r.IntN(3)](broker)
 }
 
-// random draws cycles from the plan's seed for the plan's seconds.
-func random() []Scenario {
+// randomScenarios runs cycles drawn from Plan.Seed for Plan.Seconds.
+func randomScenarios() []Scenario {
 	return []Scenario{{
 		ID: "S16", Title: "random faults against automatic promotion, from a seed",
-		Expect: "no record is lost, no observer joins without need or stays too long, none flaps, and writes resume within 2 s after the ISR shrank",
+		Expect: "no record is lost, no observer joins without need or stays too long, none flaps, " +
+			"and writes resume within 2 s after the ISR shrank",
 		Setup: func(p *Plan) {
 			p.Promote, p.Observers = true, []int32{3, 4}
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
-			maps.Copy(p.Settings, map[string]string{"replica.lag.time.max.ms": "2000", "broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
-				"zookeeper.session.timeout.ms": "4000"})
+			maps.Copy(p.Settings, map[string]string{
+				"replica.lag.time.max.ms":      "2000",
+				"broker.session.timeout.ms":    "4000",
+				"broker.heartbeat.interval.ms": "500",
+				"zookeeper.session.timeout.ms": "4000",
+			})
 		},
 		Run: func(l *Lab) {
-			l.Produce("load", 20, 0) // less than elsewhere, which leaves room for more cycles
-			l.UntilWritten()
-			l.UntilISR(3, 4)
+			l.Produce("load", 20, 0) // a light load allows more cycles
+			l.AwaitWrites()
+			l.AwaitISRWithout(3, 4)
 			r := rand.New(rand.NewPCG(l.Plan.Seed, 16))
 			kinds := slices.Sorted(maps.Keys(cycles))
 			for end := l.Rec.Now() + float64(l.Plan.Seconds)*1000; l.Rec.Now() < end; {
@@ -84,24 +91,25 @@ func random() []Scenario {
 				l.Log.Info("cycle", "kind", kind)
 				l.Rec.Mark(cycleMark, 0, kind)
 				cycles[kind](l, r)
-				l.UntilISR(3, 4)
-				l.UntilWritten()
+				l.AwaitISRWithout(3, 4)
+				l.AwaitWrites()
 			}
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
+		Check: func(h history.History, p Plan, o *Outcome) {
 			kinds := map[string]int{}
 			for _, e := range h.Marks(cycleMark) {
 				kinds[e.Mark.Text]++
 			}
 			o.Cycles = len(h.Marks(cycleMark))
 			o.require("there were several cycles", o.Cycles >= 3, "seed %d, %d cycles: %v", p.Seed, o.Cycles, kinds)
-			o.find("no observer flaps: it joins at most once for each fault of a cycle", len(flaps(h, p)) == 0, "%v", flaps(h, p))
-			o.resumed(h, p, 2000)
+			o.assert("no observer flaps: it joins at most once for each fault of a cycle", len(flaps(h, p)) == 0,
+				"%v", flaps(h, p))
+			o.measureFailover(h, p, 2000)
 		},
 	}}
 }
 
-// flaps returns the observers that joined an ISR more often in a cycle than something was lost or changed.
+// flaps reports observers that joined an ISR more often than the cycle had faults and config changes.
 func flaps(h history.History, p Plan) []string {
 	var out []string
 	var causes int

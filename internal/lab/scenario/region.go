@@ -16,8 +16,8 @@ import (
 	"observer-patch/internal/lab/traffic"
 )
 
-// region are the scenarios with brokers in another region.
-func region() []Scenario {
+// regionScenarios covers cross-region latency and disaster recovery.
+func regionScenarios() []Scenario {
 	const (
 		id         = "payments"
 		oneWay     = 50 * time.Millisecond
@@ -29,47 +29,52 @@ func region() []Scenario {
 		Expect: "acks=all waits for the distant broker only while it is a full member",
 		Setup:  func(p *Plan) { p.Linked = Observer },
 		Run: func(l *Lab) {
-			l.Produce("before", 200, 1000).Wait() // cold brokers are slow
-			l.Produce("seldom", 5, 0)             // so that no record waits for the one before
-			l.UntilISR(Observer)
-			distant := l.Inject(fault.Distant(Observer, oneWay))
+			l.Produce("before", 200, 1000).Wait() // warm up
+			l.Produce("seldom", 5, 0)             // a low rate avoids queueing
+			l.AwaitISRWithout(Observer)
+			distant := l.Inject(fault.AddLatency(Observer, oneWay))
 			for _, phase := range []string{observer, fullMember} {
-				l.Watch(time.Second) // until requests that began before are over
+				l.Hold(time.Second) // drain in-flight requests
 				l.Rec.Mark(phase, 0, "")
-				l.Watch(5 * time.Second)
+				l.Hold(5 * time.Second)
 				l.Rec.Mark(phase, 0, "")
-				l.List()
-				l.UntilISR()
+				l.SetObservers()
+				l.AwaitISRWithout()
 			}
 			l.Heal(distant)
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
+		Check: func(h history.History, p Plan, o *Outcome) {
 			near, far := medianAck(h, observer), medianAck(h, fullMember)
 			roundTrip := 2 * float64(oneWay.Milliseconds())
-			o.require("acks=all waits for a distant full member", far >= roundTrip, "half of the records are acknowledged within %.0f ms", far)
-			o.find("acks=all does not wait for a distant observer", near < roundTrip/2, "half of the records are acknowledged within %.0f ms, and within %.0f ms when the same broker is a full member", near, far)
+			o.require("acks=all waits for a distant full member", far >= roundTrip,
+				"half of the records are acknowledged within %.0f ms", far)
+			o.assert("acks=all does not wait for a distant observer", near < roundTrip/2, "half of the records are "+
+				"acknowledged within %.0f ms, and within %.0f ms when the same broker is a full member", near, far)
 		},
 	}, {
-		ID: "S20", Title: "lose a region for good, with a consumer group and an open transaction; continue in the region of the observers",
+		ID: "S20", Title: "lose a region for good, with a consumer group and an open transaction; " +
+			"continue in the region of the observers",
 		Expect: "the group resumes where it had committed, the open transaction is aborted, new ones are committed",
 		Setup: func(p *Plan) {
-			p.Brokers, p.Observers = 5, []int32{Observer, spare}
+			p.Brokers, p.Observers = 5, []int32{Observer, secondObserver}
 			p.Assignment = [][]int32{{1, 2, 3, 4, 5}, {2, 3, 1, 5, 4}}
-			maps.Copy(p.Settings, map[string]string{"offsets.topic.replication.factor": "5", "transaction.state.log.replication.factor": "5"})
+			maps.Copy(p.Settings, map[string]string{
+				"offsets.topic.replication.factor": "5", "transaction.state.log.replication.factor": "5",
+			})
 		},
 		Run: func(l *Lab) {
 			l.Write("before")
 			l.consume("before-failover", 50)
-			opt := traffic.Options{Name: "open", ID: id, Topic: l.Plan.Topic, Partitions: 2, Size: 300, Timeout: patience}
+			opt := traffic.Options{Name: "open", ID: id, Topic: l.Plan.Topic, Partitions: 2, Size: 300, Timeout: waitTimeout}
 			l.must(traffic.LeaveOpen(l.ctx, l.Cluster.Addrs(), opt, l.Rec))
-			l.UntilCopied(Observer)
-			l.UntilCopied(spare)
-			l.Watch(2 * time.Second) // for the internal topics, which are not sampled
+			l.AwaitCaughtUp(Observer)
+			l.AwaitCaughtUp(secondObserver)
+			l.Hold(2 * time.Second) // for the internal topics, which are not sampled
 			lost := l.Inject(fault.Kill(1, 2, 3))
-			l.UntilLed(-1)
-			l.List()
-			l.must(l.Cluster.Await(l.ctx, patience, "the other region leads", func(ctx context.Context) error {
-				_, err := l.admin().ElectLeaders(ctx, kadm.ElectLiveReplica, nil) // of every partition
+			l.AwaitLeader(-1)
+			l.SetObservers()
+			l.must(l.Cluster.Await(l.ctx, waitTimeout, "the other region leads", func(ctx context.Context) error {
+				_, err := l.admin().ElectLeaders(ctx, kadm.ElectLiveReplica, nil) // all partitions
 				for _, p := range l.View() {
 					if p.Leader < 0 || len(p.ISR) < 2 {
 						return fmt.Errorf("%s-%d: leader %d, ISR %v; %w", p.Topic, p.ID, p.Leader, p.ISR, err)
@@ -81,34 +86,34 @@ func region() []Scenario {
 			opt.Name = "goes-on"
 			next, err := traffic.StartTransactions(l.ctx, l.Cluster.Addrs(), opt, l.Rec)
 			l.must(err)
-			l.UntilWritten()
+			l.AwaitWrites()
 			l.must(next.Stop())
 			l.Write("after")
 			l.Heal(lost)
-			l.UntilISR()
-			l.List(Observer, spare)
-			l.UntilISR(Observer, spare)
+			l.AwaitISRWithout()
+			l.SetObservers(Observer, secondObserver)
+			l.AwaitISRWithout(Observer, secondObserver)
 		},
-		Judge: func(h history.History, p Plan, o *Outcome) {
+		Check: func(h history.History, p Plan, o *Outcome) {
 			first, _ := h.Mark("before-failover")
 			second, ok := h.Mark("after-failover")
 			if !ok {
 				return
 			}
-			o.find("the group resumes where it had committed", second.Mark.Value == first.Mark.Value, "had consumed %d records, resumed after %d", first.Mark.Value, second.Mark.Value)
+			o.assert("the group resumes where it had committed", second.Mark.Value == first.Mark.Value,
+				"had consumed %d records, resumed after %d", first.Mark.Value, second.Mark.Value)
 			committed := 0
 			for _, op := range acked(h) {
 				if op.Producer == "goes-on" {
 					committed++
 				}
 			}
-			o.find("transactions with the same id are committed in the other region", committed > 0, "%d records", committed)
+			o.assert("transactions with the same id are committed in the other region", committed > 0, "%d records", committed)
 		},
 	}}
 }
 
-// medianAck returns within how many milliseconds half of the records were acknowledged that were sent between two
-// marks of that name.
+// medianAck returns the p50 latency, in milliseconds, of records sent between the two marks with the given name.
 func medianAck(h history.History, mark string) float64 {
 	var times []float64
 	if marks := h.Marks(mark); len(marks) == 2 {
@@ -125,16 +130,17 @@ func medianAck(h history.History, mark string) float64 {
 	return times[len(times)/2]
 }
 
-// consume reads at least n more records of the plan's topic in a consumer group and commits them. The mark says how
-// many records the group had committed: before the call where it exists, afterwards where it is new.
+// consume reads and commits at least n records in a consumer group. It marks the sum of committed offsets: from
+// before the call for an existing group, from after it for a new one.
 func (l *Lab) consume(mark string, n int) {
 	const group = "readers"
-	client, err := kgo.NewClient(kgo.SeedBrokers(l.Cluster.Addrs()...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(l.Plan.Topic),
+	client, err := kgo.NewClient(kgo.SeedBrokers(l.Cluster.Addrs()...), kgo.ConsumerGroup(group),
+		kgo.ConsumeTopics(l.Plan.Topic),
 		kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DialTimeout(2*time.Second))
 	l.must(err)
 	defer client.Close()
 	had := l.committed(client, group)
-	ctx, cancel := context.WithTimeout(l.ctx, patience)
+	ctx, cancel := context.WithTimeout(l.ctx, waitTimeout)
 	defer cancel()
 	for read := 0; read < n; {
 		fetches := client.PollRecords(ctx, n)
@@ -148,11 +154,11 @@ func (l *Lab) consume(mark string, n int) {
 	l.Rec.Mark(mark, had, group)
 }
 
-// committed returns the sum of a group's committed offsets. The client must be a new one: franz-go keeps asking the
-// coordinator that it knows, even when that broker is gone for good.
+// committed returns the sum of a group's committed offsets. client must be new, because franz-go keeps a cached
+// coordinator even if it is permanently offline.
 func (l *Lab) committed(client *kgo.Client, group string) int64 {
 	sum := int64(0)
-	l.must(l.Cluster.Await(l.ctx, patience, "the group's coordinator answers", func(ctx context.Context) error {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, "the group's coordinator answers", func(ctx context.Context) error {
 		offsets, err := kadm.NewClient(client).FetchOffsets(ctx, group)
 		sum = 0
 		offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })

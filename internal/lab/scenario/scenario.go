@@ -1,4 +1,6 @@
-// Package scenario holds the fault matrix: what is done to a cluster, and how the recorded history is judged.
+// Package scenario defines the fault matrix: the steps of each scenario and the checks on its history.
+//
+// Mark names, rules and details are stored in evidence/. Rewording them invalidates those runs.
 package scenario
 
 import (
@@ -15,28 +17,28 @@ import (
 // Scenario is one row of the fault matrix.
 type Scenario struct {
 	ID, Title string
-	// Expect is what has to happen, in one sentence.
+	// Expect summarizes the expected behavior.
 	Expect string
-	// Setup changes the usual plan, nil for none.
+	// Setup, if set, adjusts the default plan.
 	Setup func(p *Plan)
-	// Applies returns why the scenario makes no sense for a plan, empty when it does.
-	Applies func(p Plan) string
-	// Breaks are common rules that do not hold here; they become notes.
-	Breaks []string
-	// Limit bounds the run, 0 for ten minutes.
-	Limit time.Duration
-	Run   func(l *Lab)
-	// Judge adds to the common rules. It is a pure function of the history and the plan.
-	Judge func(h history.History, p Plan, o *Outcome)
+	// SkipReason, if set, returns why the scenario does not apply to a plan, or "" if it does.
+	SkipReason func(p Plan) string
+	// ExpectedViolations lists common invariants whose violation is only noted.
+	ExpectedViolations []string
+	// Timeout bounds the run. Zero means ten minutes.
+	Timeout time.Duration
+	Run     func(l *Lab)
+	// Check, if set, adds scenario-specific findings. It must depend only on h and p.
+	Check func(h history.History, p Plan, o *Outcome)
 }
 
-// The usual cluster: brokers 1 to 3 in three zones, and broker 4, which is an observer.
+// Observer is the observer's broker ID in the default plan, where brokers 1 to 3 are regular replicas.
 const Observer = int32(4)
 
-// MinISR is min.insync.replicas of the plan's topic, unless the plan has another one.
+// MinISR is the default min.insync.replicas.
 const MinISR = 2
 
-// Plan is what a run was going to do. It is stored with the run.
+// Plan holds the parameters of a run, and is stored with its history.
 type Plan struct {
 	Scenario string       `json:"scenario"`
 	Release  string       `json:"release"`
@@ -45,45 +47,43 @@ type Plan struct {
 	Topic      string    `json:"topic"`
 	Assignment [][]int32 `json:"assignment"`
 	MinISR     int       `json:"min_isr"`
-	// TopicConfig are further settings of the topic, name=value.
+	// TopicConfig lists extra topic configs as name=value.
 	TopicConfig []string `json:"topic_config,omitempty"`
-	// Observers are the brokers that are observers when the run begins; Promote says that they join the
-	// ISR automatically when it is too small.
+	// Observers lists the initial observers. Promote enables automatic promotion.
 	Observers []int32 `json:"observers"`
 	Promote   bool    `json:"promote,omitempty"`
-	// TextFile means that the observers come from the text file.
+	// TextFile configures observers through the ids file instead of dynamic configs.
 	TextFile    bool `json:"text_file,omitempty"`
 	Brokers     int  `json:"brokers"`
 	Controllers int  `json:"controllers"`
-	// Linked is a broker behind a link that can be cut.
+	// Linked is the broker subject to network faults, or 0.
 	Linked int32 `json:"linked,omitempty"`
-	// Stock are nodes that start on the jars of the release as it was published.
+	// Stock lists the nodes that start unpatched.
 	Stock []int32 `json:"stock_nodes,omitempty"`
 	// Next is the release that nodes are upgraded to.
 	Next string `json:"next,omitempty"`
-	// Seed and Seconds belong to random faults.
+	// Seed and Seconds parameterize the random scenario.
 	Seed    uint64 `json:"seed,omitempty"`
 	Seconds int    `json:"seconds,omitempty"`
-	// Settings are the properties that differ from upstream's defaults and decide about time.
+	// Settings holds the server properties that affect failover behavior and timing.
 	Settings map[string]string `json:"settings"`
 	Date     string            `json:"date"`
-	// Machine and Java say where times were taken.
+	// Machine and Java describe the test environment.
 	Machine string `json:"machine"`
 	Java    string `json:"java"`
-	// Commit is the project's commit whose tool ran the scenario.
+	// Commit is the revision of the lab binary.
 	Commit string `json:"commit"`
-	// Jars are the patched jars, with their SHA-256.
+	// Jars maps patched jar names to their SHA-256.
 	Jars map[string]string `json:"jars"`
 }
 
-// Names of class paths for Plan.Stock and Lab.Roll: the release as it was published, and the patched jars of
-// Plan.Next.
+// Class path names for [Lab.RollingRestart]: the unpatched release, and the patched jars of Plan.Next.
 const (
 	Stock = "stock"
 	Next  = "next"
 )
 
-// NewPlan returns the plan of the scenario for a release. Facts about the machine and the jars are the caller's.
+// NewPlan returns the scenario's plan for a release. The caller fills in the environment and jar digests.
 func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 	p := Plan{Scenario: s.ID, Release: version, Mode: mode, Topic: strings.ToLower(s.ID), MinISR: MinISR,
 		Assignment: [][]int32{{1, 2, 3, 4}, {2, 3, 1, 4}, {3, 1, 2, 4}}, Observers: []int32{Observer},
@@ -95,14 +95,14 @@ func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 		p.Controllers = 0
 	}
 	if p.Promote {
-		// A follower that asks a new leader too early waits so long, and again after it has cut its log. With the default
-		// of 1 s, an observer may need 2.6 s to join.
+		// A follower backs off after fetching from a new leader too early, and again after truncating. With the default of
+		// 1 s, promotion can take 2.6 s.
 		p.Settings["replica.fetch.backoff.ms"] = "200"
 	}
 	return p
 }
 
-// controllers returns the ids of the nodes that elect leaders; ZooKeeper's server counts as one.
+// controllers returns the IDs of the dedicated controllers, or of the ZooKeeper server.
 func (p Plan) controllers() []int32 {
 	if p.Mode == release.ZK {
 		return []int32{cluster.ZooKeeperID}
@@ -115,7 +115,7 @@ func (p Plan) nodes() []int32 {
 	return append(ids(cluster.FirstController, p.Controllers), ids(1, p.Brokers)...)
 }
 
-// ids returns n ids from first on.
+// ids returns n consecutive IDs starting at first.
 func ids(first int32, n int) []int32 {
 	var out []int32
 	for i := range n {
@@ -124,9 +124,10 @@ func ids(first int32, n int) []int32 {
 	return out
 }
 
-// All returns every scenario in the order of the matrix.
+// All returns every scenario, ordered by number.
 func All() []Scenario {
-	all := slices.Concat(crashes(), changes(), promotions(), recordLosses(), upgrades(), random(), region())
+	all := slices.Concat(crashScenarios(), changeScenarios(), promotionScenarios(), dataLossScenarios(),
+		upgradeScenarios(), randomScenarios(), regionScenarios())
 	slices.SortStableFunc(all, func(a, b Scenario) int { return a.row() - b.row() })
 	return all
 }
@@ -138,7 +139,7 @@ func (s Scenario) row() int {
 	return n
 }
 
-// Find returns the scenario with the id, in any case of letters.
+// Find looks up a scenario by case-insensitive ID. The error lists the valid IDs.
 func Find(id string) (Scenario, error) {
 	var known []string
 	for _, s := range All() {

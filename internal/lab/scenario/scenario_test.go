@@ -9,14 +9,14 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-func TestARunThatShowedNothingDoesNotPass(t *testing.T) {
+func TestEmptyRunDoesNotPass(t *testing.T) {
 	seen := map[string]bool{}
 	for _, s := range All() {
 		require.False(t, seen[s.ID], "%s is listed twice", s.ID)
 		seen[s.ID] = true
 		for _, mode := range []release.Mode{release.KRaft, release.ZK} {
 			p := s.NewPlan("3.9.2", mode)
-			o := s.JudgeRun(nil, p)
+			o := s.Evaluate(nil, p)
 			require.NotEqual(t, Pass, o.Verdict, s.ID)
 			require.NotEmpty(t, o.Reason(), s.ID)
 			for _, replicas := range p.Assignment {
@@ -33,7 +33,7 @@ func write(end float64) history.Event {
 	return history.Event{At: end, Op: &history.Op{Topic: "t", Start: end - 1, End: end}}
 }
 
-// isr is a sample that took 10 ms; the brokers that are alive have everything.
+// isr returns a 10 ms sample in which all live brokers are caught up.
 func isr(at float64, alive []int32, isr ...int32) history.Event {
 	p := history.Partition{Topic: "t", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: isr, HW: 5, LEO: map[int32]int64{}}
 	for _, b := range alive {
@@ -42,35 +42,43 @@ func isr(at float64, alive []int32, isr ...int32) history.Event {
 	return history.Event{At: at, View: &history.View{From: at - 10, Brokers: alive, Partitions: []history.Partition{p}}}
 }
 
-func TestSilenceIsTheLongestPauseAfterAFault(t *testing.T) {
+func TestLongestOutage(t *testing.T) {
 	h := history.History{write(100), write(200), write(900), write(1000), write(9000)}
-	require.InDelta(t, 700, silence(h, "t", 150, 1000), 0)
-	require.InDelta(t, 650, silence(h, "t", 250, 1000), 0, "the fault is the beginning")
-	require.InDelta(t, 1000, silence(h, "t", 950, 2000), 0, "until the next fault")
-	require.Zero(t, silence(nil, "t", 0, 1))
+	require.InDelta(t, 700, longestOutage(h, "t", 150, 1000), 0)
+	require.InDelta(t, 650, longestOutage(h, "t", 250, 1000), 0, "the fault is the beginning")
+	require.InDelta(t, 1000, longestOutage(h, "t", 950, 2000), 0, "until the next fault")
+	require.Zero(t, longestOutage(nil, "t", 0, 1))
 }
 
-func TestWritesHaveToResumeAfterEachShrink(t *testing.T) {
+func TestMeasureFailover(t *testing.T) {
 	p := Plan{Topic: "t", MinISR: 2}
 	all, two := []int32{1, 2, 3, 4}, []int32{1, 4}
 	verdict := func(h history.History) string {
 		var o Outcome
-		o.resumed(h, p, 2000)
+		o.measureFailover(h, p, 2000)
 		return o.verdict()
 	}
 	shrink := history.History{isr(100, all, 1, 2), isr(300, two, 1)}
 	require.Equal(t, Pass, verdict(append(shrink, write(1900))))
 	require.Equal(t, Fail, verdict(append(shrink, write(2300))), "2.2 s")
-	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, two, 1, 2), write(400)}), "no shrink")
+	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, two, 1, 2), write(400)}),
+		"no shrink")
 	frozen := history.Event{Fault: &history.Fault{Name: "pause", Phase: history.Inject, Targets: []int32{1}}}
-	require.Equal(t, Pass, verdict(history.History{frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(900, two, 2, 4), write(9000)}), "clients wait for the frozen leader")
-	require.Equal(t, Fail, verdict(history.History{frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(2900, two, 2, 4), write(9000)}), "nobody joined in time")
+	require.Equal(t, Pass, verdict(history.History{
+		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(900, two, 2, 4), write(9000),
+	}), "clients wait for the frozen leader")
+	require.Equal(t, Fail, verdict(history.History{
+		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(2900, two, 2, 4), write(9000),
+	}), "nobody joined in time")
 	frozen.Fault.Began = 500
-	require.Equal(t, Pass, verdict(history.History{isr(100, all, 1, 2), isr(300, two, 1), frozen, isr(600, two, 1, 4), write(9000)}), "clients wait for a broker that was frozen later")
-	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, []int32{1}, 1), write(9000)}), "nobody is left to promote")
+	require.Equal(t, Pass, verdict(history.History{
+		isr(100, all, 1, 2), isr(300, two, 1), frozen, isr(600, two, 1, 4), write(9000),
+	}), "clients wait for a broker that was frozen later")
+	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, []int32{1}, 1), write(9000)}),
+		"nobody is left to promote")
 }
 
-func TestAnObserverFlapsWhenItJoinsWithoutAnotherCause(t *testing.T) {
+func TestFlaps(t *testing.T) {
 	p := Plan{Topic: "t", Observers: []int32{4}}
 	cycle := history.Event{Mark: &history.Mark{Name: cycleMark}}
 	lost := history.Event{Fault: &history.Fault{Phase: history.Inject}}
@@ -80,7 +88,7 @@ func TestAnObserverFlapsWhenItJoinsWithoutAnotherCause(t *testing.T) {
 	require.Len(t, flaps(history.History{cycle, lost, out, in, out, in}, p), 1)
 }
 
-func TestTheObserverHasToKeepWhatTheLeaderLost(t *testing.T) {
+func TestCheckRecovery(t *testing.T) {
 	p := Plan{Topic: "t"}
 	verdict := func(leader, observer int64) string {
 		h := history.History{{At: 1, Op: &history.Op{Topic: "t", Producer: "before", Offset: 9}}}
@@ -88,9 +96,11 @@ func TestTheObserverHasToKeepWhatTheLeaderLost(t *testing.T) {
 			part := history.Partition{Topic: "t", Leader: id, LEO: map[int32]int64{1: leader, Observer: observer}}
 			return history.Event{At: ms, View: &history.View{From: ms - 1, Partitions: []history.Partition{part}}}
 		}
-		h = append(h, history.Event{At: 10, Mark: &history.Mark{Name: shortLeader}}, at(20, 1), history.Event{At: 30, Mark: &history.Mark{Name: recovery}}, at(40, Observer))
+		h = append(h, history.Event{
+			At: 10, Mark: &history.Mark{Name: shortLeader},
+		}, at(20, 1), history.Event{At: 30, Mark: &history.Mark{Name: recovery}}, at(40, Observer))
 		var o Outcome
-		judgeRecovery(h, p, &o)
+		checkRecovery(h, p, &o)
 		return o.verdict()
 	}
 	require.Equal(t, Pass, verdict(4, 10))

@@ -1,4 +1,4 @@
-// Package segment reads a partition's segment files: record batches of format v2, KIP-98.
+// Package segment reads and truncates Kafka log segments in record batch format v2 (KIP-98).
 package segment
 
 import (
@@ -21,8 +21,7 @@ const (
 	prefixSize        = 12 // base offset and length
 )
 
-// maxBatch bounds what a length field can make the reader allocate: four times the largest batch
-// that a broker with default settings accepts.
+// maxBatch limits the allocation for one batch, in bytes: about four times the default message.max.bytes.
 const maxBatch = 4 << 20
 
 // Batch is one record batch. Raw is only valid until the next one is read.
@@ -31,22 +30,21 @@ type Batch struct {
 	Raw                    []byte
 }
 
-// Reader reads batches one after the other.
+// Reader reads batches sequentially.
 type Reader struct {
 	in  io.Reader
 	at  int64
 	buf []byte
 }
 
-// NewReader reads from a segment file.
+// NewReader returns a Reader for the segment data in in.
 func NewReader(in io.Reader) *Reader { return &Reader{in: in} }
 
-// ErrDamaged means that the bytes are not a sound batch.
-var ErrDamaged = errors.New("damaged record batch")
+// ErrCorrupt is wrapped by errors that report an invalid batch.
+var ErrCorrupt = errors.New("corrupt record batch")
 
-// Next returns the next batch, io.EOF after the last one, ErrDamaged where bytes do not fit
-// their checksum, are incomplete, or are of another format. A segment that ends in zeroes was allocated
-// ahead; that counts as its end.
+// Next returns the next batch. It returns io.EOF at the end of the segment or at preallocated zeros, and wraps
+// [ErrCorrupt] for a CRC mismatch, a truncated batch or an unsupported format.
 func (r *Reader) Next() (Batch, error) {
 	r.buf = append(r.buf[:0], make([]byte, prefixSize)...)
 	n, err := io.ReadFull(r.in, r.buf)
@@ -54,28 +52,29 @@ func (r *Reader) Next() (Batch, error) {
 		return Batch{}, io.EOF
 	}
 	if err != nil {
-		return Batch{}, fmt.Errorf("%w at byte %d: %d bytes of a header of %d", ErrDamaged, r.at, n, prefixSize)
+		return Batch{}, fmt.Errorf("%w at byte %d: %d bytes of a header of %d", ErrCorrupt, r.at, n, prefixSize)
 	}
 	length := int64(int32(binary.BigEndian.Uint32(r.buf[lengthAt:])))
 	if length == 0 && binary.BigEndian.Uint64(r.buf) == 0 {
 		return Batch{}, io.EOF
 	}
 	if length < headerSize-prefixSize || length > maxBatch {
-		return Batch{}, fmt.Errorf("%w at byte %d: length %d, expected %d to %d", ErrDamaged, r.at, length, headerSize-prefixSize, maxBatch)
+		return Batch{}, fmt.Errorf("%w at byte %d: length %d, expected %d to %d",
+			ErrCorrupt, r.at, length, headerSize-prefixSize, maxBatch)
 	}
 	r.buf = append(r.buf, make([]byte, length)...)
 	if n, err := io.ReadFull(r.in, r.buf[prefixSize:]); err != nil {
-		return Batch{}, fmt.Errorf("%w at byte %d: %d of %d bytes", ErrDamaged, r.at, n, length)
+		return Batch{}, fmt.Errorf("%w at byte %d: %d of %d bytes", ErrCorrupt, r.at, n, length)
 	}
 	b, err := parse(r.buf)
 	if err != nil {
-		return Batch{}, fmt.Errorf("%w at byte %d: %w", ErrDamaged, r.at, err)
+		return Batch{}, fmt.Errorf("%w at byte %d: %w", ErrCorrupt, r.at, err)
 	}
 	r.at += int64(len(r.buf))
 	return b, nil
 }
 
-// parse reads one whole batch and proves its checksum.
+// parse decodes a batch header and verifies the CRC-32C.
 func parse(raw []byte) (Batch, error) {
 	if magic := raw[magicAt]; magic != 2 {
 		return Batch{}, fmt.Errorf("magic %d, expected 2", magic)

@@ -12,17 +12,17 @@ import (
 	"slices"
 )
 
-// Summary is the content of one replica of a partition.
+// Summary describes the log of one replica.
 type Summary struct {
 	Batches, Bytes int64
-	// SHA256 is over the bytes of all batches in order; where segments begin does not matter.
+	// SHA256 is the hex digest of all batches in order, regardless of segment boundaries.
 	SHA256 string
-	// End is the offset after the last record.
+	// End is the log end offset.
 	End int64
 }
 
-// Summarize reads all segments in a partition's directory. It returns ErrDamaged, with the file and the
-// byte, where a batch is not sound or does not come after the one before it.
+// Summarize reads all segments in a partition directory. The error wraps [ErrCorrupt] if a batch is invalid or out
+// of order.
 func Summarize(dir string) (Summary, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *Summary) add(path string, h hash.Hash) error {
 			return err
 		}
 		if b.BaseOffset < s.End {
-			return fmt.Errorf("%w: base offset %d after a batch that ends at %d", ErrDamaged, b.BaseOffset, s.End)
+			return fmt.Errorf("%w: base offset %d after a batch that ends at %d", ErrCorrupt, b.BaseOffset, s.End)
 		}
 		s.Batches++
 		s.Bytes += int64(len(b.Raw))

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// batch builds a sound batch as KIP-98 lays it out.
+// batch encodes a valid v2 record batch.
 func batch(base int64, count int32, body string) []byte {
 	b := make([]byte, headerSize, headerSize+len(body))
 	binary.BigEndian.PutUint64(b, uint64(base))
@@ -25,7 +25,7 @@ func batch(base int64, count int32, body string) []byte {
 	return b
 }
 
-func TestReaderReturnsTheOffsetsOfABatch(t *testing.T) {
+func TestReaderOffsets(t *testing.T) {
 	r := NewReader(bytes.NewReader(batch(100, 5, "records")))
 	b, err := r.Next()
 	require.NoError(t, err)
@@ -35,7 +35,7 @@ func TestReaderReturnsTheOffsetsOfABatch(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestReaderStopsAtSpaceAllocatedAhead(t *testing.T) {
+func TestReaderStopsAtPreallocation(t *testing.T) {
 	r := NewReader(bytes.NewReader(append(batch(0, 1, "x"), make([]byte, 4096)...)))
 	_, err := r.Next()
 	require.NoError(t, err)
@@ -43,17 +43,17 @@ func TestReaderStopsAtSpaceAllocatedAhead(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestReaderFindsEveryFlippedBitBehindTheChecksum(t *testing.T) {
+func TestReaderDetectsBitFlips(t *testing.T) {
 	good := batch(0, 3, "some records")
 	for at := crcAt; at < len(good); at++ {
 		bad := bytes.Clone(good)
 		bad[at] ^= 0x10
 		_, err := NewReader(bytes.NewReader(bad)).Next()
-		require.ErrorIs(t, err, ErrDamaged, "byte %d", at)
+		require.ErrorIs(t, err, ErrCorrupt, "byte %d", at)
 	}
 }
 
-func TestReaderRefusesWhatIsNoBatch(t *testing.T) {
+func TestReaderRefusesMalformedBatch(t *testing.T) {
 	old := batch(0, 1, "x")
 	old[magicAt] = 1
 	huge := batch(0, 1, "x")
@@ -61,14 +61,15 @@ func TestReaderRefusesWhatIsNoBatch(t *testing.T) {
 	negative := batch(0, 1, "x")
 	binary.BigEndian.PutUint32(negative[lengthAt:], 0xffffffff)
 	for name, raw := range map[string][]byte{
-		"cut header": old[:7], "cut body": batch(0, 1, "x")[:headerSize], "old magic": old, "huge length": huge, "negative length": negative,
+		"cut header": old[:7], "cut body": batch(0, 1, "x")[:headerSize], "old magic": old, "huge length": huge,
+		"negative length": negative,
 	} {
 		_, err := NewReader(bytes.NewReader(raw)).Next()
-		require.ErrorIs(t, err, ErrDamaged, name)
+		require.ErrorIs(t, err, ErrCorrupt, name)
 	}
 }
 
-func TestSummaryDoesNotDependOnWhereSegmentsBegin(t *testing.T) {
+func TestSummarizeIgnoresSegmentBoundaries(t *testing.T) {
 	one, two := t.TempDir(), t.TempDir()
 	a, b := batch(0, 10, "first"), batch(10, 2, "second")
 	write(t, one, "00000000000000000000.log", append(bytes.Clone(a), b...))
@@ -87,17 +88,19 @@ func TestSummaryRefusesBatchesOutOfOrder(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "00000000000000000000.log", append(batch(10, 2, "later"), batch(0, 10, "earlier")...))
 	_, err := Summarize(dir)
-	require.ErrorIs(t, err, ErrDamaged)
+	require.ErrorIs(t, err, ErrCorrupt)
 	require.ErrorContains(t, err, "base offset 0 after a batch that ends at 12")
 }
 
-func TestCutLeavesWhatIsBelowTheOffset(t *testing.T) {
-	for _, c := range []struct{ offset, end int64 }{{0, 0}, {9, 0}, {10, 10}, {11, 10}, {12, 12}, {17, 12}, {18, 18}, {99, 18}} {
+func TestTruncate(t *testing.T) {
+	for _, c := range []struct{ offset, end int64 }{
+		{0, 0}, {9, 0}, {10, 10}, {11, 10}, {12, 12}, {17, 12}, {18, 18}, {99, 18},
+	} {
 		dir := t.TempDir()
 		write(t, dir, "00000000000000000000.log", append(batch(0, 10, "first"), batch(10, 2, "second")...))
 		write(t, dir, "00000000000000000012.log", append(batch(12, 6, "third"), batch(18, 1, "half")[:20]...))
 		write(t, dir, "00000000000000000012.index", nil)
-		require.NoError(t, Cut(dir, c.offset))
+		require.NoError(t, Truncate(dir, c.offset))
 		s, err := Summarize(dir)
 		require.NoError(t, err, "offset %d", c.offset)
 		require.Equal(t, c.end, s.End, "offset %d", c.offset)
@@ -120,7 +123,7 @@ func FuzzReader(f *testing.F) {
 		for {
 			b, err := r.Next()
 			if err != nil {
-				require.True(t, errors.Is(err, io.EOF) || errors.Is(err, ErrDamaged), "%v", err)
+				require.True(t, errors.Is(err, io.EOF) || errors.Is(err, ErrCorrupt), "%v", err)
 				break
 			}
 			require.LessOrEqual(t, b.BaseOffset, b.LastOffset)

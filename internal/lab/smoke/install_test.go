@@ -24,16 +24,23 @@ import (
 // patchedLine is what a patched node logs when it starts.
 const patchedLine = "Observers are configured by "
 
-// A home made of published jars: its broker runs on the release's own jars, then on the bundle's, each time on the same
-// data. The controller has the release's own jars: the broker learns the observers from the metadata log.
-func install(t *testing.T, version, bundle string) {
+// testInstall runs a broker on the same data before and after installation. The controller stays unpatched: the
+// broker reads the observers from the metadata log.
+func testInstall(t *testing.T, version, bundle string) {
 	home := filepath.Join(t.TempDir(), "kafka")
 	libs := filepath.Join(home, "libs")
 	published, classpath := kafkaHome(t, version, libs)
 	own := digests(t, libs)
 
-	c, err := cluster.Start(t.Context(), cluster.Spec{Mode: release.KRaft, Brokers: 1, Controllers: 1, Classpath: classpath, Java: "java",
-		Jars: map[string][]string{"elsewhere": published}, NodeJars: map[int32]string{cluster.FirstController: "elsewhere"}}, filepath.Join(t.TempDir(), "cluster"),
+	c, err := cluster.Start(t.Context(), cluster.Spec{
+		Mode:        release.KRaft,
+		Brokers:     1,
+		Controllers: 1,
+		Classpath:   classpath,
+		Java:        "java",
+		Jars:        map[string][]string{"elsewhere": published},
+		NodeJars:    map[int32]string{cluster.FirstController: "elsewhere"},
+	}, filepath.Join(t.TempDir(), "cluster"),
 		slog.New(slog.NewTextHandler(t.Output(), nil)))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()
@@ -54,7 +61,7 @@ func install(t *testing.T, version, bundle string) {
 	require.Equal(t, own, digests(t, libs), "nothing was changed below a running broker")
 
 	require.NoError(t, node.Stop(t.Context()))
-	command(t, "install", bundle, "--kafka-home", home)
+	mustRun(t, "install", bundle, "--kafka-home", home)
 	installed := digests(t, libs)
 	require.NotEqual(t, own, installed)
 	require.Len(t, installed, len(own), "no second copy of a jar")
@@ -72,11 +79,11 @@ func install(t *testing.T, version, bundle string) {
 	code, out = run(t, "rollback", "--kafka-home", home)
 	require.Equal(t, exit.Refused, code, out)
 	require.NoError(t, node.Stop(t.Context()))
-	command(t, "rollback", "--kafka-home", home)
+	mustRun(t, "rollback", "--kafka-home", home)
 	require.Equal(t, own, digests(t, libs), "the release's own jars, byte for byte")
 }
 
-// kafkaHome fills libs with copies of the published jars that a node runs on, and returns both.
+// kafkaHome copies the stock jars into libs, and returns the original and new paths.
 func kafkaHome(t *testing.T, version, libs string) (published, classpath []string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(libs, 0o755))
@@ -97,7 +104,7 @@ func digests(t *testing.T, dir string) map[string]string {
 	sums := map[string]string{}
 	for _, e := range entries {
 		if e.IsDir() {
-			continue // the stock jars that install keeps
+			continue // the backup directory
 		}
 		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		require.NoError(t, err)
@@ -107,16 +114,16 @@ func digests(t *testing.T, dir string) map[string]string {
 	return sums
 }
 
-// seen is what doctor says of a home, as far as it is looked at here.
-type seen struct {
+// doctorReport is the subset of doctor's JSON output under test.
+type doctorReport struct {
 	Patched      bool
 	Installation string
 }
 
 // doctor requires a healthy home.
-func doctor(t *testing.T, home string) seen {
+func doctor(t *testing.T, home string) doctorReport {
 	t.Helper()
-	var s seen
-	require.NoError(t, json.Unmarshal([]byte(command(t, "doctor", home, "-o", "json")), &s))
+	var s doctorReport
+	require.NoError(t, json.Unmarshal([]byte(mustRun(t, "doctor", home, "-o", "json")), &s))
 	return s
 }

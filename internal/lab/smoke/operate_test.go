@@ -34,125 +34,128 @@ import (
 // bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
 const bothDiverged = "Observer 4 has stopped replicating orders-0 and orders-1"
 
-// site is a cluster of four zones, and somebody who has only the documented rights.
-type site struct {
+// fixture is a four-zone cluster and an operator with only the documented ACLs.
+type fixture struct {
 	*testing.T
 	cluster *cluster.Cluster
 	dir     string
 }
 
-// An operator replaces an observer by another, and then follows what status says while zones fail: until only the observer
-// is left, and after a disk was replaced.
-func operate(t *testing.T, version string, mode release.Mode, bundle string) {
-	s := newSite(t, version, mode, bundle)
+// testOperations replaces an observer, then follows the advice of status through zone failures and a disk
+// replacement.
+func testOperations(t *testing.T, version string, mode release.Mode, bundle string) {
+	s := newFixture(t, version, mode, bundle)
 	s.run(0, "demote", "3", "4")
 	require.NoError(t, s.cluster.CreateTopic(t.Context(), "orders", [][]int32{{1, 2, 3}, {2, 1, 3}}))
 	s.awaitISR(1, 2)
 	s.produce(100)
-	s.until("ALL WRITES WORK", "Observer 3 has every record")
+	s.awaitStatus("ALL WRITES WORK", "Observer 3 has every record")
 	s.reassign()
 
 	// One of two full replicas is lost: writes stop until the observer is promoted.
 	s.kill(2)
-	dead := "offline: broker 2 (zone zone-2)."
-	if mode == release.ZK { // does not tell the racks of dead brokers
-		dead = "offline: broker 2."
+	offline := "offline: broker 2 (zone zone-2)."
+	if mode == release.ZK { // ZooKeeper mode does not report the racks of offline brokers
+		offline = "offline: broker 2."
 	}
-	s.until("WRITES ARE FAILING   2 of 2 partitions are below min.insync.replicas", dead,
+	s.awaitStatus("WRITES ARE FAILING   2 of 2 partitions are below min.insync.replicas", offline,
 		"observer-patch promote 4 --bootstrap-server", "Do not restart broker 1: it is the only leader left.")
 	require.Contains(t, s.run(0, "promote", "4"), "writes work on all partitions")
 	s.produce(100)
 	s.restart(2)
 	s.awaitISR(1, 2, 4)
-	s.until("ALL WRITES WORK")
+	s.awaitStatus("ALL WRITES WORK")
 	s.run(0, "demote", "4")
 	s.awaitISR(1, 2)
 
-	// The last in-sync replica comes back with an empty disk: the observer keeps what everybody else has lost.
+	// The last in-sync replica returns with an empty disk. Only the observer retains the records.
 	s.kill(2)
-	s.until("2 of 2 partitions are below")
+	s.awaitStatus("2 of 2 partitions are below")
 	s.kill(1)
-	s.until("2 of 2 partitions have no leader", "observer-patch elect --bootstrap-server")
+	s.awaitStatus("2 of 2 partitions have no leader", "observer-patch elect --bootstrap-server")
 	s.run(exit.Refused, "promote", "1")
 	require.NoError(t, s.cluster.ReplaceDisk(1))
 	s.restart(1)
 	s.restart(2) // with ELR, Kafka elects broker 1 when the others have come back after it
 	s.awaitISR(1, 2)
-	s.until(bothDiverged, "Do not change observer.broker.ids")
+	s.awaitStatus(bothDiverged, "Do not change observer.broker.ids")
 	s.run(exit.Refused, "promote", "4")
 	out := s.run(0, "elect")
 	require.Contains(t, out, "4  200 records")
 	require.Contains(t, out, "stop brokers 1 and 2")
 
-	// Only the observer is left: it is elected, and gives everything back.
+	// Fail over to the observer, then fail back.
 	s.kill(1, 2)
-	s.until("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
+	s.awaitStatus("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
 	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "make broker 4 an observer again")
 	require.Regexp(t, `orders-0 +4 +leader +200 +0`, s.run(0, "lag", "orders-0"))
 	s.run(0, "elect", "--yes")
 	s.restart(1, 2)
 	s.awaitISR(1, 2, 4)
-	s.until("ALL WRITES WORK")
+	s.awaitStatus("ALL WRITES WORK")
 	s.run(0, "demote", "4")
 	s.awaitISR(1, 2)
 	require.Equal(t, 6, strings.Count(s.run(0, "lag", "orders"), " 200 "), "every replica has every record again")
 
-	// Nobody has to wake up.
+	// Automatic promotion.
 	s.run(0, "auto", "on")
 	s.kill(2)
-	s.until("WRITES WORK", "Observer 4 replaces missing in-sync replicas of 2 partitions.")
+	s.awaitStatus("WRITES WORK", "Observer 4 replaces missing in-sync replicas of 2 partitions.")
 	s.produce(100)
 	s.restart(2)
 	s.awaitISR(1, 2)
-	s.until("ALL WRITES WORK")
+	s.awaitStatus("ALL WRITES WORK")
 	s.run(0, "auto", "off")
 	if mode == release.ZK {
-		return // ZooKeeper makes no difference to the rest
+		return // the rest is independent of the metadata mode
 	}
 
-	// The others lose everything again, and nobody needs it.
+	// Diverge again, and discard the observer's records this time.
 	s.kill(2)
-	s.until("2 of 2 partitions are below")
+	s.awaitStatus("2 of 2 partitions are below")
 	s.kill(1)
 	require.NoError(t, s.cluster.ReplaceDisk(1))
 	s.restart(1)
 	s.restart(2)
 	s.awaitISR(1, 2)
-	s.until(bothDiverged)
+	s.awaitStatus(bothDiverged)
 	s.run(0, "elect", "--discard-diverged", "4", "--yes")
-	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
-	s.until("ALL WRITES WORK")
+	s.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
+	s.awaitStatus("ALL WRITES WORK")
 	require.Regexp(t, `orders-0 +4 +observer +0 +0`, s.run(0, "lag", "orders-0"))
 }
 
-// reassign replaces observer 3 of both partitions by 4. The operator is interrupted, resumes, starts to undo it, and cancels that.
-func (s *site) reassign() {
+// reassign replaces observer 3 with 4, exercising interruption, resumption, undo and cancellation.
+func (s *fixture) reassign() {
 	file := func(name, text string) string {
 		path := filepath.Join(s.dir, name)
 		require.NoError(s, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
-	placement := file("placement.json", `{"version": 2, "replicas": [{"count": 2}], "observers": [{"count": 1, "constraints": {"rack": "zone-4"}}]}`)
+	placement := file("placement.json",
+		`{"version": 2, "replicas": [{"count": 2}], "observers": [{"count": 1, "constraints": {"rack": "zone-4"}}]}`)
 	wrong := file("wrong.json", `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,3,4]}]}`)
 	before := filepath.Join(s.dir, "before.json")
 
 	require.Contains(s, s.run(exit.Refused, "reassign", wrong), "min.insync.replicas is 2")
 	require.Contains(s, s.run(0, "reassign", placement, "orders", "--dry-run"), "20 MB to copy")
-	s.becomes([]int32{1, 2, 3}, []int32{2, 1, 3})
-	require.Contains(s, s.interrupt("% of", "reassign", placement, "orders", "--throttle", "1", "--backup", before), "Run the same command again")
+	s.awaitAssignments([]int32{1, 2, 3}, []int32{2, 1, 3})
+	require.Contains(s, s.interrupt("% of", "reassign", placement, "orders", "--throttle", "1", "--backup", before),
+		"Run the same command again")
 	s.stallMove(4)
 	require.Contains(s, s.run(0, "reassign", placement, "orders", "--throttle", "0"), "2 partitions moved")
-	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
+	s.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	s.interrupt("% of", "reassign", before, "--throttle", "1")
 	s.stallMove(3)
-	require.Regexp(s, `orders-0 +1 2 3 4 +1 2 4`, s.run(0, "reassign", "--cancel"), "the old observer stays while the new one copies")
-	s.becomes([]int32{1, 2, 4}, []int32{2, 1, 4})
+	require.Regexp(s, `orders-0 +1 2 3 4 +1 2 4`, s.run(0, "reassign", "--cancel"),
+		"the old observer stays while the new one copies")
+	s.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	require.Contains(s, s.run(0, "reassign", placement, "orders"), "every partition is where it should be")
 }
 
-// becomes waits until every broker knows the assignments, no observer is in the ISR, and no throttle is left. A new observer
-// is in the ISR for a moment, because Kafka ends no move before.
-func (s *site) becomes(assignments ...[]int32) {
+// awaitAssignments waits until the assignments have propagated, no observer is in the ISR, and throttles are removed.
+// A new observer joins the ISR briefly, which completes the reassignment.
+func (s *fixture) awaitAssignments(assignments ...[]int32) {
 	s.Helper()
 	admin, err := s.cluster.Admin()
 	require.NoError(s, err)
@@ -170,7 +173,8 @@ func (s *site) becomes(assignments ...[]int32) {
 		}
 		for _, r := range append(configs, brokers...) {
 			for _, entry := range r.Configs {
-				if strings.Contains(entry.Key, "replication.throttled") && entry.MaybeValue() != "" && entry.Source != kmsg.ConfigSourceDefaultConfig {
+				if strings.Contains(entry.Key, "replication.throttled") && entry.MaybeValue() != "" &&
+					entry.Source != kmsg.ConfigSourceDefaultConfig {
 					return fmt.Errorf("%s has %s=%s", r.Name, entry.Key, entry.MaybeValue())
 				}
 			}
@@ -179,7 +183,7 @@ func (s *site) becomes(assignments ...[]int32) {
 	}))
 }
 
-func newSite(t *testing.T, version string, mode release.Mode, bundle string) *site {
+func newFixture(t *testing.T, version string, mode release.Mode, bundle string) *fixture {
 	dir := t.TempDir()
 	var stock []string
 	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", nil) {
@@ -195,19 +199,22 @@ func newSite(t *testing.T, version string, mode release.Mode, bundle string) *si
 	} else {
 		spec.First, spec.Properties = 4, map[string]string{"zookeeper.session.timeout.ms": "9000"}
 	}
-	c, err := cluster.Start(t.Context(), spec, filepath.Join(dir, "cluster"), slog.New(slog.NewTextHandler(t.Output(), nil)))
+	c, err := cluster.Start(t.Context(), spec, filepath.Join(dir, "cluster"),
+		slog.New(slog.NewTextHandler(t.Output(), nil)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	s := &site{T: t, cluster: c, dir: dir}
+	s := &fixture{T: t, cluster: c, dir: dir}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.properties"), []byte(`security.protocol=SASL_PLAINTEXT
 sasl.mechanism=PLAIN
-sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`), 0o600))
+sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`),
+		0o600))
 	admin, err := c.Admin()
 	require.NoError(t, err)
 	created := 0
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpAlter, kadm.OpAlterConfigs),
-		kadm.NewACLs().Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpRead, kadm.OpAlterConfigs),
+		kadm.NewACLs().Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe,
+			kadm.OpDescribeConfigs, kadm.OpRead, kadm.OpAlterConfigs),
 	} {
 		results, err := admin.CreateACLs(t.Context(), acls.Allow("User:ops").AllowHosts("*"))
 		require.NoError(t, err)
@@ -221,13 +228,13 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 }
 
 // awaitACLs waits until the authorizer of every broker has this many ACLs.
-func (s *site) awaitACLs(want int) {
+func (s *fixture) awaitACLs(want int) {
 	s.Helper()
 	require.NoError(s, s.cluster.AwaitEachBroker(s.Context(), "the ACLs apply", func(ctx context.Context, id int32) error {
 		req := kmsg.NewPtrDescribeACLsRequest()
 		req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-		resp, err := s.cluster.Ask(ctx, id, req)
+		resp, err := s.cluster.RequestBroker(ctx, id, req)
 		if err != nil {
 			return err
 		}
@@ -243,13 +250,14 @@ func (s *site) awaitACLs(want int) {
 }
 
 // tool runs a command as the operator, and returns its exit code.
-func (s *site) tool(ctx context.Context, out io.Writer, args ...string) int {
-	args = append(args, "--bootstrap-server", strings.Join(s.cluster.Addrs(), ","), "--command-config", filepath.Join(s.dir, "client.properties"))
+func (s *fixture) tool(ctx context.Context, out io.Writer, args ...string) int {
+	args = append(args, "--bootstrap-server", strings.Join(s.cluster.Addrs(), ","), "--command-config",
+		filepath.Join(s.dir, "client.properties"))
 	return cli.Run(ctx, &cli.Env{Out: out, Err: out, Data: observerpatch.Data(), Version: "smoke-test"}, args)
 }
 
 // run runs a command once, requires its exit code, and returns what it printed. The brokers converge before and after.
-func (s *site) run(code int, args ...string) string {
+func (s *fixture) run(code int, args ...string) string {
 	s.Helper()
 	s.converge()
 	out, began := &bytes.Buffer{}, time.Now()
@@ -260,25 +268,26 @@ func (s *site) run(code int, args ...string) string {
 	return out.String()
 }
 
-// until waits until status prints all texts.
-func (s *site) until(texts ...string) {
+// awaitStatus waits until status prints all texts.
+func (s *fixture) awaitStatus(texts ...string) {
 	s.Helper()
 	var out string
 	began := time.Now()
-	err := s.cluster.Await(s.Context(), 4*time.Minute, "status says "+strings.Join(texts, ", "), func(ctx context.Context) error {
-		b := &bytes.Buffer{}
-		s.tool(ctx, b, "status")
-		if out = b.String(); slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
-			return errors.New(out)
-		}
-		return nil
-	})
+	err := s.cluster.Await(s.Context(), 4*time.Minute, "status says "+strings.Join(texts, ", "),
+		func(ctx context.Context) error {
+			b := &bytes.Buffer{}
+			s.tool(ctx, b, "status")
+			if out = b.String(); slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
+				return errors.New(out)
+			}
+			return nil
+		})
 	require.NoError(s, err)
 	s.Logf("status, after %.1f s:\n%s", time.Since(began).Seconds(), out)
 }
 
 // interrupt runs a command until it has printed the text, and returns its output.
-func (s *site) interrupt(text string, args ...string) string {
+func (s *fixture) interrupt(text string, args ...string) string {
 	s.Helper()
 	s.converge()
 	ctx, stop := context.WithCancel(s.Context())
@@ -290,7 +299,7 @@ func (s *site) interrupt(text string, args ...string) string {
 	return out.String()
 }
 
-// watcher keeps what is written, and calls found when that has the text.
+// watcher buffers output and calls found once it contains text.
 type watcher struct {
 	bytes.Buffer
 	text  string
@@ -306,14 +315,14 @@ func (w *watcher) Write(p []byte) (int, error) {
 }
 
 // kill kills the brokers and waits until their sessions have expired.
-func (s *site) kill(ids ...int32) {
+func (s *fixture) kill(ids ...int32) {
 	for _, id := range ids {
 		require.NoError(s, s.cluster.Node(id).Kill())
 	}
 	s.converge()
 }
 
-func (s *site) restart(ids ...int32) {
+func (s *fixture) restart(ids ...int32) {
 	began := time.Now()
 	var g errgroup.Group
 	for _, id := range ids {
@@ -324,27 +333,27 @@ func (s *site) restart(ids ...int32) {
 }
 
 // converge waits until it no longer matters which broker the next command or producer asks.
-func (s *site) converge() {
+func (s *fixture) converge() {
 	s.Helper()
 	require.NoError(s, s.cluster.AwaitConvergence(s.Context()))
 }
 
 // awaitISR waits until every broker reports this ISR, given in ascending order, for both partitions.
-func (s *site) awaitISR(isr ...int32) {
+func (s *fixture) awaitISR(isr ...int32) {
 	s.Helper()
 	s.awaitPartitions(fmt.Sprint("ISR ", isr), func(p cluster.Partition) bool {
 		return p.Leader >= 0 && slices.Equal(p.ISR, isr)
 	})
 }
 
-func (s *site) awaitPartitions(what string, cond func(cluster.Partition) bool) {
+func (s *fixture) awaitPartitions(what string, cond func(cluster.Partition) bool) {
 	s.Helper()
 	require.NoError(s, s.cluster.AwaitPartitions(s.Context(), "orders", 2, what, cond))
 }
 
 // stallMove keeps an interrupted reassignment to the broker from completing before the next command, and waits until
 // every broker knows of it. At the lowest rate that the command accepts, it would complete within seconds.
-func (s *site) stallMove(broker int32) {
+func (s *fixture) stallMove(broker int32) {
 	s.Helper()
 	admin, err := s.cluster.Admin()
 	require.NoError(s, err)
@@ -355,10 +364,11 @@ func (s *site) stallMove(broker int32) {
 	s.awaitPartitions("4 replicas", func(p cluster.Partition) bool { return len(p.Replicas) == 4 })
 }
 
-// produce writes n records of 100 kB to each partition; all in-sync replicas confirm them.
-func (s *site) produce(n int) {
+// produce writes n records of 100 kB to each partition with acks=all.
+func (s *fixture) produce(n int) {
 	s.converge()
-	client, err := kgo.NewClient(append(s.cluster.Login(), kgo.SeedBrokers(s.cluster.Addrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+	client, err := kgo.NewClient(append(s.cluster.AuthOpts(), kgo.SeedBrokers(s.cluster.Addrs()...),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 	require.NoError(s, err)
 	defer client.Close()
 	var records []*kgo.Record

@@ -1,7 +1,7 @@
 //go:build cluster
 
-// Package smoke takes release numbers to jars and real clusters: the shortest proof that the product works. What a machine
-// needs for it does not matter; the lab measures on a quiet one.
+// Package smoke tests the CLI end to end against real clusters. It makes no timing assertions; the lab's scenarios
+// do.
 package smoke
 
 import (
@@ -28,21 +28,22 @@ var (
 
 func TestKRaft(t *testing.T) {
 	bundle := filepath.Join(*jars, *version+"-kraft")
-	t.Run("Install", func(t *testing.T) { install(t, *version, bundle) })
-	t.Run("Operate", func(t *testing.T) { operate(t, *version, release.KRaft, bundle) })
+	t.Run("Install", func(t *testing.T) { testInstall(t, *version, bundle) })
+	t.Run("Operate", func(t *testing.T) { testOperations(t, *version, release.KRaft, bundle) })
 	t.Run("Demo", func(t *testing.T) { runDemo(t, *jars) })
 	t.Run("Lab", func(t *testing.T) { runLab(t, *version, *jars, "S1") })
 }
 
-// runDemo requires the demo to find the jars in dist/, to tell its story to the end, and to leave nothing behind.
+// runDemo asserts that the demo finds the jars in dist/, completes, and cleans up.
 func runDemo(t *testing.T, jars string) {
 	temp, dir := t.TempDir(), t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	require.NoError(t, os.Symlink(jars, filepath.Join(dir, "dist")))
 	t.Chdir(dir)
-	out := command(t, "demo")
+	out := mustRun(t, "demo")
 	t.Log("\n" + out)
-	require.Regexp(t, `(?s)Writes continue after .*ISR: 3 4 .*Broker 4 is an observer again.*All \d+ acknowledged records are on all 4 brokers`, out)
+	require.Regexp(t, `(?s)Writes continue after .*ISR: 3 4 .*Broker 4 is an observer again.*All \d+ acknowledged `+
+		`records are on all 4 brokers`, out)
 	left, err := filepath.Glob(filepath.Join(temp, "observer-patch-demo-*"))
 	require.NoError(t, err)
 	require.Empty(t, left)
@@ -51,11 +52,11 @@ func runDemo(t *testing.T, jars string) {
 func TestZooKeeper(t *testing.T) {
 	const version = "3.9.2"
 	dist := t.TempDir()
-	command(t, "build", version, "--out", dist)
-	operate(t, version, release.ZK, filepath.Join(dist, version+"-both"))
+	mustRun(t, "build", version, "--out", dist)
+	testOperations(t, version, release.ZK, filepath.Join(dist, version+"-both"))
 }
 
-// runLab runs a scenario, and judges its recording a second time. How long an observer may stay in an ISR is left out.
+// runLab runs and rechecks a scenario, ignoring the demotion deadline.
 func runLab(t *testing.T, version, dist, id string) {
 	out := t.TempDir()
 	env := &cli.Env{Out: t.Output(), Err: t.Output(), Data: observerpatch.Data(), Version: "smoke-test"}
@@ -72,8 +73,8 @@ func runLab(t *testing.T, version, dist, id string) {
 	require.Zero(t, cli.RunLab(t.Context(), env, []string{"recheck", out}))
 }
 
-// command runs the tool, which has to succeed, and returns what it printed.
-func command(t *testing.T, args ...string) string {
+// mustRun runs the CLI, requires success, and returns the output.
+func mustRun(t *testing.T, args ...string) string {
 	t.Helper()
 	code, out := run(t, args...)
 	require.Zero(t, code, "observer-patch %v\n%s", args, out)

@@ -18,8 +18,8 @@ import (
 	"observer-patch/internal/lab/cluster"
 )
 
-// startProfiler starts the JVM's own profiler in the brokers. The function that it returns ends that, and returns what
-// 'jfr print' says about some of them.
+// startProfiler starts Java Flight Recorder on brokers. The returned function stops it and returns the 'jfr print'
+// output of the given brokers.
 func startProfiler(t *testing.T, c *cluster.Cluster, brokers []int32) func(of []int32) []byte {
 	command := func(program string, args ...string) []byte {
 		out, err := exec.CommandContext(t.Context(), program, args...).Output()
@@ -36,7 +36,8 @@ func startProfiler(t *testing.T, c *cluster.Cluster, brokers []int32) func(of []
 		for _, id := range brokers {
 			command("jcmd", pid(id), "JFR.stop", "name=throughput", "filename="+file)
 			if slices.Contains(of, id) {
-				printed = append(printed, command("jfr", "print", "--events", "jdk.ExecutionSample", "--stack-depth", "64", file)...)
+				printed = append(printed, command("jfr", "print", "--events", "jdk.ExecutionSample", "--stack-depth",
+					"64", file)...)
 			}
 		}
 		return printed

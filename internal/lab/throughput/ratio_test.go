@@ -1,4 +1,4 @@
-// Package throughput measures what the patch costs a producer.
+// Package throughput measures the patch's effect on producer throughput.
 package throughput
 
 import (
@@ -13,16 +13,17 @@ import (
 	"gonum.org/v1/gonum/stat/distuv"
 )
 
-// Ratio compares the speed of a cluster with that of another one that ran next to it.
+// Ratio is throughput relative to a baseline.
 type Ratio struct {
-	// Mean is the geometric mean of several pairs; Low and High bound it with 95 % confidence.
+	// Mean is the geometric mean over all pairs. Low and High are its 95% confidence interval.
 	Mean, Low, High float64
 }
 
-// Compare returns the ratio of speeds to the baseline's, pair by pair. There have to be at least two pairs.
+// Compare returns the paired ratio of speeds to baseline. It requires at least two pairs.
 func Compare(speeds, baseline []float64) (Ratio, error) {
 	if len(speeds) != len(baseline) || len(speeds) < 2 {
-		return Ratio{}, fmt.Errorf("%d speeds and %d of the baseline: expected as many, and at least two", len(speeds), len(baseline))
+		return Ratio{}, fmt.Errorf("%d speeds and %d of the baseline: expected as many, and at least two",
+			len(speeds), len(baseline))
 	}
 	var logs []float64
 	for i, s := range speeds {
@@ -40,9 +41,9 @@ func Compare(speeds, baseline []float64) (Ratio, error) {
 // String returns the mean with its bounds.
 func (r Ratio) String() string { return fmt.Sprintf("%.3f (%.3f to %.3f)", r.Mean, r.Low, r.High) }
 
-func TestCompareUsesStudentsBounds(t *testing.T) {
+func TestCompareConfidenceInterval(t *testing.T) {
 	var speeds, baseline []float64
-	for _, log := range []float64{-2, -1, 0, 1, 2} { // deviation 1.5811, of the mean 0.7071
+	for _, log := range []float64{-2, -1, 0, 1, 2} { // standard deviation 1.5811, standard error 0.7071
 		speeds, baseline = append(speeds, math.Exp(log)), append(baseline, 1)
 	}
 	r, err := Compare(speeds, baseline)
@@ -52,25 +53,26 @@ func TestCompareUsesStudentsBounds(t *testing.T) {
 	require.InDelta(t, -2.776*0.7071, math.Log(r.Low), 1e-3)
 }
 
-func TestCompareRefusesPairsThatDoNotMatch(t *testing.T) {
+func TestCompareRefusesUnpairedSamples(t *testing.T) {
 	for name, c := range map[string][2][]float64{
-		"none": {nil, nil}, "one": {{1}, {1}}, "one is missing": {{1, 2}, {1}}, "zero": {{1, 0}, {1, 1}}, "negative": {{1, 1}, {1, -1}},
+		"none": {nil, nil}, "one": {{1}, {1}}, "one is missing": {{1, 2}, {1}}, "zero": {{1, 0}, {1, 1}},
+		"negative": {{1, 1}, {1, -1}},
 	} {
 		_, err := Compare(c[0], c[1])
 		require.Error(t, err, name)
 	}
 }
 
-// profile is how often a profiler looked at running threads, and how often one was in a line of the patch.
-type profile struct{ looks, patched int }
+// profile counts execution samples, in total and in patched lines.
+type profile struct{ samples, patched int }
 
 var frame = regexp.MustCompile(`(?m)^\s+([\w.]+)[\w$]*\.[^.]+\(.*\)\s+line: (\d+)`)
 
-// count adds what 'jfr print' wrote. A look counts for the patch when any frame of its stack is in one of the lines
-// (class:line), also where upstream's own code runs below it.
+// count adds 'jfr print' output. A sample is attributed to the patch if any frame is in added (class:line), so
+// callees are included.
 func (p *profile) count(printed []byte, added map[string]bool) {
 	for _, look := range bytes.Split(printed, []byte("jdk.ExecutionSample {"))[1:] {
-		p.looks++
+		p.samples++
 		for _, f := range frame.FindAllSubmatch(look, -1) {
 			if added[string(f[1])+":"+string(f[2])] {
 				p.patched++
@@ -80,13 +82,14 @@ func (p *profile) count(printed []byte, added map[string]bool) {
 	}
 }
 
-// String returns the share of the patch, and the most that it can be with 95 % confidence (Clopper and Pearson).
+// String returns the patch's share of samples and its 95% Clopper-Pearson upper bound.
 func (p profile) String() string {
-	most := distuv.Beta{Alpha: float64(p.patched + 1), Beta: float64(p.looks - p.patched)}.Quantile(0.95)
-	return fmt.Sprintf("%.2f %%, at most %.2f %% (%d of %d looks)", 100*float64(p.patched)/float64(p.looks), 100*most, p.patched, p.looks)
+	most := distuv.Beta{Alpha: float64(p.patched + 1), Beta: float64(p.samples - p.patched)}.Quantile(0.95)
+	return fmt.Sprintf("%.2f %%, at most %.2f %% (%d of %d looks)", 100*float64(p.patched)/float64(p.samples), 100*most,
+		p.patched, p.samples)
 }
 
-func TestALookCountsOnceForTheLinesOfThePatch(t *testing.T) {
+func TestProfileCount(t *testing.T) {
 	const printed = `jdk.ExecutionSample {
   stackTrace = [
     java.util.HashMap.getNode(Object) line: 7
@@ -109,9 +112,9 @@ jdk.ExecutionSample {
 `
 	var p profile
 	p.count([]byte(printed), map[string]bool{"a.b.Partition:12": true, "a.b.Partition:13": true})
-	require.Equal(t, profile{looks: 3, patched: 2}, p)
+	require.Equal(t, profile{samples: 3, patched: 2}, p)
 }
 
-func TestTheMostThatAShareCanBe(t *testing.T) {
-	require.Equal(t, "0.00 %, at most 0.30 % (0 of 1000 looks)", profile{looks: 1000}.String(), "the rule of three")
+func TestProfileUpperBound(t *testing.T) {
+	require.Equal(t, "0.00 %, at most 0.30 % (0 of 1000 looks)", profile{samples: 1000}.String(), "the rule of three")
 }

@@ -37,16 +37,16 @@ const (
 	rounds = 150
 	turn   = 800 // records of 1,000 bytes: less than a tenth of a second
 	batch  = 16 << 10
-	// observer is the broker that is an observer for a while; it has no replica of the topics that are measured.
+	// observer hosts no replica of the measured topics.
 	observer = 7
 )
 
-// groups are brokers of the same cluster. In each series one group has patched jars and the other has upstream's.
+// groups splits the brokers. In each series one group is patched and the other is stock.
 var groups = [][]int32{{1, 2, 3}, {4, 5, 6}}
 
-// TestWhatAProducerPays lets two groups of brokers take turns, one of them patched: a machine that is slower for a
-// while is slower for both. Every series starts new processes, because how one happened to start stays with it.
-func TestWhatAProducerPays(t *testing.T) {
+// Interleaving patched and stock brokers cancels out machine noise. Each series starts new JVMs, because performance
+// varies between launches.
+func TestProducerThroughput(t *testing.T) {
 	var jars lab.Jars
 	for _, a := range maventest.Resolve(t.Context(), t, *version, "lab/2.13", nil) {
 		jars.Stock = append(jars.Stock, a.Path)
@@ -56,22 +56,22 @@ func TestWhatAProducerPays(t *testing.T) {
 	require.NoError(t, err)
 	without, with := result{name: "no observers"}, result{name: "the cluster has an observer"}
 	for n := range *series {
-		ok := t.Run(fmt.Sprintf("series %d", n+1), func(t *testing.T) { // its cluster ends with it
+		ok := t.Run(fmt.Sprintf("series %d", n+1), func(t *testing.T) { // scopes the cluster's lifetime
 			patched := n % len(groups)
 			c := start(t, jars, groups[patched])
-			producers := []*kgo.Client{produce(t, c, "measured-0"), produce(t, c, "measured-1")}
-			takeTurns(t, producers) // until the machine code is compiled
+			producers := []*kgo.Client{newProducer(t, c, "measured-0"), newProducer(t, c, "measured-1")}
+			runInterleaved(t, producers) // JIT warm-up
 			without.measure(t, c, producers, patched)
 			id := fmt.Sprint(observer)
 			require.NoError(t, c.Configure(t.Context(), map[string]*string{"observer.broker.ids": &id}))
 			require.NoError(t, c.Await(t.Context(), time.Minute, "the observer leaves the ISR", func(ctx context.Context) error {
-				return outside(ctx, c, fmt.Sprintf("other-%d", patched), observer)
+				return checkNotInISR(ctx, c, fmt.Sprintf("other-%d", patched), observer)
 			}))
 			with.measure(t, c, producers, patched)
 		})
 		require.True(t, ok)
 		if n == 0 {
-			continue // one pair has no spread
+			continue // variance needs two pairs
 		}
 		text := table(t, without, with)
 		t.Log("\n" + text)
@@ -81,7 +81,7 @@ func TestWhatAProducerPays(t *testing.T) {
 	}
 }
 
-// result has the speeds of patched and of stock brokers, one of each per series, and what the profiler saw.
+// result holds the patched and stock throughput of each series, and the profile.
 type result struct {
 	name           string
 	patched, stock []float64
@@ -89,15 +89,15 @@ type result struct {
 }
 
 func (r *result) measure(t *testing.T, c *cluster.Cluster, producers []*kgo.Client, patched int) {
-	stop := startProfiler(t, c, slices.Concat(groups...)) // it slows down both groups
-	speeds := takeTurns(t, producers)
+	stop := startProfiler(t, c, slices.Concat(groups...)) // equal overhead for both groups
+	speeds := runInterleaved(t, producers)
 	r.profile.count(stop(groups[patched]), addedLines(t, filepath.Join(*dist, *version+"-kraft", "observer-patch.diff")))
 	r.patched, r.stock = append(r.patched, speeds[patched]), append(r.stock, speeds[1-patched])
 	t.Logf("%s: patched to stock %.3f; in the patch %v", r.name, speeds[patched]/speeds[1-patched], r.profile)
 }
 
-// takeTurns returns the speed of each producer in MB/s.
-func takeTurns(t *testing.T, producers []*kgo.Client) []float64 {
+// runInterleaved returns each producer's throughput in MB/s.
+func runInterleaved(t *testing.T, producers []*kgo.Client) []float64 {
 	took := make([]time.Duration, len(producers))
 	for round := range rounds {
 		for i := range producers {
@@ -121,12 +121,19 @@ func start(t *testing.T, jars lab.Jars, patched []int32) *cluster.Cluster {
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	spec := cluster.Spec{Mode: release.KRaft, Brokers: observer, Controllers: 1, Java: "java",
 		Classpath: jars.Patched, Jars: map[string][]string{"stock": jars.Stock}, NodeJars: map[int32]string{},
-		// The files lie in memory, so they are small and go soon.
-		Properties: map[string]string{"log.segment.bytes": "8388608", "log.retention.bytes": "8388608", "log.initial.task.delay.ms": "0",
-			"log.retention.check.interval.ms": "200", "log.segment.delete.delay.ms": "100"}}
+		// Logs are on tmpfs, so keep segments small and retention short.
+		Properties: map[string]string{
+			"log.segment.bytes":               "8388608",
+			"log.retention.bytes":             "8388608",
+			"log.initial.task.delay.ms":       "0",
+			"log.retention.check.interval.ms": "200",
+			"log.segment.delete.delay.ms":     "100",
+		}}
 	var topics []kmsg.CreateTopicsRequestTopic // the same for both groups
 	for n, g := range groups {
-		topics = append(topics, cluster.Topic(fmt.Sprintf("measured-%d", n), [][]int32{{g[0], g[1], g[2]}, {g[1], g[2], g[0]}, {g[2], g[0], g[1]}}),
+		topics = append(topics, cluster.Topic(fmt.Sprintf("measured-%d", n), [][]int32{
+			{g[0], g[1], g[2]}, {g[1], g[2], g[0]}, {g[2], g[0], g[1]},
+		}),
 			cluster.Topic(fmt.Sprintf("other-%d", n), [][]int32{{g[0], g[1], observer}}))
 		for _, id := range g {
 			if !slices.Contains(patched, id) {
@@ -147,8 +154,8 @@ func start(t *testing.T, jars lab.Jars, patched []int32) *cluster.Cluster {
 	return c
 }
 
-// outside returns an error while the broker is in the ISR of the topic's partition.
-func outside(ctx context.Context, c *cluster.Cluster, topic string, broker int32) error {
+// checkNotInISR returns an error while the broker is in the ISR of the topic's partition.
+func checkNotInISR(ctx context.Context, c *cluster.Cluster, topic string, broker int32) error {
 	adm, err := c.Admin()
 	if err != nil {
 		return err
@@ -163,10 +170,12 @@ func outside(ctx context.Context, c *cluster.Cluster, topic string, broker int32
 	return nil
 }
 
-// produce returns a producer for a topic.
-func produce(t *testing.T, c *cluster.Cluster, topic string) *kgo.Client {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
-		kgo.ProducerLinger(100*time.Millisecond), kgo.ProducerBatchMaxBytes(batch), kgo.ProducerBatchCompression(kgo.NoCompression()))
+// newProducer returns a producer for a topic.
+func newProducer(t *testing.T, c *cluster.Cluster, topic string) *kgo.Client {
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.ProducerLinger(100*time.Millisecond), kgo.ProducerBatchMaxBytes(batch),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	t.Cleanup(producer.Close)
 	return producer
@@ -188,11 +197,13 @@ func send(t *testing.T, producer *kgo.Client) {
 // table returns the result as Markdown.
 func table(t *testing.T, results ...result) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, `# What a producer pays
+	fmt.Fprintf(&b, `# Producer throughput
 
-Made by %s on %s, Kafka %s, on %d processors. Three patched and three stock brokers of one cluster take turns; %d times all of them were started again. acks=all, 1,000 bytes a record, three partitions with three replicas.
+Generated by %s on %s, Kafka %s, %d CPUs. Load alternates between three patched and three stock brokers of one
+cluster, over %d restarts. acks=all, 1,000-byte records, three partitions, replication factor 3.
 
-The speed shows whatever the patch may cause, but varies by some percent from start to start. The profiler is more exact: it tells how much of the time in which the patched brokers compute they are in a line of the patch, or in code that such a line calls. Bounds have 95 %% confidence.
+Throughput captures every effect of the patch, but varies by a few percent between restarts. The profile is more
+precise: it gives the share of CPU samples in patched lines and their callees. Bounds are at 95%% confidence.
 
 | | speed, ratio to stock | time in the patch |
 | --- | --- | --- |

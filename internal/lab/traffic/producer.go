@@ -13,22 +13,22 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// Options of a producer.
+// Options configures a producer.
 type Options struct {
-	// Name is unique in a run; it goes into every record.
+	// Name is embedded in every record and must be unique within a run.
 	Name string
-	// Topic and Partitions say where records go; every partition has its own numbers.
+	// Topic and Partitions select the destination. Sequence numbers are per partition.
 	Topic      string
 	Partitions int32
-	// Rate is records per second and partition; 0 is as fast as it goes.
+	// Rate is in records per second per partition. Zero means unlimited.
 	Rate int
-	// Count ends the producer after so many records per partition; 0 is until Stop.
+	// Count is the number of records per partition. Zero means until Stop.
 	Count int64
-	// Size is bytes per value.
+	// Size is the value size in bytes.
 	Size int
-	// Timeout is how long one record may take before its outcome is unknown.
+	// Timeout is the delivery timeout, after which a record's outcome is unknown.
 	Timeout time.Duration
-	// ID is the transactional id of a transactional producer.
+	// ID is the transactional.id, if any.
 	ID string
 }
 
@@ -36,18 +36,19 @@ type Options struct {
 type Producer struct {
 	opt Options
 	rec *history.Recorder
-	// clients has one for each partition: the answer to a request waits for all of its partitions.
+	// clients has one client per partition, because a produce response waits for its slowest partition.
 	clients []*kgo.Client
 	stop    context.CancelFunc
 	done    chan struct{}
 	wg      sync.WaitGroup
 }
 
-// Start starts a producer with clients of its own; what happens to each record goes to rec.
+// Start starts a producer that records the outcome of each record in rec.
 func Start(ctx context.Context, addrs []string, opt Options, rec *history.Recorder) (*Producer, error) {
 	p := &Producer{opt: opt, rec: rec, done: make(chan struct{})}
 	for range opt.Partitions {
-		client, err := kgo.NewClient(append(common(addrs, opt), kgo.MaxBufferedRecords(20000), kgo.UnknownTopicRetries(-1))...)
+		client, err := kgo.NewClient(append(producerOpts(addrs, opt), kgo.MaxBufferedRecords(20000),
+			kgo.UnknownTopicRetries(-1))...)
 		if err != nil {
 			p.close()
 			return nil, fmt.Errorf("producer %s: %w", opt.Name, err)
@@ -59,8 +60,8 @@ func Start(ctx context.Context, addrs []string, opt Options, rec *history.Record
 	return p, nil
 }
 
-// common returns the options of every client that produces.
-func common(addrs []string, opt Options) []kgo.Opt {
+// producerOpts returns the options shared by all producers.
+func producerOpts(addrs []string, opt Options) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(addrs...),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
@@ -69,12 +70,11 @@ func common(addrs []string, opt Options) []kgo.Opt {
 		kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.DialTimeout(2 * time.Second),
-		// How long clients wait for a frozen broker. With the defaults it is 20 s, and 10 s more for each request for
-		// metadata that goes to it.
+		// By default a paused broker stalls clients for 20 s, plus 10 s per metadata request.
 		kgo.ProduceRequestTimeout(5 * time.Second),
 		kgo.RequestTimeoutOverhead(2 * time.Second),
 		kgo.MetadataMinAge(100 * time.Millisecond),
-		// The default grows to seconds, and would be measured instead of the cluster.
+		// The default exponential backoff would dominate failover measurements.
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 	}
 }
@@ -109,7 +109,7 @@ func (p *Producer) send(partition int32, seq int64) {
 	began := time.Now()
 	r := &kgo.Record{Topic: p.opt.Topic, Partition: partition, Value: encode(p.opt.Name, seq, p.opt.Size)}
 	p.wg.Add(1)
-	// The context is not the producer's: stopping must not drop records that are on their way.
+	// Stopping the producer must not cancel in-flight records.
 	p.clients[partition].Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		defer p.wg.Done()
 		op := history.Op{Producer: p.opt.Name, Topic: p.opt.Topic, Partition: partition, Seq: seq,
@@ -122,26 +122,26 @@ func (p *Producer) send(partition int32, seq int64) {
 	})
 }
 
-// outcome maps an error of a produce to what it says about the record. Only answers with which a
-// broker refuses to append prove that the record is not in the log.
+// outcome classifies a produce error. Only an explicit rejection proves that the record was not appended.
 func outcome(err error) string {
 	switch {
 	case err == nil:
 		return history.Acked
-	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.InvalidRecord), errors.Is(err, kerr.TopicAuthorizationFailed):
+	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.InvalidRecord),
+		errors.Is(err, kerr.TopicAuthorizationFailed):
 		return history.Failed
 	default:
 		return history.Unknown
 	}
 }
 
-// Stop ends production and waits until the outcome of every record is known, or is unknown for good.
+// Stop stops producing and waits for in-flight records to complete or time out.
 func (p *Producer) Stop() {
 	p.stop()
 	p.Wait()
 }
 
-// Wait waits until a producer with a count has got all its answers.
+// Wait blocks until Options.Count records per partition have completed, then closes the clients.
 func (p *Producer) Wait() {
 	<-p.done
 	p.wg.Wait()
@@ -149,7 +149,7 @@ func (p *Producer) Wait() {
 	p.stop()
 }
 
-// Abandon ends production and gives up on records without an answer; their outcome is unknown.
+// Abandon stops producing without draining. In-flight records are recorded as unknown.
 func (p *Producer) Abandon() {
 	p.stop()
 	<-p.done

@@ -10,41 +10,43 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// View describes how a partition is read.
-type View struct {
-	// End is the offset after the last record wanted, a transaction marker counting as one.
+// ReadOptions configures [Read].
+type ReadOptions struct {
+	// End is the exclusive end offset, counting transaction markers.
 	End       int64
 	Committed bool
-	// Rack is the consumer's rack: a leader may send it to a replica there (KIP-392). Empty reads
-	// from the leader.
+	// Rack is the client.rack for follower fetching (KIP-392). Empty reads from the leader.
 	Rack string
-	// Limit is how long reading may take.
-	Limit time.Duration
+	// Timeout bounds the whole read.
+	Timeout time.Duration
 }
 
-// Read reads a partition from its beginning and records what it saw. It fails when the end is not
-// reached in time.
-func Read(ctx context.Context, addrs []string, topic string, partition int32, v View, rec *history.Recorder) error {
+// Read consumes a partition from the log start offset and records the result. It fails on a fetch error, a malformed
+// value or a timeout.
+func Read(
+	ctx context.Context, addrs []string, topic string, partition int32, v ReadOptions, rec *history.Recorder,
+) error {
 	isolation := kgo.ReadUncommitted()
 	if v.Committed {
 		isolation = kgo.ReadCommitted()
 	}
-	from := &sources{bytes: map[int32]int64{}}
-	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.FetchIsolationLevel(isolation), kgo.DialTimeout(2*time.Second), kgo.Rack(v.Rack),
+	from := &fetchCounter{bytes: map[int32]int64{}}
+	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.FetchIsolationLevel(isolation),
+		kgo.DialTimeout(2*time.Second), kgo.Rack(v.Rack),
 		kgo.KeepControlRecords(), kgo.WithHooks(from),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	if err != nil {
 		return fmt.Errorf("consumer of %s-%d: %w", topic, partition, err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, v.Limit)
+	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
 	defer cancel()
 	var runs []history.Run
 	next := int64(0)
 	for next < v.End {
 		fetches := client.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("read %s-%d: reached offset %d of %d in %v", topic, partition, next, v.End, v.Limit)
+			return fmt.Errorf("read %s-%d: reached offset %d of %d in %v", topic, partition, next, v.End, v.Timeout)
 		}
 		for _, e := range fetches.Errors() {
 			return fmt.Errorf("read %s-%d: %w", topic, partition, e.Err)
@@ -61,8 +63,10 @@ func Read(ctx context.Context, addrs []string, topic string, partition int32, v 
 			runs = extend(runs, r.Offset, producer, seq)
 		}
 	}
-	rec.Record(history.Event{Read: &history.Read{Topic: topic, Partition: partition, Committed: v.Committed, End: next, Runs: runs,
-		Rack: v.Rack, Broker: from.only()}})
+	rec.Record(history.Event{
+		Read: &history.Read{Topic: topic, Partition: partition, Committed: v.Committed, End: next, Runs: runs,
+			Rack: v.Rack, Broker: from.soleBroker()},
+	})
 	return nil
 }
 

@@ -11,14 +11,13 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
-// perTransaction is how many records a transaction has in every partition; each abortEvery-th
-// transaction is aborted.
+// A transaction writes perTransaction records to each partition. One in abortEvery is aborted.
 const (
 	perTransaction = 20
 	abortEvery     = 3
 )
 
-// Transactions is a transactional producer at work.
+// Transactions is a running transactional producer.
 type Transactions struct {
 	opt    Options
 	rec    *history.Recorder
@@ -40,7 +39,7 @@ func StartTransactions(ctx context.Context, addrs []string, opt Options, rec *hi
 	return t, nil
 }
 
-// LeaveOpen writes the records of one transaction and never ends it, as a client does that is lost.
+// LeaveOpen writes a transaction without ending it, simulating a crashed client.
 func LeaveOpen(ctx context.Context, addrs []string, opt Options, rec *history.Recorder) error {
 	t, err := newTransactions(addrs, opt, rec)
 	if err != nil {
@@ -56,14 +55,15 @@ func LeaveOpen(ctx context.Context, addrs []string, opt Options, rec *history.Re
 }
 
 func newTransactions(addrs []string, opt Options, rec *history.Recorder) (*Transactions, error) {
-	client, err := kgo.NewClient(append(common(addrs, opt), kgo.TransactionalID(opt.ID), kgo.TransactionTimeout(opt.Timeout))...)
+	client, err := kgo.NewClient(append(producerOpts(addrs, opt), kgo.TransactionalID(opt.ID),
+		kgo.TransactionTimeout(opt.Timeout))...)
 	if err != nil {
 		return nil, fmt.Errorf("transactional producer %s: %w", opt.Name, err)
 	}
 	return &Transactions{opt: opt, rec: rec, client: client, done: make(chan struct{})}, nil
 }
 
-// Stop ends production after the transaction under way, and returns why it ended earlier.
+// Stop finishes the current transaction and returns the error that stopped the producer early, if any.
 func (t *Transactions) Stop() error {
 	t.stop()
 	<-t.done
@@ -74,15 +74,15 @@ func (t *Transactions) Stop() error {
 func (t *Transactions) run(ctx context.Context) {
 	defer close(t.done)
 	for n := 0; ctx.Err() == nil; n++ {
-		// Not the producer's context: stopping must not leave a transaction open.
-		if t.err = t.one(context.WithoutCancel(ctx), n); t.err != nil {
+		// Stopping the producer must not leave a transaction open.
+		if t.err = t.runTransaction(context.WithoutCancel(ctx), n); t.err != nil {
 			return
 		}
 	}
 }
 
-// one produces one transaction and ends it.
-func (t *Transactions) one(ctx context.Context, n int) error {
+// runTransaction writes transaction n and commits or aborts it.
+func (t *Transactions) runTransaction(ctx context.Context, n int) error {
 	ops, failed := t.write(ctx, n)
 	how := kgo.TryCommit
 	if failed != nil || n%abortEvery == abortEvery-1 {
@@ -91,7 +91,7 @@ func (t *Transactions) one(ctx context.Context, n int) error {
 	err := t.client.EndTransaction(ctx, how)
 	end := t.rec.Now()
 	for _, op := range ops {
-		op.End, op.Outcome = end, ended(op.Outcome, how, err)
+		op.End, op.Outcome = end, transactionOutcome(op.Outcome, how, err)
 		if err != nil && op.Err == "" {
 			op.Err = err.Error()
 		}
@@ -112,25 +112,35 @@ func (t *Transactions) write(ctx context.Context, n int) (ops []history.Op, fail
 			seq := int64(n*perTransaction + i)
 			began := t.rec.Now()
 			wg.Add(1)
-			t.client.Produce(ctx, &kgo.Record{Topic: t.opt.Topic, Partition: k, Value: encode(t.opt.Name, seq, t.opt.Size)}, func(r *kgo.Record, err error) {
-				defer wg.Done()
-				mu.Lock()
-				defer mu.Unlock()
-				op := history.Op{Producer: t.opt.Name, Topic: t.opt.Topic, Partition: k, Seq: seq, Start: began, End: t.rec.Now(), Offset: r.Offset, Outcome: outcome(err)}
-				if err != nil {
-					op.Err, op.Offset = err.Error(), -1
-					failed = errors.Join(failed, err)
-				}
-				ops = append(ops, op)
-			})
+			t.client.Produce(ctx, &kgo.Record{Topic: t.opt.Topic, Partition: k, Value: encode(t.opt.Name, seq, t.opt.Size)},
+				func(r *kgo.Record, err error) {
+					defer wg.Done()
+					mu.Lock()
+					defer mu.Unlock()
+					op := history.Op{
+						Producer:  t.opt.Name,
+						Topic:     t.opt.Topic,
+						Partition: k,
+						Seq:       seq,
+						Start:     began,
+						End:       t.rec.Now(),
+						Offset:    r.Offset,
+						Outcome:   outcome(err),
+					}
+					if err != nil {
+						op.Err, op.Offset = err.Error(), -1
+						failed = errors.Join(failed, err)
+					}
+					ops = append(ops, op)
+				})
 		}
 	}
 	wg.Wait()
 	return ops, failed
 }
 
-// ended returns a record's outcome, from that of its own request and that of its transaction's end.
-func ended(outcome string, how kgo.TransactionEndTry, err error) string {
+// transactionOutcome combines a record's produce outcome with the result of EndTransaction.
+func transactionOutcome(outcome string, how kgo.TransactionEndTry, err error) string {
 	switch {
 	case outcome == history.Failed:
 		return history.Failed

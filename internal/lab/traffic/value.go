@@ -1,4 +1,4 @@
-// Package traffic produces numbered records with acks=all and idempotence, and reads logs back.
+// Package traffic produces sequenced records with an idempotent acks=all producer, and reads them back.
 package traffic
 
 import (
@@ -7,13 +7,13 @@ import (
 	"strconv"
 )
 
-// encode returns a record's value: producer, a space, the number, a space, padding up to size.
+// encode returns "<producer> <seq> ", padded to size bytes.
 func encode(producer string, seq int64, size int) []byte {
 	v := fmt.Appendf(make([]byte, 0, size), "%s %d ", producer, seq)
 	return append(v, bytes.Repeat([]byte{'.'}, max(0, size-len(v)))...)
 }
 
-// decode undoes encode.
+// decode is the inverse of encode.
 func decode(value []byte) (producer string, seq int64, err error) {
 	parts := bytes.SplitN(value, []byte{' '}, 3)
 	if len(parts) != 3 {

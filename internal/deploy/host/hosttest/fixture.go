@@ -1,5 +1,4 @@
-// Package hosttest makes small Kafka homes and bundles for tests: jars with a few entries
-// in the places of the real ones, in the form that internal/pipeline/bundle writes.
+// Package hosttest creates minimal Kafka homes and bundles for tests, in the format of package bundle.
 package hosttest
 
 import (
@@ -21,17 +20,17 @@ import (
 	"observer-patch/internal/pipeline/proof"
 )
 
-// Names of the jars that are made.
+// File names of the fixture's jars.
 const (
 	Core     = "kafka_2.13-4.1.0.jar"
 	Metadata = "kafka-metadata-4.1.0.jar"
 	Clients  = "kafka-clients-4.1.0.jar"
 )
 
-// Contents are the entries of a jar by name.
+// Contents maps the entry names of a jar to their content.
 type Contents map[string]string
 
-// Bulk is how many random bytes each core and metadata jar carries, so that copying takes time.
+// Bulk is the random padding in the core and metadata jars, in bytes. It makes copying take measurable time.
 const Bulk = 128 << 10
 
 func bulk(seed uint64) string {
@@ -41,36 +40,42 @@ func bulk(seed uint64) string {
 	return string(b)
 }
 
-// Release returns the entries of the release's jars by file name.
+// Release returns the stock jars by file name.
 func Release() map[string]Contents {
 	manifest := "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\n"
 	return map[string]Contents{
 		Core: {"META-INF/MANIFEST.MF": manifest, "LICENSE": "licence", "kafka/Kafka.class": "main",
 			"kafka/cluster/Partition.class": "partition", "kafka/cluster/Partition$1.class": "nested", "bulk": bulk(1)},
-		Metadata: {"META-INF/MANIFEST.MF": manifest, "org/apache/kafka/controller/ReplicationControlManager.class": "controller",
-			"org/apache/kafka/image/MetadataImage.class": "image", "bulk": bulk(2)},
+		Metadata: {
+			"META-INF/MANIFEST.MF": manifest,
+			"org/apache/kafka/controller/ReplicationControlManager.class": "controller",
+			"org/apache/kafka/image/MetadataImage.class":                  "image",
+			"bulk": bulk(2),
+		},
 		Clients: {"META-INF/MANIFEST.MF": manifest, "org/apache/kafka/clients/KafkaClient.class": "client"},
 	}
 }
 
-// Changed returns the entries of the bundle's jars: one class replaced and one added in each,
-// one removed from core. The generation is in the properties.
+// Changed returns the patched jars by file name. Each has one class replaced and one added; core also has one
+// removed.
 func Changed(generation, hooks string) map[string]Contents {
 	out := Release()
 	delete(out, Clients)
-	properties := fmt.Sprintf("# changed\ngeneration=%s\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\nhooks.sha256=%s\n", generation, sum([]byte(hooks))["sha256"])
+	properties := fmt.Sprintf("# changed\ngeneration=%s\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
+		"hooks.sha256=%s\n", generation, sum([]byte(hooks))["sha256"])
 	for _, c := range out {
 		c[bundle.PropertiesEntry] = properties
 	}
 	out[Core]["kafka/cluster/Partition.class"] = "partition with hooks " + generation + hooks
 	out[Core]["kafka/observer/ObserverIds.class"] = "facade"
 	delete(out[Core], "kafka/cluster/Partition$1.class")
-	out[Metadata]["org/apache/kafka/controller/ReplicationControlManager.class"] = "controller with hooks " + generation + hooks
+	out[Metadata]["org/apache/kafka/controller/ReplicationControlManager.class"] = "controller with hooks " +
+		generation + hooks
 	out[Metadata]["org/apache/kafka/controller/ObserverReplicas.class"] = "reader"
 	return out
 }
 
-// WriteJar packs entries, sorted by name, with a time.
+// WriteJar writes entries to path in name order, with modification time at.
 func WriteJar(path string, entries Contents, at time.Time) error {
 	var out bytes.Buffer
 	z := zip.NewWriter(&out)
@@ -91,7 +96,7 @@ func WriteJar(path string, entries Contents, at time.Time) error {
 
 var packed = time.Date(2025, 9, 2, 0, 0, 0, 0, time.UTC)
 
-// MakeHome makes a Kafka home of the release.
+// MakeHome creates a stock Kafka 4.1.0 home in dir.
 func MakeHome(dir string) error {
 	for _, sub := range []string{"libs", "bin", "config"} {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
@@ -103,16 +108,19 @@ func MakeHome(dir string) error {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(dir, "config", "server.properties"), []byte("process.roles=broker,controller\n"), 0o644)
+	return os.WriteFile(filepath.Join(dir, "config", "server.properties"),
+		[]byte("process.roles=broker,controller\n"), 0o644)
 }
 
-// MakeBundle makes a bundle that fits MakeHome's home; without proof.json when it is not proven.
+// MakeBundle creates a bundle in dir that is compatible with [MakeHome]. It includes proof.json only if proven is
+// set.
 func MakeBundle(dir, generation, hooks string, proven bool) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	release, files := Release(), map[string][]byte{
-		bundle.DiffFile: []byte("a diff: " + hooks + "\n"), bundle.NoticeFile: []byte("a notice\n"), bundle.SBOMFile: []byte("{}\n"),
+		bundle.DiffFile: []byte("a diff: " + hooks + "\n"), bundle.NoticeFile: []byte("a notice\n"),
+		bundle.SBOMFile: []byte("{}\n"),
 	}
 	s := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	d := &s.Predicate.BuildDefinition
@@ -133,7 +141,9 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 			return err
 		}
 		artifact := strings.TrimSuffix(name, "-4.1.0.jar")
-		d.ResolvedDependencies = append(d.ResolvedDependencies, bundle.Resource{URI: "pkg:maven/org.apache.kafka/" + artifact + "@4.1.0", Digest: sum(before)})
+		d.ResolvedDependencies = append(d.ResolvedDependencies, bundle.Resource{
+			URI: "pkg:maven/org.apache.kafka/" + artifact + "@4.1.0", Digest: sum(before),
+		})
 		if err := WriteJar(path, changed[name], packed); err != nil {
 			return err
 		}

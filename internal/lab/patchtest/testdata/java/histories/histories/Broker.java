@@ -14,7 +14,7 @@ import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 
 /**
- * A broker with its copy of the partition. It knows what the controller last told it. As a leader it decides what
+ * A broker with its replica of the partition. It knows what the controller last told it. As a leader it decides what
  * Partition.scala decides with our hooks, and as a follower what ReplicaFetcherThread does.
  */
 final class Broker {
@@ -74,7 +74,7 @@ final class Broker {
         return partition.isr.length < Math.min(settings.minIsr(), partition.replicas.length);
     }
 
-    /** Takes over what the controller decided. Returns whether the broker now leads in a new epoch, or after a restart. */
+    /** Applies the controller's metadata. Returns whether the broker now leads in a new epoch, or after a restart. */
     boolean learn(PartitionRegistration newPartition, ObserverConfig newObservers) {
         boolean led = !restarted && partition.leader == id;
         boolean newEpoch = restarted || partition.leaderEpoch != newPartition.leaderEpoch;
@@ -167,13 +167,16 @@ final class Broker {
         return enough && hooks.contains(LeaderHook.EVICTION) ? withObservers : outOfSync;
     }
 
-    /** Cuts the log to what it has in common with the leader's. Returns false if the latch keeps the records. */
-    boolean truncateTo(int end, Judge judge) {
+    /**
+     * Truncates the log to what it has in common with the leader's. Returns false if the truncation guard keeps the
+     * records.
+     */
+    boolean truncateTo(int end, Checker checker) {
         if (end < highWatermark && isObserver() && !settings.uncleanElection() && hooks.contains(LeaderHook.LATCH)) {
             latched = true;
             return false;
         }
-        judge.truncates(this, end);
+        checker.truncates(this, end);
         cut(end);
         return true;
     }
@@ -190,7 +193,7 @@ final class Broker {
         highWatermarkCheckpoint = highWatermark;
     }
 
-    /** Loses what the disk does not hold yet. */
+    /** Discards unflushed records. */
     void losePower() {
         lostRecords.addAll(log.subList(recoveryPoint, log.size()));
         cut(recoveryPoint);

@@ -15,14 +15,17 @@ import org.apache.kafka.controller.ReleasedController;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 
-/** Five brokers, a controller and one partition. Each method is something that can happen; it returns false if it cannot now. */
+/**
+ * Five brokers, a controller and one partition. Each method is something that can happen; it returns false if it
+ * cannot now.
+ */
 final class Cluster {
     static final int BROKERS = 5;
     private static final int ALL = Integer.MAX_VALUE;
 
     private final Set<UpstreamDefect> avoided;
     private final Settings settings;
-    private final Judge judge;
+    private final Checker checker;
     private final Controller controller;
     private final Broker[] brokers = new Broker[BROKERS + 1];
     private int records;
@@ -30,8 +33,8 @@ final class Cluster {
     Cluster(Settings settings, Scope scope) {
         this.settings = settings;
         avoided = scope.avoided();
-        judge = new Judge(this, settings);
-        controller = new Controller(settings, judge);
+        checker = new Checker(this, settings);
+        controller = new Controller(settings, checker);
         for (int id = 1; id <= BROKERS; id++) {
             brokers[id] = new Broker(id, settings, scope.hooks(), controller.partition());
         }
@@ -50,7 +53,7 @@ final class Cluster {
             return false;
         }
         brokers[id].append(++records);
-        judge.acknowledged(brokers[id]);
+        checker.acknowledged(brokers[id]);
         return true;
     }
 
@@ -74,13 +77,13 @@ final class Cluster {
             common++;
         }
         if (common < follower.log.size()) {
-            if (!follower.truncateTo(common, judge)) {
-                judge.latched(follower);
+            if (!follower.truncateTo(common, checker)) {
+                checker.latched(follower);
                 return true;
             }
         }
         boolean news = leader.answerFetch(follower, limit);
-        judge.acknowledged(leader);
+        checker.acknowledged(leader);
         return news;
     }
 
@@ -246,15 +249,15 @@ final class Cluster {
         return publish();
     }
 
-    /** Brings the controller's decisions to all brokers that hear of them. */
+    /** Propagates metadata to all connected brokers. */
     private boolean publish() {
         for (int id = 1; id <= BROKERS; id++) {
             if (brokers[id].running && brokers[id].connected) {
                 if (brokers[id].learn(controller.partition(), controller.observers())) {
-                    judge.leads(brokers[id]);
+                    checker.leads(brokers[id]);
                 }
                 if (brokers[id].leads()) {
-                    judge.acknowledged(brokers[id]);
+                    checker.acknowledged(brokers[id]);
                 }
             }
         }
@@ -274,10 +277,10 @@ final class Cluster {
             publish();
             work();
         }
-        judge.atRest();
+        checker.atRest();
     }
 
-    /** Lets all brokers do their work until nothing changes any more. */
+    /** Runs all brokers to a fixed point. */
     private void work() {
         boolean changed = true;
         for (int round = 0; changed && round < 20; round++) {

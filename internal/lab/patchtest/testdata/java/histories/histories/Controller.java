@@ -27,7 +27,7 @@ final class Controller {
     private static final int NOBODY = -1;
 
     private final Settings settings;
-    private final Judge judge;
+    private final Checker checker;
     private final Set<Integer> active = new HashSet<>();
     private ObserverConfig observers = ObserverConfig.NONE;
     private PartitionRegistration partition;
@@ -35,9 +35,9 @@ final class Controller {
     private IntPredicate mayLead;
     private int directories;
 
-    Controller(Settings settings, Judge judge) {
+    Controller(Settings settings, Checker checker) {
         this.settings = settings;
-        this.judge = judge;
+        this.checker = checker;
         partition = ReleasedController.newPartition(settings.replicas());
         for (int broker = 1; broker <= Cluster.BROKERS; broker++) {
             active.add(broker);
@@ -157,7 +157,7 @@ final class Controller {
     }
 
     /**
-     * Somebody submits the running reassignment again. It may have become complete without a change of the ISR that
+     * An operator submits the running reassignment again. It may have become complete without a change of the ISR that
      * would have ended it: after an unclean election, or when the last missing replica was made an observer.
      */
     boolean repeatReassignment() {
@@ -178,7 +178,7 @@ final class Controller {
             return false;
         }
         if (unclean) {
-            judge.uncleanCancellation();
+            checker.uncleanCancellation();
         }
         return apply(change, List.of());
     }
@@ -219,7 +219,7 @@ final class Controller {
         if (partition == before) {
             return false;
         }
-        judge.partitionChanged(before, proposedIsr, partition, mayLead);
+        checker.partitionChanged(before, proposedIsr, partition, mayLead);
         return true;
     }
 }

@@ -13,7 +13,7 @@ import java.util.Random;
 record History(Settings settings, List<Step> steps) {
     private static final int STEPS = 60;
 
-    /** Makes up a history and plays it. Returns the steps that were possible, and the rule that the last one broke. */
+    /** Generates and runs a history. Returns the steps that were possible, and the rule that the last one broke. */
     static Result random(long seed, Scope scope) {
         Random random = new Random(seed);
         Settings settings = Settings.random(random, scope);
@@ -37,7 +37,7 @@ record History(Settings settings, List<Step> steps) {
 
     record Result(History history, Violation violation) { }
 
-    /** Plays the history again. Returns the rule that it breaks, or null. */
+    /** Replays the history. Returns the rule that it breaks, or null. */
     Violation play(Scope scope) {
         try {
             Cluster cluster = new Cluster(settings, scope);

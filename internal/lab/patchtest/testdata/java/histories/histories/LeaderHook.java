@@ -10,6 +10,6 @@ enum LeaderHook {
     ADMISSION,
     /** An observer leaves the ISR, or hands over the leadership, when the others are enough. */
     EVICTION,
-    /** An observer never cuts its log below its own high watermark. */
+    /** An observer never truncates its log below its own high watermark. */
     LATCH
 }

@@ -12,7 +12,7 @@ import java.util.Set;
 
 import org.apache.kafka.controller.ReleasedController;
 
-/** Plays histories on the release that is on the class path. */
+/** Runs histories on the release that is on the class path. */
 final class Main {
     private static final int ENOUGH = 5;
 
@@ -22,7 +22,7 @@ final class Main {
     private record Found(int times, long seed, History history) { }
 
     /**
-     * "defects" prints the defects of Kafka itself. "random SEED COUNT [all] [HOOK...]" plays random histories, and prints
+     * "defects" prints the upstream defects. "random SEED COUNT [all] [HOOK...]" plays random histories, and prints
      * the shortest one for each broken rule. They avoid the release's own defects, unless "all" is given. A HOOK is left out.
      */
     public static void main(String[] args) {

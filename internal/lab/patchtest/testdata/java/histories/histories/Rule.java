@@ -4,7 +4,7 @@
  */
 package histories;
 
-/** What must hold in every history. */
+/** The invariants of every history. */
 enum Rule {
     RECORDS_LOST("A clean election keeps all acknowledged records."),
     LAST_COPY_DELETED("A reassignment keeps a copy of all acknowledged records."),

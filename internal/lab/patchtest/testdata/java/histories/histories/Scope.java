@@ -10,7 +10,7 @@ import java.util.Set;
  * What histories cover.
  *
  * @param hooks the hooks that brokers have; none without the patch
- * @param avoided defects of Kafka itself that are not to be triggered
+ * @param avoided upstream defects that are not to be triggered
  */
 record Scope(Set<LeaderHook> hooks, Set<UpstreamDefect> avoided) {
     static final Scope STOCK = new Scope(Set.of(), Set.of());

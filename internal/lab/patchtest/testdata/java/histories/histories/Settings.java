@@ -10,7 +10,7 @@ import java.util.Random;
 import org.apache.kafka.controller.ReleasedController;
 
 /**
- * What stays the same during a history.
+ * The fixed parameters of a history.
  *
  * @param replicas how many brokers replicate the partition at first: brokers 1, 2, ...
  * @param minIsr min.insync.replicas

@@ -15,7 +15,7 @@ import java.util.function.Predicate;
 /**
  * Something that happens to a cluster.
  *
- * @param text what it is, for people
+ * @param text a human-readable description
  * @param action does it, and returns false if it is not possible now
  */
 record Step(String text, Predicate<Cluster> action) {
@@ -103,7 +103,7 @@ record Step(String text, Predicate<Cluster> action) {
         return new Step("set " + config, c -> c.configure(config));
     }
 
-    /** Returns any step. The frequent ones are work, the others are trouble. */
+    /** Returns a random step, weighted toward normal operation over faults. */
     static Step random(Random random) {
         int broker = 1 + random.nextInt(Cluster.BROKERS);
         int percent = random.nextInt(100);

@@ -12,9 +12,9 @@ import org.junit.jupiter.api.Test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-/** Defects of Kafka itself, shown by requests to the release's own controller. Each test fails where the defect is. */
+/** Upstream defects, shown by requests to the release's own controller. Each test fails where the defect is. */
 class UpstreamDefectsTest {
-    /** Somebody changes his mind while broker 4 is being added. */
+    /** The reassignment is superseded while broker 4 is being added. */
     @Test
     void changedReassignmentCompletes() throws Exception {
         Controller controller = Controller.with(1, 2, 3, 4);

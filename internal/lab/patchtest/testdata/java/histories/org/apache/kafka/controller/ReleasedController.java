@@ -49,7 +49,10 @@ public final class ReleasedController {
     /** Whether brokers tell the controller in which directory a replica is. */
     public static final boolean HAS_DIRECTORIES = SET_DIRECTORY != null;
 
-    /** Whether assigning a directory is decided with the ELR in mind. Until 4.2 the controller does not say that it is on. */
+    /**
+     * Whether assigning a directory is decided with the ELR in mind. Until 4.2 the controller does not say that it
+     * is on.
+     */
     public static final boolean DIRECTORIES_KEEP_ELR = SET_ELR_ENABLED == null;
 
     private ReleasedController() { }

@@ -24,7 +24,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-/** The configuration of the cluster, and the text file that counts while it is not set. */
+/** The configuration of the cluster, and the text file that is its fallback. */
 class ConfigTest {
     private static final String IDS = "observer.broker.ids";
 

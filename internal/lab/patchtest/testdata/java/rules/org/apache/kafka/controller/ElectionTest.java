@@ -41,7 +41,7 @@ class ElectionTest {
                 if (listed.size() == REPLICAS.size()) {
                     check(got.equals(stock), "with all brokers listed, nobody is an observer", listed, change, got);
                 } else {
-                    judge(listed, change, stock, got);
+                    checker(listed, change, stock, got);
                 }
             });
         }
@@ -49,7 +49,7 @@ class ElectionTest {
         assertEquals(List.of(), wrong.subList(0, Math.min(5, wrong.size())), wrong.size() + " of " + cases + " are wrong");
     }
 
-    private void judge(List<Integer> listed, Change change, Change.Outcome stock, Change.Outcome got) {
+    private void checker(List<Integer> listed, Change change, Change.Outcome stock, Change.Outcome got) {
         boolean clean = stock.leader() >= 0 && !stock.recovering();
         check(!clean || got.leader() >= 0 && !got.recovering(), "the list never costs a partition its clean leader", listed, change, got);
         check(stock.leader() >= 0 || got.leader() < 0, "the list never makes a leader", listed, change, got);

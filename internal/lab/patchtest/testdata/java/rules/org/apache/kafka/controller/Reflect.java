@@ -16,7 +16,7 @@ import org.apache.kafka.common.Uuid;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.server.common.MetadataVersion;
 
-/** Calls what is not the same in every release. */
+/** Reflective access to APIs that differ between releases. */
 final class Reflect {
     /** Java copies the methods of a class whenever it is asked for them. */
     private static final ClassValue<Method[]> METHODS = new ClassValue<>() {

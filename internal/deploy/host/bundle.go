@@ -16,39 +16,44 @@ import (
 	"observer-patch/internal/pipeline/proof"
 )
 
-// dist is what install needs to know about a bundle.
-type dist struct {
+// installSet is the part of a bundle that Install uses.
+type installSet struct {
 	release string
-	// jars are in the order in which they are installed; see installation.names.
-	jars []distJar
+	// jars are in installation order; see installation.names.
+	jars []bundleJar
 }
 
-// distJar is a patched jar.
-type distJar struct {
+// bundleJar is a patched jar.
+type bundleJar struct {
 	name    string
 	content []byte
-	// sha256 is its digest, stock that of the published jar that it was made from.
+	// sha256 and stock are the hex digests of the patched jar and of the published jar it derives from.
 	sha256, stock string
-	// entries describes what was changed; nil when the bundle was not proven.
+	// entries lists the changed entries. It is nil if the bundle has no proof.
 	entries *proof.Entries
-	// sums has the SHA-256 of every entry but directories.
+	// sums maps each file entry to its SHA-256.
 	sums map[string]string
 }
 
-func readDist(b *bundle.Bundle) (*dist, error) {
+func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
 	modules, err := readProof(b.Files[bundle.ProofFile])
 	if err != nil {
 		return nil, err
 	}
 	build := b.Statement.Predicate.BuildDefinition
-	d := &dist{release: build.External.Release}
+	d := &installSet{release: build.External.Release}
 	for _, subject := range b.Statement.Subject {
 		if path.Ext(subject.Name) != ".jar" {
 			continue
 		}
-		j := distJar{name: subject.Name, content: b.Files[subject.Name], sha256: subject.Digest["sha256"], entries: modules[subject.Name]}
+		j := bundleJar{
+			name:    subject.Name,
+			content: b.Files[subject.Name],
+			sha256:  subject.Digest["sha256"],
+			entries: modules[subject.Name],
+		}
 		for _, dep := range build.ResolvedDependencies {
-			if fileOf(dep.URI) == j.name {
+			if jarNameFromPURL(dep.URI) == j.name {
 				j.stock = dep.Digest["sha256"]
 			}
 		}
@@ -56,7 +61,7 @@ func readDist(b *bundle.Bundle) (*dist, error) {
 		if err != nil {
 			return nil, errkind.Integrity.Wrap(err)
 		}
-		if j.sums, err = entrySums(opened); err != nil {
+		if j.sums, err = entryDigests(opened); err != nil {
 			return nil, errkind.Integrity.Wrap(err)
 		}
 		d.jars = append(d.jars, j)
@@ -64,16 +69,16 @@ func readDist(b *bundle.Bundle) (*dist, error) {
 	if len(d.jars) == 0 {
 		return nil, fmt.Errorf("%s has no patched jar: there is nothing to install", b.Dir)
 	}
-	slices.SortFunc(d.jars, func(a, b distJar) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(d.jars, func(a, b bundleJar) int { return strings.Compare(a.name, b.name) })
 	return d, nil
 }
 
-// readProof returns what was changed in each jar, by its name; nothing for a bundle without a proof.
+// readProof returns the changed entries by jar name, or nil if there is no proof.
 func readProof(text []byte) (map[string]*proof.Entries, error) {
 	if text == nil {
 		return nil, nil
 	}
-	// Only this part: the levels of the other parts are names, not numbers.
+	// Decode only the entries: the rest of the report does not round-trip through JSON.
 	var v struct {
 		Modules []struct {
 			Jar     string        `json:"jar"`
@@ -90,8 +95,8 @@ func readProof(text []byte) (map[string]*proof.Entries, error) {
 	return out, nil
 }
 
-// fileOf returns the file name of a stock jar that is named by its package URL.
-func fileOf(uri string) string {
+// jarNameFromPURL returns the file name for the package URL of a Kafka jar, or "" for any other URL.
+func jarNameFromPURL(uri string) string {
 	rest, ok := strings.CutPrefix(uri, "pkg:maven/org.apache.kafka/")
 	if !ok || strings.Contains(rest, "?") {
 		return ""
@@ -99,9 +104,9 @@ func fileOf(uri string) string {
 	return strings.Replace(rest, "@", "-", 1) + ".jar"
 }
 
-// entrySums returns the SHA-256 of every entry of a jar but directories. That of the manifest leaves out what names a build,
-// as the jars of a release's archive may come from another build than the published ones.
-func entrySums(j *jar.Jar) (map[string]string, error) {
+// entryDigests maps each file entry to its SHA-256. Build metadata is stripped from the manifest, because the release
+// archive and the Maven artifacts may come from different builds.
+func entryDigests(j *jar.Jar) (map[string]string, error) {
 	sums, err := j.Digests()
 	maps.DeleteFunc(sums, func(name, _ string) bool { return strings.HasSuffix(name, "/") })
 	if err != nil || !j.Has(jar.ManifestEntry) {
@@ -113,6 +118,6 @@ func entrySums(j *jar.Jar) (map[string]string, error) {
 }
 
 // classes returns the class entries of the patched jar.
-func (j *distJar) classes() []string {
+func (j *bundleJar) classes() []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(j.sums)), func(name string) bool { return !isClass(name) })
 }

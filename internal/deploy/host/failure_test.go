@@ -18,11 +18,10 @@ import (
 	"observer-patch/internal/safefs/mounttest"
 )
 
-// However little space is left, an install works or leaves the home as it was, and a rollback
-// of an installed one works or can be tried again.
+// With any amount of free space, Install succeeds or changes nothing, and Rollback succeeds or can be retried.
 func TestFullDisk(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
-	s := siteIn(t, dir)
+	s := newFixtureIn(t, dir)
 	before := s.snapshot()
 	filler := filepath.Join(dir, "filler")
 	leave := func(bytes int64) { mounttest.Fill(t, dir, filler, bytes) }
@@ -53,7 +52,7 @@ func TestFullDisk(t *testing.T) {
 
 func TestReadOnlyHome(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "8m")
-	s := siteIn(t, dir)
+	s := newFixtureIn(t, dir)
 	before := s.snapshot()
 	mounttest.Writable(t, dir, false)
 	require.ErrorIs(t, s.install(), syscall.EROFS)
@@ -63,17 +62,17 @@ func TestReadOnlyHome(t *testing.T) {
 	mounttest.Writable(t, dir, false)
 	require.ErrorIs(t, s.rollback(), syscall.EROFS)
 	require.Equal(t, s.change, s.libs())
-	assert.True(t, s.examine().Healthy(), "doctor needs no writing")
+	assert.True(t, s.diagnose().Healthy(), "doctor needs no writing")
 	mounttest.Writable(t, dir, true)
 	require.NoError(t, s.rollback())
 	require.Equal(t, before, s.snapshot())
 }
 
-// nobody is a user without rights (Debian: nobody).
+// nobody is the UID of Debian's unprivileged user.
 const nobody = 65534
 
-// asNobody runs a child as another user, from a copy of the test program that it can reach.
-func (s *site) asNobody(does string) (string, error) {
+// asNobody runs a child as nobody, from a world-readable copy of the test binary.
+func (s *fixture) asNobody(action string) (string, error) {
 	s.t.Helper()
 	require.Zero(s.t, os.Geteuid(), "this test runs as another user: run as root")
 	program := filepath.Join(s.dir, "program")
@@ -82,7 +81,7 @@ func (s *site) asNobody(does string) (string, error) {
 	text, err := os.ReadFile(self)
 	require.NoError(s.t, err)
 	require.NoError(s.t, os.WriteFile(program, text, 0o755))
-	cmd := s.command(does, 0, 0)
+	cmd := s.command(action, 0, 0)
 	cmd.Path = program
 	cmd.Dir = s.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
@@ -90,11 +89,11 @@ func (s *site) asNobody(does string) (string, error) {
 	return string(out), err
 }
 
-// A home that belongs to somebody else is refused, and so is one in which others than root can exchange files.
-func TestHomesOfOthersAreRefused(t *testing.T) {
-	dir := mounttest.Tmpfs(t, "64m") // whose root everybody can reach
+// Covers homes owned by another user, and root-owned homes writable by others.
+func TestInstallRefusesUnsafeOwnership(t *testing.T) {
+	dir := mounttest.Tmpfs(t, "64m") // world-accessible
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
-	s := siteIn(t, dir)
+	s := newFixtureIn(t, dir)
 	require.NoError(t, os.Chmod(s.lib(hosttest.Core), 0o644))
 	libs := filepath.Join(s.home, "libs")
 	refused := func(says string, run func() (string, error)) {
@@ -113,7 +112,7 @@ func TestHomesOfOthersAreRefused(t *testing.T) {
 
 	refused("belongs to user 0, but this runs as user 65534", asNobody)
 	require.NoError(t, os.Chmod(libs, 0o775))
-	refused("can be written by others than root", asRoot)
+	refused("is writable by non-root users", asRoot)
 	require.NoError(t, os.Chmod(libs, 0o755))
 
 	for _, path := range []string{s.home, libs} {
@@ -134,14 +133,14 @@ func TestHomesOfOthersAreRefused(t *testing.T) {
 	require.Equal(t, before, s.snapshot())
 }
 
-func TestTwoAtOnceWaitForEachOther(t *testing.T) {
-	s := newSite(t)
+func TestConcurrentInstalls(t *testing.T) {
+	s := newFixture(t)
 	o := s.options()
 	var wg sync.WaitGroup
 	actions, errs := make([]string, 4), make([]error, 4)
 	for i := range actions {
 		wg.Go(func() {
-			rows, err := installs(t.Context(), s.home, s.dist, o)
+			rows, err := runInstall(t.Context(), s.home, s.dist, o)
 			if errs[i] = err; err == nil {
 				actions[i] = rows[0].Action
 			}
@@ -155,8 +154,8 @@ func TestTwoAtOnceWaitForEachOther(t *testing.T) {
 	require.Equal(t, s.change, s.libs())
 }
 
-func TestWaitingCanBeEnded(t *testing.T) {
-	s := newSite(t)
+func TestLockWaitCanceled(t *testing.T) {
+	s := newFixture(t)
 	first := s.options()
 	ctx, cancel := context.WithCancel(t.Context())
 	first.Step = func(what string) error {
@@ -166,20 +165,22 @@ func TestWaitingCanBeEnded(t *testing.T) {
 		second := s.options()
 		second.Step = func(string) error { panic("two at work") }
 		cancel()
-		_, err := rollsBack(ctx, s.home, second)
+		_, err := runRollback(ctx, s.home, second)
 		require.ErrorIs(t, err, context.Canceled)
 		require.ErrorContains(t, err, "lock "+s.home)
 		return nil
 	}
-	_, err := installs(t.Context(), s.home, s.dist, first)
+	_, err := runInstall(t.Context(), s.home, s.dist, first)
 	require.NoError(t, err)
 }
 
-// Ctrl-C in the middle leaves the home as it was.
-func TestEndedOnTheWay(t *testing.T) {
-	s := newSite(t)
+// Cancellation leaves the home unchanged.
+func TestInstallCanceled(t *testing.T) {
+	s := newFixture(t)
 	before := s.snapshot()
-	for _, at := range []string{"keep " + hosttest.Core, "write " + hosttest.Core, "install " + hosttest.Metadata, "install " + hosttest.Core} {
+	for _, at := range []string{
+		"keep " + hosttest.Core, "write " + hosttest.Core, "install " + hosttest.Metadata, "install " + hosttest.Core,
+	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		o := s.options()
 		o.Step = func(what string) error {
@@ -189,25 +190,26 @@ func TestEndedOnTheWay(t *testing.T) {
 			}
 			return nil
 		}
-		_, err := installs(ctx, s.home, s.dist, o)
+		_, err := runInstall(ctx, s.home, s.dist, o)
 		require.ErrorIs(t, err, context.Canceled)
 		require.ErrorContains(t, err, "nothing was changed")
 		require.Equal(t, before, s.snapshot(), at)
 	}
 }
 
-// A process is seen by its class path or by a jar that it has open.
-func TestARunningBrokerIsSeen(t *testing.T) {
-	for name, start := range map[string]func(*site) *exec.Cmd{
-		"class path": func(s *site) *exec.Cmd {
-			return exec.Command("sh", "-c", "read x", "-cp", s.home+"/bin/../libs/"+hosttest.Core+":/x.jar", "-Dx=y", "kafka.Kafka", "server.properties")
+// A process is detected by its class path or an open jar.
+func TestDetectsRunningBroker(t *testing.T) {
+	for name, start := range map[string]func(*fixture) *exec.Cmd{
+		"class path": func(s *fixture) *exec.Cmd {
+			return exec.Command("sh", "-c", "read x", "-cp", s.home+"/bin/../libs/"+hosttest.Core+":/x.jar", "-Dx=y",
+				"kafka.Kafka", "server.properties")
 		},
-		"relative class path": func(s *site) *exec.Cmd {
+		"relative class path": func(s *fixture) *exec.Cmd {
 			cmd := exec.Command("sh", "-c", "read x", "-classpath", "../libs/*", "kafka.Kafka")
 			cmd.Dir = filepath.Join(s.home, "bin")
 			return cmd
 		},
-		"open jar": func(s *site) *exec.Cmd {
+		"open jar": func(s *fixture) *exec.Cmd {
 			f, err := os.Open(s.lib(hosttest.Metadata))
 			require.NoError(s.t, err)
 			s.t.Cleanup(func() { require.NoError(s.t, f.Close()) })
@@ -217,7 +219,7 @@ func TestARunningBrokerIsSeen(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newFixture(t)
 			cmd := start(s)
 			in, err := cmd.StdinPipe()
 			require.NoError(t, err)
@@ -225,19 +227,19 @@ func TestARunningBrokerIsSeen(t *testing.T) {
 			before := s.snapshot()
 			o := s.options()
 			o.Proc = "/proc"
-			_, err = installs(t.Context(), s.home, s.dist, o)
+			_, err = runInstall(t.Context(), s.home, s.dist, o)
 			require.ErrorContains(t, err, fmt.Sprintf("process %d (", cmd.Process.Pid))
 			assert.Equal(t, errkind.Refused, errkind.Of(err))
 			assert.Equal(t, before, s.snapshot())
 
 			o.WhileRunning = true
-			_, err = installs(t.Context(), s.home, s.dist, o)
+			_, err = runInstall(t.Context(), s.home, s.dist, o)
 			require.NoError(t, err)
 			assert.Contains(t, s.log.String(), "keeps the jars that it opened")
 			require.NoError(t, in.Close())
-			_ = cmd.Wait() // read ends with an error at the end of its input
+			_ = cmd.Wait() // read fails at EOF
 			o.WhileRunning = false
-			_, err = rollsBack(t.Context(), s.home, o)
+			_, err = runRollback(t.Context(), s.home, o)
 			require.NoError(t, err)
 			assert.Equal(t, s.original, s.libs())
 		})

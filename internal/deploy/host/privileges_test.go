@@ -15,12 +15,11 @@ import (
 	"observer-patch/internal/deploy/host"
 )
 
-// What the kernel says about the rights of a thread: user and group (real, effective, saved, for files), further groups
-// and capabilities.
-var rights = regexp.MustCompile(`(?m)^(Uid|Gid|Groups|CapInh|CapPrm|CapEff|CapAmb):.*`)
+// Matches a thread's credentials in procfs: UIDs, GIDs, supplementary groups and capabilities.
+var credentials = regexp.MustCompile(`(?m)^(Uid|Gid|Groups|CapInh|CapPrm|CapEff|CapAmb):.*`)
 
-// printRights acts as the owner of the home, and prints the rights that the threads of this process have then.
-func printRights() int {
+// printCredentials drops privileges to the home's owner and prints each thread's credentials.
+func printCredentials() int {
 	h, err := host.Open(os.Getenv(childHome))
 	if err == nil {
 		err = h.ActAsOwner()
@@ -37,7 +36,7 @@ func printRights() int {
 			fmt.Println(err)
 			return 1
 		}
-		for _, line := range rights.FindAllString(string(text), -1) {
+		for _, line := range credentials.FindAllString(string(text), -1) {
 			found[line] = true
 		}
 	}
@@ -47,13 +46,13 @@ func printRights() int {
 	return 0
 }
 
-func TestNoThreadKeepsARightOfRoot(t *testing.T) {
+func TestPrivilegeDropCoversAllThreads(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("NOT TESTED: needs to run as root")
 	}
-	s := newSite(t)
+	s := newFixture(t)
 	require.NoError(t, os.Chown(s.home, nobody, nobody))
-	out, err := s.command("rights", 0, 0).CombinedOutput()
+	out, err := s.command("credentials", 0, 0).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	none := "\t0000000000000000\n"
 	assert.Equal(t, "CapAmb:"+none+"CapEff:"+none+"CapInh:"+none+"CapPrm:"+none+

@@ -12,25 +12,26 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// ActAsOwner drops root's rights for good: the process continues as the user who owns the Kafka home. Whatever
-// that user prepared there, it can reach nothing that he could not reach himself.
+// ActAsOwner permanently switches a root process to the owner of the home, so that files planted there cannot
+// escalate privileges. It is a no-op for other users.
 func (h *Home) ActAsOwner() error {
 	info, err := h.root.Stat(".")
 	if err != nil || os.Geteuid() != 0 {
 		return err
 	}
 	uid, gid := owner(info)
-	return become(uid, gid, nil)
+	return setCredentials(uid, gid, nil)
 }
 
-// DropPrivileges drops root's rights for good: the process continues as a user, who is given by name or number.
+// DropPrivileges permanently switches the process to a user, given by name or UID. The error is [errkind.Invalid] if
+// the user is unknown or the switch requires root.
 func DropPrivileges(name string) error {
 	u, err := user.Lookup(name)
 	if err != nil {
 		u, err = user.LookupId(name)
 	}
 	if _, number := strconv.ParseUint(name, 10, 31); err != nil && number == nil {
-		u, err = &user.User{Uid: name, Gid: name}, nil // containers have users that only have a number
+		u, err = &user.User{Uid: name, Gid: name}, nil // container users often have no passwd entry
 	}
 	if err != nil {
 		return errkind.Invalid.Errorf("no such user: %s", name)
@@ -44,18 +45,18 @@ func DropPrivileges(name string) error {
 		return errkind.Invalid.Errorf("only root can act as another user: run this as root or as %s", name)
 	}
 	var groups []int
-	ids, _ := u.GroupIds() // a user that only has a number is in no further group
+	ids, _ := u.GroupIds() // no passwd entry, no supplementary groups
 	for _, id := range ids {
 		if n, err := strconv.Atoi(id); err == nil {
 			groups = append(groups, n)
 		}
 	}
-	return become(uid, gid, groups)
+	return setCredentials(uid, gid, groups)
 }
 
-// become changes the user and the groups of the whole process. The kernel takes the capabilities away with user 0, and
-// keeps the new user from tracing the process.
-func become(uid, gid int, groups []int) error {
+// setCredentials sets the UID, GID and groups of all threads. Leaving UID 0 clears the capabilities and blocks ptrace
+// by the new user.
+func setCredentials(uid, gid int, groups []int) error {
 	if uid == 0 {
 		return nil
 	}
@@ -70,17 +71,17 @@ func become(uid, gid int, groups []int) error {
 		return fmt.Errorf("continue as user %d, who owns the files: %w; run this as that user", uid, err)
 	}
 	if syscall.Setuid(0) == nil {
-		return errors.New("could not drop root's rights; run this as the user who owns the files")
+		return errors.New("could not drop root privileges; run this as the user who owns the files")
 	}
 	return nil
 }
 
-// checkRights refuses a home that belongs to somebody else, and for root one that others can write to: they could
-// exchange files while root works on them.
-func (h *Home) checkRights() error {
-	for _, name := range []string{".", "libs", keptDir} {
+// checkPermissions refuses a home owned by another user. As root it also refuses a group- or world-writable home, where
+// files could be swapped concurrently.
+func (h *Home) checkPermissions() error {
+	for _, name := range []string{".", "libs", backupDir} {
 		info, err := h.root.Stat(name)
-		if errors.Is(err, fs.ErrNotExist) && name == keptDir {
+		if errors.Is(err, fs.ErrNotExist) && name == backupDir {
 			continue
 		}
 		if err != nil {
@@ -90,21 +91,21 @@ func (h *Home) checkRights() error {
 			return err
 		}
 		if os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
-			return refused("%s can be written by others than root (%s); remove that permission with 'chmod go-w', or "+
+			return refusef("%s is writable by non-root users (%s); remove that permission with 'chmod go-w', or "+
 				"give the whole Kafka home to one user", h.path(name), info.Mode().Perm())
 		}
 	}
 	return nil
 }
 
-// checkOwner refuses a file that belongs to another user than the one who runs this.
+// checkOwner refuses a file not owned by the effective user.
 func (h *Home) checkOwner(name string) error {
 	info, err := h.root.Stat(name)
 	if err != nil {
 		return err
 	}
 	if uid, _ := owner(info); uid != os.Geteuid() {
-		return refused("%s belongs to user %d, but this runs as user %d; give the whole Kafka home to one user, and "+
+		return refusef("%s belongs to user %d, but this runs as user %d; give the whole Kafka home to one user, and "+
 			"run this as that user or as root", h.path(name), uid, os.Geteuid())
 	}
 	return nil

@@ -16,11 +16,11 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// Whoever changes a file of a bundle and writes new sums still has the provenance against him.
-func TestNewSumsDoNotMakeAChangedBundleInstallable(t *testing.T) {
+// Regenerating SHA256SUMS does not hide tampering: the provenance still has the original digests.
+func TestInstallRefusesTamperedBundle(t *testing.T) {
 	for _, name := range []string{hosttest.Metadata, bundle.DiffFile} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newFixture(t)
 			before := s.snapshot()
 			path, sums := filepath.Join(s.dist, name), filepath.Join(s.dist, bundle.SumsFile)
 			old, err := os.ReadFile(path)
@@ -29,7 +29,8 @@ func TestNewSumsDoNotMakeAChangedBundleInstallable(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, changed, 0o644))
 			text, err := os.ReadFile(sums)
 			require.NoError(t, err)
-			replaced := strings.Replace(string(text), fmt.Sprintf("%x", sha256.Sum256(old)), fmt.Sprintf("%x", sha256.Sum256(changed)), 1)
+			replaced := strings.Replace(string(text), fmt.Sprintf("%x", sha256.Sum256(old)),
+				fmt.Sprintf("%x", sha256.Sum256(changed)), 1)
 			require.NotEqual(t, string(text), replaced)
 			require.NoError(t, os.WriteFile(sums, []byte(replaced), 0o644))
 

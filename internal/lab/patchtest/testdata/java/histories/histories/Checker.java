@@ -17,8 +17,8 @@ import org.apache.kafka.controller.ReleasedController;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 
-/** Remembers which records were acknowledged, and checks the rules. */
-final class Judge {
+/** Tracks acknowledged records and checks the invariants. */
+final class Checker {
     private static final int NOBODY = -1;
 
     private final Cluster cluster;
@@ -32,7 +32,7 @@ final class Judge {
     /** Whether there was an unclean election since a leader last started. */
     private boolean uncleanElection;
 
-    Judge(Cluster cluster, Settings settings) {
+    Checker(Cluster cluster, Settings settings) {
         this.cluster = cluster;
         this.settings = settings;
         candidates = IntStream.rangeClosed(1, settings.replicas()).boxed().collect(Collectors.toSet());
@@ -130,7 +130,7 @@ final class Judge {
         }
     }
 
-    /** A person cancels a reassignment although no original replica is in sync. That is an unclean election. */
+    /** An operator cancels a reassignment although no original replica is in sync. That is an unclean election. */
     void uncleanCancellation() {
         uncleanElection = true;
     }
@@ -165,7 +165,7 @@ final class Judge {
         return Arrays.stream(replicas).anyMatch(id -> missing(id).isEmpty());
     }
 
-    /** A follower is about to cut its log. */
+    /** A follower is about to truncate its log. */
     void truncates(Broker follower, int end) {
         if (follower.isObserver() && end < follower.highWatermark && !settings.uncleanElection()) {
             throw new Violation(Rule.OBSERVER_CUT, "observer " + follower.id + " cut its log at " + end

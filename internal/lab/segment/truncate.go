@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Cut removes all batches of the partition in dir that reach the offset or go beyond it, as if they had
-// never been written to the disk. Nobody may have the files open. Kafka builds the indexes again.
-func Cut(dir string, offset int64) error {
+// Truncate removes every batch in the partition directory dir whose last offset is at least offset. The broker must be
+// stopped. Affected indexes are deleted; Kafka rebuilds them.
+func Truncate(dir string, offset int64) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil {
 		return fmt.Errorf("cut %s: %w", dir, err)
@@ -47,8 +47,8 @@ func Cut(dir string, offset int64) error {
 	return nil
 }
 
-// position returns the byte at which the first batch begins that reaches the offset. It is the end of the
-// sound batches when none does: a killed broker may leave half a batch.
+// position returns the byte position of the first batch that reaches offset, or else the end of the valid batches. A
+// killed broker may leave a torn write.
 func position(path string, offset int64) (int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -59,7 +59,7 @@ func position(path string, offset int64) (int64, error) {
 	for {
 		at := r.at
 		b, err := r.Next()
-		if errors.Is(err, io.EOF) || errors.Is(err, ErrDamaged) || err == nil && b.LastOffset >= offset {
+		if errors.Is(err, io.EOF) || errors.Is(err, ErrCorrupt) || err == nil && b.LastOffset >= offset {
 			return at, nil
 		}
 		if err != nil {

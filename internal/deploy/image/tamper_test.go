@@ -23,35 +23,37 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// interrupted is an image that calls a function when its layers are read.
-type interrupted struct {
+// hookedImage is an image that calls a function when its layers are read.
+type hookedImage struct {
 	v1.Image
 	before func()
 }
 
-func (i interrupted) Layers() ([]v1.Layer, error) {
+func (i hookedImage) Layers() ([]v1.Layer, error) {
 	i.before()
 	return i.Image.Layers()
 }
 
-// A local user who can write to the bundle exchanges a jar after the check.
-func TestAJarThatIsExchangedAfterTheCheckIsNotPacked(t *testing.T) {
-	changed := bundleOf(t)
-	base := interrupted{based(t, both[0], released(t, "opt/kafka/libs")), func() {
+// Simulates a local attacker who swaps a jar between check and use.
+func TestBuildIgnoresSwappedJar(t *testing.T) {
+	changed := newBundle(t)
+	base := hookedImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), func() {
 		require.NoError(t, os.WriteFile(filepath.Join(changed.Dir, hosttest.Core), []byte("evil"), 0o644))
 	}}
-	r, err := image.Build(t.Context(), image.Spec{Bundle: changed, Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir()})
+	r, err := image.Build(t.Context(), image.Spec{
+		Bundle: changed, Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir(),
+	})
 	require.NoError(t, err)
-	packed := seen(t, images(t, r.Index)[0])["opt/kafka/libs/"+hosttest.Core]
+	packed := flatten(t, images(t, r.Index)[0])["opt/kafka/libs/"+hosttest.Core]
 	require.Equal(t, fmt.Sprintf("%x", sha256.Sum256(changed.Files[hosttest.Core])), packed.PAXRecords["sha256"])
 }
 
-// Somebody changes a layer of a base image on the disk.
-func TestABlobThatDoesNotMatchItsDigestIsRefused(t *testing.T) {
+// Simulates tampering with a base layer on disk.
+func TestOpenRefusesDigestMismatch(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "layout")
 	p, err := layout.Write(dir, empty.Index)
 	require.NoError(t, err)
-	i := based(t, both[0], released(t, "opt/kafka/libs"))
+	i := newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs"))
 	require.NoError(t, p.AppendImage(i))
 	_, err = image.Open(t.Context(), dir, image.Registry{}, t.TempDir())
 	require.NoError(t, err)
@@ -60,7 +62,7 @@ func TestABlobThatDoesNotMatchItsDigestIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	digest, err := layers[0].Digest()
 	require.NoError(t, err)
-	other, err := based(t, both[0], []file{{name: "evil", content: []byte("evil")}}).Layers()
+	other, err := newBaseImage(t, both[0], []file{{name: "evil", content: []byte("evil")}}).Layers()
 	require.NoError(t, err)
 	content, err := other[0].Compressed()
 	require.NoError(t, err)
@@ -77,7 +79,7 @@ func TestABlobThatDoesNotMatchItsDigestIsRefused(t *testing.T) {
 	}
 }
 
-// bomb is a layer with a huge file. It is never held in memory.
+// bomb is a layer that streams a huge file.
 type bomb struct {
 	v1.Layer
 	name string
@@ -86,7 +88,9 @@ type bomb struct {
 
 func (b bomb) Uncompressed() (io.ReadCloser, error) {
 	var head bytes.Buffer
-	if err := tar.NewWriter(&head).WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: b.name, Size: b.size}); err != nil {
+	if err := tar.NewWriter(&head).WriteHeader(&tar.Header{
+		Typeflag: tar.TypeReg, Name: b.name, Size: b.size,
+	}); err != nil {
 		return nil, err
 	}
 	return io.NopCloser(io.MultiReader(&head, io.LimitReader(zeros{}, b.size+1024))), nil
@@ -96,21 +100,23 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-type bombed struct {
+type bombImage struct {
 	v1.Image
-	layer v1.Layer
+	buildLayer v1.Layer
 }
 
-func (b bombed) Layers() ([]v1.Layer, error) {
+func (b bombImage) Layers() ([]v1.Layer, error) {
 	layers, err := b.Image.Layers()
-	return append(layers, b.layer), err
+	return append(layers, b.buildLayer), err
 }
 
-// A base of a few megabytes fills the disk.
-func TestABaseThatUnpacksToGigabytesIsRefused(t *testing.T) {
+// A decompression bomb must not fill the disk.
+func TestBuildRefusesDecompressionBomb(t *testing.T) {
 	layer := bomb{static.NewLayer(nil, types.OCILayer), "opt/kafka/libs/zeros.jar", 2<<30 + 512}
-	base := bombed{based(t, both[0], released(t, "opt/kafka/libs")), layer}
-	_, err := image.Build(t.Context(), image.Spec{Bundle: bundleOf(t), Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir()})
+	base := bombImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer}
+	_, err := image.Build(t.Context(), image.Spec{
+		Bundle: newBundle(t), Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir(),
+	})
 	require.ErrorContains(t, err, "more than 2 GB of files")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 

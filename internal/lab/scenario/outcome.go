@@ -15,41 +15,41 @@ import (
 const (
 	Pass         = "pass"
 	Fail         = "fail"
-	Inconclusive = "inconclusive" // what was to be shown did not take place
+	Inconclusive = "inconclusive" // a precondition was not met
 )
 
-// Outcome is the result of judging a history.
+// Outcome is the result of evaluating a history.
 type Outcome struct {
 	Verdict       string          `json:"verdict"`
 	Preconditions []check.Finding `json:"preconditions"`
 	Findings      []check.Finding `json:"findings"`
-	Measures      []Measure       `json:"measures"`
-	// Cycles counts the random faults of S16, each with the way back to a whole cluster.
+	Measurements  []Measurement   `json:"measures"`
+	// Cycles is the number of fault and recovery cycles in S16.
 	Cycles int `json:"cycles,omitempty"`
-	// Notes are observations that no rule judges.
+	// Notes are observations that do not affect the verdict.
 	Notes []string `json:"notes,omitempty"`
 }
 
-// Measure is a time between two events.
-type Measure struct {
+// Measurement is a named duration in milliseconds.
+type Measurement struct {
 	Name string  `json:"name"`
 	MS   float64 `json:"ms"`
-	// Max is the bound it is judged by, 0 for a time that is only reported.
+	// Max is the upper bound, or 0 if the value is informational.
 	Max float64 `json:"max,omitempty"`
 }
 
-// JudgeRun computes the outcome of a run from its history and its plan alone.
-func (s Scenario) JudgeRun(h history.History, p Plan) Outcome {
+// Evaluate checks the common invariants and the scenario's own. It is a pure function of h and p.
+func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 	var o Outcome
-	if e, failed := h.Mark(failure); failed { // first, because what else is missing follows from it
-		o.find("the run reached its end", false, "%s", e.Mark.Text)
+	if e, failed := h.Mark(failureMark); failed { // report the root cause first
+		o.assert("the run reached its end", false, "%s", e.Mark.Text)
 	}
 	common := append(check.Records(h), check.Watermarks(h, p.Topic), check.Epochs(h, p.Topic), check.Replicas(h, p.Topic))
 	if !p.TextFile {
-		common = append(common, check.Observers(h, p.Topic, p.MinISR, p.demotion()))
+		common = append(common, check.Observers(h, p.Topic, p.MinISR, p.demotionWindow()))
 	}
 	for _, f := range common {
-		if !f.OK && slices.Contains(s.Breaks, f.Rule) {
+		if !f.OK && slices.Contains(s.ExpectedViolations, f.Rule) {
 			o.Notes = append(o.Notes, "does not hold here, as expected: "+f.Rule+": "+f.Detail)
 			continue
 		}
@@ -57,16 +57,16 @@ func (s Scenario) JudgeRun(h history.History, p Plan) Outcome {
 	}
 	n := len(acked(h))
 	o.require("there was enough traffic", n >= 300, "%d records acknowledged", n)
-	o.silences(h, p)
-	if s.Judge != nil {
-		s.Judge(h, p, &o)
+	o.measureOutages(h, p)
+	if s.Check != nil {
+		s.Check(h, p, &o)
 	}
 	o.Verdict = o.verdict()
 	return o
 }
 
-// silences measures, for each kind of fault, the longest time without an acknowledged record until the next fault.
-func (o *Outcome) silences(h history.History, p Plan) {
+// measureOutages records, per fault and target set, the longest write outage before the next fault.
+func (o *Outcome) measureOutages(h history.History, p Plan) {
 	var names []string
 	longest := map[string]float64{}
 	injected := h.Faults("", history.Inject)
@@ -79,14 +79,14 @@ func (o *Outcome) silences(h history.History, p Plan) {
 		if _, seen := longest[name]; !seen {
 			names = append(names, name)
 		}
-		longest[name] = max(longest[name], silence(h, p.Topic, f.Fault.Began, end))
+		longest[name] = max(longest[name], longestOutage(h, p.Topic, f.Fault.Began, end))
 	}
 	for _, name := range names {
 		o.measure("longest time without an acknowledged record after: "+name, longest[name], 0)
 	}
 }
 
-// verdict fails a run for a violated rule, whatever else is missing.
+// verdict gives violations precedence over unmet preconditions.
 func (o *Outcome) verdict() string {
 	bad := func(f check.Finding) bool { return !f.OK }
 	switch {
@@ -98,7 +98,7 @@ func (o *Outcome) verdict() string {
 	return Pass
 }
 
-// Reason returns the first rule or precondition that does not hold, empty for none.
+// Reason describes the first violation or unmet precondition, or returns "".
 func (o *Outcome) Reason() string {
 	for _, f := range slices.Concat(o.Findings, o.Preconditions) {
 		if !f.OK {
@@ -109,25 +109,25 @@ func (o *Outcome) Reason() string {
 }
 
 func (o *Outcome) require(rule string, ok bool, format string, args ...any) {
-	o.Preconditions = append(o.Preconditions, check.That(rule, ok, format, args...))
+	o.Preconditions = append(o.Preconditions, check.NewFinding(rule, ok, format, args...))
 }
 
-func (o *Outcome) find(rule string, ok bool, format string, args ...any) {
-	o.Findings = append(o.Findings, check.That(rule, ok, format, args...))
+func (o *Outcome) assert(rule string, ok bool, format string, args ...any) {
+	o.Findings = append(o.Findings, check.NewFinding(rule, ok, format, args...))
 }
 
-// measure adds a time in milliseconds. A bound of 0 is none.
+// measure records a duration in milliseconds and checks it against bound, if nonzero.
 func (o *Outcome) measure(name string, ms, bound float64) {
 	ms = math.Round(ms)
-	o.Measures = append(o.Measures, Measure{Name: name, MS: ms, Max: bound})
+	o.Measurements = append(o.Measurements, Measurement{Name: name, MS: ms, Max: bound})
 	if bound > 0 {
-		o.find(name+" within its bound", ms <= bound, "%.0f ms, bound %.0f ms", ms, bound)
+		o.assert(name+" within its bound", ms <= bound, "%.0f ms, bound %.0f ms", ms, bound)
 	}
 }
 
-// demotion is how many milliseconds an observer may need to leave the ISR: half of
-// replica.lag.time.max.ms, the period in which leaders look, and 3 s.
-func (p Plan) demotion() float64 {
+// demotionWindow returns the milliseconds an observer may take to leave the ISR: the shrink interval
+// (replica.lag.time.max.ms / 2) plus 3 s.
+func (p Plan) demotionWindow() float64 {
 	lag, err := strconv.Atoi(p.Settings["replica.lag.time.max.ms"])
 	if err != nil {
 		lag = 10000
@@ -139,8 +139,8 @@ func acked(h history.History) []history.Op {
 	return slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome != history.Acked })
 }
 
-// answers returns when records of each partition were acknowledged, in order of time.
-func answers(h history.History, topic string) map[int32][]float64 {
+// ackTimes returns the sorted acknowledgement times by partition.
+func ackTimes(h history.History, topic string) map[int32][]float64 {
 	out := map[int32][]float64{}
 	for _, op := range acked(h) {
 		if op.Topic == topic {
@@ -153,11 +153,11 @@ func answers(h history.History, topic string) map[int32][]float64 {
 	return out
 }
 
-// silence returns the longest time without an acknowledged record in any partition, between two moments.
-// Time after the last record of a partition does not count.
-func silence(h history.History, topic string, from, to float64) float64 {
+// longestOutage returns the longest gap between acknowledgements in any partition within [from, to]. Time after a
+// partition's last record is ignored.
+func longestOutage(h history.History, topic string, from, to float64) float64 {
 	longest := 0.0
-	for _, times := range answers(h, topic) {
+	for _, times := range ackTimes(h, topic) {
 		last := from
 		for _, t := range times {
 			if t >= from {
@@ -172,33 +172,32 @@ func silence(h history.History, topic string, from, to float64) float64 {
 	return longest
 }
 
-// resumed measures, for each time that a partition's ISR shrank, how long it took until a record was
-// acknowledged again. While a broker is frozen, clients that ask it for something wait as long as their own timeout says;
-// there it measures until the ISR was large enough again. Shrinks that leave too few living copies do not count. The time
-// begins with the last sample before the shrink, so it is up to a sample's interval too long.
-func (o *Outcome) resumed(h history.History, p Plan, bound float64) {
-	times, acks := []float64{}, answers(h, p.Topic)
-	was, waiting := map[int32]history.Sample{}, map[int32]float64{}
+// measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
+// timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Shrinks that leave too few
+// live replicas are ignored. Results overestimate by up to one sampling interval.
+func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
+	times, acks := []float64{}, ackTimes(h, p.Topic)
+	previous, waiting := map[int32]history.Sample{}, map[int32]float64{}
 	for _, s := range h.Samples(p.Topic) {
-		last, seen := was[s.ID]
-		was[s.ID] = s
+		last, seen := previous[s.ID]
+		previous[s.ID] = s
 		if from, ok := waiting[s.ID]; ok && s.Leader >= 0 && len(s.ISR) >= p.MinISR {
 			times = append(times, s.At-from)
 			delete(waiting, s.ID)
 		}
-		copies := 0
+		caughtUp := 0
 		for _, b := range s.Brokers {
 			if end, ok := s.LEO[b]; ok && end >= last.HW {
-				copies++
+				caughtUp++
 			}
 		}
-		if !seen || len(check.Without(last.ISR, s.ISR)) == 0 || copies < p.MinISR {
+		if !seen || len(check.Without(last.ISR, s.ISR)) == 0 || caughtUp < p.MinISR {
 			continue
 		}
 		i, _ := slices.BinarySearch(acks[s.ID], s.From)
 		switch {
-		case i == len(acks[s.ID]): // nothing was sent any more
-		case frozen(h, last.At, acks[s.ID][i]):
+		case i == len(acks[s.ID]): // no further writes
+		case pausedBetween(h, last.At, acks[s.ID][i]):
 			waiting[s.ID] = last.At
 		default:
 			times = append(times, acks[s.ID][i]-last.At)
@@ -212,8 +211,8 @@ func (o *Outcome) resumed(h history.History, p Plan, bound float64) {
 	}
 }
 
-// frozen reports whether a broker was frozen at any time between two moments.
-func frozen(h history.History, from, to float64) bool {
+// pausedBetween reports whether any broker was paused within [from, to].
+func pausedBetween(h history.History, from, to float64) bool {
 	since := map[int32]float64{}
 	for _, e := range h {
 		if e.Fault == nil || e.Fault.Name != "pause" {
@@ -237,18 +236,18 @@ func frozen(h history.History, from, to float64) bool {
 	return false
 }
 
-// took measures the time until all partitions met a condition.
-func (o *Outcome) took(name string, h history.History, p Plan, from float64, cond func(history.Sample) bool) {
-	at, ok := h.AllParts(p.Topic, from, cond)
+// measureUntil records the time until all partitions satisfied cond.
+func (o *Outcome) measureUntil(name string, h history.History, p Plan, from float64, cond func(history.Sample) bool) {
+	at, ok := h.WhenAllPartitions(p.Topic, from, cond)
 	if !ok {
-		o.find(name, false, "never seen")
+		o.assert(name, false, "never seen")
 		return
 	}
 	o.measure(name, at-from, 0)
 }
 
-// count returns how many samples of the plan's topic between two moments meet the condition, and how many there are.
-func count(h history.History, p Plan, from, to float64, cond func(history.Sample) bool) (n, all int) {
+// countSamples returns the number of matching and of all samples within [from, to]. A zero to is unbounded.
+func countSamples(h history.History, p Plan, from, to float64, cond func(history.Sample) bool) (n, all int) {
 	for _, s := range h.Samples(p.Topic) {
 		if s.From >= from && s.At <= cmp.Or(to, math.Inf(1)) {
 			all++

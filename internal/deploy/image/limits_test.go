@@ -22,8 +22,8 @@ import (
 	"observer-patch/internal/deploy/image"
 )
 
-// soon fails if f takes longer than any base image of a test needs.
-func soon(t *testing.T, f func() error) error {
+// withDeadline fails the test if f hangs.
+func withDeadline(t *testing.T, f func() error) error {
 	t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- f() }()
@@ -36,13 +36,20 @@ func soon(t *testing.T, f func() error) error {
 	}
 }
 
-// The headers are small when packed. Kept in memory, or read as files, they are not.
-func TestABaseImageCannotExhaustMemoryOrTime(t *testing.T) {
-	changed, good := bundleOf(t), baseOf(t, "opt/kafka/libs").Images[0]
+// These headers compress well but are huge once expanded.
+func TestBaseResourceLimits(t *testing.T) {
+	changed, good := newBundle(t), baseOf(t, "opt/kafka/libs").Images[0]
 	const hole = "4611686018427387904"
 	for what, headers := range map[string][]tar.Header{
-		"a file with a hole of 4 EB":     {{Name: "hole", PAXRecords: map[string]string{"XXX.sparse.size": hole, "XXX.sparse.numblocks": "1", "XXX.sparse.map": hole + ",0"}}},
-		"names and attributes of 280 MB": slicesOf(280, tar.Header{Name: ".wh.%d" + strings.Repeat("x", 5e5), PAXRecords: map[string]string{"a.b": strings.Repeat("x", 5e5)}}),
+		"a file with a hole of 4 EB": {
+			{
+				Name:       "hole",
+				PAXRecords: map[string]string{"XXX.sparse.size": hole, "XXX.sparse.numblocks": "1", "XXX.sparse.map": hole + ",0"},
+			},
+		},
+		"names and attributes of 280 MB": repeatHeader(280, tar.Header{
+			Name: ".wh.%d" + strings.Repeat("x", 5e5), PAXRecords: map[string]string{"a.b": strings.Repeat("x", 5e5)},
+		}),
 	} {
 		t.Run(what, func(t *testing.T) {
 			var text bytes.Buffer
@@ -52,19 +59,24 @@ func TestABaseImageCannotExhaustMemoryOrTime(t *testing.T) {
 				require.NoError(t, w.WriteHeader(&h))
 			}
 			require.NoError(t, w.Close())
-			// Go writes no sparse files.
+			// archive/tar cannot write sparse files.
 			crafted := bytes.ReplaceAll(text.Bytes(), []byte("XXX.sparse"), []byte("GNU.sparse"))
-			l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(crafted)), nil })
+			l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+				return io.NopCloser(bytes.NewReader(crafted)), nil
+			})
 			require.NoError(t, err)
 			base, err := mutate.AppendLayers(good, l)
 			require.NoError(t, err)
-			err = soon(t, func() error { _, err := makeImage(t, &image.Base{Images: []v1.Image{base}}, changed); return err })
+			err = withDeadline(t, func() error {
+				_, err := makeImage(t, &image.Base{Images: []v1.Image{base}}, changed)
+				return err
+			})
 			require.ErrorContains(t, err, "they have more than 64 GB, or names and attributes of more than 256 MB")
 		})
 	}
 }
 
-func slicesOf(n int, h tar.Header) []tar.Header {
+func repeatHeader(n int, h tar.Header) []tar.Header {
 	out := make([]tar.Header, n)
 	for i := range out {
 		out[i] = h
@@ -73,8 +85,8 @@ func slicesOf(n int, h tar.Header) []tar.Header {
 	return out
 }
 
-// layoutOf writes an OCI layout with an index of those blobs, each of which is an index.
-func layoutOf(t *testing.T, index string, blobs ...string) string {
+// writeLayout writes an OCI layout from a root index and nested index blobs.
+func writeLayout(t *testing.T, index string, blobs ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "blobs", "sha256"), 0o755))
@@ -88,7 +100,7 @@ func layoutOf(t *testing.T, index string, blobs ...string) string {
 	return dir
 }
 
-func TestAnIndexThatContainsAnotherTwiceIsReadOnce(t *testing.T) {
+func TestOpenDeduplicatesNestedIndexes(t *testing.T) {
 	index, blobs := `{"schemaVersion":2,"manifests":[]}`, []string(nil)
 	for range 40 {
 		blobs = append(blobs, index)
@@ -97,28 +109,36 @@ func TestAnIndexThatContainsAnotherTwiceIsReadOnce(t *testing.T) {
 		inner := fmt.Sprintf(`{"mediaType":%q,"size":%d,"digest":%q}`, types.OCIImageIndex, size, hash)
 		index = fmt.Sprintf(`{"schemaVersion":2,"manifests":[%s,%[1]s]}`, inner)
 	}
-	dir := layoutOf(t, index, blobs...)
-	require.NoError(t, soon(t, func() error { _, err := image.Open(t.Context(), dir, image.Registry{}, t.TempDir()); return err }))
+	dir := writeLayout(t, index, blobs...)
+	require.NoError(t, withDeadline(t, func() error {
+		_, err := image.Open(t.Context(), dir, image.Registry{}, t.TempDir())
+		return err
+	}))
 }
 
-// What a link leads to can change after its digest was checked, and /dev/zero has no end.
-func TestALayoutHasNoLinksToOtherPlaces(t *testing.T) {
-	dir := layoutOf(t, `{"schemaVersion":2,"manifests":[]}`)
+// A symlink target can change after verification, or be infinite like /dev/zero.
+func TestOpenRefusesEscapingSymlink(t *testing.T) {
+	dir := writeLayout(t, `{"schemaVersion":2,"manifests":[]}`)
 	require.NoError(t, os.Symlink("/dev/zero", filepath.Join(dir, "blobs", "sha256", strings.Repeat("0", 64))))
-	err := soon(t, func() error { _, err := image.Open(t.Context(), dir, image.Registry{}, t.TempDir()); return err })
+	err := withDeadline(t, func() error {
+		_, err := image.Open(t.Context(), dir, image.Registry{}, t.TempDir())
+		return err
+	})
 	require.ErrorContains(t, err, "path escapes from parent")
 }
 
-func TestARegistryCannotSendAConfigurationWithoutEnd(t *testing.T) {
+func TestConfigSizeLimit(t *testing.T) {
 	hash := "sha256:" + strings.Repeat("0", 64)
 	sent := 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.Contains(r.URL.Path, "/manifests/"):
 			w.Header().Set("Content-Type", string(types.OCIManifestSchema1))
-			fmt.Fprintf(w, `{"schemaVersion":2,"mediaType":%q,"config":{"mediaType":%q,"size":1099511627776,"digest":%q},"layers":[]}`, types.OCIManifestSchema1, types.OCIConfigJSON, hash)
+			fmt.Fprintf(w,
+				`{"schemaVersion":2,"mediaType":%q,"config":{"mediaType":%q,"size":1099511627776,"digest":%q},"layers":[]}`,
+				types.OCIManifestSchema1, types.OCIConfigJSON, hash)
 		case strings.Contains(r.URL.Path, "/blobs/"):
-			for block := make([]byte, 1<<20); sent < 64<<20; sent += len(block) { // without end, if it were an attack
+			for block := make([]byte, 1<<20); sent < 64<<20; sent += len(block) { // an attacker would never stop
 				if _, err := w.Write(block); err != nil {
 					return
 				}
@@ -126,18 +146,20 @@ func TestARegistryCannotSendAConfigurationWithoutEnd(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	base, err := image.Open(t.Context(), strings.TrimPrefix(server.URL, "http://")+"/kafka:1", image.Registry{}, t.TempDir())
+	base, err := image.Open(t.Context(), strings.TrimPrefix(server.URL, "http://")+"/kafka:1",
+		image.Registry{}, t.TempDir())
 	require.NoError(t, err)
-	_, err = makeImage(t, base, bundleOf(t))
+	_, err = makeImage(t, base, newBundle(t))
 	require.ErrorContains(t, err, "the configuration of the base image has 1099511627776 bytes")
 	require.Zero(t, sent)
 }
 
-func TestARegistryThatNeverAnswersIsGivenUp(t *testing.T) {
+func TestRegistryTimeout(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()
-	err := soon(t, func() error {
-		_, err := image.Open(t.Context(), strings.TrimPrefix(silent.URL, "http://")+"/kafka:1", image.Registry{Timeout: 50 * time.Millisecond}, t.TempDir())
+	err := withDeadline(t, func() error {
+		_, err := image.Open(t.Context(), strings.TrimPrefix(silent.URL, "http://")+"/kafka:1",
+			image.Registry{Timeout: 50 * time.Millisecond}, t.TempDir())
 		return err
 	})
 	require.ErrorContains(t, err, "timeout awaiting response headers")

@@ -1,0 +1,77 @@
+# The release artifacts. 'make release' runs this twice and compares the results; the release workflow publishes them.
+version: 2
+project_name: observer-patch
+dist: bin/goreleaser # dist/ holds the user's bundles, which --clean would delete
+
+env:
+  - CGO_ENABLED=0
+
+before:
+  hooks:
+    - env SOURCE_DATE_EPOCH={{ .CommitTimestamp }} go run -trimpath ./ci/gendocs bin/docs
+    - go build -trimpath -o bin/gensbom ./ci/gensbom
+
+builds:
+  - main: ./cmd/observer-patch
+    binary: observer-patch-{{ .Os }}-{{ .Arch }} # see image.BinaryName
+    no_unique_dist_dir: true
+    targets: [linux_amd64, linux_arm64, darwin_arm64]
+    flags: [-trimpath, -buildvcs=true]
+    ldflags: ["-s -w -buildid= -X main.stamp={{ .Version }}"]
+    mod_timestamp: "{{ .CommitTimestamp }}"
+
+archives:
+  - formats: [binary]
+    name_template: "{{ .Binary }}"
+
+nfpms:
+  - formats: [deb, rpm]
+    file_name_template: "{{ .ConventionalFileName }}"
+    maintainer: observer-patch maintainers <observer-patch@localhost>
+    section: admin
+    priority: optional
+    license: Apache-2.0
+    description: |
+      Observer replicas for Apache Kafka
+      Builds Kafka with a third kind of replica, proves that nothing else changed,
+      and operates clusters that have observers.
+    mtime: "{{ .CommitDate }}"
+    bindir: /usr/lib/observer-patch
+    rpm:
+      buildhost: localhost
+    overrides:
+      deb:
+        recommends: ["openjdk-17-jdk-headless | openjdk-21-jdk-headless", maven, openssh-client]
+      rpm:
+        recommends: [java-17-openjdk-devel, maven, openssh-clients]
+    contents:
+      # 'observer-patch image' builds multi-platform images, and looks for the other binary next to its own.
+      - src: bin/goreleaser/observer-patch-linux-{{ if eq .Arch "amd64" }}arm64{{ else }}amd64{{ end }}
+        dst: /usr/lib/observer-patch/
+      - {src: "../lib/observer-patch/observer-patch-linux-{{ .Arch }}", dst: /usr/bin/observer-patch, type: symlink}
+      - {src: bin/docs/man/*, dst: /usr/share/man/man1/}
+      - {src: bin/docs/observer-patch.bash, dst: /usr/share/bash-completion/completions/observer-patch}
+      - {src: bin/docs/observer-patch.fish, dst: /usr/share/fish/vendor_completions.d/}
+      - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/vendor-completions/, packager: deb}
+      - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/site-functions/, packager: rpm}
+      - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
+      - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
+
+# Not the default, syft: its timestamp and random serial number would make two builds differ.
+sboms:
+  - artifacts: binary
+    documents: ["{{ .ArtifactName }}.cdx.json"]
+    cmd: ../gensbom
+    args: [$artifact, "{{ .Version }}", $document]
+
+checksum:
+  name_template: SHA256SUMS
+
+snapshot:
+  version_template: 0.0.0+g{{ slice .FullCommit 0 12 }}
+
+changelog:
+  disable: true
+
+release:
+  disable: true

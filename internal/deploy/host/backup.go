@@ -1,0 +1,222 @@
+package host
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/safefs"
+	"observer-patch/internal/textutil"
+)
+
+const (
+	// backupDir holds the stock jars. It is never on the class path: shell globs skip hidden names, and JVM wildcards
+	// skip directories.
+	backupDir = "libs/.observer-patch"
+	// stagedSuffix marks jars in backupDir that are about to be renamed into libs.
+	stagedSuffix = ".new"
+)
+
+func backupPath(name string) string { return backupDir + "/" + name }
+
+// path returns the absolute path of name, for messages.
+func (h *Home) path(name string) string { return filepath.Join(h.Dir, name) }
+
+// installation is the state derived from backupDir.
+type installation struct {
+	// names lists the backed-up jars in installation order. Lexical order puts core (kafka_*) after its dependencies
+	// (kafka-*).
+	names []string
+	// interrupted is set when an install or a rollback did not finish.
+	interrupted bool
+}
+
+// String returns "none", "installed" or "interrupted".
+func (i *installation) String() string {
+	switch {
+	case i == nil:
+		return "none"
+	case i.interrupted:
+		return "interrupted"
+	}
+	return "installed"
+}
+
+// loadInstallation loads the installation state, or returns nil if nothing is installed.
+func (h *Home) loadInstallation() (*installation, error) {
+	entries, err := safefs.ReadDir(h.root, backupDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	i := &installation{interrupted: len(entries) == 0}
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), stagedSuffix) {
+			i.interrupted = true
+			continue
+		}
+		i.names = append(i.names, e.Name())
+		state, err := h.stateOf(e.Name())
+		if err != nil {
+			return nil, err
+		}
+		i.interrupted = i.interrupted || state == stateStock
+	}
+	return i, nil
+}
+
+// jarState relates a jar in libs to its backup.
+type jarState int
+
+const (
+	statePatched  jarState = iota // declares a patch
+	stateStock                    // equals the backup
+	stateModified                 // missing, corrupt or replaced externally
+)
+
+func (h *Home) stateOf(name string) (jarState, error) {
+	if f := h.file(name); f != nil && f.patch != nil {
+		return statePatched, nil
+	}
+	now, err := h.digest(libPath(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return stateModified, nil
+	}
+	if err != nil {
+		return stateModified, err
+	}
+	original, err := h.digest(backupPath(name))
+	if now == original {
+		return stateStock, err
+	}
+	return stateModified, err
+}
+
+// conflictHint suggests how to resolve a jar that is neither patched nor stock.
+func (h *Home) conflictHint(name string) string {
+	return fmt.Sprintf("to restore the stock jar: mv %s %s; to keep what is there: rm %[1]s",
+		textutil.ShellQuote(h.path(backupPath(name))), textutil.ShellQuote(h.path(libPath(name))))
+}
+
+// verifyBackup verifies that every entry of a backup is readable.
+func (h *Home) verifyBackup(name string) error {
+	return h.openJar(backupPath(name), func(j *jar.Jar) error {
+		_, err := j.Digests()
+		return err
+	})
+}
+
+// restore reinstates the stock jars from any intermediate state and removes backupDir. It is safe to interrupt and
+// retry.
+func (r *operation) restore(i *installation) error {
+	pending, err := r.planRestore(i)
+	if err != nil {
+		return err
+	}
+	for _, name := range pending {
+		if err := r.step("put back " + name); err != nil {
+			return err
+		}
+		if err := r.restoreJar(name); err != nil {
+			return err
+		}
+	}
+	if err := r.syncDir("libs"); err != nil {
+		return err
+	}
+	entries, err := safefs.ReadDir(r.root, backupDir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := r.step("remove " + e.Name()); err != nil {
+			return err
+		}
+		if err := r.remove(backupPath(e.Name())); err != nil {
+			return err
+		}
+	}
+	if err := r.step("remove " + path.Base(backupDir)); err != nil {
+		return err
+	}
+	return errors.Join(r.remove(backupDir), r.syncDir("libs"))
+}
+
+// restoreJar renames a second hard link to the backup into libs. The backup remains until all jars are
+// restored, so that an interruption is detectable.
+func (h *Home) restoreJar(name string) error {
+	staged := backupPath(name) + stagedSuffix
+	if err := h.remove(staged); err != nil {
+		return err
+	}
+	if err := h.root.Link(backupPath(name), staged); err != nil {
+		return err
+	}
+	return h.root.Rename(staged, libPath(name))
+}
+
+// planRestore returns the jars to restore, in reverse installation order. It refuses to overwrite an externally
+// replaced jar or to restore a corrupt backup.
+func (r *operation) planRestore(i *installation) ([]string, error) {
+	var pending []string
+	for _, name := range slices.Backward(i.names) {
+		state, err := r.stateOf(name)
+		if err != nil {
+			return nil, err
+		}
+		switch state {
+		case stateModified:
+			return nil, refusef("%s was changed or removed since the patch was installed; %s; then run this again",
+				r.path(libPath(name)), r.conflictHint(name))
+		case statePatched:
+			if err := r.checkOwner(backupPath(name)); err != nil {
+				return nil, err
+			}
+			if err := r.verifyBackup(name); err != nil {
+				return nil, refusef("the backup of the stock jar is damaged: %w; copy %s from the release's archive "+
+					"to %s, and run this again", err, name, r.path(backupPath(name)))
+			}
+			pending = append(pending, name)
+		}
+	}
+	return pending, nil
+}
+
+// remove deletes a file or empty directory if it exists.
+func (h *Home) remove(name string) error {
+	if err := h.root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// syncDir fsyncs a directory.
+func (h *Home) syncDir(dir string) error {
+	d, err := safefs.OpenDir(h.root, dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// digest returns the hex SHA-256 of a file relative to the home.
+func (h *Home) digest(name string) (string, error) {
+	f, err := safefs.Open(h.root, name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, f)
+	return hex.EncodeToString(sum.Sum(nil)), err
+}

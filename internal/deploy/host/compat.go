@@ -1,0 +1,189 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/proof"
+)
+
+// ErrPatched is wrapped by errors that report a patched jar where a stock jar is required.
+var ErrPatched = errors.New("is patched already")
+
+// CheckCompatible verifies that home has exactly the stock jars that b was built for, and returns the changes
+// Install would make. A mismatch is an [errkind.Refused] error. It is read-only, and ignores ownership and running
+// brokers.
+func CheckCompatible(home string, b *bundle.Bundle) ([]Jar, error) {
+	h, err := Open(home)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close()
+	d, err := loadInstallSet(b)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.scan(); err != nil {
+		return nil, err
+	}
+	return h.planInstall(d, slog.New(slog.DiscardHandler))
+}
+
+func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
+	var jars []Jar
+	var problems []error
+	for _, f := range h.files {
+		inBundle := slices.ContainsFunc(d.jars, func(j bundleJar) bool { return j.name == f.name })
+		if f.readErr != nil && !inBundle {
+			problems = append(problems, refusef("cannot list the classes of %s (%w), and a JVM may use them; "+
+				"move it out of that directory", h.path(libPath(f.name)), f.readErr))
+		}
+	}
+	for i := range d.jars {
+		j, err := h.planJar(d, &d.jars[i], log)
+		jars, problems = append(jars, j), append(problems, err)
+	}
+	return jars, errors.Join(problems...)
+}
+
+func (h *Home) planJar(d *installSet, j *bundleJar, log *slog.Logger) (Jar, error) {
+	name := h.path(libPath(j.name))
+	same := h.filesWith(j.classes()...)
+	for _, f := range same {
+		if f.patch != nil {
+			return Jar{}, refusef("%s %w (%s), but 'observer-patch install' did not do it; put the stock jar there first",
+				h.path(libPath(f.name)), ErrPatched, f.patch)
+		}
+	}
+	f := h.file(j.name)
+	switch {
+	case f != nil && f.readErr != nil:
+		return Jar{}, refusef("%s is damaged (%w); take it from the release's archive", name, f.readErr)
+	case len(same) > 1:
+		return Jar{}, refusef("%s has %d files with the classes of %s: %s; class path order decides which one is loaded. "+
+			"Move all but the stock jar out of that directory: bin/kafka-run-class.sh takes every file there, "+
+			"regardless of extension", h.Libs, len(same), j.name, fileNames(same))
+	case f == nil && len(same) == 1:
+		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found %s in %s",
+			d.release, j.name, same[0].name, h.Libs)
+	case f == nil || len(same) == 0:
+		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found no such jar in %s",
+			d.release, j.name, h.Libs)
+	case f.link:
+		return Jar{}, refusef("%s is a symbolic link; put the jar itself there", name)
+	}
+	sum, err := h.digest(libPath(j.name))
+	if err != nil {
+		return Jar{}, err
+	}
+	if sum != j.stock {
+		if err := h.compareContent(j, log); err != nil {
+			return Jar{}, err
+		}
+	}
+	return Jar{Name: j.name, Action: "would be installed", Before: sum, After: j.sha256}, nil
+}
+
+// CheckInstalled verifies that home has byte-identical copies of b's jars and that no other file shadows their
+// classes. A mismatch is an [errkind.Integrity] error.
+func CheckInstalled(home string, b *bundle.Bundle) error {
+	h, err := Open(home)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	d, err := loadInstallSet(b)
+	if err == nil {
+		err = h.scan()
+	}
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, f := range h.files {
+		if f.readErr != nil {
+			problems = append(problems, fmt.Errorf("cannot list the classes of %s: %w", h.path(libPath(f.name)), f.readErr))
+		}
+	}
+	for _, j := range d.jars {
+		name := h.path(libPath(j.name))
+		switch sum, err := h.digest(libPath(j.name)); {
+		case errors.Is(err, fs.ErrNotExist):
+			problems = append(problems, fmt.Errorf("there is no %s", name))
+		case err != nil:
+			problems = append(problems, err)
+		case sum != j.sha256:
+			problems = append(problems,
+				fmt.Errorf("%s is not the jar of this bundle; 'observer-patch doctor %s' says what it is", name, home))
+		}
+		for _, f := range h.filesWith(j.classes()...) {
+			if f.name != j.name {
+				problems = append(problems, fmt.Errorf("%s also has classes of %s, and may shadow them",
+					h.path(libPath(f.name)), j.name))
+			}
+		}
+	}
+	return errkind.Integrity.Wrap(errors.Join(problems...))
+}
+
+// compareContent accepts a repackaged jar if its entries equal those of the published jar.
+func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
+	name := h.path(libPath(j.name))
+	if j.entries == nil {
+		return refusef("%s is not the published jar byte for byte, and this bundle has no proof that says what else may "+
+			"be there; build one without --no-proof", name)
+	}
+	var present map[string]string
+	err := h.openJar(libPath(j.name), func(opened *jar.Jar) (err error) {
+		present, err = entryDigests(opened)
+		return err
+	})
+	if err != nil {
+		return refusef("%s is damaged (%w); take it from the release's archive", name, err)
+	}
+	problems := diffEntries(present, j.sums, j.entries)
+	if len(problems) > 0 {
+		return refusef("%s is not the stock jar: %s", name, summarize(problems))
+	}
+	log.Info("accepting a repackaged stock jar", "jar", name)
+	return nil
+}
+
+// diffEntries returns the sorted differences between present and the stock jar, whose digests it reconstructs from
+// the patched jar and the proof. Entry order, timestamps and compression are ignored.
+func diffEntries(present, patched map[string]string, e *proof.Entries) (problems []string) {
+	stock := maps.Clone(patched)
+	for _, c := range e.Added {
+		delete(stock, c.Entry)
+	}
+	for _, c := range slices.Concat(e.Replaced, e.Removed) {
+		stock[c.Entry] = c.ReleaseSHA256
+	}
+	d := jar.Compare(stock, present)
+	for what, names := range map[string][]string{
+		"is missing": d.Removed, "is not in the release": d.Added, "differs from the release": d.Replaced,
+	} {
+		for _, name := range names {
+			problems = append(problems, name+" "+what)
+		}
+	}
+	slices.Sort(problems)
+	return problems
+}
+
+// summarize joins the first few items for an error message.
+func summarize(list []string) string {
+	const limit = 5
+	if len(list) <= limit {
+		return strings.Join(list, "; ")
+	}
+	return fmt.Sprintf("%s; and %d more", strings.Join(list[:limit], "; "), len(list)-limit)
+}

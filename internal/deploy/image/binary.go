@@ -1,0 +1,66 @@
+package image
+
+import (
+	"archive/tar"
+	"crypto/sha256"
+	"debug/elf"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// binaryPath is the location of observer-patch in the image, on the default PATH.
+const binaryPath = "usr/local/bin/observer-patch"
+
+// binaryModTime is a fixed mtime that keeps digests reproducible.
+var binaryModTime = time.Date(1980, 2, 1, 0, 0, 0, 0, time.UTC)
+
+// addBinary adds the observer-patch binary if one is available for the platform.
+func (s Spec) addBinary(top layerBuilder, m *PlatformImage) error {
+	if s.Binary == "" {
+		return nil
+	}
+	file := findBinary(s.Binary, m.Platform)
+	if file == "" {
+		return nil
+	}
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	name := top.base.resolve(binaryPath)
+	top.add(name, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: binaryModTime}, content)
+	m.Binary, m.BinarySHA256 = "/"+name, fmt.Sprintf("%x", sha256.Sum256(content))
+	return nil
+}
+
+// BinaryName returns the release file name for a platform, e.g. observer-patch-linux-arm64 for linux/arm64.
+func BinaryName(platform string) string {
+	return "observer-patch-" + strings.ReplaceAll(platform, "/", "-")
+}
+
+// findBinary returns binary or its sibling named by BinaryName, whichever is statically linked for platform, or "".
+func findBinary(binary, platform string) string {
+	for _, file := range []string{binary, filepath.Join(filepath.Dir(binary), BinaryName(platform))} {
+		if isStatic(file, platform) {
+			return file
+		}
+	}
+	return ""
+}
+
+var machines = map[string]elf.Machine{"linux/amd64": elf.EM_X86_64, "linux/arm64": elf.EM_AARCH64}
+
+// isStatic reports whether file is a statically linked ELF binary for platform.
+func isStatic(file, platform string) bool {
+	f, err := elf.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	interpreted := slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP })
+	return f.Machine == machines[platform] && !interpreted
+}
