@@ -186,7 +186,7 @@ func TestCrashAtRandomTimes(t *testing.T) {
 	s := newFixture(t)
 	before := s.snapshot()
 	seed := uint64(time.Now().UnixNano())
-	t.Cleanup(func() { t.Logf("the moments were drawn with seed %d", seed) })
+	t.Cleanup(func() { t.Logf("seed %d", seed) })
 	random := rand.New(rand.NewPCG(seed, 0))
 	for _, action := range []string{"install", "rollback"} {
 		var takes time.Duration

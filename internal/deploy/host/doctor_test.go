@@ -69,7 +69,7 @@ func TestDoctorFindings(t *testing.T) {
 		"the text file is a directory": {
 			[]func(*fixture){installed, write(ids+"/x", "")}, ids, []string{"error ids-file-unusable"},
 		},
-		"others may write": {
+		"writable by others": {
 			[]func(*fixture){installed, write(ids, "4"), chmod(ids, 0o666)}, ids, []string{"warning ids-file-writable"},
 		},
 		"inside the versioned home": {
@@ -93,7 +93,7 @@ func TestDoctorFindings(t *testing.T) {
 			}, ids, []string{"error mixed-patches", "note not-installed"},
 		},
 		"two sets": {[]func(*fixture){installed, put(hosttest.Metadata, "1", "base")}, ids, []string{"error mixed-patches"}},
-		"a jar put back by hand": {[]func(*fixture){installed, func(s *fixture) {
+		"manually restored jar": {[]func(*fixture){installed, func(s *fixture) {
 			require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.Release()[hosttest.Core], repackTime))
 		}}, ids, []string{"error half-patched", "error changed-since"}},
 		"a second core": {[]func(*fixture){func(s *fixture) {
@@ -124,7 +124,7 @@ func TestDoctorFindings(t *testing.T) {
 		"another file with one class of core": {[]func(*fixture){func(s *fixture) {
 			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"kafka/Kafka.class": "x"}, repackTime))
 		}}, ids, []string{"error duplicate-jar"}},
-		"a class of core for newer Javas": {
+		"multi-release core class": {
 			[]func(*fixture){
 				func(s *fixture) {
 					require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{

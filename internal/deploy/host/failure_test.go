@@ -62,7 +62,7 @@ func TestReadOnlyHome(t *testing.T) {
 	mounttest.Writable(t, dir, false)
 	require.ErrorIs(t, s.rollback(), syscall.EROFS)
 	require.Equal(t, s.change, s.libs())
-	assert.True(t, s.diagnose().Healthy(), "doctor needs no writing")
+	assert.True(t, s.diagnose().Healthy(), "doctor is read-only")
 	mounttest.Writable(t, dir, true)
 	require.NoError(t, s.rollback())
 	require.Equal(t, before, s.snapshot())
@@ -163,7 +163,7 @@ func TestLockWaitCanceled(t *testing.T) {
 			return nil
 		}
 		second := s.options()
-		second.Step = func(string) error { panic("two at work") }
+		second.Step = func(string) error { panic("concurrent installs overlap") }
 		cancel()
 		_, err := runRollback(ctx, s.home, second)
 		require.ErrorIs(t, err, context.Canceled)

@@ -269,19 +269,19 @@ func TestInstallRefusals(t *testing.T) {
 				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
 			}), errkind.Refused, "MANIFEST.MF differs from the release",
 		},
-		"packed again, bundle unproven": {
+		"repackaged, bundle unproven": {
 			both(with(hosttest.Core, nil), bundleOf("1", "full", false)), errkind.Refused, "this bundle has no proof",
 		},
 		"as released, bundle unproven": {bundleOf("1", "full", false), errkind.None, ""},
-		"another class that is left": {
+		"unpatched class differs": {
 			with(hosttest.Core, change{"kafka/Kafka.class": "other"}), errkind.Refused,
 			"kafka/Kafka.class differs from the release",
 		},
-		"another class that is replaced": {
+		"replaced class differs": {
 			with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}), errkind.Refused,
 			"Partition.class differs from the release",
 		},
-		"another class that is removed": {
+		"removed class differs": {
 			with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}), errkind.Refused,
 			"Partition$1.class differs from the release",
 		},

@@ -31,7 +31,7 @@ func TestCheckInstalled(t *testing.T) {
 		"a jar with a class": {
 			hide("kafka/cluster/Partition.class"), "a.jar also has classes of " + hosttest.Core,
 		},
-		"a jar with one for newer Javas": {
+		"multi-release jar": {
 			hide("META-INF/versions/9/kafka/cluster/Partition.class"), "a.jar also has classes of " + hosttest.Core,
 		},
 		"a jar that only a JVM can read": {
@@ -40,7 +40,7 @@ func TestCheckInstalled(t *testing.T) {
 				appendComment(s.t, s.lib("a.jar"))
 			}, "cannot list the classes",
 		},
-		"a directory that is like a jar": {
+		"exploded jar": {
 			func(s *fixture) { require.NoError(s.t, os.MkdirAll(s.lib("a/kafka/cluster"), 0o755)) }, "it is a directory",
 		},
 		"a jar with classes of its own": {hide("Agent.class"), ""},
@@ -55,7 +55,7 @@ func TestCheckInstalled(t *testing.T) {
 			require.NoError(s.t, os.Remove(s.lib(hosttest.Core)))
 			require.NoError(s.t, syscall.Mkfifo(s.lib(hosttest.Core), 0o644))
 		}, "expected a regular file, found a named pipe"},
-		"a link to a directory of elsewhere": {
+		"symlink to external directory": {
 			func(s *fixture) { require.NoError(s.t, os.Symlink(s.dist, s.lib("a"))) }, "cannot list the classes",
 		},
 	} {

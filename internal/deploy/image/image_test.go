@@ -233,7 +233,7 @@ func TestBuildChangesOnlyJars(t *testing.T) {
 			want := before[file].PAXRecords["sha256"]
 			if content, ok := changed.Files[path.Base(file)]; ok {
 				want = fmt.Sprintf("%x", sha256.Sum256(content))
-				require.NotEqual(t, before[file].ModTime, h.ModTime, "a class data archive of the stock jars must not fit")
+				require.NotEqual(t, before[file].ModTime, h.ModTime, "stale CDS archives must be invalidated")
 			}
 			require.Equal(t, want, h.PAXRecords["sha256"], file)
 			require.Equal(t, before[file].Mode, h.Mode, file)

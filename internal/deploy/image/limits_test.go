@@ -41,7 +41,7 @@ func TestBaseResourceLimits(t *testing.T) {
 	changed, good := newBundle(t), baseOf(t, "opt/kafka/libs").Images[0]
 	const hole = "4611686018427387904"
 	for what, headers := range map[string][]tar.Header{
-		"a file with a hole of 4 EB": {
+		"4 EB sparse file": {
 			{
 				Name:       "hole",
 				PAXRecords: map[string]string{"XXX.sparse.size": hole, "XXX.sparse.numblocks": "1", "XXX.sparse.map": hole + ",0"},

@@ -177,7 +177,7 @@ func TestObservers(t *testing.T) {
 		"stays too long": {
 			history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(1200, 1, 2, 4)}, false,
 		},
-		"stays while the leader is dead": {
+		"stays while the leader is offline": {
 			history.History{
 				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), isr(1200, 1, 2, 4), led(1300, 2, 2, 4),
 			}, true,
@@ -185,7 +185,7 @@ func TestObservers(t *testing.T) {
 		"stays while there is no controller": {
 			history.History{config(1, true, 4), isr(50, 1, 2, 4), controlled(-1, isr(1200, 1, 2, 4)), isr(1300, 1, 2)}, true,
 		},
-		"stays while the controller is dead": {
+		"stays while the controller is offline": {
 			history.History{
 				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 3), controlled(3, isr(1200, 1, 2, 4)),
 				isr(1300, 1, 2),

@@ -55,6 +55,6 @@ func TestFollowerFetch(t *testing.T) {
 	require.False(t, ok(leader, rack(0, 3, run(0, 0, 2))), "several served it")
 	require.False(t, ok(leader, rack(4, 3, run(0, 0, 1))), "a record is missing")
 	require.False(t, ok(leader, rack(4, 2, run(0, 0, 2))), "it stopped earlier")
-	require.False(t, ok(leader), "nobody read in the rack")
-	require.False(t, ok(rack(4, 3, run(0, 0, 2))), "nobody read from the leader")
+	require.False(t, ok(leader), "no rack read")
+	require.False(t, ok(rack(4, 3, run(0, 0, 2))), "no leader read")
 }

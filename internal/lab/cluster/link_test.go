@@ -20,7 +20,7 @@ func reachable(t *testing.T, addr string) bool {
 	c, err := net.DialTimeout("tcp", net.JoinHostPort(addr, "1"), time.Second)
 	if err == nil {
 		require.NoError(t, c.Close())
-		t.Fatalf("somebody took a connection to %s, where nobody listens", addr)
+		t.Fatalf("unexpected listener on %s", addr)
 	}
 	if errors.Is(err, unix.ECONNREFUSED) {
 		return true
@@ -38,7 +38,7 @@ func reachableFromNamespace(t *testing.T, l *link) bool {
 	defer cancel()
 	args := append(l.execPrefix(), "bash", "-c", "exec 3<>/dev/tcp/"+l.nearAddr+"/1")
 	err := exec.CommandContext(ctx, args[0], args[1:]...).Run()
-	require.Error(t, err, "somebody took a connection to %s, where nobody listens", l.nearAddr)
+	require.Error(t, err, "unexpected listener on %s", l.nearAddr)
 	return ctx.Err() == nil
 }
 
@@ -55,7 +55,7 @@ func TestLinkPartition(t *testing.T) {
 	l.isCut.Store(true)
 	both(false, "when it is cut")
 	l.isCut.Store(false)
-	both(true, "when it is joined")
+	both(true, "after reconnecting")
 }
 
 func TestLinkLatency(t *testing.T) {

@@ -16,10 +16,10 @@ func TestLoadRefusesInvalidEvents(t *testing.T) {
 		"an unknown field": {`{"t":1,"mark":{"name":"a","value":1,"colour":"red"}}`, "unknown field"},
 		"no kind":          {`{"t":1}`, "0 kinds"},
 		"two kinds":        {`{"t":1,"mark":{"name":"a","value":1},"config":{"observers":[4],"began":1}}`, "2 kinds"},
-		"back in time": {
+		"decreasing timestamp": {
 			`{"t":2,"mark":{"name":"a","value":1}}` + "\n" + `{"t":1,"mark":{"name":"b","value":1}}`, "order of time",
 		},
-		"cut in the middle":   {`{"t":1,"mark":{"na`, "unexpected EOF"},
+		"truncated":           {`{"t":1,"mark":{"na`, "unexpected EOF"},
 		"something else":      {`hello`, "invalid character"},
 		"an event of no type": {`[1]`, "cannot unmarshal"},
 	} {

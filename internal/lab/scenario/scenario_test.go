@@ -66,16 +66,16 @@ func TestMeasureFailover(t *testing.T) {
 	frozen := history.Event{Fault: &history.Fault{Name: "pause", Phase: history.Inject, Targets: []int32{1}}}
 	require.Equal(t, Pass, verdict(history.History{
 		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(900, two, 2, 4), write(9000),
-	}), "clients wait for the frozen leader")
+	}), "clients wait for the paused leader")
 	require.Equal(t, Fail, verdict(history.History{
 		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(2900, two, 2, 4), write(9000),
-	}), "nobody joined in time")
+	}), "late promotion")
 	frozen.Fault.Began = 500
 	require.Equal(t, Pass, verdict(history.History{
 		isr(100, all, 1, 2), isr(300, two, 1), frozen, isr(600, two, 1, 4), write(9000),
-	}), "clients wait for a broker that was frozen later")
+	}), "clients wait for a broker that was paused later")
 	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, []int32{1}, 1), write(9000)}),
-		"nobody is left to promote")
+		"no observer to promote")
 }
 
 func TestFlaps(t *testing.T) {
@@ -104,6 +104,6 @@ func TestCheckRecovery(t *testing.T) {
 		return o.verdict()
 	}
 	require.Equal(t, Pass, verdict(4, 10))
-	require.Equal(t, Fail, verdict(4, 4), "it followed the short leader")
-	require.Equal(t, Inconclusive, verdict(10, 10), "nobody lost anything")
+	require.Equal(t, Fail, verdict(4, 4), "the observer truncated")
+	require.Equal(t, Inconclusive, verdict(10, 10), "no data loss")
 }

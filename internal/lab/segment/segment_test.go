@@ -129,6 +129,6 @@ func FuzzReader(f *testing.F) {
 			require.LessOrEqual(t, b.BaseOffset, b.LastOffset)
 			read = append(read, b.Raw...)
 		}
-		require.True(t, bytes.HasPrefix(raw, read), "what was read is what is there")
+		require.True(t, bytes.HasPrefix(raw, read), "batches match the input")
 	})
 }

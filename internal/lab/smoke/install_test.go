@@ -52,7 +52,7 @@ func testInstall(t *testing.T, version, bundle string) {
 		require.NoError(t, err)
 		return lines
 	}
-	require.Zero(t, patchedLines(), "the release's own jars")
+	require.Zero(t, patchedLines(), "stock jars")
 	require.False(t, doctor(t, home).Patched)
 
 	code, out := run(t, "install", bundle, "--kafka-home", home)
@@ -80,7 +80,7 @@ func testInstall(t *testing.T, version, bundle string) {
 	require.Equal(t, exit.Refused, code, out)
 	require.NoError(t, node.Stop(t.Context()))
 	mustRun(t, "rollback", "--kafka-home", home)
-	require.Equal(t, own, digests(t, libs), "the release's own jars, byte for byte")
+	require.Equal(t, own, digests(t, libs), "stock jars, byte for byte")
 }
 
 // kafkaHome copies the stock jars into libs, and returns the original and new paths.
