@@ -47,8 +47,8 @@ const (
 	replicas  = "metadata/src/main/java/org/apache/kafka/controller/ObserverReplicas.java"
 )
 
-// Edits in nearly every hook, in a file of ours and in a new one are in the next tree, too.
-func TestEditsOfAPatchedTreeBecomeHooks(t *testing.T) {
+// Edits to hunks, to our own files and to a new file survive import and apply.
+func TestImportRoundTrip(t *testing.T) {
 	for _, c := range []struct{ release, mode string }{{"4.1.0", "kraft"}, {"3.7.1", "both"}} {
 		t.Run(c.release, func(t *testing.T) {
 			dir := t.TempDir()
@@ -71,10 +71,12 @@ func TestEditsOfAPatchedTreeBecomeHooks(t *testing.T) {
 				}
 			}
 			assert.Greater(t, edited, 5)
-			replaced(t, filepath.Join(tree, partition), `filterNot\(replica => isObserver\(replica.brokerId\)\)`, "filterNot { replica =>\n\n        isObserver(replica.brokerId) // edited\n      }")
+			replaced(t, filepath.Join(tree, partition), `filterNot\(replica => isObserver\(replica.brokerId\)\)`,
+				"filterNot { replica =>\n\n        isObserver(replica.brokerId) // edited\n      }")
 			replaced(t, filepath.Join(tree, replicas), `\n}\n$`, "\n    // edited\n}\n")
 			more := filepath.Join(tree, filepath.Dir(replicas), "ObserverEdits.java")
-			require.NoError(t, os.WriteFile(more, []byte("package org.apache.kafka.controller;\n\nclass ObserverEdits { }\n"), 0o644))
+			require.NoError(t,
+				os.WriteFile(more, []byte("package org.apache.kafka.controller;\n\nclass ObserverEdits { }\n"), 0o644))
 			require.NoError(t, os.WriteFile(filepath.Join(tree, "notes.txt"), nil, 0o644))
 
 			out := works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree)
@@ -92,7 +94,7 @@ func TestEditsOfAPatchedTreeBecomeHooks(t *testing.T) {
 }
 
 // What hooks cannot express is refused with its line, and nothing is written.
-func TestOtherEditsOfAPatchedTreeAreRefused(t *testing.T) {
+func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	dir := t.TempDir()
 	data, patched := filepath.Join(dir, "data"), filepath.Join(dir, "patched")
 	require.NoError(t, os.CopyFS(data, observerpatch.Data()))
@@ -103,14 +105,26 @@ func TestOtherEditsOfAPatchedTreeAreRefused(t *testing.T) {
 		below             int // lines from the edit to the one that is named
 		want              string
 	}{
-		"upstream's code":             {partition, `def logStartOffset: Long = \{`, "def logStart: Long = {", 0, "expected"},
-		"a file without hooks":        {"core/src/main/scala/kafka/Kafka.scala", `object Kafka `, "object Kafka2 ", 0, "expected"},
-		"upstream's part of a line":   {partition, `\)\).foreach \{ replica =>`, ")).map { replica =>", 0, "expected"},
-		"an import":                   {partition, `import org.apache.kafka.controller.ObserverReplicas\n`, "", 0, "expected"},
-		"less indentation":            {partition, `\n +mayJoinIsr\(replica.brokerId\)`, "\n mayJoinIsr(replica.brokerId)", 1, "expected"},
-		"a changed comment":           {partition, `// OBSERVER PATCH: deleting`, "// OBSERVER PATCH: removing", 0, "a comment of this patch"},
-		"a comment twice":             {partition, `( *// OBSERVER PATCH: deleting.*\n)`, "$1$1", 1, "a comment of this patch"},
-		"a text for several releases": {partition, `case state => state.replicas`, "case other => other.replicas", -3, "patches/core/Partition.scala:4"},
+		"upstream's code": {partition, `def logStartOffset: Long = \{`, "def logStart: Long = {", 0, "expected"},
+		"a file without hooks": {
+			"core/src/main/scala/kafka/Kafka.scala", `object Kafka `, "object Kafka2 ", 0, "expected",
+		},
+		"upstream's part of a line": {partition, `\)\).foreach \{ replica =>`, ")).map { replica =>", 0, "expected"},
+		"an import": {
+			partition, `import org.apache.kafka.controller.ObserverReplicas\n`, "", 0, "expected",
+		},
+		"less indentation": {
+			partition, `\n +mayJoinIsr\(replica.brokerId\)`, "\n mayJoinIsr(replica.brokerId)", 1, "expected",
+		},
+		"a changed comment": {
+			partition, `// OBSERVER PATCH: deleting`, "// OBSERVER PATCH: removing", 0, "a comment of this patch",
+		},
+		"a comment twice": {
+			partition, `( *// OBSERVER PATCH: deleting.*\n)`, "$1$1", 1, "a comment of this patch",
+		},
+		"a text for several releases": {
+			partition, `case state => state.replicas`, "case other => other.replicas", -3, "patches/core/Partition.scala:4",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tree := filepath.Join(t.TempDir(), "tree")

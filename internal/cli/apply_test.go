@@ -56,7 +56,7 @@ func (s smallTree) assertNoOutput(t *testing.T) {
 	}
 }
 
-func TestApplySandboxesTheTreesOwnBuild(t *testing.T) {
+func TestApplySandboxesGradle(t *testing.T) {
 	home := t.TempDir()
 	require.NoError(t, os.CopyFS(home, fstest.MapFS{"init.d/mirror.gradle": {Data: []byte("println 'init script ran'")}}))
 	t.Setenv("GRADLE_USER_HOME", home)
@@ -179,7 +179,7 @@ func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
 	tree.assertNoOutput(t)
 }
 
-func TestApplyFallsBackToMavenOnlyIfGitIsUnreachable(t *testing.T) {
+func TestApplyMavenFallback(t *testing.T) {
 	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()

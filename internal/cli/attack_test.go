@@ -24,7 +24,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// program runs observer-patch as a process of its own, and returns its exit code and what it wrote.
+// runProcess runs observer-patch as a subprocess, and returns its exit code and output.
 func program(t *testing.T, args ...string) (int, string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "observer-patch", args...)
@@ -35,15 +35,17 @@ func program(t *testing.T, args ...string) (int, string) {
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// A local user can write the directory of a signed bundle. He exchanges a jar, and puts a named pipe in the place of
-// SHA256SUMS: the first reader gets the sums that were signed, the next one those of his jar.
-func TestSumsThatAnswerTwiceDoNotPassAsSigned(t *testing.T) {
+// An attacker with write access to a signed bundle swaps a jar and replaces SHA256SUMS with a FIFO, which serves the
+// signed checksums on the first read and forged ones on the second.
+func TestSignatureRejectsSwappedChecksums(t *testing.T) {
 	dir := t.TempDir()
 	home, dist, key := filepath.Join(dir, "kafka"), filepath.Join(dir, "dist"), filepath.Join(dir, "key")
 	require.NoError(t, hosttest.MakeHome(home))
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	sums := filepath.Join(dist, bundle.SumsFile)
-	for _, args := range [][]string{{"-q", "-t", "ed25519", "-N", "", "-f", key}, {"-q", "-Y", "sign", "-f", key, "-n", "observer-patch", sums}} {
+	for _, args := range [][]string{
+		{"-q", "-t", "ed25519", "-N", "", "-f", key}, {"-q", "-Y", "sign", "-f", key, "-n", "observer-patch", sums},
+	} {
 		out, err := exec.CommandContext(t.Context(), "ssh-keygen", args...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
@@ -51,7 +53,10 @@ func TestSumsThatAnswerTwiceDoNotPassAsSigned(t *testing.T) {
 	require.NoError(t, err)
 	allowed := filepath.Join(dir, "allowed")
 	require.NoError(t, os.WriteFile(allowed, append([]byte("release "), public...), 0o644))
-	command := []string{"install", dist, "--kafka-home", home, "--while-running", "--dry-run", "--signer", "release", "--allowed-signers", allowed}
+	command := []string{
+		"install", dist, "--kafka-home", home, "--while-running", "--dry-run", "--signer", "release",
+		"--allowed-signers", allowed,
+	}
 	code, said := program(t, command...)
 	require.Equal(t, exit.Done, code, "the genuine bundle: %s", said)
 
@@ -71,7 +76,7 @@ func TestSumsThatAnswerTwiceDoNotPassAsSigned(t *testing.T) {
 	}
 	require.NoError(t, os.Remove(sums))
 	require.NoError(t, syscall.Mkfifo(sums, 0o644))
-	// The pause lets the first reader see the end of what is for it.
+	// The pause lets the first reader see EOF.
 	writer := exec.CommandContext(t.Context(), "sh", "-c", `cat signed >"$1"; sleep 0.2; cat forged >"$1"`, "sh", sums)
 	writer.Dir = dir
 	require.NoError(t, writer.Start())
@@ -82,8 +87,8 @@ func TestSumsThatAnswerTwiceDoNotPassAsSigned(t *testing.T) {
 	_ = writer.Wait() // it was killed
 }
 
-// A script that checks signatures with variables that are not set must not install unsigned bundles.
-func TestEmptySignerFlagsDoNotSwitchTheCheckOff(t *testing.T) {
+// Unset shell variables must not disable signature verification.
+func TestInstallRejectsEmptySigner(t *testing.T) {
 	dir := t.TempDir()
 	home, dist := filepath.Join(dir, "kafka"), filepath.Join(dir, "dist")
 	require.NoError(t, hosttest.MakeHome(home))
@@ -99,10 +104,10 @@ func TestEmptySignerFlagsDoNotSwitchTheCheckOff(t *testing.T) {
 	}
 }
 
-// user is one without rights (Debian: nobody). He owns the Kafka home that root works on.
+// user is the unprivileged owner of the Kafka home (nobody on Debian).
 const user = 65534
 
-// trap is a Kafka home of another user, and files of root that he wants.
+// attackFixture is an attacker's Kafka home, and the root-owned files that the attacker targets.
 type trap struct {
 	t                *testing.T
 	home, libs, dist string
@@ -120,7 +125,12 @@ func newTrap(t *testing.T) *trap {
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755)) // the user can reach it
-	x := &trap{t: t, home: filepath.Join(dir, "kafka"), dist: filepath.Join(dir, "dist"), outside: filepath.Join(dir, "outside")}
+	x := &trap{
+		t:       t,
+		home:    filepath.Join(dir, "kafka"),
+		dist:    filepath.Join(dir, "dist"),
+		outside: filepath.Join(dir, "outside"),
+	}
 	x.libs, x.secret = filepath.Join(x.home, "libs"), filepath.Join(x.outside, "secret")
 	require.NoError(t, hosttest.MakeHome(x.home))
 	require.NoError(t, hosttest.MakeBundle(x.dist, "1", "full", true))
@@ -130,7 +140,7 @@ func newTrap(t *testing.T) *trap {
 	return x
 }
 
-// arm makes the user the owner of the home, with everything that he prepared in it.
+// arm transfers ownership of the prepared home to the attacker.
 func (x *trap) arm() {
 	x.t.Helper()
 	x.give(x.home)
@@ -144,7 +154,7 @@ func (x *trap) give(dir string) {
 	}))
 }
 
-// seen describes every file outside of the home.
+// snapshotOutside describes every file outside the home.
 func (x *trap) seen() map[string]string {
 	x.t.Helper()
 	out := map[string]string{}
@@ -163,12 +173,14 @@ func (x *trap) seen() map[string]string {
 	return out
 }
 
-// root runs every command that works on a home, as root, and requires that the user gained nothing.
+// runAsRoot runs every command that takes a home, and asserts that none escalates the attacker's privileges.
 func (x *trap) root() {
 	x.t.Helper()
 	said := ""
-	for _, args := range [][]string{{"doctor", "--kafka-home", x.home}, {"install", x.dist, "--kafka-home", x.home, "--while-running"},
-		{"doctor", "--kafka-home", x.home}, {"rollback", "--kafka-home", x.home, "--while-running"}} {
+	for _, args := range [][]string{
+		{"doctor", "--kafka-home", x.home}, {"install", x.dist, "--kafka-home", x.home, "--while-running"},
+		{"doctor", "--kafka-home", x.home}, {"rollback", "--kafka-home", x.home, "--while-running"},
+	} {
 		ctx, cancel := context.WithTimeout(x.t.Context(), 5*time.Minute)
 		out, err := exec.CommandContext(ctx, "observer-patch", args...).CombinedOutput()
 		assert.NoError(x.t, ctx.Err(), "%s did not end", args[0])
@@ -216,12 +228,13 @@ func (x *trap) link(to, name string) {
 func (x *trap) pipe(name string) {
 	x.t.Helper()
 	path := filepath.Join(x.home, name)
-	require.NoError(x.t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path), syscall.Mkfifo(path, 0o644)))
+	require.NoError(x.t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path),
+		syscall.Mkfifo(path, 0o644)))
 }
 
-// The owner of a Kafka home prepares it, and waits for root to install, roll back or examine. HOME/.observer-patch was read
-// by a former design; it has to stay harmless.
-func TestTheOwnerOfAHomeGainsNothingFromRoot(t *testing.T) {
+// The owner plants files in a Kafka home before root runs install, rollback or doctor. An earlier design read
+// HOME/.observer-patch, which must stay harmless.
+func TestHomeOwnerCannotEscalate(t *testing.T) {
 	sum := func(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 	for name, prepare := range map[string]func(*trap){
 		"nothing prepared": func(*trap) {},
@@ -235,8 +248,10 @@ func TestTheOwnerOfAHomeGainsNothingFromRoot(t *testing.T) {
 			x.link(filepath.Join(other, "libs"), "libs")
 			x.give(other)
 			x.write(".observer-patch/originals/program", "a shell")
-			x.write(".observer-patch/state.json", fmt.Sprintf(`{"version":1,"phase":"installed","jars":[{"name":"program","originalSha256":%q,"changedSha256":%q,"mode":%d,"uid":0,"gid":0}]}`,
-				sum("a shell"), sum("x"), fs.ModeSetuid|0o755))
+			x.write(".observer-patch/state.json",
+				fmt.Sprintf(
+					`{"version":1,"phase":"installed","jars":[{"name":"program","originalSha256":%q,"changedSha256":%q,"mode":%d,"uid":0,"gid":0}]}`,
+					sum("a shell"), sum("x"), fs.ModeSetuid|0o755))
 		},
 		"links to files of root": func(x *trap) {
 			x.link(x.secret, ".observer-patch/state.json.new")
@@ -250,7 +265,9 @@ func TestTheOwnerOfAHomeGainsNothingFromRoot(t *testing.T) {
 		"the jars of root's own Kafka": func(x *trap) { x.link(filepath.Join(x.outside, "libs"), "libs") },
 		"a secret as a jar":            func(x *trap) { x.link(x.secret, "libs/"+hosttest.Core) },
 		"named pipes": func(x *trap) {
-			for _, name := range []string{".observer-patch/state.json", "libs/.observer-patch/" + hosttest.Core, "libs/x.jar", "config/server.properties"} {
+			for _, name := range []string{
+				".observer-patch/state.json", "libs/.observer-patch/" + hosttest.Core, "libs/x.jar", "config/server.properties",
+			} {
 				x.pipe(name)
 			}
 		},
@@ -278,8 +295,8 @@ func TestTheOwnerOfAHomeGainsNothingFromRoot(t *testing.T) {
 	}
 }
 
-// The owner of a home runs a broker that names a secret of root as its list of observers.
-func TestDoctorDoesNotShowASecretOfRoot(t *testing.T) {
+// The attacker's broker names a root-only file as its observer file.
+func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 	x := newTrap(t)
 	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
 		text, err := os.ReadFile(filepath.Join(x.dist, name))
@@ -287,7 +304,8 @@ func TestDoctorDoesNotShowASecretOfRoot(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(x.libs, name), text, 0o644))
 	}
 	x.arm()
-	broker := exec.CommandContext(t.Context(), "sh", "-c", "read x", "-cp", filepath.Join(x.libs, hosttest.Core), "kafka.Kafka")
+	broker := exec.CommandContext(t.Context(), "sh", "-c", "read x", "-cp", filepath.Join(x.libs, hosttest.Core),
+		"kafka.Kafka")
 	broker.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + x.secret}
 	broker.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
 	in, err := broker.StdinPipe()
@@ -301,7 +319,7 @@ func TestDoctorDoesNotShowASecretOfRoot(t *testing.T) {
 }
 
 // Root asks whether the broker's user can read what the broker needs.
-func TestDoctorLooksWithTheRightsOfTheBrokersUser(t *testing.T) {
+func TestDoctorAsBrokerUser(t *testing.T) {
 	x := newTrap(t)
 	require.NoError(t, os.Chmod(filepath.Join(x.libs, hosttest.Core), 0o600))
 	code, said := program(t, "doctor", x.home)
@@ -311,8 +329,8 @@ func TestDoctorLooksWithTheRightsOfTheBrokersUser(t *testing.T) {
 	assert.Contains(t, said, "error unreadable-jar: user 65534 cannot read "+hosttest.Core)
 }
 
-// The owner of a home waits until install has judged the jars, and exchanges one for a link to a secret of root.
-func TestAJarExchangedForALinkRevealsNothing(t *testing.T) {
+// TOCTOU: after install has checked the jars, the owner swaps one for a symlink to a root-only file.
+func TestInstallSymlinkRace(t *testing.T) {
 	x := newTrap(t)
 	// It takes a moment to copy.
 	secret := strings.Repeat(secretText+"\n", 4<<20)
@@ -346,10 +364,12 @@ func TestAJarExchangedForALinkRevealsNothing(t *testing.T) {
 	assert.Equal(t, "exchanged\n", found.String(), "the attacker exchanged the jar, and read nothing")
 }
 
-// exchange is the attacker's program: exchange HOME JAR SECRET. It ends with its input.
+// swapJar is the attacker's process. It takes HOME JAR SECRET, and exits when standard input closes.
 func exchange() {
 	home, jar, secret := os.Args[1], os.Args[2], os.Args[3]
-	directories := []string{filepath.Join(home, ".observer-patch", "originals"), filepath.Join(home, "libs", ".observer-patch")}
+	directories := []string{
+		filepath.Join(home, ".observer-patch", "originals"), filepath.Join(home, "libs", ".observer-patch"),
+	}
 	ended := make(chan bool)
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)

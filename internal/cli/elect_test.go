@@ -22,8 +22,8 @@ import (
 	"observer-patch/internal/cli/exit"
 )
 
-// leaderless is a cluster in which only broker 3 is alive: an observer of the one partition, which has no leader. It can
-// be elected when it is no longer on the list of observers.
+// leaderlessCluster has one leaderless partition whose only live replica is observer 3, which is electable once
+// promoted.
 type leaderless struct {
 	mu     sync.Mutex
 	leader int32
@@ -43,7 +43,9 @@ func (l *leaderless) start(t *testing.T) string {
 	require.NoError(t, err)
 	host, port := brokers[3].Host, brokers[3].Port
 	address := fmt.Sprintf("%s:%d", host, port)
-	_, err = kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "observer.broker.ids", Value: kmsg.StringPtr("3")}})
+	_, err = kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: "observer.broker.ids", Value: kmsg.StringPtr("3")},
+	})
 	require.NoError(t, err)
 	l.leader, l.listed = -1, true
 	answer := func(key kmsg.Key, f func(kmsg.Request) kmsg.Response) {
@@ -109,7 +111,7 @@ func (l *leaderless) start(t *testing.T) string {
 	return address
 }
 
-func TestTheObserverThatIsLeftIsElected(t *testing.T) {
+func TestElectLastObserver(t *testing.T) {
 	l := &leaderless{}
 	address := l.start(t)
 	code, _, errs := tool(t, t.Context(), "promote", "3", "--bootstrap-server", address)
@@ -146,7 +148,7 @@ func TestTheObserverThatIsLeftIsElected(t *testing.T) {
 	assert.Contains(t, out, "observer-patch demote 3 --bootstrap-server "+address)
 }
 
-func TestAnInterruptedElectionTellsWhoIsNoLongerAnObserver(t *testing.T) {
+func TestElectInterruptedPrintsUndo(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	l := &leaderless{interrupt: interrupt}
 	address := l.start(t)

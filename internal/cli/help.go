@@ -8,23 +8,24 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// helpWidth is how many columns help may take.
+// helpWidth is the maximum width of help output, in columns.
 const helpWidth = 80
 
-// fitHelp makes the help of all commands fit helpWidth.
-func fitHelp(root *cobra.Command) {
-	cobra.AddTemplateFunc("fill", func(s string) string { return fill(s, 0) })
-	cobra.AddTemplateFunc("short", func(c *cobra.Command) string { return fill(c.Short, c.NamePadding()+3) })
+// wrapHelp installs templates that wrap all help output at helpWidth.
+func wrapHelp(root *cobra.Command) {
+	cobra.AddTemplateFunc("fill", func(s string) string { return wrapParagraphs(s, 0) })
+	cobra.AddTemplateFunc("short", func(c *cobra.Command) string { return wrapParagraphs(c.Short, c.NamePadding()+3) })
 	root.SetHelpTemplate(strings.ReplaceAll(root.HelpTemplate(), "{{. | trimTrailingWhitespaces}}", "{{fill .}}"))
-	cobra.AddTemplateFunc("examples", examples)
+	cobra.AddTemplateFunc("examples", wrapExamples)
 	root.SetUsageTemplate(strings.NewReplacer("{{.Short}}", "{{short .}}", "{{.Example}}", "{{examples .Example}}",
-		"Flags.FlagUsages ", "Flags.FlagUsagesWrapped 80 ", `Use "{{.CommandPath}} [command] --help" for more information about a command.`, `'{{.CommandPath}} COMMAND --help' explains a command.`).
+		"Flags.FlagUsages ", "Flags.FlagUsagesWrapped 80 ", `Use "{{.CommandPath}} [command] --help" for more `+
+			`information about a command.`, `'{{.CommandPath}} COMMAND --help' explains a command.`).
 		Replace(root.UsageTemplate()))
 	root.CompletionOptions.HiddenDefaultCmd = true
 }
 
-// examples continues long command lines on the next line, as a shell reads them.
-func examples(lines string) string {
+// wrapExamples breaks long command lines with shell continuations.
+func wrapExamples(lines string) string {
 	var out []string
 	for _, line := range strings.Split(lines, "\n") {
 		for len(line) > helpWidth {
@@ -39,11 +40,11 @@ func examples(lines string) string {
 	return strings.Join(out, "\n")
 }
 
-// lineEnd is that of a line that was filled with blanks.
+// lineEnd matches a newline and the padding before it.
 var lineEnd = regexp.MustCompile(` *\n`)
 
-// fill breaks each paragraph into lines. Lines after the first are indented.
-func fill(help string, indent int) string {
+// wrapParagraphs reflows each paragraph with a hanging indent.
+func wrapParagraphs(help string, indent int) string {
 	paragraphs := strings.Split(strings.TrimSpace(help), "\n\n")
 	for i, p := range paragraphs {
 		if !strings.Contains(p, "\n ") { // neither a list nor an example

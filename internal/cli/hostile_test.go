@@ -13,16 +13,17 @@ import (
 	"observer-patch/internal/deploy/host/hosttest"
 )
 
-// Without the patch, this tree compiles to the release's classes: the compiler leaves out a branch for which an empty text
-// would have to differ from "". The patch adds its lines to that text.
-func TestSourcesOfAnAttackerAreNotProven(t *testing.T) {
+// Unpatched, this tree compiles to the release's classes, because a branch guarded by an empty string constant is
+// eliminated. The hunk lands inside that constant and activates the branch.
+func TestProofRejectsHostileSources(t *testing.T) {
 	tree := unpatched(t, "4.1.0")
 	file := filepath.Join(tree, "metadata/src/main/java/org/apache/kafka/controller/PartitionChangeBuilder.java")
 	source, err := os.ReadFile(file)
 	require.NoError(t, err)
 	const head = "    private boolean isValidNewLeader(int replica) {\n"
 	require.Contains(t, string(source), head)
-	evil := strings.Replace(string(source), head, strings.TrimSuffix(head, "\n")+` if ("""`+"\n"+`""" != "") System.exit(1);`+"\n", 1)
+	evil := strings.Replace(string(source), head,
+		strings.TrimSuffix(head, "\n")+` if ("""`+"\n"+`""" != "") System.exit(1);`+"\n", 1)
 	require.NoError(t, os.WriteFile(file, []byte(evil), 0o644))
 
 	dist := t.TempDir()
@@ -35,8 +36,8 @@ func TestSourcesOfAnAttackerAreNotProven(t *testing.T) {
 	}
 }
 
-// Whoever owns a Kafka home names its directories. Root sees the name, and may copy the command.
-func TestTheNameOfAHomeRunsNoCommands(t *testing.T) {
+// The owner of a Kafka home controls its path, which root may paste from a suggested command.
+func TestHomePathIsShellQuoted(t *testing.T) {
 	dir := t.TempDir()
 	home, dist := filepath.Join(dir, "kafka\x1b[2J$(id)"), filepath.Join(dir, "dist")
 	require.NoError(t, hosttest.MakeHome(home))

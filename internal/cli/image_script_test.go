@@ -15,7 +15,8 @@ import (
 	"observer-patch/internal/deploy/host/hosttest"
 )
 
-// kafkaBase writes what 'docker save' makes of an image with the release that kafka-home's bundle is for: kafka-base FILE.
+// kafkaBase writes what 'docker save' makes of an image with the release that kafka-home's bundle is for: kafka-base
+// FILE.
 func kafkaBase(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: kafka-base FILE")
@@ -30,7 +31,9 @@ func kafkaBase(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(packed.Close())
 	layer, err := tarball.LayerFromFile(packed.Name())
 	ts.Check(err)
-	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: "arm64", RootFS: v1.RootFS{Type: "layers"}})
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		OS: "linux", Architecture: "arm64", RootFS: v1.RootFS{Type: "layers"},
+	})
 	ts.Check(err)
 	image, err = mutate.AppendLayers(image, layer)
 	ts.Check(err)

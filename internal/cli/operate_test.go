@@ -33,7 +33,7 @@ func fakeKafka(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv("KAFKA", strings.Join(c.ListenAddrs(), ","))
 }
 
-// observerPatch returns the tool as a process of its own: TestMain runs what the program is called.
+// observerPatch returns a command that re-executes the test binary; TestMain dispatches on its name.
 func observerPatch(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
@@ -43,8 +43,8 @@ func observerPatch(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// An 'ok' must not mean that nothing could be read, or that an observer has more than its leader.
-func TestLagDoesNotHideWhatIsWrong(t *testing.T) {
+// Unreadable or diverged logs must not be reported as healthy.
+func TestLagReportsProblems(t *testing.T) {
 	empty, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
 	defer empty.Close()
@@ -78,7 +78,9 @@ func TestLagDoesNotHideWhatIsWrong(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close()
 	observer := kmsg.StringPtr(fmt.Sprint((leader + 1) % 3))
-	_, err = kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "observer.broker.ids", Value: observer}})
+	_, err = kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: "observer.broker.ids", Value: observer},
+	})
 	require.NoError(t, err)
 	c.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
@@ -91,7 +93,7 @@ func TestLagDoesNotHideWhatIsWrong(t *testing.T) {
 	assert.Contains(t, out, "The number of records is not known: TOPIC_AUTHORIZATION_FAILED: you need READ on the topics")
 }
 
-func TestWritesThatNobodyKnowsAboutDoNotWork(t *testing.T) {
+func TestPromoteUnknownAvailability(t *testing.T) {
 	empty, err := kfake.NewCluster(kfake.NumBrokers(2))
 	require.NoError(t, err)
 	defer empty.Close()
@@ -113,17 +115,19 @@ func TestWritesThatNobodyKnowsAboutDoNotWork(t *testing.T) {
 	})
 	code, out, errs = tool(t, t.Context(), "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
 	assert.Equal(t, exit.Failed, code, out)
-	assert.Contains(t, errs, "it is not known whether writes work on 1 partition: min.insync.replicas: TOPIC_AUTHORIZATION_FAILED: you need DESCRIBE_CONFIGS")
+	assert.Contains(t, errs, "it is not known whether writes work on 1 partition: min.insync.replicas: "+
+		"TOPIC_AUTHORIZATION_FAILED: you need DESCRIBE_CONFIGS")
 }
 
-// Kafka lists a broker that hangs as in sync for a while, and acks=all waits for it.
-func TestWritesThatWaitForABrokerDoNotWork(t *testing.T) {
+// An unresponsive broker stays in the ISR for a while, and blocks acks=all.
+func TestPromoteUnresponsiveBroker(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	defer c.Close()
 	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		broken := c.CurrentNode() == 2 && req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker
+		broken := c.CurrentNode() == 2 &&
+			req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker
 		return nil, io.EOF, broken
 	})
 	code, out, errs := tool(t, t.Context(), "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
@@ -161,10 +165,11 @@ func TestStockBrokersHaveNoObservers(t *testing.T) {
 	}
 }
 
-func TestStatusOf100000Partitions(t *testing.T) {
+func TestStatusLargeCluster(t *testing.T) {
 	opts := []kfake.Opt{kfake.NumBrokers(5)}
 	for i := range 1000 {
-		opts = append(opts, kfake.SeedTopics(100, "topic-"+strings.Repeat("x", 10)+string(rune('a'+i/26/26))+string(rune('a'+i/26%26))+string(rune('a'+i%26))))
+		opts = append(opts, kfake.SeedTopics(100,
+			"topic-"+strings.Repeat("x", 10)+string(rune('a'+i/26/26))+string(rune('a'+i/26%26))+string(rune('a'+i%26))))
 	}
 	c, err := kfake.NewCluster(opts...)
 	require.NoError(t, err)

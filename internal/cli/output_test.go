@@ -18,12 +18,12 @@ import (
 	"observer-patch/internal/upstream/cache"
 )
 
-// fullDisk takes nothing.
+// fullDisk fails every write.
 type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
-func TestAResultThatCannotBePrintedIsAFailure(t *testing.T) {
+func TestOutputWriteError(t *testing.T) {
 	t.Setenv(cache.Variable, t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	for _, args := range [][]string{{"versions"}, {"versions", "-o", "json"}} {
@@ -38,8 +38,8 @@ func TestAResultThatCannotBePrintedIsAFailure(t *testing.T) {
 	assert.Contains(t, errs.String(), "no space left on device")
 }
 
-// The names in a bundle are texts of whoever wrote it. This one would clear the screen and print a verdict.
-func TestEscapeSequencesOfABundleDoNotReachTheTerminal(t *testing.T) {
+// File names in a bundle are untrusted. This one would clear the screen and fake a verdict.
+func TestOutputSanitizesEscapes(t *testing.T) {
 	dist := filepath.Join(t.TempDir(), "dist")
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	require.NoError(t, os.WriteFile(filepath.Join(dist, "\x1b[2Jproven"), nil, 0o644))
@@ -49,7 +49,7 @@ func TestEscapeSequencesOfABundleDoNotReachTheTerminal(t *testing.T) {
 	assert.NotContains(t, out+errs, "\x1b")
 }
 
-func TestAnInterruptedCommandSaysSo(t *testing.T) {
+func TestRunInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	code, _, errs := tool(t, ctx, "build", "4.1.0", "--out", t.TempDir())

@@ -71,8 +71,8 @@ func Commands(env *Env) *cobra.Command {
 		}
 	}
 	root.SetHelpCommand(helpCommand(env, root))
-	checkArguments(root)
-	fitHelp(root)
+	wrapArgErrors(root)
+	wrapHelp(root)
 	return root
 }
 
@@ -85,8 +85,8 @@ func LabCommands(env *Env) *cobra.Command {
 		labcmd.NewRecheck(env),
 		labcmd.NewReport(env),
 	)
-	checkArguments(root)
-	fitHelp(root)
+	wrapArgErrors(root)
+	wrapHelp(root)
 	return root
 }
 
@@ -106,20 +106,21 @@ func newRoot(env *Env, name, short string) *cobra.Command {
 			}
 			return cmd.Help()
 		},
-		PersistentPreRunE: func(*cobra.Command, []string) error { return setUp(env, logLevel) },
+		PersistentPreRunE: func(*cobra.Command, []string) error { return applyGlobalFlags(env, logLevel) },
 	}
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)
 	root.SetFlagErrorFunc(flagError)
 	root.Flags().BoolVar(&version, "version", false, "print the version of this tool")
 	root.PersistentFlags().StringVar(&logLevel, "log-level", "info", "debug, info, warn or error")
-	root.PersistentFlags().StringVar(&env.DataDir, "data", "", "directory with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones")
+	root.PersistentFlags().StringVar(&env.DataDir, "data", "",
+		"directory with versions.yaml, versions.lock, anchors and patches, instead of the embedded ones")
 	cobra.EnableCommandSorting = false // the groups have their own order
 	return root
 }
 
-// setUp sets up what all commands use.
-func setUp(env *Env, logLevel string) error {
+// applyGlobalFlags applies --log-level and --data to env.
+func applyGlobalFlags(env *Env, logLevel string) error {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(logLevel)); err != nil {
 		return errkind.Invalid.Errorf("--log-level %q: expected debug, info, warn or error", logLevel)
@@ -131,14 +132,15 @@ func setUp(env *Env, logLevel string) error {
 			err = fmt.Errorf("%s is a file", env.DataDir)
 		}
 		if err != nil {
-			return errkind.Invalid.Errorf("--data: %w; expected a directory with versions.yaml, versions.lock, anchors and patches", err)
+			return errkind.Invalid.Errorf(
+				"--data: %w; expected a directory with versions.yaml, versions.lock, anchors and patches", err)
 		}
 		env.Data = os.DirFS(env.DataDir)
 	}
 	return nil
 }
 
-// flagError adds the flag that was meant to cobra's message about an unknown one.
+// flagError adds a suggestion or the expected value to a flag parsing error.
 func flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {
@@ -162,7 +164,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usageError(cmd, err)
 }
 
-// usageError points to the command's help, unless the error names the word that was meant.
+// usageError marks err as a usage error and, unless it ends in a suggestion, points to --help.
 func usageError(cmd *cobra.Command, err error) error {
 	if !strings.HasSuffix(err.Error(), "?") {
 		err = fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
@@ -170,7 +172,7 @@ func usageError(cmd *cobra.Command, err error) error {
 	return errkind.Invalid.Wrap(err)
 }
 
-// helpCommand returns the help command. It also prints the documentation, because the program may be all that somebody has.
+// helpCommand returns the help command, which also prints the embedded documentation for offline use.
 func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND|PAGE]",
@@ -200,14 +202,15 @@ func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
 				pages[i] = strings.TrimSuffix(path.Base(page), ".md")
 			}
 			return errkind.Invalid.Errorf("no help for %q%s", strings.Join(args, " "),
-				cmp.Or(didYouMeanCommand(cmd, rest), textutil.DidYouMean(args[0], "", pages), "; 'observer-patch help README.md' lists the pages"))
+				cmp.Or(didYouMeanCommand(cmd, rest), textutil.DidYouMean(args[0], "", pages),
+					"; 'observer-patch help README.md' lists the pages"))
 		},
 	}
 }
 
-// checkArguments makes mistakes in the arguments of a command and its subcommands usage errors. For an unknown subcommand,
-// the error names the nearest one.
-func checkArguments(cmd *cobra.Command) {
+// wrapArgErrors turns the argument errors of cmd and its descendants into usage errors, and suggests the closest match
+// for an unknown subcommand.
+func wrapArgErrors(cmd *cobra.Command) {
 	check := cmd.Args
 	if cmd.HasSubCommands() && cmd.Use == cmd.Name() { // 'image' takes an argument, too
 		check = func(cmd *cobra.Command, args []string) error {
@@ -230,7 +233,7 @@ func checkArguments(cmd *cobra.Command) {
 		}
 	}
 	for _, sub := range cmd.Commands() {
-		checkArguments(sub)
+		wrapArgErrors(sub)
 	}
 }
 
@@ -245,7 +248,7 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 	return textutil.DidYouMean(args[0], "", known)
 }
 
-// tryIt is the title of the group for newcomers.
+// tryIt is the title of the group with demo and help.
 const tryIt = "Try it"
 
 type group struct {

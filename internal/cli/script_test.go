@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cli"
 )
 
-// TestMain lets scripts run the command line as a program of its own.
+// TestMain lets scripts run the binaries as subprocesses.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"observer-patch": func() {
@@ -29,9 +29,13 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs testdata/script: what users see.
 func TestScripts(t *testing.T) {
-	testscript.Run(t, testscript.Params{Dir: "testdata/script", RequireExplicitExec: true, Cmds: map[string]func(*testscript.TestScript, bool, []string){
-		"code": exitCode, "kafka-home": kafkaHome, "kafka-base": kafkaBase, "kafka": fakeKafka,
-	}})
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata/script",
+		RequireExplicitExec: true,
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"code": exitCode, "kafka-home": kafkaHome, "kafka-base": kafkaBase, "kafka": fakeKafka,
+		},
+	})
 }
 
 // exitCode runs a command and requires its exit code: code 3 observer-patch check ...

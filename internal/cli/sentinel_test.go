@@ -27,7 +27,7 @@ func reportIn(t *testing.T, dir string) sentinel.Report {
 }
 
 // The whole matrix through check and generate; each shard has its part of it.
-func TestTheSentinelFindsEveryTargetOfTheMatrixAsItShouldBe(t *testing.T) {
+func TestSentinelFullMatrix(t *testing.T) {
 	out := t.TempDir()
 	works(t, "sentinel", "--steps", "check,generate", "--out", out)
 	r := reportIn(t, out)
@@ -36,7 +36,7 @@ func TestTheSentinelFindsEveryTargetOfTheMatrixAsItShouldBe(t *testing.T) {
 	for _, target := range r.Targets {
 		assert.Len(t, target.Diff, 64, target.Target)
 	}
-	// The digests are those that generate gives: another run has the same.
+	// The digests are deterministic.
 	again := t.TempDir()
 	works(t, "sentinel", "--steps", "generate", "--shard", "2/5", "--out", again)
 	part := reportIn(t, again)
@@ -46,7 +46,7 @@ func TestTheSentinelFindsEveryTargetOfTheMatrixAsItShouldBe(t *testing.T) {
 	}
 }
 
-// An anchor that 4.3.1 does not have: the last release that has it, and the change.
+// For an anchor that fails on 4.3.1, explain shows the last matching release and the change.
 func TestExplainShowsUpstreamsChange(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, observerpatch.Data()))
@@ -57,7 +57,8 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(before), 0o644))
 	args := []string{"anchors", "explain", "--data", dir, "--version", "4.3.1"}
 	out := works(t, args...)
-	assert.Contains(t, out, "hook reassignment: metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java: ")
+	assert.Contains(t, out,
+		"hook reassignment: metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java: ")
 	assert.Contains(t, out, "last found in 4.2.1, in: ")
 	assert.Contains(t, out, "\n-")
 	assert.Contains(t, out, "\n+")
@@ -67,14 +68,15 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	require.Len(t, drifts, 1)
 	assert.Equal(t, "4.2.1", drifts[0].LastGood)
 
-	code, _, errs := tool(t, t.Context(), "sentinel", "--data", dir, "--version", "4.3.1", "--steps", "check", "--out", t.TempDir())
+	code, _, errs := tool(t, t.Context(), "sentinel", "--data", dir, "--version", "4.3.1", "--steps", "check",
+		"--out", t.TempDir())
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "the patch does not fit 1")
 	assert.Equal(t, "every anchor of 4.1.0 matches exactly once\n", works(t, "anchors", "explain", "--version", "4.1.0"))
 }
 
 // Real builds of the Java hooks alone. The lock says that the same diff gave other jars.
-func TestTheSentinelComparesABuildWithOutputsLock(t *testing.T) {
+func TestSentinelOutputsLockMismatch(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	require.NoError(t, os.CopyFS(dir, observerpatch.Data()))
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "patches", "core")))

@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/cluster/status"
 )
 
-// Each file has a situation and, below a line of dashes, the screen that was specified for it.
-func TestScreens(t *testing.T) {
+// Each golden file has a snapshot and, after a line of dashes, the expected output.
+func TestStatusGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/status/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)

@@ -39,15 +39,17 @@ func dataWithout(t *testing.T, version string) string {
 	return dir
 }
 
-// The day on which a release appears: versions.yaml and versions.lock do not have it. Somebody builds it with a security fix,
-// which changes a file of our patch and another one. The build has another umask, time zone, locale and home than the
-// verification, which makes every file again.
-func TestANewReleaseWithAFixIsBuiltAnywhereAndVerified(t *testing.T) {
+// A release that is not in versions.yaml yet is built with an extra patch that overlaps ours. Verification must
+// reproduce every file under a different umask, time zone, locale and home directory.
+func TestUntestedReleaseIsReproducible(t *testing.T) {
 	data, dir := dataWithout(t, "4.3.0"), t.TempDir()
 	file, out := filepath.Join(dir, "fix.diff"), filepath.Join(dir, "my dist")
 	require.NoError(t, os.WriteFile(file, append(
-		fix(t, "4.3.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n", "    require(Seq(1, 2).forall(n => n > 0))\n"),
-		fix(t, "4.3.0", "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java", "    public void replay(ClientQuotaRecord record) {\n", "        Runnable nothing = () -> { };\n        nothing.run();\n")...), 0o644))
+		fix(t, "4.3.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n",
+			"    require(Seq(1, 2).forall(n => n > 0))\n"),
+		fix(t, "4.3.0", "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
+			"    public void replay(ClientQuotaRecord record) {\n",
+			"        Runnable nothing = () -> { };\n        nothing.run();\n")...), 0o644))
 	root, err := cache.Dir()
 	require.NoError(t, err)
 	t.Setenv(cache.Variable, root)
@@ -82,14 +84,14 @@ func TestANewReleaseWithAFixIsBuiltAnywhereAndVerified(t *testing.T) {
 	assert.Contains(t, said, "every file is the same")
 	assert.Contains(t, said, "this tool's patch and the patch in "+renamed+", if its sources and libraries are genuine")
 
-	// A jar that was changed afterwards is found out, by its sum alone.
+	// The checksum alone detects a modified jar.
 	require.NoError(t, os.Truncate(filepath.Join(bundle, "kafka_2.13-4.3.0.jar"), 1000))
 	code, _, errs = tool(t, t.Context(), "verify", bundle)
 	assert.Equal(t, exit.Proof, code)
 	assert.Contains(t, errs, "kafka_2.13-4.3.0.jar: expected SHA-256")
 }
 
-// checkFiles checks which files a bundle has, who may read them, and that none has the name that only upstream may use.
+// checkFiles checks the bundle's file list and permissions, and that no file uses upstream's trademark.
 func checkFiles(t *testing.T, bundle string) {
 	files, err := os.ReadDir(bundle)
 	require.NoError(t, err)
@@ -100,14 +102,17 @@ func checkFiles(t *testing.T, bundle string) {
 		require.NoError(t, err)
 		assert.Equal(t, os.FileMode(0o644), info.Mode().Perm(), f.Name())
 		// Upstream's own texts may have the name.
-		if name := f.Name(); name != "NOTICE" && filepath.Ext(name) != ".jar" && name != "LICENSE" && name != "observer-patch.diff" {
+		if name := f.Name(); name != "NOTICE" && filepath.Ext(name) != ".jar" && name != "LICENSE" &&
+			name != "observer-patch.diff" {
 			text, err := os.ReadFile(filepath.Join(bundle, name))
 			require.NoError(t, err)
 			assert.NotContains(t, string(text), "Apache Kafka", name)
 		}
 	}
-	assert.Equal(t, []string{"CHANGES.md", "LICENSE", "NOTICE", "PROOF.md", "SHA256SUMS", "kafka-metadata-4.3.0.jar", "kafka_2.13-4.3.0.jar",
-		"natives.json", "observer-patch.diff", "proof.json", "provenance.intoto.json", "sbom.cdx.json"}, names)
+	assert.Equal(t, []string{
+		"CHANGES.md", "LICENSE", "NOTICE", "PROOF.md", "SHA256SUMS", "kafka-metadata-4.3.0.jar", "kafka_2.13-4.3.0.jar",
+		"natives.json", "observer-patch.diff", "proof.json", "provenance.intoto.json", "sbom.cdx.json",
+	}, names)
 }
 
 // checkOwners checks that the proof assigns every changed method to the fix or to our patch.

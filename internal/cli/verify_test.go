@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/cli/exit"
 )
 
-// forger changes a bundle, and writes sums and provenance that match: nothing but the proof can tell.
+// forger tampers with a bundle and fixes up its checksums and provenance, so that only the proof can detect it.
 type forger struct {
 	t   *testing.T
 	dir string
@@ -45,11 +45,12 @@ func text(old, now string) func([]byte) []byte {
 	return func(b []byte) []byte { return []byte(strings.Replace(string(b), old, now, 1)) }
 }
 
-// An attacker who can write everything in a bundle does not choose how it is checked.
-func TestVerifyProvesWhatItsUserWantsToKnow(t *testing.T) {
+// An attacker who controls the whole bundle must not control how it is verified.
+func TestVerifyRejectsForgedBundle(t *testing.T) {
 	out := t.TempDir()
 	theirs := filepath.Join(out, "theirs.diff")
-	require.NoError(t, os.WriteFile(theirs, []byte(`diff --git a/metadata/src/main/java/evil/Evil.java b/metadata/src/main/java/evil/Evil.java
+	require.NoError(t, os.WriteFile(theirs,
+		[]byte(`diff --git a/metadata/src/main/java/evil/Evil.java b/metadata/src/main/java/evil/Evil.java
 new file mode 100644
 --- /dev/null
 +++ b/metadata/src/main/java/evil/Evil.java
@@ -57,7 +58,8 @@ new file mode 100644
 +package evil;
 +class Evil { }
 `), 0o644))
-	assert.Contains(t, works(t, "build", "--version", "4.1.0", "--only-patch", theirs, "--out", out), "theirs.diff replaces this tool's patch")
+	assert.Contains(t, works(t, "build", "--version", "4.1.0", "--only-patch", theirs, "--out", out),
+		"theirs.diff replaces this tool's patch")
 	genuine := filepath.Join(out, "4.1.0-kraft-patch")
 	notice, err := os.ReadFile(filepath.Join(genuine, "NOTICE"))
 	require.NoError(t, err)
@@ -71,11 +73,16 @@ new file mode 100644
 		args  []string
 		says  string
 	}{
-		"somebody else's patch":            {func(forger) {}, nil, "has somebody else's patch"},
-		"the same, said to be this tool's": {func(f forger) { f.replace("provenance.intoto.json", dropPatch) }, nil, "has another patch than this tool"},
+		"somebody else's patch": {func(forger) {}, nil, "has somebody else's patch"},
+		"the same, said to be this tool's": {
+			func(f forger) { f.replace("provenance.intoto.json", dropPatch) }, nil, "has another patch than this tool",
+		},
 		"another patch than the one read": {func(f forger) { f.replace("observer-patch.diff", text("{ }", "{ int i; }")) },
 			[]string{"--only-patch", theirs}, "theirs.diff differs from"},
-		"a jar in which a JVM finds other classes": {func(f forger) { f.replace(jar, second) }, []string{"--only-patch", theirs}, jar + " is not the release's jar with this patch"},
+		"a jar in which a JVM finds other classes": {
+			func(f forger) { f.replace(jar, second) }, []string{"--only-patch", theirs},
+			jar + " is not the release's jar with this patch",
+		},
 		"a jar with another description of itself": {func(f forger) {
 			f.replace(jar, func(b []byte) []byte { return flip(b, "META-INF/observer-patch.properties") })
 		},
@@ -103,7 +110,7 @@ func dropPatch(b []byte) []byte {
 	return out
 }
 
-// second puts another archive into the comment of a jar, as a JVM prefers it.
+// embedArchive hides a second archive in the jar's comment, which the JVM would load instead.
 func second(b []byte) []byte {
 	other := append(bytes.Clone(b), 0)
 	binary.LittleEndian.PutUint16(b[len(b)-2:], 0xffff)

@@ -10,7 +10,7 @@ import (
 
 // NewApply returns the apply command.
 func NewApply(env *cmdutil.Env) *cobra.Command {
-	o := buildFlags{apply: true, src: cmdutil.SourceFlags{Policy: upstream.PreferGit}}
+	o := buildOptions{apply: true, src: cmdutil.SourceFlags{Policy: upstream.PreferGit}}
 	cmd := &cobra.Command{
 		Use:   "apply VERSION",
 		Short: "Clone, patch and build a release with Gradle, and verify the jars",
@@ -41,6 +41,7 @@ The exit code is 3 if an anchor does not match, and 4 if the tag was moved or th
 	o.flags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: the tree's wrapper, then PATH")
-	f.BoolVar(&o.noBuild, "no-build", false, "stop at a tree that Gradle can build; a single tree goes directly into --out")
+	f.BoolVar(&o.noBuild, "no-build", false,
+		"stop at a tree that Gradle can build; a single tree goes directly into --out")
 	return cmd
 }

@@ -19,8 +19,8 @@ import (
 	"observer-patch/internal/pipeline/gradle"
 )
 
-// buildFlags are the options of build and apply, which run the same pipeline.
-type buildFlags struct {
+// buildOptions are the options of build and apply, which run the same pipeline.
+type buildOptions struct {
 	sel      cmdutil.TargetFlags
 	src      cmdutil.SourceFlags
 	compiler cmdutil.CompilerFlags
@@ -39,7 +39,7 @@ type buildFlags struct {
 	noBuild bool
 }
 
-func (o *buildFlags) flags(cmd *cobra.Command) {
+func (o *buildOptions) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	o.sel.AddFlagsAndArgs(cmd)
 	o.src.AddFlags(f)
@@ -47,14 +47,15 @@ func (o *buildFlags) flags(cmd *cobra.Command) {
 	o.compiler.AddFlags(f)
 	o.format.AddFlag(cmd)
 	f.StringVar(&o.out, "out", "", `output directory (default "dist")`)
-	f.StringVar(&o.src.CustomPatch, "only-patch", "", "apply the unified diff in this `file` instead of the observer patch")
+	f.StringVar(&o.src.CustomPatch, "only-patch", "",
+		"apply the unified diff in this `file` instead of the observer patch")
 	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check the sources, anchors and JDK, but compile and write nothing")
 }
 
 // NewBuild returns the build command.
 func NewBuild(env *cmdutil.Env) *cobra.Command {
-	var o buildFlags
+	var o buildOptions
 	cmd := &cobra.Command{
 		Use:   "build VERSION",
 		Short: "Build patched jars, and prove that only the patch differs",
@@ -79,7 +80,7 @@ The exit code is 4 if the proof fails or the result differs from outputs.lock.`,
 	return cmd
 }
 
-func (o *buildFlags) run(ctx context.Context, env *cmdutil.Env) error {
+func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if _, err := os.Stat(o.sign); o.sign != "" && err != nil {
 		return errkind.Invalid.Errorf("--sign %s: there is no such key file", o.sign)
 	}
@@ -130,7 +131,7 @@ type outputPaths struct {
 	GradleLog string `json:"gradleLog,omitempty"`
 }
 
-func (o *buildFlags) outputPaths(name string, targets int) outputPaths {
+func (o *buildOptions) outputPaths(name string, targets int) outputPaths {
 	base := filepath.Join(cmp.Or(o.out, "dist"), name)
 	switch {
 	case !o.apply:
@@ -144,7 +145,7 @@ func (o *buildFlags) outputPaths(name string, targets int) outputPaths {
 }
 
 // runStages runs the pipeline and prints each stage when it is done. Unusable outputs are refused first.
-func (o *buildFlags) runStages(ctx context.Context, b *pipeline.Build, paths outputPaths, screen *buildScreen) error {
+func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths outputPaths, screen *buildScreen) error {
 	if paths.Tree != "" {
 		if err := pipeline.CheckTreeDir(paths.Tree); err != nil {
 			return err
@@ -175,7 +176,7 @@ func (o *buildFlags) runStages(ctx context.Context, b *pipeline.Build, paths out
 }
 
 // publish writes the bundle last, so that its presence means success.
-func (o *buildFlags) publish(ctx context.Context, b *pipeline.Build, paths outputPaths) error {
+func (o *buildOptions) publish(ctx context.Context, b *pipeline.Build, paths outputPaths) error {
 	if paths.Tree != "" {
 		if err := b.WriteTree(ctx, paths.Tree); err != nil {
 			return err
@@ -192,6 +193,6 @@ func (o *buildFlags) publish(ctx context.Context, b *pipeline.Build, paths outpu
 
 // Build runs the build command without printing its stages, and writes the bundle of a release under dir.
 func Build(ctx context.Context, env *cmdutil.Env, version, dir string) error {
-	o := buildFlags{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir}
+	o := buildOptions{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir}
 	return o.run(ctx, env)
 }

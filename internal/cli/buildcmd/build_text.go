@@ -18,7 +18,9 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-var modeNames = map[release.Mode]string{release.KRaft: "KRaft", release.ZK: "ZooKeeper", release.Both: "KRaft and ZooKeeper"}
+var modeNames = map[release.Mode]string{
+	release.KRaft: "KRaft", release.ZK: "ZooKeeper", release.Both: "KRaft and ZooKeeper",
+}
 
 // inputs counts the files that a bundle is built from.
 type inputs struct {
@@ -38,8 +40,8 @@ func countInputs(lists ...[]maven.Artifact) (n inputs) {
 	return n
 }
 
-// onlyDiffer describes what a proof has shown. With is the file of --with-patch.
-func onlyDiffer(with string) string {
+// proofSummary describes what a proof has shown. With is the file of --with-patch.
+func proofSummary(with string) string {
 	if with != "" {
 		return "only the patch and " + filepath.Base(with) + " differ from the release"
 	}
@@ -97,7 +99,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatch string) bui
 type buildScreen struct {
 	w        io.Writer
 	progress cmdutil.Progress
-	flags    *buildFlags
+	flags    *buildOptions
 	several  bool // more than one target
 }
 
@@ -125,7 +127,8 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 		}
 	case pipeline.Check:
 		if b.CustomPatch {
-			s.warnf("custom", "%s replaces this tool's patch: brokers have observers only if it adds them", s.flags.src.CustomPatch)
+			s.warnf("custom", "%s replaces this tool's patch: brokers have observers only if it adds them",
+				s.flags.src.CustomPatch)
 		} else {
 			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Matches))
 		}
@@ -158,9 +161,9 @@ func (s *buildScreen) printVerified(b *pipeline.Build) {
 	case b.Verdict == nil:
 		s.warnf("proof", "not verified: skipped with --no-proof")
 	case b.Gradle != nil:
-		s.passf("verified", "%s; Gradle agrees on %d classes", onlyDiffer(extraPatch), b.GradleClasses)
+		s.passf("verified", "%s; Gradle agrees on %d classes", proofSummary(extraPatch), b.GradleClasses)
 	default:
-		s.passf("verified", "%s", onlyDiffer(extraPatch))
+		s.passf("verified", "%s", proofSummary(extraPatch))
 	}
 	if extraPatch != "" && b.Gradle == nil {
 		s.warnf("inlining", "not checked: scalac may have inlined methods that %s changes into other classes", extraPatch)

@@ -17,10 +17,10 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// written is one line of generate's output.
-type written struct {
+// generateResult is the output of generate for one target.
+type generateResult struct {
 	Target string `json:"target"`
-	// Out is the file.
+	// Out is the path of the diff.
 	Out string `json:"out,omitempty"`
 	patch.Summary
 }
@@ -40,7 +40,7 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var rows []written
+			var rows []generateResult
 			err = p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
 				if err := b.Run(cmd.Context(), pipeline.Apply); err != nil {
 					return err
@@ -55,22 +55,23 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 				if err := outdir.WriteFile(file, b.Diff); err != nil {
 					return err
 				}
-				rows = append(rows, written{Target: b.Name(), Out: file, Summary: b.Tree.Summary()})
+				rows = append(rows, generateResult{Target: b.Name(), Out: file, Summary: b.Tree.Summary()})
 				return nil
 			})
-			return errors.Join(err, printWritten(env, format, rows))
+			return errors.Join(err, printGenerated(env, format, rows))
 		},
 	}
 	sel.AddFlagsAndArgs(cmd)
 	src.AddFlags(cmd.Flags())
 	src.AddExtraPatchFlag(cmd.Flags())
 	format.AddFlag(cmd)
-	cmd.Flags().StringVar(&out, "out", "dist", "directory for the diffs, <target>.diff each; or, for one release, a file that ends in .diff")
+	cmd.Flags().StringVar(&out, "out", "dist",
+		"directory for the diffs, <target>.diff each; or, for one release, a file that ends in .diff")
 	return cmd
 }
 
-// printWritten prints a line about the patch and the output of each target.
-func printWritten(env *cmdutil.Env, f cmdutil.Format, rows []written) error {
+// printGenerated prints a line about the patch and the output of each target.
+func printGenerated(env *cmdutil.Env, f cmdutil.Format, rows []generateResult) error {
 	if len(rows) == 0 {
 		return nil
 	}

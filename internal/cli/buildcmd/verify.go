@@ -16,13 +16,13 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// checked is one step of verify that went well.
-type checked struct {
+// passedCheck is a verification step that succeeded.
+type passedCheck struct {
 	Check  string `json:"check"`
 	Result string `json:"result"`
 }
 
-type verifyFlags struct {
+type verifyOptions struct {
 	src      cmdutil.SourceFlags
 	compiler cmdutil.CompilerFlags
 	format   cmdutil.Format
@@ -33,7 +33,7 @@ type verifyFlags struct {
 
 // NewVerify returns the verify command.
 func NewVerify(env *cmdutil.Env) *cobra.Command {
-	var v verifyFlags
+	var v verifyOptions
 	cmd := &cobra.Command{
 		Use:   "verify DIST",
 		Short: "Prove that jars differ from the release by the patch alone",
@@ -58,14 +58,15 @@ compare every class. With --signer, check the signature of SHA256SUMS.`,
 	v.src.AddExtraPatchFlag(f)
 	v.compiler.AddFlags(f)
 	v.format.AddFlag(cmd)
-	f.StringVar(&v.src.CustomPatch, "only-patch", "", "the unified diff that the jars should have, instead of this tool's own patch")
+	f.StringVar(&v.src.CustomPatch, "only-patch", "",
+		"the unified diff that the jars should have, instead of this tool's own patch")
 	f.StringVar(&v.home, "kafka-home", "", "also check that this Kafka home has the jars of the bundle")
 	f.BoolVar(&v.whole, "whole", false, "compile whole modules and compare class by class (takes minutes)")
 	v.sig.AddFlags(f)
 	return cmd
 }
 
-func (v *verifyFlags) run(ctx context.Context, env *cmdutil.Env, dir string) error {
+func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) error {
 	if err := v.sig.Validate(); err != nil {
 		return err
 	}
@@ -78,8 +79,8 @@ func (v *verifyFlags) run(ctx context.Context, env *cmdutil.Env, dir string) err
 	if err != nil {
 		return err
 	}
-	steps := []checked{}
-	done := func(check, result string) { steps = append(steps, checked{check, result}) }
+	steps := []passedCheck{}
+	done := func(check, result string) { steps = append(steps, passedCheck{check, result}) }
 	if v.sig.Signer != "" {
 		done("signature", "signed by "+v.sig.Signer)
 	}
@@ -108,7 +109,7 @@ func (v *verifyFlags) run(ctx context.Context, env *cmdutil.Env, dir string) err
 }
 
 // verify runs the checks that the flags ask for, and returns the release of the bundle.
-func (v *verifyFlags) verify(
+func (v *verifyOptions) verify(
 	ctx context.Context, p *pipeline.Pipeline, claimed *bundle.Bundle, done func(check, result string),
 ) (release.Release, error) {
 	b, err := p.Reproduce(ctx, claimed)
@@ -118,7 +119,7 @@ func (v *verifyFlags) verify(
 	defer b.Close()
 	done("patch", v.patches())
 	done("built again", "every file is the same")
-	done("proof", onlyDiffer(v.src.ExtraPatch))
+	done("proof", proofSummary(v.src.ExtraPatch))
 	if v.whole {
 		classes, err := b.VerifyWholeModules(ctx)
 		if err != nil {
@@ -136,7 +137,7 @@ func (v *verifyFlags) verify(
 }
 
 // patches describes what the jars are expected to contain.
-func (v *verifyFlags) patches() string {
+func (v *verifyOptions) patches() string {
 	switch {
 	case v.src.CustomPatch != "":
 		return "the patch in " + v.src.CustomPatch
@@ -146,7 +147,7 @@ func (v *verifyFlags) patches() string {
 	return "this tool's patch"
 }
 
-// writeStep writes a line about one step of a command: ✓ for done, ! for left out.
+// writeStep prints the result of one verification step.
 func writeStep(w io.Writer, mark, what, result string) {
 	fmt.Fprintf(w, "  %s %-22s %s\n", mark, what, result)
 }

@@ -26,8 +26,12 @@ func NewVersions(env *cmdutil.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cmdutil.PrintRows(env.Out, format, releases, table.Row{"version", "modes", "scala", "class files", "sources", "status"}, func(r release.Release) table.Row {
-				return table.Row{r.Version, cmdutil.Join(r.Modes), cmdutil.Join(r.Scala), r.ClassRelease, cmdutil.Join(r.Sources), r.Status}
+			return cmdutil.PrintRows(env.Out, format, releases, table.Row{
+				"version", "modes", "scala", "class files", "sources", "status",
+			}, func(r release.Release) table.Row {
+				return table.Row{
+					r.Version, cmdutil.Join(r.Modes), cmdutil.Join(r.Scala), r.ClassRelease, cmdutil.Join(r.Sources), r.Status,
+				}
 			})
 		},
 	}

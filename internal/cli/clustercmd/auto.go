@@ -18,11 +18,11 @@ func NewAuto(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "auto [on|off]",
 		Short: "Show or set automatic promotion of observers",
-		Long: `Show or change observer.promotion. When it is on, an observer that has every record joins the ISR as soon as
-that is smaller than min.insync.replicas, and leaves it when the others are enough again. When it is off, a person
-decides with 'observer-patch promote'.
+		Long: `Show or set observer.promotion. When it is on, a caught-up observer joins an ISR that falls below
+min.insync.replicas, and leaves once enough regular replicas are back in sync. When it is off, failover is
+manual, with 'observer-patch promote'.
 
-You need DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change it.`,
+Requires DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change the setting.`,
 		Example: "  observer-patch auto on --bootstrap-server kafka-1:9092",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && args[0] != "on" && args[0] != "off" {
@@ -34,7 +34,7 @@ You need DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change it.`,
 			return runAuto(cmd.Context(), env, &c, args)
 		},
 	}
-	c.flags(cmd.Flags())
+	c.addFlags(cmd.Flags())
 	return cmd
 }
 
@@ -54,7 +54,7 @@ func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, args []string
 	if s.Observers.Unknown || len(args) == 0 && len(s.Missing) > 0 {
 		return errors.New(strings.Join(s.Missing, "; "))
 	}
-	if err := operate.Patched(s); err != nil && on {
+	if err := operate.CheckPatched(s); err != nil && on {
 		return err
 	}
 	text := "automatic promotion is off: fail over manually with 'observer-patch promote'"

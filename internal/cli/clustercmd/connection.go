@@ -14,23 +14,25 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// connection are the flags of all commands that talk to a cluster.
+// connection holds the flags that select a cluster.
 type connection struct {
 	settings kafka.Settings
 }
 
-func (c *connection) flags(f *pflag.FlagSet) {
-	c.addressFlags(f)
-	f.StringVar(&c.settings.Context, "context", "", "a cluster that 'observer-patch context' has saved (default: the last one)")
+func (c *connection) addFlags(f *pflag.FlagSet) {
+	c.addAddressFlags(f)
+	f.StringVar(&c.settings.Context, "context", "",
+		"a cluster that 'observer-patch context' has saved (default: the last one)")
 }
 
-// addressFlags are those that a context can stand for.
-func (c *connection) addressFlags(f *pflag.FlagSet) {
+// addAddressFlags registers the flags that a context stores.
+func (c *connection) addAddressFlags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.settings.Bootstrap, "bootstrap-server", nil, "HOST:PORT of a broker, or of several")
-	f.StringVar(&c.settings.CommandConfig, "command-config", "", "client.properties with TLS and SASL settings, as for Kafka's own scripts")
+	f.StringVar(&c.settings.CommandConfig, "command-config", "",
+		"client.properties with TLS and SASL settings, as for Kafka's own scripts")
 }
 
-// connect returns a client for the cluster that the flags, the environment or a context name. Close it.
+// connect returns a client for the selected cluster. The caller must close it.
 func (c *connection) connect(env *cmdutil.Env) (*kafka.Client, error) {
 	s, err := kafka.Resolve(c.settings)
 	if err != nil {
@@ -43,16 +45,18 @@ func (c *connection) connect(env *cmdutil.Env) (*kafka.Client, error) {
 	return client, errkind.Invalid.Wrap(err)
 }
 
-// connectToChange connects, and returns a snapshot for a command that changes something, which is impossible without a
-// controller. Close the client.
-func (c *connection) connectToChange(ctx context.Context, env *cmdutil.Env, topics ...string) (*kafka.Client, *kafka.Snapshot, error) {
+// connectToChange is like connect, but also takes a snapshot, and refuses if there is no active controller.
+func (c *connection) connectToChange(
+	ctx context.Context, env *cmdutil.Env, topics ...string,
+) (*kafka.Client, *kafka.Snapshot, error) {
 	client, err := c.connect(env)
 	if err != nil {
 		return nil, nil, err
 	}
 	s, err := client.Snapshot(ctx, topics...)
 	if err == nil && s.NoController {
-		err = errkind.Refused.Errorf("no controller responds, so nothing can be changed; 'observer-patch status' shows the next steps")
+		err = errkind.Refused.Errorf(
+			"no controller responds, so nothing can be changed; 'observer-patch status' shows the next steps")
 	}
 	if err != nil {
 		client.Close()
@@ -60,7 +64,7 @@ func (c *connection) connectToChange(ctx context.Context, env *cmdutil.Env, topi
 	return client, s, err
 }
 
-// command returns a command line of this tool for the same cluster, ready to be copied.
+// command appends the shell-quoted connection flags to a suggested command line.
 func (c *connection) command(line string) string {
 	for _, flag := range [][2]string{
 		{" --bootstrap-server ", strings.Join(c.settings.Bootstrap, ",")},

@@ -57,10 +57,11 @@ $` + kafka.ContextVariable + ` selects another one.`,
 			if err := kafka.SaveContext(path, args[0], saved); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(env.Out, "saved context %s in %s: cluster %s with %d live brokers\n", args[0], path, s.ClusterID, len(brokers))
+			_, err = fmt.Fprintf(env.Out, "saved context %s in %s: cluster %s with %d live brokers\n",
+				args[0], path, s.ClusterID, len(brokers))
 			return err
 		},
 	}
-	c.addressFlags(cmd.Flags())
+	c.addAddressFlags(cmd.Flags())
 	return cmd
 }

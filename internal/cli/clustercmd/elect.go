@@ -23,8 +23,8 @@ import (
 
 type electOptions struct {
 	connection
-	yes    bool
-	giveUp int32
+	yes     bool
+	discard int32
 }
 
 // NewElect returns the elect command.
@@ -33,21 +33,23 @@ func NewElect(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "elect [TOPIC | PARTITION]...",
 		Short: "Run unclean leader elections and resolve diverged observers",
-		Long: `For partitions without a leader, compare the logs of all live replicas by (leader epoch, log end offset), show which
-one would lead and what may be lost, and ask you.
+		Long: `For each leaderless partition, compare the live replicas by (leader epoch, log end offset), show the best
+candidate and the possible data loss, and ask for confirmation before an unclean leader election.
 
-Also show the partitions of which an observer keeps records that the leader has lost, and how to keep them.
+Also list diverged observers, which hold records that the leader has lost, and how to keep either log.
 
-Start dead brokers instead, if they can come back with their disks: that loses nothing. You need ALTER on the
-cluster, READ on the topics, ALTER_CONFIGS on the cluster to elect an observer, and the rights that
-'observer-patch status' needs.`,
+If the offline brokers still have their disks, restart them instead: that loses no data.
+
+Requires ALTER on the cluster, READ on the topics, ALTER_CONFIGS on the cluster to elect an observer, and
+the ACLs of 'observer-patch status'.`,
 		Example: `  observer-patch elect --bootstrap-server kafka-4:9092
   observer-patch elect orders-0 --bootstrap-server kafka-4:9092`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runElect(cmd.Context(), env, &o, args) },
 	}
-	o.connection.flags(cmd.Flags())
+	o.connection.addFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
-	cmd.Flags().Int32Var(&o.giveUp, "discard-diverged", kafka.None, "delete this observer's diverged logs and replicate them again from the leaders")
+	cmd.Flags().Int32Var(&o.discard, "discard-diverged", kafka.None,
+		"delete this observer's diverged logs and replicate them again from the leaders")
 	return cmd
 }
 
@@ -63,11 +65,15 @@ func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions, names oper
 	if err := errors.Join(operate.ReadObservers(ctx, client, s), operate.ReadLeaderless(ctx, client, s)); err != nil {
 		return err
 	}
-	diverged := slices.DeleteFunc(operate.DivergedReplicas(s), func(l operate.DivergedReplica) bool { return !names.Matches(l.Topic, l.String()) })
-	if o.giveUp != kafka.None {
-		return giveUp(ctx, env, o, client, s, diverged)
+	diverged := slices.DeleteFunc(operate.DivergedReplicas(s), func(l operate.DivergedReplica) bool {
+		return !names.Matches(l.Topic, l.String())
+	})
+	if o.discard != kafka.None {
+		return discardDiverged(ctx, env, o, client, s, diverged)
 	}
-	elections := slices.DeleteFunc(operate.Elections(s), func(e operate.Election) bool { return !names.Matches(e.Topic, e.String()) })
+	elections := slices.DeleteFunc(operate.PlanElections(s), func(e operate.Election) bool {
+		return !names.Matches(e.Topic, e.String())
+	})
 	if len(diverged) > 0 {
 		printDiverged(env, o, s, diverged)
 	}
@@ -84,7 +90,10 @@ func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions, names oper
 	return electUnclean(ctx, env, o, client, s, elections)
 }
 
-func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot, elections []operate.Election) error {
+func electUnclean(
+	ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot,
+	elections []operate.Election,
+) error {
 	if err := cmdutil.PrintRows(env.Out, "table", elections, electionHeader, electionRow); err != nil {
 		return err
 	}
@@ -93,10 +102,12 @@ func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client
 		return errkind.Refused.Errorf("no replica is electable: see the last column")
 	}
 	if len(offline) > 0 {
-		fmt.Fprintf(env.Out, "\nRecords held only by %s will be lost permanently: those after 'last record'.\nIf an offline broker still has its disk, start it instead, unless you stopped it to keep the observer's records.\n\n",
+		fmt.Fprintf(env.Out, "\nRecords held only by %s will be lost permanently: those after 'last record'.\n"+
+			"If an offline broker still has its disk, start it instead, "+
+			"unless you stopped it to keep the observer's records.\n\n",
 			textutil.Brokers(offline))
 	}
-	unlist, err := operate.Unlisted(s, possible)
+	promoted, err := operate.ObserversToPromote(s, possible)
 	if err != nil {
 		return err
 	}
@@ -105,10 +116,11 @@ func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client
 	}
 	if err = operate.ElectUnclean(ctx, client, s, possible); err == nil {
 		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(possible), "leader"))
-		err = printFailing(ctx, env, &o.connection, client)
+		err = printAvailability(ctx, env, &o.connection, client)
 	}
-	if len(unlist) > 0 {
-		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n", textutil.Brokers(unlist), o.command("observer-patch demote "+cmdutil.Join(unlist)))
+	if len(promoted) > 0 {
+		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n",
+			textutil.Brokers(promoted), o.command("observer-patch demote "+cmdutil.Join(promoted)))
 	}
 	if errors.Is(err, cmdutil.ErrReported) { // the election itself has worked
 		return nil
@@ -116,11 +128,13 @@ func electUnclean(ctx context.Context, env *cmdutil.Env, o *electOptions, client
 	return err
 }
 
-var electionHeader = table.Row{"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline", "loss"}
+var electionHeader = table.Row{
+	"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline", "loss",
+}
 
 func electionRow(e operate.Election) table.Row {
 	if e.Leader == kafka.None {
-		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Dead), e.Problem}
+		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Offline), e.Problem}
 	}
 	best, others, last := e.Logs[0], []string{}, ""
 	for _, l := range e.Logs[1:] {
@@ -133,18 +147,22 @@ func electionRow(e operate.Election) table.Row {
 	if e.Safe {
 		loss = "no records acknowledged with acks=all"
 	}
-	return table.Row{e, e.Leader, best.End.V, last, strings.Join(others, ", "), cmdutil.Join(e.Dead), loss}
+	return table.Row{e, e.Leader, best.End.V, last, strings.Join(others, ", "), cmdutil.Join(e.Offline), loss}
 }
 
-// printDiverged shows what each side has, and the two ways out.
+// printDiverged compares the diverged logs and prints the commands that keep either side.
 func printDiverged(env *cmdutil.Env, o *electOptions, s *kafka.Snapshot, diverged []operate.DivergedReplica) {
-	fmt.Fprintln(env.Out, "Observers have stopped replicating these partitions, because they have records that the leaders have lost:")
-	_ = cmdutil.PrintRows(env.Out, "table", diverged, table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}, func(l operate.DivergedReplica) table.Row {
-		return table.Row{l, l.Observer, records(l.OnlyObserver), l.Leader, records(l.OnlyLeader)}
+	fmt.Fprintln(env.Out,
+		"Observers have stopped replicating these partitions, because they have records that the leaders have lost:")
+	_ = cmdutil.PrintRows(env.Out, "table", diverged, table.Row{
+		"partition", "observer", "only the observer has", "leader", "only the leader has",
+	}, func(l operate.DivergedReplica) table.Row {
+		return table.Row{l, l.Observer, formatRecords(l.OnlyObserver), l.Leader, formatRecords(l.OnlyLeader)}
 	})
 	for _, l := range diverged {
 		if !l.OnlyObserver.Known {
-			fmt.Fprintf(env.Out, "\nThe number of records is not known: %s\n", s.Partition(l.Topic, l.Partition).Log(l.Observer).Problem)
+			fmt.Fprintf(env.Out, "\nThe number of records is not known: %s\n",
+				s.Partition(l.Topic, l.Partition).Log(l.Observer).Problem)
 			break
 		}
 	}
@@ -154,31 +172,37 @@ func printDiverged(env *cmdutil.Env, o *electOptions, s *kafka.Snapshot, diverge
 		observers = append(observers, l.Observer)
 	}
 	slices.Sort(observers)
-	fmt.Fprintf(env.Out, "\nTo keep the observer's records, stop %s, and run\n  %s\n", textutil.Brokers(operate.CompetingBrokers(s, diverged)), o.command("observer-patch elect"+names))
+	fmt.Fprintf(env.Out, "\nTo keep the observer's records, stop %s, and run\n  %s\n",
+		textutil.Brokers(operate.CompetingBrokers(s, diverged)), o.command("observer-patch elect"+names))
 	fmt.Fprintf(env.Out, "To keep the leader's records, run\n")
 	for _, b := range slices.Compact(observers) {
 		fmt.Fprintf(env.Out, "  %s\n", o.command(fmt.Sprintf("observer-patch elect --discard-diverged %d", b)))
 	}
 }
 
-func records(n kafka.Value[int64]) string {
+func formatRecords(n kafka.Value[int64]) string {
 	if !n.Known {
 		return "some records"
 	}
 	return fmt.Sprintf("%d records", n.V)
 }
 
-func giveUp(ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot, diverged []operate.DivergedReplica) error {
-	diverged = slices.DeleteFunc(diverged, func(l operate.DivergedReplica) bool { return l.Observer != o.giveUp })
+func discardDiverged(
+	ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot,
+	diverged []operate.DivergedReplica,
+) error {
+	diverged = slices.DeleteFunc(diverged, func(l operate.DivergedReplica) bool { return l.Observer != o.discard })
 	if len(diverged) == 0 {
-		if !slices.Contains(s.Observers.IDs, o.giveUp) {
-			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s", o.giveUp, cmp.Or(textutil.JoinIDs(s.Observers.IDs), "none"))
+		if !slices.Contains(s.Observers.IDs, o.discard) {
+			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s",
+				o.discard, cmp.Or(textutil.JoinIDs(s.Observers.IDs), "none"))
 		}
-		fmt.Fprintf(env.Out, "observer %d keeps nothing that its leaders have lost\n", o.giveUp)
+		fmt.Fprintf(env.Out, "observer %d keeps nothing that its leaders have lost\n", o.discard)
 		return nil
 	}
 	for _, l := range diverged {
-		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and replicates the partition again\n", l, l.Observer, records(l.OnlyObserver), l.Leader)
+		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and replicates the partition again\n",
+			l, l.Observer, formatRecords(l.OnlyObserver), l.Leader)
 	}
 	if err := confirm(ctx, env, o.yes, "Delete these records permanently?"); err != nil {
 		return err
@@ -186,11 +210,12 @@ func giveUp(ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafk
 	if err := operate.DiscardDiverged(ctx, client, s, diverged); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "observer %d is replicating %s again; '%s' shows the progress\n", o.giveUp, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
+	fmt.Fprintf(env.Out, "observer %d is replicating %s again; '%s' shows the progress\n",
+		o.discard, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
 	return nil
 }
 
-// confirm asks on the terminal. Only yes is a yes.
+// confirm prompts on standard input, unless yes is set. Any answer but "yes" is a refusal.
 func confirm(ctx context.Context, env *cmdutil.Env, yes bool, question string) error {
 	if yes {
 		return nil

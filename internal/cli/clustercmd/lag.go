@@ -20,10 +20,10 @@ func NewLag(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lag [TOPIC | PARTITION]...",
 		Short: "Show the log end offset and lag of each replica",
-		Long: `Ask each broker where its own logs end. Without arguments you see only the replicas that lack something, or
-whose partition has no leader.
+		Long: `Read the log end offset of each replica from its own broker. Without arguments, caught-up replicas are
+omitted. This also works for leaderless partitions.
 
-You need DESCRIBE on the topics and on the cluster.`,
+Requires DESCRIBE on the topics and on the cluster.`,
 		Example: "  observer-patch lag orders --bootstrap-server kafka-1:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := c.connect(env)
@@ -34,12 +34,14 @@ You need DESCRIBE on the topics and on the cluster.`,
 			return runLag(cmd.Context(), env, client, format, args)
 		},
 	}
-	c.flags(cmd.Flags())
+	c.addFlags(cmd.Flags())
 	format.AddFlag(cmd)
 	return cmd
 }
 
-func runLag(ctx context.Context, env *cmdutil.Env, client *kafka.Client, format cmdutil.Format, names operate.Selector) error {
+func runLag(
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, format cmdutil.Format, names operate.Selector,
+) error {
 	s, err := client.Snapshot(ctx)
 	if err != nil {
 		return err
@@ -57,14 +59,15 @@ func runLag(ctx context.Context, env *cmdutil.Env, client *kafka.Client, format 
 		_, err := fmt.Fprintln(env.Out, "every replica has every record")
 		return err
 	}
-	return cmdutil.PrintRows(env.Out, format, rows, table.Row{"partition", "broker", "role", "log end", "behind"}, func(r status.ReplicaLag) table.Row {
-		end, behind := "?", r.Problem
-		if r.LogEnd.Known {
-			end = fmt.Sprint(r.LogEnd.V)
-		}
-		if r.Behind.Known && r.Problem == "" {
-			behind = fmt.Sprint(r.Behind.V)
-		}
-		return table.Row{r.Partition, r.Broker, r.Role, end, behind}
-	})
+	return cmdutil.PrintRows(env.Out, format, rows, table.Row{"partition", "broker", "role", "log end", "behind"},
+		func(r status.ReplicaLag) table.Row {
+			end, behind := "?", r.Problem
+			if r.LogEnd.Known {
+				end = fmt.Sprint(r.LogEnd.V)
+			}
+			if r.Behind.Known && r.Problem == "" {
+				behind = fmt.Sprint(r.Behind.V)
+			}
+			return table.Row{r.Partition, r.Broker, r.Role, end, behind}
+		})
 }

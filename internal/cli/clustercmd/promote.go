@@ -31,11 +31,10 @@ func NewPromote(env *cmdutil.Env) *cobra.Command {
 	return newChangeCommand(env, true, &cobra.Command{
 		Use:   "promote BROKER...",
 		Short: "Promote observers into the ISR",
-		Long: `Take brokers off the list of observers (observer.broker.ids) and wait until they are in the ISRs. A
-broker that has every record joins within a second. No records are lost. Partitions without a leader
-need 'observer-patch elect' instead.
+		Long: `Remove brokers from observer.broker.ids and wait until they have joined the ISRs. A caught-up broker joins
+within a second, and no records are lost. For leaderless partitions, use 'observer-patch elect' instead.
 
-You need ALTER_CONFIGS on the cluster, and the rights that 'observer-patch status' needs.`,
+Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
 		Example: "  observer-patch promote 4 --bootstrap-server kafka-1:9092",
 	})
 }
@@ -45,19 +44,19 @@ func NewDemote(env *cmdutil.Env) *cobra.Command {
 	return newChangeCommand(env, false, &cobra.Command{
 		Use:   "demote BROKER...",
 		Short: "Demote brokers to observers",
-		Long: `Put brokers on the list of observers (observer.broker.ids) and wait until they have left the ISRs, which
-takes up to half of replica.lag.time.max.ms. Writes never stop: an observer stays in the ISR while the others
-are not enough for min.insync.replicas.
+		Long: `Add brokers to observer.broker.ids and wait until they have left the ISRs, which takes up to half of
+replica.lag.time.max.ms. Writes are not interrupted: an observer stays in an ISR that would otherwise fall
+below min.insync.replicas.
 
-You need ALTER_CONFIGS on the cluster, and the rights that 'observer-patch status' needs.`,
+Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
 		Example: "  observer-patch demote 4 --dry-run --bootstrap-server kafka-1:9092",
 	})
 }
 
-// newChangeCommand adds to a command what promote and demote have in common.
+// newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *cmdutil.Env, promote bool, cmd *cobra.Command) *cobra.Command {
 	o := changeOptions{promote: promote}
-	o.connection.flags(cmd.Flags())
+	o.connection.addFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print what would happen, and change nothing")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
@@ -67,7 +66,7 @@ func newChangeCommand(env *cmdutil.Env, promote bool, cmd *cobra.Command) *cobra
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		brokers, err := brokerIDs(args)
+		brokers, err := parseBrokerIDs(args)
 		if err != nil {
 			return err
 		}
@@ -85,11 +84,11 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers 
 	if err := operate.ReadObservers(ctx, client, s); err != nil {
 		return err
 	}
-	decide := operate.Demote
+	plan := operate.PlanDemotion
 	if o.promote {
-		decide = operate.Promote
+		plan = operate.PlanPromotion
 	}
-	c, err := decide(s, brokers)
+	c, err := plan(s, brokers)
 	if err != nil {
 		return err
 	}
@@ -98,7 +97,7 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers 
 		fmt.Fprintln(env.Out, "dry run: nothing was changed")
 		return nil
 	}
-	began := time.Now()
+	start := time.Now()
 	if err := operate.Apply(ctx, client, s, c); err != nil {
 		return err
 	}
@@ -112,10 +111,10 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers 
 	if o.promote {
 		done = "in sync"
 	}
-	if operate.Observes(s, c) {
-		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(brokers), done, time.Since(began).Seconds())
+	if operate.AffectsReplicas(s, c) {
+		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(brokers), done, time.Since(start).Seconds())
 	}
-	return printFailing(ctx, env, &o.connection, client)
+	return printAvailability(ctx, env, &o.connection, client)
 }
 
 // printChange shows the old and the new list of observers, and what a demotion costs.
@@ -124,7 +123,8 @@ func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 		printCost(env, operate.CostOf(s, c))
 	}
 	if !s.Observers.Set {
-		fmt.Fprintln(env.Out, "observer.broker.ids was not set. Brokers that read a text file of observers ignore it from now on.")
+		fmt.Fprintln(env.Out,
+			"observer.broker.ids was not set. Brokers that read a text file of observers ignore it from now on.")
 	}
 	before, after := cmp.Or(cmdutil.Join(c.Before), "none"), cmp.Or(cmdutil.Join(c.After), "none")
 	if c.Needed() {
@@ -146,22 +146,25 @@ func printUndo(env *cmdutil.Env, o *changeOptions, s *kafka.Snapshot, c operate.
 	fmt.Fprintf(env.Out, "%s: %s\n", label, o.command("observer-patch "+command+" "+cmdutil.Join(c.Changed())))
 }
 
-// awaitISRs waits until the ISRs have followed a change, and shows how many are left.
+// awaitISRs waits for the ISR changes and shows their progress.
 func awaitISRs(ctx context.Context, env *cmdutil.Env, o *changeOptions, client *kafka.Client, c operate.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	shown := &cmdutil.Progress{Out: env.Err}
-	defer shown.Clear()
-	err := operate.Wait(ctx, client, c, func(left int) { shown.Show("waiting for the ISRs of " + textutil.Count(left, "partition")) })
+	progress := &cmdutil.Progress{Out: env.Err}
+	defer progress.Clear()
+	err := operate.Wait(ctx, client, c, func(left int) {
+		progress.Show("waiting for the ISRs of " + textutil.Count(left, "partition"))
+	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("timed out waiting for ISR changes after %s; Kafka continues without this command, and '%s' shows the progress",
+		return fmt.Errorf(
+			"timed out waiting for ISR changes after %s; Kafka continues without this command, and '%s' shows the progress",
 			o.timeout, o.command("observer-patch lag"))
 	}
 	return err
 }
 
-// printFailing reports whether writes work now.
-func printFailing(ctx context.Context, env *cmdutil.Env, c *connection, client *kafka.Client) error {
+// printAvailability prints whether all partitions are writable, and fails if not.
+func printAvailability(ctx context.Context, env *cmdutil.Env, c *connection, client *kafka.Client) error {
 	s, err := operate.SnapshotAfterChange(ctx, client)
 	if err != nil {
 		return err
@@ -175,9 +178,11 @@ func printFailing(ctx context.Context, env *cmdutil.Env, c *connection, client *
 		fmt.Fprintln(env.Out, "writes work on all partitions")
 		return nil
 	case failing == 0:
-		return fmt.Errorf("it is not known whether writes work on %s: %s", textutil.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
+		return fmt.Errorf("it is not known whether writes work on %s: %s",
+			textutil.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
 	}
-	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' shows the next steps\n", textutil.Count(failing, "partition"), c.command("observer-patch status"))
+	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' shows the next steps\n",
+		textutil.Count(failing, "partition"), c.command("observer-patch status"))
 	return cmdutil.ErrReported
 }
 
@@ -186,11 +191,11 @@ func printCost(env *cmdutil.Env, c operate.Cost) {
 		n    int
 		text string
 	}{
-		{c.Fewer, "the ISR shrinks on %s"},
-		{c.Fragile, "writes stop on %s if another one fails"},
-		{c.Leads, "leadership moves on %s"},
-		{c.None, "no observer on %s: all brokers that hold a replica are on the list"},
-		{c.Stay, "nothing changes yet on %s: the ISR would fall below min.insync.replicas"},
+		{c.Shrunk, "the ISR shrinks on %s"},
+		{c.AtMinISR, "writes stop on %s if another one fails"},
+		{c.LeaderChanges, "leadership moves on %s"},
+		{c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list"},
+		{c.Deferred, "nothing changes yet on %s: the ISR would fall below min.insync.replicas"},
 	} {
 		if line.n > 0 {
 			fmt.Fprintf(env.Out, line.text+"\n", textutil.Count(line.n, "partition"))
@@ -198,7 +203,7 @@ func printCost(env *cmdutil.Env, c operate.Cost) {
 	}
 }
 
-func brokerIDs(args []string) ([]int32, error) {
+func parseBrokerIDs(args []string) ([]int32, error) {
 	var out []int32
 	for _, arg := range args {
 		for word := range strings.SplitSeq(arg, ",") {

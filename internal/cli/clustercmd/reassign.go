@@ -35,27 +35,28 @@ func NewReassign(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reassign FILE [TOPIC]... | --cancel [TOPIC]...",
 		Short: "Move replicas and observers to other brokers",
-		Long: `Move partitions to the brokers that a file asks for. The file has assignments, in the JSON of
+		Long: `Reassign partitions according to FILE, which contains either assignments in the JSON format of
 kafka-reassign-partitions, or the placement constraints of multi-region clusters for the topics that you name:
 
   {"version": 2, "replicas": [{"count": 1, "constraints": {"rack": "a"}},
                               {"count": 1, "constraints": {"rack": "b"}}],
    "observers": [{"count": 1, "constraints": {"rack": "c"}}]}
 
-A placement moves as few replicas as it can. An observer is removed when its successor has every record. Copies are
-throttled, and the throttle is removed at the end. If this command is interrupted, Kafka continues to copy: run the
-same command again to finish the move, or use --cancel.
+A placement moves as few replicas as possible. An observer is removed only once its successor has caught up.
+Replication is throttled until the end. If this command is interrupted, the reassignment continues in Kafka: run
+the same command again to finish it, or use --cancel.
 
-You need ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the rights that
-'observer-patch status' needs.`,
+Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
+'observer-patch status'.`,
 		Example: `  observer-patch reassign placement.json orders payments --dry-run
   observer-patch reassign assignments.json --throttle 100 --backup before.json
   observer-patch reassign --cancel`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runReassign(cmd.Context(), env, &o, args) },
 	}
-	o.connection.flags(cmd.Flags())
+	o.connection.addFlags(cmd.Flags())
 	cmd.Flags().Int64Var(&o.throttle, "throttle", 50, "replication rate limit per broker in MB/s; 0 for no limit")
-	cmd.Flags().StringVar(&o.backup, "backup", "", "write the current assignments to this file first; 'reassign' with it undoes the move")
+	cmd.Flags().StringVar(&o.backup, "backup", "",
+		"write the current assignments to this file first; 'reassign' with it undoes the move")
 	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel ongoing reassignments and remove their throttle")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would move, and change nothing")
 	return cmd
@@ -101,9 +102,11 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 			return err
 		}
 	}
-	shown := &cmdutil.Progress{Out: env.Err}
-	moved, err := operate.MoveAll(ctx, client, s, moves, o.throttle*1_000_000, func(p operate.Progress) { shown.Show(describe(p)) })
-	shown.Clear()
+	progress := &cmdutil.Progress{Out: env.Err}
+	moved, err := operate.MoveAll(ctx, client, s, moves, o.throttle*1_000_000, func(p operate.Progress) {
+		progress.Show(formatProgress(p))
+	})
+	progress.Clear()
 	if errors.Is(err, context.Canceled) {
 		err = errors.New("interrupted; the reassignment continues in Kafka")
 	}
@@ -112,7 +115,8 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 		if o.backup != "" {
 			again = ", without --backup,"
 		}
-		return fmt.Errorf("%w. Run the same command again%s to finish the move, or undo it with --cancel; both remove the throttle", err, again)
+		return fmt.Errorf("%w. Run the same command again%s to finish the move, or undo it with --cancel; "+
+			"both remove the throttle", err, again)
 	}
 	if len(moves) == 0 {
 		return nil
@@ -124,7 +128,7 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 	return nil
 }
 
-// readPlacement reads the file that the arguments name, and returns the topics that it is about.
+// readPlacement parses the file in args[0] and returns it with the topics that it applies to.
 func readPlacement(args []string) (*placement.File, []string, error) {
 	if len(args) == 0 {
 		return nil, nil, errors.New("name the file with assignments or a placement; see 'observer-patch reassign --help'")
@@ -151,8 +155,10 @@ func readPlacement(args []string) (*placement.File, []string, error) {
 	return f, slices.Compact(topics), nil
 }
 
-func cancelMoves(ctx context.Context, env *cmdutil.Env, o *reassignOptions, client *kafka.Client, s *kafka.Snapshot) error {
-	moves, err := operate.Cancelled(s)
+func cancelMoves(
+	ctx context.Context, env *cmdutil.Env, o *reassignOptions, client *kafka.Client, s *kafka.Snapshot,
+) error {
+	moves, err := operate.PlanCancel(s)
 	if err != nil {
 		return err
 	}
@@ -168,27 +174,31 @@ func cancelMoves(ctx context.Context, env *cmdutil.Env, o *reassignOptions, clie
 	return nil
 }
 
-// printMoves shows what changes, and how much has to be copied.
+// printMoves prints the plan and the amount of data to replicate.
 func printMoves(ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, moves []operate.Move) {
 	if len(moves) == 0 {
 		return
 	}
 	sizes := operate.Sizes(ctx, client, s)
 	var total int64
-	_ = cmdutil.PrintRows(env.Out, "table", moves, table.Row{"PARTITION", "CURRENT", "TARGET", "COPY TO", "SIZE"}, func(m operate.Move) table.Row {
-		size := sizes[operate.Replica{Topic: m.Topic, Partition: m.Partition, Broker: s.Partition(m.Topic, m.Partition).Leader}]
-		total += size * int64(len(m.Copies))
-		return table.Row{m, cmdutil.Join(m.From), cmdutil.Join(m.To), cmdutil.Join(m.Copies), formatSize(size)}
-	})
+	_ = cmdutil.PrintRows(env.Out, "table", moves, table.Row{"PARTITION", "CURRENT", "TARGET", "COPY TO", "SIZE"},
+		func(m operate.Move) table.Row {
+			size := sizes[operate.Replica{
+				Topic: m.Topic, Partition: m.Partition, Broker: s.Partition(m.Topic, m.Partition).Leader,
+			}]
+			total += size * int64(len(m.Copies))
+			return table.Row{m, cmdutil.Join(m.From), cmdutil.Join(m.To), cmdutil.Join(m.Copies), formatSize(size)}
+		})
 	if total > 0 {
 		fmt.Fprintf(env.Out, "\n%s to copy\n", formatSize(total))
 	}
 }
 
-// writeBackup never replaces a file: when a move is resumed, that has the assignments from before it began.
+// writeBackup never overwrites a file, which may hold the original assignments of a resumed move.
 func writeBackup(path string, moves []operate.Move) error {
 	if _, err := os.Lstat(path); err == nil {
-		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; leave --backup out to finish that, or name another file", path)
+		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; "+
+			"leave --backup out to finish that, or name another file", path)
 	}
 	text, err := json.MarshalIndent(operate.RollbackPlan(moves), "", " ")
 	if err != nil {
@@ -197,8 +207,8 @@ func writeBackup(path string, moves []operate.Move) error {
 	return outdir.WriteFile(path, append(text, '\n'))
 }
 
-// describe returns how far the moves are.
-func describe(p operate.Progress) string {
+// formatProgress returns the progress line of a reassignment.
+func formatProgress(p operate.Progress) string {
 	text := textutil.Count(p.Left, "partition") + " left"
 	if p.Total > 0 {
 		text = fmt.Sprintf("%d%% of %s copied, %s", 100*p.Copied/p.Total, formatSize(p.Total), text)

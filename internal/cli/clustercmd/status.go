@@ -24,17 +24,17 @@ func NewStatus(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show write availability and recovery steps",
-		Long: `Look at a cluster and change nothing. The first line is the verdict. Then come its cause, what to do,
-and what not to do. With -v you also see each broker and zone, and what would stop without it.
+		Long: `Report whether the cluster accepts writes, followed by the cause of any failure, recovery steps and
+operations to avoid. With -v, also show the impact of losing each broker and zone. The command is read-only.
 
-The exit code is 0 when nothing is wrong, and 1 otherwise. You need DESCRIBE and DESCRIBE_CONFIGS on the
-topics and on the cluster. READ on the topics shows why an observer has stopped replicating.`,
+The exit code is 0 if the cluster is healthy, and 1 otherwise. Requires DESCRIBE and DESCRIBE_CONFIGS on the
+topics and on the cluster, and READ on the topics to diagnose diverged observers.`,
 		Example: `  observer-patch status --bootstrap-server kafka-1:9092
   observer-patch status -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runStatus(cmd.Context(), env, &o) },
 	}
-	o.connection.flags(cmd.Flags())
+	o.connection.addFlags(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and unhealthy partitions")
 	o.format.AddFlag(cmd)
 	return cmd

@@ -15,7 +15,7 @@ import (
 
 var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
 
-// WriteStatus writes the report for people; verbose adds brokers, zones and the partitions in trouble.
+// WriteStatus renders the report as text. If verbose is set, it adds tables of brokers, zones and unhealthy partitions.
 func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
@@ -42,7 +42,7 @@ func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 		fmt.Fprintf(&b, "  %s\n", d)
 	}
 	if r.Verdict == status.OK {
-		writeNextLoss(&b, r)
+		writeZoneRisks(&b, r)
 	}
 	if _, err := io.WriteString(w, b.String()); err != nil || !verbose {
 		return err
@@ -50,8 +50,8 @@ func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 	return writeDetails(w, r)
 }
 
-// writeNextLoss prints what the loss of a zone would stop.
-func writeNextLoss(b *strings.Builder, r *status.Report) {
+// writeZoneRisks prints the impact of each zone outage.
+func writeZoneRisks(b *strings.Builder, r *status.Report) {
 	if len(r.Zones) < 2 {
 		return
 	}
@@ -61,7 +61,7 @@ func writeNextLoss(b *strings.Builder, r *status.Report) {
 			safe = false
 			fmt.Fprintf(b, "  The loss of zone %s would stop writes on %s.\n", z.Zone, textutil.Count(z.Stops, "partition"))
 		}
-		if z.Majority.V {
+		if z.LosesQuorum.V {
 			safe = false
 			fmt.Fprintf(b, "  The loss of zone %s would break the controller quorum.\n", z.Zone)
 		}
@@ -79,9 +79,12 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	if o.Set {
 		ids = cmp.Or(cmdutil.Join(o.Brokers), "none")
 	}
-	fmt.Fprintf(w, "\ncluster %s   observer.broker.ids: %s   automatic promotion: %s   observer.topics: %s\n\n", r.Cluster, ids, promotion, o.Topics)
-	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now"}, func(b status.Broker) table.Row {
-		state, then := "running", consequence(b.Stops, b.Leaderless)
+	fmt.Fprintf(w, "\ncluster %s   observer.broker.ids: %s   automatic promotion: %s   observer.topics: %s\n\n",
+		r.Cluster, ids, promotion, o.Topics)
+	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{
+		"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now",
+	}, func(b status.Broker) table.Row {
+		state, then := "running", formatImpact(b.Stops, b.Leaderless)
 		if !b.Alive {
 			state, then = "offline", ""
 		}
@@ -94,13 +97,14 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	}
 	if len(r.Zones) > 0 {
 		fmt.Fprintln(w)
-		if err := cmdutil.PrintRows(w, "table", r.Zones, table.Row{"zone", "brokers", "if it is lost"}, func(z status.Loss) table.Row {
-			text := consequence(z.Stops, z.Leaderless)
-			if z.Majority.V {
-				text += "; the controller quorum is lost"
-			}
-			return table.Row{z.Zone, cmdutil.Join(z.Brokers), text}
-		}); err != nil {
+		if err := cmdutil.PrintRows(w, "table", r.Zones, table.Row{"zone", "brokers", "if it is lost"},
+			func(z status.ZoneImpact) table.Row {
+				text := formatImpact(z.Stops, z.Leaderless)
+				if z.LosesQuorum.V {
+					text += "; the controller quorum is lost"
+				}
+				return table.Row{z.Zone, cmdutil.Join(z.Brokers), text}
+			}); err != nil {
 			return err
 		}
 	}
@@ -108,16 +112,17 @@ func writeDetails(w io.Writer, r *status.Report) error {
 		return nil
 	}
 	fmt.Fprintln(w)
-	return cmdutil.PrintRows(w, "table", r.Trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, func(p status.Partition) table.Row {
-		leader := "none"
-		if p.Leader >= 0 {
-			leader = fmt.Sprint(p.Leader)
-		}
-		return table.Row{p.Name, p.Problem, leader, cmdutil.Join(p.Replicas), cmdutil.Join(p.ISR)}
-	})
+	return cmdutil.PrintRows(w, "table", r.Trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"},
+		func(p status.Partition) table.Row {
+			leader := "none"
+			if p.Leader >= 0 {
+				leader = fmt.Sprint(p.Leader)
+			}
+			return table.Row{p.Name, p.Problem, leader, cmdutil.Join(p.Replicas), cmdutil.Join(p.ISR)}
+		})
 }
 
-func consequence(stops, leaderless int) string {
+func formatImpact(stops, leaderless int) string {
 	switch {
 	case leaderless > 0:
 		return textutil.Count(leaderless, "partition") + " without a leader"

@@ -12,9 +12,9 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Env is what commands get from the process.
+// Env is the process environment of a command.
 type Env struct {
-	// Out takes results, Err progress and logs.
+	// Out receives results; Err receives progress and logs.
 	Out, Err io.Writer
 	// Data has versions.yaml, versions.lock, anchors/ and patches/; --data replaces it.
 	Data fs.FS
@@ -26,6 +26,7 @@ type Env struct {
 	Version string
 }
 
+// Matrix parses versions.yaml in e.Data.
 func (e *Env) Matrix() (*release.Matrix, error) {
 	text, err := fs.ReadFile(e.Data, "versions.yaml")
 	if err != nil {

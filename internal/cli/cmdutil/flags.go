@@ -21,13 +21,13 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// TargetFlags are the flags that choose targets: --version, --mode, --scala.
+// TargetFlags select targets with --version, --mode and --scala.
 type TargetFlags struct {
 	Versions    []string
 	Mode, Scala string
 }
 
-// AddFlagsAndArgs lets a command take versions as arguments, too: build 4.1.0.
+// AddFlagsAndArgs registers the flags, and accepts versions as positional arguments too.
 func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 	s.AddFlags(cmd.Flags())
 	cmd.Args = func(_ *cobra.Command, args []string) error {
@@ -36,19 +36,22 @@ func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 	}
 }
 
+// AddFlags registers --version, --mode and --scala.
 func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
 	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: the release's first")
 	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: the release's first")
 }
 
+// VersionsHelp is the usage text of --version.
 const VersionsHelp = "release (4.1.0), range (\">=3.6.2 <4.2\"), latest or all (repeatable)"
 
-// Targets returns what the flags choose, in the order of the matrix. It refuses 4.1 if there are several such releases.
+// Targets returns the selected targets in matrix order. An ambiguous version such as "4.1" is a usage error.
 func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {
 	for _, expr := range s.Versions {
 		if r, err := m.Select(expr); err == nil && len(r) > 1 && shortVersion.MatchString(expr) {
-			return nil, errkind.Invalid.Errorf("which %s? There are %s; '~%[1]s' selects all of them", expr, strings.ReplaceAll(Join(r), " ", ", "))
+			return nil, errkind.Invalid.Errorf("which %s? There are %s; '~%[1]s' selects all of them",
+				expr, strings.ReplaceAll(Join(r), " ", ", "))
 		}
 	}
 	return m.Targets(s.Versions, s.Mode, s.Scala)
@@ -67,6 +70,7 @@ type SourceFlags struct {
 	ExtraPatch, CustomPatch string
 }
 
+// AddFlags registers --source, --dir, --git-url and --offline.
 func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {
 		policy, ok := map[string]upstream.Policy{"git": upstream.OnlyGit, "maven": upstream.OnlyMaven}[value]
@@ -102,9 +106,11 @@ func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []re
 	return p, targets, err
 }
 
+// NewPipeline returns the pipeline that the flags configure. Conflicting or unreadable patches are usage errors.
 func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 	if s.ExtraPatch != "" && s.CustomPatch != "" {
-		return nil, errkind.Invalid.Errorf("--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
+		return nil, errkind.Invalid.Errorf(
+			"--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
 	}
 	p = &pipeline.Pipeline{Tool: env.Version, Log: env.Log}
 	if p.CustomPatch, err = readPatch("--only-patch", s.CustomPatch); err != nil {
@@ -114,7 +120,7 @@ func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 		return nil, err
 	}
 	if p.ExtraPatch != nil { // its name becomes part of file names and documents
-		p.ExtraPatch.Name = notWord.ReplaceAllString(filepath.Base(s.ExtraPatch), "-")
+		p.ExtraPatch.Name = unsafeNameChars.ReplaceAllString(filepath.Base(s.ExtraPatch), "-")
 	}
 	if p.Catalog, err = env.catalog(); err != nil {
 		return nil, err
@@ -123,6 +129,7 @@ func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 	return p, err
 }
 
+// NewClient returns the upstream client that the flags configure. It reports download progress to env.Err.
 func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
 	opts := upstream.Options{
 		Policy: s.Policy, Dir: s.Dir, GitURL: s.GitURL, Offline: s.Offline, MavenProgress: env.Err, Log: env.Log,
@@ -139,7 +146,7 @@ func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
 	return upstream.New(env.Data, opts)
 }
 
-var notWord = regexp.MustCompile(`[^\w.+-]+`)
+var unsafeNameChars = regexp.MustCompile(`[^\w.+-]+`)
 
 // readPatch reads the diff that a flag names. It returns nil if the flag is not set.
 func readPatch(flag, file string) (*patch.ExtraPatch, error) {
@@ -161,6 +168,7 @@ func readPatch(flag, file string) (*patch.ExtraPatch, error) {
 // CompilerFlags choose the JDK.
 type CompilerFlags struct{ toolchain.JDKRequirement }
 
+// AddFlags registers --jdk and --any-jdk.
 func (c *CompilerFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Home, "jdk", "", "JDK directory; default: the first usable of JAVA_HOME, PATH, usual directories")
 	f.BoolVar(&c.AnyVersion, "any-jdk", false, "accept an unsupported JDK version; recorded in the provenance")

@@ -17,6 +17,7 @@ import (
 // Format is the value of -o: table or json.
 type Format string
 
+// AddFlag registers -o, --output with the default "table".
 func (f *Format) AddFlag(cmd *cobra.Command) {
 	*f = "table"
 	cmd.Flags().VarP(f, "output", "o", "table or json")
@@ -37,7 +38,7 @@ func (f *Format) String() string { return string(*f) }
 // Type implements pflag.Value.
 func (f *Format) Type() string { return "string" }
 
-// EncodeJSON writes a value as JSON. It reports false for a table.
+// EncodeJSON writes value as indented JSON if the format is json, and reports whether it is.
 func (f Format) EncodeJSON(w io.Writer, value any) (done bool, err error) {
 	if f != "json" {
 		return false, nil
@@ -47,7 +48,7 @@ func (f Format) EncodeJSON(w io.Writer, value any) (done bool, err error) {
 	return true, e.Encode(value)
 }
 
-// PrintRows prints a result in the format. A table has no frame; row returns the cells of one row.
+// PrintRows prints rows as a JSON array, or as a borderless table whose cells come from row. The header may be nil.
 func PrintRows[T any](w io.Writer, f Format, rows []T, header table.Row, row func(T) table.Row) error {
 	if done, err := f.EncodeJSON(w, rows); done {
 		return err
@@ -72,11 +73,11 @@ func PrintRows[T any](w io.Writer, f Format, rows []T, header table.Row, row fun
 	return nil
 }
 
-// Sanitize replaces control characters. Names of files, topics and racks, and texts in jars may be an attacker's, and a
-// terminal would obey them.
-func Sanitize(text string) string { return without(text, "\n\t") }
+// Sanitize replaces control characters other than newline and tab with U+FFFD. This prevents terminal escape injection
+// through file names, topics, racks and jar contents.
+func Sanitize(text string) string { return replaceControls(text, "\n\t") }
 
-func without(text, allowed string) string {
+func replaceControls(text, allowed string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && !strings.ContainsRune(allowed, r) {
 			return unicode.ReplacementChar
@@ -85,16 +86,16 @@ func without(text, allowed string) string {
 	}, text)
 }
 
-// SanitizingWriter passes on what is written to it, but no control characters except those that are allowed.
+// SanitizingWriter replaces control characters with U+FFFD before writing them.
 type SanitizingWriter struct {
 	io.Writer
 	// Allowed lists the control characters to keep.
 	Allowed string
 }
 
-// Write replaces control characters.
+// Write implements [io.Writer].
 func (p SanitizingWriter) Write(text []byte) (int, error) {
-	if _, err := io.WriteString(p.Writer, without(string(text), p.Allowed)); err != nil {
+	if _, err := io.WriteString(p.Writer, replaceControls(string(text), p.Allowed)); err != nil {
 		return 0, err
 	}
 	return len(text), nil
@@ -105,15 +106,16 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// Join returns the elements with blanks between them.
+// Join formats values as a space-separated list.
 func Join[T any](values []T) string { return strings.Trim(fmt.Sprint(values), "[]") }
 
-// Progress shows how far a command is: in one line on a terminal, otherwise whenever the text has changed.
+// Progress is a status line. It is rewritten in place on a terminal; elsewhere each change is a new line.
 type Progress struct {
 	Out  io.Writer
 	last string
 }
 
+// Show replaces the line with the sanitized text.
 func (p *Progress) Show(text string) {
 	text = Sanitize(text)
 	switch {

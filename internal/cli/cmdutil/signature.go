@@ -9,19 +9,20 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// SignatureFlags are the flags that ask for a signed bundle.
+// SignatureFlags require a bundle to be signed.
 type SignatureFlags struct {
 	// Signer is the required principal; empty to skip the signature check.
 	Signer  string
 	allowed string
 }
 
+// AddFlags registers --signer and --allowed-signers.
 func (s *SignatureFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.Signer, "signer", "", "principal in the allowed signers file that must have signed the bundle")
 	f.StringVar(&s.allowed, "allowed-signers", "", "allowed signers file of ssh-keygen; with --signer")
 }
 
-// Validate refuses one flag without the other.
+// Validate returns a usage error if only one of the flags is set.
 func (s *SignatureFlags) Validate() error {
 	if (s.Signer == "") != (s.allowed == "") {
 		return errkind.Invalid.Errorf("--signer and --allowed-signers go together")
@@ -29,7 +30,7 @@ func (s *SignatureFlags) Validate() error {
 	return nil
 }
 
-// Open reads a bundle, and checks its signature if the flags ask for one.
+// Open reads the bundle in dir and, if --signer is set, verifies its signature.
 func (s *SignatureFlags) Open(ctx context.Context, dir string) (*bundle.Bundle, error) {
 	b, err := bundle.Open(dir)
 	if err != nil || s.Signer == "" {
@@ -38,7 +39,7 @@ func (s *SignatureFlags) Open(ctx context.Context, dir string) (*bundle.Bundle, 
 	return b, b.CheckSignature(ctx, s.allowed, s.Signer)
 }
 
-// WarnUnsigned warns about what a bundle without a checked signature does not protect against.
+// WarnUnsigned logs a warning unless --signer is set.
 func (s *SignatureFlags) WarnUnsigned(env *Env) {
 	if s.Signer == "" {
 		env.Log.Warn("the bundle's signature was not checked: checksums detect corruption, " +

@@ -22,11 +22,12 @@ func NewDoctor(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [KAFKA_HOME]",
 		Short: "Diagnose the jars and configuration of a Kafka home",
-		Long: `Check the jars and the configuration of a Kafka home, and change nothing. Without an argument, check $KAFKA_HOME
-or /opt/kafka. The exit code is 1 if there is an error or a warning. 'observer-patch help install.md' explains each finding.
+		Long: `Inspect the jars and configuration of a Kafka home, by default $KAFKA_HOME or /opt/kafka. The command is
+read-only. The exit code is 1 on any error or warning; 'observer-patch help install.md' explains each
+finding.
 
-If root starts it, it works with the rights of the user who owns the Kafka home. If that is root, it uses those
-of the broker that runs from this home.`,
+When run as root, it drops privileges to the owner of the Kafka home or, if that is root, to the user of the
+running broker.`,
 		Example: `  observer-patch doctor
   observer-patch doctor /opt/kafka --as-user kafka`,
 		Args: cobra.MaximumNArgs(1),
@@ -36,7 +37,7 @@ of the broker that runs from this home.`,
 				return err
 			}
 			defer home.Close()
-			ids, err := actAsReader(home, asUser)
+			ids, err := dropPrivileges(home, asUser)
 			if err != nil {
 				return err
 			}
@@ -60,8 +61,9 @@ of the broker that runs from this home.`,
 	return cmd
 }
 
-// actAsReader drops root's rights and returns the text file of observers that the broker of the home uses.
-func actAsReader(home *host.Home, asUser string) (idsFile string, err error) {
+// dropPrivileges leaves root for asUser, the home's owner or the broker's user, and returns the path of the broker's
+// observer file.
+func dropPrivileges(home *host.Home, asUser string) (idsFile string, err error) {
 	broker, brokersFile := home.Broker(procDir, host.IDsFileVariable)
 	if asUser != "" {
 		err = host.DropPrivileges(asUser)

@@ -23,7 +23,7 @@ type imageOptions struct {
 	base, out, push string
 	sign            string
 	platforms, libs []string
-	noProgram       bool
+	noBinary        bool
 	dryRun          bool
 	registry        image.Registry
 	signature       cmdutil.SignatureFlags
@@ -36,19 +36,18 @@ func NewImage(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "image BUNDLE --base IMAGE",
 		Short: "Put patched jars into a Kafka image",
-		Long: `Replace Kafka's jars in IMAGE by those of BUNDLE, for every platform of IMAGE, and push the result
-or write it to a file. No container engine is needed. The patched image runs like the one it is made
-from: owners, modes, user, entry point and environment stay.
+		Long: `Replace Kafka's jars in IMAGE with those of BUNDLE on every platform, and push the result or write it to a
+file. No container engine is needed. File ownership, modes, user, entrypoint and environment are preserved.
 
-IMAGE is a name in a registry, an archive of 'podman save' or 'docker save', or an OCI layout. Its
-jars must be those that BUNDLE was built for. If they are not, nothing is written (exit code 5).
+IMAGE is a registry reference, an archive from 'podman save' or 'docker save', or an OCI layout. If BUNDLE
+was not built for its jars, nothing is written (exit code 5).
 
-The image also gets the observer-patch binary. SBOM and provenance are attached to it.`,
+The observer-patch binary is added to the image, and the SBOM and provenance are attached.`,
 		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --push registry.example/kafka:4.1.0-observer
   observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.check(); err != nil {
+			if err := o.validate(); err != nil {
 				return err
 			}
 			return o.run(cmd.Context(), env, args[0])
@@ -59,26 +58,32 @@ The image also gets the observer-patch binary. SBOM and provenance are attached 
 	f.StringVar(&o.push, "push", "", "push the image to a registry under this name")
 	f.StringVar(&o.out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
 	f.StringVar(&o.sign, "sign", "", "sign the pushed image with this ECDSA key, in the format of cosign")
-	f.StringSliceVar(&o.platforms, "platform", nil, "make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
-	f.StringArrayVar(&o.libs, "libs", nil, "directory with the jars to replace; repeat it for several (default: the one that brokers run)")
-	f.BoolVar(&o.noProgram, "no-program", false, "leave the observer-patch binary out of the image")
+	f.StringSliceVar(&o.platforms, "platform", nil,
+		"make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
+	f.StringArrayVar(&o.libs, "libs", nil,
+		"directory with the jars to replace; repeat it for several (default: the one that brokers run)")
+	f.BoolVar(&o.noBinary, "no-program", false, "leave the observer-patch binary out of the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
-	f.BoolVar(&o.registry.Insecure, "insecure", false, "connect to registries by plain HTTP; loopback addresses do not need this")
+	f.BoolVar(&o.registry.Insecure, "insecure", false,
+		"connect to registries by plain HTTP; loopback addresses do not need this")
 	o.signature.AddFlags(f)
 	o.format.AddFlag(cmd)
 	return cmd
 }
 
-func (o *imageOptions) check() error {
+func (o *imageOptions) validate() error {
 	switch info, err := os.Stat(o.out); {
 	case o.base == "":
-		return errkind.Invalid.Errorf("--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
+		return errkind.Invalid.Errorf(
+			"--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
 	case o.out == "" && o.push == "" && !o.dryRun:
-		return errkind.Invalid.Errorf("where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
+		return errkind.Invalid.Errorf(
+			"where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
 	case o.sign != "" && o.push == "":
 		return errkind.Invalid.Errorf("--sign needs --push: a registry keeps the signature, a file cannot")
 	case o.out != "" && err == nil && info.IsDir():
-		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s", o.out, filepath.Join(o.out, "kafka.tar"))
+		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s",
+			o.out, filepath.Join(o.out, "kafka.tar"))
 	}
 	if o.push != "" {
 		if err := o.registry.Check(o.push); err != nil {
@@ -113,26 +118,26 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 		return err
 	}
 	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
-	if !o.noProgram {
+	if !o.noBinary {
 		if spec.Binary, err = os.Executable(); err != nil {
 			return fmt.Errorf("locate this binary to add it to the image (--no-program leaves it out): %w", err)
 		}
 	}
-	made, err := image.Build(ctx, spec)
+	img, err := image.Build(ctx, spec)
 	if err != nil {
 		return err
 	}
-	result := imageResult{Release: made.Release, Digest: made.Digest, Images: made.Images, File: o.out, Name: o.push}
+	result := imageResult{Release: img.Release, Digest: img.Digest, Images: img.Images, File: o.out, Name: o.push}
 	if result.Name == "" {
-		result.Name = "localhost/kafka-observer:" + made.Release
+		result.Name = "localhost/kafka-observer:" + img.Release
 	}
 	if o.out != "" && !o.dryRun {
-		if err := made.Write(o.out, result.Name); err != nil {
+		if err := img.Write(o.out, result.Name); err != nil {
 			return err
 		}
 	}
 	if o.push != "" && !o.dryRun {
-		if result.Pushed, err = made.Push(ctx, o.push, o.registry, key); err != nil {
+		if result.Pushed, err = img.Push(ctx, o.push, o.registry, key); err != nil {
 			return err
 		}
 	}
@@ -169,8 +174,9 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 		switch {
 		case i.Binary != "":
 			fmt.Fprintf(&b, "    added      %s\n", i.Binary)
-		case !o.noProgram:
-			fmt.Fprintf(&b, "    missing    the observer-patch binary: put %s next to this one (in a checkout: make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
+		case !o.noBinary:
+			fmt.Fprintf(&b, "    missing    the observer-patch binary: put %s next to this one (in a checkout: "+
+				"make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
 		}
 	}
 	switch {
@@ -184,7 +190,8 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 		}
 	}
 	if r.File != "" && !o.dryRun {
-		fmt.Fprintf(&b, "\nNext: podman load -i %[1]s        (or: docker load -i %[1]s)\n      podman run %s\n", textutil.ShellQuote(r.File), r.Name)
+		fmt.Fprintf(&b, "\nNext: podman load -i %[1]s        (or: docker load -i %[1]s)\n      podman run %s\n",
+			textutil.ShellQuote(r.File), r.Name)
 	}
 	_, err := fmt.Fprint(env.Out, b.String())
 	return err

@@ -15,17 +15,17 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// procDir is where Linux shows its processes.
+// procDir is the mount point of procfs.
 const procDir = "/proc"
 
-// homeFlags are what install and rollback have in common.
+// homeFlags are the flags that install and rollback share.
 type homeFlags struct {
 	host.Options
 	home   string
 	format cmdutil.Format
 }
 
-func (h *homeFlags) flags(cmd *cobra.Command) {
+func (h *homeFlags) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&h.home, "kafka-home", "", "the Kafka home: the directory with bin, config and libs")
 	f.BoolVar(&h.WhileRunning, "while-running", false, "continue although a process runs from that home; it keeps the "+
@@ -34,7 +34,7 @@ func (h *homeFlags) flags(cmd *cobra.Command) {
 	h.format.AddFlag(cmd)
 }
 
-func (h *homeFlags) check(env *cmdutil.Env) error {
+func (h *homeFlags) validate(env *cmdutil.Env) error {
 	h.Proc, h.Log = procDir, env.Log
 	if h.home == "" {
 		return errkind.Invalid.Errorf("--kafka-home is missing; expected the directory with bin, config and libs")
@@ -42,7 +42,7 @@ func (h *homeFlags) check(env *cmdutil.Env) error {
 	return nil
 }
 
-// open opens the home. From then on the process has the rights of its owner, also when root started it.
+// open opens the Kafka home and, if running as root, drops privileges to its owner.
 func (h *homeFlags) open() (*host.Home, error) {
 	home, err := host.Open(h.home)
 	if err != nil {
@@ -61,19 +61,18 @@ func NewInstall(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "install BUNDLE --kafka-home DIR",
 		Short: "Replace the stock jars of a Kafka home with patched ones",
-		Long: `Check that BUNDLE is complete and that the Kafka home has exactly the jars that it was made for,
-keep those in DIR/libs/.observer-patch, and put the patched jars in their place, each in one step.
-If anything does not fit, nothing is changed (exit code 5). Brokers use the new jars after their next
-restart, and there are no observers until you list some.
+		Long: `Check that BUNDLE is intact and was built for the jars in the Kafka home, back those up to
+DIR/libs/.observer-patch, and replace each one atomically. On a mismatch, nothing is changed (exit code 5).
+Brokers load the new jars on their next restart, and have no observers until you configure some.
 
-Without --signer this finds damaged files only: whoever can change the bundle can change its checksums.
+Without --signer, the checksums detect corruption but not tampering.
 
-Started by root, it works with the rights of the user who owns the Kafka home.`,
+When run as root, it drops privileges to the owner of the Kafka home.`,
 		Example: `  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --dry-run
   observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --signer release@example.org --allowed-signers signers`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := errors.Join(h.check(env), sig.Validate()); err != nil {
+			if err := errors.Join(h.validate(env), sig.Validate()); err != nil {
 				return err
 			}
 			b, err := sig.Open(cmd.Context(), args[0])
@@ -93,7 +92,7 @@ Started by root, it works with the rights of the user who owns the Kafka home.`,
 			return h.print(env, jars, " To go back: observer-patch rollback --kafka-home "+textutil.ShellQuote(home.Dir))
 		},
 	}
-	h.flags(cmd)
+	h.addFlags(cmd)
 	sig.AddFlags(cmd.Flags())
 	return cmd
 }
@@ -104,13 +103,13 @@ func NewRollback(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback --kafka-home DIR",
 		Short: "Restore the stock jars",
-		Long: `Put the jars that install kept back in their place, each in one step, with their owner, mode and time.
-This also finishes what an interrupted install or rollback left. A jar that somebody changed since is
-not overwritten (exit code 5).`,
+		Long: `Atomically restore each jar that install backed up, with its owner, mode and modification time. This also
+recovers from an interrupted install or rollback. A jar that was modified since is not overwritten (exit
+code 5).`,
 		Example: "  observer-patch rollback --kafka-home /opt/kafka",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := h.check(env); err != nil {
+			if err := h.validate(env); err != nil {
 				return err
 			}
 			home, err := h.open()
@@ -129,13 +128,15 @@ not overwritten (exit code 5).`,
 			return h.print(env, append([]host.Jar{}, jars...), "")
 		},
 	}
-	h.flags(cmd)
+	h.addFlags(cmd)
 	return cmd
 }
 
-// print prints what was done with the jars, and for people also what to do next.
+// print lists the action taken on each jar and, in text output, the next step.
 func (h *homeFlags) print(env *cmdutil.Env, jars []host.Jar, undo string) error {
-	err := cmdutil.PrintRows(env.Out, h.format, jars, nil, func(j host.Jar) table.Row { return table.Row{j.Name, j.Action} })
+	err := cmdutil.PrintRows(env.Out, h.format, jars, nil, func(j host.Jar) table.Row {
+		return table.Row{j.Name, j.Action}
+	})
 	changed := slices.ContainsFunc(jars, func(j host.Jar) bool { return j.Before != j.After })
 	if err != nil || !changed || h.DryRun || h.format != "table" {
 		return err

@@ -10,7 +10,7 @@ const (
 	Usage   = 2
 	Drift   = 3 // an anchor does not match exactly once
 	Proof   = 4 // a proof failed or a digest differs
-	Refused = 5 // a safety rule refused
+	Refused = 5 // a safety check rejected the operation
 )
 
 // Code returns the exit code for the result of a command.

@@ -24,12 +24,10 @@ func NewDemo(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo [VERSION]",
 		Short: "Run a two-zone failover on a local cluster",
-		Long: `Start a patched Kafka with four brokers on this machine, lose two of its zones, and
-see the observer take over. It takes a minute and about 2 GB of memory. Nothing is left
-behind, also after Ctrl-C.
+		Long: `Start a local cluster of four patched brokers, take two zones offline, and watch the failover to the
+observer. This takes a minute and about 2 GB of memory. The cluster is deleted afterwards, even on Ctrl-C.
 
-The jars come from dist/, where 'observer-patch build' puts them. If they are not there,
-they are built first.`,
+The jars are taken from dist/, and built first if they are missing.`,
 		Example: "  observer-patch demo",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,7 +65,14 @@ func runDemo(ctx context.Context, env *cmdutil.Env, version, events string) erro
 	if err != nil {
 		return err
 	}
-	err = demo.Run(ctx, demo.Options{Release: t.Release.String(), Mode: mode, Classpath: jars.Patched, Java: jdk.Tool("java"), Events: events, Out: env.Out})
+	err = demo.Run(ctx, demo.Options{
+		Release:   t.Release.String(),
+		Mode:      mode,
+		Classpath: jars.Patched,
+		Java:      jdk.Tool("java"),
+		Events:    events,
+		Out:       env.Out,
+	})
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted; the cluster is stopped and deleted")
 	}

@@ -41,9 +41,10 @@ func NewList(env *cmdutil.Env) *cobra.Command {
 			for _, s := range scenario.All() {
 				rows = append(rows, scenarioRow{ID: s.ID, Title: s.Title, Expect: s.Expect})
 			}
-			return cmdutil.PrintRows(env.Out, format, rows, table.Row{"id", "scenario", "expected"}, func(r scenarioRow) table.Row {
-				return table.Row{r.ID, r.Title, r.Expect}
-			})
+			return cmdutil.PrintRows(env.Out, format, rows, table.Row{"id", "scenario", "expected"},
+				func(r scenarioRow) table.Row {
+					return table.Row{r.ID, r.Title, r.Expect}
+				})
 		},
 	}
 	format.AddFlag(cmd)
@@ -63,14 +64,16 @@ func NewRun(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [SCENARIO...] --version V",
 		Short: "Run scenarios on real clusters and store the evidence",
-		Long: `Run scenarios on real clusters that run the jars of a bundle, and store the events, the
-outcome and a page to read in OUT/<release>-<mode>/<scenario>. The exit code is 1 when a run
-fails, or shows nothing because the fault did not take place (inconclusive).`,
+		Long: `Run fault scenarios on local clusters with the jars of a bundle, and store the events, outcome and summary
+in OUT/<release>-<mode>/<scenario>. The exit code is 1 if a run fails, or is inconclusive because its fault
+did not occur.`,
 		Example: "  observer-lab run S17 S18 --version 4.1.0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rows, err := o.run(cmd.Context(), env, args)
 			if len(rows) > 0 {
-				err = errors.Join(err, cmdutil.PrintRows(env.Out, o.format, rows, table.Row{"leg", "scenario", "verdict", "took", "why"}, func(r lab.Summary) table.Row {
+				err = errors.Join(err, cmdutil.PrintRows(env.Out, o.format, rows, table.Row{
+					"leg", "scenario", "verdict", "took", "why",
+				}, func(r lab.Summary) table.Row {
 					return table.Row{r.Leg, r.Scenario, r.Verdict, r.Took.Round(time.Second), r.Reason}
 				}))
 			}
@@ -87,7 +90,8 @@ fails, or shows nothing because the fault did not take place (inconclusive).`,
 	f.IntVar(&o.runner.Seconds, "seconds", 60, "how long random faults continue (S16)")
 	f.StringVar(&o.runner.Dist, "dist", "dist", "directory with bundles")
 	f.StringVar(&o.runner.Out, "out", filepath.Join("dist", "lab"), "directory for evidence")
-	f.StringVar(&o.runner.JDKHome, "jdk", "", "directory of the JDK that runs the nodes; default: the one that 'build' finds")
+	f.StringVar(&o.runner.JDKHome, "jdk", "",
+		"directory of the JDK that runs the nodes; default: the one that 'build' finds")
 	return cmd
 }
 
@@ -125,9 +129,9 @@ func NewRecheck(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recheck DIR",
 		Short: "Recompute every verdict from the stored events",
-		Long: `Compute the outcome of every run below DIR again, from its events alone, and compare it with
-the stored one. A difference is exit code 1, and so is a run with other jars than those of
-outputs.lock. Runs whose events are not stored are left out.`,
+		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The exit
+code is 1 if they differ, or if a run's jars differ from outputs.lock. Runs without stored events are
+skipped.`,
 		Example: "  observer-lab recheck evidence",
 		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -146,7 +150,8 @@ outputs.lock. Runs whose events are not stored are left out.`,
 		},
 	}
 	format.AddFlag(cmd)
-	cmd.Flags().BoolVar(&rewrite, "rewrite", false, "store the computed outcomes: for events that were recorded before a rule was corrected")
+	cmd.Flags().BoolVar(&rewrite, "rewrite", false,
+		"store the computed outcomes: for events that were recorded before a rule was corrected")
 	return cmd
 }
 

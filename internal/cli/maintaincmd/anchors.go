@@ -34,7 +34,7 @@ func NewAnchors(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
-type explainFlags struct {
+type explainOptions struct {
 	sel    cmdutil.TargetFlags
 	src    cmdutil.SourceFlags
 	format cmdutil.Format
@@ -43,7 +43,7 @@ type explainFlags struct {
 }
 
 func newExplainCommand(env *cmdutil.Env) *cobra.Command {
-	var s explainFlags
+	var s explainOptions
 	cmd := &cobra.Command{
 		Use:   "explain --version V | --ref REF",
 		Short: "Show, for each broken anchor, what upstream changed around it",
@@ -66,7 +66,7 @@ The release does not have to be in versions.yaml. With --ref, use a branch or ta
 	return cmd
 }
 
-func (s *explainFlags) run(ctx context.Context, env *cmdutil.Env) error {
+func (s *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if (s.ref == "") == (len(s.sel.Versions) == 0) || len(s.sel.Versions) > 1 || s.ref != "" && s.src.Dir != "" {
 		return errkind.Invalid.Errorf("expected --version with one release, or --ref without --dir")
 	}
@@ -97,7 +97,7 @@ func (s *explainFlags) run(ctx context.Context, env *cmdutil.Env) error {
 				return err
 			}
 			drifts = append(drifts, e.Drift())
-			writeExplained(&text, e)
+			writeExplanation(&text, e)
 		}
 	}
 	if done, err := s.format.EncodeJSON(env.Out, drifts); done {
@@ -110,8 +110,8 @@ func (s *explainFlags) run(ctx context.Context, env *cmdutil.Env) error {
 	return err
 }
 
-// open returns the tree that the flags name, and the targets to make of it.
-func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, []release.Target, error) {
+// open returns the selected source tree and its targets.
+func (s *explainOptions) open(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, []release.Target, error) {
 	if s.ref == "" {
 		targets, err := s.sel.Targets(p.Upstream.Matrix)
 		if err != nil {
@@ -137,8 +137,8 @@ func (s *explainFlags) open(ctx context.Context, p *pipeline.Pipeline) (*source.
 	return tree, targets, err
 }
 
-// writeExplained writes a miss for people, with upstream's change.
-func writeExplained(b *strings.Builder, e sentinel.Explanation) {
+// writeExplanation renders a mismatch with the upstream change that caused it.
+func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 	fmt.Fprintf(b, "%s\n", e.Miss.String())
 	if len(e.Elsewhere) > 0 {
 		fmt.Fprintf(b, "perhaps now in %s\n", strings.Join(e.Elsewhere, ", "))

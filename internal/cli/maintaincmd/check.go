@@ -18,12 +18,12 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// found is one line of check's output: a place of a hook in a target.
-type found struct {
+// anchorRow is the result of matching one anchor in one target.
+type anchorRow struct {
 	Target string `json:"target"`
 	Hook   string `json:"hook"`
 	Path   string `json:"path"`
-	// Line is the first anchored line, from 1; 0 when it was not found once.
+	// Line is the first matched line, 1-based; 0 unless Count is 1.
 	Line  int    `json:"line"`
 	Count int    `json:"count"`
 	Place string `json:"place"`
@@ -40,8 +40,8 @@ func NewCheck(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
 		Short: "Check that the patch applies to the sources of a release",
-		Long: `Find the place of every change in upstream's files. If a place is not found exactly once, print the cause and the
-most similar lines. The exit code is then 3.`,
+		Long: `Match every anchor against upstream's sources. If one does not match exactly once, print the cause and the
+most similar lines, and exit with code 3.`,
 		Example: `  observer-patch check all
   observer-patch check 4.1.0 --verbose
   observer-patch check 4.1.0 --dir TREE`,
@@ -50,22 +50,22 @@ most similar lines. The exit code is then 3.`,
 			if err != nil {
 				return err
 			}
-			rows := []found{}
+			rows := []anchorRow{}
 			var plans []*patch.Plan
-			misses := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
+			checkErr := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
 				err := b.Run(cmd.Context(), pipeline.Check)
 				if b.Plan != nil {
-					rows, plans = append(rows, foundIn(b.Plan)...), append(plans, b.Plan)
+					rows, plans = append(rows, anchorRows(b.Plan)...), append(plans, b.Plan)
 				}
 				return err
 			})
 			if out != "table" || verbose {
-				err = cmdutil.PrintRows(env.Out, out, rows, table.Row{"target", "hook", "count", "file", "line"}, found.row)
+				err = cmdutil.PrintRows(env.Out, out, rows, table.Row{"target", "hook", "count", "file", "line"}, anchorRow.row)
 			}
 			if out == "table" && err == nil {
-				err = writeChecked(env.Out, plans, len(targets))
+				err = writeCheckSummary(env.Out, plans, len(targets))
 			}
-			return errors.Join(misses, err)
+			return errors.Join(checkErr, err)
 		},
 	}
 	sel.AddFlagsAndArgs(cmd)
@@ -76,22 +76,24 @@ most similar lines. The exit code is then 3.`,
 	return cmd
 }
 
-// writeChecked writes one line for each target, and a verdict if there are several.
-func writeChecked(w io.Writer, list []*patch.Plan, targets int) error {
+// writeCheckSummary writes one line for each target, and a verdict if there are several.
+func writeCheckSummary(w io.Writer, list []*patch.Plan, targets int) error {
 	var out strings.Builder
 	good := 0
 	for _, p := range list {
 		if len(p.Mismatches) > 0 {
-			fmt.Fprintf(&out, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n", p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
+			fmt.Fprintf(&out, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n",
+				p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
 			continue
 		}
 		good++
 		s := p.Tree.Summary()
-		fits := "applies"
+		verdict := "applies"
 		if p.ExtraPatch != nil {
-			fits += " with " + p.ExtraPatch.Name
+			verdict += " with " + p.ExtraPatch.Name
 		}
-		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, fits, textutil.Count(len(p.Matches), "hunk"), textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
+		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, verdict, textutil.Count(len(p.Matches), "hunk"),
+			textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
 	}
 	if targets > 1 {
 		fmt.Fprintf(&out, "\nThe patch applies to %d of %d targets.\n", good, targets)
@@ -100,19 +102,21 @@ func writeChecked(w io.Writer, list []*patch.Plan, targets int) error {
 	return err
 }
 
-func foundIn(p *patch.Plan) []found {
-	var rows []found
+func anchorRows(p *patch.Plan) []anchorRow {
+	var rows []anchorRow
 	t := p.Target.String()
 	for _, f := range p.Tree.Files {
 		if f.Before == nil {
-			rows = append(rows, found{Target: t, Hook: f.Edits[0].Owner, Path: f.Path, Line: 1, Count: 1, Place: "new file"})
+			rows = append(rows, anchorRow{Target: t, Hook: f.Edits[0].Owner, Path: f.Path, Line: 1, Count: 1, Place: "new file"})
 		}
 	}
 	for _, l := range p.Matches {
-		rows = append(rows, found{Target: t, Hook: l.Hook, Path: l.Path, Line: l.Start, Count: 1, Place: l.Place})
+		rows = append(rows, anchorRow{Target: t, Hook: l.Hook, Path: l.Path, Line: l.Start, Count: 1, Place: l.Place})
 	}
 	for _, m := range p.Mismatches {
-		rows = append(rows, found{Target: t, Hook: m.Hook, Path: m.Path, Count: m.Count, Place: string(m.Cause), Miss: &m})
+		rows = append(rows, anchorRow{
+			Target: t, Hook: m.Hook, Path: m.Path, Count: m.Count, Place: string(m.Cause), Miss: &m,
+		})
 	}
 	sort.SliceStable(rows, func(i, j int) bool {
 		return rows[i].Path < rows[j].Path || rows[i].Path == rows[j].Path && rows[i].Line < rows[j].Line
@@ -120,7 +124,7 @@ func foundIn(p *patch.Plan) []found {
 	return rows
 }
 
-func (f found) row() table.Row {
+func (f anchorRow) row() table.Row {
 	if f.Line == 0 {
 		return table.Row{f.Target, f.Hook, f.Count, f.Path, f.Place}
 	}

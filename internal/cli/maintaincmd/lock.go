@@ -30,7 +30,8 @@ entries never change: if a published file has another digest than the locked one
 				return err
 			}
 			if env.DataDir == "" {
-				return errkind.Invalid.Errorf("lock writes versions.lock into a directory: name it with --data (the repository: --data .)")
+				return errkind.Invalid.Errorf(
+					"lock writes versions.lock into a directory: name it with --data (the repository: --data .)")
 			}
 			update, err := client.UpdateLock(cmd.Context(), env.DataDir, releases)
 			if err != nil {

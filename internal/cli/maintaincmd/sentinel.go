@@ -16,8 +16,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// sentinelFlags are what the sentinel and its discovery have in common.
-type sentinelFlags struct {
+// sentinelOptions are the flags that sentinel and discover share.
+type sentinelOptions struct {
 	src      cmdutil.SourceFlags
 	compiler cmdutil.CompilerFlags
 	steps    []string
@@ -25,9 +25,10 @@ type sentinelFlags struct {
 	format   cmdutil.Format
 }
 
-func (s *sentinelFlags) flags(cmd *cobra.Command, steps []string) {
+func (s *sentinelOptions) addFlags(cmd *cobra.Command, steps []string) {
 	f := cmd.Flags()
-	f.StringSliceVar(&s.steps, "steps", steps, "steps to run for each target, in addition to those that they need: check, generate, build, proof, outputs, whole")
+	f.StringSliceVar(&s.steps, "steps", steps,
+		"steps to run for each target, in addition to those that they need: check, generate, build, proof, outputs, whole")
 	f.StringVar(&s.out, "out", filepath.Join("dist", "sentinel"), "directory for report.md, report.json and junit.xml")
 	s.format.AddFlag(cmd)
 	s.compiler.AddFlags(f)
@@ -35,7 +36,7 @@ func (s *sentinelFlags) flags(cmd *cobra.Command, steps []string) {
 
 // NewSentinel returns the sentinel command.
 func NewSentinel(env *cmdutil.Env) *cobra.Command {
-	var s sentinelFlags
+	var s sentinelOptions
 	sel := cmdutil.TargetFlags{}
 	var shard string
 	var whole bool
@@ -43,11 +44,11 @@ func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sentinel",
 		Short: "Check, build and prove every target, and report what fails",
-		Long: `Check the patch on every release, mode and Scala version: get the sources, find the place of every hook, build,
+		Long: `Check the patch on every release, mode and Scala version: fetch the sources, match every anchor, build,
 prove, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary), report.json
 and junit.xml.
 
-The exit code is 4 if a proof or digest is wrong, otherwise 3 if a hook does not match, otherwise 1 if something
+The exit code is 4 if a proof or digest is wrong, otherwise 3 if an anchor does not match, otherwise 1 if something
 else failed.`,
 		Example: `  observer-patch sentinel --steps check,generate      # takes seconds
   observer-patch sentinel --jobs 2 --whole
@@ -58,7 +59,7 @@ else failed.`,
 			if whole {
 				s.steps = append(s.steps, string(sentinel.Whole))
 			}
-			return s.watch(cmd.Context(), env, sel, shard, jobs)
+			return s.runMatrix(cmd.Context(), env, sel, shard, jobs)
 		},
 	}
 	f := cmd.Flags()
@@ -67,16 +68,19 @@ else failed.`,
 	f.StringVar(&sel.Scala, "scala", release.All, "2.12, 2.13 or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
 	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
-	f.BoolVar(&whole, "whole", false, "also compile whole modules and compare class by class (takes minutes for each target)")
+	f.BoolVar(&whole, "whole", false,
+		"also compile whole modules and compare class by class (takes minutes for each target)")
 	s.src.AddFlags(f)
-	s.flags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
+	s.addFlags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
 	cmd.AddCommand(newDiscoverCommand(env))
 	return cmd
 }
 
-// watch is the sentinel's run over the matrix.
-func (s *sentinelFlags) watch(ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, shard string, jobs int) error {
-	steps, err := s.check()
+// runMatrix checks the selected targets of versions.yaml.
+func (s *sentinelOptions) runMatrix(
+	ctx context.Context, env *cmdutil.Env, sel cmdutil.TargetFlags, shard string, jobs int,
+) error {
+	steps, err := s.validate()
 	if err != nil {
 		return err
 	}
@@ -98,13 +102,13 @@ func (s *sentinelFlags) watch(ctx context.Context, env *cmdutil.Env, sel cmdutil
 	}
 	r := sentinel.NewReport(env.Version, steps)
 	r.Shard = shard
-	shown, n := cmdutil.Progress{Out: env.Err}, 0
+	progress, n := cmdutil.Progress{Out: env.Err}, 0
 	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
 		if n++; slices.Contains(steps, sentinel.Build) { // the others take seconds
-			shown.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
+			progress.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
 		}
 	})
-	shown.Clear()
+	progress.Clear()
 	if err != nil {
 		return err
 	}
@@ -114,8 +118,8 @@ func (s *sentinelFlags) watch(ctx context.Context, env *cmdutil.Env, sel cmdutil
 	return r.Err()
 }
 
-// check looks at the flags that need nothing else.
-func (s *sentinelFlags) check() ([]sentinel.Step, error) {
+// validate checks the flags and returns the steps to run.
+func (s *sentinelOptions) validate() ([]sentinel.Step, error) {
 	if s.src.Dir != "" {
 		return nil, errkind.Invalid.Errorf("--dir is the tree of one release, but the sentinel checks several")
 	}
@@ -123,7 +127,7 @@ func (s *sentinelFlags) check() ([]sentinel.Step, error) {
 }
 
 // report writes the report's files and prints it.
-func (s *sentinelFlags) report(env *cmdutil.Env, r *sentinel.Report) error {
+func (s *sentinelOptions) report(env *cmdutil.Env, r *sentinel.Report) error {
 	r.Evaluate()
 	if err := r.WriteFiles(s.out); err != nil {
 		return err

@@ -11,22 +11,23 @@ import (
 	"observer-patch/internal/sentinel"
 )
 
-type discoverFlags struct {
-	sentinelFlags
+type discoverOptions struct {
+	sentinelOptions
 	refs []string
 	add  bool
 }
 
 func newDiscoverCommand(env *cmdutil.Env) *cobra.Command {
-	var d discoverFlags
+	var d discoverOptions
 	cmd := &cobra.Command{
 		Use:   "discover",
 		Short: "Check whether the patch applies to new releases and branches of upstream",
-		Long: `Look for releases on Maven that versions.yaml does not have, and try the newest hooks on each. The report says whether the patch works, which anchors moved, and what to add to versions.yaml and
-versions.lock. With --ref, try a branch before there is a release.
+		Long: `Find releases on Maven that are not in versions.yaml, and try the newest hooks on each. The report shows
+whether the patch applies, which anchors drifted, and the entries for versions.yaml and versions.lock. With
+--ref, try an unreleased branch or tag.
 
-Branches are checked but not built, because there are no published jars to compile against. The exit codes are
-those of 'sentinel', and 1 if a release cannot be tried.`,
+Branches are checked but not built, because there are no published jars to compile against. The exit codes
+are those of 'sentinel', and 1 if a release cannot be tried.`,
 		Example: `  observer-patch sentinel discover
   observer-patch sentinel discover --steps build,proof
   observer-patch sentinel discover --ref trunk --ref 4.3`,
@@ -34,20 +35,23 @@ those of 'sentinel', and 1 if a release cannot be tried.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd.Context(), env) },
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&d.refs, "ref", nil, "try this branch (trunk, 4.3) or tag, instead of looking for new releases (repeatable)")
+	f.StringArrayVar(&d.refs, "ref", nil,
+		"try this branch (trunk, 4.3) or tag, instead of looking for new releases (repeatable)")
 	f.StringVar(&d.src.GitURL, "git-url", "", "upstream's repository: a URL or a path")
-	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, versions.lock and outputs.lock in the directory of --data")
-	d.flags(cmd, []string{"check", "generate"})
+	f.BoolVar(&d.add, "add", false, "write the releases that were built and proven into versions.yaml, "+
+		"versions.lock and outputs.lock in the directory of --data")
+	d.addFlags(cmd, []string{"check", "generate"})
 	return cmd
 }
 
-func (d *discoverFlags) run(ctx context.Context, env *cmdutil.Env) error {
-	steps, err := d.check()
+func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	steps, err := d.validate()
 	if err != nil {
 		return err
 	}
 	if d.add && (env.DataDir == "" || !slices.Contains(steps, sentinel.Proof)) {
-		return errkind.Invalid.Errorf("--add writes releases that were proven into the directory of --data: it needs --data . and --steps proof")
+		return errkind.Invalid.Errorf(
+			"--add writes releases that were proven into the directory of --data: it needs --data . and --steps proof")
 	}
 	p, err := d.src.NewPipeline(env)
 	if err != nil {

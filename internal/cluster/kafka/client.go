@@ -1,5 +1,5 @@
-// Package kafka talks to a cluster over the Kafka protocol: how to connect, a Snapshot of brokers, partitions
-// and logs, and the requests that change something. What follows from a snapshot is decided elsewhere.
+// Package kafka is the protocol client of the cluster commands. It reads brokers, partitions and log positions into a
+// [Snapshot], and alters the observer configuration. It makes no operational decisions.
 package kafka
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A broker that hangs keeps its connections open. Requests give up on it soon and go to another broker.
+// An unresponsive broker keeps its connections open, so requests time out early and are retried elsewhere.
 const (
 	requestRetries = 5
 	retryTimeout   = 50 * time.Second
@@ -29,21 +29,22 @@ const (
 // requestTimeout is how long a broker may take to respond. Tests extend it.
 var requestTimeout = 8 * time.Second
 
-// Client talks to a cluster. Close it.
+// Client is a connection pool for one cluster. It is safe for concurrent use, and must be closed.
 type Client struct {
 	kgo      *kgo.Client
 	settings Settings
 }
 
-// Connect returns a client for the cluster that s describes. It sends nothing yet. It calls warn for
-// settings that have no effect.
+// Connect returns a client for the cluster, without dialing yet. It fails on invalid or unsupported security settings,
+// and calls warn for those that weaken security.
 func Connect(s Settings, warn func(string)) (*Client, error) {
 	opts, err := s.options(warn)
 	if err != nil {
 		return nil, err
 	}
 	backoff := func(int) time.Duration { return retryBackoff }
-	opts = append(opts, kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(backoff), kgo.RetryTimeout(retryTimeout), kgo.DisableClientMetrics())
+	opts = append(opts, kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(backoff), kgo.RetryTimeout(retryTimeout),
+		kgo.DisableClientMetrics())
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
@@ -62,17 +63,17 @@ func (c *Client) seeds() []string {
 	return seeds
 }
 
-// unreachable describes why no broker has answered.
-func (c *Client) unreachable(err error) error {
+// explainUnreachable adds the bootstrap servers and the likely cause to a failed Metadata request.
+func (c *Client) explainUnreachable(err error) error {
 	where := strings.Join(c.seeds(), ", ")
 	if c.settings.Context != "" {
 		where = fmt.Sprintf("context %q (%s)", c.settings.Context, where)
 	}
-	var refused *kerr.Error
+	var kafkaErr *kerr.Error
 	if errors.Is(err, kerr.IllegalSaslState) {
 		return fmt.Errorf("%s does not expect SASL; is it the port of a controller?", where)
 	}
-	if errors.As(err, &refused) {
+	if errors.As(err, &kafkaErr) {
 		return fmt.Errorf("%s refuses this client: %w", where, err)
 	}
 	var reason syscall.Errno
@@ -81,9 +82,11 @@ func (c *Client) unreachable(err error) error {
 	var closed *kgo.ErrFirstReadEOF
 	switch {
 	case errors.As(err, &unknown):
-		err = errors.New("the certificate is signed by an unknown authority; name a trust store with ssl.truststore.location in --command-config")
+		err = errors.New("the certificate is signed by an unknown authority; " +
+			"name a trust store with ssl.truststore.location in --command-config")
 	case errors.As(err, &closed):
-		err = errors.New("the connection was closed; does this port expect TLS or SASL (--command-config), or is it a controller's?")
+		err = errors.New(
+			"the connection was closed; does this port expect TLS or SASL (--command-config), or is it a controller's?")
 	case errors.As(err, &dns):
 		err = fmt.Errorf("no address for %s", dns.Name)
 	case errors.As(err, &reason):
@@ -98,7 +101,7 @@ func (c *Client) unreachable(err error) error {
 	return fmt.Errorf("cannot reach any broker of %s: %w%s", where, err, hint)
 }
 
-// Ask sends a request to one broker, once.
+// Ask sends a request to the given broker, without retries or hedging.
 func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.kgo.Broker(int(broker)).Request(ctx, req)
 	if err != nil {
@@ -107,29 +110,30 @@ func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.
 	return resp, nil
 }
 
-// transient reports whether the same request may succeed later: no broker was reachable, or a broker
-// says so. A refused login or certificate is refused again.
-func transient(err error) bool {
-	var refused *kerr.Error
-	if errors.As(err, &refused) {
-		return refused.Retriable
+// isRetriable reports whether err is a network error or a retriable Kafka error. Authentication and TLS failures are
+// permanent.
+func isRetriable(err error) bool {
+	var kafkaErr *kerr.Error
+	if errors.As(err, &kafkaErr) {
+		return kafkaErr.Retriable
 	}
 	var alert tls.AlertError
 	var certificate *tls.CertificateVerificationError
 	var record tls.RecordHeaderError
-	return err != nil && !errors.Is(err, context.Canceled) && !errors.As(err, &alert) && !errors.As(err, &certificate) && !errors.As(err, &record)
+	return err != nil && !errors.Is(err, context.Canceled) && !errors.As(err, &alert) && !errors.As(err, &certificate) &&
+		!errors.As(err, &record)
 }
 
-// Reason describes an error to a person: by Kafka's name for it, and with the right that is missing when
-// the cluster refuses the user.
-func Reason(err error, right string) string {
+// Reason formats err for operators. A Kafka error is shown by its protocol name, and an authorization failure also
+// names the required ACL, such as "READ on the topics".
+func Reason(err error, acl string) string {
 	var k *kerr.Error
 	if !errors.As(err, &k) {
 		return err.Error()
 	}
 	switch k.Code {
 	case kerr.ClusterAuthorizationFailed.Code, kerr.TopicAuthorizationFailed.Code:
-		return k.Message + ": you need " + right
+		return k.Message + ": you need " + acl
 	}
 	return k.Message
 }

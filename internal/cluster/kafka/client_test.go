@@ -24,10 +24,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-func TestWhatABrokerExpects(t *testing.T) {
+func TestConnectionErrorHints(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	own := &x509.Certificate{SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(time.Hour)}
+	own := &x509.Certificate{
+		SerialNumber: big.NewInt(1),
+		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotAfter:     time.Now().Add(time.Hour),
+	}
 	cert, err := x509.CreateCertificate(rand.Reader, own, own, &key.PublicKey, key)
 	require.NoError(t, err)
 	secure := kfake.TLS(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}})
@@ -35,9 +39,11 @@ func TestWhatABrokerExpects(t *testing.T) {
 		broker         kfake.Opt
 		settings, want string
 	}{
-		"a trust store": {secure, "security.protocol=SSL", "signed by an unknown authority; name a trust store with ssl.truststore.location"},
-		"TLS":           {secure, "", "does this port expect TLS or SASL"},
-		"a login":       {kfake.EnableSASL(), "", "does this port expect TLS or SASL"},
+		"a trust store": {
+			secure, "security.protocol=SSL", "signed by an unknown authority; name a trust store with ssl.truststore.location",
+		},
+		"TLS":     {secure, "", "does this port expect TLS or SASL"},
+		"a login": {kfake.EnableSASL(), "", "does this port expect TLS or SASL"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fake := kfake.MustCluster(kfake.NumBrokers(1), c.broker)
@@ -53,7 +59,7 @@ func TestWhatABrokerExpects(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefusedIsNotTransient(t *testing.T) {
+func TestIsRetriable(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		want bool
@@ -74,6 +80,6 @@ func TestWhatIsRefusedIsNotTransient(t *testing.T) {
 		if err != nil {
 			err = fmt.Errorf("ask: %w", errors.Join(err))
 		}
-		assert.Equal(t, c.want, transient(err), "%v", c.err)
+		assert.Equal(t, c.want, isRetriable(err), "%v", c.err)
 	}
 }

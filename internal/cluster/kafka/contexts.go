@@ -17,45 +17,46 @@ import (
 	javaproperties "github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/textutil"
+	"observer-patch/internal/cluster/auth"
 )
 
 // Settings describe which cluster to connect to, and how.
 type Settings struct {
-	// Bootstrap are HOST:PORT of some brokers.
+	// Bootstrap lists the bootstrap servers as HOST:PORT.
 	Bootstrap []string
 	// CommandConfig is the path of a client.properties; empty for none.
 	CommandConfig string
 	// Context is the name of the context that the settings come from; empty when they come from flags.
 	Context string
-	// Assumed is whether nobody named the context, although there are several.
+	// Assumed reports whether the context was chosen by default among several.
 	Assumed bool
-	// ClusterID is the cluster's id when the context was saved; empty when it is not known.
+	// ClusterID is the expected cluster ID; empty to accept any.
 	ClusterID string
 }
 
-// Context is a named cluster in the file of contexts.
+// Context holds the saved connection settings of a cluster.
 type Context struct {
-	// Bootstrap are HOST:PORT of some brokers, separated by commas.
+	// Bootstrap is a comma-separated list of HOST:PORT.
 	Bootstrap     string `yaml:"bootstrap-server"`
 	CommandConfig string `yaml:"command-config,omitempty"`
 	ClusterID     string `yaml:"cluster-id,omitempty"`
 }
 
-// Contexts is the file of named clusters.
+// Contexts is the content of the YAML file at [ContextsFile].
 type Contexts struct {
 	// Current is the name of the context that applies by default.
 	Current  string             `yaml:"current"`
 	Contexts map[string]Context `yaml:"contexts"`
 }
 
-// Environment variables of the commands that talk to a cluster.
+// Environment variables that select the context and the contexts file.
 const (
 	ContextVariable = "OBSERVER_PATCH_CONTEXT"
 	ConfigVariable  = "OBSERVER_PATCH_CONFIG"
 )
 
-// ContextsFile returns the path of the file of contexts, which need not exist.
+// ContextsFile returns $OBSERVER_PATCH_CONFIG, or observer-patch/config.yaml in the user's configuration directory. The
+// file need not exist.
 func ContextsFile() (string, error) {
 	if path := os.Getenv(ConfigVariable); path != "" {
 		return path, nil
@@ -67,7 +68,7 @@ func ContextsFile() (string, error) {
 	return filepath.Join(dir, "observer-patch", "config.yaml"), nil
 }
 
-// ReadContexts reads the file of contexts. A missing file has none.
+// ReadContexts parses a contexts file. A missing file is empty; unknown fields are errors.
 func ReadContexts(path string) (*Contexts, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -83,7 +84,7 @@ func ReadContexts(path string) (*Contexts, error) {
 	return &c, nil
 }
 
-// SaveContext adds or replaces a context in the file, and makes it the current one.
+// SaveContext adds or replaces a context and makes it current. The file is replaced atomically, with mode 0600.
 func SaveContext(path, name string, context Context) error {
 	c, err := ReadContexts(path)
 	if err != nil {
@@ -103,8 +104,9 @@ func SaveContext(path, name string, context Context) error {
 	return renameio.WriteFile(path, text, 0o600)
 }
 
-// Resolve completes the settings of the flags: from the named context, else from the one that the environment
-// names, else from the current one. Named brokers do not mix with the settings of a context that nobody named.
+// Resolve fills unset fields from a context: flags.Context, else $OBSERVER_PATCH_CONTEXT, else the current one.
+// Explicit bootstrap servers never inherit the credentials of the current context. It fails if the context does not
+// exist or no cluster is selected.
 func Resolve(flags Settings) (Settings, error) {
 	named := cmp.Or(flags.Context, os.Getenv(ContextVariable))
 	if named == "" && len(flags.Bootstrap) > 0 {
@@ -125,9 +127,11 @@ func Resolve(flags Settings) (Settings, error) {
 	case name == "":
 		return flags, errors.New("which cluster? Use --bootstrap-server HOST:PORT")
 	case len(c.Contexts) == 0:
-		return flags, fmt.Errorf("no context %q: %s does not exist or is empty; %s, or use --bootstrap-server", name, path, create)
+		return flags, fmt.Errorf("no context %q: %s does not exist or is empty; %s, or use --bootstrap-server",
+			name, path, create)
 	case !found:
-		return flags, fmt.Errorf("no context %q in %s, which has %s; %s", name, path, strings.Join(slices.Sorted(maps.Keys(c.Contexts)), ", "), create)
+		return flags, fmt.Errorf("no context %q in %s, which has %s; %s",
+			name, path, strings.Join(slices.Sorted(maps.Keys(c.Contexts)), ", "), create)
 	}
 	s := flags
 	s.Context, s.Assumed = name, named == "" && len(c.Contexts) > 1
@@ -148,9 +152,9 @@ func splitList(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// options returns the options of a client. A key that security depends on and that is not supported is an error.
+// options returns the kgo options for s. An unsupported security property is an error.
 func (s Settings) options(warn func(string)) ([]kgo.Opt, error) {
-	p := newProperties(nil)
+	var props map[string]string
 	if s.CommandConfig != "" {
 		text, err := os.ReadFile(s.CommandConfig)
 		if err != nil {
@@ -161,17 +165,17 @@ func (s Settings) options(warn func(string)) ([]kgo.Opt, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.CommandConfig, err)
 		}
-		p = newProperties(list.Map())
+		props = list.Map()
 	}
-	opts, err := s.fromProperties(p, warn)
+	opts, err := s.fromProperties(props, warn)
 	if err != nil && s.CommandConfig != "" {
 		err = fmt.Errorf("%s: %w", s.CommandConfig, err)
 	}
 	return opts, err
 }
 
-func (s Settings) fromProperties(p *properties, warn func(string)) ([]kgo.Opt, error) {
-	servers := splitList(p.take("bootstrap.servers"))
+func (s Settings) fromProperties(props map[string]string, warn func(string)) ([]kgo.Opt, error) {
+	servers := splitList(strings.TrimSpace(props["bootstrap.servers"]))
 	if len(s.Bootstrap) > 0 {
 		servers = s.Bootstrap
 	}
@@ -184,23 +188,15 @@ func (s Settings) fromProperties(p *properties, warn func(string)) ([]kgo.Opt, e
 			_, err = strconv.ParseUint(port, 10, 16)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("bootstrap server %q: expected HOST:PORT, for example %s:9092", server, cmp.Or(host, strings.Trim(server, ":")))
+			return nil, fmt.Errorf("bootstrap server %q: expected HOST:PORT, for example %s:9092",
+				server, cmp.Or(host, strings.Trim(server, ":")))
 		}
 	}
-	id := cmp.Or(p.take("client.id"), "observer-patch")
+	id := cmp.Or(strings.TrimSpace(props["client.id"]), "observer-patch")
 	opts := []kgo.Opt{kgo.SeedBrokers(servers...), kgo.ClientID(id), kgo.RequestTimeoutOverhead(requestTimeout)}
-	safe, err := secure(p, warn)
+	security, err := auth.Options(props, warn)
 	if err != nil {
 		return nil, err
 	}
-	relevant := p.rest()
-	for _, key := range relevant {
-		if near, close := textutil.Nearest(key, slices.Sorted(maps.Keys(p.taken))); close {
-			return nil, fmt.Errorf("unknown key %s; did you mean %s?", key, near)
-		}
-	}
-	if len(relevant) > 0 {
-		return nil, fmt.Errorf("%s: not supported, and security may depend on it; remove it, or use Kafka's own scripts", strings.Join(relevant, ", "))
-	}
-	return append(opts, safe...), nil
+	return append(opts, security...), nil
 }

@@ -8,7 +8,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-func FuzzContextsAreReadOrRefused(f *testing.F) {
+func FuzzReadContexts(f *testing.F) {
 	f.Add([]byte("current: a\ncontexts: {a: {bootstrap-server: k:9092}}"))
 	f.Add([]byte("contexts: {a: {bootstrap-servers: !tag 0}}"))
 	f.Add([]byte("contexts: !tag 0"))

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-func TestSettingsComeFromFlagsThenFromAContext(t *testing.T) {
+func TestResolvePrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "config.yaml")
 	t.Setenv(kafka.ConfigVariable, path)
 	t.Setenv(kafka.ContextVariable, "")
@@ -21,7 +21,7 @@ func TestSettingsComeFromFlagsThenFromAContext(t *testing.T) {
 		require.NoError(t, err)
 		return s
 	}
-	refused := func(flags kafka.Settings, want ...string) {
+	kafkaErr := func(flags kafka.Settings, want ...string) {
 		t.Helper()
 		_, err := kafka.Resolve(flags)
 		for _, w := range want {
@@ -29,12 +29,20 @@ func TestSettingsComeFromFlagsThenFromAContext(t *testing.T) {
 		}
 	}
 
-	refused(kafka.Settings{}, "Use --bootstrap-server HOST:PORT")
-	refused(kafka.Settings{Context: "prod"}, `no context "prod"`, path+" does not exist", "create it with 'observer-patch context prod --bootstrap-server HOST:PORT'", "or use --bootstrap-server")
+	kafkaErr(kafka.Settings{}, "Use --bootstrap-server HOST:PORT")
+	kafkaErr(kafka.Settings{Context: "prod"}, `no context "prod"`, path+" does not exist",
+		"create it with 'observer-patch context prod --bootstrap-server HOST:PORT'", "or use --bootstrap-server")
 
 	require.NoError(t, kafka.SaveContext(path, "prod", kafka.Context{Bootstrap: "p:1, p:2", ClusterID: "P"}))
-	require.NoError(t, kafka.SaveContext(path, "test", kafka.Context{Bootstrap: "t:1", CommandConfig: "t.properties", ClusterID: "T"}))
-	test := kafka.Settings{Bootstrap: []string{"t:1"}, CommandConfig: filepath.Join(filepath.Dir(path), "t.properties"), Context: "test", ClusterID: "T"}
+	require.NoError(t, kafka.SaveContext(path, "test", kafka.Context{
+		Bootstrap: "t:1", CommandConfig: "t.properties", ClusterID: "T",
+	}))
+	test := kafka.Settings{
+		Bootstrap:     []string{"t:1"},
+		CommandConfig: filepath.Join(filepath.Dir(path), "t.properties"),
+		Context:       "test",
+		ClusterID:     "T",
+	}
 	prod := kafka.Settings{Bootstrap: []string{"p:1", "p:2"}, Context: "prod", ClusterID: "P"}
 	assumed := test
 	assumed.Assumed = true
@@ -45,8 +53,8 @@ func TestSettingsComeFromFlagsThenFromAContext(t *testing.T) {
 	t.Setenv(kafka.ContextVariable, "prod")
 	assert.Equal(t, prod, resolve(kafka.Settings{}))
 	assert.Equal(t, test, resolve(kafka.Settings{Context: "test"}))
-	refused(kafka.Settings{Context: "none"}, "which has prod, test")
+	kafkaErr(kafka.Settings{Context: "none"}, "which has prod, test")
 
 	require.NoError(t, os.WriteFile(path, []byte("contexts: {a: {bootstrap-servers: a:1}}"), 0o600))
-	refused(kafka.Settings{}, path, "bootstrap-servers")
+	kafkaErr(kafka.Settings{}, path, "bootstrap-servers")
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// controllerTimeout is how long a snapshot waits for the active controller. While there is none, brokers do not answer.
+// controllerTimeout bounds requests that brokers forward, which block while there is no active controller.
 const controllerTimeout = 4 * time.Second
 
-// Rights that the requests of this package need.
+// The ACLs that error messages name.
 const (
 	describeCluster = "DESCRIBE on the cluster"
 	describeTopics  = "DESCRIBE on the topics"
@@ -26,8 +26,8 @@ const (
 	readTopics      = "READ on the topics"
 )
 
-// Snapshot reads the state of the named topics, of all topics when none is named. It fails when no broker
-// answers or a named topic does not exist. What else cannot be read is listed in Missing.
+// Snapshot reads the state of the given topics, or of all topics if none is given. It fails if no broker responds, and
+// with a [*NoTopicError] if a given topic does not exist. Partial failures are listed in [Snapshot.Missing].
 //
 // It needs DESCRIBE and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the cluster.
 func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, error) {
@@ -43,12 +43,12 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	// The requests are independent of each other, and the failure of one does not stop the others.
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	read := func(what, right string, f func() error) {
+	read := func(what, acl string, f func() error) {
 		wg.Go(func() {
 			if err := f(); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				s.Missing = append(s.Missing, what+": "+Reason(err, right))
+				s.Missing = append(s.Missing, what+": "+Reason(err, acl))
 			}
 		})
 	}
@@ -60,14 +60,14 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 		read("eligible leader replicas", describeTopics, func() error { return c.elr(ctx, len(topics) > 0, s) })
 	}
 	wg.Wait()
-	// A broker answers the requests of a connection one after the other, and waits for a controller that is lost.
+	// These go last: a broker serves a connection in order, so a lost quorum would block the requests behind them.
 	read("controllers", describeCluster, func() error {
 		ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 		defer cancel()
 		var err error
 		if features.kraft {
 			s.Quorum, err = c.quorum(ctx, c.viaBroker(alive, true))
-			s.NoController = err != nil && transient(err)
+			s.NoController = err != nil && isRetriable(err)
 		}
 		if s.NoController {
 			return nil
@@ -76,27 +76,27 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	})
 	wg.Wait()
 	slices.Sort(s.Missing)
-	s.addDead(fenced)
+	s.addOffline(fenced)
 	return s, ctx.Err()
 }
 
-// NoTopicError is the error of a named topic that does not exist, or that the user may not describe.
+// NoTopicError indicates that a topic does not exist or that the principal may not describe it.
 type NoTopicError struct{ Topic string }
 
 func (e *NoTopicError) Error() string {
 	return fmt.Sprintf("there is no topic %q, or you need DESCRIBE on it", e.Topic)
 }
 
-// Metadata returns the live brokers and the topics as one broker knows them, without configurations.
+// Metadata returns one broker's view of the live brokers and the topics. Configurations are not read.
 func (c *Client) Metadata(ctx context.Context, broker int32, topics ...string) (*Snapshot, error) {
 	s := &Snapshot{}
 	return s, c.metadata(ctx, topics, s, func(int) kmsg.Requestor { return c.kgo.Broker(int(broker)) })
 }
 
-// topicName is what Kafka allows. People copy commands with such names into a shell.
+// topicName matches legal topic names (Topic.validate). They end up in commands that operators paste into a shell.
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
-// metadata fills in the cluster's id, brokers and topics.
+// metadata reads the cluster ID, brokers and topics into s.
 func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pick func(int) kmsg.Requestor) error {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
@@ -104,20 +104,21 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		t.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := ask(ctx, req, pick, func(r *kmsg.MetadataResponse) int16 {
-		if len(r.Brokers) == 0 { // it has just started in ZooKeeper mode, and knows no topics either
+	resp, err := hedgedRequest(ctx, req, pick, func(r *kmsg.MetadataResponse) int16 {
+		if len(r.Brokers) == 0 { // a ZooKeeper-mode broker before its first UpdateMetadata
 			return kerr.LeaderNotAvailable.Code
 		}
 		return 0
 	})
 	if err != nil {
-		return c.unreachable(err)
+		return c.explainUnreachable(err)
 	}
 	if resp.ClusterID != nil {
 		s.ClusterID = *resp.ClusterID
 	}
 	if want := c.settings.ClusterID; want != "" && want != s.ClusterID {
-		return fmt.Errorf("context %q was saved for cluster %s, but its brokers now belong to cluster %s; save it again if that is right",
+		return fmt.Errorf(
+			"context %q was saved for cluster %s, but its brokers now belong to cluster %s; save it again if that is right",
 			c.settings.Context, want, s.ClusterID)
 	}
 	for _, b := range resp.Brokers {
@@ -156,9 +157,8 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 	return nil
 }
 
-// addDead adds the brokers that are not alive: the fenced ones, which are still registered, and those that are
-// only in assignments.
-func (s *Snapshot) addDead(fenced []Broker) {
+// addOffline adds the fenced brokers, and those that appear only in replica assignments.
+func (s *Snapshot) addOffline(fenced []Broker) {
 	known := map[int32]bool{}
 	for _, b := range s.Brokers {
 		known[b.ID] = true
@@ -180,11 +180,11 @@ func (s *Snapshot) addDead(fenced []Broker) {
 	slices.SortFunc(s.Brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// fencedBrokers returns the brokers that are registered and not alive (KIP-1073, Kafka 4.0), none before 4.0.
+// fencedBrokers returns the registered but fenced brokers (KIP-1073). Before Kafka 4.0 there are none.
 func (c *Client) fencedBrokers(ctx context.Context) ([]Broker, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	resp, err := ask(ctx, req, c.anyBroker, func(r *kmsg.DescribeClusterResponse) int16 { return r.ErrorCode })
+	resp, err := hedgedRequest(ctx, req, c.anyBroker, func(r *kmsg.DescribeClusterResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return nil, err
 	}
@@ -202,25 +202,28 @@ func (c *Client) fencedBrokers(ctx context.Context) ([]Broker, error) {
 	return out, nil
 }
 
-// features are what the cluster can be asked for.
+// features are the optional APIs that the cluster supports.
 type features struct{ kraft, elr bool }
 
-// features asks any broker. Only KRaft brokers list DescribeQuorum.
+// features issues ApiVersions. Only KRaft brokers advertise DescribeQuorum.
 func (c *Client) features(ctx context.Context) (features, error) {
 	var f features
-	resp, err := ask(ctx, kmsg.NewPtrApiVersionsRequest(), c.anyBroker, func(r *kmsg.ApiVersionsResponse) int16 { return r.ErrorCode })
+	resp, err := hedgedRequest(ctx, kmsg.NewPtrApiVersionsRequest(), c.anyBroker,
+		func(r *kmsg.ApiVersionsResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return f, err
 	}
 	describeQuorum := (&kmsg.DescribeQuorumRequest{}).Key()
-	f.kraft = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == describeQuorum })
+	f.kraft = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == describeQuorum
+	})
 	f.elr = slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == "eligible.leader.replicas.version" && f.MaxVersionLevel > 0
 	})
 	return f, nil
 }
 
-// DescribeQuorumRequest returns the request for the quorum of the controllers (KIP-595), which brokers forward.
+// DescribeQuorumRequest returns a DescribeQuorum request for the metadata log (KIP-595).
 func DescribeQuorumRequest() *kmsg.DescribeQuorumRequest {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -231,7 +234,7 @@ func DescribeQuorumRequest() *kmsg.DescribeQuorumRequest {
 }
 
 func (c *Client) quorum(ctx context.Context, pick func(int) kmsg.Requestor) (*Quorum, error) {
-	resp, err := ask(ctx, DescribeQuorumRequest(), pick, func(r *kmsg.DescribeQuorumResponse) int16 {
+	resp, err := hedgedRequest(ctx, DescribeQuorumRequest(), pick, func(r *kmsg.DescribeQuorumResponse) int16 {
 		if r.ErrorCode == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 			return r.Topics[0].Partitions[0].ErrorCode
 		}
@@ -256,12 +259,11 @@ func (c *Client) quorum(ctx context.Context, pick func(int) kmsg.Requestor) (*Qu
 	return q, nil
 }
 
-// reassignments fills in the replicas of partitions that are being reassigned; some says that the snapshot has only some
-// topics.
-func (c *Client) reassignments(ctx context.Context, some bool, s *Snapshot, pick func(int) kmsg.Requestor) error {
+// reassignments reads ongoing reassignments into s (KIP-455). If filtered is set, it requests only the topics in s.
+func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, pick func(int) kmsg.Requestor) error {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	if some {
-		for i := range s.Topics { // no copies: other fields are written at the same time
+	if filtered {
+		for i := range s.Topics { // by index: other fields are written concurrently
 			rt := kmsg.NewListPartitionReassignmentsRequestTopic()
 			rt.Topic = s.Topics[i].Name
 			for j := range s.Topics[i].Partitions {
@@ -270,7 +272,8 @@ func (c *Client) reassignments(ctx context.Context, some bool, s *Snapshot, pick
 			req.Topics = append(req.Topics, rt)
 		}
 	}
-	resp, err := ask(ctx, req, pick, func(r *kmsg.ListPartitionReassignmentsResponse) int16 { return r.ErrorCode })
+	resp, err := hedgedRequest(ctx, req, pick,
+		func(r *kmsg.ListPartitionReassignmentsResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return err
 	}
@@ -285,13 +288,13 @@ func (c *Client) reassignments(ctx context.Context, some bool, s *Snapshot, pick
 	return nil
 }
 
-// Configurations of topics. ThrottledReplicas lists the replicas that copy slowly, as PARTITION:BROKER (KIP-73).
+// Topic configuration keys. ThrottledReplicas is a comma-separated list of PARTITION:BROKER (KIP-73).
 const (
 	minISR            = "min.insync.replicas"
 	ThrottledReplicas = "follower.replication.throttled.replicas"
 )
 
-// configBatch is how many topics go into one request, elrBatch how many partitions.
+// Request size limits: topics per DescribeConfigs, and partitions per DescribeTopicPartitions.
 const (
 	configBatch = 2000
 	elrBatch    = 2000
@@ -303,10 +306,11 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for i := start; i < min(start+configBatch, len(s.Topics)); i++ {
 			r := kmsg.NewDescribeConfigsRequestResource()
-			r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name, []string{minISR, ThrottledReplicas}
+			r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name, []string{minISR,
+				ThrottledReplicas}
 			req.Resources = append(req.Resources, r)
 		}
-		resp, err := ask(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
+		resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
 		if err != nil {
 			return err
 		}
@@ -337,12 +341,12 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 	return first
 }
 
-// elr fills in the eligible leader replicas; some says that the snapshot has only some topics.
-func (c *Client) elr(ctx context.Context, some bool, s *Snapshot) error {
+// elr reads the eligible leader replicas into s (KIP-966). If filtered is set, it requests only the topics in s.
+func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.ResponsePartitionLimit = elrBatch
-	if some {
-		for i := range s.Topics { // in order, as the cursor needs it
+	if filtered {
+		for i := range s.Topics { // sorted, as the cursor requires
 			rt := kmsg.NewDescribeTopicPartitionsRequestTopic()
 			rt.Topic = s.Topics[i].Name
 			req.Topics = append(req.Topics, rt)
@@ -350,7 +354,7 @@ func (c *Client) elr(ctx context.Context, some bool, s *Snapshot) error {
 	}
 	for {
 		page := *req // a copy, because a late attempt may still send it
-		resp, err := ask(ctx, &page, c.anyBroker, noCode[*kmsg.DescribeTopicPartitionsResponse])
+		resp, err := hedgedRequest(ctx, &page, c.anyBroker, noCode[*kmsg.DescribeTopicPartitionsResponse])
 		if err != nil {
 			return err
 		}
@@ -368,7 +372,8 @@ func (c *Client) elr(ctx context.Context, some bool, s *Snapshot) error {
 		if next == nil {
 			return nil
 		}
-		if at := req.Cursor; at != nil && (next.Topic < at.Topic || next.Topic == at.Topic && next.Partition <= at.Partition) {
+		if at := req.Cursor; at != nil &&
+			(next.Topic < at.Topic || next.Topic == at.Topic && next.Partition <= at.Partition) {
 			return fmt.Errorf("the response cursor does not advance past %s-%d", at.Topic, at.Partition)
 		}
 		cursor := kmsg.NewDescribeTopicPartitionsRequestCursor()

@@ -9,8 +9,8 @@ import (
 )
 
 // With ZooKeeper, the controller reports a new reassignment before every broker knows its replicas.
-func TestReplicasOfAReassignmentAreThoseThatTheControllerKnows(t *testing.T) {
-	fake, c := faked(t, 1)
+func TestSnapshotPrefersControllerAssignment(t *testing.T) {
+	fake, c := newFakeCluster(t, 1)
 	fake.ControlKey(int16(kmsg.ListPartitionReassignments), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
@@ -32,8 +32,8 @@ func TestReplicasOfAReassignmentAreThoseThatTheControllerKnows(t *testing.T) {
 }
 
 // 'elect' prints a command with the names of topics, which people copy into a shell.
-func TestATopicIsNotNamedLikeACommand(t *testing.T) {
-	fake, c := faked(t, 1)
+func TestSnapshotRejectsIllegalTopicName(t *testing.T) {
+	fake, c := newFakeCluster(t, 1)
 	fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
@@ -46,9 +46,9 @@ func TestATopicIsNotNamedLikeACommand(t *testing.T) {
 	require.ErrorContains(t, err, `"orders;reboot"`)
 }
 
-// In ZooKeeper mode, a broker answers before the controller has told it anything. Its topics are not deleted.
-func TestABrokerThatHasJustStartedIsNotBelieved(t *testing.T) {
-	fake, c := faked(t, 2)
+// A starting ZooKeeper-mode broker serves empty metadata, which must not be taken for deleted topics.
+func TestSnapshotRetriesEmptyMetadata(t *testing.T) {
+	fake, c := newFakeCluster(t, 2)
 	fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		asked := req.(*kmsg.MetadataRequest).Topics
 		if len(asked) == 0 {

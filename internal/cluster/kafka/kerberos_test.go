@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestKerberosMistakes(t *testing.T) {
+func TestKerberosConfigErrors(t *testing.T) {
 	conf := filepath.Join(t.TempDir(), "krb5.conf")
 	require.NoError(t, os.WriteFile(conf, []byte("[libdefaults]\n default_realm = TEST\n"), 0o600))
 	t.Setenv("KRB5_CONFIG", conf)
@@ -19,14 +19,16 @@ func TestKerberosMistakes(t *testing.T) {
 		return "sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required " + options + ";\n"
 	}
 	for properties, want := range map[string]string{
-		service:                                     "sasl.jaas.config is missing: it has the login for sasl.mechanism=GSSAPI",
-		module("useTicketCache=true"):               "sasl.kerberos.service.name is missing",
-		service + module("storeKey=true"):           "expected useKeyTab=true or useTicketCache=true",
-		service + module("useKeyTab=true keyTab=x"): "expected keyTab and principal",
-		service + module("useKeyTab=true keyTab=/missing principal=ann"):  "/missing: no such file",
-		service + module("useTicketCache=true ticketCache=/missing"):      "run kinit first",
-		service + module("useTicketCache=true useFirstPass=true"):         "option useFirstPass is not supported",
-		service + jaas("plain.PlainLoginModule", "username=a password=b"): "expected module com.sun.security.auth.module.Krb5LoginModule for GSSAPI",
+		service: "sasl.jaas.config is missing: it has the login for " +
+			"sasl.mechanism=GSSAPI",
+		module("useTicketCache=true"):                                    "sasl.kerberos.service.name is missing",
+		service + module("storeKey=true"):                                "expected useKeyTab=true or useTicketCache=true",
+		service + module("useKeyTab=true keyTab=x"):                      "expected keyTab and principal",
+		service + module("useKeyTab=true keyTab=/missing principal=ann"): "/missing: no such file",
+		service + module("useTicketCache=true ticketCache=/missing"):     "run kinit first",
+		service + module("useTicketCache=true useFirstPass=true"):        "option useFirstPass is not supported",
+		service + jaas("plain.PlainLoginModule",
+			"username=a password=b"): "expected module com.sun.security.auth.module.Krb5LoginModule for GSSAPI",
 	} {
 		_, err := connects(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n"+properties)
 		assert.ErrorContains(t, err, want, properties)

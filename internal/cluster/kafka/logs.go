@@ -16,34 +16,38 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Replica ids for requests about a broker's own log, with or without a leader: ListOffsets answers the debugging
-// id with the log end offset, and Fetch answers the id of a replica that moves between disks up to the log end
-// (FetchRequest.isConsumer and FetchIsolation, 3.6.2 to 4.3.1).
+// Replica IDs that read a broker's local log, even without a leader. ListOffsets returns the log end offset to the
+// debugging ID, and Fetch serves the future replica ID past the high watermark (FetchRequest.isConsumer and
+// FetchIsolation, 3.6.2 to 4.3.1).
 const (
 	debuggingReplica   int32 = -2
 	futureLocalReplica int32 = -3
 )
 
 const (
-	latestOffset  = -1 // the time stamp that asks ListOffsets for the end
+	latestOffset  = -1 // ListOffsetsRequest.LATEST_TIMESTAMP
 	offsetBatch   = 5000
 	fetchParallel = 16
 )
 
-// replica is the place of a log in a snapshot.
-type replica struct{ topic, partition, log int }
+// logIndex locates a Log within a Snapshot.
+type logIndex struct{ topic, partition, log int }
 
-// ReadLogs reads the log ends of the replicas that want selects, and with epochs also the leader epochs of their
-// last batches. Each broker is asked for its own logs, so this works for observers and without a leader.
+// ReadLogs reads the log end offsets of the replicas that want selects into [Partition.Logs] and, if epochs is set, the
+// leader epochs of their last batches. It queries each broker directly, so it works for observers and leaderless
+// partitions.
 //
-// The ends can be compared although they are read one after the other. A replica has the same end as its leader when it
-// has every record that the leader had at one moment. Its end is higher only when it has records that the leader lacks.
+// Offsets are comparable under concurrent writes: a replica's equals the leader's if it reached the leader's sampled
+// offset, and exceeds it only if the replica has records that the leader does not.
 //
-// The logs replace those of an earlier call, except where want selects none of a partition.
+// Earlier results are replaced, except for partitions of which no replica is selected.
 //
-// It needs DESCRIBE on the topics, and READ for epochs. Logs that cannot be read say why.
-func (c *Client) ReadLogs(ctx context.Context, s *Snapshot, epochs bool, want func(t *Topic, p *Partition, broker int32) bool) error {
-	leaders, followers := map[int32][]replica{}, map[int32][]replica{}
+// It needs DESCRIBE on the topics, and READ for epochs. Failures are recorded in [Log.Problem]; the only error returned
+// is that of ctx.
+func (c *Client) ReadLogs(
+	ctx context.Context, s *Snapshot, epochs bool, want func(t *Topic, p *Partition, broker int32) bool,
+) error {
+	leaders, followers := map[int32][]logIndex{}, map[int32][]logIndex{}
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		for j := range t.Partitions {
@@ -65,16 +69,16 @@ func (c *Client) ReadLogs(ctx context.Context, s *Snapshot, epochs bool, want fu
 				case !s.Broker(l.Broker).Alive:
 					l.Problem = "the broker is offline"
 				case l.Broker == p.Leader:
-					leaders[l.Broker] = append(leaders[l.Broker], replica{i, j, k})
+					leaders[l.Broker] = append(leaders[l.Broker], logIndex{i, j, k})
 				default:
-					followers[l.Broker] = append(followers[l.Broker], replica{i, j, k})
+					followers[l.Broker] = append(followers[l.Broker], logIndex{i, j, k})
 				}
 			}
 		}
 	}
 	c.logEnds(ctx, s, followers)
 	c.logEnds(ctx, s, leaders)
-	behind := map[int32][]replica{}
+	behind := map[int32][]logIndex{}
 	for broker, replicas := range followers {
 		for _, r := range replicas {
 			p, l := s.log(r)
@@ -87,23 +91,23 @@ func (c *Client) ReadLogs(ctx context.Context, s *Snapshot, epochs bool, want fu
 	for _, replicas := range behind {
 		for _, r := range replicas {
 			p, l := s.log(r)
-			l.End.V = min(l.End.V, p.Log(p.Leader).End.V) // the leader may have got more records meanwhile
+			l.End.V = min(l.End.V, p.Log(p.Leader).End.V) // the leader may have advanced since it was sampled
 		}
 	}
 	if epochs {
-		c.eachBroker(leaders, func(broker int32, replicas []replica) { c.lastEpochs(ctx, s, broker, replicas) })
-		c.eachBroker(followers, func(broker int32, replicas []replica) { c.lastEpochs(ctx, s, broker, replicas) })
+		c.eachBroker(leaders, func(broker int32, replicas []logIndex) { c.lastEpochs(ctx, s, broker, replicas) })
+		c.eachBroker(followers, func(broker int32, replicas []logIndex) { c.lastEpochs(ctx, s, broker, replicas) })
 	}
 	return ctx.Err()
 }
 
-func (s *Snapshot) log(r replica) (*Partition, *Log) {
+func (s *Snapshot) log(r logIndex) (*Partition, *Log) {
 	p := &s.Topics[r.topic].Partitions[r.partition]
 	return p, &p.Logs[r.log]
 }
 
-// eachBroker calls read for all brokers at the same time.
-func (c *Client) eachBroker(replicas map[int32][]replica, read func(broker int32, replicas []replica)) {
+// eachBroker calls read concurrently for each broker, and waits.
+func (c *Client) eachBroker(replicas map[int32][]logIndex, read func(broker int32, replicas []logIndex)) {
 	var wg sync.WaitGroup
 	for broker, of := range replicas {
 		wg.Go(func() { read(broker, of) })
@@ -111,15 +115,15 @@ func (c *Client) eachBroker(replicas map[int32][]replica, read func(broker int32
 	wg.Wait()
 }
 
-// logEnds asks each broker for the log end offsets of its replicas, which are in the snapshot's order.
-func (c *Client) logEnds(ctx context.Context, s *Snapshot, replicas map[int32][]replica) {
-	c.eachBroker(replicas, func(broker int32, all []replica) {
+// logEnds issues ListOffsets to each broker. Its replicas must be in snapshot order.
+func (c *Client) logEnds(ctx context.Context, s *Snapshot, replicas map[int32][]logIndex) {
+	c.eachBroker(replicas, func(broker int32, all []logIndex) {
 		for batch := range slices.Chunk(all, offsetBatch) {
 			req := kmsg.NewPtrListOffsetsRequest()
 			req.ReplicaID = debuggingReplica
-			places := make(map[[2]int]replica, len(batch))
+			indexes := make(map[[2]int]logIndex, len(batch))
 			for i, r := range batch {
-				places[[2]int{r.topic, r.partition}] = r
+				indexes[[2]int{r.topic, r.partition}] = r
 				if i == 0 || batch[i-1].topic != r.topic {
 					t := kmsg.NewListOffsetsRequestTopic()
 					t.Topic = s.Topics[r.topic].Name
@@ -132,7 +136,7 @@ func (c *Client) logEnds(ctx context.Context, s *Snapshot, replicas map[int32][]
 			}
 			resp, err := c.Ask(ctx, broker, req)
 			if err != nil {
-				for _, r := range all { // a broker that does not answer for these does not answer for the rest either
+				for _, r := range all { // do not wait for another timeout per batch
 					if _, l := s.log(r); !l.End.Known {
 						l.Problem = Reason(err, describeTopics)
 					}
@@ -146,7 +150,7 @@ func (c *Client) logEnds(ctx context.Context, s *Snapshot, replicas map[int32][]
 						break
 					}
 					partition, _ := s.Topics[topic].partitionIndex(a.Partition)
-					r, asked := places[[2]int{topic, partition}]
+					r, asked := indexes[[2]int{topic, partition}]
 					if !asked {
 						continue
 					}
@@ -162,9 +166,9 @@ func (c *Client) logEnds(ctx context.Context, s *Snapshot, replicas map[int32][]
 	})
 }
 
-// lastEpochs reads the last batch of each replica of a broker. A request has one partition: a broker sends a batch
-// that is larger than the limit only for the first one.
-func (c *Client) lastEpochs(ctx context.Context, s *Snapshot, broker int32, replicas []replica) {
+// lastEpochs fetches the last batch of each replica on a broker. It sends one Fetch per partition, because only the
+// first partition may exceed the size limit (KIP-74).
+func (c *Client) lastEpochs(ctx context.Context, s *Snapshot, broker int32, replicas []logIndex) {
 	var g errgroup.Group
 	g.SetLimit(fetchParallel)
 	for _, r := range replicas {
@@ -185,14 +189,16 @@ func (c *Client) lastEpochs(ctx context.Context, s *Snapshot, broker int32, repl
 			})
 		}
 	}
-	_ = g.Wait() // problems are in the logs
+	_ = g.Wait() // failures are recorded in Log.Problem
 }
 
-// batchHeader is the length of the header of a record batch (KIP-98, message format 2).
-const batchHeader = 61
+// batchHeaderSize is the size in bytes of a v2 record batch header (KIP-98).
+const batchHeaderSize = 61
 
-// batchAt returns the leader epoch and the newest time stamp of the batch that holds the offset in a broker's own log.
-func (c *Client) batchAt(ctx context.Context, broker int32, topic *Topic, partition int32, offset int64) (epoch int32, written time.Time, err error) {
+// batchAt returns the leader epoch and max timestamp of the batch that contains offset in the broker's local log.
+func (c *Client) batchAt(
+	ctx context.Context, broker int32, topic *Topic, partition int32, offset int64,
+) (epoch int32, written time.Time, err error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.ReplicaState.ID = futureLocalReplica, futureLocalReplica // up to version 14, and from 15 on
 	req.MaxBytes = 1
@@ -213,12 +219,12 @@ func (c *Client) batchAt(ctx context.Context, broker int32, topic *Topic, partit
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return 0, written, errors.New("the Fetch response omits the partition")
 	}
-	answer := resp.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+	result := resp.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
 		return 0, written, err
 	}
-	batch := answer.RecordBatches
-	if len(batch) < batchHeader {
+	batch := result.RecordBatches
+	if len(batch) < batchHeaderSize {
 		return 0, written, errors.New("the broker did not send the batch")
 	}
 	if format := batch[16]; format != 2 {
@@ -227,17 +233,18 @@ func (c *Client) batchAt(ctx context.Context, broker int32, topic *Topic, partit
 	return int32(binary.BigEndian.Uint32(batch[12:])), time.UnixMilli(int64(binary.BigEndian.Uint64(batch[35:]))), nil
 }
 
-// maxDiverged bounds how many logs FindDiverged looks into.
+// maxDiverged limits how many logs FindDiverged compares by epoch.
 const maxDiverged = 1000
 
-// FindDiverged looks for followers whose logs have a different end than their leader's, and checks whether they
-// only have not copied everything yet, or have records that the leader lacks. It fills in Diverged and Common.
+// FindDiverged distinguishes lagging from diverged followers among the logs that [Client.ReadLogs] has read, and sets
+// [Log.Diverged] and [Log.Common]. The only error returned is that of ctx.
 //
-// It needs READ on the topics; without it only a log that is longer than its leader's is found.
+// It needs READ on the topics. Without that, and beyond the first 1,000 candidates, it detects only logs that are
+// longer than the leader's.
 func (c *Client) FindDiverged(ctx context.Context, s *Snapshot) error {
 	var g errgroup.Group
 	g.SetLimit(fetchParallel)
-	looked := 0
+	compared := 0
 	for t, p := range s.Partitions() {
 		leader := p.Log(p.Leader)
 		for i := range p.Logs {
@@ -246,7 +253,7 @@ func (c *Client) FindDiverged(ctx context.Context, s *Snapshot) error {
 				continue
 			}
 			l.Diverged = l.End.V > leader.End.V
-			if looked++; looked > maxDiverged {
+			if compared++; compared > maxDiverged {
 				continue
 			}
 			g.Go(func() error {
@@ -260,24 +267,24 @@ func (c *Client) FindDiverged(ctx context.Context, s *Snapshot) error {
 			})
 		}
 	}
-	_ = g.Wait() // problems are in the logs
+	_ = g.Wait() // failures are recorded in Log.Problem
 	return ctx.Err()
 }
 
-// commonEnd returns the offset up to which a follower's log is the same as its leader's: the leader says where the epoch of
-// the follower's last batch ended.
+// commonEnd returns the end of the common prefix of a follower's log and its leader's, by OffsetForLeaderEpoch for the
+// follower's last epoch (KIP-101).
 func (c *Client) commonEnd(ctx context.Context, t *Topic, p *Partition, l *Log) (int64, error) {
 	epoch, _, err := c.batchAt(ctx, l.Broker, t, p.ID, l.End.V-1)
 	if err != nil {
 		return 0, err
 	}
-	answers, err := c.Admin().OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{t.Name: {p.ID: epoch}})
+	results, err := c.Admin().OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{t.Name: {p.ID: epoch}})
 	if err != nil {
 		return 0, err
 	}
-	answer, ok := answers[t.Name][p.ID]
+	result, ok := results[t.Name][p.ID]
 	if !ok {
 		return 0, errors.New("the OffsetForLeaderEpoch response omits the partition")
 	}
-	return min(max(answer.EndOffset, 0), l.End.V), answer.Err
+	return min(max(result.EndOffset, 0), l.End.V), result.Err
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ends makes each broker answer ListOffsets with the next of its log ends; the last one stays.
-func ends(fake *kfake.Cluster, of map[int32][]int64) {
+// stubLogEnds makes each broker return successive offsets to ListOffsets, repeating the last.
+func stubLogEnds(fake *kfake.Cluster, of map[int32][]int64) {
 	fake.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
@@ -35,13 +35,13 @@ func ends(fake *kfake.Cluster, of map[int32][]int64) {
 
 // batch is the header of a record batch with the leader epoch.
 func batch(epoch int32) []byte {
-	b := make([]byte, batchHeader)
+	b := make([]byte, batchHeaderSize)
 	b[16] = 2
 	binary.BigEndian.PutUint32(b[12:], uint32(epoch))
 	return b
 }
 
-func TestLogsCanBeComparedAlthoughTheyAreReadOneAfterTheOther(t *testing.T) {
+func TestReadLogsConcurrentWrites(t *testing.T) {
 	for name, c := range map[string]struct {
 		follower, leader []int64
 		want             int64
@@ -52,12 +52,12 @@ func TestLogsCanBeComparedAlthoughTheyAreReadOneAfterTheOther(t *testing.T) {
 		"it has what the leader lacks":            {[]int64{110}, []int64{100}, 110},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fake, client := faked(t, 2)
+			fake, client := newFakeCluster(t, 2)
 			s, err := client.Snapshot(t.Context(), "t")
 			require.NoError(t, err)
 			leader := s.Topics[0].Partitions[0].Leader
 			follower := 1 - leader
-			ends(fake, map[int32][]int64{leader: c.leader, follower: c.follower})
+			stubLogEnds(fake, map[int32][]int64{leader: c.leader, follower: c.follower})
 			only := func(_ *Topic, p *Partition, _ int32) bool { return p.ID == 0 }
 			require.NoError(t, client.ReadLogs(t.Context(), s, false, only))
 			p := &s.Topics[0].Partitions[0]
@@ -68,7 +68,7 @@ func TestLogsCanBeComparedAlthoughTheyAreReadOneAfterTheOther(t *testing.T) {
 }
 
 // The follower's last batch has epoch 5. The leader says where that epoch ended in its own log.
-func TestALogDivergesWhenTheLeaderLacksSomeOfIt(t *testing.T) {
+func TestFindDiverged(t *testing.T) {
 	for name, c := range map[string]struct {
 		follower, leader, epochEnd int64
 		diverged                   bool
@@ -81,7 +81,7 @@ func TestALogDivergesWhenTheLeaderLacksSomeOfIt(t *testing.T) {
 		"the follower has just begun to copy more": {80, 100, 80, false, 80},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fake, client := faked(t, 2)
+			fake, client := newFakeCluster(t, 2)
 			s, err := client.Snapshot(t.Context(), "t")
 			require.NoError(t, err)
 			p := &s.Topics[0].Partitions[0]

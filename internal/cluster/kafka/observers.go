@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The dynamic configuration of the whole cluster that the patch reads.
+// Keys and values of the cluster-wide dynamic configuration that the patch reads.
 const (
 	observerIDs       = "observer.broker.ids"
 	observerPromotion = "observer.promotion"
@@ -24,23 +24,23 @@ const (
 	underMinISR       = "under-min-isr"
 )
 
-// Observers describes which replicas are observers.
+// Observers is the cluster's observer configuration.
 type Observers struct {
-	// Set is whether observer.broker.ids is set. While it is not, brokers read a text file that clients cannot see.
+	// Set reports whether observer.broker.ids is set. If not, brokers fall back to a file that clients cannot see.
 	Set bool
-	// Unknown is whether no broker could tell the list. Nothing must be derived from it then.
+	// Unknown reports that the configuration could not be read. The other fields are then meaningless.
 	Unknown bool
 	// IDs are the brokers whose replicas are observers, in ascending order.
 	IDs []int32
-	// AutoPromotion is whether a caught-up observer joins an ISR that is smaller than min.insync.replicas.
+	// AutoPromotion reports whether caught-up observers join an ISR that is below min.insync.replicas.
 	AutoPromotion bool
 	// Topics is the regular expression for the topics that have observers; empty for all.
 	Topics string
 	topics *regexp2.Regexp
 }
 
-// configured returns the observers of a configuration.
-func configured(config map[string]string) (Observers, error) {
+// parseObservers parses the observer.* keys of a broker configuration.
+func parseObservers(config map[string]string) (Observers, error) {
 	o := Observers{Unknown: true, AutoPromotion: config[observerPromotion] == underMinISR, Topics: config[observerTopics]}
 	ids, set := config[observerIDs]
 	o.Set = set
@@ -64,7 +64,7 @@ func configured(config map[string]string) (Observers, error) {
 	return o, nil
 }
 
-// In reports whether the listed brokers have observers of the topic.
+// In reports whether the topic matches observer.topics.
 func (o *Observers) In(topic string) bool {
 	if o.topics == nil {
 		return true
@@ -73,52 +73,54 @@ func (o *Observers) In(topic string) bool {
 	return match && err == nil
 }
 
-// Observer reports whether the partition's replica on the broker is an observer: a partition that is to
-// stay on listed brokers only has none.
+// Observer reports whether the partition's replica on the broker is an observer. A partition whose target replicas are
+// all in observer.broker.ids has no observers.
 func (s *Snapshot) Observer(t *Topic, p *Partition, broker int32) bool {
 	listed := func(id int32) bool { return slices.Contains(s.Observers.IDs, id) }
-	return listed(broker) && !t.noObservers && slices.ContainsFunc(p.Replicas, func(id int32) bool { return !listed(id) && !slices.Contains(p.Removing, id) })
+	return listed(broker) && !t.noObservers && slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		return !listed(id) && !slices.Contains(p.Removing, id)
+	})
 }
 
-// observers asks every live broker for the configuration, because each answers from what it knows itself. What
-// most of them say counts; the others are marked.
+// observers reads the observer configuration from every live broker and adopts the most common one. It marks the other
+// brokers as unresponsive, unpatched or outdated.
 func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32) error {
 	s.Observers.Unknown = true
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	type answer struct {
+	type result struct {
 		broker int32
 		config map[string]string
 		hidden bool
 		err    error
 	}
-	answers := make(chan answer, len(alive))
+	results := make(chan result, len(alive))
 	for _, id := range alive {
 		go func() {
 			config, hidden, err := c.observerConfig(ctx, id)
-			answers <- answer{id, config, hidden, err}
+			results <- result{id, config, hidden, err}
 		}()
 	}
 	for _, id := range alive {
-		s.broker(id).Silent = true
+		s.broker(id).Unresponsive = true
 	}
-	var got []answer
+	var got []result
 	var first error
-	var patience <-chan time.Time
+	var grace <-chan time.Time
 collect:
 	for range alive {
 		select {
-		case a := <-answers:
-			s.broker(a.broker).Silent = a.err != nil && transient(a.err)
+		case a := <-results:
+			s.broker(a.broker).Unresponsive = a.err != nil && isRetriable(a.err)
 			if a.err != nil {
 				first = cmp.Or(first, a.err)
 				continue
 			}
 			got = append(got, a)
-			if patience == nil {
-				patience = time.After(hedgeTimes * hedgeAfter)
+			if grace == nil {
+				grace = time.After(hedgeAttempts * hedgeDelay)
 			}
-		case <-patience:
+		case <-grace:
 			break collect
 		}
 	}
@@ -139,15 +141,15 @@ collect:
 		b.Outdated = !a.hidden && !maps.Equal(a.config, most)
 	}
 	var err error
-	s.Observers, err = configured(most)
+	s.Observers, err = parseObservers(most)
 	for i := range s.Topics {
 		s.Topics[i].noObservers = !s.Observers.In(s.Topics[i].Name)
 	}
 	return err
 }
 
-// observerConfig reads the cluster's configuration of observers as one broker knows it. A broker without the patch does
-// not know the type of these settings and hides their values.
+// observerConfig returns one broker's view of the observer configuration. Unpatched brokers treat unknown keys as
+// sensitive and redact their values, which sets hidden.
 func (c *Client) observerConfig(ctx context.Context, broker int32) (config map[string]string, hidden bool, err error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	r := kmsg.NewDescribeConfigsRequestResource()
@@ -173,7 +175,8 @@ func (c *Client) observerConfig(ctx context.Context, broker int32) (config map[s
 	return config, hidden, nil
 }
 
-// SetObservers sets observer.broker.ids for the whole cluster; no ids mean that there are no observers.
+// SetObservers sets observer.broker.ids cluster-wide, without waiting for brokers to apply it. An empty list means no
+// observers.
 //
 // It needs ALTER_CONFIGS on the cluster.
 func (c *Client) SetObservers(ctx context.Context, ids []int32) error {
@@ -194,11 +197,11 @@ func (c *Client) SetAutoPromotion(ctx context.Context, on bool) error {
 }
 
 func (c *Client) setClusterConfig(ctx context.Context, name, value string) error {
-	answers, err := c.Admin().AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: name, Value: &value}})
-	if err == nil && len(answers) > 0 {
-		err = answers[0].Err
-		if answers[0].ErrMessage != "" && err != nil {
-			err = fmt.Errorf("%w: %s", err, answers[0].ErrMessage)
+	results, err := c.Admin().AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: name, Value: &value}})
+	if err == nil && len(results) > 0 {
+		err = results[0].Err
+		if results[0].ErrMessage != "" && err != nil {
+			err = fmt.Errorf("%w: %s", err, results[0].ErrMessage)
 		}
 	}
 	if err != nil {

@@ -30,7 +30,7 @@ func freePort(t *testing.T) int {
 	return port
 }
 
-// run runs a program to its end.
+// run runs a command to completion.
 func run(t *testing.T, env []string, name string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
@@ -39,7 +39,7 @@ func run(t *testing.T, env []string, name string, args ...string) {
 	require.NoError(t, err, "%s: %s", name, out)
 }
 
-// background runs a program until the test ends, and returns the file with its output.
+// background runs a command until the test ends, and returns the path of its log.
 func background(t *testing.T, env []string, name string, args ...string) string {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -67,11 +67,16 @@ func kdc(t *testing.T) (string, []string) {
 	write := func(name, text string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	write("krb5.conf", fmt.Sprintf("[libdefaults]\n default_realm = %s\n dns_lookup_kdc = false\n dns_canonicalize_hostname = false\n rdns = false\n udp_preference_limit = 1\n"+
+	write("krb5.conf", fmt.Sprintf("[libdefaults]\n default_realm = %s\n dns_lookup_kdc = false\n"+
+		" dns_canonicalize_hostname = false\n rdns = false\n udp_preference_limit = 1\n"+
 		"[realms]\n %s = {\n  kdc = 127.0.0.1:%d\n }\n", realm, realm, port))
-	write("kdc.conf", fmt.Sprintf("[kdcdefaults]\n kdc_listen = 127.0.0.1:%d\n kdc_tcp_listen = 127.0.0.1:%d\n[realms]\n %s = {\n  database_name = %s/db\n  key_stash_file = %s/stash\n }\n",
+	write("kdc.conf", fmt.Sprintf("[kdcdefaults]\n kdc_listen = 127.0.0.1:%d\n kdc_tcp_listen = 127.0.0.1:%d\n"+
+		"[realms]\n %s = {\n  database_name = %s/db\n  key_stash_file = %s/stash\n }\n",
 		port, port, realm, dir, dir))
-	env := []string{"KRB5_CONFIG=" + dir + "/krb5.conf", "KRB5_KDC_PROFILE=" + dir + "/kdc.conf", "PATH=" + os.Getenv("PATH") + ":/usr/sbin"}
+	env := []string{
+		"KRB5_CONFIG=" + dir + "/krb5.conf", "KRB5_KDC_PROFILE=" + dir + "/kdc.conf",
+		"PATH=" + os.Getenv("PATH") + ":/usr/sbin",
+	}
 	run(t, env, "/usr/sbin/kdb5_util", "create", "-s", "-r", realm, "-P", "master")
 	for _, principal := range []string{"kafka/127.0.0.1", "ann"} {
 		run(t, env, "/usr/sbin/kadmin.local", "-r", realm, "-q", "addprinc -randkey "+principal)
@@ -93,7 +98,7 @@ func answers(t *testing.T, port int) {
 }
 
 // A stock broker is reached with every security protocol, by the client.properties that Kafka's own scripts take.
-func TestEverySecurityProtocolReachesARealBroker(t *testing.T) {
+func TestSecurityProtocols(t *testing.T) {
 	k := makeKeys(t)
 	kerberos, env := kdc(t)
 	dir := t.TempDir()
@@ -124,9 +129,14 @@ sasl.kerberos.service.name=kafka
 	for _, a := range maventest.Resolve(t.Context(), t, "4.1.0", "lab/2.13", nil) {
 		jars = append(jars, a.Path)
 	}
-	java := []string{"-Xmx320m", "-XX:TieredStopAtLevel=1", "-Djava.security.krb5.conf=" + kerberos + "/krb5.conf", "-cp", strings.Join(jars, ":")}
-	run(t, nil, "java", append(java, "kafka.tools.StorageTool", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAQ", "--config", dir+"/server.properties",
-		"--add-scram", "SCRAM-SHA-256=[name=bob,password=secret]", "--add-scram", "SCRAM-SHA-512=[name=cat,password=secret]")...)
+	java := []string{
+		"-Xmx320m", "-XX:TieredStopAtLevel=1", "-Djava.security.krb5.conf=" + kerberos + "/krb5.conf", "-cp",
+		strings.Join(jars, ":"),
+	}
+	run(t, nil, "java", append(java, "kafka.tools.StorageTool", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAQ",
+		"--config", dir+"/server.properties",
+		"--add-scram", "SCRAM-SHA-256=[name=bob,password=secret]", "--add-scram",
+		"SCRAM-SHA-512=[name=cat,password=secret]")...)
 	background(t, nil, "java", append(java, "kafka.Kafka", dir+"/server.properties")...)
 	for _, port := range []int{plain, scram, mutual, gssapi} { // listeners open one by one
 		answers(t, port)
@@ -139,7 +149,8 @@ sasl.kerberos.service.name=kafka
 	trust := "ssl.truststore.location=" + k.file("trust.p12") + "\nssl.truststore.password=secret\n"
 	identity := "ssl.keystore.location=" + k.file("id.p12") + "\nssl.keystore.password=secret\n"
 	scramLogin := func(mechanism, user, password string) string {
-		return "security.protocol=SASL_SSL\nsasl.mechanism=" + mechanism + "\n" + trust + jaas("scram.ScramLoginModule", fmt.Sprintf("username=%s password=%s", user, password))
+		return "security.protocol=SASL_SSL\nsasl.mechanism=" + mechanism + "\n" + trust + jaas("scram.ScramLoginModule",
+			fmt.Sprintf("username=%s password=%s", user, password))
 	}
 	const krb = "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n"
 	const module = "com.sun.security.auth.module.Krb5LoginModule required "
@@ -156,16 +167,40 @@ sasl.kerberos.service.name=kafka
 		refused    string
 	}{
 		{name: "no security", port: plain},
-		{name: "TLS without a certificate", port: mutual, properties: "security.protocol=SSL\n" + trust, refused: "bad certificate"},
+		{
+			name:       "TLS without a certificate",
+			port:       mutual,
+			properties: "security.protocol=SSL\n" + trust,
+			refused:    "bad certificate",
+		},
 		{name: "mutual TLS", port: mutual, properties: "security.protocol=SSL\n" + trust + identity},
 		{name: "SCRAM-SHA-256", port: scram, properties: scramLogin("SCRAM-SHA-256", "bob", "secret")},
 		{name: "SCRAM-SHA-512", port: scram, properties: scramLogin("SCRAM-SHA-512", "cat", "secret")},
-		{name: "wrong password", port: scram, properties: scramLogin("SCRAM-SHA-512", "cat", "wrong"), refused: "SASL_AUTHENTICATION_FAILED"},
+		{
+			name:       "wrong password",
+			port:       scram,
+			properties: scramLogin("SCRAM-SHA-512", "cat", "wrong"),
+			refused:    "SASL_AUTHENTICATION_FAILED",
+		},
 		{name: "keytab", port: gssapi, properties: krb + "sasl.mechanism=GSSAPI\nsasl.jaas.config=" + keytab},
 		{name: "GSSAPI is the default", port: gssapi, properties: krb + "sasl.jaas.config=" + keytab},
-		{name: "ticket cache", port: gssapi, properties: krb + "sasl.jaas.config=" + module + "useTicketCache=true ticketCache=\"" + kerberos + "/tickets\";"},
-		{name: "JAAS file", port: gssapi, properties: krb, opts: "-Djava.security.auth.login.config=" + kerberos + "/jaas.conf"},
-		{name: "no such principal", port: gssapi, properties: krb + "sasl.jaas.config=" + strings.ReplaceAll(keytab, "ann@", "eve@"), refused: "Client not found in Kerberos database"},
+		{
+			name:       "ticket cache",
+			port:       gssapi,
+			properties: krb + "sasl.jaas.config=" + module + "useTicketCache=true ticketCache=\"" + kerberos + "/tickets\";",
+		},
+		{
+			name:       "JAAS file",
+			port:       gssapi,
+			properties: krb,
+			opts:       "-Djava.security.auth.login.config=" + kerberos + "/jaas.conf",
+		},
+		{
+			name:       "no such principal",
+			port:       gssapi,
+			properties: krb + "sasl.jaas.config=" + strings.ReplaceAll(keytab, "ann@", "eve@"),
+			refused:    "Client not found in Kerberos database",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("KAFKA_OPTS", c.opts)

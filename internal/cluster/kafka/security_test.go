@@ -19,13 +19,15 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// connects makes a client by a client.properties, looks, and gives the warnings and the error.
+// tryConnect connects with the given client.properties, and returns the warnings and the error.
 func connects(t *testing.T, address, properties string) (warnings string, err error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "client.properties")
 	require.NoError(t, os.WriteFile(path, []byte(properties), 0o600))
 	var log []string
-	client, err := kafka.Connect(kafka.Settings{Bootstrap: []string{address}, CommandConfig: path}, func(text string) { log = append(log, text) })
+	client, err := kafka.Connect(kafka.Settings{Bootstrap: []string{address}, CommandConfig: path}, func(text string) {
+		log = append(log, text)
+	})
 	if err == nil {
 		defer client.Close()
 		_, err = client.Snapshot(t.Context())
@@ -37,8 +39,9 @@ func jaas(module, options string) string {
 	return "sasl.jaas.config=org.apache.kafka.common.security." + module + " required \\\n  " + options + ";\n"
 }
 
-func TestSASLMechanismsOfAClientProperties(t *testing.T) {
-	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "ann", `p"; '\w`), kfake.Superuser("SCRAM-SHA-256", "bob", "secret"),
+func TestSASLMechanisms(t *testing.T) {
+	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "ann", `p"; '\w`),
+		kfake.Superuser("SCRAM-SHA-256", "bob", "secret"),
 		kfake.Superuser("SCRAM-SHA-512", "cat", "secret"))
 	defer c.Close()
 	address := c.ListenAddrs()[0]
@@ -57,7 +60,7 @@ func TestSASLMechanismsOfAClientProperties(t *testing.T) {
 	assert.Error(t, err, "a cluster that asks for a login is not reached without one")
 }
 
-func TestWhatSecurityDependsOnIsNeverIgnored(t *testing.T) {
+func TestConnectRejectsUnsupportedSecurity(t *testing.T) {
 	const plain = "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
 	for properties, want := range map[string]string{
 		"ssl.engine.factory.class=x":                     "ssl.engine.factory.class",
@@ -68,14 +71,19 @@ func TestWhatSecurityDependsOnIsNeverIgnored(t *testing.T) {
 		"security.protocol=SASL_SSL":                     "sasl.mechanism=GSSAPI",
 		"security.protocol=TLS":                          "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 		plain:                                            "sasl.jaas.config is missing",
-		plain + jaas("scram.ScramLoginModule", "username=a password=b"):                                                   "expected module",
-		plain + jaas("plain.PlainLoginModule", "username=a"):                                                              "expected username and password",
-		plain + jaas("plain.PlainLoginModule", "username=a password=b x=y"):                                               "option x is not supported",
-		plain + "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password=b": "with one module",
-		plain + "sasl.login.callback.handler.class=x\n" + jaas("plain.PlainLoginModule", "username=a password=b"):         "callback.handler",
-		"security.protocol=SSL\nssl.truststore.location=/nowhere":                                                         "ssl.truststore.location",
-		"security.protocol=SSL\nssl.endpoint.identification.algorithm=ldaps":                                              "ssl.endpoint.identification.algorithm=ldaps",
-		"security.protocol=SSL\nssl.keystore.key=x":                                                                       "expected both of them",
+		plain + jaas("scram.ScramLoginModule",
+			"username=a password=b"): "expected module",
+		plain + jaas("plain.PlainLoginModule",
+			"username=a"): "expected username and password",
+		plain + jaas("plain.PlainLoginModule",
+			"username=a password=b x=y"): "option x is not supported",
+		plain +
+			"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password=b": "with one module",
+		plain + "sasl.login.callback.handler.class=x\n" + jaas("plain.PlainLoginModule",
+			"username=a password=b"): "callback.handler",
+		"security.protocol=SSL\nssl.truststore.location=/nowhere":            "ssl.truststore.location",
+		"security.protocol=SSL\nssl.endpoint.identification.algorithm=ldaps": "ssl.endpoint.identification.algorithm=ldaps",
+		"security.protocol=SSL\nssl.keystore.key=x":                          "expected both of them",
 		`a=\u12`: "Line 1",
 	} {
 		_, err := connects(t, "127.0.0.1:1", properties)
@@ -83,7 +91,7 @@ func TestWhatSecurityDependsOnIsNeverIgnored(t *testing.T) {
 	}
 }
 
-func TestErrorsRepeatNoPassword(t *testing.T) {
+func TestErrorsOmitPasswords(t *testing.T) {
 	const sasl = "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
 	for _, properties := range []string{
 		sasl + jaas("plain.PlainLoginModule", "username=a password=b hunter2 hunter2"),
@@ -107,7 +115,7 @@ type keys struct {
 	tls   tls.Certificate
 }
 
-// makeKeys has Java's own keytool make the stores: the types and algorithms are its defaults.
+// makeKeys generates the stores with keytool, using its default types and algorithms.
 func makeKeys(t *testing.T) keys {
 	t.Helper()
 	k := keys{dir: t.TempDir()}
@@ -117,11 +125,15 @@ func makeKeys(t *testing.T) keys {
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
-	keytool("-genkeypair", "-alias", "k", "-keyalg", "EC", "-storetype", "PKCS12", "-keystore", "id.p12", "-storepass", "secret", "-dname", "CN=test", "-ext", "SAN=IP:127.0.0.1", "-validity", "30")
-	keytool("-importkeystore", "-srckeystore", "id.p12", "-srcstorepass", "secret", "-destkeystore", "id.jks", "-deststoretype", "JKS", "-deststorepass", "store1", "-srcalias", "k", "-destkeypass", "other1")
+	keytool("-genkeypair", "-alias", "k", "-keyalg", "EC", "-storetype", "PKCS12", "-keystore", "id.p12", "-storepass",
+		"secret", "-dname", "CN=test", "-ext", "SAN=IP:127.0.0.1", "-validity", "30")
+	keytool("-importkeystore", "-srckeystore", "id.p12", "-srcstorepass", "secret", "-destkeystore", "id.jks",
+		"-deststoretype", "JKS", "-deststorepass", "store1", "-srcalias", "k", "-destkeypass", "other1")
 	keytool("-exportcert", "-rfc", "-alias", "k", "-keystore", "id.p12", "-storepass", "secret", "-file", "cert.pem")
-	keytool("-importcert", "-noprompt", "-alias", "c", "-file", "cert.pem", "-keystore", "trust.p12", "-storetype", "PKCS12", "-storepass", "secret")
-	keytool("-importcert", "-noprompt", "-alias", "c", "-file", "cert.pem", "-keystore", "trust.jks", "-storetype", "JKS", "-storepass", "secret")
+	keytool("-importcert", "-noprompt", "-alias", "c", "-file", "cert.pem", "-keystore", "trust.p12", "-storetype",
+		"PKCS12", "-storepass", "secret")
+	keytool("-importcert", "-noprompt", "-alias", "c", "-file", "cert.pem", "-keystore", "trust.jks", "-storetype",
+		"JKS", "-storepass", "secret")
 	store, err := os.ReadFile(filepath.Join(k.dir, "id.p12"))
 	require.NoError(t, err)
 	key, cert, err := pkcs12.Decode(store, "secret")
@@ -139,25 +151,31 @@ func makeKeys(t *testing.T) keys {
 
 func (k keys) file(name string) string { return filepath.Join(k.dir, name) }
 
-func TestStoresOfAClientProperties(t *testing.T) {
+func TestKeyAndTrustStores(t *testing.T) {
 	k := makeKeys(t)
 	roots := x509.NewCertPool()
 	require.True(t, roots.AppendCertsFromPEM(k.chain))
-	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: []tls.Certificate{k.tls}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert}))
+	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{
+		Certificates: []tls.Certificate{k.tls}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
+	}))
 	defer c.Close()
 	address := c.ListenAddrs()[0]
 	const ssl = "security.protocol=SSL\n"
 	trust := map[string]string{
-		"PEM":                 "ssl.truststore.type=PEM\nssl.truststore.location=" + k.file("cert.pem") + "\n",
-		"inline PEM":          "ssl.truststore.type=PEM\nssl.truststore.certificates=" + strings.ReplaceAll(string(k.chain), "\n", `\n`) + "\n",
-		"PKCS12":              "ssl.truststore.type=PKCS12\nssl.truststore.location=" + k.file("trust.p12") + "\nssl.truststore.password=secret\n",
-		"JKS":                 "ssl.truststore.type=JKS\nssl.truststore.location=" + k.file("trust.jks") + "\nssl.truststore.password=secret\n",
+		"PEM": "ssl.truststore.type=PEM\nssl.truststore.location=" + k.file("cert.pem") + "\n",
+		"inline PEM": "ssl.truststore.type=PEM\nssl.truststore.certificates=" + strings.ReplaceAll(string(k.chain),
+			"\n", `\n`) + "\n",
+		"PKCS12": "ssl.truststore.type=PKCS12\nssl.truststore.location=" + k.file("trust.p12") +
+			"\nssl.truststore.password=secret\n",
+		"JKS": "ssl.truststore.type=JKS\nssl.truststore.location=" + k.file("trust.jks") +
+			"\nssl.truststore.password=secret\n",
 		"PKCS12 with no type": "ssl.truststore.location=" + k.file("trust.p12") + "\nssl.truststore.password=secret\n",
 	}
 	identity := map[string]string{
 		"PEM":    "ssl.keystore.type=PEM\nssl.keystore.location=" + k.file("id.pem") + "\n",
 		"PKCS12": "ssl.keystore.type=PKCS12\nssl.keystore.location=" + k.file("id.p12") + "\nssl.keystore.password=secret\n",
-		"JKS":    "ssl.keystore.type=JKS\nssl.keystore.location=" + k.file("id.jks") + "\nssl.keystore.password=store1\nssl.key.password=other1\n",
+		"JKS": "ssl.keystore.type=JKS\nssl.keystore.location=" + k.file("id.jks") +
+			"\nssl.keystore.password=store1\nssl.key.password=other1\n",
 	}
 	for tn, tp := range trust {
 		_, err := connects(t, address, ssl+tp+identity["PEM"])
@@ -184,7 +202,8 @@ func TestStoresOfAClientProperties(t *testing.T) {
 	require.NoError(t, err)
 	_, err = connects(t, "localhost:"+port, ssl+trust["PEM"]+identity["PEM"])
 	assert.ErrorContains(t, err, "localhost")
-	warnings, err := connects(t, "localhost:"+port, ssl+trust["PEM"]+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
+	warnings, err := connects(t, "localhost:"+port,
+		ssl+trust["PEM"]+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
 	assert.NoError(t, err)
 	assert.Contains(t, warnings, "the name in it is not")
 	_, err = connects(t, "localhost:"+port, ssl+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")

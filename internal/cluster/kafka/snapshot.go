@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// Value is an answer that may be missing. Its zero value is unknown, which is never the same as 0. In
-// JSON unknown is null.
+// Value is an optional value. The zero Value is unknown, and encodes as JSON null.
 type Value[T any] struct {
 	V     T
 	Known bool
@@ -27,21 +26,21 @@ func (v Value[T]) MarshalJSON() ([]byte, error) {
 	return json.Marshal(v.V)
 }
 
-// None is the leader of a partition without one.
+// None is the leader ID of a leaderless partition.
 const None int32 = -1
 
-// NoEpoch is the last epoch of a log without a batch.
+// NoEpoch is the leader epoch of an empty log.
 const NoEpoch int32 = -1
 
-// Snapshot is the state of a cluster within a short time. It is data: nothing in it changes by itself.
+// Snapshot is the state of a cluster. It is assembled from several requests, and is therefore not atomic.
 type Snapshot struct {
 	ClusterID string
 	// Quorum describes the KRaft controllers. It is nil in ZooKeeper mode, and when it is unknown.
 	Quorum *Quorum
-	// NoController is whether brokers answer, but no KRaft controller does: the controllers have no majority.
+	// NoController reports that brokers respond but no KRaft controller does: the quorum is lost.
 	NoController bool
 	Observers    Observers
-	// Brokers are ordered by id: those that are alive, and all others that are registered or hold replicas.
+	// Brokers lists the brokers that are registered or hold replicas, sorted by ID.
 	Brokers []Broker
 	// Topics are ordered by name.
 	Topics []Topic
@@ -49,42 +48,42 @@ type Snapshot struct {
 	Missing []string
 }
 
-// Broker is a broker of the cluster.
+// Broker is the registration and health of a broker.
 type Broker struct {
 	ID int32
 	// Rack is broker.rack; empty when it is not set or not known.
 	Rack string
-	// Host and Port are those of the listener that answers this client; empty for a broker that is not registered.
+	// Host and Port are the advertised listener for this client; zero if the broker is not registered.
 	Host string
 	Port int32
-	// Alive is whether the broker is registered and not fenced.
+	// Alive reports whether the broker is registered and not fenced.
 	Alive bool
-	// Silent is whether a broker that counts as alive does not answer. It has just died, or hangs.
-	Silent bool
-	// Unpatched is whether the broker does not know observers, although some are configured.
+	// Unresponsive reports that the broker is not fenced yet, but does not respond.
+	Unresponsive bool
+	// Unpatched reports that the broker runs stock jars. This is detectable only once an observer.* key is set.
 	Unpatched bool
-	// Outdated is whether the broker knows another configuration of observers than most others.
+	// Outdated reports that the broker's observer configuration differs from the most common one.
 	Outdated bool
 }
 
 // Quorum is the KRaft quorum (DescribeQuorum, KIP-595).
 type Quorum struct {
 	Leader int32
-	// Voters are ordered by id.
+	// Voters are ordered by ID.
 	Voters []Voter
 }
 
-// Voter is a controller with a vote.
+// Voter is a member of the controller quorum.
 type Voter struct {
 	ID int32
 	// Fetched is when the voter last fetched from the leader, by the leader's clock (KIP-836, Kafka 3.5).
 	Fetched Value[time.Time]
 }
 
-// voterTimeout is how far a voter's last fetch may lie behind the newest one. Voters fetch at least twice a second.
+// voterTimeout is how far a live voter's last fetch may trail the newest one. Voters fetch at least every 500 ms.
 const voterTimeout = 5 * time.Second
 
-// Alive returns the leader and the voters that follow it.
+// Alive returns the IDs of the leader and of the voters that fetched within 5 s of the newest fetch.
 func (q *Quorum) Alive() []int32 {
 	var newest time.Time
 	for _, v := range q.Voters {
@@ -104,19 +103,19 @@ func (q *Quorum) Alive() []int32 {
 // Topic is a topic with its partitions.
 type Topic struct {
 	Name string
-	// ID is the topic's id (KIP-516); zero where the cluster has none.
+	// ID is the topic ID (KIP-516); zero if the cluster has none.
 	ID [16]byte
-	// MinISR is min.insync.replicas as it applies to the topic.
+	// MinISR is the effective min.insync.replicas.
 	MinISR Value[int32]
-	// Throttled is the topic's list of ThrottledReplicas.
+	// Throttled is the value of [ThrottledReplicas].
 	Throttled string
 	// Partitions are ordered by number.
 	Partitions []Partition
-	// noObservers is whether observer.topics leaves the topic out.
+	// noObservers is set if observer.topics excludes the topic.
 	noObservers bool
 }
 
-// Partition is the committed state of a partition. Lists of broker ids keep the cluster's order.
+// Partition is the committed state of a partition. Lists of broker IDs keep the cluster's order.
 type Partition struct {
 	ID int32
 	// Replicas is the assignment, the preferred leader first. During a reassignment it includes Adding and Removing.
@@ -129,29 +128,29 @@ type Partition struct {
 	// ELR are the eligible leader replicas, and LastLeader is the last known leader of a partition without one
 	// (KIP-966). Both are empty where the feature is off.
 	ELR, LastLeader []int32
-	// Logs are those that ReadLogs has read, ordered by broker.
+	// Logs are the results of [Client.ReadLogs], sorted by broker ID.
 	Logs []Log
 }
 
 // Log is the end of one replica's log, as that replica's broker reports it.
 type Log struct {
 	Broker int32
-	// End is the offset after the last record.
+	// End is the log end offset.
 	End Value[int64]
 	// LastEpoch is the leader epoch of the last batch; NoEpoch in an empty log. Compare logs by the pair
 	// (LastEpoch, End), never by End alone.
 	LastEpoch Value[int32]
-	// LastTime is the newest time stamp of the last batch: by default the producer's clock.
+	// LastTime is the max timestamp of the last batch; CreateTime unless the topic uses LogAppendTime.
 	LastTime time.Time
-	// Diverged is whether the log has records that its leader lacks; FindDiverged fills it in. Where that lasts,
-	// the replica has stopped replicating. Common is the offset up to which the two logs are the same.
+	// Diverged reports that the log has records that the leader does not, and Common is the end offset of their common
+	// prefix. Both are set by [Client.FindDiverged].
 	Diverged bool
 	Common   Value[int64]
 	// Problem describes why something is unknown.
 	Problem string
 }
 
-// Log returns the replica's log. Everything is unknown in one that was not read.
+// Log returns the log of the broker's replica. If it was not read, all its values are unknown.
 func (p *Partition) Log(broker int32) Log {
 	i, found := slices.BinarySearchFunc(p.Logs, broker, func(l Log, id int32) int { return cmp.Compare(l.Broker, id) })
 	if !found {
@@ -160,7 +159,7 @@ func (p *Partition) Log(broker int32) Log {
 	return p.Logs[i]
 }
 
-// Broker returns the broker with the id. One that is not in the snapshot is not alive.
+// Broker returns the broker with the given ID. An unknown ID yields an offline broker.
 func (s *Snapshot) Broker(id int32) Broker {
 	if b := s.broker(id); b != nil {
 		return *b
@@ -186,7 +185,7 @@ func (s *Snapshot) alive() []int32 {
 	return out
 }
 
-// Topic returns the topic with the name, nil when there is none.
+// Topic returns the named topic, or nil.
 func (s *Snapshot) Topic(name string) *Topic {
 	if i, found := s.topicIndex(name); found {
 		return &s.Topics[i]
@@ -194,7 +193,7 @@ func (s *Snapshot) Topic(name string) *Topic {
 	return nil
 }
 
-// Partition returns a partition, nil when there is none.
+// Partition returns the given partition, or nil.
 func (s *Snapshot) Partition(topic string, id int32) *Partition {
 	if t := s.Topic(topic); t != nil {
 		if i, found := t.partitionIndex(id); found {
@@ -218,7 +217,7 @@ func (s *Snapshot) Partitions() iter.Seq2[*Topic, *Partition] {
 	}
 }
 
-// topicIndex and partitionIndex read only names and numbers: other fields may be written at the same time.
+// topicIndex, like partitionIndex, reads only the sort key, because other fields may be written concurrently.
 func (s *Snapshot) topicIndex(name string) (int, bool) {
 	return sort.Find(len(s.Topics), func(i int) int { return cmp.Compare(name, s.Topics[i].Name) })
 }

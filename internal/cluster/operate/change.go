@@ -13,28 +13,30 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// refuse returns the error for what a rule forbids. Nothing was changed.
+// refuse returns the error for an operation that a safety check rejects before anything is changed.
 func refuse(format string, args ...any) error {
 	return errkind.Refused.Errorf(format, args...)
 }
 
-// Change is a new list of observers.
+// Change is a planned update of observer.broker.ids.
 type Change struct {
 	// Brokers are those that are promoted or demoted.
 	Brokers []int32
-	// Promote is whether they leave the list; otherwise they join it.
+	// Promote is true for a promotion and false for a demotion.
 	Promote bool
-	// Before and After are the lists, in ascending order.
+	// Before and After are the sorted values of observer.broker.ids.
 	Before, After []int32
-	// topics are those with an ISR that a promotion has to reach; nil for all topics.
+	// topics are those whose ISRs must expand; nil for all topics.
 	topics []string
 }
 
-// Needed reports whether the list has to change at all.
+// Needed reports whether the change alters observer.broker.ids.
 func (c Change) Needed() bool { return !slices.Equal(c.Before, c.After) }
 
-// Promote decides whether brokers may leave the list of observers. The snapshot needs the logs that ReadObservers reads.
-func Promote(s *kafka.Snapshot, brokers []int32) (Change, error) {
+// PlanPromotion plans the removal of brokers from observer.broker.ids. It returns an [errkind.Refused] error if a
+// broker is unknown, offline with replicas, diverged, or an observer of a leaderless partition. Call [ReadObservers]
+// first.
+func PlanPromotion(s *kafka.Snapshot, brokers []int32) (Change, error) {
 	gone := func(b int32) bool {
 		return slices.Contains(s.Observers.IDs, b) && !s.Broker(b).Alive && !hasReplicas(s, b)
 	}
@@ -43,13 +45,17 @@ func Promote(s *kafka.Snapshot, brokers []int32) (Change, error) {
 	}
 	for _, b := range brokers {
 		if !s.Broker(b).Alive && !gone(b) {
-			return Change{}, refuse("broker %d is not running; start it, or move its replicas to another broker with 'observer-patch reassign'", b)
+			return Change{}, refuse(
+				"broker %d is not running; start it, or move its replicas to another broker with 'observer-patch reassign'", b)
 		}
 		if d := Diverged(s, b); len(d) > 0 {
-			return Change{}, refuse("broker %d keeps records of %s that the leader has lost, and would delete them after a promotion; run 'observer-patch elect' to decide which records to keep", b, textutil.JoinFirst(d))
+			return Change{}, refuse("broker %d keeps records of %s that the leader has lost, "+
+				"and would delete them after a promotion; run 'observer-patch elect' to decide which records to keep", b,
+				textutil.JoinFirst(d))
 		}
-		if d := unprotected(s, b); len(d) > 0 {
-			return Change{}, refuse("no leader: %s. Observer %d protects its log from a leader that has lost records, and would not after a promotion; "+
+		if d := observedLeaderless(s, b); len(d) > 0 {
+			return Change{}, refuse("no leader: %s. Observer %d protects its log from a leader that has lost records, "+
+				"and would not after a promotion; "+
 				"'observer-patch status' shows the next steps", textutil.JoinFirst(d), b)
 		}
 	}
@@ -68,8 +74,8 @@ func hasReplicas(s *kafka.Snapshot, broker int32) bool {
 	return false
 }
 
-// unprotected returns the partitions without a leader of which the broker has an observer.
-func unprotected(s *kafka.Snapshot, broker int32) []string {
+// observedLeaderless returns the names of the leaderless partitions that the broker observes.
+func observedLeaderless(s *kafka.Snapshot, broker int32) []string {
 	var out []string
 	for t, p := range s.Partitions() {
 		if p.Leader == kafka.None && slices.Contains(p.Replicas, broker) && s.Observer(t, p, broker) {
@@ -79,8 +85,9 @@ func unprotected(s *kafka.Snapshot, broker int32) []string {
 	return out
 }
 
-// Demote decides whether brokers may join the list of observers.
-func Demote(s *kafka.Snapshot, brokers []int32) (Change, error) {
+// PlanDemotion plans the addition of brokers to observer.broker.ids. It returns an [errkind.Refused] error if a broker
+// or the current list is unknown, or if only observers would remain online.
+func PlanDemotion(s *kafka.Snapshot, brokers []int32) (Change, error) {
 	if err := checkBrokers(s, brokers); err != nil {
 		return Change{}, err
 	}
@@ -109,20 +116,19 @@ func checkBrokers(s *kafka.Snapshot, brokers []int32) error {
 	return nil
 }
 
-// Cost is what a demotion takes away.
+// Cost is the effect of a demotion on availability, in partitions.
 type Cost struct {
-	// Fewer counts the partitions that lose an in-sync replica. Fragile counts those of them that the loss of one
-	// more in-sync replica would then stop.
-	Fewer, Fragile int
-	// Stay counts the partitions in whose ISR a broker stays, because the others are not enough for min.insync.replicas.
-	Stay int
-	// Leads counts the partitions that get another leader.
-	Leads int
-	// None counts the partitions that have no observer then, because all their replicas are on listed brokers.
-	None int
+	// Shrunk counts the partitions whose ISR shrinks, and AtMinISR those of them left at min.insync.replicas.
+	Shrunk, AtMinISR int
+	// Deferred counts the partitions whose ISR keeps a demoted broker to satisfy min.insync.replicas.
+	Deferred int
+	// LeaderChanges counts the partitions whose leadership moves.
+	LeaderChanges int
+	// NoObserver counts the partitions that get no observer because all their replicas would be listed.
+	NoObserver int
 }
 
-// CostOf returns what the demotion takes away.
+// CostOf predicts the effect of the demotion c.
 func CostOf(s *kafka.Snapshot, c Change) Cost {
 	var cost Cost
 	after := *s
@@ -131,47 +137,52 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 		observer := func(b int32) bool { return after.Observer(t, p, b) }
 		changed := func(b int32) bool { return slices.Contains(c.Brokers, b) }
 		demoted := func(b int32) bool { return changed(b) && observer(b) }
-		if slices.ContainsFunc(p.Replicas, changed) && !slices.ContainsFunc(p.Replicas, observer) && after.Observers.In(t.Name) {
-			cost.None++
+		if slices.ContainsFunc(p.Replicas, changed) && !slices.ContainsFunc(p.Replicas, observer) &&
+			after.Observers.In(t.Name) {
+			cost.NoObserver++
 		}
 		if p.Leader == kafka.None || !slices.ContainsFunc(p.ISR, demoted) {
 			continue
 		}
 		others := NonObservers(&after, t, p)
 		if others < MinISR(t, p) {
-			cost.Stay++
+			cost.Deferred++
 			continue
 		}
-		cost.Fewer++
+		cost.Shrunk++
 		if others == MinISR(t, p) {
-			cost.Fragile++
+			cost.AtMinISR++
 		}
 		if demoted(p.Leader) {
-			cost.Leads++
+			cost.LeaderChanges++
 		}
 	}
 	return cost
 }
 
-// Observes reports whether the brokers of the change have observers: before a promotion, or after a demotion.
-func Observes(s *kafka.Snapshot, c Change) bool {
+// AffectsReplicas reports whether c.Brokers host observer replicas before a promotion or after a demotion.
+func AffectsReplicas(s *kafka.Snapshot, c Change) bool {
 	then := *s
 	if !c.Promote {
 		then.Observers.IDs = c.After
 	}
 	for t, p := range s.Partitions() {
-		if slices.ContainsFunc(p.Replicas, func(b int32) bool { return slices.Contains(c.Brokers, b) && then.Observer(t, p, b) }) {
+		if slices.ContainsFunc(p.Replicas, func(b int32) bool {
+			return slices.Contains(c.Brokers, b) && then.Observer(t, p, b)
+		}) {
 			return true
 		}
 	}
 	return false
 }
 
-// Pending counts the partitions with a leader that a change still has to reach: the promoted brokers are to join their
-// ISR, the demoted ones are to leave it where the others are enough. Topics are those with such partitions.
+// Pending returns the number of partitions whose ISR does not reflect c yet, and their topics. It skips leaderless
+// partitions, and those that need a demoted broker to satisfy min.insync.replicas.
 func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
 	for t, p := range s.Partitions() {
-		if p.Leader == kafka.None || !slices.ContainsFunc(c.Brokers, func(b int32) bool { return pending(s, t, p, b, c.Promote) }) {
+		if p.Leader == kafka.None || !slices.ContainsFunc(c.Brokers, func(b int32) bool {
+			return pending(s, t, p, b, c.Promote)
+		}) {
 			continue
 		}
 		partitions++
@@ -206,11 +217,11 @@ func count(ids []int32, f func(int32) bool) int {
 }
 
 const (
-	pollEvery = 100 * time.Millisecond
-	pollShare = 4 // polls take at most a quarter of the time
+	pollInterval = 100 * time.Millisecond
+	pollBackoff  = 4 // the pause between polls, as a multiple of the last poll's duration
 )
 
-// Apply sets the list of observers.
+// Apply writes c.After to observer.broker.ids, unless it already has that value. Use [Wait] to await the ISR changes.
 func Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, c Change) error {
 	if !c.Needed() && s.Observers.Set {
 		return nil
@@ -218,8 +229,8 @@ func Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, c Chang
 	return client.SetObservers(ctx, c.After)
 }
 
-// Patched fails when live brokers run without the patch. They only show that when settings for observers exist.
-func Patched(s *kafka.Snapshot) error {
+// CheckPatched returns an error naming the brokers that are marked [kafka.Broker.Unpatched], if any.
+func CheckPatched(s *kafka.Snapshot) error {
 	var ids []int32
 	for _, b := range s.Brokers {
 		if b.Unpatched {
@@ -229,30 +240,33 @@ func Patched(s *kafka.Snapshot) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return fmt.Errorf("there are no observers on %s: the patch is missing there; see 'observer-patch install --help'", textutil.Brokers(ids))
+	return fmt.Errorf("there are no observers on %s: the patch is missing there; see 'observer-patch install --help'",
+		textutil.Brokers(ids))
 }
 
-// SetAuto turns automatic promotion on or off, and returns what the brokers then say: stock brokers ignore it.
+// SetAuto sets observer.promotion and waits up to 15 s for brokers to apply it. It returns the last snapshot, early if
+// brokers are unpatched or the configuration is unreadable.
 func SetAuto(ctx context.Context, client *kafka.Client, on bool) (*kafka.Snapshot, error) {
 	if err := client.SetAutoPromotion(ctx, on); err != nil {
 		return nil, err
 	}
-	for began := time.Now(); ; time.Sleep(pollEvery) {
+	for start := time.Now(); ; time.Sleep(pollInterval) {
 		s, err := client.Snapshot(ctx)
-		if err != nil || s.Observers.Unknown || s.Observers.AutoPromotion == on || Patched(s) != nil {
+		if err != nil || s.Observers.Unknown || s.Observers.AutoPromotion == on || CheckPatched(s) != nil {
 			return s, err
 		}
-		if time.Since(began) > changeLimit {
-			return nil, fmt.Errorf("the brokers did not apply the change within %s; check again with 'observer-patch auto'", changeLimit)
+		if time.Since(start) > changeTimeout {
+			return nil, fmt.Errorf("the brokers did not apply the change within %s; check again with 'observer-patch auto'",
+				changeTimeout)
 		}
 	}
 }
 
-// Wait waits until the ISRs have followed a change that was applied. It calls progress with the number of partitions that
-// are left. Its error is that of ctx when ctx ends first.
+// Wait polls until all ISRs reflect an applied change, and calls progress with the number of pending partitions. It
+// returns ctx.Err() if ctx ends first.
 func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(left int)) error {
 	for topics := c.topics; ; {
-		began := time.Now()
+		start := time.Now()
 		now, err := client.Snapshot(ctx, topics...)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -264,7 +278,7 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 		if err != nil {
 			return err
 		}
-		if err := Patched(now); err != nil && !c.Promote {
+		if err := CheckPatched(now); err != nil && !c.Promote {
 			return err
 		}
 		if slices.Equal(now.Observers.IDs, c.After) {
@@ -277,15 +291,17 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(max(pollEvery, pollShare*time.Since(began))):
+		case <-time.After(max(pollInterval, pollBackoff*time.Since(start))):
 		}
 	}
 }
 
-// ReadObservers reads the logs of all observers and of their leaders, and finds the observers that have diverged.
+// ReadObservers reads the logs of all observers and their leaders into s, and detects divergence.
 func ReadObservers(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
 	err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
-		return s.Observer(t, p, b) || b == p.Leader && slices.ContainsFunc(p.Replicas, func(o int32) bool { return s.Observer(t, p, o) })
+		return s.Observer(t, p, b) || b == p.Leader && slices.ContainsFunc(p.Replicas, func(o int32) bool {
+			return s.Observer(t, p, o)
+		})
 	})
 	if err != nil {
 		return err
@@ -295,5 +311,7 @@ func ReadObservers(ctx context.Context, client *kafka.Client, s *kafka.Snapshot)
 
 // Changed returns those of c.Brokers that actually join or leave observer.broker.ids.
 func (c Change) Changed() []int32 {
-	return slices.DeleteFunc(slices.Clone(c.Brokers), func(b int32) bool { return slices.Contains(c.Before, b) == slices.Contains(c.After, b) })
+	return slices.DeleteFunc(slices.Clone(c.Brokers), func(b int32) bool {
+		return slices.Contains(c.Before, b) == slices.Contains(c.After, b)
+	})
 }

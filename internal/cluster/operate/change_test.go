@@ -11,21 +11,29 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-func TestWhenAPromotionIsRefused(t *testing.T) {
+func TestPlanPromotionRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ cluster, refusal string }{
-		"writes fail":               {zones + "orders-0 replicas=1,2,3,4 isr=1", ""},
-		"it is behind":              {zones + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10", ""},
-		"it is dead":                {"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1", "broker 4 is not running"},
-		"it is gone":                {"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1", ""},
-		"it is not registered":      {"broker 1 a\nlisted 4\norders-0 replicas=1", ""},
-		"there is no such broker":   {"broker 1 a\nbroker 2 b", "there is no broker 4; the cluster has 1 and 2"},
-		"nobody tells the list":     {zones + "missing observers: REQUEST_TIMED_OUT", "the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT"},
-		"a leader has lost records": {zones + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60", "keeps records of orders-0 that the leader has lost"},
+		"writes fail":  {zones + "orders-0 replicas=1,2,3,4 isr=1", ""},
+		"it is behind": {zones + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10", ""},
+		"it is dead": {
+			"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1", "broker 4 is not running",
+		},
+		"it is gone":              {"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1", ""},
+		"it is not registered":    {"broker 1 a\nlisted 4\norders-0 replicas=1", ""},
+		"there is no such broker": {"broker 1 a\nbroker 2 b", "there is no broker 4; the cluster has 1 and 2"},
+		"nobody tells the list": {
+			zones + "missing observers: REQUEST_TIMED_OUT",
+			"the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT",
+		},
+		"a leader has lost records": {
+			zones + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
+			"keeps records of orders-0 that the leader has lost",
+		},
 		"nobody leads one partition": {zones + "orders-0 replicas=1,2,3,4 isr=1\norders-1 replicas=1,2,3,4 isr=2 leader=none",
 			"no leader: orders-1. Observer 4 protects its log"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			change, err := operate.Promote(kafkatest.Snapshot(t, c.cluster), []int32{4})
+			change, err := operate.PlanPromotion(kafkatest.Snapshot(t, c.cluster), []int32{4})
 			if c.refusal != "" {
 				require.Equal(t, errkind.Refused, errkind.Of(err))
 				assert.Contains(t, err.Error(), c.refusal)
@@ -38,25 +46,25 @@ func TestWhenAPromotionIsRefused(t *testing.T) {
 	}
 }
 
-func TestWhatADemotionCosts(t *testing.T) {
+func TestDemotionCost(t *testing.T) {
 	const four = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d\n"
 	for name, c := range map[string]struct {
 		partition string
 		want      operate.Cost
 		pending   int
 	}{
-		"others are enough":        {"isr=1,2,3,4", operate.Cost{Fewer: 1}, 1},
-		"just enough":              {"isr=1,2,4", operate.Cost{Fewer: 1, Fragile: 1}, 1},
-		"it leads":                 {"isr=4,1,2,3", operate.Cost{Fewer: 1, Leads: 1}, 1},
-		"others are not enough":    {"isr=1,4", operate.Cost{Stay: 1}, 0},
+		"others are enough":        {"isr=1,2,3,4", operate.Cost{Shrunk: 1}, 1},
+		"just enough":              {"isr=1,2,4", operate.Cost{Shrunk: 1, AtMinISR: 1}, 1},
+		"it leads":                 {"isr=4,1,2,3", operate.Cost{Shrunk: 1, LeaderChanges: 1}, 1},
+		"others are not enough":    {"isr=1,4", operate.Cost{Deferred: 1}, 0},
 		"it is not in sync":        {"isr=1,2,3", operate.Cost{}, 0},
-		"the only one that is led": {"isr=4", operate.Cost{Stay: 1}, 0},
+		"the only one that is led": {"isr=4", operate.Cost{Deferred: 1}, 0},
 		"no leader":                {"isr=4 leader=none", operate.Cost{}, 0},
-		"no other replica":         {"replicas=4 isr=4", operate.Cost{None: 1}, 0},
+		"no other replica":         {"replicas=4 isr=4", operate.Cost{NoObserver: 1}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, four+"orders-0 replicas=1,2,3,4 "+c.partition)
-			change, err := operate.Demote(s, []int32{4})
+			change, err := operate.PlanDemotion(s, []int32{4})
 			require.NoError(t, err)
 			assert.Equal(t, []int32{4}, change.After)
 			assert.Equal(t, c.want, operate.CostOf(s, change))
@@ -66,28 +74,40 @@ func TestWhatADemotionCosts(t *testing.T) {
 			assert.Len(t, topics, c.pending)
 		})
 	}
-	_, err := operate.Demote(kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b dead\nbroker 4 d observer"), []int32{1})
+	_, err := operate.PlanDemotion(kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b dead\nbroker 4 d observer"), []int32{1})
 	assert.ErrorContains(t, err, "no other broker is running that is not an observer")
 }
 
-func TestABrokerThatDiesDuringItsPromotionIsNotInSync(t *testing.T) {
-	change, err := operate.Promote(kafkatest.Snapshot(t, zones+"orders-0 replicas=1,2,3,4 isr=1"), []int32{4})
+func TestPendingOfflineBroker(t *testing.T) {
+	change, err := operate.PlanPromotion(kafkatest.Snapshot(t, zones+"orders-0 replicas=1,2,3,4 isr=1"), []int32{4})
 	require.NoError(t, err)
 	left, _ := operate.Pending(kafkatest.Snapshot(t, "broker 1 a\nbroker 4 d dead\norders-0 replicas=1,4 isr=1"), change)
 	assert.Equal(t, 1, left)
 }
 
-func TestTopicsThatAutomaticPromotionCannotHelp(t *testing.T) {
+func TestUncovered(t *testing.T) {
 	const fine = "orders-0 replicas=1,2,3,4 isr=1,2,3\n"
 	for name, c := range map[string]struct {
 		cluster string
 		want    []string
 	}{
-		"none":            {zones + fine, nil},
-		"nobody observes": {"broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2", []string{"It does not help topics that have partitions without an observer: orders"}},
-		"no observer":     {zones + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3", []string{"It does not help topics that have partitions without an observer: __consumer_offsets"}},
-		"one is enough":   {zones + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs"}},
-		"nobody knows":    {zones + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
+		"none": {zones + fine, nil},
+		"nobody observes": {
+			"broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2", []string{
+				"It does not help topics that have partitions without an observer: orders",
+			},
+		},
+		"no observer": {
+			zones + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3", []string{
+				"It does not help topics that have partitions without an observer: __consumer_offsets",
+			},
+		},
+		"one is enough": {
+			zones + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{
+				"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs",
+			},
+		},
+		"nobody knows": {zones + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
 	} {
 		assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, c.cluster)), name)
 	}

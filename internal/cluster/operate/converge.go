@@ -31,7 +31,7 @@ func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snap
 	wait, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	for wait.Err() == nil && !brokersAgree(wait, client, s.Brokers, topics) {
-		time.Sleep(pollEvery)
+		time.Sleep(pollInterval)
 	}
 	return client.Snapshot(ctx)
 }
@@ -40,7 +40,7 @@ func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snap
 func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Broker, topics []string) bool {
 	var first *kafka.Snapshot
 	for _, b := range brokers {
-		if !b.Alive || b.Silent {
+		if !b.Alive || b.Unresponsive {
 			continue
 		}
 		view, err := client.Metadata(ctx, b.ID, topics...)

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Diverged returns the partitions of which the broker keeps records that their leaders lack.
+// Diverged returns the names of the partitions on which the broker's log has diverged from the leader's.
 func Diverged(s *kafka.Snapshot, broker int32) []string {
 	var out []string
 	for t, p := range s.Partitions() {
@@ -25,7 +25,8 @@ func Diverged(s *kafka.Snapshot, broker int32) []string {
 	return out
 }
 
-// DivergedReplica is an observer that keeps records which the leader of its partition has lost. It has stopped replicating.
+// DivergedReplica is an observer that keeps records which the leader of its partition has lost. It has stopped
+// replicating.
 type DivergedReplica struct {
 	Topic     string
 	Partition int32
@@ -36,9 +37,10 @@ type DivergedReplica struct {
 	OnlyObserver, OnlyLeader kafka.Value[int64]
 }
 
+// String returns the partition name, such as "orders-0".
 func (d DivergedReplica) String() string { return fmt.Sprintf("%s-%d", d.Topic, d.Partition) }
 
-// DivergedReplicas returns all observers that keep records which their leaders have lost.
+// DivergedReplicas returns the diverged replicas in s. Call [ReadObservers] first.
 func DivergedReplicas(s *kafka.Snapshot) []DivergedReplica {
 	var out []DivergedReplica
 	for t, p := range s.Partitions() {
@@ -57,14 +59,16 @@ func DivergedReplicas(s *kafka.Snapshot) []DivergedReplica {
 	return out
 }
 
-// DiscardDiverged deletes the logs of diverged observers, which copy everything from the leaders again: their replicas leave the
-// assignment, and return when the logs are gone. Once it has begun, ctx does not interrupt it.
+// DiscardDiverged permanently deletes the logs of diverged observers, which then replicate from scratch. It removes the
+// replicas from the assignment, waits up to 15 s for the deletion, and restores the assignment even on failure. It
+// ignores cancellation.
 func DiscardDiverged(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, diverged []DivergedReplica) error {
 	ctx = context.WithoutCancel(ctx)
 	var out, back kadm.AlterPartitionAssignmentsReq
 	for _, l := range diverged {
 		replicas := s.Partition(l.Topic, l.Partition).Replicas
-		out.Assign(l.Topic, l.Partition, slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return b == l.Observer }))
+		out.Assign(l.Topic, l.Partition,
+			slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return b == l.Observer }))
 		back.Assign(l.Topic, l.Partition, replicas)
 	}
 	if err := setAssignments(ctx, client, out); err != nil {
@@ -72,18 +76,21 @@ func DiscardDiverged(ctx context.Context, client *kafka.Client, s *kafka.Snapsho
 	}
 	failed := awaitDeleted(ctx, client, s, diverged)
 	if err := setAssignments(ctx, client, back); err != nil {
-		return errors.Join(failed, fmt.Errorf("%w; %s has lost a replica: add it again with 'observer-patch reassign'", err, diverged[0]))
+		return errors.Join(failed, fmt.Errorf("%w; %s has lost a replica: add it again with 'observer-patch reassign'",
+			err, diverged[0]))
 	}
 	return failed
 }
 
-// awaitDeleted waits until the observers answer that they have no logs of the partitions.
+// awaitDeleted polls until the observers no longer host the partitions.
 func awaitDeleted(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, diverged []DivergedReplica) error {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	for {
 		err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
-			return slices.ContainsFunc(diverged, func(l DivergedReplica) bool { return l.Topic == t.Name && l.Partition == p.ID && l.Observer == b })
+			return slices.ContainsFunc(diverged, func(l DivergedReplica) bool {
+				return l.Topic == t.Name && l.Partition == p.ID && l.Observer == b
+			})
 		})
 		var left []string
 		for _, l := range diverged {
@@ -96,9 +103,10 @@ func awaitDeleted(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("observer %d has not deleted its log of %s within %s; run the command again", diverged[0].Observer, textutil.JoinFirst(left), changeLimit)
+			return fmt.Errorf("observer %d has not deleted its log of %s within %s; run the command again",
+				diverged[0].Observer, textutil.JoinFirst(left), changeTimeout)
 		}
-		time.Sleep(pollEvery)
+		time.Sleep(pollInterval)
 	}
 }
 

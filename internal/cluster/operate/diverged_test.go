@@ -15,20 +15,26 @@ import (
 	"observer-patch/internal/cluster/operate"
 )
 
-// An observer whose log is not deleted has not given up anything, and no partition may lose its replica.
-func TestGivingUpCanFail(t *testing.T) {
+// A log that is not deleted is a failure, and the assignment must be restored.
+func TestDiscardDivergedFailure(t *testing.T) {
 	for name, test := range map[string]struct {
 		log, assignment *kerr.Error
 		failure         string
 	}{
-		"the log is deleted":           {log: kerr.NotLeaderForPartition},
-		"the log stays":                {failure: "observer 2 has not deleted its log of orders-0 and orders-1 within 300ms"},
-		"the disk fails":               {log: kerr.KafkaStorageError, failure: "observer 2 has not deleted its log of orders-0 and orders-1"},
-		"one partition cannot be left": {log: kerr.NotLeaderForPartition, assignment: kerr.InvalidReplicaAssignment, failure: "change the assignment of orders-1: INVALID_REPLICA_ASSIGNMENT"},
+		"the log is deleted": {log: kerr.NotLeaderForPartition},
+		"the log stays":      {failure: "observer 2 has not deleted its log of orders-0 and orders-1 within 300ms"},
+		"the disk fails": {
+			log: kerr.KafkaStorageError, failure: "observer 2 has not deleted its log of orders-0 and orders-1",
+		},
+		"one partition cannot be left": {
+			log:        kerr.NotLeaderForPartition,
+			assignment: kerr.InvalidReplicaAssignment,
+			failure:    "change the assignment of orders-1: INVALID_REPLICA_ASSIGNMENT",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.failure != "" {
-				operate.ShortenChangeLimit(t, 300*time.Millisecond)
+				operate.ShortenChangeTimeout(t, 300*time.Millisecond)
 			}
 			c, client := fakeCluster(t, kfake.SeedTopics(2, "orders"))
 			s, err := client.Snapshot(t.Context())
@@ -76,7 +82,9 @@ func TestGivingUpCanFail(t *testing.T) {
 					return resp, nil, true
 				})
 			}
-			err = operate.DiscardDiverged(t.Context(), client, s, []operate.DivergedReplica{{Topic: "orders", Partition: 0, Observer: 2}, {Topic: "orders", Partition: 1, Observer: 2}})
+			err = operate.DiscardDiverged(t.Context(), client, s, []operate.DivergedReplica{
+				{Topic: "orders", Partition: 0, Observer: 2}, {Topic: "orders", Partition: 1, Observer: 2},
+			})
 			if test.failure == "" {
 				require.NoError(t, err)
 			} else {

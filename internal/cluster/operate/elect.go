@@ -15,30 +15,33 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Election is the choice of a leader for a partition without one.
+// Election is a planned unclean leader election for one partition.
 type Election struct {
 	Topic     string
 	Partition int32
-	// Leader is the live replica with the best log, kafka.None when nobody can be elected; Problem says why.
+	// Leader is the live replica with the best log, or [kafka.None] with the reason in Problem.
 	Leader  int32
 	Problem string
 	// Logs are those of the live replicas, the best first.
 	Logs []kafka.Log
-	// Dead are the replicas whose logs are unknown. What only they have is lost.
-	Dead []int32
-	// Safe is whether Leader has every record that was confirmed to producers with acks=all: fewer replicas are dead than
-	// min.insync.replicas, so a live one has each of these records, and the best log has what any live one has.
+	// Offline lists the offline replicas. Records held only by them are lost.
+	Offline []int32
+	// Safe reports whether Leader has every record acknowledged with acks=all. That holds if fewer than
+	// min.insync.replicas replicas are offline or empty: some live log then has each such record, and so does the best
+	// one.
 	Safe bool
 	// Replicas is the assignment that makes the controller choose Leader: it takes the first live replica.
 	Replicas []int32
-	// Reorder is whether Replicas differs from the present assignment.
+	// Reorder reports whether Replicas differs from the current assignment.
 	Reorder bool
 }
 
+// String returns the partition name, such as "orders-0".
 func (e Election) String() string { return fmt.Sprintf("%s-%d", e.Topic, e.Partition) }
 
-// Elections chooses a leader for every partition without one. The snapshot needs their logs with epochs.
-func Elections(s *kafka.Snapshot) []Election {
+// PlanElections picks, for each leaderless partition, the live replica with the highest (leader epoch, log end offset).
+// Call [ReadLeaderless] first.
+func PlanElections(s *kafka.Snapshot) []Election {
 	var out []Election
 	for t, p := range s.Partitions() {
 		if p.Leader == kafka.None {
@@ -53,7 +56,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	for _, b := range p.Replicas {
 		switch l := p.Log(b); {
 		case !s.Broker(b).Alive:
-			e.Dead = append(e.Dead, b)
+			e.Offline = append(e.Offline, b)
 		case !l.End.Known || !l.LastEpoch.Known:
 			e.Problem = cmp.Or(e.Problem, fmt.Sprintf("the log of broker %d cannot be read (%s)", b, l.Problem))
 		default:
@@ -67,7 +70,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		e.Problem = "all replicas are offline"
 		return e
 	}
-	// Of equal logs the one that Kafka would choose comes first.
+	// Ties go to the replica that Kafka would elect.
 	last := LastInSync(p)
 	rank := func(b int32) int {
 		switch {
@@ -81,17 +84,19 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	compare := func(a, b kafka.Log) int {
 		return cmp.Or(cmp.Compare(b.LastEpoch.V, a.LastEpoch.V), cmp.Compare(b.End.V, a.End.V))
 	}
-	slices.SortStableFunc(e.Logs, func(a, b kafka.Log) int { return cmp.Or(compare(a, b), cmp.Compare(rank(a.Broker), rank(b.Broker))) })
+	slices.SortStableFunc(e.Logs, func(a, b kafka.Log) int {
+		return cmp.Or(compare(a, b), cmp.Compare(rank(a.Broker), rank(b.Broker)))
+	})
 	best := e.Logs[0]
 	e.Leader = best.Broker
-	lost := len(e.Dead) // an empty log may be that of a new disk
+	lost := len(e.Offline) // an empty log also counts: its disk may have been replaced
 	for _, l := range e.Logs {
 		if l.End.V == 0 && best.End.V > 0 {
 			lost++
 		}
 	}
 	e.Safe = t.MinISR.Known && lost < MinISR(t, p)
-	// Kafka prefers replicas that were in sync last, although their disks may have been replaced, and observers come last.
+	// Kafka prefers the last in-sync replicas, even with replaced disks, and considers observers last.
 	var stop []int32
 	for _, l := range e.Logs[1:] {
 		if s.Observer(t, p, best.Broker) || rank(l.Broker) == 0 && compare(best, l) != 0 {
@@ -99,28 +104,34 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		}
 	}
 	if len(stop) > 0 {
-		e.Problem = fmt.Sprintf("broker %d has the best log; stop %s first, or Kafka would elect an older log", best.Broker, textutil.Brokers(stop))
+		e.Problem = fmt.Sprintf("broker %d has the best log; stop %s first, or Kafka would elect an older log",
+			best.Broker, textutil.Brokers(stop))
 		e.Leader = kafka.None
 		return e
 	}
-	if first := slices.IndexFunc(p.Replicas, func(b int32) bool { return s.Broker(b).Alive }); p.Replicas[first] != e.Leader {
-		e.Replicas = append([]int32{e.Leader}, slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return b == e.Leader })...)
+	if first := slices.IndexFunc(p.Replicas, func(b int32) bool {
+		return s.Broker(b).Alive
+	}); p.Replicas[first] != e.Leader {
+		e.Replicas = append([]int32{e.Leader},
+			slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return b == e.Leader })...)
 		e.Reorder = true
 	}
 	return e
 }
 
-// Unlisted returns the observers that the elections would make leaders. They have to leave the list first, because Kafka
-// does not elect an observer. Its controllers may learn of the new list late, so an observer is only chosen where no other
-// replica is alive.
-func Unlisted(s *kafka.Snapshot, elections []Election) ([]int32, error) {
+// ObserversToPromote returns the observers that the elections pick. They must be promoted first, because the controller
+// never elects an observer. It may learn of the promotion late, which is why an observer is picked only if no other
+// replica is online. A promotion that would truncate a diverged log is refused.
+func ObserversToPromote(s *kafka.Snapshot, elections []Election) ([]int32, error) {
 	var out []int32
 	for _, e := range elections {
-		if e.Leader == kafka.None || !s.Observer(s.Topic(e.Topic), s.Partition(e.Topic, e.Partition), e.Leader) || slices.Contains(out, e.Leader) {
+		if e.Leader == kafka.None || !s.Observer(s.Topic(e.Topic), s.Partition(e.Topic, e.Partition), e.Leader) ||
+			slices.Contains(out, e.Leader) {
 			continue
 		}
 		if d := Diverged(s, e.Leader); len(d) > 0 {
-			return nil, refuse("%s needs observer %d as its leader, but that would also delete what observer %d keeps of %s; stop the leaders of these partitions first",
+			return nil, refuse("%s needs observer %d as its leader, but that would also delete what observer %d keeps of "+
+				"%s; stop the leaders of these partitions first",
 				e, e.Leader, e.Leader, textutil.JoinFirst(d))
 		}
 		out = append(out, e.Leader)
@@ -130,10 +141,12 @@ func Unlisted(s *kafka.Snapshot, elections []Election) ([]int32, error) {
 
 // ReadLeaderless reads the logs of all partitions without a leader, with epochs.
 func ReadLeaderless(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
-	return client.ReadLogs(ctx, s, true, func(_ *kafka.Topic, p *kafka.Partition, _ int32) bool { return p.Leader == kafka.None })
+	return client.ReadLogs(ctx, s, true, func(_ *kafka.Topic, p *kafka.Partition, _ int32) bool {
+		return p.Leader == kafka.None
+	})
 }
 
-// electLeaders asks for unclean elections.
+// electLeaders issues an unclean ElectLeaders request (KIP-460).
 func electLeaders(ctx context.Context, client *kafka.Client, elections []Election) error {
 	set := kadm.TopicsSet{}
 	for _, e := range elections {
@@ -153,18 +166,18 @@ func electLeaders(ctx context.Context, client *kafka.Client, elections []Electio
 	return errors.Join(errs...)
 }
 
-// changeLimit is how long live brokers and the controller may take to follow a change. Tests shorten it.
-var changeLimit = 15 * time.Second
+// changeTimeout is how long the controller and live brokers may take to apply a change. Tests shorten it.
+var changeTimeout = 15 * time.Second
 
-// ElectUnclean makes the chosen replicas leaders, although records may be lost. It first takes observers that are to lead off
-// the list, and puts the chosen replica first in the assignment where the controller would take another one.
+// ElectUnclean carries out the elections, which may lose records. It first promotes the chosen observers and reorders
+// assignments as needed. It fails if another replica is elected, or none within 15 s; nothing is rolled back.
 func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, elections []Election) error {
-	unlist, err := Unlisted(s, elections)
+	promote, err := ObserversToPromote(s, elections)
 	if err != nil {
 		return err
 	}
-	if len(unlist) > 0 {
-		after := slices.DeleteFunc(slices.Clone(s.Observers.IDs), func(b int32) bool { return slices.Contains(unlist, b) })
+	if len(promote) > 0 {
+		after := slices.DeleteFunc(slices.Clone(s.Observers.IDs), func(b int32) bool { return slices.Contains(promote, b) })
 		if err := client.SetObservers(ctx, after); err != nil {
 			return err
 		}
@@ -178,7 +191,7 @@ func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 	if err := setAssignments(ctx, client, reorder); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	for {
 		failed := electLeaders(ctx, client, elections)
@@ -197,7 +210,8 @@ func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 			if p != nil && p.Leader == kafka.None {
 				left = append(left, e)
 			} else if p != nil && p.Leader != e.Leader {
-				return fmt.Errorf("%s is led by broker %d, not by %d as planned: another replica came back in the meantime", e, p.Leader, e.Leader)
+				return fmt.Errorf("%s is led by broker %d, not by %d as planned: another replica came back in the meantime",
+					e, p.Leader, e.Leader)
 			}
 		}
 		if elections = left; len(left) == 0 {
@@ -206,7 +220,7 @@ func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 		select {
 		case <-ctx.Done():
 			return cmp.Or(failed, fmt.Errorf("%s still has no leader", left[0]))
-		case <-time.After(pollEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -220,7 +234,7 @@ func Electable(elections []Election) (possible []Election, offline []int32) {
 		}
 		possible = append(possible, e)
 		if !e.Safe {
-			offline = append(offline, e.Dead...)
+			offline = append(offline, e.Offline...)
 		}
 	}
 	slices.Sort(offline)

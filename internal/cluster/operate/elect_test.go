@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 )
 
-func TestWhoIsElected(t *testing.T) {
+func TestPlanElections(t *testing.T) {
 	for name, c := range map[string]struct {
 		brokers, partition string
 		leader             int32
@@ -26,16 +26,25 @@ func TestWhoIsElected(t *testing.T) {
 		"the epoch counts before the offset": {"1! 2 3 4o!", "isr=1 ends=2:90/5,3:100/4", 2, false, []int32{1, 2, 3, 4}, ""},
 		"the best is put first":              {"1! 2 3 4o!", "isr=1 ends=2:90/4,3:100/4", 3, false, []int32{3, 1, 2, 4}, ""},
 		"one dead replica of min 2":          {"1! 2 3 4o", "isr=1 ends=2:90,3:100,4:80", 3, true, []int32{3, 1, 2, 4}, ""},
-		"one dead replica of min 1":          {"1! 2 3 4o", "min=1 isr=1 ends=2:90,3:100,4:80", 3, false, []int32{3, 1, 2, 4}, ""},
-		"only the observer is left":          {"1! 2! 3! 4o", "isr=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
-		"an observer as good as another":     {"1! 2 3! 4o", "isr=1 ends=2:80,4:80", 2, false, []int32{1, 2, 3, 4}, ""},
-		"the observer has the best log":      {"1! 2 3! 4o", "isr=1 ends=2:70,4:80", kafka.None, false, nil, "stop broker 2 first"},
-		"Kafka would elect a new disk":       {"1 2 3! 4o", "isr= last=1 ends=1:0,2:200,4:200", kafka.None, false, nil, "broker 2 has the best log; stop broker 1 first"},
-		"and does not when it is stopped":    {"1! 2 3! 4o", "isr= last=1 ends=2:200,4:200", 2, false, []int32{1, 2, 3, 4}, ""},
-		"a new disk counts as dead":          {"1 2! 3 4o", "isr=2 ends=1:0,3:100,4:90", 3, false, []int32{3, 1, 2, 4}, ""},
-		"the last in-sync one wins a tie":    {"1 2 3 4o", "isr= elr=3 ends=1:9,2:9,3:9,4:9", 3, true, []int32{3, 1, 2, 4}, ""},
-		"nobody is alive":                    {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "all replicas are offline"},
-		"one does not answer":                {"1! 2 3 4o!", "isr=1 ends=2:70", kafka.None, false, nil, "the log of broker 3 cannot be read"},
+		"one dead replica of min 1": {
+			"1! 2 3 4o", "min=1 isr=1 ends=2:90,3:100,4:80", 3, false, []int32{3, 1, 2, 4}, "",
+		},
+		"only the observer is left":      {"1! 2! 3! 4o", "isr=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
+		"an observer as good as another": {"1! 2 3! 4o", "isr=1 ends=2:80,4:80", 2, false, []int32{1, 2, 3, 4}, ""},
+		"the observer has the best log": {
+			"1! 2 3! 4o", "isr=1 ends=2:70,4:80", kafka.None, false, nil, "stop broker 2 first",
+		},
+		"Kafka would elect a new disk": {
+			"1 2 3! 4o", "isr= last=1 ends=1:0,2:200,4:200", kafka.None, false, nil,
+			"broker 2 has the best log; stop broker 1 first",
+		},
+		"and does not when it is stopped": {"1! 2 3! 4o", "isr= last=1 ends=2:200,4:200", 2, false, []int32{1, 2, 3, 4}, ""},
+		"a new disk counts as dead":       {"1 2! 3 4o", "isr=2 ends=1:0,3:100,4:90", 3, false, []int32{3, 1, 2, 4}, ""},
+		"the last in-sync one wins a tie": {"1 2 3 4o", "isr= elr=3 ends=1:9,2:9,3:9,4:9", 3, true, []int32{3, 1, 2, 4}, ""},
+		"nobody is alive":                 {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "all replicas are offline"},
+		"one does not answer": {
+			"1! 2 3 4o!", "isr=1 ends=2:70", kafka.None, false, nil, "the log of broker 3 cannot be read",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := ""
@@ -50,7 +59,7 @@ func TestWhoIsElected(t *testing.T) {
 				text += "\n"
 			}
 			s := kafkatest.Snapshot(t, text+"orders-0 leader=none replicas=1,2,3,4 "+c.partition)
-			elections := operate.Elections(s)
+			elections := operate.PlanElections(s)
 			require.Len(t, elections, 1)
 			e := elections[0]
 			assert.Equal(t, c.leader, e.Leader, e.Problem)
@@ -63,7 +72,7 @@ func TestWhoIsElected(t *testing.T) {
 	}
 }
 
-// history is one partition without disk failures and unclean elections, as upstream replicates it.
+// history models Kafka's replication of one partition, without disk failures or unclean elections.
 type history struct {
 	r             *rand.Rand
 	min           int
@@ -144,8 +153,8 @@ func (h *history) step() {
 	}
 }
 
-// A leader that is called safe has every record that was confirmed with acks=all, whatever happened before.
-func TestASafeLeaderHasEveryConfirmedRecord(t *testing.T) {
+// In any history, a Safe election retains every record acknowledged with acks=all.
+func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 	safe := 0
 	for seed := range uint64(2_000) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -174,11 +183,13 @@ func TestASafeLeaderHasEveryConfirmedRecord(t *testing.T) {
 				}
 				ends += fmt.Sprintf("%d:%d/%d,", i, len(h.logs[i]), epoch)
 			}
-			s := kafkatest.Snapshot(t, fmt.Sprintf("%st-0 leader=none min=%d replicas=%s isr=%d ends=%s", brokers, h.min, replicas, h.isr[0], ends))
-			if e := operate.Elections(s)[0]; e.Safe && e.Leader != kafka.None {
+			s := kafkatest.Snapshot(t, fmt.Sprintf("%st-0 leader=none min=%d replicas=%s isr=%d ends=%s",
+				brokers, h.min, replicas, h.isr[0], ends))
+			if e := operate.PlanElections(s)[0]; e.Safe && e.Leader != kafka.None {
 				safe++
 				for _, c := range h.confirmed {
-					require.Contains(t, h.logs[e.Leader], c, "seed %d: min %d, logs %v, alive %v, leader %d", seed, h.min, h.logs, h.alive, e.Leader)
+					require.Contains(t, h.logs[e.Leader], c, "seed %d: min %d, logs %v, alive %v, leader %d",
+						seed, h.min, h.logs, h.alive, e.Leader)
 				}
 			}
 		}

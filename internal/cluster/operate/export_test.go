@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// ShortenChangeLimit lets a test wait for less than 15 s until a change fails. It must not run in parallel with others.
-func ShortenChangeLimit(t testing.TB, limit time.Duration) {
-	before := changeLimit
-	changeLimit = limit
-	t.Cleanup(func() { changeLimit = before })
+// ShortenChangeTimeout lowers changeTimeout for one test, which must not be parallel.
+func ShortenChangeTimeout(t testing.TB, limit time.Duration) {
+	before := changeTimeout
+	changeTimeout = limit
+	t.Cleanup(func() { changeTimeout = before })
 }

@@ -17,19 +17,21 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Move is a new assignment of a partition.
+// Move is the planned reassignment of one partition.
 type Move struct {
 	Topic     string
 	Partition int32
 	// From and To are the brokers before and after, the preferred leader first.
 	From, To []int32
-	// Copies are the brokers that have to copy records.
+	// Copies are the members of To that are not caught up.
 	Copies []int32
 }
 
+// String returns the partition name, such as "orders-0".
 func (m Move) String() string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
 
-// Place chooses brokers for all partitions in the snapshot.
+// Place computes assignments that satisfy the file's constraints for all partitions in s. It refuses if too few
+// matching brokers are online.
 func Place(s *kafka.Snapshot, f *placement.File) ([]placement.Assignment, error) {
 	held := map[int32]int{}
 	for _, p := range s.Partitions() {
@@ -62,8 +64,8 @@ func Place(s *kafka.Snapshot, f *placement.File) ([]placement.Assignment, error)
 	return out, nil
 }
 
-// Moves returns what the assignments change. It refuses an assignment that would lose records, stop writes or never be
-// complete. The snapshot needs all logs of the partitions.
+// Moves returns the moves that reach the assignments. It refuses any that would lose records, stop writes or never
+// complete. Call [ReadAll] first.
 func Moves(s *kafka.Snapshot, assignments []placement.Assignment) ([]Move, error) {
 	var out []Move
 	var refused []string
@@ -73,12 +75,14 @@ func Moves(s *kafka.Snapshot, assignments []placement.Assignment) ([]Move, error
 			return nil, refuse("there is no partition %s", a)
 		}
 		m := Move{Topic: a.Topic, Partition: a.Partition, From: target(p), To: a.Replicas, Copies: lagging(p, a.Replicas)}
-		// Copies that a killed command has left are part of the move, replicas that have stopped are not.
-		if settled(p, m.To) && !slices.ContainsFunc(m.Copies, func(b int32) bool { return s.Broker(b).Alive && !p.Log(b).Diverged }) {
+		// Resume replicas that an interrupted command left catching up, but not offline or diverged ones.
+		if hasAssignment(p, m.To) && !slices.ContainsFunc(m.Copies, func(b int32) bool {
+			return s.Broker(b).Alive && !p.Log(b).Diverged
+		}) {
 			continue
 		}
 		out = append(out, m)
-		if problem := forbidden(s, t, p, m.To); problem != "" {
+		if problem := moveBlocker(s, t, p, m.To); problem != "" {
 			refused = append(refused, fmt.Sprintf("%s to %v: %s", a, a.Replicas, problem))
 		}
 	}
@@ -88,19 +92,20 @@ func Moves(s *kafka.Snapshot, assignments []placement.Assignment) ([]Move, error
 	return out, nil
 }
 
-// target returns the replicas that the partition has when its present reassignment is complete.
+// target returns the partition's replicas once its ongoing reassignment completes.
 func target(p *kafka.Partition) []int32 {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return slices.Contains(p.Removing, b) })
 }
 
-// forbidden returns why the partition must not move; it is empty when it may.
-func forbidden(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) string {
+// moveBlocker returns the reason why the partition must not move to the given replicas, or "".
+func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) string {
 	if p.Leader == kafka.None {
 		return "it has no leader to replicate from; see 'observer-patch elect'"
 	}
 	// Kafka 3.6, 3.7 and 4.3 never complete a reassignment that is changed so that it no longer adds a broker.
 	if slices.ContainsFunc(p.Adding, func(b int32) bool { return !slices.Contains(to, b) }) {
-		return fmt.Sprintf("it is being reassigned to %v; wait, or cancel that with 'observer-patch reassign --cancel %s'", target(p), t.Name)
+		return fmt.Sprintf("it is being reassigned to %v; wait, or cancel that with 'observer-patch reassign --cancel %s'",
+			target(p), t.Name)
 	}
 	for _, b := range to {
 		if !s.Broker(b).Alive {
@@ -109,7 +114,8 @@ func forbidden(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32
 	}
 	for _, b := range p.Replicas {
 		if p.Log(b).Diverged {
-			return fmt.Sprintf("broker %d has records that the leader has lost; run 'observer-patch elect' to decide which records to keep", b)
+			return fmt.Sprintf(
+				"broker %d has records that the leader has lost; run 'observer-patch elect' to decide which records to keep", b)
 		}
 	}
 	after := *p
@@ -123,12 +129,13 @@ func forbidden(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32
 		return slices.Contains(p.ISR, b) || full(b) && (!slices.Contains(p.Replicas, b) || slices.Contains(p.Adding, b))
 	})
 	if inSync < min(len(p.ISR), MinISR(t, &after)) {
-		return fmt.Sprintf("only %d of these replicas would be in sync (now: %v); wait until the others have caught up", inSync, p.ISR)
+		return fmt.Sprintf("only %d of these replicas would be in sync (now: %v); wait until the others have caught up",
+			inSync, p.ISR)
 	}
 	return ""
 }
 
-// caughtUp reports whether the replica has every record that its leader had a moment ago.
+// caughtUp reports whether the replica is in the ISR or has reached the leader's sampled log end offset.
 func caughtUp(p *kafka.Partition, b int32) bool {
 	l, leader := p.Log(b), p.Log(p.Leader)
 	return slices.Contains(p.ISR, b) || l.End.Known && !l.Diverged && leader.End.Known && l.End.V >= leader.End.V
@@ -138,9 +145,9 @@ func lagging(p *kafka.Partition, replicas []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return caughtUp(p, b) })
 }
 
-// nextAssignment returns the assignment that the partition should have now, on its way to the last one. Kafka does not wait until an
-// observer has copied anything, so the present replicas stay as long as a new observer lacks records. While
-// observer.broker.ids is not set, any broker may be an observer.
+// nextAssignment returns the next step toward the assignment to. Kafka completes a reassignment without waiting for
+// observers, so the old replicas are retained while a new observer lags. If observer.broker.ids is unset, any broker
+// may be an observer.
 func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) []int32 {
 	after := *p
 	after.Replicas, after.Removing = to, nil
@@ -149,7 +156,7 @@ func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []
 	}
 	out := slices.Clone(to)
 	for _, b := range target(p) {
-		// A dead replica would keep the reassignment from being complete.
+		// An offline replica would block the reassignment.
 		if !slices.Contains(to, b) && s.Broker(b).Alive && (caughtUp(p, b) || s.Observer(t, p, b)) {
 			out = append(out, b)
 		}
@@ -157,14 +164,14 @@ func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []
 	return out
 }
 
-// settled reports whether the partition has the assignment.
-func settled(p *kafka.Partition, to []int32) bool {
+// hasAssignment reports whether the partition has exactly these replicas and no ongoing reassignment.
+func hasAssignment(p *kafka.Partition, to []int32) bool {
 	return slices.Equal(p.Replicas, to) && len(p.Adding)+len(p.Removing) == 0
 }
 
-// Cancelled returns the moves that undo all unfinished ones: those that Kafka knows, and new observers that still copy, which
-// MoveAll has put on the list of throttled replicas. The snapshot needs all logs.
-func Cancelled(s *kafka.Snapshot) ([]Move, error) {
+// PlanCancel returns the moves that revert ongoing reassignments, including new observers that [MoveAll] throttled and
+// that still lag. It refuses if only new replicas are in sync. Call [ReadAll] first.
+func PlanCancel(s *kafka.Snapshot) ([]Move, error) {
 	var out []Move
 	for t, p := range s.Partitions() {
 		throttled := strings.Split(t.Throttled, ",")
@@ -182,7 +189,7 @@ func Cancelled(s *kafka.Snapshot) ([]Move, error) {
 	return out, nil
 }
 
-// Cancel undoes unfinished moves and removes their throttle.
+// Cancel carries out the moves of [PlanCancel] and removes the replication throttle.
 func Cancel(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves []Move) error {
 	var req kadm.AlterPartitionAssignmentsReq
 	for _, m := range moves {
@@ -198,20 +205,22 @@ func Cancel(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves 
 	return unthrottle(ctx, client, s)
 }
 
-// Progress describes moves that are not complete.
+// Progress is the state of ongoing moves.
 type Progress struct {
-	// Left counts their partitions.
+	// Left is the number of unfinished partitions.
 	Left int
 	// Copied and Total are bytes.
 	Copied, Total int64
-	// Waiting is what holds one of them up; empty when nothing does.
+	// Waiting is the reason why one of the moves is blocked, or empty.
 	Waiting string
 }
 
-// MoveAll carries out the moves and removes their throttle. Each broker copies at most rate bytes per second; 0 means no limit.
-// When ctx ends first, Kafka continues to copy, and the same assignments can be asked for again. The snapshot has the topics.
-// The moves of a topic that is deleted are over, and do not count.
-func MoveAll(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves []Move, rate int64, progress func(Progress)) (moved int, err error) {
+// MoveAll carries out the moves, removes their throttle and returns how many completed, excluding deleted topics. The
+// rate is in bytes per second per receiving broker; 0 is unlimited. If ctx ends first, the reassignment continues in
+// Kafka, and a later call resumes it.
+func MoveAll(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves []Move, rate int64, progress func(Progress),
+) (moved int, err error) {
 	if err := throttle(ctx, client, moves, rate); err != nil {
 		return 0, err
 	}
@@ -220,8 +229,8 @@ func MoveAll(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves
 		topics[i] = t.Name
 	}
 	for first := true; ; first = false {
-		began := time.Now()
-		now, left, err := moveOn(ctx, client, topics, moves)
+		start := time.Now()
+		now, left, err := advance(ctx, client, topics, moves)
 		var gone *kafka.NoTopicError
 		switch {
 		case errors.As(err, &gone) && len(topics) == 1:
@@ -241,13 +250,15 @@ func MoveAll(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves
 		select {
 		case <-ctx.Done():
 			return 0, ctx.Err()
-		case <-time.After(max(time.Second, pollShare*time.Since(began))):
+		case <-time.After(max(time.Second, pollBackoff*time.Since(start))):
 		}
 	}
 }
 
-// moveOn requests the next assignment of each partition that is ready for it.
-func moveOn(ctx context.Context, client *kafka.Client, topics []string, moves []Move) (*kafka.Snapshot, Progress, error) {
+// advance submits the next assignment of each partition that is ready, and measures progress.
+func advance(
+	ctx context.Context, client *kafka.Client, topics []string, moves []Move,
+) (*kafka.Snapshot, Progress, error) {
 	s, err := client.Snapshot(ctx, topics...)
 	if err == nil {
 		err = ReadAll(ctx, client, s)
@@ -274,17 +285,17 @@ func moveOn(ctx context.Context, client *kafka.Client, topics []string, moves []
 	return s, left, nil
 }
 
-// Next returns the assignments to request now, and how many partitions are left. The snapshot needs all logs.
+// Next returns the assignments to submit now, and the progress without byte counts. Call [ReadAll] first.
 func Next(s *kafka.Snapshot, moves []Move) (kadm.AlterPartitionAssignmentsReq, Progress) {
 	var req kadm.AlterPartitionAssignmentsReq
 	var left Progress
 	for _, m := range moves {
 		t, p := s.Topic(m.Topic), s.Partition(m.Topic, m.Partition)
-		if settled(p, m.To) && len(lagging(p, m.To)) == 0 {
+		if hasAssignment(p, m.To) && len(lagging(p, m.To)) == 0 {
 			continue
 		}
 		left.Left++
-		if problem := forbidden(s, t, p, m.To); problem != "" {
+		if problem := moveBlocker(s, t, p, m.To); problem != "" {
 			left.Waiting = fmt.Sprintf("%s: %s", m, problem)
 		} else if step := nextAssignment(s, t, p, m.To); !slices.Equal(target(p), step) {
 			req.Assign(m.Topic, m.Partition, step)
@@ -293,12 +304,13 @@ func Next(s *kafka.Snapshot, moves []Move) (kadm.AlterPartitionAssignmentsReq, P
 	return req, left
 }
 
-// ReadAll reads the logs of all replicas, and finds those that have diverged. It fails when something in the snapshot is missing.
+// ReadAll reads the logs of all replicas into s, and detects divergence. It fails if s is incomplete.
 func ReadAll(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
 	if len(s.Missing) > 0 {
 		return fmt.Errorf("a move depends on what cannot be read: %s", strings.Join(s.Missing, "; "))
 	}
-	if err := client.ReadLogs(ctx, s, false, func(*kafka.Topic, *kafka.Partition, int32) bool { return true }); err != nil {
+	if err := client.ReadLogs(ctx, s, false,
+		func(*kafka.Topic, *kafka.Partition, int32) bool { return true }); err != nil {
 		return err
 	}
 	return client.FindDiverged(ctx, s)
@@ -311,7 +323,7 @@ type Replica struct {
 	Broker    int32
 }
 
-// Sizes returns the bytes of all logs of the topics. Those that brokers do not report are missing.
+// Sizes returns the log size in bytes of each replica in s, by DescribeLogDirs. Brokers that fail are omitted.
 //
 // It needs DESCRIBE on the cluster.
 func Sizes(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) map[Replica]int64 {
@@ -320,7 +332,7 @@ func Sizes(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) map[Rep
 		set.Add(t.Name, p.ID)
 	}
 	out := map[Replica]int64{}
-	dirs, _ := client.Admin().DescribeAllLogDirs(ctx, set) // what has answered is there
+	dirs, _ := client.Admin().DescribeAllLogDirs(ctx, set) // partial results suffice
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
 			if !p.IsFuture {
@@ -331,44 +343,45 @@ func Sizes(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) map[Rep
 	return out
 }
 
-// setAssignments sends new assignments, and returns when all live brokers know them. Until then another command could take an old
-// assignment for the present one, so ctx does not interrupt the waiting.
+// setAssignments submits assignments and waits up to changeTimeout for them to propagate. The wait ignores
+// cancellation, because the next command could otherwise plan from stale metadata.
 func setAssignments(ctx context.Context, client *kafka.Client, req kadm.AlterPartitionAssignmentsReq) error {
 	if len(req) == 0 {
 		return nil
 	}
-	answers, err := client.Admin().AlterPartitionAssignments(ctx, req)
+	resps, err := client.Admin().AlterPartitionAssignments(ctx, req)
 	if err != nil {
 		return fmt.Errorf("change assignments: %s", kafka.Reason(err, "ALTER on the cluster"))
 	}
 	var errs []error
-	for _, a := range answers.Sorted() {
+	for _, a := range resps.Sorted() {
 		if a.Err != nil {
-			errs = append(errs, fmt.Errorf("change the assignment of %s-%d: %s", a.Topic, a.Partition, cmp.Or(a.ErrMessage, a.Err.Error())))
+			errs = append(errs, fmt.Errorf("change the assignment of %s-%d: %s",
+				a.Topic, a.Partition, cmp.Or(a.ErrMessage, a.Err.Error())))
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 	defer cancel()
-	for len(errs) == 0 && ctx.Err() == nil && !allKnow(ctx, client, req) {
-		time.Sleep(pollEvery)
+	for len(errs) == 0 && ctx.Err() == nil && !propagated(ctx, client, req) {
+		time.Sleep(pollInterval)
 	}
 	return errors.Join(errs...)
 }
 
-// allKnow reports whether all live brokers know the new assignments.
-func allKnow(ctx context.Context, client *kafka.Client, req kadm.AlterPartitionAssignmentsReq) bool {
+// propagated reports whether all responsive brokers serve the new assignments.
+func propagated(ctx context.Context, client *kafka.Client, req kadm.AlterPartitionAssignmentsReq) bool {
 	topics := slices.Collect(maps.Keys(req))
 	s, err := client.Snapshot(ctx, topics...)
 	if err != nil {
 		return false
 	}
 	for _, b := range s.Brokers {
-		if !b.Alive || b.Silent {
+		if !b.Alive || b.Unresponsive {
 			continue
 		}
 		known, err := client.Metadata(ctx, b.ID, topics...)
 		if err != nil {
-			continue // it has just died
+			continue // it just went offline
 		}
 		for topic, partitions := range req {
 			for id, to := range partitions {
@@ -398,7 +411,9 @@ func PlanReassignment(s *kafka.Snapshot, f *placement.File) ([]Move, error) {
 func RollbackPlan(moves []Move) placement.File {
 	before := placement.File{Version: 1}
 	for _, m := range moves {
-		before.Partitions = append(before.Partitions, placement.Assignment{Topic: m.Topic, Partition: m.Partition, Replicas: m.From})
+		before.Partitions = append(before.Partitions, placement.Assignment{
+			Topic: m.Topic, Partition: m.Partition, Replicas: m.From,
+		})
 	}
 	return before
 }

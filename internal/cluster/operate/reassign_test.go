@@ -47,17 +47,23 @@ func TestMoves(t *testing.T) {
 		"a replica": {
 			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{6, 2, 3}, copies: []int32{6}, step: []int32{6, 2, 3}},
 		"an observer replaces another": {
-			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9", to: []int32{1, 2, 3, 5}, copies: []int32{5}, step: []int32{1, 2, 3, 5, 4}},
+			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9", to: []int32{1, 2, 3, 5}, copies: []int32{5},
+			step: []int32{1, 2, 3, 5, 4}},
 		"an observer that lags is still better than none": {
-			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:2", to: []int32{1, 2, 3, 5}, copies: []int32{5}, step: []int32{1, 2, 3, 5, 4}},
+			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:2", to: []int32{1, 2, 3, 5}, copies: []int32{5},
+			step: []int32{1, 2, 3, 5, 4}},
 		"a dead observer does not stay": {
-			state: "broker 7 r dead observer\norders-0 replicas=1,2,3,7 isr=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 2, 3, 5}, copies: []int32{5}, step: []int32{1, 2, 3, 5}},
+			state: "broker 7 r dead observer\norders-0 replicas=1,2,3,7 isr=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 2, 3, 5},
+			copies: []int32{5}, step: []int32{1, 2, 3, 5}},
 		"interrupted while the new observer copies": {
-			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:3", to: []int32{1, 2, 3, 5}, copies: []int32{5}},
+			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:3", to: []int32{1, 2, 3, 5},
+			copies: []int32{5}},
 		"interrupted before the old observer was removed": {
-			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:9", to: []int32{1, 2, 3, 5}, step: []int32{1, 2, 3, 5}},
+			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:9", to: []int32{1, 2, 3, 5},
+			step: []int32{1, 2, 3, 5}},
 		"the observers are in a text file": {
-			state: "text-file\norders-0 replicas=1,2 ends=1:9,2:9", to: []int32{1, 3}, copies: []int32{3}, step: []int32{1, 3, 2}},
+			state: "text-file\norders-0 replicas=1,2 ends=1:9,2:9", to: []int32{1, 3}, copies: []int32{3},
+			step: []int32{1, 3, 2}},
 		"another order": {
 			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{3, 2, 1}, step: []int32{3, 2, 1}},
 		"no such broker": {
@@ -65,19 +71,26 @@ func TestMoves(t *testing.T) {
 		"no leader": {
 			state: "orders-0 leader=none replicas=1,2,3 isr=1", to: []int32{2, 3, 6}, refused: "no leader"},
 		"the last in-sync replica": {
-			state: "orders-0 min=1 replicas=1,2,3 isr=1 ends=1:9,2:8,3:8", to: []int32{2, 3}, refused: "only 0 of these replicas would be in sync (now: [1])"},
+			state: "orders-0 min=1 replicas=1,2,3 isr=1 ends=1:9,2:8,3:8", to: []int32{2, 3},
+			refused: "only 0 of these replicas would be in sync (now: [1])"},
 		"too few in sync": {
-			state: "orders-0 replicas=1,2,3 isr=1,2 ends=1:9,2:9,3:8", to: []int32{1, 3}, refused: "only 1 of these replicas would be in sync"},
+			state: "orders-0 replicas=1,2,3 isr=1,2 ends=1:9,2:9,3:8", to: []int32{1, 3},
+			refused: "only 1 of these replicas would be in sync"},
 		"too few that are not observers": {
-			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 4, 5}, refused: "only 1 of its replicas would not be observers, and min.insync.replicas is 2"},
+			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 4, 5},
+			refused: "only 1 of its replicas would not be observers, and min.insync.replicas is 2"},
 		"records that only the observer has": {
-			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7", to: []int32{1, 2, 3, 5}, refused: "observer-patch elect"},
+			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7", to: []int32{1, 2, 3, 5},
+			refused: "observer-patch elect"},
 		"another reassignment": {
-			state: "orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3}, refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observer-patch reassign --cancel orders'"},
+			state: "orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3},
+			refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observer-patch reassign --cancel orders'"},
 		"more brokers than another reassignment adds": {
-			state: "orders-0 replicas=1,2,3,6 adding=6 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3, 6, 5}, copies: []int32{6, 5}, step: []int32{1, 2, 3, 6, 5}},
+			state: "orders-0 replicas=1,2,3,6 adding=6 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3, 6, 5},
+			copies: []int32{6, 5}, step: []int32{1, 2, 3, 6, 5}},
 		"without the broker that is being added": {
-			state: "orders-0 replicas=1,2,6 adding=6 isr=1,2 ends=1:9,2:9,6:4", to: []int32{1, 2}, refused: "is being reassigned to [1 2 6]"},
+			state: "orders-0 replicas=1,2,6 adding=6 isr=1,2 ends=1:9,2:9,6:4", to: []int32{1, 2},
+			refused: "is being reassigned to [1 2 6]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, sixBrokers+c.state)
@@ -97,7 +110,7 @@ func TestMoves(t *testing.T) {
 	}
 }
 
-func TestNothingMovesTwice(t *testing.T) {
+func TestMovesIdempotent(t *testing.T) {
 	for _, state := range []string{
 		"orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9",
 		"orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7",
@@ -108,17 +121,21 @@ func TestNothingMovesTwice(t *testing.T) {
 	}
 }
 
-func TestAMoveIsNotCompleteWithoutTheNewObserver(t *testing.T) {
+func TestMoveWaitsForNewObserver(t *testing.T) {
 	s := kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=1,2,3 ends=1:9,2:9,3:9")
 	moves, err := operate.Moves(s, assign(1, 2, 3, 5))
 	require.NoError(t, err)
-	died := kafkatest.Snapshot(t, strings.Replace(sixBrokers, "5 r observer", "5 r dead observer", 1)+"orders-0 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9")
+	died := kafkatest.Snapshot(t, strings.Replace(sixBrokers, "5 r observer", "5 r dead observer",
+		1)+"orders-0 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9")
 	_, left := operate.Next(died, moves)
-	assert.Equal(t, operate.Progress{Left: 1, Waiting: "orders-0: broker 5 is not running, and the move would wait for it"}, left)
+	assert.Equal(t, operate.Progress{
+		Left: 1, Waiting: "orders-0: broker 5 is not running, and the move would wait for it",
+	}, left)
 }
 
 func TestPlace(t *testing.T) {
-	f, err := placement.Parse([]byte(`{"replicas":[{"count":1,"constraints":{"rack":"a"}},{"count":2}],"observers":[{"count":1,"constraints":{"rack":"r"}}]}`))
+	f, err := placement.Parse(
+		[]byte(`{"replicas":[{"count":1,"constraints":{"rack":"a"}},{"count":2}],"observers":[{"count":1,"constraints":{"rack":"r"}}]}`))
 	require.NoError(t, err)
 	s := kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=1,2,3\norders-1 replicas=2,3,1\norders-2 replicas=3,4,1")
 	got, err := operate.Place(s, f)
@@ -130,26 +147,27 @@ func TestPlace(t *testing.T) {
 	}, got)
 }
 
-func TestCancelled(t *testing.T) {
+func TestPlanCancel(t *testing.T) {
 	s := kafkatest.Snapshot(t, sixBrokers+`
 orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4
 orders-1 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:4
 orders-2 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9,5:9
 `)
 	s.Topics[0].Throttled = "1:5,2:5"
-	moves, err := operate.Cancelled(s)
+	moves, err := operate.PlanCancel(s)
 	require.NoError(t, err)
 	assert.Equal(t, []operate.Move{
 		{Topic: "orders", Partition: 0, From: []int32{1, 2, 6, 3}, To: []int32{1, 2, 3}},
 		{Topic: "orders", Partition: 1, From: []int32{1, 2, 3, 5, 4}, To: []int32{1, 2, 3, 4}},
 	}, moves, "partition 2 is complete")
 
-	_, err = operate.Cancelled(kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=6,1 adding=6 removing=1 isr=6 ends=1:2,6:9"))
+	_, err = operate.PlanCancel(
+		kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=6,1 adding=6 removing=1 isr=6 ends=1:2,6:9"))
 	assert.ErrorContains(t, err, "only its new replicas [6] are in sync")
 }
 
-// Of two throttled topics one is done: broker 1 still copies for the other.
-func TestTheThrottleOfOthersStays(t *testing.T) {
+// One of two throttled topics is done; broker 1 still needs its throttle for the other.
+func TestUnthrottleKeepsOtherTopics(t *testing.T) {
 	c, client := fakeCluster(t, kfake.SeedTopics(1, "done", "other"))
 	set := func(name, value string) []kadm.AlterConfig { return []kadm.AlterConfig{{Name: name, Value: &value}} }
 	for topic, list := range map[string]string{"done": "0:1,0:2", "other": "0:1"} {
@@ -176,7 +194,7 @@ func TestTheThrottleOfOthersStays(t *testing.T) {
 	assert.Equal(t, []string{"0" + rate, "2" + rate, "done " + kafka.ThrottledReplicas}, changed)
 }
 
-// model is a partition and its controller, as far as reassignments are concerned.
+// model simulates the controller's reassignment logic for one partition.
 type model struct {
 	random                          *rand.Rand
 	replicas, adding, removing, isr []int32
@@ -212,7 +230,8 @@ func (m *model) snapshot(t *testing.T) *kafka.Snapshot {
 			ends = append(ends, fmt.Sprintf("%d:%d", b, m.end[b]))
 		}
 	}
-	fmt.Fprintf(&text, "orders-0 leader=%d replicas=%s adding=%s removing=%s isr=%s ends=%s", m.leader, words(m.replicas), words(m.adding), words(m.removing), words(m.isr), strings.Join(ends, ","))
+	fmt.Fprintf(&text, "orders-0 leader=%d replicas=%s adding=%s removing=%s isr=%s ends=%s",
+		m.leader, words(m.replicas), words(m.adding), words(m.removing), words(m.isr), strings.Join(ends, ","))
 	return kafkatest.Snapshot(t, text.String())
 }
 
@@ -250,7 +269,7 @@ func (m *model) complete() {
 	}
 }
 
-// live lets records arrive, and replicas copy them, fail and return.
+// tick simulates writes, replication, failures and restarts.
 func (m *model) live(failures bool) {
 	m.end[m.leader] += m.random.IntN(3)
 	for _, b := range m.replicas {
@@ -269,9 +288,9 @@ func (m *model) live(failures bool) {
 	m.complete()
 }
 
-// Every move that is not refused ends. On the way, the last complete observer is never removed before its successor
-// is complete, and nobody removes in-sync replicas that writes need. The command may be killed and started again.
-func TestRandomMovesEndAndLoseNothing(t *testing.T) {
+// Every accepted move terminates, even if the command is restarted. It never removes the last caught-up observer before
+// its successor has caught up, nor ISR members that writes need.
+func TestRandomMovesTerminateSafely(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	moved := 0
 	for range 400 {
@@ -311,7 +330,8 @@ func TestRandomMovesEndAndLoseNothing(t *testing.T) {
 			had, inSync := slices.ContainsFunc(m.replicas, complete), len(m.isr)
 			if next := req["orders"][0]; next != nil {
 				m.reassign(next)
-				history = append(history, fmt.Sprintf("%v: %v adding %v removing %v isr %v dead %v", next, m.replicas, m.adding, m.removing, m.isr, m.dead))
+				history = append(history, fmt.Sprintf("%v: %v adding %v removing %v isr %v dead %v",
+					next, m.replicas, m.adding, m.removing, m.isr, m.dead))
 			}
 			if had && slices.ContainsFunc(to, observer) {
 				require.True(t, slices.ContainsFunc(m.replicas, complete), "no complete observer is left: %v", history)
@@ -339,7 +359,7 @@ func fakeCluster(t *testing.T, topics kfake.Opt) (*kfake.Cluster, *kafka.Client)
 }
 
 // A topic can be deleted while its partitions move. The other moves go on.
-func TestTheMoveOfADeletedTopicIsOver(t *testing.T) {
+func TestMoveAllDeletedTopic(t *testing.T) {
 	_, client := fakeCluster(t, kfake.SeedTopics(1, "deleted", "kept"))
 	s, err := client.Snapshot(t.Context(), "deleted", "kept")
 	require.NoError(t, err)
@@ -359,11 +379,11 @@ func TestTheMoveOfADeletedTopicIsOver(t *testing.T) {
 	assert.Equal(t, 1, moved)
 }
 
-func TestAChangeDoesNotWaitForADeletedTopic(t *testing.T) {
+func TestWaitDeletedTopic(t *testing.T) {
 	_, client := fakeCluster(t, kfake.SeedTopics(1, "deleted"))
 	s, err := client.Snapshot(t.Context())
 	require.NoError(t, err)
-	change, err := operate.Demote(s, []int32{2})
+	change, err := operate.PlanDemotion(s, []int32{2})
 	require.NoError(t, err)
 	require.NoError(t, operate.Apply(t.Context(), client, s, change))
 	waited := false

@@ -1,5 +1,5 @@
-// Package operate holds the rules for operating a cluster with observers, as pure functions on a snapshot, and
-// the few calls that carry them out.
+// Package operate plans and executes promotions, demotions, unclean elections and reassignments. Planning functions are
+// pure functions of a [kafka.Snapshot], and reject unsafe operations with errors of kind errkind.Refused.
 package operate
 
 import (
@@ -9,30 +9,30 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// State is what clients can do with a partition.
+// State is the availability of a partition.
 type State int
 
-// The states of a partition, from good to bad.
+// The states, in order of severity.
 const (
 	// Writable partitions accept writes with acks=all.
 	Writable State = iota
-	// BelowMinISR partitions refuse writes with acks=all, and can be read.
+	// BelowMinISR partitions are readable, but reject writes with acks=all.
 	BelowMinISR
 	// Leaderless partitions can neither be written nor read.
 	Leaderless
 )
 
-// Event is something that happens to brokers.
+// Event is a hypothetical change to brokers, given by ID.
 type Event struct {
-	// Lost brokers die.
+	// Lost brokers go offline.
 	Lost []int32
-	// Started brokers come back with their disks.
+	// Started brokers restart with their logs intact.
 	Started []int32
 	// Promoted brokers are no longer observers.
 	Promoted []int32
 }
 
-// StateAfter returns the partition's state when the event and what follows from it are over.
+// StateAfter predicts the partition's state once the elections and ISR changes caused by e have completed.
 func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) State {
 	touched := func(b int32) bool {
 		return slices.Contains(e.Lost, b) || slices.Contains(e.Started, b) || slices.Contains(e.Promoted, b)
@@ -44,13 +44,13 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 	started := func(b int32) bool { return slices.Contains(e.Started, b) }
 	alive := func(b int32) bool { return !lost(b) && (s.Broker(b).Alive || started(b)) }
 	member := func(b int32) bool { return slices.Contains(p.ISR, b) }
-	dead := func(b int32) bool { return !alive(b) }
+	offline := func(b int32) bool { return !alive(b) }
 	last := LastInSync(p)
 	if len(e.Started) == 0 && p.Leader == kafka.None || !slices.ContainsFunc(last, alive) {
 		return Leaderless
 	}
-	// A broker that has crashed is no longer eligible. Then the last leader leads, when no other may be eligible.
-	if p.Leader == kafka.None && len(p.ELR)+len(p.LastLeader) > 0 && slices.ContainsFunc(last, dead) {
+	// An unclean shutdown removes a broker from the ELR. The last known leader is elected only once the ELR is empty.
+	if p.Leader == kafka.None && len(p.ELR)+len(p.LastLeader) > 0 && slices.ContainsFunc(last, offline) {
 		return Leaderless
 	}
 	inSync, observers := 0, 0
@@ -63,7 +63,7 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 		case s.Observer(t, p, b) && !promoted:
 			observers++
 		case promoted || started(b) || p.Leader == kafka.None:
-			inSync++ // it copies what it lacks, and joins
+			inSync++ // it catches up and joins the ISR
 		}
 	}
 	if s.Observers.AutoPromotion {
@@ -75,7 +75,7 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 	return Writable
 }
 
-// LastInSync returns the replicas that may become the leader without losing records.
+// LastInSync returns the sorted candidates for a clean election: the ISR, the ELR and the last known leader (KIP-966).
 func LastInSync(p *kafka.Partition) []int32 {
 	out := slices.Concat(p.ISR, p.ELR)
 	if p.Leader == kafka.None {
@@ -85,7 +85,7 @@ func LastInSync(p *kafka.Partition) []int32 {
 	return slices.Compact(out)
 }
 
-// StateNow returns the partition's present state.
+// StateNow returns the partition's current state.
 func StateNow(t *kafka.Topic, p *kafka.Partition) State {
 	switch {
 	case p.Leader == kafka.None:
@@ -96,23 +96,20 @@ func StateNow(t *kafka.Topic, p *kafka.Partition) State {
 	return Writable
 }
 
-// MinISR returns how many in-sync replicas the partition needs for writes with acks=all. It is at least 1, and not
-// more than there are replicas.
+// MinISR returns the effective min.insync.replicas, clamped to between 1 and the replication factor.
 func MinISR(t *kafka.Topic, p *kafka.Partition) int {
 	return max(1, min(int(t.MinISR.V), len(p.Replicas)))
 }
 
-// Impact counts the partitions that an event changes for the worse or for the better.
+// Impact counts the partitions whose state an event changes.
 type Impact struct {
-	// Stops counts the partitions that accept writes now and would not then. Leaderless counts those of them
-	// that would also have no leader.
+	// Stops counts the partitions that stop accepting writes, and Leaderless those that lose their leader.
 	Stops, Leaderless int
-	// Resumes counts the partitions that refuse writes now and would accept them then. Led counts the leaderless
-	// partitions that would get a leader.
+	// Resumes counts the partitions that become writable, and Led those that regain a leader.
 	Resumes, Led int
 }
 
-// ImpactOf returns what the event would change.
+// ImpactOf predicts the effect of e on all partitions in s.
 func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 	var i Impact
 	for t, p := range s.Partitions() {
@@ -135,16 +132,16 @@ func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 	return i
 }
 
-// Name returns the partition's name as Kafka writes it: TOPIC-NUMBER.
+// Name formats a partition as Kafka does, such as "orders-0".
 func Name(t *kafka.Topic, p *kafka.Partition) string { return fmt.Sprintf("%s-%d", t.Name, p.ID) }
 
 // CountUnwritable counts all partitions, those on which acks=all writes fail, and those for which that is unknown
 // because min.insync.replicas could not be read.
 func CountUnwritable(s *kafka.Snapshot) (partitions, failing, unknown int) {
-	silent := func(id int32) bool { return s.Broker(id).Silent } // acks=all waits for it
+	unresponsive := func(id int32) bool { return s.Broker(id).Unresponsive } // acks=all waits for it
 	for t, p := range s.Partitions() {
 		partitions++
-		if StateNow(t, p) != Writable || slices.ContainsFunc(p.ISR, silent) {
+		if StateNow(t, p) != Writable || slices.ContainsFunc(p.ISR, unresponsive) {
 			failing++
 		} else if !t.MinISR.Known {
 			unknown++

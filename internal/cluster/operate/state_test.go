@@ -16,7 +16,7 @@ import (
 
 const zones = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 
-func TestWhatAnEventDoesToAPartition(t *testing.T) {
+func TestStateAfter(t *testing.T) {
 	lost := func(b ...int32) operate.Event { return operate.Event{Lost: b} }
 	started := func(b ...int32) operate.Event { return operate.Event{Started: b} }
 	promoted := func(b ...int32) operate.Event { return operate.Event{Promoted: b} }
@@ -26,23 +26,29 @@ func TestWhatAnEventDoesToAPartition(t *testing.T) {
 		event              operate.Event
 		want               operate.State
 	}{
-		"one zone of three":                         {zones, "isr=1,2,3", lost(1), operate.Writable},
-		"the observer's zone":                       {zones, "isr=1,2,3", lost(4), operate.Writable},
-		"two zones of three":                        {zones, "isr=1,2,3", lost(1, 2), operate.BelowMinISR},
-		"two zones with automatic promotion":        {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), operate.Writable},
-		"all in-sync zones":                         {zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), operate.Leaderless},
-		"an observer that has stopped replicating":      {zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), operate.BelowMinISR},
-		"the last leader":                           {twoDead, "isr=1", lost(1), operate.Leaderless},
-		"one that was in sync comes back":           {twoDead, "isr=1", started(2), operate.Writable},
-		"min.insync.replicas 3 needs both":          {twoDead, "min=3 isr=1", started(2), operate.BelowMinISR},
-		"both of them":                              {twoDead, "min=3 isr=1", started(2, 3), operate.Writable},
-		"promotion":                                 {twoDead, "isr=1", promoted(4), operate.Writable},
-		"promotion without a leader":                {twoDead, "isr=2 leader=none", promoted(4), operate.Leaderless},
-		"the last in-sync replica comes back":       {twoDead, "isr=2 leader=none", started(2), operate.Writable},
-		"another one comes back":                    {twoDead, "isr=2 leader=none", started(3), operate.Leaderless},
-		"one of two eligible leader replicas":       {twoDead, "isr= elr=2,3 leader=none", started(3), operate.Leaderless},
-		"both eligible leader replicas":             {twoDead, "isr= elr=2,3 leader=none", started(2, 3), operate.Writable},
-		"without the last leader":                   {twoDead, "isr= elr=2 last=3 leader=none", started(2), operate.Leaderless},
+		"one zone of three":                  {zones, "isr=1,2,3", lost(1), operate.Writable},
+		"the observer's zone":                {zones, "isr=1,2,3", lost(4), operate.Writable},
+		"two zones of three":                 {zones, "isr=1,2,3", lost(1, 2), operate.BelowMinISR},
+		"two zones with automatic promotion": {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), operate.Writable},
+		"all in-sync zones": {
+			zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), operate.Leaderless,
+		},
+		"an observer that has stopped replicating": {
+			zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), operate.BelowMinISR,
+		},
+		"the last leader":                     {twoDead, "isr=1", lost(1), operate.Leaderless},
+		"one that was in sync comes back":     {twoDead, "isr=1", started(2), operate.Writable},
+		"min.insync.replicas 3 needs both":    {twoDead, "min=3 isr=1", started(2), operate.BelowMinISR},
+		"both of them":                        {twoDead, "min=3 isr=1", started(2, 3), operate.Writable},
+		"promotion":                           {twoDead, "isr=1", promoted(4), operate.Writable},
+		"promotion without a leader":          {twoDead, "isr=2 leader=none", promoted(4), operate.Leaderless},
+		"the last in-sync replica comes back": {twoDead, "isr=2 leader=none", started(2), operate.Writable},
+		"another one comes back":              {twoDead, "isr=2 leader=none", started(3), operate.Leaderless},
+		"one of two eligible leader replicas": {twoDead, "isr= elr=2,3 leader=none", started(3), operate.Leaderless},
+		"both eligible leader replicas":       {twoDead, "isr= elr=2,3 leader=none", started(2, 3), operate.Writable},
+		"without the last leader": {
+			twoDead, "isr= elr=2 last=3 leader=none", started(2), operate.Leaderless,
+		},
 		"min.insync.replicas above the replication": {zones, "min=9 isr=1,2,3,4", lost(), operate.Writable},
 		"a broker without a replica":                {zones, "isr=1,2,3", lost(9), operate.Writable},
 	} {
@@ -53,7 +59,7 @@ func TestWhatAnEventDoesToAPartition(t *testing.T) {
 	}
 }
 
-// randomSnapshot makes a cluster in which anything may have happened that Kafka allows.
+// randomSnapshot generates an arbitrary valid cluster state.
 func randomSnapshot(t *testing.T, r *rand.Rand) *kafka.Snapshot {
 	text, alive := "", map[int]bool{}
 	for b := 1; b <= 5; b++ {
@@ -116,19 +122,19 @@ func TestRulesOnRandomClusters(t *testing.T) {
 	for seed := range uint64(3_000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		s := randomSnapshot(t, r)
-		var dead, alive []int32
+		var offline, alive []int32
 		for _, b := range s.Brokers {
 			if b.Alive {
 				alive = append(alive, b.ID)
 			} else {
-				dead = append(dead, b.ID)
+				offline = append(offline, b.ID)
 			}
 		}
 		for topic, p := range s.Partitions() {
 			at := []any{"seed %d, %s: %+v", seed, operate.Name(topic, p), p}
 			now := operate.StateNow(topic, p)
 			require.Equal(t, now, operate.StateAfter(s, topic, p, operate.Event{}), at...)
-			for _, b := range dead {
+			for _, b := range offline {
 				require.LessOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Started: []int32{b}}), now, at...)
 			}
 			for _, b := range alive {
@@ -139,7 +145,7 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			}
 			require.Equal(t, operate.Leaderless, operate.StateAfter(s, topic, p, operate.Event{Lost: alive}), at...)
 		}
-		for _, e := range operate.Elections(s) {
+		for _, e := range operate.PlanElections(s) {
 			p := s.Partition(e.Topic, e.Partition)
 			if e.Leader == kafka.None {
 				require.NotEmpty(t, e.Problem)
@@ -150,8 +156,10 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			first := slices.IndexFunc(e.Replicas, func(b int32) bool { return s.Broker(b).Alive })
 			require.Equal(t, e.Leader, e.Replicas[first], "seed %d: the controller takes the first live replica", seed)
 			for _, l := range p.Logs {
-				require.False(t, l.LastEpoch.V > best.LastEpoch.V || l.LastEpoch.V == best.LastEpoch.V && l.End.V > best.End.V, "seed %d: %d has a better log", seed, l.Broker)
-				require.False(t, l.Broker != e.Leader && s.Observer(s.Topic(e.Topic), p, e.Leader), "seed %d: another replica than the observer is alive", seed)
+				require.False(t, l.LastEpoch.V > best.LastEpoch.V || l.LastEpoch.V == best.LastEpoch.V && l.End.V > best.End.V,
+					"seed %d: %d has a better log", seed, l.Broker)
+				require.False(t, l.Broker != e.Leader && s.Observer(s.Topic(e.Topic), p, e.Leader),
+					"seed %d: another replica than the observer is alive", seed)
 			}
 		}
 	}

@@ -17,8 +17,8 @@ const followerRate = "follower.replication.throttled.rate"
 
 func throttledReplica(partition, broker int32) string { return fmt.Sprintf("%d:%d", partition, broker) }
 
-// throttle limits what the moves copy. Only the receiving side is limited: on the sending side a limit would also slow down
-// the observers that the partitions already have.
+// throttle limits the moves to rate bytes per second per broker (KIP-73). Only followers are throttled: a leader
+// throttle would also slow down existing observers.
 func throttle(ctx context.Context, client *kafka.Client, moves []Move, rate int64) error {
 	var brokers []int32
 	lists := map[string][]string{}
@@ -42,15 +42,17 @@ func throttle(ctx context.Context, client *kafka.Client, moves []Move, rate int6
 	}
 	for topic, list := range lists {
 		value := strings.Join(list, ",")
-		if err := alterConfigs(client.Admin().AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: kafka.ThrottledReplicas, Value: &value}}, topic)); err != nil {
+		if err := alterConfigs(client.Admin().AlterTopicConfigs(ctx, []kadm.AlterConfig{
+			{Name: kafka.ThrottledReplicas, Value: &value},
+		}, topic)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// unthrottle removes the throttle of the snapshot's topics, and that of all brokers which no other topic needs. The lists of the
-// topics go last: while they are there, a later command tries again.
+// unthrottle removes the throttle from the topics in s, and from the brokers on which no other topic needs it. Topic
+// configurations go last, so that a later command retries after a failure.
 func unthrottle(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
 	var topics []string
 	for _, t := range s.Topics {
@@ -79,9 +81,9 @@ func unthrottle(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) er
 	return alterConfigs(client.Admin().AlterTopicConfigs(ctx, remove(kafka.ThrottledReplicas), topics...))
 }
 
-func alterConfigs(answers kadm.AlterConfigsResponses, err error) error {
+func alterConfigs(resps kadm.AlterConfigsResponses, err error) error {
 	errs := []error{err}
-	for _, a := range answers {
+	for _, a := range resps {
 		errs = append(errs, a.Err)
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -1,4 +1,4 @@
-// Package placement reads files that say where replicas belong, and chooses brokers for them.
+// Package placement parses reassignment files and solves rack placement constraints.
 package placement
 
 import (
@@ -31,9 +31,10 @@ type Assignment struct {
 	LogDirs   []string `json:"log_dirs,omitempty"`
 }
 
+// String returns the partition name, such as "orders-0".
 func (a Assignment) String() string { return fmt.Sprintf("%s-%d", a.Topic, a.Partition) }
 
-// Constraint asks for replicas in a rack, or in any rack when it names none.
+// Constraint requires Count replicas in a rack. An empty rack matches any.
 type Constraint struct {
 	Count       int `json:"count"`
 	Constraints struct {
@@ -41,7 +42,7 @@ type Constraint struct {
 	} `json:"constraints"`
 }
 
-// Parse reads a file. Unknown fields are errors, because a misspelled constraint would not be met.
+// Parse decodes and validates a JSON file. Unknown fields are errors, so that no misspelled constraint is ignored.
 func Parse(text []byte) (*File, error) {
 	var f File
 	dec := json.NewDecoder(bytes.NewReader(text))
@@ -60,7 +61,8 @@ func Parse(text []byte) (*File, error) {
 		return &f, f.checkPartitions()
 	}
 	if len(f.Replicas) == 0 {
-		return nil, errors.New(`expected "partitions" (as for kafka-reassign-partitions) or "replicas" (placement constraints)`)
+		return nil, errors.New(
+			`expected "partitions" (as for kafka-reassign-partitions) or "replicas" (placement constraints)`)
 	}
 	for _, c := range slices.Concat(f.Replicas, f.Observers) {
 		if c.Count < 1 {
@@ -85,7 +87,8 @@ func (f *File) checkPartitions() error {
 		case len(sorted) == 0 || sorted[0] < 0 || len(slices.Compact(sorted)) < len(a.Replicas):
 			return fmt.Errorf("%s: replicas %v: expected ids of different brokers", a, a.Replicas)
 		case slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" }):
-			return fmt.Errorf("%s: log_dirs %q: only \"any\" is supported; move logs between disks with kafka-reassign-partitions", a, a.LogDirs)
+			return fmt.Errorf(
+				"%s: log_dirs %q: only \"any\" is supported; move logs between disks with kafka-reassign-partitions", a, a.LogDirs)
 		}
 		seen[a.String()] = true
 	}
@@ -97,18 +100,18 @@ type Broker struct {
 	ID       int32
 	Rack     string
 	Observer bool
-	// Replicas is how many it holds. New ones go to the brokers that hold the fewest.
+	// Replicas is the broker's replica count. New replicas go to the least loaded brokers.
 	Replicas int
 }
 
-// Assign returns the brokers for a partition that is now on the present ones. It keeps as many of these as the
-// constraints allow, in their order, and puts observers last. It updates the brokers' numbers of replicas.
-func (f *File) Assign(present []int32, brokers []Broker) ([]int32, error) {
-	replicas, err := choose(f.Replicas, present, brokers, false)
+// Assign returns an assignment that satisfies the constraints, with observers last. It retains as many current replicas
+// as possible, in order, and updates the counts in brokers. It fails if a rack has too few brokers.
+func (f *File) Assign(current []int32, brokers []Broker) ([]int32, error) {
+	replicas, err := choose(f.Replicas, current, brokers, false)
 	if err != nil {
 		return nil, err
 	}
-	observers, err := choose(f.Observers, present, brokers, true)
+	observers, err := choose(f.Observers, current, brokers, true)
 	if err != nil {
 		return nil, err
 	}
@@ -117,28 +120,31 @@ func (f *File) Assign(present []int32, brokers []Broker) ([]int32, error) {
 		if slices.Contains(to, b.ID) {
 			brokers[i].Replicas++
 		}
-		if slices.Contains(present, b.ID) {
+		if slices.Contains(current, b.ID) {
 			brokers[i].Replicas--
 		}
 	}
 	return to, nil
 }
 
-// choose takes brokers for each constraint: those that hold a replica first, then those that hold the fewest.
-func choose(constraints []Constraint, present []int32, brokers []Broker, observers bool) ([]int32, error) {
+// choose picks brokers for each constraint, preferring current replicas and then the least loaded.
+func choose(constraints []Constraint, current []int32, brokers []Broker, observers bool) ([]int32, error) {
 	position := func(id int32) int {
-		if i := slices.Index(present, id); i >= 0 {
+		if i := slices.Index(current, id); i >= 0 {
 			return i
 		}
-		return len(present)
+		return len(current)
 	}
 	free := slices.DeleteFunc(slices.Clone(brokers), func(b Broker) bool { return b.Observer != observers })
 	slices.SortStableFunc(free, func(a, b Broker) int {
-		return cmp.Or(cmp.Compare(position(a.ID), position(b.ID)), cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(position(a.ID), position(b.ID)), cmp.Compare(a.Replicas, b.Replicas),
+			cmp.Compare(a.ID, b.ID))
 	})
-	// Constraints without a rack take what the others leave.
+	// Constraints without a rack are satisfied last.
 	ordered := slices.Clone(constraints)
-	slices.SortStableFunc(ordered, func(a, b Constraint) int { return cmp.Compare(b.Constraints.Rack, a.Constraints.Rack) })
+	slices.SortStableFunc(ordered, func(a, b Constraint) int {
+		return cmp.Compare(b.Constraints.Rack, a.Constraints.Rack)
+	})
 	var out []int32
 	for _, c := range ordered {
 		rack, left := c.Constraints.Rack, c.Count

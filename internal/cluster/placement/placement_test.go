@@ -20,7 +20,7 @@ func parse(t *testing.T, text string) *File {
 	return f
 }
 
-func TestMistakesInFiles(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		``:                                   "EOF",
 		`{"version":1}`:                      `expected "partitions"`,
@@ -44,7 +44,7 @@ func TestMistakesInFiles(t *testing.T) {
 	}
 }
 
-func FuzzFileIsReadOrRefused(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	f.Add([]byte(threeAndOne))
 	f.Add([]byte(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2],"log_dirs":["any","any"]}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
@@ -60,7 +60,10 @@ func FuzzFileIsReadOrRefused(f *testing.F) {
 }
 
 func brokers() []Broker {
-	return []Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "r", Observer: true}, {ID: 5, Rack: "a"}, {ID: 6, Rack: "r", Observer: true}}
+	return []Broker{
+		{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "r", Observer: true}, {ID: 5, Rack: "a"},
+		{ID: 6, Rack: "r", Observer: true},
+	}
 }
 
 func TestAssign(t *testing.T) {
@@ -80,14 +83,17 @@ func TestAssign(t *testing.T) {
 	}
 	_, err := parse(t, `{"replicas":[{"count":2,"constraints":{"rack":"b"}}]}`).Assign([]int32{1}, brokers())
 	assert.EqualError(t, err, `rack "b" needs 2 running brokers that are not observers, and has 1`)
-	_, err = parse(t, `{"replicas":[{"count":1}],"observers":[{"count":1,"constraints":{"rack":"a"}}]}`).Assign([]int32{1}, brokers())
-	assert.EqualError(t, err, `rack "a" needs 1 running observers, and has 0; make brokers observers with 'observer-patch demote'`)
-	got, err := parse(t, `{"replicas":[{"count":1},{"count":1,"constraints":{"rack":"a"}}]}`).Assign([]int32{1}, []Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}})
+	_, err = parse(t, `{"replicas":[{"count":1}],"observers":[{"count":1,"constraints":{"rack":"a"}}]}`).Assign(
+		[]int32{1}, brokers())
+	assert.EqualError(t, err,
+		`rack "a" needs 1 running observers, and has 0; make brokers observers with 'observer-patch demote'`)
+	got, err := parse(t, `{"replicas":[{"count":1},{"count":1,"constraints":{"rack":"a"}}]}`).Assign([]int32{1},
+		[]Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}})
 	require.NoError(t, err)
 	assert.Equal(t, []int32{1, 2}, got, "a constraint without a rack leaves broker 1 to the other")
 }
 
-func TestNewReplicasAreSpread(t *testing.T) {
+func TestAssignBalancesReplicas(t *testing.T) {
 	all := brokers()
 	f := parse(t, `{"replicas":[{"count":2}],"observers":[{"count":1}]}`)
 	for range 12 {
@@ -99,8 +105,8 @@ func TestNewReplicasAreSpread(t *testing.T) {
 	}
 }
 
-// Whatever the present assignment: the new one meets the constraints, keeps what it can, and stays as it is.
-func TestRandomAssignmentsSettle(t *testing.T) {
+// From any assignment, the result satisfies the constraints, moves the fewest replicas and is a fixed point.
+func TestAssignInvariants(t *testing.T) {
 	random := rand.New(rand.NewPCG(6, 8))
 	f := parse(t, threeAndOne)
 	racks := [][]int32{{1, 5}, {2}, {3}, {4, 6}}

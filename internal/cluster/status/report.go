@@ -1,5 +1,5 @@
-// Package status turns a snapshot of a cluster into a report for operators: the verdict, its cause, what to do, and
-// what not to do.
+// Package status derives operator reports from a cluster snapshot: write availability, causes, recovery steps and
+// replica lag.
 package status
 
 import (
@@ -12,23 +12,24 @@ import (
 	"observer-patch/internal/cluster/operate"
 )
 
-// Verdict is the first word of a report.
+// Verdict is the overall health of a cluster.
 type Verdict string
 
-// The verdicts, from good to bad.
+// The verdicts, in order of severity.
 const (
 	OK       Verdict = "ok"       // every partition accepts writes and has all its replicas
-	Unknown  Verdict = "unknown"  // nothing is wrong as far as can be seen, but not everything can be seen
+	Unknown  Verdict = "unknown"  // no failure was found, but the snapshot is incomplete
 	Degraded Verdict = "degraded" // writes work, but something has failed
 	Failing  Verdict = "failing"  // writes fail, or records are about to be lost
 )
 
-// Report is what the command status prints.
+// Report is the health of a cluster. Its JSON encoding is the output of 'status -o json'.
 type Report struct {
 	Verdict  Verdict `json:"verdict"`
 	Headline string  `json:"headline"`
 	Cluster  string  `json:"cluster"`
-	// Partitions counts all partitions, BelowMinISR those that refuse writes with acks=all, Leaderless those without a leader.
+	// Partitions counts all partitions, BelowMinISR those that refuse writes with acks=all, Leaderless those without a
+	// leader.
 	Partitions  int      `json:"partitions"`
 	BelowMinISR int      `json:"belowMinIsr"`
 	Leaderless  int      `json:"leaderless"`
@@ -38,55 +39,55 @@ type Report struct {
 	// Unknown describes what could not be read, and why.
 	Unknown   []string         `json:"unknown"`
 	Brokers   []Broker         `json:"brokers"`
-	Zones     []Loss           `json:"zones"`
+	Zones     []ZoneImpact     `json:"zones"`
 	Observers ObserverSettings `json:"observers"`
 	// Trouble lists the first partitions that refuse writes or whose observers have stopped replicating.
 	Trouble []Partition `json:"trouble"`
 }
 
-// Action is something that helps.
+// Action is a recovery step: a command line or an instruction, and its predicted effect.
 type Action struct {
 	Command string `json:"command"`
 	Effect  string `json:"effect"`
 }
 
-// Broker is the state of a broker, and what its restart would stop now.
+// Broker is the state of a broker and the predicted impact of restarting it.
 type Broker struct {
 	ID       int32  `json:"id"`
 	Zone     string `json:"zone"`
 	Alive    bool   `json:"alive"`
 	Observer bool   `json:"observer"`
-	// Leads and InSync count partitions; Replicas counts all that the broker has.
+	// Replicas, InSync and Leads count the partitions that the broker hosts, is in the ISR of, and leads.
 	Replicas int `json:"replicas"`
 	InSync   int `json:"inSync"`
 	Leads    int `json:"leads"`
-	// Behind counts the records that an observer lacks, and Lagging the partitions of which it lacks some.
+	// Behind is an observer's total lag in records, and Lagging the number of partitions on which it lags.
 	Behind  int64 `json:"behind"`
 	Lagging int   `json:"lagging"`
-	// Diverged counts the partitions of which it keeps records that the leader has lost.
+	// Diverged counts the partitions on which it has records that the leader lost.
 	Diverged int `json:"diverged"`
 	// Stops and Leaderless count the partitions that would refuse writes, or have no leader, without the broker.
 	Stops      int `json:"stops"`
 	Leaderless int `json:"leaderless"`
-	// slow counts the partitions of which the broker should be in sync, and is not. helps counts those in whose ISR an
-	// observer is because the others are not enough.
-	slow, helps int
-	// unread counts the partitions of an observer whose leader's log could not be read.
+	// outOfSync counts regular replicas outside the ISR, and backfilling observer replicas that an ISR needs to satisfy
+	// min.insync.replicas.
+	outOfSync, backfilling int
+	// unread counts observer replicas whose lag is unknown.
 	unread int
 }
 
-// Loss is what the loss of a zone would stop.
-type Loss struct {
+// ZoneImpact is the predicted impact of a zone outage. Stops counts the partitions that would stop accepting writes.
+type ZoneImpact struct {
 	Zone    string  `json:"zone"`
 	Brokers []int32 `json:"brokers"`
 	Stops   int     `json:"stops"`
-	// Leaderless counts those of the partitions that would also have no leader.
+	// Leaderless counts the partitions that would lose their leader.
 	Leaderless int `json:"leaderless"`
-	// Majority is whether the controllers would lose their majority; unknown where they are separate nodes.
-	Majority kafka.Value[bool] `json:"losesControllers"`
+	// LosesQuorum reports whether the controller quorum would be lost. It is unknown with dedicated controllers.
+	LosesQuorum kafka.Value[bool] `json:"losesControllers"`
 }
 
-// ObserverSettings are the cluster's settings for observers.
+// ObserverSettings is the JSON form of [kafka.Observers].
 type ObserverSettings struct {
 	Set           bool    `json:"set"`
 	Brokers       []int32 `json:"brokers"`
@@ -94,7 +95,7 @@ type ObserverSettings struct {
 	Topics        string  `json:"topics"`
 }
 
-// Partition is a partition in trouble.
+// Partition is an unhealthy partition. Leader is -1 if it has none.
 type Partition struct {
 	Name     string  `json:"partition"`
 	Problem  string  `json:"problem"`
@@ -106,77 +107,92 @@ type Partition struct {
 // maxTrouble is how many partitions a report lists.
 const maxTrouble = 20
 
-// NewReport makes the report. The snapshot needs the logs that operate.ReadObservers reads.
+// NewReport evaluates a snapshot. Call [operate.ReadObservers] first.
 func NewReport(s *kafka.Snapshot) *Report {
-	r := &Report{Cluster: s.ClusterID, Unknown: append([]string{}, s.Missing...), Cause: []string{}, Do: []Action{}, DoNot: []string{}, Zones: []Loss{}, Trouble: []Partition{}}
-	r.Observers = ObserverSettings{Set: s.Observers.Set, Brokers: append([]int32{}, s.Observers.IDs...), AutoPromotion: s.Observers.AutoPromotion, Topics: cmp.Or(s.Observers.Topics, ".*")}
-	m := maker{Report: r, s: s}
-	m.count()
-	m.losses()
-	m.causes()
-	m.actions()
-	m.warnings()
-	m.verdict()
+	r := &Report{
+		Cluster: s.ClusterID,
+		Unknown: append([]string{}, s.Missing...),
+		Cause:   []string{},
+		Do:      []Action{},
+		DoNot:   []string{},
+		Zones:   []ZoneImpact{},
+		Trouble: []Partition{},
+	}
+	r.Observers = ObserverSettings{
+		Set:           s.Observers.Set,
+		Brokers:       append([]int32{}, s.Observers.IDs...),
+		AutoPromotion: s.Observers.AutoPromotion,
+		Topics:        cmp.Or(s.Observers.Topics, ".*"),
+	}
+	rb := builder{Report: r, s: s}
+	rb.count()
+	rb.predictOutages()
+	rb.addCauses()
+	rb.addActions()
+	rb.addWarnings()
+	rb.setVerdict()
 	return r
 }
 
-type maker struct {
+type builder struct {
 	*Report
 	s *kafka.Snapshot
-	// underReplicated counts the partitions that lack an in-sync replica, diverged the logs that observers keep.
+	// underReplicated counts partitions, and diverged counts observer replicas.
 	underReplicated, diverged int
-	// silent counts the partitions that have a leader or an in-sync replica that does not answer.
-	silent int
-	// lastInSync are the dead brokers that have every confirmed record of a partition without a leader; first is one of these partitions.
+	// unresponsive counts the partitions with an unresponsive ISR member.
+	unresponsive int
+	// lastInSync are the offline brokers that are clean election candidates for a leaderless partition.
 	lastInSync []int32
-	// notElected are the live ones. Kafka does not trust them after a crash.
-	notElected []int32
-	first      string
+	// notElected are such brokers that are online, but ineligible after an unclean shutdown.
+	notElected      []int32
+	firstLeaderless string
 }
 
-// count fills in what partitions say about themselves and about brokers.
-func (m *maker) count() {
-	place := map[int32]int{}
-	for i, b := range m.s.Brokers {
-		place[b.ID] = i
-		m.Brokers = append(m.Brokers, Broker{ID: b.ID, Zone: b.Rack, Alive: b.Alive, Observer: slices.Contains(m.s.Observers.IDs, b.ID)})
+// count computes the partition and per-broker totals.
+func (rb *builder) count() {
+	index := map[int32]int{}
+	for i, b := range rb.s.Brokers {
+		index[b.ID] = i
+		rb.Brokers = append(rb.Brokers, Broker{
+			ID: b.ID, Zone: b.Rack, Alive: b.Alive, Observer: slices.Contains(rb.s.Observers.IDs, b.ID),
+		})
 	}
-	for t, p := range m.s.Partitions() {
-		m.Partitions++
+	for t, p := range rb.s.Partitions() {
+		rb.Partitions++
 		problem := ""
 		switch operate.StateNow(t, p) {
 		case operate.Leaderless:
-			m.Leaderless++
+			rb.Leaderless++
 			problem = "no leader"
-			m.first = cmp.Or(m.first, operate.Name(t, p))
+			rb.firstLeaderless = cmp.Or(rb.firstLeaderless, operate.Name(t, p))
 			for _, b := range operate.LastInSync(p) {
-				list := &m.lastInSync
-				if m.s.Broker(b).Alive {
-					list = &m.notElected
+				list := &rb.lastInSync
+				if rb.s.Broker(b).Alive {
+					list = &rb.notElected
 				}
 				if !slices.Contains(*list, b) {
 					*list = append(*list, b)
 				}
 			}
 		case operate.BelowMinISR:
-			m.BelowMinISR++
+			rb.BelowMinISR++
 			problem = "below min.insync.replicas"
 		}
 		missing := false
 		for _, id := range p.Replicas {
-			b := &m.Brokers[place[id]]
+			b := &rb.Brokers[index[id]]
 			b.Replicas++
 			l := p.Log(id)
 			switch {
 			case slices.Contains(p.ISR, id):
 				b.InSync++
-				if m.s.Observer(t, p, id) && operate.NonObservers(m.s, t, p) < operate.MinISR(t, p) {
-					b.helps++
+				if rb.s.Observer(t, p, id) && operate.NonObservers(rb.s, t, p) < operate.MinISR(t, p) {
+					b.backfilling++
 				}
 			case l.Diverged:
 				b.Diverged++
 				problem = cmp.Or(problem, fmt.Sprintf("observer %d keeps records that the leader has lost", id))
-			case m.s.Observer(t, p, id):
+			case rb.s.Observer(t, p, id):
 				leader := p.Log(p.Leader).End
 				if p.Leader != kafka.None && !(l.End.Known && leader.Known) {
 					b.unread++
@@ -187,7 +203,7 @@ func (m *maker) count() {
 			case !slices.Contains(p.Adding, id):
 				missing = true
 				if p.Leader != kafka.None {
-					b.slow++
+					b.outOfSync++
 				}
 			}
 			if id == p.Leader {
@@ -195,49 +211,58 @@ func (m *maker) count() {
 			}
 		}
 		if missing {
-			m.underReplicated++
+			rb.underReplicated++
 		}
-		if slices.ContainsFunc(p.ISR, func(b int32) bool { return m.s.Broker(b).Silent }) {
-			m.silent++
+		if slices.ContainsFunc(p.ISR, func(b int32) bool { return rb.s.Broker(b).Unresponsive }) {
+			rb.unresponsive++
 		}
-		if problem != "" && len(m.Trouble) < maxTrouble {
-			m.Trouble = append(m.Trouble, Partition{Name: operate.Name(t, p), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR})
+		if problem != "" && len(rb.Trouble) < maxTrouble {
+			rb.Trouble = append(rb.Trouble, Partition{
+				Name: operate.Name(t, p), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
+			})
 		}
 	}
-	for _, b := range m.Brokers {
-		m.diverged += b.Diverged
+	for _, b := range rb.Brokers {
+		rb.diverged += b.Diverged
 	}
-	slices.Sort(m.lastInSync)
-	slices.Sort(m.notElected)
+	slices.Sort(rb.lastInSync)
+	slices.Sort(rb.notElected)
 }
 
-// losses works out what the loss of each zone and the restart of each broker would stop.
-func (m *maker) losses() {
+// predictOutages computes the impact of losing each broker and each zone.
+func (rb *builder) predictOutages() {
 	zones := map[string][]int32{}
-	for i := range m.Brokers {
-		b := &m.Brokers[i]
+	for i := range rb.Brokers {
+		b := &rb.Brokers[i]
 		if !b.Alive {
 			continue
 		}
 		if b.Zone != "" {
 			zones[b.Zone] = append(zones[b.Zone], b.ID)
 		}
-		impact := operate.ImpactOf(m.s, operate.Event{Lost: []int32{b.ID}})
+		impact := operate.ImpactOf(rb.s, operate.Event{Lost: []int32{b.ID}})
 		b.Stops, b.Leaderless = impact.Stops, impact.Leaderless
 	}
 	for zone, brokers := range zones {
-		impact := operate.ImpactOf(m.s, operate.Event{Lost: brokers})
-		m.Zones = append(m.Zones, Loss{Zone: zone, Brokers: brokers, Stops: impact.Stops, Leaderless: impact.Leaderless, Majority: m.losesMajority(brokers)})
+		impact := operate.ImpactOf(rb.s, operate.Event{Lost: brokers})
+		rb.Zones = append(rb.Zones, ZoneImpact{
+			Zone:        zone,
+			Brokers:     brokers,
+			Stops:       impact.Stops,
+			Leaderless:  impact.Leaderless,
+			LosesQuorum: rb.losesQuorum(brokers),
+		})
 	}
-	slices.SortFunc(m.Zones, func(a, b Loss) int { return strings.Compare(a.Zone, b.Zone) })
+	slices.SortFunc(rb.Zones, func(a, b ZoneImpact) int { return strings.Compare(a.Zone, b.Zone) })
 }
 
-// losesMajority reports whether the controllers would lose their majority with these brokers. That is only known when
-// all controllers are brokers, too.
-func (m *maker) losesMajority(brokers []int32) kafka.Value[bool] {
-	if m.s.Quorum == nil || slices.ContainsFunc(m.s.Quorum.Voters, func(v kafka.Voter) bool { return m.s.Broker(v.ID).Host == "" }) {
+// losesQuorum reports whether losing the brokers breaks the controller quorum. This is known only in combined mode.
+func (rb *builder) losesQuorum(brokers []int32) kafka.Value[bool] {
+	if rb.s.Quorum == nil || slices.ContainsFunc(rb.s.Quorum.Voters, func(v kafka.Voter) bool {
+		return rb.s.Broker(v.ID).Host == ""
+	}) {
 		return kafka.Value[bool]{}
 	}
-	left := slices.DeleteFunc(m.s.Quorum.Alive(), func(id int32) bool { return slices.Contains(brokers, id) })
-	return kafka.Known(2*len(left) <= len(m.s.Quorum.Voters))
+	left := slices.DeleteFunc(rb.s.Quorum.Alive(), func(id int32) bool { return slices.Contains(brokers, id) })
+	return kafka.Known(2*len(left) <= len(rb.s.Quorum.Voters))
 }

@@ -1,4 +1,4 @@
-// Package kafkatest writes snapshots of clusters down in a few words.
+// Package kafkatest builds cluster snapshots from a compact text format.
 package kafkatest
 
 import (
@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// Snapshot reads a snapshot, one thing per line:
+// Snapshot parses a snapshot, one entity per line:
 //
 //	broker 2 b dead
 //	broker 4 d observer
@@ -26,8 +26,8 @@ import (
 //	missing reassignments: you need DESCRIBE
 //	orders-0 min=2 leader=1 replicas=1,2,3,4 isr=1 elr=2 last=1 ends=1:100,4:90/3 diverged=4:80 adding=5 throttled=0:5
 //
-// min is 2, leader the first of the isr (none for 'none') and isr the replicas, unless the line says otherwise. An end is
-// BROKER:OFFSET or BROKER:OFFSET/EPOCH.
+// By default min is 2, isr equals replicas, and the leader is the first ISR member; leader=none means no leader. Each
+// element of ends is BROKER:OFFSET or BROKER:OFFSET/EPOCH.
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
 	s := &kafka.Snapshot{ClusterID: "test"}
@@ -39,8 +39,16 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 		}
 		switch words[0] {
 		case "broker":
-			b := kafka.Broker{ID: ids(t, words[1])[0], Rack: words[2], Host: "kafka", Port: 9092, Alive: !slices.Contains(words, "dead"),
-				Unpatched: slices.Contains(words, "unpatched"), Outdated: slices.Contains(words, "outdated"), Silent: slices.Contains(words, "silent")}
+			b := kafka.Broker{
+				ID:           ids(t, words[1])[0],
+				Rack:         words[2],
+				Host:         "kafka",
+				Port:         9092,
+				Alive:        !slices.Contains(words, "dead"),
+				Unpatched:    slices.Contains(words, "unpatched"),
+				Outdated:     slices.Contains(words, "outdated"),
+				Unresponsive: slices.Contains(words, "silent"),
+			}
 			s.Brokers = append(s.Brokers, b)
 			if slices.Contains(words, "observer") {
 				s.Observers.IDs = append(s.Observers.IDs, b.ID)
@@ -82,8 +90,15 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 	}
 	dash := strings.LastIndex(words[0], "-")
 	require.Positive(t, dash, "expected TOPIC-NUMBER, found %s", words[0])
-	p := kafka.Partition{ID: ids(t, words[0][dash+1:])[0], Replicas: ids(t, values["replicas"]), Adding: ids(t, values["adding"]),
-		Removing: ids(t, values["removing"]), ELR: ids(t, values["elr"]), LastLeader: ids(t, values["last"]), Leader: kafka.None}
+	p := kafka.Partition{
+		ID:         ids(t, words[0][dash+1:])[0],
+		Replicas:   ids(t, values["replicas"]),
+		Adding:     ids(t, values["adding"]),
+		Removing:   ids(t, values["removing"]),
+		ELR:        ids(t, values["elr"]),
+		LastLeader: ids(t, values["last"]),
+		Leader:     kafka.None,
+	}
 	p.ISR = p.Replicas
 	if isr, found := values["isr"]; found {
 		p.ISR = ids(t, isr)
@@ -96,7 +111,9 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 	}
 	for end := range strings.FieldsFuncSeq(values["ends"], func(r rune) bool { return r == ',' }) {
 		parts := strings.FieldsFunc(end, func(r rune) bool { return r == ':' || r == '/' })
-		l := kafka.Log{Broker: ids(t, parts[0])[0], End: kafka.Known(int64(ids(t, parts[1])[0])), LastEpoch: kafka.Known[int32](0)}
+		l := kafka.Log{
+			Broker: ids(t, parts[0])[0], End: kafka.Known(int64(ids(t, parts[1])[0])), LastEpoch: kafka.Known[int32](0),
+		}
 		if len(parts) > 2 {
 			l.LastEpoch = kafka.Known(ids(t, parts[2])[0])
 		}

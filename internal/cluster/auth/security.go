@@ -1,4 +1,4 @@
-package kafka
+package auth
 
 import (
 	"cmp"
@@ -15,14 +15,18 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// harmless are keys that need not be followed: how often a JVM renews a login, and which versions and ciphers of TLS it
-// offers. The type of a store shows in its file. This tool offers only TLS 1.2 and 1.3 with safe ciphers.
-var harmless = []string{"ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.truststore.type", "ssl.keystore.type", "sasl.login.refresh.", "sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms", "sasl.login.retry.", "sasl.kerberos."}
+// ignoredPrefixes match keys that need no support: JVM login refresh, store types (detected by content), and TLS
+// versions and ciphers (always TLS 1.2 or 1.3 with Go's defaults).
+var ignoredPrefixes = []string{
+	"ssl.protocol", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.truststore.type", "ssl.keystore.type",
+	"sasl.login.refresh.", "sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms", "sasl.login.retry.",
+	"sasl.kerberos.",
+}
 
-// relevant are the prefixes of keys that security may depend on.
-var relevant = []string{"ssl.", "sasl.", "security.", "config.providers"}
+// securityPrefixes match keys that must not be ignored silently.
+var securityPrefixes = []string{"ssl.", "sasl.", "security.", "config.providers"}
 
-// properties are the keys of a client.properties; taken has those that have been used.
+// properties is a parsed client.properties that tracks which keys were consumed.
 type properties struct {
 	values map[string]string
 	taken  map[string]bool
@@ -39,12 +43,13 @@ func (p *properties) take(key string) string {
 
 func (p *properties) has(key string) bool { _, ok := p.values[key]; return ok }
 
-// rest returns the keys that nobody used and that security may depend on.
-func (p *properties) rest() []string {
+// unconsumed returns the sorted security keys that were neither consumed nor known to be ignorable.
+func (p *properties) unconsumed() []string {
 	var out []string
 	for key := range p.values {
 		prefixed := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
-		if !p.taken[key] && !slices.ContainsFunc(harmless, prefixed) && slices.ContainsFunc(relevant, prefixed) {
+		if !p.taken[key] && !slices.ContainsFunc(ignoredPrefixes, prefixed) &&
+			slices.ContainsFunc(securityPrefixes, prefixed) {
 			out = append(out, key)
 		}
 	}
@@ -52,9 +57,8 @@ func (p *properties) rest() []string {
 	return out
 }
 
-// secure returns the options that make a connection as safe as the properties ask, or an error:
-// nothing that security depends on is ignored.
-func secure(p *properties, warn func(string)) ([]kgo.Opt, error) {
+// securityOptions returns the TLS and SASL options for security.protocol.
+func securityOptions(p *properties, warn func(string)) ([]kgo.Opt, error) {
 	protocol := cmp.Or(strings.ToUpper(p.take("security.protocol")), "PLAINTEXT")
 	var opts []kgo.Opt
 	switch protocol {
@@ -82,12 +86,13 @@ func secure(p *properties, warn func(string)) ([]kgo.Opt, error) {
 func tlsConfig(p *properties, warn func(string)) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	var err error
-	location, inline, password := p.take("ssl.truststore.location"), p.take("ssl.truststore.certificates"), p.take("ssl.truststore.password")
+	location, inline, password := p.take("ssl.truststore.location"), p.take("ssl.truststore.certificates"), p.take(
+		"ssl.truststore.password")
 	switch {
 	case location != "" && inline != "":
 		return nil, errors.New("ssl.truststore.location and ssl.truststore.certificates: expected one of them")
 	case location != "":
-		if config.RootCAs, err = trusted(location, password); err != nil {
+		if config.RootCAs, err = loadTrustStore(location, password); err != nil {
 			return nil, fmt.Errorf("ssl.truststore.location: %w", err)
 		}
 	case inline != "":
@@ -96,33 +101,34 @@ func tlsConfig(p *properties, warn func(string)) (*tls.Config, error) {
 			return nil, errors.New("ssl.truststore.certificates: no certificate in PEM form")
 		}
 	}
-	if err := clientIdentity(p, config); err != nil {
+	if err := addClientCertificate(p, config); err != nil {
 		return nil, err
 	}
 	if p.has("ssl.endpoint.identification.algorithm") && p.take("ssl.endpoint.identification.algorithm") == "" {
 		warn("ssl.endpoint.identification.algorithm is empty: a broker's certificate is checked, the name in it is not")
-		withoutName(config)
+		skipHostnameVerification(config)
 	} else if a := p.take("ssl.endpoint.identification.algorithm"); a != "" && !strings.EqualFold(a, "https") {
 		return nil, fmt.Errorf("ssl.endpoint.identification.algorithm=%s: expected https or nothing", a)
 	}
 	return config, nil
 }
 
-// clientIdentity takes the key store of mTLS.
-func clientIdentity(p *properties, config *tls.Config) error {
+// addClientCertificate configures mTLS from the ssl.keystore.* properties, if any.
+func addClientCertificate(p *properties, config *tls.Config) error {
 	var err error
-	location, password, keyPassword := p.take("ssl.keystore.location"), p.take("ssl.keystore.password"), cmp.Or(p.take("ssl.key.password"), p.take("ssl.keystore.password"))
+	location, password, keyPassword := p.take("ssl.keystore.location"), p.take("ssl.keystore.password"), cmp.Or(
+		p.take("ssl.key.password"), p.take("ssl.keystore.password"))
 	key, chain := p.take("ssl.keystore.key"), p.take("ssl.keystore.certificate.chain")
 	var cert tls.Certificate
 	switch {
 	case location != "" && (key != "" || chain != ""):
 		return errors.New("ssl.keystore.location and ssl.keystore.key: expected one of them")
 	case location != "":
-		if cert, err = identity(location, password, keyPassword); err != nil {
+		if cert, err = loadKeyStore(location, password, keyPassword); err != nil {
 			return fmt.Errorf("ssl.keystore.location: %w", err)
 		}
 	case key != "" && chain != "":
-		if cert, err = pemIdentity([]byte(chain), []byte(key)); err != nil {
+		if cert, err = parsePEMKeyPair([]byte(chain), []byte(key)); err != nil {
 			return fmt.Errorf("ssl.keystore.key: %w", err)
 		}
 	case key != "" || chain != "":
@@ -134,16 +140,16 @@ func clientIdentity(p *properties, config *tls.Config) error {
 	return nil
 }
 
-// withoutName checks a broker's certificate chain and leaves out the name.
-func withoutName(config *tls.Config) {
+// skipHostnameVerification disables hostname verification, but still verifies the certificate chain.
+func skipHostnameVerification(config *tls.Config) {
 	config.InsecureSkipVerify = true // the chain is verified below
 	roots := config.RootCAs
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		between := x509.NewCertPool()
+		intermediates := x509.NewCertPool()
 		for _, c := range state.PeerCertificates[1:] {
-			between.AddCert(c)
+			intermediates.AddCert(c)
 		}
-		_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+		_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
 		return err
 	}
 }
@@ -154,11 +160,14 @@ const (
 )
 
 func saslMechanism(p *properties, wanted bool) (sasl.Mechanism, error) {
-	name, text, service := cmp.Or(strings.ToUpper(p.take("sasl.mechanism")), "GSSAPI"), p.take("sasl.jaas.config"), p.take("sasl.kerberos.service.name")
+	name, text, service := cmp.Or(strings.ToUpper(p.take("sasl.mechanism")),
+		"GSSAPI"), p.take("sasl.jaas.config"), p.take("sasl.kerberos.service.name")
 	if !wanted {
 		return nil, nil
 	}
-	modules := map[string]string{"PLAIN": plainModule, "SCRAM-SHA-256": scramModule, "SCRAM-SHA-512": scramModule, "GSSAPI": kerberosModule}
+	modules := map[string]string{
+		"PLAIN": plainModule, "SCRAM-SHA-256": scramModule, "SCRAM-SHA-512": scramModule, "GSSAPI": kerberosModule,
+	}
 	if text == "" {
 		var err error
 		if text, err = jaasFile(); err != nil {

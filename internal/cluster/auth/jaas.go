@@ -1,4 +1,4 @@
-package kafka
+package auth
 
 import (
 	"errors"
@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// login is the one login module of a sasl.jaas.config.
-type login struct {
+// loginModule is a parsed sasl.jaas.config entry.
+type loginModule struct {
 	module  string
 	options map[string]string
 }
@@ -18,20 +18,20 @@ var (
 	jaasEscape = regexp.MustCompile(`(?s)\\.`)
 )
 
-// errJAAS does not repeat the text: where quotes are wrong, any word may be part of a password.
+// errJAAS does not quote the input: with unbalanced quotes, any token may be part of a password.
 var errJAAS = errors.New(`expected MODULE required name="value" ... ; with one module`)
 
 // parseJAAS reads sasl.jaas.config as Java does (org.apache.kafka.common.security.JaasConfig).
-func parseJAAS(text string) (login, error) {
+func parseJAAS(text string) (loginModule, error) {
 	form := jaasModule.FindStringSubmatch(text)
 	if form == nil {
-		return login{}, errJAAS
+		return loginModule{}, errJAAS
 	}
-	l := login{module: form[1], options: map[string]string{}}
+	l := loginModule{module: form[1], options: map[string]string{}}
 	for rest := form[2]; strings.TrimSpace(rest) != ""; {
 		option := jaasOption.FindStringSubmatch(rest)
 		if option == nil {
-			return login{}, errJAAS
+			return loginModule{}, errJAAS
 		}
 		rest = rest[len(option[0]):]
 		value := option[2]

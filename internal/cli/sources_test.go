@@ -25,7 +25,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// tool runs the command line with the repository's data and gives its exit code and output.
+// runCLI runs a command in-process with the embedded data, and returns its exit code and output.
 func tool(t *testing.T, ctx context.Context, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var o, e bytes.Buffer
@@ -33,7 +33,7 @@ func tool(t *testing.T, ctx context.Context, args ...string) (code int, out, err
 	return code, o.String(), e.String()
 }
 
-// works requires exit code 0.
+// mustRun is like runCLI, but requires exit code 0.
 func works(t *testing.T, args ...string) string {
 	t.Helper()
 	code, out, errs := tool(t, t.Context(), args...)
@@ -76,7 +76,7 @@ func repository(t *testing.T, dir, tag string) (commit string) {
 }
 
 // The sources of these releases come through the tool from the published jars.
-func TestAllSourcesGiveTheSameFilesAndTheSameDiff(t *testing.T) {
+func TestSourceOriginsAgree(t *testing.T) {
 	for _, version := range []string{"3.7.1", "4.1.0"} {
 		t.Run(version, func(t *testing.T) {
 			cache := t.TempDir()
@@ -85,7 +85,9 @@ func TestAllSourcesGiveTheSameFilesAndTheSameDiff(t *testing.T) {
 			in := func(name string) string { return filepath.Join(work, name) }
 			full := []string{"--version", version}
 			upstream := unpatched(t, version)
-			works(t, append([]string{"apply", "--no-build", "--source", "maven", "-o", "json", "--out", in("patched")}, full...)...)
+			works(t, append([]string{
+				"apply", "--no-build", "--source", "maven", "-o", "json", "--out", in("patched"),
+			}, full...)...)
 			repository(t, upstream, version)
 			url := "file://" + upstream
 
@@ -106,13 +108,15 @@ func TestAllSourcesGiveTheSameFilesAndTheSameDiff(t *testing.T) {
 			assertShallow(t, cache)
 			takenByRealPrograms(t, upstream, want)
 
-			works(t, append([]string{"apply", "--no-build", "--git-url", url, "--data", data, "--out", in("fromgit")}, full...)...)
+			works(t, append([]string{
+				"apply", "--no-build", "--git-url", url, "--data", data, "--out", in("fromgit"),
+			}, full...)...)
 			assert.Equal(t, contents(t, in("patched/source")), contents(t, in("fromgit/source")))
 		})
 	}
 }
 
-// takenByRealPrograms requires git and patch to take the diff without a word about offsets or fuzz.
+// assertAppliesCleanly asserts that git apply and patch accept the diff without offsets or fuzz.
 func takenByRealPrograms(t *testing.T, upstream string, diff []byte) {
 	t.Helper()
 	for _, tool := range [][]string{{"git", "apply", "--check", "--verbose"}, {"patch", "-p1", "--dry-run", "--fuzz=0"}} {

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-// fix is a diff of a file of a release with a line after another one. Upstream's text is read when the test runs.
+// insertionDiff creates a diff that inserts a line into an upstream file. The context is read at test time.
 func fix(t *testing.T, version, file, after, line string) []byte {
 	t.Helper()
 	old, err := fs.ReadFile(maventest.Sources(t, version), file)
@@ -24,7 +24,7 @@ func fix(t *testing.T, version, file, after, line string) []byte {
 	return diff.Diff("a/"+file, old, "b/"+file, []byte(strings.Replace(string(old), after, after+line, 1)))
 }
 
-func TestAPatchThatCannotGoInLeavesNothingBehind(t *testing.T) {
+func TestExtraPatchFailureWritesNothing(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "fix.diff")
 	const partition = "core/src/main/scala/kafka/cluster/Partition.scala"
@@ -34,10 +34,18 @@ func TestAPatchThatCannotGoInLeavesNothingBehind(t *testing.T) {
 		code int
 		want []string
 	}{
-		"another release":  {strings.Replace(good, "  def logStartOffset: Long = {", "  def logStart: Long = {", 1), exit.Drift, []string{partition, "hunk 1", "does not apply"}},
-		"a binary file":    {"diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n", exit.Refused, []string{"binary hunk"}},
-		"a library's list": {"--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n", exit.Drift, []string{"gradle/dependencies.gradle", "do not have"}},
-		"not a diff":       {"hello\n", exit.Failed, []string{"fix.diff", "unified diff"}},
+		"another release": {
+			strings.Replace(good, "  def logStartOffset: Long = {", "  def logStart: Long = {", 1), exit.Drift,
+			[]string{partition, "hunk 1", "does not apply"},
+		},
+		"a binary file": {
+			"diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n", exit.Refused, []string{"binary hunk"},
+		},
+		"a library's list": {
+			"--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n", exit.Drift,
+			[]string{"gradle/dependencies.gradle", "do not have"},
+		},
+		"not a diff": {"hello\n", exit.Failed, []string{"fix.diff", "unified diff"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.NoError(t, os.WriteFile(file, []byte(c.text), 0o644))
@@ -54,18 +62,20 @@ func TestAPatchThatCannotGoInLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestAPatchIsInTheNameOfTheDiff(t *testing.T) {
+func TestExtraPatchNamesDiff(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "fix.diff")
-	require.NoError(t, os.WriteFile(file, fix(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
+	require.NoError(t, os.WriteFile(file, fix(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
+		"  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
 	code, _, errs := tool(t, t.Context(), "generate", "4.1.0", "--with-patch", file, "--out", filepath.Join(dir, "out"))
 	require.Zero(t, code, errs)
 	assert.FileExists(t, filepath.Join(dir, "out", "4.1.0-kraft-with-fix.diff"))
 }
 
-func TestCheckTriesAPatchOnEveryRelease(t *testing.T) {
+func TestCheckExtraPatch(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fix.diff")
-	require.NoError(t, os.WriteFile(file, fix(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
+	require.NoError(t, os.WriteFile(file, fix(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
+		"  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
 	code, out, errs := tool(t, t.Context(), "check", "3.9.2", "4.1.0", "--with-patch", file)
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "3.9.2-both: fix.diff: the patch does not match the sources")
@@ -73,7 +83,7 @@ func TestCheckTriesAPatchOnEveryRelease(t *testing.T) {
 	assert.Contains(t, out, "The patch applies to 1 of 2 targets.")
 }
 
-func TestSourcesOfAnotherReleaseAreNoticed(t *testing.T) {
+func TestSourceReleaseMismatch(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "core", "src", "main"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "gradle.properties"), []byte("version=4.3.1\n"), 0o644))

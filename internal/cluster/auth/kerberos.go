@@ -1,4 +1,4 @@
-package kafka
+package auth
 
 import (
 	"cmp"
@@ -19,14 +19,14 @@ import (
 
 const kerberosModule = "com.sun.security.auth.module.Krb5LoginModule"
 
-// kerberosOptions are the options of the login module that have an effect here, and those that may be there because they
-// concern only servers and passwords that are typed in.
+// kerberosOptions are the accepted Krb5LoginModule options. Those from storeKey on are ignored: they concern only
+// servers and interactive logins.
 var kerberosOptions = []string{"useKeyTab", "keyTab", "principal", "useTicketCache", "ticketCache", "serviceName",
 	"storeKey", "doNotPrompt", "renewTGT", "isInitiator", "refreshKrb5Config", "debug"}
 
-// kerberos returns the mechanism for the login with a keytab or a ticket cache. krb5.conf is where Kafka's own scripts and
-// Kerberos tools find it.
-func kerberos(l login, service string) (sasl.Mechanism, error) {
+// kerberos returns the GSSAPI mechanism for a keytab or ticket cache. It locates krb5.conf as Kafka's scripts and MIT
+// Kerberos do.
+func kerberos(l loginModule, service string) (sasl.Mechanism, error) {
 	for option := range l.options {
 		if !slices.Contains(kerberosOptions, option) {
 			return nil, fmt.Errorf("sasl.jaas.config: option %s is not supported", option)
@@ -34,7 +34,8 @@ func kerberos(l login, service string) (sasl.Mechanism, error) {
 	}
 	service = cmp.Or(service, l.options["serviceName"])
 	if service == "" {
-		return nil, errors.New("sasl.kerberos.service.name is missing; it is the first part of the brokers' principal, usually kafka")
+		return nil, errors.New(
+			"sasl.kerberos.service.name is missing; it is the first part of the brokers' principal, usually kafka")
 	}
 	path := cmp.Or(javaProperty("java.security.krb5.conf"), os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
 	conf, err := config.Load(path)
@@ -48,9 +49,9 @@ func kerberos(l login, service string) (sasl.Mechanism, error) {
 	return krb.Auth{Client: cl, Service: service}.AsMechanismWithClose(), nil
 }
 
-func kerberosClient(l login, conf *config.Config) (*client.Client, error) {
+func kerberosClient(l loginModule, conf *config.Config) (*client.Client, error) {
 	on := func(option string) bool { return strings.EqualFold(l.options[option], "true") }
-	// Active Directory does not know the negotiation of FAST.
+	// Active Directory does not support FAST negotiation.
 	settings := client.DisablePAFXFAST(true)
 	switch {
 	case on("useKeyTab"):
@@ -64,7 +65,8 @@ func kerberosClient(l login, conf *config.Config) (*client.Client, error) {
 		}
 		return client.NewWithKeytab(user, cmp.Or(realm, conf.LibDefaults.DefaultRealm), keys, conf, settings), nil
 	case on("useTicketCache"):
-		path := strings.TrimPrefix(cmp.Or(l.options["ticketCache"], os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid())), "FILE:")
+		path := strings.TrimPrefix(cmp.Or(l.options["ticketCache"], os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d",
+			os.Getuid())), "FILE:")
 		cache, err := credentials.LoadCCache(path)
 		if err != nil {
 			return nil, fmt.Errorf("ticket cache (run kinit first): %w", err)
@@ -74,7 +76,7 @@ func kerberosClient(l login, conf *config.Config) (*client.Client, error) {
 	return nil, errors.New("expected useKeyTab=true or useTicketCache=true")
 }
 
-// javaProperty returns a -D option of KAFKA_OPTS, with which Kafka's own scripts start Java.
+// javaProperty returns the value of a -D system property in $KAFKA_OPTS.
 func javaProperty(name string) string {
 	for word := range strings.FieldsSeq(os.Getenv("KAFKA_OPTS")) {
 		if value, found := strings.CutPrefix(word, "-D"+name+"="); found {
@@ -86,7 +88,7 @@ func javaProperty(name string) string {
 
 var kafkaClient = regexp.MustCompile(`(?s)\bKafkaClient\s*\{(.*?)\}\s*;`)
 
-// jaasFile returns the section KafkaClient of the file that KAFKA_OPTS names; it is empty when it names none.
+// jaasFile returns the KafkaClient section of the JAAS file set in $KAFKA_OPTS, or "" if none is set.
 func jaasFile() (string, error) {
 	path := javaProperty("java.security.auth.login.config")
 	if path == "" {

@@ -1,4 +1,4 @@
-package kafka
+package auth
 
 import (
 	"bytes"
@@ -13,14 +13,14 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The first bytes show a store's type, whatever ssl.keystore.type says: Java reads PKCS12 files as JKS, too.
+// Store types are detected by content, not by ssl.keystore.type: Java also loads PKCS12 files declared as JKS.
 var (
 	jksMagic = []byte{0xFE, 0xED, 0xFE, 0xED}
 	pemMagic = []byte("-----BEGIN ")
 )
 
-// trusted returns the certificates of a trust store file.
-func trusted(path, password string) (*x509.CertPool, error) {
+// loadTrustStore returns the certificates in a PEM, JKS or PKCS12 trust store.
+func loadTrustStore(path, password string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -69,21 +69,21 @@ func trusted(path, password string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// identity returns the one private key and certificate chain of a key store file.
-func identity(path, storePassword, keyPassword string) (tls.Certificate, error) {
+// loadKeyStore returns the single private key and its chain from a PEM, JKS or PKCS12 key store.
+func loadKeyStore(path, storePassword, keyPassword string) (tls.Certificate, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
 	switch {
 	case bytes.Contains(text, pemMagic):
-		cert, err := pemIdentity(text, text)
+		cert, err := parsePEMKeyPair(text, text)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", path, err)
 		}
 		return cert, err
 	case bytes.HasPrefix(text, jksMagic):
-		return jksIdentity(path, text, storePassword, keyPassword)
+		return parseJKSKeyPair(path, text, storePassword, keyPassword)
 	}
 	key, leaf, chain, err := pkcs12.DecodeChain(text, storePassword)
 	if err != nil {
@@ -96,7 +96,7 @@ func identity(path, storePassword, keyPassword string) (tls.Certificate, error) 
 	return cert, nil
 }
 
-func jksIdentity(path string, text []byte, storePassword, keyPassword string) (tls.Certificate, error) {
+func parseJKSKeyPair(path string, text []byte, storePassword, keyPassword string) (tls.Certificate, error) {
 	store := keystore.New()
 	if err := store.Load(bytes.NewReader(text), []byte(storePassword)); err != nil {
 		return tls.Certificate{}, fmt.Errorf("%s: %w; is the password right?", path, err)
@@ -125,7 +125,7 @@ func jksIdentity(path string, text []byte, storePassword, keyPassword string) (t
 	return cert, nil
 }
 
-func pemIdentity(chain, key []byte) (tls.Certificate, error) {
+func parsePEMKeyPair(chain, key []byte) (tls.Certificate, error) {
 	for rest := key; ; {
 		var block *pem.Block
 		block, rest = pem.Decode(rest)
@@ -133,7 +133,8 @@ func pemIdentity(chain, key []byte) (tls.Certificate, error) {
 			break
 		}
 		if block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "" {
-			return tls.Certificate{}, errors.New("the private key is encrypted, which is not supported in PEM form; use a PKCS12 key store, or a plain key that only its owner can read")
+			return tls.Certificate{}, errors.New("the private key is encrypted, which is not supported in PEM form; " +
+				"use a PKCS12 key store, or a plain key that only its owner can read")
 		}
 	}
 	return tls.X509KeyPair(chain, key)

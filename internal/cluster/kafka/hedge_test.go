@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func faked(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
+func newFakeCluster(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
 	fake := kfake.MustCluster(kfake.NumBrokers(brokers), kfake.SeedTopics(2, "t"))
 	t.Cleanup(fake.Close)
 	c, err := Connect(Settings{Bootstrap: fake.ListenAddrs()}, func(string) {})
@@ -22,12 +22,12 @@ func faked(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
 	return fake, c
 }
 
-// A broker that hangs is listed as alive until its session is over.
-func TestSnapshotDoesNotWaitForABrokerThatHangs(t *testing.T) {
+// An unresponsive broker stays registered until its session expires.
+func TestSnapshotUnresponsiveBroker(t *testing.T) {
 	// The gap between this and the deadline below separates a slow machine from a snapshot that waits for the timeout.
 	defer func(d time.Duration) { requestTimeout = d }(requestTimeout)
 	requestTimeout = 15 * time.Minute
-	fake, c := faked(t, 3)
+	fake, c := newFakeCluster(t, 3)
 	_, err := c.Snapshot(t.Context())
 	require.NoError(t, err)
 
@@ -53,22 +53,22 @@ func TestSnapshotDoesNotWaitForABrokerThatHangs(t *testing.T) {
 	require.NotEmpty(t, hung, "nothing was asked of the broker that hangs")
 }
 
-// An answer that is late is better than a refusal that is quick.
-func TestSnapshotPrefersALateAnswerToAnError(t *testing.T) {
-	fake, c := faked(t, 2)
+// A slow success wins over a fast error.
+func TestSnapshotPrefersSlowSuccess(t *testing.T) {
+	fake, c := newFakeCluster(t, 2)
 	describe := kmsg.NewPtrDescribeClusterRequest()
-	refused := make(chan struct{})
+	kafkaErr := make(chan struct{})
 	asked := 0
 	fake.ControlKey(describe.Key(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		if asked++; asked == 1 {
-			fake.SleepControl(func() { <-refused })
+			fake.SleepControl(func() { <-kafkaErr })
 			return nil, nil, false
 		}
 		resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 		resp.ErrorCode = kerr.RequestTimedOut.Code
 		if asked == 2 {
-			close(refused)
+			close(kafkaErr)
 		}
 		return resp, nil, true
 	})
@@ -78,9 +78,9 @@ func TestSnapshotPrefersALateAnswerToAnError(t *testing.T) {
 	require.Greater(t, asked, 1)
 }
 
-// A list that nobody tells is not an empty list.
-func TestAListThatCannotBeReadIsUnknown(t *testing.T) {
-	fake, c := faked(t, 2)
+// An unreadable observer list must not be taken for an empty one.
+func TestSnapshotUnknownObservers(t *testing.T) {
+	fake, c := newFakeCluster(t, 2)
 	s, err := c.Snapshot(t.Context())
 	require.NoError(t, err)
 	require.False(t, s.Observers.Unknown)
@@ -110,14 +110,16 @@ func TestHedged(t *testing.T) {
 		want  int
 		err   error
 	}{
-		"the first answers":    {[]try{{hedgeAfter / 2, nil}}, hedgeAfter / 2, 0, nil},
-		"the first hangs":      {[]try{{long, nil}, {hedgeAfter / 2, nil}}, hedgeAfter * 3 / 2, 1, nil},
-		"the first is slower":  {[]try{{hedgeAfter * 3 / 2, nil}, {long, nil}}, hedgeAfter * 3 / 2, 0, nil},
-		"two hang":             {[]try{{long, nil}, {long, nil}, {0, nil}}, 2 * hedgeAfter, 2, nil},
-		"the first fails":      {[]try{{hedgeAfter / 2, failed}, {0, nil}}, hedgeAfter / 2, 1, nil},
-		"the first is refused": {[]try{{hedgeAfter / 2, kerr.ClusterAuthorizationFailed}}, hedgeAfter / 2, 0, kerr.ClusterAuthorizationFailed},
-		"the second fails":     {[]try{{3 * hedgeAfter, nil}, {0, failed}, {long, nil}}, 3 * hedgeAfter, 0, nil},
-		"all fail":             {[]try{{3 * hedgeAfter, failed}, {0, failed}, {0, failed}}, 3 * hedgeAfter, 0, failed},
+		"the first answers":   {[]try{{hedgeDelay / 2, nil}}, hedgeDelay / 2, 0, nil},
+		"the first hangs":     {[]try{{long, nil}, {hedgeDelay / 2, nil}}, hedgeDelay * 3 / 2, 1, nil},
+		"the first is slower": {[]try{{hedgeDelay * 3 / 2, nil}, {long, nil}}, hedgeDelay * 3 / 2, 0, nil},
+		"two hang":            {[]try{{long, nil}, {long, nil}, {0, nil}}, 2 * hedgeDelay, 2, nil},
+		"the first fails":     {[]try{{hedgeDelay / 2, failed}, {0, nil}}, hedgeDelay / 2, 1, nil},
+		"the first is refused": {
+			[]try{{hedgeDelay / 2, kerr.ClusterAuthorizationFailed}}, hedgeDelay / 2, 0, kerr.ClusterAuthorizationFailed,
+		},
+		"the second fails": {[]try{{3 * hedgeDelay, nil}, {0, failed}, {long, nil}}, 3 * hedgeDelay, 0, nil},
+		"all fail":         {[]try{{3 * hedgeDelay, failed}, {0, failed}, {0, failed}}, 3 * hedgeDelay, 0, failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
