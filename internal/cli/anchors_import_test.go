@@ -31,8 +31,8 @@ func contents(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// replaced changes a file, and returns the line of the first change.
-func replaced(t *testing.T, file, pattern, by string) int {
+// replaceInFile changes a file, and returns the line of the first change.
+func replaceInFile(t *testing.T, file, pattern, by string) int {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -54,10 +54,10 @@ func TestImportRoundTrip(t *testing.T) {
 			dir := t.TempDir()
 			data, first, second := filepath.Join(dir, "data"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
 			require.NoError(t, os.CopyFS(data, observerpatch.Data()))
-			works(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", first)
+			mustRun(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", first)
 			tree := filepath.Join(first, "source")
 			before := contents(t, data)
-			assert.Empty(t, works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree))
+			assert.Empty(t, mustRun(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree))
 			assert.Equal(t, before, contents(t, data))
 
 			edited := 0
@@ -67,28 +67,28 @@ func TestImportRoundTrip(t *testing.T) {
 				}
 				if strings.Contains(text, "ObserverReplicas.") && name != partition {
 					edited++
-					replaced(t, filepath.Join(tree, name), `\bObserverReplicas\.`, "ObserverReplicas./* edited */")
+					replaceInFile(t, filepath.Join(tree, name), `\bObserverReplicas\.`, "ObserverReplicas./* edited */")
 				}
 			}
 			assert.Greater(t, edited, 5)
-			replaced(t, filepath.Join(tree, partition), `filterNot\(replica => isObserver\(replica.brokerId\)\)`,
+			replaceInFile(t, filepath.Join(tree, partition), `filterNot\(replica => isObserver\(replica.brokerId\)\)`,
 				"filterNot { replica =>\n\n        isObserver(replica.brokerId) // edited\n      }")
-			replaced(t, filepath.Join(tree, replicas), `\n}\n$`, "\n    // edited\n}\n")
+			replaceInFile(t, filepath.Join(tree, replicas), `\n}\n$`, "\n    // edited\n}\n")
 			more := filepath.Join(tree, filepath.Dir(replicas), "ObserverEdits.java")
 			require.NoError(t,
 				os.WriteFile(more, []byte("package org.apache.kafka.controller;\n\nclass ObserverEdits { }\n"), 0o644))
 			require.NoError(t, os.WriteFile(filepath.Join(tree, "notes.txt"), nil, 0o644))
 
-			out := works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree)
+			out := mustRun(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree)
 			assert.Contains(t, out, "patches/metadata/ObserverReplicas.java")
 			require.NoError(t, os.Remove(filepath.Join(tree, "notes.txt")))
-			works(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", second)
+			mustRun(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", second)
 			want, got := contents(t, tree), contents(t, filepath.Join(second, "source"))
 			require.Len(t, got, len(want))
 			for name := range want {
 				require.Equal(t, want[name], got[name], name)
 			}
-			assert.Empty(t, works(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree))
+			assert.Empty(t, mustRun(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree))
 		})
 	}
 }
@@ -98,7 +98,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	dir := t.TempDir()
 	data, patched := filepath.Join(dir, "data"), filepath.Join(dir, "patched")
 	require.NoError(t, os.CopyFS(data, observerpatch.Data()))
-	works(t, "--data", data, "apply", "--no-build", "--source", "maven", "4.1.0", "--out", patched)
+	mustRun(t, "--data", data, "apply", "--no-build", "--source", "maven", "4.1.0", "--out", patched)
 	before := contents(t, data)
 	for name, c := range map[string]struct {
 		file, pattern, by string
@@ -129,9 +129,9 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tree := filepath.Join(t.TempDir(), "tree")
 			require.NoError(t, os.CopyFS(tree, os.DirFS(filepath.Join(patched, "source"))))
-			line := replaced(t, filepath.Join(tree, c.file), c.pattern, c.by)
-			replaced(t, filepath.Join(tree, replicas), `\n}\n$`, "\n    // edited\n}\n")
-			code, out, errs := tool(t, t.Context(), "--data", data, "anchors", "import", "4.1.0", "--from", tree)
+			line := replaceInFile(t, filepath.Join(tree, c.file), c.pattern, c.by)
+			replaceInFile(t, filepath.Join(tree, replicas), `\n}\n$`, "\n    // edited\n}\n")
+			code, out, errs := runCLI(t, t.Context(), "--data", data, "anchors", "import", "4.1.0", "--from", tree)
 			assert.Equal(t, exit.Refused, code)
 			assert.Empty(t, out)
 			assert.Contains(t, errs, c.file+":"+strconv.Itoa(line+c.below)+": ")

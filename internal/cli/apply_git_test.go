@@ -33,7 +33,7 @@ func TestApplyFromGit(t *testing.T) {
 	entry := "\n  " + version + ":\n"
 	require.NoError(t, os.WriteFile(lockFile, text(entry, entry+`    commit: "`+commit+"\"\n")(lock), 0o644))
 
-	screen := works(t, "--data", data, "apply", "--version", version, "--mode", "kraft", "--git-url", repo, "--out", out)
+	screen := mustRun(t, "--data", data, "apply", "--version", version, "--mode", "kraft", "--git-url", repo, "--out", out)
 	assert.Contains(t, screen, "tag "+version+", commit "+commit[:16])
 	assert.Regexp(t, `Gradle agrees on \d{3,} classes`, screen)
 	assert.Contains(t, screen, "linux/aarch64 libraries in lz4-java, snappy-java, zstd-jni")
@@ -52,5 +52,5 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
 
-	works(t, "--data", data, "verify", dir) // from Maven's sources, with the direct compile
+	mustRun(t, "--data", data, "verify", dir) // from Maven's sources, with the direct compile
 }

@@ -69,7 +69,7 @@ try { new File('`+escape+`').text = 'x' } catch (IOException e) { }
 try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println 'opened a socket' } catch (e) { }
 `, "")
 
-	assert.Contains(t, works(t, tree.args()...), "source-tree build")
+	assert.Contains(t, mustRun(t, tree.args()...), "source-tree build")
 	dir := filepath.Join(tree.out, "4.1.0-kraft-patch")
 	log, err := os.ReadFile(dir + "-gradle.log")
 	require.NoError(t, err)
@@ -91,7 +91,7 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 	}
 
 	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "settings.gradle"), []byte("assert false"), 0o644))
-	works(t, "verify", dir, "--dir", tree.dir, "--only-patch", tree.patch) // runs no build script
+	mustRun(t, "verify", dir, "--dir", tree.dir, "--only-patch", tree.patch) // runs no build script
 }
 
 func TestApplyFailures(t *testing.T) {
@@ -129,11 +129,11 @@ func TestApplyFailures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tree := newSmallTree(t, tc.buildScript, tc.classBody)
-			works(t, tree.args("--dry-run")...) // fills the cache for --offline
+			mustRun(t, tree.args("--dry-run")...) // fills the cache for --offline
 			if tc.wrapper != "" {
 				require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "gradlew"), []byte("#!/bin/sh\n"+tc.wrapper), 0o755))
 			}
-			code, _, stderr := tool(t, t.Context(), tree.args(tc.args...)...)
+			code, _, stderr := runCLI(t, t.Context(), tree.args(tc.args...)...)
 			assert.Equal(t, tc.code, code)
 			assert.Regexp(t, tc.want, stderr)
 			tree.assertNoOutput(t)
@@ -200,7 +200,7 @@ func TestApplyMavenFallback(t *testing.T) {
 		"missing tag":  {[]string{"4.0.0", "--git-url", moved}, exit.Failed, "git fetch --tags", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			code, _, stderr := tool(t, t.Context(), append([]string{"apply", "--no-build", "--dry-run"}, tc.args...)...)
+			code, _, stderr := runCLI(t, t.Context(), append([]string{"apply", "--no-build", "--dry-run"}, tc.args...)...)
 			assert.Equal(t, tc.code, code, stderr)
 			assert.Contains(t, stderr, tc.want)
 			assert.NotContains(t, stderr, "token")

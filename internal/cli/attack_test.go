@@ -25,7 +25,7 @@ import (
 )
 
 // runProcess runs observer-patch as a subprocess, and returns its exit code and output.
-func program(t *testing.T, args ...string) (int, string) {
+func runProcess(t *testing.T, args ...string) (int, string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "observer-patch", args...)
 	out, err := cmd.CombinedOutput()
@@ -57,7 +57,7 @@ func TestSignatureRejectsSwappedChecksums(t *testing.T) {
 		"install", dist, "--kafka-home", home, "--while-running", "--dry-run", "--signer", "release",
 		"--allowed-signers", allowed,
 	}
-	code, said := program(t, command...)
+	code, said := runProcess(t, command...)
 	require.Equal(t, exit.Done, code, "the genuine bundle: %s", said)
 
 	signed, err := os.ReadFile(sums)
@@ -80,7 +80,7 @@ func TestSignatureRejectsSwappedChecksums(t *testing.T) {
 	writer := exec.CommandContext(t.Context(), "sh", "-c", `cat signed >"$1"; sleep 0.2; cat forged >"$1"`, "sh", sums)
 	writer.Dir = dir
 	require.NoError(t, writer.Start())
-	code, said = program(t, command...)
+	code, said = runProcess(t, command...)
 	assert.Equal(t, exit.Proof, code, said)
 	assert.Contains(t, said, "SHA256SUMS: expected a regular file")
 	require.NoError(t, writer.Process.Kill())
@@ -98,7 +98,7 @@ func TestInstallRejectsEmptySigner(t *testing.T) {
 		{"image", dist, "--base", home, "--dry-run"},
 		{"verify", dist},
 	} {
-		code, said := program(t, append(command, "--signer", "", "--allowed-signers", "")...)
+		code, said := runProcess(t, append(command, "--signer", "", "--allowed-signers", "")...)
 		assert.Equal(t, exit.Usage, code, "%s: %s", command[0], said)
 		assert.Contains(t, said, "--signer is empty")
 	}
@@ -108,7 +108,7 @@ func TestInstallRejectsEmptySigner(t *testing.T) {
 const user = 65534
 
 // attackFixture is an attacker's Kafka home, and the root-owned files that the attacker targets.
-type trap struct {
+type attackFixture struct {
 	t                *testing.T
 	home, libs, dist string
 	outside, secret  string
@@ -117,15 +117,15 @@ type trap struct {
 
 const secretText = "root:hunter2"
 
-// newTrap makes a home that the user owns, with all jars in place.
-func newTrap(t *testing.T) *trap {
+// newAttackFixture makes a home that the user owns, with all jars in place.
+func newAttackFixture(t *testing.T) *attackFixture {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("NOT TESTED: this attacks root, and needs to run as root")
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755)) // the user can reach it
-	x := &trap{
+	x := &attackFixture{
 		t:       t,
 		home:    filepath.Join(dir, "kafka"),
 		dist:    filepath.Join(dir, "dist"),
@@ -141,13 +141,13 @@ func newTrap(t *testing.T) *trap {
 }
 
 // arm transfers ownership of the prepared home to the attacker.
-func (x *trap) arm() {
+func (x *attackFixture) arm() {
 	x.t.Helper()
-	x.give(x.home)
-	x.before = x.seen()
+	x.chown(x.home)
+	x.before = x.snapshotOutside()
 }
 
-func (x *trap) give(dir string) {
+func (x *attackFixture) chown(dir string) {
 	x.t.Helper()
 	require.NoError(x.t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(path, user, user))
@@ -155,7 +155,7 @@ func (x *trap) give(dir string) {
 }
 
 // snapshotOutside describes every file outside the home.
-func (x *trap) seen() map[string]string {
+func (x *attackFixture) snapshotOutside() map[string]string {
 	x.t.Helper()
 	out := map[string]string{}
 	require.NoError(x.t, filepath.WalkDir(x.outside, func(path string, d fs.DirEntry, err error) error {
@@ -174,7 +174,7 @@ func (x *trap) seen() map[string]string {
 }
 
 // runAsRoot runs every command that takes a home, and asserts that none escalates the attacker's privileges.
-func (x *trap) root() {
+func (x *attackFixture) runAsRoot() {
 	x.t.Helper()
 	said := ""
 	for _, args := range [][]string{
@@ -186,7 +186,7 @@ func (x *trap) root() {
 		assert.NoError(x.t, ctx.Err(), "%s did not end", args[0])
 		cancel()
 		said += fmt.Sprintf("%s: %s%v\n", args[0], out, err)
-		assert.Equal(x.t, x.before, x.seen(), "files outside of the home, after %s", args[0])
+		assert.Equal(x.t, x.before, x.snapshotOutside(), "files outside of the home, after %s", args[0])
 	}
 	x.t.Log(said)
 	assert.NotContains(x.t, said, "hunter2", "a secret was printed")
@@ -213,19 +213,19 @@ func (x *trap) root() {
 	}
 }
 
-func (x *trap) write(name, text string) {
+func (x *attackFixture) write(name, text string) {
 	x.t.Helper()
 	path := filepath.Join(x.home, name)
 	require.NoError(x.t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o755)))
 }
 
-func (x *trap) link(to, name string) {
+func (x *attackFixture) link(to, name string) {
 	x.t.Helper()
 	path := filepath.Join(x.home, name)
 	require.NoError(x.t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path), os.Symlink(to, path)))
 }
 
-func (x *trap) pipe(name string) {
+func (x *attackFixture) pipe(name string) {
 	x.t.Helper()
 	path := filepath.Join(x.home, name)
 	require.NoError(x.t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path),
@@ -236,9 +236,9 @@ func (x *trap) pipe(name string) {
 // HOME/.observer-patch, which must stay harmless.
 func TestHomeOwnerCannotEscalate(t *testing.T) {
 	sum := func(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
-	for name, prepare := range map[string]func(*trap){
-		"nothing prepared": func(*trap) {},
-		"a journal that asks for a setuid program of root": func(x *trap) {
+	for name, prepare := range map[string]func(*attackFixture){
+		"nothing prepared": func(*attackFixture) {},
+		"a journal that asks for a setuid program of root": func(x *attackFixture) {
 			other, err := os.MkdirTemp("/dev/shm", "observer-patch-attack-") // another file system: the program is copied
 			require.NoError(x.t, err)
 			x.t.Cleanup(func() { require.NoError(x.t, os.RemoveAll(other)) })
@@ -246,58 +246,59 @@ func TestHomeOwnerCannotEscalate(t *testing.T) {
 			require.NoError(x.t, os.CopyFS(filepath.Join(other, "libs"), os.DirFS(x.libs)))
 			require.NoError(x.t, os.WriteFile(filepath.Join(other, "libs", "program"), []byte("x"), 0o644))
 			x.link(filepath.Join(other, "libs"), "libs")
-			x.give(other)
+			x.chown(other)
 			x.write(".observer-patch/originals/program", "a shell")
 			x.write(".observer-patch/state.json",
 				fmt.Sprintf(
-					`{"version":1,"phase":"installed","jars":[{"name":"program","originalSha256":%q,"changedSha256":%q,"mode":%d,"uid":0,"gid":0}]}`,
+					`{"version":1,"phase":"installed","jars":[{"name":"program",`+
+						`"originalSha256":%q,"changedSha256":%q,"mode":%d,"uid":0,"gid":0}]}`,
 					sum("a shell"), sum("x"), fs.ModeSetuid|0o755))
 		},
-		"links to files of root": func(x *trap) {
+		"links to files of root": func(x *attackFixture) {
 			x.link(x.secret, ".observer-patch/state.json.new")
 			x.link(x.secret, "libs/.observer-patch/"+hosttest.Core+".new")
 			x.link(x.secret, "libs/.observer-patch/"+hosttest.Metadata)
 		},
-		"links to directories of root": func(x *trap) {
+		"links to directories of root": func(x *attackFixture) {
 			x.link(x.outside, ".observer-patch")
 			x.link(x.outside, "libs/.observer-patch")
 		},
-		"the jars of root's own Kafka": func(x *trap) { x.link(filepath.Join(x.outside, "libs"), "libs") },
-		"a secret as a jar":            func(x *trap) { x.link(x.secret, "libs/"+hosttest.Core) },
-		"named pipes": func(x *trap) {
+		"the jars of root's own Kafka": func(x *attackFixture) { x.link(filepath.Join(x.outside, "libs"), "libs") },
+		"a secret as a jar":            func(x *attackFixture) { x.link(x.secret, "libs/"+hosttest.Core) },
+		"named pipes": func(x *attackFixture) {
 			for _, name := range []string{
 				".observer-patch/state.json", "libs/.observer-patch/" + hosttest.Core, "libs/x.jar", "config/server.properties",
 			} {
 				x.pipe(name)
 			}
 		},
-		"named pipes instead of directories": func(x *trap) {
+		"named pipes instead of directories": func(x *attackFixture) {
 			x.pipe("libs/.observer-patch")
 			x.pipe("config")
 		},
-		"a named pipe instead of all jars": func(x *trap) { x.pipe("libs") },
-		"commands for the terminal": func(x *trap) {
+		"a named pipe instead of all jars": func(x *attackFixture) { x.pipe("libs") },
+		"commands for the terminal": func(x *attackFixture) {
 			x.write("libs/\x1b[2J.jar", "x")
 			entries := hosttest.Changed("\x1b[31m", "full")[hosttest.Core]
 			require.NoError(x.t, hosttest.WriteJar(filepath.Join(x.libs, hosttest.Core), entries, time.Now()))
 		},
-		"a stock jar that is a program": func(x *trap) {
+		"a stock jar that is a program": func(x *attackFixture) {
 			x.write("libs/.observer-patch/"+hosttest.Core, "a shell")
 			require.NoError(x.t, os.Chmod(filepath.Join(x.libs, ".observer-patch", hosttest.Core), 0o755|fs.ModeSetuid))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := newTrap(t)
+			x := newAttackFixture(t)
 			prepare(x)
 			x.arm()
-			x.root()
+			x.runAsRoot()
 		})
 	}
 }
 
 // The attacker's broker names a root-only file as its observer file.
 func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
-	x := newTrap(t)
+	x := newAttackFixture(t)
 	for _, name := range []string{hosttest.Core, hosttest.Metadata} {
 		text, err := os.ReadFile(filepath.Join(x.dist, name))
 		require.NoError(t, err)
@@ -311,7 +312,7 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 	in, err := broker.StdinPipe()
 	require.NoError(t, err)
 	require.NoError(t, broker.Start())
-	_, said := program(t, "doctor", "--kafka-home", x.home)
+	_, said := runProcess(t, "doctor", "--kafka-home", x.home)
 	assert.NotContains(t, said, "hunter2")
 	assert.Contains(t, said, x.secret, "doctor asked the broker")
 	require.NoError(t, in.Close())
@@ -320,18 +321,18 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 
 // Root asks whether the broker's user can read what the broker needs.
 func TestDoctorAsBrokerUser(t *testing.T) {
-	x := newTrap(t)
+	x := newAttackFixture(t)
 	require.NoError(t, os.Chmod(filepath.Join(x.libs, hosttest.Core), 0o600))
-	code, said := program(t, "doctor", x.home)
+	code, said := runProcess(t, "doctor", x.home)
 	assert.Equal(t, exit.Done, code, "root can read it: %s", said)
-	code, said = program(t, "doctor", x.home, "--as-user", fmt.Sprint(user))
+	code, said = runProcess(t, "doctor", x.home, "--as-user", fmt.Sprint(user))
 	assert.Equal(t, exit.Failed, code)
 	assert.Contains(t, said, "error unreadable-jar: user 65534 cannot read "+hosttest.Core)
 }
 
 // TOCTOU: after install has checked the jars, the owner swaps one for a symlink to a root-only file.
 func TestInstallSymlinkRace(t *testing.T) {
-	x := newTrap(t)
+	x := newAttackFixture(t)
 	// It takes a moment to copy.
 	secret := strings.Repeat(secretText+"\n", 4<<20)
 	require.NoError(t, os.WriteFile(x.secret, []byte(secret), 0o600))
@@ -357,7 +358,7 @@ func TestInstallSymlinkRace(t *testing.T) {
 	require.NoError(t, ready.Close())
 	_, err = io.ReadAll(started)
 	require.NoError(t, err)
-	_, said := program(t, "install", x.dist, "--kafka-home", x.home, "--while-running")
+	_, said := runProcess(t, "install", x.dist, "--kafka-home", x.home, "--while-running")
 	require.NoError(t, in.Close())
 	require.NoError(t, attacker.Wait(), "%s", &found)
 	t.Log(said)
@@ -365,7 +366,7 @@ func TestInstallSymlinkRace(t *testing.T) {
 }
 
 // swapJar is the attacker's process. It takes HOME JAR SECRET, and exits when standard input closes.
-func exchange() {
+func swapJar() {
 	home, jar, secret := os.Args[1], os.Args[2], os.Args[3]
 	directories := []string{
 		filepath.Join(home, ".observer-patch", "originals"), filepath.Join(home, "libs", ".observer-patch"),

@@ -24,7 +24,7 @@ import (
 
 // leaderlessCluster has one leaderless partition whose only live replica is observer 3, which is electable once
 // promoted.
-type leaderless struct {
+type leaderlessCluster struct {
 	mu     sync.Mutex
 	leader int32
 	listed bool
@@ -32,7 +32,7 @@ type leaderless struct {
 	interrupt func()
 }
 
-func (l *leaderless) start(t *testing.T) string {
+func (l *leaderlessCluster) start(t *testing.T) string {
 	c, err := kfake.NewCluster(kfake.NumBrokers(4), kfake.SeedTopics(1, "orders"), kfake.ClusterID("fake"))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
@@ -112,13 +112,13 @@ func (l *leaderless) start(t *testing.T) string {
 }
 
 func TestElectLastObserver(t *testing.T) {
-	l := &leaderless{}
+	l := &leaderlessCluster{}
 	address := l.start(t)
-	code, _, errs := tool(t, t.Context(), "promote", "3", "--bootstrap-server", address)
+	code, _, errs := runCLI(t, t.Context(), "promote", "3", "--bootstrap-server", address)
 	assert.Equal(t, exit.Refused, code)
 	assert.Contains(t, errs, "no leader: orders-0. Observer 3 protects its log")
 
-	code, out, errs := tool(t, t.Context(), "elect", "--bootstrap-server", address)
+	code, out, errs := runCLI(t, t.Context(), "elect", "--bootstrap-server", address)
 	assert.Equal(t, exit.Refused, code, "nobody has typed yes")
 	assert.Regexp(t, `(?m)^orders-0 +3 +100 +2026-12-17 03:12:04 +0 1 2 +records held only by offline replicas$`, out)
 	assert.Contains(t, out, "Records held only by brokers 0, 1 and 2 will be lost permanently")
@@ -141,7 +141,7 @@ func TestElectLastObserver(t *testing.T) {
 	require.Error(t, interrupted.Wait())
 	assert.Contains(t, string(rest), "observer-patch: interrupted")
 
-	code, out, errs = tool(t, t.Context(), "elect", "--yes", "--bootstrap-server", address)
+	code, out, errs = runCLI(t, t.Context(), "elect", "--yes", "--bootstrap-server", address)
 	require.Equal(t, exit.Done, code, errs)
 	assert.EqualValues(t, 3, l.leader)
 	assert.Contains(t, out, "writes work on all partitions", "min.insync.replicas is 1")
@@ -150,9 +150,9 @@ func TestElectLastObserver(t *testing.T) {
 
 func TestElectInterruptedPrintsUndo(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
-	l := &leaderless{interrupt: interrupt}
+	l := &leaderlessCluster{interrupt: interrupt}
 	address := l.start(t)
-	code, out, errs := tool(t, ctx, "elect", "--yes", "--bootstrap-server", address)
+	code, out, errs := runCLI(t, ctx, "elect", "--yes", "--bootstrap-server", address)
 	assert.Equal(t, exit.Failed, code)
 	assert.Contains(t, errs, "interrupted")
 	assert.False(t, l.listed)

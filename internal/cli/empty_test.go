@@ -23,7 +23,7 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 	walk = func(cmd *cobra.Command) {
 		rejected := func(message string, args ...string) {
 			args = slices.Concat(strings.Fields(cmd.CommandPath())[1:], args)
-			code, _, stderr := tool(t, ctx, args...)
+			code, _, stderr := runCLI(t, ctx, args...)
 			require.Equal(t, exit.Usage, code, "%q: %s", args, stderr)
 			require.Contains(t, stderr, message+" is empty", "%q", args)
 		}
@@ -59,5 +59,5 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 }
 
 func TestEmptyWordIsCompleted(t *testing.T) {
-	require.Contains(t, works(t, cobra.ShellCompRequestCmd, ""), "promote")
+	require.Contains(t, mustRun(t, cobra.ShellCompRequestCmd, ""), "promote")
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // insertionDiff creates a diff that inserts a line into an upstream file. The context is read at test time.
-func fix(t *testing.T, version, file, after, line string) []byte {
+func insertionDiff(t *testing.T, version, file, after, line string) []byte {
 	t.Helper()
 	old, err := fs.ReadFile(maventest.Sources(t, version), file)
 	require.NoError(t, err)
@@ -28,7 +28,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "fix.diff")
 	const partition = "core/src/main/scala/kafka/cluster/Partition.scala"
-	good := string(fix(t, "4.1.0", partition, "  def logStartOffset: Long = {\n", "    require(true)\n"))
+	good := string(insertionDiff(t, "4.1.0", partition, "  def logStartOffset: Long = {\n", "    require(true)\n"))
 	for name, c := range map[string]struct {
 		text string
 		code int
@@ -51,7 +51,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 			require.NoError(t, os.WriteFile(file, []byte(c.text), 0o644))
 			for _, command := range []string{"build", "apply", "generate"} {
 				out := filepath.Join(dir, "out")
-				code, _, errs := tool(t, t.Context(), command, "4.1.0", "--source", "maven", "--with-patch", file, "--out", out)
+				code, _, errs := runCLI(t, t.Context(), command, "4.1.0", "--source", "maven", "--with-patch", file, "--out", out)
 				assert.Equal(t, c.code, code, errs)
 				for _, w := range c.want {
 					assert.Contains(t, errs, w)
@@ -65,18 +65,18 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 func TestExtraPatchNamesDiff(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "fix.diff")
-	require.NoError(t, os.WriteFile(file, fix(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
+	require.NoError(t, os.WriteFile(file, insertionDiff(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
 		"  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
-	code, _, errs := tool(t, t.Context(), "generate", "4.1.0", "--with-patch", file, "--out", filepath.Join(dir, "out"))
+	code, _, errs := runCLI(t, t.Context(), "generate", "4.1.0", "--with-patch", file, "--out", filepath.Join(dir, "out"))
 	require.Zero(t, code, errs)
 	assert.FileExists(t, filepath.Join(dir, "out", "4.1.0-kraft-with-fix.diff"))
 }
 
 func TestCheckExtraPatch(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fix.diff")
-	require.NoError(t, os.WriteFile(file, fix(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
+	require.NoError(t, os.WriteFile(file, insertionDiff(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
 		"  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
-	code, out, errs := tool(t, t.Context(), "check", "3.9.2", "4.1.0", "--with-patch", file)
+	code, out, errs := runCLI(t, t.Context(), "check", "3.9.2", "4.1.0", "--with-patch", file)
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "3.9.2-both: fix.diff: the patch does not match the sources")
 	assert.Contains(t, out, "✓ 4.1.0-kraft")
@@ -87,8 +87,8 @@ func TestSourceReleaseMismatch(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "core", "src", "main"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "gradle.properties"), []byte("version=4.3.1\n"), 0o644))
-	_, _, errs := tool(t, t.Context(), "check", "4.3.0", "--dir", dir)
+	_, _, errs := runCLI(t, t.Context(), "check", "4.3.0", "--dir", dir)
 	assert.Contains(t, errs, `the directory of --dir has the sources of another release" expected=4.3.0 found=4.3.1`)
-	_, _, errs = tool(t, t.Context(), "check", "4.3.1", "--dir", dir)
+	_, _, errs = runCLI(t, t.Context(), "check", "4.3.1", "--dir", dir)
 	assert.NotContains(t, errs, "another release")
 }

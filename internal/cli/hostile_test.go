@@ -27,11 +27,11 @@ func TestProofRejectsHostileSources(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(evil), 0o644))
 
 	dist := t.TempDir()
-	code, out, errs := tool(t, t.Context(), "build", "4.1.0", "--dir", tree, "--out", dist)
+	code, out, errs := runCLI(t, t.Context(), "build", "4.1.0", "--dir", tree, "--out", dist)
 	assert.Equal(t, exit.Proof, code, out)
 	assert.Contains(t, errs, file+" differs from the locked sources of Kafka 4.1.0")
 	if code == exit.Done {
-		code, out, _ = tool(t, t.Context(), "verify", filepath.Join(dist, "4.1.0-kraft"), "--dir", tree)
+		code, out, _ = runCLI(t, t.Context(), "verify", filepath.Join(dist, "4.1.0-kraft"), "--dir", tree)
 		assert.NotEqual(t, exit.Done, code, out)
 	}
 }
@@ -42,7 +42,7 @@ func TestHomePathIsShellQuoted(t *testing.T) {
 	home, dist := filepath.Join(dir, "kafka\x1b[2J$(id)"), filepath.Join(dir, "dist")
 	require.NoError(t, hosttest.MakeHome(home))
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
-	out := works(t, "install", dist, "--kafka-home", home, "--while-running")
+	out := mustRun(t, "install", dist, "--kafka-home", home, "--while-running")
 	assert.NotContains(t, out, "\x1b")
 	assert.Contains(t, out, "rollback --kafka-home '"+dir+"/kafka")
 }

@@ -49,7 +49,7 @@ func TestLagReportsProblems(t *testing.T) {
 	require.NoError(t, err)
 	defer empty.Close()
 	for _, command := range []string{"lag", "elect"} {
-		code, out, errs := tool(t, t.Context(), command, "--bootstrap-server", empty.ListenAddrs()[0])
+		code, out, errs := runCLI(t, t.Context(), command, "--bootstrap-server", empty.ListenAddrs()[0])
 		assert.Equal(t, exit.Failed, code, out)
 		assert.Contains(t, errs, "there are no topics, or you need DESCRIBE on them")
 	}
@@ -70,7 +70,7 @@ func TestLagReportsProblems(t *testing.T) {
 		resp.Topics = append(resp.Topics, rt)
 		return resp, nil, true
 	})
-	code, out, errs := tool(t, t.Context(), "lag", "--bootstrap-server", c.ListenAddrs()[0])
+	code, out, errs := runCLI(t, t.Context(), "lag", "--bootstrap-server", c.ListenAddrs()[0])
 	require.Equal(t, exit.Done, code, errs)
 	assert.Regexp(t, `(?m)^orders-0 .* 100 +has records that the leader lost$`, out)
 
@@ -88,7 +88,7 @@ func TestLagReportsProblems(t *testing.T) {
 		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		return resp, nil, true
 	})
-	code, out, errs = tool(t, t.Context(), "elect", "--bootstrap-server", c.ListenAddrs()[0])
+	code, out, errs = runCLI(t, t.Context(), "elect", "--bootstrap-server", c.ListenAddrs()[0])
 	require.Equal(t, exit.Done, code, errs)
 	assert.Contains(t, out, "The number of records is not known: TOPIC_AUTHORIZATION_FAILED: you need READ on the topics")
 }
@@ -97,7 +97,7 @@ func TestPromoteUnknownAvailability(t *testing.T) {
 	empty, err := kfake.NewCluster(kfake.NumBrokers(2))
 	require.NoError(t, err)
 	defer empty.Close()
-	code, out, errs := tool(t, t.Context(), "demote", "1", "--bootstrap-server", empty.ListenAddrs()[0])
+	code, out, errs := runCLI(t, t.Context(), "demote", "1", "--bootstrap-server", empty.ListenAddrs()[0])
 	require.Equal(t, exit.Done, code, errs)
 	assert.Contains(t, out, "there are no topics, or you need DESCRIBE on them")
 	assert.NotContains(t, out, "writes work")
@@ -109,11 +109,12 @@ func TestPromoteUnknownAvailability(t *testing.T) {
 		c.KeepControl()
 		asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
 		resp, r := req.ResponseKind().(*kmsg.DescribeConfigsResponse), kmsg.NewDescribeConfigsResponseResource()
-		r.ResourceType, r.ResourceName, r.ErrorCode = asked.ResourceType, asked.ResourceName, kerr.TopicAuthorizationFailed.Code
+		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
+		r.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		resp.Resources = append(resp.Resources, r)
 		return resp, nil, asked.ResourceType == kmsg.ConfigResourceTypeTopic
 	})
-	code, out, errs = tool(t, t.Context(), "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
+	code, out, errs = runCLI(t, t.Context(), "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
 	assert.Equal(t, exit.Failed, code, out)
 	assert.Contains(t, errs, "it is not known whether writes work on 1 partition: min.insync.replicas: "+
 		"TOPIC_AUTHORIZATION_FAILED: you need DESCRIBE_CONFIGS")
@@ -130,7 +131,7 @@ func TestPromoteUnresponsiveBroker(t *testing.T) {
 			req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker
 		return nil, io.EOF, broken
 	})
-	code, out, errs := tool(t, t.Context(), "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
+	code, out, errs := runCLI(t, t.Context(), "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
 	assert.Equal(t, exit.Failed, code, errs)
 	assert.Contains(t, out, "writes still fail on 1 partition;")
 }
@@ -159,7 +160,7 @@ func TestStockBrokersHaveNoObservers(t *testing.T) {
 			resp.Resources = append(resp.Resources, r)
 			return resp, nil, true
 		})
-		code, out, errs := tool(t, t.Context(), append(args, "--bootstrap-server", c.ListenAddrs()[0])...)
+		code, out, errs := runCLI(t, t.Context(), append(args, "--bootstrap-server", c.ListenAddrs()[0])...)
 		assert.Equal(t, exit.Failed, code, out)
 		assert.Contains(t, errs, "there are no observers on brokers 0, 1 and 2: the patch is missing there")
 	}

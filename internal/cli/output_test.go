@@ -43,7 +43,7 @@ func TestOutputSanitizesEscapes(t *testing.T) {
 	dist := filepath.Join(t.TempDir(), "dist")
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	require.NoError(t, os.WriteFile(filepath.Join(dist, "\x1b[2Jproven"), nil, 0o644))
-	code, out, errs := tool(t, t.Context(), "verify", dist)
+	code, out, errs := runCLI(t, t.Context(), "verify", dist)
 	assert.Equal(t, exit.Proof, code)
 	assert.Contains(t, errs, "[2Jproven is not expected")
 	assert.NotContains(t, out+errs, "\x1b")
@@ -52,7 +52,7 @@ func TestOutputSanitizesEscapes(t *testing.T) {
 func TestRunInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	code, _, errs := tool(t, ctx, "build", "4.1.0", "--out", t.TempDir())
+	code, _, errs := runCLI(t, ctx, "build", "4.1.0", "--out", t.TempDir())
 	assert.Equal(t, exit.Failed, code)
 	assert.Equal(t, "No bundle was written.\nobserver-patch: interrupted\n", errs)
 }

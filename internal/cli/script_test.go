@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 			os.Exit(cli.Run(ctx, env, os.Args[1:]))
 		},
 		"observer-lab": func() { os.Exit(cli.Main(cli.RunLab, "test")) },
-		"attacker":     exchange,
+		"attacker":     swapJar,
 	})
 }
 

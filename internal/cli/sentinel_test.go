@@ -17,7 +17,7 @@ import (
 	"observer-patch/internal/sentinel"
 )
 
-func reportIn(t *testing.T, dir string) sentinel.Report {
+func readReport(t *testing.T, dir string) sentinel.Report {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	require.NoError(t, err)
@@ -29,8 +29,8 @@ func reportIn(t *testing.T, dir string) sentinel.Report {
 // The whole matrix through check and generate; each shard has its part of it.
 func TestSentinelFullMatrix(t *testing.T) {
 	out := t.TempDir()
-	works(t, "sentinel", "--steps", "check,generate", "--out", out)
-	r := reportIn(t, out)
+	mustRun(t, "sentinel", "--steps", "check,generate", "--out", out)
+	r := readReport(t, out)
 	assert.Equal(t, sentinel.Passed, r.Worst)
 	assert.Greater(t, len(r.Targets), 60)
 	for _, target := range r.Targets {
@@ -38,8 +38,8 @@ func TestSentinelFullMatrix(t *testing.T) {
 	}
 	// The digests are deterministic.
 	again := t.TempDir()
-	works(t, "sentinel", "--steps", "generate", "--shard", "2/5", "--out", again)
-	part := reportIn(t, again)
+	mustRun(t, "sentinel", "--steps", "generate", "--shard", "2/5", "--out", again)
+	part := readReport(t, again)
 	assert.Len(t, part.Targets, (len(r.Targets)+3)/5)
 	for i, target := range part.Targets {
 		assert.Equal(t, r.Targets[5*i+1].Diff, target.Diff, target.Target)
@@ -56,7 +56,7 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	before := strings.NewReplacer(`">=3.8 <4.3"`, `">=3.8"`, `">=4.3"`, `">=99"`).Replace(string(text))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(before), 0o644))
 	args := []string{"anchors", "explain", "--data", dir, "--version", "4.3.1"}
-	out := works(t, args...)
+	out := mustRun(t, args...)
 	assert.Contains(t, out,
 		"hook reassignment: metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java: ")
 	assert.Contains(t, out, "last found in 4.2.1, in: ")
@@ -64,15 +64,15 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	assert.Contains(t, out, "\n+")
 
 	var drifts []sentinel.Drift
-	require.NoError(t, json.Unmarshal([]byte(works(t, append(args, "-o", "json")...)), &drifts))
+	require.NoError(t, json.Unmarshal([]byte(mustRun(t, append(args, "-o", "json")...)), &drifts))
 	require.Len(t, drifts, 1)
 	assert.Equal(t, "4.2.1", drifts[0].LastGood)
 
-	code, _, errs := tool(t, t.Context(), "sentinel", "--data", dir, "--version", "4.3.1", "--steps", "check",
+	code, _, errs := runCLI(t, t.Context(), "sentinel", "--data", dir, "--version", "4.3.1", "--steps", "check",
 		"--out", t.TempDir())
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "the patch does not fit 1")
-	assert.Equal(t, "every anchor of 4.1.0 matches exactly once\n", works(t, "anchors", "explain", "--version", "4.1.0"))
+	assert.Equal(t, "every anchor of 4.1.0 matches exactly once\n", mustRun(t, "anchors", "explain", "--version", "4.1.0"))
 }
 
 // Real builds of the Java hooks alone. The lock says that the same diff gave other jars.
@@ -90,7 +90,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 		}
 	}
 	lock := filepath.Join(dir, "outputs.lock")
-	works(t, "build", "4.1.0", "--data", dir, "--out", out, "--update-outputs-lock", lock)
+	mustRun(t, "build", "4.1.0", "--data", dir, "--out", out, "--update-outputs-lock", lock)
 	locked, err := bundle.ReadOutputs(os.DirFS(dir))
 	require.NoError(t, err)
 	// The results of other JDKs are still those of the whole patch, which changes two jars.
@@ -102,9 +102,9 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 		jars[name] = strings.Repeat("0", 64)
 	}
 	require.NoError(t, locked.Write(lock))
-	code, _, errs := tool(t, t.Context(), "sentinel", "--data", dir, "--version", "4.1.0", "--out", out)
+	code, _, errs := runCLI(t, t.Context(), "sentinel", "--data", dir, "--version", "4.1.0", "--out", out)
 	assert.Equal(t, exit.Proof, code, errs)
-	r := reportIn(t, out).Targets[0]
+	r := readReport(t, out).Targets[0]
 	proof, ok := r.Step(sentinel.Proof)
 	require.True(t, ok)
 	assert.Equal(t, sentinel.Passed, proof.Status)

@@ -26,7 +26,7 @@ import (
 )
 
 // runCLI runs a command in-process with the embedded data, and returns its exit code and output.
-func tool(t *testing.T, ctx context.Context, args ...string) (code int, out, errs string) {
+func runCLI(t *testing.T, ctx context.Context, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var o, e bytes.Buffer
 	code = cli.Run(ctx, &cli.Env{Out: &o, Err: &e, Data: observerpatch.Data(), Version: "test"}, args)
@@ -34,9 +34,9 @@ func tool(t *testing.T, ctx context.Context, args ...string) (code int, out, err
 }
 
 // mustRun is like runCLI, but requires exit code 0.
-func works(t *testing.T, args ...string) string {
+func mustRun(t *testing.T, args ...string) string {
 	t.Helper()
-	code, out, errs := tool(t, t.Context(), args...)
+	code, out, errs := runCLI(t, t.Context(), args...)
 	require.Equal(t, exit.Done, code, "%v: %s", args, errs)
 	return out
 }
@@ -85,20 +85,20 @@ func TestSourceOriginsAgree(t *testing.T) {
 			in := func(name string) string { return filepath.Join(work, name) }
 			full := []string{"--version", version}
 			upstream := unpatched(t, version)
-			works(t, append([]string{
+			mustRun(t, append([]string{
 				"apply", "--no-build", "--source", "maven", "-o", "json", "--out", in("patched"),
 			}, full...)...)
 			repository(t, upstream, version)
 			url := "file://" + upstream
 
-			works(t, append([]string{"generate", "--out", in("maven")}, full...)...)
-			works(t, append([]string{"generate", "--dir", upstream, "--out", in("dir")}, full...)...)
+			mustRun(t, append([]string{"generate", "--out", in("maven")}, full...)...)
+			mustRun(t, append([]string{"generate", "--dir", upstream, "--out", in("dir")}, full...)...)
 			gitArgs := append([]string{"generate", "--git-url", url, "--out", in("git")}, full...)
-			code, _, errs := tool(t, t.Context(), gitArgs...)
+			code, _, errs := runCLI(t, t.Context(), gitArgs...)
 			assert.Equal(t, exit.Proof, code, "the commit is not the locked one")
 			assert.Contains(t, errs, "expected ")
-			works(t, append(gitArgs, "--data", data)...)
-			works(t, append(gitArgs, "--data", data, "--offline", "--out", in("git2"))...)
+			mustRun(t, append(gitArgs, "--data", data)...)
+			mustRun(t, append(gitArgs, "--data", data, "--offline", "--out", in("git2"))...)
 
 			want := onlyFile(t, in("maven"))
 			require.NotEmpty(t, want)
@@ -106,9 +106,9 @@ func TestSourceOriginsAgree(t *testing.T) {
 				require.True(t, bytes.Equal(want, onlyFile(t, in(kind))), "the diff from %s differs", kind)
 			}
 			assertShallow(t, cache)
-			takenByRealPrograms(t, upstream, want)
+			assertAppliesCleanly(t, upstream, want)
 
-			works(t, append([]string{
+			mustRun(t, append([]string{
 				"apply", "--no-build", "--git-url", url, "--data", data, "--out", in("fromgit"),
 			}, full...)...)
 			assert.Equal(t, contents(t, in("patched/source")), contents(t, in("fromgit/source")))
@@ -117,7 +117,7 @@ func TestSourceOriginsAgree(t *testing.T) {
 }
 
 // assertAppliesCleanly asserts that git apply and patch accept the diff without offsets or fuzz.
-func takenByRealPrograms(t *testing.T, upstream string, diff []byte) {
+func assertAppliesCleanly(t *testing.T, upstream string, diff []byte) {
 	t.Helper()
 	for _, tool := range [][]string{{"git", "apply", "--check", "--verbose"}, {"patch", "-p1", "--dry-run", "--fuzz=0"}} {
 		cmd := exec.CommandContext(t.Context(), tool[0], tool[1:]...)
@@ -133,7 +133,7 @@ func takenByRealPrograms(t *testing.T, upstream string, diff []byte) {
 // Every release, mode, Scala version and set has every hook exactly once, and a diff.
 func TestEveryTargetChecksAndGenerates(t *testing.T) {
 	all := []string{"--version", "all", "--mode", "all", "--scala", "all"}
-	out := works(t, append([]string{"check", "-o", "json"}, all...)...)
+	out := mustRun(t, append([]string{"check", "-o", "json"}, all...)...)
 	var places []struct {
 		Target, Hook string
 		Count        int
@@ -151,7 +151,7 @@ func TestEveryTargetChecksAndGenerates(t *testing.T) {
 	want, err := m.Targets([]string{"all"}, "all", "all")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	works(t, append([]string{"generate", "--out", dir}, all...)...)
+	mustRun(t, append([]string{"generate", "--out", dir}, all...)...)
 	for _, target := range want {
 		assert.Contains(t, targets, target.String())
 		text, err := os.ReadFile(filepath.Join(dir, target.String()+".diff"))

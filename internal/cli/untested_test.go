@@ -45,9 +45,9 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	data, dir := dataWithout(t, "4.3.0"), t.TempDir()
 	file, out := filepath.Join(dir, "fix.diff"), filepath.Join(dir, "my dist")
 	require.NoError(t, os.WriteFile(file, append(
-		fix(t, "4.3.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n",
+		insertionDiff(t, "4.3.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n",
 			"    require(Seq(1, 2).forall(n => n > 0))\n"),
-		fix(t, "4.3.0", "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
+		insertionDiff(t, "4.3.0", "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
 			"    public void replay(ClientQuotaRecord record) {\n",
 			"        Runnable nothing = () -> { };\n        nothing.run();\n")...), 0o644))
 	root, err := cache.Dir()
@@ -64,7 +64,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		defer syscall.Umask(old)
 		var code int
 		var errs string
-		code, text, errs = tool(t, t.Context(), "build", "4.3.0", "--data", data, "--with-patch", file, "--out", out)
+		code, text, errs = runCLI(t, t.Context(), "build", "4.3.0", "--data", data, "--with-patch", file, "--out", out)
 		require.Equal(t, exit.Done, code, errs)
 		assert.Contains(t, errs, "nobody has tested the patch on this release")
 		assert.Contains(t, text, "! not tested")
@@ -75,18 +75,18 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	checkFiles(t, bundle)
 	checkOwners(t, bundle)
 
-	code, _, errs := tool(t, t.Context(), "verify", bundle, "--data", data)
+	code, _, errs := runCLI(t, t.Context(), "verify", bundle, "--data", data)
 	assert.Equal(t, exit.Proof, code)
 	assert.Contains(t, errs, "also has somebody's patch, fix.diff")
 	renamed := filepath.Join(dir, "renamed.diff")
 	require.NoError(t, os.Rename(file, renamed))
-	said := works(t, "verify", bundle, "--data", data, "--with-patch", renamed)
+	said := mustRun(t, "verify", bundle, "--data", data, "--with-patch", renamed)
 	assert.Contains(t, said, "every file is the same")
 	assert.Contains(t, said, "this tool's patch and the patch in "+renamed+", if its sources and libraries are genuine")
 
 	// The checksum alone detects a modified jar.
 	require.NoError(t, os.Truncate(filepath.Join(bundle, "kafka_2.13-4.3.0.jar"), 1000))
-	code, _, errs = tool(t, t.Context(), "verify", bundle)
+	code, _, errs = runCLI(t, t.Context(), "verify", bundle)
 	assert.Equal(t, exit.Proof, code)
 	assert.Contains(t, errs, "kafka_2.13-4.3.0.jar: expected SHA-256")
 }

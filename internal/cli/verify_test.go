@@ -58,13 +58,13 @@ new file mode 100644
 +package evil;
 +class Evil { }
 `), 0o644))
-	assert.Contains(t, works(t, "build", "--version", "4.1.0", "--only-patch", theirs, "--out", out),
+	assert.Contains(t, mustRun(t, "build", "--version", "4.1.0", "--only-patch", theirs, "--out", out),
 		"theirs.diff replaces this tool's patch")
 	genuine := filepath.Join(out, "4.1.0-kraft-patch")
 	notice, err := os.ReadFile(filepath.Join(genuine, "NOTICE"))
 	require.NoError(t, err)
 	assert.NotContains(t, string(notice), "observer replica")
-	said := works(t, "verify", genuine, "--only-patch", theirs)
+	said := mustRun(t, "verify", genuine, "--only-patch", theirs)
 	assert.Contains(t, said, "Verified: these are the jars of Kafka 4.1.0 with the patch in "+theirs+", and nothing else.")
 
 	const jar = "kafka-metadata-4.1.0.jar"
@@ -80,11 +80,11 @@ new file mode 100644
 		"another patch than the one read": {func(f forger) { f.replace("observer-patch.diff", text("{ }", "{ int i; }")) },
 			[]string{"--only-patch", theirs}, "theirs.diff differs from"},
 		"a jar in which a JVM finds other classes": {
-			func(f forger) { f.replace(jar, second) }, []string{"--only-patch", theirs},
+			func(f forger) { f.replace(jar, embedArchive) }, []string{"--only-patch", theirs},
 			jar + " is not the release's jar with this patch",
 		},
 		"a jar with another description of itself": {func(f forger) {
-			f.replace(jar, func(b []byte) []byte { return flip(b, "META-INF/observer-patch.properties") })
+			f.replace(jar, func(b []byte) []byte { return alterLocalHeader(b, "META-INF/observer-patch.properties") })
 		},
 			[]string{"--only-patch", theirs}, jar},
 	} {
@@ -92,7 +92,7 @@ new file mode 100644
 			dir := filepath.Join(t.TempDir(), "4.1.0-kraft-patch")
 			require.NoError(t, os.CopyFS(dir, os.DirFS(genuine)))
 			c.forge(forger{t, dir})
-			code, _, errs := tool(t, t.Context(), append([]string{"verify", dir}, c.args...)...)
+			code, _, errs := runCLI(t, t.Context(), append([]string{"verify", dir}, c.args...)...)
 			assert.Equal(t, exit.Proof, code, errs)
 			assert.Contains(t, errs, c.says)
 		})
@@ -111,14 +111,14 @@ func dropPatch(b []byte) []byte {
 }
 
 // embedArchive hides a second archive in the jar's comment, which the JVM would load instead.
-func second(b []byte) []byte {
+func embedArchive(b []byte) []byte {
 	other := append(bytes.Clone(b), 0)
 	binary.LittleEndian.PutUint16(b[len(b)-2:], 0xffff)
 	return append(b, other...)
 }
 
-// flip changes the time of an entry in its local header.
-func flip(b []byte, name string) []byte {
+// alterLocalHeader changes the time of an entry in its local header.
+func alterLocalHeader(b []byte, name string) []byte {
 	b[bytes.Index(b, []byte(name))-20] ^= 1
 	return b
 }

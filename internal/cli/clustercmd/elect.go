@@ -90,6 +90,7 @@ func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions, names oper
 	return electUnclean(ctx, env, o, client, s, elections)
 }
 
+// electUnclean prints the planned elections and their possible data loss, and runs them once confirmed.
 func electUnclean(
 	ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot,
 	elections []operate.Election,
@@ -122,7 +123,7 @@ func electUnclean(
 		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n",
 			textutil.Brokers(promoted), o.command("observer-patch demote "+cmdutil.Join(promoted)))
 	}
-	if errors.Is(err, cmdutil.ErrReported) { // the election itself has worked
+	if errors.Is(err, cmdutil.ErrReported) { // the election itself succeeded
 		return nil
 	}
 	return err
@@ -187,6 +188,7 @@ func formatRecords(n kafka.Value[int64]) string {
 	return fmt.Sprintf("%d records", n.V)
 }
 
+// discardDiverged implements --discard-diverged.
 func discardDiverged(
 	ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot,
 	diverged []operate.DivergedReplica,

@@ -43,7 +43,8 @@ IMAGE is a registry reference, an archive from 'podman save' or 'docker save', o
 was not built for its jars, nothing is written (exit code 5).
 
 The observer-patch binary is added to the image, and the SBOM and provenance are attached.`,
-		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --push registry.example/kafka:4.1.0-observer
+		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 ` +
+			`--push registry.example/kafka:4.1.0-observer
   observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -69,7 +69,7 @@ Without --signer, the checksums detect corruption but not tampering.
 
 When run as root, it drops privileges to the owner of the Kafka home.`,
 		Example: `  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --dry-run
-  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --signer release@example.org --allowed-signers signers`,
+  observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --signer ci@example.org --allowed-signers signers`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := errors.Join(h.validate(env), sig.Validate()); err != nil {

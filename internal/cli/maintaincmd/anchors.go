@@ -166,11 +166,12 @@ func newImportCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import VERSION --from TREE",
 		Short: "Copy your edits of a patched tree into anchors/ and patches/",
-		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the directory of --data. You can change this
-patch's own files, add new ones, and change the code between an OBSERVER PATCH comment and upstream's next line.
+		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the --data directory. You can
+edit this patch's own files, add new ones, and edit the code between an OBSERVER PATCH comment and
+upstream's next line.
 
-Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch, undo that
-patch first: 'patch -R -p1 <fix.diff' in the tree.`,
+Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch,
+undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 		Example: `  observer-patch --data . apply 4.1.0 --no-build --source maven --out patched
   observer-patch --data . anchors import 4.1.0 --from patched/source`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

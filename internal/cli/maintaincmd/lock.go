@@ -16,8 +16,8 @@ func NewLock(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lock --data DIR",
 		Short: "Update versions.lock, the digests of all inputs",
-		Long: `Add the digests of everything that releases are built from to versions.lock, in the directory of --data. Existing
-entries never change: if a published file has another digest than the locked one, the exit code is 4.`,
+		Long: `Add the digests of all build inputs to versions.lock in the --data directory. Existing entries never
+change: if a published file differs from its locked digest, the exit code is 4.`,
 		Example: "  observer-patch lock --data .",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

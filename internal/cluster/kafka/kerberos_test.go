@@ -30,10 +30,10 @@ func TestKerberosConfigErrors(t *testing.T) {
 		service + jaas("plain.PlainLoginModule",
 			"username=a password=b"): "expected module com.sun.security.auth.module.Krb5LoginModule for GSSAPI",
 	} {
-		_, err := connects(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n"+properties)
+		_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n"+properties)
 		assert.ErrorContains(t, err, want, properties)
 	}
 	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config="+conf)
-	_, err := connects(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n")
+	_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n")
 	assert.ErrorContains(t, err, "no section KafkaClient")
 }

@@ -83,11 +83,11 @@ func kdc(t *testing.T) (string, []string) {
 		run(t, env, "/usr/sbin/kadmin.local", "-r", realm, "-q", "ktadd -k "+dir+"/keys.tab "+principal)
 	}
 	background(t, env, "/usr/sbin/krb5kdc", "-n", "-r", realm)
-	answers(t, port)
+	acceptsConnections(t, port)
 	return dir, env
 }
 
-func answers(t *testing.T, port int) {
+func acceptsConnections(t *testing.T, port int) {
 	require.Eventually(t, func() bool {
 		c, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		if err == nil {
@@ -109,7 +109,8 @@ initial.broker.registration.timeout.ms=240000
 log.dirs=%[1]s/data
 controller.listener.names=CONTROLLER
 controller.quorum.voters=1@127.0.0.1:%[3]d
-listeners=PLAIN://127.0.0.1:%[2]d,CONTROLLER://127.0.0.1:%[3]d,SCRAM://127.0.0.1:%[4]d,MUTUAL://127.0.0.1:%[5]d,KERBEROS://127.0.0.1:%[6]d
+listeners=PLAIN://127.0.0.1:%[2]d,CONTROLLER://127.0.0.1:%[3]d,\
+  SCRAM://127.0.0.1:%[4]d,MUTUAL://127.0.0.1:%[5]d,KERBEROS://127.0.0.1:%[6]d
 advertised.listeners=PLAIN://127.0.0.1:%[2]d,SCRAM://127.0.0.1:%[4]d,MUTUAL://127.0.0.1:%[5]d,KERBEROS://127.0.0.1:%[6]d
 listener.security.protocol.map=PLAIN:PLAINTEXT,CONTROLLER:PLAINTEXT,SCRAM:SASL_SSL,MUTUAL:SSL,KERBEROS:SASL_PLAINTEXT
 inter.broker.listener.name=PLAIN
@@ -122,7 +123,8 @@ listener.name.scram.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
 listener.name.scram.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.scram.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.kerberos.sasl.enabled.mechanisms=GSSAPI
-listener.name.kerberos.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab="%[9]s/keys.tab" principal="kafka/127.0.0.1@%[10]s";
+listener.name.kerberos.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required \
+  useKeyTab=true storeKey=true keyTab="%[9]s/keys.tab" principal="kafka/127.0.0.1@%[10]s";
 sasl.kerberos.service.name=kafka
 `, dir, plain, controller, scram, mutual, gssapi, k.file("id.p12"), k.file("trust.p12"), kerberos, realm), 0o600))
 	var jars []string
@@ -139,10 +141,10 @@ sasl.kerberos.service.name=kafka
 		"SCRAM-SHA-512=[name=cat,password=secret]")...)
 	background(t, nil, "java", append(java, "kafka.Kafka", dir+"/server.properties")...)
 	for _, port := range []int{plain, scram, mutual, gssapi} { // listeners open one by one
-		answers(t, port)
+		acceptsConnections(t, port)
 	}
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		_, err := connects(t, fmt.Sprintf("127.0.0.1:%d", plain), "")
+		_, err := tryConnect(t, fmt.Sprintf("127.0.0.1:%d", plain), "")
 		assert.NoError(c, err)
 	}, 5*time.Minute, 100*time.Millisecond, "the broker lists itself in its metadata")
 
@@ -204,7 +206,7 @@ sasl.kerberos.service.name=kafka
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("KAFKA_OPTS", c.opts)
-			_, err := connects(t, fmt.Sprintf("127.0.0.1:%d", c.port), c.properties)
+			_, err := tryConnect(t, fmt.Sprintf("127.0.0.1:%d", c.port), c.properties)
 			if c.refused == "" {
 				require.NoError(t, err)
 			} else {

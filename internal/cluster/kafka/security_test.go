@@ -20,7 +20,7 @@ import (
 )
 
 // tryConnect connects with the given client.properties, and returns the warnings and the error.
-func connects(t *testing.T, address, properties string) (warnings string, err error) {
+func tryConnect(t *testing.T, address, properties string) (warnings string, err error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "client.properties")
 	require.NoError(t, os.WriteFile(path, []byte(properties), 0o600))
@@ -51,12 +51,12 @@ func TestSASLMechanisms(t *testing.T) {
 		"scram256": sasl + "SCRAM-SHA-256\n" + jaas("scram.ScramLoginModule", "username=bob password='secret'"),
 		"scram512": sasl + "SCRAM-SHA-512\n" + jaas("scram.ScramLoginModule", `username="cat" password="secret"`),
 	} {
-		_, err := connects(t, address, properties)
+		_, err := tryConnect(t, address, properties)
 		assert.NoError(t, err, name)
 	}
-	_, err := connects(t, address, sasl+"PLAIN\n"+jaas("plain.PlainLoginModule", `username="ann" password="wrong"`))
+	_, err := tryConnect(t, address, sasl+"PLAIN\n"+jaas("plain.PlainLoginModule", `username="ann" password="wrong"`))
 	assert.Error(t, err)
-	_, err = connects(t, address, "")
+	_, err = tryConnect(t, address, "")
 	assert.Error(t, err, "a cluster that asks for a login is not reached without one")
 }
 
@@ -77,8 +77,8 @@ func TestConnectRejectsUnsupportedSecurity(t *testing.T) {
 			"username=a"): "expected username and password",
 		plain + jaas("plain.PlainLoginModule",
 			"username=a password=b x=y"): "option x is not supported",
-		plain +
-			"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password=b": "with one module",
+		plain + "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
+			"username=a password=b": "with one module",
 		plain + "sasl.login.callback.handler.class=x\n" + jaas("plain.PlainLoginModule",
 			"username=a password=b"): "callback.handler",
 		"security.protocol=SSL\nssl.truststore.location=/nowhere":            "ssl.truststore.location",
@@ -86,7 +86,7 @@ func TestConnectRejectsUnsupportedSecurity(t *testing.T) {
 		"security.protocol=SSL\nssl.keystore.key=x":                          "expected both of them",
 		`a=\u12`: "Line 1",
 	} {
-		_, err := connects(t, "127.0.0.1:1", properties)
+		_, err := tryConnect(t, "127.0.0.1:1", properties)
 		assert.ErrorContains(t, err, want, properties)
 	}
 }
@@ -101,7 +101,7 @@ func TestErrorsOmitPasswords(t *testing.T) {
 		"ssl.key.password=\\uhunter2",
 		"ssl.truststore.location=/nowhere\nssl.truststore.password=hunter2",
 	} {
-		_, err := connects(t, "127.0.0.1:1", properties)
+		_, err := tryConnect(t, "127.0.0.1:1", properties)
 		if assert.Error(t, err, properties) {
 			assert.NotContains(t, err.Error(), "hunter", properties)
 		}
@@ -178,34 +178,34 @@ func TestKeyAndTrustStores(t *testing.T) {
 			"\nssl.keystore.password=store1\nssl.key.password=other1\n",
 	}
 	for tn, tp := range trust {
-		_, err := connects(t, address, ssl+tp+identity["PEM"])
+		_, err := tryConnect(t, address, ssl+tp+identity["PEM"])
 		assert.NoError(t, err, "trust store %s", tn)
 	}
 	for in, ip := range identity {
-		_, err := connects(t, address, ssl+trust["PEM"]+ip)
+		_, err := tryConnect(t, address, ssl+trust["PEM"]+ip)
 		assert.NoError(t, err, "key store %s", in)
 	}
 
-	_, err := connects(t, address, ssl+trust["PEM"])
+	_, err := tryConnect(t, address, ssl+trust["PEM"])
 	assert.Error(t, err, "the broker wants a client's certificate")
-	_, err = connects(t, address, ssl+identity["PEM"])
+	_, err = tryConnect(t, address, ssl+identity["PEM"])
 	assert.Error(t, err, "a certificate that nobody vouches for")
 	for _, wrong := range []string{"trust.p12", "trust.jks"} {
-		_, err = connects(t, address, ssl+"ssl.truststore.location="+k.file(wrong)+"\nssl.truststore.password=wrong\n")
+		_, err = tryConnect(t, address, ssl+"ssl.truststore.location="+k.file(wrong)+"\nssl.truststore.password=wrong\n")
 		assert.ErrorContains(t, err, "is the password right?")
 	}
-	_, err = connects(t, address, ssl+trust["PEM"]+"ssl.keystore.type=PEM\nssl.keystore.location="+k.file("locked.pem"))
+	_, err = tryConnect(t, address, ssl+trust["PEM"]+"ssl.keystore.type=PEM\nssl.keystore.location="+k.file("locked.pem"))
 	assert.ErrorContains(t, err, "encrypted")
 
 	// The certificate is for 127.0.0.1, not for localhost.
 	_, port, err := net.SplitHostPort(address)
 	require.NoError(t, err)
-	_, err = connects(t, "localhost:"+port, ssl+trust["PEM"]+identity["PEM"])
+	_, err = tryConnect(t, "localhost:"+port, ssl+trust["PEM"]+identity["PEM"])
 	assert.ErrorContains(t, err, "localhost")
-	warnings, err := connects(t, "localhost:"+port,
+	warnings, err := tryConnect(t, "localhost:"+port,
 		ssl+trust["PEM"]+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
 	assert.NoError(t, err)
 	assert.Contains(t, warnings, "the name in it is not")
-	_, err = connects(t, "localhost:"+port, ssl+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
+	_, err = tryConnect(t, "localhost:"+port, ssl+identity["PEM"]+"ssl.endpoint.identification.algorithm=\n")
 	assert.Error(t, err, "the chain is checked all the same")
 }

@@ -25,8 +25,7 @@ func Diverged(s *kafka.Snapshot, broker int32) []string {
 	return out
 }
 
-// DivergedReplica is an observer that keeps records which the leader of its partition has lost. It has stopped
-// replicating.
+// DivergedReplica is an observer with records that its leader has lost. The truncation guard has stopped its fetcher.
 type DivergedReplica struct {
 	Topic     string
 	Partition int32

@@ -135,7 +135,8 @@ func TestMoveWaitsForNewObserver(t *testing.T) {
 
 func TestPlace(t *testing.T) {
 	f, err := placement.Parse(
-		[]byte(`{"replicas":[{"count":1,"constraints":{"rack":"a"}},{"count":2}],"observers":[{"count":1,"constraints":{"rack":"r"}}]}`))
+		[]byte(`{"replicas":[{"count":1,"constraints":{"rack":"a"}},{"count":2}],
+		"observers":[{"count":1,"constraints":{"rack":"r"}}]}`))
 	require.NoError(t, err)
 	s := kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=1,2,3\norders-1 replicas=2,3,1\norders-2 replicas=3,4,1")
 	got, err := operate.Place(s, f)
@@ -270,7 +271,7 @@ func (m *model) complete() {
 }
 
 // tick simulates writes, replication, failures and restarts.
-func (m *model) live(failures bool) {
+func (m *model) tick(failures bool) {
 	m.end[m.leader] += m.random.IntN(3)
 	for _, b := range m.replicas {
 		if failures && b != m.leader && m.random.IntN(10) == 0 {
@@ -337,7 +338,7 @@ func TestRandomMovesTerminateSafely(t *testing.T) {
 				require.True(t, slices.ContainsFunc(m.replicas, complete), "no complete observer is left: %v", history)
 			}
 			require.GreaterOrEqual(t, len(m.isr), min(2, inSync, len(to)), "writes stop: %v", history)
-			m.live(step < 100)
+			m.tick(step < 100)
 			if step == 100 {
 				clear(m.dead)
 			}

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const threeAndOne = `{"version":2, "replicas":[{"count":1,"constraints":{"rack":"a"}},{"count":1,"constraints":{"rack":"b"}},{"count":1,"constraints":{"rack":"c"}}],
+const threeAndOne = `{"version":2, "replicas":[{"count":1,"constraints":{"rack":"a"}},
+  {"count":1,"constraints":{"rack":"b"}},{"count":1,"constraints":{"rack":"c"}}],
   "observers":[{"count":1,"constraints":{"rack":"r"}}], "observerPromotionPolicy":"under-min-isr"}`
 
 func parse(t *testing.T, text string) *File {

@@ -92,7 +92,7 @@ func (rb *builder) offlineControllers() []int32 {
 	return out
 }
 
-// addObserverCauses describes which observers have everything, which do not, and which have stopped replicating.
+// addObserverCauses reports which observers are caught up, lagging or diverged.
 func (rb *builder) addObserverCauses() {
 	var caughtUp, helping []int32
 	helped := 0

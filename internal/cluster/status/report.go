@@ -41,7 +41,7 @@ type Report struct {
 	Brokers   []Broker         `json:"brokers"`
 	Zones     []ZoneImpact     `json:"zones"`
 	Observers ObserverSettings `json:"observers"`
-	// Trouble lists the first partitions that refuse writes or whose observers have stopped replicating.
+	// Trouble lists up to 20 partitions that reject writes or have diverged observers.
 	Trouble []Partition `json:"trouble"`
 }
 
@@ -134,6 +134,7 @@ func NewReport(s *kafka.Snapshot) *Report {
 	return r
 }
 
+// builder holds the intermediate totals from which a Report is derived.
 type builder struct {
 	*Report
 	s *kafka.Snapshot
@@ -258,9 +259,8 @@ func (rb *builder) predictOutages() {
 
 // losesQuorum reports whether losing the brokers breaks the controller quorum. This is known only in combined mode.
 func (rb *builder) losesQuorum(brokers []int32) kafka.Value[bool] {
-	if rb.s.Quorum == nil || slices.ContainsFunc(rb.s.Quorum.Voters, func(v kafka.Voter) bool {
-		return rb.s.Broker(v.ID).Host == ""
-	}) {
+	dedicated := func(v kafka.Voter) bool { return rb.s.Broker(v.ID).Host == "" }
+	if rb.s.Quorum == nil || slices.ContainsFunc(rb.s.Quorum.Voters, dedicated) {
 		return kafka.Value[bool]{}
 	}
 	left := slices.DeleteFunc(rb.s.Quorum.Alive(), func(id int32) bool { return slices.Contains(brokers, id) })
