@@ -1,5 +1,5 @@
-// Package safefs reads files in directories that somebody else may change at any moment. A named pipe in place of a file
-// does not block the reader, and a link does not lead it out of the directory.
+// Package safefs reads files in untrusted directories that may change concurrently. Named pipes do not block it,
+// and symbolic links cannot escape the root.
 package safefs
 
 import (
@@ -43,7 +43,7 @@ func Read(root *os.Root, name string, limit int64) ([]byte, error) {
 	return content, err
 }
 
-// FS returns the directories and regular files below root. Anything else cannot be opened.
+// FS returns a file system for root that opens only directories and regular files.
 func FS(root *os.Root) fs.FS { return tree{root.FS().(fs.ReadLinkFS), root} }
 
 type tree struct {
@@ -62,15 +62,15 @@ func (t tree) Open(name string) (fs.File, error) {
 	return Open(t.root, name)
 }
 
-// ReadProcFile returns the command line or the environment of a process from /proc; nothing if it cannot be read. Every
-// user can start a process that claims to have terabytes of them. Linux itself accepts at most 6 MB.
+// ReadProcFile reads a cmdline or environ file in /proc, and returns nil if it cannot be opened. It stops at 6 MiB,
+// the limit of execve, because any process can make these files appear arbitrarily large.
 func ReadProcFile(file string) []byte {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	text, _ := io.ReadAll(io.LimitReader(f, 6<<20)) // it may end meanwhile
+	text, _ := io.ReadAll(io.LimitReader(f, 6<<20)) // the process may have exited
 	return text
 }
 

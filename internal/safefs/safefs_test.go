@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-func TestOnlyRegularFilesOfTheDirectoryAreRead(t *testing.T) {
+func TestReadsOnlyRegularFilesBelowRoot(t *testing.T) {
 	outside, dir := filepath.Join(t.TempDir(), "secret"), t.TempDir()
 	require.NoError(t, os.WriteFile(outside, []byte("secret"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "file"), []byte("text"), 0o600))

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// Checker takes targets through the steps.
+// Checker runs the selected steps on targets.
 type Checker struct {
 	Pipeline *pipeline.Pipeline
 	Outputs  bundle.Outputs
@@ -26,7 +26,8 @@ type Checker struct {
 
 func (c *Checker) wants(s Step) bool { return slices.Contains(c.Steps, s) }
 
-// Release takes the targets of one release through the steps; done is called with each result.
+// Release checks one or more targets of the same release, and calls done with each result. Failed steps are
+// recorded in the results; the only error is that of ctx.
 func (c *Checker) Release(ctx context.Context, targets []release.Target, done func(Result)) error {
 	begin := time.Now()
 	tree, err := c.Open(ctx, targets[0].Release)
@@ -37,7 +38,7 @@ func (c *Checker) Release(ctx context.Context, targets []release.Target, done fu
 	return c.check(ctx, targets, tree, opened, done)
 }
 
-// check takes the targets of a tree through the steps after opened. The tree is nil if that step failed.
+// check runs the steps that follow the Source step, whose result is opened. tree is nil if that step failed.
 func (c *Checker) check(ctx context.Context, targets []release.Target, tree *source.Tree, opened StepResult, done func(Result)) error {
 	for _, t := range targets {
 		if err := ctx.Err(); err != nil {
@@ -48,7 +49,7 @@ func (c *Checker) check(ctx context.Context, targets []release.Target, tree *sou
 			c.target(ctx, t, tree, &r)
 		}
 		if err := ctx.Err(); err != nil {
-			return err // what was interrupted says nothing
+			return err // discard the interrupted result
 		}
 		for _, s := range c.Steps {
 			if _, reached := r.Step(s); !reached {
@@ -61,7 +62,7 @@ func (c *Checker) check(ctx context.Context, targets []release.Target, tree *sou
 	return nil
 }
 
-// stopped names the step that went wrong.
+// stopped returns the name of the first failed step, or "".
 func (r Result) stopped() string {
 	for _, s := range r.Steps {
 		if s.Status != Passed && s.Status != Skipped {
@@ -71,7 +72,7 @@ func (r Result) stopped() string {
 	return ""
 }
 
-// run does a step and reports whether to continue.
+// run executes and records a step, if it is selected, and reports whether to continue.
 func (c *Checker) run(r *Result, s Step, do func() (detail string, err error)) bool {
 	if !c.wants(s) {
 		return true
@@ -91,7 +92,7 @@ func (c *Checker) run(r *Result, s Step, do func() (detail string, err error)) b
 	return out.Status == Passed || out.Status == Skipped
 }
 
-// skipped is the error of a step that had nothing to do.
+// skipped marks a step as skipped.
 type skipped struct{ why string }
 
 func (s *skipped) Error() string { return s.why }
@@ -147,7 +148,7 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 	}
 }
 
-// outputs compares a result with the lock. A target that is not locked is skipped, and the result says so.
+// outputs compares a build with outputs.lock. It skips targets that are not locked.
 func (c *Checker) outputs(target string, got bundle.LockedOutput) error {
 	want, ok := c.Outputs.Get(target, got.JDK)
 	switch {

@@ -13,22 +13,22 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// Discoverer tries candidates.
+// Discoverer tests the patch against releases and branches outside the matrix.
 type Discoverer struct {
 	Matrix  *release.Matrix
 	Catalog *anchor.Catalog
-	// Known returns the sources of a release of the matrix; the caller closes the tree.
+	// Known returns the sources of a supported release.
 	Known func(context.Context, release.Release) (*source.Tree, error)
 	// New returns a candidate's sources; it may correct the candidate's version and commit.
 	New func(context.Context, *Candidate) (*source.Tree, error)
-	// Changes compares the published jars with those of the release before.
+	// Changes compares a release's published jars with its predecessor's.
 	Changes func(context.Context, release.Release) (drift.Changes, error)
-	// Checker takes a candidate through the steps. It needs no Open.
+	// Checker returns the checker for a candidate. Its Open field is not used.
 	Checker func(Candidate) *Checker
 }
 
-// Try takes a candidate through the steps in every mode and Scala version, and explains what does not fit. What cannot
-// be tried is in the verdict; an error is one of this run.
+// Try checks n in every mode and Scala version, and records the results and any drift in n. Unavailable sources and
+// failed steps are reported in the verdict, not as errors.
 func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 	if n.Published {
 		as, err := n.Release(s.Matrix)
@@ -78,7 +78,7 @@ func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 	return err
 }
 
-// explain judges each missing place once, compared with the last release that has it.
+// explain adds one entry to n.Drifts per distinct mismatch.
 func (s *Discoverer) explain(ctx context.Context, n *Candidate, targets []release.Target, tree fs.FS) error {
 	seen := map[string]bool{}
 	for i, r := range n.Targets {
@@ -97,16 +97,17 @@ func (s *Discoverer) explain(ctx context.Context, n *Candidate, targets []releas
 	return nil
 }
 
-// Explanation is a miss with everything that can be said of it.
+// Explanation is the analysis of an anchor mismatch.
 type Explanation struct {
 	drift.Change
-	// LastGood is the release that has the place still, empty when none has.
+	// LastGood is the latest release in which the anchor matches, or empty.
 	LastGood string
-	// Elsewhere are other files that may have it.
+	// Elsewhere lists the files that the code may have moved to; see [drift.Elsewhere].
 	Elsewhere []string
 }
 
-// Explain looks for the last release before the target's that has the hook, and compares the two sources.
+// Explain compares tree with the latest earlier release in which the anchor matches. known supplies the sources of
+// supported releases. It fails if sources cannot be read.
 func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context, release.Release) (*source.Tree, error), tree fs.FS, t release.Target, miss anchor.Mismatch) (Explanation, error) {
 	out := Explanation{Change: drift.Change{Miss: miss}}
 	h, ok := hookOf(c, t, miss)
@@ -145,7 +146,7 @@ func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known fu
 	return out, nil
 }
 
-// hookOf finds the catalog's entry that a miss is about.
+// hookOf returns the hook that a mismatch refers to.
 func hookOf(c *anchor.Catalog, t release.Target, miss anchor.Mismatch) (anchor.Hook, bool) {
 	for _, f := range c.For(t) {
 		if f.Path != miss.Path {
@@ -176,7 +177,7 @@ func sourceOf(ctx context.Context, known func(context.Context, release.Release) 
 	return drift.Source{Target: t, Text: text}, len(misses) == 0, nil
 }
 
-// Drift returns the lines for a report: positions, causes and excerpts, no text of upstream's.
+// Drift summarizes e for a report. It keeps short excerpts and line counts, but not the diff of upstream's code.
 func (e Explanation) Drift() Drift {
 	d := Drift{Mismatch: e.Miss, LastGood: e.LastGood, Member: anchor.Excerpt(e.Member), Elsewhere: e.Elsewhere}
 	for line := range bytes.Lines(e.Diff) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The JUnit form that CI engines read (the schema of Ant's JUnit task with testsuites around it).
+// junitSuites is the root of a JUnit XML report, in the format of Ant's JUnit task.
 type junitSuites struct {
 	XMLName xml.Name `xml:"testsuites"`
 	junitCounts
@@ -19,7 +19,7 @@ type junitSuite struct {
 	Cases     []junitCase `xml:"testcase"`
 }
 
-// junitCounts are the attributes that one suite and all suites have.
+// junitCounts holds the attributes shared by testsuite and testsuites.
 type junitCounts struct {
 	Name     string  `xml:"name,attr"`
 	Tests    int     `xml:"tests,attr"`
@@ -44,8 +44,8 @@ type junitMessage struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit returns a suite for each target and candidate, a case for each step. Drift and a proof
-// that does not hold are failures, anything else that went wrong is an error.
+// JUnit renders the report as JUnit XML, with one suite per target and one case per step. [Drifted] and [Unproven]
+// map to failures, and [Failed] to errors.
 func (r Report) JUnit() ([]byte, error) {
 	all := junitSuites{junitCounts: junitCounts{Name: "observer-patch sentinel"}}
 	for _, t := range r.Targets {
@@ -86,7 +86,7 @@ func (a *junitSuites) add(t Result, name, started string) {
 	a.Suites = append(a.Suites, s)
 }
 
-// seconds are written with three decimals.
+// seconds is a duration that is marshaled with three decimals.
 type seconds float64
 
 // MarshalText implements encoding.TextMarshaler.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// cell is the text for a step in the table of the summary.
+// cell returns a step's cell in the summary table.
 func cell(t Result, s Step) string {
 	r, ok := t.Step(s)
 	switch {
@@ -20,7 +20,7 @@ func cell(t Result, s Step) string {
 	return strings.ToUpper(string(r.Status))
 }
 
-// total is how long a target took, in seconds.
+// total returns the duration of all steps.
 func (r Result) total() float64 {
 	sum := 0.0
 	for _, s := range r.Steps {
@@ -29,7 +29,7 @@ func (r Result) total() float64 {
 	return sum
 }
 
-// Text returns the report for a terminal: one line for each target, with what was done or what is wrong.
+// Text renders the report for a terminal, with one line per target or candidate.
 func (r Report) Text() string {
 	var b strings.Builder
 	line := func(name string, ok bool, what string, seconds float64) {
@@ -52,10 +52,10 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-// done is what a step that passed means for the patch.
+// done describes each step when it passes.
 var done = map[Step]string{Check: "the patch applies", Build: "built", Proof: "proven", Outputs: "as in outputs.lock", Whole: "whole modules agree"}
 
-// said describes a target: everything that was done, or the first thing that went wrong.
+// said lists the completed steps, or describes the first failure.
 func (r Result) said() string {
 	var list []string
 	for _, s := range r.Steps {
@@ -73,8 +73,7 @@ func (r Result) said() string {
 	return strings.Join(list, ", ")
 }
 
-// Markdown returns the summary for a CI job's page or an issue: what is wrong first, then every
-// target.
+// Markdown renders the report for a CI job summary or an issue, with the problems first.
 func (r Report) Markdown() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Sentinel: %s\n\n", headline(r.Worst))
@@ -113,13 +112,13 @@ func (r Report) Markdown() []byte {
 	return []byte(b.String())
 }
 
-// finding is one thing that is wrong, in Markdown, with the targets and candidates that have it.
+// finding is a problem, in Markdown, with the targets and candidates that it affects.
 type finding struct {
 	text string
 	of   []string
 }
 
-// findings puts the same problem of several targets together.
+// findings groups identical problems across targets.
 func (r Report) findings() []finding {
 	var out []finding
 	add := func(of, text string) {
@@ -175,10 +174,10 @@ func stepNames(steps []Step) string {
 	return strings.Join(names, ", ")
 }
 
-// code makes a text safe between backquotes.
+// code sanitizes s for a Markdown code span.
 func code(s string) string { return strings.NewReplacer("\n", " ", "`", "'").Replace(s) }
 
-// plain makes a text safe for a line of Markdown: no markup of its own, no mention, no comment.
+// plain neutralizes HTML, code spans, table separators and @mentions in s.
 func plain(s string) string {
 	return strings.NewReplacer("\n", " ", "<", "&lt;", "|", "\\|", "`", "'", "@", "@\u200b").Replace(s)
 }

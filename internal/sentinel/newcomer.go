@@ -13,51 +13,51 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Candidate is a release, release candidate or branch of upstream that the matrix does not have,
-// and how the newest rules fare with it.
+// Candidate is an upstream release, release candidate or branch outside the matrix, with the results of patching
+// it.
 type Candidate struct {
 	// Name is the version, or the branch's name.
 	Name string `json:"name"`
-	// Version is what its files say, e.g. 4.4.0; a branch's is that of the release it leads to.
+	// Version is the version in the sources, such as "4.4.0". For a branch it is the upcoming release.
 	Version string `json:"version"`
-	// Tag, Branch and Commit are set for what is in git, Published for what is on Maven.
+	// Tag, Branch and Commit locate the candidate in git. Published is set if Maven has it.
 	Tag       string `json:"tag,omitempty"`
 	Branch    string `json:"branch,omitempty"`
 	Commit    string `json:"commit,omitempty"`
 	Published bool   `json:"published"`
-	// Changes are what upstream changed in the files that the patch changes, as the published jars show it.
+	// Changes compares the published jars with the previous release. It is nil unless Published is set.
 	Changes *drift.Changes `json:"changes,omitempty"`
-	// Origin is where the tried sources came from.
+	// Origin describes where the sources came from.
 	Origin string `json:"origin,omitempty"`
 	// Verdict is one sentence that begins with "would work as is", "anchors moved", "needs
 	// work" or "not tried".
 	Verdict string `json:"verdict"`
 	Status  Status `json:"status"`
-	// Against is the release with whose rules and sources it was compared.
+	// Against is the supported release that served as the baseline.
 	Against string   `json:"against,omitempty"`
 	Targets []Result `json:"targets,omitempty"`
-	// Drifts are the places that do not fit, each once.
+	// Drifts lists the distinct anchor mismatches.
 	Drifts []Drift `json:"drifts,omitempty"`
 	// Entry is the entry for versions.yaml.
 	Entry string `json:"entry,omitempty"`
 }
 
-// Drift is a place that a candidate does not have exactly once, compared with the last release
-// that has it.
+// Drift is an anchor mismatch, compared with the latest release in which the anchor matches.
 type Drift struct {
 	anchor.Mismatch
 	// LastGood is that release, empty when there is none.
 	LastGood string `json:"lastGood,omitempty"`
 	// Member is the beginning of the enclosing method's first line, at most 60 characters.
 	Member string `json:"member,omitempty"`
-	// Changed counts the lines of the method that upstream took away and added.
+	// Removed and Added count the lines that upstream changed in that method.
 	Removed int `json:"removed"`
 	Added   int `json:"added"`
-	// Elsewhere are other files that may have the place now.
+	// Elsewhere lists the files that the code may have moved to.
 	Elsewhere []string `json:"elsewhere,omitempty"`
 }
 
-// NewVersions returns the published versions that the matrix does not have and that are newer than its oldest one.
+// NewVersions returns the published versions that are missing from the matrix, oldest first. It ignores prereleases
+// and versions older than the matrix.
 func NewVersions(m *release.Matrix, published []string) []Candidate {
 	var found []*semver.Version
 	for _, text := range published {
@@ -74,7 +74,7 @@ func NewVersions(m *release.Matrix, published []string) []Candidate {
 	return out
 }
 
-// Release returns the release that a candidate is taken for.
+// Release returns n as an untested release. It fails if n.Version is malformed or older than the matrix.
 func (n Candidate) Release(m *release.Matrix) (release.Release, error) {
 	v, err := semver.StrictNewVersion(n.Version)
 	if err != nil {
@@ -85,8 +85,7 @@ func (n Candidate) Release(m *release.Matrix) (release.Release, error) {
 	return r, err
 }
 
-// Evaluate sets verdict and status from the results of the targets. A branch's drift is a warning
-// of what comes; it counts like a release's.
+// Evaluate derives Verdict and Status from Targets and Drifts. Drift on a branch counts the same as in a release.
 func (n *Candidate) Evaluate() {
 	n.Status = Passed
 	built, proven := false, false
@@ -129,8 +128,8 @@ func (n Candidate) Proven() bool {
 	})
 }
 
-// driftVerdict distinguishes moved anchors, which somebody can rewrite, from code that is gone or
-// that upstream adopted, where a hook has to be thought over.
+// driftVerdict distinguishes anchors that only need updating from hooks that need a redesign, because upstream
+// removed or adopted the code.
 func (n *Candidate) driftVerdict() string {
 	head := "anchors moved"
 	var list []string

@@ -8,7 +8,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-func TestResultsAreComparedWithTheLock(t *testing.T) {
+func TestCheckerOutputs(t *testing.T) {
 	result := func(generation int, diff, jar string) bundle.LockedOutput {
 		return bundle.LockedOutput{Generation: generation, Diff: diff, Jars: map[string]string{"a.jar": jar}}
 	}

@@ -1,6 +1,5 @@
-// Package sentinel watches whether the patch still fits: it takes the matrix of targets through
-// check, build and proof, tries upstream's new releases and branches with the newest rules, and
-// reports in the forms that people and CI engines read.
+// Package sentinel detects upstream drift. It runs the pipeline on the supported targets and on new releases and
+// branches, and reports the results as text, Markdown, JSON or JUnit XML.
 package sentinel
 
 import (
@@ -14,20 +13,20 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Step is one thing that is done with a target.
+// Step is a separately reported part of checking a target.
 type Step string
 
-// The steps, in the order in which they are done. Each needs those before it.
+// The steps, in execution order.
 const (
-	// Source gets upstream's files and compares them with versions.lock.
+	// Source fetches the sources and verifies them against versions.lock.
 	Source Step = "source"
-	// Check finds every hook's place exactly once.
+	// Check requires every anchor to match exactly once.
 	Check Step = "check"
-	// Generate makes the patched files and their diff.
+	// Generate applies the hunks and renders the diff.
 	Generate Step = "generate"
-	// Build compiles the hooked files and makes the jars.
+	// Build compiles the patched files and repacks the jars.
 	Build Step = "build"
-	// Proof shows that nothing else changed.
+	// Proof verifies that the jars differ from the release only by the patch.
 	Proof Step = "proof"
 	// Outputs compares diff and jars with outputs.lock.
 	Outputs Step = "outputs"
@@ -38,8 +37,8 @@ const (
 // allSteps are the steps in their order.
 func allSteps() []Step { return []Step{Source, Check, Generate, Build, Proof, Outputs, Whole} }
 
-// ParseSteps reads the names of steps and returns them in their order, with those that they need.
-// Proof and outputs are asked for by name, since a build can do without.
+// ParseSteps returns the named steps and their prerequisites, in execution order. Proof, Outputs and Whole are
+// never implied. An unknown name is an [errkind.Invalid] error.
 func ParseSteps(names []string) ([]Step, error) {
 	asked := map[Step]bool{Source: true, Check: true}
 	for _, n := range names {
@@ -60,19 +59,19 @@ func ParseSteps(names []string) ([]Step, error) {
 type Status string
 
 const (
-	// Passed: done, and as it should be.
+	// Passed means that the step succeeded.
 	Passed Status = "passed"
-	// Skipped: not done; the detail says why.
+	// Skipped means that the step did not run; [StepResult.Detail] has the reason.
 	Skipped Status = "skipped"
-	// Drifted: an anchor does not match exactly once (exit code 3).
+	// Drifted means that the patch does not apply ([errkind.Drift]).
 	Drifted Status = "drift"
-	// Unproven: a proof or a digest is wrong (exit code 4).
+	// Unproven means that a proof or digest check failed ([errkind.Integrity]).
 	Unproven Status = "proof"
-	// Failed: anything else (exit code 1).
+	// Failed covers all other errors.
 	Failed Status = "failed"
 )
 
-// statusOf returns the status that an error stands for.
+// statusOf maps an error's kind to a status.
 func statusOf(err error) Status {
 	switch errkind.Of(err) {
 	case errkind.None:
@@ -89,7 +88,7 @@ func statusOf(err error) Status {
 type StepResult struct {
 	Step   Step   `json:"step"`
 	Status Status `json:"status"`
-	// Detail is empty, a figure of merit (the proof's level) or what is wrong.
+	// Detail is the error, the reason for skipping, or a short result such as the proof level.
 	Detail  string  `json:"detail,omitempty"`
 	Seconds float64 `json:"seconds"`
 }
@@ -101,18 +100,18 @@ type Result struct {
 	Mode    release.Mode `json:"mode"`
 	Scala   string       `json:"scala"`
 	Steps   []StepResult `json:"steps"`
-	// Mismatches are the places that were not found exactly once.
+	// Mismatches lists the anchors that did not match exactly once.
 	Mismatches []anchor.Mismatch `json:"misses,omitempty"`
 	// Diff is the SHA-256 of the diff without its header, Jars those of the jars by name.
 	Diff string            `json:"diff,omitempty"`
 	Jars map[string]string `json:"jars,omitempty"`
 	// JDK is the major version of the JDK that built Jars.
 	JDK int `json:"jdk,omitempty"`
-	// Level is the proof's.
+	// Level is the proof's equivalence level, such as "identical". It is empty without a proof.
 	Level string `json:"level,omitempty"`
 }
 
-// Status returns the worst of the target's steps.
+// Status returns the most severe status of the steps, and at least Passed.
 func (r Result) Status() Status {
 	worst := Passed
 	for _, s := range r.Steps {
@@ -121,7 +120,7 @@ func (r Result) Status() Status {
 	return worst
 }
 
-// Step returns the result of a step, false when it was not asked for.
+// Step returns the result of s, or false if s was not selected.
 func (r Result) Step(s Step) (StepResult, bool) {
 	i := slices.IndexFunc(r.Steps, func(x StepResult) bool { return x.Step == s })
 	if i < 0 {
@@ -130,8 +129,7 @@ func (r Result) Step(s Step) (StepResult, bool) {
 	return r.Steps[i], true
 }
 
-// worse orders what matters: a proof that does not hold before drift, drift before a failure
-// that says nothing about the patch; a skipped step is no worse than a passed one.
+// worse returns the more severe of two statuses.
 func worse(a, b Status) Status {
 	order := []Status{Skipped, Passed, Failed, Drifted, Unproven}
 	if slices.Index(order, b) > slices.Index(order, a) {
@@ -148,17 +146,17 @@ type Report struct {
 	// Started is the time in UTC, RFC 3339.
 	Started string `json:"started"`
 	Steps   []Step `json:"steps"`
-	// Shard is "i/n", empty for the whole.
+	// Shard is "i/n", or empty for an unsharded run.
 	Shard string `json:"shard,omitempty"`
 	// Targets are in the order of the matrix.
 	Targets []Result `json:"targets"`
 	// Candidates are upstream's releases and branches that the matrix does not have.
 	Candidates []Candidate `json:"candidates,omitempty"`
-	// Worst is the worst status of all.
+	// Worst is the most severe status of any target or candidate.
 	Worst Status `json:"worst"`
 }
 
-// Evaluate sets Worst.
+// Evaluate sets Worst. Call it before rendering the report or calling [Report.Err].
 func (r *Report) Evaluate() {
 	r.Worst = Passed
 	for _, t := range r.Targets {
@@ -169,7 +167,8 @@ func (r *Report) Evaluate() {
 	}
 }
 
-// Err returns nil when all is well, else an error with the exit code of the worst.
+// Err summarizes the failures in an error whose [errkind.Kind] corresponds to Worst. It returns nil if there are
+// none.
 func (r Report) Err() error {
 	counts := map[Status]int{}
 	for _, t := range r.Targets {
@@ -199,7 +198,7 @@ func (r Report) Err() error {
 	return nil
 }
 
-// JSON returns the report for programs.
+// JSON renders the report as indented JSON with a trailing newline.
 func (r Report) JSON() ([]byte, error) {
 	text, err := json.MarshalIndent(r, "", "  ")
 	return append(text, '\n'), err

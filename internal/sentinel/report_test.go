@@ -19,8 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "write the goldens instead of comparing them")
 
-// sample has one of everything: what passed, drift in two targets for one reason, a proof that
-// does not hold, a build that failed, what was not reached and not locked, and candidates.
+// sample returns a report with every status, a mismatch shared by two targets, and candidates.
 func sample() sentinel.Report {
 	steps := []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs}
 	miss := anchor.Mismatch{Hook: "lock-door", Path: "core/src/main/scala/farm/Barn.scala", Cause: anchor.Renamed, Wanted: `dark("<b>")`, Pos: "anchors/Barn.yaml:15",
@@ -75,7 +74,7 @@ func golden(t *testing.T, name string, got []byte) {
 	assert.Equal(t, string(want), string(got))
 }
 
-func TestEveryFormOfAReportHasAGolden(t *testing.T) {
+func TestReportGolden(t *testing.T) {
 	r := sample()
 	for name, form := range map[string]func() ([]byte, error){"report.json": r.JSON, "junit.xml": r.JUnit,
 		"report.md": func() ([]byte, error) { return r.Markdown(), nil }, "console.txt": func() ([]byte, error) { return []byte(r.Text()), nil },
@@ -86,7 +85,7 @@ func TestEveryFormOfAReportHasAGolden(t *testing.T) {
 	}
 }
 
-func TestTheWorstWinsAndHasItsExitCode(t *testing.T) {
+func TestReportErrKind(t *testing.T) {
 	for _, c := range []struct {
 		statuses []sentinel.Status
 		want     errkind.Kind
@@ -106,7 +105,7 @@ func TestTheWorstWinsAndHasItsExitCode(t *testing.T) {
 	}
 }
 
-func TestStepsBringWhatTheyNeed(t *testing.T) {
+func TestParseStepsAddsPrerequisites(t *testing.T) {
 	got, err := sentinel.ParseSteps([]string{"check"})
 	require.NoError(t, err)
 	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check}, got)

@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Run takes targets through the checker, jobs releases at a time, and returns the results in the
-// order of the targets. done is called with each result, one at a time.
+// Run checks up to jobs releases concurrently and returns the results in target order. It calls done with each
+// result, never concurrently. The only error is that of ctx.
 func Run(ctx context.Context, c *Checker, targets []release.Target, jobs int, done func(Result)) ([]Result, error) {
 	results := map[string]Result{}
 	var groups [][]release.Target
@@ -46,8 +46,8 @@ func Run(ctx context.Context, c *Checker, targets []release.Target, jobs int, do
 	return out, nil
 }
 
-// Shard returns part i of n of the targets for "i/n", and all of them for an empty text. A part has every n-th target,
-// so that all parts cost about the same.
+// Shard returns every n-th target, starting with the i-th (1-based), for a text of the form "i/n". An empty text
+// selects all targets; a malformed one is an [errkind.Invalid] error.
 func Shard(targets []release.Target, text string) ([]release.Target, error) {
 	if text == "" {
 		return targets, nil

@@ -20,8 +20,7 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// farm is a matrix of our own: three releases, of which the last drifted and the middle one
-// cannot be opened while broken is true.
+// farm serves three synthetic releases. The last has drifted, and the second is unavailable while broken is set.
 type farm struct {
 	opened []string
 	broken bool
@@ -65,7 +64,7 @@ func all(t *testing.T, m *release.Matrix) []release.Target {
 	return list
 }
 
-func TestWhatIsInterruptedIsNotAResult(t *testing.T) {
+func TestRunDiscardsInterruptedResults(t *testing.T) {
 	f := &farm{}
 	ctx, cancel := context.WithCancel(t.Context())
 	var done []string
@@ -77,14 +76,14 @@ func TestWhatIsInterruptedIsNotAResult(t *testing.T) {
 	assert.Equal(t, []string{"4.0.0-kraft"}, done)
 }
 
-func TestAReleaseThatCannotBeOpenedDoesNotEndTheRun(t *testing.T) {
+func TestRunContinuesAfterSourceError(t *testing.T) {
 	f := &farm{broken: true}
 	results, err := sentinel.Run(t.Context(), f.checker(t, sentinel.Source, sentinel.Check), all(t, matrix("4.0.0", "4.1.0", "4.2.0")), 1, func(sentinel.Result) {})
 	require.NoError(t, err)
 	assert.Equal(t, []sentinel.Status{sentinel.Passed, sentinel.Failed, sentinel.Drifted}, []sentinel.Status{results[0].Status(), results[1].Status(), results[2].Status()})
 }
 
-func TestStepsAfterAMissAreSkippedAndSaySo(t *testing.T) {
+func TestRunSkipsStepsAfterMismatch(t *testing.T) {
 	f := &farm{}
 	var got []sentinel.Result
 	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof).Release(t.Context(), all(t, matrix("4.2.0")), func(r sentinel.Result) { got = append(got, r) })
@@ -100,7 +99,7 @@ func TestStepsAfterAMissAreSkippedAndSaySo(t *testing.T) {
 	assert.Equal(t, anchor.Renamed, got[0].Mismatches[0].Cause)
 }
 
-func TestShardsTakeEveryTargetOnce(t *testing.T) {
+func TestShardsPartitionTargets(t *testing.T) {
 	targets := all(t, matrix("4.0.0", "4.0.1", "4.0.2", "4.1.0", "4.1.1", "4.2.0", "4.3.0"))
 	for count := 1; count <= 9; count++ {
 		seen := map[string]int{}
@@ -122,7 +121,7 @@ func TestShardsTakeEveryTargetOnce(t *testing.T) {
 	}
 }
 
-func TestNewVersionsAreThoseThatTheMatrixLacks(t *testing.T) {
+func TestNewVersions(t *testing.T) {
 	m := matrix("3.9.0", "4.1.0")
 	found := sentinel.NewVersions(m, []string{"3.7.0", "4.10.0", "4.1.0", "4.3.0", "3.9.1", "4.4.0-SNAPSHOT", "4.5", "old"})
 	var names []string
@@ -144,7 +143,7 @@ func TestNewVersionsAreThoseThatTheMatrixLacks(t *testing.T) {
 	assert.Equal(t, "4.4.0-rc1", as.Tag)
 }
 
-func TestACandidateIsTriedAndItsDriftExplainedBesideTheLastGoodRelease(t *testing.T) {
+func TestDiscovererExplainsDrift(t *testing.T) {
 	f := &farm{}
 	m := matrix("4.0.0", "4.1.0")
 	c := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate)
@@ -188,7 +187,7 @@ func TestACandidateIsTriedAndItsDriftExplainedBesideTheLastGoodRelease(t *testin
 	assert.Equal(t, sentinel.Failed, out.Status)
 }
 
-func TestTheVersionOfABranchStandsInItsFiles(t *testing.T) {
+func TestBranchVersion(t *testing.T) {
 	v, err := source.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("group=x\nversion=4.4.0-SNAPSHOT\nscalaVersion=2.13.18\n")}})
 	require.NoError(t, err)
 	assert.Equal(t, "4.4.0", v)

@@ -14,10 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// JUnit has no standard; this is the structure of the schema that Ant's JUnit task and the CI
-// engines agree on: elements, their attributes, and in testcase the order skipped, error,
-// failure, each at most once. The schema itself is published in no module, so it is written
-// down here from its description.
+// junit describes the elements and attributes that Ant's JUnit task and CI systems agree on; there is no formal
+// standard. A testcase has at most one each of skipped, error and failure, in that order.
 var junit = map[string]struct{ required, optional, children []string }{
 	"testsuites": {[]string{"name", "tests", "failures", "errors", "skipped", "time"}, nil, []string{"testsuite"}},
 	"testsuite":  {[]string{"name", "tests", "failures", "errors", "skipped", "time", "timestamp"}, nil, []string{"testcase"}},
@@ -27,7 +25,7 @@ var junit = map[string]struct{ required, optional, children []string }{
 	"failure":    {[]string{"message", "type"}, nil, nil},
 }
 
-// junitErrors returns what breaks the structure, and counts the elements.
+// junitErrors returns the schema violations and the number of each element.
 func junitErrors(text []byte) (wrong []string, count map[string]int) {
 	count = map[string]int{}
 	d := xml.NewDecoder(bytes.NewReader(text))
@@ -70,7 +68,7 @@ func junitErrors(text []byte) (wrong []string, count map[string]int) {
 	}
 }
 
-func TestJUnitHasTheStructureThatCIEnginesRead(t *testing.T) {
+func TestJUnitSchema(t *testing.T) {
 	text, err := sample().JUnit()
 	require.NoError(t, err)
 	wrong, count := junitErrors(text)

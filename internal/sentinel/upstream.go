@@ -17,7 +17,8 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// FindCandidates returns the named refs, or what Maven has and the matrix has not.
+// FindCandidates returns the named git refs or, without any, the Maven releases that are missing from the matrix.
+// An unknown ref is an [errkind.Invalid] error.
 func FindCandidates(ctx context.Context, client *upstream.Client, refs []string) ([]Candidate, error) {
 	if len(refs) > 0 {
 		return findRefs(ctx, client, refs)
@@ -51,7 +52,7 @@ func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Ca
 	return out, nil
 }
 
-// Sources returns a candidate's tree: the published sources, else git's.
+// Sources fetches the candidate's tree, and fills in n.Commit or n.Version from it.
 func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
 	if n.Published {
 		as, err := n.Release(client.Matrix)
@@ -79,7 +80,8 @@ func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*sour
 	return tree, nil
 }
 
-// AddReleases writes the releases that were built and proven into versions.yaml, versions.lock and outputs.lock.
+// AddReleases adds the proven candidates to versions.yaml, versions.lock and outputs.lock in dir. Each file is
+// replaced atomically.
 func AddReleases(ctx context.Context, client *upstream.Client, dir string, candidates []Candidate) error {
 	resolver, err := client.Maven()
 	if err != nil {

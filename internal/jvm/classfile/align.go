@@ -2,17 +2,17 @@ package classfile
 
 import "slices"
 
-// alignment pairs the instructions of two codes. Offsets get the number of the pair as their
-// label, so that branch targets, frames and tables compare whatever the offsets are.
+// alignment pairs the instructions of two method bodies. Each pair gets a label, so branch targets, frames and
+// tables can be compared independently of bytecode offsets.
 type alignment struct {
 	a, b           *code
 	labelA, labelB []int32
 	idioms         map[string]int
-	// failA and failB are the first instructions that do not fit, -1 when all do.
+	// failA and failB index the first mismatch, or are -1.
 	failA, failB int
 }
 
-// align walks both lists once; pair is asked whether two generated methods may be the same.
+// align aligns a and b in one pass. pair reports whether two synthetic methods may correspond.
 func align(a, b *code, pair func(x, y string) bool) *alignment {
 	l := &alignment{a: a, b: b, idioms: make(map[string]int), failA: -1, failB: -1,
 		labelA: make([]int32, len(a.instructions)+1), labelB: make([]int32, len(b.instructions)+1)}
@@ -56,7 +56,7 @@ func align(a, b *code, pair func(x, y string) bool) *alignment {
 func (l *alignment) checkJumps() {
 	paired := make(map[int32]int, len(l.a.instructions))
 	for i := range l.a.instructions {
-		paired[l.labelA[i]] = i // of several with one label the last is the one that is paired
+		paired[l.labelA[i]] = i // the last instruction with a label is the paired one
 	}
 	for j := range l.b.instructions {
 		if l.labelB[j+1] == l.labelB[j] {
@@ -74,7 +74,7 @@ func (l *alignment) checkJumps() {
 
 func (l *alignment) fits() bool { return l.failA < 0 }
 
-// match reports whether two instructions are the same, or the same in another form.
+// match reports whether two instructions are equivalent, and by which idiom, if any.
 func match(x, y *instruction, pair func(x, y string) bool) (idiom string, same bool) {
 	if x.op != y.op {
 		if x.op != opLdc && x.op != opLdcW || y.op != opLdc && y.op != opLdcW {
@@ -104,8 +104,8 @@ const (
 	requireNonNull = "Method java/util/Objects.requireNonNull:(Ljava/lang/Object;)Ljava/lang/Object;"
 )
 
-// nullChecks accepts dup, check, pop in its two forms. The dup is what tells the compiler's
-// own check from a call in the source, and the result must be dropped at once.
+// nullChecks matches the two forms of the sequence dup, null check, pop. The dup and pop distinguish a
+// compiler-generated check from a call in the source.
 func nullChecks(a, b *code, i, j int, enteredA, enteredB []bool) bool {
 	check := func(k *code, n int, entered []bool) (old, found bool) {
 		if n == 0 || n+1 >= len(k.instructions) || entered[n] || entered[n+1] ||
@@ -121,9 +121,8 @@ func nullChecks(a, b *code, i, j int, enteredA, enteredB []bool) bool {
 	return okA && okB && oldA != oldB
 }
 
-// castsErased reports whether instruction n casts what the call right before it returned as a
-// type that is not the one it is cast to; code that is entered by a jump at the cast, or
-// right after it, is not taken for the idiom.
+// castsErased reports whether instruction n casts the reference produced by the preceding call or getfield. Neither
+// the cast nor its successor may be a branch target.
 func (k *code) castsErased(n int, entered []bool) bool {
 	if n == 0 || n+1 >= len(k.instructions) || k.instructions[n].op != opCheckcast || entered[n] || entered[n+1] {
 		return false
@@ -136,7 +135,7 @@ func (k *code) castsErased(n int, entered []bool) bool {
 	return len(text) > 0 && text[len(text)-1] == ';'
 }
 
-// entered marks the instructions that control reaches otherwise than from the one before.
+// entered marks branch targets and exception handler boundaries.
 func (k *code) entered() []bool {
 	marks := make([]bool, len(k.instructions)+1)
 	for i := range k.instructions {

@@ -19,8 +19,8 @@ type pair struct {
 	a, b []byte
 }
 
-// releasePairs returns the classes of all jars of upstream's own that release 4.1.0 runs with, each
-// with a copy that has one more constant, so that the two have to be read.
+// releasePairs pairs each Kafka class of 4.1.0 with a copy that has an extra constant, which forces Compare to
+// parse both.
 func releasePairs(b *testing.B) []pair {
 	b.Helper()
 	var pairs []pair

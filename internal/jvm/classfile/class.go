@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// class is a parsed class file. Attributes are decoded when the class is parsed, so that
-// whatever is malformed is found there.
+// class is a parsed class file. Attributes are decoded eagerly, so parse detects all malformed input.
 type class struct {
 	pool       *pool
 	version    string // major.minor
@@ -19,14 +18,14 @@ type class struct {
 	interfaces []string
 	fields     []*member
 	methods    []*member
-	facts      []string // the class's own attributes, resolved and sorted; of InnerClasses each row
+	facts      []string // resolved and sorted, with one per row of InnerClasses
 }
 
 // member is a field or a method.
 type member struct {
 	access     int
 	name, desc string
-	facts      []string // attributes but for Code, resolved and sorted
+	facts      []string // resolved and sorted, except for Code
 	code       *code    // nil for fields, abstract and native methods
 }
 
@@ -38,7 +37,7 @@ type attribute struct {
 	data []byte
 }
 
-// parse reads a whole class file; every index it holds is checked.
+// parse decodes a class file and validates its constant pool references.
 func parse(data []byte) (*class, error) {
 	r := &reader{b: data}
 	if r.u4() != 0xcafebabe {
@@ -178,7 +177,7 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 	return nil
 }
 
-// resolveAll returns the text of each attribute, sorted, as their order means nothing.
+// resolveAll renders each attribute and sorts the result, since attribute order is insignificant.
 func (c *class) resolveAll(list []attribute, method *member) ([]string, error) {
 	var facts []string
 	for _, a := range list {
@@ -205,7 +204,7 @@ func (c *class) resolveAll(list []attribute, method *member) ([]string, error) {
 	return facts, nil
 }
 
-// readInner returns a line for each row of InnerClasses, as their order means nothing.
+// readInner returns one line per row of InnerClasses, so that they can be sorted.
 func (c *class) readInner(data []byte) ([]string, error) {
 	t := &text{reader: &reader{b: data}, pool: c.pool}
 	for rows := t.u2(); rows > 0 && t.err == nil; rows-- {
@@ -251,7 +250,7 @@ func generatedStem(name string) string {
 	case stem == "access$":
 		return stem
 	case strings.HasPrefix(stem, "lambda$") && strings.HasSuffix(stem, "$") && len(stem) > len("lambda$"):
-		// javac 8 calls a lambda in a lambda lambda$null$3, so the middle is compared apart.
+		// javac 8 names a nested lambda lambda$null$3, so the method name is compared separately.
 		return "lambda$"
 	case strings.HasPrefix(stem, "$anonfun$") && strings.HasSuffix(stem, "$"):
 		return stem

@@ -12,7 +12,7 @@ type instruction struct {
 	wide  bool     // had the wide prefix
 	a, b  int32    // local variable, immediate value, dimensions
 	ref   *operand // constant
-	jumps []int    // indexes of instructions; of a switch the default first
+	jumps []int    // instruction indexes; a switch's default comes first
 	keys  []int32  // of a switch
 }
 
@@ -31,7 +31,7 @@ type code struct {
 	handlers      []handler
 	attributes    []attribute
 	class         *class
-	// said and debug are what facts returns with offsets as instruction numbers.
+	// said and debug cache the result of describe, with instruction indexes as labels.
 	said, debug []string
 }
 
@@ -70,7 +70,7 @@ func (c *class) readCode(data []byte) (*code, error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	// Resolved once now, so that what is malformed is found now.
+	// Resolve eagerly to detect malformed attributes.
 	var err error
 	k.said, k.debug, err = k.facts(k.number)
 	return k, err

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// Result describes how alike two class files are.
+// Result is the result of [Compare].
 type Result struct {
 	Level Level
-	// Idioms counts what was accepted as another compiler's way to write the same.
+	// Idioms counts the accepted compiler differences by name, such as "null-check".
 	Idioms map[string]int
-	// DebugDiffers: line numbers or local variable names differ; they do not touch Level.
+	// DebugDiffers is set if line numbers or local variable names differ. It does not affect Level.
 	DebugDiffers bool
 	// Diff shows the first members that differ, the way javap prints them; empty unless
 	// Level is Different.
@@ -22,8 +22,7 @@ type Result struct {
 // maxDiffs bounds the members that a diff shows.
 const maxDiffs = 5
 
-// Compare compares two class files; an error means that one of them is malformed. Bytes that
-// are equal are not parsed.
+// Compare compares two class files. It returns an error if either is malformed; identical inputs are not parsed.
 func Compare(a, b []byte) (Result, error) {
 	if bytes.Equal(a, b) {
 		return Result{Level: Identical}, nil
@@ -46,8 +45,8 @@ func compareParsed(a, b []byte) (Result, error) {
 	return c.result, nil
 }
 
-// comparison is one run of Compare. Generated methods (lambdas, accessors) are paired by where
-// they are used: the pairing has to be one to one, and the bodies of a pair have to fit.
+// comparison holds the state of Compare. Synthetic methods (lambdas, accessors) are paired by call site. The
+// pairing must be one-to-one, and paired bodies must match.
 type comparison struct {
 	a, b   *class
 	pairs  map[string]string // method of a → method of b
@@ -88,7 +87,7 @@ func (c *comparison) run() {
 	}
 }
 
-// mergeValues undoes $values when only one of two enums has it.
+// mergeValues inlines $values if only one of two enums has it.
 func (c *comparison) mergeValues() {
 	initA, keyA := c.a.enumValues()
 	initB, keyB := c.b.enumValues()
@@ -107,7 +106,7 @@ func (c *comparison) mergeValues() {
 	c.result.Idioms[idiomEnumValues]++
 }
 
-// generated compares the generated methods pair by pair, those that nothing refers to by name.
+// generated compares the paired synthetic methods. Unreferenced ones are paired by name.
 func (c *comparison) generated(methodsA, methodsB map[string]*member) {
 	drain := func() {
 		for len(c.queue) > 0 {
@@ -132,8 +131,8 @@ func (c *comparison) generated(methodsA, methodsB map[string]*member) {
 	}
 }
 
-// pair notes that a's method x is used where b uses y; false when either is paired otherwise,
-// or when the names differ in more than the number and javac 8's 'null'.
+// pair records that method x of a corresponds to method y of b. It returns false if either has another partner, or
+// if their stems or descriptors differ.
 func (c *comparison) pair(x, y string) bool {
 	if had, ok := c.pairs[x]; ok {
 		return had == y
@@ -216,7 +215,7 @@ func (c *comparison) method(x, y *member) {
 	}
 }
 
-// sameFacts compares what a code says besides instructions; types in frames may differ.
+// sameFacts compares the metadata of two Code attributes. Types in stack map frames may differ.
 func (c *comparison) sameFacts(a, b []string) bool {
 	types := 0
 	same := slices.EqualFunc(a, b, func(x, y string) bool {
@@ -257,13 +256,13 @@ func otherTypes(x, y string) (int, bool) {
 	return count, true
 }
 
-// tail is the punctuation that a name in a list ends with; names have none, but for arrays.
+// tail returns the list delimiters at the end of s.
 func tail(s string) string {
 	return s[len(strings.TrimRight(s, ";]")):]
 }
 
-// facts returns what a code says with the alignment's labels. Where no instruction was passed over
-// those are the instructions' numbers.
+// facts renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
+// skipped.
 func (l *alignment) facts(k *code, labels []int32) (facts, debug []string, err error) {
 	if k.said != nil && l.idioms[idiomCheckcast] == 0 {
 		return k.said, k.debug, nil
@@ -281,7 +280,7 @@ func (l *alignment) label(k *code, labels []int32) func(int) int {
 	}
 }
 
-// differ notes a difference and shows the lines in which two texts differ.
+// differ records a difference between two listings.
 func (c *comparison) differ(title string, a, b []string) { c.show(title, diffLines(a, b)) }
 
 func (c *comparison) show(title string, diff []string) {

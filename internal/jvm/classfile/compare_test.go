@@ -12,8 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// source is a class with what the variants below change; %s are, in order, an annotation, a
-// field, a method's head, and its body.
+// source is a class template. Its verbs take an annotation, a field, a method signature and a method body.
 const source = `
 import java.util.*;
 import java.util.function.*;
@@ -55,7 +54,7 @@ class Compile {
 }
 `
 
-// compileAll compiles every variant and gives its class T.
+// compileAll returns class T of every variant.
 func compileAll(t testing.TB, variants []variant) [][]byte {
 	t.Helper()
 	dir := t.TempDir()
@@ -80,7 +79,7 @@ func compileAll(t testing.TB, variants []variant) [][]byte {
 	return classes
 }
 
-func TestCompareSeesEveryRealChange(t *testing.T) {
+func TestCompareDetectsSemanticChanges(t *testing.T) {
 	changes := []struct {
 		name string
 		edit func(*variant)
@@ -128,8 +127,8 @@ func TestCompareSeesEveryRealChange(t *testing.T) {
 	for i, c := range changes {
 		requireDifferent(t, c.name, classes[0], classes[i+1])
 	}
-	// What no source gives: each method refers to a lambda with the name of the other's. The
-	// bodies fit, but who owns them is read from their names.
+	// No compiler emits this: each method refers to a lambda named after the other. The bodies match, but ownership is
+	// derived from the names.
 	requireDifferent(t, "names of two methods' lambdas swapped", classes[0], swapNames(t, classes[0], "lambda$m$0", "lambda$k$1"))
 }
 
@@ -170,7 +169,7 @@ func replace(old, text string) func(*variant) {
 	}
 }
 
-func TestCompareReportsDebugApart(t *testing.T) {
+func TestCompareDebugAttributes(t *testing.T) {
 	moved := original()
 	moved.note = "\n\n" + moved.note
 	classes := compileAll(t, []variant{original(), moved})
@@ -183,7 +182,7 @@ func TestCompareReportsDebugApart(t *testing.T) {
 	assert.Equal(t, Result{Level: Identical}, same)
 }
 
-func TestCompareLevelsConstantPoolOrderAndLambdaNumbers(t *testing.T) {
+func TestCompareIgnoresPoolOrderAndLambdaNumbers(t *testing.T) {
 	with := func(body string) variant {
 		v := original()
 		v.head = "public Object m(boolean x)"
@@ -198,7 +197,7 @@ func TestCompareLevelsConstantPoolOrderAndLambdaNumbers(t *testing.T) {
 	assert.Equal(t, Different, result.Level, "the order of evaluation changed, whatever the lambdas are called")
 }
 
-func TestMethodsNamesWhatChanged(t *testing.T) {
+func TestOutlineDigests(t *testing.T) {
 	changed := original()
 	replace(`l.add("x")`, `l.add("y")`)(&changed)
 	moved := original()

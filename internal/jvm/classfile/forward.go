@@ -2,9 +2,8 @@ package classfile
 
 import "strings"
 
-// forwardsTo returns the trait whose method of the same name and descriptor a method calls with its
-// own parameters, if that is all it does: scalac writes such a method into every class that mixes in
-// the trait. It returns "" for any other method.
+// forwardsTo returns the trait that m delegates to if m is a scalac mixin forwarder, and "" otherwise. A forwarder
+// only passes its parameters to the trait method of the same name and descriptor.
 func (m *member) forwardsTo() string {
 	if m.code == nil || m.access&Static != 0 || len(m.code.handlers) > 0 || len(m.code.instructions) < 3 {
 		return ""

@@ -5,18 +5,17 @@ import (
 	"strings"
 )
 
-// Idioms that different compilers write for the same source. Each name is part of proof.json.
+// Idioms are known differences in the bytecode that compilers emit for the same source. The names appear in
+// proof.json.
 const (
 	// idiomNullCheck: javac 8 writes x.getClass() where later ones write
 	// Objects.requireNonNull(x), for a bound method reference or an outer instance (JDK-8074306).
 	idiomNullCheck = "null-check"
-	// idiomCheckcast: one of the two casts the erased result of a generic call to the type
-	// argument although its use does not need it.
+	// idiomCheckcast: one compiler emits an unnecessary cast on the erased result of a generic call.
 	idiomCheckcast = "redundant-checkcast"
 	// idiomLdc: ldc and ldc_w load the same constant; which one depends on its index.
 	idiomLdc = "ldc-form"
-	// idiomLambdaName: a generated method with the same body has another number, or, javac 8's
-	// lambda$null$N, another name.
+	// idiomLambdaName: a synthetic method is numbered differently, or is named lambda$null$N by javac 8.
 	idiomLambdaName = "lambda-name"
 	// idiomParameters: MethodParameters that only marks nameless parameters as synthetic or
 	// mandated; javac writes it since 21 (JDK-8292275).
@@ -25,10 +24,9 @@ const (
 	// (Object or Serializable for a String and an ApiError). Only the verifier reads it: the
 	// instructions, and the frames' places and shapes, are the same.
 	idiomFrameType = "frame-type"
-	// idiomLocals: the local variables of a method, but for its parameters, have other numbers, each
-	// one number throughout. scalac's inliner gives them out in an order that depends on what else
-	// is compiled with a class. Stack map frames, which list types by those numbers and are read by
-	// the verifier only, are not compared in such a method.
+	// idiomLocals: local variables other than parameters are consistently renumbered. scalac's inliner assigns slots
+	// in an order that depends on the other files being compiled. Stack map frames are indexed by slot and read only
+	// by the verifier, so they are not compared for such a method.
 	idiomLocals = "local-numbers"
 	// idiomEnumValues: javac builds an enum's array in a method $values since 15
 	// (JDK-8241798), and in the static initialiser before; the instructions are the same.
@@ -38,8 +36,8 @@ const (
 // valuesMethod is where javac 15 and later build the array of an enum's constants.
 const valuesMethod = "$values"
 
-// enumValues returns the static initialiser with the body of $values in the place of its call,
-// nil when the class is not an enum of that form. Only straight code without tables is taken.
+// enumValues returns the static initializer with $values inlined, and the key of $values. It returns nil unless c
+// is an enum whose $values is straight-line code.
 func (c *class) enumValues() (*member, string) {
 	methods := byKey(c.methods)
 	key := valuesMethod + "()[L" + c.this + ";"
@@ -63,7 +61,7 @@ func (c *class) enumValues() (*member, string) {
 	body = body[:len(body)-1]
 	merged := *old
 	merged.stack = max(old.stack, values.code.stack)
-	merged.said, merged.debug = nil, nil // of other instruction numbers
+	merged.said, merged.debug = nil, nil // instruction indexes have changed
 	merged.instructions = slices.Concat(old.instructions[:at], body, old.instructions[at+1:])
 	grown := len(body) - 1
 	merged.index = slices.Clone(old.index)

@@ -44,10 +44,9 @@ func classesOf(t testing.TB, version string, artifacts ...string) map[string][]b
 	return classes
 }
 
-// TestCodeReadsAsJavapReadsIt compares offset, mnemonic and resolved operand of every
-// instruction. By default one class in ten of the metadata module; CLASSFILE_JAVAP=all takes
-// all classes of core, metadata and clients of two releases.
-func TestCodeReadsAsJavapReadsIt(t *testing.T) {
+// Compares the offset, mnemonic and operand of every instruction with javap, for a tenth of the metadata module.
+// CLASSFILE_JAVAP=all covers core, metadata and clients of two releases.
+func TestDisassemblyMatchesJavap(t *testing.T) {
 	step, versions, artifacts := 10, []string{"4.1.0"}, []string{"kafka-metadata"}
 	if os.Getenv("CLASSFILE_JAVAP") == "all" {
 		step, versions, artifacts = 1, []string{"3.7.1", "4.1.0"}, []string{"kafka_2.13", "kafka-metadata", "kafka-clients"}
@@ -70,7 +69,7 @@ func TestCodeReadsAsJavapReadsIt(t *testing.T) {
 		list := filepath.Join(dir, "files")
 		require.NoError(t, os.WriteFile(list, []byte(strings.Join(files, "\n")), 0o600))
 		out, err := exec.CommandContext(t.Context(), "javap", "-J-Dfile.encoding=UTF-8", "-c", "-p", "@"+list).Output()
-		if err != nil || len(out) == 0 { // javap before 20 knows no argument files
+		if err != nil || len(out) == 0 { // javap before 20 does not support argument files
 			out, err = exec.CommandContext(t.Context(), "javap", append([]string{"-c", "-p"}, files...)...).Output()
 		}
 		require.NoError(t, err)
@@ -201,7 +200,7 @@ func javapOperand(c *class, text string) string {
 	return simplify(text)
 }
 
-func TestComparingAReleaseWithItselfIsQuickAndEqual(t *testing.T) {
+func TestCompareReleaseWithItself(t *testing.T) {
 	classes := classesOf(t, "4.1.0", "kafka_2.13", "kafka-metadata")
 	start := time.Now()
 	for name, class := range classes {

@@ -1,19 +1,19 @@
-// Package classfile reads Java class files (JVMS chapter 4) and says how alike two of them are.
+// Package classfile parses Java class files (JVMS chapter 4) and compares them semantically.
 package classfile
 
 import "fmt"
 
-// Level describes how alike two class files are; a higher level is a weaker similarity.
+// Level grades the difference between two class files, from Identical to Different.
 type Level int
 
 const (
-	// Identical: the same bytes.
+	// Identical classes have the same bytes.
 	Identical Level = iota
-	// Equivalent: the same members, code and attributes once the constant pool is resolved.
+	// Equivalent classes have the same members, code and attributes once the constant pool is resolved.
 	Equivalent
-	// Idioms: equivalent except for known differences between compilers, each counted.
+	// Idioms means equivalent except for known compiler differences; see [Result.Idioms].
 	Idioms
-	// Different: anything else; a build that meets it fails.
+	// Different covers everything else, and fails the proof.
 	Different
 )
 
@@ -27,7 +27,7 @@ func (l Level) String() string {
 	return levelNames[l]
 }
 
-// MarshalText writes the name, so that JSON and YAML say "equivalent" and not 1.
+// MarshalText encodes the level as its name. An undefined level is an error.
 func (l Level) MarshalText() ([]byte, error) {
 	if l < 0 || int(l) >= len(levelNames) {
 		return nil, fmt.Errorf("unknown class similarity %d", int(l))
@@ -35,7 +35,7 @@ func (l Level) MarshalText() ([]byte, error) {
 	return []byte(levelNames[l]), nil
 }
 
-// UnmarshalText reads what MarshalText writes.
+// UnmarshalText parses the name of a level. An unknown name is an error.
 func (l *Level) UnmarshalText(text []byte) error {
 	for i, name := range levelNames {
 		if name == string(text) {

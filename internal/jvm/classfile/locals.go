@@ -26,9 +26,8 @@ func (in *instruction) local() (op byte, variable int32, ok bool) {
 	return 0, 0, false
 }
 
-// renumbered returns the code with its local variables numbered in the order in which they are first
-// mentioned; the first ones, parameters, keep theirs, as the caller fills them. Two codes that are
-// the same then use their variables alike: each reads what the same instruction of the other wrote.
+// renumbered returns a copy of k with local variable slots numbered in order of first use. Parameters keep their
+// slots. Two bodies that are equal after renumbering have the same data flow.
 func (k *code) renumbered(parameters int32) *code {
 	numbers := make(map[int32]int32)
 	out := *k
@@ -48,8 +47,7 @@ func (k *code) renumbered(parameters int32) *code {
 	return &out
 }
 
-// withoutLocals returns what a code says besides instructions, without what depends on the numbers of
-// local variables: how many there are, and the verifier's stack map frames.
+// withoutLocals removes the metadata that depends on slot numbers: max_locals and the stack map frames.
 func withoutLocals(k *code, facts []string) []string {
 	out := slices.DeleteFunc(slices.Clone(facts), func(line string) bool { return strings.HasPrefix(line, "StackMapTable ") })
 	if len(out) > 0 {
@@ -58,8 +56,8 @@ func withoutLocals(k *code, facts []string) []string {
 	return out
 }
 
-// parameters counts the local variables that a method's parameters fill, its instance included
-// (JVMS 2.6.1: a long or double takes two).
+// parameters returns the number of slots taken by the receiver and parameters. A long or double takes two (JVMS
+// 2.6.1).
 func (m *member) parameters() int32 {
 	n := int32(1)
 	if m.access&Static != 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLocalVariablesMayHaveOtherNumbersWhenEachIsUsedAlike(t *testing.T) {
+func TestCompareRenumberedLocals(t *testing.T) {
 	with := func(body string) variant {
 		v := original()
 		v.head, v.body = "static long m(long l, int x, String s)", body
@@ -40,7 +40,7 @@ func TestLocalVariablesMayHaveOtherNumbersWhenEachIsUsedAlike(t *testing.T) {
 	}
 }
 
-func TestParametersKeepTheirNumbers(t *testing.T) {
+func TestParametersAreNotRenumbered(t *testing.T) {
 	var variants []variant
 	for _, body := range []string{"return a - b;", "return b - a;", "int c = a; a = b; b = c; return a - b;", "int c = b; b = a; a = c; return b - a;"} {
 		v := original()
@@ -52,7 +52,7 @@ func TestParametersKeepTheirNumbers(t *testing.T) {
 	requireDifferent(t, "parameters swapped beside a variable", classes[2], classes[3])
 }
 
-func TestParametersAreCountedByTheirSlots(t *testing.T) {
+func TestParameterSlots(t *testing.T) {
 	for desc, want := range map[string]int32{
 		"()V": 1, "(I)V": 2, "(JD)V": 5, "(Ljava/lang/String;J)V": 4, "([J[[Ljava/lang/String;Z)V": 4, "(": 1, "([": 2, "(L": 2, "": 1,
 	} {

@@ -34,7 +34,7 @@ func (c *comparison) fields() {
 
 func (m *member) title() string { return fmt.Sprintf("0x%04x %s%s", m.access, m.name, m.desc) }
 
-// outline is a member without its code and, of a generated method, without its number.
+// outline renders the access flags, descriptor and attributes of a member, without its name and code.
 func (m *member) outline() []string {
 	return append([]string{fmt.Sprintf("access 0x%04x %s", m.access, m.desc)}, m.facts...)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A JVM ignores an InnerClasses that a field has.
-func TestAnAttributeOfAFieldIsNotOneOfTheClass(t *testing.T) {
+// The JVM ignores an InnerClasses attribute on a field.
+func TestInnerClassesOnFieldIsIgnored(t *testing.T) {
 	class := func(ofField bool) []byte {
 		b := []byte{0xca, 0xfe, 0xba, 0xbe, 0, 0, 0, 52}
 		u2 := func(numbers ...uint16) {

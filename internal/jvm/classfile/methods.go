@@ -12,40 +12,36 @@ import (
 // Method describes one method so that two builds of a class can be compared method by method.
 type Method struct {
 	Name, Descriptor string
-	// Digest is a SHA-256 over access, attributes and code with every constant resolved and
-	// jump targets as instruction numbers. Line numbers and local variable names do not
-	// count, nor do the numbers of generated methods: for those the digest of their body does.
+	// Digest is the hex SHA-256 of the access flags, attributes and code, with constants resolved. It ignores debug
+	// attributes, and identifies referenced synthetic methods by their digest instead of their number.
 	Digest string
-	// Of is the source method a generated one belongs to, by its name: foo for lambda$foo$3
-	// and $anonfun$foo$3$adapted; empty for others, and for javac 8's lambda$null$3 of which
-	// the caller is the only hint (see Callers).
+	// Of is the source method that contains a lambda: "foo" for lambda$foo$3 and $anonfun$foo$3$adapted. It is empty
+	// for other methods and for javac 8's lambda$null$3.
 	Of string
 	// Callers are the methods of the same class (name and descriptor) that refer to a
 	// generated one, sorted.
 	Callers []string
-	// Forwards is the trait whose method of this name and descriptor is called, if the method does
-	// nothing else; empty for all others.
+	// Forwards is the internal name of the trait that a mixin forwarder calls. It is empty for other methods.
 	Forwards string
 	// Lines are the lines of the source file that the method was compiled from, sorted.
 	Lines []int
 }
 
-// Outline is a class in parts that have a digest each.
+// Outline summarizes a class, with one digest each for its header, fields and methods.
 type Outline struct {
-	Name string // internal, with slashes
+	Name string // internal form, such as "kafka/cluster/Partition"
 	// Supers are the superclass and the interfaces.
 	Supers []string
 	// Access are the access flags of the class.
 	Access int
-	// Source is the base name of the source file, empty when the class does not say it.
+	// Source is the SourceFile attribute, or empty.
 	Source string
-	// Parts are the class's own header with its attributes, under "class", and its fields, under
-	// "field <name> <descriptor>", each with its digest.
+	// Parts holds the digests of the header (key "class") and of the fields (key "field <name> <descriptor>").
 	Parts   map[string]string
 	Methods []Method // in the order of the file
 	// Members has the access flags of the fields and methods that other classes can use, by "<name> <descriptor>".
 	Members map[string]int
-	// Constants has, by "<name> <descriptor>", the fields whose value compilers copy into other classes.
+	// Constants holds the compile-time constants, which compilers inline into other classes, by "<name> <descriptor>".
 	Constants map[string]string
 }
 
@@ -57,7 +53,7 @@ const (
 	Abstract  = 0x0400
 )
 
-// Methods reads a class file and returns its outline.
+// Methods parses a class file and returns its outline. Malformed data and unknown attributes are errors.
 func Methods(data []byte) (Outline, error) {
 	c, err := parse(data)
 	if err != nil {
@@ -91,7 +87,7 @@ func Methods(data []byte) (Outline, error) {
 	return out, nil
 }
 
-// lines reads the LineNumberTable (JVMS 4.7.12). parse has resolved it already, so that nothing can be missing.
+// lines returns the sorted lines in the LineNumberTable (JVMS 4.7.12), which parse has validated.
 func (m *member) lines() []int {
 	if m.code == nil {
 		return nil
@@ -118,15 +114,14 @@ func digest(lines []string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// digester keeps the digests of generated methods, which their users' digests contain.
+// digester memoizes method digests. A digest covers the synthetic methods that the method refers to.
 type digester struct {
 	methods map[string]*member
 	known   map[string]string
 	names   []string
 }
 
-// of returns the digest of a method; path are the methods it is asked for by, so that a
-// recursive lambda ends.
+// of returns the digest of a method. path is the chain of referrers, for detecting recursion.
 func (d *digester) of(key string, path []string) string {
 	if sum, ok := d.known[key]; ok {
 		return sum
@@ -155,7 +150,7 @@ func (d *digester) of(key string, path []string) string {
 		}
 		facts, _, err := m.code.facts(m.code.number)
 		if err != nil {
-			facts = append(facts, err.Error()) // cannot be: parse resolved them already
+			facts = append(facts, err.Error()) // unreachable: validated by parse
 		}
 		lines = append(lines, facts...)
 	}
@@ -166,8 +161,8 @@ func (d *digester) of(key string, path []string) string {
 	return sum
 }
 
-// sameLoad writes ldc_w as ldc: which of the two a compiler takes depends on the constant's index, and
-// a hook elsewhere in the class can move that past 255.
+// sameLoad rewrites ldc_w to ldc. The choice depends on the constant's index, which an unrelated hunk can push past
+// 255.
 func sameLoad(line string) string {
 	if rest, wide := strings.CutPrefix(line, "ldc_w "); wide {
 		return "ldc " + rest
@@ -175,11 +170,11 @@ func sameLoad(line string) string {
 	return line
 }
 
-// captureNumber is what scalac puts after the name of a captured variable; it counts through
-// the whole class (partition$9), so that one more lambda elsewhere changes it.
+// captureNumber matches the suffix of a captured variable, as in partition$9. scalac numbers them per class, so an
+// unrelated lambda changes it.
 var captureNumber = regexp.MustCompile(`\$\d+\b`)
 
-// captured takes those numbers out of the names of parameters.
+// captured removes those suffixes from parameter names.
 func captured(facts []string) []string {
 	out := slices.Clone(facts)
 	for i, f := range out {

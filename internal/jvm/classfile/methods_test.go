@@ -10,9 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// 3.8.1's ReplicationControlManager: a hook's constants moved those of a method after it past
-// index 255, and the method seemed changed.
-func TestAMethodIsTheSameWhereItsConstantsMovePastIndex255(t *testing.T) {
+// Regression test: in ReplicationControlManager of 3.8.1, a hunk pushed another method's constants past index 255.
+func TestDigestIgnoresLdcWidth(t *testing.T) {
 	var many strings.Builder
 	many.WriteString("static void many(List<String> l) {")
 	for i := range 300 {

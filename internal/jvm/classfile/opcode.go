@@ -2,7 +2,7 @@ package classfile
 
 import "strings"
 
-// mnemonics are the opcodes 0 to 201 in their order, JVMS chapter 6.5 and table 7.
+// mnemonics returns the names of opcodes 0 to 201 (JVMS 6.5 and 7).
 func mnemonics() []string {
 	return strings.Fields(`
 nop aconst_null iconst_m1 iconst_0 iconst_1 iconst_2 iconst_3 iconst_4 iconst_5 lconst_0 lconst_1
@@ -24,7 +24,7 @@ new newarray anewarray arraylength athrow checkcast instanceof monitorenter moni
 wide multianewarray ifnull ifnonnull goto_w jsr_w`)
 }
 
-// The opcodes that the code of this package names.
+// Opcodes that need special handling.
 const (
 	opBipush        = 16
 	opSipush        = 17

@@ -40,8 +40,8 @@ type constant struct {
 	text string // Utf8, as it is in the file (modified UTF-8)
 }
 
-// operand is a constant with everything it refers to. shape is text without the numbers of
-// the class's own generated methods (lambda$foo$3), which are kept in refs in their order.
+// operand is a fully resolved constant. shape is text without the numbers of the class's synthetic methods, which
+// refs lists in order.
 type operand struct {
 	text  string
 	shape string
@@ -63,7 +63,7 @@ func readPool(r *reader) *pool {
 		r.fail("constant pool without entries")
 	}
 	p := &pool{}
-	// Three bytes are the least a constant takes, so the count cannot make us allocate much.
+	// Bound the allocation by the size of the input.
 	if r.err != nil || count > len(r.b) {
 		r.fail("constant pool of %d entries does not fit", count)
 		return p
@@ -99,7 +99,7 @@ func readPool(r *reader) *pool {
 	return p
 }
 
-// get returns a constant of one of the tags.
+// get returns constant i, which must have one of the tags.
 func (p *pool) get(i int, tags ...byte) (constant, error) {
 	if i > 0 && i < len(p.constants) {
 		for _, tag := range tags {
@@ -126,7 +126,7 @@ func (p *pool) class(i int) (string, error) {
 	return p.utf8(c.a)
 }
 
-// symbol writes a name so that two different references never give the same text.
+// symbol quotes a name if it contains delimiters, to keep rendered references unambiguous.
 func symbol(s string) string {
 	if strings.ContainsAny(s, ".:\"{}* \n\r\t\\,") {
 		return strconv.Quote(s)
@@ -134,7 +134,7 @@ func symbol(s string) string {
 	return s
 }
 
-// operand resolves a constant; refused are dynamic constants that contain themselves.
+// operand resolves constant i. Cyclic dynamic constants are an error.
 func (p *pool) operand(i int) (*operand, error) { return p.resolve(i, maxNesting) }
 
 func (p *pool) resolve(i, depth int) (*operand, error) {

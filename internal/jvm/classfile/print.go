@@ -55,7 +55,7 @@ func diffLines(a, b []string) []string {
 	return lines
 }
 
-// diff compares both sides from shortly before the first instructions that do not fit.
+// diff returns a disassembly diff that starts just before the first mismatch.
 func (l *alignment) diff() []string {
 	names, before := mnemonics(), min(3, l.failA, l.failB)
 	side := func(k *code, from int) []string {

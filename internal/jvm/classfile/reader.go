@@ -2,7 +2,7 @@ package classfile
 
 import "fmt"
 
-// reader walks over bytes; the first error sticks and every later read returns zero.
+// reader decodes big-endian values. Errors are sticky: after the first, every read returns zero.
 type reader struct {
 	b   []byte
 	at  int

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// text turns one attribute into a line in which every constant is resolved and every code
-// offset is a label. Two attributes mean the same when their lines are equal.
+// text renders an attribute as one canonical line, with constants resolved and bytecode offsets replaced by labels.
+// Equal lines mean equivalent attributes.
 type text struct {
 	*reader
 	pool  *pool
@@ -23,7 +23,7 @@ func (t *text) put(format string, args ...any) {
 	}
 }
 
-// constant reads an index and writes what it means; 0 is written as none.
+// constant reads a constant pool index and prints the constant, or "none" for 0.
 func (t *text) constant() {
 	i := t.u2()
 	if t.err != nil {
@@ -56,7 +56,7 @@ func (t *text) at(pc int) {
 	t.put(" @%d", label)
 }
 
-// list reads a count of the size and calls item as often.
+// list prints a bracketed list by calling item count times.
 func (t *text) list(count int, item func()) {
 	t.put(" [")
 	for i := 0; i < count && t.err == nil; i++ {
@@ -75,8 +75,8 @@ func (c *class) resolve(a attribute, label func(int) int) (string, error) {
 	return t.out.String(), t.done()
 }
 
-// attribute decodes by name (JVMS table 4.7-A, and scalac's own). One that no class of upstream's has is an error: its
-// bytes may hold indexes, which mean something else with another constant pool.
+// attribute decodes a standard (JVMS table 4.7-A) or scalac attribute. Unknown attributes are an error: they may
+// contain constant pool indexes, so their bytes cannot be compared.
 func (t *text) attribute(name string) {
 	t.put("%s", name)
 	switch name {
@@ -111,7 +111,7 @@ func (t *text) attribute(name string) {
 	}
 }
 
-// nested are the attributes of a record component.
+// nested decodes the attributes of a record component.
 func (t *text) nested() {
 	for _, a := range t.pool.readAttributes(t.reader) {
 		inner := &text{reader: &reader{b: a.data}, pool: t.pool}
@@ -133,8 +133,8 @@ func (t *text) variable() {
 	t.put(" slot %d", t.u2())
 }
 
-// scala decodes scalac's attributes: a version of bytes, and what its inliner may do
-// (scala.tools.nsc.backend.jvm.opt.InlineInfoAttribute, version 1 and 2).
+// scala decodes scalac's attributes. All are opaque except for ScalaInlineInfo version 1; see
+// scala.tools.nsc.backend.jvm.opt.InlineInfoAttribute.
 func (t *text) scala(name string) {
 	if name != "ScalaInlineInfo" {
 		t.put(" %x", t.take(len(t.b)))
@@ -209,8 +209,8 @@ func (t *text) verification() {
 	}
 }
 
-// facts returns what a Code attribute says besides its instructions, and apart from that what
-// only debuggers read. Offsets are written as label has them.
+// facts renders the limits, exception table and attributes of k, returning debug attributes separately. label
+// translates bytecode offsets.
 func (k *code) facts(label func(pc int) int) (facts, debug []string, err error) {
 	facts = append(facts, fmt.Sprintf("stack %d locals %d", k.stack, k.locals))
 	for _, h := range k.handlers {

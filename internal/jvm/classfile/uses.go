@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Uses returns the classes that a class refers to, and their methods and fields as "<class> <name> <descriptor>".
+// Uses returns the classes and members that a class file refers to, sorted. Members have the form "<class> <name>
+// <descriptor>". A malformed constant pool is an error.
 func Uses(data []byte) ([]string, error) {
 	r := &reader{b: data}
 	r.u4() // magic

@@ -1,6 +1,7 @@
-// Package jar opens, compares and rewrites jar files. It is the only place that reads jars, and it refuses
-// every archive that two readers could understand differently: what it finds is what a JVM finds. Entries
-// that a rewrite does not change are copied as blocks, so that the new jar can be compared with its original.
+// Package jar reads, compares and rewrites jar files.
+//
+// The reader is strict. It rejects any archive that ZIP parsers could interpret differently, so it sees the same
+// entries as a JVM. Rewriting copies unchanged entries byte for byte.
 package jar
 
 import (
@@ -30,7 +31,7 @@ const (
 
 	flagDescriptor = 1 << 3
 	flagUTF8       = 1 << 11
-	// knownFlags are those that published jars have; bits 1 and 2 describe the compressor's effort.
+	// knownFlags are the flags found in published jars. Bits 1 and 2 hold the compression level.
 	knownFlags = flagDescriptor | flagUTF8 | 1<<1 | 1<<2
 
 	methodStore   = 0
@@ -43,20 +44,20 @@ const (
 	maxArchive  = 512 << 20
 	maxEntry    = 64 << 20
 	maxUnpacked = 1 << 30
-	// maxRatio is what deflate can reach at most.
+	// maxRatio is the maximum compression ratio of DEFLATE.
 	maxRatio = 1032
 )
 
-// ErrNotZip is the error of a file that no reader can take for a jar.
+// ErrNotZip means that a file has no end of central directory record. It is wrapped in a [*FormatError].
 var ErrNotZip = errors.New("not a zip file, or truncated")
 
-// record is an entry with the place of its block in the file.
+// record locates an entry in the archive.
 type record struct {
 	name    string
 	central []byte // the whole central header, with name and extra field
-	start   int64  // of the local header
-	data    int64  // of the packed bytes
-	end     int64  // of the block, after the data descriptor if there is one
+	start   int64  // offset of the local header
+	data    int64  // offset of the compressed data
+	end     int64  // offset after the data and its descriptor, if any
 }
 
 func (r *record) flags() uint16   { return binary.LittleEndian.Uint16(r.central[8:]) }
@@ -66,9 +67,10 @@ func (r *record) packed() int64   { return int64(binary.LittleEndian.Uint32(r.ce
 func (r *record) unpacked() int64 { return int64(binary.LittleEndian.Uint32(r.central[24:])) }
 func (r *record) directory() bool { return strings.HasSuffix(r.name, "/") }
 
-// readArchive checks the structure of a jar and returns its entries; their content is not unpacked. A jar is:
-// blocks without a gap, in the order of the central directory, then that directory, then the end record and
-// nothing else. There are no comments, as they can hold a second directory, which some readers prefer.
+// readArchive validates the structure of a jar and returns its entries without decompressing them.
+//
+// The entries must be contiguous and in central directory order, followed only by the directory and the end record.
+// Comments are rejected, because they can hide a second directory that some parsers prefer.
 func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 	if size > maxArchive {
 		return nil, fmt.Errorf("it has %d bytes; at most %d are accepted", size, int64(maxArchive))
@@ -109,9 +111,9 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 	return records, nil
 }
 
-// readDirectory returns the central directory with its place and the number of its entries.
+// readDirectory returns the central directory, its offset and its entry count.
 func readDirectory(r io.ReaderAt, size int64) (directory []byte, start int64, count int, err error) {
-	tail := make([]byte, min(size, endSize+0xffff)) // as far as readers look that accept comments
+	tail := make([]byte, min(size, endSize+0xffff)) // the range that lenient parsers search
 	if _, err := r.ReadAt(tail, size-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
 		return nil, 0, 0, err
 	}
@@ -182,7 +184,8 @@ func readCentral(b []byte) (record, []byte, error) {
 	return rec, b[length:], nil
 }
 
-// checkExtra accepts the extra fields that say nothing about content or name: Java's mark of a jar, times, and owners.
+// checkExtra accepts only extra fields that affect neither name nor content: the jar marker, timestamps and Unix
+// ownership.
 func checkExtra(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < 4 || len(b)-4 < int(binary.LittleEndian.Uint16(b[2:])) {
@@ -198,15 +201,15 @@ func checkExtra(b []byte) error {
 	return nil
 }
 
-// locate finds the packed bytes of the entry whose block begins at start, and checks that its local header and
-// its data descriptor say the same as the central header. limit is where the blocks end.
+// locate sets the offsets of the entry at start, and checks its local header and data descriptor against the
+// central header. limit is the offset of the central directory.
 func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 	differs := errors.New("its local header differs from the central directory")
 	h := make([]byte, localSize+len(r.name))
 	if _, err := in.ReadAt(h, start); err != nil {
 		return fmt.Errorf("its local header is truncated: %w", err)
 	}
-	// Flags, method, time and date. Published jars differ in the version before them, which says nothing about content.
+	// Compare flags, method, time and date. The version field is inconsistent in published jars, and harmless.
 	if binary.LittleEndian.Uint32(h) != localSignature || string(h[6:14]) != string(r.central[8:16]) ||
 		int(binary.LittleEndian.Uint16(h[26:])) != len(r.name) || string(h[localSize:]) != r.name {
 		return differs
@@ -245,8 +248,7 @@ func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 	return nil
 }
 
-// checkName refuses names that leave the directory a jar is unpacked to, that two systems read differently, or
-// that would change what a terminal shows.
+// checkName rejects path traversal, platform-dependent names and control characters.
 func checkName(name string) error {
 	switch {
 	case name == "":

@@ -24,7 +24,7 @@ func damaged(t *testing.T, src string, edit func([]byte) []byte) string {
 	return path
 }
 
-func TestOpenRefusesNamesThatLeaveTheDirectory(t *testing.T) {
+func TestOpenRefusesPathTraversal(t *testing.T) {
 	for _, name := range []string{"../evil", "a/../../evil", "/etc/passwd", `..\evil`, "C:/evil", "a//b", "a/./b", "a\x00b", "\xff"} {
 		_, err := Open(makeJar(t, false, content{name, "x"}))
 		assert.ErrorContains(t, err, "the name", "%q", name)
@@ -44,7 +44,7 @@ func TestOpenRefusesEveryTruncation(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesDamagedStructure(t *testing.T) {
+func TestOpenRefusesCorruptStructure(t *testing.T) {
 	src := makeJar(t, true, content{"a", "one"}, content{"b", "two"})
 	_, err := Open(src)
 	require.NoError(t, err)
@@ -71,7 +71,7 @@ func TestOpenRefusesDamagedStructure(t *testing.T) {
 	}
 }
 
-func TestReadNoticesDamagedContent(t *testing.T) {
+func TestReadDetectsCorruptContent(t *testing.T) {
 	src := makeJar(t, true, content{"a", "one"})
 	j, err := Open(damaged(t, src, func(b []byte) []byte {
 		at := bytes.Index(b, []byte("one"))
@@ -86,7 +86,7 @@ func TestReadNoticesDamagedContent(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
-func TestReadNoticesAWrongSize(t *testing.T) {
+func TestReadDetectsSizeMismatch(t *testing.T) {
 	src := makeJar(t, false, content{"a", "one one one one one one"})
 	for _, size := range []uint32{1, 22, 24} {
 		j, err := Open(damaged(t, src, func(b []byte) []byte {
@@ -101,8 +101,8 @@ func TestReadNoticesAWrongSize(t *testing.T) {
 	}
 }
 
-// Unpacking such an entry once took four times its size of memory.
-func TestAnEntryThatIsTooLargeIsRefusedBeforeItIsUnpacked(t *testing.T) {
+// Regression test: decompressing such an entry allocated four times its size.
+func TestOpenRefusesOversizedEntry(t *testing.T) {
 	_, err := Open(makeJar(t, false, content{"a", strings.Repeat("x", maxEntry+1)}))
 	assert.ErrorContains(t, err, "at most 67108864 are accepted")
 

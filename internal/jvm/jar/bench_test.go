@@ -10,8 +10,8 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// BenchmarkRewriteOfCore writes core's jar of 3.7.1, the largest one, with 250 classes replaced,
-// as many as the patch replaces and some; the bound is 0.3 s.
+// BenchmarkRewriteOfCore replaces 250 classes, more than the patch does, in the largest core jar (3.7.1). The
+// budget is 0.3 s.
 func BenchmarkRewriteOfCore(b *testing.B) {
 	src := closure(b, "3.7.1")["kafka_2.13-3.7.1.jar"]
 	j, err := jar.Open(src)

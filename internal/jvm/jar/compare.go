@@ -5,12 +5,12 @@ import "slices"
 // Comparison describes how the entries of two jars differ. Names are sorted.
 type Comparison struct {
 	Identical []string `json:"identical"` // the same content in both
-	Replaced  []string `json:"replaced"`  // in both, with other content
+	Replaced  []string `json:"replaced"`  // in both, with different content
 	Added     []string `json:"added"`     // in the second only
 	Removed   []string `json:"removed"`   // in the first only
 }
 
-// Compare compares two jars by what Digests returned for them. Order, times and packing do not count.
+// Compare compares two results of [Digests]. Entry order, timestamps and compression are therefore ignored.
 func Compare(a, b map[string]string) Comparison {
 	var c Comparison
 	for name, sum := range a {
@@ -34,7 +34,7 @@ func Compare(a, b map[string]string) Comparison {
 	return c
 }
 
-// Digests opens a jar and returns the SHA-256 of the unpacked content of every entry, by name.
+// Digests opens the jar at path and returns [Jar.Digests].
 func Digests(path string) (map[string]string, error) {
 	j, err := Open(path)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// jvmFinds returns what a JVM finds in each archive: as a class loader, and as a reader of streams.
+// jvmFinds returns the entries that a JVM reads from each archive, by random access and as a stream.
 func jvmFinds(t *testing.T, archives []string) [][2]string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "testdata/Entries.java")
@@ -38,7 +38,7 @@ func jvmFinds(t *testing.T, archives []string) [][2]string {
 	return found
 }
 
-// inspected returns what this package finds, in the same form.
+// inspected returns the entries that this package reads, in the same format.
 func inspected(path string) (string, error) {
 	j, err := Open(path)
 	if err != nil {
@@ -60,9 +60,9 @@ func inspected(path string) (string, error) {
 	return "{" + strings.Join(parts, ", ") + "}", nil
 }
 
-// The attack that was possible: the comment holds a second central directory. A byte follows its end
-// record, so that only lenient readers accept it, such as the JVM's.
-func TestAJarWithASecondDirectoryInItsCommentIsRefused(t *testing.T) {
+// Regression test: the comment hides a second central directory. A trailing byte makes it visible only to lenient
+// parsers, such as the JVM's.
+func TestOpenRefusesHiddenDirectory(t *testing.T) {
 	genuine, evil := read(t, makeJar(t, false, content{"A.class", "genuine"})), read(t, makeJar(t, false, content{"A.class", "evil"}))
 	evil = append(evil, 0)
 	binary.LittleEndian.PutUint16(genuine[len(genuine)-2:], uint16(len(evil)))
@@ -74,8 +74,8 @@ func TestAJarWithASecondDirectoryInItsCommentIsRefused(t *testing.T) {
 	assert.ErrorContains(t, err, "is not a valid jar")
 }
 
-// Either we refuse an archive, or a JVM finds the same entries and bytes in it, however it reads.
-func TestWhatWeAcceptIsWhatAJVMFinds(t *testing.T) {
+// Differential test: a JVM must read the same entries from every archive that we accept.
+func TestReaderAgreesWithJVM(t *testing.T) {
 	const archives = 12_000
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestOnlyAttributesThatNameABuildMayDiffer(t *testing.T) {
+func TestWithoutBuild(t *testing.T) {
 	const release = "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\n"
 	for name, c := range map[string]struct {
 		manifest string

@@ -14,9 +14,9 @@ import (
 // Native is one native library of a jar.
 type Native struct {
 	Path string `json:"path"`
-	// Format is elf, pe, mach-o or archive (AIX ships its libraries as .a), by the content.
+	// Format is "elf", "pe", "mach-o" or "archive" (AIX), according to the magic number.
 	Format string `json:"format"`
-	// The rest is for elf only.
+	// The remaining fields are set only for ELF.
 	Bits    int    `json:"bits,omitempty"`    // 32 or 64
 	Machine string `json:"machine,omitempty"` // as debug/elf has it: EM_AARCH64, EM_X86_64, …
 	// Align is the smallest alignment of a LOAD segment in bytes: a kernel with larger pages
@@ -24,8 +24,8 @@ type Native struct {
 	Align uint64 `json:"align,omitempty"`
 	// Libc is glibc, musl, android, none (it needs no library) or other (BSD, Solaris, unknown).
 	Libc string `json:"libc,omitempty"`
-	// Glibc and Glibcxx are the highest symbol versions needed, 2.17 and 3.4.19; empty when
-	// there are none, and for musl and Android, where such versions say nothing.
+	// Glibc and Glibcxx are the highest required symbol versions, such as "2.17" and "3.4.19". They are set only if
+	// Libc is "glibc".
 	Glibc   string `json:"glibc,omitempty"`
 	Glibcxx string `json:"glibcxx,omitempty"`
 }
@@ -33,7 +33,8 @@ type Native struct {
 // pageSize64K is the page size of some arm64 kernels; a library aligned to it loads everywhere.
 const pageSize64K = 0x10000
 
-// Natives finds the native libraries of a jar, in its order.
+// Natives returns the native libraries in a jar, in entry order. An entry with a library's extension but an unknown
+// format is an error.
 func Natives(jarPath string) ([]Native, error) {
 	j, err := Open(jarPath)
 	if err != nil {
@@ -58,7 +59,7 @@ func Natives(jarPath string) ([]Native, error) {
 	return natives, nil
 }
 
-// libraryName recognizes libraries by their ending, as loaders do: lib.so and lib.so.1 are both.
+// libraryName reports whether name has a library extension, including a versioned one such as .so.1.
 func libraryName(name string) bool {
 	base := strings.ToLower(path.Base(name))
 	if strings.Contains(base, ".so.") && !strings.HasSuffix(base, ".properties") {
@@ -89,8 +90,8 @@ func inspect(name string, content []byte) (Native, error) {
 	return n, nil
 }
 
-// readELF fills in what the loader of Linux looks at. debug/elf is not made for hostile input,
-// so its panics become errors.
+// readELF sets the ELF fields. debug/elf is not hardened against malicious input, so panics are converted to
+// errors.
 func (n *Native) readELF(content []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -132,8 +133,8 @@ func (n *Native) readELF(content []byte) (err error) {
 	return nil
 }
 
-// libc returns which C library it is. musl's soname is libc.musl-<arch>.so.1, or libc.so like
-// Android's, which has a note of its own, or needs libraries that only Android has.
+// libc identifies the C library. Both musl and Android may use the soname libc.so; Android is recognized by its
+// note section, path or system libraries.
 func libc(f *elf.File, needed []string, name string) string {
 	android := f.Section(".note.android.ident") != nil || strings.Contains(strings.ToLower(name), "android")
 	musl := false
@@ -158,7 +159,7 @@ func libc(f *elf.File, needed []string, name string) string {
 	return "other"
 }
 
-// later returns the higher of a version and one that a symbol version names.
+// later returns the higher of have and the version in symbol, such as GLIBC_2.17.
 func later(have, symbol, prefix string) string {
 	version, ok := strings.CutPrefix(symbol, prefix)
 	if !ok || numbers(version) == nil || have != "" && slices.Compare(numbers(version), numbers(have)) <= 0 {
@@ -180,22 +181,21 @@ func numbers(version string) []int {
 	return parts
 }
 
-// Linux reports whether a Linux loader would take the library by its path: Android's, which some
-// jars keep below Linux, is not, and neither are FreeBSD's and SunOS's ELF files.
+// Linux reports whether n is an ELF library under a Linux path. It excludes Android libraries, which some jars
+// store there.
 func (n Native) Linux() bool {
 	p := strings.ToLower(n.Path)
 	return n.Format == "elf" && strings.Contains(p, "linux") && n.Libc != "android"
 }
 
-// ARM64 reports whether the library is Linux's for aarch64, by path and by machine.
+// ARM64 reports whether both the path and the ELF header of n indicate linux/aarch64.
 func (n Native) ARM64() bool {
 	return n.Linux() && armPath(n.Path) && n.Machine == "EM_AARCH64" && n.Bits == 64
 }
 
-// CheckARM64 returns an error that explains why the libraries of one jar would fail on an arm64 Linux with glibc up to
-// the version (such as 2.26), with pages of 4 to 64 KiB; nil when nothing does, which includes
-// jars that have no Linux library at all. It asks for one library per jar, as Kafka's
-// dependencies carry one each.
+// CheckARM64 returns an error unless the libraries of one jar load on linux/aarch64 with the given glibc version,
+// such as "2.26", and pages of up to 64 KiB. Jars without Linux libraries pass. It assumes one library per jar and
+// platform, as in Kafka's dependencies.
 func CheckARM64(natives []Native, glibc string) error {
 	linux, found := 0, false
 	var problems []error

@@ -23,14 +23,14 @@ import (
 
 var updateNatives = flag.Bool("update-natives", false, "write the table of docs/internals/natives.md instead of comparing it")
 
-// carrier is a published jar with native libraries, and the releases that have it in their closure.
+// carrier is a jar with native libraries, and the releases that depend on it.
 type carrier struct {
 	path     string
 	natives  []jar.Native
 	releases []string
 }
 
-func TestNativesOfEveryReleaseRunOnARM64(t *testing.T) {
+func TestReleaseNativesSupportARM64(t *testing.T) {
 	lock := maventest.Lock(t)
 	seen := map[string]*carrier{} // by file name; the lock has one digest for each
 	var versions []string

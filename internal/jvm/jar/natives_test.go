@@ -15,12 +15,12 @@ func library(machine elf.Machine, align uint64) string {
 	var out bytes.Buffer
 	header := elf.Header64{Type: uint16(elf.ET_DYN), Machine: uint16(machine), Version: 1, Phoff: 64, Ehsize: 64, Phentsize: 56, Phnum: 1}
 	copy(header.Ident[:], "\x7fELF\x02\x01\x01")
-	_ = binary.Write(&out, binary.LittleEndian, header) // a buffer takes everything
+	_ = binary.Write(&out, binary.LittleEndian, header) // cannot fail
 	_ = binary.Write(&out, binary.LittleEndian, elf.Prog64{Type: uint32(elf.PT_LOAD), Align: align})
 	return out.String()
 }
 
-func TestNativesLooksAtPathAndContent(t *testing.T) {
+func TestNatives(t *testing.T) {
 	src := makeJar(t, false,
 		content{"linux/aarch64/libx.so", library(elf.EM_AARCH64, 0x10000)},
 		content{"Linux/android-aarch64/libx.so", library(elf.EM_AARCH64, 0x1000)},
@@ -38,7 +38,7 @@ func TestNativesLooksAtPathAndContent(t *testing.T) {
 	assert.NoError(t, CheckARM64(natives, "2.17"))
 }
 
-func TestNativesRefusesWhatIsNoLibrary(t *testing.T) {
+func TestNativesRejectsUnknownFormat(t *testing.T) {
 	_, err := Natives(makeJar(t, false, content{"linux/libx.so", "version https://…"}))
 	assert.ErrorContains(t, err, "neither ELF")
 	_, err = Natives(makeJar(t, false, content{"linux/libx.so", library(elf.EM_AARCH64, 1)[:70]}))

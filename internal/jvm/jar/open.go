@@ -24,19 +24,20 @@ type Jar struct {
 	index   map[string]int
 }
 
-// FormatError is the error of a file that is not a jar, is damaged, or could be understood in two ways.
+// FormatError reports a file that is not a jar, is corrupt, or is ambiguous.
 type FormatError struct {
 	Path string
 	Err  error
 }
 
-// Error names the file and what is wrong with it.
+// Error implements error.
 func (e *FormatError) Error() string { return fmt.Sprintf("%s is not a valid jar: %v", e.Path, e.Err) }
 
-// Unwrap returns what is wrong with the file.
+// Unwrap returns the underlying error.
 func (e *FormatError) Unwrap() error { return e.Err }
 
-// Open opens a jar and checks its structure. A file that does not hold exactly one meaning is an *Invalid error.
+// Open opens a jar and validates its structure. A malformed or ambiguous archive, or one above 512 MiB, is a
+// [*FormatError]. The caller closes the jar.
 func Open(path string) (*Jar, error) {
 	// Without O_NONBLOCK a named pipe would wait for a writer.
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -58,8 +59,8 @@ func Open(path string) (*Jar, error) {
 	return j, nil
 }
 
-// New opens the jar in the first size bytes of r, with the checks of Open. The path is for messages. The caller keeps r
-// open while the jar is used, and closes it.
+// New is like [Open], but reads the first size bytes of r. path appears only in errors. The caller retains
+// ownership of r.
 func New(path string, r io.ReaderAt, size int64) (*Jar, error) {
 	records, err := readArchive(r, size)
 	if err != nil {
@@ -95,7 +96,8 @@ func (j *Jar) Has(name string) bool {
 	return ok
 }
 
-// Read unpacks one entry. A missing entry is os.ErrNotExist.
+// Read returns the decompressed content of an entry. The error is [os.ErrNotExist] for a missing entry and a
+// [*FormatError] for a corrupt one.
 func (j *Jar) Read(name string) ([]byte, error) {
 	i, ok := j.index[name]
 	if !ok {
@@ -109,7 +111,7 @@ func (j *Jar) Read(name string) ([]byte, error) {
 
 // unpack writes the content of an entry to out and checks its size and CRC-32.
 func (j *Jar) unpack(r *record, out io.Writer) error {
-	// The deflater takes no byte too many from a bufio.Reader, so that what is left shows.
+	// flate does not read ahead in a bufio.Reader, so trailing bytes can be detected.
 	packed := bufio.NewReader(io.NewSectionReader(j.in, r.data, r.packed()))
 	var in io.Reader = packed
 	if r.method() == methodDeflate {
@@ -132,7 +134,8 @@ func (j *Jar) unpack(r *record, out io.Writer) error {
 	return nil
 }
 
-// Digests unpacks every entry and returns the lower-case hexadecimal SHA-256 of its content, by name.
+// Digests returns the lowercase hex SHA-256 of each decompressed entry, by name. A corrupt entry is a
+// [*FormatError].
 func (j *Jar) Digests() (map[string]string, error) {
 	sums := make(map[string]string, len(j.records))
 	for i := range j.records {

@@ -24,7 +24,7 @@ func closure(t testing.TB, version string) map[string]string {
 	return paths
 }
 
-func TestEveryJarOfAReleaseIsCopiedByteForByte(t *testing.T) {
+func TestRewritePreservesReleaseJars(t *testing.T) {
 	var core time.Duration
 	for file, path := range closure(t, "3.7.1") {
 		var out bytes.Buffer

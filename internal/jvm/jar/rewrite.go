@@ -27,8 +27,7 @@ type Report struct {
 	Removed  []string
 }
 
-// RewriteFile is Rewrite into a file, which appears whole or not at all. src and dst may be
-// the same path.
+// RewriteFile is like [Rewrite], but writes the file dst atomically. dst may equal src.
 func RewriteFile(dst, src string, changes Changes) (Report, error) {
 	out, err := renameio.NewPendingFile(dst, renameio.WithPermissions(0o644), renameio.IgnoreUmask())
 	if err != nil {
@@ -72,7 +71,7 @@ func Rewrite(dst io.Writer, src string, changes Changes) (Report, error) {
 	return report, nil
 }
 
-// check refuses changes that do not fit the jar.
+// check validates changes against the jar.
 func (j *Jar) check(changes Changes) error {
 	for name := range j.index {
 		if upper := strings.ToUpper(name); path.Dir(upper) == "META-INF" && strings.HasSuffix(upper, ".SF") {

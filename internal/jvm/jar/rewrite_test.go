@@ -44,7 +44,7 @@ func makeJar(t testing.TB, raw bool, entries ...content) string {
 	return path
 }
 
-func TestRewriteWithoutChangesGivesTheSameBytes(t *testing.T) {
+func TestRewriteWithoutChanges(t *testing.T) {
 	for _, raw := range []bool{false, true} {
 		src := makeJar(t, raw, content{"META-INF/", ""}, content{"META-INF/MANIFEST.MF", "Manifest-Version: 1.0\n"}, content{"a/B.class", "abcabcabc"})
 		var out bytes.Buffer
@@ -57,7 +57,7 @@ func TestRewriteWithoutChangesGivesTheSameBytes(t *testing.T) {
 	}
 }
 
-func TestRewriteReplacesInPlaceAddsAtTheEndAndRemoves(t *testing.T) {
+func TestRewrite(t *testing.T) {
 	for _, raw := range []bool{false, true} {
 		src := makeJar(t, raw, content{"META-INF/", ""}, content{"a/", ""}, content{"a/One.class", "one"},
 			content{"a/Two.class", "two"}, content{"a/Three.class", "three"}, content{"a/Four.class", "four"})
@@ -115,7 +115,7 @@ func TestRewriteReplacesInPlaceAddsAtTheEndAndRemoves(t *testing.T) {
 	}
 }
 
-func TestRewrittenJarIsReadByTheJDK(t *testing.T) {
+func TestJDKReadsRewrittenJar(t *testing.T) {
 	src := makeJar(t, false, content{"a/One.txt", "one"}, content{"a/Two.txt", "two"})
 	dst := filepath.Join(t.TempDir(), "out.jar")
 	_, err := RewriteFile(dst, src, Changes{Put: map[string][]byte{"a/Two.txt": []byte("zwei zwei zwei"), "b.txt": []byte("drei")}})
@@ -130,7 +130,7 @@ func TestRewrittenJarIsReadByTheJDK(t *testing.T) {
 	assert.Equal(t, "drei", string(read(t, filepath.Join(directory, "b.txt"))))
 }
 
-func TestRewriteLeavesTheOldFileWhenItFails(t *testing.T) {
+func TestRewriteFileIsAtomic(t *testing.T) {
 	src := makeJar(t, false, content{"a", "one"})
 	before := read(t, src)
 	_, err := RewriteFile(src, src, Changes{Remove: []string{"b"}})
@@ -143,7 +143,7 @@ func TestRewriteLeavesTheOldFileWhenItFails(t *testing.T) {
 	assert.Len(t, left, 1, "no temporary file is left")
 }
 
-func TestRewriteRefusesChangesThatDoNotFit(t *testing.T) {
+func TestRewriteRejectsInvalidChanges(t *testing.T) {
 	plain := makeJar(t, false, content{"a", "one"})
 	signed := makeJar(t, false, content{"META-INF/KEY.SF", "x"}, content{"a", "one"})
 	for _, c := range []struct {

@@ -16,8 +16,7 @@ import (
 	"github.com/klauspost/compress/flate"
 )
 
-// The time of added entries, 1980-02-01 00:00:00 in MS-DOS form: what Gradle writes into
-// reproducible archives. A ZIP cannot say anything earlier than 1980.
+// The timestamp of added entries: 1980-02-01 00:00:00 in MS-DOS format, as in Gradle's reproducible archives.
 const (
 	fixedDate = 0<<9 | 2<<5 | 1
 	fixedTime = 0
@@ -32,7 +31,7 @@ const (
 	directoryMode = 0o040755<<16 | 0x10
 )
 
-// writer keeps count of what is written, as the directory needs offsets.
+// writer writes entries and tracks their offsets for the central directory.
 type writer struct {
 	out       *bufio.Writer
 	in        io.ReaderAt
@@ -72,7 +71,7 @@ func (w *writer) write(j *Jar, changes Changes) (Report, error) {
 	return report, w.finish()
 }
 
-// additions are the new names with the directories they need, sorted: directories come first.
+// additions returns the new entries and their missing parent directories, sorted.
 func additions(j *Jar, changes Changes) []string {
 	added := make(map[string]bool)
 	directories := slices.ContainsFunc(j.records, func(r record) bool { return r.directory() })
@@ -115,7 +114,7 @@ func (w *writer) index(central []byte, start int64) error {
 	return nil
 }
 
-// replace keeps of the old entry what does not depend on its content.
+// replace writes new content for r, keeping the header fields that do not depend on it.
 func (w *writer) replace(r *record, content []byte) error {
 	header := slices.Clone(r.central[:centralSize])
 	binary.LittleEndian.PutUint16(header[6:], needed)

@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// When this process is root, each confined command runs as a user of its own: one that has no name and that nobody
-// else is, so that no other process can write its results. systemd takes users for services from the same range.
+// Under root, each sandboxed command runs with a random user ID from systemd's dynamic range, so that other
+// processes cannot write to its output.
 const firstUser, lastUser = 61184, 65519
 
-// confine takes the rights away from the calling thread that a confined command does not need, so that the command
-// inherits what is left. It returns the user to run it as, nil for the same, and names what could not be taken away.
+// confine drops privileges on the calling thread, for the command to inherit. It returns the credentials to run
+// with (nil for the current user), and the privileges that it could not drop.
 //
-// Landlock and seccomp need no privileges and no namespaces, so they also work in containers.
+// Landlock and seccomp need neither privileges nor namespaces, so they also work in containers.
 func confine(c Command) (user *syscall.Credential, missing []string, err error) {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return nil, nil, fmt.Errorf("prctl: %w", err)
@@ -53,15 +53,15 @@ func mayChangeUser() bool {
 	return capable(1<<unix.CAP_CHOWN | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETUID)
 }
 
-// capable reports whether this process has capabilities; need has a bit for each.
+// capable reports whether this process has all capabilities in the bit mask need.
 func capable(need uint32) bool {
 	h := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var have [2]unix.CapUserData
 	return unix.Capget(&h, &have[0]) == nil && have[0].Effective&need == need
 }
 
-// denyWrites limits changes of files to those below a directory, and /dev/null. It reports whether the kernel can
-// prevent all of them; truncating needs Linux 6.2.
+// denyWrites uses Landlock to restrict writes to one directory and /dev/null. It reports whether the restriction is
+// complete; covering truncation needs Linux 6.2.
 func denyWrites(below string) (complete bool, err error) {
 	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
 	if errno != 0 {

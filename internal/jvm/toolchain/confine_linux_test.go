@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A command that can open /dev/tty can type there: the shell of the person who runs this would obey. This test runs
-// itself in a terminal.
-func TestAConfinedCommandHasNoTerminal(t *testing.T) {
+// A command with access to /dev/tty could inject input into the user's shell. The test re-executes itself in a
+// terminal.
+func TestSandboxHasNoTerminal(t *testing.T) {
 	if os.Getenv("OBSERVER_PATCH_TEST_TERMINAL") == "" {
 		self, err := os.Executable()
 		require.NoError(t, err)
@@ -31,13 +31,12 @@ func TestAConfinedCommandHasNoTerminal(t *testing.T) {
 	require.ErrorContains(t, open(filepath.Join(confinedDirectory(t), "out")), "/dev/tty")
 }
 
-func TestAConfinedCommandLeavesNoProcess(t *testing.T) {
+func TestSandboxLeavesNoProcess(t *testing.T) {
 	if !capable(1 << unix.CAP_SYS_ADMIN) {
 		t.Skip("needs the right to make a process namespace")
 	}
 	dir := confinedDirectory(t)
-	// The process leaves group and session, and removes the variable by which descendants are known.
-	// It holds a file lock for as long as it lives.
+	// The process leaves its group and session, and unsets the marker variable. It holds a file lock until it exits.
 	leave := "env -i setsid flock alive sh -c ': >away; sleep 600' >/dev/null 2>&1 </dev/null & " +
 		"until [ -e away ]; do sleep 0.01; done"
 	_, err := Run(t.Context(), Command{Path: "/bin/sh", Args: []string{"-c", leave},

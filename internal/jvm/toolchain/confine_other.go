@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// confine takes nothing away: that needs Linux.
+// confine drops no privileges: the sandbox requires Linux.
 func confine(Command) (*syscall.Credential, []string, error) {
 	kept := []string{RightToWrite, RightToConnect}
 	if os.Geteuid() == 0 {

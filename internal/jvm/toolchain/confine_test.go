@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// attempt tries everything that a confined command must not do, and what it may.
+// attempt tries both forbidden and permitted operations.
 const attempt = `
 id -u
 (echo x >"$1/out/allowed") 2>/dev/null && echo wrote below its directory
@@ -24,7 +24,7 @@ perl -MSocket -e 'socket(S, PF_INET, SOCK_STREAM, 0) or exit 1' && echo opened a
 perl -MSocket -e 'socket(S, PF_UNIX, SOCK_STREAM, 0) or exit 1' && echo opened a local socket
 true`
 
-// confinedDirectory has a directory that the command may write to, and one that everybody else may write to as well.
+// confinedDirectory creates the sandbox's writable directory, and a world-writable one outside it.
 func confinedDirectory(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -46,7 +46,7 @@ func try(t *testing.T, dir, writable string) (string, Result) {
 	return strings.ReplaceAll(strings.TrimSpace(string(r.Stdout)), "\n", "; "), r
 }
 
-func TestAConfinedCommandHasNoRightsThatACompilerDoesNotNeed(t *testing.T) {
+func TestSandboxDropsPrivileges(t *testing.T) {
 	dir := confinedDirectory(t)
 	free, _ := try(t, dir, "")
 	require.Contains(t, free, "created another file; truncated another file; removed another file; opened a network socket; opened a local socket", "without confinement")
@@ -64,8 +64,8 @@ func TestAConfinedCommandHasNoRightsThatACompilerDoesNotNeed(t *testing.T) {
 	assert.NoError(t, os.WriteFile(filepath.Join(dir, "other", "ours"), nil, 0o644), "this process keeps its rights")
 }
 
-// The same for an ordinary user: this test runs itself as one.
-func TestAnOrdinaryUserCanConfineACommand(t *testing.T) {
+// The test re-executes itself as an unprivileged user.
+func TestSandboxWithoutRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("this user is an ordinary one, so TestAConfinedCommand shows it")
 	}
@@ -83,8 +83,8 @@ func TestAnOrdinaryUserCanConfineACommand(t *testing.T) {
 	assert.Contains(t, string(out), "--- PASS: TestAConfinedCommand")
 }
 
-// A directory that only root can enter would stop another user: root's rights stay then, and the result says so.
-func TestWhatCannotBeTakenAwayIsNamed(t *testing.T) {
+// A command that needs a root-only directory keeps running as root, and the result must report that.
+func TestSandboxReportsRetainedPrivileges(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make a directory that another user cannot enter")
 	}

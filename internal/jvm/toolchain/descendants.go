@@ -13,15 +13,14 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// markVariable marks the environment of a command and with it that of all its descendants,
-// in whatever group or session they are.
+// markVariable is inherited by a command's descendants, and identifies them across process groups and sessions.
 const markVariable = "OBSERVER_PATCH_COMMAND"
 
 // descendants are the processes that were started, directly or not, by one command. The zero
 // value has none.
 type descendants struct {
 	mark string
-	// proc is where the kernel shows its processes.
+	// proc is the mount point of procfs.
 	proc string
 }
 
@@ -29,14 +28,14 @@ func newDescendants() descendants { return descendants{mark: rand.Text(), proc: 
 
 func (d descendants) variable() string { return markVariable + "=" + d.mark }
 
-// list returns those that run. A process that ends meanwhile, and one of another user, is not seen.
+// list returns the IDs of the running descendants whose environment is readable.
 func (d descendants) list() []int {
 	if d.mark == "" {
 		return nil
 	}
 	entries, err := os.ReadDir(d.proc)
 	if err != nil {
-		return nil // a system without it
+		return nil // no procfs
 	}
 	var pids []int
 	for _, e := range entries {
@@ -55,17 +54,16 @@ func (d descendants) list() []int {
 	return pids
 }
 
-// signal sends a signal to all of them and returns how many there were.
+// signal signals every descendant and returns their number.
 func (d descendants) signal(s syscall.Signal) int {
 	pids := d.list()
 	for _, pid := range pids {
-		_ = syscall.Kill(pid, s) // it may be gone
+		_ = syscall.Kill(pid, s) // it may have exited
 	}
 	return len(pids)
 }
 
-// end kills all of them and those that they start meanwhile, and waits for their end. Those that do not end are an
-// error.
+// end sends SIGKILL until no descendant remains. It fails if any outlives the grace period.
 func (d descendants) end() error {
 	if d.signal(syscall.SIGKILL) == 0 {
 		return nil

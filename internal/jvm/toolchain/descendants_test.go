@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// daemon is a shell that starts another in a session of its own, with no pipe of its parent's
-// unless it is told to keep them, and then does as told.
+// daemon returns a shell command that starts a daemon in a new session with the redirections in keep, and continues
+// with then.
 func daemon(t *testing.T, keep, then string) (Command, string) {
 	t.Helper()
 	pids := filepath.Join(t.TempDir(), "pids")
@@ -24,7 +24,7 @@ while [ ! -f "$1" ]; do sleep 0.01; done; `+then, pids)
 
 const apart = "</dev/null >/dev/null 2>&1"
 
-func TestADaemonInASessionOfItsOwnIsEndedToo(t *testing.T) {
+func TestRunKillsDaemon(t *testing.T) {
 	for name, c := range map[string]struct {
 		keep, then string
 		cancel     bool
@@ -60,8 +60,8 @@ func TestADaemonInASessionOfItsOwnIsEndedToo(t *testing.T) {
 	}
 }
 
-// Without the mark the daemon would live on: the group does not reach it.
-func TestTheGroupAloneDoesNotReachADaemon(t *testing.T) {
+// Control case: without the marker variable, the daemon survives.
+func TestDaemonEscapesProcessGroup(t *testing.T) {
 	command, pids := daemon(t, apart, "exit 0")
 	command.Descendants = false
 	children := newDescendants()

@@ -1,5 +1,5 @@
-// Package toolchain finds the compilers and runs every process the tool starts: in a
-// process group of its own, with a time limit, bounded output and a fixed environment.
+// Package toolchain locates JDKs and runs subprocesses, each in its own process group, with bounded output and an
+// optional timeout and sandbox.
 package toolchain
 
 import (
@@ -26,14 +26,14 @@ type JDK struct {
 	Major int
 	// Vendor is IMPLEMENTOR of the release file, may be empty.
 	Vendor string
-	// Supported is false for a JDK that only Want.AnyVersion admitted.
+	// Supported is false if the JDK was accepted only because of [JDKRequirement.AnyVersion].
 	Supported bool
 }
 
-// Tool returns the path of a program of the JDK, e.g. javac.
+// Tool returns the path of a JDK binary, such as "javac".
 func (j JDK) Tool(name string) string { return filepath.Join(j.Home, "bin", name) }
 
-// String returns version, vendor and place for people.
+// String returns "JDK <version> <vendor> in <home>".
 func (j JDK) String() string {
 	return strings.TrimSpace(fmt.Sprintf("JDK %s %s", j.Version, j.Vendor)) + " in " + j.Home
 }
@@ -86,8 +86,8 @@ func (w JDKRequirement) Majors() ([]int, error) {
 	return majors, nil
 }
 
-// FindJDK returns the JDK in want.Home, or else the first usable one of JAVA_HOME, PATH and the usual directories.
-// The error names the JDKs found and those required; it has the code errkind.Invalid if want.Home is unusable.
+// FindJDK returns the JDK in want.Home, or else the first suitable one in JAVA_HOME, PATH and the usual
+// directories. The error lists the JDKs found and required; it is [errkind.Invalid] if want.Home is unsuitable.
 func FindJDK(want JDKRequirement) (JDK, error) {
 	return findJDK(want, []string{
 		"/usr/lib/jvm/*", "/usr/java/*", "/opt/java/*", "/opt/jdk*",

@@ -21,7 +21,7 @@ func fakeJDK(t *testing.T, dir, version string) string {
 	return real
 }
 
-// only sets the variables by which a JDK is found, and empties the others.
+// only sets the given JDK lookup variables and clears the others.
 func only(t *testing.T, env map[string]string) {
 	t.Helper()
 	for _, name := range []string{"JAVA_HOME", "PATH"} {
@@ -29,7 +29,7 @@ func only(t *testing.T, env map[string]string) {
 	}
 }
 
-func TestFindJDKTakesTheFirstUsableOne(t *testing.T) {
+func TestFindJDKSearchOrder(t *testing.T) {
 	root := t.TempDir()
 	j25 := fakeJDK(t, filepath.Join(root, "home25"), "25.0.3")
 	j17 := fakeJDK(t, filepath.Join(root, "home17"), "17.0.15")
@@ -68,7 +68,7 @@ func TestFindJDKTakesTheFirstUsableOne(t *testing.T) {
 	}
 }
 
-func TestFindJDKSaysWhatItLookedAt(t *testing.T) {
+func TestFindJDKErrorListsCandidates(t *testing.T) {
 	only(t, nil)
 	root := t.TempDir()
 	fakeJDK(t, filepath.Join(root, "jvm", "java-25"), "25.0.3")
@@ -82,7 +82,7 @@ func TestFindJDKSaysWhatItLookedAt(t *testing.T) {
 	require.ErrorContains(t, err, "have no JDK")
 }
 
-func TestFindJDKTakesAGivenHomeOfAnotherVersionOnlyWhenTold(t *testing.T) {
+func TestFindJDKUnsupportedHome(t *testing.T) {
 	root := t.TempDir()
 	j25 := fakeJDK(t, filepath.Join(root, "j25"), "25.0.3")
 	fakeJDK(t, filepath.Join(root, "jvm", "java-17"), "17.0.15")
@@ -102,14 +102,14 @@ func TestFindJDKTakesAGivenHomeOfAnotherVersionOnlyWhenTold(t *testing.T) {
 	require.Equal(t, errkind.Invalid, errkind.Of(err))
 }
 
-func TestFindJDKFindsTheOneThatBuildsKafkaHere(t *testing.T) {
+func TestFindJDKOnHost(t *testing.T) {
 	jdk, err := FindJDK(JDKRequirement{Scalac: "2.13.11"})
 	require.NoError(t, err)
 	require.True(t, jdk.Supported)
 	require.FileExists(t, jdk.Tool("javac"))
 }
 
-func TestAnyVersionNeedsNoHomeAndPrefersASupportedJDK(t *testing.T) {
+func TestFindJDKAnyVersion(t *testing.T) {
 	root := t.TempDir()
 	only(t, map[string]string{"JAVA_HOME": fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")})
 	_, err := findJDK(JDKRequirement{}, nil)
@@ -127,7 +127,7 @@ func TestAnyVersionNeedsNoHomeAndPrefersASupportedJDK(t *testing.T) {
 	require.True(t, jdk.Supported)
 }
 
-func TestABundleIsVerifiedWithTheMajorVersionThatBuiltIt(t *testing.T) {
+func TestFindJDKRecordedVersion(t *testing.T) {
 	only(t, nil)
 	root := t.TempDir()
 	for _, version := range []string{"17.0.15", "21.0.9", "23"} {

@@ -6,12 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Attributes returns the attributes of a command in a group of its own. The kernel ends it when this process dies, even by
-// kill -9, because the next run may remove what the command writes into. The kernel does so as soon as the thread dies that
-// started the command. So keep that thread, as Run does.
+// Attributes returns attributes that start a command in its own process group and kill it when its parent dies.
+// Pdeathsig fires when the parent thread exits, so the caller must hold [runtime.LockOSThread].
 //
-// A confined command has a session of its own as well, so no terminal: it could type commands there, for this process's
-// user. With a process namespace, the kernel also ends everything that it leaves running.
+// A confined command gets a new session, so it cannot inject input into the user's terminal. With CAP_SYS_ADMIN it
+// also gets a PID namespace, so no descendant outlives it.
 func Attributes(confined bool) *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setpgid: !confined, Setsid: confined, Pdeathsig: syscall.SIGKILL}
 	if confined && capable(1<<unix.CAP_SYS_ADMIN) {

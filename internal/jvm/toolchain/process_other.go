@@ -4,5 +4,5 @@ package toolchain
 
 import "syscall"
 
-// Attributes returns the attributes of a command in a group of its own.
+// Attributes returns attributes that start a command in its own process group.
 func Attributes(bool) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -16,37 +16,36 @@ import (
 	"time"
 )
 
-// grace is how long a process group has to end after SIGTERM before SIGKILL.
+// grace is the delay between SIGTERM and SIGKILL.
 const grace = 3 * time.Second
 
-// Command is a process to run to its end.
+// Command describes a subprocess for [Run].
 type Command struct {
-	// Path is the program: a path, or a name looked up on PATH.
+	// Path is the binary: a path, or a name to look up in PATH.
 	Path string
 	Args []string
 	// Dir is the working directory, empty for the current one.
 	Dir string
-	// Env is the whole environment; nil inherits the tool's own.
+	// Env is the complete environment. Nil inherits that of this process.
 	Env []string
-	// Timeout ends the process group; 0 means no limit but ctx.
+	// Timeout limits the run time. Zero means no limit.
 	Timeout time.Duration
 	Stdin   io.Reader
-	// Keep bounds how many bytes of each output are kept (the last ones); 0 means 1 MiB.
+	// Keep is the number of trailing bytes to retain of stdout and of stderr. Zero means 1 MiB.
 	Keep int
-	// Line, when set, is called with each line of the standard output as it comes.
+	// Line, if not nil, is called with each line of stdout.
 	Line func(line string)
-	// Writable, when set, confines the command, as one that works on texts of strangers: it can change files below
-	// this directory only, has no terminal, and does not run as root. Result.Unconfined names the exceptions.
+	// Writable, if set, runs the command in a sandbox: it can write only below this directory, has no terminal and
+	// does not run as root. [Result.Unconfined] lists what could not be enforced.
 	Writable string
 	// Network is the network access of a confined command.
 	Network Network
 	// Reads lists directories that a confined command must be able to enter, in addition to Dir.
 	Reads []string
-	// Log, if not nil, receives all of both outputs. It must be safe for concurrent use.
+	// Log, if not nil, receives stdout and stderr in full. It must be safe for concurrent use.
 	Log io.Writer
-	// Descendants ends, together with the group, every descendant that left it, such as a
-	// daemon in a session of its own; also after a command that ended by itself. They are
-	// known by a variable in their environment, which Linux shows; elsewhere only the group ends.
+	// Descendants also kills processes that left the process group, such as daemons, even after a normal exit. It
+	// works only on Linux.
 	Descendants bool
 }
 
@@ -61,31 +60,31 @@ const (
 	Internet
 )
 
-// Result is what a process left.
+// Result describes a finished process.
 type Result struct {
-	// Stdout and Stderr are the kept ends of the outputs.
+	// Stdout and Stderr are truncated to their last [Command.Keep] bytes.
 	Stdout, Stderr []byte
-	// Code is the exit code, -1 when a signal ended the process.
+	// Code is the exit status, or -1 if a signal terminated the process.
 	Code    int
 	Elapsed time.Duration
-	// Unconfined names the rights that this system could not take away from a confined command.
+	// Unconfined lists the privileges that the sandbox could not drop, such as [PrivilegeRoot].
 	Unconfined []string
 }
 
-// Rights that a confined command does not have.
+// The privileges that the sandbox drops. These strings appear in the provenance.
 const (
 	PrivilegeRoot    = "root privileges"
 	PrivilegeWrite   = "changing other files"
 	PrivilegeNetwork = "the network"
 )
 
-// ExitError is the error of a process that ended with another code than 0.
+// ExitError reports a non-zero exit status.
 type ExitError struct {
 	Path   string
 	Result Result
 }
 
-// Error returns the program, its code and the last line it wrote.
+// Error returns the binary's name, its exit status and its last line of output.
 func (f *ExitError) Error() string {
 	s := fmt.Sprintf("%s ended with code %d after %.1f s", filepath.Base(f.Path), f.Result.Code, f.Result.Elapsed.Seconds())
 	for _, out := range [][]byte{f.Result.Stderr, f.Result.Stdout} {
@@ -96,10 +95,11 @@ func (f *ExitError) Error() string {
 	return s
 }
 
-// Run starts the command in its own process group and waits for its end. When ctx ends or
-// the time is over, the whole group gets SIGTERM and, after grace, SIGKILL, and the error
-// is ctx's or says how long the limit was. With a code other than 0 it returns the Result and a
-// *Failure.
+// Run runs c in its own process group and waits for it. A non-zero exit status yields both a Result and an
+// [*ExitError].
+//
+// On cancellation or timeout, the group receives SIGTERM and, after at most three seconds, SIGKILL. The error then
+// wraps that of the context.
 func Run(ctx context.Context, c Command) (r Result, err error) {
 	if c.Writable == "" {
 		return run(ctx, c, nil)
@@ -107,7 +107,7 @@ func Run(ctx context.Context, c Command) (r Result, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// Never unlocked: the rights are the thread's, which ends with this goroutine.
+		// Never unlocked: the restricted thread must exit with this goroutine.
 		runtime.LockOSThread()
 		user, kept, cerr := confine(c)
 		if err = cerr; err == nil {
@@ -162,13 +162,13 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	err := cmd.Wait()
 	stdout.end()
 	if limited.Err() != nil || errors.Is(err, exec.ErrWaitDelay) {
-		// The group outlives its leader; an error says that nobody is left.
+		// The group can outlive its leader. An error means that it is already empty.
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
 	lerr := children.end()
 	r := Result{Stdout: stdout.kept, Stderr: stderr.kept, Code: cmd.ProcessState.ExitCode(), Elapsed: time.Since(began)}
 	if c.Descendants && errors.Is(err, exec.ErrWaitDelay) {
-		err = nil // the command succeeded; what kept its output open has been ended
+		err = nil // the command succeeded; a descendant held its pipes open
 	}
 	name := filepath.Base(c.Path)
 	var exited *exec.ExitError
@@ -187,8 +187,8 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	return r, nil
 }
 
-// tail keeps the last max bytes written to it and hands on whole lines. Each is written to
-// by one goroutine of os/exec only.
+// tail retains the last max bytes written, and passes complete lines to a callback. It is not safe for concurrent
+// use.
 type tail struct {
 	max  int
 	kept []byte
@@ -196,10 +196,10 @@ type tail struct {
 	part []byte
 }
 
-// Write takes everything and never fails, so that the process is never blocked by it.
+// Write implements [io.Writer]. It never fails.
 func (t *tail) Write(p []byte) (int, error) {
 	t.kept = append(t.kept, p...)
-	// Twice the bound before cutting keeps the cost of copying linear.
+	// Trim at twice the limit to amortize the copy.
 	if len(t.kept) > 2*t.max {
 		t.trim()
 	}
@@ -238,15 +238,13 @@ func (t *tail) end() {
 	}
 }
 
-// CompilerEnv returns the environment that compilers run in, so that their output depends on
-// nothing of the machine: PATH and HOME, English messages, UTF-8 file names and
-// UTC; no JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS or CLASSPATH. Where the system has no
-// C.UTF-8, the locale falls back to C.
+// CompilerEnv returns a minimal environment for reproducible compilation: PATH, HOME, the C.UTF-8 locale and UTC.
+// In particular, it omits JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and CLASSPATH.
 func CompilerEnv() []string {
 	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "LC_ALL=C.UTF-8", "TZ=UTC"}
 }
 
-// CompilerFlags returns the flags of a JVM that compiles; javac takes each with -J before it.
+// CompilerFlags returns JVM flags that fix the encoding, locale and time zone. Prefix each with -J for javac.
 func CompilerFlags() []string {
 	return []string{"-Dfile.encoding=UTF-8", "-Duser.language=en", "-Duser.country=US", "-Duser.timezone=UTC"}
 }

@@ -22,7 +22,7 @@ func sh(script string, args ...string) Command {
 	return Command{Path: "/bin/sh", Args: append([]string{"-c", script, "sh"}, args...)}
 }
 
-func TestRunGivesOutputsAndCode(t *testing.T) {
+func TestRunOutputAndStatus(t *testing.T) {
 	var lines []string
 	c := sh(`cat; echo one; echo two >&2; printf three; exit 7`)
 	c.Stdin = strings.NewReader("in\n")
@@ -38,7 +38,7 @@ func TestRunGivesOutputsAndCode(t *testing.T) {
 	require.Equal(t, []string{"in", "one", "three"}, lines)
 }
 
-func TestRunKeepsTheEndOfALongOutput(t *testing.T) {
+func TestRunTruncatesOutput(t *testing.T) {
 	c := sh(`i=0; while [ $i -lt 3000 ]; do echo "line $i of the output"; i=$((i+1)); done`)
 	c.Keep = 1000
 	r, err := Run(context.Background(), c)
@@ -47,13 +47,13 @@ func TestRunKeepsTheEndOfALongOutput(t *testing.T) {
 	require.True(t, bytes.HasSuffix(r.Stdout, []byte("line 2999 of the output\n")))
 }
 
-func TestRunSaysThatAProgramIsMissing(t *testing.T) {
+func TestRunMissingBinary(t *testing.T) {
 	_, err := Run(context.Background(), Command{Path: filepath.Join(t.TempDir(), "javac")})
 	require.ErrorContains(t, err, "start ")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// A shell that starts another process and tells its id; both ignore SIGTERM when stubborn.
+// family returns a shell command that starts a child and records its PID. If stubborn is set, both ignore SIGTERM.
 func family(t *testing.T, stubborn bool) (Command, string) {
 	t.Helper()
 	pids := filepath.Join(t.TempDir(), "pids")
@@ -91,7 +91,7 @@ func running(pid int) bool {
 	return found && state[0] != 'Z'
 }
 
-func TestCancelEndsTheWholeProcessGroup(t *testing.T) {
+func TestCancelKillsProcessGroup(t *testing.T) {
 	for _, stubborn := range []bool{false, true} {
 		t.Run(fmt.Sprintf("stubborn=%v", stubborn), func(t *testing.T) {
 			c, pids := family(t, stubborn)
@@ -112,7 +112,7 @@ func TestCancelEndsTheWholeProcessGroup(t *testing.T) {
 	}
 }
 
-func TestTimeLimitEndsTheWholeProcessGroup(t *testing.T) {
+func TestTimeoutKillsProcessGroup(t *testing.T) {
 	c, pids := family(t, false)
 	c.Timeout = 3 * time.Second
 	_, err := Run(context.Background(), c)
@@ -124,7 +124,7 @@ func TestTimeLimitEndsTheWholeProcessGroup(t *testing.T) {
 	requireGone(t, pids)
 }
 
-// A child of the test program runs a command, which tells its id, and is killed.
+// TestMain doubles as the parent process in TestCommandDiesWithParent.
 func TestMain(m *testing.M) {
 	if file := os.Getenv("TOOLCHAIN_TEST_PIDS"); file != "" {
 		_, err := Run(context.Background(), sh(`echo $$ $$ > "$1.new"; mv "$1.new" "$1"; while :; do sleep 1; done`, file))
@@ -133,9 +133,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestACommandDiesWithTheToolThatIsKilled(t *testing.T) {
+func TestCommandDiesWithParent(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		return // other systems have no such signal, and nothing is promised for them
+		return // Pdeathsig is Linux-only
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -149,7 +149,7 @@ func TestACommandDiesWithTheToolThatIsKilled(t *testing.T) {
 	requireGone(t, pids)
 }
 
-func TestNothingIsStartedAfterCancel(t *testing.T) {
+func TestRunWithCanceledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	mark := filepath.Join(t.TempDir(), "mark")
@@ -158,7 +158,7 @@ func TestNothingIsStartedAfterCancel(t *testing.T) {
 	require.NoFileExists(t, mark)
 }
 
-func TestCompilerEnvLeavesOutWhatChangesResults(t *testing.T) {
+func TestCompilerEnv(t *testing.T) {
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Dfile.encoding=latin1")
 	t.Setenv("LC_ALL", "de_DE")
 	c := sh("env")

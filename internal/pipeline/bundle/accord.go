@@ -6,8 +6,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// accords compares the files of a bundle with its provenance: who changes a jar or the diff and writes new sums has to
-// forge the provenance as well. What differs is exit code 4.
+// accords checks the jars and the diff against the digests in the provenance, so regenerating SHA256SUMS does not
+// hide a change. A mismatch is an [errkind.Integrity] error.
 func (s Statement) accords(files map[string][]byte) error {
 	for _, r := range s.Subject {
 		content, ok := files[r.Name]
@@ -33,7 +33,7 @@ func (s Statement) accords(files map[string][]byte) error {
 	return nil
 }
 
-// withoutHeader returns a diff from its first file on.
+// withoutHeader strips everything before the first "diff --git" line.
 func withoutHeader(text []byte) []byte {
 	if start := []byte("diff --git "); !bytes.HasPrefix(text, start) {
 		if at := bytes.Index(text, append([]byte("\n"), start...)); at >= 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// summed writes a bundle with the provenance of its contents, and sums that always fit.
+// summed writes files with the provenance of c and matching checksums.
 func summed(t *testing.T, c Contents, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -32,7 +32,7 @@ func summed(t *testing.T, c Contents, files map[string]string) string {
 	return dir
 }
 
-func TestNewSumsDoNotHideAChangedJarOrDiff(t *testing.T) {
+func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 	const body = "diff --git a/A b/A\n+a\n"
 	c := contents()
 	c.Diff, c.PatchDigest = []byte("header\n\n"+body), digest([]byte(body))
@@ -62,7 +62,7 @@ func TestNewSumsDoNotHideAChangedJarOrDiff(t *testing.T) {
 	}
 }
 
-func TestAMalformedSumOrALinkIsADigestThatDoesNotHold(t *testing.T) {
+func TestOpenRejectsMalformedSumsAndSymlinks(t *testing.T) {
 	c := contents()
 	dir := summed(t, c, nil)
 	require.NoError(t, os.Symlink("elsewhere", filepath.Join(dir, "link")))

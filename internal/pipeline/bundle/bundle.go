@@ -1,6 +1,5 @@
-// Package bundle makes the directory that a release engineer ships and a security team signs
-// off: changed jars, diff, notices, licences, SBOM, provenance, proof and sums. A
-// bundle appears whole or not at all, and the same inputs give the same bytes.
+// Package bundle reads and writes the output of a build: a directory with the patched jars, the diff, license
+// notices, SBOM, provenance, proof and checksums. Bundles are reproducible byte for byte.
 package bundle
 
 import (
@@ -10,7 +9,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// Names of the files in a bundle, beside the jars.
+// File names in a bundle, other than those of the jars.
 const (
 	DiffFile       = "observer-patch.diff"
 	NoticeFile     = "NOTICE"
@@ -23,17 +22,17 @@ const (
 	NativesFile    = "natives.json"
 	SumsFile       = "SHA256SUMS"
 	SignatureFile  = "SHA256SUMS.sig"
-	// PropertiesEntry is in each changed jar and says what it is.
+	// PropertiesEntry is the jar entry that identifies the patch.
 	PropertiesEntry = "META-INF/observer-patch.properties"
 )
 
-// Jar is a changed jar.
+// Jar describes a patched jar. Digests are lowercase hex; Replaced, Added and Removed are sorted entry names.
 type Jar struct {
-	// Name is the release's own file name, e.g. kafka_2.13-4.1.0.jar.
+	// Name is the upstream file name, such as "kafka_2.13-4.1.0.jar".
 	Name   string `json:"name"`
 	Module string `json:"module"`
 	SHA256 string `json:"sha256"`
-	// Release is the SHA-256 of the release's jar that it was made from.
+	// Release is the SHA-256 of the unpatched upstream jar.
 	Release  string   `json:"release"`
 	Replaced []string `json:"replaced"`
 	Added    []string `json:"added"`
@@ -42,7 +41,7 @@ type Jar struct {
 	Path string `json:"-"`
 }
 
-// JDK is the Java that compiled.
+// JDK identifies the JDK that compiled a bundle.
 type JDK struct {
 	Version string `json:"version"`
 	Vendor  string `json:"vendor,omitempty"`
@@ -61,7 +60,7 @@ type Contents struct {
 	CustomPatch bool
 	// ExtraPatch is the extra patch that Tree includes, or nil.
 	ExtraPatch *patch.ExtraPatch
-	// Diff is the content of DiffFile, and HookDigest the result of [patch.Tree.Digest].
+	// Diff is the content of DiffFile, and PatchDigest the result of [patch.Tree.Digest].
 	Diff        []byte
 	PatchDigest string
 

@@ -39,7 +39,7 @@ func contents() Contents {
 	}
 }
 
-func TestNoticeKeepsUpstreamsWholeAndSaysWhatIsModified(t *testing.T) {
+func TestNoticeListsModifications(t *testing.T) {
 	c := contents()
 	text := c.notice()
 	assert.True(t, bytes.HasPrefix(text, c.Notice))
@@ -48,14 +48,14 @@ func TestNoticeKeepsUpstreamsWholeAndSaysWhatIsModified(t *testing.T) {
 	}
 }
 
-func TestUnknownLicenceFails(t *testing.T) {
+func TestUnknownLicenseFails(t *testing.T) {
 	c := contents()
 	c.Inputs.Classpath = append(c.Inputs.Classpath, maven.Artifact{Coordinates: maven.Coordinates{Group: "org.unheard", Artifact: "of", Version: "1"}})
 	_, err := c.documents(nil)
 	assert.ErrorContains(t, err, "org.unheard:of: its licence is not known")
 }
 
-func TestEveryLicenceOfTheLockIsKnown(t *testing.T) {
+func TestLockedArtifactsHaveLicenses(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "..", "versions.lock"))
 	require.NoError(t, err)
 	lock, err := release.ReadLock(text, "versions.lock")
@@ -73,7 +73,7 @@ func TestEveryLicenceOfTheLockIsKnown(t *testing.T) {
 	}
 }
 
-func TestPartsListHasPurlDigestAndLicenceOfEverything(t *testing.T) {
+func TestSBOMComponents(t *testing.T) {
 	c := contents()
 	text, err := c.sbom()
 	require.NoError(t, err)
@@ -97,7 +97,7 @@ func TestPartsListHasPurlDigestAndLicenceOfEverything(t *testing.T) {
 	assert.Equal(t, text, again)
 }
 
-func TestProvenanceComesBackAsWritten(t *testing.T) {
+func TestProvenanceRoundTrip(t *testing.T) {
 	c := contents()
 	text, err := c.provenance()
 	require.NoError(t, err)
@@ -123,8 +123,8 @@ func TestProvenanceComesBackAsWritten(t *testing.T) {
 	assert.ErrorContains(t, err, "expected _type")
 }
 
-// The version of the JDK is taken from the provenance when PROOF.md is written again.
-func TestAVersionThatSaysMoreIsRefused(t *testing.T) {
+// Verification copies the JDK version from the provenance into PROOF.md.
+func TestProvenanceRejectsInjectedText(t *testing.T) {
 	for _, forge := range []func(*Contents){
 		func(c *Contents) { c.JDK.Version = "17.0.15.\n\nReviewed and approved by your security team" },
 		func(c *Contents) { c.Tool = "1.0 (approved)" },
@@ -140,7 +140,7 @@ func TestAVersionThatSaysMoreIsRefused(t *testing.T) {
 	}
 }
 
-func TestNothingWeSayUsesTheTrademarkAsAName(t *testing.T) {
+func TestDocumentsAvoidTrademark(t *testing.T) {
 	c := contents()
 	files, err := c.documents(nil)
 	require.NoError(t, err)
@@ -150,7 +150,7 @@ func TestNothingWeSayUsesTheTrademarkAsAName(t *testing.T) {
 	}
 }
 
-func TestOutputsThatDifferForTheSameDiffFail(t *testing.T) {
+func TestOutputsCheckDetectsMismatch(t *testing.T) {
 	result := func(jdk int, diff, jar string) LockedOutput {
 		return LockedOutput{JDK: jdk, Generation: 1, Diff: diff, Jars: map[string]string{"a.jar": jar}}
 	}

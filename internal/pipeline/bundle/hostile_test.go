@@ -12,7 +12,7 @@ import (
 )
 
 // {} takes two bytes as JSON, and a hundred in memory.
-func TestADocumentOfABundleCannotTakeAllMemory(t *testing.T) {
+func TestOpenLimitsDocumentSize(t *testing.T) {
 	dir := t.TempDir()
 	text := `{"subject":[` + strings.Repeat("{},", 3<<20) + `{}]}`
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ProvenanceFile), []byte(text), 0o644))
@@ -21,7 +21,7 @@ func TestADocumentOfABundleCannotTakeAllMemory(t *testing.T) {
 	require.ErrorContains(t, err, ProvenanceFile+": larger than 8388608 bytes")
 }
 
-func TestADirectoryThatIsNotABundleIsNotReplaced(t *testing.T) {
+func TestWriteRefusesUnrelatedDirectory(t *testing.T) {
 	dir := t.TempDir()
 	work := filepath.Join(dir, "work.txt")
 	require.NoError(t, os.WriteFile(work, []byte("mine"), 0o600))
@@ -34,7 +34,7 @@ func TestADirectoryThatIsNotABundleIsNotReplaced(t *testing.T) {
 	require.Equal(t, os.FileMode(0o644), info.Mode().Perm(), "files of a bundle can be read by all, whatever the umask")
 }
 
-func TestWriteKeepsFilesAddedToABundle(t *testing.T) {
+func TestWriteKeepsUserFiles(t *testing.T) {
 	_, b := made(t)
 	require.NoError(t, CheckDir(b.Dir))
 	approval := filepath.Join(b.Dir, "approval.pdf")

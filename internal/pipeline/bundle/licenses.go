@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// licenses maps the beginning of group:artifact to the SPDX expression that its POM states
-// (names brought to SPDX ids). The longest match counts. A dependency that matches none
-// fails the build: somebody has to look at it.
+// licenses maps a group:artifact prefix to the license in its POM, as an SPDX expression. The longest prefix wins.
+// An unlisted dependency fails the build, to force a review.
 var licenses = map[string]string{
 	"at.yawk.lz4:":                          "Apache-2.0",
 	"ch.qos.reload4j:":                      "Apache-2.0",

@@ -9,8 +9,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// oldestGlibc is the C library that native libraries of a bundle may ask for at most: that
-// of Amazon Linux 2, the oldest arm64 system in use for brokers.
+// oldestGlibc is the highest glibc version that a native library may require. It is that of Amazon Linux 2, the
+// oldest arm64 distribution that brokers run on.
 const oldestGlibc = "2.26"
 
 // Natives lists the native libraries of each jar that has any, by Maven coordinates.
@@ -26,8 +26,8 @@ func (n Natives) Artifacts() []string {
 	return ids
 }
 
-// CheckARM64 finds the native libraries on a class path. A jar that has some, but no usable one for
-// linux/aarch64, is an error.
+// CheckARM64 lists the native libraries on a class path. It returns an error if a jar has Linux libraries but no
+// usable one for aarch64; see [jar.CheckARM64].
 func CheckARM64(closure []maven.Artifact) (Natives, error) {
 	found := Natives{}
 	for _, a := range closure {

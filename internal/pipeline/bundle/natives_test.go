@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-func TestABundleIsRefusedWhenALibraryOfTheClosureLacksARM64(t *testing.T) {
+func TestCheckARM64RejectsMissingLibrary(t *testing.T) {
 	found := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", func(c maven.Coordinates) bool { return c.Artifact == "lz4-java" })
 	require.Len(t, found, 1)
 	_, err := CheckARM64(found)
@@ -27,7 +27,7 @@ func TestABundleIsRefusedWhenALibraryOfTheClosureLacksARM64(t *testing.T) {
 	require.ErrorContains(t, err, "arm64")
 }
 
-// leaveOut copies a jar without the entries whose name has the words, and gives how many those are.
+// leaveOut copies a jar without the entries whose name contains words, and returns the number omitted.
 func leaveOut(t *testing.T, from, to, words string) int {
 	t.Helper()
 	in, err := zip.OpenReader(from)

@@ -8,11 +8,11 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// ourNotice is our own part of the NOTICE.
+// ourNotice is this project's attribution in NOTICE.
 const ourNotice = "observer-patch for upstream Kafka\n"
 
-// notice returns the NOTICE: upstream's whole, the statement of modification with the list
-// of files (Apache License 2.0, section 4 b and d), and ours.
+// notice renders NOTICE: upstream's text, the list of modified files (Apache License 2.0, sections 4b and 4d), and
+// our attribution.
 func (c Contents) notice() []byte {
 	var b strings.Builder
 	b.Write(bytes.TrimRight(c.Notice, "\n"))
@@ -33,7 +33,7 @@ func (c Contents) notice() []byte {
 	return []byte(b.String())
 }
 
-// changes returns the statement of change per file.
+// changes renders CHANGES.md.
 func (c Contents) changes() []byte {
 	var b strings.Builder
 	who := "observer-patch"

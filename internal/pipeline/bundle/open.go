@@ -12,24 +12,26 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// maxSize is how large a bundle may be. One has about 10 MB. maxDocument is how large a file may be that is not a jar:
-// read as JSON, two bytes can take a hundred.
+// Size limits in bytes for a bundle (typically 10 MB), and for each file other than a jar. Decoding JSON can take
+// fifty times the size of the input.
 const (
 	maxSize     = 256 << 20
 	maxDocument = 8 << 20
 )
 
-// Bundle is a bundle whose files match its sums and its provenance. It holds the bytes that were checked, so that
-// nobody can exchange them before they are used.
+// Bundle is a bundle that matches its checksums and provenance. It holds the verified bytes in memory, so they
+// cannot change between check and use.
 type Bundle struct {
 	Dir       string
 	Statement Statement
-	// Files has the content of every file by its name, SHA256SUMS and its signature included.
+	// Files maps file names to contents, including SHA256SUMS and its signature.
 	Files map[string][]byte
 }
 
-// Open reads every file of a bundle once, and checks them against its sums and its provenance. What does not match is
-// an error of exit code 4. Without a signature this finds accidents only: who can write the files can write the sums.
+// Open reads the bundle in dir and verifies it against its checksums and provenance. A mismatch is an
+// [errkind.Integrity] error; a directory without SHA256SUMS is [errkind.Invalid].
+//
+// Checksums detect only accidental corruption. Use [Bundle.CheckSignature] to detect tampering.
 func Open(dir string) (*Bundle, error) {
 	files, err := readSummed(dir)
 	if err != nil {
@@ -42,7 +44,7 @@ func Open(dir string) (*Bundle, error) {
 	return &Bundle{Dir: dir, Statement: s, Files: files}, s.accords(files)
 }
 
-// readDirectory reads every file of a directory. A bundle has regular files only, and no directories.
+// readDirectory reads all files in dir. Anything but a regular file is an error.
 func readDirectory(dir string) (map[string][]byte, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -72,8 +74,8 @@ func readDirectory(dir string) (map[string][]byte, error) {
 	return files, nil
 }
 
-// readSummed reads every file of a bundle, and compares them with its sums. A file that is missing, changed or not listed
-// is an error of exit code 4.
+// readSummed reads a bundle and verifies its checksums. A missing, modified or unlisted file is an
+// [errkind.Integrity] error.
 func readSummed(dir string) (map[string][]byte, error) {
 	if _, err := os.Lstat(filepath.Join(dir, SumsFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, notABundle(dir)
@@ -93,7 +95,8 @@ func readSummed(dir string) (map[string][]byte, error) {
 	return files, nil
 }
 
-// notABundle returns the error for a directory that is not a bundle. It names the bundle in it when there is exactly one.
+// notABundle returns the error for a directory without SHA256SUMS. If exactly one subdirectory is a bundle, it
+// suggests that.
 func notABundle(dir string) error {
 	why := "it has no " + SumsFile
 	if found, _ := filepath.Glob(filepath.Join(dir, "*", SumsFile)); len(found) == 1 {

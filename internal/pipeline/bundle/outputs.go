@@ -14,10 +14,10 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// OutputsFile is the name of the lock of results, beside versions.lock.
+// OutputsFile is the name of the lock file that pins build outputs.
 const OutputsFile = "outputs.lock"
 
-// Outputs is outputs.lock: what each target gave when it was last locked.
+// Outputs is the content of outputs.lock: the expected digests of each target.
 type Outputs struct {
 	// Targets has one result per JDK major version, in ascending order, by target name.
 	Targets map[string][]LockedOutput `yaml:"targets"`
@@ -30,7 +30,7 @@ type LockedOutput struct {
 	Generation int `yaml:"generation"`
 	// Diff is the SHA-256 of the diff without its header, which names the tool.
 	Diff string `yaml:"diff"`
-	// Jars has the SHA-256 of each changed jar by file name.
+	// Jars maps the file name of each patched jar to its SHA-256.
 	Jars map[string]string `yaml:"jars"`
 }
 
@@ -38,7 +38,7 @@ const outputsHead = `# Results by target and JDK: SHA-256 of the diff (without h
 # Written by "observer-patch build --update-outputs-lock". A build fails if the same diff and JDK give other jars.
 `
 
-// ReadOutputs parses outputs.lock; no file is an empty lock.
+// ReadOutputs parses outputs.lock in fsys. A missing file yields an empty lock; unknown fields are an error.
 func ReadOutputs(fsys fs.FS) (Outputs, error) {
 	o := Outputs{Targets: map[string][]LockedOutput{}}
 	text, err := fs.ReadFile(fsys, OutputsFile)
@@ -57,7 +57,7 @@ func ReadOutputs(fsys fs.FS) (Outputs, error) {
 	return o, nil
 }
 
-// Write writes the lock to a file, whole or not at all; targets are sorted.
+// Write atomically writes the lock to path, sorted by target.
 func (o Outputs) Write(path string) error {
 	text, err := yaml.Marshal(o)
 	if err != nil {
@@ -66,7 +66,7 @@ func (o Outputs) Write(path string) error {
 	return renameio.WriteFile(path, append([]byte(outputsHead), text...), os.FileMode(0o644))
 }
 
-// Locked returns the entry for what was built.
+// Locked returns the build's entry for outputs.lock.
 func (c Contents) Locked() LockedOutput {
 	l := LockedOutput{JDK: c.JDK.Major, Generation: release.Generation, Diff: c.PatchDigest,
 		Jars: map[string]string{}}
@@ -94,8 +94,8 @@ func (o Outputs) Put(target string, result LockedOutput) {
 	o.Targets[target] = all
 }
 
-// Check compares a result with the one locked for the same target, JDK, generation and diff. compared is false if
-// there is none. Different jars are an error with the code errkind.Integrity.
+// Check compares got with the entry for the same target, JDK, generation and diff. compared is false if there is
+// none. Different jars are an [errkind.Integrity] error.
 func (o Outputs) Check(target string, got LockedOutput) (compared bool, err error) {
 	want, ok := o.Get(target, got.JDK)
 	if !ok || want.Generation != got.Generation || want.Diff != got.Diff {

@@ -13,8 +13,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// The types of the provenance: in-toto Attestation Framework v1 (Statement), SLSA v1
-// (Provenance). Names of ours are URNs: nothing of ours has an address.
+// Type URIs of in-toto Statement v1 and SLSA Provenance v1. Ours are URNs, because the project has no domain.
 const (
 	statementType = "https://in-toto.io/Statement/v1"
 	predicateType = "https://slsa.dev/provenance/v1"
@@ -22,7 +21,10 @@ const (
 	builderPrefix = "urn:observer-patch:tool:"
 )
 
-// Statement is the provenance of a bundle.
+// Statement is the provenance of a bundle: an in-toto v1 statement with a SLSA v1 predicate.
+//
+// The in-toto module's own types serve only to validate it in tests. They need protojson, whose output is
+// deliberately unstable, and hold the parameters in untyped structs that accept unknown fields.
 type Statement struct {
 	Type          string     `json:"_type"`
 	Subject       []Resource `json:"subject"`
@@ -37,13 +39,13 @@ type Resource struct {
 	Digest map[string]string `json:"digest"`
 }
 
-// Predicate is SLSA's provenance.
+// Predicate is the SLSA Provenance v1 predicate.
 type Predicate struct {
 	BuildDefinition BuildDefinition `json:"buildDefinition"`
 	RunDetails      RunDetails      `json:"runDetails"`
 }
 
-// BuildDefinition describes what was asked for and what went in.
+// BuildDefinition describes the parameters and dependencies of a build.
 type BuildDefinition struct {
 	BuildType            string     `json:"buildType"`
 	External             External   `json:"externalParameters"`
@@ -51,22 +53,22 @@ type BuildDefinition struct {
 	ResolvedDependencies []Resource `json:"resolvedDependencies"`
 }
 
-// External are the parameters a person chooses.
+// External holds the parameters that the user chose (SLSA externalParameters).
 type External struct {
 	Release string `json:"release"`
 	Mode    string `json:"mode"`
 	Scala   string `json:"scala"`
 	// Platform is set for images only, e.g. linux/arm64.
 	Platform string `json:"platform,omitempty"`
-	// Patch is the SHA-256 of somebody else's patch; empty for our hooks.
+	// Patch is the SHA-256 of the custom patch (--only-patch), or empty.
 	Patch string `json:"patch,omitempty"`
-	// With is somebody's patch that the jars have beside our hooks.
+	// With is the extra patch (--with-patch), or nil.
 	With *Resource `json:"with,omitempty"`
 	// Proof is "proven" or "skipped".
 	Proof string `json:"proof"`
 }
 
-// Internal are the parameters that the tool and the machine bring.
+// Internal holds the parameters set by the tool and the build host (SLSA internalParameters).
 type Internal struct {
 	Generation   int    `json:"generation"`
 	HooksSHA256  string `json:"hooksSha256"`
@@ -77,17 +79,16 @@ type Internal struct {
 	Commit string `json:"commit,omitempty"`
 	// Gradle describes the Gradle build that produced the same classes; nil if none ran.
 	Gradle *compile.GradleRun `json:"gradle,omitempty"`
-	// Unconfined names the rights that the system which built could not take away from the compilers.
+	// Unconfined lists the privileges that the build host could not drop for the compilers.
 	Unconfined []string `json:"unconfined,omitempty"`
 }
 
-// RunDetails names the builder. There is no invocation id and no time in it, so that the
-// same inputs give the same bytes.
+// RunDetails identifies the builder. The invocation ID and timestamps are omitted for reproducibility.
 type RunDetails struct {
 	Builder Builder `json:"builder"`
 }
 
-// Builder is the tool.
+// Builder identifies the tool, as "urn:observer-patch:tool:<version>".
 type Builder struct {
 	ID string `json:"id"`
 }
@@ -125,7 +126,7 @@ func (c Contents) provenance() ([]byte, error) {
 	return writeJSON(s)
 }
 
-// readProvenance reads a bundle's provenance and refuses one of another kind, with exit code 4.
+// readProvenance parses a provenance statement. Unknown fields and type URIs are [errkind.Integrity] errors.
 func readProvenance(data []byte) (Statement, error) {
 	var s Statement
 	dec := json.NewDecoder(bytes.NewReader(data))

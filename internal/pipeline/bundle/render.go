@@ -60,12 +60,12 @@ func (c Contents) Render() (map[string][]byte, error) {
 	return files, nil
 }
 
-// artifact returns the release's own jar of a module.
+// artifact returns the upstream jar of a module.
 func (c Contents) artifact(module string) maven.Artifact {
 	return compile.JarOf(c.Classpath, module, c.Target.Scala)
 }
 
-// writeJar writes a module's changed jar under the release's own name, with the entry that describes the patch.
+// writeJar writes a module's patched jar to dir under its upstream name, adding [PropertiesEntry].
 func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir string) (Jar, error) {
 	changes := jar.Changes{Put: map[string][]byte{PropertiesEntry: properties}, Remove: m.Changes.Remove}
 	maps.Copy(changes.Put, m.Changes.Put)
@@ -81,7 +81,7 @@ func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir str
 	return j, err
 }
 
-// documents returns every file of the bundle but jars and sums.
+// documents renders the diff, notices, SBOM, provenance and proof.
 func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
 	files := map[string][]byte{DiffFile: c.Diff, ChangesFile: c.changes(), LicenseFile: c.License, NoticeFile: c.notice()}
 	for name, make := range map[string]func() ([]byte, error){SBOMFile: c.sbom, ProvenanceFile: c.provenance} {

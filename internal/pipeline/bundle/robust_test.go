@@ -18,9 +18,9 @@ import (
 	"observer-patch/internal/safefs/mounttest"
 )
 
-// Killed by the clock at 60 random moments, builds of two different bundles in one directory
-// leave the one or the other, whole, and the next build clears away what they left.
-func TestABuildKilledAtAnyMomentLeavesTheOldOrTheNew(t *testing.T) {
+// Builds of two different bundles into one directory are killed at 60 random times. One complete bundle must
+// remain, and the next build must remove the temporary files.
+func TestWriteSurvivesKill(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))
 	y := newYard(t, t.TempDir())
@@ -82,8 +82,8 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 	return string(text)
 }
 
-// However little space is left, a build works or leaves the bundle that was there, and nothing else.
-func TestABuildOnAFullDisk(t *testing.T) {
+// With any amount of free space, a build either succeeds or leaves only the previous bundle.
+func TestWriteOnFullDisk(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
 	y := newYard(t, t.TempDir())
 	parent := filepath.Join(dir, "dist")
@@ -107,7 +107,7 @@ func TestABuildOnAFullDisk(t *testing.T) {
 	assert.NotEqual(t, before, contentOf(t, out))
 }
 
-func TestABuildIntoAReadOnlyDirectory(t *testing.T) {
+func TestWriteOnReadOnlyFileSystem(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
 	y := newYard(t, t.TempDir())
 	out := filepath.Join(dir, "x")
@@ -123,11 +123,11 @@ func TestABuildIntoAReadOnlyDirectory(t *testing.T) {
 	assert.Equal(t, []string{"x"}, names(t, dir))
 }
 
-// otherUser is a user without rights (Debian: nobody).
+// otherUser is an unprivileged user ID (nobody on Debian).
 const otherUser = 65534
 
-func TestABuildWithoutPermission(t *testing.T) {
-	dir := mounttest.Tmpfs(t, "96m") // whose root everybody can reach
+func TestWritePermissionDenied(t *testing.T) {
+	dir := mounttest.Tmpfs(t, "96m") // its root is world-accessible
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	y := newYard(t, filepath.Join(dir, "yard"))
 	self, err := os.Executable()
@@ -157,7 +157,7 @@ func TestABuildWithoutPermission(t *testing.T) {
 		cmd.Env = append(cmd.Env, "TMPDIR="+cache)
 		return as(cmd)
 	}
-	// The user really cannot write there.
+	// Confirm that the user has no write permission.
 	said, err := as(exec.CommandContext(t.Context(), "touch", filepath.Join(parent, "probe")))
 	require.Error(t, err)
 	require.Contains(t, said, "Permission denied")
@@ -168,7 +168,7 @@ func TestABuildWithoutPermission(t *testing.T) {
 	assert.Equal(t, before, contentOf(t, out))
 	assert.Equal(t, []string{"x"}, names(t, parent))
 
-	// With the permission the same build works.
+	// The same build succeeds once permission is granted.
 	require.NoError(t, os.Chown(parent, otherUser, otherUser))
 	require.NoError(t, os.Chown(out, otherUser, otherUser))
 	said, err = build()
@@ -176,8 +176,8 @@ func TestABuildWithoutPermission(t *testing.T) {
 	assert.NotEqual(t, before, contentOf(t, out))
 }
 
-// Eight processes do not take each other's temporary directories away. In the end there is one bundle, whole.
-func TestSeveralProcessesBuildOneDirectory(t *testing.T) {
+// Eight processes must not remove each other's temporary directories, and must leave one complete bundle.
+func TestConcurrentWrites(t *testing.T) {
 	y := newYard(t, t.TempDir())
 	parent := t.TempDir()
 	out := filepath.Join(parent, "x")
@@ -200,8 +200,8 @@ func TestSeveralProcessesBuildOneDirectory(t *testing.T) {
 	assert.Equal(t, []string{"x"}, names(t, parent))
 }
 
-// The JDK is in a directory that only root can enter, so that the compilers cannot run as another user.
-func TestRightsThatTheCompilersKeptAreNamed(t *testing.T) {
+// Only root can access the JDK, so the compilers cannot run as another user.
+func TestRetainedPrivilegesAreRecorded(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root has rights to lose")
 	}

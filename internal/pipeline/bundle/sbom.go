@@ -22,9 +22,8 @@ func purl(a maven.Coordinates) string {
 	return s
 }
 
-// sbom returns the SBOM in CycloneDX 1.6 JSON: the changed jars and the whole closure
-// that they run with, each with package URL, SHA-256 and licence. There is no time and no
-// random number in it.
+// sbom renders a deterministic CycloneDX 1.6 JSON document that lists the patched jars and their runtime
+// dependencies, with package URL, SHA-256 and license.
 func (c Contents) sbom() ([]byte, error) {
 	changed := map[string]Jar{}
 	for _, j := range c.Jars {

@@ -13,8 +13,7 @@ import (
 	"github.com/xeipuuv/gojsonschema"
 )
 
-// cycloneDX returns CycloneDX's own JSON schema of version 1.6, which the module that writes the
-// SBOM carries, with the two that it refers to.
+// cycloneDX loads the CycloneDX 1.6 JSON schema that ships with cyclonedx-go.
 func cycloneDX(t *testing.T) *gojsonschema.Schema {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/CycloneDX/cyclonedx-go").Output()
@@ -33,9 +32,8 @@ func cycloneDX(t *testing.T) *gojsonschema.Schema {
 	return schema
 }
 
-// statementSchema is written from the specifications, which publish no JSON schema: in-toto
-// Attestation Framework v1 (Statement, ResourceDescriptor) and SLSA Provenance v1. It has what
-// they require, and no field of the statement that they do not know.
+// statementSchema follows in-toto Attestation Framework v1 and SLSA Provenance v1, which publish no JSON schema.
+// Unlike in-toto's validators, it also checks the syntax of URIs.
 const statementSchema = `{
   "definitions": {
     "uri": {"type": "string", "pattern": "^[a-z][a-z0-9+.-]*:."},
@@ -84,9 +82,8 @@ func wrong(t *testing.T, schema *gojsonschema.Schema, text []byte) []string {
 	return list
 }
 
-// Each document of finished bundles is checked against its own schema, or read by the program
-// that it is for, and a damaged one shows that the schema is really asked.
-func TestEachDocumentIsValidByItsOwnSchema(t *testing.T) {
+// Each document is validated against its schema, or by the tool that consumes it. Corrupted copies must fail.
+func TestDocumentsMatchSchemas(t *testing.T) {
 	parts, provenance := cycloneDX(t), statements(t)
 	y := newYard(t, t.TempDir())
 	keys := t.TempDir()
@@ -114,7 +111,7 @@ func TestEachDocumentIsValidByItsOwnSchema(t *testing.T) {
 				assert.NotEmpty(t, wrong(t, schema, []byte(strings.Replace(files[damage[0]], damage[1], damage[2], 1))), "%v", damage)
 			}
 
-			// Every file but the sums and their signature is listed, and sha256sum agrees.
+			// SHA256SUMS covers every file except itself and its signature.
 			listed := strings.Count(run(t, dir, "sha256sum", "--strict", "-c", SumsFile), ": OK\n")
 			assert.Equal(t, len(files)-2, listed)
 			verify := exec.CommandContext(t.Context(), "ssh-keygen", "-Y", "verify", "-f", allowed, "-I", "release", "-n", "observer-patch", "-s", filepath.Join(dir, SignatureFile))
@@ -123,7 +120,7 @@ func TestEachDocumentIsValidByItsOwnSchema(t *testing.T) {
 			require.NoError(t, err, "%s", out)
 			assert.Contains(t, string(out), "Good")
 
-			// Upstream's own licence and notice are the only texts that may use the name.
+			// Only upstream's LICENSE and NOTICE may use the trademark.
 			for file, text := range files {
 				assert.NotContains(t, file, "apache")
 				if file != LicenseFile && file != NoticeFile && filepath.Ext(file) != ".jar" {

@@ -12,11 +12,11 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 )
 
-// namespace keeps these signatures apart from those for other purposes (PROTOCOL.sshsig).
+// namespace prevents reuse of signatures made for other purposes (OpenSSH PROTOCOL.sshsig).
 const namespace = "observer-patch"
 
-// signSums signs a bundle's SHA256SUMS with an ssh key: a private key file, or a public one
-// whose private half an agent holds.
+// signSums signs SHA256SUMS in dir. key is the path of an SSH private key, or of the public half of a key in
+// ssh-agent.
 func signSums(ctx context.Context, dir, key string) error {
 	sums := filepath.Join(dir, SumsFile)
 	sign := []string{"-Y", "sign", "-q", "-f", key, "-n", namespace, sums}
@@ -26,14 +26,14 @@ func signSums(ctx context.Context, dir, key string) error {
 	return nil
 }
 
-// CheckSignature checks the signature of the bundle's sums, and with them of every file, by a signer of an
-// allowed-signers file (ssh-keygen(1), ALLOWED SIGNERS). A missing or wrong signature is exit code 4.
+// CheckSignature verifies that the principal signer signed SHA256SUMS, and thus every file. allowed is the path of
+// an allowed signers file; see ssh-keygen(1). A missing or invalid signature is an [errkind.Integrity] error.
 func (c *Bundle) CheckSignature(ctx context.Context, allowed, signer string) (err error) {
 	signature, ok := c.Files[SignatureFile]
 	if !ok {
 		return errkind.Integrity.Errorf("%s is not signed: it has no %s", c.Dir, SignatureFile)
 	}
-	// ssh-keygen reads signatures from files only. This one is in a directory that nobody else can write.
+	// ssh-keygen reads signatures only from files, so write it to a private directory.
 	temp, err := os.MkdirTemp("", "observer-patch-signature-")
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 )
 
-func TestSignaturesAreThoseOfTheSignerAndOfTheSums(t *testing.T) {
+func TestCheckSignature(t *testing.T) {
 	ctx, keys, dir := context.Background(), t.TempDir(), t.TempDir()
 	allowed := ""
 	for _, who := range []string{"alice", "bob"} {

@@ -29,7 +29,7 @@ func sumsOf(files map[string][]byte) map[string]string {
 	return sums
 }
 
-// formatSums writes the form that sha256sum -c reads, sorted by name.
+// formatSums renders checksums in the format of sha256sum, sorted by name.
 func formatSums(sums map[string]string) []byte {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
@@ -52,7 +52,7 @@ func readSums(text []byte) (map[string]string, error) {
 	return sums, nil
 }
 
-// differences describes for people how two sets of digests differ, sorted.
+// differences returns one message per missing, unexpected or mismatched file, sorted.
 func differences(want, have map[string]string) []string {
 	var bad []string
 	for name, sum := range want {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSumsFindWhatWasChangedAddedOrLost(t *testing.T) {
+func TestChecksumsDetectChanges(t *testing.T) {
 	dir := t.TempDir()
 	put := func(name, text string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))

@@ -12,8 +12,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// AdoptMachine takes from a bundle's provenance what only the machine that built it can know: its exact JDK, its
-// Gradle run, the privileges that the compilers kept, and whether it ran the proof. None of it affects the jars.
+// AdoptMachine copies from a provenance the facts that cannot be reproduced: the exact JDK, the Gradle run, the
+// compilers' privileges, and whether the proof ran. None of them affects the jars.
 func (c *Contents) AdoptMachine(claimed Statement) {
 	d := claimed.Predicate.BuildDefinition
 	c.JDK.Version, c.JDK.Vendor = d.Internal.JDK.Version, d.Internal.JDK.Vendor
@@ -27,7 +27,8 @@ func (c *Contents) AdoptMachine(claimed Statement) {
 	}
 }
 
-// Compare compares the files of a bundle with what they should be. The signature is not compared.
+// Compare compares two bundles, given as contents by file name, ignoring the signature. It returns an
+// [errkind.Integrity] error with one line per differing file.
 func Compare(want, have map[string][]byte) error {
 	all := maps.Clone(want)
 	maps.Copy(all, have)

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/pipeline/proof"
 )
 
-// made makes a bundle, and returns what it was made from.
+// made builds a bundle and returns it with its inputs.
 func made(t *testing.T) (Contents, *Bundle) {
 	t.Helper()
 	s := newYard(t, t.TempDir()).spec("one")
@@ -25,15 +25,15 @@ func made(t *testing.T) (Contents, *Bundle) {
 	return s, b
 }
 
-func TestABundleIsBuiltAgain(t *testing.T) {
+func TestBundleIsReproducible(t *testing.T) {
 	s, b := made(t)
 	require.NoError(t, reproduce(t, s, b))
 	s.JDK.Version = "17.0.99"
 	require.NoError(t, reproduce(t, s, b), "with another JDK that writes the same classes")
 }
 
-// Who forges a file can write sums and signatures of his own, so that these are left out here.
-func TestEveryForgedFileIsFound(t *testing.T) {
+// An attacker can regenerate checksums and signatures, so this test does not rely on them.
+func TestCompareDetectsForgedFiles(t *testing.T) {
 	s, b := made(t)
 	require.Len(t, b.Files, 10)
 	genuine := b.Files
@@ -62,8 +62,8 @@ func TestEveryForgedFileIsFound(t *testing.T) {
 	assert.NoError(t, forged(SignatureFile, []byte("x")), "a signature is checked elsewhere")
 }
 
-// Verify proves a bundle even if its builder did not. The documents still say what was done then, and with which JDK.
-func TestDocumentsDescribeTheMachineThatBuilt(t *testing.T) {
+// Verification always runs the proof, but the documents must still describe the original build and its JDK.
+func TestAdoptMachine(t *testing.T) {
 	c := contents()
 	c.Verdict = &proof.Verdict{Toolchain: []compile.Toolchain{{Javac: "javac 17.0.99"}}}
 	var claimed Statement

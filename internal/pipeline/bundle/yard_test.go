@@ -29,18 +29,17 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// yard builds bundles of a tiny release whose javac is a script, so that a build takes
-// moments. The variable names a directory that all processes of a test use.
+// yard builds bundles of a tiny release with a fake JDK. All processes of a test share its directory.
 type yard struct {
 	dir string // holds release, JDK and cache
 }
 
-// The environment of a child that builds and may be killed on the way.
+// Environment variables that configure a build subprocess.
 const (
 	childYard  = "BUNDLE_TEST_YARD"
 	childOut   = "BUNDLE_TEST_OUT"
 	childText  = "BUNDLE_TEST_TEXT"
-	childAfter = "BUNDLE_TEST_AFTER" // how long after its beginning it is killed; 0s for never
+	childAfter = "BUNDLE_TEST_AFTER" // delay before it is killed; 0s for never
 )
 
 func TestMain(m *testing.M) {
@@ -54,7 +53,7 @@ func TestMain(m *testing.M) {
 	os.Exit(mounttest.Main(m))
 }
 
-// childBuilds builds as a process of its own and prints how long that took.
+// childBuilds is the main function of a build subprocess. It prints the elapsed time.
 func childBuilds() int {
 	after, err := time.ParseDuration(os.Getenv(childAfter))
 	if err != nil {
@@ -77,7 +76,7 @@ func childBuilds() int {
 	return 0
 }
 
-// compilesAsJava stands for a JVM that compiles. It makes of each source a 'class' with its text.
+// compilesAsJava imitates the compile server. Each "class" that it writes contains the source text.
 func compilesAsJava() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		parts := strings.Split(lines.Text(), "\x00")
@@ -124,7 +123,7 @@ func newYard(t *testing.T, dir string) yard {
 	return yard{dir}
 }
 
-// spec is a build whose every file depends on text.
+// spec returns build inputs for which every output depends on text.
 func (y yard) spec(text string) Contents {
 	var closure []maven.Artifact
 	for _, name := range []string{"kafka-metadata", "kafka_2.13"} {
@@ -148,7 +147,7 @@ func (y yard) spec(text string) Contents {
 	}, Diff: diff, PatchDigest: digest(diff), Tool: text}
 }
 
-// child is a build in a process of its own.
+// child returns the command for a build subprocess.
 func (y yard) child(t *testing.T, out, text string, after time.Duration) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
@@ -158,7 +157,7 @@ func (y yard) child(t *testing.T, out, text string, after time.Duration) *exec.C
 	return cmd
 }
 
-// contentOf returns every file of a bundle; a bundle that does not read is an error of the test.
+// contentOf returns the files of a bundle, and fails the test if it is invalid.
 func contentOf(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	b, err := Open(dir)
@@ -170,7 +169,7 @@ func contentOf(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// names lists a directory, hidden entries too.
+// names lists a directory, including hidden entries.
 func names(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

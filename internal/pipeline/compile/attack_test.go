@@ -12,9 +12,9 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-// A diff adds a Java class to one module, and a Scala macro to the next one that names it. scalac loads the class to
-// run the macro, and with it the static initializer.
-func TestTheCompilerRunsNothingThatThePatchBrings(t *testing.T) {
+// The patch adds a Java class to one module, and a Scala macro that refers to it to the next. Expanding the macro
+// would run the class's static initializer.
+func TestCompileDoesNotExecutePatchCode(t *testing.T) {
 	jdk := maventest.JDK(t)
 	classpath := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", nil)
 	scalac := maventest.Resolve(t.Context(), t, "4.1.0", "scalac/2.13", nil)

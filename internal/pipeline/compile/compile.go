@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 )
 
-// Compile compiles one unit with compilers of its own.
+// Compile starts a [Server], compiles u and stops the server; see [Server.Compile].
 func Compile(ctx context.Context, jdk toolchain.JDK, u Unit) (Output, error) {
 	c, err := Start(ctx, jdk, u.Options.Scalac)
 	if err != nil {
@@ -24,7 +24,7 @@ func Compile(ctx context.Context, jdk toolchain.JDK, u Unit) (Output, error) {
 	return out, cmp.Or(err, serr)
 }
 
-// Compile compiles a unit. The result depends on the unit and the JDK only. Errors in the sources are a *Failed.
+// Compile compiles u. The output depends only on u and the JDK. Errors in the sources are returned as an [*Error].
 func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 	one := compilation{compilers: c, unit: u}
 	if one.dir, err = os.MkdirTemp(c.dir, "unit-"); err != nil {
@@ -64,20 +64,20 @@ func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 	return out, err
 }
 
-// compilation is a unit with its directories: dir has src (with upstream's paths) and ahead, and out is for the classes.
+// compilation is a unit being compiled. dir holds its inputs, in src and ahead; out receives the classes.
 type compilation struct {
 	compilers *Server
 	unit      Unit
 	dir, out  string
 }
 
-// source returns the name of a source file, as the compilers know it.
+// source returns the path of s relative to the server's working directory.
 func (c *compilation) source(s Source) string {
 	return filepath.Base(c.dir) + "/src/" + s.Path
 }
 
 func (c *compilation) write() error {
-	if err := os.Mkdir(filepath.Join(c.dir, "ahead"), 0o755); err != nil { // a missing directory is worth a warning to javac
+	if err := os.Mkdir(filepath.Join(c.dir, "ahead"), 0o755); err != nil { // javac warns about missing class path entries
 		return err
 	}
 	put := func(base, name string, text []byte) error {
@@ -103,7 +103,8 @@ func (c *compilation) write() error {
 	return readable(c.dir)
 }
 
-// readable lets every user read a directory, whatever the umask is: when root builds, the compilers run as another user.
+// readable makes dir world-readable regardless of the umask. It is needed only for root, whose compilers run as
+// another user.
 func readable(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -119,7 +120,7 @@ func readable(dir string) error {
 	})
 }
 
-// classpath puts what was compiled already ahead of the jars.
+// classpath joins directories of compiled classes and jars, in that order.
 func classpath(jars []string, ahead ...string) string {
 	return strings.Join(append(ahead, jars...), string(filepath.ListSeparator))
 }
@@ -133,10 +134,9 @@ func (c *compilation) scalac(ctx context.Context, out *Output) error {
 	if err != nil {
 		return err
 	}
-	// scalac runs macros, and finds them on its class path unless it is told another one: the classes that were
-	// compiled before must not be on it.
+	// scalac executes macros from its class path by default. Keep patched classes off the macro class path.
 	args := append([]string{"-Ymacro-classpath", classpath(jars), "-classpath", classpath(without, filepath.Join(c.dir, "ahead")), "-d", c.out}, c.unit.Options.ScalaFlags...)
-	// Java files go along for their signatures; javac compiles them afterwards.
+	// scalac reads only the signatures in Java files; javac compiles them afterwards.
 	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
 		args = append(args, c.source(s))
 	}
@@ -152,7 +152,7 @@ func (c *compilation) javac(ctx context.Context, files []string, out *Output) er
 	return c.run(ctx, "javac", append(args, files...), out)
 }
 
-// run runs a compiler and adds what it reported to out.
+// run invokes a compiler and appends its diagnostics to out.
 func (c *compilation) run(ctx context.Context, compiler string, args []string, out *Output) error {
 	printed, succeeded, err := c.compilers.run(ctx, compiler, args)
 	if err != nil {

@@ -22,7 +22,7 @@ func javaUnit(texts ...string) Unit {
 	return u
 }
 
-func TestCompilingDependsOnTheUnitAlone(t *testing.T) {
+func TestCompileIsDeterministic(t *testing.T) {
 	u := javaUnit("package a; class A { int b = B.x; }", "package a; class B { static int x = 1; class In {} }")
 	first, err := Compile(context.Background(), maventest.JDK(t), u)
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestCompilingDependsOnTheUnitAlone(t *testing.T) {
 	assert.Empty(t, left, "private directories are gone")
 }
 
-func TestAKeptResultIsForItsUnitOnly(t *testing.T) {
+func TestCacheIsKeyedByUnit(t *testing.T) {
 	compilers, err := Start(t.Context(), maventest.JDK(t), nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = compilers.Stop() })
@@ -80,14 +80,14 @@ func TestAKeptResultIsForItsUnitOnly(t *testing.T) {
 	require.NoError(t, err, "a cache that cannot be written")
 	assert.Equal(t, want, out)
 
-	// The second time, nothing is compiled.
+	// The second call is a cache hit.
 	_, err = compilers.Stop()
 	require.NoError(t, err)
 	assert.Equal(t, want, compile(one))
 }
 
-// Root with a strict umask builds; the compilers run as another user.
-func TestTheCompilersReadTheirDirectoryWhateverTheUmaskIs(t *testing.T) {
+// Under root, the compilers run as another user.
+func TestCompileWithStrictUmask(t *testing.T) {
 	old := syscall.Umask(0o077)
 	t.Cleanup(func() { syscall.Umask(old) })
 	compilers, err := Start(t.Context(), maventest.JDK(t), nil)
@@ -99,7 +99,7 @@ func TestTheCompilersReadTheirDirectoryWhateverTheUmaskIs(t *testing.T) {
 	assert.Empty(t, unconfined)
 }
 
-func TestCompileErrorsKeepUpstreamsPathAndLine(t *testing.T) {
+func TestCompileErrorPosition(t *testing.T) {
 	_, err := Compile(context.Background(), maventest.JDK(t), javaUnit("package a;\nclass A { int b = nothing; }"))
 	var failed *Error
 	require.ErrorAs(t, err, &failed)
@@ -110,7 +110,7 @@ func TestCompileErrorsKeepUpstreamsPathAndLine(t *testing.T) {
 	assert.Contains(t, d.Message, "cannot find symbol")
 }
 
-func TestAheadClassesHideTheClassPath(t *testing.T) {
+func TestPrecompiledClassesShadowClasspath(t *testing.T) {
 	base, err := Compile(context.Background(), maventest.JDK(t), javaUnit("package a; public class A { public static int old() { return 1; } }"))
 	require.NoError(t, err)
 	u := javaUnit("package a; class B { int x = A.old(); }")
@@ -124,20 +124,20 @@ func TestAheadClassesHideTheClassPath(t *testing.T) {
 	assert.NotContains(t, out.Classes, "a/A.class")
 }
 
-func TestSourcesThatLeaveTheirDirectoryAreRefused(t *testing.T) {
+func TestCompileRejectsPathTraversal(t *testing.T) {
 	u := javaUnit("class A {}")
 	u.Files[0].Path = "../../A.java"
 	_, err := Compile(context.Background(), maventest.JDK(t), u)
 	assert.ErrorContains(t, err, "leaves its directory")
 }
 
-func TestVanishedEntriesAreThoseOfTheFilesOwnClassesOnly(t *testing.T) {
+func TestRemovedEntries(t *testing.T) {
 	names := []string{"a/A.class", "a/A$1.class", "a/A$B.class", "a/AB.class", "b/A.class", "META-INF/MANIFEST.MF"}
 	out := &Output{Classes: map[string][]byte{"a/A.class": nil}}
 	assert.Equal(t, []string{"a/A$1.class", "a/A$B.class", "a/A.class"}, OwnEntries(names, out, nil))
 }
 
-func TestModulesComeInTheOrderOfDependency(t *testing.T) {
+func TestModuleOrder(t *testing.T) {
 	tree := patch.Tree{Files: []patch.File{{Path: "core/src/main/scala/A.scala"}, {Path: "metadata/src/main/java/B.java"}, {Path: "README.md"}}}
 	assert.Equal(t, []string{"metadata", "core"}, Modules(tree))
 }

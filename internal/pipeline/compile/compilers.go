@@ -18,11 +18,11 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// limit ends a compiler that hangs; whole core takes two minutes on a busy machine, and much longer under emulation.
+// limit stops a hung compiler. All of core takes two minutes on a busy machine, and much longer under emulation.
 const limit = time.Hour
 
-// JVMFlags are those of the JVM that compiles. The first compiler tier only: a compilation
-// of a few files ends before the second pays for itself (half the processor time).
+// JVMFlags returns the flags of the compiler JVM. Only the C1 JIT is enabled, which halves the CPU time of short
+// compilations.
 func JVMFlags() []string {
 	return append(toolchain.CompilerFlags(), "-Xss4m", "-Xmx2g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
 }
@@ -30,23 +30,25 @@ func JVMFlags() []string {
 //go:embed Compilers.java
 var program []byte
 
-// Server is a JVM that runs javac and scalac, several at a time. A second run takes less than half as long as the first,
-// which has loaded the compiler. The sources may be an attacker's: the JVM is confined to its directory, and nothing that it
-// compiled is run.
+// Server is a JVM that runs javac and scalac on request. Reusing it more than halves the time of later
+// compilations. It is safe for concurrent use.
+//
+// Sources are untrusted: the JVM is sandboxed, and never executes the classes that it compiles.
 type Server struct {
 	jdk toolchain.JDK
-	// dir has the program, jars for an unprivileged user, a directory for each unit, and out, which alone can be written.
+	// dir holds Compilers.java, the jars, one directory per unit, and out, the only writable directory.
 	dir      string
 	requests *os.File
 	ended    chan struct{}
-	result   toolchain.Result // when ended
-	err      error            // when ended
+	result   toolchain.Result // set once the JVM has exited
+	err      error            // set once the JVM has exited
 
 	mu      sync.Mutex
 	answers []chan string
 }
 
-// Start starts the compilers. scalac is the class path of the Scala compiler; it may be empty for Java units. Stop ends them.
+// Start starts a server. scalac is the class path of the Scala compiler, and may be empty for Java units. The
+// caller must call [Server.Stop].
 func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *Server, err error) {
 	dir, err := toolchain.MkdirTemp("observer-patch-compile-")
 	if err != nil {
@@ -89,15 +91,15 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 	return c, nil
 }
 
-// Stop ends the compilers, also those that are at work, and removes their files. It names the rights that this system could
-// not take away from them.
+// Stop terminates the JVM, aborting running compilations, and removes its files. It returns the privileges that the
+// sandbox could not drop.
 func (c *Server) Stop() (unconfined []string, err error) {
 	err = c.requests.Close()
 	<-c.ended
 	return c.result.Unconfined, errors.Join(err, c.err, os.RemoveAll(c.dir))
 }
 
-// run runs a compiler and returns what it printed, and whether it succeeded.
+// run sends one request, and returns the compiler's output and whether it succeeded.
 func (c *Server) run(ctx context.Context, compiler string, args []string) (printed string, succeeded bool, err error) {
 	answer := make(chan string, 1)
 	c.mu.Lock()
@@ -117,7 +119,7 @@ func (c *Server) run(ctx context.Context, compiler string, args []string) (print
 	}
 }
 
-// answer hands a line of the JVM to the run that waits for it.
+// answer delivers a response line to the pending request.
 func (c *Server) answer(line string) {
 	number, text, _ := strings.Cut(line, " ")
 	c.mu.Lock()
@@ -125,13 +127,13 @@ func (c *Server) answer(line string) {
 	if n, err := strconv.Atoi(number); err == nil && n >= 0 && n < len(c.answers) {
 		select {
 		case c.answers[n] <- text:
-		default: // a second answer
+		default: // duplicate response
 		}
 	}
 }
 
-// paths returns where the compilers find jars. When root builds, they run as another user, who may not be able to enter the
-// cache: the jars are linked into the JVM's directory.
+// paths returns the jars' paths in the sandbox. Under root they are linked into the server's directory, because the
+// sandbox user may not have access to the cache.
 func (c *Server) paths(jars []maven.Artifact) ([]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

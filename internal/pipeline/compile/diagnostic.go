@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// heading is the first line of a message of javac and of scalac alike.
+// heading matches the first line of a javac or scalac diagnostic.
 var heading = regexp.MustCompile(`^((?:[^\s:]+/)*[^\s:/]+\.(?:java|scala)):(\d+): (warning|error): (.*)$`)
 
-// noise are lines that belong to no file: javac's counts and notes, scalac's counts.
+// noise matches the totals and notes that refer to no file.
 var noise = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|three|four|five|\d+) (?:warnings?|errors?) found|Note: .*|warning: \[options\] .*)$`)
 
-// parseDiagnostics reads what javac and scalac print. Lines before the first message that are not known noise come
-// back as rest: a compiler that fails for another reason reports it there.
+// parseDiagnostics parses javac and scalac output. rest has the unrecognized lines before the first diagnostic,
+// which is where a compiler reports other failures.
 func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 	var detail []string
 	end := func() {
@@ -33,7 +33,7 @@ func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 				rest = append(rest, line)
 				continue
 			}
-			// javac's Scala-like "[lint]" prefix is a part of the message.
+			// javac's "[lint]" prefix stays in the message.
 			list = append(list, Diagnostic{Severity: m[3], Path: m[1], Line: n, Message: m[4]})
 		case noise.MatchString(line):
 		case len(list) > 0:

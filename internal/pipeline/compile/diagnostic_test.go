@@ -8,7 +8,7 @@ import (
 	"observer-patch/internal/patch"
 )
 
-func TestDiagnosticsOfBothCompilersAreRead(t *testing.T) {
+func TestParseDiagnostics(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
 		want       []Diagnostic
@@ -34,7 +34,7 @@ func TestDiagnosticsOfBothCompilersAreRead(t *testing.T) {
 	}
 }
 
-func TestOnlyNewDiagnosticsCountAndTheirHookIsNamed(t *testing.T) {
+func TestNewDiagnostics(t *testing.T) {
 	const path = "core/src/main/scala/B.scala"
 	file := patch.File{Path: path, Before: []byte("1\n2\n3\n4\n"), After: []byte("1\nf\nx\nf\n2\nf\n3!\nf\n4\n"), Edits: []patch.Edit{
 		{Owner: "in", OldLines: patch.Lines{First: 2}, NewLines: patch.Lines{First: 2, Count: 3}},
@@ -74,7 +74,7 @@ func TestOnlyNewDiagnosticsCountAndTheirHookIsNamed(t *testing.T) {
 	}
 }
 
-func TestModuleComesFromThePath(t *testing.T) {
+func TestModuleOf(t *testing.T) {
 	for path, want := range map[string]string{
 		"core/src/main/scala/kafka/cluster/Partition.scala":                 "core",
 		"core/src/main/java/kafka/server/builders/LogManagerBuilder.java":   "core",
@@ -91,7 +91,7 @@ func TestModuleComesFromThePath(t *testing.T) {
 	}
 }
 
-func TestOutermostClassOfAnEntry(t *testing.T) {
+func TestOutermost(t *testing.T) {
 	for entry, want := range map[string]string{
 		"kafka/cluster/Partition.class":         "kafka/cluster/Partition",
 		"kafka/cluster/Partition$.class":        "kafka/cluster/Partition",

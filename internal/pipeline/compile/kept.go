@@ -13,13 +13,13 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// compileOnce returns what a unit compiled to before, or compiles it and keeps the result in dir. Without dir it always
-// compiles. The name of a kept file is the digest of everything that decides the result.
+// compileOnce is like Compile, but caches the output in dir, keyed by a digest of all inputs. An empty dir disables
+// the cache.
 func (c *Server) compileOnce(ctx context.Context, dir string, u Unit) (out Output, err error) {
 	if dir == "" {
 		return c.Compile(ctx, u)
 	}
-	const version = 1 // to be raised when Compile gives another result for the same unit
+	const version = 1 // increment when Compile's output changes for the same unit
 	input, err := json.Marshal([]any{version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), program})
 	if err != nil {
 		return Output{}, err
@@ -35,7 +35,7 @@ func (c *Server) compileOnce(ctx context.Context, dir string, u Unit) (out Outpu
 	if err := gob.NewEncoder(&b).Encode(out); err != nil {
 		return Output{}, err
 	}
-	// If the directory cannot be written, the next build takes longer, and that is all.
+	// Caching is best effort.
 	if os.MkdirAll(dir, 0o755) == nil {
 		sum := sha256.Sum256(b.Bytes())
 		_ = renameio.WriteFile(path, append(sum[:], b.Bytes()...), 0o644)
@@ -43,7 +43,7 @@ func (c *Server) compileOnce(ctx context.Context, dir string, u Unit) (out Outpu
 	return out, nil
 }
 
-// readKept reads a file that begins with the SHA-256 of the rest. A damaged file is as good as none.
+// readKept reads a SHA-256 followed by a gob-encoded Output. A corrupt file is a cache miss.
 func readKept(path string) (out Output, ok bool) {
 	data, err := os.ReadFile(path)
 	if err != nil || len(data) < sha256.Size {

@@ -10,13 +10,13 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// moduleOrder lists the modules that patches may change, each after those that its sources
-// depend on in upstream's build.gradle.
+// moduleOrder lists the patchable modules in the dependency order of upstream's build.gradle.
 var moduleOrder = []string{"clients", "server-common", "raft", "metadata", "storage", "coordinator-common", "group-coordinator",
 	"transaction-coordinator", "share-coordinator", "server", "core"}
 
-// ModuleOf returns upstream's Gradle module of a source path, e.g. core for
-// core/src/main/scala/kafka/cluster/Partition.scala.
+// ModuleOf returns the Gradle module of a source path, such as "core" for
+// core/src/main/scala/kafka/cluster/Partition.scala. Paths outside the main sources of a patchable module are an
+// error.
 func ModuleOf(path string) (string, error) {
 	for _, m := range moduleOrder {
 		for _, lang := range []string{"java", "scala"} {
@@ -36,7 +36,7 @@ func ArtifactOf(module, scala string) string {
 	return "kafka-" + module
 }
 
-// JarOf returns the release's own jar of a module in a class path; its Path is empty when there is none.
+// JarOf returns a module's upstream jar in classpath, or the zero Artifact if there is none.
 func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
 	for _, a := range classpath {
 		if a.Coordinates.Group == "org.apache.kafka" && a.Coordinates.Artifact == ArtifactOf(module, scala) && a.Coordinates.Classifier == "" {
@@ -46,8 +46,7 @@ func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
 	return maven.Artifact{}
 }
 
-// Modules returns the modules that a patch touches, in the order of dependency. Files of no
-// such module are left out; Overlay refuses them.
+// Modules returns the modules that a patch touches, in dependency order. It ignores files that [ModuleOf] rejects.
 func Modules(t patch.Tree) []string {
 	return slices.DeleteFunc(slices.Clone(moduleOrder), func(m string) bool {
 		return !slices.ContainsFunc(t.Files, func(f patch.File) bool {
@@ -57,7 +56,7 @@ func Modules(t patch.Tree) []string {
 	})
 }
 
-// ModulesIn returns the modules of the files that a unified diff names, each once, in the order of dependency.
+// ModulesIn returns the modules that a unified diff touches, in dependency order.
 func ModulesIn(diff []byte) []string {
 	return slices.DeleteFunc(slices.Clone(moduleOrder), func(m string) bool {
 		return !regexp.MustCompile(`(?m)^\+\+\+ ([^/\s]+/)?` + regexp.QuoteMeta(m) + `/src/main/`).Match(diff)

@@ -8,18 +8,18 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// HunkDiagnostic is a message that fails a build: an error, or a warning that only the patched compile reports.
+// HunkDiagnostic is a compile error or a new warning, attributed to the hunk that contains it.
 type HunkDiagnostic struct {
 	Diagnostic
-	// Owner is the hook (or hunk) in whose lines it is; empty outside all of them.
+	// Owner names the hook, or the hunk of a user's patch. It is empty outside all hunks.
 	Owner string
-	// BodyLine is the line in the hook's own text, from 1; 0 is the comment above it.
+	// BodyLine is the 1-based line within the hunk; 0 is the marker comment above it.
 	BodyLine int
-	// Hint is where the hook's text is kept; empty for other patches.
+	// Hint is the position of the hook's definition. It is empty for a user's patch.
 	Hint string
 }
 
-// String returns the message with the hook that caused it.
+// String formats the diagnostic on one line, with its hook if it has one.
 func (n HunkDiagnostic) String() string {
 	switch {
 	case n.Owner == "":
@@ -30,14 +30,13 @@ func (n HunkDiagnostic) String() string {
 	return fmt.Sprintf("hook %s, line %d: %s (%s:%d)", n.Owner, n.BodyLine, n.Message, n.Path, n.Line)
 }
 
-// Error is the error of files that do not compile, and of a patch that brings new warnings. Upstream's own build turns
-// warnings into errors, so a hook must be free of them.
+// Error reports compile errors, or warnings that the patch introduces. Upstream's build treats warnings as errors.
 type Error struct {
 	Module      string
 	Diagnostics []HunkDiagnostic
 }
 
-// Error lists the messages.
+// Error lists the diagnostics.
 func (f *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: the compiler reports %d errors or new warnings, and upstream's build fails on both:", f.Module, len(f.Diagnostics))
@@ -50,8 +49,8 @@ func (f *Error) Error() string {
 	return b.String()
 }
 
-// newDiagnostics returns the diagnostics of the patched compile that the unpatched one lacks. One that is in both is
-// recognised by file and text. Without an unpatched compile only those in the lines of hooks count.
+// newDiagnostics returns the diagnostics that the patch introduces, matched by file and message. Without an
+// unpatched compile, it returns those within hunks.
 func newDiagnostics(m Module) []HunkDiagnostic {
 	type key struct{ path, severity, message string }
 	known := map[key]int{}
@@ -61,7 +60,7 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 		}
 	}
 	var news []HunkDiagnostic
-	for _, hooked := range []bool{false, true} { // of several with one text, those of hooks are the new ones
+	for _, hooked := range []bool{false, true} { // among duplicates, blame those within hunks
 		for _, d := range m.Patched.Diagnostics {
 			n, k := attribute(fileAt(m.Files, d.Path), d), key{d.Path, d.Severity, d.Message}
 			switch {
@@ -85,7 +84,7 @@ func fileAt(files []patch.File, path string) patch.File {
 	return patch.File{}
 }
 
-// attribute returns the hook in whose lines a diagnostic of the patched file lies.
+// attribute finds the hunk that contains a diagnostic.
 func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 	n := HunkDiagnostic{Diagnostic: d}
 	for _, e := range f.Edits {
@@ -93,14 +92,14 @@ func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 			n.Owner, n.Hint = e.Owner, e.HunkPos
 			n.BodyLine = d.Line - e.NewLines.First
 			if f.Before == nil {
-				n.BodyLine++ // a whole file has no comment above it
+				n.BodyLine++ // a new file has no marker comment
 			}
 		}
 	}
 	return n
 }
 
-// explain names the hooks in whose lines the compile errors of a patched module are.
+// explain attributes the diagnostics in err to hunks.
 func (m Module) explain(err error) error {
 	if f := (*Error)(nil); errors.As(err, &f) {
 		for i, n := range f.Diagnostics {

@@ -8,9 +8,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Options as upstream's build.gradle has them for its Scala and Java modules. Those that
-// only choose warnings do not change class bytes; they are here because upstream's build
-// turns warnings into errors, and a hook has to be free of them.
+// Compiler options of upstream's build. Lint options do not affect bytecode, but upstream treats warnings as
+// errors, so hunks must not cause any.
 var (
 	scalaCommon = []string{
 		"-deprecation:false", "-unchecked", "-encoding", "utf8", "-Xlog-reflective-calls", "-feature",
@@ -30,10 +29,10 @@ var (
 func optionsFor(module string, r release.Release, scala string, scalac []maven.Artifact, version string) Options {
 	java := r.ClassRelease
 	if module == "clients" && java > 11 {
-		java = 11 // applications with an older Java use it, too
+		java = 11 // clients supports older Java versions than the broker
 	}
 	o := Options{
-		// The lints that upstream switches off, and those that javac 17 has and javac 8 had not.
+		// Disable the lints that upstream disables, and those added after javac 8.
 		JavaFlags: []string{"-g", "-proc:none", "-encoding", "UTF-8", "-implicit:none", "-Xlint:all", "-Xlint:-serial", "-Xlint:-try",
 			"-Xlint:-options", "-Xlint:-classfile", "-Xlint:-path", "-Xlint:-processing", "-Xmaxwarns", "10000", "-Xmaxerrs", "1000",
 			"--release", fmt.Sprint(java)},

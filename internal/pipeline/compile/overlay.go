@@ -20,50 +20,48 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Inputs are what an overlay build works from.
+// Inputs are the inputs of a [Compiler].
 type Inputs struct {
 	Target release.Target
-	// Tree is the patch: texts before and after, with the owners of every edit.
+	// Tree holds the touched files before and after patching.
 	Tree patch.Tree
-	// Upstream has the sources that the tree was made from: the Java files next to Scala ones
-	// are taken from it.
+	// Upstream is the unpatched source tree. It supplies the Java sources for joint compilation with Scala.
 	Upstream fs.FS
-	// Classpath is the release's closure in order, its own jars among them.
+	// Classpath lists the release's jars and their transitive dependencies, in order.
 	Classpath []maven.Artifact
 	// Scalac is the pinned compiler's class path, Scala its version.
 	Scalac []maven.Artifact
 	Scala  string
 	JDK    toolchain.JDK
-	// SkipUnpatched leaves the unpatched compile out: nothing can be proven then, and new
-	// diagnostics are those in the lines of hooks.
+	// SkipUnpatched omits the baseline compile. The proof cannot run without it, and only warnings within hunks count
+	// as new.
 	SkipUnpatched bool
-	// CacheDir is a directory for the results of unpatched compiles: the next build takes them from there. Whoever can write there
-	// can hide that the sources are not the release's. If it is empty, nothing is kept.
+	// CacheDir caches the unpatched output; empty disables caching. It must be trusted: a forged entry can hide that
+	// the sources differ from the release.
 	CacheDir string
-	// Log gets a message when a step begins; it may be nil.
+	// Log receives debug messages. It may be nil.
 	Log *slog.Logger
 }
 
-// Module is what the build gave for one module.
+// Module is the compiler output for one Gradle module.
 type Module struct {
 	Name string
-	// Jar is the release's own.
+	// Jar is the upstream jar.
 	Jar maven.Artifact
 	// Files are the patched files of this module.
 	Files []patch.File
-	// Unpatched is nil when it was left out.
+	// Unpatched is nil if [Inputs.SkipUnpatched] is set.
 	Unpatched *Output
 	Patched   Output
 	// Changes turn the release's jar into the patched one.
 	Changes jar.Changes
-	// Vanished are entries of the release that the patched files no longer compile to.
+	// Vanished lists the upstream entries that the patched files no longer produce.
 	Vanished []string
 }
 
-// Overlay compiles the hooked and new files of each module, patched and unpatched, and returns
-// which entries of the release's jars change. Modules come in the order of dependency. A compile error or a new
-// warning is a *Failed error. unconfined names the rights that this system could not take away from the
-// compilers.
+// Compile implements [Compiler]. It compiles the touched files with and without the patch, and computes the changes
+// to each jar. Compile errors and new warnings are returned as an [*Error]. A file outside the patchable modules is
+// an [errkind.Refused] error.
 func Overlay(ctx context.Context, in Inputs) (modules []Module, unconfined []string, err error) {
 	if modules, err = split(in); err != nil {
 		return nil, nil, err
@@ -85,7 +83,7 @@ func Overlay(ctx context.Context, in Inputs) (modules []Module, unconfined []str
 	return modules, unconfined, nil
 }
 
-// compile compiles all modules: the unpatched ones together, and at the same time the patched ones, each with those before it.
+// compile compiles the unpatched modules concurrently, and meanwhile the patched ones in dependency order.
 func (in Inputs) compile(ctx context.Context, compilers *Server, modules []Module) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range modules {
@@ -134,7 +132,7 @@ func (in Inputs) say(what string) {
 	}
 }
 
-// split sorts the tree's files into modules.
+// split groups the patched files by module, in dependency order.
 func split(in Inputs) ([]Module, error) {
 	by := map[string][]patch.File{}
 	for _, f := range in.Tree.Files {
@@ -167,8 +165,7 @@ const (
 	patched   = true
 )
 
-// unit makes the compilation of a module's files. It has none when all are new and the
-// unpatched texts are asked for.
+// unit returns the patched or unpatched unit of a module. The unpatched one is empty if all files are new.
 func (in Inputs) unit(m *Module, which bool, ahead map[string][]byte) (u Unit, err error) {
 	u = Unit{Module: m.Name, Ahead: ahead, Classpath: in.Classpath, Own: m.Jar}
 	scala := false
@@ -191,7 +188,7 @@ func (in Inputs) unit(m *Module, which bool, ahead map[string][]byte) (u Unit, e
 	return u, nil
 }
 
-// finish computes what changes in the jar.
+// finish rejects new diagnostics and computes the changes to the jar.
 func (m *Module) finish() error {
 	if news := newDiagnostics(*m); len(news) > 0 {
 		return &Error{Module: m.Name, Diagnostics: news}
@@ -211,8 +208,8 @@ func (m *Module) finish() error {
 	return nil
 }
 
-// OwnEntries returns the entries of a jar that come from files: their outermost class is one
-// that the files compile to. Sorted.
+// OwnEntries returns the class entries in names that share a top-level class with one of the outputs, sorted. Nil
+// outputs are ignored.
 func OwnEntries(names []string, outputs ...*Output) []string {
 	outermost := map[string]bool{}
 	for _, o := range outputs {
@@ -232,8 +229,8 @@ func OwnEntries(names []string, outputs ...*Output) []string {
 	return own
 }
 
-// Outermost returns the entry name of the class that a class is nested in, without .class:
-// kafka/cluster/Partition for kafka/cluster/Partition$$anonfun$1.class.
+// Outermost returns the top-level class of a jar entry, such as "kafka/cluster/Partition" for
+// "kafka/cluster/Partition$$anonfun$1.class".
 func Outermost(entry string) string {
 	name := strings.TrimSuffix(entry, ".class")
 	dir, base := "", name

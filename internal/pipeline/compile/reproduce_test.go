@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-// unit returns the compilation of one unpatched file of a release's core, as build makes it.
+// unit returns the unit for one unpatched file of core.
 func unit(t *testing.T, version, path string) compile.Unit {
 	t.Helper()
 	in := compile.Inputs{Target: maventest.Target(t, version), Upstream: maventest.Sources(t, version), Scala: maventest.Lock(t).Releases[version].Scalac["2.13"]}
@@ -29,9 +29,8 @@ func unit(t *testing.T, version, path string) compile.Unit {
 	return u
 }
 
-// Each row but the right ones is one thing that an unpatched rebuild can get wrong. Most files
-// compile to the same bytes with another compiler; these do not.
-func TestTheProofTellsTheRightCompilationFromNearOnes(t *testing.T) {
+// Each failing case misconfigures the rebuild in one way. Unlike most files, these are sensitive to it.
+func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 	const alterPartition, replicaManager = "core/src/main/scala/kafka/server/AlterPartitionManager.scala", "core/src/main/scala/kafka/server/ReplicaManager.scala"
 	compilers := map[string]*compile.Server{} // by the version of scalac
 	defer func() {
@@ -43,7 +42,7 @@ func TestTheProofTellsTheRightCompilationFromNearOnes(t *testing.T) {
 	for _, c := range []struct {
 		name, version, path string
 		change              func(u *compile.Unit)
-		refused             string // the class that the proof refuses; empty when all classes are the release's bytes
+		refused             string // the class that must differ, or empty
 	}{
 		{"right", "4.1.0", alterPartition, func(*compile.Unit) {}, ""},
 		{"no packages to inline from", "4.1.0", alterPartition, func(u *compile.Unit) {

@@ -10,11 +10,11 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// signatureSources returns the Java sources of a module, without those that are compiled anyway. Upstream
-// compiles the Java and Scala files of core together, so that scalac sees the Java classes as
-// sources; its inliner then leaves calls alone whose code mentions them, because there is no
-// bytecode to look into. With the same classes taken from the jar it inlines more, and the result
-// is not the release's (ReplicaManager.fetchMessages of 3.6 to 3.9, which calls RemoteLogManager).
+// signatureSources returns the Java sources of a module that are not in files.
+//
+// Upstream compiles core's Java and Scala jointly, so scalac has no bytecode for the Java classes and does not
+// inline code that refers to them. Given the jar instead, it inlines more and the output differs from the release.
+// An example is ReplicaManager.fetchMessages in 3.6 to 3.9, which calls RemoteLogManager.
 func signatureSources(fsys fs.FS, module string, files []Source) ([]Source, error) {
 	if fsys == nil {
 		return nil, nil

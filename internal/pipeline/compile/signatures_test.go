@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-func TestBesideAreTheModulesOtherJavaSources(t *testing.T) {
+func TestSignatureSources(t *testing.T) {
 	tree := fstest.MapFS{}
 	for _, path := range []string{
 		"core/src/main/java/kafka/A.java", "core/src/main/java/kafka/in/B.java", "core/src/main/java/kafka/Compiled.java",
@@ -45,12 +45,12 @@ func TestBesideAreTheModulesOtherJavaSources(t *testing.T) {
 
 var errUnreadable = errors.New("unreadable")
 
-// unreadable lists its files but gives none of them.
+// unreadable is a file system whose files can be listed but not read.
 type unreadable struct{ fstest.MapFS }
 
 func (unreadable) ReadFile(string) ([]byte, error) { return nil, errUnreadable }
 
-func TestClassesOfJavaSourcesAreHiddenInACopyOfTheJar(t *testing.T) {
+func TestHideSources(t *testing.T) {
 	dir := t.TempDir()
 	own := filepath.Join(dir, "own.jar")
 	f, err := os.Create(own)

@@ -1,34 +1,33 @@
-// Package compile compiles patched files and finds out which classes of the release's jars they replace.
+// Package compile runs javac and scalac on patched files, and determines which classes of the upstream jars they
+// replace.
 package compile
 
 import "observer-patch/internal/upstream/maven"
 
-// Source is one file to compile, with upstream's path.
+// Source is a file to compile. Path is slash-separated and relative to the root of the Kafka repository.
 type Source struct {
 	Path string
 	Text []byte
 }
 
-// Unit is one compilation: everything that decides its result but the JDK.
+// Unit holds all inputs of one compilation, except for the JDK.
 type Unit struct {
-	// Module is upstream's Gradle module: metadata, core, ...
+	// Module is the Gradle module, such as "core".
 	Module string
-	// Files are compiled together; .java and .scala may be mixed where scalac is given.
+	// Files are compiled together. Scala files require Options.Scalac.
 	Files []Source
-	// Ahead are classes, by entry, that come before the class path: those of modules that
-	// were compiled before this one.
+	// Ahead holds the classes of previously compiled modules, by jar entry name. They shadow Classpath.
 	Ahead map[string][]byte
-	// Classpath are jars, in order.
+	// Classpath lists the jars in lookup order.
 	Classpath []maven.Artifact
 	Options   Options
-	// Signatures are Java sources of the module that scalac is given for their signatures, as in
-	// upstream's own joint compilation: see signatureSources.
+	// Signatures are Java sources that scalac parses but that are not compiled; see signatureSources.
 	Signatures []Source
-	// Own is the release's jar of the module; the classes of Signatures are hidden in it.
+	// Own is the module's upstream jar. The classes of Signatures in it are hidden from scalac.
 	Own maven.Artifact
 }
 
-// Options are the compiler settings that decide class bytes and diagnostics.
+// Options are the compiler settings that affect bytecode and diagnostics.
 type Options struct {
 	// Scalac is the class path of the Scala compiler; empty for a Java unit.
 	Scalac []maven.Artifact
@@ -44,23 +43,23 @@ const (
 	SeverityWarning = "warning"
 )
 
-// Diagnostic is one message of a compiler.
+// Diagnostic is a compiler error or warning.
 type Diagnostic struct {
-	Severity string // Error or Warning
-	Path     string // upstream's path
-	Line     int    // from 1
+	Severity string // SeverityError or SeverityWarning
+	Path     string // as in Source
+	Line     int    // 1-based
 	Message  string // the first line
-	// Detail are the lines under it: the rest of the message, the source line, the caret.
+	// Detail holds the remaining lines, including the source excerpt and caret.
 	Detail string
 }
 
-// Toolchain names the compilers.
+// Toolchain records the compiler versions.
 type Toolchain struct {
 	Javac  string `json:"javac"`            // e.g. "javac 17.0.15"
 	Scalac string `json:"scalac,omitempty"` // e.g. "2.13.16", empty for a Java unit
 }
 
-// Output is what a compilation gave.
+// Output is the result of compiling a [Unit].
 type Output struct {
 	// Classes maps a jar entry (kafka/cluster/Partition.class) to its bytes.
 	Classes     map[string][]byte

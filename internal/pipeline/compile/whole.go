@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// WholeModule compiles every source file of a module with the patch's texts in place of theirs.
-// fsys has upstream's paths; packages that upstream's build generates are taken from the module's jar.
+// WholeModule compiles all sources of a module in the source tree fsys, with the patch applied. Generated packages
+// come from the module's jar. Compile errors are returned as an [*Error].
 func WholeModule(ctx context.Context, in Inputs, fsys fs.FS, module string) (Output, error) {
 	texts := map[string][]byte{}
 	for _, lang := range []string{"java", "scala"} {

@@ -16,12 +16,12 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Changes describe what upstream changed between two releases in the files that the patch changes, as the published
-// classes show it.
+// Changes describes how the files that the patch touches differ between two releases, based on their published
+// classes.
 type Changes struct {
 	// Since is the older release.
 	Since string `json:"since"`
-	// Of counts the files that were compared. Files are those that changed.
+	// Of is the number of files compared. Files lists those that changed.
 	Of    int          `json:"of"`
 	Files []FileChange `json:"files"`
 }
@@ -31,12 +31,12 @@ type FileChange struct {
 	Path string `json:"path"`
 	// Methods were changed, added or removed. "fields" stands for all fields.
 	Methods []string `json:"methods"`
-	// Hooks are those in changed methods: look at them first.
+	// Hooks lists the hooks anchored in changed methods.
 	Hooks []string `json:"hooks,omitempty"`
 }
 
-// Classes compares the jars of a release with those of a newer one. sources are those of the older release. jars has
-// the paths of both jars by Gradle module. Comments, line numbers and the order of members do not count.
+// Classes compares the jars of the release old with those of a newer one. sources is the tree of old, and jars maps
+// each Gradle module to the paths of its old and new jar. Line numbers and member order are ignored.
 func Classes(old release.Target, sources fs.FS, catalog *anchor.Catalog, jars map[string][2]string) (Changes, error) {
 	out := Changes{Since: old.Release.String()}
 	for _, f := range catalog.For(old) {
@@ -75,7 +75,7 @@ func Classes(old release.Target, sources fs.FS, catalog *anchor.Catalog, jars ma
 	return out, nil
 }
 
-// changed returns the names of methods that are not the same on both sides, sorted.
+// changed returns the sorted names of the added, removed and modified methods.
 func changed(before, after map[string]methods) []string {
 	var names []string
 	for name, m := range before {
@@ -92,7 +92,7 @@ func changed(before, after map[string]methods) []string {
 	return names
 }
 
-// methods are all methods of one name in the classes of a file, with the lambdas in them.
+// methods groups all methods of one name in a source file, including their lambdas.
 type methods struct {
 	digests []string
 	lines   []int

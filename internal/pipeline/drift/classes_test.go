@@ -13,8 +13,8 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-// The sources of both releases tell which files changed; the jars have to tell the same.
-func TestTheJarsShowWhatUpstreamChanged(t *testing.T) {
+// The sources of both releases are the oracle for which files changed.
+func TestClasses(t *testing.T) {
 	catalog := catalog(t)
 	for _, pair := range [][2]string{{"4.3.0", "4.3.1"}, {"4.2.1", "4.3.0"}} {
 		old := maventest.Target(t, pair[0])
@@ -51,7 +51,7 @@ func TestTheJarsShowWhatUpstreamChanged(t *testing.T) {
 		}
 		assert.Equal(t, changed, reported, "%v", pair)
 		if pair[1] == "4.3.0" {
-			// 4.3 rewrote the code of this hook: its anchor has another text from there on.
+			// 4.3 rewrote the code around this hook, which has a different anchor from then on.
 			i := slices.IndexFunc(got.Files, func(f drift.FileChange) bool { return slices.Contains(f.Hooks, "reassignment") })
 			assert.GreaterOrEqual(t, i, 0, "%v", got.Files)
 		}

@@ -1,6 +1,5 @@
-// Package drift explains what upstream did to a hook's place. It compares the last source in which
-// the place was found against the new one.
-// Upstream's text is read in place and never stored.
+// Package drift explains why an anchor no longer matches, by comparing the new source with the last release in
+// which it did. It never stores upstream code.
 package drift
 
 import (
@@ -20,21 +19,21 @@ type Source struct {
 	Text   []byte
 }
 
-// Change is what became of a place between two sources.
+// Change describes how the code around an anchor changed between two releases.
 type Change struct {
-	// Miss has the cause as both sources show it together.
+	// Miss has the cause, refined by comparing both sources.
 	Miss anchor.Mismatch
-	// Member is the first line of the method (or field) around the place in the old source,
-	// trimmed; empty when the old source does not have the place either.
+	// Member is the trimmed first line of the enclosing method or field in the old source. It is empty if the anchor
+	// does not match there either.
 	Member string
-	// Diff is the unified diff of that member, empty when nothing in it changed. It is
-	// upstream's text: for the eyes, not for files.
+	// Diff is the unified diff of that member, or empty if it is unchanged. It contains upstream code: display it, but
+	// do not store it.
 	Diff []byte
 
 	old, new []string
-	// place is the one that was not found in the new source.
+	// place is the anchor that does not match the new source.
 	place anchor.Place
-	// oldLine is the anchored line in old, oldSpan and newSpan the member's lines; from 1, last included.
+	// oldLine is the anchored line in old; oldSpan and newSpan cover the member. Lines are 1-based and inclusive.
 	oldLine          int
 	oldSpan, newSpan span
 }
@@ -52,8 +51,8 @@ func (s span) of(lines []string) []string {
 	return out
 }
 
-// Explain compares a miss in the new source with the old one, in which the hook was found. A
-// miss that the old source has as well comes back as it is, without a member.
+// Explain analyzes the mismatch m of hook h in now, using old as the baseline. If the anchor does not match old
+// either, the result has m unchanged and no Member.
 func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c := Change{Miss: m, old: trimEnds(old.Text), new: trimEnds(now.Text)}
 	place := h.PlaceIn(now.Target)
@@ -88,8 +87,7 @@ func joined(lines []string) []byte {
 	return []byte(strings.Join(lines, "\n") + "\n")
 }
 
-// classify corrects the cause: what stood in the old source as well is neither the moved line nor
-// the renamed one.
+// classify refines the cause. A line that already existed in the old source cannot be the moved or renamed anchor.
 func (c *Change) classify(renamed bool) anchor.Mismatch {
 	m := c.Miss
 	wanted, header := c.wanted()
@@ -100,7 +98,7 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	case anchor.Moved:
 		now := len(wanted.In(trimmed(c.new), 0, len(c.new)))
 		if now == 0 || now >= len(wanted.In(trimmed(c.old), 0, len(c.old))) {
-			return m // 0: the lines are there, but no longer one after the other
+			return m // 0: the lines exist, but are no longer adjacent
 		}
 		m.Lines = nil
 	case anchor.Renamed, anchor.Deleted:
@@ -119,8 +117,8 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	return m
 }
 
-// addedLines returns the lines like the wanted that the old source did not have, best first: in the
-// member that the place was in, or, for a header, anywhere.
+// addedLines returns the new lines that resemble wanted, best first. It searches the enclosing member or, for a
+// header, the whole file.
 func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate {
 	where := c.newSpan
 	if header || where.first < 1 || c.oldSpan.first == c.oldLine {
@@ -133,8 +131,8 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 	})
 }
 
-// similar is the similarity from which a line that upstream added is taken for the old one's
-// successor. The new file alone asks for more (package anchor), since most lines are old.
+// similar is the similarity at which a new line counts as the renamed anchor. Package anchor needs a higher one,
+// because it cannot tell which lines are new.
 const similar = 0.5
 
 // wanted returns the anchor or header that was not found, and whether it is a header; nil for a

@@ -16,7 +16,7 @@ import (
 )
 
 // One line of getOutOfSyncReplicas is changed.
-func TestTheDiffOfAMethodHasTheChangedLineAndNoOther(t *testing.T) {
+func TestExplainDiff(t *testing.T) {
 	target := maventest.Target(t, "4.3.1")
 	all := subjects(t, maventest.Sources(t, "4.3.1"), target)
 	s := all[slices.IndexFunc(all, func(s *subject) bool { return s.found.Hook == "isr-eviction" })]
@@ -37,7 +37,7 @@ func TestTheDiffOfAMethodHasTheChangedLineAndNoOther(t *testing.T) {
 	assert.Equal(t, 2, changed, "%s", change.Diff)
 }
 
-func TestAFileThatUpstreamMovedIsFoundElsewhere(t *testing.T) {
+func TestElsewhereFindsMovedFile(t *testing.T) {
 	target := maventest.Target(t, "4.1.0")
 	tree := maventest.Sources(t, "4.1.0")
 	const old = "metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java"
@@ -53,7 +53,7 @@ func TestAFileThatUpstreamMovedIsFoundElsewhere(t *testing.T) {
 	assert.Contains(t, got[1], moved+":")
 }
 
-func TestADeletedFileIsReportedForEachOfItsHooks(t *testing.T) {
+func TestDeletedFileReportsEveryHook(t *testing.T) {
 	for _, version := range []string{"3.7.1", "4.1.0"} {
 		target := maventest.Target(t, version)
 		for _, f := range catalog(t).For(target) {

@@ -11,9 +11,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Elsewhere returns the other files of a tree in which the hook's place is found exactly once
-// ("path:line"), and those that have the file's name, whatever their language: where upstream
-// may have moved it.
+// Elsewhere suggests where upstream moved the code of a hook. It returns "path:line" for other files in which the
+// anchor matches exactly once, and "path" for Java or Scala files with the same base name.
 func Elsewhere(tree fs.FS, file string, h anchor.Hook, t release.Target) ([]string, error) {
 	place := h.PlaceIn(t)
 	name := baseName(file)

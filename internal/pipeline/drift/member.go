@@ -23,9 +23,8 @@ func nameOf(header string) string {
 	return ""
 }
 
-// findMember sets newSpan to what the old member became: the one of the same name that is most
-// like it, else one with a new name that has most of its lines. It reports whether that is
-// another name or another header.
+// findMember sets newSpan to the most similar member of the same name or, failing that, to a new member that shares
+// at least half of the lines. It reports whether the name or signature changed.
 func (c *Change) findMember() (renamed bool) {
 	name := nameOf(c.Member)
 	before := c.oldSpan.of(c.old)
@@ -74,8 +73,8 @@ func members(lines []string, indent int) []span {
 
 func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
 
-// similarity returns the share of lines below the headers that two members have in common, 0 to 1; blank
-// lines and lone brackets do not count.
+// similarity returns the Jaccard index of the body lines of two members, from 0 to 1. Blank lines and lone brackets
+// are ignored.
 func similarity(a, b []string) float64 {
 	count := map[string]int{}
 	total := 0

@@ -19,14 +19,13 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// tracked is a line of an upstream file that knows which line it was before the mutation;
-// 0 for a line that the mutation wrote.
+// tracked is a source line with its original line number, or 0 if the mutation added it.
 type tracked struct {
 	text string
 	was  int
 }
 
-// subject is one hook's place in one file of one release, about to be mutated.
+// subject is an anchor match to be mutated.
 type subject struct {
 	path  string
 	place anchor.Place
@@ -79,12 +78,11 @@ func identifier(text string) string {
 	return best
 }
 
-// mutation changes a file as upstream might. It tells false for a place that it does not fit.
+// mutation simulates an upstream change. Its function returns false if it is not applicable.
 type mutation struct {
 	name string
 	do   func(*subject) bool
-	// want are the causes that say rightly what happened; none means that the place must still
-	// be found, at the very line that it was.
+	// want lists the acceptable causes. If it is empty, the anchor must still match its original line.
 	want []anchor.Cause
 }
 
@@ -304,7 +302,7 @@ func catalog(t *testing.T) *anchor.Catalog {
 	return c
 }
 
-// subjects are all places of a target's hooks that are in upstream's files.
+// subjects returns every anchor match of a target.
 func subjects(t *testing.T, tree fs.FS, target release.Target) []*subject {
 	t.Helper()
 	var out []*subject
@@ -355,9 +353,8 @@ func headerOf(s *subject) (header, end int) {
 
 var mutated = []string{"3.6.2", "3.9.2", "4.3.1"}
 
-// Every hook's place in every one of these releases is mutated in every way. The catalog's own
-// anchors say where; upstream's text is read from the published jars and stored nowhere.
-func TestEveryMutationOfUpstreamIsReportedAndNoneIsPatchedWrongly(t *testing.T) {
+// Applies every mutation to every anchor of these releases. The sources come from the published jars.
+func TestUpstreamMutations(t *testing.T) {
 	require.GreaterOrEqual(t, len(mutations), 20)
 	hooks := catalog(t)
 	for _, version := range mutated {
@@ -386,7 +383,7 @@ func TestEveryMutationOfUpstreamIsReportedAndNoneIsPatchedWrongly(t *testing.T) 
 	}
 }
 
-// judge requires one mutated file to be reported as it should, and not to be patched wrongly.
+// judge requires that a mutation is reported with the right cause and misplaces no hunk.
 func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.FileHooks, target release.Target) {
 	t.Helper()
 	what := fmt.Sprintf("%s: %s (%s) in %s", m.name, s.found.Hook, s.found.Pos, path.Base(s.path))
@@ -394,7 +391,7 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 	found, misses := anchor.Locate(f.Path, text, f.Hooks, target)
 	for _, l := range found {
 		if l.Hook == "import" {
-			continue // it goes where the other imports are, whatever they are
+			continue // imports follow the import block, wherever it is
 		}
 		i := slices.IndexFunc(all, func(o *subject) bool { return o.found.Pos == l.Pos })
 		assert.Equal(t, all[i].found.Start, c.lines[l.Start-1].was, "%s: hook %s (%s) is now at line %d, which is another one", what, l.Hook, l.Pos, l.Start)

@@ -25,7 +25,7 @@ func runScript(t *testing.T, logFile, script string) error {
 	return err
 }
 
-func TestWrapperIsStoppedWhenItsHostIsUnreachable(t *testing.T) {
+func TestWrapperAbortsOnUnreachableHost(t *testing.T) {
 	err := runScript(t, filepath.Join(t.TempDir(), "log"),
 		"echo 'curl: (6) Could not resolve host: example.invalid' >&2; exec sleep 20")
 	require.ErrorContains(t, err, "example.invalid")
@@ -33,14 +33,14 @@ func TestWrapperIsStoppedWhenItsHostIsUnreachable(t *testing.T) {
 	require.ErrorContains(t, err, "--source maven")
 }
 
-func TestFullDiskUnderTheLogIsReported(t *testing.T) {
+func TestLogOnFullDisk(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("this system has no /dev/full")
 	}
 	require.ErrorIs(t, runScript(t, "/dev/full", "exec yes"), syscall.ENOSPC)
 }
 
-func TestReadOnlyDirectoriesOfTheBuildAreRemoved(t *testing.T) {
+func TestCloseRemovesReadOnlyDirectories(t *testing.T) {
 	if os.Geteuid() == 0 {
 		t.Skip("permissions do not restrict root")
 	}

@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// compareEntries compares the patched jar with the release's. Every difference must come from the build; it returns a
-// message for each that does not.
+// compareEntries compares the patched jar with the upstream jar, and returns a message for each difference that the
+// compiler output does not explain.
 func compareEntries(m compile.Module, patched, properties string) (Entries, []string, error) {
 	before, err := jar.Digests(m.Jar.Path)
 	if err != nil {

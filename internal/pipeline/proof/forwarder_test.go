@@ -45,8 +45,8 @@ func (b bench) scala(text string) compile.Output {
 	return out
 }
 
-// A hook adds a method to a trait. scalac adds one that calls it to every class that mixes in the trait.
-func TestAForwarderBelongsToTheHookThatAddsTheTraitsMethod(t *testing.T) {
+// When a hook adds a method to a trait, scalac adds a forwarder to every class that mixes it in.
+func TestMixinForwarderOwnership(t *testing.T) {
 	b := newBench(t)
 	const at = 4 // below "def name: String"
 	lines := strings.SplitAfter(birds, "\n")
@@ -60,7 +60,7 @@ func TestAForwarderBelongsToTheHookThatAddsTheTraitsMethod(t *testing.T) {
 	assert.Equal(t, []string{"greeting"}, o.owners["a/Duck.class"])
 	assert.Contains(t, o.methods, Method{Entry: "a/Duck.class", Name: "greet", Desc: "(JLjava/lang/String;)Ljava/lang/String;", Change: "added", Owners: []string{"greeting"}})
 
-	// A method that does anything else has no hook.
+	// A method that does more than forward has no owner.
 	bad := m
 	bad.Patched = b.scala(strings.NewReplacer(
 		"Duck extends Swimmer", "Duck extends Swimmer { override def greet(times: Long, whom: String): String = super.greet(times + 1, whom) }",
@@ -71,7 +71,7 @@ func TestAForwarderBelongsToTheHookThatAddsTheTraitsMethod(t *testing.T) {
 	for _, class := range []string{"Duck", "Swan", "Gull"} {
 		assert.Contains(t, strings.Join(o.problems, "\n"), "a/"+class+".class: method greet(JLjava/lang/String;)Ljava/lang/String; is added, but no hook is in its source")
 	}
-	// A forwarder to a method that no hook adds has no hook either.
+	// Neither has a forwarder to a method that no hook adds.
 	bad = m
 	bad.Unpatched = &compile.Output{Classes: maps.Clone(m.Patched.Classes)}
 	bad.Unpatched.Classes["a/Duck.class"] = m.Unpatched.Classes["a/Duck.class"]

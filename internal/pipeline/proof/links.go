@@ -14,21 +14,20 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// linker finds classes of upstream: the patched ones, and those in its jars.
+// linker resolves Kafka classes, preferring patched ones to those in the jars.
 type linker struct {
 	patched map[string][]byte // by entry
 	jars    []*jar.Jar
-	// gone are classes, and members as "<class> <name> <descriptor>", that the patched classes no longer have. Each of those
-	// members is also there without its class.
+	// gone holds the classes and members that the patch removes. A member appears both as "<class> <name>
+	// <descriptor>" and without its class.
 	gone map[string]bool
-	// wanted are the abstract methods that the patch adds, by the class that has them. Scalac compiles the fields
-	// of a trait to such methods, too.
+	// wanted holds the abstract methods that the patch adds, by class. They include the accessors of trait fields.
 	wanted map[string][]string
 }
 
-// CheckLinkage checks that the classes which are not compiled again still find everything that they use. Without this check, a
-// patch that changes the type of a parameter compiles, and its unchanged callers fail in the broker. What is missing is an
-// error of exit code 3.
+// CheckLinkage verifies that the patched classes are binary compatible with the Kafka classes that are not
+// recompiled. Otherwise a changed signature would compile, and then cause a LinkageError in the broker. An
+// incompatibility is an [errkind.Drift] error.
 func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 	l := linker{patched: map[string][]byte{}, gone: map[string]bool{}, wanted: map[string][]string{}}
 	for _, a := range classpath {
@@ -67,7 +66,7 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 	return l.check()
 }
 
-// compare adds what only one of two builds of a class has.
+// compare records the incompatible changes between two builds of a class.
 func (l *linker) compare(before, after []byte) error {
 	old, err := classfile.Methods(before)
 	if err != nil {
@@ -78,7 +77,7 @@ func (l *linker) compare(before, after []byte) error {
 		return err
 	}
 	if (old.Access^now.Access)&classfile.Interface != 0 {
-		l.gone[old.Name] = true // callers and subclasses have to be compiled again
+		l.gone[old.Name] = true // callers and subclasses need recompiling
 	}
 	for member, access := range now.Members {
 		if was, had := old.Members[member]; access&classfile.Abstract != 0 && (!had || was&classfile.Abstract == 0) {
@@ -99,7 +98,7 @@ func (l *linker) compare(before, after []byte) error {
 				return err
 			}
 		} else if (was^access)&classfile.Static != 0 {
-			still = false // callers have to be compiled again
+			still = false // callers need recompiling
 		}
 		if !still {
 			l.gone[old.Name+" "+member], l.gone[member] = true, true
@@ -108,7 +107,7 @@ func (l *linker) compare(before, after []byte) error {
 	return nil
 }
 
-// want adds the abstract methods of a class or interface that a patched class extends now, and of those above it.
+// want records the abstract methods of a new supertype and its ancestors.
 func (l *linker) want(name string) error {
 	class, err := l.find(name + ".class")
 	if err != nil || class == nil {
@@ -131,8 +130,8 @@ func (l *linker) want(name string) error {
 	return nil
 }
 
-// inherits reports whether a class inherits a member that does not have the access flag without; 0 allows all. It assumes
-// that classes which are not upstream's lack the member: nearly every class implements an interface of Java or Scala.
+// inherits reports whether o inherits member, ignoring declarations with an access flag in without. Supertypes
+// outside Kafka are assumed not to declare it, since nearly every class has one.
 func (l *linker) inherits(o classfile.Outline, member string, without int) (bool, error) {
 	if strings.HasPrefix(member, "<init> ") {
 		return false, nil // a constructor is not inherited
@@ -165,7 +164,7 @@ func (l *linker) inherits(o classfile.Outline, member string, without int) (bool
 	return false, nil
 }
 
-// unimplemented returns a method that the patch adds to a class or interface above o, and that o does not implement.
+// unimplemented returns an abstract method that the patch adds to a supertype and o does not implement, or "".
 func (l *linker) unimplemented(o, above classfile.Outline) (string, error) {
 	for _, super := range above.Supers {
 		for _, method := range l.wanted[super] {
@@ -194,7 +193,7 @@ func (l *linker) unimplemented(o, above classfile.Outline) (string, error) {
 	return "", nil
 }
 
-// find returns a class of upstream, or nil.
+// find returns a Kafka class file, or nil.
 func (l *linker) find(entry string) ([]byte, error) {
 	if class := l.patched[entry]; class != nil {
 		return class, nil
@@ -207,8 +206,8 @@ func (l *linker) find(entry string) ([]byte, error) {
 	return nil, nil
 }
 
-// lost reports whether a class, or a member, is gone. If a subclass uses what it inherits, its class file names the subclass
-// as the owner, and the subclass may be unpatched.
+// lost reports whether a reference no longer resolves. A reference to an inherited member names the subclass, so
+// supertypes are searched too.
 func (l *linker) lost(use string) (bool, error) {
 	owner, member, _ := strings.Cut(use, " ")
 	if l.gone[use] || !l.gone[member] {
@@ -233,10 +232,10 @@ func (l *linker) lost(use string) (bool, error) {
 			return lost, err
 		}
 	}
-	return false, nil // it is Java's or Scala's
+	return false, nil // declared outside Kafka
 }
 
-// check returns an error that names each unpatched class that misses something.
+// check returns an error that lists the unpatched classes that no longer link.
 func (l *linker) check() error {
 	var problems []error
 	for _, j := range l.jars {
@@ -265,7 +264,7 @@ func (l *linker) check() error {
 		"Keep the old members beside the new ones, and give new methods a body. If you cannot, build with Gradle: see 'observer-patch help build.md'", errors.Join(problems...))
 }
 
-// problem describes the first thing that an unpatched class misses, or returns "".
+// problem describes the first linkage error of an unpatched class, or returns "".
 func (l *linker) problem(class []byte) (string, error) {
 	uses, err := classfile.Uses(class)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-func TestAPatchMayNotRemoveWhatUnchangedClassesUse(t *testing.T) {
+func TestCheckLinkage(t *testing.T) {
 	shared := newBench(t)
 	const file, caller = "metadata/src/main/java/a/A.java", "metadata/src/main/java/a/Caller.java"
 	before := map[string]string{

@@ -7,27 +7,26 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// span is a run of lines, both ends included, from 1.
+// span is an inclusive range of 1-based lines.
 type span struct{ first, last int }
 
 func (s span) has(line int) bool { return s.first <= line && line <= s.last }
 
-// reach describes which lines of a text an edit accounts for.
+// reach describes the source lines whose bytecode an edit may change.
 type reach struct {
 	owner string
-	// edit are the edit's own lines.
+	// edit covers the edited lines.
 	edit span
-	// member is the source member (method, field, initialiser) that the edit is in; the
-	// edit itself where it is in none.
+	// member covers the enclosing method, field or initializer, or equals edit if there is none.
 	member span
 	// method is false when that member is run by a constructor or class initialiser.
 	method bool
-	// replaces means that the edit took lines of upstream's away.
+	// replaces is set if the edit removes upstream lines.
 	replaces bool
 	text     string
 }
 
-// reaches returns the reach of every edit, in the patched text (after) or in the unpatched.
+// reaches returns the scope of every edit, in the patched text if after is set and in the original otherwise.
 func reaches(f patch.File, after bool) []reach {
 	text := f.Before
 	if after {
@@ -64,9 +63,8 @@ var (
 
 func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
 
-// memberAt finds the member that encloses lines by indentation: the outermost header above
-// them that declares no type. An edit on the level of a type is its own member, with what
-// is indented below its last line.
+// memberAt finds the enclosing member by indentation: the outermost header that does not declare a type. An edit
+// directly in a type is its own member, including any lines indented below it.
 func memberAt(lines []string, at span) (member span, method bool) {
 	first := at.first
 	for first < at.last && (blank(lines, first) || strings.HasPrefix(strings.TrimSpace(line(lines, first)), "//")) {
@@ -98,8 +96,8 @@ func memberAt(lines []string, at span) (member span, method bool) {
 	return span{start, extent(lines, start, indentOf(line(lines, start)))}, isMethod(line(lines, start))
 }
 
-// Member returns the first and last line (from 1) of the source member (method, field or
-// initialiser, by indentation) that encloses a line.
+// Member returns the first and last line of the method, field or initializer that encloses line at, judging by
+// indentation. Lines are 1-based.
 func Member(lines []string, at int) (first, last int) {
 	m, _ := memberAt(lines, span{at, at})
 	return m.first, m.last
@@ -109,7 +107,7 @@ func isMethod(text string) bool {
 	return scalaMethod.MatchString(text) || javaMethod.MatchString(text)
 }
 
-// extent returns the last line of what begins at a line with an indentation.
+// extent returns the last line of the block that begins at start.
 func extent(lines []string, start, indent int) int {
 	for i := start + 1; i <= len(lines); i++ {
 		text := strings.TrimSpace(line(lines, i))

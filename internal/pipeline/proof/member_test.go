@@ -66,7 +66,7 @@ public class Outer
 }
 `
 
-func TestMemberIsTheOutermostHeaderThatDeclaresNoType(t *testing.T) {
+func TestMember(t *testing.T) {
 	for _, c := range []struct {
 		text, at     string
 		from, before string // first line of the member, and of what follows it

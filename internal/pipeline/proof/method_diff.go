@@ -7,15 +7,15 @@ import (
 	"observer-patch/internal/jvm/classfile"
 )
 
-// methodDiff is a method that is not the same in both builds.
+// methodDiff is a method that differs between two builds.
 type methodDiff struct {
 	what   string // changed, added or removed
 	method classfile.Method
 	side   *side
 }
 
-// diffMethods pairs the methods of two builds: by name and descriptor, and generated ones,
-// whose numbers mean nothing, by what they do.
+// diffMethods returns the methods that differ. It pairs them by name and descriptor, except for synthetic methods,
+// whose numbering is unstable and which are paired by digest.
 func diffMethods(before, after *side) []methodDiff {
 	old, used := map[string]classfile.Method{}, map[string]bool{}
 	var pool []string // keys of generated methods
@@ -64,8 +64,8 @@ func generated(m classfile.Method) bool {
 	return m.Of != "" || strings.HasPrefix(m.Name, "access$") || strings.HasPrefix(m.Name, "lambda$")
 }
 
-// owners returns the hooks whose source member has the method. An initialiser has the
-// lines of many members: only those of edits, and of members that it runs, count.
+// owners returns the hooks in the method's source. An initializer spans many members, so only edited lines and
+// field initializers count for it.
 func (d methodDiff) owners() []string {
 	if d.side.newFile != "" {
 		return []string{d.side.newFile}
@@ -78,7 +78,7 @@ func (d methodDiff) owners() []string {
 		if in(r.edit) || (!init || !r.method) && in(r.member) {
 			out = append(out, r.owner)
 		}
-		// Abstract methods and bridges have no lines: the hook that writes their name.
+		// Abstract and bridge methods have no line numbers. Attribute them to hunks that mention their name.
 		if len(lines) == 0 && !init && hasWord(r.text, d.method.Name) {
 			out = append(out, r.owner)
 		}
@@ -86,8 +86,8 @@ func (d methodDiff) owners() []string {
 	return unique(out)
 }
 
-// inherited returns the owners of the generated methods that an initialiser or the table of
-// lambdas refers to, where those changed.
+// inherited returns the owners of the changed synthetic methods that an initializer or $deserializeLambda$ refers
+// to.
 func inherited(d methodDiff, changes []Method) []string {
 	var out []string
 	for _, c := range changes {
@@ -96,7 +96,7 @@ func inherited(d methodDiff, changes []Method) []string {
 				out = append(out, c.Owners...)
 			}
 		}
-		// A lambda that is gone has left the table of the patched class.
+		// The patched class no longer refers to a removed lambda.
 		if d.method.Name == "$deserializeLambda$" && c.Change == "removed" && strings.HasPrefix(c.Name, "$anonfun$") {
 			out = append(out, c.Owners...)
 		}

@@ -14,8 +14,7 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// ownership maps what changed between the unpatched and the patched classes of a module to
-// the edits. problems says, for people, what no edit accounts for.
+// ownership attributes the bytecode changes in a module to edits. problems describes those that no edit explains.
 type ownership struct {
 	methods  []Method
 	owners   map[string][]string // by entry
@@ -26,8 +25,8 @@ type ownership struct {
 type side struct {
 	outline classfile.Outline
 	reach   []reach
-	// newFile is the hook that adds the whole source file, if one does: it owns whatever
-	// was compiled from it, also what the compiler gave no lines.
+	// newFile is the hook that adds the source file, if any. It owns everything in the class, even code without line
+	// numbers.
 	newFile string
 }
 
@@ -71,7 +70,7 @@ func readSide(files []patch.File, entry string, class []byte, after bool) (*side
 	}
 	found := false
 	for _, f := range files {
-		// The package usually is the directory; where several files have one name it decides.
+		// The package disambiguates files with the same base name.
 		if path.Base(f.Path) != s.outline.Source || found && !strings.HasSuffix(path.Dir(f.Path), path.Dir(entry)) {
 			continue
 		}
@@ -90,7 +89,7 @@ func (o *ownership) class(m compile.Module, entry string, before, after *side) e
 	var changes []Method
 	owners := map[string]bool{}
 	methods := diffMethods(before, after)
-	// Initialisers and the table of lambdas come last: they may follow from the others.
+	// Initializers and $deserializeLambda$ come last, because they may inherit the owners of other methods.
 	for round := range 2 {
 		for _, c := range methods {
 			follows := c.method.Name == "<init>" || c.method.Name == "<clinit>" || c.method.Name == "$deserializeLambda$"
@@ -132,8 +131,7 @@ func (o *ownership) class(m compile.Module, entry string, before, after *side) e
 	return nil
 }
 
-// traitOwners returns the hooks that add the method to which a method forwards, if they do: then scalac
-// adds the forwarder to every class that mixes in the trait.
+// traitOwners returns the hooks that add the trait method behind a mixin forwarder.
 func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error) {
 	entry := forwarder.Forwards + ".class"
 	var sides [2]*side
@@ -154,10 +152,9 @@ func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error)
 	return nil, nil
 }
 
-// parts accounts for fields and the class's own header. A new field belongs to the hook that
-// writes its name, a changed one to a hook that does so in place of a line of upstream's. A
-// header (members listed in attributes, scalac's signature, nested classes) changes only
-// together with something that has an owner in the same source file.
+// parts attributes changes to fields and the class header. A new field belongs to the hunk that mentions it, and a
+// modified field to a replacing hunk that does. The header (attributes, Scala signature, nested classes) may change
+// only along with an owned change in the same source file.
 func (o *ownership) parts(entry string, before, after *side, owners map[string]bool) {
 	old, now := map[string]string{}, map[string]string{}
 	var reach []reach
@@ -195,13 +192,13 @@ func (o *ownership) parts(entry string, before, after *side, owners map[string]b
 	}
 }
 
-// fieldName returns the source name of a field of an outline: scalac writes kafka$cluster$Partition$$name for some.
+// fieldName returns the source name of a field, undoing scalac's mangling as in kafka$cluster$Partition$$name.
 func fieldName(field string) string {
 	name, _, _ := strings.Cut(field, " ")
 	return name[strings.LastIndexByte(name, '$')+1:]
 }
 
-// hasWord reports whether a text has a name as a word.
+// hasWord reports whether text contains name as a whole word.
 func hasWord(text, name string) bool {
 	if name == "" {
 		return false

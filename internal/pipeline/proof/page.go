@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/jvm/classfile"
 )
 
-// Page returns the proof for people, in Markdown. A nil Verdict says that nothing was proven.
+// Page renders the verdict as PROOF.md. For a nil Verdict, it states that the proof was skipped.
 func (v *Verdict) Page(target string) ([]byte, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Proof of %s\n\n", target)

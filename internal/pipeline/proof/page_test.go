@@ -14,7 +14,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/page.golden instead of comparing it")
 
-// madeUp has one of everything that a page can show.
+// madeUp returns a verdict that exercises every section of the page.
 func madeUp() *Verdict {
 	return &Verdict{
 		Level:     classfile.Idioms,
@@ -47,7 +47,7 @@ func madeUp() *Verdict {
 	}
 }
 
-func TestThePageShowsAllOfTheVerdict(t *testing.T) {
+func TestPageGolden(t *testing.T) {
 	const golden = "testdata/page.golden"
 	page, err := madeUp().Page("1.0-made-up")
 	require.NoError(t, err)

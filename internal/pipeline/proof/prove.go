@@ -14,10 +14,11 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// Prove compares the unpatched rebuild of every module with the release, the patched jar
-// (by module name in jars) with the release's, and the changed methods with the edits.
-// properties is the entry that describes the patch. What does not hold is an error of exit
-// code 4 with everything that was found.
+// Prove verifies that the unpatched sources compile to the release's classes, that the patched jars differ from the
+// release only by the compiler's output, and that every changed method belongs to an edit.
+//
+// jars maps module names to the paths of the patched jars. properties names the one other entry that may be added.
+// All violations are joined in one [errkind.Integrity] error.
 func Prove(modules []compile.Module, jars map[string]string, properties string) (*Verdict, error) {
 	v := &Verdict{}
 	var problems []error
@@ -69,8 +70,8 @@ func Prove(modules []compile.Module, jars map[string]string, properties string) 
 	return v, nil
 }
 
-// Compare compares the classes that files compile to with those of a jar. Problems are, by entry, classes below
-// 'equivalent up to idioms', and those that only one side has.
+// Compare compares compiled classes with those in a jar. problems has a message, by entry name, for each class that
+// is [classfile.Different] or exists on one side only. err reports unreadable or malformed input.
 func Compare(jarPath string, compiled *compile.Output) (classes []Class, problems map[string]string, err error) {
 	j, err := jar.Open(jarPath)
 	if err != nil {

@@ -27,8 +27,8 @@ const (
 	javaPath   = "metadata/src/main/java/a/A.java"
 )
 
-// upstream is a file with what makes ownership hard: nested and anonymous classes, lambdas,
-// initialisers, private members that nested classes reach.
+// upstream has the constructs that are hard to attribute: nested and anonymous classes, lambdas, initializers and
+// synthetic accessors.
 const upstream = `package a;
 import java.util.function.IntPredicate;
 public class A {
@@ -151,7 +151,7 @@ func (b bench) module(files ...patch.File) (compile.Module, string) {
 	return m, b.patchedJar(m, nil)
 }
 
-// patchedJar writes the patched jar, with a last change by hand.
+// patchedJar writes the patched jar after applying tamper.
 func (b bench) patchedJar(m compile.Module, tamper func(*jar.Changes)) string {
 	changes := jar.Changes{Put: maps.Clone(m.Patched.Classes), Remove: slices.Clone(m.Vanished)}
 	changes.Put[properties] = []byte("set=base\n")
@@ -168,7 +168,7 @@ func (b bench) prove(m compile.Module, path string) (*Verdict, error) {
 	return Prove([]compile.Module{m}, map[string]string{"metadata": path}, properties)
 }
 
-func TestEveryChangedMethodHasItsHook(t *testing.T) {
+func TestProveAttributesMethods(t *testing.T) {
 	shared := newBench(t)
 	for _, c := range []struct {
 		name, at, text string
@@ -200,7 +200,7 @@ func TestEveryChangedMethodHasItsHook(t *testing.T) {
 	}
 }
 
-func TestNewFilesBelongToTheirHook(t *testing.T) {
+func TestProveAttributesNewFiles(t *testing.T) {
 	b := newBench(t)
 	text := "package a; class New { int x = 1; class In {} }"
 	added := patch.File{Path: "metadata/src/main/java/a/New.java", After: []byte(text), Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}
@@ -211,8 +211,8 @@ func TestNewFilesBelongToTheirHook(t *testing.T) {
 	assert.ElementsMatch(t, want, v.Modules[0].Entries.Added)
 }
 
-// Each of these is a way in which a jar could hold more than the hooks.
-func TestTheProofCatches(t *testing.T) {
+// Each case adds something to the jar that no hook explains.
+func TestProveDetectsTampering(t *testing.T) {
 	shared := newBench(t)
 	hook := func(t *testing.T) patch.File { return insert(t, "hook", "public int first(", "        limit++;\n") }
 	for _, c := range []struct {
@@ -283,7 +283,7 @@ func TestTheProofCatches(t *testing.T) {
 	}
 }
 
-func TestUnprovenIsSaid(t *testing.T) {
+func TestSkippedProof(t *testing.T) {
 	var v *Verdict
 	page, err := v.Page("4.1.0-kraft")
 	require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 	"observer-patch/internal/patch"
 )
 
-// strayLines finds lines that differ between the two texts outside every edit.
+// strayLines reports the first changed line that lies outside every edit.
 func strayLines(f patch.File) []string {
 	if f.Before == nil {
 		return nil

@@ -7,9 +7,9 @@ import (
 	"observer-patch/internal/pipeline/compile"
 )
 
-// Verdict is the proof of one target.
+// Verdict is the result of a successful proof, and the content of proof.json.
 type Verdict struct {
-	// Level is the weakest similarity of the unpatched classes with the release's.
+	// Level is the weakest match between an unpatched rebuilt class and the release.
 	Level     classfile.Level     `json:"level"`
 	Modules   []Module            `json:"modules"`
 	Toolchain []compile.Toolchain `json:"toolchain"`
@@ -19,10 +19,10 @@ type Verdict struct {
 type Module struct {
 	Module string `json:"module"`
 	Jar    string `json:"jar"`
-	// Unpatched compares the files of the hooks, rebuilt without them, with the release.
+	// Unpatched compares the touched files, rebuilt without the patch, with the release.
 	Unpatched []Class `json:"unpatched"`
 	Entries   Entries `json:"entries"`
-	// Methods are those of the patched classes that differ from the unpatched rebuild's.
+	// Methods lists the methods that differ between the unpatched and the patched build.
 	Methods []Method `json:"methods"`
 }
 
@@ -36,10 +36,9 @@ type Class struct {
 	Debug bool `json:"debug,omitempty"`
 }
 
-// Entries describes what became of the release's entries in the patched jar.
+// Entries compares the entries of the patched jar with those of the upstream jar.
 type Entries struct {
-	// Identical counts entries with the release's own content, Digest is the SHA-256 over
-	// their names and digests, sorted by name.
+	// Identical counts the unchanged entries. Digest is the SHA-256 of their digests and names, sorted by name.
 	Identical int      `json:"identical"`
 	Digest    string   `json:"sha256"`
 	Replaced  []Change `json:"replaced"`
@@ -50,11 +49,10 @@ type Entries struct {
 // Change is an entry and the hooks that account for it.
 type Change struct {
 	Entry string `json:"entry"`
-	// Owners are empty for a class that compiles to other bytes of the same meaning because
-	// its file was compiled again, and for the entry that describes the patch.
+	// Owners is empty for the properties entry, and for a class that was only recompiled to equivalent bytecode.
 	Owners []string `json:"owners,omitempty"`
-	// ReleaseSHA256 is the digest of the release's own content of a replaced or removed entry;
-	// install recognises the release's jar by it.
+	// ReleaseSHA256 is the digest of the upstream content of a replaced or removed entry. The install command
+	// identifies the upstream jar by it.
 	ReleaseSHA256 string `json:"releaseSha256,omitempty"`
 }
 
@@ -64,6 +62,6 @@ type Method struct {
 	Name   string `json:"name"`
 	Desc   string `json:"descriptor"`
 	Change string `json:"change"` // changed, added or removed
-	// Owners are the hooks whose source member has it.
+	// Owners lists the hooks in the method's source.
 	Owners []string `json:"owners"`
 }

@@ -1,5 +1,5 @@
-// Package mounttest provides tests with file systems of their own: small ones, read-only ones. The test
-// program runs in a mount namespace of its own, so that a killed one leaves no mount behind.
+// Package mounttest provides tests with small or read-only file systems. The test binary runs in a private mount
+// namespace, so mounts do not leak even if it is killed.
 package mounttest
 
 import (
@@ -14,16 +14,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside marks the test program that runs in the namespace.
+// inside is set in the environment of the re-executed test binary.
 const inside = "MOUNTTEST_INSIDE"
 
-// Main runs the tests of a package in a mount namespace of their own, for TestMain, and returns
-// the exit code. Without root, which may make one, it runs them where they are.
+// Main runs the tests in a private mount namespace and returns the status for os.Exit. Call it from TestMain.
+// Without root, it runs them in the current namespace.
 func Main(m *testing.M) int {
 	if os.Geteuid() != 0 || os.Getenv(inside) != "" {
 		return m.Run()
 	}
-	// The kernel kills the inner program when the thread ends that started it.
+	// Pdeathsig fires when the parent thread exits.
 	runtime.LockOSThread()
 	self, err := os.Executable()
 	if err != nil {
@@ -32,7 +32,7 @@ func Main(m *testing.M) int {
 	cmd := exec.Command(self, os.Args[1:]...)
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	// With Unshareflags the namespace is private: no mount of it goes elsewhere.
+	// Unshareflags also disables mount propagation.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	err = cmd.Run()
 	var failed *exec.ExitError
@@ -46,7 +46,8 @@ func Main(m *testing.M) int {
 	return 0
 }
 
-// Tmpfs returns a directory on a file system of its own in memory, of a size such as 4m.
+// Tmpfs mounts a tmpfs of a size such as "4m" for the duration of the test, and returns the mount point. It fails
+// the test unless it runs as root under [Main].
 func Tmpfs(t testing.TB, size string) string {
 	t.Helper()
 	if os.Getenv(inside) == "" {
@@ -64,7 +65,7 @@ func Tmpfs(t testing.TB, size string) string {
 	return dir
 }
 
-// Writable makes the file system at a directory of Tmpfs read-only or writable again.
+// Writable remounts a [Tmpfs] read-write or read-only.
 func Writable(t testing.TB, dir string, yes bool) {
 	t.Helper()
 	flags := uintptr(unix.MS_REMOUNT)
@@ -76,7 +77,7 @@ func Writable(t testing.TB, dir string, yes bool) {
 	}
 }
 
-// Fill leaves so many bytes free on the file system of a directory, by a file of that path.
+// Fill writes the file filler so that left bytes remain free on the file system of dir.
 func Fill(t testing.TB, dir, filler string, left int64) {
 	t.Helper()
 	if err := os.RemoveAll(filler); err != nil {

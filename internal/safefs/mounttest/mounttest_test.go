@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// A copy of the program mounts something, says where, and waits to be killed.
+// waits makes the test binary mount a tmpfs, print its path and wait to be killed.
 const waits = "MOUNTTEST_WAITS"
 
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
 
-func TestAKilledTestLeavesNoMount(t *testing.T) {
+func TestKilledTestLeavesNoMount(t *testing.T) {
 	file := os.Getenv(waits)
 	if file != "" {
 		dir := Tmpfs(t, "1m")
@@ -31,7 +31,7 @@ func TestAKilledTestLeavesNoMount(t *testing.T) {
 	}
 	said := filepath.Join(t.TempDir(), "mounted")
 	cmd := exec.CommandContext(t.Context(), self, "-test.run=^"+t.Name()+"$")
-	// What the killed program leaves goes with this test's own directory.
+	// Keep the child's temporary files in this test's directory.
 	cmd.Env = append(os.Environ(), waits+"="+said, inside+"=", "TMPDIR="+t.TempDir())
 	cmd.Dir = t.TempDir()
 	stdin, err := cmd.StdinPipe()
@@ -57,7 +57,7 @@ func TestAKilledTestLeavesNoMount(t *testing.T) {
 	if strings.Contains(mounts(t, "1"), where) {
 		t.Errorf("the mount at %s is still there", where)
 	}
-	// A directory that something is mounted on cannot be removed.
+	// A mount point cannot be removed.
 	if err := os.Remove(where); err != nil {
 		t.Errorf("the directory is in use: %v", err)
 	}

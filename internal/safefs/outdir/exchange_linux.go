@@ -8,15 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// exchange puts tmp in dir's place. Where dir exists both names are swapped in one step
-// (renameat2 with RENAME_EXCHANGE), and tmp holds what was there.
+// exchange moves tmp to dir. If dir exists, the two are swapped atomically with RENAME_EXCHANGE.
 func exchange(tmp, dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return os.Rename(tmp, dir)
 	}
 	err := unix.Renameat2(unix.AT_FDCWD, tmp, unix.AT_FDCWD, dir, unix.RENAME_EXCHANGE)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) {
-		return renameAside(tmp, dir) // a file system without it
+		return renameAside(tmp, dir) // not supported by this file system
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// exchange puts tmp in dir's place, in two renames where dir exists.
+// exchange moves tmp to dir. If dir exists, the two are swapped, though not atomically.
 func exchange(tmp, dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return os.Rename(tmp, dir)

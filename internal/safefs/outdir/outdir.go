@@ -75,7 +75,8 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	})
 }
 
-// Check asks mayReplace about a directory that has something in it.
+// Check returns nil if dir is missing or empty, and otherwise the result of mayReplace. An unreadable dir is an
+// error.
 func Check(dir string, mayReplace func() error) error {
 	entries, err := contents(dir)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
@@ -96,7 +97,7 @@ func contents(dir string) ([]fs.DirEntry, error) {
 // IsTemp reports whether e is a temporary directory of [Write]. A mayReplace function must ignore those.
 func IsTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
 
-// locked calls f while no other run makes, exchanges or removes a directory in dir.
+// locked calls f while holding an exclusive file lock on dir.
 func locked(dir string, f func() error) error {
 	lock := flock.New(dir, flock.SetFlag(os.O_RDONLY))
 	if err := lock.Lock(); err != nil {
@@ -105,7 +106,7 @@ func locked(dir string, f func() error) error {
 	return errors.Join(f(), lock.Unlock())
 }
 
-// newTemp makes a temporary directory, and removes those that killed runs left. A run holds a lock on its own.
+// newTemp creates and locks a temporary directory. It first removes unlocked ones, which killed runs left behind.
 func newTemp(parent string) (string, *flock.Flock, error) {
 	entries, err := os.ReadDir(parent)
 	if err != nil {
@@ -118,7 +119,7 @@ func newTemp(parent string) (string, *flock.Flock, error) {
 		path := filepath.Join(parent, e.Name())
 		lock := flock.New(path, flock.SetFlag(os.O_RDONLY))
 		if free, _ := lock.TryLock(); free {
-			// What another user left stays: it is in nobody's way.
+			// Best effort: the directory may belong to another user.
 			_ = errors.Join(os.RemoveAll(path), lock.Unlock())
 		}
 	}
@@ -130,7 +131,7 @@ func newTemp(parent string) (string, *flock.Flock, error) {
 	return tmp, alive, alive.Lock()
 }
 
-// Sync syncs a directory, or a file, to the disk.
+// Sync flushes a file or directory to stable storage.
 func Sync(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -139,8 +140,8 @@ func Sync(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// renameAside is for systems that cannot exchange two names: dir goes to a second name
-// beside tmp for the moment between two renames, and comes back when the second fails.
+// renameAside swaps tmp and dir without RENAME_EXCHANGE. dir is briefly absent, and is restored if tmp cannot be
+// moved.
 func renameAside(tmp, dir string) error {
 	old := tmp + ".old"
 	if err := os.Rename(dir, old); err != nil {

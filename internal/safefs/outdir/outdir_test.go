@@ -21,7 +21,7 @@ func write(text string) func(string) error {
 	return func(tmp string) error { return os.WriteFile(filepath.Join(tmp, "f"), []byte(text), 0o600) }
 }
 
-func TestReplacingLeavesTheOldOrTheNewWhole(t *testing.T) {
+func TestWriteIsAtomic(t *testing.T) {
 	ctx, base := context.Background(), t.TempDir()
 	dir := filepath.Join(base, "dist", "x")
 	require.NoError(t, Write(ctx, dir, never, write("one")))
@@ -45,7 +45,7 @@ func TestReplacingLeavesTheOldOrTheNewWhole(t *testing.T) {
 	assert.Len(t, left, 1, "nothing is left beside it")
 }
 
-func TestWhatAKilledRunLeftIsRemovedAndARunningOneIsNot(t *testing.T) {
+func TestWriteRemovesOnlyStaleTempDirs(t *testing.T) {
 	dist := t.TempDir()
 	left := filepath.Join(dist, ".observer-patch-build-123")
 	require.NoError(t, os.Mkdir(left, 0o755))
@@ -59,7 +59,7 @@ func TestWhatAKilledRunLeftIsRemovedAndARunningOneIsNot(t *testing.T) {
 	assert.NoDirExists(t, left+"4")
 }
 
-func TestOfTwoRunsIntoOneDirectoryTheSecondIsRefused(t *testing.T) {
+func TestWriteRefusesSecondConcurrentRun(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
 	err := Write(t.Context(), dir, never, func(tmp string) error {
 		require.NoError(t, Write(t.Context(), dir, never, write("first")), "it is done while the second writes")

@@ -1,8 +1,5 @@
-// Package cache keeps files by their SHA-256, checks them at each use, and lets several
-// processes work in one directory.
-//
-// A file comes in by a rename and is never removed: a damaged one is replaced by another rename.
-// So readers need no lock.
+// Package cache is a content-addressed file store that several processes can share. Files are verified by SHA-256
+// on every use. They are added and repaired by atomic renames and never removed, so readers need no lock.
 package cache
 
 import (
@@ -25,23 +22,24 @@ import (
 // Variable is the environment variable that names the cache directory.
 const Variable = "OBSERVER_PATCH_CACHE"
 
-// Key is what a file is recognised by.
+// Key identifies a file by its content.
 type Key struct {
 	// SHA256 is 64 lower-case hexadecimal digits.
 	SHA256 string
-	// Size is in bytes; a file of another size is not hashed at all.
+	// Size is in bytes. It is checked before hashing.
 	Size int64
-	// Name is the file's name in the cache, for people and for programs that go by it (.jar).
+	// Name is the base name of the cached file. Some tools depend on its extension.
 	Name string
 }
 
-// MismatchError means that content is not what its key promises.
+// MismatchError reports that a file does not match its [Key]. Want and Found are SHA-256 digests; sizes are in
+// bytes.
 type MismatchError struct {
 	Path, Want, Found   string
 	WantSize, FoundSize int64
 }
 
-// Error names the file, both digests and both sizes.
+// Error implements error.
 func (m *MismatchError) Error() string {
 	if m.FoundSize < m.WantSize {
 		return fmt.Sprintf("%s is truncated: expected %d bytes (SHA-256 %s), found %d", m.Path, m.WantSize, m.Want, m.FoundSize)
@@ -49,11 +47,10 @@ func (m *MismatchError) Error() string {
 	return fmt.Sprintf("%s: expected SHA-256 %s (%d bytes), found %s (%d bytes)", m.Path, m.Want, m.WantSize, m.Found, m.FoundSize)
 }
 
-// Cache is an open cache directory; see Open.
+// Cache is an open cache directory. It is safe for concurrent use.
 type Cache struct{ root string }
 
-// Dir returns the cache directory of the user: $OBSERVER_PATCH_CACHE, or else observer-patch in
-// the system's directory for caches.
+// Dir returns $OBSERVER_PATCH_CACHE as an absolute path or, if it is unset, observer-patch in [os.UserCacheDir].
 func Dir() (string, error) {
 	if dir := os.Getenv(Variable); dir != "" {
 		return filepath.Abs(dir)
@@ -65,7 +62,7 @@ func Dir() (string, error) {
 	return filepath.Join(base, "observer-patch"), nil
 }
 
-// Open makes the directory if need be.
+// Open opens the cache in root, creating it if necessary.
 func Open(root string) (*Cache, error) {
 	for _, d := range []string{"sha256", "tmp", "staging", "lock"} {
 		if err := os.MkdirAll(filepath.Join(root, d), 0o755); err != nil {
@@ -75,7 +72,7 @@ func Open(root string) (*Cache, error) {
 	return &Cache{root}, nil
 }
 
-// Root returns the directory.
+// Root returns the cache directory.
 func (c *Cache) Root() string { return c.root }
 
 var keyForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
@@ -87,8 +84,8 @@ func (c *Cache) path(k Key) (string, error) {
 	return filepath.Join(c.root, "sha256", k.SHA256[:2], k.SHA256, k.Name), nil
 }
 
-// Get returns the path of the file after hashing it. A missing file is an error
-// that is fs.ErrNotExist, a damaged one a *Mismatch; Put replaces either.
+// Get verifies a cached file and returns its path. The error is [os.ErrNotExist] for a missing file and a
+// [*MismatchError] for a corrupt one. [Cache.Put] repairs both.
 func (c *Cache) Get(k Key) (string, error) {
 	path, err := c.path(k)
 	if err != nil {
@@ -97,8 +94,7 @@ func (c *Cache) Get(k Key) (string, error) {
 	return path, copyTo(io.Discard, path, k)
 }
 
-// open opens a file that may be the key's. One of another size is a *Mismatch: it may have no end. A named pipe would
-// wait for a writer without O_NONBLOCK.
+// open opens path if it is a regular file of the key's size. O_NONBLOCK keeps a named pipe from blocking.
 func open(path string, k Key) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -118,7 +114,7 @@ func open(path string, k Key) (*os.File, error) {
 	return nil, err
 }
 
-// copyTo copies the file at path to out, and returns a *Mismatch if it is not the key's. Use out only without an error.
+// copyTo copies a file to out while verifying it against k. On error, the output must be discarded.
 func copyTo(out io.Writer, path string, k Key) error {
 	f, err := open(path, k)
 	if err != nil {
@@ -136,8 +132,8 @@ func copyTo(out io.Writer, path string, k Key) error {
 	return nil
 }
 
-// Put copies the file at src in, provided that it is the key's, and returns its path in the
-// cache. Otherwise it returns a *Mismatch and changes nothing.
+// Put copies the file src into the cache and returns its new path. If src does not match k, it returns a
+// [*MismatchError] and leaves the cache unchanged.
 func (c *Cache) Put(k Key, src string) (string, error) {
 	path, err := c.path(k)
 	if err != nil {
@@ -157,8 +153,8 @@ func (c *Cache) Put(k Key, src string) (string, error) {
 	return path, out.CloseAtomicallyReplace()
 }
 
-// Stage runs f with an empty directory that no other process uses, one at a time in the whole
-// cache, and removes the directory afterwards. What a killed process left there is removed too.
+// Stage calls f with an empty staging directory and removes it afterwards. It holds a cache-wide file lock
+// meanwhile, for which it waits until ctx is done.
 func (c *Cache) Stage(ctx context.Context, f func(dir string) error) (err error) {
 	lock := flock.New(filepath.Join(c.root, "lock", "staging"))
 	if _, err := lock.TryLockContext(ctx, 50*time.Millisecond); err != nil {

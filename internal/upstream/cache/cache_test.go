@@ -46,7 +46,7 @@ func empty(t *testing.T, dir string) {
 	require.Empty(t, entries)
 }
 
-func TestGetGivesWhatPutTook(t *testing.T) {
+func TestPutGet(t *testing.T) {
 	c := open(t)
 	k := keyOf("content")
 	_, err := c.Get(k)
@@ -63,7 +63,7 @@ func TestGetGivesWhatPutTook(t *testing.T) {
 	empty(t, filepath.Join(c.Root(), "tmp"))
 }
 
-func TestPutRefusesOtherContentAndChangesNothing(t *testing.T) {
+func TestPutRejectsMismatch(t *testing.T) {
 	c := open(t)
 	k := keyOf("content")
 	for _, content := range []string{"Content", "conten", "content and more", ""} {
@@ -72,7 +72,7 @@ func TestPutRefusesOtherContentAndChangesNothing(t *testing.T) {
 		require.ErrorAs(t, err, &m, content)
 		require.Equal(t, k.SHA256, m.Want)
 		require.Equal(t, int64(len(content)), m.FoundSize)
-		if m.FoundSize == k.Size { // else the size says enough
+		if m.FoundSize == k.Size { // otherwise the file is not hashed
 			require.Equal(t, keyOf(content).SHA256, m.Found)
 		}
 		_, err = c.Get(k)
@@ -83,7 +83,7 @@ func TestPutRefusesOtherContentAndChangesNothing(t *testing.T) {
 	empty(t, filepath.Join(c.Root(), "tmp"))
 }
 
-func TestDamageIsSeenAtEachUseAndReplacedByPut(t *testing.T) {
+func TestPutRepairsCorruptFile(t *testing.T) {
 	for name, damage := range map[string]func(path string) error{
 		"flipped bit": func(p string) error { return os.WriteFile(p, []byte("Content"), 0o644) },
 		"truncated":   func(p string) error { return os.Truncate(p, 3) },
@@ -107,7 +107,7 @@ func TestDamageIsSeenAtEachUseAndReplacedByPut(t *testing.T) {
 	}
 }
 
-func TestKeysThatCouldLeaveTheDirectoryAreRefused(t *testing.T) {
+func TestKeyRejectsPathTraversal(t *testing.T) {
 	c := open(t)
 	good := keyOf("content")
 	for _, k := range []cache.Key{
@@ -121,7 +121,7 @@ func TestKeysThatCouldLeaveTheDirectoryAreRefused(t *testing.T) {
 	}
 }
 
-func TestManyPutsOfOneKeyAtOnceLeaveOneWholeFile(t *testing.T) {
+func TestConcurrentPuts(t *testing.T) {
 	c := open(t)
 	k := keyOf("content")
 	src := file(t, "content")
@@ -141,7 +141,7 @@ func TestManyPutsOfOneKeyAtOnceLeaveOneWholeFile(t *testing.T) {
 	empty(t, filepath.Join(c.Root(), "tmp"))
 }
 
-func TestStageIsEmptyForEachAndOneAtATime(t *testing.T) {
+func TestStageIsExclusive(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "cache")
 	var inside, most int
 	var mu sync.Mutex
@@ -181,7 +181,7 @@ func TestStageIsEmptyForEachAndOneAtATime(t *testing.T) {
 	empty(t, filepath.Join(root, "staging"))
 }
 
-func TestStageClearsWhatAKilledProcessLeftAndStopsWaitingWithItsContext(t *testing.T) {
+func TestStageCleanupAndCancellation(t *testing.T) {
 	c := open(t)
 	left := filepath.Join(c.Root(), "staging", "work", "files")
 	require.NoError(t, os.MkdirAll(left, 0o755))
@@ -199,7 +199,7 @@ func TestStageClearsWhatAKilledProcessLeftAndStopsWaitingWithItsContext(t *testi
 	empty(t, filepath.Join(c.Root(), "staging"))
 }
 
-func TestDirFollowsTheVariable(t *testing.T) {
+func TestDirFromEnvironment(t *testing.T) {
 	t.Setenv(cache.Variable, "/x/y")
 	dir, err := cache.Dir()
 	require.NoError(t, err)
@@ -212,7 +212,7 @@ func TestDirFollowsTheVariable(t *testing.T) {
 }
 
 // A Maven repository may have anything in the place of an artifact.
-func TestAFileWithoutEndIsNotRead(t *testing.T) {
+func TestUnboundedFileIsNotRead(t *testing.T) {
 	c := open(t)
 	dir := t.TempDir()
 	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600))

@@ -17,21 +17,21 @@ import (
 // timeout bounds one run of mvn.
 const timeout = 30 * time.Minute
 
-// DownloadError is mvn's message about a file that it could not fetch.
+// DownloadError reports that mvn failed.
 type DownloadError struct {
-	// Reason is mvn's own line.
+	// Reason is the first error line of mvn's output.
 	Reason string
 	Err    error
 }
 
-// Error returns mvn's line.
+// Error implements error.
 func (r *DownloadError) Error() string { return "mvn: " + r.Reason }
 
 // Unwrap returns the error of the process.
 func (r *DownloadError) Unwrap() error { return r.Err }
 
-// run starts mvn, with the user's own settings, mirrors and credentials, in batch mode in dir, which has a pom.xml. mvn takes options of its JVM, and extensions, from the next
-// directory .mvn above that file, whoever made it: an empty one next to it ends the search.
+// run runs mvn in batch mode on dir/pom.xml, with the user's settings, mirrors and credentials. It creates an empty
+// dir/.mvn, because mvn would otherwise load JVM options and extensions from any ancestor directory.
 func run(ctx context.Context, dir string, line func(string), args ...string) error {
 	path, err := exec.LookPath("mvn")
 	if err != nil {
@@ -90,9 +90,8 @@ type copyProject struct {
 	Items       []artifactItem `xml:"build>plugins>plugin>configuration>artifactItems>artifactItem"`
 }
 
-// copyFiles fetches exactly the named files, without what they depend on, into dir, and returns
-// their paths in the same order. With fresh, mvn works on an empty local repository in dir
-// instead of the user's, so that nothing damaged is copied from there.
+// copyFiles downloads files into dir without their dependencies, and returns the paths in the same order. fresh
+// selects an empty local repository, to bypass corrupt files in the user's.
 func copyFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
 	p := copyProject{project: newProject("inputs"), PluginGroup: "org.apache.maven.plugins", PluginName: "maven-dependency-plugin"}
 	paths := make([]string, len(files))

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Somebody made a directory .mvn above the cache, whose options would load a Java agent. This one has the JVM write a log.
-func TestMvnTakesNoOptionsFromDirectoriesAboveTheCache(t *testing.T) {
+// A .mvn directory above the cache could load a Java agent. This one only makes the JVM write a log.
+func TestMvnIgnoresAncestorConfig(t *testing.T) {
 	above := t.TempDir()
 	log := filepath.Join(above, "the-options-were-taken")
 	require.NoError(t, os.Mkdir(filepath.Join(above, ".mvn"), 0o755))

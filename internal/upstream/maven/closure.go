@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// Project asks for everything that some files need at run time, by Maven's own mediation.
+// Project is a set of artifacts whose transitive dependencies Maven resolves together.
 type Project struct {
 	// Name is a directory name, unique in one call.
 	Name  string
 	Roots []Coordinates
-	// Exclude are group:artifact pairs that are left out with all they need.
+	// Exclude lists group:artifact pairs to omit, along with their dependencies.
 	Exclude []string
 }
 
@@ -47,9 +47,8 @@ func newProject(name string) project {
 	return project{ModelVersion: "4.0.0", Group: "observer-patch", Artifact: name, Version: "1", Packaging: "pom"}
 }
 
-// closuresOf returns, by project name, the files of each project in class path order. All
-// projects are resolved in one run of mvn, each as a module of its own, so that versions are
-// never mediated across them.
+// closuresOf returns the class path of each project, by name. One mvn run resolves them as separate modules, so
+// dependency mediation never crosses projects.
 func closuresOf(ctx context.Context, dir string, projects []Project, line func(string)) (map[string][]Coordinates, error) {
 	parent := newProject("closures")
 	for _, p := range projects {
@@ -70,7 +69,7 @@ func closuresOf(ctx context.Context, dir string, projects []Project, line func(s
 	if err := writePOM(dir, parent); err != nil {
 		return nil, err
 	}
-	// The property stands for the local repository, so that what follows is its layout.
+	// "@" replaces the local repository's path in the output.
 	err := run(ctx, dir, line, "--fail-at-end", "dependency:build-classpath", "-Dmdep.outputFile=classpath.txt",
 		"-Dmdep.localRepoProperty=@", "-Dmdep.pathSeparator=|", "-Dmdep.fileSeparator=/")
 	if err != nil {

@@ -9,16 +9,16 @@ import (
 
 const kafka = "org.apache.kafka"
 
-// reload4j and slf4j are what the distributions of 3.x log with.
+// Versions of the logging libraries in the 3.x distributions.
 const (
 	reload4j = "1.2.25"
 	slf4j    = "1.7.36"
 )
 
-// log4j is what 4.0 logs with; from 4.1 on the version comes with core's own closure.
+// log4j is the Log4j version of 4.0. From 4.1 on, core declares it as a dependency.
 const log4j = "2.24.3"
 
-// tested are the releases whose own tests are run on patched jars.
+// tested reports whether upstream's tests are run against the patched jars of a release.
 func tested(version string) bool {
 	switch version {
 	case "3.7.1", "3.9.2", "4.1.0", "4.3.1":
@@ -37,11 +37,11 @@ func classified(artifact, version, classifier string) Coordinates {
 	return c
 }
 
-// withoutConnect leaves out what kafka-tools needs for its Connect plug-in tool only: half
-// of its closure, and for 4.0.1 never published whole.
+// withoutConnect excludes the Connect runtime from kafka-tools. Only the plugin tool needs it, it doubles the
+// dependencies, and not all of them were published for 4.0.1.
 var withoutConnect = []string{kafka + ":connect-runtime"}
 
-// releaseClosures are the closures that depend on nothing but the release.
+// releaseClosures returns the projects that the release version alone determines.
 func releaseClosures(r release.Release) []Project {
 	v := r.String()
 	var out []Project
@@ -54,7 +54,8 @@ func releaseClosures(r release.Release) []Project {
 	return out
 }
 
-// dependentClosures are the closures whose versions follow from core's: compiler, logging, tests.
+// dependentClosures returns the compiler, logging and test projects, whose versions follow from core's
+// dependencies.
 func dependentClosures(r release.Release, closures map[string][]Coordinates) []Project {
 	v := r.String()
 	var out []Project
@@ -70,7 +71,7 @@ func dependentClosures(r release.Release, closures map[string][]Coordinates) []P
 	return out
 }
 
-// logging are the slf4j binding and what it binds to; a broker without them logs nothing.
+// logging returns the SLF4J binding and backend, without which a broker logs nothing.
 func logging(r release.Release, core []Coordinates) []Coordinates {
 	if r.Version.Major() < 4 {
 		return []Coordinates{jar("ch.qos.reload4j", "reload4j", reload4j), jar("org.slf4j", "slf4j-reload4j", slf4j)}
@@ -83,11 +84,11 @@ func logging(r release.Release, core []Coordinates) []Coordinates {
 	return []Coordinates{jar(group, "log4j-api", version), jar(group, "log4j-core", version), jar(group, "log4j-slf4j-impl", version)}
 }
 
-// testRoots are upstream's published test classes and what runs them.
+// testRoots returns upstream's test jars and the libraries that run them.
 func testRoots(r release.Release) []Coordinates {
 	v := r.String()
 	modules := []string{"kafka_2.13", "kafka-metadata", "kafka-clients", "kafka-server-common", "kafka-storage", "kafka-storage-api", "kafka-raft", "kafka-group-coordinator", "kafka-server"}
-	// The console must be of the JUnit that upstream's test support brings along.
+	// The console launcher must match the JUnit version of upstream's test utilities.
 	console := "1.10.2"
 	if r.Version.Major() >= 4 {
 		modules = append(modules, "kafka-test-common-runtime", "kafka-test-common-internal-api")
@@ -114,7 +115,7 @@ func versionOf(list []Coordinates, artifact string) string {
 	return ""
 }
 
-// lockedLists returns the release's lists in the lock, made from the closures.
+// lockedLists returns a release's artifact lists for versions.lock, by use.
 func lockedLists(r release.Release, closures map[string][]Coordinates) map[string][]Coordinates {
 	v := r.String()
 	out := map[string][]Coordinates{}
@@ -122,7 +123,7 @@ func lockedLists(r release.Release, closures map[string][]Coordinates) map[strin
 		out["source"] = SourcesOf(r)
 	}
 	for _, scala := range r.Scala {
-		// Core's compiler must also see the logging library, which the release only provides.
+		// The logging backend is a compile-only dependency of core.
 		compile := extend(closures[v+"-core-"+scala], withoutBinding(closures[v+"-logging-"+scala]))
 		out["classpath/"+scala] = compile
 		out["module/"+scala] = modules(compile)
@@ -135,7 +136,7 @@ func lockedLists(r release.Release, closures map[string][]Coordinates) map[strin
 	return out
 }
 
-// extend adds to a the files of b of which a has no version.
+// extend returns a, followed by the artifacts of b that a has in no version.
 func extend(a, b []Coordinates) []Coordinates {
 	return slices.Concat(a, slices.DeleteFunc(slices.Clone(b), func(c Coordinates) bool {
 		return slices.ContainsFunc(a, func(o Coordinates) bool {
@@ -150,7 +151,7 @@ func withoutBinding(list []Coordinates) []Coordinates {
 	})
 }
 
-// modules are the release's own jars, core first.
+// modules returns Kafka's own jars, core first.
 func modules(list []Coordinates) []Coordinates {
 	return slices.DeleteFunc(slices.Clone(list), func(c Coordinates) bool {
 		return c.Group != kafka || strings.HasPrefix(c.Artifact, "connect-")

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/term"
 )
 
-// progress shows how far mvn is: a line at both ends, and on a terminal a counter between them.
+// progress reports the start and end of a download and, on a terminal, a running count.
 type progress struct {
-	out            io.Writer // nil for silence
+	out            io.Writer // may be nil
 	terminal       bool
 	fetched, files int
 }

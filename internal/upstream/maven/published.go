@@ -13,9 +13,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Published asks mvn which versions of the core artifact there are, all of them in the order of
-// the repository's own list. above is a version that exists: mvn resolves the range from there
-// on, which makes it fetch the list again.
+// Published returns all published versions of kafka_2.13, in repository order. above must be an existing version:
+// resolving the range that starts there makes mvn refresh its metadata. It fails in offline mode.
 func (r *Resolver) Published(ctx context.Context, above string) (versions []string, err error) {
 	if r.Offline {
 		return nil, errors.New("--offline: the published versions cannot be asked for")
@@ -27,7 +26,7 @@ func (r *Resolver) Published(ctx context.Context, above string) (versions []stri
 	return versions, err
 }
 
-// versionsOf has mvn resolve a range and reads the list that it kept next to the file it chose.
+// versionsOf resolves a version range and reads the maven-metadata files that mvn stores as a side effect.
 func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, error) {
 	p := newProject("published")
 	p.Dependencies = []dependency{{Group: within.Group, Artifact: within.Artifact, Version: within.Version, Type: "jar", Exclusions: []exclusion{{"*", "*"}}}}
@@ -76,18 +75,18 @@ func readVersions(text []byte) ([]string, error) {
 	return m.Versions, err
 }
 
-// SourcesOf returns the published sources that the patch needs.
+// SourcesOf returns the sources jars of core and metadata.
 func SourcesOf(rel release.Release) []Coordinates {
 	return []Coordinates{classified("kafka_2.13", rel.String(), "sources"), classified("kafka-metadata", rel.String(), "sources")}
 }
 
-// ModuleJar returns the jar of one of upstream's own artifacts.
+// ModuleJar returns the coordinates of a Kafka jar, given an artifact ID such as "kafka-metadata".
 func ModuleJar(rel release.Release, artifact string) Coordinates {
 	return jar(kafka, artifact, rel.String())
 }
 
-// ResolveUnlocked fetches files that no lock has yet: their digests are computed, not compared. What the local Maven repository
-// has is taken from there.
+// ResolveUnlocked is like [Resolver.Resolve] for artifacts that are not pinned: their digests are computed, not
+// verified. It prefers the local Maven repository.
 func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]Artifact, error) {
 	lock := release.NewLock()
 	var missing []Coordinates
@@ -111,13 +110,13 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 	return r.Resolve(ctx, locked)
 }
 
-// IsNotPublished reports whether mvn found out that a file does not exist. Any other failure says nothing about that.
+// IsNotPublished reports whether err means that an artifact does not exist, as opposed to a failed download.
 func IsNotPublished(err error) bool {
 	var refused *DownloadError
 	return errors.As(err, &refused) && (strings.Contains(refused.Reason, "Could not find artifact") || strings.Contains(refused.Reason, "was not found in"))
 }
 
-// inRepository looks for a whole file in the local repositories and adds its digest.
+// inRepository reports whether a local repository has a valid archive for c, and if so adds its digest to lock.
 func (r *Resolver) inRepository(c Coordinates, lock *release.Lock) bool {
 	for _, repository := range r.Repositories {
 		if d, err := digest(filepath.Join(repository, filepath.FromSlash(c.Path()))); err == nil {

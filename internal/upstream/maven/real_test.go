@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-func TestTheRealMvnBringsALockedFileIntoAFreshCache(t *testing.T) {
+func TestResolveWithRealMvn(t *testing.T) {
 	text, err := os.ReadFile("../../../versions.lock")
 	require.NoError(t, err)
 	lock, err := release.ReadLock(text, "versions.lock")
@@ -34,9 +34,8 @@ func TestTheRealMvnBringsALockedFileIntoAFreshCache(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// What is asked of Maven when the lock is made must contain what the lock promises: the
-// release's jars, the compiler of its Scala library, and a logging library that binds.
-func TestTheLockHasWhatEveryReleaseIsBuiltFrom(t *testing.T) {
+// The lock must pin each release's jars, the compiler for its Scala library, and an SLF4J binding.
+func TestLockCoversEveryRelease(t *testing.T) {
 	text, err := os.ReadFile("../../../versions.yaml")
 	require.NoError(t, err)
 	m, err := release.ReadMatrix(text, "versions.yaml")

@@ -26,8 +26,8 @@ import (
 // oldestJavac is the major version of the oldest JDK that a newly locked release is compiled with.
 const oldestJavac = 17
 
-// Relock asks mvn for everything that the releases need and adds it to the lock. It changes
-// nothing that is known: other content or another list is an error of exit code 4.
+// Relock resolves the dependencies of the releases and adds them to lock. It never changes an existing entry: a
+// different digest or artifact list is an [errkind.Integrity] error.
 func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock *release.Lock) error {
 	return r.Cache.Stage(ctx, func(dir string) error {
 		closures, err := r.closures(ctx, dir, releases)
@@ -56,8 +56,8 @@ func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock 
 	})
 }
 
-// FirstUse returns a lock for a release that versions.lock does not have. The files are locked when they are first used:
-// the lock is kept in the cache, and later builds take the same files.
+// FirstUse returns a trust-on-first-use lock for a release that is not in versions.lock. The lock is stored in the
+// cache and reused by later builds. The first call fails in offline mode.
 func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.Lock, error) {
 	path := filepath.Join(r.Cache.Root(), "untested", rel.String()+".lock")
 	text, err := os.ReadFile(path)
@@ -70,7 +70,7 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 	if r.Offline {
 		return nil, fmt.Errorf("--offline: this machine has not built Kafka %s before, so that its libraries are unknown; run once without --offline", rel)
 	}
-	rel.Sources = nil // they may be a tag's
+	rel.Sources = nil // the sources may come from git
 	lock := release.NewLock()
 	if err := r.Relock(ctx, []release.Release{rel}, lock); err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (r *Resolver) say(format string, args ...any) {
 	}
 }
 
-// digests has mvn fetch every file, hashes it, records it and keeps it in the cache.
+// digests downloads files, adds their digests to lock and caches them.
 func (r *Resolver) digests(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
 	bar := startProgress(r.Progress, len(files), 0)
 	paths, err := copyFiles(ctx, filepath.Join(dir, "copy"), files, false, bar.line)
@@ -141,8 +141,8 @@ func key(c Coordinates, d release.Digest) cache.Key {
 	return cache.Key{SHA256: d.SHA256, Size: d.Size, Name: c.File()}
 }
 
-// digest hashes a file that is a valid archive. A truncated download is never locked. Some libraries have a comment at
-// the end, which package jar refuses in jars that are changed.
+// digest hashes a file after checking that it is a ZIP archive, so a truncated download is never pinned. It uses
+// archive/zip, because package jar rejects the archive comments of some libraries.
 func digest(path string) (release.Digest, error) {
 	archive, err := zip.OpenReader(path)
 	if err != nil {
@@ -195,7 +195,7 @@ func (r *Resolver) relockRelease(rel release.Release, lists map[string][]Coordin
 	return nil
 }
 
-// commitPrefix reads what kafka-clients says about the commit it was built from.
+// commitPrefix returns the abbreviated commit ID recorded in the kafka-clients jar.
 func commitPrefix(path, version string) (string, error) {
 	archive, err := jarfile.Open(path)
 	if err != nil {

@@ -32,7 +32,7 @@ func LocalRepositories() []string {
 		}
 	}
 	if home := os.Getenv("HOME"); home != "" {
-		// No settings, or none that can be read, leave the default.
+		// Missing or unreadable settings select the default.
 		text, err := os.ReadFile(filepath.Join(home, ".m2", "settings.xml"))
 		if err == nil {
 			add(settingsRepository(text))

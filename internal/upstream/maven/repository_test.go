@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLocalRepositoriesFollowOptionsAndSettings(t *testing.T) {
+func TestLocalRepositories(t *testing.T) {
 	home := t.TempDir()
 	for name, value := range map[string]string{"HOME": home, "REPO": "/env", "MAVEN_ARGS": "", "MAVEN_OPTS": "-Xmx1g -Dmaven.repo.local=/x"} {
 		t.Setenv(name, value)
@@ -32,7 +32,7 @@ func TestLocalRepositoriesFollowOptionsAndSettings(t *testing.T) {
 	}
 }
 
-func TestParsePathReadsTheLayoutOfARepository(t *testing.T) {
+func TestParsePath(t *testing.T) {
 	for path, want := range map[string]string{
 		"org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0.jar":         "org.apache.kafka:kafka_2.13:4.1.0",
 		"org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0-sources.jar": "org.apache.kafka:kafka_2.13:4.1.0:jar:sources",

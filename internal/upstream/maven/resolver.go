@@ -16,27 +16,26 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// Resolver finds locked files: in the cache, then in the local Maven repository, then
-// through the mvn client.
+// Resolver looks up pinned artifacts in the cache, then in the local Maven repository, and finally downloads them
+// with mvn.
 type Resolver struct {
-	// Cache is where checked files are kept.
+	// Cache stores verified artifacts. It is required.
 	Cache *cache.Cache
-	// Repositories are directories to look in before mvn is started; see LocalRepositories.
+	// Repositories are searched before running mvn; see [LocalRepositories].
 	Repositories []string
-	// Offline forbids mvn to be started.
+	// Offline disables downloads.
 	Offline bool
-	// Progress takes lines, or bars when it is a terminal; nil for silence.
+	// Progress receives download progress. It may be nil.
 	Progress io.Writer
-	// Log takes what is unusual (damaged copies); nil for silence.
+	// Log receives warnings about corrupt files. It may be nil.
 	Log *slog.Logger
 }
 
-// Resolve returns the files in the order asked for, each with the locked SHA-256, computed
-// again in this call. A digest that stays different after a fresh download is an error of
-// exit code 4.
+// Resolve returns the artifacts in the order given, verifying each SHA-256 on every call. A mismatch that persists
+// after a fresh download is an [errkind.Integrity] error. If mvn fails, the error wraps a [*DownloadError].
 func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact) ([]Artifact, error) {
 	out := make([]Artifact, len(locked))
-	var missing []int // into locked
+	var missing []int // indexes into locked
 	for i, l := range locked {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -62,8 +61,7 @@ func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact)
 	return out, nil
 }
 
-// local looks in the cache and in the local repositories; fs.ErrNotExist means that mvn
-// has to be asked.
+// local searches the cache and the local repositories. It returns [fs.ErrNotExist] if a download is needed.
 func (r *Resolver) local(l release.LockedArtifact) (string, error) {
 	k := key(l.Coordinates, l.Digest)
 	path, err := r.Cache.Get(k)
@@ -100,8 +98,8 @@ func (r *Resolver) ignoreMismatch(err error, what string) error {
 	return err
 }
 
-// fetch runs mvn for what another process has not brought meanwhile. What comes with other content than locked is
-// fetched once more, into an empty local repository: the user's may have a damaged copy.
+// fetch downloads the artifacts that no other process has cached meanwhile. Mismatches are retried once with an
+// empty local repository, in case the user's has a corrupt copy.
 func (r *Resolver) fetch(ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact) error {
 	var left []int
 	for _, i := range missing {
@@ -137,8 +135,8 @@ func (r *Resolver) fetch(ctx context.Context, dir string, locked []release.Locke
 	return errkind.Integrity.Wrap(wrong)
 }
 
-// copy has mvn copy files into the cache, and returns their paths. Those that differ from the lock have none; wrong says how
-// they differ.
+// copy downloads artifacts into the cache and returns their paths. Those that differ from the lock have an empty
+// path and are reported in mismatch.
 func (r *Resolver) copy(ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool) (paths []string, wrong, err error) {
 	files := make([]Coordinates, len(locked))
 	var bytes int64

@@ -20,8 +20,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// fakeMvn replaces the client. It answers dependency:copy from the directory $REMOTE, in
-// the way that $MODE says, and writes its arguments to $REMOTE/log.
+// fakeMvn serves dependency:copy from the directory $REMOTE according to $MODE, and logs its arguments to
+// $REMOTE/log.
 const fakeMvn = `#!/bin/sh
 echo "$@" >> "$REMOTE/log"
 while [ "$1" != -f ]; do shift; done
@@ -68,7 +68,7 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-// publish puts a file where the fake client finds it and gives its entry in the lock.
+// publish adds an artifact to the fake remote repository and returns its lock entry.
 func (b *bench) publish(artifact, content string) release.LockedArtifact {
 	b.t.Helper()
 	c := Coordinates{Group: "g", Artifact: artifact, Version: "1", Extension: "jar"}
@@ -112,7 +112,7 @@ func (b *bench) requireNothingLeft() {
 	}
 }
 
-func TestResolveAsksMvnOnceAndThenTheCache(t *testing.T) {
+func TestResolveCachesDownloads(t *testing.T) {
 	b := newBench(t)
 	locked := []release.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
 	got, err := b.resolver.Resolve(context.Background(), locked)
@@ -128,7 +128,7 @@ func TestResolveAsksMvnOnceAndThenTheCache(t *testing.T) {
 	b.requireNothingLeft()
 }
 
-func TestResolveTakesFromTheLocalRepositoryWithoutMvn(t *testing.T) {
+func TestResolveFromLocalRepository(t *testing.T) {
 	b := newBench(t)
 	l := b.publish("one", "first")
 	b.install(l, "first")
@@ -140,7 +140,7 @@ func TestResolveTakesFromTheLocalRepositoryWithoutMvn(t *testing.T) {
 	require.True(t, strings.HasPrefix(got[0].Path, b.resolver.Cache.Root()))
 }
 
-func TestCachedDamageIsFetchedOnceMoreAndNeverUsed(t *testing.T) {
+func TestResolveReplacesCorruptCacheEntry(t *testing.T) {
 	b := newBench(t)
 	l := []release.LockedArtifact{b.publish("one", "first")}
 	got, err := b.resolver.Resolve(context.Background(), l)
@@ -159,7 +159,7 @@ func TestCachedDamageIsFetchedOnceMoreAndNeverUsed(t *testing.T) {
 	require.Contains(t, b.log.String(), "the cached copy is damaged")
 }
 
-func TestAFileThatMvnTakesFromADamagedRepositoryIsFetchedPastIt(t *testing.T) {
+func TestResolveBypassesCorruptRepository(t *testing.T) {
 	b := newBench(t)
 	l := []release.LockedArtifact{b.publish("one", "first")}
 	b.install(l[0], "fir")
@@ -172,7 +172,7 @@ func TestAFileThatMvnTakesFromADamagedRepositoryIsFetchedPastIt(t *testing.T) {
 	require.Contains(t, b.log.String(), "is truncated: expected 5 bytes")
 }
 
-func TestADownloadThatStaysWrongIsAProofError(t *testing.T) {
+func TestResolvePersistentMismatch(t *testing.T) {
 	for mode, want := range map[string]string{"truncated": "is truncated: expected 5 bytes", "": "expected SHA-256"} {
 		t.Run("mode "+mode, func(t *testing.T) {
 			b := newBench(t)
@@ -189,7 +189,7 @@ func TestADownloadThatStaysWrongIsAProofError(t *testing.T) {
 	}
 }
 
-func TestWhatMvnRefusesIsSaidWithItsOwnReason(t *testing.T) {
+func TestResolveReportsMvnError(t *testing.T) {
 	for mode, want := range map[string]string{
 		"refused":   "fetch 1 files, beginning with g:one:1: mvn: Failed to execute goal: Could not find artifact g:a:jar:1 in mirror",
 		"silent":    "mvn ended with code 3",
@@ -208,7 +208,7 @@ func TestWhatMvnRefusesIsSaidWithItsOwnReason(t *testing.T) {
 	}
 }
 
-func TestAMissingMvnIsSaidWithHowToGetIt(t *testing.T) {
+func TestResolveWithoutMvn(t *testing.T) {
 	b := newBench(t)
 	l := b.publish("one", "first")
 	t.Setenv("PATH", t.TempDir())
@@ -217,7 +217,7 @@ func TestAMissingMvnIsSaidWithHowToGetIt(t *testing.T) {
 	require.ErrorContains(t, err, "apt-get install maven")
 }
 
-func TestCancelEndsMvnAndLeavesNothing(t *testing.T) {
+func TestResolveCancellation(t *testing.T) {
 	b := newBench(t)
 	l := b.publish("one", "first")
 	t.Setenv("MODE", "hang")
@@ -234,7 +234,7 @@ func TestCancelEndsMvnAndLeavesNothing(t *testing.T) {
 	b.requireNothingLeft()
 }
 
-func TestTwoRunsAtOnceFetchOnce(t *testing.T) {
+func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 	b := newBench(t)
 	l := []release.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
 	var wg sync.WaitGroup
@@ -257,7 +257,7 @@ func TestTwoRunsAtOnceFetchOnce(t *testing.T) {
 	require.Len(t, b.runs(), 1)
 }
 
-func TestMvnWaitsForTheLocalRepository(t *testing.T) {
+func TestMvnWaitsForRepositoryLock(t *testing.T) {
 	b := newBench(t)
 	locked := []release.LockedArtifact{b.publish("one", "first")}
 	unlock, err := lockRepository(t.Context())

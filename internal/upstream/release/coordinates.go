@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// Coordinates name one published file, in Maven's own terms.
+// Coordinates identify a Maven artifact.
 type Coordinates struct {
 	Group, Artifact, Version string
 	// Classifier is empty, sources or test.
 	Classifier string
-	// Extension is jar unless said otherwise.
+	// Extension defaults to "jar".
 	Extension string
 }
 
-// ParseCoordinates reads group:artifact:version[:extension[:classifier]], the form that
-// Maven's dependency plugin takes on its command line.
+// ParseCoordinates parses group:artifact:version[:extension[:classifier]], the syntax of Maven's dependency plugin.
+// It rejects parts that are unsafe in a path.
 func ParseCoordinates(s string) (Coordinates, error) {
 	parts := strings.Split(s, ":")
 	if len(parts) < 3 || len(parts) > 5 {
@@ -36,8 +36,7 @@ func ParseCoordinates(s string) (Coordinates, error) {
 	return c, nil
 }
 
-// checkPart refuses what could leave the directory that a path is made in, or that mvn would
-// read as something other than a name.
+// checkPart rejects path traversal, and characters that mvn would interpret.
 func checkPart(p string) error {
 	if p == "" {
 		return fmt.Errorf("a part is empty")

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-func TestCoordinatesNameTheFileInARepository(t *testing.T) {
+func TestCoordinatesPath(t *testing.T) {
 	for _, c := range []struct{ text, path string }{
 		{"org.apache.kafka:kafka_2.13:4.1.0", "org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0.jar"},
 		{"org.apache.kafka:kafka_2.13:4.1.0:jar:sources", "org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0-sources.jar"},
@@ -23,7 +23,7 @@ func TestCoordinatesNameTheFileInARepository(t *testing.T) {
 	}
 }
 
-func TestCoordinatesRefuseWhatCouldLeaveTheRepository(t *testing.T) {
+func TestParseCoordinatesRejectsPathTraversal(t *testing.T) {
 	for _, text := range []string{"", "g:a", "g:a:", ":a:1", "g:a:1:jar:x:y", "g:../a:1", "g:a:..", "g:a/b:1", "g:a:1 2", "-Dx:a:1", "g:a:1:jar:..", "g:a:1\n:jar", ".g:a:1", "g..h:a:1", "g:ä:1"} {
 		_, err := release.ParseCoordinates(text)
 		require.Error(t, err, text)

@@ -1,5 +1,5 @@
 package release
 
-// Generation counts the patches that this tool has written: it goes up when a hook, a place or a
-// format changes in a way that a patched node can notice.
+// Generation is the revision of the broker patch. Increment it when a hunk, anchor or format changes in a way that
+// is visible to a patched node.
 const Generation = 1

@@ -11,15 +11,15 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// Lock is versions.lock: what every build takes in, by SHA-256.
+// Lock is the content of versions.lock, which pins all build inputs by SHA-256.
 type Lock struct {
-	// Digests has every known file once; a file never changes its digest.
+	// Digests has one immutable entry per artifact.
 	Digests map[Coordinates]Digest
 	// Releases are keyed by version.
 	Releases map[string]*LockedRelease
 }
 
-// Digest is what a file is recognised by.
+// Digest identifies the content of an artifact.
 type Digest struct {
 	// SHA256 is 64 lower-case hexadecimal digits.
 	SHA256 string
@@ -27,29 +27,28 @@ type Digest struct {
 	Size int64
 }
 
-// LockedRelease is one release's part of the lock.
+// LockedRelease holds the pins of one release.
 type LockedRelease struct {
 	// Commit is the git commit of the tag, 40 hexadecimal digits, empty when not known.
 	Commit string
-	// CommitPrefix is the beginning of that commit as the release itself states it
-	// (kafka/kafka-version.properties in kafka-clients: 16 digits).
+	// CommitPrefix is the 16-digit commit ID in kafka/kafka-version.properties of kafka-clients.
 	CommitPrefix string
 	// Javac is the major version of the oldest JDK that compiles the release.
 	Javac int
 	// Scalac is the full compiler version by Scala binary version.
 	Scalac map[string]string
-	// Uses are lists of files: source, module/<scala>, classpath/<scala>, scalac/<scala>,
-	// lab/<scala> and, for some releases, test. Order counts (class paths).
+	// Uses holds ordered artifact lists by purpose: source, module/<scala>, classpath/<scala>, scalac/<scala>,
+	// lab/<scala> and, for some releases, test.
 	Uses map[string][]Coordinates
 }
 
-// LockedArtifact is a file with the digest that it must have.
+// LockedArtifact is an artifact with its expected digest.
 type LockedArtifact struct {
 	Coordinates Coordinates
 	Digest
 }
 
-// The lock's file form. A use may begin with "+<other use>", which stands for that list.
+// lockFile is the YAML form of a Lock. A list may start with "+<use>" to include another list.
 type lockFile struct {
 	Releases  map[string]lockedEntry `yaml:"releases"`
 	Artifacts map[string]string      `yaml:"artifacts"`
@@ -70,8 +69,8 @@ var (
 	useForm    = regexp.MustCompile(`^(source|test|(module|classpath|scalac|lab)/2\.1[23])$`)
 )
 
-// ReadLock parses versions.lock; name is what errors call the file. Unknown fields, bad
-// digests and files without a digest are refused.
+// ReadLock parses versions.lock, using name in error messages. It rejects unknown fields, malformed digests and
+// artifacts without a digest.
 func ReadLock(data []byte, name string) (*Lock, error) {
 	var f lockFile
 	if err := yaml.UnmarshalWithOptions(data, &f, yaml.Strict()); err != nil {
@@ -180,7 +179,7 @@ func (l *Lock) use(uses map[string][]string, use string) ([]Coordinates, error) 
 	return out, nil
 }
 
-// Artifacts returns the files of a use of a release, in the lock's order.
+// Artifacts returns one list of [LockedRelease.Uses] with its digests. An unknown version or use is an error.
 func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	r, ok := l.Releases[version]
 	if !ok {

@@ -39,7 +39,7 @@ artifacts:
 `
 }
 
-func TestLockGivesTheFilesOfAUseInItsOrder(t *testing.T) {
+func TestLockArtifacts(t *testing.T) {
 	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	require.Equal(t, "1234567890123456", l.Releases["3.7.1"].CommitPrefix)
@@ -56,7 +56,7 @@ func TestLockGivesTheFilesOfAUseInItsOrder(t *testing.T) {
 	require.EqualValues(t, 13, files[2].Size)
 }
 
-func TestLockSaysWhatItLacks(t *testing.T) {
+func TestLockArtifactsUnknown(t *testing.T) {
 	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	_, err = l.Artifacts("4.1.0", "source")
@@ -65,7 +65,7 @@ func TestLockSaysWhatItLacks(t *testing.T) {
 	require.ErrorContains(t, err, `no use "scalac/2.12" in versions.lock; it has classpath/2.13, lab/2.13, source`)
 }
 
-func TestLockIsWrittenAsItWasRead(t *testing.T) {
+func TestLockRoundTrip(t *testing.T) {
 	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	text := string(l.Format())
@@ -75,7 +75,7 @@ func TestLockIsWrittenAsItWasRead(t *testing.T) {
 	require.Equal(t, l, again)
 }
 
-func TestReadLockRefusesMistakes(t *testing.T) {
+func TestReadLockErrors(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"    javac: 17", "    javac: 17\n    jdk: 17", "[5:5] unknown field"},
 		{"javac: 17", "javac: 0", "javac 0"},
@@ -110,7 +110,7 @@ func TestReadLockRefusesMistakes(t *testing.T) {
 	require.ErrorContains(t, err, "g:core:1 is listed twice")
 }
 
-func TestLockOnlyAdds(t *testing.T) {
+func TestLockIsAppendOnly(t *testing.T) {
 	l, err := release.ReadLock([]byte(smallLock()), "versions.lock")
 	require.NoError(t, err)
 	core := release.Coordinates{Group: "g", Artifact: "core", Version: "1", Extension: "jar"}

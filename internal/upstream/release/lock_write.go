@@ -21,7 +21,7 @@ func NewLock() *Lock {
 	return &Lock{Digests: map[Coordinates]Digest{}, Releases: map[string]*LockedRelease{}}
 }
 
-// Add records a file. One that is known with another digest is an error of exit code 4.
+// Add pins an artifact. A conflict with an existing digest is an [errkind.Integrity] error.
 func (l *Lock) Add(c Coordinates, d Digest) error {
 	known, ok := l.Digests[c]
 	if ok && known != d {
@@ -32,8 +32,8 @@ func (l *Lock) Add(c Coordinates, d Digest) error {
 	return nil
 }
 
-// Put records a use of a release. A use that is known with other files is an error of exit
-// code 4, since every build with it would change.
+// Put pins an artifact list of a release, which must be in Releases. A conflict with an existing list is an
+// [errkind.Integrity] error.
 func (l *Lock) Put(version, use string, list []Coordinates) error {
 	r := l.Releases[version]
 	if known, ok := r.Uses[use]; ok && !slices.Equal(known, list) {
@@ -48,7 +48,7 @@ func without(a, b []Coordinates) []Coordinates {
 	return slices.DeleteFunc(slices.Clone(a), func(c Coordinates) bool { return slices.Contains(b, c) })
 }
 
-// Format returns the lock's file form: sorted, one file a line.
+// Format returns the lock as sorted YAML, with one artifact per line.
 func (l *Lock) Format() []byte {
 	f := lockFile{Releases: map[string]lockedEntry{}, Artifacts: map[string]string{}}
 	for version, r := range l.Releases {
@@ -69,19 +69,19 @@ func (l *Lock) Format() []byte {
 	}
 	text, err := yaml.Marshal(f)
 	if err != nil {
-		panic(err) // it has texts and numbers only
+		panic(err) // unreachable: only strings and numbers
 	}
 	return append([]byte(lockHeader), text...)
 }
 
-// quoted is a text that might be read as a number, such as 12e4567.
+// quoted is a string that YAML could mistake for a number, such as 12e4567.
 type quoted string
 
-// MarshalYAML writes the text with quotes.
+// MarshalYAML implements [yaml.BytesMarshaler].
 func (q quoted) MarshalYAML() ([]byte, error) { return strconv.AppendQuote(nil, string(q)), nil }
 
-// beginning returns the class path that the use begins with, empty when there is none. Class
-// paths are always written out, so that an abbreviation never leads to another.
+// beginning returns the name of the class path that is a prefix of use, or "". Class paths are never abbreviated
+// themselves, so includes do not nest.
 func (r *LockedRelease) beginning(use string) string {
 	if strings.HasPrefix(use, "classpath/") {
 		return ""

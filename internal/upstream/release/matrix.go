@@ -17,8 +17,8 @@ type Matrix struct {
 	Releases []Release `yaml:"releases"`
 }
 
-// ReadMatrix parses versions.yaml; name is what errors call the file. Unknown fields,
-// missing ones, duplicate versions and a wrong order are refused with the line.
+// ReadMatrix parses versions.yaml. It rejects unknown or missing fields and duplicate or unsorted versions; errors
+// include name and the line number.
 func ReadMatrix(data []byte, name string) (*Matrix, error) {
 	var m Matrix
 	if err := yaml.UnmarshalWithOptions(data, &m, yaml.Strict()); err != nil {
@@ -39,7 +39,7 @@ func ReadMatrix(data []byte, name string) (*Matrix, error) {
 	return &m, nil
 }
 
-// entryLine returns the line of releases[i], or 0 when the file has no such place.
+// entryLine returns the line number of releases[i], or 0 if it is not found.
 func entryLine(data []byte, i int) int {
 	path, err := yaml.PathString(fmt.Sprintf("$.releases[%d]", i))
 	if err != nil {
@@ -78,14 +78,14 @@ func (r Release) check() error {
 	return nil
 }
 
-// Entry returns the release's entry for versions.yaml, as a supported one.
+// Entry returns r as a list item for versions.yaml, with the status "supported".
 func (r Release) Entry() (string, error) {
 	r.Status = "supported"
 	text, err := yaml.Marshal([]Release{r})
 	return string(text), err
 }
 
-// AddEntry adds an entry to the text of versions.yaml, before the entry of the next newer release.
+// AddEntry inserts entry into the text of versions.yaml in version order, preserving comments.
 func AddEntry(text []byte, v *semver.Version, entry string) []byte {
 	var out []byte
 	for line := range bytes.Lines(text) {

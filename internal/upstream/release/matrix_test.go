@@ -31,7 +31,7 @@ func names(releases []release.Release) string {
 
 const supported = "3.6.2 3.7.0 3.7.1 3.7.2 3.8.0 3.8.1 3.9.0 3.9.1 3.9.2 4.0.0 4.0.1 4.0.2 4.1.0 4.1.1 4.1.2 4.2.0 4.2.1 4.3.0 4.3.1"
 
-func TestMatrixHasEverySupportedReleaseWithItsModes(t *testing.T) {
+func TestMatrixReleasesAndModes(t *testing.T) {
 	m := matrix(t)
 	require.Equal(t, supported, names(m.Releases))
 	for _, r := range m.Releases {
@@ -47,7 +47,7 @@ func TestMatrixHasEverySupportedReleaseWithItsModes(t *testing.T) {
 	}
 }
 
-func TestSelectTakesVersionsRangesAndAll(t *testing.T) {
+func TestSelect(t *testing.T) {
 	for _, c := range []struct {
 		exprs []string
 		want  string
@@ -67,7 +67,7 @@ func TestSelectTakesVersionsRangesAndAll(t *testing.T) {
 	}
 }
 
-func TestAReleaseThatTheMatrixDoesNotHaveIsTriedLikeTheOneBeforeIt(t *testing.T) {
+func TestUntestedInheritsFromPredecessor(t *testing.T) {
 	m := matrix(t)
 	for _, c := range []struct{ expr, like string }{
 		{"4.1.9", "4.1.2"}, {"4.4.0", "4.3.1"}, {"5.0.0", "4.3.1"}, {"v4.4.0", "4.3.1"}, {"3.10.0", "3.9.2"}, {"3.6.3", "3.6.2"},
@@ -92,7 +92,7 @@ func TestAReleaseThatTheMatrixDoesNotHaveIsTriedLikeTheOneBeforeIt(t *testing.T)
 	require.Equal(t, "supported", got[0].Status)
 }
 
-func TestSelectRefusesWhatMatchesNothing(t *testing.T) {
+func TestSelectNoMatch(t *testing.T) {
 	for _, c := range []struct{ expr, want string }{
 		{"3.5.0", "the patch does not work on Kafka 3.5.0; the oldest release is 3.6.2"},
 		{"2.8.1", "the oldest release is 3.6.2"},
@@ -110,7 +110,7 @@ func TestSelectRefusesWhatMatchesNothing(t *testing.T) {
 	require.Equal(t, errkind.Invalid, errkind.Of(err))
 }
 
-func TestTargetsFollowWhatEachReleaseHas(t *testing.T) {
+func TestTargets(t *testing.T) {
 	for _, c := range []struct {
 		version, mode, scala string
 		want                 string
@@ -131,7 +131,7 @@ func TestTargetsFollowWhatEachReleaseHas(t *testing.T) {
 	}
 }
 
-func TestTargetRefusesWhatAReleaseLacksAndNamesWhatItHas(t *testing.T) {
+func TestTargetErrors(t *testing.T) {
 	for _, c := range []struct{ version, mode, scala, want string }{
 		{"4.1.0", "zk", "", `there is no ZooKeeper mode in Kafka 4.1.0`},
 		{"4.1.0", "both", "", `expected kraft`},
@@ -157,7 +157,7 @@ const oneRelease = `releases:
   status: supported
 `
 
-func TestReadMatrixRefusesMistakesWithTheirLine(t *testing.T) {
+func TestReadMatrixErrors(t *testing.T) {
 	_, err := release.ReadMatrix([]byte(oneRelease), "v.yaml")
 	require.NoError(t, err)
 	for _, c := range []struct{ old, new, want string }{
@@ -183,7 +183,7 @@ func TestReadMatrixRefusesMistakesWithTheirLine(t *testing.T) {
 	}
 }
 
-func TestAddEntryKeepsTheOrderAndTheComments(t *testing.T) {
+func TestAddEntry(t *testing.T) {
 	entry := func(v string) string {
 		return strings.ReplaceAll(strings.TrimPrefix(oneRelease, "releases:\n"), "4.1.0", v)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/Masterminds/semver/v3"
 )
 
-// Words that select releases. All also selects every mode or Scala version.
+// Keywords that select releases. All also selects every mode or Scala version.
 const (
 	All    = "all"
 	Latest = "latest"
@@ -20,10 +20,11 @@ const (
 
 var exactVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+$`)
 
-// Select returns the releases that match any of the expressions, oldest first and each once.
-// An expression is a version (4.1.0), a semver range (">=3.6.2 <4.2", "3.9", "~4.1"), latest or
-// all. A version that the matrix does not have is returned as an untested release: see Untested.
-// An expression that matches nothing is an error of exit code 2.
+// Select returns the releases that match any expression, oldest first and without duplicates. An expression is a
+// version ("4.1.0"), a semver range (">=3.6.2 <4.2", "3.9", "~4.1"), "latest" or "all".
+//
+// An exact version outside the matrix is resolved by [Matrix.Untested]. An expression that matches nothing is an
+// [errkind.Invalid] error.
 func (m *Matrix) Select(exprs ...string) ([]Release, error) {
 	if len(exprs) == 0 {
 		return nil, errkind.Invalid.Errorf("no release named; expected a version such as %s, a range, %s or %s", m.newest(), Latest, All)
@@ -72,8 +73,8 @@ func (m *Matrix) matching(expr string) ([]Release, error) {
 	return out, nil
 }
 
-// Untested returns a release that the matrix does not have. Its modes, Scala versions and class files are taken to be
-// those of the newest release before it. A version that is older than all releases of the matrix is an error.
+// Untested describes a release outside the matrix. It inherits the modes, Scala versions and Java target of its
+// predecessor. A version older than the whole matrix is an error.
 func (m *Matrix) Untested(v *semver.Version) (Release, error) {
 	if v.LessThan(m.Releases[0].Version) {
 		return Release{}, fmt.Errorf("the patch does not work on Kafka %s; the oldest release is %s", v, m.Releases[0])
@@ -94,7 +95,8 @@ func (m *Matrix) Before(v *semver.Version) Release {
 	return out
 }
 
-// Around names the releases of the matrix before and after a version: one if it is newer than all of them.
+// Around returns the supported versions just before and after v. There is only one if v is outside the matrix's
+// range.
 func (m *Matrix) Around(v *semver.Version) []string {
 	list := []string{m.Before(v).String()}
 	if i := slices.IndexFunc(m.Releases, func(r Release) bool { return r.Version.GreaterThan(v) }); i > 0 {
@@ -113,8 +115,7 @@ func (m *Matrix) versions() string {
 	return strings.Join(list, ", ")
 }
 
-// Target returns the one target of a version, which must be exact. Empty mode and scala
-// take the release's first mode and its first Scala version.
+// Target is like [Matrix.Targets], but returns an [errkind.Invalid] error unless exactly one target matches.
 func (m *Matrix) Target(version, mode, scala string) (Target, error) {
 	list, err := m.Targets([]string{version}, mode, scala)
 	if err != nil {
@@ -126,9 +127,9 @@ func (m *Matrix) Target(version, mode, scala string) (Target, error) {
 	return list[0], nil
 }
 
-// Targets returns the targets of the selected releases, in the order of releases, modes and
-// Scala versions. Mode and scala are as for Target; all takes everything each release
-// has. A choice that one of the releases lacks is an error of exit code 2.
+// Targets returns the targets of the selected releases, ordered by release, mode and Scala version. An empty mode
+// or scala selects each release's default, and [All] every value. A value that one of the releases does not support
+// is an [errkind.Invalid] error.
 func (m *Matrix) Targets(exprs []string, mode, scala string) ([]Target, error) {
 	releases, err := m.Select(exprs...)
 	if err != nil {
@@ -153,7 +154,7 @@ func (m *Matrix) Targets(exprs []string, mode, scala string) ([]Target, error) {
 	return out, nil
 }
 
-// choose returns the valid values that want stands for: the first for an empty word.
+// choose expands want to a subset of valid. The default is the first value.
 func choose[T ~string](what, want string, valid []T) ([]T, error) {
 	switch {
 	case want == "":

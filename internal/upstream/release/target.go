@@ -6,15 +6,15 @@ import (
 	"github.com/Masterminds/semver/v3"
 )
 
-// Mode is the controller a set of jars is for.
+// Mode is the metadata mode that a build supports: ZooKeeper, KRaft or both.
 type Mode string
 
 const (
 	// Both serves ZooKeeper and KRaft nodes with one set of jars; the default on 3.x.
 	Both Mode = "both"
-	// ZK patches what a ZooKeeper cluster runs and nothing else (3.x).
+	// ZK patches only the code that a ZooKeeper cluster runs (3.x).
 	ZK Mode = "zk"
-	// KRaft patches what a KRaft cluster runs; the only mode of 4.x.
+	// KRaft patches only the code that a KRaft cluster runs. It is the only mode of 4.x.
 	KRaft Mode = "kraft"
 )
 
@@ -34,19 +34,19 @@ type Release struct {
 	// ClassRelease is the Java release of core's and metadata's class files (8 or 17),
 	// given to javac --release and scalac -release.
 	ClassRelease int `yaml:"class-release" json:"class-release"`
-	// Sources are the ways to upstream's sources: maven (sources jars), git (the tag).
+	// Sources lists where the source code is available: "maven" (sources jars) or "git" (the tag).
 	Sources []string `yaml:"sources,flow" json:"sources"`
 	// Status is supported, or Untested for a release that versions.yaml does not have.
 	Status string `yaml:"status" json:"status"`
 }
 
-// Untested is the status of a release that nobody has tried with the patch.
+// Untested is the status of a release that is not in versions.yaml.
 const Untested = "untested"
 
 // String returns the version, e.g. "4.1.0".
 func (r Release) String() string { return r.Version.String() }
 
-// Target is one thing that can be built.
+// Target is a buildable combination of release, mode and Scala binary version, such as "2.13".
 type Target struct {
 	Release Release
 	Mode    Mode

@@ -11,7 +11,8 @@ import (
 // gradleRoot is the file that upstream's Gradle build starts from.
 const gradleRoot = "settings.gradle"
 
-// Dir returns the tree in a directory. Links that lead out of it are not followed. The directory stays open while the tree is used.
+// Dir opens the source tree in a directory. Symbolic links cannot escape it. The directory stays open for the
+// lifetime of the tree.
 func Dir(path string) (*Tree, error) {
 	root, err := os.OpenRoot(path)
 	if err != nil {

@@ -23,27 +23,28 @@ import (
 	"github.com/go-git/go-git/v5/storage"
 )
 
-// GitSpec names one tag or one state of a branch of a repository.
+// GitSpec selects a tag or a branch head to clone.
 type GitSpec struct {
 	// URL is any URL or path that git can clone.
 	URL string
 	Tag string
-	// Branch is taken instead of a tag. A branch moves, so Commit must be what it is at now,
-	// whole, as ListRefs returns it.
+	// Branch replaces Tag. Commit must then be the full ID of its current head, as returned by [ListRefs].
 	Branch string
-	// Commit is the id that the tag must have, or its beginning; empty when it is not known.
+	// Commit is the expected commit ID or a prefix of it. Empty accepts any commit of a tag.
 	Commit string
-	// Cache is the directory below which clones are kept.
+	// Cache is the parent directory of cached clones.
 	Cache string
-	// Offline forbids to clone.
+	// Offline allows only cached clones.
 	Offline bool
-	// Progress takes the server's lines; nil for silence.
+	// Progress receives the server's progress messages. It may be nil.
 	Progress io.Writer
 }
 
-// Git returns the tree of a tag. It is cloned once, shallow, with that tag and no other, into a
-// temporary directory that is renamed when it is complete: a cancelled clone leaves nothing,
-// and a complete one is used again. A commit other than the expected one is exit code 4.
+// Git returns the tree of a tag or branch. It makes a shallow clone on first use and adds it to the cache
+// atomically.
+//
+// A tag at an unexpected commit is an [errkind.Integrity] error. A network failure, or a cache miss in offline
+// mode, is an [*UnreachableError].
 func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	name := sha256.Sum256([]byte(s.URL))
 	ref, what := plumbing.NewTagReferenceName(s.Tag), "tag "+s.Tag
@@ -92,8 +93,8 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	return t, nil
 }
 
-// openClone opens a clone in the cache. Whoever can write there can change a file and keep its id, so that every
-// object is hashed when it is read: the id of the commit then stands for all files.
+// openClone opens a cached clone. The cache is untrusted, so every object is hashed on read; the commit ID then
+// authenticates all files.
 func openClone(dir string) (*git.Repository, error) {
 	repo, err := git.PlainOpen(dir)
 	if err != nil {
@@ -102,10 +103,10 @@ func openClone(dir string) (*git.Repository, error) {
 	return git.Open(hashing{repo.Storer}, nil)
 }
 
-// hashing is a storage that refuses objects whose content is not what their id stands for.
+// hashing rejects objects whose content does not match their ID.
 type hashing struct{ storage.Storer }
 
-// EncodedObject returns an object whose content matches its id. One that does not match is exit code 4.
+// EncodedObject returns a verified object. A hash mismatch is an [errkind.Integrity] error.
 func (s hashing) EncodedObject(t plumbing.ObjectType, id plumbing.Hash) (plumbing.EncodedObject, error) {
 	o, err := s.Storer.EncodedObject(t, id)
 	if err != nil {
@@ -206,7 +207,7 @@ func (t *Tree) read(commit *object.Commit) error {
 	}
 }
 
-// Redacted returns a URL without credentials. Over HTTP the user may be a token, and so may a query.
+// Redacted removes credentials from a URL, including the query and an HTTP user name, which may be tokens.
 func Redacted(address string) string {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -245,5 +246,5 @@ func (e redactedError) Error() string {
 	return text
 }
 
-// Unwrap returns the error itself.
+// Unwrap returns the unredacted error.
 func (e redactedError) Unwrap() error { return e.error }

@@ -11,8 +11,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// generated are the packages of a module that upstream's build generates: they are in its
-// sources jar, and not in its source tree.
+// generated maps a module to its generated package, which is in the sources jar but not in the repository.
 var generated = map[string]string{
 	"metadata":                "org/apache/kafka/common/metadata/",
 	"clients":                 "org/apache/kafka/common/message/",
@@ -34,8 +33,8 @@ func module(artifact string) (string, error) {
 	return "", fmt.Errorf("artifact %s: expected kafka_<scala> or kafka-<module>", artifact)
 }
 
-// Maven returns the tree in a release's sources jars, with the paths of upstream's repository:
-// <module>/src/main/java and <module>/src/main/scala.
+// Maven unpacks sources jars in memory, in the layout of the Kafka repository: <module>/src/main/{java,scala}.
+// Generated sources are omitted. A corrupt jar is a [*jar.FormatError].
 func Maven(jars []maven.Artifact) (*Tree, error) {
 	files := fstest.MapFS{}
 	var names []string
@@ -71,8 +70,7 @@ func addSources(files fstest.MapFS, module, path string) error {
 	return nil
 }
 
-// upstreamPath returns the place of a jar's entry in upstream's repository; false for what is
-// not a source file there.
+// upstreamPath maps a jar entry to its repository path. It returns false for generated and non-source files.
 func upstreamPath(module, entry string) (string, bool) {
 	ext := path.Ext(entry)
 	if ext != ".java" && ext != ".scala" || !fs.ValidPath(entry) {

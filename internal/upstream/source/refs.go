@@ -10,12 +10,11 @@ import (
 	"github.com/go-git/go-git/v5/storage/memory"
 )
 
-// Refs are the tags and branches of a repository with the commits they stand for, 40
-// hexadecimal digits.
+// Refs maps short tag and branch names to 40-digit commit IDs.
 type Refs struct{ Tags, Branches map[string]string }
 
-// ListRefs asks a repository for its tags and branches; nothing is cloned. An annotated tag
-// stands for the commit that it names.
+// ListRefs lists the tags and branches of a repository, like git ls-remote. Annotated tags are peeled. Error
+// messages contain no credentials.
 func ListRefs(ctx context.Context, url string) (Refs, error) {
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: "upstream", URLs: []string{url}})
 	list, err := remote.ListContext(ctx, &git.ListOptions{PeelingOption: git.AppendPeeled})

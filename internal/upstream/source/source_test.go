@@ -26,7 +26,7 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// jar writes a sources jar of our own making.
+// jar writes a synthetic sources jar.
 func jar(t *testing.T, artifact string, entries ...string) maven.Artifact {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), artifact+".jar")
@@ -56,7 +56,7 @@ func paths(t *testing.T, fsys fs.FS) []string {
 	return out
 }
 
-func TestSourcesJarsShowUpstreamsPaths(t *testing.T) {
+func TestMavenLayout(t *testing.T) {
 	tree, err := source.Maven([]maven.Artifact{
 		jar(t, "kafka_2.13", "kafka/a/B.scala", "kafka/a/C.java", "kafka/a/package.html", "META-INF/MANIFEST.MF"),
 		jar(t, "kafka-metadata", "org/x/D.java", "org/apache/kafka/common/metadata/Generated.java"),
@@ -76,7 +76,7 @@ func TestSourcesJarsShowUpstreamsPaths(t *testing.T) {
 	require.NoError(t, fstest.TestFS(tree.FS, "server-common/src/main/java/org/x/E.java"))
 }
 
-func TestADamagedSourcesJarIsSaidPlainly(t *testing.T) {
+func TestMavenCorruptJar(t *testing.T) {
 	j := jar(t, "kafka_2.13", "A.java")
 	require.NoError(t, os.Truncate(j.Path, 40))
 	_, err := source.Maven([]maven.Artifact{j})
@@ -87,7 +87,7 @@ func TestADamagedSourcesJarIsSaidPlainly(t *testing.T) {
 	assert.ErrorContains(t, err, "expected kafka_<scala> or kafka-<module>")
 }
 
-func TestADirectoryIsWholeWhenGradleCanStartInIt(t *testing.T) {
+func TestDirHasBuild(t *testing.T) {
 	dir := t.TempDir()
 	tree, err := source.Dir(dir)
 	require.NoError(t, err)
@@ -103,7 +103,7 @@ func TestADirectoryIsWholeWhenGradleCanStartInIt(t *testing.T) {
 	assert.ErrorContains(t, err, "expected upstream's source tree")
 }
 
-// repository makes a git repository with one tagged commit and gives the commit.
+// repository creates a git repository with one tagged commit.
 func repository(t *testing.T, tag string) (dir, commit string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -124,7 +124,7 @@ func repository(t *testing.T, tag string) (dir, commit string) {
 	return dir, hash.String()
 }
 
-func TestANamedPipeInADirectoryDoesNotBlock(t *testing.T) {
+func TestDirDoesNotBlockOnNamedPipe(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, "Partition.scala"), 0o644))
 	tree, err := source.Dir(dir)
@@ -133,7 +133,7 @@ func TestANamedPipeInADirectoryDoesNotBlock(t *testing.T) {
 	require.ErrorContains(t, err, "expected a regular file, found a named pipe")
 }
 
-func TestATagIsReadWithoutACheckout(t *testing.T) {
+func TestGitReadsTag(t *testing.T) {
 	url, commit := repository(t, "9.9.9")
 	spec := source.GitSpec{URL: url, Tag: "9.9.9", Cache: t.TempDir(), Commit: commit[:16]}
 	tree, err := source.Git(t.Context(), spec)
@@ -150,7 +150,7 @@ func TestATagIsReadWithoutACheckout(t *testing.T) {
 	assert.Equal(t, fs.FileMode(0o755), i.Mode())
 	require.NoError(t, fstest.TestFS(tree.FS, "gradlew"))
 
-	// The clone is used again: the repository may be gone.
+	// The cached clone works without the remote.
 	require.NoError(t, os.RemoveAll(url))
 	_, err = source.Git(t.Context(), spec)
 	assert.NoError(t, err)
@@ -159,9 +159,8 @@ func TestATagIsReadWithoutACheckout(t *testing.T) {
 	assert.Equal(t, errkind.Integrity, errkind.Of(err), "the lock is asked at each use")
 }
 
-// Whoever can write into the cache can give a file another content and keep the commit. With a changed gradlew
-// that was enough to run a program.
-func TestAFileThatWasChangedInTheCacheIsRefused(t *testing.T) {
+// Write access to the cache must not allow replacing a file, such as gradlew, under the same commit ID.
+func TestGitRejectsTamperedCache(t *testing.T) {
 	url, commit := repository(t, "9.9.9")
 	spec := source.GitSpec{URL: url, Tag: "9.9.9", Cache: t.TempDir(), Commit: commit}
 	_, err := source.Git(t.Context(), spec)
@@ -190,7 +189,7 @@ func TestAFileThatWasChangedInTheCacheIsRefused(t *testing.T) {
 	assert.Equal(t, errkind.Integrity, errkind.Of(err))
 }
 
-// clonesIn returns what is below the cache's directory for clones.
+// clonesIn lists the cached clones.
 func clonesIn(t *testing.T, cache string) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(cache, "git", "*"))
@@ -213,7 +212,7 @@ func TestCloneFromDetachedHead(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestAMissingTagOrRepositoryLeavesNothingInTheCache(t *testing.T) {
+func TestFailedCloneLeavesCacheEmpty(t *testing.T) {
 	url, _ := repository(t, "9.9.9")
 	cache := t.TempDir()
 	_, err := source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.8", Cache: cache})
@@ -227,12 +226,12 @@ func TestAMissingTagOrRepositoryLeavesNothingInTheCache(t *testing.T) {
 	assert.Empty(t, clonesIn(t, cache))
 }
 
-// cancelling is a progress writer that cancels at the first word of the server.
+// cancelling cancels a context on the first progress message.
 type cancelling struct{ cancel context.CancelFunc }
 
 func (c cancelling) Write(p []byte) (int, error) { c.cancel(); return len(p), nil }
 
-func TestACloneThatIsCancelledHalfwayLeavesNothing(t *testing.T) {
+func TestCanceledCloneLeavesCacheEmpty(t *testing.T) {
 	url, _ := repository(t, "9.9.9")
 	cache := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -242,7 +241,7 @@ func TestACloneThatIsCancelledHalfwayLeavesNothing(t *testing.T) {
 	assert.Empty(t, clonesIn(t, cache))
 }
 
-func TestCredentialsInAUrlAreNotShown(t *testing.T) {
+func TestCredentialsAreRedacted(t *testing.T) {
 	for _, address := range []string{
 		"https://me:secret@host.invalid/x.git", "https://secret@host.invalid/x.git", "http://host.invalid/x.git?access_token=secret", "ssh://me:secret@host.invalid/x.git",
 	} {

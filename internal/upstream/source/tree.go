@@ -1,5 +1,5 @@
-// Package source returns the upstream files that hooks go into, from upstream's git, from
-// the published sources jars or from a directory. The hooked files are the same bytes from all.
+// Package source opens Kafka source trees from git, from Maven's sources jars or from a directory. The files that
+// the patch touches are identical in all three.
 package source
 
 import (
@@ -8,11 +8,11 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// Tree is an upstream source tree, whole or in part.
+// Tree is a complete or partial Kafka source tree.
 type Tree struct {
-	// FS has upstream's own paths, e.g. core/src/main/scala/kafka/cluster/Partition.scala.
+	// FS uses repository paths, such as core/src/main/scala/kafka/cluster/Partition.scala.
 	FS fs.FS
-	// Origin describes for people where the tree came from.
+	// Origin is a human-readable description of where the tree came from.
 	Origin string
 	// Jars are the published sources that the tree was read from; empty for git and directories.
 	Jars []maven.Artifact
@@ -21,6 +21,6 @@ type Tree struct {
 	// HasBuild is false for a tree made from sources jars: it can be patched and compiled
 	// against the release's jars, but upstream's Gradle build cannot run in it.
 	HasBuild bool
-	// Skipped are paths that FS does not show because they are not regular files.
+	// Skipped lists the paths omitted from FS because they are not regular files.
 	Skipped []string
 }

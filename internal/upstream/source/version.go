@@ -11,7 +11,8 @@ import (
 
 var gradleVersion = regexp.MustCompile(`(?m)^version=([0-9]+\.[0-9]+\.[0-9]+)(-SNAPSHOT)?\s*$`)
 
-// VersionOf reads the version that a whole tree will have when it is released.
+// VersionOf returns the version in a tree's gradle.properties, without -SNAPSHOT. It fails for a tree from sources
+// jars, which has no such file.
 func VersionOf(tree fs.FS) (string, error) {
 	text, err := fs.ReadFile(tree, "gradle.properties")
 	if err != nil {

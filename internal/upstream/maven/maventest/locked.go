@@ -1,5 +1,5 @@
-// Package maventest provides tests with what releases are built from: the published files that versions.lock names, and the
-// pinned JDK.
+// Package maventest provides tests with the artifacts in versions.lock and a JDK. Its functions fail the test on
+// error.
 package maventest
 
 import (
@@ -39,7 +39,7 @@ func Target(t testing.TB, version string) release.Target {
 	return target
 }
 
-// Sources returns upstream's files of a release, as far as they are published.
+// Sources returns the source tree in a release's sources jars.
 func Sources(t testing.TB, version string) fs.FS {
 	t.Helper()
 	tree, err := source.Maven(Resolve(t.Context(), t, version, "source", nil))
@@ -58,8 +58,8 @@ func JDK(t testing.TB) toolchain.JDK {
 	return jdk
 }
 
-// Resolve returns the files of a release's use (classpath/2.13, source, ...) for which keep is
-// true, in the locked order; nil keeps all. They are there until the test ends.
+// Resolve returns a release's artifacts for a use such as "classpath/2.13", in locked order and filtered by keep if
+// it is not nil. It skips the test under -short.
 func Resolve(ctx context.Context, t testing.TB, version, use string, keep func(maven.Coordinates) bool) []maven.Artifact {
 	t.Helper()
 	if testing.Short() {
