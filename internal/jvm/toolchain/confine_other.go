@@ -9,9 +9,9 @@ import (
 
 // confine drops no privileges: the sandbox requires Linux.
 func confine(Command) (*syscall.Credential, []string, error) {
-	kept := []string{RightToWrite, RightToConnect}
+	retained := []string{PrivilegeWrite, PrivilegeNetwork}
 	if os.Geteuid() == 0 {
-		kept = append(kept, RightsOfRoot)
+		retained = append(retained, PrivilegeRoot)
 	}
-	return nil, kept, nil
+	return nil, retained, nil
 }

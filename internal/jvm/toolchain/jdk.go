@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/errkind"
 
 	"github.com/Masterminds/semver/v3"
+	"github.com/dustin/go-humanize/english"
 )
 
 // JDK is an installed Java development kit.
@@ -160,15 +161,11 @@ func packageVersion(majors []int) string {
 
 // alternatives formats one or more numbers as "17, 21 or 25".
 func alternatives(numbers []int) string {
-	text := strconv.Itoa(numbers[0])
-	for i, n := range numbers[1:] {
-		separator := ", "
-		if i == len(numbers)-2 {
-			separator = " or "
-		}
-		text += separator + strconv.Itoa(n)
+	words := make([]string, len(numbers))
+	for i, n := range numbers {
+		words[i] = strconv.Itoa(n)
 	}
-	return text
+	return english.WordSeries(words, "or")
 }
 
 // installed returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones included.

@@ -2,24 +2,55 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/google/uuid"
+	"github.com/package-url/packageurl-go"
 
 	"observer-patch/internal/upstream/maven"
 )
 
-// purl names an artifact as the package URL specification does for Maven.
+// purl returns the package URL of a Maven artifact.
 func purl(a maven.Coordinates) string {
-	s := fmt.Sprintf("pkg:maven/%s/%s@%s", a.Group, a.Artifact, a.Version)
-	switch {
-	case a.Classifier != "":
-		return s + "?classifier=" + a.Classifier + "&type=" + a.Extension
-	case a.Extension != "" && a.Extension != "jar":
-		return s + "?type=" + a.Extension
+	qualifiers := map[string]string{}
+	if a.Classifier != "" {
+		qualifiers["classifier"] = a.Classifier
 	}
-	return s
+	if extension := cmp.Or(a.Extension, "jar"); extension != "jar" || a.Classifier != "" {
+		qualifiers["type"] = extension
+	}
+	return packageurl.PackageURL{
+		Type:       packageurl.TypeMaven,
+		Namespace:  a.Group,
+		Name:       a.Artifact,
+		Version:    a.Version,
+		Qualifiers: packageurl.QualifiersFromMap(qualifiers),
+	}.String()
+}
+
+// component describes an unmodified artifact.
+func component(a maven.Artifact) cdx.Component {
+	return cdx.Component{
+		BOMRef:     purl(a.Coordinates),
+		Type:       cdx.ComponentTypeLibrary,
+		Group:      a.Coordinates.Group,
+		Name:       a.Coordinates.Artifact,
+		Version:    a.Coordinates.Version,
+		PackageURL: purl(a.Coordinates),
+		Hashes:     &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: a.SHA256}},
+	}
+}
+
+// serialNumber derives a reproducible UUID from the jars (version 8, RFC 9562 appendix B.2).
+func serialNumber(jars []Jar) string {
+	var name []byte
+	for _, j := range jars {
+		name = fmt.Appendln(name, j.Name, j.SHA256)
+	}
+	return uuid.NewHash(sha256.New(), uuid.Nil, name, 8).URN()
 }
 
 // sbom renders a deterministic CycloneDX 1.6 JSON document that lists the patched jars and their runtime
@@ -35,34 +66,22 @@ func (c Contents) sbom() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		part := cdx.Component{
-			BOMRef: purl(a.Coordinates), Type: cdx.ComponentTypeLibrary, Group: a.Coordinates.Group, Name: a.Coordinates.Artifact,
-			Version: a.Coordinates.Version, PackageURL: purl(a.Coordinates),
-			Hashes:   &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: a.SHA256}},
-			Licenses: &cdx.Licenses{{Expression: license}},
-		}
+		part := component(a)
+		part.Licenses = &cdx.Licenses{{Expression: license}}
 		if j, ok := changed[a.Coordinates.File()]; ok {
 			part.BOMRef += "#modified"
 			part.Description = "modified by observer-patch"
 			part.Hashes = &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: j.SHA256}}
 			part.Pedigree = &cdx.Pedigree{
-				Ancestors: &[]cdx.Component{{BOMRef: purl(a.Coordinates), Type: cdx.ComponentTypeLibrary, Group: a.Coordinates.Group, Name: a.Coordinates.Artifact,
-					Version: a.Coordinates.Version, PackageURL: purl(a.Coordinates), Hashes: &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: a.SHA256}}}},
-				Patches: &[]cdx.Patch{{Type: cdx.PatchTypeUnofficial, Diff: &cdx.Diff{URL: DiffFile}}},
+				Ancestors: &[]cdx.Component{component(a)},
+				Patches:   &[]cdx.Patch{{Type: cdx.PatchTypeUnofficial, Diff: &cdx.Diff{URL: DiffFile}}},
 			}
 			part.PackageURL = ""
 		}
 		parts = append(parts, part)
 	}
 	bom := cdx.NewBOM()
-	// A serial number must be a UUID; derived from what was built, so that it comes back.
-	h := sha256.New()
-	for _, j := range c.Jars {
-		fmt.Fprintln(h, j.Name, j.SHA256)
-	}
-	u := h.Sum(nil)[:16]
-	u[6], u[8] = u[6]&0x0f|0x80, u[8]&0x3f|0x80 // RFC 9562, version 8
-	bom.SerialNumber = fmt.Sprintf("urn:uuid:%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+	bom.SerialNumber = serialNumber(c.Jars)
 	bom.Metadata = &cdx.Metadata{
 		Component: &cdx.Component{BOMRef: "bundle", Type: cdx.ComponentTypeApplication, Name: "observer-patch-bundle", Version: c.Target.String(),
 			Description: "upstream Kafka " + c.Target.Release.String() + " with observer replicas"},
@@ -70,7 +89,8 @@ func (c Contents) sbom() ([]byte, error) {
 	}
 	bom.Components = &parts
 	var out bytes.Buffer
-	if err := cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cdx.SpecVersion1_6); err != nil {
+	encoder := cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true)
+	if err := encoder.EncodeVersion(bom, cdx.SpecVersion1_6); err != nil {
 		return nil, fmt.Errorf("SBOM: %w", err)
 	}
 	return out.Bytes(), nil

@@ -2,15 +2,21 @@ package bundle
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	slsa "github.com/in-toto/attestation/go/predicates/provenance/v1"
+	intoto "github.com/in-toto/attestation/go/v1"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/xeipuuv/gojsonschema"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"observer-patch/internal/upstream/release"
 )
 
 // cycloneDX loads the CycloneDX 1.6 JSON schema that ships with cyclonedx-go.
@@ -93,10 +99,10 @@ func TestDocumentsMatchSchemas(t *testing.T) {
 	require.NoError(t, err)
 	allowed := filepath.Join(keys, "allowed")
 	require.NoError(t, os.WriteFile(allowed, append([]byte("release "), pub...), 0o644))
-	for name, foreign := range map[string]bool{"our hooks": false, "somebody else's patch": true} {
+	for name, custom := range map[string]bool{"observer patch": false, "custom patch": true} {
 		t.Run(name, func(t *testing.T) {
 			s := y.spec("one")
-			s.CustomPatch = foreign
+			s.CustomPatch = custom
 			dir := filepath.Join(t.TempDir(), "x")
 			rendered, err := render(t.Context(), s)
 			require.NoError(t, err)
@@ -157,4 +163,48 @@ func TestOurFilesHaveALicenseHeader(t *testing.T) {
 		return err
 	}))
 	assert.Positive(t, count)
+}
+
+// validateInToto checks a statement and its SLSA predicate with the reference implementation.
+func validateInToto(text string) error {
+	var statement intoto.Statement
+	if err := protojson.Unmarshal([]byte(text), &statement); err != nil {
+		return err
+	}
+	predicate, err := protojson.Marshal(statement.GetPredicate())
+	if err != nil {
+		return err
+	}
+	var provenance slsa.Provenance
+	if err := protojson.Unmarshal(predicate, &provenance); err != nil {
+		return err
+	}
+	return errors.Join(statement.Validate(), provenance.Validate())
+}
+
+func TestProvenanceIsValidInToto(t *testing.T) {
+	files, err := render(t.Context(), newYard(t, t.TempDir()).spec("one"))
+	require.NoError(t, err)
+	text := string(files[ProvenanceFile])
+	require.NoError(t, validateInToto(text))
+	for old, corrupt := range map[string]string{
+		"Statement/v1": "Statement/v9",
+		`"sha256": "`:  `"sha256": "00`,
+		`"runDetails"`: `"details"`,
+		overlayType:    "",
+	} {
+		assert.Error(t, validateInToto(strings.Replace(text, old, corrupt, 1)), old)
+	}
+}
+
+func TestPackageURL(t *testing.T) {
+	for coordinates, want := range map[string]string{
+		"a.b:c_2.13:1.0-2":    "pkg:maven/a.b/c_2.13@1.0-2",
+		"a.b:c:1:pom":         "pkg:maven/a.b/c@1?type=pom",
+		"a.b:c:1:jar:sources": "pkg:maven/a.b/c@1?classifier=sources&type=jar",
+	} {
+		parsed, err := release.ParseCoordinates(coordinates)
+		require.NoError(t, err)
+		assert.Equal(t, want, purl(parsed))
+	}
 }

@@ -34,18 +34,6 @@ const (
 	GeneratedBuild = "generated"   // ours, for sources without build scripts
 )
 
-// Direct is the [Compiler] that runs javac and scalac on the patched files, against the release's jars.
-type Direct struct{}
-
-// Compile implements [Compiler]; see [Overlay].
-func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
-	modules, unconfined, err := Overlay(ctx, in)
-	if err != nil {
-		return nil, err
-	}
-	return &Result{Modules: modules, Unconfined: unconfined}, nil
-}
-
 // Options returns the compiler options of a module.
 func (in Inputs) Options(module string) Options {
 	return optionsFor(module, in.Target.Release, in.Target.Scala, in.Scalac, in.Scala)

@@ -59,28 +59,32 @@ type Module struct {
 	Vanished []string
 }
 
+// Direct is the [Compiler] that runs javac and scalac on the patched files, against the release's jars.
+type Direct struct{}
+
 // Compile implements [Compiler]. It compiles the touched files with and without the patch, and computes the changes
 // to each jar. Compile errors and new warnings are returned as an [*Error]. A file outside the patchable modules is
 // an [errkind.Refused] error.
-func Overlay(ctx context.Context, in Inputs) (modules []Module, unconfined []string, err error) {
-	if modules, err = split(in); err != nil {
-		return nil, nil, err
+func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
+	modules, err := split(in)
+	if err != nil {
+		return nil, err
 	}
 	compilers, err := Start(ctx, in.JDK, in.Scalac)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	err = in.compile(ctx, compilers, modules)
 	unconfined, serr := compilers.Stop()
 	if err := cmp.Or(err, serr); err != nil {
-		return nil, unconfined, err
+		return nil, err
 	}
 	for i := range modules {
 		if err := modules[i].finish(); err != nil {
-			return nil, unconfined, err
+			return nil, err
 		}
 	}
-	return modules, unconfined, nil
+	return &Result{Modules: modules, Unconfined: unconfined}, nil
 }
 
 // compile compiles the unpatched modules concurrently, and meanwhile the patched ones in dependency order.

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"golang.org/x/term"
 )
 
@@ -19,10 +21,10 @@ type progress struct {
 func startProgress(out io.Writer, files int, bytes int64) *progress {
 	size := ""
 	if bytes > 0 {
-		size = fmt.Sprintf(" (%.1f MB)", float64(bytes)/1e6)
+		size = " (" + humanize.Bytes(uint64(bytes)) + ")"
 	}
 	if out != nil {
-		fmt.Fprintf(out, "fetching %d files%s with mvn\n", files, size)
+		fmt.Fprintf(out, "fetching %s%s with mvn\n", english.Plural(files, "file", ""), size)
 	}
 	f, ok := out.(*os.File)
 	return &progress{out: out, terminal: ok && term.IsTerminal(int(f.Fd())), files: files}
@@ -41,6 +43,6 @@ func (p *progress) end(done bool) {
 		fmt.Fprint(p.out, "\r\x1b[K")
 	}
 	if p.out != nil && done {
-		fmt.Fprintf(p.out, "fetched %d files\n", p.files)
+		fmt.Fprintf(p.out, "fetched %s\n", english.Plural(p.files, "file", ""))
 	}
 }
