@@ -46,14 +46,14 @@ func (c *Checker) check(ctx context.Context, targets []release.Target, tree *sou
 		}
 		r := Result{Target: t.String(), Release: t.Release.String(), Mode: t.Mode, Scala: t.Scala, Steps: []StepResult{opened}}
 		if tree != nil {
-			c.target(ctx, t, tree, &r)
+			c.checkTarget(ctx, t, tree, &r)
 		}
 		if err := ctx.Err(); err != nil {
 			return err // discard the interrupted result
 		}
 		for _, s := range c.Steps {
 			if _, reached := r.Step(s); !reached {
-				r.Steps = append(r.Steps, StepResult{Step: s, Status: Skipped, Detail: "not reached: " + r.stopped()})
+				r.Steps = append(r.Steps, StepResult{Step: s, Status: Skipped, Detail: "not reached: " + r.failedStep()})
 			}
 		}
 		opened.Seconds = 0 // counted once
@@ -62,8 +62,8 @@ func (c *Checker) check(ctx context.Context, targets []release.Target, tree *sou
 	return nil
 }
 
-// stopped returns the name of the first failed step, or "".
-func (r Result) stopped() string {
+// failedStep returns the name of the first failed step, or "".
+func (r Result) failedStep() string {
 	for _, s := range r.Steps {
 		if s.Status != Passed && s.Status != Skipped {
 			return string(s.Step)
@@ -80,10 +80,10 @@ func (c *Checker) run(r *Result, s Step, do func() (detail string, err error)) b
 	begin := time.Now()
 	detail, err := do()
 	out := StepResult{Step: s, Status: statusOf(err), Detail: detail}
-	var skip *skipped
+	var skip *skipError
 	switch {
 	case errors.As(err, &skip):
-		out.Status, out.Detail = Skipped, skip.why
+		out.Status, out.Detail = Skipped, skip.reason
 	case err != nil:
 		out.Detail = err.Error()
 	}
@@ -92,13 +92,13 @@ func (c *Checker) run(r *Result, s Step, do func() (detail string, err error)) b
 	return out.Status == Passed || out.Status == Skipped
 }
 
-// skipped marks a step as skipped.
-type skipped struct{ why string }
+// skipError marks a step as skipped.
+type skipError struct{ reason string }
 
-func (s *skipped) Error() string { return s.why }
+func (s *skipError) Error() string { return s.reason }
 
-// target runs the pipeline on one target, as far as the steps ask, and records each step in r.
-func (c *Checker) target(ctx context.Context, t release.Target, tree *source.Tree, r *Result) {
+// checkTarget runs the pipeline on one target, as far as the steps ask, and records each step in r.
+func (c *Checker) checkTarget(ctx context.Context, t release.Target, tree *source.Tree, r *Result) {
 	p := *c.Pipeline
 	p.SkipProof = !c.wants(Proof)
 	b := p.Start(t)
@@ -141,21 +141,21 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 		}
 		return b.Verdict.Level.String(), nil
 	case Outputs:
-		return "", c.outputs(b.Target.String(), b.Locked())
+		return "", c.checkOutputs(b.Target.String(), b.Locked())
 	default:
 		classes, err := b.VerifyWholeModules(ctx)
 		return fmt.Sprintf("%d classes agree", classes), err
 	}
 }
 
-// outputs compares a build with outputs.lock. It skips targets that are not locked.
-func (c *Checker) outputs(target string, got bundle.LockedOutput) error {
+// checkOutputs compares a build with outputs.lock. It skips targets that are not locked.
+func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 	want, ok := c.Outputs.Get(target, got.JDK)
 	switch {
 	case !ok:
-		return &skipped{fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK)}
+		return &skipError{fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK)}
 	case want.Generation != got.Generation:
-		return &skipped{fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation)}
+		return &skipError{fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation)}
 	case want.Diff != got.Diff:
 		return errkind.Integrity.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}

@@ -31,11 +31,11 @@ type Discoverer struct {
 // failed steps are reported in the verdict, not as errors.
 func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 	if n.Published {
-		as, err := n.Release(s.Matrix)
+		rel, err := n.Release(s.Matrix)
 		if err != nil {
 			return err
 		}
-		changes, err := s.Changes(ctx, as)
+		changes, err := s.Changes(ctx, rel)
 		if err != nil {
 			n.Status, n.Verdict = Failed, "not tried: "+firstLine(err.Error())
 			return ctx.Err()
@@ -51,15 +51,15 @@ func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 		return ctx.Err()
 	}
 	n.Origin = tree.Origin
-	as, err := n.Release(s.Matrix)
+	rel, err := n.Release(s.Matrix)
 	if err != nil {
 		return err
 	}
 	if len(tree.Jars) == 0 {
-		as.Sources = []string{"git"}
+		rel.Sources = []string{"git"}
 	}
-	n.Against = s.Matrix.Before(as.Version).String()
-	one := release.Matrix{Releases: []release.Release{as}}
+	n.Against = s.Matrix.Before(rel.Version).String()
+	one := release.Matrix{Releases: []release.Release{rel}}
 	targets, err := one.Targets([]string{release.All}, release.All, release.All)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 	}
 	n.Evaluate()
 	if n.Branch == "" {
-		n.Entry, err = as.Entry()
+		n.Entry, err = rel.Entry()
 	}
 	return err
 }
@@ -108,13 +108,13 @@ type Explanation struct {
 
 // Explain compares tree with the latest earlier release in which the anchor matches. known supplies the sources of
 // supported releases. It fails if sources cannot be read.
-func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context, release.Release) (*source.Tree, error), tree fs.FS, t release.Target, miss anchor.Mismatch) (Explanation, error) {
-	out := Explanation{Change: drift.Change{Miss: miss}}
-	h, ok := hookOf(c, t, miss)
+func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context, release.Release) (*source.Tree, error), tree fs.FS, t release.Target, mismatch anchor.Mismatch) (Explanation, error) {
+	out := Explanation{Change: drift.Change{Miss: mismatch}}
+	h, ok := hookOf(c, t, mismatch)
 	if !ok {
 		return out, nil
 	}
-	text, err := fs.ReadFile(tree, miss.Path)
+	text, err := fs.ReadFile(tree, mismatch.Path)
 	gone := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !gone {
 		return out, err
@@ -124,36 +124,36 @@ func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known fu
 			return out, err
 		}
 		old := release.Target{Release: r, Mode: t.Mode, Scala: t.Scala}
-		if _, has := hookOf(c, old, miss); !has || !r.Version.LessThan(t.Release.Version) || !slices.Contains(r.Modes, t.Mode) || !slices.Contains(r.Scala, t.Scala) {
+		if _, has := hookOf(c, old, mismatch); !has || !r.Version.LessThan(t.Release.Version) || !slices.Contains(r.Modes, t.Mode) || !slices.Contains(r.Scala, t.Scala) {
 			continue
 		}
-		src, found, err := sourceOf(ctx, known, old, miss.Path, h)
+		src, found, err := sourceOf(ctx, known, old, mismatch.Path, h)
 		if err != nil {
 			return out, err
 		}
 		if found {
 			out.LastGood = r.String()
 			if !gone {
-				out.Change = drift.Explain(miss, h, src, drift.Source{Target: t, Text: text})
+				out.Change = drift.Explain(mismatch, h, src, drift.Source{Target: t, Text: text})
 			}
 			break
 		}
 	}
 	if gone || out.Miss.Cause == anchor.Deleted {
-		out.Elsewhere, err = drift.Elsewhere(tree, miss.Path, h, t)
+		out.Elsewhere, err = drift.Elsewhere(tree, mismatch.Path, h, t)
 		return out, err
 	}
 	return out, nil
 }
 
 // hookOf returns the hook that a mismatch refers to.
-func hookOf(c *anchor.Catalog, t release.Target, miss anchor.Mismatch) (anchor.Hook, bool) {
+func hookOf(c *anchor.Catalog, t release.Target, mismatch anchor.Mismatch) (anchor.Hook, bool) {
 	for _, f := range c.For(t) {
-		if f.Path != miss.Path {
+		if f.Path != mismatch.Path {
 			continue
 		}
 		for _, h := range f.Hooks {
-			if h.Pos == miss.Pos && h.ID == miss.Hook {
+			if h.Pos == mismatch.Pos && h.ID == mismatch.Hook {
 				return h, true
 			}
 		}
@@ -173,8 +173,8 @@ func sourceOf(ctx context.Context, known func(context.Context, release.Release) 
 	if err != nil {
 		return src, false, err
 	}
-	_, misses := anchor.Locate(path, text, []anchor.Hook{h}, t)
-	return drift.Source{Target: t, Text: text}, len(misses) == 0, nil
+	_, mismatches := anchor.Locate(path, text, []anchor.Hook{h}, t)
+	return drift.Source{Target: t, Text: text}, len(mismatches) == 0, nil
 }
 
 // Drift summarizes e for a report. It keeps short excerpts and line counts, but not the diff of upstream's code.

@@ -64,7 +64,7 @@ func (r Report) JUnit() ([]byte, error) {
 }
 
 func (a *junitSuites) add(t Result, name, started string) {
-	s := junitSuite{junitCounts: junitCounts{Name: name, Tests: len(t.Steps), Time: seconds(t.total())}, Timestamp: strings.TrimSuffix(started, "Z")}
+	s := junitSuite{junitCounts: junitCounts{Name: name, Tests: len(t.Steps), Time: seconds(t.totalSeconds())}, Timestamp: strings.TrimSuffix(started, "Z")}
 	for _, step := range t.Steps {
 		c := junitCase{Name: string(step.Step), Class: name, Time: seconds(step.Seconds)}
 		m := &junitMessage{Message: firstLine(step.Detail), Type: string(step.Status), Text: step.Detail}

@@ -20,8 +20,8 @@ func cell(t Result, s Step) string {
 	return strings.ToUpper(string(r.Status))
 }
 
-// total returns the duration of all steps.
-func (r Result) total() float64 {
+// totalSeconds returns the duration of all steps.
+func (r Result) totalSeconds() float64 {
 	sum := 0.0
 	for _, s := range r.Steps {
 		sum += s.Seconds
@@ -44,7 +44,7 @@ func (r Report) Text() string {
 		b.WriteString("\n")
 	}
 	for _, t := range r.Targets {
-		line(t.Target, t.Status() == Passed, t.said(), t.total())
+		line(t.Target, t.Status() == Passed, t.summary(), t.totalSeconds())
 	}
 	for _, n := range r.Candidates {
 		line(n.Name, n.Status == Passed, n.Verdict, 0)
@@ -52,11 +52,11 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-// done describes each step when it passes.
-var done = map[Step]string{Check: "the patch applies", Build: "built", Proof: "proven", Outputs: "as in outputs.lock", Whole: "whole modules agree"}
+// passedText describes each step when it passes.
+var passedText = map[Step]string{Check: "the patch applies", Build: "built", Proof: "proven", Outputs: "as in outputs.lock", Whole: "whole modules agree"}
 
-// said lists the completed steps, or describes the first failure.
-func (r Result) said() string {
+// summary lists the completed steps, or describes the first failure.
+func (r Result) summary() string {
 	var list []string
 	for _, s := range r.Steps {
 		switch {
@@ -66,8 +66,8 @@ func (r Result) said() string {
 			list = append(list, s.Detail)
 		case s.Status != Passed:
 			return fmt.Sprintf("%s failed: %s", s.Step, firstLine(s.Detail))
-		case done[s.Step] != "":
-			list = append(list, done[s.Step])
+		case passedText[s.Step] != "":
+			list = append(list, passedText[s.Step])
 		}
 	}
 	return strings.Join(list, ", ")
@@ -85,7 +85,7 @@ func (r Report) Markdown() []byte {
 	if list := r.findings(); len(list) > 0 {
 		b.WriteString("\n## What is wrong\n\n")
 		for _, f := range list {
-			fmt.Fprintf(&b, "- %s. In %s.\n", f.text, strings.Join(f.of, ", "))
+			fmt.Fprintf(&b, "- %s. In %s.\n", f.text, strings.Join(f.targets, ", "))
 		}
 	}
 	if len(r.Candidates) > 0 {
@@ -115,7 +115,7 @@ func (r Report) Markdown() []byte {
 // finding is a problem, in Markdown, with the targets and candidates that it affects.
 type finding struct {
 	text string
-	of   []string
+	targets   []string
 }
 
 // findings groups identical problems across targets.
@@ -126,15 +126,15 @@ func (r Report) findings() []finding {
 		if i < 0 {
 			i, out = len(out), append(out, finding{text: text})
 		}
-		if !slices.Contains(out[i].of, of) {
-			out[i].of = append(out[i].of, of)
+		if !slices.Contains(out[i].targets, of) {
+			out[i].targets = append(out[i].targets, of)
 		}
 	}
 	targets := slices.Clone(r.Targets)
 	for _, n := range r.Candidates {
 		targets = append(targets, n.Targets...)
 		if len(n.Targets) == 0 && n.Status != Passed {
-			add(n.Name, plain(n.Verdict))
+			add(n.Name, escapeText(n.Verdict))
 		}
 	}
 	for _, t := range targets {
@@ -143,11 +143,11 @@ func (r Report) findings() []finding {
 			if m.Wanted != "" {
 				text += fmt.Sprintf(": expected once, found %d: %q", m.Count, m.Wanted)
 			}
-			add(t.Target, "`"+m.Pos+"` "+plain(text))
+			add(t.Target, "`"+m.Pos+"` "+escapeText(text))
 		}
 		for _, s := range t.Steps {
 			if s.Status != Passed && s.Status != Skipped && (s.Status != Drifted || len(t.Mismatches) == 0) {
-				add(t.Target, plain(string(s.Step)+": "+firstLine(s.Detail)))
+				add(t.Target, escapeText(string(s.Step)+": "+firstLine(s.Detail)))
 			}
 		}
 	}
@@ -174,10 +174,10 @@ func stepNames(steps []Step) string {
 	return strings.Join(names, ", ")
 }
 
-// code sanitizes s for a Markdown code span.
-func code(s string) string { return strings.NewReplacer("\n", " ", "`", "'").Replace(s) }
+// escapeCode sanitizes s for a Markdown code span.
+func escapeCode(s string) string { return strings.NewReplacer("\n", " ", "`", "'").Replace(s) }
 
-// plain neutralizes HTML, code spans, table separators and @mentions in s.
-func plain(s string) string {
+// escapeText neutralizes HTML, code spans, table separators and @mentions in s.
+func escapeText(s string) string {
 	return strings.NewReplacer("\n", " ", "<", "&lt;", "|", "\\|", "`", "'", "@", "@\u200b").Replace(s)
 }

@@ -15,7 +15,7 @@ func TestCheckerOutputs(t *testing.T) {
 	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft": {result(1, "d", "j")}}
 	c := Checker{Steps: []Step{Outputs}, Outputs: bundle.Outputs{Targets: locked}}
 	for name, x := range map[string]struct {
-		target string
+		checkTarget string
 		got    bundle.LockedOutput
 		want   Status
 	}{
@@ -26,7 +26,7 @@ func TestCheckerOutputs(t *testing.T) {
 		"locked by an old one": {"4.1.0-kraft", result(2, "d", "j"), Skipped},
 	} {
 		var r Result
-		c.run(&r, Outputs, func() (string, error) { return "", c.outputs(x.target, x.got) })
+		c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs(x.checkTarget, x.got) })
 		assert.Equal(t, x.want, r.Steps[0].Status, name)
 	}
 }

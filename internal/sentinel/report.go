@@ -40,19 +40,19 @@ func allSteps() []Step { return []Step{Source, Check, Generate, Build, Proof, Ou
 // ParseSteps returns the named steps and their prerequisites, in execution order. Proof, Outputs and Whole are
 // never implied. An unknown name is an [errkind.Invalid] error.
 func ParseSteps(names []string) ([]Step, error) {
-	asked := map[Step]bool{Source: true, Check: true}
+	selected := map[Step]bool{Source: true, Check: true}
 	for _, n := range names {
 		s := Step(n)
 		if !slices.Contains(allSteps(), s) {
 			return nil, errkind.Invalid.Errorf("step %q: expected some of %v", n, allSteps())
 		}
-		asked[s] = true
+		selected[s] = true
 		switch s {
 		case Build, Proof, Outputs, Whole:
-			asked[Generate], asked[Build] = true, true
+			selected[Generate], selected[Build] = true, true
 		}
 	}
-	return slices.DeleteFunc(allSteps(), func(s Step) bool { return !asked[s] }), nil
+	return slices.DeleteFunc(allSteps(), func(s Step) bool { return !selected[s] }), nil
 }
 
 // Status is the result of a step.

@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "write the goldens instead of comparing 
 // sample returns a report with every status, a mismatch shared by two targets, and candidates.
 func sample() sentinel.Report {
 	steps := []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs}
-	miss := anchor.Mismatch{Hook: "lock-door", Path: "core/src/main/scala/farm/Barn.scala", Cause: anchor.Renamed, Wanted: `dark("<b>")`, Pos: "anchors/Barn.yaml:15",
+	mismatch := anchor.Mismatch{Hook: "lock-door", Path: "core/src/main/scala/farm/Barn.scala", Cause: anchor.Renamed, Wanted: `dark("<b>")`, Pos: "anchors/Barn.yaml:15",
 		Candidates: []anchor.Candidate{{Line: 8, Similarity: 0.83, Excerpt: "darl()"}}}
 	step := func(s sentinel.Step, status sentinel.Status, seconds float64, detail string) sentinel.StepResult {
 		return sentinel.StepResult{Step: s, Status: status, Seconds: seconds, Detail: detail}
@@ -36,10 +36,10 @@ func sample() sentinel.Report {
 	fits.Diff, fits.Level, fits.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64)}
 	drifted := func(name string) sentinel.Result {
 		t := target(name, "4.2.0", step(sentinel.Source, sentinel.Passed, 0.5, ""),
-			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+miss.String()),
+			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+mismatch.String()),
 			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
 			step(sentinel.Proof, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: check"))
-		t.Mismatches = []anchor.Mismatch{miss}
+		t.Mismatches = []anchor.Mismatch{mismatch}
 		return t
 	}
 	unproven := target("4.3.0-kraft", "4.3.0", step(sentinel.Source, sentinel.Passed, 0, ""), step(sentinel.Check, sentinel.Passed, 0, ""), step(sentinel.Generate, sentinel.Passed, 0, ""),
@@ -49,7 +49,7 @@ func sample() sentinel.Report {
 		step(sentinel.Proof, sentinel.Skipped, 0, "not reached: source"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: source"))
 	ahead := drifted("4.4.0-kraft")
 	next := sentinel.Candidate{Name: "trunk", Version: "4.4.0", Branch: "trunk", Commit: strings.Repeat("c", 40), Origin: "git upstream trunk", Against: "4.3.1", Targets: []sentinel.Result{ahead},
-		Drifts: []sentinel.Drift{{Mismatch: miss, LastGood: "4.3.1", Member: "def sleep(): Unit = {", Removed: 1, Added: 2, Elsewhere: []string{"core/src/main/scala/farm/Shed.scala:3"}}}}
+		Drifts: []sentinel.Drift{{Mismatch: mismatch, LastGood: "4.3.1", Member: "def sleep(): Unit = {", Removed: 1, Added: 2, Elsewhere: []string{"core/src/main/scala/farm/Shed.scala:3"}}}}
 	next.Evaluate()
 	same := sentinel.Candidate{Name: "4.3.2", Version: "4.3.2", Tag: "4.3.2", Published: true, Origin: "maven", Against: "4.3.1", Targets: []sentinel.Result{fits}, Entry: "- version: 4.3.2\n",
 		Changes: &drift.Changes{Since: "4.3.1", Of: 9, Files: []drift.FileChange{{Path: "core/src/main/scala/farm/Barn.scala", Methods: []string{"sleep", "wake"}, Hooks: []string{"lock-door"}},

@@ -130,17 +130,17 @@ func TestNewVersions(t *testing.T) {
 	}
 	assert.Equal(t, []string{"3.9.1", "4.3.0", "4.10.0"}, names)
 
-	as, err := found[1].Release(m)
+	rel, err := found[1].Release(m)
 	require.NoError(t, err)
-	entry, err := as.Entry()
+	entry, err := rel.Entry()
 	require.NoError(t, err)
 	assert.Equal(t, "- version: 4.3.0\n  tag: 4.3.0\n  modes: [kraft]\n  scala: [\"2.13\"]\n  class-release: 17\n  sources: [maven, git]\n  status: supported\n", entry)
 	read, err := release.ReadMatrix([]byte("releases:\n"+entry), "proposed")
 	require.NoError(t, err, "the proposed entry is one that versions.yaml takes")
 	assert.Equal(t, "4.3.0", read.Releases[0].String())
-	as, err = sentinel.Candidate{Name: "trunk", Version: "4.4.0", Tag: "4.4.0-rc1"}.Release(m)
+	rel, err = sentinel.Candidate{Name: "trunk", Version: "4.4.0", Tag: "4.4.0-rc1"}.Release(m)
 	require.NoError(t, err)
-	assert.Equal(t, "4.4.0-rc1", as.Tag)
+	assert.Equal(t, "4.4.0-rc1", rel.Tag)
 }
 
 func TestDiscovererExplainsDrift(t *testing.T) {
@@ -152,9 +152,9 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 			if n.Version == "4.3.0" {
 				return nil, errors.New("no sources\nanywhere")
 			}
-			as, err := n.Release(m)
+			rel, err := n.Release(m)
 			require.NoError(t, err)
-			return c.Open(ctx, as)
+			return c.Open(ctx, rel)
 		},
 		Changes: func(context.Context, release.Release) (drift.Changes, error) {
 			return drift.Changes{Since: "4.1.0", Of: 3}, nil

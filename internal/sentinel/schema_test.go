@@ -26,38 +26,38 @@ var junit = map[string]struct{ required, optional, children []string }{
 }
 
 // junitErrors returns the schema violations and the number of each element.
-func junitErrors(text []byte) (wrong []string, count map[string]int) {
+func junitErrors(text []byte) (failure []string, count map[string]int) {
 	count = map[string]int{}
 	d := xml.NewDecoder(bytes.NewReader(text))
 	var stack []string
 	for {
 		tok, err := d.Token()
 		if errors.Is(err, io.EOF) {
-			return wrong, count
+			return failure, count
 		}
 		if err != nil {
-			return append(wrong, err.Error()), count
+			return append(failure, err.Error()), count
 		}
 		switch e := tok.(type) {
 		case xml.StartElement:
 			name := e.Name.Local
 			rule, known := junit[name]
 			if !known || len(stack) == 0 != (name == "testsuites") || len(stack) > 0 && !slices.Contains(junit[stack[len(stack)-1]].children, name) {
-				wrong = append(wrong, "element "+name+" in "+strings.Join(stack, "/"))
+				failure = append(failure, "element "+name+" in "+strings.Join(stack, "/"))
 			}
 			var have []string
 			for _, a := range e.Attr {
 				have = append(have, a.Name.Local)
 				if !slices.Contains(rule.required, a.Name.Local) && !slices.Contains(rule.optional, a.Name.Local) {
-					wrong = append(wrong, "attribute "+a.Name.Local+" of "+name)
+					failure = append(failure, "attribute "+a.Name.Local+" of "+name)
 				}
 				if _, err := strconv.ParseFloat(a.Value, 64); err != nil && slices.Contains([]string{"tests", "failures", "errors", "time"}, a.Name.Local) {
-					wrong = append(wrong, a.Name.Local+" of "+name+": "+a.Value)
+					failure = append(failure, a.Name.Local+" of "+name+": "+a.Value)
 				}
 			}
 			for _, want := range rule.required {
 				if !slices.Contains(have, want) {
-					wrong = append(wrong, name+" has no "+want)
+					failure = append(failure, name+" has no "+want)
 				}
 			}
 			count[name]++
@@ -71,8 +71,8 @@ func junitErrors(text []byte) (wrong []string, count map[string]int) {
 func TestJUnitSchema(t *testing.T) {
 	text, err := sample().JUnit()
 	require.NoError(t, err)
-	wrong, count := junitErrors(text)
-	assert.Empty(t, wrong)
+	failure, count := junitErrors(text)
+	assert.Empty(t, failure)
 	var totals struct {
 		Tests    int `xml:"tests,attr"`
 		Failures int `xml:"failures,attr"`

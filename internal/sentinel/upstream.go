@@ -55,11 +55,11 @@ func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Ca
 // Sources fetches the candidate's tree, and fills in n.Commit or n.Version from it.
 func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
 	if n.Published {
-		as, err := n.Release(client.Matrix)
+		rel, err := n.Release(client.Matrix)
 		if err != nil {
 			return nil, err
 		}
-		tree, err := client.Sources(ctx, as)
+		tree, err := client.Sources(ctx, rel)
 		if err == nil {
 			n.Commit = cmp.Or(tree.Commit, n.Commit)
 		}
@@ -100,17 +100,17 @@ func AddReleases(ctx context.Context, client *upstream.Client, dir string, candi
 		if !n.Proven() {
 			continue
 		}
-		as, err := n.Release(client.Matrix)
+		rel, err := n.Release(client.Matrix)
 		if err != nil {
 			return err
 		}
 		if !strings.Contains(n.Entry, "maven") {
-			as.Sources = nil
+			rel.Sources = nil
 		}
-		if err := resolver.Relock(ctx, []release.Release{as}, client.Lock); err != nil {
+		if err := resolver.Relock(ctx, []release.Release{rel}, client.Lock); err != nil {
 			return err
 		}
-		text = release.AddEntry(text, as.Version, n.Entry)
+		text = release.AddEntry(text, rel.Version, n.Entry)
 		t := n.Targets[0]
 		result := bundle.LockedOutput{JDK: t.JDK, Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
 		outputs.Put(t.Target, result)

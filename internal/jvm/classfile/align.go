@@ -16,7 +16,7 @@ type alignment struct {
 func align(a, b *code, pair func(x, y string) bool) *alignment {
 	l := &alignment{a: a, b: b, idioms: make(map[string]int), failA: -1, failB: -1,
 		labelA: make([]int32, len(a.instructions)+1), labelB: make([]int32, len(b.instructions)+1)}
-	enteredA, enteredB := a.entered(), b.entered()
+	targetsA, targetsB := a.branchTargets(), b.branchTargets()
 	i, j, label := 0, 0, int32(0)
 	for i < len(a.instructions) && j < len(b.instructions) {
 		x, y := &a.instructions[i], &b.instructions[j]
@@ -27,13 +27,13 @@ func align(a, b *code, pair func(x, y string) bool) *alignment {
 			if idiom != "" {
 				l.idioms[idiom]++
 			}
-		case nullChecks(a, b, i, j, enteredA, enteredB):
+		case nullChecks(a, b, i, j, targetsA, targetsB):
 			l.idioms[idiomNullCheck]++
-		case a.castsErased(i, enteredA) && !(y.op == opCheckcast):
+		case a.isErasureCast(i, targetsA) && !(y.op == opCheckcast):
 			l.idioms[idiomCheckcast]++
 			i++
 			continue
-		case b.castsErased(j, enteredB) && !(x.op == opCheckcast):
+		case b.isErasureCast(j, targetsB) && !(x.op == opCheckcast):
 			l.idioms[idiomCheckcast]++
 			j++
 			continue
@@ -72,7 +72,7 @@ func (l *alignment) checkJumps() {
 	}
 }
 
-func (l *alignment) fits() bool { return l.failA < 0 }
+func (l *alignment) matches() bool { return l.failA < 0 }
 
 // match reports whether two instructions are equivalent, and by which idiom, if any.
 func match(x, y *instruction, pair func(x, y string) bool) (idiom string, same bool) {
@@ -106,9 +106,9 @@ const (
 
 // nullChecks matches the two forms of the sequence dup, null check, pop. The dup and pop distinguish a
 // compiler-generated check from a call in the source.
-func nullChecks(a, b *code, i, j int, enteredA, enteredB []bool) bool {
-	check := func(k *code, n int, entered []bool) (old, found bool) {
-		if n == 0 || n+1 >= len(k.instructions) || entered[n] || entered[n+1] ||
+func nullChecks(a, b *code, i, j int, targetsA, targetsB []bool) bool {
+	check := func(k *code, n int, targets []bool) (old, found bool) {
+		if n == 0 || n+1 >= len(k.instructions) || targets[n] || targets[n+1] ||
 			k.instructions[n-1].op != opDup || k.instructions[n+1].op != opPop {
 			return false, false
 		}
@@ -116,15 +116,15 @@ func nullChecks(a, b *code, i, j int, enteredA, enteredB []bool) bool {
 		old = in.op == opInvokevirtual && in.ref.text == getClass
 		return old, old || in.op == opInvokestatic && in.ref.text == requireNonNull
 	}
-	oldA, okA := check(a, i, enteredA)
-	oldB, okB := check(b, j, enteredB)
+	oldA, okA := check(a, i, targetsA)
+	oldB, okB := check(b, j, targetsB)
 	return okA && okB && oldA != oldB
 }
 
-// castsErased reports whether instruction n casts the reference produced by the preceding call or getfield. Neither
+// isErasureCast reports whether instruction n casts the reference produced by the preceding call or getfield. Neither
 // the cast nor its successor may be a branch target.
-func (k *code) castsErased(n int, entered []bool) bool {
-	if n == 0 || n+1 >= len(k.instructions) || k.instructions[n].op != opCheckcast || entered[n] || entered[n+1] {
+func (k *code) isErasureCast(n int, targets []bool) bool {
+	if n == 0 || n+1 >= len(k.instructions) || k.instructions[n].op != opCheckcast || targets[n] || targets[n+1] {
 		return false
 	}
 	before := &k.instructions[n-1]
@@ -135,8 +135,8 @@ func (k *code) castsErased(n int, entered []bool) bool {
 	return len(text) > 0 && text[len(text)-1] == ';'
 }
 
-// entered marks branch targets and exception handler boundaries.
-func (k *code) entered() []bool {
+// branchTargets marks branch targets and exception handler boundaries.
+func (k *code) branchTargets() []bool {
 	marks := make([]bool, len(k.instructions)+1)
 	for i := range k.instructions {
 		for _, target := range k.instructions[i].jumps {

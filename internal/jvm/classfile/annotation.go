@@ -3,18 +3,18 @@ package classfile
 import "strconv"
 
 // annotation decodes JVMS 4.7.16.
-func (t *text) annotation(depth int) {
+func (t *attrPrinter) annotation(depth int) {
 	t.constant()
 	t.list(t.u2(), func() { t.constant(); t.elementValue(depth - 1) })
 }
 
-func (t *text) elementValue(depth int) {
+func (t *attrPrinter) elementValue(depth int) {
 	if depth <= 0 {
 		t.fail("annotation is nested more than %d deep", maxNesting)
 		return
 	}
 	tag := t.u1()
-	t.put(" %s", strconv.QuoteRune(rune(tag)))
+	t.printf(" %s", strconv.QuoteRune(rune(tag)))
 	switch tag {
 	case 'B', 'C', 'D', 'F', 'I', 'J', 'S', 'Z', 's', 'c':
 		t.constant()

@@ -18,14 +18,14 @@ type class struct {
 	interfaces []string
 	fields     []*member
 	methods    []*member
-	facts      []string // resolved and sorted, with one per row of InnerClasses
+	attrs      []string // resolved and sorted, with one per row of InnerClasses
 }
 
 // member is a field or a method.
 type member struct {
 	access     int
 	name, desc string
-	facts      []string // resolved and sorted, except for Code
+	attrs      []string // resolved and sorted, except for Code
 	code       *code    // nil for fields, abstract and native methods
 }
 
@@ -123,7 +123,7 @@ func (p *pool) readAttributes(r *reader) []attribute {
 // decode resolves all attributes; bootstrap methods first, as constants refer to them.
 func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 	c.pool.this = c.this
-	c.pool.own = make(map[string]bool)
+	c.pool.synthetic = make(map[string]bool)
 	for _, members := range [][]*member{c.fields, c.methods} {
 		seen := make(map[string]bool, len(members))
 		for _, m := range members {
@@ -134,8 +134,8 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 		}
 	}
 	for _, m := range c.methods {
-		if generatedStem(m.name) != "" {
-			c.pool.own[m.key()] = true
+		if syntheticStem(m.name) != "" {
+			c.pool.synthetic[m.key()] = true
 		}
 	}
 	for _, a := range own {
@@ -149,7 +149,7 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 			if err != nil {
 				return fmt.Errorf("attribute InnerClasses: %w", err)
 			}
-			c.facts = append(c.facts, rows...)
+			c.attrs = append(c.attrs, rows...)
 		}
 		if a.name == "SourceFile" {
 			var err error
@@ -158,19 +158,19 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 			}
 		}
 	}
-	facts, err := c.resolveAll(own, nil)
+	attrs, err := c.resolveAll(own, nil)
 	if err != nil {
 		return err
 	}
-	c.facts = append(c.facts, facts...)
-	slices.Sort(c.facts)
+	c.attrs = append(c.attrs, attrs...)
+	slices.Sort(c.attrs)
 	for i, m := range c.fields {
-		if m.facts, err = c.resolveAll(fields[i], nil); err != nil {
+		if m.attrs, err = c.resolveAll(fields[i], nil); err != nil {
 			return fmt.Errorf("field %s: %w", m.name, err)
 		}
 	}
 	for i, m := range c.methods {
-		if m.facts, err = c.resolveAll(methods[i], m); err != nil {
+		if m.attrs, err = c.resolveAll(methods[i], m); err != nil {
 			return fmt.Errorf("method %s%s: %w", m.name, m.desc, err)
 		}
 	}
@@ -179,7 +179,7 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 
 // resolveAll renders each attribute and sorts the result, since attribute order is insignificant.
 func (c *class) resolveAll(list []attribute, method *member) ([]string, error) {
-	var facts []string
+	var attrs []string
 	for _, a := range list {
 		if a.name == "Code" && method != nil {
 			if method.code != nil {
@@ -194,21 +194,21 @@ func (c *class) resolveAll(list []attribute, method *member) ([]string, error) {
 		if a.name == "BootstrapMethods" || a.name == "InnerClasses" {
 			continue // decode has read those of the class; a JVM ignores them in members
 		}
-		fact, err := c.resolve(a, nil)
+		attr, err := c.resolve(a, nil)
 		if err != nil {
 			return nil, fmt.Errorf("attribute %s: %w", a.name, err)
 		}
-		facts = append(facts, fact)
+		attrs = append(attrs, attr)
 	}
-	slices.Sort(facts)
-	return facts, nil
+	slices.Sort(attrs)
+	return attrs, nil
 }
 
 // readInner returns one line per row of InnerClasses, so that they can be sorted.
 func (c *class) readInner(data []byte) ([]string, error) {
-	t := &text{reader: &reader{b: data}, pool: c.pool}
+	t := &attrPrinter{reader: &reader{b: data}, pool: c.pool}
 	for rows := t.u2(); rows > 0 && t.err == nil; rows-- {
-		t.put("\ninner")
+		t.printf("\ninner")
 		t.constant()
 		t.constant()
 		t.constant()
@@ -227,7 +227,7 @@ func (p *pool) readBootstraps(data []byte) error {
 				return r.err
 			}
 		}
-		p.boots = append(p.boots, boot)
+		p.bootstraps = append(p.bootstraps, boot)
 		if r.err != nil {
 			return r.err
 		}
@@ -235,9 +235,9 @@ func (p *pool) readBootstraps(data []byte) error {
 	return r.done()
 }
 
-// generatedStem returns the name of a numbered generated method without its number: javac's
+// syntheticStem returns the name of a numbered generated method without its number: javac's
 // lambda$foo$3 and access$300, scalac's $anonfun$foo$3; empty for any other name.
-func generatedStem(name string) string {
+func syntheticStem(name string) string {
 	digits := len(name)
 	for digits > 0 && name[digits-1] >= '0' && name[digits-1] <= '9' {
 		digits--

@@ -19,7 +19,7 @@ type instruction struct {
 // handler is one row of an exception table; positions are code offsets.
 type handler struct {
 	start, end, target int
-	caught             string // "any" or a class
+	catchType             string // "any" or a class
 }
 
 // code is a Code attribute.
@@ -31,8 +31,8 @@ type code struct {
 	handlers      []handler
 	attributes    []attribute
 	class         *class
-	// said and debug cache the result of describe, with instruction indexes as labels.
-	said, debug []string
+	// metadata and debug cache the result of describe, with instruction indexes as labels.
+	metadata, debug []string
 }
 
 func (c *class) readCode(data []byte) (*code, error) {
@@ -49,7 +49,7 @@ func (c *class) readCode(data []byte) (*code, error) {
 		return nil, err
 	}
 	for range r.u2() {
-		h := handler{start: r.u2(), end: r.u2(), target: r.u2(), caught: "any"}
+		h := handler{start: r.u2(), end: r.u2(), target: r.u2(), catchType: "any"}
 		caught := r.u2()
 		if r.err != nil {
 			return nil, r.err
@@ -59,7 +59,7 @@ func (c *class) readCode(data []byte) (*code, error) {
 			if err != nil {
 				return nil, fmt.Errorf("exception table: %w", err)
 			}
-			h.caught = o.text
+			h.catchType = o.text
 		}
 		if h.start >= h.end || k.at(h.start) < 0 || k.at(h.end) < 0 || k.at(h.target) < 0 || h.target == k.length {
 			return nil, fmt.Errorf("exception table row %d-%d to %d is not at instructions", h.start, h.end, h.target)
@@ -72,7 +72,7 @@ func (c *class) readCode(data []byte) (*code, error) {
 	}
 	// Resolve eagerly to detect malformed attributes.
 	var err error
-	k.said, k.debug, err = k.facts(k.number)
+	k.metadata, k.debug, err = k.attrs(k.number)
 	return k, err
 }
 

@@ -39,7 +39,7 @@ func compareParsed(a, b []byte) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("second class: %w", err)
 	}
-	c := &comparison{a: x, b: y, pairs: make(map[string]string), back: make(map[string]string),
+	c := &comparison{a: x, b: y, pairs: make(map[string]string), reverse: make(map[string]string),
 		result: Result{Level: Equivalent, Idioms: make(map[string]int)}}
 	c.run()
 	return c.result, nil
@@ -50,7 +50,7 @@ func compareParsed(a, b []byte) (Result, error) {
 type comparison struct {
 	a, b   *class
 	pairs  map[string]string // method of a → method of b
-	back   map[string]string
+	reverse   map[string]string
 	queue  []string // generated methods of a that are paired and not yet compared
 	shown  int      // differences so far
 	result Result
@@ -58,28 +58,28 @@ type comparison struct {
 
 func (c *comparison) run() {
 	if a, b := c.a.header(), c.b.header(); !slices.Equal(a, b) {
-		c.differ("class "+c.a.this, a, b)
+		c.recordDiff("class "+c.a.this, a, b)
 	}
 	c.fields()
 	c.mergeValues()
 	methodsA, methodsB := byKey(c.a.methods), byKey(c.b.methods)
 	for _, m := range c.a.methods {
-		if c.a.pool.own[m.key()] {
+		if c.a.pool.synthetic[m.key()] {
 			continue
 		}
 		other, ok := methodsB[m.key()]
 		if !ok {
-			c.differ("method "+m.name+m.desc, []string{m.title()}, nil)
+			c.recordDiff("method "+m.name+m.desc, []string{m.title()}, nil)
 			continue
 		}
 		c.method(m, other)
 	}
 	for _, m := range c.b.methods {
-		if _, ok := methodsA[m.key()]; !ok && !c.b.pool.own[m.key()] {
-			c.differ("method "+m.name+m.desc, nil, []string{m.title()})
+		if _, ok := methodsA[m.key()]; !ok && !c.b.pool.synthetic[m.key()] {
+			c.recordDiff("method "+m.name+m.desc, nil, []string{m.title()})
 		}
 	}
-	c.generated(methodsA, methodsB)
+	c.compareSynthetic(methodsA, methodsB)
 	if c.result.Level == Different {
 		c.result.Idioms = nil
 	} else if len(c.result.Idioms) > 0 {
@@ -106,8 +106,8 @@ func (c *comparison) mergeValues() {
 	c.result.Idioms[idiomEnumValues]++
 }
 
-// generated compares the paired synthetic methods. Unreferenced ones are paired by name.
-func (c *comparison) generated(methodsA, methodsB map[string]*member) {
+// compareSynthetic compares the paired synthetic methods. Unreferenced ones are paired by name.
+func (c *comparison) compareSynthetic(methodsA, methodsB map[string]*member) {
 	drain := func() {
 		for len(c.queue) > 0 {
 			key := c.queue[0]
@@ -117,16 +117,16 @@ func (c *comparison) generated(methodsA, methodsB map[string]*member) {
 	}
 	drain()
 	for _, m := range c.a.methods {
-		if key := m.key(); c.a.pool.own[key] && c.pairs[key] == "" {
+		if key := m.key(); c.a.pool.synthetic[key] && c.pairs[key] == "" {
 			if _, ok := methodsB[key]; !ok || !c.pair(key, key) {
-				c.differ("method "+m.name+m.desc, []string{m.title()}, nil)
+				c.recordDiff("method "+m.name+m.desc, []string{m.title()}, nil)
 			}
 			drain()
 		}
 	}
 	for _, m := range c.b.methods {
-		if key := m.key(); c.b.pool.own[key] && c.back[key] == "" {
-			c.differ("method "+m.name+m.desc, nil, []string{m.title()})
+		if key := m.key(); c.b.pool.synthetic[key] && c.reverse[key] == "" {
+			c.recordDiff("method "+m.name+m.desc, nil, []string{m.title()})
 		}
 	}
 }
@@ -137,13 +137,13 @@ func (c *comparison) pair(x, y string) bool {
 	if had, ok := c.pairs[x]; ok {
 		return had == y
 	}
-	if _, taken := c.back[y]; taken || !c.a.pool.own[x] || !c.b.pool.own[y] {
+	if _, taken := c.reverse[y]; taken || !c.a.pool.synthetic[x] || !c.b.pool.synthetic[y] {
 		return false
 	}
 	if !sameStem(keyName(x), keyName(y)) || x[len(keyName(x)):] != y[len(keyName(y)):] {
 		return false
 	}
-	c.pairs[x], c.back[y] = y, x
+	c.pairs[x], c.reverse[y] = y, x
 	c.queue = append(c.queue, x)
 	if x != y {
 		c.result.Idioms[idiomLambdaName]++
@@ -174,37 +174,37 @@ func byKey(members []*member) map[string]*member {
 func (c *comparison) method(x, y *member) {
 	name := "method " + x.name + x.desc
 	a, b := x.outline(), y.outline()
-	if slices.ContainsFunc(a, nameless) != slices.ContainsFunc(b, nameless) {
-		a, b = slices.DeleteFunc(a, nameless), slices.DeleteFunc(b, nameless)
+	if slices.ContainsFunc(a, hasUnnamedParameters) != slices.ContainsFunc(b, hasUnnamedParameters) {
+		a, b = slices.DeleteFunc(a, hasUnnamedParameters), slices.DeleteFunc(b, hasUnnamedParameters)
 		c.result.Idioms[idiomParameters]++
 	}
 	if !slices.Equal(a, b) {
-		c.differ(name, a, b)
+		c.recordDiff(name, a, b)
 		return
 	}
 	if x.code == nil || y.code == nil {
 		if x.code != y.code {
-			c.differ(name, []string{"only one of them has code"}, nil)
+			c.recordDiff(name, []string{"only one of them has code"}, nil)
 		}
 		return
 	}
 	l, numbers := align(x.code, y.code, c.pair), false
-	if !l.fits() {
-		r := align(x.code.renumbered(x.parameters()), y.code.renumbered(y.parameters()), c.pair)
-		if !r.fits() {
+	if !l.matches() {
+		r := align(x.code.renumbered(x.parameterSlots()), y.code.renumbered(y.parameterSlots()), c.pair)
+		if !r.matches() {
 			c.show(name, l.diff())
 			return
 		}
 		l, numbers = r, true
 	}
-	factsA, debugA, errA := l.facts(x.code, l.labelA)
-	factsB, debugB, errB := l.facts(y.code, l.labelB)
+	attrsA, debugA, errA := l.attrs(x.code, l.labelA)
+	attrsB, debugB, errB := l.attrs(y.code, l.labelB)
 	if numbers {
-		factsA, factsB = withoutLocals(x.code, factsA), withoutLocals(y.code, factsB)
+		attrsA, attrsB = withoutLocals(x.code, attrsA), withoutLocals(y.code, attrsB)
 		c.result.Idioms[idiomLocals]++
 	}
-	if errA != nil || errB != nil || !c.sameFacts(factsA, factsB) {
-		c.differ(name, factsA, factsB)
+	if errA != nil || errB != nil || !c.sameMetadata(attrsA, attrsB) {
+		c.recordDiff(name, attrsA, attrsB)
 		return
 	}
 	if !slices.Equal(debugA, debugB) {
@@ -215,8 +215,8 @@ func (c *comparison) method(x, y *member) {
 	}
 }
 
-// sameFacts compares the metadata of two Code attributes. Types in stack map frames may differ.
-func (c *comparison) sameFacts(a, b []string) bool {
+// sameMetadata compares the metadata of two Code attributes. Types in stack map frames may differ.
+func (c *comparison) sameMetadata(a, b []string) bool {
 	types := 0
 	same := slices.EqualFunc(a, b, func(x, y string) bool {
 		if x == y {
@@ -225,7 +225,7 @@ func (c *comparison) sameFacts(a, b []string) bool {
 		if !strings.HasPrefix(x, "StackMapTable ") {
 			return false
 		}
-		n, ok := otherTypes(x, y)
+		n, ok := countTypeDiffs(x, y)
 		types += n
 		return ok
 	})
@@ -235,9 +235,9 @@ func (c *comparison) sameFacts(a, b []string) bool {
 	return same
 }
 
-// otherTypes counts the class names in which two resolved StackMapTables differ; false when
+// countTypeDiffs counts the class names in which two resolved StackMapTables differ; false when
 // they differ in anything else.
-func otherTypes(x, y string) (int, bool) {
+func countTypeDiffs(x, y string) (int, bool) {
 	a, b := strings.Split(x, " "), strings.Split(y, " ")
 	if len(a) != len(b) {
 		return 0, false
@@ -261,13 +261,13 @@ func tail(s string) string {
 	return s[len(strings.TrimRight(s, ";]")):]
 }
 
-// facts renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
+// attrs renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
 // skipped.
-func (l *alignment) facts(k *code, labels []int32) (facts, debug []string, err error) {
-	if k.said != nil && l.idioms[idiomCheckcast] == 0 {
-		return k.said, k.debug, nil
+func (l *alignment) attrs(k *code, labels []int32) (attrs, debug []string, err error) {
+	if k.metadata != nil && l.idioms[idiomCheckcast] == 0 {
+		return k.metadata, k.debug, nil
 	}
-	return k.facts(l.label(k, labels))
+	return k.attrs(l.label(k, labels))
 }
 
 // label returns the alignment's number of an offset, -1 where no instruction begins.
@@ -280,8 +280,8 @@ func (l *alignment) label(k *code, labels []int32) func(int) int {
 	}
 }
 
-// differ records a difference between two listings.
-func (c *comparison) differ(title string, a, b []string) { c.show(title, diffLines(a, b)) }
+// recordDiff records a difference between two listings.
+func (c *comparison) recordDiff(title string, a, b []string) { c.show(title, diffLines(a, b)) }
 
 func (c *comparison) show(title string, diff []string) {
 	c.result.Level = Different

@@ -205,7 +205,7 @@ func TestOutlineDigests(t *testing.T) {
 	classes := compileAll(t, []variant{original(), changed, moved})
 	var outlines []Outline
 	for _, class := range classes {
-		o, err := Methods(class)
+		o, err := ParseOutline(class)
 		require.NoError(t, err)
 		outlines = append(outlines, o)
 	}
@@ -224,7 +224,7 @@ func TestOutlineDigests(t *testing.T) {
 	assert.Empty(t, differ(outlines[0], outlines[2]), "lines moved")
 	for _, m := range outlines[0].Methods {
 		if m.Name == "lambda$m$0" {
-			assert.Equal(t, "m", m.Of)
+			assert.Equal(t, "m", m.Enclosing)
 			assert.Equal(t, []string{"m(Ljava/util/List;Ljava/util/Map;I)I"}, m.Callers)
 		}
 	}
@@ -250,7 +250,7 @@ func FuzzCompare(f *testing.F) {
 		back, errBack := compareParsed(b, a)
 		require.Equal(t, errForth == nil, errBack == nil)
 		require.Equal(t, forth.Level, back.Level, "comparing is symmetric")
-		if _, err := Methods(a); err == nil {
+		if _, err := ParseOutline(a); err == nil {
 			self, err := compareParsed(a, a)
 			require.NoError(t, err)
 			require.Equal(t, Equivalent, self.Level, "a class equals itself: %v", self.Diff)

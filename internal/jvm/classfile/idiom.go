@@ -43,7 +43,7 @@ func (c *class) enumValues() (*member, string) {
 	key := valuesMethod + "()[L" + c.this + ";"
 	values, init := methods[key], methods["<clinit>()V"]
 	if values == nil || init == nil || values.code == nil || init.code == nil || c.super != "java/lang/Enum" ||
-		values.access != 0x100a || len(values.facts) > 0 || len(values.code.handlers) > 0 || values.code.locals > 0 {
+		values.access != 0x100a || len(values.attrs) > 0 || len(values.code.handlers) > 0 || values.code.locals > 0 {
 		return nil, ""
 	}
 	body := values.code.instructions
@@ -61,7 +61,7 @@ func (c *class) enumValues() (*member, string) {
 	body = body[:len(body)-1]
 	merged := *old
 	merged.stack = max(old.stack, values.code.stack)
-	merged.said, merged.debug = nil, nil // instruction indexes have changed
+	merged.metadata, merged.debug = nil, nil // instruction indexes have changed
 	merged.instructions = slices.Concat(old.instructions[:at], body, old.instructions[at+1:])
 	grown := len(body) - 1
 	merged.index = slices.Clone(old.index)
@@ -79,11 +79,11 @@ func (c *class) enumValues() (*member, string) {
 		}
 		merged.instructions[i].jumps = jumps
 	}
-	return &member{access: init.access, name: init.name, desc: init.desc, facts: init.facts, code: &merged}, key
+	return &member{access: init.access, name: init.name, desc: init.desc, attrs: init.attrs, code: &merged}, key
 }
 
-// nameless reports whether a line is a MethodParameters that gives no parameter a name.
-func nameless(line string) bool {
+// hasUnnamedParameters reports whether a line is a MethodParameters that gives no parameter a name.
+func hasUnnamedParameters(line string) bool {
 	rest, ok := strings.CutPrefix(line, "MethodParameters [")
 	if !ok {
 		return false

@@ -48,17 +48,17 @@ func (k *code) renumbered(parameters int32) *code {
 }
 
 // withoutLocals removes the metadata that depends on slot numbers: max_locals and the stack map frames.
-func withoutLocals(k *code, facts []string) []string {
-	out := slices.DeleteFunc(slices.Clone(facts), func(line string) bool { return strings.HasPrefix(line, "StackMapTable ") })
+func withoutLocals(k *code, attrs []string) []string {
+	out := slices.DeleteFunc(slices.Clone(attrs), func(line string) bool { return strings.HasPrefix(line, "StackMapTable ") })
 	if len(out) > 0 {
 		out[0] = fmt.Sprintf("stack %d", k.stack)
 	}
 	return out
 }
 
-// parameters returns the number of slots taken by the receiver and parameters. A long or double takes two (JVMS
+// parameterSlots returns the number of slots taken by the receiver and parameters. A long or double takes two (JVMS
 // 2.6.1).
-func (m *member) parameters() int32 {
+func (m *member) parameterSlots() int32 {
 	n := int32(1)
 	if m.access&Static != 0 {
 		n = 0

@@ -57,8 +57,8 @@ func TestParameterSlots(t *testing.T) {
 		"()V": 1, "(I)V": 2, "(JD)V": 5, "(Ljava/lang/String;J)V": 4, "([J[[Ljava/lang/String;Z)V": 4, "(": 1, "([": 2, "(L": 2, "": 1,
 	} {
 		m := member{desc: desc}
-		assert.Equal(t, want, m.parameters(), desc)
+		assert.Equal(t, want, m.parameterSlots(), desc)
 		m.access = Static
-		assert.Equal(t, want-1, m.parameters(), desc)
+		assert.Equal(t, want-1, m.parameterSlots(), desc)
 	}
 }

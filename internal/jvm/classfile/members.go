@@ -13,21 +13,21 @@ func (c *class) header() []string {
 		"extends " + c.super,
 		"implements " + strings.Join(c.interfaces, ", "),
 	}
-	return append(lines, c.facts...)
+	return append(lines, c.attrs...)
 }
 
 func (c *comparison) fields() {
 	fieldsA, fieldsB := byKey(c.a.fields), byKey(c.b.fields)
 	for _, f := range c.a.fields {
 		if other, ok := fieldsB[f.key()]; !ok {
-			c.differ("field "+f.name, f.outline(), nil)
+			c.recordDiff("field "+f.name, f.outline(), nil)
 		} else if a, b := f.outline(), other.outline(); !slices.Equal(a, b) {
-			c.differ("field "+f.name, a, b)
+			c.recordDiff("field "+f.name, a, b)
 		}
 	}
 	for _, f := range c.b.fields {
 		if _, ok := fieldsA[f.key()]; !ok {
-			c.differ("field "+f.name, nil, f.outline())
+			c.recordDiff("field "+f.name, nil, f.outline())
 		}
 	}
 }
@@ -36,5 +36,5 @@ func (m *member) title() string { return fmt.Sprintf("0x%04x %s%s", m.access, m.
 
 // outline renders the access flags, descriptor and attributes of a member, without its name and code.
 func (m *member) outline() []string {
-	return append([]string{fmt.Sprintf("access 0x%04x %s", m.access, m.desc)}, m.facts...)
+	return append([]string{fmt.Sprintf("access 0x%04x %s", m.access, m.desc)}, m.attrs...)
 }

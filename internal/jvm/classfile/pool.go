@@ -52,9 +52,9 @@ type operand struct {
 type pool struct {
 	constants []constant
 	resolved  []*operand
-	boots     [][]int // method handle, then its arguments
+	bootstraps     [][]int // method handle, then its arguments
 	this      string
-	own       map[string]bool // generated methods of this class, name and descriptor
+	synthetic       map[string]bool // generated methods of this class, name and descriptor
 }
 
 func readPool(r *reader) *pool {
@@ -237,16 +237,16 @@ func (p *pool) member(c constant) (*operand, error) {
 		kind = "InterfaceMethod "
 	}
 	o := plain(kind + symbol(owner) + "." + symbol(name) + ":" + symbol(desc))
-	if c.tag != tagField && owner == p.this && p.own[name+desc] {
-		o.shape = kind + symbol(owner) + "." + generatedStem(name) + "*:" + symbol(desc)
+	if c.tag != tagField && owner == p.this && p.synthetic[name+desc] {
+		o.shape = kind + symbol(owner) + "." + syntheticStem(name) + "*:" + symbol(desc)
 		o.refs = []string{name + desc}
 	}
 	return o, nil
 }
 
 func (p *pool) dynamic(c constant, depth int) (*operand, error) {
-	if c.a >= len(p.boots) {
-		return nil, fmt.Errorf("bootstrap method %d of %d does not exist", c.a, len(p.boots))
+	if c.a >= len(p.bootstraps) {
+		return nil, fmt.Errorf("bootstrap method %d of %d does not exist", c.a, len(p.bootstraps))
 	}
 	name, desc, err := p.nameAndType(c.b)
 	if err != nil {
@@ -261,7 +261,7 @@ func (p *pool) dynamic(c constant, depth int) (*operand, error) {
 	text.WriteString(head)
 	shape.WriteString(head)
 	var refs []string
-	for _, arg := range p.boots[c.a] {
+	for _, arg := range p.bootstraps[c.a] {
 		o, err := p.resolve(arg, depth-1)
 		if err != nil {
 			return nil, fmt.Errorf("bootstrap method %d: %w", c.a, err)

@@ -43,7 +43,7 @@ const (
 const (
 	maxArchive  = 512 << 20
 	maxEntry    = 64 << 20
-	maxUnpacked = 1 << 30
+	maxUncompressed = 1 << 30
 	// maxRatio is the maximum compression ratio of DEFLATE.
 	maxRatio = 1032
 )
@@ -63,8 +63,8 @@ type record struct {
 func (r *record) flags() uint16   { return binary.LittleEndian.Uint16(r.central[8:]) }
 func (r *record) method() uint16  { return binary.LittleEndian.Uint16(r.central[10:]) }
 func (r *record) crc() uint32     { return binary.LittleEndian.Uint32(r.central[16:]) }
-func (r *record) packed() int64   { return int64(binary.LittleEndian.Uint32(r.central[20:])) }
-func (r *record) unpacked() int64 { return int64(binary.LittleEndian.Uint32(r.central[24:])) }
+func (r *record) compressedSize() int64   { return int64(binary.LittleEndian.Uint32(r.central[20:])) }
+func (r *record) uncompressedSize() int64 { return int64(binary.LittleEndian.Uint32(r.central[24:])) }
 func (r *record) directory() bool { return strings.HasSuffix(r.name, "/") }
 
 // readArchive validates the structure of a jar and returns its entries without decompressing them.
@@ -81,7 +81,7 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 	}
 	records := make([]record, 0, count)
 	seen := make(map[string]bool, count)
-	at, unpacked := int64(0), int64(0)
+	at, uncompressed := int64(0), int64(0)
 	for i := range count {
 		var rec record
 		if rec, directory, err = readCentral(directory); err != nil {
@@ -100,8 +100,8 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 			return nil, fmt.Errorf("entry %q: %w", rec.name, err)
 		}
 		at = rec.end
-		if unpacked += rec.unpacked(); unpacked > maxUnpacked {
-			return nil, fmt.Errorf("its entries have more than %d bytes when unpacked", int64(maxUnpacked))
+		if uncompressed += rec.uncompressedSize(); uncompressed > maxUncompressed {
+			return nil, fmt.Errorf("its entries have more than %d bytes when unpacked", int64(maxUncompressed))
 		}
 		records = append(records, rec)
 	}
@@ -167,11 +167,11 @@ func readCentral(b []byte) (record, []byte, error) {
 		return fail("has a name in an unknown character set")
 	case method != methodStore && method != methodDeflate:
 		return fail("has the compression method %d; expected stored or deflated", method)
-	case method == methodStore && (rec.packed() != rec.unpacked() || rec.flags()&flagDescriptor != 0):
+	case method == methodStore && (rec.compressedSize() != rec.uncompressedSize() || rec.flags()&flagDescriptor != 0):
 		return fail("is stored, but its size is not clear")
-	case rec.unpacked() > maxEntry || rec.unpacked() > rec.packed()*maxRatio:
-		return fail("claims to have %d bytes when unpacked; at most %d are accepted", rec.unpacked(), min(maxEntry, rec.packed()*maxRatio))
-	case rec.directory() && rec.unpacked() != 0:
+	case rec.uncompressedSize() > maxEntry || rec.uncompressedSize() > rec.compressedSize()*maxRatio:
+		return fail("claims to have %d bytes when unpacked; at most %d are accepted", rec.uncompressedSize(), min(maxEntry, rec.compressedSize()*maxRatio))
+	case rec.directory() && rec.uncompressedSize() != 0:
 		return fail("is a directory with content")
 	case binary.LittleEndian.Uint16(b[32:]) != 0:
 		return fail("has a comment")
@@ -216,7 +216,7 @@ func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 	}
 	extra := make([]byte, binary.LittleEndian.Uint16(h[28:]))
 	r.start, r.data = start, start+int64(len(h)+len(extra))
-	r.end = r.data + r.packed()
+	r.end = r.data + r.compressedSize()
 	sizes := string(r.central[16:28]) // checksum and both sizes
 	descriptor := r.flags()&flagDescriptor != 0
 	if string(h[14:26]) != sizes && !(descriptor && string(h[14:26]) == string(make([]byte, 12))) {

@@ -16,8 +16,8 @@ import (
 
 func crc(s string) uint32 { return crc32.ChecksumIEEE([]byte(s)) }
 
-// damaged returns a copy of the jar after edit.
-func damaged(t *testing.T, src string, edit func([]byte) []byte) string {
+// corruptCopy returns a copy of the jar after edit.
+func corruptCopy(t *testing.T, src string, edit func([]byte) []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "damaged.jar")
 	require.NoError(t, os.WriteFile(path, edit(read(t, src)), 0o600))
@@ -66,14 +66,14 @@ func TestOpenRefusesCorruptStructure(t *testing.T) {
 		{"does not end at the end record", func(b []byte) []byte { return append([]byte("#!/bin/sh\n"), b...) }},
 		{"something follows its end record", func(b []byte) []byte { return append(b, "trailing"...) }},
 	} {
-		_, err := Open(damaged(t, src, c.edit))
+		_, err := Open(corruptCopy(t, src, c.edit))
 		assert.ErrorContains(t, err, c.want)
 	}
 }
 
 func TestReadDetectsCorruptContent(t *testing.T) {
 	src := makeJar(t, true, content{"a", "one"})
-	j, err := Open(damaged(t, src, func(b []byte) []byte {
+	j, err := Open(corruptCopy(t, src, func(b []byte) []byte {
 		at := bytes.Index(b, []byte("one"))
 		b[at] = 'O'
 		return b
@@ -89,7 +89,7 @@ func TestReadDetectsCorruptContent(t *testing.T) {
 func TestReadDetectsSizeMismatch(t *testing.T) {
 	src := makeJar(t, false, content{"a", "one one one one one one"})
 	for _, size := range []uint32{1, 22, 24} {
-		j, err := Open(damaged(t, src, func(b []byte) []byte {
+		j, err := Open(corruptCopy(t, src, func(b []byte) []byte {
 			binary.LittleEndian.PutUint32(b[bytes.Index(b, []byte("PK\x01\x02"))+24:], size)
 			binary.LittleEndian.PutUint32(b[bytes.Index(b, []byte("PK\x07\x08"))+12:], size)
 			return b

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// jvmFinds returns the entries that a JVM reads from each archive, by random access and as a stream.
-func jvmFinds(t *testing.T, archives []string) [][2]string {
+// readWithJVM returns the entries that a JVM reads from each archive, by random access and as a stream.
+func readWithJVM(t *testing.T, archives []string) [][2]string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "java", "-XX:TieredStopAtLevel=1", "testdata/Entries.java")
 	cmd.Stdin = strings.NewReader(strings.Join(archives, "\n") + "\n")
@@ -38,8 +38,8 @@ func jvmFinds(t *testing.T, archives []string) [][2]string {
 	return found
 }
 
-// inspected returns the entries that this package reads, in the same format.
-func inspected(path string) (string, error) {
+// readWithGo returns the entries that this package reads, in the same format.
+func readWithGo(path string) (string, error) {
 	j, err := Open(path)
 	if err != nil {
 		return "", err
@@ -69,7 +69,7 @@ func TestOpenRefusesHiddenDirectory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "two.jar")
 	require.NoError(t, os.WriteFile(path, append(genuine, evil...), 0o600))
 
-	assert.Contains(t, jvmFinds(t, []string{path})[0][0], "A.class=4:", "the JVM finds the evil class")
+	assert.Contains(t, readWithJVM(t, []string{path})[0][0], "A.class=4:", "the JVM finds the evil class")
 	_, err := Open(path)
 	assert.ErrorContains(t, err, "is not a valid jar")
 }
@@ -86,8 +86,8 @@ func TestReaderAgreesWithJVM(t *testing.T) {
 		require.NoError(t, os.WriteFile(paths[i], randomArchive(t, random), 0o600))
 	}
 	accepted, stricter := 0, 0
-	for i, jvm := range jvmFinds(t, paths) {
-		ours, err := inspected(paths[i])
+	for i, jvm := range readWithJVM(t, paths) {
+		ours, err := readWithGo(paths[i])
 		if err != nil {
 			if strings.HasPrefix(jvm[0], "{") {
 				stricter++
@@ -144,17 +144,17 @@ func randomJar(t *testing.T, random *rand.Rand) []byte {
 			require.NoError(t, err)
 			continue
 		}
-		packed := []byte(text)
+		compressed := []byte(text)
 		if h.Method == methodDeflate {
-			packed, h.Method, _ = pack([]byte(text))
+			compressed, h.Method, _ = compress([]byte(text))
 		}
 		if strings.HasSuffix(h.Name, "/") {
-			packed, h.Method = nil, methodStore
+			compressed, h.Method = nil, methodStore
 		}
-		h.CompressedSize64, h.UncompressedSize64, h.CRC32 = uint64(len(packed)), uint64(len(text)), crc(text)
+		h.CompressedSize64, h.UncompressedSize64, h.CRC32 = uint64(len(compressed)), uint64(len(text)), crc(text)
 		f, err := w.CreateRaw(h)
 		require.NoError(t, err)
-		_, err = f.Write(packed)
+		_, err = f.Write(compressed)
 		require.NoError(t, err)
 	}
 	require.NoError(t, w.Close())

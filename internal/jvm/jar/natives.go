@@ -43,7 +43,7 @@ func Natives(jarPath string) ([]Native, error) {
 	defer j.Close()
 	var natives []Native
 	for _, name := range j.Names() {
-		if !libraryName(name) {
+		if !isLibrary(name) {
 			continue
 		}
 		content, err := j.Read(name)
@@ -59,8 +59,8 @@ func Natives(jarPath string) ([]Native, error) {
 	return natives, nil
 }
 
-// libraryName reports whether name has a library extension, including a versioned one such as .so.1.
-func libraryName(name string) bool {
+// isLibrary reports whether name has a library extension, including a versioned one such as .so.1.
+func isLibrary(name string) bool {
 	base := strings.ToLower(path.Base(name))
 	if strings.Contains(base, ".so.") && !strings.HasSuffix(base, ".properties") {
 		return true
@@ -126,8 +126,8 @@ func (n *Native) readELF(content []byte) (err error) {
 	}
 	for _, library := range versions {
 		for _, need := range library.Needs {
-			n.Glibc = later(n.Glibc, need.Dep, "GLIBC_")
-			n.Glibcxx = later(n.Glibcxx, need.Dep, "GLIBCXX_")
+			n.Glibc = maxVersion(n.Glibc, need.Dep, "GLIBC_")
+			n.Glibcxx = maxVersion(n.Glibcxx, need.Dep, "GLIBCXX_")
 		}
 	}
 	return nil
@@ -159,17 +159,17 @@ func libc(f *elf.File, needed []string, name string) string {
 	return "other"
 }
 
-// later returns the higher of have and the version in symbol, such as GLIBC_2.17.
-func later(have, symbol, prefix string) string {
+// maxVersion returns the higher of have and the version in symbol, such as GLIBC_2.17.
+func maxVersion(have, symbol, prefix string) string {
 	version, ok := strings.CutPrefix(symbol, prefix)
-	if !ok || numbers(version) == nil || have != "" && slices.Compare(numbers(version), numbers(have)) <= 0 {
+	if !ok || parseVersion(version) == nil || have != "" && slices.Compare(parseVersion(version), parseVersion(have)) <= 0 {
 		return have
 	}
 	return version
 }
 
-// numbers splits 2.17 into its parts; nil for names such as PRIVATE.
-func numbers(version string) []int {
+// parseVersion splits 2.17 into its parts; nil for names such as PRIVATE.
+func parseVersion(version string) []int {
 	var parts []int
 	for part := range strings.SplitSeq(version, ".") {
 		n, err := strconv.Atoi(part)
@@ -190,7 +190,7 @@ func (n Native) Linux() bool {
 
 // ARM64 reports whether both the path and the ELF header of n indicate linux/aarch64.
 func (n Native) ARM64() bool {
-	return n.Linux() && armPath(n.Path) && n.Machine == "EM_AARCH64" && n.Bits == 64
+	return n.Linux() && isARM64Path(n.Path) && n.Machine == "EM_AARCH64" && n.Bits == 64
 }
 
 // CheckARM64 returns an error unless the libraries of one jar load on linux/aarch64 with the given glibc version,
@@ -203,7 +203,7 @@ func CheckARM64(natives []Native, glibc string) error {
 		if n.Linux() {
 			linux++
 		}
-		if strings.Contains(strings.ToLower(n.Path), "linux") && !n.ARM64() && n.Libc != "android" && armPath(n.Path) {
+		if strings.Contains(strings.ToLower(n.Path), "linux") && !n.ARM64() && n.Libc != "android" && isARM64Path(n.Path) {
 			problems = append(problems, fmt.Errorf("%s: expected a 64-bit EM_AARCH64 ELF file, found %s %d-bit %s", n.Path, n.Format, n.Bits, n.Machine))
 		}
 		if !n.ARM64() {
@@ -215,7 +215,7 @@ func CheckARM64(natives []Native, glibc string) error {
 		if n.Align < pageSize64K || n.Align%pageSize64K != 0 {
 			problems = append(problems, fmt.Errorf("%s: LOAD segments are aligned to %#x; a kernel with 64 KiB pages needs %#x", n.Path, n.Align, pageSize64K))
 		}
-		if n.Glibc != "" && slices.Compare(numbers(n.Glibc), numbers(glibc)) > 0 {
+		if n.Glibc != "" && slices.Compare(parseVersion(n.Glibc), parseVersion(glibc)) > 0 {
 			problems = append(problems, fmt.Errorf("%s: needs GLIBC_%s, the image has %s", n.Path, n.Glibc, glibc))
 		}
 	}
@@ -225,8 +225,8 @@ func CheckARM64(natives []Native, glibc string) error {
 	return errors.Join(problems...)
 }
 
-// armPath reports whether a path is where a loader looks on aarch64.
-func armPath(name string) bool {
+// isARM64Path reports whether a path is where a loader looks on aarch64.
+func isARM64Path(name string) bool {
 	p := strings.ToLower(name)
 	return strings.Contains(p, "aarch64") || strings.Contains(p, "aarch_64") || strings.Contains(p, "arm64")
 }

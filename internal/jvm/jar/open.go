@@ -104,26 +104,26 @@ func (j *Jar) Read(name string) ([]byte, error) {
 		return nil, fmt.Errorf("entry %q of %s: %w", name, j.path, os.ErrNotExist)
 	}
 	r := &j.records[i]
-	content := bytes.NewBuffer(make([]byte, 0, r.unpacked()))
-	err := j.unpack(r, content)
+	content := bytes.NewBuffer(make([]byte, 0, r.uncompressedSize()))
+	err := j.decompress(r, content)
 	return content.Bytes(), err
 }
 
-// unpack writes the content of an entry to out and checks its size and CRC-32.
-func (j *Jar) unpack(r *record, out io.Writer) error {
+// decompress writes the content of an entry to out and checks its size and CRC-32.
+func (j *Jar) decompress(r *record, out io.Writer) error {
 	// flate does not read ahead in a bufio.Reader, so trailing bytes can be detected.
-	packed := bufio.NewReader(io.NewSectionReader(j.in, r.data, r.packed()))
-	var in io.Reader = packed
+	compressed := bufio.NewReader(io.NewSectionReader(j.in, r.data, r.compressedSize()))
+	var in io.Reader = compressed
 	if r.method() == methodDeflate {
-		in = flate.NewReader(packed)
+		in = flate.NewReader(compressed)
 	}
 	sum := crc32.NewIEEE()
-	n, err := io.Copy(io.MultiWriter(out, sum), io.LimitReader(in, r.unpacked()+1))
+	n, err := io.Copy(io.MultiWriter(out, sum), io.LimitReader(in, r.uncompressedSize()+1))
 	if err == nil {
-		_, left := packed.ReadByte()
+		_, left := compressed.ReadByte()
 		switch {
-		case n != r.unpacked() || !errors.Is(left, io.EOF):
-			err = fmt.Errorf("its content has another size than the %d bytes of the directory", r.unpacked())
+		case n != r.uncompressedSize() || !errors.Is(left, io.EOF):
+			err = fmt.Errorf("its content has another size than the %d bytes of the directory", r.uncompressedSize())
 		case sum.Sum32() != r.crc():
 			err = fmt.Errorf("its CRC-32 is %08x; expected %08x", sum.Sum32(), r.crc())
 		}
@@ -140,7 +140,7 @@ func (j *Jar) Digests() (map[string]string, error) {
 	sums := make(map[string]string, len(j.records))
 	for i := range j.records {
 		sum := sha256.New()
-		if err := j.unpack(&j.records[i], sum); err != nil {
+		if err := j.decompress(&j.records[i], sum); err != nil {
 			return nil, err
 		}
 		sums[j.records[i].name] = hex.EncodeToString(sum.Sum(nil))

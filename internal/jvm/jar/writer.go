@@ -25,8 +25,8 @@ const (
 // Unix, version 2.0; the mode of a regular file, rw-r--r--, and of a directory, rwxr-xr-x, in the
 // upper half of the external attributes.
 const (
-	madeBy        = 3<<8 | 20
-	needed        = 20
+	versionMadeBy        = 3<<8 | 20
+	versionNeeded        = 20
 	fileMode      = 0o100644 << 16
 	directoryMode = 0o040755<<16 | 0x10
 )
@@ -117,7 +117,7 @@ func (w *writer) index(central []byte, start int64) error {
 // replace writes new content for r, keeping the header fields that do not depend on it.
 func (w *writer) replace(r *record, content []byte) error {
 	header := slices.Clone(r.central[:centralSize])
-	binary.LittleEndian.PutUint16(header[6:], needed)
+	binary.LittleEndian.PutUint16(header[6:], versionNeeded)
 	binary.LittleEndian.PutUint16(header[8:], r.flags()&flagUTF8)
 	binary.LittleEndian.PutUint16(header[30:], 0)
 	return w.entry(header, r.name, content)
@@ -126,8 +126,8 @@ func (w *writer) replace(r *record, content []byte) error {
 func newHeader(name string) []byte {
 	header := make([]byte, centralSize)
 	binary.LittleEndian.PutUint32(header, centralSignature)
-	binary.LittleEndian.PutUint16(header[4:], madeBy)
-	binary.LittleEndian.PutUint16(header[6:], needed)
+	binary.LittleEndian.PutUint16(header[4:], versionMadeBy)
+	binary.LittleEndian.PutUint16(header[6:], versionNeeded)
 	binary.LittleEndian.PutUint16(header[8:], flagUTF8)
 	binary.LittleEndian.PutUint16(header[12:], fixedTime)
 	binary.LittleEndian.PutUint16(header[14:], fixedDate)
@@ -142,13 +142,13 @@ func newHeader(name string) []byte {
 
 // entry writes one entry from a central header without extra field and comment.
 func (w *writer) entry(header []byte, name string, content []byte) error {
-	packed, method, err := pack(content)
+	compressed, method, err := compress(content)
 	if err != nil {
 		return fmt.Errorf("pack %q: %w", name, err)
 	}
 	binary.LittleEndian.PutUint16(header[10:], method)
 	binary.LittleEndian.PutUint32(header[16:], crc32.ChecksumIEEE(content))
-	binary.LittleEndian.PutUint32(header[20:], uint32(len(packed)))
+	binary.LittleEndian.PutUint32(header[20:], uint32(len(compressed)))
 	binary.LittleEndian.PutUint32(header[24:], uint32(len(content)))
 
 	local := make([]byte, 4, localSize+len(name))
@@ -156,7 +156,7 @@ func (w *writer) entry(header []byte, name string, content []byte) error {
 	local = append(local, header[6:32]...) // version needed … length of the extra field
 	local = append(local, name...)
 	start := w.at
-	for _, b := range [][]byte{local, packed} {
+	for _, b := range [][]byte{local, compressed} {
 		n, err := w.out.Write(b)
 		w.at += int64(n)
 		if err != nil {
@@ -166,7 +166,7 @@ func (w *writer) entry(header []byte, name string, content []byte) error {
 	return w.index(append(header, name...), start)
 }
 
-func pack(content []byte) ([]byte, uint16, error) {
+func compress(content []byte) ([]byte, uint16, error) {
 	if len(content) == 0 {
 		return nil, methodStore, nil
 	}

@@ -22,7 +22,7 @@ const firstUser, lastUser = 61184, 65519
 // with (nil for the current user), and the privileges that it could not drop.
 //
 // Landlock and seccomp need neither privileges nor namespaces, so they also work in containers.
-func confine(c Command) (user *syscall.Credential, missing []string, err error) {
+func confine(c Command) (user *syscall.Credential, retained []string, err error) {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return nil, nil, fmt.Errorf("prctl: %w", err)
 	}
@@ -31,7 +31,7 @@ func confine(c Command) (user *syscall.Credential, missing []string, err error) 
 		if mayChangeUser() && c.runsAsAnyUser() && chownTree(c.Writable, id) == nil {
 			user = &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}
 		} else {
-			missing = append(missing, PrivilegeRoot)
+			retained = append(retained, PrivilegeRoot)
 		}
 	}
 	complete, err := denyWrites(c.Writable)
@@ -39,13 +39,13 @@ func confine(c Command) (user *syscall.Credential, missing []string, err error) 
 		return nil, nil, err
 	}
 	if !complete {
-		missing = append(missing, PrivilegeWrite)
+		retained = append(retained, PrivilegeWrite)
 	}
 	isolated := c.Network != Loopback || isolateNetwork() == nil
 	if denySockets(c.Network) != nil || !isolated {
-		missing = append(missing, PrivilegeNetwork)
+		retained = append(retained, PrivilegeNetwork)
 	}
-	return user, missing, nil
+	return user, retained, nil
 }
 
 // mayChangeUser reports whether this process can start another one as any user.
@@ -67,24 +67,24 @@ func denyWrites(below string) (complete bool, err error) {
 	if errno != 0 {
 		return false, nil
 	}
-	rights := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE | unix.LANDLOCK_ACCESS_FS_REMOVE_DIR | unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
+	access := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE | unix.LANDLOCK_ACCESS_FS_REMOVE_DIR | unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
 		unix.LANDLOCK_ACCESS_FS_MAKE_CHAR | unix.LANDLOCK_ACCESS_FS_MAKE_DIR | unix.LANDLOCK_ACCESS_FS_MAKE_REG | unix.LANDLOCK_ACCESS_FS_MAKE_SOCK |
 		unix.LANDLOCK_ACCESS_FS_MAKE_FIFO | unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_SYM)
 	file := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE)
 	if abi >= 2 {
-		rights |= unix.LANDLOCK_ACCESS_FS_REFER // renames between directories
+		access |= unix.LANDLOCK_ACCESS_FS_REFER // renames between directories
 	}
 	if abi >= 3 {
-		rights |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+		access |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 		file |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 	}
-	attr := unix.LandlockRulesetAttr{Handled_access_fs: rights}
+	attr := unix.LandlockRulesetAttr{Handled_access_fs: access}
 	rules, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr.Handled_access_fs), 0)
 	if errno != 0 {
 		return false, fmt.Errorf("create a Landlock ruleset: %w", errno)
 	}
 	defer unix.Close(int(rules))
-	for path, allowed := range map[string]uint64{below: rights, os.DevNull: file} {
+	for path, allowed := range map[string]uint64{below: access, os.DevNull: file} {
 		fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return false, fmt.Errorf("open %s: %w", path, err)
@@ -161,7 +161,7 @@ func isolateNetwork() error {
 // runsAsAnyUser reports whether a user who owns only c.Writable can reach all that the command needs.
 func (c Command) runsAsAnyUser() bool {
 	for _, path := range append([]string{c.Path, c.Dir, filepath.Dir(c.Writable)}, c.Reads...) {
-		if !strings.HasPrefix(path+"/", c.Writable+"/") && !othersReach(path) {
+		if !strings.HasPrefix(path+"/", c.Writable+"/") && !worldAccessible(path) {
 			return false
 		}
 	}

@@ -70,7 +70,7 @@ func (d descendants) end() error {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(grace); time.Now().Before(deadline); <-tick.C {
+	for deadline := time.Now().Add(gracePeriod); time.Now().Before(deadline); <-tick.C {
 		if d.signal(syscall.SIGKILL) == 0 {
 			return nil
 		}

@@ -24,7 +24,7 @@ func MkdirTemp(prefix string) (string, error) {
 // Expose returns a path at which a confined command can read the directory dir. That is dir itself, unless the
 // command runs as another user who has no access: then it is a tree of hard links or copies below workspace.
 func Expose(dir, workspace string) (string, error) {
-	if os.Geteuid() != 0 || othersReach(dir) {
+	if os.Geteuid() != 0 || worldAccessible(dir) {
 		return dir, nil
 	}
 	exposed, err := os.MkdirTemp(workspace, filepath.Base(dir)+"-")
@@ -93,8 +93,8 @@ func copyFile(from, to string) error {
 	return os.Chmod(to, mode)
 }
 
-// othersReach reports whether every user can execute a file or enter a directory.
-func othersReach(path string) bool {
+// worldAccessible reports whether every user can execute a file or enter a directory.
+func worldAccessible(path string) bool {
 	path, err := filepath.EvalSymlinks(path)
 	for ; err == nil; path = filepath.Dir(path) {
 		var info os.FileInfo

@@ -115,7 +115,7 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 		}
 		required = []int{major}
 	}
-	jdks, found, err := installed(want.Home, patterns)
+	jdks, found, err := installedJDKs(want.Home, patterns)
 	if err != nil {
 		return JDK{}, err
 	}
@@ -128,11 +128,11 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 	if want.AnyVersion && want.Recorded == "" && len(jdks) > 0 {
 		return jdks[0], nil
 	}
-	return JDK{}, want.unmet(required, found, len(jdks) > 0)
+	return JDK{}, want.notFoundError(required, found, len(jdks) > 0)
 }
 
-// unmet explains that none of the JDKs found has a required major version.
-func (w JDKRequirement) unmet(required []int, found string, others bool) error {
+// notFoundError explains that none of the JDKs found has a required major version.
+func (w JDKRequirement) notFoundError(required []int, found string, others bool) error {
 	need := "JDK " + alternatives(required) + " is required"
 	next := fmt.Sprintf("install it (Debian: apt-get install openjdk-%s-jdk-headless; "+
 		"conda-forge: openjdk=%[1]s) or select it with --jdk DIR", packageVersion(required))
@@ -168,8 +168,8 @@ func alternatives(numbers []int) string {
 	return english.WordSeries(words, "or")
 }
 
-// installed returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones included.
-func installed(home string, patterns []string) (jdks []JDK, found string, err error) {
+// installedJDKs returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones included.
+func installedJDKs(home string, patterns []string) (jdks []JDK, found string, err error) {
 	if home != "" {
 		if home, err = filepath.Abs(home); err != nil {
 			return nil, "", err

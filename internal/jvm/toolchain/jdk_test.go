@@ -21,8 +21,8 @@ func fakeJDK(t *testing.T, dir, version string) string {
 	return real
 }
 
-// only sets the given JDK lookup variables and clears the others.
-func only(t *testing.T, env map[string]string) {
+// setJDKEnv sets the given JDK lookup variables and clears the others.
+func setJDKEnv(t *testing.T, env map[string]string) {
 	t.Helper()
 	for _, name := range []string{"JAVA_HOME", "PATH"} {
 		t.Setenv(name, env[name])
@@ -55,7 +55,7 @@ func TestFindJDKSearchOrder(t *testing.T) {
 		"a recent scalac runs on JDK 25": {map[string]string{"JAVA_HOME": j25}, "2.13.18", j25},
 	} {
 		t.Run(name, func(t *testing.T) {
-			only(t, c.env)
+			setJDKEnv(t, c.env)
 			jdk, err := findJDK(JDKRequirement{Scalac: c.scalac}, patterns)
 			require.NoError(t, err)
 			want, err := filepath.EvalSymlinks(c.want)
@@ -69,7 +69,7 @@ func TestFindJDKSearchOrder(t *testing.T) {
 }
 
 func TestFindJDKErrorListsCandidates(t *testing.T) {
-	only(t, nil)
+	setJDKEnv(t, nil)
 	root := t.TempDir()
 	fakeJDK(t, filepath.Join(root, "jvm", "java-25"), "25.0.3")
 	fakeJDK(t, filepath.Join(root, "jvm", "odd"), "early")
@@ -111,7 +111,7 @@ func TestFindJDKOnHost(t *testing.T) {
 
 func TestFindJDKAnyVersion(t *testing.T) {
 	root := t.TempDir()
-	only(t, map[string]string{"JAVA_HOME": fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")})
+	setJDKEnv(t, map[string]string{"JAVA_HOME": fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")})
 	_, err := findJDK(JDKRequirement{}, nil)
 	require.ErrorContains(t, err, "JDK 17, 21 or 25 is required")
 	require.ErrorContains(t, err, "--any-jdk")
@@ -128,7 +128,7 @@ func TestFindJDKAnyVersion(t *testing.T) {
 }
 
 func TestFindJDKRecordedVersion(t *testing.T) {
-	only(t, nil)
+	setJDKEnv(t, nil)
 	root := t.TempDir()
 	for _, version := range []string{"17.0.15", "21.0.9", "23"} {
 		fakeJDK(t, filepath.Join(root, version), version)

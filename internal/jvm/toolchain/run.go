@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// grace is the delay between SIGTERM and SIGKILL.
-const grace = 3 * time.Second
+// gracePeriod is the delay between SIGTERM and SIGKILL.
+const gracePeriod = 3 * time.Second
 
 // Command describes a subprocess for [Run].
 type Command struct {
@@ -109,10 +109,10 @@ func Run(ctx context.Context, c Command) (r Result, err error) {
 		defer close(done)
 		// Never unlocked: the restricted thread must exit with this goroutine.
 		runtime.LockOSThread()
-		user, kept, cerr := confine(c)
+		user, retained, cerr := confine(c)
 		if err = cerr; err == nil {
 			r, err = run(ctx, c, user)
-			r.Unconfined = kept
+			r.Unconfined = retained
 		}
 	}()
 	<-done
@@ -132,7 +132,7 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	if keep == 0 {
 		keep = 1 << 20
 	}
-	stdout, stderr := &tail{max: keep, line: c.Line}, &tail{max: keep}
+	stdout, stderr := &tailBuffer{max: keep, line: c.Line}, &tailBuffer{max: keep}
 	cmd := exec.CommandContext(limited, c.Path, c.Args...)
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Dir, c.Env, c.Stdin, stdout, stderr
 	if c.Log != nil {
@@ -152,10 +152,10 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 		children.signal(syscall.SIGTERM)
 		return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
 	}
-	cmd.WaitDelay = grace
+	cmd.WaitDelay = gracePeriod
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	began := time.Now()
+	start := time.Now()
 	if err := cmd.Start(); err != nil {
 		return Result{}, fmt.Errorf("start %s: %w", c.Path, err)
 	}
@@ -166,7 +166,7 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
 	lerr := children.end()
-	r := Result{Stdout: stdout.kept, Stderr: stderr.kept, Code: cmd.ProcessState.ExitCode(), Elapsed: time.Since(began)}
+	r := Result{Stdout: stdout.buf, Stderr: stderr.buf, Code: cmd.ProcessState.ExitCode(), Elapsed: time.Since(start)}
 	if c.Descendants && errors.Is(err, exec.ErrWaitDelay) {
 		err = nil // the command succeeded; a descendant held its pipes open
 	}
@@ -187,20 +187,20 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	return r, nil
 }
 
-// tail retains the last max bytes written, and passes complete lines to a callback. It is not safe for concurrent
+// tailBuffer retains the last max bytes written, and passes complete lines to a callback. It is not safe for concurrent
 // use.
-type tail struct {
+type tailBuffer struct {
 	max  int
-	kept []byte
+	buf []byte
 	line func(string)
 	part []byte
 }
 
 // Write implements [io.Writer]. It never fails.
-func (t *tail) Write(p []byte) (int, error) {
-	t.kept = append(t.kept, p...)
+func (t *tailBuffer) Write(p []byte) (int, error) {
+	t.buf = append(t.buf, p...)
 	// Trim at twice the limit to amortize the copy.
-	if len(t.kept) > 2*t.max {
+	if len(t.buf) > 2*t.max {
 		t.trim()
 	}
 	if t.line != nil {
@@ -209,13 +209,13 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (t *tail) trim() {
-	if over := len(t.kept) - t.max; over > 0 {
-		t.kept = append([]byte(nil), t.kept[over:]...)
+func (t *tailBuffer) trim() {
+	if over := len(t.buf) - t.max; over > 0 {
+		t.buf = append([]byte(nil), t.buf[over:]...)
 	}
 }
 
-func (t *tail) lines(p []byte) {
+func (t *tailBuffer) lines(p []byte) {
 	rest := append(t.part, p...)
 	for {
 		text, after, found := bytes.Cut(rest, []byte("\n"))
@@ -231,7 +231,7 @@ func (t *tail) lines(p []byte) {
 	t.part = append(t.part[:0], rest...)
 }
 
-func (t *tail) end() {
+func (t *tailBuffer) end() {
 	t.trim()
 	if t.line != nil && len(t.part) > 0 {
 		t.line(string(t.part))

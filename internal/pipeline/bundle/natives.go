@@ -9,9 +9,9 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// oldestGlibc is the highest glibc version that a native library may require. It is that of Amazon Linux 2, the
+// maxGlibc is the highest glibc version that a native library may require. It is that of Amazon Linux 2, the
 // oldest arm64 distribution that brokers run on.
-const oldestGlibc = "2.26"
+const maxGlibc = "2.26"
 
 // Natives lists the native libraries of each jar that has any, by Maven coordinates.
 type Natives map[string][]jar.Native
@@ -28,9 +28,9 @@ func (n Natives) Artifacts() []string {
 
 // CheckARM64 lists the native libraries on a class path. It returns an error if a jar has Linux libraries but no
 // usable one for aarch64; see [jar.CheckARM64].
-func CheckARM64(closure []maven.Artifact) (Natives, error) {
+func CheckARM64(classpath []maven.Artifact) (Natives, error) {
 	found := Natives{}
-	for _, a := range closure {
+	for _, a := range classpath {
 		list, err := jar.Natives(a.Path)
 		if err != nil {
 			return nil, fmt.Errorf("native libraries of %s: %w", a.Coordinates, err)
@@ -38,7 +38,7 @@ func CheckARM64(closure []maven.Artifact) (Natives, error) {
 		if len(list) == 0 {
 			continue
 		}
-		if err := jar.CheckARM64(list, oldestGlibc); err != nil {
+		if err := jar.CheckARM64(list, maxGlibc); err != nil {
 			return nil, fmt.Errorf("%s would not work on arm64: %w", a.Coordinates, err)
 		}
 		found[a.Coordinates.String()] = list

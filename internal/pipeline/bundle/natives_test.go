@@ -21,14 +21,14 @@ func TestCheckARM64RejectsMissingLibrary(t *testing.T) {
 
 	without := found[0]
 	without.Path = filepath.Join(t.TempDir(), filepath.Base(without.Path))
-	require.Positive(t, leaveOut(t, found[0].Path, without.Path, "linux/aarch64/"))
+	require.Positive(t, copyWithout(t, found[0].Path, without.Path, "linux/aarch64/"))
 	_, err = CheckARM64([]maven.Artifact{without})
 	require.ErrorContains(t, err, without.Coordinates.String())
 	require.ErrorContains(t, err, "arm64")
 }
 
-// leaveOut copies a jar without the entries whose name contains words, and returns the number omitted.
-func leaveOut(t *testing.T, from, to, words string) int {
+// copyWithout copies a jar without the entries whose name contains words, and returns the number omitted.
+func copyWithout(t *testing.T, from, to, words string) int {
 	t.Helper()
 	in, err := zip.OpenReader(from)
 	require.NoError(t, err)

@@ -8,8 +8,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// ourNotice is this project's attribution in NOTICE.
-const ourNotice = "observer-patch for upstream Kafka\n"
+// attribution is this project's attribution in NOTICE.
+const attribution = "observer-patch for upstream Kafka\n"
 
 // notice renders NOTICE: upstream's text, the list of modified files (Apache License 2.0, sections 4b and 4d), and
 // our attribution.
@@ -26,7 +26,7 @@ func (c Contents) notice() []byte {
 		fmt.Fprintf(&b, "%s %s\n", what, f.Path)
 	}
 	b.WriteString("\nThe text above the line is upstream's own, unchanged.\n\n")
-	b.WriteString(ourNotice)
+	b.WriteString(attribution)
 	if !c.CustomPatch {
 		b.WriteString("An observer replica state, added to the files listed above.\n")
 	}

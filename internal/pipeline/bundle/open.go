@@ -33,7 +33,7 @@ type Bundle struct {
 //
 // Checksums detect only accidental corruption. Use [Bundle.CheckSignature] to detect tampering.
 func Open(dir string) (*Bundle, error) {
-	files, err := readSummed(dir)
+	files, err := readVerified(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func Open(dir string) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Bundle{Dir: dir, Statement: s, Files: files}, s.accords(files)
+	return &Bundle{Dir: dir, Statement: s, Files: files}, s.verifySubjects(files)
 }
 
 // readDirectory reads all files in dir. Anything but a regular file is an error.
@@ -55,28 +55,28 @@ func readDirectory(dir string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, left := map[string][]byte{}, int64(maxSize)
+	files, remaining := map[string][]byte{}, int64(maxSize)
 	for _, e := range entries {
 		if !e.Type().IsRegular() {
 			return nil, errkind.Integrity.Errorf("%s: expected a regular file; a bundle has nothing else",
 				filepath.Join(dir, e.Name()))
 		}
-		limit := left
+		limit := remaining
 		if filepath.Ext(e.Name()) != ".jar" {
-			limit = min(left, maxDocument)
+			limit = min(remaining, maxDocument)
 		}
 		content, err := safefs.Read(root, e.Name(), limit)
 		if err != nil {
 			return nil, err
 		}
-		files[e.Name()], left = content, left-int64(len(content))
+		files[e.Name()], remaining = content, remaining-int64(len(content))
 	}
 	return files, nil
 }
 
-// readSummed reads a bundle and verifies its checksums. A missing, modified or unlisted file is an
+// readVerified reads a bundle and verifies its checksums. A missing, modified or unlisted file is an
 // [errkind.Integrity] error.
-func readSummed(dir string) (map[string][]byte, error) {
+func readVerified(dir string) (map[string][]byte, error) {
 	if _, err := os.Lstat(filepath.Join(dir, SumsFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, notABundle(dir)
 	}
@@ -88,9 +88,9 @@ func readSummed(dir string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bad := differences(want, sumsOf(files)); len(bad) > 0 {
+	if problems := diffSums(want, sumsOf(files)); len(problems) > 0 {
 		return nil, errkind.Integrity.Errorf("%s does not match its %s: %s", dir, SumsFile,
-			strings.Join(bad, "; "))
+			strings.Join(problems, "; "))
 	}
 	return files, nil
 }
@@ -98,11 +98,11 @@ func readSummed(dir string) (map[string][]byte, error) {
 // notABundle returns the error for a directory without SHA256SUMS. If exactly one subdirectory is a bundle, it
 // suggests that.
 func notABundle(dir string) error {
-	why := "it has no " + SumsFile
+	reason := "it has no " + SumsFile
 	if found, _ := filepath.Glob(filepath.Join(dir, "*", SumsFile)); len(found) == 1 {
-		why = fmt.Sprintf("did you mean %s?", filepath.Dir(found[0]))
+		reason = fmt.Sprintf("did you mean %s?", filepath.Dir(found[0]))
 	} else if _, err := os.Stat(dir); err != nil {
-		why = "there is no such directory"
+		reason = "there is no such directory"
 	}
-	return errkind.Invalid.Errorf("%s is not a bundle: %s", dir, why)
+	return errkind.Invalid.Errorf("%s is not a bundle: %s", dir, reason)
 }

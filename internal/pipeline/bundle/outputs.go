@@ -34,7 +34,7 @@ type LockedOutput struct {
 	Jars map[string]string `yaml:"jars"`
 }
 
-const outputsHead = `# Results by target and JDK: SHA-256 of the diff (without header) and of each changed jar.
+const outputsHeader = `# Results by target and JDK: SHA-256 of the diff (without header) and of each changed jar.
 # Written by "observer-patch build --update-outputs-lock". A build fails if the same diff and JDK give other jars.
 `
 
@@ -63,7 +63,7 @@ func (o Outputs) Write(path string) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(path, append([]byte(outputsHead), text...), os.FileMode(0o644))
+	return renameio.WriteFile(path, append([]byte(outputsHeader), text...), os.FileMode(0o644))
 }
 
 // Locked returns the build's entry for outputs.lock.
@@ -101,10 +101,10 @@ func (o Outputs) Check(target string, got LockedOutput) (compared bool, err erro
 	if !ok || want.Generation != got.Generation || want.Diff != got.Diff {
 		return false, nil
 	}
-	if bad := differences(want.Jars, got.Jars); len(bad) > 0 {
+	if problems := diffSums(want.Jars, got.Jars); len(problems) > 0 {
 		return true, errkind.Integrity.Errorf("%s: the same diff produced other jars than %s has for JDK %d: "+
 			"%v; find out which compiler or dependency differs, or lock the new ones with --update-outputs-lock",
-			target, OutputsFile, got.JDK, bad)
+			target, OutputsFile, got.JDK, problems)
 	}
 	return true, nil
 }

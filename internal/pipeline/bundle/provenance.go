@@ -123,7 +123,7 @@ func (c Contents) provenance() ([]byte, error) {
 		}
 	}
 	s.Predicate.RunDetails.Builder.ID = builderPrefix + c.Tool
-	return writeJSON(s)
+	return marshalJSON(s)
 }
 
 // readProvenance parses a provenance statement. Unknown fields and type URIs are [errkind.Integrity] errors.
@@ -171,7 +171,7 @@ func (s Statement) HasSourcesJars() bool {
 	})
 }
 
-func writeJSON(v any) ([]byte, error) {
+func marshalJSON(v any) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)

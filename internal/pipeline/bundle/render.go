@@ -48,7 +48,7 @@ func (c Contents) Render() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if files[NativesFile], err = writeJSON(c.Natives); err != nil {
+	if files[NativesFile], err = marshalJSON(c.Natives); err != nil {
 		return nil, err
 	}
 	for _, j := range c.Jars {
@@ -84,8 +84,8 @@ func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir str
 // documents renders the diff, notices, SBOM, provenance and proof.
 func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
 	files := map[string][]byte{DiffFile: c.Diff, ChangesFile: c.changes(), LicenseFile: c.License, NoticeFile: c.notice()}
-	for name, make := range map[string]func() ([]byte, error){SBOMFile: c.sbom, ProvenanceFile: c.provenance} {
-		text, err := make()
+	for name, render := range map[string]func() ([]byte, error){SBOMFile: c.sbom, ProvenanceFile: c.provenance} {
+		text, err := render()
 		if err != nil {
 			return nil, err
 		}
@@ -97,7 +97,7 @@ func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
 	}
 	files[ProofPage] = page
 	if v != nil {
-		if files[ProofFile], err = writeJSON(v); err != nil {
+		if files[ProofFile], err = marshalJSON(v); err != nil {
 			return nil, err
 		}
 	}

@@ -77,7 +77,7 @@ func statements(t *testing.T) *gojsonschema.Schema {
 	return schema
 }
 
-func wrong(t *testing.T, schema *gojsonschema.Schema, text []byte) []string {
+func schemaErrors(t *testing.T, schema *gojsonschema.Schema, text []byte) []string {
 	t.Helper()
 	result, err := schema.Validate(gojsonschema.NewBytesLoader(text))
 	require.NoError(t, err)
@@ -91,7 +91,7 @@ func wrong(t *testing.T, schema *gojsonschema.Schema, text []byte) []string {
 // Each document is validated against its schema, or by the tool that consumes it. Corrupted copies must fail.
 func TestDocumentsMatchSchemas(t *testing.T) {
 	parts, provenance := cycloneDX(t), statements(t)
-	y := newYard(t, t.TempDir())
+	fx := newFixture(t, t.TempDir())
 	keys := t.TempDir()
 	key := filepath.Join(keys, "key")
 	run(t, "", "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
@@ -101,20 +101,20 @@ func TestDocumentsMatchSchemas(t *testing.T) {
 	require.NoError(t, os.WriteFile(allowed, append([]byte("release "), pub...), 0o644))
 	for name, custom := range map[string]bool{"observer patch": false, "custom patch": true} {
 		t.Run(name, func(t *testing.T) {
-			s := y.spec("one")
+			s := fx.spec("one")
 			s.CustomPatch = custom
 			dir := filepath.Join(t.TempDir(), "x")
 			rendered, err := render(t.Context(), s)
 			require.NoError(t, err)
 			require.NoError(t, Write(t.Context(), dir, rendered, key))
-			files := contentOf(t, dir)
-			assert.Empty(t, wrong(t, parts, []byte(files[SBOMFile])))
-			assert.Empty(t, wrong(t, provenance, []byte(files[ProvenanceFile])))
+			files := readBundle(t, dir)
+			assert.Empty(t, schemaErrors(t, parts, []byte(files[SBOMFile])))
+			assert.Empty(t, schemaErrors(t, provenance, []byte(files[ProvenanceFile])))
 			for _, damage := range [][3]string{{SBOMFile, `"SHA-256"`, `"SHA-255"`}, {SBOMFile, `"Apache-2.0"`, `7`}, {SBOMFile, `"specVersion"`, `"spec"`},
 				{ProvenanceFile, `"_type"`, `"type"`}, {ProvenanceFile, `"buildType": "urn:`, `"buildType": " urn:`}, {ProvenanceFile, `"digest"`, `"digests"`}, {ProvenanceFile, `"id"`, `"name"`}} {
 				schema := map[string]*gojsonschema.Schema{SBOMFile: parts, ProvenanceFile: provenance}[damage[0]]
 				require.Contains(t, files[damage[0]], damage[1])
-				assert.NotEmpty(t, wrong(t, schema, []byte(strings.Replace(files[damage[0]], damage[1], damage[2], 1))), "%v", damage)
+				assert.NotEmpty(t, schemaErrors(t, schema, []byte(strings.Replace(files[damage[0]], damage[1], damage[2], 1))), "%v", damage)
 			}
 
 			// SHA256SUMS covers every file except itself and its signature.
@@ -183,7 +183,7 @@ func validateInToto(text string) error {
 }
 
 func TestProvenanceIsValidInToto(t *testing.T) {
-	files, err := render(t.Context(), newYard(t, t.TempDir()).spec("one"))
+	files, err := render(t.Context(), newFixture(t, t.TempDir()).spec("one"))
 	require.NoError(t, err)
 	text := string(files[ProvenanceFile])
 	require.NoError(t, validateInToto(text))

@@ -52,22 +52,22 @@ func readSums(text []byte) (map[string]string, error) {
 	return sums, nil
 }
 
-// differences returns one message per missing, unexpected or mismatched file, sorted.
-func differences(want, have map[string]string) []string {
-	var bad []string
+// diffSums returns one message per missing, unexpected or mismatched file, sorted.
+func diffSums(want, have map[string]string) []string {
+	var problems []string
 	for name, sum := range want {
 		switch other, ok := have[name]; {
 		case !ok:
-			bad = append(bad, name+" is missing")
+			problems = append(problems, name+" is missing")
 		case other != sum:
-			bad = append(bad, fmt.Sprintf("%s: expected SHA-256 %s, found %s", name, sum, other))
+			problems = append(problems, fmt.Sprintf("%s: expected SHA-256 %s, found %s", name, sum, other))
 		}
 	}
 	for name := range have {
 		if _, ok := want[name]; !ok {
-			bad = append(bad, name+" is not expected")
+			problems = append(problems, name+" is not expected")
 		}
 	}
-	slices.Sort(bad)
-	return bad
+	slices.Sort(problems)
+	return problems
 }

@@ -21,7 +21,7 @@ func TestChecksumsDetectChanges(t *testing.T) {
 	files, err := readDirectory(dir)
 	require.NoError(t, err)
 	put(SumsFile, string(formatSums(sumsOf(files))))
-	_, err = readSummed(dir)
+	_, err = readVerified(dir)
 	require.NoError(t, err)
 	for want, change := range map[string]func(){
 		"a: expected SHA-256": func() { put("a", "x") },
@@ -29,7 +29,7 @@ func TestChecksumsDetectChanges(t *testing.T) {
 		"c is not expected":   func() { put("a", "1"); put("c", "3") },
 	} {
 		change()
-		_, err := readSummed(dir)
+		_, err := readVerified(dir)
 		assert.ErrorContains(t, err, want)
 		assert.Equal(t, errkind.Integrity, errkind.Of(err))
 		put("a", "1")

@@ -33,24 +33,24 @@ func Compare(want, have map[string][]byte) error {
 	all := maps.Clone(want)
 	maps.Copy(all, have)
 	delete(all, SignatureFile)
-	var bad []string
+	var problems []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		expected, known := want[name]
-		found, there := have[name]
+		found, exists := have[name]
 		switch {
-		case !there:
-			bad = append(bad, name+" is missing")
+		case !exists:
+			problems = append(problems, name+" is missing")
 		case !known:
-			bad = append(bad, name+" does not belong to a bundle")
+			problems = append(problems, name+" does not belong to a bundle")
 		case bytes.Equal(expected, found):
 		case path.Ext(name) == ".jar":
-			bad = append(bad, fmt.Sprintf("%s is not the release's jar with this patch: expected SHA-256 %s, found %s", name, digest(expected), digest(found)))
+			problems = append(problems, fmt.Sprintf("%s is not the release's jar with this patch: expected SHA-256 %s, found %s", name, digest(expected), digest(found)))
 		default:
-			bad = append(bad, name+": "+firstDifference(expected, found))
+			problems = append(problems, name+": "+firstDifference(expected, found))
 		}
 	}
-	if len(bad) > 0 {
-		return errkind.Integrity.Wrap(errors.New(strings.Join(bad, "\n")))
+	if len(problems) > 0 {
+		return errkind.Integrity.Wrap(errors.New(strings.Join(problems, "\n")))
 	}
 	return nil
 }

@@ -13,10 +13,10 @@ import (
 	"observer-patch/internal/pipeline/proof"
 )
 
-// made builds a bundle and returns it with its inputs.
-func made(t *testing.T) (Contents, *Bundle) {
+// buildBundle builds a bundle and returns it with its inputs.
+func buildBundle(t *testing.T) (Contents, *Bundle) {
 	t.Helper()
-	s := newYard(t, t.TempDir()).spec("one")
+	s := newFixture(t, t.TempDir()).spec("one")
 	dir := filepath.Join(t.TempDir(), "x")
 	err := writeBundle(t.Context(), s, dir)
 	require.NoError(t, err)
@@ -26,7 +26,7 @@ func made(t *testing.T) (Contents, *Bundle) {
 }
 
 func TestBundleIsReproducible(t *testing.T) {
-	s, b := made(t)
+	s, b := buildBundle(t)
 	require.NoError(t, reproduce(t, s, b))
 	s.JDK.Version = "17.0.99"
 	require.NoError(t, reproduce(t, s, b), "with another JDK that writes the same classes")
@@ -34,7 +34,7 @@ func TestBundleIsReproducible(t *testing.T) {
 
 // An attacker can regenerate checksums and signatures, so this test does not rely on them.
 func TestCompareDetectsForgedFiles(t *testing.T) {
-	s, b := made(t)
+	s, b := buildBundle(t)
 	require.Len(t, b.Files, 10)
 	genuine := b.Files
 	forged := func(name string, content []byte) error {

@@ -26,19 +26,19 @@ func Compile(ctx context.Context, jdk toolchain.JDK, u Unit) (Output, error) {
 
 // Compile compiles u. The output depends only on u and the JDK. Errors in the sources are returned as an [*Error].
 func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
-	one := compilation{compilers: c, unit: u}
-	if one.dir, err = os.MkdirTemp(c.dir, "unit-"); err != nil {
+	job := compilation{server: c, unit: u}
+	if job.dir, err = os.MkdirTemp(c.dir, "unit-"); err != nil {
 		return Output{}, err
 	}
-	one.out = filepath.Join(c.dir, "out", filepath.Base(one.dir))
-	if err := one.write(); err != nil {
+	job.out = filepath.Join(c.dir, "out", filepath.Base(job.dir))
+	if err := job.write(); err != nil {
 		return Output{}, err
 	}
 	out.Toolchain.Javac = "javac " + c.jdk.Version
 	var java []string
 	for _, s := range u.Files {
 		if strings.HasSuffix(s.Path, ".java") {
-			java = append(java, one.source(s))
+			java = append(java, job.source(s))
 		}
 	}
 	if len(java) < len(u.Files) {
@@ -46,16 +46,16 @@ func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 			return Output{}, fmt.Errorf("module %s has Scala files, but no Scala compiler is given", u.Module)
 		}
 		out.Toolchain.Scalac = u.Options.Scala
-		if err := one.scalac(ctx, &out); err != nil {
+		if err := job.scalac(ctx, &out); err != nil {
 			return Output{}, err
 		}
 	}
 	if len(java) > 0 {
-		if err := one.javac(ctx, java, &out); err != nil {
+		if err := job.javac(ctx, java, &out); err != nil {
 			return Output{}, err
 		}
 	}
-	root, err := os.OpenRoot(one.out)
+	root, err := os.OpenRoot(job.out)
 	if err != nil {
 		return Output{}, err
 	}
@@ -66,7 +66,7 @@ func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 
 // compilation is a unit being compiled. dir holds its inputs, in src and ahead; out receives the classes.
 type compilation struct {
-	compilers *Server
+	server *Server
 	unit      Unit
 	dir, out  string
 }
@@ -95,17 +95,17 @@ func (c *compilation) write() error {
 			return err
 		}
 	}
-	for name, class := range c.unit.Ahead {
+	for name, class := range c.unit.Precompiled {
 		if err := put("ahead", name, class); err != nil {
 			return err
 		}
 	}
-	return readable(c.dir)
+	return makeReadable(c.dir)
 }
 
-// readable makes dir world-readable regardless of the umask. It is needed only for root, whose compilers run as
+// makeReadable makes dir world-readable regardless of the umask. It is needed only for root, whose compilers run as
 // another user.
-func readable(dir string) error {
+func makeReadable(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
@@ -121,12 +121,12 @@ func readable(dir string) error {
 }
 
 // classpath joins directories of compiled classes and jars, in that order.
-func classpath(jars []string, ahead ...string) string {
-	return strings.Join(append(ahead, jars...), string(filepath.ListSeparator))
+func classpath(jars []string, precompiled ...string) string {
+	return strings.Join(append(precompiled, jars...), string(filepath.ListSeparator))
 }
 
 func (c *compilation) scalac(ctx context.Context, out *Output) error {
-	jars, err := c.compilers.paths(c.unit.Classpath)
+	jars, err := c.server.paths(c.unit.Classpath)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (c *compilation) scalac(ctx context.Context, out *Output) error {
 }
 
 func (c *compilation) javac(ctx context.Context, files []string, out *Output) error {
-	jars, err := c.compilers.paths(c.unit.Classpath)
+	jars, err := c.server.paths(c.unit.Classpath)
 	if err != nil {
 		return err
 	}
@@ -154,11 +154,11 @@ func (c *compilation) javac(ctx context.Context, files []string, out *Output) er
 
 // run invokes a compiler and appends its diagnostics to out.
 func (c *compilation) run(ctx context.Context, compiler string, args []string, out *Output) error {
-	printed, succeeded, err := c.compilers.run(ctx, compiler, args)
+	output, succeeded, err := c.server.run(ctx, compiler, args)
 	if err != nil {
 		return fmt.Errorf("compile %s: %w", c.unit.Module, err)
 	}
-	list, rest := parseDiagnostics(strings.ReplaceAll(printed, c.source(Source{}), ""))
+	list, rest := parseDiagnostics(strings.ReplaceAll(output, c.source(Source{}), ""))
 	out.Diagnostics = append(out.Diagnostics, list...)
 	failed := &Error{Module: c.unit.Module}
 	for _, d := range list {

@@ -40,12 +40,12 @@ func TestCompileIsDeterministic(t *testing.T) {
 }
 
 func TestCacheIsKeyedByUnit(t *testing.T) {
-	compilers, err := Start(t.Context(), maventest.JDK(t), nil)
+	server, err := Start(t.Context(), maventest.JDK(t), nil)
 	require.NoError(t, err)
-	t.Cleanup(func() { _, _ = compilers.Stop() })
+	t.Cleanup(func() { _, _ = server.Stop() })
 	dir := filepath.Join(t.TempDir(), "kept")
 	compile := func(u Unit) Output {
-		out, err := compilers.compileOnce(t.Context(), dir, u)
+		out, err := server.compileCached(t.Context(), dir, u)
 		require.NoError(t, err)
 		return out
 	}
@@ -54,12 +54,12 @@ func TestCacheIsKeyedByUnit(t *testing.T) {
 		require.NoError(t, err)
 		return paths
 	}
-	one := javaUnit("package a; class A { }")
-	want := compile(one)
+	job := javaUnit("package a; class A { }")
+	want := compile(job)
 	require.Len(t, files(), 1)
 	kept := files()[0]
 
-	changed := one
+	changed := job
 	changed.Options.JavaFlags = []string{"-g:none", "--release", "17"}
 	assert.NotEqual(t, want, compile(changed))
 	other := compile(javaUnit("package a; class A { int b; }"))
@@ -70,31 +70,31 @@ func TestCacheIsKeyedByUnit(t *testing.T) {
 	require.NoError(t, err)
 	for _, damaged := range []string{"", "short", string(content[:len(content)-1]), string(content) + "x"} {
 		require.NoError(t, os.WriteFile(kept, []byte(damaged), 0o644))
-		assert.Equal(t, want, compile(one))
+		assert.Equal(t, want, compile(job))
 	}
 	after, err := os.ReadFile(kept)
 	require.NoError(t, err)
 	assert.Equal(t, content, after, "a damaged file is written again")
 
-	out, err := compilers.compileOnce(t.Context(), filepath.Join(kept, "no directory"), one)
+	out, err := server.compileCached(t.Context(), filepath.Join(kept, "no directory"), job)
 	require.NoError(t, err, "a cache that cannot be written")
 	assert.Equal(t, want, out)
 
 	// The second call is a cache hit.
-	_, err = compilers.Stop()
+	_, err = server.Stop()
 	require.NoError(t, err)
-	assert.Equal(t, want, compile(one))
+	assert.Equal(t, want, compile(job))
 }
 
 // Under root, the compilers run as another user.
 func TestCompileWithStrictUmask(t *testing.T) {
 	old := syscall.Umask(0o077)
 	t.Cleanup(func() { syscall.Umask(old) })
-	compilers, err := Start(t.Context(), maventest.JDK(t), nil)
+	server, err := Start(t.Context(), maventest.JDK(t), nil)
 	require.NoError(t, err)
-	_, err = compilers.Compile(t.Context(), javaUnit("package a; class A { }"))
+	_, err = server.Compile(t.Context(), javaUnit("package a; class A { }"))
 	require.NoError(t, err)
-	unconfined, err := compilers.Stop()
+	unconfined, err := server.Stop()
 	require.NoError(t, err)
 	assert.Empty(t, unconfined)
 }
@@ -117,7 +117,7 @@ func TestPrecompiledClassesShadowClasspath(t *testing.T) {
 	u.Files[0].Path = "metadata/src/main/java/a/B.java"
 	_, err = Compile(context.Background(), maventest.JDK(t), u)
 	assert.Error(t, err, "without A there is nothing to compile against")
-	u.Ahead = base.Classes
+	u.Precompiled = base.Classes
 	out, err := Compile(context.Background(), maventest.JDK(t), u)
 	require.NoError(t, err)
 	assert.Contains(t, out.Classes, "a/B.class")

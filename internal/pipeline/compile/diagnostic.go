@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// heading matches the first line of a javac or scalac diagnostic.
-var heading = regexp.MustCompile(`^((?:[^\s:]+/)*[^\s:/]+\.(?:java|scala)):(\d+): (warning|error): (.*)$`)
+// diagnosticLine matches the first line of a javac or scalac diagnostic.
+var diagnosticLine = regexp.MustCompile(`^((?:[^\s:]+/)*[^\s:/]+\.(?:java|scala)):(\d+): (warning|error): (.*)$`)
 
-// noise matches the totals and notes that refer to no file.
-var noise = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|three|four|five|\d+) (?:warnings?|errors?) found|Note: .*|warning: \[options\] .*)$`)
+// summaryLine matches the totals and notes that refer to no file.
+var summaryLine = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|three|four|five|\d+) (?:warnings?|errors?) found|Note: .*|warning: \[options\] .*)$`)
 
 // parseDiagnostics parses javac and scalac output. rest has the unrecognized lines before the first diagnostic,
 // which is where a compiler reports other failures.
@@ -24,7 +24,7 @@ func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 	}
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\r\n")
-		m := heading.FindStringSubmatch(line)
+		m := diagnosticLine.FindStringSubmatch(line)
 		switch {
 		case m != nil:
 			end()
@@ -35,7 +35,7 @@ func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 			}
 			// javac's "[lint]" prefix stays in the message.
 			list = append(list, Diagnostic{Severity: m[3], Path: m[1], Line: n, Message: m[4]})
-		case noise.MatchString(line):
+		case summaryLine.MatchString(line):
 		case len(list) > 0:
 			detail = append(detail, line)
 		case strings.TrimSpace(line) != "":

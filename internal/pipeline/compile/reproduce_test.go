@@ -32,9 +32,9 @@ func unit(t *testing.T, version, path string) compile.Unit {
 // Each failing case misconfigures the rebuild in one way. Unlike most files, these are sensitive to it.
 func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 	const alterPartition, replicaManager = "core/src/main/scala/kafka/server/AlterPartitionManager.scala", "core/src/main/scala/kafka/server/ReplicaManager.scala"
-	compilers := map[string]*compile.Server{} // by the version of scalac
+	server := map[string]*compile.Server{} // by the version of scalac
 	defer func() {
-		for _, c := range compilers {
+		for _, c := range server {
 			_, err := c.Stop()
 			require.NoError(t, err)
 		}
@@ -64,16 +64,16 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			u := unit(t, c.version, c.path)
 			c.change(&u)
-			scalac := compilers[u.Options.Scala]
+			scalac := server[u.Options.Scala]
 			if scalac == nil {
 				var err error
 				scalac, err = compile.Start(context.Background(), maventest.JDK(t), u.Options.Scalac)
 				require.NoError(t, err)
-				compilers[u.Options.Scala] = scalac
+				server[u.Options.Scala] = scalac
 			}
 			out, err := scalac.Compile(t.Context(), u)
 			require.NoError(t, err)
-			classes, problems, err := proof.Compare(u.Own.Path, &out)
+			classes, problems, err := proof.Compare(u.ModuleJar.Path, &out)
 			require.NoError(t, err)
 			t.Logf("scalac %s: %d classes, %d problems", out.Toolchain.Scalac, len(classes), len(problems))
 			if c.refused != "" {

@@ -41,7 +41,7 @@ func signatureSources(fsys fs.FS, module string, files []Source) ([]Source, erro
 // hideSources writes a copy of the module's jar without the classes of the unit's Java sources, and
 // returns the unit's class path with the copy in its place.
 func (c *compilation) hideSources(paths []string) ([]string, error) {
-	at := slices.Index(c.unit.Classpath, c.unit.Own)
+	at := slices.Index(c.unit.Classpath, c.unit.ModuleJar)
 	outermost := map[string]bool{}
 	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
 		if _, name, java := strings.Cut(s.Path, "/src/main/java/"); java {
@@ -51,7 +51,7 @@ func (c *compilation) hideSources(paths []string) ([]string, error) {
 	if len(outermost) == 0 || at < 0 {
 		return paths, nil
 	}
-	j, err := jar.Open(c.unit.Own.Path)
+	j, err := jar.Open(c.unit.ModuleJar.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (c *compilation) hideSources(paths []string) ([]string, error) {
 		return nil, err
 	}
 	paths = slices.Clone(paths)
-	paths[at] = filepath.Join(c.dir, filepath.Base(c.unit.Own.Path))
-	_, err = jar.RewriteFile(paths[at], c.unit.Own.Path, changes)
+	paths[at] = filepath.Join(c.dir, filepath.Base(c.unit.ModuleJar.Path))
+	_, err = jar.RewriteFile(paths[at], c.unit.ModuleJar.Path, changes)
 	return paths, err
 }

@@ -67,7 +67,7 @@ func TestHideSources(t *testing.T) {
 	require.NoError(t, err)
 
 	unit := func() Unit {
-		return Unit{Module: "core", Own: maven.Artifact{Path: own}, Classpath: []maven.Artifact{{Path: "first.jar"}, {Path: own}, {Path: "last.jar"}},
+		return Unit{Module: "core", ModuleJar: maven.Artifact{Path: own}, Classpath: []maven.Artifact{{Path: "first.jar"}, {Path: own}, {Path: "last.jar"}},
 			Files:      []Source{{Path: "core/src/main/scala/kafka/S.scala"}, {Path: "core/src/main/java/kafka/C.java"}},
 			Signatures: []Source{{Path: "core/src/main/java/kafka/A.java"}}}
 	}
@@ -86,7 +86,7 @@ func TestHideSources(t *testing.T) {
 
 	for name, change := range map[string]func(*Unit){
 		"no Java sources":                  func(u *Unit) { u.Files, u.Signatures = u.Files[:1], nil },
-		"the jar is not on the class path": func(u *Unit) { u.Own.Path = "elsewhere.jar" },
+		"the jar is not on the class path": func(u *Unit) { u.ModuleJar.Path = "elsewhere.jar" },
 	} {
 		c := compilation{unit: unit(), dir: t.TempDir()}
 		change(&c.unit)

@@ -16,15 +16,15 @@ type Unit struct {
 	Module string
 	// Files are compiled together. Scala files require Options.Scalac.
 	Files []Source
-	// Ahead holds the classes of previously compiled modules, by jar entry name. They shadow Classpath.
-	Ahead map[string][]byte
+	// Precompiled holds the classes of previously compiled modules, by jar entry name. They shadow Classpath.
+	Precompiled map[string][]byte
 	// Classpath lists the jars in lookup order.
 	Classpath []maven.Artifact
 	Options   Options
 	// Signatures are Java sources that scalac parses but that are not compiled; see signatureSources.
 	Signatures []Source
-	// Own is the module's upstream jar. The classes of Signatures in it are hidden from scalac.
-	Own maven.Artifact
+	// ModuleJar is the module's upstream jar. The classes of Signatures in it are hidden from scalac.
+	ModuleJar maven.Artifact
 }
 
 // Options are the compiler settings that affect bytecode and diagnostics.

@@ -32,7 +32,7 @@ func WholeModule(ctx context.Context, in Inputs, fsys fs.FS, module string) (Out
 			texts[f.Path] = f.After
 		}
 	}
-	u := Unit{Module: module, Classpath: in.Classpath, Own: JarOf(in.Classpath, module, in.Target.Scala),
+	u := Unit{Module: module, Classpath: in.Classpath, ModuleJar: JarOf(in.Classpath, module, in.Target.Scala),
 		Options: in.Options(module)}
 	var paths []string
 	for path := range texts {

@@ -57,7 +57,7 @@ func Classes(old release.Target, sources fs.FS, catalog *anchor.Catalog, jars ma
 		if err != nil {
 			return out, err
 		}
-		change := FileChange{Path: f.Path, Methods: changed(before, after)}
+		change := FileChange{Path: f.Path, Methods: changedMethods(before, after)}
 		if len(change.Methods) == 0 {
 			continue
 		}
@@ -75,8 +75,8 @@ func Classes(old release.Target, sources fs.FS, catalog *anchor.Catalog, jars ma
 	return out, nil
 }
 
-// changed returns the sorted names of the added, removed and modified methods.
-func changed(before, after map[string]methods) []string {
+// changedMethods returns the sorted names of the added, removed and modified methods.
+func changedMethods(before, after map[string]methods) []string {
 	var names []string
 	for name, m := range before {
 		if n, still := after[name]; !still || !slices.Equal(m.digests, n.digests) {
@@ -116,7 +116,7 @@ func methodsOf(jarPath, file string) (out map[string]methods, err error) {
 		if err != nil {
 			return nil, err
 		}
-		o, err := classfile.Methods(class)
+		o, err := classfile.ParseOutline(class)
 		if err != nil {
 			return nil, err
 		}
@@ -132,8 +132,8 @@ func methodsOf(jarPath, file string) (out map[string]methods, err error) {
 		}
 		for _, method := range o.Methods {
 			name := method.Name
-			if method.Of != "" {
-				name = method.Of
+			if method.Enclosing != "" {
+				name = method.Enclosing
 			}
 			m := out[name]
 			m.digests, m.lines = append(m.digests, method.Digest), append(m.lines, method.Lines...)

@@ -56,8 +56,8 @@ func (s span) of(lines []string) []string {
 func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c := Change{Miss: m, old: trimEnds(old.Text), new: trimEnds(now.Text)}
 	place := h.PlaceIn(now.Target)
-	found, misses := anchor.Locate(m.Path, old.Text, []anchor.Hook{h}, old.Target)
-	if len(misses) > 0 || len(found) == 0 {
+	found, mismatches := anchor.Locate(m.Path, old.Text, []anchor.Hook{h}, old.Target)
+	if len(mismatches) > 0 || len(found) == 0 {
 		return c
 	}
 	c.place, c.oldLine = place, found[0].Start
@@ -68,7 +68,7 @@ func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c.Member = strings.TrimSpace(c.old[c.oldSpan.first-1])
 	renamed := c.findMember()
 	c.Miss = c.classify(renamed)
-	c.Diff = diff.Diff(old.Target.Release.String(), joined(c.oldSpan.of(c.old)), now.Target.Release.String(), joined(c.newSpan.of(c.new)))
+	c.Diff = diff.Diff(old.Target.Release.String(), joinLines(c.oldSpan.of(c.old)), now.Target.Release.String(), joinLines(c.newSpan.of(c.new)))
 	return c
 }
 
@@ -80,7 +80,7 @@ func trimEnds(text []byte) []string {
 	return lines
 }
 
-func joined(lines []string) []byte {
+func joinLines(lines []string) []byte {
 	if len(lines) == 0 {
 		return nil
 	}
@@ -96,8 +96,8 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	}
 	switch m.Cause {
 	case anchor.Moved:
-		now := len(wanted.In(trimmed(c.new), 0, len(c.new)))
-		if now == 0 || now >= len(wanted.In(trimmed(c.old), 0, len(c.old))) {
+		now := len(wanted.In(trimLines(c.new), 0, len(c.new)))
+		if now == 0 || now >= len(wanted.In(trimLines(c.old), 0, len(c.old))) {
 			return m // 0: the lines exist, but are no longer adjacent
 		}
 		m.Lines = nil
@@ -111,7 +111,7 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 		return m
 	}
 	m.Cause, m.Candidates = anchor.Deleted, c.addedLines(wanted, header)
-	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= similar {
+	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= renameThreshold {
 		m.Cause = anchor.Renamed
 	}
 	return m
@@ -124,16 +124,16 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 	if header || where.first < 1 || c.oldSpan.first == c.oldLine {
 		where = span{1, len(c.new)}
 	}
-	lines, had, has := trimmed(c.new), counts(c.old), counts(c.new)
+	lines, had, has := trimLines(c.new), countLines(c.old), countLines(c.new)
 	return wanted.Nearest(lines, where.first-1, min(where.last, len(lines)), func(at int) bool {
 		isNew := func(l string) bool { return has[l] > had[l] }
 		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) && strings.HasPrefix(lines[at], "//") == strings.HasPrefix(wanted[0], "//")
 	})
 }
 
-// similar is the similarity at which a new line counts as the renamed anchor. Package anchor needs a higher one,
+// renameThreshold is the similarity at which a new line counts as the renamed anchor. Package anchor needs a higher one,
 // because it cannot tell which lines are new.
-const similar = 0.5
+const renameThreshold = 0.5
 
 // wanted returns the anchor or header that was not found, and whether it is a header; nil for a
 // replacement's fragment.
@@ -149,8 +149,8 @@ func (c *Change) wanted() (lines anchor.Lines, header bool) {
 	return nil, false
 }
 
-// counts returns how often each trimmed line is in a text.
-func counts(lines []string) map[string]int {
+// countLines returns how often each trimmed line is in a text.
+func countLines(lines []string) map[string]int {
 	out := map[string]int{}
 	for _, l := range lines {
 		out[strings.TrimSpace(l)]++
@@ -158,7 +158,7 @@ func counts(lines []string) map[string]int {
 	return out
 }
 
-func trimmed(lines []string) []string {
+func trimLines(lines []string) []string {
 	out := make([]string, len(lines))
 	for i, l := range lines {
 		out[i] = strings.TrimSpace(l)

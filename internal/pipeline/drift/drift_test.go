@@ -23,9 +23,9 @@ func TestExplainDiff(t *testing.T) {
 	c := s.clone()
 	c.lines[c.anchorLine()].text = strings.Replace(c.lines[c.anchorLine()].text, "candidateReplicaIds", "unfit = candidateReplicaIds", 1)
 	h := s.found.Source
-	_, misses := anchor.Locate(c.path, c.text(), []anchor.Hook{h}, target)
-	require.Len(t, misses, 1)
-	change := drift.Explain(misses[0], h, drift.Source{Target: target, Text: s.text()}, drift.Source{Target: target, Text: c.text()})
+	_, mismatches := anchor.Locate(c.path, c.text(), []anchor.Hook{h}, target)
+	require.Len(t, mismatches, 1)
+	change := drift.Explain(mismatches[0], h, drift.Source{Target: target, Text: s.text()}, drift.Source{Target: target, Text: c.text()})
 	assert.Equal(t, anchor.Renamed, change.Miss.Cause)
 	assert.Contains(t, change.Member, "getOutOfSyncReplicas")
 	changed := 0
@@ -60,9 +60,9 @@ func TestDeletedFileReportsEveryHook(t *testing.T) {
 			if f.New != nil {
 				continue
 			}
-			misses := anchor.MissingFile(f.Path, f.Hooks)
-			require.Len(t, misses, len(f.Hooks))
-			for _, m := range misses {
+			mismatches := anchor.MissingFile(f.Path, f.Hooks)
+			require.Len(t, mismatches, len(f.Hooks))
+			for _, m := range mismatches {
 				assert.Equal(t, anchor.NoFile, m.Cause)
 			}
 		}

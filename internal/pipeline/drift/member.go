@@ -8,16 +8,16 @@ import (
 )
 
 var (
-	declared = regexp.MustCompile(`\b(?:def|class|object|trait|interface|enum|record|val|var)\s+(\w+)`)
-	called   = regexp.MustCompile(`(\w+)\s*\(`)
+	declarationName = regexp.MustCompile(`\b(?:def|class|object|trait|interface|enum|record|val|var)\s+(\w+)`)
+	methodName   = regexp.MustCompile(`(\w+)\s*\(`)
 )
 
 // nameOf returns the name that a header declares, empty when it declares none.
 func nameOf(header string) string {
-	if m := declared.FindStringSubmatch(header); m != nil {
+	if m := declarationName.FindStringSubmatch(header); m != nil {
 		return m[1]
 	}
-	if m := called.FindStringSubmatch(header); m != nil {
+	if m := methodName.FindStringSubmatch(header); m != nil {
 		return m[1]
 	}
 	return ""

@@ -317,8 +317,8 @@ func subjects(t *testing.T, tree fs.FS, target release.Target) []*subject {
 			lines = append(lines, tracked{l, i + 1})
 		}
 		for _, h := range f.Hooks {
-			found, misses := anchor.Locate(f.Path, src, []anchor.Hook{h}, target)
-			require.Empty(t, misses)
+			found, mismatches := anchor.Locate(f.Path, src, []anchor.Hook{h}, target)
+			require.Empty(t, mismatches)
 			p := h.PlaceIn(target)
 			if p.Op == anchor.Import {
 				continue
@@ -388,7 +388,7 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 	t.Helper()
 	what := fmt.Sprintf("%s: %s (%s) in %s", m.name, s.found.Hook, s.found.Pos, path.Base(s.path))
 	text := c.text()
-	found, misses := anchor.Locate(f.Path, text, f.Hooks, target)
+	found, mismatches := anchor.Locate(f.Path, text, f.Hooks, target)
 	for _, l := range found {
 		if l.Hook == "import" {
 			continue // imports follow the import block, wherever it is
@@ -396,9 +396,9 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 		i := slices.IndexFunc(all, func(o *subject) bool { return o.found.Pos == l.Pos })
 		assert.Equal(t, all[i].found.Start, c.lines[l.Start-1].was, "%s: hook %s (%s) is now at line %d, which is another one", what, l.Hook, l.Pos, l.Start)
 	}
-	i := slices.IndexFunc(misses, func(x anchor.Mismatch) bool { return x.Pos == s.found.Pos })
+	i := slices.IndexFunc(mismatches, func(x anchor.Mismatch) bool { return x.Pos == s.found.Pos })
 	if len(m.want) == 0 {
-		assert.Empty(t, misses, what)
+		assert.Empty(t, mismatches, what)
 		_, edits, err := patch.Apply(text, found)
 		assert.NoError(t, err, what)
 		assert.Len(t, edits, len(f.Hooks), what)
@@ -412,6 +412,6 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 	for _, l := range s.lines {
 		original.WriteString(l.text)
 	}
-	change := drift.Explain(misses[i], h, drift.Source{Target: target, Text: []byte(original.String())}, drift.Source{Target: target, Text: text})
-	assert.Contains(t, m.want, change.Miss.Cause, "%s\nfrom the file alone: %s\nbeside the old one: %s", what, misses[i].String(), change.Miss.String())
+	change := drift.Explain(mismatches[i], h, drift.Source{Target: target, Text: []byte(original.String())}, drift.Source{Target: target, Text: text})
+	assert.Contains(t, m.want, change.Miss.Cause, "%s\nfrom the file alone: %s\nbeside the old one: %s", what, mismatches[i].String(), change.Miss.String())
 }

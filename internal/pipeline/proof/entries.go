@@ -49,21 +49,21 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 		e.Added = append(e.Added, Change{Entry: name})
 	}
 	for _, name := range c.Removed {
-		if !slices.Contains(m.Vanished, name) {
+		if !slices.Contains(m.Removed, name) {
 			problems = append(problems, fmt.Sprintf("entry %s is lost", name))
 		}
 		e.Removed = append(e.Removed, Change{Entry: name, ReleaseSHA256: before[name]})
 	}
 	for name, class := range m.Patched.Classes {
-		switch sum, there := sums[name]; {
-		case !there:
+		switch sum, exists := sums[name]; {
+		case !exists:
 			problems = append(problems, fmt.Sprintf("entry %s is missing, though compiling the patched files gives it", name))
 		case hash(class) != sum:
 			problems = append(problems, fmt.Sprintf("entry %s is not what compiling the patched files gives", name))
 		}
 	}
-	for _, name := range m.Vanished {
-		if _, there := sums[name]; there {
+	for _, name := range m.Removed {
+		if _, exists := sums[name]; exists {
 			problems = append(problems, fmt.Sprintf("entry %s is left from the unpatched class", name))
 		}
 	}

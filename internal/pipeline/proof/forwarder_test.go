@@ -31,7 +31,7 @@ class Gull extends Swimmer
 )
 
 // scala compiles one Scala file with the release's compiler.
-func (b bench) scala(text string) compile.Output {
+func (b fixture) scala(text string) compile.Output {
 	b.t.Helper()
 	u := compile.Unit{Module: "core", Files: []compile.Source{{Path: scalaPath, Text: []byte(text)}}, Options: compile.Options{Scala: maventest.Lock(b.t).Releases["4.1.0"].Scalac["2.13"]}}
 	for _, a := range maventest.Resolve(b.t.Context(), b.t, "4.1.0", "scalac/2.13", nil) {
@@ -47,7 +47,7 @@ func (b bench) scala(text string) compile.Output {
 
 // When a hook adds a method to a trait, scalac adds a forwarder to every class that mixes it in.
 func TestMixinForwarderOwnership(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	const at = 4 // below "def name: String"
 	lines := strings.SplitAfter(birds, "\n")
 	patched := strings.Join(lines[:at], "") + hookLine + strings.Join(lines[at:], "")

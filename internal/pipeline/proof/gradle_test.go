@@ -29,8 +29,8 @@ func TestCompareGradle(t *testing.T) {
 
 	for name, tc := range map[string]struct {
 		entry string
-		class []byte
-		want  string
+		attributeClass []byte
+		requireAbstract  string
 	}{
 		"identical":                        {patched, released[patched], ""},
 		"debug information, patched class": {patched, edit(patched, "\x00\x04this", "\x00\x04that"), "differs"},
@@ -41,17 +41,17 @@ func TestCompareGradle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			built := maps.Clone(released)
-			if built[tc.entry] = tc.class; tc.class == nil {
+			if built[tc.entry] = tc.attributeClass; tc.attributeClass == nil {
 				delete(built, tc.entry)
 			}
 			direct := module(map[string][]byte{patched: released[patched]})
 			compared, err := CompareGradle(direct, module(built), map[string]string{"core": core})
-			if tc.want == "" {
+			if tc.requireAbstract == "" {
 				require.NoError(t, err)
 				assert.Greater(t, compared, 400)
 				return
 			}
-			assert.ErrorContains(t, err, tc.entry+" "+tc.want)
+			assert.ErrorContains(t, err, tc.entry+" "+tc.requireAbstract)
 
 			direct[0].Patched.Toolchain.Scalac = "2.12.18"
 			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})

@@ -12,8 +12,8 @@ type span struct{ first, last int }
 
 func (s span) has(line int) bool { return s.first <= line && line <= s.last }
 
-// reach describes the source lines whose bytecode an edit may change.
-type reach struct {
+// editScope describes the source lines whose bytecode an edit may change.
+type editScope struct {
 	owner string
 	// edit covers the edited lines.
 	edit span
@@ -26,21 +26,21 @@ type reach struct {
 	text     string
 }
 
-// reaches returns the scope of every edit, in the patched text if after is set and in the original otherwise.
-func reaches(f patch.File, after bool) []reach {
+// editScopes returns the scope of every edit, in the patched text if after is set and in the original otherwise.
+func editScopes(f patch.File, after bool) []editScope {
 	text := f.Before
 	if after {
 		text = f.After
 	}
 	lines := strings.Split(string(text), "\n")
 	patched := strings.Split(string(f.After), "\n")
-	var out []reach
+	var out []editScope
 	for _, e := range f.Edits {
 		at := e.OldLines
 		if after {
 			at = e.NewLines
 		}
-		r := reach{owner: e.Owner, replaces: e.OldLines.Count > 0, edit: span{at.First, at.First + at.Count - 1}}
+		r := editScope{owner: e.Owner, replaces: e.OldLines.Count > 0, edit: span{at.First, at.First + at.Count - 1}}
 		if f.Before == nil {
 			r.member, r.method = r.edit, true
 		} else {
@@ -90,10 +90,10 @@ func memberAt(lines []string, at span) (member span, method bool) {
 		if at.last < at.first {
 			return at, true
 		}
-		last := extent(lines, at.last, indentOf(line(lines, first)))
+		last := blockEnd(lines, at.last, indentOf(line(lines, first)))
 		return span{at.first, max(at.last, last)}, isMethod(line(lines, first))
 	}
-	return span{start, extent(lines, start, indentOf(line(lines, start)))}, isMethod(line(lines, start))
+	return span{start, blockEnd(lines, start, indentOf(line(lines, start)))}, isMethod(line(lines, start))
 }
 
 // Member returns the first and last line of the method, field or initializer that encloses line at, judging by
@@ -107,8 +107,8 @@ func isMethod(text string) bool {
 	return scalaMethod.MatchString(text) || javaMethod.MatchString(text)
 }
 
-// extent returns the last line of the block that begins at start.
-func extent(lines []string, start, indent int) int {
+// blockEnd returns the last line of the block that begins at start.
+func blockEnd(lines []string, start, indent int) int {
 	for i := start + 1; i <= len(lines); i++ {
 		text := strings.TrimSpace(line(lines, i))
 		if text == "" || indentOf(line(lines, i)) > indent {

@@ -9,20 +9,20 @@ import (
 
 // methodDiff is a method that differs between two builds.
 type methodDiff struct {
-	what   string // changed, added or removed
+	kind   string // changed, added or removed
 	method classfile.Method
-	side   *side
+	build   *classBuild
 }
 
 // diffMethods returns the methods that differ. It pairs them by name and descriptor, except for synthetic methods,
 // whose numbering is unstable and which are paired by digest.
-func diffMethods(before, after *side) []methodDiff {
+func diffMethods(before, after *classBuild) []methodDiff {
 	old, used := map[string]classfile.Method{}, map[string]bool{}
 	var pool []string // keys of generated methods
 	if before != nil {
 		for _, m := range before.outline.Methods {
 			old[m.Name+m.Descriptor] = m
-			if generated(m) {
+			if isSynthetic(m) {
 				pool = append(pool, m.Name+m.Descriptor)
 			}
 		}
@@ -31,8 +31,8 @@ func diffMethods(before, after *side) []methodDiff {
 	if after != nil {
 		for _, m := range after.outline.Methods {
 			key := m.Name + m.Descriptor
-			if generated(m) {
-				i := slices.IndexFunc(pool, func(k string) bool { return !used[k] && old[k].Digest == m.Digest && old[k].Of == m.Of })
+			if isSynthetic(m) {
+				i := slices.IndexFunc(pool, func(k string) bool { return !used[k] && old[k].Digest == m.Digest && old[k].Enclosing == m.Enclosing })
 				if i >= 0 {
 					used[pool[i]] = true
 					continue
@@ -60,20 +60,20 @@ func diffMethods(before, after *side) []methodDiff {
 	return diffs
 }
 
-func generated(m classfile.Method) bool {
-	return m.Of != "" || strings.HasPrefix(m.Name, "access$") || strings.HasPrefix(m.Name, "lambda$")
+func isSynthetic(m classfile.Method) bool {
+	return m.Enclosing != "" || strings.HasPrefix(m.Name, "access$") || strings.HasPrefix(m.Name, "lambda$")
 }
 
 // owners returns the hooks in the method's source. An initializer spans many members, so only edited lines and
 // field initializers count for it.
 func (d methodDiff) owners() []string {
-	if d.side.newFile != "" {
-		return []string{d.side.newFile}
+	if d.build.newFile != "" {
+		return []string{d.build.newFile}
 	}
 	lines := d.method.Lines
 	init := d.method.Name == "<init>" || d.method.Name == "<clinit>"
 	var out []string
-	for _, r := range d.side.reach {
+	for _, r := range d.build.scopes {
 		in := func(s span) bool { return slices.ContainsFunc(lines, s.has) }
 		if in(r.edit) || (!init || !r.method) && in(r.member) {
 			out = append(out, r.owner)
@@ -86,12 +86,12 @@ func (d methodDiff) owners() []string {
 	return unique(out)
 }
 
-// inherited returns the owners of the changed synthetic methods that an initializer or $deserializeLambda$ refers
+// inheritedOwners returns the owners of the changed synthetic methods that an initializer or $deserializeLambda$ refers
 // to.
-func inherited(d methodDiff, changes []Method) []string {
+func inheritedOwners(d methodDiff, changes []Method) []string {
 	var out []string
 	for _, c := range changes {
-		for _, m := range d.side.outline.Methods {
+		for _, m := range d.build.outline.Methods {
 			if m.Name == c.Name && m.Descriptor == c.Desc && slices.Contains(m.Callers, d.method.Name+d.method.Descriptor) {
 				out = append(out, c.Owners...)
 			}

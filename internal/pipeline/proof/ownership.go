@@ -21,10 +21,10 @@ type ownership struct {
 	problems []string
 }
 
-// side is one of the two builds of a class.
-type side struct {
+// classBuild is one of the two builds of a class.
+type classBuild struct {
 	outline classfile.Outline
-	reach   []reach
+	scopes   []editScope
 	// newFile is the hook that adds the source file, if any. It owns everything in the class, even code without line
 	// numbers.
 	newFile string
@@ -44,28 +44,28 @@ func attribute(m compile.Module) (ownership, error) {
 		if bytes.Equal(before, after) {
 			continue
 		}
-		var sides [2]*side
+		var builds [2]*classBuild
 		for i, class := range [][]byte{before, after} {
 			if i == 0 && !had || i == 1 && !has {
 				continue
 			}
-			s, err := readSide(m.Files, entry, class, i == 1)
+			s, err := readBuild(m.Files, entry, class, i == 1)
 			if err != nil {
 				return o, fmt.Errorf("%s: %w", entry, err)
 			}
-			sides[i] = s
+			builds[i] = s
 		}
-		if err := o.class(m, entry, sides[0], sides[1]); err != nil {
+		if err := o.attributeClass(m, entry, builds[0], builds[1]); err != nil {
 			return o, err
 		}
 	}
 	return o, nil
 }
 
-func readSide(files []patch.File, entry string, class []byte, after bool) (*side, error) {
-	s := &side{}
+func readBuild(files []patch.File, entry string, class []byte, after bool) (*classBuild, error) {
+	s := &classBuild{}
 	var err error
-	if s.outline, err = classfile.Methods(class); err != nil {
+	if s.outline, err = classfile.ParseOutline(class); err != nil {
 		return nil, err
 	}
 	found := false
@@ -75,7 +75,7 @@ func readSide(files []patch.File, entry string, class []byte, after bool) (*side
 			continue
 		}
 		found = true
-		s.reach = reaches(f, after)
+		s.scopes = editScopes(f, after)
 		s.newFile = ""
 		if f.Before == nil && len(f.Edits) == 1 {
 			s.newFile = f.Edits[0].Owner
@@ -84,8 +84,8 @@ func readSide(files []patch.File, entry string, class []byte, after bool) (*side
 	return s, nil
 }
 
-// class compares two builds of a class; either may be missing.
-func (o *ownership) class(m compile.Module, entry string, before, after *side) error {
+// attributeClass compares two builds of a class; either may be missing.
+func (o *ownership) attributeClass(m compile.Module, entry string, before, after *classBuild) error {
 	var changes []Method
 	owners := map[string]bool{}
 	methods := diffMethods(before, after)
@@ -98,24 +98,24 @@ func (o *ownership) class(m compile.Module, entry string, before, after *side) e
 			}
 			list := c.owners()
 			if follows && len(list) == 0 {
-				list = inherited(c, changes)
+				list = inheritedOwners(c, changes)
 			}
-			if len(list) == 0 && c.what == "added" && c.method.Forwards != "" {
+			if len(list) == 0 && c.kind == "added" && c.method.Forwards != "" {
 				var err error
 				if list, err = traitOwners(m, c.method); err != nil {
 					return err
 				}
 			}
 			if len(list) == 0 {
-				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)", entry, c.method.Name, c.method.Descriptor, c.what, lineList(c.method.Lines)))
+				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)", entry, c.method.Name, c.method.Descriptor, c.kind, lineList(c.method.Lines)))
 			}
 			for _, w := range list {
 				owners[w] = true
 			}
-			changes = append(changes, Method{Entry: entry, Name: c.method.Name, Desc: c.method.Descriptor, Change: c.what, Owners: list})
+			changes = append(changes, Method{Entry: entry, Name: c.method.Name, Desc: c.method.Descriptor, Change: c.kind, Owners: list})
 		}
 	}
-	o.parts(entry, before, after, owners)
+	o.attributeFields(entry, before, after, owners)
 	if before != nil {
 		for _, name := range slices.Sorted(maps.Keys(before.outline.Constants)) {
 			if after == nil || after.outline.Constants[name] != before.outline.Constants[name] {
@@ -134,35 +134,35 @@ func (o *ownership) class(m compile.Module, entry string, before, after *side) e
 // traitOwners returns the hooks that add the trait method behind a mixin forwarder.
 func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error) {
 	entry := forwarder.Forwards + ".class"
-	var sides [2]*side
+	var builds [2]*classBuild
 	for i, classes := range []map[string][]byte{m.Unpatched.Classes, m.Patched.Classes} {
 		if class, ok := classes[entry]; ok {
-			s, err := readSide(m.Files, entry, class, i == 1)
+			s, err := readBuild(m.Files, entry, class, i == 1)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", entry, err)
 			}
-			sides[i] = s
+			builds[i] = s
 		}
 	}
-	for _, d := range diffMethods(sides[0], sides[1]) {
-		if d.what == "added" && d.method.Name == forwarder.Name && d.method.Descriptor == forwarder.Descriptor {
+	for _, d := range diffMethods(builds[0], builds[1]) {
+		if d.kind == "added" && d.method.Name == forwarder.Name && d.method.Descriptor == forwarder.Descriptor {
 			return d.owners(), nil
 		}
 	}
 	return nil, nil
 }
 
-// parts attributes changes to fields and the class header. A new field belongs to the hunk that mentions it, and a
+// attributeFields attributes changes to fields and the class header. A new field belongs to the hunk that mentions it, and a
 // modified field to a replacing hunk that does. The header (attributes, Scala signature, nested classes) may change
 // only along with an owned change in the same source file.
-func (o *ownership) parts(entry string, before, after *side, owners map[string]bool) {
+func (o *ownership) attributeFields(entry string, before, after *classBuild, owners map[string]bool) {
 	old, now := map[string]string{}, map[string]string{}
-	var reach []reach
+	var scopes []editScope
 	if before != nil {
-		old, reach = before.outline.Parts, append(reach, before.reach...)
+		old, scopes = before.outline.Parts, append(scopes, before.scopes...)
 	}
 	if after != nil {
-		now, reach = after.outline.Parts, append(reach, after.reach...)
+		now, scopes = after.outline.Parts, append(scopes, after.scopes...)
 	}
 	all := maps.Clone(old)
 	maps.Copy(all, now)
@@ -172,7 +172,7 @@ func (o *ownership) parts(entry string, before, after *side, owners map[string]b
 		}
 		field, isField := strings.CutPrefix(part, "field ")
 		var list []string
-		for _, r := range reach {
+		for _, r := range scopes {
 			_, in := old[part]
 			_, still := now[part]
 			written := hasWord(r.text, fieldName(field)) && (r.replaces || !in || !still)

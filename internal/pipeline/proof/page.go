@@ -34,8 +34,8 @@ func (v *Verdict) Page(target string) ([]byte, error) {
 	return []byte(b.String()), nil
 }
 
-// similarity describes how a class that was compiled without the patch differs from the release's.
-func similarity(l classfile.Level) string {
+// describeLevel describes how a class that was compiled without the patch differs from the release's.
+func describeLevel(l classfile.Level) string {
 	if l == classfile.Idioms {
 		return "equivalent but for known differences between compilers"
 	}
@@ -50,14 +50,14 @@ func (m Module) page(b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "Compiled without the patch: %d classes", len(m.Unpatched))
 	for _, l := range slices.Sorted(maps.Keys(counts)) {
-		fmt.Fprintf(b, ", %d %s", counts[l], similarity(l))
+		fmt.Fprintf(b, ", %d %s", counts[l], describeLevel(l))
 	}
 	b.WriteString(".\n")
 	for _, c := range m.Unpatched {
 		if c.Level == classfile.Identical {
 			continue
 		}
-		fmt.Fprintf(b, "- `%s`: %s", c.Entry, similarity(c.Level))
+		fmt.Fprintf(b, "- `%s`: %s", c.Entry, describeLevel(c.Level))
 		for _, name := range slices.Sorted(maps.Keys(c.Idioms)) {
 			fmt.Fprintf(b, ", %s x%d", name, c.Idioms[name])
 		}
@@ -68,11 +68,11 @@ func (m Module) page(b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "\nEntries with the release's own content: %d (SHA-256 over them %s).\n\n| entry | what | changes |\n| --- | --- | --- |\n", m.Entries.Identical, m.Entries.Digest)
 	for _, l := range []struct {
-		what string
+		kind string
 		list []Change
 	}{{"replaced", m.Entries.Replaced}, {"added", m.Entries.Added}, {"removed", m.Entries.Removed}} {
 		for _, c := range l.list {
-			fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Entry, l.what, strings.Join(c.Owners, ", "))
+			fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Entry, l.kind, strings.Join(c.Owners, ", "))
 		}
 	}
 	if len(m.Methods) == 0 {

@@ -14,8 +14,8 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/page.golden instead of comparing it")
 
-// madeUp returns a verdict that exercises every section of the page.
-func madeUp() *Verdict {
+// sampleVerdict returns a verdict that exercises every section of the page.
+func sampleVerdict() *Verdict {
 	return &Verdict{
 		Level:     classfile.Idioms,
 		Toolchain: []compile.Toolchain{{Javac: "javac 17.0.1"}, {Javac: "javac 17.0.1", Scalac: "2.13.1"}},
@@ -49,7 +49,7 @@ func madeUp() *Verdict {
 
 func TestPageGolden(t *testing.T) {
 	const golden = "testdata/page.golden"
-	page, err := madeUp().Page("1.0-made-up")
+	page, err := sampleVerdict().Page("1.0-made-up")
 	require.NoError(t, err)
 	if *update {
 		require.NoError(t, os.WriteFile(golden, page, 0o644))

@@ -84,11 +84,11 @@ func Compare(jarPath string, compiled *compile.Output) (classes []Class, problem
 			problems[entry] = "is not in the jar"
 			continue
 		}
-		theirs, err := j.Read(entry)
+		released, err := j.Read(entry)
 		if err != nil {
 			return nil, nil, err
 		}
-		r, err := classfile.Compare(theirs, compiled.Classes[entry])
+		r, err := classfile.Compare(released, compiled.Classes[entry])
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", entry, err)
 		}

@@ -69,20 +69,20 @@ func insert(t *testing.T, owner, at, text string) patch.File {
 		{Owner: owner, OldLines: patch.Lines{First: i + 2}, NewLines: patch.Lines{First: i + 2, Count: len(added) - 1}}}}
 }
 
-// bench compiles with a JVM that its tests share.
-type bench struct {
+// fixture compiles with a JVM that its tests share.
+type fixture struct {
 	t         *testing.T
 	compilers *compile.Server
 	dir       string
 }
 
 // at returns the bench for a subtest, with a directory of its own.
-func (b bench) at(t *testing.T) bench {
+func (b fixture) at(t *testing.T) fixture {
 	b.t, b.dir = t, t.TempDir()
 	return b
 }
 
-func newBench(t *testing.T) bench {
+func newFixture(t *testing.T) fixture {
 	scalac := maventest.Resolve(t.Context(), t, "4.1.0", "scalac/2.13", nil)
 	c, err := compile.Start(context.Background(), maventest.JDK(t), scalac)
 	require.NoError(t, err)
@@ -90,10 +90,10 @@ func newBench(t *testing.T) bench {
 		_, err := c.Stop()
 		require.NoError(t, err)
 	})
-	return bench{t: t, compilers: c, dir: t.TempDir()}
+	return fixture{t: t, compilers: c, dir: t.TempDir()}
 }
 
-func (b bench) compile(limitText string, texts map[string]string, flags ...string) compile.Output {
+func (b fixture) compile(limitText string, texts map[string]string, flags ...string) compile.Output {
 	u := compile.Unit{Module: "metadata", Options: compile.Options{JavaFlags: append([]string{"--release", "17"}, flags...)}}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
 		u.Files = append(u.Files, compile.Source{Path: path, Text: []byte(texts[path])})
@@ -101,14 +101,14 @@ func (b bench) compile(limitText string, texts map[string]string, flags ...strin
 	if limitText != "" {
 		lib, err := b.compilers.Compile(b.t.Context(), compile.Unit{Module: "lib", Files: []compile.Source{{Path: "lib/Limit.java", Text: []byte(limitText)}}, Options: compile.Options{JavaFlags: []string{"--release", "17"}}})
 		require.NoError(b.t, err)
-		u.Ahead = lib.Classes
+		u.Precompiled = lib.Classes
 	}
 	out, err := b.compilers.Compile(b.t.Context(), u)
 	require.NoError(b.t, err)
 	return out
 }
 
-func (b bench) jar(name string, entries map[string][]byte) string {
+func (b fixture) jar(name string, entries map[string][]byte) string {
 	path := filepath.Join(b.dir, name)
 	f, err := os.Create(path)
 	require.NoError(b.t, err)
@@ -126,7 +126,7 @@ func (b bench) jar(name string, entries map[string][]byte) string {
 
 // module builds a module of one patched file (and new ones) against a release made by the
 // same compiler, and its patched jar.
-func (b bench) module(files ...patch.File) (compile.Module, string) {
+func (b fixture) module(files ...patch.File) (compile.Module, string) {
 	before, after := map[string]string{}, map[string]string{}
 	for _, f := range files {
 		if f.Before != nil {
@@ -144,16 +144,16 @@ func (b bench) module(files ...patch.File) (compile.Module, string) {
 	m.Changes.Put = patched.Classes
 	for name := range unpatched.Classes {
 		if _, stays := patched.Classes[name]; !stays {
-			m.Vanished = append(m.Vanished, name)
+			m.Removed = append(m.Removed, name)
 		}
 	}
-	m.Changes.Remove = m.Vanished
+	m.Changes.Remove = m.Removed
 	return m, b.patchedJar(m, nil)
 }
 
 // patchedJar writes the patched jar after applying tamper.
-func (b bench) patchedJar(m compile.Module, tamper func(*jar.Changes)) string {
-	changes := jar.Changes{Put: maps.Clone(m.Patched.Classes), Remove: slices.Clone(m.Vanished)}
+func (b fixture) patchedJar(m compile.Module, tamper func(*jar.Changes)) string {
+	changes := jar.Changes{Put: maps.Clone(m.Patched.Classes), Remove: slices.Clone(m.Removed)}
 	changes.Put[properties] = []byte("set=base\n")
 	if tamper != nil {
 		tamper(&changes)
@@ -164,15 +164,15 @@ func (b bench) patchedJar(m compile.Module, tamper func(*jar.Changes)) string {
 	return path
 }
 
-func (b bench) prove(m compile.Module, path string) (*Verdict, error) {
+func (b fixture) prove(m compile.Module, path string) (*Verdict, error) {
 	return Prove([]compile.Module{m}, map[string]string{"metadata": path}, properties)
 }
 
 func TestProveAttributesMethods(t *testing.T) {
-	shared := newBench(t)
+	shared := newFixture(t)
 	for _, c := range []struct {
 		name, at, text string
-		want           map[string]string // method -> change
+		requireAbstract           map[string]string // method -> change
 	}{
 		{"statement in a nested class", "boolean test(", "            if (id == 9) { return false; }\n", map[string]string{"a/A$Inner.class test": "changed"}},
 		{"statement", "public int first(", "        limit++;\n", map[string]string{"a/A.class first": "changed"}},
@@ -192,7 +192,7 @@ func TestProveAttributesMethods(t *testing.T) {
 				got[method.Entry+" "+method.Name] = method.Change
 				assert.Equal(t, []string{"hook"}, method.Owners, method.Name)
 			}
-			assert.Equal(t, c.want, got)
+			assert.Equal(t, c.requireAbstract, got)
 			for _, r := range v.Modules[0].Entries.Replaced {
 				assert.Contains(t, m.Unpatched.Classes, r.Entry, "only classes of the file are replaced")
 			}
@@ -201,7 +201,7 @@ func TestProveAttributesMethods(t *testing.T) {
 }
 
 func TestProveAttributesNewFiles(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	text := "package a; class New { int x = 1; class In {} }"
 	added := patch.File{Path: "metadata/src/main/java/a/New.java", After: []byte(text), Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}
 	m, path := b.module(insert(t, "hook", "public int first(", "        new New();\n"), added)
@@ -213,58 +213,58 @@ func TestProveAttributesNewFiles(t *testing.T) {
 
 // Each case adds something to the jar that no hook explains.
 func TestProveDetectsTampering(t *testing.T) {
-	shared := newBench(t)
+	shared := newFixture(t)
 	hook := func(t *testing.T) patch.File { return insert(t, "hook", "public int first(", "        limit++;\n") }
 	for _, c := range []struct {
 		name string
-		make func(b bench) (compile.Module, string)
-		want string
+		make func(b fixture) (compile.Module, string)
+		requireAbstract string
 	}{
-		{"a text that was edited outside the hooks", func(b bench) (compile.Module, string) {
+		{"a text that was edited outside the hooks", func(b fixture) (compile.Module, string) {
 			f := hook(b.t)
 			f.After = []byte(strings.Replace(string(f.After), "i == x", "i >= x", 1))
 			return b.module(f)
 		}, "outside every hook"},
-		{"a method that changed without a hook", func(b bench) (compile.Module, string) {
+		{"a method that changed without a hook", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			edited := strings.Replace(string(m.Files[0].After), "return id > 0", "return id > 1", 1)
 			m.Patched = b.compile(limit, map[string]string{javaPath: edited}, "-g")
 			return m, b.patchedJar(m, nil)
 		}, "a/A$Inner.class: method test(I)Z is changed, but no hook is in its source"},
-		{"a field that changed without a hook", func(b bench) (compile.Module, string) {
+		{"a field that changed without a hook", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			edited := strings.Replace(string(m.Files[0].After), "private int limit", "public int limit", 1)
 			m.Patched = b.compile(limit, map[string]string{javaPath: edited}, "-g")
 			return m, b.patchedJar(m, nil)
 		}, "field limit I differs, but no hook accounts for it"},
-		{"a swapped dependency", func(b bench) (compile.Module, string) {
+		{"a swapped dependency", func(b fixture) (compile.Module, string) {
 			m, path := b.module(hook(b.t))
 			other := b.compile(strings.Replace(limit, "7", "8", 1), map[string]string{javaPath: upstream}, "-g")
 			m.Unpatched = &other
 			return m, path
 		}, "without the patch, a/A.class is different from the jar's"},
-		{"a constant of which other classes have copies", func(b bench) (compile.Module, string) {
+		{"a constant of which other classes have copies", func(b fixture) (compile.Module, string) {
 			line := patch.Lines{First: 1, Count: 1}
 			return b.module(patch.File{Path: "metadata/src/main/java/a/K.java", Before: []byte("package a; public class K { public static final int MAX = 7; }"),
 				After: []byte("package a; public class K { public static final int MAX = 8; }"), Edits: []patch.Edit{{Owner: "fix.diff#1", OldLines: line, NewLines: line}}})
 		}, "a/K.class: the constant MAX changes, but compilers copied its value into other classes"},
-		{"a class left from another build", func(b bench) (compile.Module, string) {
+		{"a class left from another build", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A$2.class"] = m.Patched.Classes["a/A.class"] })
 		}, "entry a/A$2.class is added, but no compiled file gives it"},
-		{"another build's class in place of ours", func(b bench) (compile.Module, string) {
+		{"another build's class in place of ours", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A.class"] = m.Unpatched.Classes["a/A.class"] })
 		}, "entry a/A.class is not what compiling the patched files gives"},
-		{"an entry of the release that is changed", func(b bench) (compile.Module, string) {
+		{"an entry of the release that is changed", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["b/Other.class"] = []byte("changed") })
 		}, "entry b/Other.class is replaced, but no compiled file gives it"},
-		{"an entry of the release that is lost", func(b bench) (compile.Module, string) {
+		{"an entry of the release that is lost", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Remove = append(c.Remove, "b/Other.class") })
 		}, "entry b/Other.class is lost"},
-		{"a class of the release that the sources do not give", func(b bench) (compile.Module, string) {
+		{"a class of the release that the sources do not give", func(b fixture) (compile.Module, string) {
 			m, path := b.module(hook(b.t))
 			without := *m.Unpatched
 			without.Classes = maps.Clone(without.Classes)
@@ -277,7 +277,7 @@ func TestProveDetectsTampering(t *testing.T) {
 			b := shared.at(t)
 			m, path := c.make(b)
 			_, err := b.prove(m, path)
-			require.ErrorContains(t, err, c.want)
+			require.ErrorContains(t, err, c.requireAbstract)
 			assert.Equal(t, errkind.Integrity, errkind.Of(err))
 		})
 	}

@@ -14,13 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside is set in the environment of the re-executed test binary.
-const inside = "MOUNTTEST_INSIDE"
+// insideEnv is set in the environment of the re-executed test binary.
+const insideEnv = "MOUNTTEST_INSIDE"
 
 // Main runs the tests in a private mount namespace and returns the status for os.Exit. Call it from TestMain.
 // Without root, it runs them in the current namespace.
 func Main(m *testing.M) int {
-	if os.Geteuid() != 0 || os.Getenv(inside) != "" {
+	if os.Geteuid() != 0 || os.Getenv(insideEnv) != "" {
 		return m.Run()
 	}
 	// Pdeathsig fires when the parent thread exits.
@@ -30,7 +30,7 @@ func Main(m *testing.M) int {
 		panic(err)
 	}
 	cmd := exec.Command(self, os.Args[1:]...)
-	cmd.Env = append(os.Environ(), inside+"=1")
+	cmd.Env = append(os.Environ(), insideEnv+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	// Unshareflags also disables mount propagation.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
@@ -50,7 +50,7 @@ func Main(m *testing.M) int {
 // the test unless it runs as root under [Main].
 func Tmpfs(t testing.TB, size string) string {
 	t.Helper()
-	if os.Getenv(inside) == "" {
+	if os.Getenv(insideEnv) == "" {
 		t.Fatal("this test mounts a file system: run as root, with mounttest.Main in TestMain")
 	}
 	dir := t.TempDir()

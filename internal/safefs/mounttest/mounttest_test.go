@@ -32,7 +32,7 @@ func TestKilledTestLeavesNoMount(t *testing.T) {
 	said := filepath.Join(t.TempDir(), "mounted")
 	cmd := exec.CommandContext(t.Context(), self, "-test.run=^"+t.Name()+"$")
 	// Keep the child's temporary files in this test's directory.
-	cmd.Env = append(os.Environ(), waits+"="+said, inside+"=", "TMPDIR="+t.TempDir())
+	cmd.Env = append(os.Environ(), waits+"="+said, insideEnv+"=", "TMPDIR="+t.TempDir())
 	cmd.Dir = t.TempDir()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

@@ -45,7 +45,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	var alive *flock.Flock
 	err = os.MkdirAll(parent, 0o755)
 	if err == nil {
-		err = locked(parent, func() error {
+		err = withLock(parent, func() error {
 			tmp, alive, err = newTemp(parent)
 			return err
 		})
@@ -60,7 +60,7 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return locked(parent, func() error {
+	return withLock(parent, func() error {
 		if err := Check(dir, mayReplace); err != nil { // another run may have filled it
 			return err
 		}
@@ -97,8 +97,8 @@ func contents(dir string) ([]fs.DirEntry, error) {
 // IsTemp reports whether e is a temporary directory of [Write]. A mayReplace function must ignore those.
 func IsTemp(e fs.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), tempPrefix) }
 
-// locked calls f while holding an exclusive file lock on dir.
-func locked(dir string, f func() error) error {
+// withLock calls f while holding an exclusive file lock on dir.
+func withLock(dir string, f func() error) error {
 	lock := flock.New(dir, flock.SetFlag(os.O_RDONLY))
 	if err := lock.Lock(); err != nil {
 		return err

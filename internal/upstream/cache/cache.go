@@ -75,10 +75,10 @@ func Open(root string) (*Cache, error) {
 // Root returns the cache directory.
 func (c *Cache) Root() string { return c.root }
 
-var keyForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var digestPattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 func (c *Cache) path(k Key) (string, error) {
-	if !keyForm.MatchString(k.SHA256) || k.Name == "" || k.Name != filepath.Base(k.Name) {
+	if !digestPattern.MatchString(k.SHA256) || k.Name == "" || k.Name != filepath.Base(k.Name) {
 		return "", fmt.Errorf("cache key %q, name %q: expected 64 lower-case hexadecimal digits and a plain file name", k.SHA256, k.Name)
 	}
 	return filepath.Join(c.root, "sha256", k.SHA256[:2], k.SHA256, k.Name), nil

@@ -18,8 +18,8 @@ const (
 // log4j is the Log4j version of 4.0. From 4.1 on, core declares it as a dependency.
 const log4j = "2.24.3"
 
-// tested reports whether upstream's tests are run against the patched jars of a release.
-func tested(version string) bool {
+// runsUpstreamTests reports whether upstream's tests are run against the patched jars of a release.
+func runsUpstreamTests(version string) bool {
 	switch version {
 	case "3.7.1", "3.9.2", "4.1.0", "4.3.1":
 		return true
@@ -41,8 +41,8 @@ func classified(artifact, version, classifier string) Coordinates {
 // dependencies, and not all of them were published for 4.0.1.
 var withoutConnect = []string{kafka + ":connect-runtime"}
 
-// releaseClosures returns the projects that the release version alone determines.
-func releaseClosures(r release.Release) []Project {
+// releaseProjects returns the projects that the release version alone determines.
+func releaseProjects(r release.Release) []Project {
 	v := r.String()
 	var out []Project
 	for _, scala := range r.Scala {
@@ -54,25 +54,25 @@ func releaseClosures(r release.Release) []Project {
 	return out
 }
 
-// dependentClosures returns the compiler, logging and test projects, whose versions follow from core's
+// dependentProjects returns the compiler, logging and test projects, whose versions follow from core's
 // dependencies.
-func dependentClosures(r release.Release, closures map[string][]Coordinates) []Project {
+func dependentProjects(r release.Release, classpaths map[string][]Coordinates) []Project {
 	v := r.String()
 	var out []Project
 	for _, scala := range r.Scala {
-		core := closures[v+"-core-"+scala]
+		core := classpaths[v+"-core-"+scala]
 		out = append(out,
 			Project{Name: v + "-scalac-" + scala, Roots: []Coordinates{jar("org.scala-lang", "scala-compiler", versionOf(core, "scala-library"))}},
-			Project{Name: v + "-logging-" + scala, Roots: logging(r, core)})
+			Project{Name: v + "-logging-" + scala, Roots: loggingRoots(r, core)})
 	}
-	if tested(v) {
+	if runsUpstreamTests(v) {
 		out = append(out, Project{Name: v + "-test", Roots: testRoots(r)})
 	}
 	return out
 }
 
-// logging returns the SLF4J binding and backend, without which a broker logs nothing.
-func logging(r release.Release, core []Coordinates) []Coordinates {
+// loggingRoots returns the SLF4J binding and backend, without which a broker logs nothing.
+func loggingRoots(r release.Release, core []Coordinates) []Coordinates {
 	if r.Version.Major() < 4 {
 		return []Coordinates{jar("ch.qos.reload4j", "reload4j", reload4j), jar("org.slf4j", "slf4j-reload4j", slf4j)}
 	}
@@ -116,7 +116,7 @@ func versionOf(list []Coordinates, artifact string) string {
 }
 
 // lockedLists returns a release's artifact lists for versions.lock, by use.
-func lockedLists(r release.Release, closures map[string][]Coordinates) map[string][]Coordinates {
+func lockedLists(r release.Release, classpaths map[string][]Coordinates) map[string][]Coordinates {
 	v := r.String()
 	out := map[string][]Coordinates{}
 	if slices.Contains(r.Sources, "maven") {
@@ -124,13 +124,13 @@ func lockedLists(r release.Release, closures map[string][]Coordinates) map[strin
 	}
 	for _, scala := range r.Scala {
 		// The logging backend is a compile-only dependency of core.
-		compile := extend(closures[v+"-core-"+scala], withoutBinding(closures[v+"-logging-"+scala]))
+		compile := extend(classpaths[v+"-core-"+scala], withoutBinding(classpaths[v+"-logging-"+scala]))
 		out["classpath/"+scala] = compile
 		out["module/"+scala] = modules(compile)
-		out["scalac/"+scala] = closures[v+"-scalac-"+scala]
-		out["lab/"+scala] = extend(extend(compile, closures[v+"-tools-"+scala]), closures[v+"-logging-"+scala])
+		out["scalac/"+scala] = classpaths[v+"-scalac-"+scala]
+		out["lab/"+scala] = extend(extend(compile, classpaths[v+"-tools-"+scala]), classpaths[v+"-logging-"+scala])
 	}
-	if list := closures[v+"-test"]; list != nil {
+	if list := classpaths[v+"-test"]; list != nil {
 		out["test"] = extend(out["classpath/2.13"], list)
 	}
 	return out

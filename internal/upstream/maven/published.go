@@ -99,7 +99,7 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 		if r.Offline {
 			return nil, fmt.Errorf("--offline: %s is not in the local Maven repository", missing[0])
 		}
-		if err := r.Cache.Stage(ctx, func(dir string) error { return r.digests(ctx, dir, missing, lock) }); err != nil {
+		if err := r.Cache.Stage(ctx, func(dir string) error { return r.pinArtifacts(ctx, dir, missing, lock) }); err != nil {
 			return nil, err
 		}
 	}
@@ -112,8 +112,8 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 
 // IsNotPublished reports whether err means that an artifact does not exist, as opposed to a failed download.
 func IsNotPublished(err error) bool {
-	var refused *DownloadError
-	return errors.As(err, &refused) && (strings.Contains(refused.Reason, "Could not find artifact") || strings.Contains(refused.Reason, "was not found in"))
+	var downloadErr *DownloadError
+	return errors.As(err, &downloadErr) && (strings.Contains(downloadErr.Reason, "Could not find artifact") || strings.Contains(downloadErr.Reason, "was not found in"))
 }
 
 // inRepository reports whether a local repository has a valid archive for c, and if so adds its digest to lock.

@@ -30,21 +30,21 @@ const oldestJavac = 17
 // different digest or artifact list is an [errkind.Integrity] error.
 func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock *release.Lock) error {
 	return r.Cache.Stage(ctx, func(dir string) error {
-		closures, err := r.closures(ctx, dir, releases)
+		classpaths, err := r.classpaths(ctx, dir, releases)
 		if err != nil {
 			return err
 		}
 		files := map[Coordinates]bool{}
 		lists := map[string]map[string][]Coordinates{}
 		for _, rel := range releases {
-			lists[rel.String()] = lockedLists(rel, closures)
+			lists[rel.String()] = lockedLists(rel, classpaths)
 			for _, list := range lists[rel.String()] {
 				for _, c := range list {
 					files[c] = true
 				}
 			}
 		}
-		if err := r.digests(ctx, dir, slices.SortedFunc(maps.Keys(files), byName), lock); err != nil {
+		if err := r.pinArtifacts(ctx, dir, slices.SortedFunc(maps.Keys(files), byName), lock); err != nil {
 			return err
 		}
 		for _, rel := range releases {
@@ -83,22 +83,22 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 
 func byName(a, b Coordinates) int { return strings.Compare(a.String(), b.String()) }
 
-func (r *Resolver) closures(ctx context.Context, dir string, releases []release.Release) (map[string][]Coordinates, error) {
+func (r *Resolver) classpaths(ctx context.Context, dir string, releases []release.Release) (map[string][]Coordinates, error) {
 	var projects []Project
 	for _, rel := range releases {
-		projects = append(projects, releaseClosures(rel)...)
+		projects = append(projects, releaseProjects(rel)...)
 	}
-	r.say("asking mvn for %d closures", len(projects))
-	out, err := closuresOf(ctx, filepath.Join(dir, "first"), projects, nil)
+	r.progressf("asking mvn for %d closures", len(projects))
+	out, err := resolveClasspaths(ctx, filepath.Join(dir, "first"), projects, nil)
 	if err != nil {
 		return nil, err
 	}
 	projects = nil
 	for _, rel := range releases {
-		projects = append(projects, dependentClosures(rel, out)...)
+		projects = append(projects, dependentProjects(rel, out)...)
 	}
-	r.say("asking mvn for %d closures of compilers, logging and tests", len(projects))
-	more, err := closuresOf(ctx, filepath.Join(dir, "second"), projects, nil)
+	r.progressf("asking mvn for %d closures of compilers, logging and tests", len(projects))
+	more, err := resolveClasspaths(ctx, filepath.Join(dir, "second"), projects, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -106,35 +106,35 @@ func (r *Resolver) closures(ctx context.Context, dir string, releases []release.
 	return out, nil
 }
 
-func (r *Resolver) say(format string, args ...any) {
+func (r *Resolver) progressf(format string, args ...any) {
 	if r.Progress != nil {
 		fmt.Fprintf(r.Progress, format+"\n", args...)
 	}
 }
 
-// digests downloads files, adds their digests to lock and caches them.
-func (r *Resolver) digests(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
+// pinArtifacts downloads files, adds their digests to lock and caches them.
+func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
 	bar := startProgress(r.Progress, len(files), 0)
 	paths, err := copyFiles(ctx, filepath.Join(dir, "copy"), files, false, bar.line)
 	bar.end(err == nil)
 	if err != nil {
 		return fmt.Errorf("fetch %d files: %w", len(files), err)
 	}
-	var differ []error
+	var conflicts []error
 	for i, c := range files {
 		d, err := digest(paths[i])
 		if err != nil {
 			return fmt.Errorf("%s: %w", c, err)
 		}
 		if err := lock.Add(c, d); err != nil {
-			differ = append(differ, err)
+			conflicts = append(conflicts, err)
 			continue
 		}
 		if _, err := r.Cache.Put(key(c, d), paths[i]); err != nil {
 			return err
 		}
 	}
-	return errkind.Integrity.Wrap(errors.Join(differ...))
+	return errkind.Integrity.Wrap(errors.Join(conflicts...))
 }
 
 func key(c Coordinates, d release.Digest) cache.Key {

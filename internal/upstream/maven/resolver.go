@@ -40,7 +40,7 @@ func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact)
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		path, err := r.local(l)
+		path, err := r.findLocal(l)
 		if errors.Is(err, fs.ErrNotExist) {
 			missing = append(missing, i)
 		} else if err != nil {
@@ -52,7 +52,7 @@ func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact)
 		return out, nil
 	}
 	if r.Offline {
-		return nil, r.offline(locked, missing)
+		return nil, r.offlineError(locked, missing)
 	}
 	err := r.Cache.Stage(ctx, func(dir string) error { return r.fetch(ctx, dir, locked, missing, out) })
 	if err != nil {
@@ -61,8 +61,8 @@ func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact)
 	return out, nil
 }
 
-// local searches the cache and the local repositories. It returns [fs.ErrNotExist] if a download is needed.
-func (r *Resolver) local(l release.LockedArtifact) (string, error) {
+// findLocal searches the cache and the local repositories. It returns [fs.ErrNotExist] if a download is needed.
+func (r *Resolver) findLocal(l release.LockedArtifact) (string, error) {
 	k := key(l.Coordinates, l.Digest)
 	path, err := r.Cache.Get(k)
 	if err == nil {
@@ -101,43 +101,43 @@ func (r *Resolver) ignoreMismatch(err error, what string) error {
 // fetch downloads the artifacts that no other process has cached meanwhile. Mismatches are retried once with an
 // empty local repository, in case the user's has a corrupt copy.
 func (r *Resolver) fetch(ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact) error {
-	var left []int
+	var pending []int
 	for _, i := range missing {
 		if path, err := r.Cache.Get(key(locked[i].Coordinates, locked[i].Digest)); err == nil {
 			out[i].Path = path
 		} else {
-			left = append(left, i)
+			pending = append(pending, i)
 		}
 	}
-	var wrong error
+	var mismatch error
 	for _, fresh := range []bool{false, true} {
-		if len(left) == 0 {
+		if len(pending) == 0 {
 			return nil
 		}
-		files := make([]release.LockedArtifact, len(left))
-		for n, i := range left {
+		files := make([]release.LockedArtifact, len(pending))
+		for n, i := range pending {
 			files[n] = locked[i]
 		}
-		paths, bad, err := r.copy(ctx, filepath.Join(dir, fmt.Sprint("fresh-", fresh)), files, fresh)
+		paths, bad, err := r.download(ctx, filepath.Join(dir, fmt.Sprint("fresh-", fresh)), files, fresh)
 		if err != nil {
 			return err
 		}
-		for n, i := range left {
+		for n, i := range pending {
 			out[i].Path = paths[n]
 		}
-		left = slices.DeleteFunc(left, func(i int) bool { return out[i].Path != "" })
-		wrong = bad
+		pending = slices.DeleteFunc(pending, func(i int) bool { return out[i].Path != "" })
+		mismatch = bad
 	}
-	if wrong != nil {
-		wrong = fmt.Errorf("%w\nA second download did not help. Find out who changed it, a mirror or upstream. "+
-			"The lock is never updated automatically", wrong)
+	if mismatch != nil {
+		mismatch = fmt.Errorf("%w\nA second download did not help. Find out who changed it, a mirror or upstream. "+
+			"The lock is never updated automatically", mismatch)
 	}
-	return errkind.Integrity.Wrap(wrong)
+	return errkind.Integrity.Wrap(mismatch)
 }
 
-// copy downloads artifacts into the cache and returns their paths. Those that differ from the lock have an empty
+// download downloads artifacts into the cache and returns their paths. Those that differ from the lock have an empty
 // path and are reported in mismatch.
-func (r *Resolver) copy(ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool) (paths []string, wrong, err error) {
+func (r *Resolver) download(ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool) (paths []string, mismatch, err error) {
 	files := make([]Coordinates, len(locked))
 	var bytes int64
 	for i, l := range locked {
@@ -157,15 +157,15 @@ func (r *Resolver) copy(ctx context.Context, dir string, locked []release.Locked
 		case err == nil:
 			paths[i] = path
 		case errors.As(err, &m):
-			wrong = errors.Join(wrong, fmt.Errorf("%s differs from versions.lock: %w", files[i], m))
+			mismatch = errors.Join(mismatch, fmt.Errorf("%s differs from versions.lock: %w", files[i], m))
 		default:
 			return nil, nil, fmt.Errorf("%s: mvn succeeded, but the file is missing: %w", files[i], err)
 		}
 	}
-	return paths, wrong, nil
+	return paths, mismatch, nil
 }
 
-func (r *Resolver) offline(locked []release.LockedArtifact, missing []int) error {
+func (r *Resolver) offlineError(locked []release.LockedArtifact, missing []int) error {
 	var names []string
 	for _, i := range missing[:min(3, len(missing))] {
 		names = append(names, locked[i].Coordinates.String())

@@ -40,21 +40,21 @@ for name in $(sed -n 's,.*<destFileName>\(.*\)</destFileName>.*,\1,p' "$pom"); d
 done
 `
 
-type bench struct {
+type fixture struct {
 	t        *testing.T
 	resolver *Resolver
 	remote   string
-	local    string
+	findLocal    string
 	progress *bytes.Buffer
 	log      *bytes.Buffer
 }
 
-func newBench(t *testing.T) *bench {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	root := t.TempDir()
-	b := &bench{t: t, remote: filepath.Join(root, "remote"), local: filepath.Join(root, "local"), progress: &bytes.Buffer{}, log: &bytes.Buffer{}}
+	b := &fixture{t: t, remote: filepath.Join(root, "remote"), findLocal: filepath.Join(root, "local"), progress: &bytes.Buffer{}, log: &bytes.Buffer{}}
 	bin := filepath.Join(root, "bin")
-	for _, d := range []string{b.remote, b.local, bin} {
+	for _, d := range []string{b.remote, b.findLocal, bin} {
 		require.NoError(t, os.Mkdir(d, 0o755))
 	}
 	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir()) // do not wait for the real downloads of other tests
@@ -64,12 +64,12 @@ func newBench(t *testing.T) *bench {
 	t.Setenv("MODE", "")
 	c, err := cache.Open(filepath.Join(root, "cache"))
 	require.NoError(t, err)
-	b.resolver = &Resolver{Cache: c, Repositories: []string{b.local}, Progress: b.progress, Log: slog.New(slog.NewTextHandler(b.log, nil))}
+	b.resolver = &Resolver{Cache: c, Repositories: []string{b.findLocal}, Progress: b.progress, Log: slog.New(slog.NewTextHandler(b.log, nil))}
 	return b
 }
 
 // publish adds an artifact to the fake remote repository and returns its lock entry.
-func (b *bench) publish(artifact, content string) release.LockedArtifact {
+func (b *fixture) publish(artifact, content string) release.LockedArtifact {
 	b.t.Helper()
 	c := Coordinates{Group: "g", Artifact: artifact, Version: "1", Extension: "jar"}
 	require.NoError(b.t, os.WriteFile(filepath.Join(b.remote, c.File()), []byte(content), 0o644))
@@ -77,14 +77,14 @@ func (b *bench) publish(artifact, content string) release.LockedArtifact {
 	return release.LockedArtifact{Coordinates: c, Digest: release.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))}}
 }
 
-func (b *bench) install(l release.LockedArtifact, content string) {
+func (b *fixture) install(l release.LockedArtifact, content string) {
 	b.t.Helper()
-	path := filepath.Join(b.local, l.Coordinates.Path())
+	path := filepath.Join(b.findLocal, l.Coordinates.Path())
 	require.NoError(b.t, os.MkdirAll(filepath.Dir(path), 0o755))
 	require.NoError(b.t, os.WriteFile(path, []byte(content), 0o644))
 }
 
-func (b *bench) runs() []string {
+func (b *fixture) runs() []string {
 	text, err := os.ReadFile(filepath.Join(b.remote, "log"))
 	if os.IsNotExist(err) {
 		return nil
@@ -93,7 +93,7 @@ func (b *bench) runs() []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-func (b *bench) requireContent(got []Artifact, contents ...string) {
+func (b *fixture) requireContent(got []Artifact, contents ...string) {
 	b.t.Helper()
 	require.Len(b.t, got, len(contents))
 	for i, want := range contents {
@@ -103,7 +103,7 @@ func (b *bench) requireContent(got []Artifact, contents ...string) {
 	}
 }
 
-func (b *bench) requireNothingLeft() {
+func (b *fixture) requireNothingLeft() {
 	b.t.Helper()
 	for _, d := range []string{"staging", "tmp"} {
 		entries, err := os.ReadDir(filepath.Join(b.resolver.Cache.Root(), d))
@@ -113,7 +113,7 @@ func (b *bench) requireNothingLeft() {
 }
 
 func TestResolveCachesDownloads(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	locked := []release.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
 	got, err := b.resolver.Resolve(context.Background(), locked)
 	require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestResolveCachesDownloads(t *testing.T) {
 }
 
 func TestResolveFromLocalRepository(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	l := b.publish("one", "first")
 	b.install(l, "first")
 	b.resolver.Offline = true
@@ -141,7 +141,7 @@ func TestResolveFromLocalRepository(t *testing.T) {
 }
 
 func TestResolveReplacesCorruptCacheEntry(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	l := []release.LockedArtifact{b.publish("one", "first")}
 	got, err := b.resolver.Resolve(context.Background(), l)
 	require.NoError(t, err)
@@ -160,7 +160,7 @@ func TestResolveReplacesCorruptCacheEntry(t *testing.T) {
 }
 
 func TestResolveBypassesCorruptRepository(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	l := []release.LockedArtifact{b.publish("one", "first")}
 	b.install(l[0], "fir")
 	t.Setenv("MODE", "once")
@@ -175,7 +175,7 @@ func TestResolveBypassesCorruptRepository(t *testing.T) {
 func TestResolvePersistentMismatch(t *testing.T) {
 	for mode, want := range map[string]string{"truncated": "is truncated: expected 5 bytes", "": "expected SHA-256"} {
 		t.Run("mode "+mode, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			l := b.publish("one", "first")
 			b.publish("one", "fIrst")
 			t.Setenv("MODE", mode)
@@ -196,7 +196,7 @@ func TestResolveReportsMvnError(t *testing.T) {
 		"forgetful": "mvn succeeded, but the file is missing",
 	} {
 		t.Run(mode, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			l := b.publish("one", "first")
 			t.Setenv("MODE", mode)
 			_, err := b.resolver.Resolve(context.Background(), []release.LockedArtifact{l})
@@ -209,7 +209,7 @@ func TestResolveReportsMvnError(t *testing.T) {
 }
 
 func TestResolveWithoutMvn(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	l := b.publish("one", "first")
 	t.Setenv("PATH", t.TempDir())
 	_, err := b.resolver.Resolve(context.Background(), []release.LockedArtifact{l})
@@ -218,7 +218,7 @@ func TestResolveWithoutMvn(t *testing.T) {
 }
 
 func TestResolveCancellation(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	l := b.publish("one", "first")
 	t.Setenv("MODE", "hang")
 	ctx, cancel := context.WithCancel(context.Background())
@@ -235,7 +235,7 @@ func TestResolveCancellation(t *testing.T) {
 }
 
 func TestConcurrentResolvesDownloadOnce(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	l := []release.LockedArtifact{b.publish("one", "first"), b.publish("two", "second")}
 	var wg sync.WaitGroup
 	errs := make([]error, 4)
@@ -246,7 +246,7 @@ func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 				errs[i] = err
 				return
 			}
-			r := &Resolver{Cache: c, Repositories: []string{b.local}}
+			r := &Resolver{Cache: c, Repositories: []string{b.findLocal}}
 			_, errs[i] = r.Resolve(context.Background(), l)
 		})
 	}
@@ -258,7 +258,7 @@ func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 }
 
 func TestMvnWaitsForRepositoryLock(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	locked := []release.LockedArtifact{b.publish("one", "first")}
 	unlock, err := lockRepository(t.Context())
 	require.NoError(t, err)

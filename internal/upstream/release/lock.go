@@ -63,10 +63,10 @@ type lockedEntry struct {
 }
 
 var (
-	sha256Form = regexp.MustCompile(`^([0-9a-f]{64}) ([0-9]{1,12})$`)
-	commitForm = regexp.MustCompile(`^([0-9a-f]{40})?$`)
-	prefixForm = regexp.MustCompile(`^([0-9a-f]{7,40})?$`)
-	useForm    = regexp.MustCompile(`^(source|test|(module|classpath|scalac|lab)/2\.1[23])$`)
+	digestPattern = regexp.MustCompile(`^([0-9a-f]{64}) ([0-9]{1,12})$`)
+	commitPattern = regexp.MustCompile(`^([0-9a-f]{40})?$`)
+	prefixPattern = regexp.MustCompile(`^([0-9a-f]{7,40})?$`)
+	usePattern    = regexp.MustCompile(`^(source|test|(module|classpath|scalac|lab)/2\.1[23])$`)
 )
 
 // ReadLock parses versions.lock, using name in error messages. It rejects unknown fields, malformed digests and
@@ -87,14 +87,14 @@ func ReadLock(data []byte, name string) (*Lock, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", name, text, err)
 		}
-		if _, twice := l.Digests[c]; twice {
+		if _, duplicate := l.Digests[c]; duplicate {
 			return nil, fmt.Errorf("%s: %s is listed twice", name, c)
 		}
 		l.Digests[c] = d
 	}
 	for _, version := range slices.Sorted(maps.Keys(f.Releases)) {
 		e := f.Releases[version]
-		r, err := l.entry(version, e)
+		r, err := l.parseRelease(version, e)
 		if err != nil {
 			return nil, fmt.Errorf("%s: release %s: %w", name, version, err)
 		}
@@ -104,7 +104,7 @@ func ReadLock(data []byte, name string) (*Lock, error) {
 }
 
 func parseDigest(s string) (Digest, error) {
-	m := sha256Form.FindStringSubmatch(s)
+	m := digestPattern.FindStringSubmatch(s)
 	if m == nil {
 		return Digest{}, fmt.Errorf("digest %q: expected 64 lower-case hexadecimal digits, a space, the size in bytes", s)
 	}
@@ -115,12 +115,12 @@ func parseDigest(s string) (Digest, error) {
 	return Digest{SHA256: m[1], Size: size}, nil
 }
 
-func (l *Lock) entry(version string, e lockedEntry) (*LockedRelease, error) {
+func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, error) {
 	if _, err := semver.StrictNewVersion(version); err != nil {
 		return nil, fmt.Errorf("expected a version such as 4.1.0")
 	}
 	commit, prefix := string(e.Commit), string(e.CommitPrefix)
-	if !commitForm.MatchString(commit) || !prefixForm.MatchString(prefix) {
+	if !commitPattern.MatchString(commit) || !prefixPattern.MatchString(prefix) {
 		return nil, fmt.Errorf("commit %q, commit-prefix %q: expected 40 and 7 to 40 hexadecimal digits", commit, prefix)
 	}
 	if commit != "" && !strings.HasPrefix(commit, prefix) {
@@ -131,7 +131,7 @@ func (l *Lock) entry(version string, e lockedEntry) (*LockedRelease, error) {
 	}
 	r := &LockedRelease{Commit: commit, CommitPrefix: prefix, Javac: e.Javac, Scalac: e.Scalac, Uses: map[string][]Coordinates{}}
 	for _, use := range slices.Sorted(maps.Keys(e.Uses)) {
-		list, err := l.use(e.Uses, use)
+		list, err := l.parseUse(e.Uses, use)
 		if err != nil {
 			return nil, fmt.Errorf("use %s: %w", use, err)
 		}
@@ -140,8 +140,8 @@ func (l *Lock) entry(version string, e lockedEntry) (*LockedRelease, error) {
 	return r, nil
 }
 
-func (l *Lock) use(uses map[string][]string, use string) ([]Coordinates, error) {
-	if !useForm.MatchString(use) {
+func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, error) {
+	if !usePattern.MatchString(use) {
 		return nil, fmt.Errorf("expected source, test, or module, classpath, scalac, lab with a Scala version")
 	}
 	var out []Coordinates

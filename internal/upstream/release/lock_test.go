@@ -105,8 +105,8 @@ func TestReadLockErrors(t *testing.T) {
 		require.ErrorContains(t, err, c.want)
 		require.ErrorContains(t, err, "l:")
 	}
-	twice := strings.Replace(smallLock(), "  g:tools:1: ", "  g:core:1:jar: "+digestB+" 1\n  g:tools:1: ", 1)
-	_, err := release.ReadLock([]byte(twice), "l")
+	duplicate := strings.Replace(smallLock(), "  g:tools:1: ", "  g:core:1:jar: "+digestB+" 1\n  g:tools:1: ", 1)
+	_, err := release.ReadLock([]byte(duplicate), "l")
 	require.ErrorContains(t, err, "g:core:1 is listed twice")
 }
 

@@ -54,7 +54,7 @@ func (l *Lock) Format() []byte {
 	for version, r := range l.Releases {
 		uses := map[string][]string{}
 		for use, list := range r.Uses {
-			if other := r.beginning(use); other != "" {
+			if other := r.classpathPrefix(use); other != "" {
 				uses[use] = []string{"+" + other}
 				list = list[len(r.Uses[other]):]
 			}
@@ -80,9 +80,9 @@ type quoted string
 // MarshalYAML implements [yaml.BytesMarshaler].
 func (q quoted) MarshalYAML() ([]byte, error) { return strconv.AppendQuote(nil, string(q)), nil }
 
-// beginning returns the name of the class path that is a prefix of use, or "". Class paths are never abbreviated
+// classpathPrefix returns the name of the class path that is a prefix of use, or "". Class paths are never abbreviated
 // themselves, so includes do not nest.
-func (r *LockedRelease) beginning(use string) string {
+func (r *LockedRelease) classpathPrefix(use string) string {
 	if strings.HasPrefix(use, "classpath/") {
 		return ""
 	}

@@ -100,14 +100,14 @@ func openClone(dir string) (*git.Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	return git.Open(hashing{repo.Storer}, nil)
+	return git.Open(verifyingStorer{repo.Storer}, nil)
 }
 
-// hashing rejects objects whose content does not match their ID.
-type hashing struct{ storage.Storer }
+// verifyingStorer rejects objects whose content does not match their ID.
+type verifyingStorer struct{ storage.Storer }
 
 // EncodedObject returns a verified object. A hash mismatch is an [errkind.Integrity] error.
-func (s hashing) EncodedObject(t plumbing.ObjectType, id plumbing.Hash) (plumbing.EncodedObject, error) {
+func (s verifyingStorer) EncodedObject(t plumbing.ObjectType, id plumbing.Hash) (plumbing.EncodedObject, error) {
 	o, err := s.Storer.EncodedObject(t, id)
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 	if errors.Is(err, git.NoMatchingRefSpecError{}) {
 		return errors.New("that repository does not have it; if it is a copy, run 'git fetch --tags' there")
 	}
-	if odd := new(plumbing.UnexpectedError); errors.As(err, &odd) && errors.Is(odd.Err, plumbing.ErrReferenceNotFound) {
+	if unexpected := new(plumbing.UnexpectedError); errors.As(err, &unexpected) && errors.Is(unexpected.Err, plumbing.ErrReferenceNotFound) {
 		return errors.New("that repository has a detached HEAD; check out a branch there, for example 'git checkout trunk'")
 	}
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// generated maps a module to its generated package, which is in the sources jar but not in the repository.
-var generated = map[string]string{
+// generatedPackages maps a module to its generated package, which is in the sources jar but not in the repository.
+var generatedPackages = map[string]string{
 	"metadata":                "org/apache/kafka/common/metadata/",
 	"clients":                 "org/apache/kafka/common/message/",
 	"group-coordinator":       "org/apache/kafka/coordinator/group/generated/",
@@ -76,7 +76,7 @@ func upstreamPath(module, entry string) (string, bool) {
 	if ext != ".java" && ext != ".scala" || !fs.ValidPath(entry) {
 		return "", false
 	}
-	if g, ok := generated[module]; ok && strings.HasPrefix(entry, g) {
+	if g, ok := generatedPackages[module]; ok && strings.HasPrefix(entry, g) {
 		return "", false
 	}
 	return path.Join(module, "src/main", ext[1:], entry), true

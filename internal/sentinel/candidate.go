@@ -89,7 +89,7 @@ func (n Candidate) Release(m *release.Matrix) (release.Release, error) {
 func (n *Candidate) Evaluate() {
 	n.Status = Passed
 	built, proven := false, false
-	var wrong string
+	var failure string
 	for _, t := range n.Targets {
 		n.Status = worse(n.Status, t.Status())
 		if s, ok := t.Step(Build); ok && s.Status == Passed {
@@ -99,8 +99,8 @@ func (n *Candidate) Evaluate() {
 			proven = true
 		}
 		for _, s := range t.Steps {
-			if wrong == "" && s.Status != Passed && s.Status != Skipped {
-				wrong = fmt.Sprintf("%s of %s: %s", s.Step, t.Target, firstLine(s.Detail))
+			if failure == "" && s.Status != Passed && s.Status != Skipped {
+				failure = fmt.Sprintf("%s of %s: %s", s.Step, t.Target, firstLine(s.Detail))
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func (n *Candidate) Evaluate() {
 	case len(n.Drifts) > 0:
 		n.Verdict = n.driftVerdict()
 	case n.Status != Passed && n.Status != Skipped:
-		n.Verdict = "needs work: " + wrong
+		n.Verdict = "needs work: " + failure
 	case built && proven:
 		n.Verdict = "would work as is: every anchor matches once, and it builds and is proven"
 	case built:
@@ -146,9 +146,9 @@ func (n *Candidate) driftVerdict() string {
 }
 
 func (n Candidate) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", n.Name, plain(n.Verdict))
+	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", n.Name, escapeText(n.Verdict))
 	if n.Origin != "" {
-		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", plain(n.Origin), n.Against)
+		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", escapeText(n.Origin), n.Against)
 	}
 	if c := n.Changes; c != nil {
 		fmt.Fprintf(b, "\nThe jars show that upstream has changed %d of the %d files of the patch since %s.\n", len(c.Files), c.Of, c.Since)
@@ -163,14 +163,14 @@ func (n Candidate) markdown(b *strings.Builder) {
 	for _, d := range n.Drifts {
 		fmt.Fprintf(b, "\n- hook `%s`, `%s`: **%s**", d.Hook, d.Path, d.Cause)
 		if d.Wanted != "" {
-			fmt.Fprintf(b, ", expected once, found %d: `%s`", d.Count, code(d.Wanted))
+			fmt.Fprintf(b, ", expected once, found %d: `%s`", d.Count, escapeCode(d.Wanted))
 		}
 		fmt.Fprintf(b, " (%s)\n", d.Pos)
 		if d.Member != "" {
-			fmt.Fprintf(b, "  In `%s`: %d lines gone, %d new since %s.\n", code(d.Member), d.Removed, d.Added, d.LastGood)
+			fmt.Fprintf(b, "  In `%s`: %d lines gone, %d new since %s.\n", escapeCode(d.Member), d.Removed, d.Added, d.LastGood)
 		}
 		for _, c := range d.Candidates {
-			fmt.Fprintf(b, "  Like it by %.0f %%: line %d, `%s`\n", c.Similarity*100, c.Line, code(c.Excerpt))
+			fmt.Fprintf(b, "  Like it by %.0f %%: line %d, `%s`\n", c.Similarity*100, c.Line, escapeCode(c.Excerpt))
 		}
 		if len(d.Elsewhere) > 0 {
 			fmt.Fprintf(b, "  Perhaps now in %s.\n", strings.Join(d.Elsewhere, ", "))

@@ -15,9 +15,9 @@ type Method struct {
 	// Digest is the hex SHA-256 of the access flags, attributes and code, with constants resolved. It ignores debug
 	// attributes, and identifies referenced synthetic methods by their digest instead of their number.
 	Digest string
-	// Of is the source method that contains a lambda: "foo" for lambda$foo$3 and $anonfun$foo$3$adapted. It is empty
+	// Enclosing is the source method that contains a lambda: "foo" for lambda$foo$3 and $anonfun$foo$3$adapted. It is empty
 	// for other methods and for javac 8's lambda$null$3.
-	Of string
+	Enclosing string
 	// Callers are the methods of the same class (name and descriptor) that refer to a
 	// generated one, sorted.
 	Callers []string
@@ -53,8 +53,8 @@ const (
 	Abstract  = 0x0400
 )
 
-// Methods parses a class file and returns its outline. Malformed data and unknown attributes are errors.
-func Methods(data []byte) (Outline, error) {
+// ParseOutline parses a class file and returns its outline. Malformed data and unknown attributes are errors.
+func ParseOutline(data []byte) (Outline, error) {
 	c, err := parse(data)
 	if err != nil {
 		return Outline{}, err
@@ -69,8 +69,8 @@ func Methods(data []byte) (Outline, error) {
 			continue
 		}
 		out.Members[key] = int(f.access)
-		if i := slices.IndexFunc(f.facts, func(s string) bool { return strings.HasPrefix(s, "ConstantValue") }); i >= 0 {
-			out.Constants[key] = f.facts[i]
+		if i := slices.IndexFunc(f.attrs, func(s string) bool { return strings.HasPrefix(s, "ConstantValue") }); i >= 0 {
+			out.Constants[key] = f.attrs[i]
 		}
 	}
 	d := &digester{methods: byKey(c.methods), known: make(map[string]string), names: mnemonics()}
@@ -81,7 +81,7 @@ func Methods(data []byte) (Outline, error) {
 		}
 		out.Methods = append(out.Methods, Method{
 			Name: m.name, Descriptor: m.desc, Digest: d.of(m.key(), nil),
-			Of: sourceMethod(m.name), Callers: callers[m.key()], Forwards: m.forwardsTo(), Lines: m.lines(),
+			Enclosing: sourceMethod(m.name), Callers: callers[m.key()], Forwards: m.forwardsTo(), Lines: m.lines(),
 		})
 	}
 	return out, nil
@@ -134,13 +134,13 @@ func (d *digester) of(key string, path []string) string {
 		return fmt.Sprintf("recursive %d", len(path)-i)
 	}
 	path = append(slices.Clone(path), key)
-	lines := captured(m.outline())
-	if generatedStem(m.name) == "" {
+	lines := stripCaptureNumbers(m.outline())
+	if syntheticStem(m.name) == "" {
 		lines = append(lines, m.name)
 	}
 	if m.code != nil {
 		for i := range m.code.instructions {
-			lines = append(lines, sameLoad(m.code.instructions[i].line(d.names, func(o *operand) string {
+			lines = append(lines, normalizeLdc(m.code.instructions[i].line(d.names, func(o *operand) string {
 				text := o.shape
 				for _, ref := range o.refs {
 					text += " " + d.of(ref, path)
@@ -148,22 +148,22 @@ func (d *digester) of(key string, path []string) string {
 				return text
 			})))
 		}
-		facts, _, err := m.code.facts(m.code.number)
+		attrs, _, err := m.code.attrs(m.code.number)
 		if err != nil {
-			facts = append(facts, err.Error()) // unreachable: validated by parse
+			attrs = append(attrs, err.Error()) // unreachable: validated by parse
 		}
-		lines = append(lines, facts...)
+		lines = append(lines, attrs...)
 	}
 	sum := digest(lines)
-	if len(path) == 1 || generatedStem(m.name) == "" {
+	if len(path) == 1 || syntheticStem(m.name) == "" {
 		d.known[key] = sum
 	}
 	return sum
 }
 
-// sameLoad rewrites ldc_w to ldc. The choice depends on the constant's index, which an unrelated hunk can push past
+// normalizeLdc rewrites ldc_w to ldc. The choice depends on the constant's index, which an unrelated hunk can push past
 // 255.
-func sameLoad(line string) string {
+func normalizeLdc(line string) string {
 	if rest, wide := strings.CutPrefix(line, "ldc_w "); wide {
 		return "ldc " + rest
 	}
@@ -174,9 +174,9 @@ func sameLoad(line string) string {
 // unrelated lambda changes it.
 var captureNumber = regexp.MustCompile(`\$\d+\b`)
 
-// captured removes those suffixes from parameter names.
-func captured(facts []string) []string {
-	out := slices.Clone(facts)
+// stripCaptureNumbers removes those suffixes from parameter names.
+func stripCaptureNumbers(attrs []string) []string {
+	out := slices.Clone(attrs)
 	for i, f := range out {
 		if strings.Contains(f, "MethodParameters") {
 			out[i] = captureNumber.ReplaceAllString(f, "$$")

@@ -55,8 +55,8 @@ type Module struct {
 	Patched   Output
 	// Changes turn the release's jar into the patched one.
 	Changes jar.Changes
-	// Vanished lists the upstream entries that the patched files no longer produce.
-	Vanished []string
+	// Removed lists the upstream entries that the patched files no longer produce.
+	Removed []string
 }
 
 // Direct is the [Compiler] that runs javac and scalac on the patched files, against the release's jars.
@@ -66,21 +66,21 @@ type Direct struct{}
 // to each jar. Compile errors and new warnings are returned as an [*Error]. A file outside the patchable modules is
 // an [errkind.Refused] error.
 func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
-	modules, err := split(in)
+	modules, err := groupByModule(in)
 	if err != nil {
 		return nil, err
 	}
-	compilers, err := Start(ctx, in.JDK, in.Scalac)
+	server, err := Start(ctx, in.JDK, in.Scalac)
 	if err != nil {
 		return nil, err
 	}
-	err = in.compile(ctx, compilers, modules)
-	unconfined, serr := compilers.Stop()
+	err = in.compile(ctx, server, modules)
+	unconfined, serr := server.Stop()
 	if err := cmp.Or(err, serr); err != nil {
 		return nil, err
 	}
 	for i := range modules {
-		if err := modules[i].finish(); err != nil {
+		if err := modules[i].computeChanges(); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
 }
 
 // compile compiles the unpatched modules concurrently, and meanwhile the patched ones in dependency order.
-func (in Inputs) compile(ctx context.Context, compilers *Server, modules []Module) error {
+func (in Inputs) compile(ctx context.Context, server *Server, modules []Module) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range modules {
 		if in.SkipUnpatched {
@@ -103,41 +103,41 @@ func (in Inputs) compile(ctx context.Context, compilers *Server, modules []Modul
 			if len(u.Files) == 0 {
 				return nil
 			}
-			in.say("compile unpatched " + modules[i].Name)
-			if *modules[i].Unpatched, err = compilers.compileOnce(ctx, in.CacheDir, u); err != nil {
+			in.debug("compile unpatched " + modules[i].Name)
+			if *modules[i].Unpatched, err = server.compileCached(ctx, in.CacheDir, u); err != nil {
 				return fmt.Errorf("unpatched: %w", err)
 			}
 			return nil
 		})
 	}
 	g.Go(func() error {
-		ahead := map[string][]byte{}
+		precompiled := map[string][]byte{}
 		for i := range modules {
 			m := &modules[i]
-			u, err := in.unit(m, patched, ahead)
+			u, err := in.unit(m, patched, precompiled)
 			if err != nil {
 				return err
 			}
-			in.say("compile patched " + m.Name)
-			if m.Patched, err = compilers.Compile(ctx, u); err != nil {
-				return m.explain(err)
+			in.debug("compile patched " + m.Name)
+			if m.Patched, err = server.Compile(ctx, u); err != nil {
+				return m.attributeError(err)
 			}
-			ahead = maps.Clone(ahead)
-			maps.Copy(ahead, m.Patched.Classes)
+			precompiled = maps.Clone(precompiled)
+			maps.Copy(precompiled, m.Patched.Classes)
 		}
 		return nil
 	})
 	return g.Wait()
 }
 
-func (in Inputs) say(what string) {
+func (in Inputs) debug(what string) {
 	if in.Log != nil {
 		in.Log.Debug(what)
 	}
 }
 
-// split groups the patched files by module, in dependency order.
-func split(in Inputs) ([]Module, error) {
+// groupByModule groups the patched files by module, in dependency order.
+func groupByModule(in Inputs) ([]Module, error) {
 	by := map[string][]patch.File{}
 	for _, f := range in.Tree.Files {
 		name, err := ModuleOf(f.Path)
@@ -170,12 +170,12 @@ const (
 )
 
 // unit returns the patched or unpatched unit of a module. The unpatched one is empty if all files are new.
-func (in Inputs) unit(m *Module, which bool, ahead map[string][]byte) (u Unit, err error) {
-	u = Unit{Module: m.Name, Ahead: ahead, Classpath: in.Classpath, Own: m.Jar}
+func (in Inputs) unit(m *Module, withPatch bool, precompiled map[string][]byte) (u Unit, err error) {
+	u = Unit{Module: m.Name, Precompiled: precompiled, Classpath: in.Classpath, ModuleJar: m.Jar}
 	scala := false
 	for _, f := range m.Files {
 		text := f.Before
-		if which {
+		if withPatch {
 			text = f.After
 		}
 		if text != nil {
@@ -192,10 +192,10 @@ func (in Inputs) unit(m *Module, which bool, ahead map[string][]byte) (u Unit, e
 	return u, nil
 }
 
-// finish rejects new diagnostics and computes the changes to the jar.
-func (m *Module) finish() error {
-	if news := newDiagnostics(*m); len(news) > 0 {
-		return &Error{Module: m.Name, Diagnostics: news}
+// computeChanges rejects new diagnostics and computes the changes to the jar.
+func (m *Module) computeChanges() error {
+	if added := newDiagnostics(*m); len(added) > 0 {
+		return &Error{Module: m.Name, Diagnostics: added}
 	}
 	j, err := jar.Open(m.Jar.Path)
 	if err != nil {
@@ -205,10 +205,10 @@ func (m *Module) finish() error {
 	m.Changes.Put = m.Patched.Classes
 	for _, name := range OwnEntries(j.Names(), &m.Patched, m.Unpatched) {
 		if _, stays := m.Patched.Classes[name]; !stays {
-			m.Vanished = append(m.Vanished, name)
+			m.Removed = append(m.Removed, name)
 		}
 	}
-	m.Changes.Remove = m.Vanished
+	m.Changes.Remove = m.Removed
 	return nil
 }
 

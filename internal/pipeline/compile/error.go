@@ -59,20 +59,20 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 			known[key{d.Path, d.Severity, d.Message}]++
 		}
 	}
-	var news []HunkDiagnostic
-	for _, hooked := range []bool{false, true} { // among duplicates, blame those within hunks
+	var added []HunkDiagnostic
+	for _, inHunk := range []bool{false, true} { // among duplicates, blame those within hunks
 		for _, d := range m.Patched.Diagnostics {
 			n, k := attribute(fileAt(m.Files, d.Path), d), key{d.Path, d.Severity, d.Message}
 			switch {
-			case (n.Owner != "") != hooked, !hooked && m.Unpatched == nil:
+			case (n.Owner != "") != inHunk, !inHunk && m.Unpatched == nil:
 			case known[k] > 0:
 				known[k]--
 			default:
-				news = append(news, n)
+				added = append(added, n)
 			}
 		}
 	}
-	return news
+	return added
 }
 
 func fileAt(files []patch.File, path string) patch.File {
@@ -99,8 +99,8 @@ func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 	return n
 }
 
-// explain attributes the diagnostics in err to hunks.
-func (m Module) explain(err error) error {
+// attributeError attributes the diagnostics in err to hunks.
+func (m Module) attributeError(err error) error {
 	if f := (*Error)(nil); errors.As(err, &f) {
 		for i, n := range f.Diagnostics {
 			f.Diagnostics[i] = attribute(fileAt(m.Files, n.Path), n.Diagnostic)

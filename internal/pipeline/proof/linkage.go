@@ -18,18 +18,18 @@ import (
 type linker struct {
 	patched map[string][]byte // by entry
 	jars    []*jar.Jar
-	// gone holds the classes and members that the patch removes. A member appears both as "<class> <name>
+	// removed holds the classes and members that the patch removes. A member appears both as "<class> <name>
 	// <descriptor>" and without its class.
-	gone map[string]bool
-	// wanted holds the abstract methods that the patch adds, by class. They include the accessors of trait fields.
-	wanted map[string][]string
+	removed map[string]bool
+	// required holds the abstract methods that the patch adds, by class. They include the accessors of trait fields.
+	required map[string][]string
 }
 
 // CheckLinkage verifies that the patched classes are binary compatible with the Kafka classes that are not
 // recompiled. Otherwise a changed signature would compile, and then cause a LinkageError in the broker. An
 // incompatibility is an [errkind.Drift] error.
 func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
-	l := linker{patched: map[string][]byte{}, gone: map[string]bool{}, wanted: map[string][]string{}}
+	l := linker{patched: map[string][]byte{}, removed: map[string]bool{}, required: map[string][]string{}}
 	for _, a := range classpath {
 		if a.Coordinates.Group == "org.apache.kafka" {
 			j, err := jar.Open(a.Path)
@@ -44,8 +44,8 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 		for entry, class := range m.Patched.Classes {
 			l.patched[entry] = class
 		}
-		for _, entry := range m.Vanished {
-			l.gone[strings.TrimSuffix(entry, ".class")] = true
+		for _, entry := range m.Removed {
+			l.removed[strings.TrimSuffix(entry, ".class")] = true
 		}
 	}
 	for _, m := range modules {
@@ -60,7 +60,7 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 			}
 		}
 	}
-	if len(l.gone)+len(l.wanted) == 0 {
+	if len(l.removed)+len(l.required) == 0 {
 		return nil
 	}
 	return l.check()
@@ -68,25 +68,25 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 
 // compare records the incompatible changes between two builds of a class.
 func (l *linker) compare(before, after []byte) error {
-	old, err := classfile.Methods(before)
+	old, err := classfile.ParseOutline(before)
 	if err != nil {
 		return err
 	}
-	now, err := classfile.Methods(after)
+	now, err := classfile.ParseOutline(after)
 	if err != nil {
 		return err
 	}
 	if (old.Access^now.Access)&classfile.Interface != 0 {
-		l.gone[old.Name] = true // callers and subclasses need recompiling
+		l.removed[old.Name] = true // callers and subclasses need recompiling
 	}
 	for member, access := range now.Members {
 		if was, had := old.Members[member]; access&classfile.Abstract != 0 && (!had || was&classfile.Abstract == 0) {
-			l.wanted[now.Name] = append(l.wanted[now.Name], member)
+			l.required[now.Name] = append(l.required[now.Name], member)
 		}
 	}
 	for _, super := range now.Supers {
 		if !slices.Contains(old.Supers, super) {
-			if err := l.want(super); err != nil {
+			if err := l.requireAbstract(super); err != nil {
 				return err
 			}
 		}
@@ -101,29 +101,29 @@ func (l *linker) compare(before, after []byte) error {
 			still = false // callers need recompiling
 		}
 		if !still {
-			l.gone[old.Name+" "+member], l.gone[member] = true, true
+			l.removed[old.Name+" "+member], l.removed[member] = true, true
 		}
 	}
 	return nil
 }
 
-// want records the abstract methods of a new supertype and its ancestors.
-func (l *linker) want(name string) error {
+// requireAbstract records the abstract methods of a new supertype and its ancestors.
+func (l *linker) requireAbstract(name string) error {
 	class, err := l.find(name + ".class")
 	if err != nil || class == nil {
 		return err
 	}
-	o, err := classfile.Methods(class)
+	o, err := classfile.ParseOutline(class)
 	if err != nil {
 		return err
 	}
 	for member, access := range o.Members {
 		if access&classfile.Abstract != 0 {
-			l.wanted[name] = append(l.wanted[name], member)
+			l.required[name] = append(l.required[name], member)
 		}
 	}
 	for _, super := range o.Supers {
-		if err := l.want(super); err != nil {
+		if err := l.requireAbstract(super); err != nil {
 			return err
 		}
 	}
@@ -150,14 +150,14 @@ func (l *linker) inherits(o classfile.Outline, member string, without int) (bool
 		if class == nil {
 			continue
 		}
-		above, err := classfile.Methods(class)
+		parent, err := classfile.ParseOutline(class)
 		if err != nil {
 			return false, err
 		}
-		if access, has := above.Members[member]; has && access&without == 0 && !l.gone[above.Name+" "+member] {
+		if access, has := parent.Members[member]; has && access&without == 0 && !l.removed[parent.Name+" "+member] {
 			return true, nil
 		}
-		if has, err := l.inherits(above, member, without); has || err != nil {
+		if has, err := l.inherits(parent, member, without); has || err != nil {
 			return has, err
 		}
 	}
@@ -165,9 +165,9 @@ func (l *linker) inherits(o classfile.Outline, member string, without int) (bool
 }
 
 // unimplemented returns an abstract method that the patch adds to a supertype and o does not implement, or "".
-func (l *linker) unimplemented(o, above classfile.Outline) (string, error) {
-	for _, super := range above.Supers {
-		for _, method := range l.wanted[super] {
+func (l *linker) unimplemented(o, parent classfile.Outline) (string, error) {
+	for _, super := range parent.Supers {
+		for _, method := range l.required[super] {
 			if access, has := o.Members[method]; has && access&classfile.Abstract == 0 {
 				continue
 			}
@@ -182,11 +182,11 @@ func (l *linker) unimplemented(o, above classfile.Outline) (string, error) {
 		if class == nil {
 			continue
 		}
-		further, err := classfile.Methods(class)
+		ancestor, err := classfile.ParseOutline(class)
 		if err != nil {
 			return "", err
 		}
-		if method, err := l.unimplemented(o, further); method != "" || err != nil {
+		if method, err := l.unimplemented(o, ancestor); method != "" || err != nil {
 			return method, err
 		}
 	}
@@ -206,18 +206,18 @@ func (l *linker) find(entry string) ([]byte, error) {
 	return nil, nil
 }
 
-// lost reports whether a reference no longer resolves. A reference to an inherited member names the subclass, so
+// isUnresolved reports whether a reference no longer resolves. A reference to an inherited member names the subclass, so
 // supertypes are searched too.
-func (l *linker) lost(use string) (bool, error) {
+func (l *linker) isUnresolved(use string) (bool, error) {
 	owner, member, _ := strings.Cut(use, " ")
-	if l.gone[use] || !l.gone[member] {
-		return l.gone[use], nil
+	if l.removed[use] || !l.removed[member] {
+		return l.removed[use], nil
 	}
 	class, err := l.find(owner + ".class")
 	if err != nil || class == nil {
 		return false, err
 	}
-	o, err := classfile.Methods(class)
+	o, err := classfile.ParseOutline(class)
 	if err != nil {
 		return false, err
 	}
@@ -228,7 +228,7 @@ func (l *linker) lost(use string) (bool, error) {
 		return false, err
 	}
 	for _, super := range o.Supers {
-		if lost, err := l.lost(super + " " + member); lost || err != nil {
+		if lost, err := l.isUnresolved(super + " " + member); lost || err != nil {
 			return lost, err
 		}
 	}
@@ -241,7 +241,7 @@ func (l *linker) check() error {
 	for _, j := range l.jars {
 		for _, entry := range j.Names() {
 			name, ok := strings.CutSuffix(entry, ".class")
-			if !ok || l.patched[entry] != nil || l.gone[name] {
+			if !ok || l.patched[entry] != nil || l.removed[name] {
 				continue
 			}
 			class, err := j.Read(entry)
@@ -271,14 +271,14 @@ func (l *linker) problem(class []byte) (string, error) {
 		return "", err
 	}
 	for _, use := range uses {
-		if lost, err := l.lost(use); lost || err != nil {
+		if lost, err := l.isUnresolved(use); lost || err != nil {
 			return "uses " + use, err
 		}
 	}
-	if len(l.wanted) == 0 {
+	if len(l.required) == 0 {
 		return "", nil
 	}
-	o, err := classfile.Methods(class)
+	o, err := classfile.ParseOutline(class)
 	if err != nil || o.Access&classfile.Abstract != 0 {
 		return "", err
 	}

@@ -32,7 +32,7 @@ class Impl$ {
   static { try { new java.io.FileOutputStream("` + proof + `").close(); } catch (Exception e) { throw new Error("the class was loaded", e); } }
 }`)}}})
 	require.NoError(t, err)
-	_, err = compile.Compile(t.Context(), jdk, compile.Unit{Module: "core", Classpath: classpath, Ahead: evil.Classes, Options: compile.Options{Scalac: scalac, Scala: "2.13"},
+	_, err = compile.Compile(t.Context(), jdk, compile.Unit{Module: "core", Classpath: classpath, Precompiled: evil.Classes, Options: compile.Options{Scalac: scalac, Scala: "2.13"},
 		Files: []compile.Source{{Path: "core/src/main/scala/kafka/Use.scala", Text: []byte(`package kafka
 import scala.language.experimental.macros
 object Now { def now: Unit = macro evil.Impl.run[Nothing] }

@@ -13,19 +13,19 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// compileOnce is like Compile, but caches the output in dir, keyed by a digest of all inputs. An empty dir disables
+// compileCached is like Compile, but caches the output in dir, keyed by a digest of all inputs. An empty dir disables
 // the cache.
-func (c *Server) compileOnce(ctx context.Context, dir string, u Unit) (out Output, err error) {
+func (c *Server) compileCached(ctx context.Context, dir string, u Unit) (out Output, err error) {
 	if dir == "" {
 		return c.Compile(ctx, u)
 	}
 	const version = 1 // increment when Compile's output changes for the same unit
-	input, err := json.Marshal([]any{version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), program})
+	input, err := json.Marshal([]any{version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), serverSource})
 	if err != nil {
 		return Output{}, err
 	}
 	path := filepath.Join(dir, fmt.Sprintf("%x", sha256.Sum256(input)))
-	if out, ok := readKept(path); ok {
+	if out, ok := readCached(path); ok {
 		return out, nil
 	}
 	if out, err = c.Compile(ctx, u); err != nil {
@@ -43,8 +43,8 @@ func (c *Server) compileOnce(ctx context.Context, dir string, u Unit) (out Outpu
 	return out, nil
 }
 
-// readKept reads a SHA-256 followed by a gob-encoded Output. A corrupt file is a cache miss.
-func readKept(path string) (out Output, ok bool) {
+// readCached reads a SHA-256 followed by a gob-encoded Output. A corrupt file is a cache miss.
+func readCached(path string) (out Output, ok bool) {
 	data, err := os.ReadFile(path)
 	if err != nil || len(data) < sha256.Size {
 		return Output{}, false

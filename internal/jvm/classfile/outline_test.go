@@ -21,9 +21,9 @@ func TestDigestIgnoresLdcWidth(t *testing.T) {
 	crowded := original()
 	crowded.field = many.String() + crowded.field
 	classes := compileAll(t, []variant{original(), crowded})
-	before, err := Methods(classes[0])
+	before, err := ParseOutline(classes[0])
 	require.NoError(t, err)
-	after, err := Methods(classes[1])
+	after, err := ParseOutline(classes[1])
 	require.NoError(t, err)
 	digests := map[string]string{}
 	for _, m := range after.Methods {

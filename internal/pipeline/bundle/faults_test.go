@@ -23,27 +23,27 @@ import (
 func TestWriteSurvivesKill(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))
-	y := newYard(t, t.TempDir())
+	fx := newFixture(t, t.TempDir())
 	texts := []string{"one", "two"}
 	want := map[string]map[string]string{}
 	for _, text := range texts {
 		clean := filepath.Join(t.TempDir(), "x")
-		err := writeBundle(t.Context(), y.spec(text), clean)
+		err := writeBundle(t.Context(), fx.spec(text), clean)
 		require.NoError(t, err)
-		want[text] = contentOf(t, clean)
+		want[text] = readBundle(t, clean)
 	}
 	for _, name := range []string{"kafka-metadata-4.1.0.jar", DiffFile, ProvenanceFile, SBOMFile, SumsFile} {
 		require.NotEqual(t, want["one"][name], want["two"][name], "%s tells the builds apart", name)
 	}
 	parent := t.TempDir()
 	out := filepath.Join(parent, "x")
-	takes, err := time.ParseDuration(output(t, y.child(t, out, "one", 0)))
+	takes, err := time.ParseDuration(output(t, fx.child(t, out, "one", 0)))
 	require.NoError(t, err)
 	now, kills, inside, replaced := "one", 0, 0, 0
 	for try := 0; kills < 60 || inside == 0; try++ {
 		require.Less(t, try, 600, "seed %d: the kills come too late, a build takes %v", seed, takes)
 		next := texts[(try+1)%2]
-		text, err := y.child(t, out, next, 1+time.Duration(random.Int64N(int64(takes)))).Output()
+		text, err := fx.child(t, out, next, 1+time.Duration(random.Int64N(int64(takes)))).Output()
 		var failed *exec.ExitError
 		if errors.As(err, &failed) && failed.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL {
 			kills++
@@ -56,7 +56,7 @@ func TestWriteSurvivesKill(t *testing.T) {
 			require.NoError(t, err)
 			now = next
 		}
-		switch found := contentOf(t, out); {
+		switch found := readBundle(t, out); {
 		case assert.ObjectsAreEqual(want[now], found):
 		case assert.ObjectsAreEqual(want[next], found):
 			now, replaced = next, replaced+1
@@ -66,8 +66,8 @@ func TestWriteSurvivesKill(t *testing.T) {
 	}
 	t.Logf("a build takes %v; %d kills, %d of them at work in the temporary directory, %d after the exchange", takes, kills, inside, replaced)
 	assert.Positive(t, inside, "seed %d: kills that hit the work itself", seed)
-	output(t, y.child(t, out, "one", 0))
-	assert.Equal(t, want["one"], contentOf(t, out))
+	output(t, fx.child(t, out, "one", 0))
+	assert.Equal(t, want["one"], readBundle(t, out))
 	assert.Equal(t, []string{"x"}, names(t, parent), "what killed builds left is gone")
 }
 
@@ -85,40 +85,40 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 // With any amount of free space, a build either succeeds or leaves only the previous bundle.
 func TestWriteOnFullDisk(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
-	y := newYard(t, t.TempDir())
+	fx := newFixture(t, t.TempDir())
 	parent := filepath.Join(dir, "dist")
 	out, filler := filepath.Join(parent, "x"), filepath.Join(dir, "filler")
-	err := writeBundle(t.Context(), y.spec("one"), out)
+	err := writeBundle(t.Context(), fx.spec("one"), out)
 	require.NoError(t, err)
-	before := contentOf(t, out)
+	before := readBundle(t, out)
 	full := 0
-	for left := int64(0); ; left += 24 << 10 {
-		mounttest.Fill(t, dir, filler, left)
-		err := writeBundle(t.Context(), y.spec("two"), out)
+	for remaining := int64(0); ; remaining += 24 << 10 {
+		mounttest.Fill(t, dir, filler, remaining)
+		err := writeBundle(t.Context(), fx.spec("two"), out)
 		assert.Equal(t, []string{"x"}, names(t, parent))
 		if err == nil {
 			break
 		}
 		require.ErrorIs(t, err, syscall.ENOSPC)
-		require.Equal(t, before, contentOf(t, out), "%d bytes left", left)
+		require.Equal(t, before, readBundle(t, out), "%d bytes left", remaining)
 		full++
 	}
 	assert.Greater(t, full, 5, "steps at which the disk was full")
-	assert.NotEqual(t, before, contentOf(t, out))
+	assert.NotEqual(t, before, readBundle(t, out))
 }
 
 func TestWriteOnReadOnlyFileSystem(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
-	y := newYard(t, t.TempDir())
+	fx := newFixture(t, t.TempDir())
 	out := filepath.Join(dir, "x")
-	err := writeBundle(t.Context(), y.spec("one"), out)
+	err := writeBundle(t.Context(), fx.spec("one"), out)
 	require.NoError(t, err)
-	before := contentOf(t, out)
+	before := readBundle(t, out)
 	mounttest.Writable(t, dir, false)
-	err = writeBundle(t.Context(), y.spec("two"), out)
+	err = writeBundle(t.Context(), fx.spec("two"), out)
 	require.ErrorIs(t, err, syscall.EROFS)
 	require.ErrorContains(t, err, "output "+out)
-	assert.Equal(t, before, contentOf(t, out))
+	assert.Equal(t, before, readBundle(t, out))
 	mounttest.Writable(t, dir, true)
 	assert.Equal(t, []string{"x"}, names(t, dir))
 }
@@ -129,7 +129,7 @@ const otherUser = 65534
 func TestWritePermissionDenied(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "96m") // its root is world-accessible
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
-	y := newYard(t, filepath.Join(dir, "yard"))
+	fx := newFixture(t, filepath.Join(dir, "yard"))
 	self, err := os.Executable()
 	require.NoError(t, err)
 	text, err := os.ReadFile(self)
@@ -141,9 +141,9 @@ func TestWritePermissionDenied(t *testing.T) {
 	require.NoError(t, os.Chown(cache, otherUser, otherUser))
 	parent := filepath.Join(dir, "dist")
 	out := filepath.Join(parent, "x")
-	err = writeBundle(t.Context(), y.spec("one"), out)
+	err = writeBundle(t.Context(), fx.spec("one"), out)
 	require.NoError(t, err)
-	before := contentOf(t, out)
+	before := readBundle(t, out)
 
 	as := func(cmd *exec.Cmd) (string, error) {
 		cmd.Dir = dir
@@ -152,7 +152,7 @@ func TestWritePermissionDenied(t *testing.T) {
 		return string(text), err
 	}
 	build := func() (string, error) {
-		cmd := y.child(t, out, "two", 0)
+		cmd := fx.child(t, out, "two", 0)
 		cmd.Path = program
 		cmd.Env = append(cmd.Env, "TMPDIR="+cache)
 		return as(cmd)
@@ -165,7 +165,7 @@ func TestWritePermissionDenied(t *testing.T) {
 	require.Error(t, err)
 	assert.Contains(t, said, "permission denied")
 	assert.Contains(t, said, "output "+out)
-	assert.Equal(t, before, contentOf(t, out))
+	assert.Equal(t, before, readBundle(t, out))
 	assert.Equal(t, []string{"x"}, names(t, parent))
 
 	// The same build succeeds once permission is granted.
@@ -173,30 +173,30 @@ func TestWritePermissionDenied(t *testing.T) {
 	require.NoError(t, os.Chown(out, otherUser, otherUser))
 	said, err = build()
 	require.NoError(t, err, said)
-	assert.NotEqual(t, before, contentOf(t, out))
+	assert.NotEqual(t, before, readBundle(t, out))
 }
 
 // Eight processes must not remove each other's temporary directories, and must leave one complete bundle.
 func TestConcurrentWrites(t *testing.T) {
-	y := newYard(t, t.TempDir())
+	fx := newFixture(t, t.TempDir())
 	parent := t.TempDir()
 	out := filepath.Join(parent, "x")
 	want := map[string]map[string]string{}
 	for _, text := range []string{"one", "two"} {
 		clean := filepath.Join(t.TempDir(), "x")
-		err := writeBundle(t.Context(), y.spec(text), clean)
+		err := writeBundle(t.Context(), fx.spec(text), clean)
 		require.NoError(t, err)
-		want[text] = contentOf(t, clean)
+		want[text] = readBundle(t, clean)
 	}
 	errs := make([]error, 8)
 	var group sync.WaitGroup
 	for i := range errs {
-		cmd := y.child(t, out, []string{"one", "two"}[i/2%2], 0)
+		cmd := fx.child(t, out, []string{"one", "two"}[i/2%2], 0)
 		group.Go(func() { _, errs[i] = cmd.Output() })
 	}
 	group.Wait()
 	require.NoError(t, errors.Join(errs...))
-	assert.Contains(t, []map[string]string{want["one"], want["two"]}, contentOf(t, out))
+	assert.Contains(t, []map[string]string{want["one"], want["two"]}, readBundle(t, out))
 	assert.Equal(t, []string{"x"}, names(t, parent))
 }
 
@@ -205,10 +205,10 @@ func TestRetainedPrivilegesAreRecorded(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root has rights to lose")
 	}
-	y := newYard(t, t.TempDir())
-	require.NoError(t, os.Chmod(y.dir, 0o700))
+	fx := newFixture(t, t.TempDir())
+	require.NoError(t, os.Chmod(fx.dir, 0o700))
 	out := filepath.Join(t.TempDir(), "x")
-	s := y.spec("one")
+	s := fx.spec("one")
 	err := writeBundle(t.Context(), s, out)
 	require.NoError(t, err)
 	opened, err := Open(out)

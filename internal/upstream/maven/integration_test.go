@@ -87,7 +87,7 @@ func neededUses(r release.Release) []string {
 	for _, scala := range r.Scala {
 		out = append(out, "module/"+scala, "classpath/"+scala, "scalac/"+scala, "lab/"+scala)
 	}
-	if tested(r.String()) {
+	if runsUpstreamTests(r.String()) {
 		out = append(out, "test")
 	}
 	return out

@@ -47,9 +47,9 @@ func newProject(name string) project {
 	return project{ModelVersion: "4.0.0", Group: "observer-patch", Artifact: name, Version: "1", Packaging: "pom"}
 }
 
-// closuresOf returns the class path of each project, by name. One mvn run resolves them as separate modules, so
+// resolveClasspaths returns the class path of each project, by name. One mvn run resolves them as separate modules, so
 // dependency mediation never crosses projects.
-func closuresOf(ctx context.Context, dir string, projects []Project, line func(string)) (map[string][]Coordinates, error) {
+func resolveClasspaths(ctx context.Context, dir string, projects []Project, line func(string)) (map[string][]Coordinates, error) {
 	parent := newProject("closures")
 	for _, p := range projects {
 		module := newProject(p.Name)

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// summed writes files with the provenance of c and matching checksums.
-func summed(t *testing.T, c Contents, files map[string]string) string {
+// writeWithSums writes files with the provenance of c and matching checksums.
+func writeWithSums(t *testing.T, c Contents, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	c.Jars[0].SHA256 = digest([]byte("jar"))
@@ -36,12 +36,12 @@ func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 	const body = "diff --git a/A b/A\n+a\n"
 	c := contents()
 	c.Diff, c.PatchDigest = []byte("header\n\n"+body), digest([]byte(body))
-	_, err := Open(summed(t, c, nil))
+	_, err := Open(writeWithSums(t, c, nil))
 	require.NoError(t, err)
 
 	foreign := c
 	foreign.CustomPatch = true
-	_, err = Open(summed(t, foreign, nil))
+	_, err = Open(writeWithSums(t, foreign, nil))
 	require.NoError(t, err)
 
 	forged := c
@@ -56,7 +56,7 @@ func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 		"diff and its digest as a subject":   {forged, nil, "is not the change that provenance.intoto.json names"},
 		"somebody else's diff, hooks forged": {foreign, map[string]string{DiffFile: "x"}, "observer-patch.diff: expected SHA-256"},
 	} {
-		_, err := Open(summed(t, test.contents, test.files))
+		_, err := Open(writeWithSums(t, test.contents, test.files))
 		assert.ErrorContains(t, err, test.want, name)
 		assert.Equal(t, errkind.Integrity, errkind.Of(err), name)
 	}
@@ -64,15 +64,15 @@ func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 
 func TestOpenRejectsMalformedSumsAndSymlinks(t *testing.T) {
 	c := contents()
-	dir := summed(t, c, nil)
+	dir := writeWithSums(t, c, nil)
 	require.NoError(t, os.Symlink("elsewhere", filepath.Join(dir, "link")))
-	_, err := readSummed(dir)
+	_, err := readVerified(dir)
 	assert.ErrorContains(t, err, "link: expected a regular file")
 	assert.Equal(t, errkind.Integrity, errkind.Of(err))
 
 	require.NoError(t, os.Remove(filepath.Join(dir, "link")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, SumsFile), []byte("x"), 0o644))
-	_, err = readSummed(dir)
+	_, err = readVerified(dir)
 	assert.ErrorContains(t, err, "is not a digest and a file name")
 	assert.Equal(t, errkind.Integrity, errkind.Of(err))
 }

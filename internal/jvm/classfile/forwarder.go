@@ -23,7 +23,7 @@ func (m *member) forwardsTo() string {
 			variable++
 		}
 	}
-	if variable != m.parameters() {
+	if variable != m.parameterSlots() {
 		return ""
 	}
 	trait, _, _ := strings.Cut(strings.TrimPrefix(call.ref.text, "InterfaceMethod "), ".")

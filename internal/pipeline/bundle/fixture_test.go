@@ -29,8 +29,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// yard builds bundles of a tiny release with a fake JDK. All processes of a test share its directory.
-type yard struct {
+// fixture builds bundles of a tiny release with a fake JDK. All processes of a test share its directory.
+type fixture struct {
 	dir string // holds release, JDK and cache
 }
 
@@ -44,23 +44,23 @@ const (
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "java" {
-		compilesAsJava()
+		fakeJVMMain()
 		return
 	}
 	if os.Getenv(childYard) != "" {
-		os.Exit(childBuilds())
+		os.Exit(childMain())
 	}
 	os.Exit(mounttest.Main(m))
 }
 
-// childBuilds is the main function of a build subprocess. It prints the elapsed time.
-func childBuilds() int {
+// childMain is the main function of a build subprocess. It prints the elapsed time.
+func childMain() int {
 	after, err := time.ParseDuration(os.Getenv(childAfter))
 	if err != nil {
 		panic(err)
 	}
-	y := yard{os.Getenv(childYard)}
-	files, err := render(context.Background(), y.spec(os.Getenv(childText)))
+	fx := fixture{os.Getenv(childYard)}
+	files, err := render(context.Background(), fx.spec(os.Getenv(childText)))
 	if err != nil {
 		panic(err)
 	}
@@ -76,8 +76,8 @@ func childBuilds() int {
 	return 0
 }
 
-// compilesAsJava imitates the compile server. Each "class" that it writes contains the source text.
-func compilesAsJava() {
+// fakeJVMMain imitates the compile server. Each "class" that it writes contains the source text.
+func fakeJVMMain() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		parts := strings.Split(lines.Text(), "\x00")
 		out := parts[slices.Index(parts, "-d")+1]
@@ -96,7 +96,7 @@ func compilesAsJava() {
 
 const electionsPath = "metadata/src/main/java/k/Elections.java"
 
-func newYard(t *testing.T, dir string) yard {
+func newFixture(t *testing.T, dir string) fixture {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "jdk", "bin"), 0o755))
 	self, err := os.Executable()
@@ -120,19 +120,19 @@ func newYard(t *testing.T, dir string) yard {
 		}
 		require.NoError(t, errors.Join(z.Close(), f.Close()))
 	}
-	return yard{dir}
+	return fixture{dir}
 }
 
 // spec returns build inputs for which every output depends on text.
-func (y yard) spec(text string) Contents {
-	var closure []maven.Artifact
+func (fx fixture) spec(text string) Contents {
+	var classpath []maven.Artifact
 	for _, name := range []string{"kafka-metadata", "kafka_2.13"} {
-		path := filepath.Join(y.dir, name+"-4.1.0.jar")
+		path := filepath.Join(fx.dir, name+"-4.1.0.jar")
 		content, err := os.ReadFile(path)
 		if err != nil {
 			panic(err)
 		}
-		closure = append(closure, maven.Artifact{Path: path, SHA256: digest(content), Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: name, Version: "4.1.0", Extension: "jar"}})
+		classpath = append(classpath, maven.Artifact{Path: path, SHA256: digest(content), Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: name, Version: "4.1.0", Extension: "jar"}})
 	}
 	tree := patch.Tree{Files: []patch.File{{Path: electionsPath, Before: []byte("old\n"), After: []byte(text + "\nold\n"),
 		Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}}}
@@ -142,23 +142,23 @@ func (y yard) spec(text string) Contents {
 	}
 	return Contents{Inputs: compile.Inputs{
 		Target: release.Target{Release: release.Release{Version: semver.MustParse("4.1.0"), ClassRelease: 17, Modes: []release.Mode{release.KRaft}, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
-		Tree:   tree, Classpath: closure, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
-		JDK: toolchain.JDK{Home: filepath.Join(y.dir, "jdk"), Version: "17.0.0"},
+		Tree:   tree, Classpath: classpath, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
+		JDK: toolchain.JDK{Home: filepath.Join(fx.dir, "jdk"), Version: "17.0.0"},
 	}, Diff: diff, PatchDigest: digest(diff), Tool: text}
 }
 
 // child returns the command for a build subprocess.
-func (y yard) child(t *testing.T, out, text string, after time.Duration) *exec.Cmd {
+func (fx fixture) child(t *testing.T, out, text string, after time.Duration) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), self)
-	cmd.Env = append(os.Environ(), "TMPDIR="+y.dir, childYard+"="+y.dir, childOut+"="+out, childText+"="+text, childAfter+"="+after.String())
+	cmd.Env = append(os.Environ(), "TMPDIR="+fx.dir, childYard+"="+fx.dir, childOut+"="+out, childText+"="+text, childAfter+"="+after.String())
 	return cmd
 }
 
-// contentOf returns the files of a bundle, and fails the test if it is invalid.
-func contentOf(t *testing.T, dir string) map[string]string {
+// readBundle returns the files of a bundle, and fails the test if it is invalid.
+func readBundle(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	b, err := Open(dir)
 	require.NoError(t, err)

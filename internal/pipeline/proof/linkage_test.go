@@ -12,7 +12,7 @@ import (
 )
 
 func TestCheckLinkage(t *testing.T) {
-	shared := newBench(t)
+	shared := newFixture(t)
 	const file, caller = "metadata/src/main/java/a/A.java", "metadata/src/main/java/a/Caller.java"
 	before := map[string]string{
 		file:                                 "package a; public class A extends Base { public int size = 1; public int twice(int x) { return 2 * x; } public int name() { return 1; } public String toString() { return \"\"; } public void run() { } static class Inner { } }",
@@ -24,7 +24,7 @@ func TestCheckLinkage(t *testing.T) {
 	released := shared.compile("", before)
 	classpath := []maven.Artifact{{Path: shared.jar("release.jar", released.Classes)}}
 	classpath[0].Coordinates.Group = "org.apache.kafka"
-	for name, c := range map[string]struct{ after, want string }{
+	for name, c := range map[string]struct{ after, requireAbstract string }{
 		"a wider parameter":                   {"package a; public class A extends Base { public int size = 1; public int twice(long x) { return (int) x; } static class Inner { } }", "a/Caller uses a/A twice (I)I"},
 		"an inherited method":                 {"package a; public class A extends Base { public int size = 1; static class Inner { } }", "a/Sub uses a/Sub twice (I)I"},
 		"a constructor that Base has, too":    {"package a; public class A extends Base { public A(int x) { } public int size = 1; public int twice(int x) { return x; } static class Inner { } }", "a/Sub uses a/A <init> ()V"},
@@ -43,14 +43,14 @@ func TestCheckLinkage(t *testing.T) {
 			patched := b.compile("", map[string]string{file: c.after, "metadata/src/main/java/a/Base.java": before["metadata/src/main/java/a/Base.java"], "metadata/src/main/java/a/Job.java": before["metadata/src/main/java/a/Job.java"]})
 			m := compile.Module{Name: "metadata", Unpatched: &released, Patched: patched}
 			if patched.Classes["a/A$Inner.class"] == nil {
-				m.Vanished = []string{"a/A$Inner.class"}
+				m.Removed = []string{"a/A$Inner.class"}
 			}
 			err := CheckLinkage([]compile.Module{m}, classpath)
-			if c.want == "" {
+			if c.requireAbstract == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.want)
+			require.ErrorContains(t, err, c.requireAbstract)
 			assert.Equal(t, errkind.Drift, errkind.Of(err))
 		})
 	}

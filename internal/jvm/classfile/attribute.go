@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// text renders an attribute as one canonical line, with constants resolved and bytecode offsets replaced by labels.
+// attrPrinter renders an attribute as one canonical line, with constants resolved and bytecode offsets replaced by labels.
 // Equal lines mean equivalent attributes.
-type text struct {
+type attrPrinter struct {
 	*reader
 	pool  *pool
 	label func(pc int) int
 	out   strings.Builder
 }
 
-func (t *text) put(format string, args ...any) {
+func (t *attrPrinter) printf(format string, args ...any) {
 	if t.err == nil && t.out.Len() > maxText {
 		t.fail("resolves to more than %d bytes", maxText)
 	}
@@ -24,13 +24,13 @@ func (t *text) put(format string, args ...any) {
 }
 
 // constant reads a constant pool index and prints the constant, or "none" for 0.
-func (t *text) constant() {
+func (t *attrPrinter) constant() {
 	i := t.u2()
 	if t.err != nil {
 		return
 	}
 	if i == 0 {
-		t.put(" none")
+		t.printf(" none")
 		return
 	}
 	o, err := t.pool.operand(i)
@@ -38,13 +38,13 @@ func (t *text) constant() {
 		t.fail("%w", err)
 		return
 	}
-	t.put(" %s", o.text)
+	t.printf(" %s", o.text)
 }
 
-func (t *text) flags() { t.put(" 0x%04x", t.u2()) }
+func (t *attrPrinter) flags() { t.printf(" 0x%04x", t.u2()) }
 
 // at writes a code offset.
-func (t *text) at(pc int) {
+func (t *attrPrinter) at(pc int) {
 	label := -1
 	if t.label != nil {
 		label = t.label(pc)
@@ -53,32 +53,32 @@ func (t *text) at(pc int) {
 		t.fail("offset %d is not at an instruction", pc)
 		return
 	}
-	t.put(" @%d", label)
+	t.printf(" @%d", label)
 }
 
 // list prints a bracketed list by calling item count times.
-func (t *text) list(count int, item func()) {
-	t.put(" [")
+func (t *attrPrinter) list(count int, item func()) {
+	t.printf(" [")
 	for i := 0; i < count && t.err == nil; i++ {
 		if i > 0 {
-			t.put(";")
+			t.printf(";")
 		}
 		item()
 	}
-	t.put("]")
+	t.printf("]")
 }
 
 // resolve decodes an attribute.
 func (c *class) resolve(a attribute, label func(int) int) (string, error) {
-	t := &text{reader: &reader{b: a.data}, pool: c.pool, label: label}
+	t := &attrPrinter{reader: &reader{b: a.data}, pool: c.pool, label: label}
 	t.attribute(a.name)
 	return t.out.String(), t.done()
 }
 
 // attribute decodes a standard (JVMS table 4.7-A) or scalac attribute. Unknown attributes are an error: they may
 // contain constant pool indexes, so their bytes cannot be compared.
-func (t *text) attribute(name string) {
-	t.put("%s", name)
+func (t *attrPrinter) attribute(name string) {
+	t.printf("%s", name)
 	switch name {
 	case "ConstantValue", "Signature", "SourceFile", "NestHost":
 		t.constant()
@@ -103,7 +103,7 @@ func (t *text) attribute(name string) {
 	case "StackMapTable":
 		t.frames()
 	case "LineNumberTable":
-		t.list(t.u2(), func() { t.at(t.u2()); t.put(" line %d", t.u2()) })
+		t.list(t.u2(), func() { t.at(t.u2()); t.printf(" line %d", t.u2()) })
 	case "LocalVariableTable", "LocalVariableTypeTable":
 		t.list(t.u2(), t.variable)
 	default:
@@ -112,36 +112,36 @@ func (t *text) attribute(name string) {
 }
 
 // nested decodes the attributes of a record component.
-func (t *text) nested() {
+func (t *attrPrinter) nested() {
 	for _, a := range t.pool.readAttributes(t.reader) {
-		inner := &text{reader: &reader{b: a.data}, pool: t.pool}
+		inner := &attrPrinter{reader: &reader{b: a.data}, pool: t.pool}
 		inner.attribute(a.name)
 		if err := inner.done(); err != nil {
 			t.fail("attribute %s: %w", a.name, err)
 		}
-		t.put(" %s", inner.out.String())
+		t.printf(" %s", inner.out.String())
 	}
 }
 
-func (t *text) variable() {
+func (t *attrPrinter) variable() {
 	start := t.u2()
 	length := t.u2()
 	t.at(start)
 	t.at(start + length)
 	t.constant()
 	t.constant()
-	t.put(" slot %d", t.u2())
+	t.printf(" slot %d", t.u2())
 }
 
 // scala decodes scalac's attributes. All are opaque except for ScalaInlineInfo version 1; see
 // scala.tools.nsc.backend.jvm.opt.InlineInfoAttribute.
-func (t *text) scala(name string) {
+func (t *attrPrinter) scala(name string) {
 	if name != "ScalaInlineInfo" {
-		t.put(" %x", t.take(len(t.b)))
+		t.printf(" %x", t.take(len(t.b)))
 		return
 	}
 	version, flags := t.u1(), t.u1()
-	t.put(" version %d flags %d", version, flags)
+	t.printf(" version %d flags %d", version, flags)
 	if version != 1 {
 		t.fail("version %d, expected 1", version)
 		return
@@ -153,11 +153,11 @@ func (t *text) scala(name string) {
 	if flags&4 != 0 {
 		t.constant()
 	}
-	t.list(t.u2(), func() { t.constant(); t.constant(); t.put(" %d", t.u1()) })
+	t.list(t.u2(), func() { t.constant(); t.constant(); t.printf(" %d", t.u1()) })
 }
 
 // frames decodes StackMapTable, JVMS 4.7.4; offsets become absolute.
-func (t *text) frames() {
+func (t *attrPrinter) frames() {
 	pc := -1
 	t.list(t.u2(), func() {
 		tag := t.u1()
@@ -165,28 +165,28 @@ func (t *text) frames() {
 		switch {
 		case tag < 64:
 			step(tag)
-			t.put(" same")
+			t.printf(" same")
 		case tag < 128:
 			step(tag - 64)
-			t.put(" stack")
+			t.printf(" stack")
 			t.verification()
 		case tag == 247:
 			step(t.u2())
-			t.put(" stack")
+			t.printf(" stack")
 			t.verification()
 		case tag >= 248 && tag < 251:
 			step(t.u2())
-			t.put(" chop %d", 251-tag)
+			t.printf(" chop %d", 251-tag)
 		case tag == 251:
 			step(t.u2())
-			t.put(" same")
+			t.printf(" same")
 		case tag > 251 && tag < 255:
 			step(t.u2())
-			t.put(" append")
+			t.printf(" append")
 			t.list(tag-251, t.verification)
 		case tag == 255:
 			step(t.u2())
-			t.put(" full")
+			t.printf(" full")
 			t.list(t.u2(), t.verification)
 			t.list(t.u2(), t.verification)
 		default:
@@ -195,9 +195,9 @@ func (t *text) frames() {
 	})
 }
 
-func (t *text) verification() {
+func (t *attrPrinter) verification() {
 	tag := t.u1()
-	t.put(" %d", tag)
+	t.printf(" %d", tag)
 	switch {
 	case tag < 7:
 	case tag == 7:
@@ -209,12 +209,12 @@ func (t *text) verification() {
 	}
 }
 
-// facts renders the limits, exception table and attributes of k, returning debug attributes separately. label
+// attrs renders the limits, exception table and attributes of k, returning debug attributes separately. label
 // translates bytecode offsets.
-func (k *code) facts(label func(pc int) int) (facts, debug []string, err error) {
-	facts = append(facts, fmt.Sprintf("stack %d locals %d", k.stack, k.locals))
+func (k *code) attrs(label func(pc int) int) (attrs, debug []string, err error) {
+	attrs = append(attrs, fmt.Sprintf("stack %d locals %d", k.stack, k.locals))
 	for _, h := range k.handlers {
-		facts = append(facts, fmt.Sprintf("catch @%d-@%d to @%d %s", label(h.start), label(h.end), label(h.target), h.caught))
+		attrs = append(attrs, fmt.Sprintf("catch @%d-@%d to @%d %s", label(h.start), label(h.end), label(h.target), h.catchType))
 	}
 	for _, a := range k.attributes {
 		line, err := k.class.resolve(a, label)
@@ -225,8 +225,8 @@ func (k *code) facts(label func(pc int) int) (facts, debug []string, err error) 
 		case "LineNumberTable", "LocalVariableTable", "LocalVariableTypeTable":
 			debug = append(debug, line)
 		default:
-			facts = append(facts, line)
+			attrs = append(attrs, line)
 		}
 	}
-	return facts, debug, nil
+	return attrs, debug, nil
 }

@@ -6,9 +6,9 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// accords checks the jars and the diff against the digests in the provenance, so regenerating SHA256SUMS does not
+// verifySubjects checks the jars and the diff against the digests in the provenance, so regenerating SHA256SUMS does not
 // hide a change. A mismatch is an [errkind.Integrity] error.
-func (s Statement) accords(files map[string][]byte) error {
+func (s Statement) verifySubjects(files map[string][]byte) error {
 	for _, r := range s.Subject {
 		content, ok := files[r.Name]
 		if !ok {

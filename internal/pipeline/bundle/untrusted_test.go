@@ -35,7 +35,7 @@ func TestWriteRefusesUnrelatedDirectory(t *testing.T) {
 }
 
 func TestWriteKeepsUserFiles(t *testing.T) {
-	_, b := made(t)
+	_, b := buildBundle(t)
 	require.NoError(t, CheckDir(b.Dir))
 	approval := filepath.Join(b.Dir, "approval.pdf")
 	require.NoError(t, os.WriteFile(approval, nil, 0o644))

@@ -18,8 +18,8 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// limit stops a hung compiler. All of core takes two minutes on a busy machine, and much longer under emulation.
-const limit = time.Hour
+// serverTimeout stops a hung compiler. All of core takes two minutes on a busy machine, and much longer under emulation.
+const serverTimeout = time.Hour
 
 // JVMFlags returns the flags of the compiler JVM. Only the C1 JIT is enabled, which halves the CPU time of short
 // compilations.
@@ -28,7 +28,7 @@ func JVMFlags() []string {
 }
 
 //go:embed Compilers.java
-var program []byte
+var serverSource []byte
 
 // Server is a JVM that runs javac and scalac on request. Reusing it more than halves the time of later
 // compilations. It is safe for concurrent use.
@@ -39,12 +39,12 @@ type Server struct {
 	// dir holds Compilers.java, the jars, one directory per unit, and out, the only writable directory.
 	dir      string
 	requests *os.File
-	ended    chan struct{}
+	exited    chan struct{}
 	result   toolchain.Result // set once the JVM has exited
 	err      error            // set once the JVM has exited
 
 	mu      sync.Mutex
-	answers []chan string
+	responses []chan string
 }
 
 // Start starts a server. scalac is the class path of the Scala compiler, and may be empty for Java units. The
@@ -59,16 +59,16 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
-	c = &Server{jdk: jdk, dir: dir, ended: make(chan struct{})}
+	c = &Server{jdk: jdk, dir: dir, exited: make(chan struct{})}
 	for _, name := range []string{"jars", "out"} {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o755); err != nil {
 			return nil, err
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, "Compilers.java"), program, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "Compilers.java"), serverSource, 0o644); err != nil {
 		return nil, err
 	}
-	if err := readable(dir); err != nil {
+	if err := makeReadable(dir); err != nil {
 		return nil, err
 	}
 	jars, err := c.paths(scalac)
@@ -81,11 +81,11 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 	}
 	c.requests = requests
 	go func() {
-		defer close(c.ended)
+		defer close(c.exited)
 		defer stdin.Close()
 		c.result, c.err = toolchain.Run(ctx, toolchain.Command{
-			Path: jdk.Tool("java"), Args: append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin, Line: c.answer,
-			Env: toolchain.CompilerEnv(), Timeout: limit, Keep: 16 << 20, Writable: filepath.Join(dir, "out"), Descendants: true,
+			Path: jdk.Tool("java"), Args: append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin, Line: c.dispatch,
+			Env: toolchain.CompilerEnv(), Timeout: serverTimeout, Keep: 16 << 20, Writable: filepath.Join(dir, "out"), Descendants: true,
 		})
 	}()
 	return c, nil
@@ -95,38 +95,38 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 // sandbox could not drop.
 func (c *Server) Stop() (unconfined []string, err error) {
 	err = c.requests.Close()
-	<-c.ended
+	<-c.exited
 	return c.result.Unconfined, errors.Join(err, c.err, os.RemoveAll(c.dir))
 }
 
 // run sends one request, and returns the compiler's output and whether it succeeded.
-func (c *Server) run(ctx context.Context, compiler string, args []string) (printed string, succeeded bool, err error) {
-	answer := make(chan string, 1)
+func (c *Server) run(ctx context.Context, compiler string, args []string) (output string, succeeded bool, err error) {
+	response := make(chan string, 1)
 	c.mu.Lock()
-	request := append([]string{strconv.Itoa(len(c.answers)), compiler}, args...)
-	c.answers = append(c.answers, answer)
+	request := append([]string{strconv.Itoa(len(c.responses)), compiler}, args...)
+	c.responses = append(c.responses, response)
 	c.mu.Unlock()
 	_, err = c.requests.WriteString(strings.Join(request, "\x00") + "\n")
 	select {
-	case text := <-answer:
+	case text := <-response:
 		status, encoded, _ := strings.Cut(text, " ")
 		out, err := base64.StdEncoding.DecodeString(encoded)
 		return string(out), status == "true", err
 	case <-ctx.Done():
 		return "", false, ctx.Err()
-	case <-c.ended:
+	case <-c.exited:
 		return "", false, cmp.Or(c.err, err, errors.New("the JVM ended early"))
 	}
 }
 
-// answer delivers a response line to the pending request.
-func (c *Server) answer(line string) {
+// dispatch delivers a response line to the pending request.
+func (c *Server) dispatch(line string) {
 	number, text, _ := strings.Cut(line, " ")
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n, err := strconv.Atoi(number); err == nil && n >= 0 && n < len(c.answers) {
+	if n, err := strconv.Atoi(number); err == nil && n >= 0 && n < len(c.responses) {
 		select {
-		case c.answers[n] <- text:
+		case c.responses[n] <- text:
 		default: // duplicate response
 		}
 	}
