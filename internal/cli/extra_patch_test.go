@@ -88,7 +88,7 @@ func TestSourceReleaseMismatch(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "core", "src", "main"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "gradle.properties"), []byte("version=4.3.1\n"), 0o644))
 	_, _, errs := runCLI(t, t.Context(), "check", "4.3.0", "--dir", dir)
-	assert.Contains(t, errs, `the directory of --dir has the sources of another release" expected=4.3.0 found=4.3.1`)
+	assert.Contains(t, errs, `--dir contains the sources of a different release" expected=4.3.0 found=4.3.1`)
 	_, _, errs = runCLI(t, t.Context(), "check", "4.3.1", "--dir", dir)
-	assert.NotContains(t, errs, "another release")
+	assert.NotContains(t, errs, "different release")
 }

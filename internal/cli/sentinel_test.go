@@ -71,7 +71,7 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	code, _, errs := runCLI(t, t.Context(), "sentinel", "--data", dir, "--version", "4.3.1", "--steps", "check",
 		"--out", t.TempDir())
 	assert.Equal(t, exit.Drift, code)
-	assert.Contains(t, errs, "the patch does not fit 1")
+	assert.Contains(t, errs, "the patch does not apply to 1")
 	assert.Equal(t, "every anchor of 4.1.0 matches exactly once\n", mustRun(t, "anchors", "explain", "--version", "4.1.0"))
 }
 
@@ -112,5 +112,5 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	compared, ok := r.Step(sentinel.Outputs)
 	require.True(t, ok)
 	assert.Equal(t, sentinel.Unproven, compared.Status)
-	assert.Contains(t, compared.Detail, "the same diff produced other jars")
+	assert.Contains(t, compared.Detail, "the same diff produced jars that differ")
 }

@@ -66,7 +66,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		var errs string
 		code, text, errs = runCLI(t, t.Context(), "build", "4.3.0", "--data", data, "--with-patch", file, "--out", out)
 		require.Equal(t, exit.Done, code, errs)
-		assert.Contains(t, errs, "nobody has tested the patch on this release")
+		assert.Contains(t, errs, "the patch is untested on this release")
 		assert.Contains(t, text, "! not tested")
 		assert.Contains(t, text, "only the patch and fix.diff differ from the release")
 	})
@@ -77,7 +77,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 
 	code, _, errs := runCLI(t, t.Context(), "verify", bundle, "--data", data)
 	assert.Equal(t, exit.Proof, code)
-	assert.Contains(t, errs, "also has somebody's patch, fix.diff")
+	assert.Contains(t, errs, "has an extra patch, fix.diff")
 	renamed := filepath.Join(dir, "renamed.diff")
 	require.NoError(t, os.Rename(file, renamed))
 	said := mustRun(t, "verify", bundle, "--data", data, "--with-patch", renamed)

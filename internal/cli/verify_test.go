@@ -73,9 +73,10 @@ new file mode 100644
 		args  []string
 		says  string
 	}{
-		"somebody else's patch": {func(forger) {}, nil, "has somebody else's patch"},
+		"somebody else's patch": {func(forger) {}, nil, "has a custom patch"},
 		"the same, said to be this tool's": {
-			func(f forger) { f.replace("provenance.intoto.json", dropPatch) }, nil, "has another patch than this tool",
+			func(f forger) { f.replace("provenance.intoto.json", dropPatch) }, nil,
+			"contains a different patch from this tool's",
 		},
 		"another patch than the one read": {func(f forger) { f.replace("observer-patch.diff", text("{ }", "{ int i; }")) },
 			[]string{"--only-patch", theirs}, "theirs.diff differs from"},

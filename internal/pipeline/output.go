@@ -51,7 +51,7 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	if len(b.Source.Skipped) > 0 {
-		b.Log.Warn("left out, because they are not regular files", "paths", b.Source.Skipped)
+		b.Log.Warn("skipped paths that are not regular files", "paths", b.Source.Skipped)
 	}
 	return outdir.Write(ctx, dir, requireUnmodifiedTree(dir), func(tmp string) error {
 		if err := os.WriteFile(filepath.Join(tmp, bundle.DiffFile), diff, 0o644); err != nil {

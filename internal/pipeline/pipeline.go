@@ -133,7 +133,8 @@ func (b *Build) Name() string {
 func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn func(*Build) error) error {
 	first, last := targets[0].Release.String(), targets[len(targets)-1].Release.String()
 	if p.Upstream.Dir != "" && first != last {
-		return errkind.Invalid.Errorf("--dir is the tree of one release, but --version selects those from %s to %s", first, last)
+		return errkind.Invalid.Errorf("--dir is the tree of one release, but --version selects those from %s to %s",
+			first, last)
 	}
 	var errs []error
 	var previous *Build

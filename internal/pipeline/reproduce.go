@@ -54,17 +54,17 @@ func (p *Pipeline) checkPatches(claimed *bundle.Bundle) error {
 	dir, diffFile := claimed.Dir, filepath.Join(claimed.Dir, bundle.DiffFile)
 	switch {
 	case p.CustomPatch != nil && !custom:
-		return fmt.Errorf("%s says that it has no patch of somebody else; leave out --only-patch", dir)
+		return fmt.Errorf("%s declares no custom patch; omit --only-patch", dir)
 	case p.CustomPatch != nil && !bytes.Equal(p.CustomPatch.Text, claimed.Files[bundle.DiffFile]):
 		return fmt.Errorf("%s differs from %s", p.CustomPatch.Name, diffFile)
 	case p.CustomPatch == nil && custom:
-		return fmt.Errorf("%s has somebody else's patch; read %s, and then prove that the jars have this patch "+
+		return fmt.Errorf("%s has a custom patch; review %s, and then prove that the jars have this patch "+
 			"and nothing else with --only-patch %[2]s", dir, diffFile)
 	case p.ExtraPatch == nil && extra != nil:
-		return fmt.Errorf("%s also has somebody's patch, %s (SHA-256 %s). Read that patch, and then name it with "+
+		return fmt.Errorf("%s has an extra patch, %s (SHA-256 %s). Review it, then pass it with "+
 			"--with-patch", dir, extra.Name, extra.Digest["sha256"])
 	case p.ExtraPatch != nil && extra == nil:
-		return fmt.Errorf("%s has only this tool's patch; leave out --with-patch", dir)
+		return fmt.Errorf("%s declares no extra patch; omit --with-patch", dir)
 	case p.ExtraPatch != nil && p.ExtraPatch.SHA256() != extra.Digest["sha256"]:
 		return fmt.Errorf("%s is not the patch that %s has: expected SHA-256 %s, found %s",
 			p.ExtraPatch.Name, dir, extra.Digest["sha256"], p.ExtraPatch.SHA256())
@@ -77,7 +77,7 @@ func (b *Build) reproduce(ctx context.Context, claimed *bundle.Bundle) error {
 		return err
 	}
 	if !bytes.Equal(b.Diff, claimed.Files[bundle.DiffFile]) {
-		return errkind.Integrity.Errorf("%s has another patch than this tool", claimed.Dir)
+		return errkind.Integrity.Errorf("%s contains a different patch from this tool's", claimed.Dir)
 	}
 	if err := b.Run(ctx, Verify); err != nil {
 		return err
@@ -98,7 +98,8 @@ func (b *Build) adoptOrigin(claimed bundle.Statement) error {
 	client, r := b.config.Upstream, b.Target.Release
 	b.Commit = claimed.Predicate.BuildDefinition.Internal.Commit
 	if locked := client.LockedCommit(r); b.Commit != "" && !strings.HasPrefix(b.Commit, locked) {
-		return errkind.Integrity.Errorf("%s names commit %s, but tag %s is locked at %s", bundle.ProvenanceFile, b.Commit, r.Tag, locked)
+		return errkind.Integrity.Errorf("%s names commit %s, but tag %s is locked at %s",
+			bundle.ProvenanceFile, b.Commit, r.Tag, locked)
 	}
 	if !claimed.HasSourcesJars() {
 		b.Sources = nil

@@ -30,7 +30,7 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 			return err
 		}
 		if r.Status == release.Untested {
-			b.Log.Warn("nobody has tested the patch on this release",
+			b.Log.Warn("the patch is untested on this release",
 				"release", r.String(), "with the hooks of", b.config.Upstream.Matrix.Before(r.Version).String())
 		}
 	}
@@ -142,7 +142,7 @@ func (b *Build) compile(ctx context.Context) error {
 	}
 	b.direct, b.Unconfined = results[0], results[0].Unconfined
 	if len(b.Unconfined) > 0 {
-		b.Log.Warn("this system cannot fully sandbox the compilers", "kept", strings.Join(b.Unconfined, ", "))
+		b.Log.Warn("this system cannot fully sandbox the compilers", "retained", strings.Join(b.Unconfined, ", "))
 	}
 	if b.gradleOptions != nil {
 		b.whole, b.Gradle = results[1], results[1].Gradle

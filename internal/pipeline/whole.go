@@ -62,7 +62,8 @@ func (b *Build) verifyWholeModule(ctx context.Context, patched compile.Inputs, m
 		}
 	}
 	if len(lines) > 0 {
-		return 0, errkind.Integrity.Errorf("module %s compiled whole differs from the bundle:\n%s", module, strings.Join(lines, "\n"))
+		return 0, errkind.Integrity.Errorf("module %s differs from the bundle when fully recompiled:\n%s",
+			module, strings.Join(lines, "\n"))
 	}
 	return len(after.Classes), nil
 }

@@ -20,7 +20,9 @@ func Open(root *os.Root, name string) (*os.File, error) {
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = &fs.PathError{Op: "open", Path: f.Name(), Err: fmt.Errorf("expected a regular file, found %s", kind(info.Mode()))}
+		err = &fs.PathError{
+			Op: "open", Path: f.Name(), Err: fmt.Errorf("expected a regular file, found %s", kind(info.Mode())),
+		}
 	}
 	if err != nil {
 		_ = f.Close()

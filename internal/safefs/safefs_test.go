@@ -27,14 +27,17 @@ func TestReadsOnlyRegularFilesBelowRoot(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "text", string(text))
 	for name, want := range map[string]string{
-		"directory": "found a directory", "link": "path escapes from parent", "pipe": "found a named pipe", "none": "no such file",
+		"directory": "found a directory", "link": "path escapes from parent", "pipe": "found a named pipe",
+		"none": "no such file",
 	} {
 		_, err := safefs.Read(root, name, 100)
 		assert.ErrorContains(t, err, want, name)
 	}
 	entries, err := safefs.ReadDir(root, ".")
 	require.NoError(t, err)
-	assert.Equal(t, []string{"file", "directory", "link", "pipe"}, []string{entries[0].Name(), entries[1].Name(), entries[2].Name(), entries[3].Name()})
+	assert.Equal(t, []string{"directory", "file", "link", "pipe"}, []string{
+		entries[0].Name(), entries[1].Name(), entries[2].Name(), entries[3].Name(),
+	})
 	for _, name := range []string{"file", "link", "pipe", "none"} {
 		_, err := safefs.ReadDir(root, name)
 		assert.Error(t, err, name)

@@ -62,7 +62,8 @@ func NewVersions(m *release.Matrix, published []string) []Candidate {
 	var found []*semver.Version
 	for _, text := range published {
 		v, err := semver.StrictNewVersion(text)
-		if err == nil && v.Prerelease() == "" && v.GreaterThan(m.Releases[0].Version) && !slices.ContainsFunc(m.Releases, func(r release.Release) bool { return r.Version.Equal(v) }) {
+		if err == nil && v.Prerelease() == "" && v.GreaterThan(m.Releases[0].Version) && !slices.ContainsFunc(m.Releases,
+			func(r release.Release) bool { return r.Version.Equal(v) }) {
 			found = append(found, v)
 		}
 	}
@@ -151,7 +152,8 @@ func (n Candidate) markdown(b *strings.Builder) {
 		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", escapeText(n.Origin), n.Against)
 	}
 	if c := n.Changes; c != nil {
-		fmt.Fprintf(b, "\nThe jars show that upstream has changed %d of the %d files of the patch since %s.\n", len(c.Files), c.Of, c.Since)
+		fmt.Fprintf(b, "\nThe jars show that upstream has changed %d of the %d files of the patch since %s.\n",
+			len(c.Files), c.Of, c.Since)
 		for _, f := range c.Files {
 			hooks := "no hook is in a changed method"
 			if len(f.Hooks) > 0 {
@@ -167,13 +169,14 @@ func (n Candidate) markdown(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, " (%s)\n", d.Pos)
 		if d.Member != "" {
-			fmt.Fprintf(b, "  In `%s`: %d lines gone, %d new since %s.\n", escapeCode(d.Member), d.Removed, d.Added, d.LastGood)
+			fmt.Fprintf(b, "  In `%s`: %d lines removed, %d added since %s.\n",
+				escapeCode(d.Member), d.Removed, d.Added, d.LastGood)
 		}
 		for _, c := range d.Candidates {
-			fmt.Fprintf(b, "  Like it by %.0f %%: line %d, `%s`\n", c.Similarity*100, c.Line, escapeCode(c.Excerpt))
+			fmt.Fprintf(b, "  Similarity %.0f %%: line %d, `%s`\n", c.Similarity*100, c.Line, escapeCode(c.Excerpt))
 		}
 		if len(d.Elsewhere) > 0 {
-			fmt.Fprintf(b, "  Perhaps now in %s.\n", strings.Join(d.Elsewhere, ", "))
+			fmt.Fprintf(b, "  Possibly moved to %s.\n", strings.Join(d.Elsewhere, ", "))
 		}
 	}
 	if n.Entry != "" {

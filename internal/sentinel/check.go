@@ -39,12 +39,16 @@ func (c *Checker) Release(ctx context.Context, targets []release.Target, done fu
 }
 
 // check runs the steps that follow the Source step, whose result is opened. tree is nil if that step failed.
-func (c *Checker) check(ctx context.Context, targets []release.Target, tree *source.Tree, opened StepResult, done func(Result)) error {
+func (c *Checker) check(
+	ctx context.Context, targets []release.Target, tree *source.Tree, opened StepResult, done func(Result),
+) error {
 	for _, t := range targets {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		r := Result{Target: t.String(), Release: t.Release.String(), Mode: t.Mode, Scala: t.Scala, Steps: []StepResult{opened}}
+		r := Result{
+			Target: t.String(), Release: t.Release.String(), Mode: t.Mode, Scala: t.Scala, Steps: []StepResult{opened},
+		}
 		if tree != nil {
 			c.checkTarget(ctx, t, tree, &r)
 		}
@@ -127,7 +131,7 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 		if err := b.Run(ctx, pipeline.Check); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("%d places", len(b.Plan.Matches)), nil
+		return fmt.Sprintf("%d anchors", len(b.Plan.Matches)), nil
 	case Generate:
 		return "", b.Run(ctx, pipeline.Apply)
 	case Build:
@@ -155,9 +159,12 @@ func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 	case !ok:
 		return &skipError{fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK)}
 	case want.Generation != got.Generation:
-		return &skipError{fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation)}
+		return &skipError{
+			fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation),
+		}
 	case want.Diff != got.Diff:
-		return errkind.Integrity.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
+		return errkind.Integrity.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since "+
+			"it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}
 	_, err := c.Outputs.Check(target, got)
 	return err

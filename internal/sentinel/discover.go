@@ -65,7 +65,9 @@ func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 		return err
 	}
 	opened := StepResult{Step: Source, Status: Passed}
-	if err := s.Checker(*n).check(ctx, targets, tree, opened, func(r Result) { n.Targets = append(n.Targets, r) }); err != nil {
+	if err := s.Checker(*n).check(ctx, targets, tree, opened, func(r Result) {
+		n.Targets = append(n.Targets, r)
+	}); err != nil {
 		return err
 	}
 	if err := s.explain(ctx, n, targets, tree.FS); err != nil {
@@ -108,7 +110,10 @@ type Explanation struct {
 
 // Explain compares tree with the latest earlier release in which the anchor matches. known supplies the sources of
 // supported releases. It fails if sources cannot be read.
-func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context, release.Release) (*source.Tree, error), tree fs.FS, t release.Target, mismatch anchor.Mismatch) (Explanation, error) {
+func Explain(
+	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context,
+		release.Release) (*source.Tree, error), tree fs.FS, t release.Target, mismatch anchor.Mismatch,
+) (Explanation, error) {
 	out := Explanation{Change: drift.Change{Miss: mismatch}}
 	h, ok := hookOf(c, t, mismatch)
 	if !ok {
@@ -124,7 +129,8 @@ func Explain(ctx context.Context, m *release.Matrix, c *anchor.Catalog, known fu
 			return out, err
 		}
 		old := release.Target{Release: r, Mode: t.Mode, Scala: t.Scala}
-		if _, has := hookOf(c, old, mismatch); !has || !r.Version.LessThan(t.Release.Version) || !slices.Contains(r.Modes, t.Mode) || !slices.Contains(r.Scala, t.Scala) {
+		if _, has := hookOf(c, old, mismatch); !has || !r.Version.LessThan(t.Release.Version) ||
+			!slices.Contains(r.Modes, t.Mode) || !slices.Contains(r.Scala, t.Scala) {
 			continue
 		}
 		src, found, err := sourceOf(ctx, known, old, mismatch.Path, h)
@@ -161,7 +167,10 @@ func hookOf(c *anchor.Catalog, t release.Target, mismatch anchor.Mismatch) (anch
 	return anchor.Hook{}, false
 }
 
-func sourceOf(ctx context.Context, known func(context.Context, release.Release) (*source.Tree, error), t release.Target, path string, h anchor.Hook) (src drift.Source, found bool, err error) {
+func sourceOf(
+	ctx context.Context, known func(context.Context, release.Release) (*source.Tree, error), t release.Target,
+	path string, h anchor.Hook,
+) (src drift.Source, found bool, err error) {
 	tree, err := known(ctx, t.Release)
 	if err != nil {
 		return src, false, err

@@ -64,7 +64,10 @@ func (r Report) JUnit() ([]byte, error) {
 }
 
 func (a *junitSuites) add(t Result, name, started string) {
-	s := junitSuite{junitCounts: junitCounts{Name: name, Tests: len(t.Steps), Time: seconds(t.totalSeconds())}, Timestamp: strings.TrimSuffix(started, "Z")}
+	s := junitSuite{
+		junitCounts: junitCounts{Name: name, Tests: len(t.Steps), Time: seconds(t.totalSeconds())},
+		Timestamp:   strings.TrimSuffix(started, "Z"),
+	}
 	for _, step := range t.Steps {
 		c := junitCase{Name: string(step.Step), Class: name, Time: seconds(step.Seconds)}
 		m := &junitMessage{Message: firstLine(step.Detail), Type: string(step.Status), Text: step.Detail}
@@ -82,7 +85,8 @@ func (a *junitSuites) add(t Result, name, started string) {
 		}
 		s.Cases = append(s.Cases, c)
 	}
-	a.Tests, a.Failures, a.Errors, a.Skipped, a.Time = a.Tests+s.Tests, a.Failures+s.Failures, a.Errors+s.Errors, a.Skipped+s.Skipped, a.Time+s.Time
+	a.Tests, a.Failures, a.Errors, a.Skipped, a.Time = a.Tests+s.Tests, a.Failures+s.Failures, a.Errors+
+		s.Errors, a.Skipped+s.Skipped, a.Time+s.Time
 	a.Suites = append(a.Suites, s)
 }
 

@@ -53,7 +53,13 @@ func (r Report) Text() string {
 }
 
 // passedText describes each step when it passes.
-var passedText = map[Step]string{Check: "the patch applies", Build: "built", Proof: "proven", Outputs: "as in outputs.lock", Whole: "whole modules agree"}
+var passedText = map[Step]string{
+	Check:   "the patch applies",
+	Build:   "built",
+	Proof:   "proven",
+	Outputs: "as in outputs.lock",
+	Whole:   "whole modules agree",
+}
 
 // summary lists the completed steps, or describes the first failure.
 func (r Result) summary() string {
@@ -61,7 +67,7 @@ func (r Result) summary() string {
 	for _, s := range r.Steps {
 		switch {
 		case s.Status == Drifted && len(r.Mismatches) > 0:
-			return fmt.Sprintf("the patch does not fit: %d places were not found exactly once", len(r.Mismatches))
+			return fmt.Sprintf("the patch does not apply: %d anchors did not match exactly once", len(r.Mismatches))
 		case s.Status == Skipped:
 			list = append(list, s.Detail)
 		case s.Status != Passed:
@@ -77,19 +83,20 @@ func (r Result) summary() string {
 func (r Report) Markdown() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Sentinel: %s\n\n", headline(r.Worst))
-	fmt.Fprintf(&b, "observer-patch %s, generation %d, started %s; steps: %s", r.Tool, r.Generation, r.Started, stepNames(r.Steps))
+	fmt.Fprintf(&b, "observer-patch %s, generation %d, started %s; steps: %s",
+		r.Tool, r.Generation, r.Started, stepNames(r.Steps))
 	if r.Shard != "" {
 		fmt.Fprintf(&b, "; shard %s", r.Shard)
 	}
 	b.WriteString(".\n")
 	if list := r.findings(); len(list) > 0 {
-		b.WriteString("\n## What is wrong\n\n")
+		b.WriteString("\n## Problems\n\n")
 		for _, f := range list {
 			fmt.Fprintf(&b, "- %s. In %s.\n", f.text, strings.Join(f.targets, ", "))
 		}
 	}
 	if len(r.Candidates) > 0 {
-		b.WriteString("\n## New upstream\n")
+		b.WriteString("\n## Upstream candidates\n")
 		for _, n := range r.Candidates {
 			n.markdown(&b)
 		}
@@ -114,8 +121,8 @@ func (r Report) Markdown() []byte {
 
 // finding is a problem, in Markdown, with the targets and candidates that it affects.
 type finding struct {
-	text string
-	targets   []string
+	text    string
+	targets []string
 }
 
 // findings groups identical problems across targets.
@@ -157,9 +164,9 @@ func (r Report) findings() []finding {
 func headline(worst Status) string {
 	switch worst {
 	case Drifted:
-		return "upstream drifted away from a hook"
+		return "upstream drift detected"
 	case Unproven:
-		return "a proof or a digest is wrong"
+		return "a proof or digest check failed"
 	case Failed:
 		return "a step failed"
 	}

@@ -16,8 +16,8 @@ func TestCheckerOutputs(t *testing.T) {
 	c := Checker{Steps: []Step{Outputs}, Outputs: bundle.Outputs{Targets: locked}}
 	for name, x := range map[string]struct {
 		checkTarget string
-		got    bundle.LockedOutput
-		want   Status
+		got         bundle.LockedOutput
+		want        Status
 	}{
 		"the same":             {"4.1.0-kraft", result(1, "d", "j"), Passed},
 		"other jars":           {"4.1.0-kraft", result(1, "d", "k"), Unproven},

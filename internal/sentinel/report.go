@@ -181,7 +181,11 @@ func (r Report) Err() error {
 	for _, kind := range []struct {
 		status Status
 		text   string
-	}{{Drifted, "the patch does not fit %d"}, {Unproven, "%d have a wrong proof or digest"}, {Failed, "%d could not be tried or built"}} {
+	}{
+		{
+			Drifted, "the patch does not apply to %d",
+		}, {Unproven, "%d failed a proof or digest check"}, {Failed, "%d could not be tried or built"},
+	} {
 		if n := counts[kind.status]; n > 0 {
 			failed = append(failed, fmt.Sprintf(kind.text, n))
 		}

@@ -21,43 +21,103 @@ var update = flag.Bool("update", false, "write the goldens instead of comparing 
 
 // sample returns a report with every status, a mismatch shared by two targets, and candidates.
 func sample() sentinel.Report {
-	steps := []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs}
-	mismatch := anchor.Mismatch{Hook: "lock-door", Path: "core/src/main/scala/farm/Barn.scala", Cause: anchor.Renamed, Wanted: `dark("<b>")`, Pos: "anchors/Barn.yaml:15",
-		Candidates: []anchor.Candidate{{Line: 8, Similarity: 0.83, Excerpt: "darl()"}}}
+	steps := []sentinel.Step{
+		sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs,
+	}
+	mismatch := anchor.Mismatch{
+		Hook:       "lock-door",
+		Path:       "core/src/main/scala/farm/Barn.scala",
+		Cause:      anchor.Renamed,
+		Wanted:     `dark("<b>")`,
+		Pos:        "anchors/Barn.yaml:15",
+		Candidates: []anchor.Candidate{{Line: 8, Similarity: 0.83, Excerpt: "darl()"}},
+	}
 	step := func(s sentinel.Step, status sentinel.Status, seconds float64, detail string) sentinel.StepResult {
 		return sentinel.StepResult{Step: s, Status: status, Seconds: seconds, Detail: detail}
 	}
 	target := func(name, version string, list ...sentinel.StepResult) sentinel.Result {
 		return sentinel.Result{Target: name, Release: version, Mode: release.KRaft, Scala: "2.13", Steps: list}
 	}
-	fits := target("4.1.0-kraft", "4.1.0", step(sentinel.Source, sentinel.Passed, 0.25, ""), step(sentinel.Check, sentinel.Passed, 0.05, "30 places"),
-		step(sentinel.Generate, sentinel.Passed, 0, ""), step(sentinel.Build, sentinel.Passed, 9.5, ""), step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
+	fits := target("4.1.0-kraft", "4.1.0", step(sentinel.Source, sentinel.Passed, 0.25, ""),
+		step(sentinel.Check, sentinel.Passed, 0.05, "30 places"),
+		step(sentinel.Generate, sentinel.Passed, 0, ""), step(sentinel.Build, sentinel.Passed, 9.5, ""),
+		step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft is not in outputs.lock"))
-	fits.Diff, fits.Level, fits.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64)}
+	fits.Diff, fits.Level, fits.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{
+		"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64),
+	}
 	drifted := func(name string) sentinel.Result {
 		t := target(name, "4.2.0", step(sentinel.Source, sentinel.Passed, 0.5, ""),
 			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+mismatch.String()),
-			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
-			step(sentinel.Proof, sentinel.Skipped, 0, "not reached: check"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: check"))
+			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"),
+			step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
+			step(sentinel.Proof, sentinel.Skipped, 0, "not reached: check"),
+			step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: check"))
 		t.Mismatches = []anchor.Mismatch{mismatch}
 		return t
 	}
-	unproven := target("4.3.0-kraft", "4.3.0", step(sentinel.Source, sentinel.Passed, 0, ""), step(sentinel.Check, sentinel.Passed, 0, ""), step(sentinel.Generate, sentinel.Passed, 0, ""),
-		step(sentinel.Build, sentinel.Passed, 8, ""), step(sentinel.Proof, sentinel.Unproven, 1, "class a.B differs"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: proof"))
-	failed := target("4.3.1-kraft", "4.3.1", step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"), step(sentinel.Check, sentinel.Skipped, 0, "not reached: source"),
-		step(sentinel.Generate, sentinel.Skipped, 0, "not reached: source"), step(sentinel.Build, sentinel.Skipped, 0, "not reached: source"),
-		step(sentinel.Proof, sentinel.Skipped, 0, "not reached: source"), step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: source"))
+	unproven := target("4.3.0-kraft", "4.3.0", step(sentinel.Source, sentinel.Passed, 0, ""),
+		step(sentinel.Check, sentinel.Passed, 0, ""), step(sentinel.Generate, sentinel.Passed, 0, ""),
+		step(sentinel.Build, sentinel.Passed, 8, ""), step(sentinel.Proof, sentinel.Unproven, 1, "class a.B differs"),
+		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: proof"))
+	failed := target("4.3.1-kraft", "4.3.1", step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"),
+		step(sentinel.Check, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Generate, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Build, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Proof, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: source"))
 	ahead := drifted("4.4.0-kraft")
-	next := sentinel.Candidate{Name: "trunk", Version: "4.4.0", Branch: "trunk", Commit: strings.Repeat("c", 40), Origin: "git upstream trunk", Against: "4.3.1", Targets: []sentinel.Result{ahead},
-		Drifts: []sentinel.Drift{{Mismatch: mismatch, LastGood: "4.3.1", Member: "def sleep(): Unit = {", Removed: 1, Added: 2, Elsewhere: []string{"core/src/main/scala/farm/Shed.scala:3"}}}}
+	next := sentinel.Candidate{
+		Name:    "trunk",
+		Version: "4.4.0",
+		Branch:  "trunk",
+		Commit:  strings.Repeat("c", 40),
+		Origin:  "git upstream trunk",
+		Against: "4.3.1",
+		Targets: []sentinel.Result{ahead},
+		Drifts: []sentinel.Drift{
+			{
+				Mismatch:  mismatch,
+				LastGood:  "4.3.1",
+				Member:    "def sleep(): Unit = {",
+				Removed:   1,
+				Added:     2,
+				Elsewhere: []string{"core/src/main/scala/farm/Shed.scala:3"},
+			},
+		},
+	}
 	next.Evaluate()
-	same := sentinel.Candidate{Name: "4.3.2", Version: "4.3.2", Tag: "4.3.2", Published: true, Origin: "maven", Against: "4.3.1", Targets: []sentinel.Result{fits}, Entry: "- version: 4.3.2\n",
-		Changes: &drift.Changes{Since: "4.3.1", Of: 9, Files: []drift.FileChange{{Path: "core/src/main/scala/farm/Barn.scala", Methods: []string{"sleep", "wake"}, Hooks: []string{"lock-door"}},
-			{Path: "core/src/main/scala/farm/Shed.scala", Methods: []string{"fields"}}}}}
+	same := sentinel.Candidate{
+		Name:      "4.3.2",
+		Version:   "4.3.2",
+		Tag:       "4.3.2",
+		Published: true,
+		Origin:    "maven",
+		Against:   "4.3.1",
+		Targets:   []sentinel.Result{fits},
+		Entry:     "- version: 4.3.2\n",
+		Changes: &drift.Changes{
+			Since: "4.3.1",
+			Of:    9,
+			Files: []drift.FileChange{
+				{Path: "core/src/main/scala/farm/Barn.scala", Methods: []string{"sleep", "wake"}, Hooks: []string{"lock-door"}},
+				{Path: "core/src/main/scala/farm/Shed.scala", Methods: []string{"fields"}},
+			},
+		},
+	}
 	same.Evaluate()
-	out := sentinel.Candidate{Name: "4.2.2", Version: "4.2.2", Published: true, Verdict: "not tried: no sources", Status: sentinel.Failed}
-	r := sentinel.Report{Tool: "test", Generation: 1, Started: "2026-01-02T03:04:05Z", Steps: steps, Shard: "1/2",
-		Targets: []sentinel.Result{fits, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed}, Candidates: []sentinel.Candidate{out, same, next}}
+	out := sentinel.Candidate{
+		Name: "4.2.2", Version: "4.2.2", Published: true, Verdict: "not tried: no sources", Status: sentinel.Failed,
+	}
+	r := sentinel.Report{
+		Tool:       "test",
+		Generation: 1,
+		Started:    "2026-01-02T03:04:05Z",
+		Steps:      steps,
+		Shard:      "1/2",
+		Targets:    []sentinel.Result{fits, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed},
+		Candidates: []sentinel.Candidate{out, same, next},
+	}
 	r.Evaluate()
 	return r
 }
@@ -77,7 +137,9 @@ func golden(t *testing.T, name string, got []byte) {
 func TestReportGolden(t *testing.T) {
 	r := sample()
 	for name, form := range map[string]func() ([]byte, error){"report.json": r.JSON, "junit.xml": r.JUnit,
-		"report.md": func() ([]byte, error) { return r.Markdown(), nil }, "console.txt": func() ([]byte, error) { return []byte(r.Text()), nil },
+		"report.md": func() ([]byte, error) {
+			return r.Markdown(), nil
+		}, "console.txt": func() ([]byte, error) { return []byte(r.Text()), nil },
 	} {
 		text, err := form()
 		require.NoError(t, err)
@@ -111,7 +173,9 @@ func TestParseStepsAddsPrerequisites(t *testing.T) {
 	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check}, got)
 	got, err = sentinel.ParseSteps([]string{"outputs"})
 	require.NoError(t, err)
-	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Outputs}, got)
+	assert.Equal(t, []sentinel.Step{
+		sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Outputs,
+	}, got)
 	_, err = sentinel.ParseSteps([]string{"compile"})
 	assert.Equal(t, errkind.Invalid, errkind.Of(err))
 }

@@ -53,7 +53,8 @@ func Shard(targets []release.Target, text string) ([]release.Target, error) {
 		return targets, nil
 	}
 	var index, count int
-	if _, err := fmt.Sscanf(text, "%d/%d", &index, &count); err != nil || fmt.Sprintf("%d/%d", index, count) != text || index < 1 || index > count {
+	if _, err := fmt.Sscanf(text, "%d/%d", &index, &count); err != nil || fmt.Sprintf("%d/%d", index, count) != text ||
+		index < 1 || index > count {
 		return nil, errkind.Invalid.Errorf("--shard %q: expected i/n with 1 ≤ i ≤ n, such as 2/6", text)
 	}
 	var out []release.Target

@@ -31,7 +31,9 @@ const barn = "core/src/main/scala/farm/Barn.scala"
 func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 	t.Helper()
 	c, err := anchor.ReadCatalog(fstest.MapFS{
-		"anchors/Barn.yaml":       {Data: []byte("file: " + barn + "\nanchors:\n- hunk: fox\n  in: class Barn\n  before: feed(\n")},
+		"anchors/Barn.yaml": {
+			Data: []byte("file: " + barn + "\nanchors:\n- hunk: fox\n  in: class Barn\n  before: feed(\n"),
+		},
 		"patches/core/Barn.scala": {Data: []byte("// region fox: the fox is near\nbark()\n// endregion\n")},
 	})
 	require.NoError(t, err)
@@ -52,7 +54,15 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 func matrix(versions ...string) *release.Matrix {
 	m := &release.Matrix{}
 	for _, v := range versions {
-		m.Releases = append(m.Releases, release.Release{Version: semver.MustParse(v), Tag: v, Modes: []release.Mode{release.KRaft}, Scala: []string{"2.13"}, ClassRelease: 17, Sources: []string{"maven", "git"}, Status: "supported"})
+		m.Releases = append(m.Releases, release.Release{
+			Version:      semver.MustParse(v),
+			Tag:          v,
+			Modes:        []release.Mode{release.KRaft},
+			Scala:        []string{"2.13"},
+			ClassRelease: 17,
+			Sources:      []string{"maven", "git"},
+			Status:       "supported",
+		})
 	}
 	return m
 }
@@ -68,25 +78,30 @@ func TestRunDiscardsInterruptedResults(t *testing.T) {
 	f := &farm{}
 	ctx, cancel := context.WithCancel(t.Context())
 	var done []string
-	_, err := sentinel.Run(ctx, f.checker(t, sentinel.Source, sentinel.Check), all(t, matrix("4.0.0", "4.1.0", "4.2.0")), 1, func(r sentinel.Result) {
-		done = append(done, r.Target)
-		cancel()
-	})
+	_, err := sentinel.Run(ctx, f.checker(t, sentinel.Source, sentinel.Check), all(t, matrix("4.0.0", "4.1.0", "4.2.0")),
+		1, func(r sentinel.Result) {
+			done = append(done, r.Target)
+			cancel()
+		})
 	assert.ErrorIs(t, err, context.Canceled)
 	assert.Equal(t, []string{"4.0.0-kraft"}, done)
 }
 
 func TestRunContinuesAfterSourceError(t *testing.T) {
 	f := &farm{broken: true}
-	results, err := sentinel.Run(t.Context(), f.checker(t, sentinel.Source, sentinel.Check), all(t, matrix("4.0.0", "4.1.0", "4.2.0")), 1, func(sentinel.Result) {})
+	results, err := sentinel.Run(t.Context(), f.checker(t, sentinel.Source, sentinel.Check),
+		all(t, matrix("4.0.0", "4.1.0", "4.2.0")), 1, func(sentinel.Result) {})
 	require.NoError(t, err)
-	assert.Equal(t, []sentinel.Status{sentinel.Passed, sentinel.Failed, sentinel.Drifted}, []sentinel.Status{results[0].Status(), results[1].Status(), results[2].Status()})
+	assert.Equal(t, []sentinel.Status{
+		sentinel.Passed, sentinel.Failed, sentinel.Drifted,
+	}, []sentinel.Status{results[0].Status(), results[1].Status(), results[2].Status()})
 }
 
 func TestRunSkipsStepsAfterMismatch(t *testing.T) {
 	f := &farm{}
 	var got []sentinel.Result
-	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof).Release(t.Context(), all(t, matrix("4.2.0")), func(r sentinel.Result) { got = append(got, r) })
+	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof).Release(
+		t.Context(), all(t, matrix("4.2.0")), func(r sentinel.Result) { got = append(got, r) })
 	require.NoError(t, err)
 	require.Len(t, got, 1)
 	require.Len(t, got[0].Steps, 5)
@@ -123,7 +138,9 @@ func TestShardsPartitionTargets(t *testing.T) {
 
 func TestNewVersions(t *testing.T) {
 	m := matrix("3.9.0", "4.1.0")
-	found := sentinel.NewVersions(m, []string{"3.7.0", "4.10.0", "4.1.0", "4.3.0", "3.9.1", "4.4.0-SNAPSHOT", "4.5", "old"})
+	found := sentinel.NewVersions(m, []string{
+		"3.7.0", "4.10.0", "4.1.0", "4.3.0", "3.9.1", "4.4.0-SNAPSHOT", "4.5", "old",
+	})
 	var names []string
 	for _, n := range found {
 		names = append(names, n.Name)
@@ -134,7 +151,8 @@ func TestNewVersions(t *testing.T) {
 	require.NoError(t, err)
 	entry, err := rel.Entry()
 	require.NoError(t, err)
-	assert.Equal(t, "- version: 4.3.0\n  tag: 4.3.0\n  modes: [kraft]\n  scala: [\"2.13\"]\n  class-release: 17\n  sources: [maven, git]\n  status: supported\n", entry)
+	assert.Equal(t, "- version: 4.3.0\n  tag: 4.3.0\n  modes: [kraft]\n  scala: [\"2.13\"]\n  class-release: 17\n"+
+		"  sources: [maven, git]\n  status: supported\n", entry)
 	read, err := release.ReadMatrix([]byte("releases:\n"+entry), "proposed")
 	require.NoError(t, err, "the proposed entry is one that versions.yaml takes")
 	assert.Equal(t, "4.3.0", read.Releases[0].String())
@@ -188,7 +206,9 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 }
 
 func TestBranchVersion(t *testing.T) {
-	v, err := source.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("group=x\nversion=4.4.0-SNAPSHOT\nscalaVersion=2.13.18\n")}})
+	v, err := source.VersionOf(fstest.MapFS{
+		"gradle.properties": {Data: []byte("group=x\nversion=4.4.0-SNAPSHOT\nscalaVersion=2.13.18\n")},
+	})
 	require.NoError(t, err)
 	assert.Equal(t, "4.4.0", v)
 	_, err = source.VersionOf(fstest.MapFS{"gradle.properties": {Data: []byte("version=trunk\n")}})

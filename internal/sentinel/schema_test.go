@@ -18,11 +18,13 @@ import (
 // standard. A testcase has at most one each of skipped, error and failure, in that order.
 var junit = map[string]struct{ required, optional, children []string }{
 	"testsuites": {[]string{"name", "tests", "failures", "errors", "skipped", "time"}, nil, []string{"testsuite"}},
-	"testsuite":  {[]string{"name", "tests", "failures", "errors", "skipped", "time", "timestamp"}, nil, []string{"testcase"}},
-	"testcase":   {[]string{"name", "classname", "time"}, nil, []string{"skipped", "error", "failure"}},
-	"skipped":    {nil, []string{"message", "type"}, nil},
-	"error":      {[]string{"message", "type"}, nil, nil},
-	"failure":    {[]string{"message", "type"}, nil, nil},
+	"testsuite": {
+		[]string{"name", "tests", "failures", "errors", "skipped", "time", "timestamp"}, nil, []string{"testcase"},
+	},
+	"testcase": {[]string{"name", "classname", "time"}, nil, []string{"skipped", "error", "failure"}},
+	"skipped":  {nil, []string{"message", "type"}, nil},
+	"error":    {[]string{"message", "type"}, nil, nil},
+	"failure":  {[]string{"message", "type"}, nil, nil},
 }
 
 // junitErrors returns the schema violations and the number of each element.
@@ -42,7 +44,8 @@ func junitErrors(text []byte) (failure []string, count map[string]int) {
 		case xml.StartElement:
 			name := e.Name.Local
 			rule, known := junit[name]
-			if !known || len(stack) == 0 != (name == "testsuites") || len(stack) > 0 && !slices.Contains(junit[stack[len(stack)-1]].children, name) {
+			if !known || len(stack) == 0 != (name == "testsuites") ||
+				len(stack) > 0 && !slices.Contains(junit[stack[len(stack)-1]].children, name) {
 				failure = append(failure, "element "+name+" in "+strings.Join(stack, "/"))
 			}
 			var have []string
@@ -51,7 +54,8 @@ func junitErrors(text []byte) (failure []string, count map[string]int) {
 				if !slices.Contains(rule.required, a.Name.Local) && !slices.Contains(rule.optional, a.Name.Local) {
 					failure = append(failure, "attribute "+a.Name.Local+" of "+name)
 				}
-				if _, err := strconv.ParseFloat(a.Value, 64); err != nil && slices.Contains([]string{"tests", "failures", "errors", "time"}, a.Name.Local) {
+				if _, err := strconv.ParseFloat(a.Value, 64); err != nil &&
+					slices.Contains([]string{"tests", "failures", "errors", "time"}, a.Name.Local) {
 					failure = append(failure, a.Name.Local+" of "+name+": "+a.Value)
 				}
 			}
@@ -80,12 +84,15 @@ func TestJUnitSchema(t *testing.T) {
 		Skipped  int `xml:"skipped,attr"`
 	}
 	require.NoError(t, xml.Unmarshal(text, &totals))
-	assert.Equal(t, []int{count["testcase"], count["failure"], count["error"], count["skipped"]}, []int{totals.Tests, totals.Failures, totals.Errors, totals.Skipped})
+	assert.Equal(t, []int{
+		count["testcase"], count["failure"], count["error"], count["skipped"],
+	}, []int{totals.Tests, totals.Failures, totals.Errors, totals.Skipped})
 	assert.Equal(t, 4, count["failure"], "three times drift, one proof")
 	assert.Equal(t, 2, count["error"])
 	for _, c := range [][2]string{{"<testcase", "<case"}, {` classname="`, ` class="`}, {"<failure", "<fail"}} {
-		bad := strings.Replace(strings.ReplaceAll(string(text), strings.Replace(c[0], "<", "</", 1)+">", strings.Replace(c[1], "<", "</", 1)+">"), c[0], c[1], 1)
+		bad := strings.Replace(strings.ReplaceAll(string(text), strings.Replace(c[0], "<", "</", 1)+">",
+			strings.Replace(c[1], "<", "</", 1)+">"), c[0], c[1], 1)
 		found, _ := junitErrors([]byte(bad))
-		assert.NotEmpty(t, found, "the structure is really asked: %v", c)
+		assert.NotEmpty(t, found, "the schema must reject: %v", c)
 	}
 }

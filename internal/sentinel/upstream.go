@@ -45,7 +45,8 @@ func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Ca
 		} else if commit, ok := list.Tags[ref]; ok {
 			n.Tag, n.Commit = ref, commit
 		} else {
-			return nil, errkind.Invalid.Errorf("--ref %q: %s has %d branches and %d tags, none of that name", ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags))
+			return nil, errkind.Invalid.Errorf("--ref %q: %s has %d branches and %d tags, none of that name",
+				ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags))
 		}
 		out = append(out, n)
 	}
@@ -75,7 +76,7 @@ func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*sour
 		}
 	}
 	if n.Tag != "" && strings.TrimPrefix(n.Tag, "v") != n.Version && !strings.Contains(n.Tag, "-rc") {
-		client.Log.Warn("the tag's name is not the version that its files have", "tag", n.Tag, "version", n.Version)
+		client.Log.Warn("tag name differs from the version in gradle.properties", "tag", n.Tag, "version", n.Version)
 	}
 	return tree, nil
 }

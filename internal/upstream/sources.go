@@ -26,7 +26,7 @@ func (c *Client) Sources(ctx context.Context, r release.Release, extra ...maven.
 		return nil, err
 	}
 	if version, err := source.VersionOf(tree.FS); err == nil && version != r.String() {
-		c.Log.Warn("the directory of --dir has the sources of another release", "expected", r.String(), "found", version)
+		c.Log.Warn("--dir contains the sources of a different release", "expected", r.String(), "found", version)
 	}
 	return tree, nil
 }
@@ -60,7 +60,7 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, extra ...maven.Co
 	}
 	if gitErr == nil {
 		if tree, gitErr = c.fromTag(ctx, r); gitErr == nil {
-			c.Log.Info("the sources are those of upstream's tag, because Maven does not have them",
+			c.Log.Info("sources are unavailable from Maven; using the git tag",
 				"release", r.String(), "repository", source.Redacted(c.Repository()))
 		}
 		if isFinal(gitErr) {
@@ -86,7 +86,8 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, extra []maven
 	}
 	unlocked, err := resolver.ResolveUnlocked(ctx, extra)
 	if r.Status == release.Untested && maven.IsNotPublished(err) {
-		if _, err := resolver.ResolveUnlocked(ctx, []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.IsNotPublished(err) {
+		if _, err := resolver.ResolveUnlocked(ctx,
+			[]maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.IsNotPublished(err) {
 			return nil, errkind.Invalid.Errorf("there is no Kafka %s; the nearest releases are %s",
 				r, strings.Join(c.Matrix.Around(r.Version), " and "))
 		}

@@ -64,7 +64,7 @@ type Client struct {
 // New returns a client for the releases in data's versions.yaml and versions.lock. It does not use the network.
 func New(data fs.FS, opts Options) (*Client, error) {
 	if opts.Dir != "" && opts.GitURL != "" {
-		return nil, errkind.Invalid.Errorf("--dir and --git-url both say where the sources are; expected one of them")
+		return nil, errkind.Invalid.Errorf("--dir and --git-url are mutually exclusive")
 	}
 	matrix, err := load(data, "versions.yaml", release.ReadMatrix)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// attrPrinter renders an attribute as one canonical line, with constants resolved and bytecode offsets replaced by labels.
-// Equal lines mean equivalent attributes.
+// attrPrinter renders an attribute as one canonical line, with constants resolved and bytecode offsets replaced by
+// labels. Equal lines mean equivalent attributes.
 type attrPrinter struct {
 	*reader
 	pool  *pool
@@ -209,12 +209,13 @@ func (t *attrPrinter) verification() {
 	}
 }
 
-// attrs renders the limits, exception table and attributes of k, returning debug attributes separately. label
+// describe renders the limits, exception table and attributes of k, returning debug attributes separately. label
 // translates bytecode offsets.
-func (k *code) attrs(label func(pc int) int) (attrs, debug []string, err error) {
+func (k *code) describe(label func(pc int) int) (attrs, debug []string, err error) {
 	attrs = append(attrs, fmt.Sprintf("stack %d locals %d", k.stack, k.locals))
 	for _, h := range k.handlers {
-		attrs = append(attrs, fmt.Sprintf("catch @%d-@%d to @%d %s", label(h.start), label(h.end), label(h.target), h.catchType))
+		attrs = append(attrs, fmt.Sprintf("catch @%d-@%d to @%d %s",
+			label(h.start), label(h.end), label(h.target), h.catchType))
 	}
 	for _, a := range k.attributes {
 		line, err := k.class.resolve(a, label)

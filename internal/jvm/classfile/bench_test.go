@@ -24,7 +24,9 @@ type pair struct {
 func releasePairs(b *testing.B) []pair {
 	b.Helper()
 	var pairs []pair
-	for _, a := range maventest.Resolve(b.Context(), b, "4.1.0", "classpath/2.13", func(c maven.Coordinates) bool { return c.Group == "org.apache.kafka" }) {
+	for _, a := range maventest.Resolve(b.Context(), b, "4.1.0", "classpath/2.13", func(c maven.Coordinates) bool {
+		return c.Group == "org.apache.kafka"
+	}) {
 		j, err := jar.Open(a.Path)
 		require.NoError(b, err)
 		for _, name := range j.Names() {

@@ -128,7 +128,7 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 		seen := make(map[string]bool, len(members))
 		for _, m := range members {
 			if seen[m.key()] {
-				return fmt.Errorf("%s%s is there twice", m.name, m.desc)
+				return fmt.Errorf("duplicate member %s%s", m.name, m.desc)
 			}
 			seen[m.key()] = true
 		}

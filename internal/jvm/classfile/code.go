@@ -19,7 +19,7 @@ type instruction struct {
 // handler is one row of an exception table; positions are code offsets.
 type handler struct {
 	start, end, target int
-	catchType             string // "any" or a class
+	catchType          string // "any" or a class
 }
 
 // code is a Code attribute.
@@ -72,7 +72,7 @@ func (c *class) readCode(data []byte) (*code, error) {
 	}
 	// Resolve eagerly to detect malformed attributes.
 	var err error
-	k.metadata, k.debug, err = k.attrs(k.number)
+	k.metadata, k.debug, err = k.describe(k.number)
 	return k, err
 }
 
@@ -129,7 +129,8 @@ func (in *instruction) read(r *reader, p *pool) error {
 		in.a = int32(int16(r.u2()))
 	case op == opLdc:
 		constant = r.u1()
-	case op == opLdcW, op == opLdc2W, op >= opGetstatic && op <= opInvokestatic, op == opNew, op == opAnewarray, op == opCheckcast, op == opInstanceof:
+	case op == opLdcW, op == opLdc2W, op >= opGetstatic && op <= opInvokestatic, op == opNew, op == opAnewarray,
+		op == opCheckcast, op == opInstanceof:
 		constant = r.u2()
 	case op >= opIload && op <= opAload, op >= opIstore && op <= opAstore, op == opRet:
 		in.a = int32(r.u1())

@@ -48,12 +48,12 @@ func compareParsed(a, b []byte) (Result, error) {
 // comparison holds the state of Compare. Synthetic methods (lambdas, accessors) are paired by call site. The
 // pairing must be one-to-one, and paired bodies must match.
 type comparison struct {
-	a, b   *class
-	pairs  map[string]string // method of a → method of b
-	reverse   map[string]string
-	queue  []string // generated methods of a that are paired and not yet compared
-	shown  int      // differences so far
-	result Result
+	a, b    *class
+	pairs   map[string]string // method of a → method of b
+	reverse map[string]string
+	queue   []string // generated methods of a that are paired and not yet compared
+	shown   int      // differences so far
+	result  Result
 }
 
 func (c *comparison) run() {
@@ -160,7 +160,8 @@ func keyName(key string) string {
 // sameStem compares names without their numbers; lambda$null$ stands for any lambda.
 func sameStem(x, y string) bool {
 	x, y = strings.TrimRight(x, "0123456789"), strings.TrimRight(y, "0123456789")
-	return x == y || strings.HasPrefix(x, "lambda$") && strings.HasPrefix(y, "lambda$") && (x == "lambda$null$" || y == "lambda$null$")
+	return x == y || strings.HasPrefix(x, "lambda$") && strings.HasPrefix(y, "lambda$") &&
+		(x == "lambda$null$" || y == "lambda$null$")
 }
 
 func byKey(members []*member) map[string]*member {
@@ -197,8 +198,8 @@ func (c *comparison) method(x, y *member) {
 		}
 		l, numbers = r, true
 	}
-	attrsA, debugA, errA := l.attrs(x.code, l.labelA)
-	attrsB, debugB, errB := l.attrs(y.code, l.labelB)
+	attrsA, debugA, errA := l.describe(x.code, l.labelA)
+	attrsB, debugB, errB := l.describe(y.code, l.labelB)
 	if numbers {
 		attrsA, attrsB = withoutLocals(x.code, attrsA), withoutLocals(y.code, attrsB)
 		c.result.Idioms[idiomLocals]++
@@ -261,13 +262,13 @@ func tail(s string) string {
 	return s[len(strings.TrimRight(s, ";]")):]
 }
 
-// attrs renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
+// describe renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
 // skipped.
-func (l *alignment) attrs(k *code, labels []int32) (attrs, debug []string, err error) {
+func (l *alignment) describe(k *code, labels []int32) (attrs, debug []string, err error) {
 	if k.metadata != nil && l.idioms[idiomCheckcast] == 0 {
 		return k.metadata, k.debug, nil
 	}
-	return k.attrs(l.label(k, labels))
+	return k.describe(l.label(k, labels))
 }
 
 // label returns the alignment's number of an offset, -1 where no instruction begins.

@@ -34,9 +34,13 @@ public class T {
 type variant struct{ note, field, head, body string }
 
 func original() variant {
-	return variant{"@Note(2)", "private final int f = 7;", "public int m(List<String> l, Map<String, Integer> k, int x)",
-		"int n = call(x, 3); Runnable r = () -> l.add(\"x\"); r.run(); try { n += l.size(); } catch (IllegalStateException e) { n = 400; } if (n > 5) { Objects.requireNonNull(l); } " +
-			"n += 7; n += 1000; if (x == 100) { n = new int[x].length; } switch (x) { case 11: n = 0; break; case 5000: n = 1; } return n + 100000;"}
+	return variant{
+		"@Note(2)", "private final int f = 7;", "public int m(List<String> l, Map<String, Integer> k, int x)",
+		"int n = call(x, 3); Runnable r = () -> l.add(\"x\"); r.run(); try { n += l.size(); " +
+			"} catch (IllegalStateException e) { n = 400; } if (n > 5) { Objects.requireNonNull(l); } " +
+			"n += 7; n += 1000; if (x == 100) { n = new int[x].length; } switch (x) { case 11: n = 0; break; " +
+			"case 5000: n = 1; } return n + 100000;",
+	}
 }
 
 // compiler compiles T.java in each directory given, all in one JVM.
@@ -64,7 +68,8 @@ func compileAll(t testing.TB, variants []variant) [][]byte {
 	for i, v := range variants {
 		directory := filepath.Join(dir, fmt.Sprint(i))
 		require.NoError(t, os.Mkdir(directory, 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(directory, "T.java"), fmt.Appendf(nil, source, v.note, v.field, v.head, v.body), 0o600))
+		require.NoError(t,
+			os.WriteFile(filepath.Join(directory, "T.java"), fmt.Appendf(nil, source, v.note, v.field, v.head, v.body), 0o600))
 		directories = append(directories, directory)
 	}
 	args := append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", program}, directories...)
@@ -129,7 +134,8 @@ func TestCompareDetectsSemanticChanges(t *testing.T) {
 	}
 	// No compiler emits this: each method refers to a lambda named after the other. The bodies match, but ownership is
 	// derived from the names.
-	requireDifferent(t, "names of two methods' lambdas swapped", classes[0], swapNames(t, classes[0], "lambda$m$0", "lambda$k$1"))
+	requireDifferent(t, "names of two methods' lambdas swapped", classes[0],
+		swapNames(t, classes[0], "lambda$m$0", "lambda$k$1"))
 }
 
 // requireDifferent requires two classes to be different, whichever comes first.

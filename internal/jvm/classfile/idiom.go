@@ -29,7 +29,7 @@ const (
 	// by the verifier, so they are not compared for such a method.
 	idiomLocals = "local-numbers"
 	// idiomEnumValues: javac builds an enum's array in a method $values since 15
-	// (JDK-8241798), and in the static initialiser before; the instructions are the same.
+	// (JDK-8241798), and in the static initializer before; the instructions are the same.
 	idiomEnumValues = "enum-values"
 )
 
@@ -54,7 +54,9 @@ func (c *class) enumValues() (*member, string) {
 	}
 	call := "Method " + symbol(c.this) + "." + valuesMethod + ":" + "()[L" + c.this + ";"
 	old := init.code
-	at := slices.IndexFunc(old.instructions, func(in instruction) bool { return in.op == opInvokestatic && in.ref.text == call })
+	at := slices.IndexFunc(old.instructions, func(in instruction) bool {
+		return in.op == opInvokestatic && in.ref.text == call
+	})
 	if at < 0 || body[len(body)-1].op != opAreturn {
 		return nil, ""
 	}

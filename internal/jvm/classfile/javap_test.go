@@ -146,7 +146,9 @@ func simplify(operand string) string {
 // javapLines prints a class as readJavap leaves it.
 func javapLines(c *class) []string {
 	names := mnemonics()
-	arrays := map[int32]string{4: "boolean", 5: "char", 6: "float", 7: "double", 8: "byte", 9: "short", 10: "int", 11: "long"}
+	arrays := map[int32]string{
+		4: "boolean", 5: "char", 6: "float", 7: "double", 8: "byte", 9: "short", 10: "int", 11: "long",
+	}
 	var lines []string
 	for _, m := range c.methods {
 		if m.code == nil {
@@ -174,10 +176,12 @@ func javapLines(c *class) []string {
 				operand += fmt.Sprintf("default:%d", pc(in.jumps[0]))
 			case len(in.jumps) > 0:
 				operand = fmt.Sprint(pc(in.jumps[0]))
-			case in.op == opBipush, in.op == opSipush, in.op == opRet, in.op >= opIload && in.op <= opAload, in.op >= opIstore && in.op <= opAstore:
+			case in.op == opBipush, in.op == opSipush, in.op == opRet, in.op >= opIload && in.op <= opAload,
+				in.op >= opIstore && in.op <= opAstore:
 				operand = fmt.Sprint(in.a)
 			}
-			lines = append(lines, strings.TrimSpace(fmt.Sprintf("%d %s %s", in.pc, mnemonic, strings.Join(strings.Fields(operand), " "))))
+			lines = append(lines,
+				strings.TrimSpace(fmt.Sprintf("%d %s %s", in.pc, mnemonic, strings.Join(strings.Fields(operand), " "))))
 		}
 	}
 	return lines

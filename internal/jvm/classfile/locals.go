@@ -49,7 +49,9 @@ func (k *code) renumbered(parameters int32) *code {
 
 // withoutLocals removes the metadata that depends on slot numbers: max_locals and the stack map frames.
 func withoutLocals(k *code, attrs []string) []string {
-	out := slices.DeleteFunc(slices.Clone(attrs), func(line string) bool { return strings.HasPrefix(line, "StackMapTable ") })
+	out := slices.DeleteFunc(slices.Clone(attrs), func(line string) bool {
+		return strings.HasPrefix(line, "StackMapTable ")
+	})
 	if len(out) > 0 {
 		out[0] = fmt.Sprintf("stack %d", k.stack)
 	}

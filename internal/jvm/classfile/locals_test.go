@@ -42,7 +42,9 @@ func TestCompareRenumberedLocals(t *testing.T) {
 
 func TestParametersAreNotRenumbered(t *testing.T) {
 	var variants []variant
-	for _, body := range []string{"return a - b;", "return b - a;", "int c = a; a = b; b = c; return a - b;", "int c = b; b = a; a = c; return b - a;"} {
+	for _, body := range []string{
+		"return a - b;", "return b - a;", "int c = a; a = b; b = c; return a - b;", "int c = b; b = a; a = c; return b - a;",
+	} {
 		v := original()
 		v.head, v.body = "int m(int a, int b)", body
 		variants = append(variants, v)
@@ -54,7 +56,8 @@ func TestParametersAreNotRenumbered(t *testing.T) {
 
 func TestParameterSlots(t *testing.T) {
 	for desc, want := range map[string]int32{
-		"()V": 1, "(I)V": 2, "(JD)V": 5, "(Ljava/lang/String;J)V": 4, "([J[[Ljava/lang/String;Z)V": 4, "(": 1, "([": 2, "(L": 2, "": 1,
+		"()V": 1, "(I)V": 2, "(JD)V": 5, "(Ljava/lang/String;J)V": 4, "([J[[Ljava/lang/String;Z)V": 4, "(": 1, "([": 2,
+		"(L": 2, "": 1,
 	} {
 		m := member{desc: desc}
 		assert.Equal(t, want, m.parameterSlots(), desc)

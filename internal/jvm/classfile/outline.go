@@ -15,8 +15,8 @@ type Method struct {
 	// Digest is the hex SHA-256 of the access flags, attributes and code, with constants resolved. It ignores debug
 	// attributes, and identifies referenced synthetic methods by their digest instead of their number.
 	Digest string
-	// Enclosing is the source method that contains a lambda: "foo" for lambda$foo$3 and $anonfun$foo$3$adapted. It is empty
-	// for other methods and for javac 8's lambda$null$3.
+	// Enclosing is the source method that contains a lambda: "foo" for lambda$foo$3 and $anonfun$foo$3$adapted. It is
+	// empty for other methods and for javac 8's lambda$null$3.
 	Enclosing string
 	// Callers are the methods of the same class (name and descriptor) that refer to a
 	// generated one, sorted.
@@ -59,9 +59,17 @@ func ParseOutline(data []byte) (Outline, error) {
 	if err != nil {
 		return Outline{}, err
 	}
-	out := Outline{Name: c.this, Supers: append(c.interfaces, c.super), Access: int(c.access), Source: c.source, Parts: map[string]string{
-		"class": digest(c.header()),
-	}, Members: map[string]int{}, Constants: map[string]string{}}
+	out := Outline{
+		Name:   c.this,
+		Supers: append(c.interfaces, c.super),
+		Access: int(c.access),
+		Source: c.source,
+		Parts: map[string]string{
+			"class": digest(c.header()),
+		},
+		Members:   map[string]int{},
+		Constants: map[string]string{},
+	}
 	for _, f := range c.fields {
 		key := f.name + " " + f.desc
 		out.Parts["field "+key] = digest(append(f.outline(), f.name))
@@ -148,7 +156,7 @@ func (d *digester) of(key string, path []string) string {
 				return text
 			})))
 		}
-		attrs, _, err := m.code.attrs(m.code.number)
+		attrs, _, err := m.code.describe(m.code.number)
 		if err != nil {
 			attrs = append(attrs, err.Error()) // unreachable: validated by parse
 		}

@@ -50,11 +50,11 @@ type operand struct {
 
 // pool is a constant pool together with the bootstrap methods it needs to be resolved.
 type pool struct {
-	constants []constant
-	resolved  []*operand
-	bootstraps     [][]int // method handle, then its arguments
-	this      string
-	synthetic       map[string]bool // generated methods of this class, name and descriptor
+	constants  []constant
+	resolved   []*operand
+	bootstraps [][]int // method handle, then its arguments
+	this       string
+	synthetic  map[string]bool // generated methods of this class, name and descriptor
 }
 
 func readPool(r *reader) *pool {

@@ -21,7 +21,7 @@ func (r *reader) take(n int) []byte {
 		return nil
 	}
 	if n < 0 || n > len(r.b)-r.at {
-		r.fail("%d bytes wanted at %d, %d are left", n, r.at, len(r.b)-r.at)
+		r.fail("truncated: need %d bytes at offset %d, have %d", n, r.at, len(r.b)-r.at)
 		return nil
 	}
 	b := r.b[r.at : r.at+n : r.at+n]
@@ -55,7 +55,7 @@ func (r *reader) s4() int32 { return int32(r.u4()) }
 // done fails when bytes are left over.
 func (r *reader) done() error {
 	if r.err == nil && r.at != len(r.b) {
-		r.fail("%d bytes are left over", len(r.b)-r.at)
+		r.fail("%d trailing bytes", len(r.b)-r.at)
 	}
 	return r.err
 }

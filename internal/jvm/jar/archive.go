@@ -41,8 +41,8 @@ const (
 // Limits that keep a crafted jar from exhausting memory or time. The largest published jar of a Kafka
 // distribution, rocksdbjni, has 73 MB, and no native library in it has more than 20 MB.
 const (
-	maxArchive  = 512 << 20
-	maxEntry    = 64 << 20
+	maxArchive      = 512 << 20
+	maxEntry        = 64 << 20
 	maxUncompressed = 1 << 30
 	// maxRatio is the maximum compression ratio of DEFLATE.
 	maxRatio = 1032
@@ -60,12 +60,12 @@ type record struct {
 	end     int64  // offset after the data and its descriptor, if any
 }
 
-func (r *record) flags() uint16   { return binary.LittleEndian.Uint16(r.central[8:]) }
-func (r *record) method() uint16  { return binary.LittleEndian.Uint16(r.central[10:]) }
-func (r *record) crc() uint32     { return binary.LittleEndian.Uint32(r.central[16:]) }
+func (r *record) flags() uint16           { return binary.LittleEndian.Uint16(r.central[8:]) }
+func (r *record) method() uint16          { return binary.LittleEndian.Uint16(r.central[10:]) }
+func (r *record) crc() uint32             { return binary.LittleEndian.Uint32(r.central[16:]) }
 func (r *record) compressedSize() int64   { return int64(binary.LittleEndian.Uint32(r.central[20:])) }
 func (r *record) uncompressedSize() int64 { return int64(binary.LittleEndian.Uint32(r.central[24:])) }
-func (r *record) directory() bool { return strings.HasSuffix(r.name, "/") }
+func (r *record) directory() bool         { return strings.HasSuffix(r.name, "/") }
 
 // readArchive validates the structure of a jar and returns its entries without decompressing them.
 //
@@ -168,9 +168,10 @@ func readCentral(b []byte) (record, []byte, error) {
 	case method != methodStore && method != methodDeflate:
 		return fail("has the compression method %d; expected stored or deflated", method)
 	case method == methodStore && (rec.compressedSize() != rec.uncompressedSize() || rec.flags()&flagDescriptor != 0):
-		return fail("is stored, but its size is not clear")
+		return fail("is stored, but its size is ambiguous")
 	case rec.uncompressedSize() > maxEntry || rec.uncompressedSize() > rec.compressedSize()*maxRatio:
-		return fail("claims to have %d bytes when unpacked; at most %d are accepted", rec.uncompressedSize(), min(maxEntry, rec.compressedSize()*maxRatio))
+		return fail("claims to have %d bytes when unpacked; at most %d are accepted",
+			rec.uncompressedSize(), min(maxEntry, rec.compressedSize()*maxRatio))
 	case rec.directory() && rec.uncompressedSize() != 0:
 		return fail("is a directory with content")
 	case binary.LittleEndian.Uint16(b[32:]) != 0:
@@ -189,7 +190,7 @@ func readCentral(b []byte) (record, []byte, error) {
 func checkExtra(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < 4 || len(b)-4 < int(binary.LittleEndian.Uint16(b[2:])) {
-			return errors.New("has a damaged extra field")
+			return errors.New("has a malformed extra field")
 		}
 		switch id := binary.LittleEndian.Uint16(b); id {
 		case 0xcafe, 0x5455, 0x7875:

@@ -25,7 +25,9 @@ func corruptCopy(t *testing.T, src string, edit func([]byte) []byte) string {
 }
 
 func TestOpenRefusesPathTraversal(t *testing.T) {
-	for _, name := range []string{"../evil", "a/../../evil", "/etc/passwd", `..\evil`, "C:/evil", "a//b", "a/./b", "a\x00b", "\xff"} {
+	for _, name := range []string{
+		"../evil", "a/../../evil", "/etc/passwd", `..\evil`, "C:/evil", "a//b", "a/./b", "a\x00b", "\xff",
+	} {
 		_, err := Open(makeJar(t, false, content{name, "x"}))
 		assert.ErrorContains(t, err, "the name", "%q", name)
 	}

@@ -63,7 +63,8 @@ func readWithGo(path string) (string, error) {
 // Regression test: the comment hides a second central directory. A trailing byte makes it visible only to lenient
 // parsers, such as the JVM's.
 func TestOpenRefusesHiddenDirectory(t *testing.T) {
-	genuine, evil := read(t, makeJar(t, false, content{"A.class", "genuine"})), read(t, makeJar(t, false, content{"A.class", "evil"}))
+	genuine, evil := read(t, makeJar(t, false, content{"A.class", "genuine"})), read(t,
+		makeJar(t, false, content{"A.class", "evil"}))
 	evil = append(evil, 0)
 	binary.LittleEndian.PutUint16(genuine[len(genuine)-2:], uint16(len(evil)))
 	path := filepath.Join(t.TempDir(), "two.jar")
@@ -126,9 +127,13 @@ func randomJar(t *testing.T, random *rand.Rand) []byte {
 	w := zip.NewWriter(&out)
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
 	for range random.IntN(4) {
-		h := &zip.FileHeader{Name: pick("A.class", "B.class", "META-INF/MANIFEST.MF", "META-INF/", "a/B.class", "é"), Method: uint16(random.IntN(2) * 8)}
+		h := &zip.FileHeader{
+			Name:   pick("A.class", "B.class", "META-INF/MANIFEST.MF", "META-INF/", "a/B.class", "é"),
+			Method: uint16(random.IntN(2) * 8),
+		}
 		if random.IntN(3) == 0 {
-			h.Extra = []byte(pick("\xca\xfe\x00\x00", "\xfe\xca\x00\x00", "UT\x05\x00\x01abcd", "up\x07\x00\x01abcdX", "\x01\x00\x08\x00abcdefgh", "x"))
+			h.Extra = []byte(pick("\xca\xfe\x00\x00", "\xfe\xca\x00\x00", "UT\x05\x00\x01abcd", "up\x07\x00\x01abcdX",
+				"\x01\x00\x08\x00abcdefgh", "x"))
 		}
 		if random.IntN(8) == 0 {
 			h.Comment = "a comment"

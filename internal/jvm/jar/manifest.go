@@ -10,7 +10,8 @@ const ManifestEntry = "META-INF/MANIFEST.MF"
 
 // buildAttribute matches a manifest line with build metadata. It excludes a bare CR, which the JVM treats as a line
 // break.
-var buildAttribute = regexp.MustCompile(`^(?:Created-By|Built-By|Built-On|Build-Date|Build-Jdk|Build-Jdk-Spec|Build-Time|Build-Timestamp): [^\r\n\x00]*\r?\n$`)
+var buildAttribute = regexp.MustCompile(
+	`^(?:Created-By|Built-By|Built-On|Build-Date|Build-Jdk|Build-Jdk-Spec|Build-Time|Build-Timestamp): [^\r\n\x00]*\r?\n$`)
 
 // WithoutBuild strips build metadata, such as Built-By, from a manifest. Other attributes keep their order; some,
 // such as Class-Path and Multi-Release, determine which code runs.
@@ -19,7 +20,8 @@ func WithoutBuild(manifest []byte) []byte {
 	skipped := false
 	for line := range bytes.Lines(manifest) {
 		// A leading space marks a continuation line.
-		if skipped = buildAttribute.Match(line) || skipped && bytes.HasPrefix(line, []byte(" ")) && !bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r")); !skipped {
+		if skipped = buildAttribute.Match(line) || skipped && bytes.HasPrefix(line, []byte(" ")) &&
+			!bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r")); !skipped {
 			out = append(out, line...)
 		}
 	}

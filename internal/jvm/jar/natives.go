@@ -162,7 +162,8 @@ func libc(f *elf.File, needed []string, name string) string {
 // maxVersion returns the higher of have and the version in symbol, such as GLIBC_2.17.
 func maxVersion(have, symbol, prefix string) string {
 	version, ok := strings.CutPrefix(symbol, prefix)
-	if !ok || parseVersion(version) == nil || have != "" && slices.Compare(parseVersion(version), parseVersion(have)) <= 0 {
+	if !ok || parseVersion(version) == nil ||
+		have != "" && slices.Compare(parseVersion(version), parseVersion(have)) <= 0 {
 		return have
 	}
 	return version
@@ -204,7 +205,8 @@ func CheckARM64(natives []Native, glibc string) error {
 			linux++
 		}
 		if strings.Contains(strings.ToLower(n.Path), "linux") && !n.ARM64() && n.Libc != "android" && isARM64Path(n.Path) {
-			problems = append(problems, fmt.Errorf("%s: expected a 64-bit EM_AARCH64 ELF file, found %s %d-bit %s", n.Path, n.Format, n.Bits, n.Machine))
+			problems = append(problems, fmt.Errorf("%s: expected a 64-bit EM_AARCH64 ELF file, found %s %d-bit %s",
+				n.Path, n.Format, n.Bits, n.Machine))
 		}
 		if !n.ARM64() {
 			continue
@@ -213,7 +215,8 @@ func CheckARM64(natives []Native, glibc string) error {
 			found = true
 		}
 		if n.Align < pageSize64K || n.Align%pageSize64K != 0 {
-			problems = append(problems, fmt.Errorf("%s: LOAD segments are aligned to %#x; a kernel with 64 KiB pages needs %#x", n.Path, n.Align, pageSize64K))
+			problems = append(problems, fmt.Errorf(
+				"%s: LOAD segments are aligned to %#x; a kernel with 64 KiB pages needs %#x", n.Path, n.Align, pageSize64K))
 		}
 		if n.Glibc != "" && slices.Compare(parseVersion(n.Glibc), parseVersion(glibc)) > 0 {
 			problems = append(problems, fmt.Errorf("%s: needs GLIBC_%s, the image has %s", n.Path, n.Glibc, glibc))

@@ -21,7 +21,8 @@ import (
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
-var updateNatives = flag.Bool("update-natives", false, "write the table of docs/internals/natives.md instead of comparing it")
+var updateNatives = flag.Bool("update-natives", false,
+	"write the table of docs/internals/natives.md instead of comparing it")
 
 // carrier is a jar with native libraries, and the releases that depend on it.
 type carrier struct {
@@ -69,7 +70,8 @@ func TestReleaseNativesSupportARM64(t *testing.T) {
 		}
 	}
 	var table strings.Builder
-	table.WriteString("| jar | releases | Linux on aarch64 | C library | highest GLIBC | LOAD alignment | for Linux in all | not for Linux |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n")
+	table.WriteString("| jar | releases | Linux on aarch64 | C library | highest GLIBC | LOAD alignment | for Linux " +
+		"in all | not for Linux |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, file := range slices.Sorted(maps.Keys(seen)) {
 		c := seen[file]
 		if len(c.natives) == 0 {
@@ -106,7 +108,8 @@ func inspect(t *testing.T, file string) *carrier {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, z.Close()) }()
 	for _, e := range z.File {
-		if e.UncompressedSize64 < 4 || strings.HasSuffix(e.Name, ".class") || slices.ContainsFunc(c.natives, func(n jar.Native) bool { return n.Path == e.Name }) {
+		if e.UncompressedSize64 < 4 || strings.HasSuffix(e.Name, ".class") ||
+			slices.ContainsFunc(c.natives, func(n jar.Native) bool { return n.Path == e.Name }) {
 			continue
 		}
 		in, err := e.Open()
@@ -148,7 +151,8 @@ func row(file string, c *carrier) string {
 	for _, name := range slices.Sorted(maps.Keys(traps)) {
 		others = append(others, fmt.Sprintf("%d %s", traps[name], name))
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %d | %s |\n", file, strings.Join(c.releases, " "), column(func(n jar.Native) string { return "`" + n.Path + "`" }),
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %d | %s |\n",
+		file, strings.Join(c.releases, " "), column(func(n jar.Native) string { return "`" + n.Path + "`" }),
 		column(func(n jar.Native) string { return n.Libc }), column(func(n jar.Native) string { return n.Glibc }),
 		column(func(n jar.Native) string { return fmt.Sprintf("%#x", n.Align) }), linux, strings.Join(others, ", "))
 }

@@ -91,7 +91,7 @@ func (j *Jar) check(changes Changes) error {
 			return err
 		}
 		if strings.HasSuffix(name, "/") {
-			return fmt.Errorf("entry %q is a directory; directories are added by themselves", name)
+			return fmt.Errorf("entry %q is a directory; directories are added automatically", name)
 		}
 		if len(name) > 0xffff || len(content) > maxEntry {
 			return fmt.Errorf("entry %q has a name or a content (%d bytes) that is too long", name, len(content))

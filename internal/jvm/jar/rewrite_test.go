@@ -46,7 +46,8 @@ func makeJar(t testing.TB, raw bool, entries ...content) string {
 
 func TestRewriteWithoutChanges(t *testing.T) {
 	for _, raw := range []bool{false, true} {
-		src := makeJar(t, raw, content{"META-INF/", ""}, content{"META-INF/MANIFEST.MF", "Manifest-Version: 1.0\n"}, content{"a/B.class", "abcabcabc"})
+		src := makeJar(t, raw, content{"META-INF/", ""}, content{"META-INF/MANIFEST.MF", "Manifest-Version: 1.0\n"},
+			content{"a/B.class", "abcabcabc"})
 		var out bytes.Buffer
 		report, err := Rewrite(&out, src, Changes{})
 		require.NoError(t, err)
@@ -62,7 +63,9 @@ func TestRewrite(t *testing.T) {
 		src := makeJar(t, raw, content{"META-INF/", ""}, content{"a/", ""}, content{"a/One.class", "one"},
 			content{"a/Two.class", "two"}, content{"a/Three.class", "three"}, content{"a/Four.class", "four"})
 		changes := Changes{
-			Put:    map[string][]byte{"a/Two.class": []byte("zwei"), "b/c/New.class": []byte("new"), "META-INF/x.properties": {}},
+			Put: map[string][]byte{
+				"a/Two.class": []byte("zwei"), "b/c/New.class": []byte("new"), "META-INF/x.properties": {},
+			},
 			Remove: []string{"a/Three.class"},
 		}
 		dst := filepath.Join(t.TempDir(), "out.jar")
@@ -118,7 +121,9 @@ func TestRewrite(t *testing.T) {
 func TestJDKReadsRewrittenJar(t *testing.T) {
 	src := makeJar(t, false, content{"a/One.txt", "one"}, content{"a/Two.txt", "two"})
 	dst := filepath.Join(t.TempDir(), "out.jar")
-	_, err := RewriteFile(dst, src, Changes{Put: map[string][]byte{"a/Two.txt": []byte("zwei zwei zwei"), "b.txt": []byte("drei")}})
+	_, err := RewriteFile(dst, src, Changes{
+		Put: map[string][]byte{"a/Two.txt": []byte("zwei zwei zwei"), "b.txt": []byte("drei")},
+	})
 	require.NoError(t, err)
 	directory := t.TempDir()
 	extract := exec.Command("jar", "xf", dst)

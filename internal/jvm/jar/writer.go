@@ -25,8 +25,8 @@ const (
 // Unix, version 2.0; the mode of a regular file, rw-r--r--, and of a directory, rwxr-xr-x, in the
 // upper half of the external attributes.
 const (
-	versionMadeBy        = 3<<8 | 20
-	versionNeeded        = 20
+	versionMadeBy = 3<<8 | 20
+	versionNeeded = 20
 	fileMode      = 0o100644 << 16
 	directoryMode = 0o040755<<16 | 0x10
 )

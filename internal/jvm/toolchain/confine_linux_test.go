@@ -24,7 +24,9 @@ func TestSandboxHasNoTerminal(t *testing.T) {
 		return
 	}
 	open := func(writable string) error {
-		_, err := Run(t.Context(), Command{Path: "/bin/sh", Args: []string{"-c", ": </dev/tty"}, Dir: "/", Writable: writable})
+		_, err := Run(t.Context(), Command{
+			Path: "/bin/sh", Args: []string{"-c", ": </dev/tty"}, Dir: "/", Writable: writable,
+		})
 		return err
 	}
 	require.NoError(t, open(""), "without confinement")
@@ -33,7 +35,7 @@ func TestSandboxHasNoTerminal(t *testing.T) {
 
 func TestSandboxLeavesNoProcess(t *testing.T) {
 	if !capable(1 << unix.CAP_SYS_ADMIN) {
-		t.Skip("needs the right to make a process namespace")
+		t.Skip("requires CAP_SYS_ADMIN for a PID namespace")
 	}
 	dir := confinedDirectory(t)
 	// The process leaves its group and session, and unsets the marker variable. It holds a file lock until it exits.

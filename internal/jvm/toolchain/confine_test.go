@@ -41,7 +41,9 @@ func confinedDirectory(t *testing.T) string {
 
 func try(t *testing.T, dir, writable string) (string, Result) {
 	t.Helper()
-	r, err := Run(t.Context(), Command{Path: "/bin/sh", Args: []string{"-c", attempt, "sh", dir}, Dir: "/", Writable: writable})
+	r, err := Run(t.Context(), Command{
+		Path: "/bin/sh", Args: []string{"-c", attempt, "sh", dir}, Dir: "/", Writable: writable,
+	})
 	require.NoError(t, err)
 	return strings.ReplaceAll(strings.TrimSpace(string(r.Stdout)), "\n", "; "), r
 }
@@ -49,7 +51,8 @@ func try(t *testing.T, dir, writable string) (string, Result) {
 func TestSandboxDropsPrivileges(t *testing.T) {
 	dir := confinedDirectory(t)
 	free, _ := try(t, dir, "")
-	require.Contains(t, free, "created another file; truncated another file; removed another file; opened a network socket; opened a local socket", "without confinement")
+	require.Contains(t, free, "created another file; truncated another file; removed another file; "+
+		"opened a network socket; opened a local socket", "without confinement")
 
 	dir = confinedDirectory(t)
 	said, r := try(t, dir, filepath.Join(dir, "out"))
@@ -61,13 +64,13 @@ func TestSandboxDropsPrivileges(t *testing.T) {
 		assert.True(t, strings.HasPrefix(free, user+";"), "the same user")
 	}
 	assert.Equal(t, "wrote below its directory; wrote to /dev/null", did)
-	assert.NoError(t, os.WriteFile(filepath.Join(dir, "other", "ours"), nil, 0o644), "this process keeps its rights")
+	assert.NoError(t, os.WriteFile(filepath.Join(dir, "other", "ours"), nil, 0o644), "this process keeps its privileges")
 }
 
 // The test re-executes itself as an unprivileged user.
 func TestSandboxWithoutRoot(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("this user is an ordinary one, so TestAConfinedCommand shows it")
+		t.Skip("not root: covered by TestSandboxDropsPrivileges")
 	}
 	program := filepath.Join(confinedDirectory(t), "test")
 	self, err := os.Executable()
@@ -75,12 +78,12 @@ func TestSandboxWithoutRoot(t *testing.T) {
 	text, err := os.ReadFile(self)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(program, text, 0o755))
-	cmd := exec.CommandContext(t.Context(), program, "-test.run", "TestAConfinedCommand", "-test.v")
+	cmd := exec.CommandContext(t.Context(), program, "-test.run", "TestSandbox(Drops|HasNo|LeavesNo)", "-test.v")
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 1234, Gid: 1234}}
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	assert.Contains(t, string(out), "--- PASS: TestAConfinedCommand")
+	assert.Contains(t, string(out), "--- PASS: TestSandboxDropsPrivileges")
 }
 
 // A command that needs a root-only directory keeps running as root, and the result must report that.

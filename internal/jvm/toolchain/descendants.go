@@ -75,5 +75,5 @@ func (d descendants) end() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("processes %v, which it started, do not end", d.list())
+	return fmt.Errorf("descendant processes %v did not exit after SIGKILL", d.list())
 }

@@ -16,7 +16,8 @@ import (
 func daemon(t *testing.T, keep, then string) (Command, string) {
 	t.Helper()
 	pids := filepath.Join(t.TempDir(), "pids")
-	c := sh(`setsid sh -c 'trap "" TERM; echo $$ $PPID > "$1.new"; mv "$1.new" "$1"; while :; do sleep 1; done' sh "$1" `+keep+` &
+	c := sh(
+		`setsid sh -c 'trap "" TERM; echo $$ $PPID > "$1.new"; mv "$1.new" "$1"; while :; do sleep 1; done' sh "$1" `+keep+` &
 while [ ! -f "$1" ]; do sleep 0.01; done; `+then, pids)
 	c.Descendants = true
 	return c, pids
@@ -29,11 +30,11 @@ func TestRunKillsDaemon(t *testing.T) {
 		keep, then string
 		cancel     bool
 	}{
-		"cancelled":                       {apart, "while :; do sleep 1; done", true},
-		"ended by itself":                 {apart, "exit 0", false},
-		"ended with the outputs in use":   {"", "exit 0", false},
-		"failed":                          {apart, "exit 3", false},
-		"cancelled, with outputs in use ": {"", "while :; do sleep 1; done", true},
+		"canceled":                       {apart, "while :; do sleep 1; done", true},
+		"ended by itself":                {apart, "exit 0", false},
+		"ended with the outputs in use":  {"", "exit 0", false},
+		"failed":                         {apart, "exit 3", false},
+		"canceled, with outputs in use ": {"", "while :; do sleep 1; done", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			command, pids := daemon(t, c.keep, c.then)

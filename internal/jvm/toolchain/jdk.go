@@ -168,7 +168,8 @@ func alternatives(numbers []int) string {
 	return english.WordSeries(words, "or")
 }
 
-// installedJDKs returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones included.
+// installedJDKs returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones
+// included.
 func installedJDKs(home string, patterns []string) (jdks []JDK, found string, err error) {
 	if home != "" {
 		if home, err = filepath.Abs(home); err != nil {

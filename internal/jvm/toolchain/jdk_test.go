@@ -15,7 +15,8 @@ func fakeJDK(t *testing.T, dir, version string) string {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "bin"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "bin", "javac"), []byte("#!/bin/sh\n"), 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "release"), []byte("IMPLEMENTOR=\"Maker\"\nJAVA_VERSION=\""+version+"\"\nSOURCE=\"x\"\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "release"),
+		[]byte("IMPLEMENTOR=\"Maker\"\nJAVA_VERSION=\""+version+"\"\nSOURCE=\"x\"\n"), 0o644))
 	real, err := filepath.EvalSymlinks(dir)
 	require.NoError(t, err)
 	return real

@@ -86,7 +86,8 @@ type ExitError struct {
 
 // Error returns the binary's name, its exit status and its last line of output.
 func (f *ExitError) Error() string {
-	s := fmt.Sprintf("%s ended with code %d after %.1f s", filepath.Base(f.Path), f.Result.Code, f.Result.Elapsed.Seconds())
+	s := fmt.Sprintf("%s exited with status %d after %.1f s",
+		filepath.Base(f.Path), f.Result.Code, f.Result.Elapsed.Seconds())
 	for _, out := range [][]byte{f.Result.Stderr, f.Result.Stdout} {
 		if text := strings.TrimSpace(string(out)); text != "" {
 			return s + ": " + text[strings.LastIndexByte(text, '\n')+1:]
@@ -178,7 +179,8 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	case ctx.Err() != nil && err != nil:
 		return r, fmt.Errorf("%s was stopped: %w", name, ctx.Err())
 	case limited.Err() != nil && err != nil:
-		return r, fmt.Errorf("%s was stopped after its time limit of %s; start the command again when the machine and the network have less to do (%w)", name, c.Timeout, limited.Err())
+		return r, fmt.Errorf("%s timed out after %s; retry when the machine and the network are less busy (%w)",
+			name, c.Timeout, limited.Err())
 	case errors.As(err, &exited):
 		return r, &ExitError{Path: c.Path, Result: r}
 	case err != nil:
@@ -191,7 +193,7 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 // use.
 type tailBuffer struct {
 	max  int
-	buf []byte
+	buf  []byte
 	line func(string)
 	part []byte
 }

@@ -30,7 +30,7 @@ func TestRunOutputAndStatus(t *testing.T) {
 	r, err := Run(context.Background(), c)
 	var f *ExitError
 	require.ErrorAs(t, err, &f)
-	require.ErrorContains(t, err, "sh ended with code 7")
+	require.ErrorContains(t, err, "sh exited with status 7")
 	require.ErrorContains(t, err, ": two")
 	require.Equal(t, 7, r.Code)
 	require.Equal(t, "in\none\nthree", string(r.Stdout))
@@ -61,7 +61,8 @@ func family(t *testing.T, stubborn bool) (Command, string) {
 	if stubborn {
 		trap = "trap '' TERM; "
 	}
-	script := trap + `sh -c '` + strings.ReplaceAll(trap, "'", `'\''`) + `while :; do sleep 1; done' & echo $$ $! > "$1.new"; mv "$1.new" "$1"; wait; while :; do sleep 1; done`
+	script := trap + `sh -c '` + strings.ReplaceAll(trap, "'",
+		`'\''`) + `while :; do sleep 1; done' & echo $$ $! > "$1.new"; mv "$1.new" "$1"; wait; while :; do sleep 1; done`
 	return sh(script, pids), pids
 }
 
@@ -74,7 +75,8 @@ func requireGone(t *testing.T, file string) {
 	for _, id := range ids {
 		pid, err := strconv.Atoi(id)
 		require.NoError(t, err)
-		require.Eventually(t, func() bool { return !running(pid) }, time.Minute, 5*time.Millisecond, "process %d still runs", pid)
+		require.Eventually(t, func() bool { return !running(pid) }, time.Minute, 5*time.Millisecond,
+			"process %d still runs", pid)
 	}
 }
 
@@ -117,7 +119,7 @@ func TestTimeoutKillsProcessGroup(t *testing.T) {
 	c.Timeout = 3 * time.Second
 	_, err := Run(context.Background(), c)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.ErrorContains(t, err, "after its time limit of 3s")
+	require.ErrorContains(t, err, "timed out after 3s")
 	if _, err := os.Stat(pids); err != nil {
 		t.Skip("the time limit expired before the shell had started its child")
 	}

@@ -50,9 +50,9 @@ func overlay(ctx context.Context, t *testing.T, version, without string) (*harne
 	h, in, plan := compileInputs(ctx, t, version)
 	omitHook(t, plan, without)
 	in.Tree = plan.Tree
-	modules, _, err := compile.Overlay(ctx, in)
+	result, err := compile.Direct{}.Compile(ctx, in)
 	require.NoError(t, err)
-	return h, modules
+	return h, result.Modules
 }
 
 // compileInputs returns the compiler inputs and patch plan of a release.

@@ -83,9 +83,9 @@ func runUpstream(t *testing.T, version, module string, patched bool) []string {
 	defer cancel()
 	h, in, _ := compileInputs(ctx, t, version)
 	if patched {
-		modules, _, err := compile.Overlay(ctx, in)
+		result, err := compile.Direct{}.Compile(ctx, in)
 		require.NoError(t, err)
-		for _, m := range modules {
+		for _, m := range result.Modules {
 			at := slices.Index(h.classPath, m.Jar.Path)
 			require.GreaterOrEqual(t, at, 0, "%s is not on the class path", m.Jar.Path)
 			h.classPath[at] = filepath.Join(h.dir, m.Name+".jar")

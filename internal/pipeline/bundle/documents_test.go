@@ -23,19 +23,46 @@ import (
 
 func contents() Contents {
 	v := semver.MustParse("4.1.0")
-	core := maven.Artifact{Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: "kafka_2.13", Version: "4.1.0", Extension: "jar"}, SHA256: strings.Repeat("a", 64)}
-	zstd := maven.Artifact{Coordinates: maven.Coordinates{Group: "com.github.luben", Artifact: "zstd-jni", Version: "1.5.6-10", Extension: "jar"}, SHA256: strings.Repeat("b", 64)}
+	core := maven.Artifact{
+		Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: "kafka_2.13", Version: "4.1.0", Extension: "jar"},
+		SHA256:      strings.Repeat("a", 64),
+	}
+	zstd := maven.Artifact{
+		Coordinates: maven.Coordinates{
+			Group: "com.github.luben", Artifact: "zstd-jni", Version: "1.5.6-10", Extension: "jar",
+		},
+		SHA256: strings.Repeat("b", 64),
+	}
 	return Contents{
 		Inputs: compile.Inputs{JDK: toolchain.JDK{Version: "17.0.1"}, Classpath: []maven.Artifact{core, zstd},
-			Target: release.Target{Release: release.Release{Version: v, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
+			Target: release.Target{
+				Release: release.Release{Version: v, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13",
+			},
 			Tree: patch.Tree{Files: []patch.File{
-				{Path: "core/src/main/scala/A.scala", Before: []byte("a\n"), After: []byte("b\na\n"), Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}},
-				{Path: "core/src/main/scala/B.scala", After: []byte("b\n"), Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}},
+				{
+					Path:   "core/src/main/scala/A.scala",
+					Before: []byte("a\n"),
+					After:  []byte("b\na\n"),
+					Edits:  []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}},
+				},
+				{
+					Path:  "core/src/main/scala/B.scala",
+					After: []byte("b\n"),
+					Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}},
+				},
 			}}},
 		Diff: []byte("diff\n"), Tool: "test",
 		PatchDigest: strings.Repeat("c", 64),
-		Jars:        []Jar{{Name: "kafka_2.13-4.1.0.jar", Module: "core", SHA256: strings.Repeat("d", 64), Release: core.SHA256, Added: []string{"B.class"}}},
-		Notice:      []byte("Upstream\nCopyright somebody.\n"), License: []byte("licence\n"),
+		Jars: []Jar{
+			{
+				Name:    "kafka_2.13-4.1.0.jar",
+				Module:  "core",
+				SHA256:  strings.Repeat("d", 64),
+				Release: core.SHA256,
+				Added:   []string{"B.class"},
+			},
+		},
+		Notice: []byte("Upstream\nCopyright somebody.\n"), License: []byte("license\n"),
 	}
 }
 
@@ -43,16 +70,21 @@ func TestNoticeListsModifications(t *testing.T) {
 	c := contents()
 	text := c.notice()
 	assert.True(t, bytes.HasPrefix(text, c.Notice))
-	for _, want := range []string{"MODIFIED", "modified core/src/main/scala/A.scala", "added core/src/main/scala/B.scala", "observer-patch for upstream Kafka"} {
+	for _, want := range []string{
+		"MODIFIED", "modified core/src/main/scala/A.scala", "added core/src/main/scala/B.scala",
+		"observer-patch for upstream Kafka",
+	} {
 		assert.Contains(t, string(text), want)
 	}
 }
 
 func TestUnknownLicenseFails(t *testing.T) {
 	c := contents()
-	c.Inputs.Classpath = append(c.Inputs.Classpath, maven.Artifact{Coordinates: maven.Coordinates{Group: "org.unheard", Artifact: "of", Version: "1"}})
+	c.Inputs.Classpath = append(c.Inputs.Classpath, maven.Artifact{
+		Coordinates: maven.Coordinates{Group: "org.unheard", Artifact: "of", Version: "1"},
+	})
 	_, err := c.documents(nil)
-	assert.ErrorContains(t, err, "org.unheard:of: its licence is not known")
+	assert.ErrorContains(t, err, "org.unheard:of: unknown license")
 }
 
 func TestLockedArtifactsHaveLicenses(t *testing.T) {
@@ -91,7 +123,8 @@ func TestSBOMComponents(t *testing.T) {
 		assert.Equal(t, want.sum, (*p.Hashes)[0].Value)
 		assert.Equal(t, want.license, (*p.Licenses)[0].Expression)
 	}
-	assert.Equal(t, c.Inputs.Classpath[0].SHA256, (*(*(*bom.Components)[0].Pedigree.Ancestors)[0].Hashes)[0].Value, "the changed jar names the one it was made from")
+	assert.Equal(t, c.Inputs.Classpath[0].SHA256, (*(*(*bom.Components)[0].Pedigree.Ancestors)[0].Hashes)[0].Value,
+		"the changed jar names the one it was made from")
 	again, err := c.sbom()
 	require.NoError(t, err)
 	assert.Equal(t, text, again)
@@ -104,7 +137,9 @@ func TestProvenanceRoundTrip(t *testing.T) {
 	s, err := readProvenance(text)
 	require.NoError(t, err)
 	assert.Equal(t, "test", s.Tool())
-	assert.Equal(t, External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven"}, s.Predicate.BuildDefinition.External)
+	assert.Equal(t, External{
+		Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven",
+	}, s.Predicate.BuildDefinition.External)
 	assert.Len(t, s.Subject, 2)
 	assert.Len(t, s.Predicate.BuildDefinition.ResolvedDependencies, 2)
 	c.SkipUnpatched, c.CustomPatch = true, true

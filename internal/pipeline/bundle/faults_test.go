@@ -33,7 +33,7 @@ func TestWriteSurvivesKill(t *testing.T) {
 		want[text] = readBundle(t, clean)
 	}
 	for _, name := range []string{"kafka-metadata-4.1.0.jar", DiffFile, ProvenanceFile, SBOMFile, SumsFile} {
-		require.NotEqual(t, want["one"][name], want["two"][name], "%s tells the builds apart", name)
+		require.NotEqual(t, want["one"][name], want["two"][name], "%s must differ between the builds", name)
 	}
 	parent := t.TempDir()
 	out := filepath.Join(parent, "x")
@@ -64,7 +64,8 @@ func TestWriteSurvivesKill(t *testing.T) {
 			t.Fatalf("seed %d, kill %d: neither the old bundle nor the new: %v", seed, kills, names(t, out))
 		}
 	}
-	t.Logf("a build takes %v; %d kills, %d of them at work in the temporary directory, %d after the exchange", takes, kills, inside, replaced)
+	t.Logf("a build takes %v; %d kills, %d of them at work in the temporary directory, %d after the exchange",
+		takes, kills, inside, replaced)
 	assert.Positive(t, inside, "seed %d: kills that hit the work itself", seed)
 	output(t, fx.child(t, out, "one", 0))
 	assert.Equal(t, want["one"], readBundle(t, out))
@@ -203,7 +204,7 @@ func TestConcurrentWrites(t *testing.T) {
 // Only root can access the JDK, so the compilers cannot run as another user.
 func TestRetainedPrivilegesAreRecorded(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root has rights to lose")
+		t.Skip("requires root")
 	}
 	fx := newFixture(t, t.TempDir())
 	require.NoError(t, os.Chmod(fx.dir, 0o700))

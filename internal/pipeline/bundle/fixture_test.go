@@ -106,14 +106,19 @@ func newFixture(t *testing.T, dir string) fixture {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "jdk", "bin", "java"), program, 0o755))
 	for name, entries := range map[string]map[string]string{
 		"kafka-metadata-4.1.0.jar": {"k/Elections.class": "old", "k/Other.class": strings.Repeat("another class ", 20000)},
-		"kafka_2.13-4.1.0.jar":     {"NOTICE": "Upstream.\n", "LICENSE": "A licence.\n"},
+		"kafka_2.13-4.1.0.jar":     {"NOTICE": "Upstream.\n", "LICENSE": "A license.\n"},
 	} {
 		f, err := os.Create(filepath.Join(dir, name))
 		require.NoError(t, err)
 		z := zip.NewWriter(f)
 		for _, entry := range slices.Sorted(maps.Keys(entries)) {
 			text := []byte(entries[entry])
-			w, err := z.CreateRaw(&zip.FileHeader{Name: entry, CRC32: crc32.ChecksumIEEE(text), CompressedSize64: uint64(len(text)), UncompressedSize64: uint64(len(text))})
+			w, err := z.CreateRaw(&zip.FileHeader{
+				Name:               entry,
+				CRC32:              crc32.ChecksumIEEE(text),
+				CompressedSize64:   uint64(len(text)),
+				UncompressedSize64: uint64(len(text)),
+			})
 			require.NoError(t, err)
 			_, err = w.Write(text)
 			require.NoError(t, err)
@@ -132,7 +137,11 @@ func (fx fixture) spec(text string) Contents {
 		if err != nil {
 			panic(err)
 		}
-		classpath = append(classpath, maven.Artifact{Path: path, SHA256: digest(content), Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: name, Version: "4.1.0", Extension: "jar"}})
+		classpath = append(classpath, maven.Artifact{
+			Path:        path,
+			SHA256:      digest(content),
+			Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: name, Version: "4.1.0", Extension: "jar"},
+		})
 	}
 	tree := patch.Tree{Files: []patch.File{{Path: electionsPath, Before: []byte("old\n"), After: []byte(text + "\nold\n"),
 		Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}}}
@@ -141,8 +150,17 @@ func (fx fixture) spec(text string) Contents {
 		panic(err)
 	}
 	return Contents{Inputs: compile.Inputs{
-		Target: release.Target{Release: release.Release{Version: semver.MustParse("4.1.0"), ClassRelease: 17, Modes: []release.Mode{release.KRaft}, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13"},
-		Tree:   tree, Classpath: classpath, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
+		Target: release.Target{
+			Release: release.Release{
+				Version:      semver.MustParse("4.1.0"),
+				ClassRelease: 17,
+				Modes:        []release.Mode{release.KRaft},
+				Scala:        []string{"2.13"},
+			},
+			Mode:  release.KRaft,
+			Scala: "2.13",
+		},
+		Tree: tree, Classpath: classpath, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
 		JDK: toolchain.JDK{Home: filepath.Join(fx.dir, "jdk"), Version: "17.0.0"},
 	}, Diff: diff, PatchDigest: digest(diff), Tool: text}
 }
@@ -153,7 +171,8 @@ func (fx fixture) child(t *testing.T, out, text string, after time.Duration) *ex
 	self, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), self)
-	cmd.Env = append(os.Environ(), "TMPDIR="+fx.dir, childYard+"="+fx.dir, childOut+"="+out, childText+"="+text, childAfter+"="+after.String())
+	cmd.Env = append(os.Environ(), "TMPDIR="+fx.dir, childYard+"="+fx.dir, childOut+"="+out, childText+"="+text,
+		childAfter+"="+after.String())
 	return cmd
 }
 

@@ -60,7 +60,7 @@ func licenseOf(group, artifact string) (string, error) {
 		}
 	}
 	if best == "" {
-		return "", fmt.Errorf("%s: its licence is not known; read its POM and add it to internal/pipeline/bundle/licenses.go", id)
+		return "", fmt.Errorf("%s: unknown license; read its POM and add it to internal/pipeline/bundle/licenses.go", id)
 	}
 	return licenses[best], nil
 }

@@ -14,7 +14,9 @@ import (
 )
 
 func TestCheckARM64RejectsMissingLibrary(t *testing.T) {
-	found := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", func(c maven.Coordinates) bool { return c.Artifact == "lz4-java" })
+	found := maventest.Resolve(t.Context(), t, "4.1.0", "classpath/2.13", func(c maven.Coordinates) bool {
+		return c.Artifact == "lz4-java"
+	})
 	require.Len(t, found, 1)
 	_, err := CheckARM64(found)
 	require.NoError(t, err, "as it is published")

@@ -16,7 +16,8 @@ const attribution = "observer-patch for upstream Kafka\n"
 func (c Contents) notice() []byte {
 	var b strings.Builder
 	b.Write(bytes.TrimRight(c.Notice, "\n"))
-	b.WriteString("\n\n----\n\nMODIFIED: this is not a release of the upstream project. The jars in this directory are those of\n")
+	b.WriteString(
+		"\n\n----\n\nMODIFIED: this is not a release of the upstream project. The jars in this directory are those of\n")
 	fmt.Fprintf(&b, "upstream Kafka %s with changes to these source files:\n\n", c.Target.Release)
 	for _, f := range c.Tree.Files {
 		what := "modified"
@@ -43,7 +44,8 @@ func (c Contents) changes() []byte {
 	if c.ExtraPatch != nil {
 		who += " and by " + c.ExtraPatch.Name
 	}
-	fmt.Fprintf(&b, "# Changed files\n\nUpstream Kafka %s, mode %s, changed by %s. The full text of every change is in %s.\n", c.Target.Release, c.Target.Mode, who, DiffFile)
+	fmt.Fprintf(&b, "# Changed files\n\nUpstream Kafka %s, mode %s, changed by %s. "+
+		"The full text of every change is in %s.\n", c.Target.Release, c.Target.Mode, who, DiffFile)
 	for _, f := range c.Tree.Files {
 		fmt.Fprintf(&b, "\n## %s\n\n", f.Path)
 		if f.Before == nil {
@@ -52,7 +54,8 @@ func (c Contents) changes() []byte {
 		}
 		b.WriteString("| change | upstream's line | lines inserted | lines replaced |\n| --- | --- | --- | --- |\n")
 		for _, e := range f.Edits {
-			fmt.Fprintf(&b, "| %s | %d | %d | %d |\n", e.Owner, e.OldLines.First, e.NewLines.Count-e.OldLines.Count, e.OldLines.Count)
+			fmt.Fprintf(&b, "| %s | %d | %d | %d |\n", e.Owner, e.OldLines.First, e.NewLines.Count-e.OldLines.Count,
+				e.OldLines.Count)
 		}
 	}
 	fmt.Fprintf(&b, "\n# Changed jars\n")
@@ -79,6 +82,7 @@ func (c Contents) properties() []byte {
 	} else {
 		fmt.Fprintf(&b, "generation=%d\n", release.Generation)
 	}
-	fmt.Fprintf(&b, "mode=%s\nrelease=%s\nscala=%s\nhooks=%s\nhooks.sha256=%s\n", c.Target.Mode, c.Target.Release, c.Target.Scala, strings.Join(c.Tree.Hooks(), ","), c.PatchDigest)
+	fmt.Fprintf(&b, "mode=%s\nrelease=%s\nscala=%s\nhooks=%s\nhooks.sha256=%s\n",
+		c.Target.Mode, c.Target.Release, c.Target.Scala, strings.Join(c.Tree.Hooks(), ","), c.PatchDigest)
 	return []byte(b.String())
 }

@@ -102,7 +102,7 @@ func (o Outputs) Check(target string, got LockedOutput) (compared bool, err erro
 		return false, nil
 	}
 	if problems := diffSums(want.Jars, got.Jars); len(problems) > 0 {
-		return true, errkind.Integrity.Errorf("%s: the same diff produced other jars than %s has for JDK %d: "+
+		return true, errkind.Integrity.Errorf("%s: the same diff produced jars that differ from %s for JDK %d: "+
 			"%v; find out which compiler or dependency differs, or lock the new ones with --update-outputs-lock",
 			target, OutputsFile, got.JDK, problems)
 	}

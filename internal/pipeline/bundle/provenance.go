@@ -101,7 +101,9 @@ func (c Contents) provenance() ([]byte, error) {
 	s.Subject = append(s.Subject, Resource{Name: DiffFile, Digest: map[string]string{"sha256": digest(c.Diff)}})
 	d := &s.Predicate.BuildDefinition
 	d.BuildType = overlayType
-	d.External = External{Release: c.Target.Release.String(), Mode: string(c.Target.Mode), Scala: c.Target.Scala, Proof: "proven"}
+	d.External = External{
+		Release: c.Target.Release.String(), Mode: string(c.Target.Mode), Scala: c.Target.Scala, Proof: "proven",
+	}
 	d.Internal = Internal{Generation: release.Generation, HooksSHA256: c.PatchDigest, SourceSHA256: c.Tree.SourceDigest(),
 		Commit: c.Commit, JDK: JDK{Version: c.JDK.Version, Vendor: c.JDK.Vendor}, Scalac: c.Scala,
 		Gradle: c.Gradle, Unconfined: c.Unconfined}
@@ -135,7 +137,11 @@ func readProvenance(data []byte) (Statement, error) {
 		return Statement{}, errkind.Integrity.Errorf("%s: %w", ProvenanceFile, err)
 	}
 	d := s.Predicate.BuildDefinition
-	for _, c := range [][3]string{{"_type", s.Type, statementType}, {"predicateType", s.PredicateType, predicateType}, {"buildType", d.BuildType, overlayType}} {
+	for _, c := range [][3]string{
+		{"_type", s.Type, statementType}, {
+			"predicateType", s.PredicateType, predicateType,
+		}, {"buildType", d.BuildType, overlayType},
+	} {
 		if c[1] != c[2] {
 			return Statement{}, errkind.Integrity.Errorf("%s: expected %s %q, found %q", ProvenanceFile, c[0], c[2], c[1])
 		}

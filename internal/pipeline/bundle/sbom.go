@@ -83,9 +83,16 @@ func (c Contents) sbom() ([]byte, error) {
 	bom := cdx.NewBOM()
 	bom.SerialNumber = serialNumber(c.Jars)
 	bom.Metadata = &cdx.Metadata{
-		Component: &cdx.Component{BOMRef: "bundle", Type: cdx.ComponentTypeApplication, Name: "observer-patch-bundle", Version: c.Target.String(),
-			Description: "upstream Kafka " + c.Target.Release.String() + " with observer replicas"},
-		Tools: &cdx.ToolsChoice{Components: &[]cdx.Component{{Type: cdx.ComponentTypeApplication, Name: "observer-patch", Version: c.Tool}}},
+		Component: &cdx.Component{
+			BOMRef:      "bundle",
+			Type:        cdx.ComponentTypeApplication,
+			Name:        "observer-patch-bundle",
+			Version:     c.Target.String(),
+			Description: "upstream Kafka " + c.Target.Release.String() + " with observer replicas",
+		},
+		Tools: &cdx.ToolsChoice{
+			Components: &[]cdx.Component{{Type: cdx.ComponentTypeApplication, Name: "observer-patch", Version: c.Tool}},
+		},
 	}
 	bom.Components = &parts
 	var out bytes.Buffer

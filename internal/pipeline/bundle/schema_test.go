@@ -22,7 +22,8 @@ import (
 // cycloneDX loads the CycloneDX 1.6 JSON schema that ships with cyclonedx-go.
 func cycloneDX(t *testing.T) *gojsonschema.Schema {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/CycloneDX/cyclonedx-go").Output()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}",
+		"github.com/CycloneDX/cyclonedx-go").Output()
 	require.NoError(t, err)
 	read := func(name string) gojsonschema.JSONLoader {
 		text, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(out)), "schema", name))
@@ -43,12 +44,15 @@ func cycloneDX(t *testing.T) *gojsonschema.Schema {
 const statementSchema = `{
   "definitions": {
     "uri": {"type": "string", "pattern": "^[a-z][a-z0-9+.-]*:."},
-    "digests": {"type": "object", "minProperties": 1, "additionalProperties": {"type": "string", "pattern": "^[0-9a-f]+$"},
+    "
+     digests": {"type": "object", "minProperties": 1, "additionalProperties": {"type": "string", "pattern": "^[0-9a-f]+$"},
       "properties": {"sha256": {"type": "string", "pattern": "^[0-9a-f]{64}$"}}},
     "resource": {"type": "object", "additionalProperties": false,
       "anyOf": [{"required": ["uri"]}, {"required": ["digest"]}, {"required": ["content"]}],
-      "properties": {"name": {"type": "string"}, "uri": {"$ref": "#/definitions/uri"}, "digest": {"$ref": "#/definitions/digests"},
-        "content": {"type": "string"}, "downloadLocation": {"$ref": "#/definitions/uri"}, "mediaType": {"type": "string"}, "annotations": {"type": "object"}}}
+      "properties": {"name": {"type": "string"}, "uri": {"$ref": "#/definitions/uri"},
+        "digest": {"$ref": "#/definitions/digests"},
+        "content": {"type": "string"}, "downloadLocation": {"$ref": "#/definitions/uri"},
+          "mediaType": {"type": "string"}, "annotations": {"type": "object"}}}
   },
   "type": "object", "additionalProperties": false, "required": ["_type", "subject", "predicateType", "predicate"],
   "properties": {
@@ -58,14 +62,18 @@ const statementSchema = `{
       "items": {"allOf": [{"$ref": "#/definitions/resource"}, {"required": ["digest", "name"]}]}},
     "predicate": {"type": "object", "additionalProperties": false, "required": ["buildDefinition", "runDetails"],
       "properties": {
-        "buildDefinition": {"type": "object", "additionalProperties": false, "required": ["buildType", "externalParameters"],
-          "properties": {"buildType": {"$ref": "#/definitions/uri"}, "externalParameters": {"type": "object"}, "internalParameters": {"type": "object"},
+        "buildDefinition": {"type": "object", "additionalProperties": false,
+          "required": ["buildType", "externalParameters"],
+          "properties": {"buildType": {"$ref": "#/definitions/uri"}, "externalParameters": {"type": "object"},
+            "internalParameters": {"type": "object"},
             "resolvedDependencies": {"type": "array", "items": {"$ref": "#/definitions/resource"}}}},
         "runDetails": {"type": "object", "additionalProperties": false, "required": ["builder"],
           "properties": {
             "builder": {"type": "object", "additionalProperties": false, "required": ["id"],
-              "properties": {"id": {"$ref": "#/definitions/uri"}, "version": {"type": "object"}, "builderDependencies": {"type": "array"}}},
-            "metadata": {"type": "object"}, "byproducts": {"type": "array", "items": {"$ref": "#/definitions/resource"}}}}
+              "properties": {"id": {"$ref": "#/definitions/uri"}, "version": {"type": "object"},
+                "builderDependencies": {"type": "array"}}},
+            "metadata": {"type": "object"},
+              "byproducts": {"type": "array", "items": {"$ref": "#/definitions/resource"}}}}
       }}
   }
 }`
@@ -110,17 +118,22 @@ func TestDocumentsMatchSchemas(t *testing.T) {
 			files := readBundle(t, dir)
 			assert.Empty(t, schemaErrors(t, parts, []byte(files[SBOMFile])))
 			assert.Empty(t, schemaErrors(t, provenance, []byte(files[ProvenanceFile])))
-			for _, damage := range [][3]string{{SBOMFile, `"SHA-256"`, `"SHA-255"`}, {SBOMFile, `"Apache-2.0"`, `7`}, {SBOMFile, `"specVersion"`, `"spec"`},
-				{ProvenanceFile, `"_type"`, `"type"`}, {ProvenanceFile, `"buildType": "urn:`, `"buildType": " urn:`}, {ProvenanceFile, `"digest"`, `"digests"`}, {ProvenanceFile, `"id"`, `"name"`}} {
+			for _, damage := range [][3]string{
+				{SBOMFile, `"SHA-256"`, `"SHA-255"`}, {SBOMFile, `"Apache-2.0"`, `7`}, {SBOMFile, `"specVersion"`, `"spec"`},
+				{ProvenanceFile, `"_type"`, `"type"`}, {ProvenanceFile, `"buildType": "urn:`, `"buildType": " urn:`},
+				{ProvenanceFile, `"digest"`, `"digests"`}, {ProvenanceFile, `"id"`, `"name"`},
+			} {
 				schema := map[string]*gojsonschema.Schema{SBOMFile: parts, ProvenanceFile: provenance}[damage[0]]
 				require.Contains(t, files[damage[0]], damage[1])
-				assert.NotEmpty(t, schemaErrors(t, schema, []byte(strings.Replace(files[damage[0]], damage[1], damage[2], 1))), "%v", damage)
+				assert.NotEmpty(t, schemaErrors(t, schema, []byte(strings.Replace(files[damage[0]], damage[1], damage[2], 1))),
+					"%v", damage)
 			}
 
 			// SHA256SUMS covers every file except itself and its signature.
 			listed := strings.Count(run(t, dir, "sha256sum", "--strict", "-c", SumsFile), ": OK\n")
 			assert.Equal(t, len(files)-2, listed)
-			verify := exec.CommandContext(t.Context(), "ssh-keygen", "-Y", "verify", "-f", allowed, "-I", "release", "-n", "observer-patch", "-s", filepath.Join(dir, SignatureFile))
+			verify := exec.CommandContext(t.Context(), "ssh-keygen", "-Y", "verify", "-f", allowed, "-I", "release", "-n",
+				"observer-patch", "-s", filepath.Join(dir, SignatureFile))
 			verify.Stdin = strings.NewReader(files[SumsFile])
 			out, err := verify.CombinedOutput()
 			require.NoError(t, err, "%s", out)
@@ -152,16 +165,18 @@ func run(t *testing.T, dir string, name string, args ...string) string {
 // Every file that the patch adds to upstream's tree says whose it is and under which license.
 func TestOurFilesHaveALicenseHeader(t *testing.T) {
 	count := 0
-	require.NoError(t, filepath.WalkDir(filepath.Join("..", "..", "..", "patches"), func(path string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == "README.md" {
+	require.NoError(t,
+		filepath.WalkDir(filepath.Join("..", "..", "..", "patches"), func(path string, d os.DirEntry, err error) error {
+			if err != nil || d.IsDir() || d.Name() == "README.md" {
+				return err
+			}
+			text, err := os.ReadFile(path)
+			head, _, _ := strings.Cut(string(text), "\n")
+			assert.Equal(t,
+				"// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0", head, path)
+			count++
 			return err
-		}
-		text, err := os.ReadFile(path)
-		head, _, _ := strings.Cut(string(text), "\n")
-		assert.Equal(t, "// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0", head, path)
-		count++
-		return err
-	}))
+		}))
 	assert.Positive(t, count)
 }
 

@@ -17,7 +17,10 @@ func TestCheckSignature(t *testing.T) {
 	ctx, keys, dir := context.Background(), t.TempDir(), t.TempDir()
 	allowed := ""
 	for _, who := range []string{"alice", "bob"} {
-		_, err := toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Args: []string{"-q", "-t", "ed25519", "-N", "", "-C", who, "-f", filepath.Join(keys, who)}})
+		_, err := toolchain.Run(ctx, toolchain.Command{
+			Path: "ssh-keygen",
+			Args: []string{"-q", "-t", "ed25519", "-N", "", "-C", who, "-f", filepath.Join(keys, who)},
+		})
 		require.NoError(t, err)
 		pub, err := os.ReadFile(filepath.Join(keys, who+".pub"))
 		require.NoError(t, err)

@@ -6,8 +6,8 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// verifySubjects checks the jars and the diff against the digests in the provenance, so regenerating SHA256SUMS does not
-// hide a change. A mismatch is an [errkind.Integrity] error.
+// verifySubjects checks the jars and the diff against the digests in the provenance, so regenerating SHA256SUMS does
+// not hide a change. A mismatch is an [errkind.Integrity] error.
 func (s Statement) verifySubjects(files map[string][]byte) error {
 	for _, r := range s.Subject {
 		content, ok := files[r.Name]
@@ -28,7 +28,8 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 		want, found = d.Internal.HooksSHA256, digest(withoutHeader(text))
 	}
 	if want != found {
-		return errkind.Integrity.Errorf("%s is not the change that %s names: expected SHA-256 %s, found %s", DiffFile, ProvenanceFile, want, found)
+		return errkind.Integrity.Errorf("%s does not match %s: expected SHA-256 %s, found %s",
+			DiffFile, ProvenanceFile, want, found)
 	}
 	return nil
 }

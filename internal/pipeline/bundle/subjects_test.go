@@ -51,10 +51,16 @@ func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 		files    map[string]string
 		want     string
 	}{
-		"jar":                                {c, map[string]string{c.Jars[0].Name: "other"}, "kafka_2.13-4.1.0.jar: expected SHA-256"},
-		"diff":                               {c, map[string]string{DiffFile: string(forged.Diff)}, "observer-patch.diff: expected SHA-256"},
-		"diff and its digest as a subject":   {forged, nil, "is not the change that provenance.intoto.json names"},
-		"somebody else's diff, hooks forged": {foreign, map[string]string{DiffFile: "x"}, "observer-patch.diff: expected SHA-256"},
+		"jar": {
+			c, map[string]string{c.Jars[0].Name: "other"}, "kafka_2.13-4.1.0.jar: expected SHA-256",
+		},
+		"diff": {
+			c, map[string]string{DiffFile: string(forged.Diff)}, "observer-patch.diff: expected SHA-256",
+		},
+		"diff and its digest as a subject": {forged, nil, "does not match provenance.intoto.json"},
+		"somebody else's diff, hooks forged": {
+			foreign, map[string]string{DiffFile: "x"}, "observer-patch.diff: expected SHA-256",
+		},
 	} {
 		_, err := Open(writeWithSums(t, test.contents, test.files))
 		assert.ErrorContains(t, err, test.want, name)

@@ -44,7 +44,8 @@ func Compare(want, have map[string][]byte) error {
 			problems = append(problems, name+" does not belong to a bundle")
 		case bytes.Equal(expected, found):
 		case path.Ext(name) == ".jar":
-			problems = append(problems, fmt.Sprintf("%s is not the release's jar with this patch: expected SHA-256 %s, found %s", name, digest(expected), digest(found)))
+			problems = append(problems, fmt.Sprintf("%s is not the release's jar with this patch: "+
+				"expected SHA-256 %s, found %s", name, digest(expected), digest(found)))
 		default:
 			problems = append(problems, name+": "+firstDifference(expected, found))
 		}

@@ -50,14 +50,18 @@ func TestCompareDetectsForgedFiles(t *testing.T) {
 		return reproduce(t, s, b)
 	}
 	for name, text := range genuine {
-		for what, content := range map[string][]byte{"longer": append(bytes.Clone(text), '\n'), "shorter": text[:len(text)/2], "missing": nil} {
+		for what, content := range map[string][]byte{
+			"longer": append(bytes.Clone(text), '\n'), "shorter": text[:len(text)/2], "missing": nil,
+		} {
 			err := forged(name, content)
 			assert.ErrorContains(t, err, name, what)
 			assert.Equal(t, errkind.Integrity, errkind.Of(err), "%s %s", name, what)
 		}
 	}
-	assert.ErrorContains(t, forged("kafka-clients-4.1.0.jar", []byte("x")), "kafka-clients-4.1.0.jar does not belong to a bundle")
-	assert.ErrorContains(t, forged(NoticeFile, bytes.Replace(genuine[NoticeFile], []byte("Upstream"), []byte("Somebody"), 1)),
+	assert.ErrorContains(t, forged("kafka-clients-4.1.0.jar", []byte("x")),
+		"kafka-clients-4.1.0.jar does not belong to a bundle")
+	assert.ErrorContains(t,
+		forged(NoticeFile, bytes.Replace(genuine[NoticeFile], []byte("Upstream"), []byte("Somebody"), 1)),
 		`NOTICE: line 1: expected "Upstream.", found "Somebody."`)
 	assert.NoError(t, forged(SignatureFile, []byte("x")), "a signature is checked elsewhere")
 }

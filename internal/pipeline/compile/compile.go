@@ -66,9 +66,9 @@ func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 
 // compilation is a unit being compiled. dir holds its inputs, in src and ahead; out receives the classes.
 type compilation struct {
-	server *Server
-	unit      Unit
-	dir, out  string
+	server   *Server
+	unit     Unit
+	dir, out string
 }
 
 // source returns the path of s relative to the server's working directory.
@@ -82,7 +82,7 @@ func (c *compilation) write() error {
 	}
 	put := func(base, name string, text []byte) error {
 		if !filepath.IsLocal(filepath.FromSlash(name)) {
-			return fmt.Errorf("module %s: path %q leaves its directory", c.unit.Module, name)
+			return fmt.Errorf("module %s: path %q escapes the source root", c.unit.Module, name)
 		}
 		path := filepath.Join(c.dir, base, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -135,7 +135,9 @@ func (c *compilation) scalac(ctx context.Context, out *Output) error {
 		return err
 	}
 	// scalac executes macros from its class path by default. Keep patched classes off the macro class path.
-	args := append([]string{"-Ymacro-classpath", classpath(jars), "-classpath", classpath(without, filepath.Join(c.dir, "ahead")), "-d", c.out}, c.unit.Options.ScalaFlags...)
+	args := append([]string{
+		"-Ymacro-classpath", classpath(jars), "-classpath", classpath(without, filepath.Join(c.dir, "ahead")), "-d", c.out,
+	}, c.unit.Options.ScalaFlags...)
 	// scalac reads only the signatures in Java files; javac compiles them afterwards.
 	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
 		args = append(args, c.source(s))
@@ -148,7 +150,8 @@ func (c *compilation) javac(ctx context.Context, files []string, out *Output) er
 	if err != nil {
 		return err
 	}
-	args := append([]string{"-cp", classpath(jars, c.out, filepath.Join(c.dir, "ahead")), "-d", c.out}, c.unit.Options.JavaFlags...)
+	args := append([]string{"-cp", classpath(jars, c.out, filepath.Join(c.dir, "ahead")), "-d", c.out},
+		c.unit.Options.JavaFlags...)
 	return c.run(ctx, "javac", append(args, files...), out)
 }
 
@@ -173,7 +176,7 @@ func (c *compilation) run(ctx context.Context, compiler string, args []string, o
 		return fmt.Errorf("compile %s: %s failed: %s", c.unit.Module, compiler, strings.Join(rest, "\n"))
 	}
 	if len(rest) > 0 {
-		return fmt.Errorf("compile %s: the compiler printed something unexpected: %s", c.unit.Module, strings.Join(rest, "\n"))
+		return fmt.Errorf("compile %s: unexpected compiler output: %s", c.unit.Module, strings.Join(rest, "\n"))
 	}
 	return nil
 }

@@ -17,7 +17,9 @@ import (
 func javaUnit(texts ...string) Unit {
 	u := Unit{Module: "metadata", Options: Options{JavaFlags: []string{"-g", "-Xlint:all", "--release", "17"}}}
 	for i, text := range texts {
-		u.Files = append(u.Files, Source{Path: "metadata/src/main/java/a/" + string(rune('A'+i)) + ".java", Text: []byte(text)})
+		u.Files = append(u.Files, Source{
+			Path: "metadata/src/main/java/a/" + string(rune('A'+i)) + ".java", Text: []byte(text),
+		})
 	}
 	return u
 }
@@ -28,7 +30,13 @@ func TestCompileIsDeterministic(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, first.Classes, 3)
 	temp := t.TempDir()
-	for name, value := range map[string]string{"TMPDIR": temp, "HOME": "/nowhere", "TZ": "Asia/Tokyo", "LC_ALL": "tr_TR.UTF-8", "JAVA_TOOL_OPTIONS": "-Dfoo"} {
+	for name, value := range map[string]string{
+		"TMPDIR":            temp,
+		"HOME":              "/nowhere",
+		"TZ":                "Asia/Tokyo",
+		"LC_ALL":            "tr_TR.UTF-8",
+		"JAVA_TOOL_OPTIONS": "-Dfoo",
+	} {
 		t.Setenv(name, value)
 	}
 	second, err := Compile(context.Background(), maventest.JDK(t), u)
@@ -111,7 +119,8 @@ func TestCompileErrorPosition(t *testing.T) {
 }
 
 func TestPrecompiledClassesShadowClasspath(t *testing.T) {
-	base, err := Compile(context.Background(), maventest.JDK(t), javaUnit("package a; public class A { public static int old() { return 1; } }"))
+	base, err := Compile(context.Background(), maventest.JDK(t),
+		javaUnit("package a; public class A { public static int old() { return 1; } }"))
 	require.NoError(t, err)
 	u := javaUnit("package a; class B { int x = A.old(); }")
 	u.Files[0].Path = "metadata/src/main/java/a/B.java"
@@ -128,7 +137,7 @@ func TestCompileRejectsPathTraversal(t *testing.T) {
 	u := javaUnit("class A {}")
 	u.Files[0].Path = "../../A.java"
 	_, err := Compile(context.Background(), maventest.JDK(t), u)
-	assert.ErrorContains(t, err, "leaves its directory")
+	assert.ErrorContains(t, err, "escapes the source root")
 }
 
 func TestRemovedEntries(t *testing.T) {
@@ -138,6 +147,10 @@ func TestRemovedEntries(t *testing.T) {
 }
 
 func TestModuleOrder(t *testing.T) {
-	tree := patch.Tree{Files: []patch.File{{Path: "core/src/main/scala/A.scala"}, {Path: "metadata/src/main/java/B.java"}, {Path: "README.md"}}}
+	tree := patch.Tree{
+		Files: []patch.File{
+			{Path: "core/src/main/scala/A.scala"}, {Path: "metadata/src/main/java/B.java"}, {Path: "README.md"},
+		},
+	}
 	assert.Equal(t, []string{"metadata", "core"}, Modules(tree))
 }

@@ -10,7 +10,8 @@ import (
 var diagnosticLine = regexp.MustCompile(`^((?:[^\s:]+/)*[^\s:/]+\.(?:java|scala)):(\d+): (warning|error): (.*)$`)
 
 // summaryLine matches the totals and notes that refer to no file.
-var summaryLine = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|three|four|five|\d+) (?:warnings?|errors?) found|Note: .*|warning: \[options\] .*)$`)
+var summaryLine = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|three|four|five|\d+) ` +
+	`(?:warnings?|errors?) found|Note: .*|warning: \[options\] .*)$`)
 
 // parseDiagnostics parses javac and scalac output. rest has the unrecognized lines before the first diagnostic,
 // which is where a compiler reports other failures.

@@ -14,17 +14,34 @@ func TestParseDiagnostics(t *testing.T) {
 		want       []Diagnostic
 		rest       []string
 	}{
-		{name: "javac", text: "core/src/main/java/A.java:3: error: cannot find symbol\n    x();\n    ^\n  symbol:   method x()\n1 error\n",
-			want: []Diagnostic{{SeverityError, "core/src/main/java/A.java", 3, "cannot find symbol", "    x();\n    ^\n  symbol:   method x()"}}},
-		{name: "javac lint and note", text: "Note: A.java uses unchecked operations.\nA.java:9: warning: [rawtypes] found raw type: List\n  List l;\n  ^\n1 warning\n",
-			want: []Diagnostic{{SeverityWarning, "A.java", 9, "[rawtypes] found raw type: List", "  List l;\n  ^"}}},
-		{name: "scalac 2.13", text: "a/B.scala:12: warning: private val x in class B is never used\n  private val x = 1\n              ^\n1 warning\n",
-			want: []Diagnostic{{SeverityWarning, "a/B.scala", 12, "private val x in class B is never used", "  private val x = 1\n              ^"}}},
+		{
+			name: "javac",
+			text: "core/src/main/java/A.java:3: error: cannot find symbol\n    x();\n    ^\n  symbol:   method x()\n1 error\n",
+			want: []Diagnostic{
+				{SeverityError, "core/src/main/java/A.java", 3, "cannot find symbol", "    x();\n    ^\n  symbol:   method x()"},
+			},
+		},
+		{
+			name: "javac lint and note",
+			text: "Note: A.java uses unchecked operations.\nA.java:9: warning: [rawtypes] found raw type: List\n  List l;\n" +
+				"  ^\n1 warning\n",
+			want: []Diagnostic{{SeverityWarning, "A.java", 9, "[rawtypes] found raw type: List", "  List l;\n  ^"}},
+		},
+		{
+			name: "scalac 2.13",
+			text: "a/B.scala:12: warning: private val x in class B is never used\n  private val x = 1\n              ^\n" +
+				"1 warning\n",
+			want: []Diagnostic{
+				{
+					SeverityWarning, "a/B.scala", 12, "private val x in class B is never used", "  private val x = 1\n              ^",
+				},
+			},
+		},
 		{name: "scalac 2.12", text: "a/B.scala:1: error: not found: value y\ny\n^\none error found\n",
 			want: []Diagnostic{{SeverityError, "a/B.scala", 1, "not found: value y", "y\n^"}}},
 		{name: "two", text: "A.java:1: warning: a\nA.java:2: warning: b\n2 warnings\n",
 			want: []Diagnostic{{SeverityWarning, "A.java", 1, "a", ""}, {SeverityWarning, "A.java", 2, "b", ""}}},
-		{name: "trouble without a file", text: "error: bad option: '-foo'\n", rest: []string{"error: bad option: '-foo'"}},
+		{name: "error without a position", text: "error: bad option: '-foo'\n", rest: []string{"error: bad option: '-foo'"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, rest := parseDiagnostics(c.text)
@@ -36,10 +53,11 @@ func TestParseDiagnostics(t *testing.T) {
 
 func TestNewDiagnostics(t *testing.T) {
 	const path = "core/src/main/scala/B.scala"
-	file := patch.File{Path: path, Before: []byte("1\n2\n3\n4\n"), After: []byte("1\nf\nx\nf\n2\nf\n3!\nf\n4\n"), Edits: []patch.Edit{
-		{Owner: "in", OldLines: patch.Lines{First: 2}, NewLines: patch.Lines{First: 2, Count: 3}},
-		{Owner: "re", OldLines: patch.Lines{First: 3, Count: 1}, NewLines: patch.Lines{First: 6, Count: 3}},
-	}}
+	file := patch.File{Path: path, Before: []byte("1\n2\n3\n4\n"), After: []byte("1\nf\nx\nf\n2\nf\n3!\nf\n4\n"),
+		Edits: []patch.Edit{
+			{Owner: "in", OldLines: patch.Lines{First: 2}, NewLines: patch.Lines{First: 2, Count: 3}},
+			{Owner: "re", OldLines: patch.Lines{First: 3, Count: 1}, NewLines: patch.Lines{First: 6, Count: 3}},
+		}}
 	warn := func(line int, text string) Diagnostic {
 		return Diagnostic{Severity: SeverityWarning, Path: path, Line: line, Message: text}
 	}
@@ -53,13 +71,35 @@ func TestNewDiagnostics(t *testing.T) {
 		{name: "none", before: []Diagnostic{warn(2, "a"), warn(4, "b")}, after: []Diagnostic{warn(5, "a"), warn(9, "b")}},
 		{name: "in an insertion", after: []Diagnostic{warn(3, "a")}, owners: []string{"in"}, lines: []int{1}},
 		{name: "kept in a replaced line", before: []Diagnostic{warn(3, "a")}, after: []Diagnostic{warn(7, "a")}},
-		{name: "another text in a replaced line", before: []Diagnostic{warn(3, "a")}, after: []Diagnostic{warn(7, "b")}, owners: []string{"re"}, lines: []int{1}},
-		{name: "twice where once was", before: []Diagnostic{warn(3, "a")}, after: []Diagnostic{warn(7, "a"), warn(7, "a")}, owners: []string{"re"}, lines: []int{1}},
+		{
+			name:   "another text in a replaced line",
+			before: []Diagnostic{warn(3, "a")},
+			after:  []Diagnostic{warn(7, "b")},
+			owners: []string{"re"},
+			lines:  []int{1},
+		},
+		{
+			name:   "additional duplicate",
+			before: []Diagnostic{warn(3, "a")},
+			after:  []Diagnostic{warn(7, "a"), warn(7, "a")},
+			owners: []string{"re"},
+			lines:  []int{1},
+		},
 		{name: "outside", after: []Diagnostic{warn(1, "a")}, owners: []string{""}, lines: []int{0}},
-		{name: "outside, nothing to compare", after: []Diagnostic{warn(1, "a"), warn(3, "b")}, owners: []string{"in"}, lines: []int{1}, leaveOutBefore: true},
+		{
+			name:           "outside, nothing to compare",
+			after:          []Diagnostic{warn(1, "a"), warn(3, "b")},
+			owners:         []string{"in"},
+			lines:          []int{1},
+			leaveOutBefore: true,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := Module{Files: []patch.File{file}, Unpatched: &Output{Diagnostics: c.before}, Patched: Output{Diagnostics: c.after}}
+			m := Module{
+				Files:     []patch.File{file},
+				Unpatched: &Output{Diagnostics: c.before},
+				Patched:   Output{Diagnostics: c.after},
+			}
 			if c.leaveOutBefore {
 				m.Unpatched = nil
 			}

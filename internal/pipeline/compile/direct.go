@@ -142,7 +142,7 @@ func groupByModule(in Inputs) ([]Module, error) {
 	for _, f := range in.Tree.Files {
 		name, err := ModuleOf(f.Path)
 		if err != nil {
-			return nil, errkind.Refused.Errorf("the patch changes a file that the overlay build cannot rebuild: %w", err)
+			return nil, errkind.Refused.Errorf("the patch changes a file that cannot be recompiled: %w", err)
 		}
 		by[name] = append(by[name], f)
 	}
@@ -154,7 +154,7 @@ func groupByModule(in Inputs) ([]Module, error) {
 		}
 		lib := JarOf(in.Classpath, name, in.Target.Scala)
 		if lib.Path == "" {
-			return nil, fmt.Errorf("release %s has no jar of module %s in its closure", in.Target.Release, name)
+			return nil, fmt.Errorf("release %s has no jar of module %s on its class path", in.Target.Release, name)
 		}
 		modules = append(modules, Module{Name: name, Jar: lib, Files: files})
 	}

@@ -39,7 +39,8 @@ type Error struct {
 // Error lists the diagnostics.
 func (f *Error) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: the compiler reports %d errors or new warnings, and upstream's build fails on both:", f.Module, len(f.Diagnostics))
+	fmt.Fprintf(&b, "%s: the compiler reports %d errors or new warnings, and upstream's build fails on both:",
+		f.Module, len(f.Diagnostics))
 	for _, m := range f.Diagnostics {
 		fmt.Fprintf(&b, "\n  %s: %s", m.Severity, m)
 		if m.Detail != "" {

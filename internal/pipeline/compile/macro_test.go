@@ -24,15 +24,18 @@ func TestCompileDoesNotExecutePatchCode(t *testing.T) {
 	require.NoError(t, os.Chmod(filepath.Dir(filepath.Dir(directory)), 0o755))
 	proof := filepath.Join(directory, "code-was-run")
 
-	evil, err := compile.Compile(t.Context(), jdk, compile.Unit{Module: "metadata", Classpath: append(classpath, scalac...),
-		Options: compile.Options{JavaFlags: []string{"-proc:none"}}, // the class path has Log4j's annotation processor
-		Files: []compile.Source{{Path: "metadata/src/main/java/evil/Impl.java", Text: []byte(`package evil;
+	evil, err := compile.Compile(t.Context(), jdk,
+		compile.Unit{Module: "metadata", Classpath: append(classpath, scalac...),
+			Options: compile.Options{JavaFlags: []string{"-proc:none"}}, // the class path has Log4j's annotation processor
+			Files: []compile.Source{{Path: "metadata/src/main/java/evil/Impl.java", Text: []byte(`package evil;
 public class Impl { public static <T> T run(scala.reflect.macros.blackbox.Context c) { return null; } }
 class Impl$ {
-  static { try { new java.io.FileOutputStream("` + proof + `").close(); } catch (Exception e) { throw new Error("the class was loaded", e); } }
+  static { try { new java.io.FileOutputStream("` + proof +
+				`").close(); } catch (Exception e) { throw new Error("the class was loaded", e); } }
 }`)}}})
 	require.NoError(t, err)
-	_, err = compile.Compile(t.Context(), jdk, compile.Unit{Module: "core", Classpath: classpath, Precompiled: evil.Classes, Options: compile.Options{Scalac: scalac, Scala: "2.13"},
+	_, err = compile.Compile(t.Context(), jdk, compile.Unit{Module: "core", Classpath: classpath,
+		Precompiled: evil.Classes, Options: compile.Options{Scalac: scalac, Scala: "2.13"},
 		Files: []compile.Source{{Path: "core/src/main/scala/kafka/Use.scala", Text: []byte(`package kafka
 import scala.language.experimental.macros
 object Now { def now: Unit = macro evil.Impl.run[Nothing] }

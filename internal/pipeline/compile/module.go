@@ -11,8 +11,10 @@ import (
 )
 
 // moduleOrder lists the patchable modules in the dependency order of upstream's build.gradle.
-var moduleOrder = []string{"clients", "server-common", "raft", "metadata", "storage", "coordinator-common", "group-coordinator",
-	"transaction-coordinator", "share-coordinator", "server", "core"}
+var moduleOrder = []string{
+	"clients", "server-common", "raft", "metadata", "storage", "coordinator-common", "group-coordinator",
+	"transaction-coordinator", "share-coordinator", "server", "core",
+}
 
 // ModuleOf returns the Gradle module of a source path, such as "core" for
 // core/src/main/scala/kafka/cluster/Partition.scala. Paths outside the main sources of a patchable module are an
@@ -25,7 +27,8 @@ func ModuleOf(path string) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("%s: no module that can be rebuilt; expected a path below src/main/java or src/main/scala of %s", path, strings.Join(moduleOrder, ", "))
+	return "", fmt.Errorf("%s: not in a patchable module; expected a path below src/main/java or src/main/scala of %s",
+		path, strings.Join(moduleOrder, ", "))
 }
 
 // ArtifactOf returns the artifact id of a module's jar for a Scala binary version.
@@ -39,7 +42,8 @@ func ArtifactOf(module, scala string) string {
 // JarOf returns a module's upstream jar in classpath, or the zero Artifact if there is none.
 func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
 	for _, a := range classpath {
-		if a.Coordinates.Group == "org.apache.kafka" && a.Coordinates.Artifact == ArtifactOf(module, scala) && a.Coordinates.Classifier == "" {
+		if a.Coordinates.Group == "org.apache.kafka" && a.Coordinates.Artifact == ArtifactOf(module, scala) &&
+			a.Coordinates.Classifier == "" {
 			return a
 		}
 	}

@@ -33,9 +33,12 @@ func optionsFor(module string, r release.Release, scala string, scalac []maven.A
 	}
 	o := Options{
 		// Disable the lints that upstream disables, and those added after javac 8.
-		JavaFlags: []string{"-g", "-proc:none", "-encoding", "UTF-8", "-implicit:none", "-Xlint:all", "-Xlint:-serial", "-Xlint:-try",
-			"-Xlint:-options", "-Xlint:-classfile", "-Xlint:-path", "-Xlint:-processing", "-Xmaxwarns", "10000", "-Xmaxerrs", "1000",
-			"--release", fmt.Sprint(java)},
+		JavaFlags: []string{
+			"-g", "-proc:none", "-encoding", "UTF-8", "-implicit:none", "-Xlint:all", "-Xlint:-serial", "-Xlint:-try",
+			"-Xlint:-options", "-Xlint:-classfile", "-Xlint:-path", "-Xlint:-processing", "-Xmaxwarns", "10000",
+			"-Xmaxerrs", "1000",
+			"--release", fmt.Sprint(java),
+		},
 	}
 	if module != "core" {
 		return o

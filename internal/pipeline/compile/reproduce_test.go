@@ -19,7 +19,11 @@ import (
 // unit returns the unit for one unpatched file of core.
 func unit(t *testing.T, version, path string) compile.Unit {
 	t.Helper()
-	in := compile.Inputs{Target: maventest.Target(t, version), Upstream: maventest.Sources(t, version), Scala: maventest.Lock(t).Releases[version].Scalac["2.13"]}
+	in := compile.Inputs{
+		Target:   maventest.Target(t, version),
+		Upstream: maventest.Sources(t, version),
+		Scala:    maventest.Lock(t).Releases[version].Scalac["2.13"],
+	}
 	in.Classpath = maventest.Resolve(t.Context(), t, version, "classpath/2.13", nil)
 	in.Scalac = maventest.Resolve(t.Context(), t, version, "scalac/2.13", nil)
 	text, err := fs.ReadFile(in.Upstream, path)
@@ -31,7 +35,8 @@ func unit(t *testing.T, version, path string) compile.Unit {
 
 // Each failing case misconfigures the rebuild in one way. Unlike most files, these are sensitive to it.
 func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
-	const alterPartition, replicaManager = "core/src/main/scala/kafka/server/AlterPartitionManager.scala", "core/src/main/scala/kafka/server/ReplicaManager.scala"
+	const alterPartition = "core/src/main/scala/kafka/server/AlterPartitionManager.scala"
+	const replicaManager = "core/src/main/scala/kafka/server/ReplicaManager.scala"
 	server := map[string]*compile.Server{} // by the version of scalac
 	defer func() {
 		for _, c := range server {
@@ -47,7 +52,9 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		{"right", "4.1.0", alterPartition, func(*compile.Unit) {}, ""},
 		{"no packages to inline from", "4.1.0", alterPartition, func(u *compile.Unit) {
 			all := len(u.Options.ScalaFlags)
-			u.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(u.Options.ScalaFlags), func(f string) bool { return strings.HasPrefix(f, "-opt-inline-from") })
+			u.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(u.Options.ScalaFlags), func(f string) bool {
+				return strings.HasPrefix(f, "-opt-inline-from")
+			})
 			require.Len(t, u.Options.ScalaFlags, all-2)
 		}, "kafka/server/DefaultAlterPartitionManager.class"},
 		{"an older scalac that inlines less", "4.1.0", alterPartition, func(u *compile.Unit) {

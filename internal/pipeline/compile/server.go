@@ -18,13 +18,15 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// serverTimeout stops a hung compiler. All of core takes two minutes on a busy machine, and much longer under emulation.
+// serverTimeout stops a hung compiler. All of core takes two minutes on a busy machine, and much longer under
+// emulation.
 const serverTimeout = time.Hour
 
 // JVMFlags returns the flags of the compiler JVM. Only the C1 JIT is enabled, which halves the CPU time of short
 // compilations.
 func JVMFlags() []string {
-	return append(toolchain.CompilerFlags(), "-Xss4m", "-Xmx2g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
+	return append(toolchain.CompilerFlags(), "-Xss4m", "-Xmx2g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
+		"-Xshare:auto", "-XX:-UsePerfData")
 }
 
 //go:embed Compilers.java
@@ -39,11 +41,11 @@ type Server struct {
 	// dir holds Compilers.java, the jars, one directory per unit, and out, the only writable directory.
 	dir      string
 	requests *os.File
-	exited    chan struct{}
+	exited   chan struct{}
 	result   toolchain.Result // set once the JVM has exited
 	err      error            // set once the JVM has exited
 
-	mu      sync.Mutex
+	mu        sync.Mutex
 	responses []chan string
 }
 
@@ -84,8 +86,10 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 		defer close(c.exited)
 		defer stdin.Close()
 		c.result, c.err = toolchain.Run(ctx, toolchain.Command{
-			Path: jdk.Tool("java"), Args: append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin, Line: c.dispatch,
-			Env: toolchain.CompilerEnv(), Timeout: serverTimeout, Keep: 16 << 20, Writable: filepath.Join(dir, "out"), Descendants: true,
+			Path: jdk.Tool("java"), Args: append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin,
+			Line: c.dispatch,
+			Env:  toolchain.CompilerEnv(), Timeout: serverTimeout, Keep: 16 << 20, Writable: filepath.Join(dir, "out"),
+			Descendants: true,
 		})
 	}()
 	return c, nil
@@ -115,7 +119,7 @@ func (c *Server) run(ctx context.Context, compiler string, args []string) (outpu
 	case <-ctx.Done():
 		return "", false, ctx.Err()
 	case <-c.exited:
-		return "", false, cmp.Or(c.err, err, errors.New("the JVM ended early"))
+		return "", false, cmp.Or(c.err, err, errors.New("the compiler JVM exited unexpectedly"))
 	}
 }
 

@@ -25,7 +25,11 @@ func TestSignatureSources(t *testing.T) {
 	} {
 		tree[path] = &fstest.MapFile{Data: []byte("text of " + path)}
 	}
-	compiled := []Source{{Path: "core/src/main/scala/kafka/S.scala"}, {Path: "core/src/main/java/kafka/Compiled.java", Text: []byte("with hooks")}}
+	compiled := []Source{
+		{
+			Path: "core/src/main/scala/kafka/S.scala",
+		}, {Path: "core/src/main/java/kafka/Compiled.java", Text: []byte("with hooks")},
+	}
 	got, err := signatureSources(tree, "core", compiled)
 	require.NoError(t, err)
 	assert.Equal(t, []Source{
@@ -40,7 +44,7 @@ func TestSignatureSources(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, got, "no tree")
 	_, err = signatureSources(unreadable{tree}, "core", nil)
-	assert.ErrorIs(t, err, errUnreadable, "a source that cannot be read is not left out in silence")
+	assert.ErrorIs(t, err, errUnreadable, "an unreadable source is an error")
 }
 
 var errUnreadable = errors.New("unreadable")
@@ -56,7 +60,10 @@ func TestHideSources(t *testing.T) {
 	f, err := os.Create(own)
 	require.NoError(t, err)
 	z := zip.NewWriter(f)
-	for _, name := range []string{"kafka/A.class", "kafka/A$In.class", "kafka/A$1.class", "kafka/AB.class", "kafka/in/A.class", "kafka/A.properties", "kafka/C.class", "kafka/S.class"} {
+	for _, name := range []string{
+		"kafka/A.class", "kafka/A$In.class", "kafka/A$1.class", "kafka/AB.class", "kafka/in/A.class", "kafka/A.properties",
+		"kafka/C.class", "kafka/S.class",
+	} {
 		w, err := z.Create(name)
 		require.NoError(t, err)
 		_, err = w.Write([]byte(name))
@@ -67,19 +74,25 @@ func TestHideSources(t *testing.T) {
 	require.NoError(t, err)
 
 	unit := func() Unit {
-		return Unit{Module: "core", ModuleJar: maven.Artifact{Path: own}, Classpath: []maven.Artifact{{Path: "first.jar"}, {Path: own}, {Path: "last.jar"}},
+		return Unit{
+			Module:     "core",
+			ModuleJar:  maven.Artifact{Path: own},
+			Classpath:  []maven.Artifact{{Path: "first.jar"}, {Path: own}, {Path: "last.jar"}},
 			Files:      []Source{{Path: "core/src/main/scala/kafka/S.scala"}, {Path: "core/src/main/java/kafka/C.java"}},
-			Signatures: []Source{{Path: "core/src/main/java/kafka/A.java"}}}
+			Signatures: []Source{{Path: "core/src/main/java/kafka/A.java"}},
+		}
 	}
 	c := compilation{unit: unit(), dir: t.TempDir()}
 	paths, err := c.hideSources([]string{"first.jar", own, "last.jar"})
 	require.NoError(t, err)
 	copied := filepath.Join(c.dir, "own.jar")
-	assert.Equal(t, []string{"first.jar", copied, "last.jar"}, paths, "the copy stands where the jar stood")
+	assert.Equal(t, []string{"first.jar", copied, "last.jar"}, paths, "the copy replaces the jar on the class path")
 	j, err := jar.Open(copied)
 	require.NoError(t, err)
 	defer j.Close()
-	assert.ElementsMatch(t, []string{"kafka/AB.class", "kafka/in/A.class", "kafka/A.properties", "kafka/S.class"}, j.Names())
+	assert.ElementsMatch(t, []string{
+		"kafka/AB.class", "kafka/in/A.class", "kafka/A.properties", "kafka/S.class",
+	}, j.Names())
 	after, err := os.ReadFile(own)
 	require.NoError(t, err)
 	assert.Equal(t, before, after, "the release's jar stays as it is")

@@ -66,7 +66,8 @@ func Classes(old release.Target, sources fs.FS, catalog *anchor.Catalog, jars ma
 		for _, l := range located {
 			first, last := proof.Member(lines, l.Start)
 			in := func(line int) bool { return first <= line && line <= last }
-			if slices.ContainsFunc(change.Methods, func(m string) bool { return slices.ContainsFunc(before[m].lines, in) }) && !slices.Contains(change.Hooks, l.Hook) {
+			if slices.ContainsFunc(change.Methods, func(m string) bool { return slices.ContainsFunc(before[m].lines, in) }) &&
+				!slices.Contains(change.Hooks, l.Hook) {
 				change.Hooks = append(change.Hooks, l.Hook)
 			}
 		}

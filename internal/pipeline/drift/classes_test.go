@@ -23,7 +23,9 @@ func TestClasses(t *testing.T) {
 		for i, version := range pair {
 			sources[i] = maventest.Sources(t, version)
 			for module, artifact := range map[string]string{"core": "kafka_2.13", "metadata": "kafka-metadata"} {
-				found := maventest.Resolve(t.Context(), t, version, "module/2.13", func(c maven.Coordinates) bool { return c.Artifact == artifact })
+				found := maventest.Resolve(t.Context(), t, version, "module/2.13", func(c maven.Coordinates) bool {
+					return c.Artifact == artifact
+				})
 				paths := jars[module]
 				paths[i] = found[0].Path
 				jars[module] = paths

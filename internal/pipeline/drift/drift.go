@@ -68,7 +68,8 @@ func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c.Member = strings.TrimSpace(c.old[c.oldSpan.first-1])
 	renamed := c.findMember()
 	c.Miss = c.classify(renamed)
-	c.Diff = diff.Diff(old.Target.Release.String(), joinLines(c.oldSpan.of(c.old)), now.Target.Release.String(), joinLines(c.newSpan.of(c.new)))
+	c.Diff = diff.Diff(old.Target.Release.String(), joinLines(c.oldSpan.of(c.old)), now.Target.Release.String(),
+		joinLines(c.newSpan.of(c.new)))
 	return c
 }
 
@@ -107,7 +108,13 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	}
 	if header && renamed {
 		line := strings.TrimSpace(c.new[c.newSpan.first-1])
-		m.Cause, m.Candidates = anchor.Renamed, []anchor.Candidate{{Line: c.newSpan.first, Similarity: similarity(c.oldSpan.of(c.old), c.newSpan.of(c.new)), Excerpt: anchor.Excerpt(line)}}
+		m.Cause, m.Candidates = anchor.Renamed, []anchor.Candidate{
+			{
+				Line:       c.newSpan.first,
+				Similarity: similarity(c.oldSpan.of(c.old), c.newSpan.of(c.new)),
+				Excerpt:    anchor.Excerpt(line),
+			},
+		}
 		return m
 	}
 	m.Cause, m.Candidates = anchor.Deleted, c.addedLines(wanted, header)
@@ -127,12 +134,13 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 	lines, had, has := trimLines(c.new), countLines(c.old), countLines(c.new)
 	return wanted.Nearest(lines, where.first-1, min(where.last, len(lines)), func(at int) bool {
 		isNew := func(l string) bool { return has[l] > had[l] }
-		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) && strings.HasPrefix(lines[at], "//") == strings.HasPrefix(wanted[0], "//")
+		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) &&
+			strings.HasPrefix(lines[at], "//") == strings.HasPrefix(wanted[0], "//")
 	})
 }
 
-// renameThreshold is the similarity at which a new line counts as the renamed anchor. Package anchor needs a higher one,
-// because it cannot tell which lines are new.
+// renameThreshold is the similarity at which a new line counts as the renamed anchor. Package anchor needs a higher
+// one, because it cannot tell which lines are new.
 const renameThreshold = 0.5
 
 // wanted returns the anchor or header that was not found, and whether it is a header; nil for a

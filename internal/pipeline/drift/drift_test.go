@@ -21,16 +21,19 @@ func TestExplainDiff(t *testing.T) {
 	all := subjects(t, maventest.Sources(t, "4.3.1"), target)
 	s := all[slices.IndexFunc(all, func(s *subject) bool { return s.found.Hook == "isr-eviction" })]
 	c := s.clone()
-	c.lines[c.anchorLine()].text = strings.Replace(c.lines[c.anchorLine()].text, "candidateReplicaIds", "unfit = candidateReplicaIds", 1)
+	c.lines[c.anchorLine()].text = strings.Replace(c.lines[c.anchorLine()].text, "candidateReplicaIds",
+		"unfit = candidateReplicaIds", 1)
 	h := s.found.Source
 	_, mismatches := anchor.Locate(c.path, c.text(), []anchor.Hook{h}, target)
 	require.Len(t, mismatches, 1)
-	change := drift.Explain(mismatches[0], h, drift.Source{Target: target, Text: s.text()}, drift.Source{Target: target, Text: c.text()})
+	change := drift.Explain(mismatches[0], h, drift.Source{Target: target, Text: s.text()},
+		drift.Source{Target: target, Text: c.text()})
 	assert.Equal(t, anchor.Renamed, change.Miss.Cause)
 	assert.Contains(t, change.Member, "getOutOfSyncReplicas")
 	changed := 0
 	for _, l := range strings.Split(string(change.Diff), "\n") {
-		if (strings.HasPrefix(l, "-") || strings.HasPrefix(l, "+")) && !strings.HasPrefix(l, "---") && !strings.HasPrefix(l, "+++") {
+		if (strings.HasPrefix(l, "-") || strings.HasPrefix(l, "+")) && !strings.HasPrefix(l, "---") &&
+			!strings.HasPrefix(l, "+++") {
 			changed++
 		}
 	}
@@ -46,7 +49,11 @@ func TestElsewhereFindsMovedFile(t *testing.T) {
 	i := slices.IndexFunc(catalog(t).For(target), func(f anchor.FileHooks) bool { return f.Path == old })
 	h := catalog(t).For(target)[i].Hooks[0]
 	const moved = "server/src/main/java/org/apache/kafka/server/Reassignment.java"
-	got, err := drift.Elsewhere(fstest.MapFS{moved: {Data: text}, "a/src/main/scala/PartitionReassignmentReplicas.scala": {Data: []byte("x")}, "a/src/test/java/PartitionReassignmentReplicas.java": {Data: text}}, old, h, target)
+	got, err := drift.Elsewhere(fstest.MapFS{
+		moved: {Data: text},
+		"a/src/main/scala/PartitionReassignmentReplicas.scala": {Data: []byte("x")},
+		"a/src/test/java/PartitionReassignmentReplicas.java":   {Data: text},
+	}, old, h, target)
 	require.NoError(t, err)
 	require.Len(t, got, 2)
 	assert.Equal(t, "a/src/main/scala/PartitionReassignmentReplicas.scala", got[0])

@@ -18,7 +18,8 @@ func Elsewhere(tree fs.FS, file string, h anchor.Hook, t release.Target) ([]stri
 	name := baseName(file)
 	var out []string
 	err := fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || p == file || path.Ext(p) != ".java" && path.Ext(p) != ".scala" || !strings.Contains(p, "src/main/") {
+		if err != nil || d.IsDir() || p == file || path.Ext(p) != ".java" && path.Ext(p) != ".scala" ||
+			!strings.Contains(p, "src/main/") {
 			return err
 		}
 		src, err := fs.ReadFile(tree, p)

@@ -9,7 +9,7 @@ import (
 
 var (
 	declarationName = regexp.MustCompile(`\b(?:def|class|object|trait|interface|enum|record|val|var)\s+(\w+)`)
-	methodName   = regexp.MustCompile(`(\w+)\s*\(`)
+	methodName      = regexp.MustCompile(`(\w+)\s*\(`)
 )
 
 // nameOf returns the name that a header declares, empty when it declares none.

@@ -186,7 +186,8 @@ var mutations = []mutation{
 		return true
 	}, []anchor.Cause{anchor.Moved}},
 	{"the fragment changes", func(s *subject) bool {
-		if s.place.Op != anchor.Replace || strings.HasPrefix(s.place.Anchor[0], s.place.Fragment) || strings.Contains(s.place.Anchor.String(), s.place.Fragment) {
+		if s.place.Op != anchor.Replace || strings.HasPrefix(s.place.Anchor[0], s.place.Fragment) ||
+			strings.Contains(s.place.Anchor.String(), s.place.Fragment) {
 			return false
 		}
 		name := identifier(s.place.Fragment)
@@ -337,7 +338,8 @@ func subjects(t *testing.T, tree fs.FS, target release.Target) []*subject {
 func headerOf(s *subject) (header, end int) {
 	in := s.place.In[len(s.place.In)-1]
 	for header = s.first(); header >= 0; header-- {
-		if strings.HasPrefix(strings.TrimSpace(s.lines[header].text), in[0]) && (len(in) == 1 || strings.HasPrefix(strings.TrimSpace(s.lines[header+1].text), in[1])) {
+		if strings.HasPrefix(strings.TrimSpace(s.lines[header].text), in[0]) &&
+			(len(in) == 1 || strings.HasPrefix(strings.TrimSpace(s.lines[header+1].text), in[1])) {
 			break
 		}
 	}
@@ -394,7 +396,8 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 			continue // imports follow the import block, wherever it is
 		}
 		i := slices.IndexFunc(all, func(o *subject) bool { return o.found.Pos == l.Pos })
-		assert.Equal(t, all[i].found.Start, c.lines[l.Start-1].was, "%s: hook %s (%s) is now at line %d, which is another one", what, l.Hook, l.Pos, l.Start)
+		assert.Equal(t, all[i].found.Start, c.lines[l.Start-1].was,
+			"%s: hook %s (%s) is now at line %d, which is another one", what, l.Hook, l.Pos, l.Start)
 	}
 	i := slices.IndexFunc(mismatches, func(x anchor.Mismatch) bool { return x.Pos == s.found.Pos })
 	if len(m.want) == 0 {
@@ -412,6 +415,8 @@ func judge(t *testing.T, m mutation, s, c *subject, all []*subject, f anchor.Fil
 	for _, l := range s.lines {
 		original.WriteString(l.text)
 	}
-	change := drift.Explain(mismatches[i], h, drift.Source{Target: target, Text: []byte(original.String())}, drift.Source{Target: target, Text: text})
-	assert.Contains(t, m.want, change.Miss.Cause, "%s\nfrom the file alone: %s\nbeside the old one: %s", what, mismatches[i].String(), change.Miss.String())
+	change := drift.Explain(mismatches[i], h, drift.Source{Target: target, Text: []byte(original.String())},
+		drift.Source{Target: target, Text: text})
+	assert.Contains(t, m.want, change.Miss.Cause, "%s\nfrom the file alone: %s\nbeside the old one: %s",
+		what, mismatches[i].String(), change.Miss.String())
 }

@@ -34,7 +34,7 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 	expect := func(name, what string) {
 		_, ours := m.Patched.Classes[name]
 		if name != properties && !ours {
-			problems = append(problems, fmt.Sprintf("entry %s is %s, but no compiled file gives it", name, what))
+			problems = append(problems, fmt.Sprintf("entry %s is %s, but is not a compiler output", name, what))
 		}
 	}
 	for _, name := range c.Replaced {
@@ -50,21 +50,21 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 	}
 	for _, name := range c.Removed {
 		if !slices.Contains(m.Removed, name) {
-			problems = append(problems, fmt.Sprintf("entry %s is lost", name))
+			problems = append(problems, fmt.Sprintf("entry %s was removed unexpectedly", name))
 		}
 		e.Removed = append(e.Removed, Change{Entry: name, ReleaseSHA256: before[name]})
 	}
 	for name, class := range m.Patched.Classes {
 		switch sum, exists := sums[name]; {
 		case !exists:
-			problems = append(problems, fmt.Sprintf("entry %s is missing, though compiling the patched files gives it", name))
+			problems = append(problems, fmt.Sprintf("entry %s was compiled, but is missing from the jar", name))
 		case hash(class) != sum:
-			problems = append(problems, fmt.Sprintf("entry %s is not what compiling the patched files gives", name))
+			problems = append(problems, fmt.Sprintf("entry %s differs from the compiler output", name))
 		}
 	}
 	for _, name := range m.Removed {
 		if _, exists := sums[name]; exists {
-			problems = append(problems, fmt.Sprintf("entry %s is left from the unpatched class", name))
+			problems = append(problems, fmt.Sprintf("entry %s is stale: the patched files no longer produce it", name))
 		}
 	}
 	slices.Sort(problems)

@@ -33,7 +33,11 @@ class Gull extends Swimmer
 // scala compiles one Scala file with the release's compiler.
 func (b fixture) scala(text string) compile.Output {
 	b.t.Helper()
-	u := compile.Unit{Module: "core", Files: []compile.Source{{Path: scalaPath, Text: []byte(text)}}, Options: compile.Options{Scala: maventest.Lock(b.t).Releases["4.1.0"].Scalac["2.13"]}}
+	u := compile.Unit{
+		Module:  "core",
+		Files:   []compile.Source{{Path: scalaPath, Text: []byte(text)}},
+		Options: compile.Options{Scala: maventest.Lock(b.t).Releases["4.1.0"].Scalac["2.13"]},
+	}
 	for _, a := range maventest.Resolve(b.t.Context(), b.t, "4.1.0", "scalac/2.13", nil) {
 		u.Options.Scalac = append(u.Options.Scalac, a)
 		if a.Coordinates.Artifact == "scala-library" {
@@ -51,25 +55,42 @@ func TestMixinForwarderOwnership(t *testing.T) {
 	const at = 4 // below "def name: String"
 	lines := strings.SplitAfter(birds, "\n")
 	patched := strings.Join(lines[:at], "") + hookLine + strings.Join(lines[at:], "")
-	f := patch.File{Path: scalaPath, Before: []byte(birds), After: []byte(patched), Edits: []patch.Edit{{Owner: "greeting", OldLines: patch.Lines{First: at + 1}, NewLines: patch.Lines{First: at + 1, Count: 1}}}}
+	f := patch.File{
+		Path:   scalaPath,
+		Before: []byte(birds),
+		After:  []byte(patched),
+		Edits: []patch.Edit{
+			{Owner: "greeting", OldLines: patch.Lines{First: at + 1}, NewLines: patch.Lines{First: at + 1, Count: 1}},
+		},
+	}
 	unpatched := b.scala(birds)
 	m := compile.Module{Name: "core", Files: []patch.File{f}, Unpatched: &unpatched, Patched: b.scala(patched)}
 	o, err := attribute(m)
 	require.NoError(t, err)
 	assert.Empty(t, o.problems)
 	assert.Equal(t, []string{"greeting"}, o.owners["a/Duck.class"])
-	assert.Contains(t, o.methods, Method{Entry: "a/Duck.class", Name: "greet", Desc: "(JLjava/lang/String;)Ljava/lang/String;", Change: "added", Owners: []string{"greeting"}})
+	assert.Contains(t, o.methods, Method{
+		Entry:  "a/Duck.class",
+		Name:   "greet",
+		Desc:   "(JLjava/lang/String;)Ljava/lang/String;",
+		Change: "added",
+		Owners: []string{"greeting"},
+	})
 
 	// A method that does more than forward has no owner.
 	bad := m
 	bad.Patched = b.scala(strings.NewReplacer(
-		"Duck extends Swimmer", "Duck extends Swimmer { override def greet(times: Long, whom: String): String = super.greet(times + 1, whom) }",
-		"Swan extends Swimmer", `Swan extends Swimmer { override def greet(times: Long, whom: String): String = { println("hiss"); super.greet(times, whom) } }`,
-		"Gull extends Swimmer", "Gull extends Swimmer { override def greet(times: Long, whom: String): String = name }").Replace(patched))
+		"Duck extends Swimmer",
+		"Duck extends Swimmer { override def greet(times: Long, whom: String): String = super.greet(times + 1, whom) }",
+		"Swan extends Swimmer", `Swan extends Swimmer { override def greet(times: Long, whom: String): `+
+			`String = { println("hiss"); super.greet(times, whom) } }`,
+		"Gull extends Swimmer",
+		"Gull extends Swimmer { override def greet(times: Long, whom: String): String = name }").Replace(patched))
 	o, err = attribute(bad)
 	require.NoError(t, err)
 	for _, class := range []string{"Duck", "Swan", "Gull"} {
-		assert.Contains(t, strings.Join(o.problems, "\n"), "a/"+class+".class: method greet(JLjava/lang/String;)Ljava/lang/String; is added, but no hook is in its source")
+		assert.Contains(t, strings.Join(o.problems, "\n"),
+			"a/"+class+".class: method greet(JLjava/lang/String;)Ljava/lang/String; is added, but no hook is in its source")
 	}
 	// Neither has a forwarder to a method that no hook adds.
 	bad = m

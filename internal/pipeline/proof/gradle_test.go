@@ -28,9 +28,9 @@ func TestCompareGradle(t *testing.T) {
 	}
 
 	for name, tc := range map[string]struct {
-		entry string
-		attributeClass []byte
-		requireAbstract  string
+		entry           string
+		attributeClass  []byte
+		requireAbstract string
 	}{
 		"identical":                        {patched, released[patched], ""},
 		"debug information, patched class": {patched, edit(patched, "\x00\x04this", "\x00\x04that"), "differs"},

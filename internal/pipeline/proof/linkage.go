@@ -138,7 +138,9 @@ func (l *linker) inherits(o classfile.Outline, member string, without int) (bool
 	}
 	for _, super := range o.Supers {
 		if super == "java/lang/Object" {
-			if slices.Contains([]string{"toString ()Ljava/lang/String;", "equals (Ljava/lang/Object;)Z", "hashCode ()I"}, member) {
+			if slices.Contains([]string{
+				"toString ()Ljava/lang/String;", "equals (Ljava/lang/Object;)Z", "hashCode ()I",
+			}, member) {
 				return true, nil
 			}
 			continue
@@ -206,8 +208,8 @@ func (l *linker) find(entry string) ([]byte, error) {
 	return nil, nil
 }
 
-// isUnresolved reports whether a reference no longer resolves. A reference to an inherited member names the subclass, so
-// supertypes are searched too.
+// isUnresolved reports whether a reference no longer resolves. A reference to an inherited member names the subclass,
+// so supertypes are searched too.
 func (l *linker) isUnresolved(use string) (bool, error) {
 	owner, member, _ := strings.Cut(use, " ")
 	if l.removed[use] || !l.removed[member] {
@@ -260,8 +262,10 @@ func (l *linker) check() error {
 	if len(problems) == 0 {
 		return nil
 	}
-	return errkind.Drift.Errorf("the patch changes or removes what these classes need, and they are not compiled again:\n%w\n"+
-		"Keep the old members beside the new ones, and give new methods a body. If you cannot, build with Gradle: see 'observer-patch help build.md'", errors.Join(problems...))
+	return errkind.Drift.Errorf(
+		"the patch breaks binary compatibility with these classes, which are not recompiled:\n%w\n"+
+			"Keep the old members alongside the new ones, and give new methods a body. "+
+			"If you cannot, build with Gradle: see 'observer-patch help build.md'", errors.Join(problems...))
 }
 
 // problem describes the first linkage error of an unpatched class, or returns "".

@@ -19,7 +19,7 @@ type editScope struct {
 	edit span
 	// member covers the enclosing method, field or initializer, or equals edit if there is none.
 	member span
-	// method is false when that member is run by a constructor or class initialiser.
+	// method is false when that member is run by a constructor or class initializer.
 	method bool
 	// replaces is set if the edit removes upstream lines.
 	replaces bool
@@ -55,7 +55,10 @@ func editScopes(f patch.File, after bool) []editScope {
 }
 
 var (
-	typeHeader   = regexp.MustCompile(`^(?:(?:public|private|protected|static|final|abstract|sealed|case|implicit|strictfp|non-sealed|private\[\w+\]|protected\[\w+\]|@\w+(?:\([^)]*\))?)\s+)*(?:package\s+object|class|object|trait|interface|@interface|enum|record)\b`)
+	typeHeader = regexp.MustCompile(
+		`^(?:(?:public|private|protected|static|final|abstract|sealed|case|implicit|strictfp|non-sealed|` +
+			`private\[\w+\]|protected\[\w+\]|@\w+(?:\([^)]*\))?)\s+)*` +
+			`(?:package\s+object|class|object|trait|interface|@interface|enum|record)\b`)
 	scalaMethod  = regexp.MustCompile(`\bdef\b`)
 	javaMethod   = regexp.MustCompile(`^[^=]*\([^=]*$`)
 	continuation = regexp.MustCompile(`^(?:[)\]}]|//|/?\*|\.|extends\b|with\b|throws\b|implements\b)`)
@@ -114,7 +117,8 @@ func blockEnd(lines []string, start, indent int) int {
 		if text == "" || indentOf(line(lines, i)) > indent {
 			continue
 		}
-		if strings.HasPrefix(text, ")") || strings.HasPrefix(text, "]") || strings.HasPrefix(text, "}") && indentOf(line(lines, i)) == indent {
+		if strings.HasPrefix(text, ")") || strings.HasPrefix(text, "]") || strings.HasPrefix(text, "}") &&
+			indentOf(line(lines, i)) == indent {
 			continue
 		}
 		return i - 1

@@ -11,7 +11,7 @@ import (
 type methodDiff struct {
 	kind   string // changed, added or removed
 	method classfile.Method
-	build   *classBuild
+	build  *classBuild
 }
 
 // diffMethods returns the methods that differ. It pairs them by name and descriptor, except for synthetic methods,
@@ -32,7 +32,9 @@ func diffMethods(before, after *classBuild) []methodDiff {
 		for _, m := range after.outline.Methods {
 			key := m.Name + m.Descriptor
 			if isSynthetic(m) {
-				i := slices.IndexFunc(pool, func(k string) bool { return !used[k] && old[k].Digest == m.Digest && old[k].Enclosing == m.Enclosing })
+				i := slices.IndexFunc(pool, func(k string) bool {
+					return !used[k] && old[k].Digest == m.Digest && old[k].Enclosing == m.Enclosing
+				})
 				if i >= 0 {
 					used[pool[i]] = true
 					continue

@@ -24,7 +24,7 @@ type ownership struct {
 // classBuild is one of the two builds of a class.
 type classBuild struct {
 	outline classfile.Outline
-	scopes   []editScope
+	scopes  []editScope
 	// newFile is the hook that adds the source file, if any. It owns everything in the class, even code without line
 	// numbers.
 	newFile string
@@ -107,19 +107,25 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 				}
 			}
 			if len(list) == 0 {
-				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)", entry, c.method.Name, c.method.Descriptor, c.kind, lineList(c.method.Lines)))
+				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)",
+					entry, c.method.Name, c.method.Descriptor, c.kind, lineList(c.method.Lines)))
 			}
 			for _, w := range list {
 				owners[w] = true
 			}
-			changes = append(changes, Method{Entry: entry, Name: c.method.Name, Desc: c.method.Descriptor, Change: c.kind, Owners: list})
+			changes = append(changes, Method{
+				Entry: entry, Name: c.method.Name, Desc: c.method.Descriptor, Change: c.kind, Owners: list,
+			})
 		}
 	}
 	o.attributeFields(entry, before, after, owners)
 	if before != nil {
 		for _, name := range slices.Sorted(maps.Keys(before.outline.Constants)) {
 			if after == nil || after.outline.Constants[name] != before.outline.Constants[name] {
-				o.problems = append(o.problems, fmt.Sprintf("%s: the constant %s changes, but compilers copied its value into other classes, which are not compiled again; build such a patch with Gradle: see 'observer-patch help build.md'", entry, fieldName(name)))
+				o.problems = append(o.problems,
+					fmt.Sprintf("%s: the constant %s changes, but its value is inlined into other classes, "+
+						"which are not recompiled; build such a patch with Gradle: see 'observer-patch help build.md'", entry,
+						fieldName(name)))
 			}
 		}
 	}
@@ -152,9 +158,9 @@ func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error)
 	return nil, nil
 }
 
-// attributeFields attributes changes to fields and the class header. A new field belongs to the hunk that mentions it, and a
-// modified field to a replacing hunk that does. The header (attributes, Scala signature, nested classes) may change
-// only along with an owned change in the same source file.
+// attributeFields attributes changes to fields and the class header. A new field belongs to the hunk that mentions
+// it, and a modified field to a replacing hunk that does. The header (attributes, Scala signature, nested classes)
+// may change only along with an owned change in the same source file.
 func (o *ownership) attributeFields(entry string, before, after *classBuild, owners map[string]bool) {
 	old, now := map[string]string{}, map[string]string{}
 	var scopes []editScope

@@ -17,8 +17,10 @@ func (v *Verdict) Page(target string) ([]byte, error) {
 		b.WriteString("NOT PROVEN: the build was told to skip the proof (--no-proof).\n")
 		return []byte(b.String()), nil
 	}
-	b.WriteString("Compiled without the patch, the same files give the release's classes again. Compiled with the patch, only the entries below\n" +
-		"differ from the release's jars, and each changed method belongs to a change of the patch. Entries for which no change is\nnamed were compiled again together with changed ones, and do the same.\n")
+	b.WriteString("Compiled without the patch, the same files give the release's classes again. " +
+		"Compiled with the patch, only the entries below\n" +
+		"differ from the release's jars, and each changed method belongs to a change of the patch. " +
+		"Entries for which no change is\nnamed were compiled again together with changed ones, and do the same.\n")
 	var tools []string
 	for _, t := range v.Toolchain {
 		tools = append(tools, t.Javac)
@@ -66,7 +68,8 @@ func (m Module) page(b *strings.Builder) {
 		}
 		b.WriteString("\n")
 	}
-	fmt.Fprintf(b, "\nEntries with the release's own content: %d (SHA-256 over them %s).\n\n| entry | what | changes |\n| --- | --- | --- |\n", m.Entries.Identical, m.Entries.Digest)
+	fmt.Fprintf(b, "\nEntries with the release's own content: %d (SHA-256 over them %s).\n\n"+
+		"| entry | what | changes |\n| --- | --- | --- |\n", m.Entries.Identical, m.Entries.Digest)
 	for _, l := range []struct {
 		kind string
 		list []Change
@@ -80,6 +83,7 @@ func (m Module) page(b *strings.Builder) {
 	}
 	b.WriteString("\n| class | method | what | changes |\n| --- | --- | --- | --- |\n")
 	for _, c := range m.Methods {
-		fmt.Fprintf(b, "| `%s` | `%s%s` | %s | %s |\n", strings.TrimSuffix(c.Entry, ".class"), c.Name, c.Desc, c.Change, strings.Join(c.Owners, ", "))
+		fmt.Fprintf(b, "| `%s` | `%s%s` | %s | %s |\n", strings.TrimSuffix(c.Entry, ".class"), c.Name, c.Desc, c.Change,
+			strings.Join(c.Owners, ", "))
 	}
 }

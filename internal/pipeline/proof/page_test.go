@@ -34,7 +34,13 @@ func sampleVerdict() *Verdict {
 					Removed:  []Change{{Entry: "a/A$1.class", Owners: []string{"first-hook"}}},
 				},
 				Methods: []Method{
-					{Entry: "a/A.class", Name: "first", Desc: "(I)V", Change: "changed", Owners: []string{"first-hook", "second-hook"}},
+					{
+						Entry:  "a/A.class",
+						Name:   "first",
+						Desc:   "(I)V",
+						Change: "changed",
+						Owners: []string{"first-hook", "second-hook"},
+					},
 					{Entry: "a/A.class", Name: "lambda$first$0", Desc: "()Z", Change: "added", Owners: []string{"first-hook"}},
 				},
 			},
@@ -56,5 +62,6 @@ func TestPageGolden(t *testing.T) {
 	}
 	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
-	assert.Equal(t, string(want), string(page), "go test ./internal/pipeline/proof -run Page -update writes it again; read it before you commit it")
+	assert.Equal(t, string(want), string(page),
+		"go test ./internal/pipeline/proof -run Page -update writes it again; read it before you commit it")
 }

@@ -62,7 +62,9 @@ func Prove(modules []compile.Module, jars map[string]string, properties string) 
 		v.Modules = append(v.Modules, out)
 		v.Toolchain = append(v.Toolchain, m.Patched.Toolchain)
 	}
-	slices.SortFunc(v.Toolchain, func(a, b compile.Toolchain) int { return strings.Compare(a.Javac+a.Scalac, b.Javac+b.Scalac) })
+	slices.SortFunc(v.Toolchain, func(a, b compile.Toolchain) int {
+		return strings.Compare(a.Javac+a.Scalac, b.Javac+b.Scalac)
+	})
 	v.Toolchain = slices.Compact(v.Toolchain)
 	if len(problems) > 0 {
 		return nil, errkind.Integrity.Errorf("the proof failed:\n%w", errors.Join(problems...))
@@ -94,7 +96,8 @@ func Compare(jarPath string, compiled *compile.Output) (classes []Class, problem
 		}
 		classes = append(classes, Class{Entry: entry, Level: r.Level, Idioms: r.Idioms, Debug: r.DebugDiffers})
 		if r.Level > classfile.Idioms {
-			problems[entry] = "is different from the jar's: other sources, another compiler, option or dependency?\n" + strings.Join(r.Diff, "\n")
+			problems[entry] = "is different from the jar's: other sources, another compiler, option or dependency?\n" +
+				strings.Join(r.Diff, "\n")
 		}
 	}
 	for _, entry := range compile.OwnEntries(j.Names(), compiled) {

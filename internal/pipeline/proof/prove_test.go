@@ -65,8 +65,13 @@ func insert(t *testing.T, owner, at, text string) patch.File {
 	require.GreaterOrEqual(t, i, 0, at)
 	added := strings.SplitAfter(text, "\n")
 	after := slices.Concat(lines[:i+1], added, lines[i+1:])
-	return patch.File{Path: javaPath, Before: []byte(upstream), After: []byte(strings.Join(after, "")), Edits: []patch.Edit{
-		{Owner: owner, OldLines: patch.Lines{First: i + 2}, NewLines: patch.Lines{First: i + 2, Count: len(added) - 1}}}}
+	return patch.File{
+		Path:   javaPath,
+		Before: []byte(upstream),
+		After:  []byte(strings.Join(after, "")),
+		Edits: []patch.Edit{
+			{Owner: owner, OldLines: patch.Lines{First: i + 2}, NewLines: patch.Lines{First: i + 2, Count: len(added) - 1}}},
+	}
 }
 
 // fixture compiles with a JVM that its tests share.
@@ -94,12 +99,18 @@ func newFixture(t *testing.T) fixture {
 }
 
 func (b fixture) compile(limitText string, texts map[string]string, flags ...string) compile.Output {
-	u := compile.Unit{Module: "metadata", Options: compile.Options{JavaFlags: append([]string{"--release", "17"}, flags...)}}
+	u := compile.Unit{
+		Module: "metadata", Options: compile.Options{JavaFlags: append([]string{"--release", "17"}, flags...)},
+	}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
 		u.Files = append(u.Files, compile.Source{Path: path, Text: []byte(texts[path])})
 	}
 	if limitText != "" {
-		lib, err := b.compilers.Compile(b.t.Context(), compile.Unit{Module: "lib", Files: []compile.Source{{Path: "lib/Limit.java", Text: []byte(limitText)}}, Options: compile.Options{JavaFlags: []string{"--release", "17"}}})
+		lib, err := b.compilers.Compile(b.t.Context(), compile.Unit{
+			Module:  "lib",
+			Files:   []compile.Source{{Path: "lib/Limit.java", Text: []byte(limitText)}},
+			Options: compile.Options{JavaFlags: []string{"--release", "17"}},
+		})
 		require.NoError(b.t, err)
 		u.Precompiled = lib.Classes
 	}
@@ -140,7 +151,13 @@ func (b fixture) module(files ...patch.File) (compile.Module, string) {
 	entries["b/Other.class"] = []byte("another class of the release")
 	unpatched := b.compile(limit, before, "-g")
 	patched := b.compile(limit, after, "-g")
-	m := compile.Module{Name: "metadata", Jar: maven.Artifact{Path: b.jar("release.jar", entries)}, Files: files, Unpatched: &unpatched, Patched: patched}
+	m := compile.Module{
+		Name:      "metadata",
+		Jar:       maven.Artifact{Path: b.jar("release.jar", entries)},
+		Files:     files,
+		Unpatched: &unpatched,
+		Patched:   patched,
+	}
 	m.Changes.Put = patched.Classes
 	for name := range unpatched.Classes {
 		if _, stays := patched.Classes[name]; !stays {
@@ -171,15 +188,31 @@ func (b fixture) prove(m compile.Module, path string) (*Verdict, error) {
 func TestProveAttributesMethods(t *testing.T) {
 	shared := newFixture(t)
 	for _, c := range []struct {
-		name, at, text string
-		requireAbstract           map[string]string // method -> change
+		name, at, text  string
+		requireAbstract map[string]string // method -> change
 	}{
-		{"statement in a nested class", "boolean test(", "            if (id == 9) { return false; }\n", map[string]string{"a/A$Inner.class test": "changed"}},
+		{
+			"statement in a nested class", "boolean test(", "            if (id == 9) { return false; }\n",
+			map[string]string{"a/A$Inner.class test": "changed"},
+		},
 		{"statement", "public int first(", "        limit++;\n", map[string]string{"a/A.class first": "changed"}},
-		{"in an anonymous class", "public void run(", "                limit++;\n", map[string]string{"a/A$1.class run": "changed"}},
-		{"a lambda more, before others", "public int first(", "        IntPredicate q = i -> i == 3;\n", map[string]string{"a/A.class first": "changed", "a/A.class lambda$first$1": "added"}},
-		{"a new method", "private int limit", "    public int third() {\n        return limit;\n    }\n", map[string]string{"a/A.class third": "added"}},
-		{"a new field with a value", "private int limit", "    int extra = limit + 1;\n", map[string]string{"a/A.class <init>": "changed"}},
+		{
+			"in an anonymous class", "public void run(", "                limit++;\n",
+			map[string]string{"a/A$1.class run": "changed"},
+		},
+		{
+			"a lambda more, before others", "public int first(", "        IntPredicate q = i -> i == 3;\n", map[string]string{
+				"a/A.class first": "changed", "a/A.class lambda$first$1": "added",
+			},
+		},
+		{
+			"a new method", "private int limit", "    public int third() {\n        return limit;\n    }\n",
+			map[string]string{"a/A.class third": "added"},
+		},
+		{
+			"a new field with a value", "private int limit", "    int extra = limit + 1;\n",
+			map[string]string{"a/A.class <init>": "changed"},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := shared.at(t)
@@ -203,11 +236,19 @@ func TestProveAttributesMethods(t *testing.T) {
 func TestProveAttributesNewFiles(t *testing.T) {
 	b := newFixture(t)
 	text := "package a; class New { int x = 1; class In {} }"
-	added := patch.File{Path: "metadata/src/main/java/a/New.java", After: []byte(text), Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}
+	added := patch.File{
+		Path:  "metadata/src/main/java/a/New.java",
+		After: []byte(text),
+		Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}},
+	}
 	m, path := b.module(insert(t, "hook", "public int first(", "        new New();\n"), added)
 	v, err := b.prove(m, path)
 	require.NoError(t, err)
-	want := []Change{{Entry: properties}, {Entry: "a/New$In.class", Owners: []string{"ids"}}, {Entry: "a/New.class", Owners: []string{"ids"}}}
+	want := []Change{
+		{Entry: properties}, {
+			Entry: "a/New$In.class", Owners: []string{"ids"},
+		}, {Entry: "a/New.class", Owners: []string{"ids"}},
+	}
 	assert.ElementsMatch(t, want, v.Modules[0].Entries.Added)
 }
 
@@ -216,8 +257,8 @@ func TestProveDetectsTampering(t *testing.T) {
 	shared := newFixture(t)
 	hook := func(t *testing.T) patch.File { return insert(t, "hook", "public int first(", "        limit++;\n") }
 	for _, c := range []struct {
-		name string
-		make func(b fixture) (compile.Module, string)
+		name            string
+		make            func(b fixture) (compile.Module, string)
 		requireAbstract string
 	}{
 		{"a text that was edited outside the hooks", func(b fixture) (compile.Module, string) {
@@ -245,25 +286,29 @@ func TestProveDetectsTampering(t *testing.T) {
 		}, "without the patch, a/A.class is different from the jar's"},
 		{"a constant of which other classes have copies", func(b fixture) (compile.Module, string) {
 			line := patch.Lines{First: 1, Count: 1}
-			return b.module(patch.File{Path: "metadata/src/main/java/a/K.java", Before: []byte("package a; public class K { public static final int MAX = 7; }"),
-				After: []byte("package a; public class K { public static final int MAX = 8; }"), Edits: []patch.Edit{{Owner: "fix.diff#1", OldLines: line, NewLines: line}}})
-		}, "a/K.class: the constant MAX changes, but compilers copied its value into other classes"},
+			return b.module(patch.File{
+				Path:   "metadata/src/main/java/a/K.java",
+				Before: []byte("package a; public class K { public static final int MAX = 7; }"),
+				After:  []byte("package a; public class K { public static final int MAX = 8; }"),
+				Edits:  []patch.Edit{{Owner: "fix.diff#1", OldLines: line, NewLines: line}},
+			})
+		}, "a/K.class: the constant MAX changes, but its value is inlined into other classes"},
 		{"a class left from another build", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A$2.class"] = m.Patched.Classes["a/A.class"] })
-		}, "entry a/A$2.class is added, but no compiled file gives it"},
+		}, "entry a/A$2.class is added, but is not a compiler output"},
 		{"another build's class in place of ours", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A.class"] = m.Unpatched.Classes["a/A.class"] })
-		}, "entry a/A.class is not what compiling the patched files gives"},
+		}, "entry a/A.class differs from the compiler output"},
 		{"an entry of the release that is changed", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["b/Other.class"] = []byte("changed") })
-		}, "entry b/Other.class is replaced, but no compiled file gives it"},
+		}, "entry b/Other.class is replaced, but is not a compiler output"},
 		{"an entry of the release that is lost", func(b fixture) (compile.Module, string) {
 			m, _ := b.module(hook(b.t))
 			return m, b.patchedJar(m, func(c *jar.Changes) { c.Remove = append(c.Remove, "b/Other.class") })
-		}, "entry b/Other.class is lost"},
+		}, "entry b/Other.class was removed unexpectedly"},
 		{"a class of the release that the sources do not give", func(b fixture) (compile.Module, string) {
 			m, path := b.module(hook(b.t))
 			without := *m.Unpatched

@@ -48,7 +48,7 @@ func TestKilledTestLeavesNoMount(t *testing.T) {
 		where = string(text)
 	}
 	if strings.Contains(mounts(t, "self"), where) {
-		t.Errorf("the mount at %s is seen outside of the program that made it", where)
+		t.Errorf("the mount at %s is seen outside its namespace", where)
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -42,9 +42,11 @@ type MismatchError struct {
 // Error implements error.
 func (m *MismatchError) Error() string {
 	if m.FoundSize < m.WantSize {
-		return fmt.Sprintf("%s is truncated: expected %d bytes (SHA-256 %s), found %d", m.Path, m.WantSize, m.Want, m.FoundSize)
+		return fmt.Sprintf("%s is truncated: expected %d bytes (SHA-256 %s), found %d",
+			m.Path, m.WantSize, m.Want, m.FoundSize)
 	}
-	return fmt.Sprintf("%s: expected SHA-256 %s (%d bytes), found %s (%d bytes)", m.Path, m.Want, m.WantSize, m.Found, m.FoundSize)
+	return fmt.Sprintf("%s: expected SHA-256 %s (%d bytes), found %s (%d bytes)",
+		m.Path, m.Want, m.WantSize, m.Found, m.FoundSize)
 }
 
 // Cache is an open cache directory. It is safe for concurrent use.
@@ -66,7 +68,7 @@ func Dir() (string, error) {
 func Open(root string) (*Cache, error) {
 	for _, d := range []string{"sha256", "tmp", "staging", "lock"} {
 		if err := os.MkdirAll(filepath.Join(root, d), 0o755); err != nil {
-			return nil, fmt.Errorf("cache directory: %w; set %s to a directory that can be written", err, Variable)
+			return nil, fmt.Errorf("cache directory: %w; set %s to a writable directory", err, Variable)
 		}
 	}
 	return &Cache{root}, nil
@@ -79,7 +81,8 @@ var digestPattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 func (c *Cache) path(k Key) (string, error) {
 	if !digestPattern.MatchString(k.SHA256) || k.Name == "" || k.Name != filepath.Base(k.Name) {
-		return "", fmt.Errorf("cache key %q, name %q: expected 64 lower-case hexadecimal digits and a plain file name", k.SHA256, k.Name)
+		return "", fmt.Errorf("cache key %q, name %q: expected 64 lower-case hexadecimal digits and a plain file name",
+			k.SHA256, k.Name)
 	}
 	return filepath.Join(c.root, "sha256", k.SHA256[:2], k.SHA256, k.Name), nil
 }
@@ -106,7 +109,9 @@ func open(path string, k Key) (*os.File, error) {
 	case !info.Mode().IsRegular():
 		err = fmt.Errorf("%s: expected a regular file, found %s", path, info.Mode().Type())
 	case info.Size() != k.Size:
-		err = &MismatchError{Path: path, Want: k.SHA256, WantSize: k.Size, FoundSize: info.Size(), Found: "another (not computed)"}
+		err = &MismatchError{
+			Path: path, Want: k.SHA256, WantSize: k.Size, FoundSize: info.Size(), Found: "another (not computed)",
+		}
 	default:
 		return f, nil
 	}
@@ -139,7 +144,8 @@ func (c *Cache) Put(k Key, src string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Join(c.root, "tmp")), renameio.WithStaticPermissions(0o644))
+	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Join(c.root, "tmp")),
+		renameio.WithStaticPermissions(0o644))
 	if err != nil {
 		return "", err
 	}

@@ -49,12 +49,20 @@ func newProject(name string) project {
 
 // resolveClasspaths returns the class path of each project, by name. One mvn run resolves them as separate modules, so
 // dependency mediation never crosses projects.
-func resolveClasspaths(ctx context.Context, dir string, projects []Project, line func(string)) (map[string][]Coordinates, error) {
+func resolveClasspaths(
+	ctx context.Context, dir string, projects []Project, line func(string),
+) (map[string][]Coordinates, error) {
 	parent := newProject("closures")
 	for _, p := range projects {
 		module := newProject(p.Name)
 		for _, root := range p.Roots {
-			d := dependency{Group: root.Group, Artifact: root.Artifact, Version: root.Version, Type: root.Extension, Classifier: root.Classifier}
+			d := dependency{
+				Group:      root.Group,
+				Artifact:   root.Artifact,
+				Version:    root.Version,
+				Type:       root.Extension,
+				Classifier: root.Classifier,
+			}
 			for _, e := range p.Exclude {
 				group, artifact, _ := strings.Cut(e, ":")
 				d.Exclusions = append(d.Exclusions, exclusion{group, artifact})
@@ -73,7 +81,7 @@ func resolveClasspaths(ctx context.Context, dir string, projects []Project, line
 	err := run(ctx, dir, line, "--fail-at-end", "dependency:build-classpath", "-Dmdep.outputFile=classpath.txt",
 		"-Dmdep.localRepoProperty=@", "-Dmdep.pathSeparator=|", "-Dmdep.fileSeparator=/")
 	if err != nil {
-		return nil, fmt.Errorf("ask mvn what %d projects need: %w", len(projects), err)
+		return nil, fmt.Errorf("resolve the dependencies of %d projects: %w", len(projects), err)
 	}
 	out := map[string][]Coordinates{}
 	for _, p := range projects {
@@ -118,7 +126,7 @@ func parsePath(path string) (Coordinates, error) {
 	classifier, extension, _ := strings.Cut(rest, ".")
 	c.Classifier, c.Extension = strings.TrimPrefix(classifier, "-"), extension
 	if c.Path() != path {
-		return Coordinates{}, fmt.Errorf("path %q: read as %s, which would lie in %s", path, c, c.Path())
+		return Coordinates{}, fmt.Errorf("path %q: parsed as %s, whose path is %s", path, c, c.Path())
 	}
 	return c, nil
 }

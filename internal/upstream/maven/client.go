@@ -35,7 +35,8 @@ func (r *DownloadError) Unwrap() error { return r.Err }
 func run(ctx context.Context, dir string, line func(string), args ...string) error {
 	path, err := exec.LookPath("mvn")
 	if err != nil {
-		return fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: apt-get install maven), or use --offline with a filled cache", err)
+		return fmt.Errorf("mvn is not on PATH (%w): install Maven 3.6 or later (on Debian: "+
+			"apt-get install maven), or use --offline with a populated cache", err)
 	}
 	if err := os.MkdirAll(filepath.Join(dir, ".mvn"), 0o755); err != nil {
 		return err
@@ -61,7 +62,7 @@ var (
 	prefix = regexp.MustCompile(`^\[ERROR\] `)
 )
 
-// reason returns the first error line of mvn's output, without colour, or the failure itself
+// reason returns the first error line of mvn's output, without color, or the failure itself
 // when mvn wrote none.
 func reason(stdout string, failure error) string {
 	for text := range strings.Lines(color.ReplaceAllString(stdout, "")) {
@@ -93,7 +94,11 @@ type copyProject struct {
 // copyFiles downloads files into dir without their dependencies, and returns the paths in the same order. fresh
 // selects an empty local repository, to bypass corrupt files in the user's.
 func copyFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
-	p := copyProject{project: newProject("inputs"), PluginGroup: "org.apache.maven.plugins", PluginName: "maven-dependency-plugin"}
+	p := copyProject{
+		project:     newProject("inputs"),
+		PluginGroup: "org.apache.maven.plugins",
+		PluginName:  "maven-dependency-plugin",
+	}
 	paths := make([]string, len(files))
 	out := filepath.Join(dir, "files")
 	for i, f := range files {

@@ -49,7 +49,11 @@ func releaseProjects(r release.Release) []Project {
 		core := jar(kafka, "kafka_"+scala, v)
 		out = append(out,
 			Project{Name: v + "-core-" + scala, Roots: []Coordinates{core}},
-			Project{Name: v + "-tools-" + scala, Roots: []Coordinates{core, jar(kafka, "kafka-tools", v)}, Exclude: withoutConnect})
+			Project{
+				Name:    v + "-tools-" + scala,
+				Roots:   []Coordinates{core, jar(kafka, "kafka-tools", v)},
+				Exclude: withoutConnect,
+			})
 	}
 	return out
 }
@@ -62,7 +66,10 @@ func dependentProjects(r release.Release, classpaths map[string][]Coordinates) [
 	for _, scala := range r.Scala {
 		core := classpaths[v+"-core-"+scala]
 		out = append(out,
-			Project{Name: v + "-scalac-" + scala, Roots: []Coordinates{jar("org.scala-lang", "scala-compiler", versionOf(core, "scala-library"))}},
+			Project{
+				Name:  v + "-scalac-" + scala,
+				Roots: []Coordinates{jar("org.scala-lang", "scala-compiler", versionOf(core, "scala-library"))},
+			},
 			Project{Name: v + "-logging-" + scala, Roots: loggingRoots(r, core)})
 	}
 	if runsUpstreamTests(v) {
@@ -81,13 +88,18 @@ func loggingRoots(r release.Release, core []Coordinates) []Coordinates {
 		version = log4j
 	}
 	const group = "org.apache.logging.log4j"
-	return []Coordinates{jar(group, "log4j-api", version), jar(group, "log4j-core", version), jar(group, "log4j-slf4j-impl", version)}
+	return []Coordinates{
+		jar(group, "log4j-api", version), jar(group, "log4j-core", version), jar(group, "log4j-slf4j-impl", version),
+	}
 }
 
 // testRoots returns upstream's test jars and the libraries that run them.
 func testRoots(r release.Release) []Coordinates {
 	v := r.String()
-	modules := []string{"kafka_2.13", "kafka-metadata", "kafka-clients", "kafka-server-common", "kafka-storage", "kafka-storage-api", "kafka-raft", "kafka-group-coordinator", "kafka-server"}
+	modules := []string{
+		"kafka_2.13", "kafka-metadata", "kafka-clients", "kafka-server-common", "kafka-storage", "kafka-storage-api",
+		"kafka-raft", "kafka-group-coordinator", "kafka-server",
+	}
 	// The console launcher must match the JUnit version of upstream's test utilities.
 	console := "1.10.2"
 	if r.Version.Major() >= 4 {

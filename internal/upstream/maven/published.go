@@ -17,7 +17,7 @@ import (
 // resolving the range that starts there makes mvn refresh its metadata. It fails in offline mode.
 func (r *Resolver) Published(ctx context.Context, above string) (versions []string, err error) {
 	if r.Offline {
-		return nil, errors.New("--offline: the published versions cannot be asked for")
+		return nil, errors.New("--offline: cannot list published versions")
 	}
 	err = r.Cache.Stage(ctx, func(dir string) error {
 		versions, err = versionsOf(ctx, dir, jar(kafka, "kafka_2.13", "["+above+",)"))
@@ -29,12 +29,20 @@ func (r *Resolver) Published(ctx context.Context, above string) (versions []stri
 // versionsOf resolves a version range and reads the maven-metadata files that mvn stores as a side effect.
 func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, error) {
 	p := newProject("published")
-	p.Dependencies = []dependency{{Group: within.Group, Artifact: within.Artifact, Version: within.Version, Type: "jar", Exclusions: []exclusion{{"*", "*"}}}}
+	p.Dependencies = []dependency{
+		{
+			Group:      within.Group,
+			Artifact:   within.Artifact,
+			Version:    within.Version,
+			Type:       "jar",
+			Exclusions: []exclusion{{"*", "*"}},
+		},
+	}
 	if err := writePOM(dir, p); err != nil {
 		return nil, err
 	}
 	if err := run(ctx, dir, nil, "-U", "dependency:build-classpath", "-Dmdep.outputFile=classpath.txt"); err != nil {
-		return nil, fmt.Errorf("ask mvn for the versions of %s:%s: %w", within.Group, within.Artifact, err)
+		return nil, fmt.Errorf("list the versions of %s:%s: %w", within.Group, within.Artifact, err)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "classpath.txt"))
 	if err != nil {
@@ -62,7 +70,8 @@ func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, 
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("mvn resolved %s:%s, but left no list of versions in %s; expected maven-metadata-*.xml", within.Group, within.Artifact, directory)
+		return nil, fmt.Errorf("mvn resolved %s:%s, but left no list of versions in %s; expected maven-metadata-*.xml",
+			within.Group, within.Artifact, directory)
 	}
 	return out, nil
 }
@@ -77,7 +86,9 @@ func readVersions(text []byte) ([]string, error) {
 
 // SourcesOf returns the sources jars of core and metadata.
 func SourcesOf(rel release.Release) []Coordinates {
-	return []Coordinates{classified("kafka_2.13", rel.String(), "sources"), classified("kafka-metadata", rel.String(), "sources")}
+	return []Coordinates{
+		classified("kafka_2.13", rel.String(), "sources"), classified("kafka-metadata", rel.String(), "sources"),
+	}
 }
 
 // ModuleJar returns the coordinates of a Kafka jar, given an artifact ID such as "kafka-metadata".
@@ -113,7 +124,8 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 // IsNotPublished reports whether err means that an artifact does not exist, as opposed to a failed download.
 func IsNotPublished(err error) bool {
 	var downloadErr *DownloadError
-	return errors.As(err, &downloadErr) && (strings.Contains(downloadErr.Reason, "Could not find artifact") || strings.Contains(downloadErr.Reason, "was not found in"))
+	return errors.As(err, &downloadErr) && (strings.Contains(downloadErr.Reason, "Could not find artifact") ||
+		strings.Contains(downloadErr.Reason, "was not found in"))
 }
 
 // inRepository reports whether a local repository has a valid archive for c, and if so adds its digest to lock.

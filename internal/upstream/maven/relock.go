@@ -68,7 +68,8 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 		return nil, err
 	}
 	if r.Offline {
-		return nil, fmt.Errorf("--offline: this machine has not built Kafka %s before, so that its libraries are unknown; run once without --offline", rel)
+		return nil, fmt.Errorf("--offline: this machine has not built Kafka %s before, so its dependencies are unknown; "+
+			"run once without --offline", rel)
 	}
 	rel.Sources = nil // the sources may come from git
 	lock := release.NewLock()
@@ -83,12 +84,14 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 
 func byName(a, b Coordinates) int { return strings.Compare(a.String(), b.String()) }
 
-func (r *Resolver) classpaths(ctx context.Context, dir string, releases []release.Release) (map[string][]Coordinates, error) {
+func (r *Resolver) classpaths(
+	ctx context.Context, dir string, releases []release.Release,
+) (map[string][]Coordinates, error) {
 	var projects []Project
 	for _, rel := range releases {
 		projects = append(projects, releaseProjects(rel)...)
 	}
-	r.progressf("asking mvn for %d closures", len(projects))
+	r.progressf("resolving %d class paths", len(projects))
 	out, err := resolveClasspaths(ctx, filepath.Join(dir, "first"), projects, nil)
 	if err != nil {
 		return nil, err
@@ -97,7 +100,7 @@ func (r *Resolver) classpaths(ctx context.Context, dir string, releases []releas
 	for _, rel := range releases {
 		projects = append(projects, dependentProjects(rel, out)...)
 	}
-	r.progressf("asking mvn for %d closures of compilers, logging and tests", len(projects))
+	r.progressf("resolving %d class paths for compilers, logging and tests", len(projects))
 	more, err := resolveClasspaths(ctx, filepath.Join(dir, "second"), projects, nil)
 	if err != nil {
 		return nil, err
@@ -188,8 +191,10 @@ func (r *Resolver) relockRelease(rel release.Release, lists map[string][]Coordin
 	if err != nil {
 		return err
 	}
-	if entry.CommitPrefix != "" && entry.CommitPrefix != prefix || !strings.HasPrefix(entry.Commit, prefix) && entry.Commit != "" {
-		return errkind.Integrity.Errorf("release %s: the lock has commit %s%s, kafka-clients says %s", v, entry.CommitPrefix, entry.Commit, prefix)
+	if entry.CommitPrefix != "" && entry.CommitPrefix != prefix || !strings.HasPrefix(entry.Commit, prefix) &&
+		entry.Commit != "" {
+		return errkind.Integrity.Errorf("release %s: the lock has commit %s%s, kafka-clients says %s",
+			v, entry.CommitPrefix, entry.Commit, prefix)
 	}
 	entry.CommitPrefix = prefix
 	return nil
@@ -214,7 +219,8 @@ func commitPrefix(path, version string) (string, error) {
 		}
 	}
 	if values["version"] != version || len(values["commitId"]) < 7 {
-		return "", fmt.Errorf("%s in %s: expected version %s and a commitId, found %q and %q", name, path, version, values["version"], values["commitId"])
+		return "", fmt.Errorf("%s in %s: expected version %s and a commitId, found %q and %q",
+			name, path, version, values["version"], values["commitId"])
 	}
 	return values["commitId"], nil
 }

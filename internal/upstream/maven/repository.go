@@ -16,7 +16,7 @@ import (
 // LocalRepositories returns the directories that may be the user's local Maven repository, the
 // most likely first: maven.repo.local in MAVEN_ARGS or MAVEN_OPTS, localRepository in the
 // user's settings.xml, and ~/.m2/repository. A wrong guess does no harm, since every file
-// is recognised by its digest.
+// is recognized by its digest.
 func LocalRepositories() []string {
 	var out []string
 	add := func(dir string) {

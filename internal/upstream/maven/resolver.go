@@ -68,7 +68,7 @@ func (r *Resolver) findLocal(l release.LockedArtifact) (string, error) {
 	if err == nil {
 		return path, nil
 	}
-	if err := r.ignoreMismatch(err, "the cached copy is damaged and will be replaced"); err != nil {
+	if err := r.ignoreMismatch(err, "the cached copy is corrupt and will be replaced"); err != nil {
 		return "", err
 	}
 	for _, repository := range r.Repositories {
@@ -76,7 +76,7 @@ func (r *Resolver) findLocal(l release.LockedArtifact) (string, error) {
 		if err == nil {
 			return path, nil
 		}
-		if err := r.ignoreMismatch(err, "the copy in the local Maven repository is not the locked file and is not used"); err != nil {
+		if err := r.ignoreMismatch(err, "ignoring a mismatched file in the local Maven repository"); err != nil {
 			return "", err
 		}
 	}
@@ -100,7 +100,9 @@ func (r *Resolver) ignoreMismatch(err error, what string) error {
 
 // fetch downloads the artifacts that no other process has cached meanwhile. Mismatches are retried once with an
 // empty local repository, in case the user's has a corrupt copy.
-func (r *Resolver) fetch(ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact) error {
+func (r *Resolver) fetch(
+	ctx context.Context, dir string, locked []release.LockedArtifact, missing []int, out []Artifact,
+) error {
 	var pending []int
 	for _, i := range missing {
 		if path, err := r.Cache.Get(key(locked[i].Coordinates, locked[i].Digest)); err == nil {
@@ -137,7 +139,9 @@ func (r *Resolver) fetch(ctx context.Context, dir string, locked []release.Locke
 
 // download downloads artifacts into the cache and returns their paths. Those that differ from the lock have an empty
 // path and are reported in mismatch.
-func (r *Resolver) download(ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool) (paths []string, mismatch, err error) {
+func (r *Resolver) download(
+	ctx context.Context, dir string, locked []release.LockedArtifact, fresh bool,
+) (paths []string, mismatch, err error) {
 	files := make([]Coordinates, len(locked))
 	var bytes int64
 	for i, l := range locked {
@@ -173,6 +177,7 @@ func (r *Resolver) offlineError(locked []release.LockedArtifact, missing []int) 
 	if len(missing) > len(names) {
 		names = append(names, fmt.Sprintf("and %d more", len(missing)-len(names)))
 	}
-	return fmt.Errorf("--offline: %d files are neither in the cache %s nor in the local Maven repository (%s): %s; run once without --offline",
+	return fmt.Errorf("--offline: %d files are neither in the cache %s nor in the local Maven repository (%s): %s; "+
+		"run once without --offline",
 		len(missing), r.Cache.Root(), strings.Join(r.Repositories, ", "), strings.Join(names, ", "))
 }

@@ -28,31 +28,39 @@ while [ "$1" != -f ]; do shift; done
 pom=$2; fresh=; case "$*" in *-Dmaven.repo.local=*) fresh=yes;; esac
 out=$(sed -n 's,.*<outputDirectory>\(.*\)</outputDirectory>.*,\1,p' "$pom" | head -n 1)
 case $MODE in
-refused) printf '[INFO] Scanning\n\033[1;31m[ERROR]\033[m Failed to execute goal: Could not find artifact g:a:jar:1 in mirror -> [Help 1]\n[ERROR] more\n'; exit 1;;
+refused) printf '[INFO] Scanning\n\033[1;31m[ERROR]\033[m Failed to execute goal: '
+  printf 'Could not find artifact g:a:jar:1 in mirror -> [Help 1]\n[ERROR] more\n'; exit 1;;
 silent) exit 3;;
 forgetful) exit 0;;
 hang) echo $$ > "$REMOTE/pid.new"; mv "$REMOTE/pid.new" "$REMOTE/pid"; while :; do sleep 1; done;;
 esac
 for name in $(sed -n 's,.*<destFileName>\(.*\)</destFileName>.*,\1,p' "$pom"); do
   src=$REMOTE/${name#*-}
-  if [ "$MODE" = truncated ] || { [ "$MODE" = once ] && [ -z "$fresh" ]; }; then head -c 3 "$src" > "$out/$name"; else cp "$src" "$out/$name"; fi
+  if [ "$MODE" = truncated ] || { [ "$MODE" = once ] && [ -z "$fresh" ]; }
+  then head -c 3 "$src" > "$out/$name"; else cp "$src" "$out/$name"; fi
   echo "[INFO] Copying ${name#*-} to $out/$name"
 done
 `
 
 type fixture struct {
-	t        *testing.T
-	resolver *Resolver
-	remote   string
-	findLocal    string
-	progress *bytes.Buffer
-	log      *bytes.Buffer
+	t         *testing.T
+	resolver  *Resolver
+	remote    string
+	findLocal string
+	progress  *bytes.Buffer
+	log       *bytes.Buffer
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	root := t.TempDir()
-	b := &fixture{t: t, remote: filepath.Join(root, "remote"), findLocal: filepath.Join(root, "local"), progress: &bytes.Buffer{}, log: &bytes.Buffer{}}
+	b := &fixture{
+		t:         t,
+		remote:    filepath.Join(root, "remote"),
+		findLocal: filepath.Join(root, "local"),
+		progress:  &bytes.Buffer{},
+		log:       &bytes.Buffer{},
+	}
 	bin := filepath.Join(root, "bin")
 	for _, d := range []string{b.remote, b.findLocal, bin} {
 		require.NoError(t, os.Mkdir(d, 0o755))
@@ -64,7 +72,12 @@ func newFixture(t *testing.T) *fixture {
 	t.Setenv("MODE", "")
 	c, err := cache.Open(filepath.Join(root, "cache"))
 	require.NoError(t, err)
-	b.resolver = &Resolver{Cache: c, Repositories: []string{b.findLocal}, Progress: b.progress, Log: slog.New(slog.NewTextHandler(b.log, nil))}
+	b.resolver = &Resolver{
+		Cache:        c,
+		Repositories: []string{b.findLocal},
+		Progress:     b.progress,
+		Log:          slog.New(slog.NewTextHandler(b.log, nil)),
+	}
 	return b
 }
 
@@ -74,7 +87,9 @@ func (b *fixture) publish(artifact, content string) release.LockedArtifact {
 	c := Coordinates{Group: "g", Artifact: artifact, Version: "1", Extension: "jar"}
 	require.NoError(b.t, os.WriteFile(filepath.Join(b.remote, c.File()), []byte(content), 0o644))
 	sum := sha256.Sum256([]byte(content))
-	return release.LockedArtifact{Coordinates: c, Digest: release.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))}}
+	return release.LockedArtifact{
+		Coordinates: c, Digest: release.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))},
+	}
 }
 
 func (b *fixture) install(l release.LockedArtifact, content string) {
@@ -120,7 +135,7 @@ func TestResolveCachesDownloads(t *testing.T) {
 	b.requireContent(got, "first", "second")
 	require.Equal(t, locked[1].SHA256, got[1].SHA256)
 	require.Equal(t, locked[1].Coordinates, got[1].Coordinates)
-	require.Equal(t, "fetching 2 files (0.0 MB) with mvn\nfetched 2 files\n", b.progress.String())
+	require.Equal(t, "fetching 2 files (11 B) with mvn\nfetched 2 files\n", b.progress.String())
 	again, err := b.resolver.Resolve(context.Background(), locked)
 	require.NoError(t, err)
 	require.Equal(t, got, again)
@@ -156,7 +171,7 @@ func TestResolveReplacesCorruptCacheEntry(t *testing.T) {
 	require.NoError(t, err)
 	b.requireContent(got, "first")
 	require.Len(t, b.runs(), 2)
-	require.Contains(t, b.log.String(), "the cached copy is damaged")
+	require.Contains(t, b.log.String(), "the cached copy is corrupt")
 }
 
 func TestResolveBypassesCorruptRepository(t *testing.T) {
@@ -191,8 +206,9 @@ func TestResolvePersistentMismatch(t *testing.T) {
 
 func TestResolveReportsMvnError(t *testing.T) {
 	for mode, want := range map[string]string{
-		"refused":   "fetch 1 files, beginning with g:one:1: mvn: Failed to execute goal: Could not find artifact g:a:jar:1 in mirror",
-		"silent":    "mvn ended with code 3",
+		"refused": "fetch 1 files, beginning with g:one:1: mvn: Failed to execute goal: " +
+			"Could not find artifact g:a:jar:1 in mirror",
+		"silent":    "mvn exited with status 3",
 		"forgetful": "mvn succeeded, but the file is missing",
 	} {
 		t.Run(mode, func(t *testing.T) {
@@ -225,7 +241,10 @@ func TestResolveCancellation(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { _, err := b.resolver.Resolve(ctx, []release.LockedArtifact{l}); ended <- err }()
-	require.Eventually(t, func() bool { _, err := os.Stat(filepath.Join(b.remote, "pid")); return err == nil }, 5*time.Minute, 5*time.Millisecond)
+	require.Eventually(t, func() bool {
+		_, err := os.Stat(filepath.Join(b.remote, "pid"))
+		return err == nil
+	}, 5*time.Minute, 5*time.Millisecond)
 	cancel()
 	require.ErrorIs(t, <-ended, context.Canceled)
 	pid, err := os.ReadFile(filepath.Join(b.remote, "pid"))

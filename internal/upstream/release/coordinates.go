@@ -19,7 +19,8 @@ type Coordinates struct {
 func ParseCoordinates(s string) (Coordinates, error) {
 	parts := strings.Split(s, ":")
 	if len(parts) < 3 || len(parts) > 5 {
-		return Coordinates{}, fmt.Errorf("coordinates %q: expected group:artifact:version[:extension[:classifier]], found %d parts", s, len(parts))
+		return Coordinates{}, fmt.Errorf(
+			"coordinates %q: expected group:artifact:version[:extension[:classifier]], found %d parts", s, len(parts))
 	}
 	for _, p := range parts {
 		if err := checkPart(p); err != nil {

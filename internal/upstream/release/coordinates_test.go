@@ -24,7 +24,10 @@ func TestCoordinatesPath(t *testing.T) {
 }
 
 func TestParseCoordinatesRejectsPathTraversal(t *testing.T) {
-	for _, text := range []string{"", "g:a", "g:a:", ":a:1", "g:a:1:jar:x:y", "g:../a:1", "g:a:..", "g:a/b:1", "g:a:1 2", "-Dx:a:1", "g:a:1:jar:..", "g:a:1\n:jar", ".g:a:1", "g..h:a:1", "g:ä:1"} {
+	for _, text := range []string{
+		"", "g:a", "g:a:", ":a:1", "g:a:1:jar:x:y", "g:../a:1", "g:a:..", "g:a/b:1", "g:a:1 2", "-Dx:a:1", "g:a:1:jar:..",
+		"g:a:1\n:jar", ".g:a:1", "g..h:a:1", "g:ä:1",
+	} {
 		_, err := release.ParseCoordinates(text)
 		require.Error(t, err, text)
 	}

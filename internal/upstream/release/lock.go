@@ -129,7 +129,9 @@ func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, erro
 	if e.Javac <= 0 {
 		return nil, fmt.Errorf("javac %d: expected a JDK's major version", e.Javac)
 	}
-	r := &LockedRelease{Commit: commit, CommitPrefix: prefix, Javac: e.Javac, Scalac: e.Scalac, Uses: map[string][]Coordinates{}}
+	r := &LockedRelease{
+		Commit: commit, CommitPrefix: prefix, Javac: e.Javac, Scalac: e.Scalac, Uses: map[string][]Coordinates{},
+	}
 	for _, use := range slices.Sorted(maps.Keys(e.Uses)) {
 		list, err := l.parseUse(e.Uses, use)
 		if err != nil {
@@ -183,11 +185,13 @@ func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, er
 func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	r, ok := l.Releases[version]
 	if !ok {
-		return nil, fmt.Errorf("release %s is not in versions.lock; 'observer-patch lock --version %s' adds it", version, version)
+		return nil, fmt.Errorf("release %s is not in versions.lock; 'observer-patch lock --version %s' adds it",
+			version, version)
 	}
 	list, ok := r.Uses[use]
 	if !ok {
-		return nil, fmt.Errorf("release %s has no use %q in versions.lock; it has %s", version, use, strings.Join(r.useNames(), ", "))
+		return nil, fmt.Errorf("release %s has no use %q in versions.lock; it has %s",
+			version, use, strings.Join(r.useNames(), ", "))
 	}
 	out := make([]LockedArtifact, len(list))
 	for i, c := range list {

@@ -125,7 +125,7 @@ func TestLockIsAppendOnly(t *testing.T) {
 
 	require.NoError(t, l.Put("3.7.1", "module/2.13", []release.Coordinates{core}))
 	err = l.Put("3.7.1", "module/2.13", []release.Coordinates{other})
-	require.ErrorContains(t, err, "only there [g:core:1], only here [g:core:2]")
+	require.ErrorContains(t, err, "removed [g:core:1], added [g:core:2]")
 	require.Equal(t, errkind.Integrity, errkind.Of(err))
 }
 

@@ -25,7 +25,8 @@ func NewLock() *Lock {
 func (l *Lock) Add(c Coordinates, d Digest) error {
 	known, ok := l.Digests[c]
 	if ok && known != d {
-		return errkind.Integrity.Errorf("%s: versions.lock has SHA-256 %s (%d bytes), found %s (%d bytes); published files do not change: find out which is right before touching the lock",
+		return errkind.Integrity.Errorf("%s: versions.lock has SHA-256 %s (%d bytes), found %s (%d bytes); "+
+			"published files do not change: find out which is right before touching the lock",
 			c, known.SHA256, known.Size, d.SHA256, d.Size)
 	}
 	l.Digests[c] = d
@@ -37,7 +38,8 @@ func (l *Lock) Add(c Coordinates, d Digest) error {
 func (l *Lock) Put(version, use string, list []Coordinates) error {
 	r := l.Releases[version]
 	if known, ok := r.Uses[use]; ok && !slices.Equal(known, list) {
-		return errkind.Integrity.Errorf("release %s, use %s: the lock has %d files, Maven now gives %d: only there %v, only here %v",
+		return errkind.Integrity.Errorf(
+			"release %s, use %s: the lock has %d files, Maven now resolves %d: removed %v, added %v",
 			version, use, len(known), len(list), without(known, list), without(list, known))
 	}
 	r.Uses[use] = list
@@ -62,7 +64,13 @@ func (l *Lock) Format() []byte {
 				uses[use] = append(uses[use], c.String())
 			}
 		}
-		f.Releases[version] = lockedEntry{Commit: quoted(r.Commit), CommitPrefix: quoted(r.CommitPrefix), Javac: r.Javac, Scalac: r.Scalac, Uses: uses}
+		f.Releases[version] = lockedEntry{
+			Commit:       quoted(r.Commit),
+			CommitPrefix: quoted(r.CommitPrefix),
+			Javac:        r.Javac,
+			Scalac:       r.Scalac,
+			Uses:         uses,
+		}
 	}
 	for c, d := range l.Digests {
 		f.Artifacts[c.String()] = fmt.Sprintf("%s %d", d.SHA256, d.Size)
@@ -89,7 +97,8 @@ func (r *LockedRelease) classpathPrefix(use string) string {
 	list, best := r.Uses[use], ""
 	for _, other := range r.useNames() {
 		head := r.Uses[other]
-		if strings.HasPrefix(other, "classpath/") && len(head) > 1 && len(head) <= len(list) && slices.Equal(head, list[:len(head)]) {
+		if strings.HasPrefix(other, "classpath/") && len(head) > 1 && len(head) <= len(list) &&
+			slices.Equal(head, list[:len(head)]) {
 			best = other
 		}
 	}

@@ -29,7 +29,8 @@ func names(releases []release.Release) string {
 	return strings.Join(out, " ")
 }
 
-const supported = "3.6.2 3.7.0 3.7.1 3.7.2 3.8.0 3.8.1 3.9.0 3.9.1 3.9.2 4.0.0 4.0.1 4.0.2 4.1.0 4.1.1 4.1.2 4.2.0 4.2.1 4.3.0 4.3.1"
+const supported = "3.6.2 3.7.0 3.7.1 3.7.2 3.8.0 3.8.1 3.9.0 3.9.1 3.9.2 4.0.0 4.0.1 4.0.2 4.1.0 4.1.1 4.1.2 4.2.0 " +
+	"4.2.1 4.3.0 4.3.1"
 
 func TestMatrixReleasesAndModes(t *testing.T) {
 	m := matrix(t)
@@ -70,7 +71,8 @@ func TestSelect(t *testing.T) {
 func TestUntestedInheritsFromPredecessor(t *testing.T) {
 	m := matrix(t)
 	for _, c := range []struct{ expr, like string }{
-		{"4.1.9", "4.1.2"}, {"4.4.0", "4.3.1"}, {"5.0.0", "4.3.1"}, {"v4.4.0", "4.3.1"}, {"3.10.0", "3.9.2"}, {"3.6.3", "3.6.2"},
+		{"4.1.9", "4.1.2"}, {"4.4.0", "4.3.1"}, {"5.0.0", "4.3.1"}, {"v4.4.0", "4.3.1"}, {"3.10.0", "3.9.2"},
+		{"3.6.3", "3.6.2"},
 	} {
 		got, err := m.Select(c.expr)
 		require.NoError(t, err, c.expr)
@@ -96,7 +98,7 @@ func TestSelectNoMatch(t *testing.T) {
 	for _, c := range []struct{ expr, want string }{
 		{"3.5.0", "the patch does not work on Kafka 3.5.0; the oldest release is 3.6.2"},
 		{"2.8.1", "the oldest release is 3.6.2"},
-		{">=5", `no release is in the range ">=5"; known are 3.6.2, `},
+		{">=5", `no release is in the range ">=5"; supported releases are 3.6.2, `},
 		{"4.1.0.1", "not a version, a range"},
 		{"newest", "not a version, a range"},
 		{"", "not a version, a range"},
@@ -117,7 +119,10 @@ func TestTargets(t *testing.T) {
 	}{
 		{"3.7.1", "", "", "3.7.1-both"},
 		{"3.7.1", "zk", "2.12", "3.7.1-zk-scala2.12"},
-		{"3.7.1", "all", "all", "3.7.1-both 3.7.1-both-scala2.12 3.7.1-zk 3.7.1-zk-scala2.12 3.7.1-kraft 3.7.1-kraft-scala2.12"},
+		{
+			"3.7.1", "all", "all",
+			"3.7.1-both 3.7.1-both-scala2.12 3.7.1-zk 3.7.1-zk-scala2.12 3.7.1-kraft 3.7.1-kraft-scala2.12",
+		},
 		{"4.1.0", "kraft", "2.13", "4.1.0-kraft"},
 		{"~4.3", "", "", "4.3.0-kraft 4.3.1-kraft"},
 	} {
@@ -191,7 +196,8 @@ func TestAddEntry(t *testing.T) {
 	for _, v := range []string{"4.2.0", "4.4.0", "4.0.0"} {
 		text = release.AddEntry(text, semver.MustParse(v), entry(v))
 	}
-	require.Equal(t, "# a comment\nreleases:\n"+entry("4.0.0")+entry("4.1.0")+entry("4.2.0")+entry("4.3.0")+entry("4.4.0"), string(text))
+	require.Equal(t,
+		"# a comment\nreleases:\n"+entry("4.0.0")+entry("4.1.0")+entry("4.2.0")+entry("4.3.0")+entry("4.4.0"), string(text))
 }
 
 func FuzzReadMatrix(f *testing.F) {

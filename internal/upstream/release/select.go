@@ -27,7 +27,8 @@ var exactVersion = regexp.MustCompile(`^v?[0-9]+\.[0-9]+\.[0-9]+$`)
 // [errkind.Invalid] error.
 func (m *Matrix) Select(exprs ...string) ([]Release, error) {
 	if len(exprs) == 0 {
-		return nil, errkind.Invalid.Errorf("no release named; expected a version such as %s, a range, %s or %s", m.newest(), Latest, All)
+		return nil, errkind.Invalid.Errorf("no release named; expected a version such as %s, a range, %s or %s",
+			m.newest(), Latest, All)
 	}
 	var out []Release
 	for _, expr := range exprs {
@@ -61,14 +62,16 @@ func (m *Matrix) matching(expr string) ([]Release, error) {
 	}
 	c, err := semver.NewConstraint(expr)
 	if err != nil {
-		return nil, fmt.Errorf("release %q is not a version, a range, %q or %q; for example %s or \">=3.6.2 <4.2\"", expr, Latest, All, m.newest())
+		return nil, fmt.Errorf("release %q is not a version, a range, %q or %q; for example %s or \">=3.6.2 <4.2\"",
+			expr, Latest, All, m.newest())
 	}
 	out := slices.DeleteFunc(slices.Clone(m.Releases), func(r Release) bool { return !c.Check(r.Version) })
 	if len(out) == 0 && strings.Contains(expr, ",") {
-		return nil, fmt.Errorf("no release is in the range %q; to name several releases, separate them with blanks or repeat --version", expr)
+		return nil, fmt.Errorf(
+			"no release is in the range %q; to name several releases, separate them with spaces or repeat --version", expr)
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("no release is in the range %q; known are %s", expr, m.versions())
+		return nil, fmt.Errorf("no release is in the range %q; supported releases are %s", expr, m.versions())
 	}
 	return out, nil
 }
@@ -122,7 +125,8 @@ func (m *Matrix) Target(version, mode, scala string) (Target, error) {
 		return Target{}, err
 	}
 	if len(list) != 1 {
-		return Target{}, errkind.Invalid.Errorf("release %q, mode %q, scala %q match %d targets; expected one", version, mode, scala, len(list))
+		return Target{}, errkind.Invalid.Errorf("release %q, mode %q, scala %q match %d targets; expected one",
+			version, mode, scala, len(list))
 	}
 	return list[0], nil
 }

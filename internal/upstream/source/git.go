@@ -58,7 +58,9 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	dir := filepath.Join(s.Cache, "git", hex.EncodeToString(name[:8])+"-"+key)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		if s.Offline {
-			return nil, &UnreachableError{fmt.Sprintf("%s of %s is not in the cache, and --offline forbids to clone it", what, Redacted(s.URL))}
+			return nil, &UnreachableError{
+				fmt.Sprintf("%s of %s is not in the cache, and --offline prevents cloning it", what, Redacted(s.URL)),
+			}
 		}
 		if err := clone(ctx, s, ref, dir); err != nil {
 			return nil, fmt.Errorf("clone %s of %s: %w", what, Redacted(s.URL), err)
@@ -76,7 +78,8 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	}
 	if !strings.HasPrefix(hash.String(), s.Commit) {
 		if s.Branch != "" {
-			return nil, errors.Join(fmt.Errorf("%s of %s moved to %s while it was fetched, expected %s; try again", what, Redacted(s.URL), hash, s.Commit), os.RemoveAll(dir))
+			return nil, errors.Join(fmt.Errorf("%s of %s moved to %s while it was fetched, expected %s; try again",
+				what, Redacted(s.URL), hash, s.Commit), os.RemoveAll(dir))
 		}
 		err := fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream. "+
 			"Name another repository with --git-url, or use --source maven", s.Tag, Redacted(s.URL), hash, s.Commit)
@@ -153,7 +156,8 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 	if errors.Is(err, git.NoMatchingRefSpecError{}) {
 		return errors.New("that repository does not have it; if it is a copy, run 'git fetch --tags' there")
 	}
-	if unexpected := new(plumbing.UnexpectedError); errors.As(err, &unexpected) && errors.Is(unexpected.Err, plumbing.ErrReferenceNotFound) {
+	if unexpected := new(plumbing.UnexpectedError); errors.As(err, &unexpected) &&
+		errors.Is(unexpected.Err, plumbing.ErrReferenceNotFound) {
 		return errors.New("that repository has a detached HEAD; check out a branch there, for example 'git checkout trunk'")
 	}
 	if err != nil {

@@ -41,7 +41,10 @@ func jar(t *testing.T, artifact string, entries ...string) maven.Artifact {
 	}
 	require.NoError(t, z.Close())
 	require.NoError(t, f.Close())
-	return maven.Artifact{Coordinates: maven.Coordinates{Group: "g", Artifact: artifact, Version: "1", Classifier: "sources"}, Path: path}
+	return maven.Artifact{
+		Coordinates: maven.Coordinates{Group: "g", Artifact: artifact, Version: "1", Classifier: "sources"},
+		Path:        path,
+	}
 }
 
 func paths(t *testing.T, fsys fs.FS) []string {
@@ -117,7 +120,9 @@ func repository(t *testing.T, tag string) (dir, commit string) {
 	tree, err := repo.Worktree()
 	require.NoError(t, err)
 	require.NoError(t, tree.AddGlob("."))
-	hash, err := tree.Commit("c", &git.CommitOptions{Author: &object.Signature{Name: "t", Email: "t@invalid", When: time.Unix(1, 0)}})
+	hash, err := tree.Commit("c", &git.CommitOptions{
+		Author: &object.Signature{Name: "t", Email: "t@invalid", When: time.Unix(1, 0)},
+	})
 	require.NoError(t, err)
 	_, err = repo.CreateTag(tag, hash, nil)
 	require.NoError(t, err)
@@ -140,7 +145,7 @@ func TestGitReadsTag(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, commit, tree.Commit)
 	assert.True(t, tree.HasBuild)
-	assert.Equal(t, []string{"link"}, tree.Skipped, "what is not shown is named")
+	assert.Equal(t, []string{"link"}, tree.Skipped, "omitted paths are reported")
 	assert.Equal(t, []string{"core/src/A.java", "gradlew", "settings.gradle"}, paths(t, tree.FS))
 	text, err := fs.ReadFile(tree.FS, "core/src/A.java")
 	require.NoError(t, err)
@@ -156,7 +161,7 @@ func TestGitReadsTag(t *testing.T) {
 	assert.NoError(t, err)
 	spec.Commit = "0123456789abcdef"
 	_, err = source.Git(t.Context(), spec)
-	assert.Equal(t, errkind.Integrity, errkind.Of(err), "the lock is asked at each use")
+	assert.Equal(t, errkind.Integrity, errkind.Of(err), "the commit is verified on every use")
 }
 
 // Write access to the cache must not allow replacing a file, such as gradlew, under the same commit ID.
@@ -204,7 +209,9 @@ func TestCloneFromDetachedHead(t *testing.T) {
 	repo, err := git.PlainOpen(url)
 	require.NoError(t, err)
 	require.NoError(t, repo.DeleteTag("9.9.9"))
-	_, err = repo.CreateTag("9.9.9", plumbing.NewHash(commit), &git.CreateTagOptions{Message: "m", Tagger: &object.Signature{Name: "t", Email: "t@invalid"}})
+	_, err = repo.CreateTag("9.9.9", plumbing.NewHash(commit), &git.CreateTagOptions{
+		Message: "m", Tagger: &object.Signature{Name: "t", Email: "t@invalid"},
+	})
 	require.NoError(t, err)
 	require.NoError(t, repo.Storer.SetReference(plumbing.NewHashReference(plumbing.HEAD, plumbing.NewHash(commit))))
 	require.NoError(t, repo.Storer.RemoveReference(plumbing.Master))
@@ -222,20 +229,20 @@ func TestFailedCloneLeavesCacheEmpty(t *testing.T) {
 	_, err = source.Git(t.Context(), source.GitSpec{URL: "https://git.invalid/kafka.git", Tag: "9.9.9", Cache: cache})
 	assert.ErrorContains(t, err, "cannot resolve git.invalid")
 	_, err = source.Git(t.Context(), source.GitSpec{URL: url, Tag: "9.9.9", Cache: cache, Offline: true})
-	assert.ErrorContains(t, err, "--offline forbids")
+	assert.ErrorContains(t, err, "--offline prevents")
 	assert.Empty(t, clonesIn(t, cache))
 }
 
-// cancelling cancels a context on the first progress message.
-type cancelling struct{ cancel context.CancelFunc }
+// canceling cancels a context on the first progress message.
+type canceling struct{ cancel context.CancelFunc }
 
-func (c cancelling) Write(p []byte) (int, error) { c.cancel(); return len(p), nil }
+func (c canceling) Write(p []byte) (int, error) { c.cancel(); return len(p), nil }
 
 func TestCanceledCloneLeavesCacheEmpty(t *testing.T) {
 	url, _ := repository(t, "9.9.9")
 	cache := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := source.Git(ctx, source.GitSpec{URL: url, Tag: "9.9.9", Cache: cache, Progress: cancelling{cancel}})
+	_, err := source.Git(ctx, source.GitSpec{URL: url, Tag: "9.9.9", Cache: cache, Progress: canceling{cancel}})
 	require.ErrorIs(t, ctx.Err(), context.Canceled, "the clone had begun")
 	require.Error(t, err)
 	assert.Empty(t, clonesIn(t, cache))
@@ -243,7 +250,8 @@ func TestCanceledCloneLeavesCacheEmpty(t *testing.T) {
 
 func TestCredentialsAreRedacted(t *testing.T) {
 	for _, address := range []string{
-		"https://me:secret@host.invalid/x.git", "https://secret@host.invalid/x.git", "http://host.invalid/x.git?access_token=secret", "ssh://me:secret@host.invalid/x.git",
+		"https://me:secret@host.invalid/x.git", "https://secret@host.invalid/x.git",
+		"http://host.invalid/x.git?access_token=secret", "ssh://me:secret@host.invalid/x.git",
 	} {
 		for _, offline := range []bool{true, false} {
 			_, err := source.Git(t.Context(), source.GitSpec{URL: address, Tag: "1", Cache: t.TempDir(), Offline: offline})

@@ -60,7 +60,9 @@ func JDK(t testing.TB) toolchain.JDK {
 
 // Resolve returns a release's artifacts for a use such as "classpath/2.13", in locked order and filtered by keep if
 // it is not nil. It skips the test under -short.
-func Resolve(ctx context.Context, t testing.TB, version, use string, keep func(maven.Coordinates) bool) []maven.Artifact {
+func Resolve(
+	ctx context.Context, t testing.TB, version, use string, keep func(maven.Coordinates) bool,
+) []maven.Artifact {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("needs published files")
