@@ -15,13 +15,16 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
+// SourceFunc returns the source tree of a release.
+type SourceFunc func(context.Context, release.Release) (*source.Tree, error)
+
 // Checker runs the selected steps on targets.
 type Checker struct {
 	Pipeline *pipeline.Pipeline
 	Outputs  bundle.Outputs
 	Steps    []Step
 	// Open returns a release's sources, checked against the lock.
-	Open func(context.Context, release.Release) (*source.Tree, error)
+	Open SourceFunc
 }
 
 func (c *Checker) wants(s Step) bool { return slices.Contains(c.Steps, s) }

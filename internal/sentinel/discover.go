@@ -18,7 +18,7 @@ type Discoverer struct {
 	Matrix  *release.Matrix
 	Catalog *anchor.Catalog
 	// Known returns the sources of a supported release.
-	Known func(context.Context, release.Release) (*source.Tree, error)
+	Known SourceFunc
 	// New returns a candidate's sources; it may correct the candidate's version and commit.
 	New func(context.Context, *Candidate) (*source.Tree, error)
 	// Changes compares a release's published jars with its predecessor's.
@@ -29,20 +29,20 @@ type Discoverer struct {
 
 // Try checks n in every mode and Scala version, and records the results and any drift in n. Unavailable sources and
 // failed steps are reported in the verdict, not as errors.
-func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
+func (d *Discoverer) Try(ctx context.Context, n *Candidate) error {
 	if n.Published {
-		rel, err := n.Release(s.Matrix)
+		rel, err := n.Release(d.Matrix)
 		if err != nil {
 			return err
 		}
-		changes, err := s.Changes(ctx, rel)
+		changes, err := d.Changes(ctx, rel)
 		if err != nil {
 			n.Status, n.Verdict = Failed, "not tried: "+firstLine(err.Error())
 			return ctx.Err()
 		}
 		n.Changes = &changes
 	}
-	tree, err := s.New(ctx, n)
+	tree, err := d.New(ctx, n)
 	if err != nil {
 		n.Status, n.Verdict = Failed, "not tried: "+firstLine(err.Error())
 		if n.Published {
@@ -51,26 +51,25 @@ func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 		return ctx.Err()
 	}
 	n.Origin = tree.Origin
-	rel, err := n.Release(s.Matrix)
+	rel, err := n.Release(d.Matrix)
 	if err != nil {
 		return err
 	}
 	if len(tree.Jars) == 0 {
 		rel.Sources = []string{"git"}
 	}
-	n.Against = s.Matrix.Before(rel.Version).String()
+	n.Against = d.Matrix.Before(rel.Version).String()
 	one := release.Matrix{Releases: []release.Release{rel}}
 	targets, err := one.Targets([]string{release.All}, release.All, release.All)
 	if err != nil {
 		return err
 	}
 	opened := StepResult{Step: Source, Status: Passed}
-	if err := s.Checker(*n).check(ctx, targets, tree, opened, func(r Result) {
-		n.Targets = append(n.Targets, r)
-	}); err != nil {
+	record := func(r Result) { n.Targets = append(n.Targets, r) }
+	if err := d.Checker(*n).check(ctx, targets, tree, opened, record); err != nil {
 		return err
 	}
-	if err := s.explain(ctx, n, targets, tree.FS); err != nil {
+	if err := d.explain(ctx, n, targets, tree.FS); err != nil {
 		return err
 	}
 	n.Evaluate()
@@ -81,7 +80,7 @@ func (s *Discoverer) Try(ctx context.Context, n *Candidate) error {
 }
 
 // explain adds one entry to n.Drifts per distinct mismatch.
-func (s *Discoverer) explain(ctx context.Context, n *Candidate, targets []release.Target, tree fs.FS) error {
+func (d *Discoverer) explain(ctx context.Context, n *Candidate, targets []release.Target, tree fs.FS) error {
 	seen := map[string]bool{}
 	for i, r := range n.Targets {
 		for _, m := range r.Mismatches {
@@ -89,7 +88,7 @@ func (s *Discoverer) explain(ctx context.Context, n *Candidate, targets []releas
 				continue
 			}
 			seen[m.Pos+string(m.Cause)] = true
-			e, err := Explain(ctx, s.Matrix, s.Catalog, s.Known, tree, targets[i], m)
+			e, err := Explain(ctx, d.Matrix, d.Catalog, d.Known, tree, targets[i], m)
 			if err != nil {
 				return err
 			}
@@ -111,8 +110,8 @@ type Explanation struct {
 // Explain compares tree with the latest earlier release in which the anchor matches. known supplies the sources of
 // supported releases. It fails if sources cannot be read.
 func Explain(
-	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known func(context.Context,
-		release.Release) (*source.Tree, error), tree fs.FS, t release.Target, mismatch anchor.Mismatch,
+	ctx context.Context, m *release.Matrix, c *anchor.Catalog, known SourceFunc,
+	tree fs.FS, t release.Target, mismatch anchor.Mismatch,
 ) (Explanation, error) {
 	out := Explanation{Change: drift.Change{Miss: mismatch}}
 	h, ok := hookOf(c, t, mismatch)
@@ -168,8 +167,7 @@ func hookOf(c *anchor.Catalog, t release.Target, mismatch anchor.Mismatch) (anch
 }
 
 func sourceOf(
-	ctx context.Context, known func(context.Context, release.Release) (*source.Tree, error), t release.Target,
-	path string, h anchor.Hook,
+	ctx context.Context, known SourceFunc, t release.Target, path string, h anchor.Hook,
 ) (src drift.Source, found bool, err error) {
 	tree, err := known(ctx, t.Release)
 	if err != nil {

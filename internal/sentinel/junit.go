@@ -85,8 +85,11 @@ func (a *junitSuites) add(t Result, name, started string) {
 		}
 		s.Cases = append(s.Cases, c)
 	}
-	a.Tests, a.Failures, a.Errors, a.Skipped, a.Time = a.Tests+s.Tests, a.Failures+s.Failures, a.Errors+
-		s.Errors, a.Skipped+s.Skipped, a.Time+s.Time
+	a.Tests += s.Tests
+	a.Failures += s.Failures
+	a.Errors += s.Errors
+	a.Skipped += s.Skipped
+	a.Time += s.Time
 	a.Suites = append(a.Suites, s)
 }
 

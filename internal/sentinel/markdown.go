@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // cell returns a step's cell in the summary table.
@@ -67,7 +69,8 @@ func (r Result) summary() string {
 	for _, s := range r.Steps {
 		switch {
 		case s.Status == Drifted && len(r.Mismatches) > 0:
-			return fmt.Sprintf("the patch does not apply: %d anchors did not match exactly once", len(r.Mismatches))
+			return fmt.Sprintf("the patch does not apply: %s did not match exactly once",
+				english.Plural(len(r.Mismatches), "anchor", ""))
 		case s.Status == Skipped:
 			list = append(list, s.Detail)
 		case s.Status != Passed:

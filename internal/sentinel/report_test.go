@@ -38,12 +38,12 @@ func sample() sentinel.Report {
 	target := func(name, version string, list ...sentinel.StepResult) sentinel.Result {
 		return sentinel.Result{Target: name, Release: version, Mode: release.KRaft, Scala: "2.13", Steps: list}
 	}
-	fits := target("4.1.0-kraft", "4.1.0", step(sentinel.Source, sentinel.Passed, 0.25, ""),
+	passed := target("4.1.0-kraft", "4.1.0", step(sentinel.Source, sentinel.Passed, 0.25, ""),
 		step(sentinel.Check, sentinel.Passed, 0.05, "30 places"),
 		step(sentinel.Generate, sentinel.Passed, 0, ""), step(sentinel.Build, sentinel.Passed, 9.5, ""),
 		step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft is not in outputs.lock"))
-	fits.Diff, fits.Level, fits.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{
+	passed.Diff, passed.Level, passed.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{
 		"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64),
 	}
 	drifted := func(name string) sentinel.Result {
@@ -94,7 +94,7 @@ func sample() sentinel.Report {
 		Published: true,
 		Origin:    "maven",
 		Against:   "4.3.1",
-		Targets:   []sentinel.Result{fits},
+		Targets:   []sentinel.Result{passed},
 		Entry:     "- version: 4.3.2\n",
 		Changes: &drift.Changes{
 			Since: "4.3.1",
@@ -115,7 +115,7 @@ func sample() sentinel.Report {
 		Started:    "2026-01-02T03:04:05Z",
 		Steps:      steps,
 		Shard:      "1/2",
-		Targets:    []sentinel.Result{fits, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed},
+		Targets:    []sentinel.Result{passed, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed},
 		Candidates: []sentinel.Candidate{out, same, next},
 	}
 	r.Evaluate()

@@ -62,7 +62,7 @@ func ParseOutline(data []byte) (Outline, error) {
 	out := Outline{
 		Name:   c.this,
 		Supers: append(c.interfaces, c.super),
-		Access: int(c.access),
+		Access: c.access,
 		Source: c.source,
 		Parts: map[string]string{
 			"class": digest(c.header()),
@@ -76,7 +76,7 @@ func ParseOutline(data []byte) (Outline, error) {
 		if f.access&private != 0 {
 			continue
 		}
-		out.Members[key] = int(f.access)
+		out.Members[key] = f.access
 		if i := slices.IndexFunc(f.attrs, func(s string) bool { return strings.HasPrefix(s, "ConstantValue") }); i >= 0 {
 			out.Constants[key] = f.attrs[i]
 		}
@@ -85,7 +85,7 @@ func ParseOutline(data []byte) (Outline, error) {
 	callers := c.callers()
 	for _, m := range c.methods {
 		if m.access&private == 0 && sourceMethod(m.name) == "" {
-			out.Members[m.name+" "+m.desc] = int(m.access)
+			out.Members[m.name+" "+m.desc] = m.access
 		}
 		out.Methods = append(out.Methods, Method{
 			Name: m.name, Descriptor: m.desc, Digest: d.of(m.key(), nil),

@@ -33,7 +33,7 @@ func RewriteFile(dst, src string, changes Changes) (Report, error) {
 	if err != nil {
 		return Report{}, fmt.Errorf("create %s: %w", dst, err)
 	}
-	defer out.Cleanup()
+	defer func() { _ = out.Cleanup() }()
 	report, err := Rewrite(out, src, changes)
 	if err != nil {
 		return Report{}, err

@@ -113,8 +113,10 @@ func denySockets(network Network) error {
 		return unix.ENOTSUP
 	}
 	const (
-		load, equal, least, answer = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ |
-			unix.BPF_K, unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, unix.BPF_RET | unix.BPF_K
+		load     = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
+		equal    = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+		atLeast  = unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K
+		ret      = unix.BPF_RET | unix.BPF_K
 		otherABI = 0x40000000 // marks amd64's x32 system calls, which have other numbers
 	)
 	const deny = unix.SECCOMP_RET_ERRNO | uint32(unix.EACCES)
@@ -127,16 +129,16 @@ func denySockets(network Network) error {
 		{Code: load, K: 4},
 		{Code: equal, K: arch, Jf: 9}, // 32-bit programs
 		{Code: load, K: 0},
-		{Code: least, K: otherABI, Jt: 7},
+		{Code: atLeast, K: otherABI, Jt: 7},
 		{Code: equal, K: unix.SYS_IO_URING_SETUP, Jt: 6}, // opens sockets, too
 		{Code: equal, K: unix.SYS_SOCKET, Jt: 1},
-		{Code: answer, K: unix.SECCOMP_RET_ALLOW},
+		{Code: ret, K: unix.SECCOMP_RET_ALLOW},
 		{Code: load, K: 16},
 		{Code: equal, K: unix.AF_INET, Jt: 3},
 		{Code: equal, K: unix.AF_INET6, Jt: 2},
 		{Code: equal, K: unix.AF_NETLINK, Jt: 1}, // getaddrinfo lists the interfaces
-		{Code: answer, K: deny},
-		{Code: answer, K: ipSockets},
+		{Code: ret, K: deny},
+		{Code: ret, K: ipSockets},
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	return unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0, 0)

@@ -85,10 +85,10 @@ type ExitError struct {
 }
 
 // Error returns the binary's name, its exit status and its last line of output.
-func (f *ExitError) Error() string {
+func (e *ExitError) Error() string {
 	s := fmt.Sprintf("%s exited with status %d after %.1f s",
-		filepath.Base(f.Path), f.Result.Code, f.Result.Elapsed.Seconds())
-	for _, out := range [][]byte{f.Result.Stderr, f.Result.Stdout} {
+		filepath.Base(e.Path), e.Result.Code, e.Result.Elapsed.Seconds())
+	for _, out := range [][]byte{e.Result.Stderr, e.Result.Stdout} {
 		if text := strings.TrimSpace(string(out)); text != "" {
 			return s + ": " + text[strings.LastIndexByte(text, '\n')+1:]
 		}

@@ -36,7 +36,7 @@ type fixture struct {
 
 // Environment variables that configure a build subprocess.
 const (
-	childYard  = "BUNDLE_TEST_YARD"
+	childDir   = "BUNDLE_TEST_DIR"
 	childOut   = "BUNDLE_TEST_OUT"
 	childText  = "BUNDLE_TEST_TEXT"
 	childAfter = "BUNDLE_TEST_AFTER" // delay before it is killed; 0s for never
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 		fakeJVMMain()
 		return
 	}
-	if os.Getenv(childYard) != "" {
+	if os.Getenv(childDir) != "" {
 		os.Exit(childMain())
 	}
 	os.Exit(mounttest.Main(m))
@@ -59,7 +59,7 @@ func childMain() int {
 	if err != nil {
 		panic(err)
 	}
-	fx := fixture{os.Getenv(childYard)}
+	fx := fixture{os.Getenv(childDir)}
 	files, err := render(context.Background(), fx.spec(os.Getenv(childText)))
 	if err != nil {
 		panic(err)
@@ -171,7 +171,7 @@ func (fx fixture) child(t *testing.T, out, text string, after time.Duration) *ex
 	self, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), self)
-	cmd.Env = append(os.Environ(), "TMPDIR="+fx.dir, childYard+"="+fx.dir, childOut+"="+out, childText+"="+text,
+	cmd.Env = append(os.Environ(), "TMPDIR="+fx.dir, childDir+"="+fx.dir, childOut+"="+out, childText+"="+text,
 		childAfter+"="+after.String())
 	return cmd
 }

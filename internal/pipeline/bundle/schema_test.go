@@ -44,8 +44,8 @@ func cycloneDX(t *testing.T) *gojsonschema.Schema {
 const statementSchema = `{
   "definitions": {
     "uri": {"type": "string", "pattern": "^[a-z][a-z0-9+.-]*:."},
-    "
-     digests": {"type": "object", "minProperties": 1, "additionalProperties": {"type": "string", "pattern": "^[0-9a-f]+$"},
+    "digests": {"type": "object", "minProperties": 1,
+      "additionalProperties": {"type": "string", "pattern": "^[0-9a-f]+$"},
       "properties": {"sha256": {"type": "string", "pattern": "^[0-9a-f]{64}$"}}},
     "resource": {"type": "object", "additionalProperties": false,
       "anyOf": [{"required": ["uri"]}, {"required": ["digest"]}, {"required": ["content"]}],

@@ -28,10 +28,10 @@ func signSums(ctx context.Context, dir, key string) error {
 
 // CheckSignature verifies that the principal signer signed SHA256SUMS, and thus every file. allowed is the path of
 // an allowed signers file; see ssh-keygen(1). A missing or invalid signature is an [errkind.Integrity] error.
-func (c *Bundle) CheckSignature(ctx context.Context, allowed, signer string) (err error) {
-	signature, ok := c.Files[SignatureFile]
+func (b *Bundle) CheckSignature(ctx context.Context, allowed, signer string) (err error) {
+	signature, ok := b.Files[SignatureFile]
 	if !ok {
-		return errkind.Integrity.Errorf("%s is not signed: it has no %s", c.Dir, SignatureFile)
+		return errkind.Integrity.Errorf("%s is not signed: it has no %s", b.Dir, SignatureFile)
 	}
 	// ssh-keygen reads signatures only from files, so write it to a private directory.
 	temp, err := os.MkdirTemp("", "observer-patch-signature-")
@@ -43,10 +43,10 @@ func (c *Bundle) CheckSignature(ctx context.Context, allowed, signer string) (er
 	if err := os.WriteFile(file, signature, 0o600); err != nil {
 		return err
 	}
-	_, err = toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Stdin: bytes.NewReader(c.Files[SumsFile]),
+	_, err = toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Stdin: bytes.NewReader(b.Files[SumsFile]),
 		Args: []string{"-Y", "verify", "-f", allowed, "-I", signer, "-n", namespace, "-s", file}})
 	if err != nil {
-		return errkind.Integrity.Errorf("%s is not signed by %s: %w", c.Dir, signer, err)
+		return errkind.Integrity.Errorf("%s is not signed by %s: %w", b.Dir, signer, err)
 	}
 	return nil
 }

@@ -20,14 +20,14 @@ type HunkDiagnostic struct {
 }
 
 // String formats the diagnostic on one line, with its hook if it has one.
-func (n HunkDiagnostic) String() string {
+func (d HunkDiagnostic) String() string {
 	switch {
-	case n.Owner == "":
-		return fmt.Sprintf("%s:%d: %s", n.Path, n.Line, n.Message)
-	case n.Hint != "":
-		return fmt.Sprintf("%s: hook %s, line %d: %s (%s:%d)", n.Hint, n.Owner, n.BodyLine, n.Message, n.Path, n.Line)
+	case d.Owner == "":
+		return fmt.Sprintf("%s:%d: %s", d.Path, d.Line, d.Message)
+	case d.Hint != "":
+		return fmt.Sprintf("%s: hook %s, line %d: %s (%s:%d)", d.Hint, d.Owner, d.BodyLine, d.Message, d.Path, d.Line)
 	}
-	return fmt.Sprintf("hook %s, line %d: %s (%s:%d)", n.Owner, n.BodyLine, n.Message, n.Path, n.Line)
+	return fmt.Sprintf("hook %s, line %d: %s (%s:%d)", d.Owner, d.BodyLine, d.Message, d.Path, d.Line)
 }
 
 // Error reports compile errors, or warnings that the patch introduces. Upstream's build treats warnings as errors.
@@ -37,11 +37,11 @@ type Error struct {
 }
 
 // Error lists the diagnostics.
-func (f *Error) Error() string {
+func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: the compiler reports %d errors or new warnings, and upstream's build fails on both:",
-		f.Module, len(f.Diagnostics))
-	for _, m := range f.Diagnostics {
+		e.Module, len(e.Diagnostics))
+	for _, m := range e.Diagnostics {
 		fmt.Fprintf(&b, "\n  %s: %s", m.Severity, m)
 		if m.Detail != "" {
 			b.WriteString("\n    " + strings.ReplaceAll(m.Detail, "\n", "\n    "))

@@ -92,12 +92,12 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 	// Initializers and $deserializeLambda$ come last, because they may inherit the owners of other methods.
 	for round := range 2 {
 		for _, c := range methods {
-			follows := c.method.Name == "<init>" || c.method.Name == "<clinit>" || c.method.Name == "$deserializeLambda$"
-			if follows != (round == 1) {
+			mayInherit := c.method.Name == "<init>" || c.method.Name == "<clinit>" || c.method.Name == "$deserializeLambda$"
+			if mayInherit != (round == 1) {
 				continue
 			}
 			list := c.owners()
-			if follows && len(list) == 0 {
+			if mayInherit && len(list) == 0 {
 				list = inheritedOwners(c, changes)
 			}
 			if len(list) == 0 && c.kind == "added" && c.method.Forwards != "" {
@@ -110,8 +110,8 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)",
 					entry, c.method.Name, c.method.Descriptor, c.kind, lineList(c.method.Lines)))
 			}
-			for _, w := range list {
-				owners[w] = true
+			for _, owner := range list {
+				owners[owner] = true
 			}
 			changes = append(changes, Method{
 				Entry: entry, Name: c.method.Name, Desc: c.method.Descriptor, Change: c.kind, Owners: list,
@@ -179,10 +179,10 @@ func (o *ownership) attributeFields(entry string, before, after *classBuild, own
 		field, isField := strings.CutPrefix(part, "field ")
 		var list []string
 		for _, r := range scopes {
-			_, in := old[part]
-			_, still := now[part]
-			written := hasWord(r.text, fieldName(field)) && (r.replaces || !in || !still)
-			if !isField || written || before == nil || after == nil {
+			_, existed := old[part]
+			_, exists := now[part]
+			mentioned := hasWord(r.text, fieldName(field)) && (r.replaces || !existed || !exists)
+			if !isField || mentioned || before == nil || after == nil {
 				list = append(list, r.owner)
 			}
 		}
@@ -192,8 +192,8 @@ func (o *ownership) attributeFields(entry string, before, after *classBuild, own
 		if list = unique(list); len(list) == 0 {
 			o.problems = append(o.problems, fmt.Sprintf("%s: %s differs, but no hook accounts for it", entry, part))
 		}
-		for _, w := range list {
-			owners[w] = true
+		for _, owner := range list {
+			owners[owner] = true
 		}
 	}
 }

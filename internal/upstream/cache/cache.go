@@ -149,7 +149,7 @@ func (c *Cache) Put(k Key, src string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer out.Cleanup() // does nothing after the rename
+	defer func() { _ = out.Cleanup() }() // does nothing after the rename
 	if err := copyTo(out, src, k); err != nil {
 		return "", err
 	}

@@ -25,10 +25,10 @@ type DownloadError struct {
 }
 
 // Error implements error.
-func (r *DownloadError) Error() string { return "mvn: " + r.Reason }
+func (e *DownloadError) Error() string { return "mvn: " + e.Reason }
 
 // Unwrap returns the error of the process.
-func (r *DownloadError) Unwrap() error { return r.Err }
+func (e *DownloadError) Unwrap() error { return e.Err }
 
 // run runs mvn in batch mode on dir/pom.xml, with the user's settings, mirrors and credentials. It creates an empty
 // dir/.mvn, because mvn would otherwise load JVM options and extensions from any ancestor directory.
