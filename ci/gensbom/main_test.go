@@ -21,7 +21,7 @@ func TestSBOMListsModules(t *testing.T) {
 	for _, c := range *bom.Components {
 		urls = append(urls, c.PackageURL)
 	}
-	require.Contains(t, strings.Join(urls, "\n"), "pkg:golang/github.com/spf13/cobra@v")
+	require.Contains(t, strings.Join(urls, "\n"), "pkg:golang/github.com/CycloneDX/cyclonedx-go@v")
 	_, err = sbom("main.go", "1.2.3")
 	require.Error(t, err, "not a binary")
 }

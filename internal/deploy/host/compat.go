@@ -56,8 +56,8 @@ func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
 
 func (h *Home) planJar(d *installSet, j *bundleJar, log *slog.Logger) (Jar, error) {
 	name := h.path(libPath(j.name))
-	same := h.filesWith(j.classes()...)
-	for _, f := range same {
+	providers := h.filesWith(j.classes()...)
+	for _, f := range providers {
 		if f.patch != nil {
 			return Jar{}, refusef("%s %w (%s), but 'observer-patch install' did not do it; put the stock jar there first",
 				h.path(libPath(f.name)), ErrPatched, f.patch)
@@ -67,14 +67,14 @@ func (h *Home) planJar(d *installSet, j *bundleJar, log *slog.Logger) (Jar, erro
 	switch {
 	case f != nil && f.readErr != nil:
 		return Jar{}, refusef("%s is damaged (%w); take it from the release's archive", name, f.readErr)
-	case len(same) > 1:
+	case len(providers) > 1:
 		return Jar{}, refusef("%s has %d files with the classes of %s: %s; class path order decides which one is loaded. "+
 			"Move all but the stock jar out of that directory: bin/kafka-run-class.sh takes every file there, "+
-			"regardless of extension", h.Libs, len(same), j.name, fileNames(same))
-	case f == nil && len(same) == 1:
+			"regardless of extension", h.Libs, len(providers), j.name, fileNames(providers))
+	case f == nil && len(providers) == 1:
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found %s in %s",
-			d.release, j.name, same[0].name, h.Libs)
-	case f == nil || len(same) == 0:
+			d.release, j.name, providers[0].name, h.Libs)
+	case f == nil || len(providers) == 0:
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found no such jar in %s",
 			d.release, j.name, h.Libs)
 	case f.link:

@@ -57,7 +57,7 @@ func childMain() int {
 	if err != nil {
 		panic(err)
 	}
-	if os.Getenv(childDoes) == "rights" {
+	if os.Getenv(childDoes) == "credentials" {
 		return printCredentials()
 	}
 	began := time.Now()

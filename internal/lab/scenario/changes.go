@@ -27,7 +27,7 @@ func changeScenarios() []Scenario {
 				l.Hold(4 * time.Second)
 				l.Rec.Mark("catch-up", 0, "")
 				l.Throttle(0)
-				l.AwaitISRWithout()
+				l.AwaitFullISR()
 				l.SetObservers(Observer)
 				l.AwaitISRWithout(Observer)
 			},
@@ -63,7 +63,7 @@ func changeScenarios() []Scenario {
 				l.SetObservers()
 				l.Hold(4 * time.Second)
 				l.Heal(frozen)
-				l.AwaitISRWithout()
+				l.AwaitFullISR()
 				killed := l.Inject(fault.Kill(3))
 				l.SetObservers(Observer)
 				l.AwaitISRWithout(3, Observer)
@@ -223,7 +223,7 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 		},
 		Run: func(l *Lab) {
 			l.StartLoad()
-			l.AwaitISRWithout()
+			l.AwaitFullISR()
 			l.SetObservers(Observer)
 			first := l.Inject(fault.Kill(1)) // before the leader can remove 4 from the ISR
 			l.Await("broker 1 is no longer the leader", func(p history.Partition) bool { return p.Leader != 1 })
@@ -235,7 +235,7 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 			l.SetObservers()
 			l.Hold(3 * time.Second)
 			l.Heal(first)
-			l.AwaitISRWithout()
+			l.AwaitFullISR()
 			l.AwaitWrites()
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {

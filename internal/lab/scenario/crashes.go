@@ -42,7 +42,7 @@ func crashScenarios() []Scenario {
 				l.Elect(kadm.ElectLiveReplica, Observer)
 				l.Heal(all)
 				l.Throttle(0)
-				l.AwaitISRWithout()
+				l.AwaitFullISR()
 				l.SetObservers(Observer)
 				l.AwaitISRWithout(Observer)
 				l.Write("after")

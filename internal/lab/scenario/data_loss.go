@@ -66,7 +66,7 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 	l.SetObservers()
 	l.Elect(kadm.ElectLiveReplica, Observer)
 	l.Heal(others)
-	l.AwaitISRWithout()
+	l.AwaitFullISR()
 	l.SetObservers(Observer)
 	l.AwaitISRWithout(Observer)
 	l.Write("after")

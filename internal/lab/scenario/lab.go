@@ -128,6 +128,9 @@ func (l *Lab) Await(what string, cond func(history.Partition) bool) {
 	}))
 }
 
+// AwaitFullISR waits until every partition has a leader and all its replicas are in sync.
+func (l *Lab) AwaitFullISR() { l.AwaitISRWithout() }
+
 // AwaitISRWithout waits until every partition has a leader and an ISR of exactly its replicas minus without.
 func (l *Lab) AwaitISRWithout(without ...int32) {
 	l.Await(fmt.Sprintf("the ISRs are all replicas but %v", without), func(p history.Partition) bool {

@@ -19,11 +19,11 @@ func promotionScenarios() []Scenario {
 			l.sampler.Watch(other)
 			l.Rec.Mark("promote", 0, "")
 			l.SetObserverTopics(other)
-			l.AwaitISRWithout()
+			l.AwaitFullISR()
 			leader := l.Inject(fault.Stop(1))
 			l.AwaitLeader(2, 3)
 			l.Heal(leader)
-			l.AwaitISRWithout()
+			l.AwaitFullISR()
 			l.SetObserverTopics(".*", Observer)
 			l.AwaitISRWithout(Observer)
 		},

@@ -39,7 +39,7 @@ func regionScenarios() []Scenario {
 				l.Hold(5 * time.Second)
 				l.Rec.Mark(phase, 0, "")
 				l.SetObservers()
-				l.AwaitISRWithout()
+				l.AwaitFullISR()
 			}
 			l.Heal(distant)
 		},
@@ -90,7 +90,7 @@ func regionScenarios() []Scenario {
 			l.must(next.Stop())
 			l.Write("after")
 			l.Heal(lost)
-			l.AwaitISRWithout()
+			l.AwaitFullISR()
 			l.SetObservers(Observer, secondObserver)
 			l.AwaitISRWithout(Observer, secondObserver)
 		},
