@@ -130,7 +130,7 @@ const otherUser = 65534
 func TestWritePermissionDenied(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "96m") // its root is world-accessible
 	require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
-	fx := newFixture(t, filepath.Join(dir, "yard"))
+	fx := newFixture(t, filepath.Join(dir, "fixture"))
 	self, err := os.Executable()
 	require.NoError(t, err)
 	text, err := os.ReadFile(self)
