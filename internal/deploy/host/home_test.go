@@ -289,7 +289,8 @@ func TestInstallRefusals(t *testing.T) {
 			with(hosttest.Core, change{"kafka/Extra.class": "x"}), errkind.Refused, "kafka/Extra.class is not in the release",
 		},
 		"a class of ours": {
-			with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}), errkind.Refused, "ObserverIds.class is not in the release",
+			with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}), errkind.Refused,
+			"ObserverIds.class is not in the release",
 		},
 		"a missing class": {
 			with(hosttest.Core, change{"kafka/Kafka.class": ""}), errkind.Refused, "kafka/Kafka.class is missing",
