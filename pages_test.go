@@ -82,7 +82,7 @@ func check(line string, complete bool) error {
 	return cmd.ValidateArgs(cmd.Flags().Args())
 }
 
-func TestCommandsOnPagesExist(t *testing.T) {
+func TestDocumentedCommandsExist(t *testing.T) {
 	n := 0
 	for _, p := range pages(t) {
 		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
@@ -104,7 +104,7 @@ func TestCommandsOnPagesExist(t *testing.T) {
 	assert.Greater(t, n, 40, "commands found")
 }
 
-func TestHelpFitsAndItsExamplesExist(t *testing.T) {
+func TestHelpWidthAndExamples(t *testing.T) {
 	var visit func(*cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		var help strings.Builder
@@ -128,7 +128,7 @@ func TestHelpFitsAndItsExamplesExist(t *testing.T) {
 }
 
 // What 'observer-patch status' prints on the pages is what it prints in a situation of its tests.
-func TestScreensOnPagesAreReal(t *testing.T) {
+func TestDocumentedScreens(t *testing.T) {
 	files, err := filepath.Glob("internal/cli/testdata/status/*.txt")
 	require.NoError(t, err)
 	var screens []string
@@ -165,7 +165,7 @@ func anchors(text string) []string {
 	return out
 }
 
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinks(t *testing.T) {
 	for _, p := range pages(t) {
 		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(p.text, ""), -1) {
 			target, anchor, _ := strings.Cut(m[1], "#")
