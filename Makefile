@@ -46,8 +46,8 @@ test: build gradle
 build:
 	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(TOOL) ./cmd/observer-patch
 
-## program-arm64: the tool for arm64; 'image' puts it into arm64 images (program-amd64 likewise)
-program-%:
+## binary-arm64: the tool for arm64; 'image' puts it into arm64 images (binary-amd64 likewise)
+binary-%:
 	CGO_ENABLED=0 GOARCH=$* $(GO) build $(STAMP) -o $(TOOL)-linux-$* ./cmd/observer-patch
 
 # The cluster and image tests run the jars that this test builds with 'apply' and Gradle.
@@ -174,7 +174,7 @@ mutation:
 	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks isr and isr-eviction. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
-arm64: jars program-arm64
+arm64: jars binary-arm64
 	ci/prerequisites containers arm64 >/dev/null
 	$(call CONTAINER_TEST,TwoPlatformsRun)
 

@@ -63,7 +63,7 @@ The observer-patch binary is added to the image, and the SBOM and provenance are
 		"make the image for these platforms only, e.g. linux/arm64 (default: all of the base)")
 	f.StringArrayVar(&o.libs, "libs", nil,
 		"directory with the jars to replace; repeat it for several (default: the one that brokers run)")
-	f.BoolVar(&o.noBinary, "no-program", false, "leave the observer-patch binary out of the image")
+	f.BoolVar(&o.noBinary, "no-binary", false, "leave the observer-patch binary out of the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
 	f.BoolVar(&o.registry.Insecure, "insecure", false,
 		"connect to registries by plain HTTP; loopback addresses do not need this")
@@ -121,7 +121,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
 	if !o.noBinary {
 		if spec.Binary, err = os.Executable(); err != nil {
-			return fmt.Errorf("locate this binary to add it to the image (--no-program leaves it out): %w", err)
+			return fmt.Errorf("locate this binary to add it to the image (--no-binary leaves it out): %w", err)
 		}
 	}
 	img, err := image.Build(ctx, spec)
@@ -177,7 +177,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 			fmt.Fprintf(&b, "    added      %s\n", i.Binary)
 		case !o.noBinary:
 			fmt.Fprintf(&b, "    missing    the observer-patch binary: put %s next to this one (in a checkout: "+
-				"make program-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
+				"make binary-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
 		}
 	}
 	switch {
