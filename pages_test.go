@@ -186,6 +186,3 @@ func TestLinks(t *testing.T) {
 		}
 	}
 }
-
-// prose removes what is not a sentence: code, tables, pictures and the targets of links.
-var prose = regexp.MustCompile("(?ms)^```.*?^```$|^\\|[^\n]*$|^!\\[[^\n]*$|^#[^\n]*$|\\]\\([^)]*\\)")
