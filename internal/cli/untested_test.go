@@ -67,7 +67,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		code, text, errs = runCLI(t, t.Context(), "build", "4.3.0", "--data", data, "--with-patch", file, "--out", out)
 		require.Equal(t, exit.Done, code, errs)
 		assert.Contains(t, errs, "the patch is untested on this release")
-		assert.Contains(t, text, "! not tested")
+		assert.Contains(t, text, "! untested")
 		assert.Contains(t, text, "only the patch and fix.diff differ from the release")
 	})
 	bundle := filepath.Join(out, "4.3.0-kraft-with-fix")
