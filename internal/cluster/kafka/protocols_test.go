@@ -173,7 +173,7 @@ sasl.kerberos.service.name=kafka
 			name:       "TLS without a certificate",
 			port:       mutual,
 			properties: "security.protocol=SSL\n" + trust,
-			refused:    "bad certificate",
+			refused:    "remote error: tls: ", // bad_certificate or certificate_required, depending on the JDK update
 		},
 		{name: "mutual TLS", port: mutual, properties: "security.protocol=SSL\n" + trust + identity},
 		{name: "SCRAM-SHA-256", port: scram, properties: scramLogin("SCRAM-SHA-256", "bob", "secret")},
