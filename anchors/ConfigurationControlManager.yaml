@@ -1,6 +1,6 @@
 file: metadata/src/main/java/org/apache/kafka/controller/ConfigurationControlManager.java
 modes: [kraft]
 anchors:
-- hunk: config
-  in: "public void replay(ConfigRecord record)"
-  before: "if (configs.isEmpty()) {"
+- hunk: config-check
+  in: "private ApiError validateAlterConfig("
+  before: "validator.validate("

@@ -1,5 +1,5 @@
 file: core/src/main/scala/kafka/server/KafkaConfig.scala
-import: org.apache.kafka.controller.ObserverReplicas
+import: org.apache.kafka.controller.ObserverConfig
 anchors:
 - hunk: config-type
   in: "private def configTypeExact("

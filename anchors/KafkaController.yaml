@@ -9,3 +9,10 @@ anchors:
 - hunk: zk-handover
   in: "private def processAlterPartition("
   before: "// After we have returned the result of the `AlterPartition` request"
+- hunk: zk-leader-preferred
+  in: "private def checkAndTriggerAutoLeaderRebalance("
+  at: "}.toMap.groupBy"
+  replace: assignedReplicas.head
+- hunk: zk-leader-preferred
+  at: "val preferredReplica = assignedReplicas"
+  replace: assignedReplicas.head

@@ -5,6 +5,14 @@ anchors:
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
   older: [{releases: "<4.2", from: .asScala, to: ""}]
+- hunk: lag
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+- hunk: lag/epoch
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: isr-prompt-eviction
+  in: "def updateFollowerFetchState("
+  after: "maybeExpandIsr(replica)"
 - hunk: under-replicated
   in: "class Partition(val topicPartition"
   at: "def isUnderReplicated: Boolean ="

@@ -1,6 +1,16 @@
 file: metadata/src/main/java/org/apache/kafka/controller/PartitionChangeBuilder.java
 modes: [kraft]
 anchors:
+- hunk: controller-config
+  before: "public PartitionChangeBuilder setElection("
+- hunk: leader-preferred
+  in: "private ElectionResult electPreferredLeader("
+  at: "int preferredReplica ="
+  replace: targetReplicas
+- hunk: reassignment
+  releases: ">=3.8"
+  in: "private void completeReassignmentIfNeeded("
+  before: "Optional<PartitionReassignmentReplicas.CompletedReassignment>"
 - hunk: leader-unclean
   in: "private ElectionResult electAnyLeader("
   after: "Optional<Integer> uncleanLeader = targetReplicas.stream()"

@@ -13,3 +13,5 @@ anchors:
   in: "Optional<CompletedReassignment> maybeCompleteReassignment("
   at: "if (adding.size() < removing.size() &&"
   replace: " !newTargetIsr.containsAll(newTargetReplicas)"
+- hunk: reassignment/observers
+  after: "private final List<Integer> replicas;"

@@ -30,7 +30,7 @@ anchors:
 - hunk: zk-leader-preferred
   in: ["object PartitionLeaderElectionAlgorithms {", "def preferredReplicaPartitionLeaderElection("]
   at: "assignment.headOption"
-  replace: "isr.contains(id)"
+  replace: assignment
 - hunk: zk-leader/shutdown
   in: ["object PartitionLeaderElectionAlgorithms {", "def controlledShutdownPartitionLeaderElection("]
   at: "assignment.find(id =>"

@@ -1,11 +1,54 @@
 file: metadata/src/main/java/org/apache/kafka/controller/ReplicationControlManager.java
 modes: [kraft]
 anchors:
-- hunk: initial-isr/registration
-  in: "private static PartitionRegistration buildPartitionRegistration("
-  before: "return new PartitionRegistration.Builder()."
-# Before 3.7 the record of a partition that is added to a topic is built in place.
-- hunk: initial-isr/before-3.7
-  releases: "<3.7"
+- hunk: controller-config
+  before: "private static PartitionRegistration buildPartitionRegistration("
+- hunk: controller-config/topic
+  in: "ControllerResult<AlterPartitionResponseData> alterPartition("
+  before: "if (configurationControl.uncleanLeaderElectionEnabledForTopic("
+- hunk: controller-config/topic
+  in: "void generateLeaderAndIsrUpdates("
+  before: "if (configurationControl.uncleanLeaderElectionEnabledForTopic("
+- hunk: controller-config/reassignment
+  in: "Optional<ApiMessageAndVersion> cancelPartitionReassignment("
+  before: "if (configurationControl.uncleanLeaderElectionEnabledForTopic("
+- hunk: controller-config/reassignment
+  in: "Optional<ApiMessageAndVersion> changePartitionReassignment("
+  before: "if (!reassignment.replicas()"
+- hunk: controller-config/election
+  in: "ApiError electLeader("
+  at: ".setElection("
+  replace: .setElection
+  older: [{releases: "<3.7", from: ".setElection(", to: "builder.setElection("}]
+- hunk: controller-config/election
+  releases: ">=3.7"
+  at: ".setDirectory("
+  replace: .setDirectory
+- hunk: controller-config/balance
+  at: ".setElection(PartitionChangeBuilder.Election.PREFERRED)"
+  replace: .setElection
+  older: [{releases: "<3.7", from: ".setElection(", to: "builder.setElection("}]
+- hunk: leader-preferred
+  in: "ApiError electLeader("
+  at: "if ((electionType == ElectionType.PREFERRED"
+  replace: " partition.hasPreferredLeader()"
+- hunk: initial-isr
+  in: "private ApiError createTopic("
+  before: ["newParts.put(", "assignment.partitionIndex(),"]
+- hunk: initial-isr
+  in: "private ApiError createTopic("
+  before: ["newParts.put(", "partitionId,"]
+- hunk: initial-isr
   in: "void createPartitions(ControllerRequestContext context,"
-  before: "records.add(new ApiMessageAndVersion(new PartitionRecord()."
+  before: "records.add("
+- hunk: reassignment-cancel
+  after: "PartitionReassignmentRevert revert ="
+- hunk: placement
+  before: "private static PartitionRegistration buildPartitionRegistration("
+  older: [{releases: "<3.7", from: "(replicas, cluster)", to: "(replicas)"}]
+- hunk: placement/topic
+  at: "TopicAssignment topicAssignment = clusterControl"
+  replace: "clusterControl.replicaPlacer().place(new"
+- hunk: placement/partitions
+  at: "partitionAssignments = clusterControl"
+  replace: "clusterControl.replicaPlacer().place("

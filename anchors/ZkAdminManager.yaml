@@ -1,5 +1,5 @@
 file: core/src/main/scala/kafka/server/ZkAdminManager.scala
-import: org.apache.kafka.controller.ObserverReplicas
+import: org.apache.kafka.controller.ObserverConfig
 releases: "<4"
 modes: [zk]
 anchors:

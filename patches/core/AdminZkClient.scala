@@ -3,7 +3,7 @@
 
 // region zk-placement/helper: new replicas go to observer brokers only where the others do not suffice
 def placeable(brokers: Seq[BrokerMetadata], replicationFactor: Int): Seq[BrokerMetadata] = {
-  val others = brokers.filterNot(broker => ObserverReplicas.contains(broker.id))
+  val others = brokers.filterNot(broker => ObserverReplicas.of("").contains(broker.id))
   if (others.size < replicationFactor) brokers else others
 }
 

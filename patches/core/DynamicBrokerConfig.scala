@@ -2,5 +2,5 @@
 // Hunks for upstream's DynamicBrokerConfig.scala; see anchors/DynamicBrokerConfig.yaml.
 
 // region zk-config: the observers have to be known even if the next line refuses another config
-ObserverReplicas.configure(dynamicDefaultConfigs.asJava)
+if (kafkaConfig.requiresZookeeper) ObserverConfig.update(dynamicDefaultConfigs.toMap.asJava, null)
 // endregion

@@ -15,3 +15,7 @@ partitionStateMachine.handleStateChanges(ledByObserver, OnlinePartition,
   Some(OfflinePartitionLeaderElectionStrategy(allowUnclean = false)))
 
 // endregion
+
+// region zk-leader-preferred: the preferred leader is the first replica that is not an observer
+PartitionLeaderElectionAlgorithms.withoutObservers(assignedReplicas).head
+// endregion

@@ -12,11 +12,11 @@ PartitionLeaderElectionAlgorithms.withoutObservers(UPSTREAM)
 
 // region zk-leader/helpers: an observer leads only while no other in-sync replica can
 def withoutObservers(replicas: Seq[Int]): Seq[Int] = {
-  val others = replicas.filterNot(ObserverReplicas.contains)
+  val others = replicas.filterNot(ObserverReplicas.of("").contains)
   if (others.isEmpty) replicas else others
 }
 
-private def ranked(replicas: Seq[Int]): Seq[Int] = replicas.sortBy(id => ObserverReplicas.contains(id))
+private def ranked(replicas: Seq[Int]): Seq[Int] = replicas.sortBy(ObserverReplicas.of("").contains)
 
 // endregion
 
@@ -32,9 +32,8 @@ withoutObservers(UPSTREAM)
 ranked(UPSTREAM)
 // endregion
 
-// region zk-leader-preferred: the head of the assignment leads, or nobody does
-UPSTREAM &&
-  withoutObservers(isr.filter(liveReplicas)).contains(id)
+// region zk-leader-preferred: the preferred leader is the first replica that is not an observer
+withoutObservers(UPSTREAM)
 // endregion
 
 // region zk-leader/shutdown: an observer is the last choice

@@ -1,11 +1,78 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
-// region latch: an observer keeps its committed records when the leader has lost them
-val observerLog = partition.localLogOrException
-if (offsetTruncationState.offset < observerLog.highWatermark && partition.isObserver(brokerConfig.brokerId) &&
-    !observerLog.config.uncleanLeaderElectionEnable)
-  throw new IllegalStateException(s"The leader of $tp has lost records after ${offsetTruncationState.offset}. " +
-    s"This observer keeps its own up to ${observerLog.highWatermark}, and stops fetching. To give them up, " +
-    "set unclean.leader.election.enable=true on the topic and restart this broker.")
+// region truncation-guard: an observer saves what it would truncate, and stops if the leader lost committed records
+private def guardTruncation(tp: TopicPartition, offset: Long): Unit = {
+  val partition = replicaMgr.getPartitionOrException(tp)
+  val log = partition.localLogOrException
+  val isObserver = partition.isObserver(brokerConfig.brokerId)
+  val committed = offset < log.highWatermark && log.size > 0
+  val lastEpoch: Int = latestEpoch(tp).orElse(-1)
+  // A leader that replicated a compacted log can lack whole epochs without having lost an offset.
+  def explainedByCompaction = log.config.compact && {
+    val request = new EpochData().setPartition(tp.partition).setLeaderEpoch(lastEpoch)
+    leader.fetchEpochEndOffsets(java.util.Map.of(tp, request)).get(tp).endOffset >= log.highWatermark
+  }
+  // An observer's high watermark trails the leader's. Any other replica may have been an observer until just now.
+  if (offset < log.logEndOffset && (isObserver || committed)) {
+    partition.divergedInEpoch = Some(partition.getLeaderEpoch)
+    saveRecords(partition, offset, lastEpoch)
+    warn(s"Saved offsets $offset to ${log.logEndOffset - 1} of $tp, which the leader lacks, in ${log.parentDir}")
+    if (isObserver && committed && !log.config.uncleanLeaderElectionEnable && !explainedByCompaction)
+      throw new IllegalStateException(s"The leader of $tp has lost records after $offset. This observer keeps " +
+        s"its own up to ${log.highWatermark}, and stops fetching. Run 'observer-patch elect' to resolve this.")
+    partition.divergedInEpoch = None
+  }
+}
+
+// endregion
+
+// region truncation-guard/call: this may be the last copy of acknowledged records
+if (org.apache.kafka.controller.ObserverReplicas.of(tp.topic).isConfigured)
+  guardTruncation(tp, offsetTruncationState.offset)
+// endregion
+
+// region salvage: saves records in the log directory itself, where Kafka neither loads nor deletes files
+import java.io.{File, FileOutputStream, IOException}
+import java.nio.file.Files
+import org.apache.kafka.common.utils.Utils
+import org.apache.kafka.storage.internals.log.LogSegment
+
+/** Saves the records from offset on. Idempotent. If it throws, the log must not be truncated. */
+private def saveRecords(partition: kafka.cluster.Partition, offset: Long, lastEpoch: Int): Unit = {
+  val log = partition.localLogOrException
+  val segments = log.logSegments(offset, Long.MaxValue).toArray(Array.empty[LogSegment])
+  val name = s"${partition.topicId.getOrElse("none")}.${partition.topic.take(120)}-${partition.partitionId}.saved.log"
+  // Hard links come first: they need no space, and already outlive retention and reassignment.
+  for (segment <- segments) {
+    val (from, until) = (offset.max(segment.baseOffset), segment.readNextOffset)
+    val file = new File(log.parentDir, s"$from.$until.$lastEpoch.$name")
+    segment.flush()
+    if (from < until && !file.exists) Files.createLink(file.toPath, segment.log.file.toPath)
+  }
+  Utils.flushDir(log.parentDirFile.toPath)
+  // Kafka truncates the first segment in place and appends to the last, so every link to these becomes a copy.
+  for (file <- replicaMgr.savedSegments(log.parentDirFile) if file.getName.endsWith(name);
+       segment <- Set(segments.head, segments.last))
+    if (Files.isSameFile(file.toPath, segment.log.file.toPath)) replaceWithCopy(file, segment)
+}
+
+private def replaceWithCopy(link: File, segment: LogSegment): Unit = {
+  val from = link.getName.takeWhile(_.isDigit).toLong
+  var position = Option(segment.read(from, 0)).fold(0L)(_.fetchOffsetMetadata.relativePositionInSegment.toLong)
+  // Filling the disk would fail the appends of other partitions, and take the log directory offline.
+  val needed = segment.size - position + math.min(link.getTotalSpace / 20, 1L << 30)
+  if (link.getUsableSpace < needed) throw new IOException(s"Saving $link requires $needed free bytes")
+  val temp = new File(s"$link.tmp")
+  val out = new FileOutputStream(temp).getChannel
+  try {
+    while (position < segment.size) position += segment.log.channel.transferTo(position, segment.size - position, out)
+    out.force(true)
+    Utils.atomicMoveWithFallback(temp.toPath, link.toPath)
+  } finally {
+    out.close()
+    Files.deleteIfExists(temp.toPath)
+  }
+}
+
 // endregion

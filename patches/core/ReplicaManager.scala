@@ -5,3 +5,32 @@
 (UPSTREAM ||
     partition.isCaughtUpObserver(replica.brokerId))
 // endregion
+
+// region throttle: an observer that keeps up is exempt from replication throttles, like the ISR
+UPSTREAM &&
+  !(partition.isObserver(replicaId) && partition.lagMs(replicaId) <= config.replicaLagTimeMaxMs)
+// endregion
+
+// region gauges/names: these gauges are removed with the others on shutdown
+"ObserverCount", "ObserverInIsrCount", "ObserverCaughtUpCount", "ObserverMaxLagRecords", "ObserverMaxLagMs",
+"ObserverDivergedCount", "ObserverSavedBytes", "ObserverPatchGeneration",
+// endregion
+
+// region gauges: a leader reports the observers of its partitions; an observer reports its diverged logs
+private def mapObservers[T](f: (Partition, Int) => T): Iterator[T] =
+  leaderPartitionsIterator.flatMap(partition => partition.observers.iterator.map(f(partition, _)))
+
+def savedSegments(logDir: File): List[File] =
+  Option(logDir.listFiles).toList.flatten.filter(_.getName.endsWith(".saved.log"))
+
+metricsGroup.newGauge("ObserverCount", () => leaderPartitionsIterator.map(_.observers.size).sum)
+metricsGroup.newGauge("ObserverInIsrCount", () => mapObservers(_.inSyncReplicaIds.contains(_)).count(identity))
+metricsGroup.newGauge("ObserverCaughtUpCount",
+  () => mapObservers((partition, id) => id == localBrokerId || partition.isCaughtUpObserver(id)).count(identity))
+metricsGroup.newGauge("ObserverMaxLagRecords", () => mapObservers(_.lagRecords(_)).foldLeft(0L)(math.max))
+metricsGroup.newGauge("ObserverMaxLagMs", () => mapObservers(_.lagMs(_)).foldLeft(0L)(math.max))
+metricsGroup.newGauge("ObserverDivergedCount",
+  () => onlinePartitionsIterator.count(partition => partition.divergedInEpoch.contains(partition.getLeaderEpoch)))
+metricsGroup.newGauge("ObserverSavedBytes", () => logManager.liveLogDirs.flatMap(savedSegments).map(_.length).sum)
+metricsGroup.newGauge("ObserverPatchGeneration", () => 2)
+// endregion

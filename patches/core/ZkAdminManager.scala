@@ -7,5 +7,8 @@ adminZkClient.placeable(UPSTREAM.toSeq,
 // endregion
 
 // region zk-config-check: refuse bad values when they are set
-ObserverReplicas.validate(resource.name, configProps.asScala.asJava)
+ObserverConfig.validate(resource, configProps.asScala.filter(c => configEntriesMap.contains(c._1)).asJava, false)
+if (!perBrokerConfig)
+  ObserverConfig.validateRetained(config.dynamicConfig.currentDynamicDefaultConfigs.keySet.asJava,
+    configProps.stringPropertyNames, configEntriesMap.keySet.asJava)
 // endregion

@@ -10,9 +10,10 @@ import java.nio.file.Paths;
 import java.nio.file.attribute.FileTime;
 import java.util.Set;
 
-/** The broker ids in a text file. They count while observer.broker.ids is not set. After an error the last ids stay. */
+/** The observer.ids file, used while neither ids nor racks are configured. A failed read keeps the previous ids. */
 final class ObserverIds {
-    static volatile Set<Integer> last = ObserverReplicas.parse(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
+    static volatile Set<Integer> last =
+        ObserverReplicas.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
     private static FileTime lastModified;
     private static String lastMessage;
 
@@ -31,7 +32,7 @@ final class ObserverIds {
             Path file = Paths.get(name);
             if (!Files.isRegularFile(file) || Files.size(file) > 1 << 20) throw new IOException("no file or over 1 MB");
             String text = String.join("\n", Files.readAllLines(file)).replaceAll("#.*", "");
-            Set<Integer> ids = ObserverReplicas.parse(text);
+            Set<Integer> ids = ObserverReplicas.parseIds(text);
             if (ids.isEmpty() && !text.matches("\\s*")) throw new IOException("no broker id in it");
             // A file that is being written may be cut short, so it has to stay the same for two reads.
             FileTime modified = Files.getLastModifiedTime(file);
@@ -40,8 +41,8 @@ final class ObserverIds {
         } catch (Exception e) {
             problem = ": " + e;
         }
-        String message = "Observers by " + name + ": " + last + problem;
-        if (!message.equals(lastMessage)) ObserverReplicas.LOG.info(message);
+        String message = "Observer ids from " + name + ": " + last + problem;
+        if (!message.equals(lastMessage)) ObserverConfig.LOG.info(message);
         lastMessage = message;
     }
 }

@@ -1,99 +1,78 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.controller;
 
-import org.apache.kafka.common.config.ConfigException;
-import org.apache.kafka.common.config.ConfigResource;
-
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-
+import java.util.Arrays;
 import java.util.Collections;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
-import java.util.regex.Pattern;
-import java.util.regex.PatternSyntaxException;
 import java.util.stream.Collectors;
 
-/**
- * Replicas on the brokers in observer.broker.ids are observers: they copy everything, but join the ISR only when
- * observer.promotion lets them. Both are configs of the whole cluster, which all nodes take from the metadata log.
- */
+/** The observer brokers of one topic. Their replicas fetch everything, but join the ISR only when promoted. */
 public final class ObserverReplicas {
-    public static final String CONFIG_PREFIX = "observer.";
-    public static final ConfigResource CLUSTER = new ConfigResource(ConfigResource.Type.BROKER, "");
+    static final ObserverReplicas NONE =
+        new ObserverReplicas(new ObserverConfig(Collections.singletonMap("observer.broker.ids", ""), null), "");
 
-    /** The console shows this logger; upstream's log4j2.yaml sends org.apache.kafka.controller to a file only. */
-    static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
-    private static Map<String, String> lastConfigs = Collections.emptyMap();
-    private static volatile ObserverReplicas current = new ObserverReplicas(lastConfigs);
-
+    private final ObserverConfig config;
+    private final boolean fromFile;
     private final Set<Integer> brokerIds;
-    private final boolean promoteUnderMinIsr;
-    private final Pattern topics;
+    private final String promotion;
+    /** How many replicas of a new partition are observers; -1 if unset. */
+    final int count;
 
-    private ObserverReplicas(Map<String, String> configs) {
-        String ids = configs.get("observer.broker.ids");
-        String promotion = Objects.toString(configs.get("observer.promotion"), "none");
-        String regex = Objects.toString(configs.get("observer.topics"), ".*");
-        if (ids != null && !ids.matches("\\s*(\\d{1,9}\\s*(,\\s*\\d{1,9}\\s*)*)?"))
-            throw new ConfigException("observer.broker.ids", ids, "Expected broker ids separated by commas");
-        if (!promotion.matches("none|under-min-isr"))
-            throw new ConfigException("observer.promotion", promotion, "Expected none or under-min-isr");
-        try {
-            topics = Pattern.compile(regex);
-        } catch (PatternSyntaxException e) {
-            throw new ConfigException("observer.topics", regex, e.getDescription());
-        }
-        brokerIds = ids == null ? null : parse(ids);
-        promoteUnderMinIsr = promotion.equals("under-min-isr");
-    }
-
-    /** Checks the configs of one broker, or of the whole cluster if the broker's name is empty. */
-    public static void validate(String broker, Map<String, String> configs) {
-        if (!broker.isEmpty() && configs.keySet().stream().anyMatch(name -> name.startsWith(CONFIG_PREFIX)))
-            throw new ConfigException("Observers are configured for the whole cluster, not for one broker");
-        new ObserverReplicas(configs);
-    }
-
-    /** Applies the configs of the whole cluster. An unpatched controller accepts invalid ones, which change nothing. */
-    public static synchronized void configure(Map<String, String> clusterConfigs) {
-        Map<String, String> configs = new HashMap<>(clusterConfigs);
-        configs.keySet().removeIf(name -> !name.startsWith(CONFIG_PREFIX));
-        if (configs.equals(lastConfigs)) return;
-        lastConfigs = configs;
-        try {
-            current = new ObserverReplicas(configs);
-            LOG.info("Observers are configured by {}", configs);
-        } catch (ConfigException e) {
-            LOG.error("Observers stay as they were: {}", e.getMessage());
+    ObserverReplicas(ObserverConfig config, String topic) {
+        this.config = config;
+        String override = "observer.topic." + topic + ".";
+        promotion = config.get(override + "promotion", config.get("observer.promotion", "none"));
+        count = Integer.parseInt(config.get(override + "count", config.get("observer.count", "-1")));
+        // Ids and racks form one list: overriding either replaces both.
+        String scope = listsBrokers(override) ? override : ObserverConfig.PREFIX;
+        fromFile = !listsBrokers(scope);
+        brokerIds = fromFile ? ObserverIds.last : parseIds(config.get(scope + "broker.ids", ""));
+        for (String rack : config.get(scope + "racks", "").split(",")) {
+            if (rack.trim().isEmpty()) continue;
+            config.brokers.forEach((id, broker) -> {
+                if (rack.trim().equals(broker.rack().orElse(null))) brokerIds.add(id);
+            });
         }
     }
 
-    public static boolean contains(int brokerId) {
-        Set<Integer> ids = current.brokerIds;
-        return (ids == null ? ObserverIds.last : ids).contains(brokerId);
+    private boolean listsBrokers(String scope) {
+        return config.get(scope + "broker.ids", config.get(scope + "racks", null)) != null;
     }
 
-    public static boolean inTopic(String topic) {
-        return current.topics.matcher(topic).matches();
+    /** Resolves a topic against this node's configuration. Keep the result while {@link #isCurrent}. */
+    public static ObserverReplicas of(String topic) {
+        return new ObserverReplicas(ObserverConfig.current, topic);
     }
 
-    public static boolean promoteUnderMinIsr() {
-        return current.promoteUnderMinIsr;
+    public boolean isCurrent() {
+        return config == ObserverConfig.current && (!fromFile || brokerIds == ObserverIds.last);
+    }
+
+    /** Whether the topic has a list of observers. After the last promotion, that list is empty. */
+    public boolean isConfigured() {
+        return !fromFile || !brokerIds.isEmpty();
+    }
+
+    public boolean contains(int brokerId) {
+        return brokerIds.contains(brokerId);
+    }
+
+    /** Returns the ISR size below which observers join. All join if the full replicas could never accept a write. */
+    public int promoteBelow(int fullReplicas, int minIsr) {
+        if (fullReplicas < minIsr) return Integer.MAX_VALUE;
+        if (promotion.equals("under-replicated")) return fullReplicas;
+        return promotion.equals("under-min-isr") ? minIsr : 0;
     }
 
     /** Returns the replicas that are not on observer brokers, or all of them if there are no such replicas. */
-    public static List<Integer> exclude(List<Integer> replicas) {
+    List<Integer> exclude(List<Integer> replicas) {
         List<Integer> others = replicas.stream().filter(id -> !contains(id)).collect(Collectors.toList());
         return others.isEmpty() ? replicas : others;
     }
 
-    /** Returns the broker ids in a text. Other words are ignored. */
-    static Set<Integer> parse(String text) {
-        return Pattern.compile("[\\s,]+").splitAsStream(text).filter(word -> word.matches("\\d{1,9}"))
+    static Set<Integer> parseIds(String text) {
+        return Arrays.stream(text.split("[\\s,]+")).filter(word -> word.matches("\\d{1,9}"))
             .map(Integer::valueOf).collect(Collectors.toSet());
     }
 }

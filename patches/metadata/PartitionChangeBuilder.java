@@ -1,13 +1,31 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's PartitionChangeBuilder.java; see anchors/PartitionChangeBuilder.yaml.
 
+// region controller-config: the controller passes in the observers of the topic
+private ObserverReplicas observers = ObserverReplicas.NONE;
+
+PartitionChangeBuilder setObservers(ObserverReplicas observers) {
+    this.observers = observers;
+    return this;
+}
+
+// endregion
+
+// region leader-preferred: the preferred leader is the first replica that is not an observer
+observers.exclude(UPSTREAM)
+// endregion
+
+// region reassignment: a reassignment does not wait for existing observers
+reassignmentReplicas.observers = observers;
+// endregion
+
 // region leader-unclean: an unclean election never picks an observer
-.filter(ObserverReplicas.exclude(targetReplicas)::contains)
+.filter(observers.exclude(targetReplicas)::contains)
 // endregion
 
 // region leader: an observer leads only while no other in-sync replica can
-if (ObserverReplicas.contains(replica) && targetReplicas.stream().anyMatch(other ->
-    !ObserverReplicas.contains(other) && isValidNewLeader(other))) return false;
+if (observers.contains(replica) && targetReplicas.stream().anyMatch(other ->
+    !observers.contains(other) && isValidNewLeader(other))) return false;
 // endregion
 
 // region elr-assignment: a replica that has left the assignment, and may be empty when it returns, is not eligible

@@ -3,10 +3,14 @@
 
 // region reassignment/before-4.3: wait for the replicas that are added, but not for observers that were there before
 (calculateDifference(adding, removing)) ||
-    !newTargetIsr.containsAll(ObserverReplicas.exclude(newTargetReplicas))
+    !newTargetIsr.containsAll(observers.exclude(newTargetReplicas))
 // endregion
 
 // region reassignment/since-4.3: do not wait for observers that were there before
 
-    !newTargetIsr.containsAll(ObserverReplicas.exclude(newTargetReplicas))
+    !newTargetIsr.containsAll(observers.exclude(newTargetReplicas))
+// endregion
+
+// region reassignment/observers: set by PartitionChangeBuilder
+ObserverReplicas observers = ObserverReplicas.NONE;
 // endregion
