@@ -1,6 +1,5 @@
-// Package observerpatch carries the data that the tool works from: the matrix of
-// supported releases, the lock of their inputs, the hooks, our own files and the documentation.
-// It is embedded, so that one binary is one generation of the patch.
+// Package observerpatch embeds the release matrix, the lock files, the broker patch and the documentation, so that
+// each binary carries exactly one generation of the patch.
 package observerpatch
 
 import (

@@ -60,14 +60,15 @@ func TestImportRoundTrip(t *testing.T) {
 			assert.Empty(t, mustRun(t, "--data", data, "anchors", "import", c.release, "--mode", c.mode, "--from", tree))
 			assert.Equal(t, before, contents(t, data))
 
+			const ourClass = `\bObserver(Replicas|Config)\.`
 			edited := 0
 			for name, text := range contents(t, tree) {
-				if !strings.Contains(text, "OBSERVER PATCH") || strings.HasSuffix(name, "Validator.scala") {
+				if !strings.Contains(text, "OBSERVER PATCH") {
 					continue
 				}
-				if strings.Contains(text, "ObserverReplicas.") && name != partition {
+				if regexp.MustCompile(ourClass).MatchString(text) && name != partition {
 					edited++
-					replaceInFile(t, filepath.Join(tree, name), `\bObserverReplicas\.`, "ObserverReplicas./* edited */")
+					replaceInFile(t, filepath.Join(tree, name), ourClass, "$0/* edited */")
 				}
 			}
 			assert.Greater(t, edited, 5)
@@ -107,7 +108,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	}{
 		"upstream's code": {partition, `def logStartOffset: Long = \{`, "def logStart: Long = {", 0, "expected"},
 		"a file without hooks": {
-			"core/src/main/scala/kafka/Kafka.scala", `object Kafka `, "object Kafka2 ", 0, "expected",
+			"core/src/main/scala/kafka/server/Server.scala", `object Server `, "object Server2 ", 0, "expected",
 		},
 		"upstream's part of a line": {partition, `\)\).foreach \{ replica =>`, ")).map { replica =>", 0, "expected"},
 		"an import": {
@@ -123,7 +124,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 			partition, `( *// OBSERVER PATCH: deleting.*\n)`, "$1$1", 1, "a comment of this patch",
 		},
 		"a text for several releases": {
-			partition, `case state => state.replicas`, "case other => other.replicas", -3, "patches/core/Partition.scala:4",
+			partition, `private class Roles`, "class Roles", 0, "patches/core/Partition.scala:4",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -47,7 +47,7 @@ With --kafka-home, also check that a Kafka installation has these jars. With --w
 compare every class. With --signer, check the signature of SHA256SUMS.`,
 		Example: `  observer-patch verify dist/4.1.0-kraft
   observer-patch verify dist/4.1.0-kraft --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
-  observer-patch verify dist/4.1.0-kraft-patch --only-patch theirs.diff`,
+  observer-patch verify dist/4.1.0-kraft-patch --only-patch custom.diff`,
 		Args: cmdutil.ExactlyOneArg("a bundle's directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return v.run(cmd.Context(), env, args[0])

@@ -58,11 +58,11 @@ func compress(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 }
 
 func (c *gzipLayer) write() error {
-	text, err := c.Layer.Uncompressed()
+	tar, err := c.Layer.Uncompressed()
 	if err != nil {
 		return err
 	}
-	defer text.Close()
+	defer tar.Close()
 	out, err := os.Create(c.file)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c *gzipLayer) write() error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.Copy(z, text); err != nil {
+	if _, err := io.Copy(z, tar); err != nil {
 		return err
 	}
 	if err := z.Close(); err != nil {
