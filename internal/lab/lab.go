@@ -2,20 +2,25 @@
 package lab
 
 import (
+	"archive/zip"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -43,6 +48,9 @@ type Options struct {
 func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options) (run evidence.Run, err error) {
 	p.Date = time.Now().UTC().Format("2006-01-02 15:04 UTC")
 	if p.Jars, err = opt.Jars.Digests(); err != nil {
+		return run, err
+	}
+	if p.Generation, err = opt.Jars.generation(); err != nil {
 		return run, err
 	}
 	dir, err := os.MkdirTemp("", "observer-patch-lab-")
@@ -112,6 +120,29 @@ func (j Jars) Digests() (map[string]string, error) {
 		out[filepath.Base(path)] = hex.EncodeToString(sum[:])
 	}
 	return out, nil
+}
+
+var generationProperty = regexp.MustCompile(`(?m)^generation=(\d+)$`)
+
+// generation returns the generation that the first patched jar declares, or 0 if there is none.
+func (j Jars) generation() (int, error) {
+	i := slices.IndexFunc(j.Patched, func(path string) bool { return !slices.Contains(j.Stock, path) })
+	if i < 0 {
+		return 0, nil
+	}
+	jar, err := zip.OpenReader(j.Patched[i])
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", j.Patched[i], err)
+	}
+	defer jar.Close()
+	text, err := fs.ReadFile(jar, bundle.PropertiesEntry)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", j.Patched[i], err)
+	}
+	if match := generationProperty.FindSubmatch(text); match != nil {
+		return strconv.Atoi(string(match[1]))
+	}
+	return 0, nil
 }
 
 // Overlay returns stock with the jars in the bundle directory substituted by file name. It fails unless each

@@ -19,12 +19,14 @@ type RecheckResult struct {
 	Now      string `json:"now"`
 	// Same reports whether the whole outcome is identical, not only the verdict.
 	Same bool `json:"same"`
-	// Jars compares the run's jars with outputs.lock: "current", "old" or "not locked".
+	// Jars compares the run's jars with outputs.lock: "current", "old" or "not locked". It is "generation N" for a run
+	// of an earlier generation of the patch, which the report discloses.
 	Jars string `json:"jars"`
 }
 
 // Recheck recomputes the outcome of every run under root that has stored events. Along with the results, it returns
-// an error if a run used outdated jars or an outcome differs. With rewrite, it stores differing outcomes instead.
+// an error if a run used outdated jars of the current generation, or an outcome differs. With rewrite,
+// it stores differing outcomes instead.
 func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult, error) {
 	results := []RecheckResult{}
 	runs, err := evidence.Load(root)
@@ -73,6 +75,9 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 
 // jarsAge compares the patched jars of a run with those that outputs.lock has for its release.
 func jarsAge(outputs bundle.Outputs, p scenario.Plan) string {
+	if g := p.PatchGeneration(); g < release.Generation {
+		return fmt.Sprintf("generation %d", g)
+	}
 	age := "not locked"
 	for _, mode := range []release.Mode{p.Mode, release.Both} {
 		for _, locked := range outputs.Targets[p.Release+"-"+string(mode)] {

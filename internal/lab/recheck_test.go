@@ -18,6 +18,9 @@ func TestJarsAge(t *testing.T) {
 		"4.1.0-kraft": {{JDK: 17, Jars: map[string]string{"kafka.jar": "bb"}}},
 	}}
 	for version, want := range map[string]string{"3.9.2": "current", "4.1.0": "old", "4.3.1": "not locked"} {
-		require.Equal(t, want, jarsAge(outputs, scenario.Plan{Release: version, Mode: release.KRaft, Jars: jars}), version)
+		p := scenario.Plan{Release: version, Mode: release.KRaft, Jars: jars}
+		require.Equal(t, "generation 1", jarsAge(outputs, p), version)
+		p.Generation = release.Generation
+		require.Equal(t, want, jarsAge(outputs, p), version)
 	}
 }

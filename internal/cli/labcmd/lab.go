@@ -130,8 +130,8 @@ func NewRecheck(env *cmdutil.Env) *cobra.Command {
 		Use:   "recheck DIR",
 		Short: "Recompute every verdict from the stored events",
 		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The exit
-code is 1 if they differ, or if a run's jars differ from outputs.lock. Runs without stored events are
-skipped.`,
+code is 1 if they differ, or if a run of the current patch generation used other jars than those in
+outputs.lock. Runs without stored events are skipped.`,
 		Example: "  observer-lab recheck evidence",
 		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -78,3 +78,21 @@ func TestRecordKeepsUnrelatedFiles(t *testing.T) {
 	require.FileExists(t, notes)
 	require.NoFileExists(t, filepath.Join(r.Dir, ResultFile))
 }
+
+// A new generation of the patch must not leave the index presenting older runs as current.
+func TestStoredIndexIsCurrent(t *testing.T) {
+	const root = "../../../evidence"
+	runs, err := Load(root)
+	require.NoError(t, err)
+	want, err := Report(root, runs)
+	require.NoError(t, err)
+	got, err := os.ReadFile(filepath.Join(root, PageFile))
+	require.NoError(t, err)
+	require.Equal(t, want, string(got), "run: observer-lab report evidence --out evidence/README.md")
+}
+
+func TestDescribeGenerations(t *testing.T) {
+	current := Run{Plan: scenario.Plan{Generation: release.Generation}}
+	require.NotContains(t, describeGenerations([]Run{current}), "newer")
+	require.Regexp(t, `1 of 2 runs describe generation 1 .* is newer`, describeGenerations([]Run{current, {}}))
+}

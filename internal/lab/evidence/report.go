@@ -10,6 +10,7 @@ import (
 
 	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/upstream/release"
 )
 
 // page returns the run as Markdown.
@@ -139,6 +140,23 @@ func (r Run) figure(name string) string {
 	return ""
 }
 
+// describeGenerations returns a paragraph for each generation of the patch that the runs tested.
+func describeGenerations(runs []Run) string {
+	counts := map[int]int{}
+	for _, r := range runs {
+		counts[r.Plan.PatchGeneration()]++
+	}
+	var b strings.Builder
+	for _, g := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(&b, "**%d of %d runs describe generation %d of the broker patch.**", counts[g], len(runs), g)
+		if g < release.Generation {
+			fmt.Fprintf(&b, " The current patch, generation %d, is newer: these runs did not test it.", release.Generation)
+		}
+		b.WriteString("\n\n")
+	}
+	return b.String()
+}
+
 // Report renders the supported claims and the verdict matrix as Markdown, with links relative to root.
 func Report(root string, runs []Run) (string, error) {
 	link := func(r Run) (string, error) {
@@ -149,7 +167,7 @@ func Report(root string, runs []Run) (string, error) {
 	b.WriteString("# What was shown on real clusters\n\nFor everybody who wants evidence before trusting the patch. " +
 		"We break real clusters, record what happens, and judge the recording.\n" +
 		"`observer-lab report` writes this page. `observer-lab recheck` computes every verdict again from the recorded " +
-		"events.\n\n| claim | figure | run | date |\n| --- | --- | --- | --- |\n")
+		"events.\n\n" + describeGenerations(runs) + "| claim | figure | run | date |\n| --- | --- | --- | --- |\n")
 	for _, c := range claims {
 		for _, r := range slices.Backward(runs) { // the newest release first
 			if r.Plan.Scenario != c.scenario || r.Outcome.Verdict != scenario.Pass {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/probe"
 )
@@ -85,8 +86,8 @@ func (l *Lab) SetTopicConfig(name, value string) {
 	l.mustAlter(responses, err)
 }
 
-// Throttle limits replication to out-of-sync replicas, in bytes per second per leader (KIP-73), which makes
-// observers lag. Zero removes the throttle.
+// Throttle limits replication to out-of-sync replicas, in bytes per second per leader (KIP-73).
+// Zero removes the throttle.
 func (l *Lab) Throttle(rate int) {
 	replicas, value := "*", strconv.Itoa(rate)
 	if rate == 0 {
@@ -97,6 +98,18 @@ func (l *Lab) Throttle(rate int) {
 		alter("leader.replication.throttled.rate", value),
 	}, l.Cluster.BrokerIDs()...)
 	l.mustAlter(responses, err)
+}
+
+// StarveObserver makes the observer fall behind a running load until Throttle(0). An observer that keeps up is exempt
+// from throttles, so it is first paused for longer than replica.lag.time.max.ms.
+func (l *Lab) StarveObserver() {
+	limit, err := time.ParseDuration(l.Plan.Settings["replica.lag.time.max.ms"] + "ms")
+	l.must(err)
+	l.Throttle(5000)
+	paused := l.Inject(fault.Pause(Observer))
+	l.Hold(limit + time.Second)
+	l.Heal(paused)
+	l.Await("the observer responds again", func(p history.Partition) bool { return p.LEO[Observer] > 0 })
 }
 
 func alter(name, value string) kadm.AlterConfig {

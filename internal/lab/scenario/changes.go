@@ -21,7 +21,7 @@ func changeScenarios() []Scenario {
 			Expect: "it joins the ISR after it has caught up; the high watermark never goes back",
 			Run: func(l *Lab) {
 				l.StartLoad()
-				l.Throttle(5000)
+				l.StarveObserver()
 				l.Produce("bulk", 0, 12000).Wait()
 				l.SetObservers()
 				l.Hold(4 * time.Second)
@@ -224,8 +224,8 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 		Run: func(l *Lab) {
 			l.StartLoad()
 			l.AwaitFullISR()
-			l.SetObservers(Observer)
-			first := l.Inject(fault.Kill(1)) // before the leader can remove 4 from the ISR
+			first := l.Inject(fault.Kill(1)) // a live leader would remove 4 from the ISR at its next fetch
+			l.SetObservers(Observer)         // before the session of broker 1 expires
 			l.Await("broker 1 is no longer the leader", func(p history.Partition) bool { return p.Leader != 1 })
 			l.Heal(first)
 			l.AwaitISRWithout(Observer)

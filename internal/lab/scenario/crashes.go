@@ -30,7 +30,7 @@ func crashScenarios() []Scenario {
 			ExpectedViolations: []string{check.HighWatermark},
 			Run: func(l *Lab) {
 				load := l.StartLoad()
-				l.Throttle(5000)
+				l.StarveObserver()
 				l.Await("the observer is 200 records behind", func(p history.Partition) bool { return p.HW-p.LEO[Observer] >= 200 })
 				all := l.Inject(fault.Kill(1, 2, 3))
 				load.Abandon()

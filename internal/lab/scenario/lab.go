@@ -101,12 +101,15 @@ func (l *Lab) SetObservers(observers ...int32) {
 	l.Rec.Record(history.Event{Config: &c})
 }
 
-// SetObserverTopics sets observer.topics to a regular expression. observers is recorded as the resulting observer set
-// of the plan's topic.
-func (l *Lab) SetObserverTopics(topics string, observers ...int32) {
-	c := history.Config{Observers: append([]int32{}, observers...), Promote: l.Plan.Promote, Began: l.Rec.Now()}
-	l.Log.Info("list", "topics", topics)
-	l.must(l.Cluster.Configure(l.ctx, map[string]*string{"observer.topics": &topics}))
+// ExemptTopic overrides the observer list of the plan's topic with an empty one, or removes that override.
+func (l *Lab) ExemptTopic(exempt bool) {
+	c := history.Config{Observers: l.Plan.Observers, Promote: l.Plan.Promote, Began: l.Rec.Now()}
+	var list *string
+	if exempt {
+		c.Observers, list = []int32{}, new(string)
+	}
+	l.Log.Info("override", "topic", l.Plan.Topic, "observers", c.Observers)
+	l.must(l.Cluster.Configure(l.ctx, map[string]*string{"observer.topic." + l.Plan.Topic + ".broker.ids": list}))
 	l.Rec.Record(history.Event{Config: &c})
 }
 

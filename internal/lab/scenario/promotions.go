@@ -3,28 +3,35 @@ package scenario
 import (
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
+	"observer-patch/internal/upstream/release"
 )
 
 // promotionScenarios covers manual and automatic promotion.
 func promotionScenarios() []Scenario {
 	const other = "s21-other"
 	return []Scenario{{
-		ID: "S21", Title: "promote the observer of one topic: leave the topic out of observer.topics",
-		Expect: "it joins the ISR of this topic and of no other; it does not lead while others can",
-		Setup:  func(p *Plan) { p.Assignment = [][]int32{{1, 4, 2, 3}, {2, 3, 1, 4}} }, // broker 4 comes after leader 1
+		ID: "S21", Title: "promote the observer of one topic only",
+		Expect: "it joins the ISR of this topic and of no other",
+		SkipReason: func(p Plan) string {
+			if p.Mode == release.ZK {
+				return "overrides per topic require KRaft"
+			}
+			return ""
+		},
+		Setup: func(p *Plan) { p.Assignment = [][]int32{{1, 4, 2, 3}, {2, 3, 1, 4}} }, // broker 4 comes after leader 1
 		Run: func(l *Lab) {
 			l.StartLoad()
 			l.must(l.CreateTopic(other, l.Plan.Assignment))
 			l.SampleTopic(other)
 			l.sampler.Watch(other)
 			l.Rec.Mark("promote", 0, "")
-			l.SetObserverTopics(other)
+			l.ExemptTopic(true)
 			l.AwaitFullISR()
 			leader := l.Inject(fault.Stop(1))
-			l.AwaitLeader(2, 3)
+			l.AwaitLeader(2, 3, Observer)
 			l.Heal(leader)
 			l.AwaitFullISR()
-			l.SetObserverTopics(".*", Observer)
+			l.ExemptTopic(false)
 			l.AwaitISRWithout(Observer)
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
@@ -33,7 +40,11 @@ func promotionScenarios() []Scenario {
 				return s.InISR(Observer)
 			})
 			led, _ := countSamples(h, p, 0, 0, ledByObserver)
-			o.assert("the promoted replica does not lead while others can", led == 0, "%d samples", led)
+			if p.PatchGeneration() == 1 { // its controller did not distinguish topics
+				o.assert("the promoted replica does not lead while others can", led == 0, "%d samples", led)
+			} else {
+				o.assert("the controller elects the promoted replica like any other", led > 0, "%d samples", led)
+			}
 			p.Topic = other
 			in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) })
 			o.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
