@@ -278,6 +278,7 @@ func groups(env *Env) []group {
 			clustercmd.NewPromote(env),
 			clustercmd.NewDemote(env),
 			clustercmd.NewAuto(env),
+			clustercmd.NewReset(env),
 			clustercmd.NewElect(env),
 			clustercmd.NewReassign(env),
 			clustercmd.NewContext(env),

@@ -33,7 +33,7 @@ func TestScripts(t *testing.T) {
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"code": exitCode, "kafka-home": kafkaHome, "kafka-base": kafkaBase, "kafka": fakeKafka,
+			"code": exitCode, "kafka-home": kafkaHome, "kafka-base": kafkaBase, "kafka": fakeKafka, "kraft": fakeKRaft,
 		},
 	})
 }

@@ -4,68 +4,102 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 )
+
+// policies maps the arguments of auto to promotion policies.
+var policies = map[string]kafka.Policy{
+	"off": kafka.Manual, "none": kafka.Manual,
+	"on": kafka.UnderMinISR, "under-min-isr": kafka.UnderMinISR,
+	"under-replicated": kafka.UnderReplicated,
+}
+
+var policyText = map[kafka.Policy]string{
+	kafka.Manual:          "off: fail over manually with 'observer-patch promote'",
+	kafka.UnderMinISR:     "on: observers join when an ISR is smaller than min.insync.replicas",
+	kafka.UnderReplicated: "on: observers join when an ISR is smaller than the number of full replicas",
+}
 
 // NewAuto returns the auto command.
 func NewAuto(env *cmdutil.Env) *cobra.Command {
 	var c connection
+	var topics []string
 	cmd := &cobra.Command{
-		Use:   "auto [on|off]",
+		Use:   "auto [on | off | POLICY] [--topic TOPIC]",
 		Short: "Show or set automatic promotion of observers",
-		Long: `Show or set observer.promotion. When it is on, a caught-up observer joins an ISR that falls below
-min.insync.replicas, and leaves once enough regular replicas are back in sync. When it is off, failover is
-manual, with 'observer-patch promote'.
+		Long: `Show or set observer.promotion, which decides when caught-up observers join an ISR. They leave once enough
+full replicas are back in sync.
+
+  none (off)           failover is manual, with 'observer-patch promote'
+  under-min-isr (on)   when the ISR is smaller than min.insync.replicas
+  under-replicated     when the ISR is smaller than the number of full replicas
+
+Under any policy, all observers join a partition that has fewer full replicas than min.insync.replicas.
+A topic's own policy overrides the cluster default until 'observer-patch reset' removes it.
 
 Requires DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change the setting.`,
-		Example: "  observer-patch auto on --bootstrap-server kafka-1:9092",
+		Example: `  observer-patch auto on --bootstrap-server kafka-1:9092
+  observer-patch auto under-replicated --topic payments`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 1 || len(args) == 1 && args[0] != "on" && args[0] != "off" {
-				return fmt.Errorf("expected on or off, found %s", strings.Join(args, " "))
+			if len(args) > 1 || len(args) == 1 && policies[args[0]] == "" {
+				return fmt.Errorf("expected on, off, none, under-min-isr or under-replicated, found %s", strings.Join(args, " "))
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runAuto(cmd.Context(), env, &c, args)
+			return runAuto(cmd.Context(), env, &c, topics, args)
 		},
 	}
 	c.addFlags(cmd.Flags())
+	cmd.Flags().StringSliceVar(&topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
 	return cmd
 }
 
-func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, args []string) error {
+func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, topics, args []string) error {
 	client, s, err := c.connectToChange(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	on := s.Observers.AutoPromotion
+	if len(topics) > 0 {
+		if err := operate.CheckTopics(s, topics); err != nil {
+			return err
+		}
+	}
+	on := false
 	if len(args) == 1 {
-		on = args[0] == "on"
-		if s, err = operate.SetAuto(ctx, client, on); err != nil {
+		on = policies[args[0]] != kafka.Manual
+		if s, err = operate.SetAuto(ctx, client, topics, policies[args[0]]); err != nil {
 			return err
 		}
 	}
 	if s.Observers.Unknown || len(args) == 0 && len(s.Missing) > 0 {
 		return errors.New(strings.Join(s.Missing, "; "))
 	}
+	shown := topics
+	if len(topics) == 0 {
+		inherits := func(topic string) bool { return s.Observers.Own(topic).Promotion == "" }
+		shown = append([]string{kafka.ClusterDefault}, slices.DeleteFunc(s.Observers.Overrides(), inherits)...)
+	}
+	var lines []string
+	for _, topic := range shown {
+		policy, subject := s.Observers.Of(topic).Promotion, "automatic promotion"
+		if topic != kafka.ClusterDefault {
+			subject += " of " + topic
+		}
+		on = on || policy != kafka.Manual
+		lines = append(lines, subject+" is "+policyText[policy])
+	}
 	if err := operate.CheckPatched(s); err != nil && on {
 		return err
 	}
-	text := "automatic promotion is off: fail over manually with 'observer-patch promote'"
-	if on {
-		text = "automatic promotion is on: observers join when an ISR is smaller than min.insync.replicas"
-	}
-	fmt.Fprintln(env.Out, text)
-	if on {
-		for _, line := range operate.Uncovered(s) {
-			fmt.Fprintln(env.Out, line)
-		}
-	}
-	return nil
+	_, err = fmt.Fprintln(env.Out, strings.Join(append(lines, operate.Uncovered(s, topics)...), "\n"))
+	return err
 }

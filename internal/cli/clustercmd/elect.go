@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +22,9 @@ import (
 
 type electOptions struct {
 	connection
-	yes     bool
-	discard int32
+	yes       bool
+	wholeRack bool
+	discard   int32
 }
 
 // NewElect returns the elect command.
@@ -34,7 +34,8 @@ func NewElect(env *cmdutil.Env) *cobra.Command {
 		Use:   "elect [TOPIC | PARTITION]...",
 		Short: "Run unclean leader elections and resolve diverged observers",
 		Long: `For each leaderless partition, compare the live replicas by (leader epoch, log end offset), show the best
-candidate and the possible data loss, and ask for confirmation before an unclean leader election.
+candidate and the possible data loss, and ask for confirmation before an unclean leader election. An observer
+is promoted first: with KRaft for the affected topics only, with ZooKeeper for all topics.
 
 Also list diverged observers, which hold records that the leader has lost, and how to keep either log.
 
@@ -48,6 +49,8 @@ the ACLs of 'observer-patch status'.`,
 	}
 	o.connection.addFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&o.wholeRack, "whole-rack", false,
+		"if an elected observer is listed through its rack, promote that whole rack")
 	cmd.Flags().Int32Var(&o.discard, "discard-diverged", kafka.None,
 		"delete this observer's diverged logs and replicate them again from the leaders")
 	return cmd
@@ -108,20 +111,23 @@ func electUnclean(
 			"unless you stopped it to keep the observer's records.\n\n",
 			textutil.Brokers(offline))
 	}
-	promoted, err := operate.ObserversToPromote(s, possible)
+	promotion, err := operate.PlanElectionPromotion(s, possible, o.wholeRack)
 	if err != nil {
 		return err
 	}
+	printChange(env, s, promotion)
 	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Elect %s?", textutil.Count(len(possible), "leader"))); err != nil {
 		return err
 	}
-	if err = operate.ElectUnclean(ctx, client, s, possible); err == nil {
+	if err = operate.ElectUnclean(ctx, client, promotion, possible); err == nil {
 		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(possible), "leader"))
 		err = printAvailability(ctx, env, &o.connection, client)
 	}
-	if len(promoted) > 0 {
-		fmt.Fprintf(env.Out, "Next: start the other brokers. When they are in sync, make %s an observer again:\n  %s\n",
-			textutil.Brokers(promoted), o.command("observer-patch demote "+cmdutil.Join(promoted)))
+	if len(promotion.Undo) > 0 {
+		fmt.Fprintln(env.Out, "Next: start the other brokers. When they are in sync, restore the observers:")
+	}
+	for _, line := range promotion.Undo {
+		fmt.Fprintf(env.Out, "  %s\n", o.command(line))
 	}
 	if errors.Is(err, cmdutil.ErrReported) { // the election itself succeeded
 		return nil
@@ -195,9 +201,8 @@ func discardDiverged(
 ) error {
 	diverged = slices.DeleteFunc(diverged, func(l operate.DivergedReplica) bool { return l.Observer != o.discard })
 	if len(diverged) == 0 {
-		if !slices.Contains(s.Observers.IDs, o.discard) {
-			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s",
-				o.discard, cmp.Or(textutil.JoinIDs(s.Observers.IDs), "none"))
+		if listed := s.Observers.Union(); !listed.Contains(s.Broker(o.discard)) {
+			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s", o.discard, listed)
 		}
 		fmt.Fprintf(env.Out, "observer %d keeps nothing that its leaders have lost\n", o.discard)
 		return nil
@@ -206,7 +211,8 @@ func discardDiverged(
 		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and replicates the partition again\n",
 			l, l.Observer, formatRecords(l.OnlyObserver), l.Leader)
 	}
-	if err := confirm(ctx, env, o.yes, "Delete these records permanently?"); err != nil {
+	fmt.Fprintln(env.Out, "Any *.saved.log files in its log directories remain until you delete them.")
+	if err := confirm(ctx, env, o.yes, "Delete these records from the log permanently?"); err != nil {
 		return err
 	}
 	if err := operate.DiscardDiverged(ctx, client, s, diverged); err != nil {

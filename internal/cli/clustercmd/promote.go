@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
@@ -21,61 +21,92 @@ import (
 
 type changeOptions struct {
 	connection
-	promote bool
+	request operate.Request
+	// result is the state that the selected brokers reach.
+	result  string
 	dryRun  bool
 	timeout time.Duration
 }
 
+func (o *changeOptions) addFlags(f *pflag.FlagSet) {
+	o.connection.addFlags(f)
+	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable, requires KRaft")
+	f.BoolVar(&o.dryRun, "dry-run", false, "print what would happen, and change nothing")
+	f.DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
+}
+
+type planner func(*kafka.Snapshot, operate.Request) (operate.Change, error)
+
+// Values of changeOptions.result.
+const (
+	promoted = "in sync"
+	demoted  = "observer"
+)
+
 // NewPromote returns the promote command.
 func NewPromote(env *cmdutil.Env) *cobra.Command {
-	return newChangeCommand(env, true, &cobra.Command{
-		Use:   "promote BROKER...",
+	o := &changeOptions{result: promoted}
+	cmd := newChangeCommand(env, o, operate.PlanPromotion, &cobra.Command{
+		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Promote observers into the ISR",
-		Long: `Remove brokers from observer.broker.ids and wait until they have joined the ISRs. A caught-up broker joins
+		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. A caught-up broker joins
 within a second, and no records are lost. For leaderless partitions, use 'observer-patch elect' instead.
 
+Without --topic, the cluster default and all overrides change. With --topic, a topic that inherits the default
+gets its own list; 'observer-patch reset' removes it. Promoting part of a listed rack replaces the rack with
+the ids of its other brokers.
+
 Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
-		Example: "  observer-patch promote 4 --bootstrap-server kafka-1:9092",
+		Example: `  observer-patch promote 4 --bootstrap-server kafka-1:9092
+  observer-patch promote --rack west --topic orders --topic payments`,
 	})
+	cmd.Flags().BoolVar(&o.request.DefaultOnly, "default-only", false, "skip the topics that have their own list")
+	return cmd
 }
 
 // NewDemote returns the demote command.
 func NewDemote(env *cmdutil.Env) *cobra.Command {
-	return newChangeCommand(env, false, &cobra.Command{
-		Use:   "demote BROKER...",
+	return newChangeCommand(env, &changeOptions{result: demoted}, operate.PlanDemotion, &cobra.Command{
+		Use:   "demote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Demote brokers to observers",
-		Long: `Add brokers to observer.broker.ids and wait until they have left the ISRs, which takes up to half of
-replica.lag.time.max.ms. Writes are not interrupted: an observer stays in an ISR that would otherwise fall
-below min.insync.replicas.
+		Long: `Add brokers or racks to an observer list and wait until they have left the ISRs. Followers leave at their
+next fetch; leaders take up to half of replica.lag.time.max.ms. Writes are not interrupted: an observer stays
+in an ISR that would otherwise fall below min.insync.replicas.
+
+Without --topic, the cluster default changes, and topics that have their own list do not. With --topic, a
+topic that inherits the default gets its own list; 'observer-patch reset' removes it. Racks require KRaft.
 
 Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
-		Example: "  observer-patch demote 4 --dry-run --bootstrap-server kafka-1:9092",
+		Example: `  observer-patch demote 4 --dry-run --bootstrap-server kafka-1:9092
+  observer-patch demote --rack east --topic orders`,
 	})
 }
 
 // newChangeCommand adds the flags and run function that promote and demote share.
-func newChangeCommand(env *cmdutil.Env, promote bool, cmd *cobra.Command) *cobra.Command {
-	o := changeOptions{promote: promote}
-	o.connection.addFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print what would happen, and change nothing")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
+func newChangeCommand(env *cmdutil.Env, o *changeOptions, plan planner, cmd *cobra.Command) *cobra.Command {
+	o.addFlags(cmd.Flags())
+	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
+	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false,
+		"set the first list even if that promotes observers of the brokers' text file")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return errors.New("which broker? Name its id, for example 4")
+		if len(args)+len(o.request.Racks) == 0 {
+			return errors.New("which broker? Name its id, for example 4, or use --rack")
+		}
+		if o.request.DefaultOnly && len(o.request.Topics) > 0 {
+			return errors.New("--default-only and --topic exclude each other")
 		}
 		return nil
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		brokers, err := parseBrokerIDs(args)
-		if err != nil {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if o.request.Brokers, err = parseBrokerIDs(args); err != nil {
 			return err
 		}
-		return runChange(cmd.Context(), env, &o, brokers)
+		return runChange(cmd.Context(), env, o, plan)
 	}
 	return cmd
 }
 
-func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers []int32) error {
+func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, plan planner) error {
 	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err
@@ -84,11 +115,7 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers 
 	if err := operate.ReadObservers(ctx, client, s); err != nil {
 		return err
 	}
-	plan := operate.PlanDemotion
-	if o.promote {
-		plan = operate.PlanPromotion
-	}
-	c, err := plan(s, brokers)
+	c, err := plan(s, o.request)
 	if err != nil {
 		return err
 	}
@@ -98,52 +125,47 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, brokers 
 		return nil
 	}
 	start := time.Now()
-	if err := operate.Apply(ctx, client, s, c); err != nil {
+	if err := client.UpdateObservers(ctx, c.Updates); err != nil {
 		return err
 	}
-	if c.Needed() {
-		defer printUndo(env, o, s, c)
-	}
+	defer printUndo(env, o, s, c)
 	if err := awaitISRs(ctx, env, o, client, c); err != nil {
 		return err
 	}
-	done := "observer"
-	if o.promote {
-		done = "in sync"
-	}
-	if operate.AffectsReplicas(s, c) {
-		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(brokers), done, time.Since(start).Seconds())
+	if len(c.Brokers) > 0 && operate.AffectsReplicas(s, c) {
+		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(c.Brokers), o.result, time.Since(start).Seconds())
 	}
 	return printAvailability(ctx, env, &o.connection, client)
 }
 
 // printChange shows the old and the new list of observers, and what a demotion costs.
 func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
-	if !c.Promote {
-		printCost(env, operate.CostOf(s, c))
+	printCost(env, operate.CostOf(s, c))
+	for _, e := range c.Edits {
+		label := "observers"
+		if e.Topic != kafka.ClusterDefault {
+			label += " of " + e.Topic
+		}
+		if e.Before.Equal(e.After) {
+			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
+		} else {
+			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
+		}
 	}
-	if !s.Observers.Set {
-		fmt.Fprintln(env.Out,
-			"observer.broker.ids was not set. Brokers that read a text file of observers ignore it from now on.")
-	}
-	before, after := cmp.Or(cmdutil.Join(c.Before), "none"), cmp.Or(cmdutil.Join(c.After), "none")
-	if c.Needed() {
-		fmt.Fprintf(env.Out, "observers: %s -> %s\n", before, after)
-	} else {
-		fmt.Fprintf(env.Out, "observers: %s, as before\n", before)
+	for _, note := range c.Notes {
+		fmt.Fprintln(env.Out, note)
 	}
 }
 
-// printUndo names only the brokers that have joined or left the list.
 func printUndo(env *cmdutil.Env, o *changeOptions, s *kafka.Snapshot, c operate.Change) {
-	label, command := "undo", "promote"
-	if o.promote {
-		command = "demote"
-		if slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive }) {
-			label = "undo, when the others are back"
-		}
+	label := "undo"
+	if o.result == promoted && slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive }) {
+		label = "undo, when the others are back"
 	}
-	fmt.Fprintf(env.Out, "%s: %s\n", label, o.command("observer-patch "+command+" "+cmdutil.Join(c.Changed())))
+	for _, line := range c.Undo {
+		fmt.Fprintf(env.Out, "%s: %s\n", label, o.command(line))
+		label = "and"
+	}
 }
 
 // awaitISRs waits for the ISR changes and shows their progress.
@@ -195,7 +217,8 @@ func printCost(env *cmdutil.Env, c operate.Cost) {
 		{c.AtMinISR, "writes stop on %s if another one fails"},
 		{c.LeaderChanges, "leadership moves on %s"},
 		{c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list"},
-		{c.Deferred, "nothing changes yet on %s: the ISR would fall below min.insync.replicas"},
+		{c.Deferred, "nothing changes yet on %s: too few full replicas are in sync"},
+		{c.Permanent, "observers stay in the ISR of %s: there are fewer full replicas than min.insync.replicas"},
 	} {
 		if line.n > 0 {
 			fmt.Fprintf(env.Out, line.text+"\n", textutil.Count(line.n, "partition"))

@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/textutil"
 )
@@ -71,16 +71,24 @@ func writeZoneRisks(b *strings.Builder, r *status.Report) {
 	}
 }
 
-func writeDetails(w io.Writer, r *status.Report) error {
-	o, ids, promotion := r.Observers, "not set", "off"
-	if o.AutoPromotion {
-		promotion = "on"
-	}
+func formatSettings(o status.ObserverSettings) string {
+	list := "not set"
 	if o.Set {
-		ids = cmp.Or(cmdutil.Join(o.Brokers), "none")
+		list = kafka.NewObserverList(o.Brokers, o.Racks).String()
 	}
-	fmt.Fprintf(w, "\ncluster %s   observer.broker.ids: %s   automatic promotion: %s   observer.topics: %s\n\n",
-		r.Cluster, ids, promotion, o.Topics)
+	text := fmt.Sprintf("observers: %s   promotion: %s", list, o.Promotion)
+	if o.Count.Known {
+		text += fmt.Sprintf("   count: %d", o.Count.V)
+	}
+	return text
+}
+
+func writeDetails(w io.Writer, r *status.Report) error {
+	fmt.Fprintf(w, "\ncluster %s   %s\n", r.Cluster, formatSettings(r.Observers))
+	for _, o := range r.Overrides {
+		fmt.Fprintf(w, "topic %s   %s\n", o.Topic, formatSettings(o))
+	}
+	fmt.Fprintln(w)
 	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{
 		"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now",
 	}, func(b status.Broker) table.Row {

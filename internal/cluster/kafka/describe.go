@@ -53,7 +53,9 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 		})
 	}
 	var fenced []Broker
-	read("observers", "DESCRIBE_CONFIGS on the cluster", func() error { return c.observers(ctx, s, alive) })
+	read("observers", "DESCRIBE_CONFIGS on the cluster", func() error {
+		return c.observers(ctx, s, alive, !features.kraft)
+	})
 	read("fenced brokers", describeCluster, func() (err error) { fenced, err = c.fencedBrokers(ctx); return err })
 	read("min.insync.replicas", describeConfigs, func() error { return c.topicConfigs(ctx, s) })
 	if features.elr {

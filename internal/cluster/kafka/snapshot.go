@@ -66,6 +66,10 @@ type Broker struct {
 	Outdated bool
 }
 
+// RackUnknown reports that the cluster does not describe the broker. Before Kafka 4.0 (KIP-1073), that holds for every
+// offline broker, although the patch still knows its rack.
+func (b Broker) RackUnknown() bool { return !b.Alive && b.Host == "" }
+
 // Quorum is the KRaft quorum (DescribeQuorum, KIP-595).
 type Quorum struct {
 	Leader int32
@@ -111,8 +115,6 @@ type Topic struct {
 	Throttled string
 	// Partitions are ordered by number.
 	Partitions []Partition
-	// noObservers is set if observer.topics excludes the topic.
-	noObservers bool
 }
 
 // Partition is the committed state of a partition. Lists of broker IDs keep the cluster's order.
@@ -176,9 +178,26 @@ func (s *Snapshot) broker(id int32) *Broker {
 }
 
 func (s *Snapshot) alive() []int32 {
+	return s.BrokersWhere(func(b Broker) bool { return b.Alive })
+}
+
+// Racks returns the known racks of the brokers, sorted.
+func (s *Snapshot) Racks() []string {
+	var out []string
+	for _, b := range s.Brokers {
+		if b.Rack != "" {
+			out = append(out, b.Rack)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// BrokersWhere returns the sorted IDs of the brokers that satisfy f.
+func (s *Snapshot) BrokersWhere(f func(Broker) bool) []int32 {
 	var out []int32
 	for _, b := range s.Brokers {
-		if b.Alive {
+		if f(b) {
 			out = append(out, b.ID)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
@@ -18,139 +17,104 @@ func refuse(format string, args ...any) error {
 	return errkind.Refused.Errorf(format, args...)
 }
 
-// Change is a planned update of observer.broker.ids.
+// Change is a planned update of the observer configuration.
 type Change struct {
-	// Brokers are those that are promoted or demoted.
+	// Updates is empty if the configuration is already as requested. After is the resulting configuration.
+	Updates kafka.ConfigUpdates
+	After   kafka.Observers
+	// Edits has an entry for each list that the request addresses.
+	Edits []Edit
+	// Notes describe side effects and limits of the change, one line each.
+	Notes []string
+	// Undo holds the command lines that restore the previous roles, in order.
+	Undo []string
+	// Brokers are the online brokers that the request selects.
 	Brokers []int32
-	// Promote is true for a promotion and false for a demotion.
-	Promote bool
-	// Before and After are the sorted values of observer.broker.ids.
-	Before, After []int32
-	// topics are those whose ISRs must expand; nil for all topics.
+	// join and leave map topics to the brokers that are expected to join and leave their ISRs.
+	join, leave map[string][]int32
+	// topics are those to poll first; nil for all topics.
 	topics []string
+	// demotion is set if the change has no effect on unpatched brokers.
+	demotion bool
 }
 
-// Needed reports whether the change alters observer.broker.ids.
-func (c Change) Needed() bool { return !slices.Equal(c.Before, c.After) }
-
-// PlanPromotion plans the removal of brokers from observer.broker.ids. It returns an [errkind.Refused] error if a
-// broker is unknown, offline with replicas, diverged, or an observer of a leaderless partition. Call [ReadObservers]
-// first.
-func PlanPromotion(s *kafka.Snapshot, brokers []int32) (Change, error) {
-	gone := func(b int32) bool {
-		return slices.Contains(s.Observers.IDs, b) && !s.Broker(b).Alive && !hasReplicas(s, b)
-	}
-	if err := checkBrokers(s, slices.DeleteFunc(slices.Clone(brokers), gone)); err != nil {
-		return Change{}, err
-	}
-	for _, b := range brokers {
-		if !s.Broker(b).Alive && !gone(b) {
-			return Change{}, refuse(
-				"broker %d is not running; start it, or move its replicas to another broker with 'observer-patch reassign'", b)
-		}
-		if d := Diverged(s, b); len(d) > 0 {
-			return Change{}, refuse("broker %d keeps records of %s that the leader has lost, "+
-				"and would delete them after a promotion; run 'observer-patch elect' to decide which records to keep", b,
-				textutil.JoinFirst(d))
-		}
-		if d := observedLeaderless(s, b); len(d) > 0 {
-			return Change{}, refuse("no leader: %s. Observer %d protects its log from a leader that has lost records, "+
-				"and would not after a promotion; "+
-				"'observer-patch status' shows the next steps", textutil.JoinFirst(d), b)
-		}
-	}
-	after := slices.DeleteFunc(slices.Clone(s.Observers.IDs), func(b int32) bool { return slices.Contains(brokers, b) })
-	c := Change{Brokers: brokers, Promote: true, Before: s.Observers.IDs, After: after}
-	_, c.topics = Pending(s, c)
-	return c, nil
+// Edit is the effective list of a topic, or of [kafka.ClusterDefault], before and after a change.
+type Edit struct {
+	Topic         string
+	Before, After kafka.ObserverList
 }
 
-func hasReplicas(s *kafka.Snapshot, broker int32) bool {
-	for _, p := range s.Partitions() {
-		if slices.Contains(p.Replicas, broker) {
-			return true
-		}
-	}
-	return false
+func newChange() Change {
+	return Change{Updates: kafka.ConfigUpdates{}, join: map[string][]int32{}, leave: map[string][]int32{}}
 }
 
-// observedLeaderless returns the names of the leaderless partitions that the broker observes.
-func observedLeaderless(s *kafka.Snapshot, broker int32) []string {
-	var out []string
-	for t, p := range s.Partitions() {
-		if p.Leader == kafka.None && slices.Contains(p.Replicas, broker) && s.Observer(t, p, broker) {
-			out = append(out, Name(t, p))
-		}
+func (c *Change) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.Notes, text) {
+		c.Notes = append(c.Notes, text)
 	}
-	return out
 }
 
-// PlanDemotion plans the addition of brokers to observer.broker.ids. It returns an [errkind.Refused] error if a broker
-// or the current list is unknown, or if only observers would remain online.
-func PlanDemotion(s *kafka.Snapshot, brokers []int32) (Change, error) {
-	if err := checkBrokers(s, brokers); err != nil {
-		return Change{}, err
-	}
-	after := append(slices.Clone(s.Observers.IDs), brokers...)
-	slices.Sort(after)
-	after = slices.Compact(after)
-	if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Alive && !slices.Contains(after, b.ID) }) {
-		return Change{}, refuse("no other broker is running that is not an observer")
-	}
-	return Change{Brokers: brokers, Before: s.Observers.IDs, After: after}, nil
-}
-
-func checkBrokers(s *kafka.Snapshot, brokers []int32) error {
-	if s.Observers.Unknown {
-		return refuse("the current list of observers cannot be read, and would be lost: %s", strings.Join(s.Missing, "; "))
-	}
-	for _, b := range brokers {
-		if !slices.ContainsFunc(s.Brokers, func(k kafka.Broker) bool { return k.ID == b }) {
-			var ids []int32
-			for _, k := range s.Brokers {
-				ids = append(ids, k.ID)
+// resolve derives the resulting configuration and ISR changes from c.Updates. Brokers that r selects in the given
+// scopes count even if their role stays, so that repeating an interrupted command resumes the wait.
+func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
+	c.After = s.Observers.With(c.Updates)
+	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
+	for _, t := range s.Topics {
+		before, after := s.Observers.Of(t.Name).List.V, c.After.Of(t.Name).List.V
+		requested := slices.ContainsFunc(scopes, func(scope string) bool { return governs(s, scope, t.Name) })
+		for _, b := range s.Brokers {
+			switch {
+			case before.Contains(b) == after.Contains(b) && !(requested && r.selects(b)):
+			case after.Contains(b):
+				c.leave[t.Name] = append(c.leave[t.Name], b.ID)
+			case b.Alive:
+				c.join[t.Name] = append(c.join[t.Name], b.ID)
 			}
-			return refuse("there is no broker %d; the cluster has %s", b, textutil.JoinIDs(ids))
 		}
 	}
-	return nil
+	if len(c.leave) == 0 {
+		_, c.topics = Pending(s, *c)
+	}
 }
 
 // Cost is the effect of a demotion on availability, in partitions.
 type Cost struct {
 	// Shrunk counts the partitions whose ISR shrinks, and AtMinISR those of them left at min.insync.replicas.
 	Shrunk, AtMinISR int
-	// Deferred counts the partitions whose ISR keeps a demoted broker to satisfy min.insync.replicas.
-	Deferred int
+	// Deferred counts the partitions whose ISR keeps a demoted broker until more full replicas are in sync, and
+	// Permanent those that keep it because they have fewer full replicas than min.insync.replicas.
+	Deferred, Permanent int
 	// LeaderChanges counts the partitions whose leadership moves.
 	LeaderChanges int
 	// NoObserver counts the partitions that get no observer because all their replicas would be listed.
 	NoObserver int
 }
 
-// CostOf predicts the effect of the demotion c.
+// CostOf predicts the effect of the demotions in c.
 func CostOf(s *kafka.Snapshot, c Change) Cost {
 	var cost Cost
 	after := *s
-	after.Observers.IDs = c.After
+	after.Observers = c.After
 	for t, p := range s.Partitions() {
 		observer := func(b int32) bool { return after.Observer(t, p, b) }
-		changed := func(b int32) bool { return slices.Contains(c.Brokers, b) }
+		changed := func(b int32) bool { return slices.Contains(c.leave[t.Name], b) }
 		demoted := func(b int32) bool { return changed(b) && observer(b) }
-		if slices.ContainsFunc(p.Replicas, changed) && !slices.ContainsFunc(p.Replicas, observer) &&
-			after.Observers.In(t.Name) {
+		if slices.ContainsFunc(p.Replicas, changed) && !slices.ContainsFunc(p.Replicas, observer) {
 			cost.NoObserver++
 		}
 		if p.Leader == kafka.None || !slices.ContainsFunc(p.ISR, demoted) {
 			continue
 		}
-		others := NonObservers(&after, t, p)
-		if others < MinISR(t, p) {
+		if AlwaysJoin(&after, t, p) {
+			cost.Permanent++
+			continue
+		}
+		if NeedsObservers(&after, t, p) {
 			cost.Deferred++
 			continue
 		}
 		cost.Shrunk++
-		if others == MinISR(t, p) {
+		if nonObservers(&after, t, p) == MinISR(t, p) {
 			cost.AtMinISR++
 		}
 		if demoted(p.Leader) {
@@ -160,15 +124,14 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 	return cost
 }
 
-// AffectsReplicas reports whether c.Brokers host observer replicas before a promotion or after a demotion.
+// AffectsReplicas reports whether c promotes or demotes any existing replica.
 func AffectsReplicas(s *kafka.Snapshot, c Change) bool {
-	then := *s
-	if !c.Promote {
-		then.Observers.IDs = c.After
-	}
+	after := *s
+	after.Observers = c.After
 	for t, p := range s.Partitions() {
 		if slices.ContainsFunc(p.Replicas, func(b int32) bool {
-			return slices.Contains(c.Brokers, b) && then.Observer(t, p, b)
+			return slices.Contains(c.join[t.Name], b) && s.Observer(t, p, b) ||
+				slices.Contains(c.leave[t.Name], b) && after.Observer(t, p, b)
 		}) {
 			return true
 		}
@@ -177,11 +140,14 @@ func AffectsReplicas(s *kafka.Snapshot, c Change) bool {
 }
 
 // Pending returns the number of partitions whose ISR does not reflect c yet, and their topics. It skips leaderless
-// partitions, and those that need a demoted broker to satisfy min.insync.replicas.
+// partitions, and those whose ISR still needs a demoted broker.
 func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
 	for t, p := range s.Partitions() {
-		if p.Leader == kafka.None || !slices.ContainsFunc(c.Brokers, func(b int32) bool {
-			return pending(s, t, p, b, c.Promote)
+		if p.Leader == kafka.None || !slices.ContainsFunc(p.Replicas, func(b int32) bool {
+			if !slices.Contains(p.ISR, b) {
+				return slices.Contains(c.join[t.Name], b)
+			}
+			return slices.Contains(c.leave[t.Name], b) && established(s, t, p, b) && !NeedsObservers(s, t, p)
 		}) {
 			continue
 		}
@@ -191,19 +157,6 @@ func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
 		}
 	}
 	return partitions, topics
-}
-
-func pending(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32, promote bool) bool {
-	member := slices.Contains(p.ISR, b)
-	if promote {
-		return !member && slices.Contains(p.Replicas, b)
-	}
-	return member && s.Observer(t, p, b) && NonObservers(s, t, p) >= MinISR(t, p)
-}
-
-// NonObservers counts the members of the ISR that are not observers.
-func NonObservers(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) int {
-	return count(p.ISR, func(b int32) bool { return !s.Observer(t, p, b) })
 }
 
 func count(ids []int32, f func(int32) bool) int {
@@ -221,22 +174,9 @@ const (
 	pollBackoff  = 4 // the pause between polls, as a multiple of the last poll's duration
 )
 
-// Apply writes c.After to observer.broker.ids, unless it already has that value. Use [Wait] to await the ISR changes.
-func Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, c Change) error {
-	if !c.Needed() && s.Observers.Set {
-		return nil
-	}
-	return client.SetObservers(ctx, c.After)
-}
-
 // CheckPatched returns an error naming the brokers that are marked [kafka.Broker.Unpatched], if any.
 func CheckPatched(s *kafka.Snapshot) error {
-	var ids []int32
-	for _, b := range s.Brokers {
-		if b.Unpatched {
-			ids = append(ids, b.ID)
-		}
-	}
+	ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched })
 	if len(ids) == 0 {
 		return nil
 	}
@@ -244,15 +184,19 @@ func CheckPatched(s *kafka.Snapshot) error {
 		textutil.Brokers(ids))
 }
 
-// SetAuto sets observer.promotion and waits up to 15 s for brokers to apply it. It returns the last snapshot, early if
-// brokers are unpatched or the configuration is unreadable.
-func SetAuto(ctx context.Context, client *kafka.Client, on bool) (*kafka.Snapshot, error) {
-	if err := client.SetAutoPromotion(ctx, on); err != nil {
+// SetAuto sets the promotion policy of the topics, or the cluster default, and waits up to 15 s for brokers to apply
+// it. It returns the last snapshot, early if brokers are unpatched or the configuration is unreadable.
+func SetAuto(ctx context.Context, client *kafka.Client, topics []string, policy kafka.Policy) (*kafka.Snapshot, error) {
+	updates, value := kafka.ConfigUpdates{}, string(policy)
+	for _, topic := range scopes(topics) {
+		updates[kafka.SettingPromotion.Key(topic)] = &value
+	}
+	if err := client.UpdateObservers(ctx, updates); err != nil {
 		return nil, err
 	}
 	for start := time.Now(); ; time.Sleep(pollInterval) {
 		s, err := client.Snapshot(ctx)
-		if err != nil || s.Observers.Unknown || s.Observers.AutoPromotion == on || CheckPatched(s) != nil {
+		if err != nil || s.Observers.Unknown || s.Observers.Reflects(updates) || CheckPatched(s) != nil {
 			return s, err
 		}
 		if time.Since(start) > changeTimeout {
@@ -278,10 +222,10 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 		if err != nil {
 			return err
 		}
-		if err := CheckPatched(now); err != nil && !c.Promote {
+		if err := CheckPatched(now); err != nil && c.demotion {
 			return err
 		}
-		if slices.Equal(now.Observers.IDs, c.After) {
+		if now.Observers.Reflects(c.Updates) {
 			var left int
 			if left, topics = Pending(now, c); left == 0 {
 				return nil
@@ -307,11 +251,4 @@ func ReadObservers(ctx context.Context, client *kafka.Client, s *kafka.Snapshot)
 		return err
 	}
 	return client.FindDiverged(ctx, s)
-}
-
-// Changed returns those of c.Brokers that actually join or leave observer.broker.ids.
-func (c Change) Changed() []int32 {
-	return slices.DeleteFunc(slices.Clone(c.Brokers), func(b int32) bool {
-		return slices.Contains(c.Before, b) == slices.Contains(c.After, b)
-	})
 }

@@ -33,15 +33,15 @@ func TestPlanPromotionRefusals(t *testing.T) {
 			"no leader: orders-1. Observer 4 protects its log"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			change, err := operate.PlanPromotion(kafkatest.Snapshot(t, c.cluster), []int32{4})
+			change, err := operate.PlanPromotion(kafkatest.Snapshot(t, c.cluster), operate.Request{Brokers: []int32{4}})
 			if c.refusal != "" {
 				require.Equal(t, errkind.Refused, errkind.Of(err))
 				assert.Contains(t, err.Error(), c.refusal)
 				return
 			}
 			require.NoError(t, err)
-			assert.Equal(t, []int32{4}, change.Before)
-			assert.Empty(t, change.After)
+			assert.Equal(t, []int32{4}, change.Edits[0].Before.IDs)
+			assert.Empty(t, change.After.Union().IDs)
 		})
 	}
 }
@@ -53,33 +53,39 @@ func TestDemotionCost(t *testing.T) {
 		want      operate.Cost
 		pending   int
 	}{
-		"others are enough":        {"isr=1,2,3,4", operate.Cost{Shrunk: 1}, 1},
-		"just enough":              {"isr=1,2,4", operate.Cost{Shrunk: 1, AtMinISR: 1}, 1},
-		"it leads":                 {"isr=4,1,2,3", operate.Cost{Shrunk: 1, LeaderChanges: 1}, 1},
-		"others are not enough":    {"isr=1,4", operate.Cost{Deferred: 1}, 0},
-		"it is not in sync":        {"isr=1,2,3", operate.Cost{}, 0},
-		"the only one that is led": {"isr=4", operate.Cost{Deferred: 1}, 0},
-		"no leader":                {"isr=4 leader=none", operate.Cost{}, 0},
-		"no other replica":         {"replicas=4 isr=4", operate.Cost{NoObserver: 1}, 0},
+		"others are enough":          {"isr=1,2,3,4", operate.Cost{Shrunk: 1}, 1},
+		"just enough":                {"isr=1,2,4", operate.Cost{Shrunk: 1, AtMinISR: 1}, 1},
+		"it leads":                   {"isr=4,1,2,3", operate.Cost{Shrunk: 1, LeaderChanges: 1}, 1},
+		"others are not enough":      {"isr=1,4", operate.Cost{Deferred: 1}, 0},
+		"it is not in sync":          {"isr=1,2,3", operate.Cost{}, 0},
+		"the only one that is led":   {"isr=4", operate.Cost{Deferred: 1}, 0},
+		"no leader":                  {"isr=4 leader=none", operate.Cost{}, 0},
+		"too few full replicas":      {"replicas=1,4", operate.Cost{Permanent: 1}, 0},
+		"too few after a move":       {"removing=2,3", operate.Cost{Permanent: 1}, 0},
+		"under-replicated":           {"isr=1,2,4\nconfig promotion=under-replicated", operate.Cost{Deferred: 1}, 0},
+		"the topic has its own list": {"\nconfig topic.orders.racks=", operate.Cost{}, 0},
+		"no other replica":           {"replicas=4 isr=4", operate.Cost{NoObserver: 1}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, four+"orders-0 replicas=1,2,3,4 "+c.partition)
-			change, err := operate.PlanDemotion(s, []int32{4})
+			change, err := operate.PlanDemotion(s, operate.Request{Brokers: []int32{4}})
 			require.NoError(t, err)
-			assert.Equal(t, []int32{4}, change.After)
+			assert.Equal(t, []int32{4}, change.After.Union().IDs)
 			assert.Equal(t, c.want, operate.CostOf(s, change))
-			s.Observers.IDs = change.After
+			s.Observers = change.After
 			left, topics := operate.Pending(s, change)
 			assert.Equal(t, c.pending, left)
 			assert.Len(t, topics, c.pending)
 		})
 	}
-	_, err := operate.PlanDemotion(kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b dead\nbroker 4 d observer"), []int32{1})
+	_, err := operate.PlanDemotion(kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b dead\nbroker 4 d observer"),
+		operate.Request{Brokers: []int32{1}})
 	assert.ErrorContains(t, err, "no other broker is running that is not an observer")
 }
 
 func TestPendingOfflineBroker(t *testing.T) {
-	change, err := operate.PlanPromotion(kafkatest.Snapshot(t, zones+"orders-0 replicas=1,2,3,4 isr=1"), []int32{4})
+	change, err := operate.PlanPromotion(kafkatest.Snapshot(t, zones+"orders-0 replicas=1,2,3,4 isr=1"),
+		operate.Request{Brokers: []int32{4}})
 	require.NoError(t, err)
 	left, _ := operate.Pending(kafkatest.Snapshot(t, "broker 1 a\nbroker 4 d dead\norders-0 replicas=1,4 isr=1"), change)
 	assert.Equal(t, 1, left)
@@ -107,8 +113,9 @@ func TestUncovered(t *testing.T) {
 				"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs",
 			},
 		},
-		"nobody knows": {zones + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
+		"under-replicated": {zones + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1", nil},
+		"nobody knows":     {zones + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
 	} {
-		assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, c.cluster)), name)
+		assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, "auto-promotion\n"+c.cluster), nil), name)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -76,7 +77,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		switch {
 		case slices.Contains(last, b):
 			return 0
-		case s.Observer(t, p, b):
+		case barred(s, t, p, b):
 			return 2
 		}
 		return 1
@@ -99,7 +100,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	// Kafka prefers the last in-sync replicas, even with replaced disks, and considers observers last.
 	var stop []int32
 	for _, l := range e.Logs[1:] {
-		if s.Observer(t, p, best.Broker) || rank(l.Broker) == 0 && compare(best, l) != 0 {
+		if barred(s, t, p, best.Broker) || rank(l.Broker) == 0 && compare(best, l) != 0 {
 			stop = append(stop, l.Broker)
 		}
 	}
@@ -119,24 +120,42 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	return e
 }
 
-// ObserversToPromote returns the observers that the elections pick. They must be promoted first, because the controller
-// never elects an observer. It may learn of the promotion late, which is why an observer is picked only if no other
-// replica is online. A promotion that would truncate a diverged log is refused.
-func ObserversToPromote(s *kafka.Snapshot, elections []Election) ([]int32, error) {
-	var out []int32
+// barred reports whether the controller skips the replica in an unclean election (ObserverReplicas.exclude).
+func barred(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
+	return s.Listed(t.Name, b) && slices.ContainsFunc(p.Replicas, func(id int32) bool { return !s.Listed(t.Name, id) })
+}
+
+// PlanElectionPromotion plans the promotion of the observers that the elections pick, because the controller never
+// elects an observer. With KRaft it affects only the topics of these elections. A ZooKeeper controller may learn of it
+// late, which is why an observer is picked only if no other replica is online. If wholeRack is set, an observer that is
+// listed through its rack is promoted with that rack.
+//
+// It refuses a promotion that would truncate a diverged log, or that might promote offline observers unasked.
+func PlanElectionPromotion(s *kafka.Snapshot, elections []Election, wholeRack bool) (Change, error) {
+	requests := map[string]Request{}
 	for _, e := range elections {
-		if e.Leader == kafka.None || !s.Observer(s.Topic(e.Topic), s.Partition(e.Topic, e.Partition), e.Leader) ||
-			slices.Contains(out, e.Leader) {
+		if e.Leader == kafka.None || !barred(s, s.Topic(e.Topic), s.Partition(e.Topic, e.Partition), e.Leader) {
 			continue
 		}
-		if d := Diverged(s, e.Leader); len(d) > 0 {
-			return nil, refuse("%s needs observer %d as its leader, but that would also delete what observer %d keeps of "+
-				"%s; stop the leaders of these partitions first",
-				e, e.Leader, e.Leader, textutil.JoinFirst(d))
+		scope := e.Topic
+		if s.Observers.ZooKeeper {
+			scope = kafka.ClusterDefault
 		}
-		out = append(out, e.Leader)
+		r := requests[scope]
+		r.Brokers = append(r.Brokers, e.Leader)
+		if rack := s.Broker(e.Leader).Rack; wholeRack && slices.Contains(s.Observers.Of(scope).List.V.Racks, rack) {
+			r.Racks = append(r.Racks, rack)
+		}
+		requests[scope] = r
 	}
-	return out, nil
+	c := newChange()
+	for _, scope := range slices.Sorted(maps.Keys(requests)) {
+		if err := c.unlist(s, scope, requests[scope]); err != nil {
+			return Change{}, refuse("%s. Add --whole-rack to promote the whole rack for the affected topics", err)
+		}
+	}
+	c.resolve(s, nil, Request{})
+	return c, checkPromoted(s, c, true)
 }
 
 // ReadLeaderless reads the logs of all partitions without a leader, with epochs.
@@ -169,18 +188,11 @@ func electLeaders(ctx context.Context, client *kafka.Client, elections []Electio
 // changeTimeout is how long the controller and live brokers may take to apply a change. Tests shorten it.
 var changeTimeout = 15 * time.Second
 
-// ElectUnclean carries out the elections, which may lose records. It first promotes the chosen observers and reorders
+// ElectUnclean carries out the elections, which may lose records. It first applies the promotion and reorders
 // assignments as needed. It fails if another replica is elected, or none within 15 s; nothing is rolled back.
-func ElectUnclean(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, elections []Election) error {
-	promote, err := ObserversToPromote(s, elections)
-	if err != nil {
+func ElectUnclean(ctx context.Context, client *kafka.Client, promotion Change, elections []Election) error {
+	if err := client.UpdateObservers(ctx, promotion.Updates); err != nil {
 		return err
-	}
-	if len(promote) > 0 {
-		after := slices.DeleteFunc(slices.Clone(s.Observers.IDs), func(b int32) bool { return slices.Contains(promote, b) })
-		if err := client.SetObservers(ctx, after); err != nil {
-			return err
-		}
 	}
 	var reorder kadm.AlterPartitionAssignmentsReq
 	for _, e := range elections {

@@ -45,7 +45,7 @@ func Place(s *kafka.Snapshot, f *placement.File) ([]placement.Assignment, error)
 		var brokers []placement.Broker
 		for _, b := range s.Brokers {
 			if b.Alive {
-				listed := slices.Contains(s.Observers.IDs, b.ID) && s.Observers.In(t.Name)
+				listed := s.Listed(t.Name, b.ID)
 				brokers = append(brokers, placement.Broker{ID: b.ID, Rack: b.Rack, Observer: listed, Replicas: held[b.ID]})
 			}
 		}
@@ -119,14 +119,17 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 		}
 	}
 	after := *p
-	after.Replicas, after.Removing = to, nil
+	after.Replicas, after.Adding, after.Removing = to, nil, nil
 	full := func(b int32) bool { return !s.Observer(t, &after, b) }
-	if n := count(to, full); n < MinISR(t, &after) {
-		return fmt.Sprintf("only %d of its replicas would not be observers, and min.insync.replicas is %d", n, t.MinISR.V)
+	allJoin := AlwaysJoin(s, t, &after)
+	if n := count(to, full); n < MinISR(t, &after) && !AlwaysJoin(s, t, p) {
+		return fmt.Sprintf("only %d of its replicas would not be observers, and min.insync.replicas is %d, "+
+			"so acks=all would always wait for the observers", n, t.MinISR.V)
 	}
 	// Kafka waits until new replicas are in sync, but not for those that the partition already has.
 	inSync := count(to, func(b int32) bool {
-		return slices.Contains(p.ISR, b) || full(b) && (!slices.Contains(p.Replicas, b) || slices.Contains(p.Adding, b))
+		added := !slices.Contains(p.Replicas, b) || slices.Contains(p.Adding, b)
+		return slices.Contains(p.ISR, b) || added && (full(b) || allJoin)
 	})
 	if inSync < min(len(p.ISR), MinISR(t, &after)) {
 		return fmt.Sprintf("only %d of these replicas would be in sync (now: %v); wait until the others have caught up",
@@ -146,18 +149,20 @@ func lagging(p *kafka.Partition, replicas []int32) []int32 {
 }
 
 // nextAssignment returns the next step toward the assignment to. Kafka completes a reassignment without waiting for
-// observers, so the old replicas are retained while a new observer lags. If observer.broker.ids is unset, any broker
+// observers, so the old replicas are retained while a new observer lags. If the topic has no list, any broker
 // may be an observer.
 func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) []int32 {
 	after := *p
-	after.Replicas, after.Removing = to, nil
-	if !slices.ContainsFunc(lagging(p, to), func(b int32) bool { return !s.Observers.Set || s.Observer(t, &after, b) }) {
+	after.Replicas, after.Adding, after.Removing = to, nil, nil
+	fromFile := !s.Observers.Of(t.Name).List.Known
+	if !slices.ContainsFunc(lagging(p, to), func(b int32) bool { return fromFile || s.Observer(t, &after, b) }) {
 		return to
 	}
-	out := slices.Clone(to)
+	// If writes will depend on the observers, an extra full replica would push them out of the ISR in the meantime.
+	out, retainFull := slices.Clone(to), !AlwaysJoin(s, t, &after)
 	for _, b := range target(p) {
 		// An offline replica would block the reassignment.
-		if !slices.Contains(to, b) && s.Broker(b).Alive && (caughtUp(p, b) || s.Observer(t, p, b)) {
+		if !slices.Contains(to, b) && s.Broker(b).Alive && (retainFull && caughtUp(p, b) || s.Observer(t, p, b)) {
 			out = append(out, b)
 		}
 	}

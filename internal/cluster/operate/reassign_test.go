@@ -64,6 +64,11 @@ func TestMoves(t *testing.T) {
 		"the observers are in a text file": {
 			state: "text-file\norders-0 replicas=1,2 ends=1:9,2:9", to: []int32{1, 3}, copies: []int32{3},
 			step: []int32{1, 3, 2}},
+		"all observers already join": {
+			state: "orders-0 replicas=1,4 ends=1:9,4:9", to: []int32{1, 5}, copies: []int32{5}, step: []int32{1, 5, 4}},
+		"observers of the topic's own rack": {
+			state: "config topic.orders.racks=a\norders-0 replicas=4,5,1 isr=4,5 ends=1:9,4:9,5:9", to: []int32{4, 5, 6},
+			copies: []int32{6}, step: []int32{4, 5, 6, 1}},
 		"another order": {
 			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{3, 2, 1}, step: []int32{3, 2, 1}},
 		"no such broker": {
@@ -247,6 +252,12 @@ func (m *model) reassign(to []int32) {
 	m.complete()
 }
 
+// mayJoin reports whether the broker is admitted to the ISR: observers are if there is only one full replica.
+func (m *model) mayJoin(b int32) bool {
+	full := slices.DeleteFunc(slices.Clone(m.replicas), observer)
+	return !observer(b) || min(len(without(full, m.adding)), len(without(full, m.removing))) < 2
+}
+
 func (m *model) complete() {
 	to := without(m.replicas, m.removing)
 	await := m.adding
@@ -255,7 +266,7 @@ func (m *model) complete() {
 	}
 	inSync := without(m.isr, m.removing)
 	for _, b := range await {
-		if !observer(b) && !slices.Contains(m.isr, b) {
+		if (!observer(b) || m.mayJoin(b) && slices.Contains(m.adding, b)) && !slices.Contains(m.isr, b) {
 			return
 		}
 	}
@@ -282,8 +293,11 @@ func (m *model) tick(failures bool) {
 			continue
 		}
 		m.end[b] = min(m.end[m.leader], m.end[b]+m.random.IntN(8))
-		if m.end[b] == m.end[m.leader] && !observer(b) && !slices.Contains(m.isr, b) {
+		if m.end[b] == m.end[m.leader] && m.mayJoin(b) && !slices.Contains(m.isr, b) {
 			m.isr = append(m.isr, b)
+		}
+		if !m.mayJoin(b) && b != m.leader && len(slices.DeleteFunc(slices.Clone(m.isr), observer)) >= 2 {
+			m.isr = without(m.isr, []int32{b})
 		}
 	}
 	m.complete()
@@ -384,9 +398,9 @@ func TestWaitDeletedTopic(t *testing.T) {
 	_, client := fakeCluster(t, kfake.SeedTopics(1, "deleted"))
 	s, err := client.Snapshot(t.Context())
 	require.NoError(t, err)
-	change, err := operate.PlanDemotion(s, []int32{2})
+	change, err := operate.PlanDemotion(s, operate.Request{Brokers: []int32{2}})
 	require.NoError(t, err)
-	require.NoError(t, operate.Apply(t.Context(), client, s, change))
+	require.NoError(t, client.UpdateObservers(t.Context(), change.Updates))
 	waited := false
 	err = operate.Wait(t.Context(), client, change, func(int) { // no replica leaves an ISR here
 		waited = true

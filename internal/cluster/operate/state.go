@@ -4,6 +4,7 @@ package operate
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"observer-patch/internal/cluster/kafka"
@@ -55,24 +56,71 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 	}
 	inSync, observers := 0, 0
 	for _, b := range p.Replicas {
-		promoted := slices.Contains(e.Promoted, b)
+		promoted := slices.Contains(e.Promoted, b) && s.Listed(t.Name, b)
 		switch {
 		case !alive(b) || p.Log(b).Diverged:
 		case member(b):
 			inSync++
-		case s.Observer(t, p, b) && !promoted:
+		case !promoted && (established(s, t, p, b) || roleUnknown(s, t, b)):
 			observers++
 		case promoted || started(b) || p.Leader == kafka.None:
 			inSync++ // it catches up and joins the ISR
 		}
 	}
-	if s.Observers.AutoPromotion {
+	if inSync < promoteBelow(s, t, p, e.Promoted) {
 		inSync += observers
 	}
 	if inSync < MinISR(t, p) {
 		return BelowMinISR
 	}
 	return Writable
+}
+
+// established reports whether the leader treats the replica as an observer. One that is being added joins the ISR.
+func established(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
+	return s.Observer(t, p, b) && !slices.Contains(p.Adding, b)
+}
+
+// roleUnknown reports whether the broker's role in the topic depends on a rack that is unknown.
+func roleUnknown(s *kafka.Snapshot, t *kafka.Topic, b int32) bool {
+	return !s.Listed(t.Name, b) && s.Observers.Of(t.Name).List.V.MayContain(s.Broker(b))
+}
+
+// promoteBelow returns the ISR size below which observers join once the given brokers are promoted; see
+// ObserverReplicas.promoteBelow in the patch. Unknown roles count as full replicas, which predicts no false recovery.
+func promoteBelow(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, promoted []int32) int {
+	isFull := func(b int32) bool { return !s.Listed(t.Name, b) || slices.Contains(promoted, b) }
+	full := count(p.Replicas, isFull) - max(count(p.Adding, isFull), count(p.Removing, isFull))
+	switch policy := s.Observers.Of(t.Name).Promotion; {
+	case full < MinISR(t, p):
+		return math.MaxInt
+	case policy == kafka.UnderReplicated:
+		return full
+	case policy == kafka.UnderMinISR:
+		return MinISR(t, p)
+	}
+	return 0
+}
+
+// AlwaysJoin reports whether the partition has fewer full replicas than min.insync.replicas, so that all of its
+// observers join the ISR under any policy.
+func AlwaysJoin(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
+	return promoteBelow(s, t, p, nil) == math.MaxInt
+}
+
+// PromotesItself reports whether caught-up observers join when the ISR is below min.insync.replicas.
+func PromotesItself(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
+	return promoteBelow(s, t, p, nil) > 0
+}
+
+// NeedsObservers reports whether the leader keeps the observers that are in the ISR.
+func NeedsObservers(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
+	return nonObservers(s, t, p) < max(MinISR(t, p), promoteBelow(s, t, p, nil))
+}
+
+// nonObservers counts the members of the ISR that are not observers.
+func nonObservers(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) int {
+	return count(p.ISR, func(b int32) bool { return !established(s, t, p, b) })
 }
 
 // LastInSync returns the sorted candidates for a clean election: the ISR, the ELR and the last known leader (KIP-966).

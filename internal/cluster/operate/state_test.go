@@ -30,6 +30,16 @@ func TestStateAfter(t *testing.T) {
 		"the observer's zone":                {zones, "isr=1,2,3", lost(4), operate.Writable},
 		"two zones of three":                 {zones, "isr=1,2,3", lost(1, 2), operate.BelowMinISR},
 		"two zones with automatic promotion": {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), operate.Writable},
+		"under-replicated": {
+			zones + "config topic.orders.promotion=under-replicated", "isr=1,2,3", lost(1, 2), operate.Writable,
+		},
+		"the topic opts out": {
+			zones + "auto-promotion\nconfig topic.orders.promotion=none", "isr=1,2,3", lost(1, 2), operate.BelowMinISR,
+		},
+		"too few full replicas": {twoDead + "config racks=b,c", "replicas=1,2,3 isr=1", started(2), operate.Writable},
+		"an unknown rack may be listed": {
+			"broker 1 a\nbroker 2 ? dead\nconfig racks=d", "isr=1", started(2), operate.BelowMinISR,
+		},
 		"all in-sync zones": {
 			zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), operate.Leaderless,
 		},
@@ -139,7 +149,7 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			}
 			for _, b := range alive {
 				require.LessOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Promoted: []int32{b}}), now, at...)
-				if !s.Observers.AutoPromotion { // it may be about to help
+				if !operate.PromotesItself(s, topic, p) { // it may be about to help
 					require.GreaterOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Lost: []int32{b}}), now, at...)
 				}
 			}

@@ -8,21 +8,24 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Uncovered describes the topics that automatic promotion cannot help: those with a partition that has no
-// observer, and those with min.insync.replicas=1, which no ISR with a leader falls below.
-func Uncovered(s *kafka.Snapshot) []string {
-	if s.Observers.Unknown || !s.Observers.Set {
-		return nil // a text file may list observers
+// Uncovered describes the selected topics that their promotion policy cannot help: those with a partition that has no
+// observer and, for under-min-isr, those with min.insync.replicas=1, which no ISR with a leader falls below.
+func Uncovered(s *kafka.Snapshot, topics Selector) []string {
+	if s.Observers.Unknown {
+		return nil
 	}
 	var none, alone []string
 	for i := range s.Topics {
 		t := &s.Topics[i]
+		settings := s.Observers.Of(t.Name)
 		switch {
+		case !topics.Matches(t.Name, "") || settings.Promotion == kafka.Manual:
+		case !settings.List.Known: // a text file may list observers
 		case slices.ContainsFunc(t.Partitions, func(p kafka.Partition) bool {
 			return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.Observer(t, &p, id) })
 		}):
 			none = append(none, t.Name)
-		case t.MinISR.Known && t.MinISR.V <= 1:
+		case settings.Promotion == kafka.UnderMinISR && t.MinISR.Known && t.MinISR.V <= 1:
 			alone = append(alone, t.Name)
 		}
 	}

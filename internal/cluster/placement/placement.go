@@ -19,7 +19,7 @@ type File struct {
 	Partitions []Assignment `json:"partitions,omitempty"`
 	Replicas   []Constraint `json:"replicas,omitempty"`
 	Observers  []Constraint `json:"observers,omitempty"`
-	// ObserverPromotionPolicy has no effect: observer.promotion applies to the whole cluster.
+	// ObserverPromotionPolicy has no effect: 'observer-patch auto' sets the policy.
 	ObserverPromotionPolicy string `json:"observerPromotionPolicy,omitempty"`
 }
 

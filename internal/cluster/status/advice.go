@@ -16,7 +16,7 @@ func (rb *builder) addCauses() {
 	var offline []string
 	for _, b := range rb.Brokers {
 		if !b.Alive {
-			name := fmt.Sprintf("%s %d", roleName[b.Observer], b.ID)
+			name := fmt.Sprintf("%s %d", roleName[b.Observer && b.listed == b.Replicas], b.ID)
 			if b.Zone != "" {
 				name += fmt.Sprintf(" (zone %s)", b.Zone)
 			}
@@ -106,7 +106,7 @@ func (rb *builder) addObserverCauses() {
 		case b.backfilling > 0:
 			helping = append(helping, b.ID)
 			helped += b.backfilling
-		case b.unread == 0:
+		case b.unread == 0 && b.outOfSync == 0:
 			caughtUp = append(caughtUp, b.ID)
 		}
 	}
@@ -114,11 +114,9 @@ func (rb *builder) addObserverCauses() {
 		rb.addCause("%s missing in-sync replicas of %s.", subject("Observer", helping, "replaces", "replace"),
 			partitions(helped))
 	}
-	for _, id := range rb.s.Observers.IDs {
-		if !slices.ContainsFunc(rb.Brokers, func(b Broker) bool { return b.ID == id }) {
-			rb.addCause("Broker %d is in observer.broker.ids, but not in the cluster: "+
-				"'observer-patch promote %d' removes it from the list.", id, id)
-		}
+	if len(rb.alwaysJoin) > 0 {
+		rb.addCause("acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.",
+			textutil.JoinFirst(rb.alwaysJoin))
 	}
 	if led := rb.Partitions - rb.Leaderless; len(caughtUp) > 0 && led > 0 {
 		of := ""
@@ -150,11 +148,11 @@ func (rb *builder) addDivergedCause(b Broker) {
 const maxUnits = 8
 
 // minimalSet returns a minimal subset of brokers whose event recovers as many partitions as that of all of them.
-func (rb *builder) minimalSet(brokers []int32, event func([]int32) operate.Event) ([]int32, operate.Impact) {
+func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) operate.Event) ([]int32, operate.Impact) {
 	var units [][]int32
 	zones := map[string]int{}
 	for _, b := range brokers {
-		zone := rb.s.Broker(b).Rack
+		zone := s.Broker(b).Rack
 		if i, known := zones[zone]; known && len(brokers) > maxUnits {
 			units[i] = append(units[i], b)
 			continue
@@ -163,13 +161,13 @@ func (rb *builder) minimalSet(brokers []int32, event func([]int32) operate.Event
 		units = append(units, []int32{b})
 	}
 	gain := func(i operate.Impact) int { return i.Resumes + i.Led }
-	chosen, impact := slices.Clone(brokers), operate.ImpactOf(rb.s, event(brokers))
+	chosen, impact := slices.Clone(brokers), operate.ImpactOf(s, event(brokers))
 	if gain(impact) == 0 {
 		return nil, impact
 	}
 	for _, unit := range slices.Backward(units) { // by elimination, because some help only in combination
 		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
-		if i := operate.ImpactOf(rb.s, event(fewer)); gain(i) == gain(impact) {
+		if i := operate.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
 			chosen, impact = fewer, i
 		}
 	}
@@ -212,7 +210,7 @@ func (rb *builder) addActions() {
 		}
 		return
 	}
-	if start, impact := rb.minimalSet(offline, func(b []int32) operate.Event {
+	if start, impact := minimalSet(rb.s, offline, func(b []int32) operate.Event {
 		return operate.Event{Started: b}
 	}); len(start) > 0 {
 		effect := "writes resume on " + partitions(impact.Resumes)
@@ -221,6 +219,9 @@ func (rb *builder) addActions() {
 				rb.firstLeaderless, partitions(impact.Led))
 		}
 		rb.addAction("start "+rb.formatBrokers(start), "no data loss; "+effect)
+	} else if unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 &&
+		len(rb.s.Observers.Union().Racks) > 0 {
+		rb.addAction("start "+rb.formatBrokers(unknown), "no data loss; full replicas among them rejoin the ISRs")
 	}
 	rb.suggestPromotion(observers)
 	if rb.Leaderless > 0 {
@@ -237,29 +238,68 @@ func (rb *builder) addActions() {
 // suggestPromotion picks the observers to promote. While a partition is leaderless it suggests automatic promotion
 // instead, which keeps the truncation guard in force.
 func (rb *builder) suggestPromotion(observers []int32) {
-	promote, impact := rb.minimalSet(observers, func(b []int32) operate.Event { return operate.Event{Promoted: b} })
+	if promote, effect := rb.bestPromotion(rb.belowMinISR(true), observers); len(promote) > 0 {
+		rb.addCause("Observers join automatically: %s.", effect)
+	}
+	manual := rb.belowMinISR(false)
+	promote, effect := rb.bestPromotion(manual, observers)
 	if len(promote) == 0 {
 		return
 	}
-	command, behind := "observer-patch promote", int64(0)
+	var r operate.Request
+	if len(rb.s.Observers.Overrides()) > 0 { // topics differ, so leave the healthy ones alone
+		for _, t := range manual.Topics {
+			if slices.ContainsFunc(promote, func(b int32) bool { return rb.s.Listed(t.Name, b) }) {
+				r.Topics = append(r.Topics, t.Name)
+			}
+		}
+	}
+	if rb.Leaderless > 0 {
+		rb.addAction(r.Command("auto on"), "no data loss; "+effect)
+		return
+	}
+	// A listed rack cannot be split while any broker's rack is unknown.
+	indivisible := slices.ContainsFunc(rb.s.Brokers, kafka.Broker.RackUnknown)
+	for _, b := range promote {
+		if rack := rb.s.Broker(b).Rack; !indivisible || !slices.Contains(rb.s.Observers.Union().Racks, rack) {
+			r.Brokers = append(r.Brokers, b)
+		} else if !slices.Contains(r.Racks, rack) {
+			r.Racks = append(r.Racks, rack)
+		}
+	}
+	rb.addAction(r.Command("promote"), "no data loss; "+effect)
+}
+
+// belowMinISR narrows the snapshot to the partitions below min.insync.replicas whose observers join automatically, or
+// to those whose observers do not.
+func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
+	s := *rb.s
+	s.Topics = nil
+	for _, t := range rb.s.Topics {
+		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p kafka.Partition) bool {
+			return operate.StateNow(&t, &p) != operate.BelowMinISR || operate.PromotesItself(rb.s, &t, &p) != automatic
+		})
+		if len(t.Partitions) > 0 {
+			s.Topics = append(s.Topics, t)
+		}
+	}
+	return &s
+}
+
+// bestPromotion returns the fewest observers that recover the most partitions of s, and describes the effect.
+func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) (promote []int32, effect string) {
+	promote, impact := minimalSet(s, observers, func(b []int32) operate.Event { return operate.Event{Promoted: b} })
+	behind := int64(0)
 	for _, b := range rb.Brokers {
 		if slices.Contains(promote, b.ID) {
-			command += fmt.Sprintf(" %d", b.ID)
 			behind += b.Behind
 		}
 	}
-	effect := "writes resume on " + partitions(impact.Resumes)
+	effect = "writes resume on " + partitions(impact.Resumes)
 	if behind > 0 {
 		effect += fmt.Sprintf(" after it has replicated %s", textutil.Count(behind, "record"))
 	}
-	switch {
-	case rb.s.Observers.AutoPromotion:
-		rb.addCause("Automatic promotion is on: %s.", effect)
-		return
-	case rb.Leaderless > 0:
-		command = "observer-patch auto on"
-	}
-	rb.addAction(command, "no data loss; "+effect)
+	return promote, effect
 }
 
 // addWarnings lists the operations that would make the outage worse.
@@ -305,7 +345,8 @@ func (rb *builder) addWarnings() {
 	}
 	for _, b := range rb.Brokers {
 		if b.Diverged > 0 {
-			rb.addWarning("Do not change observer.broker.ids: observer %d would delete the records that it keeps.", b.ID)
+			rb.addWarning("Do not promote observer %d: it would truncate its log, and could no longer restore the records.",
+				b.ID)
 		}
 	}
 	if q := rb.s.Quorum; q != nil && len(q.Alive()) < len(q.Voters) && 2*(len(q.Alive())-1) <= len(q.Voters) {
@@ -350,6 +391,8 @@ func (rb *builder) setVerdict() {
 			partitions(rb.underReplicated), plural(rb.underReplicated, "is", "are"))
 	case controllers || broken:
 		rb.Verdict, rb.Headline = Degraded, "WRITES WORK   but something has failed"
+	case rb.misconfigured:
+		rb.Verdict, rb.Headline = Degraded, "WRITES WORK   but part of the observer configuration has no effect"
 	case len(rb.Unknown) > 0:
 		rb.Verdict, rb.Headline = Unknown, "NO FAILURE FOUND   but not everything could be read"
 	case rb.Partitions == 0:
@@ -379,7 +422,7 @@ func (rb *builder) formatBrokers(ids []int32) string {
 	return textutil.Brokers(ids)
 }
 
-// roleName is keyed by Broker.Observer.
+// roleName is keyed by whether a broker only observes.
 var roleName = map[bool]string{false: "broker", true: "observer"}
 
 // joinTruncated joins up to maxUnits names, and counts the rest.

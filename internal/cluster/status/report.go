@@ -41,6 +41,8 @@ type Report struct {
 	Brokers   []Broker         `json:"brokers"`
 	Zones     []ZoneImpact     `json:"zones"`
 	Observers ObserverSettings `json:"observers"`
+	// Overrides has the effective settings of each topic that overrides any.
+	Overrides []ObserverSettings `json:"overrides"`
 	// Trouble lists up to 20 partitions that reject writes or have diverged observers.
 	Trouble []Partition `json:"trouble"`
 }
@@ -53,10 +55,11 @@ type Action struct {
 
 // Broker is the state of a broker and the predicted impact of restarting it.
 type Broker struct {
-	ID       int32  `json:"id"`
-	Zone     string `json:"zone"`
-	Alive    bool   `json:"alive"`
-	Observer bool   `json:"observer"`
+	ID    int32  `json:"id"`
+	Zone  string `json:"zone"`
+	Alive bool   `json:"alive"`
+	// Observer reports whether the broker is listed for a topic that it hosts or, if it hosts none, for any.
+	Observer bool `json:"observer"`
 	// Replicas, InSync and Leads count the partitions that the broker hosts, is in the ISR of, and leads.
 	Replicas int `json:"replicas"`
 	InSync   int `json:"inSync"`
@@ -69,11 +72,13 @@ type Broker struct {
 	// Stops and Leaderless count the partitions that would refuse writes, or have no leader, without the broker.
 	Stops      int `json:"stops"`
 	Leaderless int `json:"leaderless"`
-	// outOfSync counts regular replicas outside the ISR, and backfilling observer replicas that an ISR needs to satisfy
-	// min.insync.replicas.
+	// outOfSync counts regular replicas outside the ISR, and backfilling observer replicas that an ISR needs in place
+	// of those.
 	outOfSync, backfilling int
 	// unread counts observer replicas whose lag is unknown.
 	unread int
+	// listed counts the replicas of topics that list the broker.
+	listed int
 }
 
 // ZoneImpact is the predicted impact of a zone outage. Stops counts the partitions that would stop accepting writes.
@@ -85,14 +90,6 @@ type ZoneImpact struct {
 	Leaderless int `json:"leaderless"`
 	// LosesQuorum reports whether the controller quorum would be lost. It is unknown with dedicated controllers.
 	LosesQuorum kafka.Value[bool] `json:"losesControllers"`
-}
-
-// ObserverSettings is the JSON form of [kafka.Observers].
-type ObserverSettings struct {
-	Set           bool    `json:"set"`
-	Brokers       []int32 `json:"brokers"`
-	AutoPromotion bool    `json:"autoPromotion"`
-	Topics        string  `json:"topics"`
 }
 
 // Partition is an unhealthy partition. Leader is -1 if it has none.
@@ -118,19 +115,21 @@ func NewReport(s *kafka.Snapshot) *Report {
 		Zones:   []ZoneImpact{},
 		Trouble: []Partition{},
 	}
-	r.Observers = ObserverSettings{
-		Set:           s.Observers.Set,
-		Brokers:       append([]int32{}, s.Observers.IDs...),
-		AutoPromotion: s.Observers.AutoPromotion,
-		Topics:        cmp.Or(s.Observers.Topics, ".*"),
+	r.Observers, r.Overrides = settingsOf(s, kafka.ClusterDefault), []ObserverSettings{}
+	for _, topic := range s.Observers.Overrides() {
+		r.Overrides = append(r.Overrides, settingsOf(s, topic))
 	}
 	rb := builder{Report: r, s: s}
 	rb.count()
 	rb.predictOutages()
 	rb.addCauses()
+	fixes := rb.checkConfig()
 	rb.addActions()
 	rb.addWarnings()
 	rb.setVerdict()
+	if r.Verdict != Failing { // during an outage, every action is a way to recover
+		r.Do = append(r.Do, fixes...)
+	}
 	return r
 }
 
@@ -147,6 +146,10 @@ type builder struct {
 	// notElected are such brokers that are online, but ineligible after an unclean shutdown.
 	notElected      []int32
 	firstLeaderless string
+	// alwaysJoin names the partitions with observers but fewer full replicas than min.insync.replicas.
+	alwaysJoin []string
+	// misconfigured is set if a key is invalid, or a listed rack has no broker.
+	misconfigured bool
 }
 
 // count computes the partition and per-broker totals.
@@ -154,9 +157,7 @@ func (rb *builder) count() {
 	index := map[int32]int{}
 	for i, b := range rb.s.Brokers {
 		index[b.ID] = i
-		rb.Brokers = append(rb.Brokers, Broker{
-			ID: b.ID, Zone: b.Rack, Alive: b.Alive, Observer: slices.Contains(rb.s.Observers.IDs, b.ID),
-		})
+		rb.Brokers = append(rb.Brokers, Broker{ID: b.ID, Zone: b.Rack, Alive: b.Alive})
 	}
 	for t, p := range rb.s.Partitions() {
 		rb.Partitions++
@@ -179,15 +180,21 @@ func (rb *builder) count() {
 			rb.BelowMinISR++
 			problem = "below min.insync.replicas"
 		}
-		missing := false
+		missing, alwaysJoin := false, operate.AlwaysJoin(rb.s, t, p)
+		if alwaysJoin && slices.ContainsFunc(p.Replicas, func(id int32) bool { return rb.s.Observer(t, p, id) }) {
+			rb.alwaysJoin = append(rb.alwaysJoin, operate.Name(t, p))
+		}
 		for _, id := range p.Replicas {
 			b := &rb.Brokers[index[id]]
 			b.Replicas++
+			if rb.s.Listed(t.Name, id) {
+				b.listed++
+			}
 			l := p.Log(id)
 			switch {
 			case slices.Contains(p.ISR, id):
 				b.InSync++
-				if rb.s.Observer(t, p, id) && operate.NonObservers(rb.s, t, p) < operate.MinISR(t, p) {
+				if rb.s.Observer(t, p, id) && !alwaysJoin && operate.NeedsObservers(rb.s, t, p) {
 					b.backfilling++
 				}
 			case l.Diverged:
@@ -223,7 +230,9 @@ func (rb *builder) count() {
 			})
 		}
 	}
-	for _, b := range rb.Brokers {
+	listed := rb.s.Observers.Union()
+	for i, b := range rb.Brokers {
+		rb.Brokers[i].Observer = b.listed > 0 || b.Replicas == 0 && listed.Contains(rb.s.Broker(b.ID))
 		rb.diverged += b.Diverged
 	}
 	slices.Sort(rb.lastInSync)

@@ -103,7 +103,7 @@ func (h *Home) Diagnose(idsFile string) (*Report, error) {
 	}
 	if r.Patched {
 		r.checkIDsFile(h, idsFile)
-		if err := r.checkMode(h); err != nil {
+		if err := r.checkConfigs(h); err != nil {
 			return nil, err
 		}
 	}
@@ -239,10 +239,11 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 var (
 	controllerRole   = regexp.MustCompile(`(?m)^\s*process\.roles\s*=.*controller`)
 	zooKeeperAddress = regexp.MustCompile(`(?m)^\s*zookeeper\.connect\s*=\s*\S`)
+	observerProperty = regexp.MustCompile(`(?m)^\s*(observer\.[\w.-]*)`)
 )
 
-// checkMode reports node configurations whose metadata mode the patch does not cover.
-func (r *Report) checkMode(h *Home) error {
+// checkConfigs reports node configurations whose metadata mode the patch does not cover, or that set observer.*.
+func (r *Report) checkConfigs(h *Home) error {
 	for _, dir := range []string{"config", "config/kraft"} {
 		entries, err := safefs.ReadDir(h.root, dir)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -259,6 +260,10 @@ func (r *Report) checkMode(h *Home) error {
 			text, err := safefs.Read(h.root, name, 1<<20)
 			if err != nil {
 				continue // files with credentials are often unreadable
+			}
+			if key := observerProperty.FindSubmatch(text); key != nil && !r.Patch.Custom {
+				r.addFinding(Warning, "static-observer-config", "remove it, and use 'observer-patch demote' or 'auto'",
+					"%s sets %s, which nodes ignore: observers are configured as cluster defaults", name, key[1])
 			}
 			kraft := controllerRole.Match(text)
 			zooKeeper := zooKeeperAddress.Match(text) && e.Name() == "server.properties"

@@ -76,6 +76,10 @@ func TestDoctorFindings(t *testing.T) {
 			[]func(*fixture){installed, write("kafka_2.13-4.1.0/observer.ids", "4")}, "kafka_2.13-4.1.0/observer.ids",
 			[]string{"warning ids-file-in-home"},
 		},
+		"observers in server.properties": {
+			[]func(*fixture){installed, write("kafka_2.13-4.1.0/config/server.properties", "a=b\n observer.racks: c")}, ids,
+			[]string{"warning static-observer-config"},
+		},
 		"core only": {
 			[]func(*fixture){put(hosttest.Core, "1", "full")}, ids, []string{"error half-patched", "note not-installed"},
 		},

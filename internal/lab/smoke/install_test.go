@@ -22,7 +22,7 @@ import (
 )
 
 // patchedLine is what a patched node logs when it starts.
-const patchedLine = "Observers are configured by "
+const patchedLine = "Applying observer configuration "
 
 // testInstall runs a broker on the same data before and after installation. The controller stays unpatched: the
 // broker reads the observers from the metadata log.

@@ -78,7 +78,7 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	s.restart(1)
 	s.restart(2) // with ELR, Kafka elects broker 1 when the others have come back after it
 	s.awaitISR(1, 2)
-	s.awaitStatus(bothDiverged, "Do not change observer.broker.ids")
+	s.awaitStatus(bothDiverged, "Do not promote observer 4")
 	s.run(exit.Refused, "promote", "4")
 	out := s.run(0, "elect")
 	require.Contains(t, out, "4  200 records")
@@ -87,13 +87,17 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	// Fail over to the observer, then fail back.
 	s.kill(1, 2)
 	s.awaitStatus("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
-	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "make broker 4 an observer again")
+	restore := "reset --only list --topic orders"
+	if mode == release.ZK {
+		restore = "demote 4"
+	}
+	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "observer-patch "+restore)
 	require.Regexp(t, `orders-0 +4 +leader +200 +0`, s.run(0, "lag", "orders-0"))
 	s.run(0, "elect", "--yes")
 	s.restart(1, 2)
 	s.awaitISR(1, 2, 4)
 	s.awaitStatus("ALL WRITES WORK")
-	s.run(0, "demote", "4")
+	s.run(0, strings.Fields(restore)...)
 	s.awaitISR(1, 2)
 	require.Equal(t, 6, strings.Count(s.run(0, "lag", "orders"), " 200 "), "every replica has every record again")
 
@@ -107,6 +111,7 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	s.awaitStatus("ALL WRITES WORK")
 	s.run(0, "auto", "off")
 	if mode == release.ZK {
+		require.Contains(t, s.run(exit.Refused, "promote", "4", "--topic", "orders"), "require KRaft")
 		return // the rest is independent of the metadata mode
 	}
 
@@ -123,6 +128,35 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	s.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	s.awaitStatus("ALL WRITES WORK")
 	require.Regexp(t, `orders-0 +4 +observer +0 +0`, s.run(0, "lag", "orders-0"))
+	s.racksAndOverrides()
+}
+
+// racksAndOverrides switches orders over to other observers and back, while a second topic follows the default.
+func (s *fixture) racksAndOverrides() {
+	awaitOther := func(isr ...int32) {
+		require.NoError(s, s.cluster.AwaitPartitions(s.Context(), "orders.racks", 1, fmt.Sprint("ISR ", isr),
+			func(p cluster.Partition) bool { return slices.Equal(p.ISR, isr) }))
+	}
+	require.Contains(s, s.run(0, "demote", "--rack", "zone-4"), "observers: 3 4 -> 3, rack zone-4")
+	require.NoError(s, s.cluster.CreateTopic(s.Context(), "orders.racks", [][]int32{{1, 2, 4}}))
+	s.run(0, "promote", "--rack", "zone-4", "--topic", "orders")
+	s.awaitISR(1, 2, 4)
+	s.run(0, "demote", "--rack", "zone-2", "--topic", "orders")
+	s.awaitISR(1, 4)
+	s.produce(1)
+	awaitOther(1, 2)
+	s.awaitStatus("ALL WRITES WORK", "Observers 2 and 4 have every record")
+
+	// With a single full replica, all observers join.
+	require.Contains(s, s.run(0, "demote", "4", "--topic", "orders"), "observers stay in the ISR of 2 partitions")
+	s.awaitISR(1, 2, 4)
+	s.awaitStatus("ALL WRITES WORK", "acks=all waits for the observers of orders-0 and orders-1")
+
+	s.run(0, "auto", "under-replicated", "--topic", "orders")
+	require.Contains(s, s.run(0, "reset", "--topic", "orders"), "observer.topic.orders.promotion=under-replicated")
+	s.awaitISR(1, 2)
+	require.Contains(s, s.run(0, "promote", "4"), "undo: observer-patch demote --rack zone-4")
+	awaitOther(1, 2, 4)
 }
 
 // reassign replaces observer 3 with 4, exercising interruption, resumption, undo and cancellation.

@@ -18,6 +18,9 @@ import (
 //
 //	broker 2 b dead
 //	broker 4 d observer
+//	broker 5 ? dead                                   (its rack is unknown)
+//	config topic.orders.racks=c,d count=1             (keys below observer.)
+//	zookeeper
 //	listed 9                                          (an observer that is not in the cluster)
 //	controllers 101 102 103!                          (! is dead)
 //	no-controller
@@ -31,7 +34,9 @@ import (
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
 	s := &kafka.Snapshot{ClusterID: "test"}
-	s.Observers.Set = true
+	configs := map[string]string{}
+	var listed []string
+	var textFile, zooKeeper, unknown bool
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 {
@@ -49,12 +54,15 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 				Outdated:     slices.Contains(words, "outdated"),
 				Unresponsive: slices.Contains(words, "silent"),
 			}
+			if b.Rack == "?" {
+				b = kafka.Broker{ID: b.ID}
+			}
 			s.Brokers = append(s.Brokers, b)
 			if slices.Contains(words, "observer") {
-				s.Observers.IDs = append(s.Observers.IDs, b.ID)
+				listed = append(listed, words[1])
 			}
 		case "listed":
-			s.Observers.IDs = append(s.Observers.IDs, ids(t, words[1])...)
+			listed = append(listed, words[1])
 		case "controllers":
 			now := time.Unix(1000, 0)
 			s.Quorum = &kafka.Quorum{Leader: ids(t, strings.Trim(words[1], "!"))[0]}
@@ -68,16 +76,28 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 		case "no-controller":
 			s.NoController = true
 		case "auto-promotion":
-			s.Observers.AutoPromotion = true
+			configs["observer.promotion"] = string(kafka.UnderMinISR)
+		case "config":
+			for _, w := range words[1:] {
+				key, value, _ := strings.Cut(w, "=")
+				configs["observer."+key] = value
+			}
+		case "zookeeper":
+			zooKeeper = true
 		case "text-file":
-			s.Observers.Set = false
+			textFile = true
 		case "missing":
 			s.Missing = append(s.Missing, strings.Join(words[1:], " "))
-			s.Observers.Unknown = s.Observers.Unknown || words[1] == "observers:"
+			unknown = unknown || words[1] == "observers:"
 		default:
 			partition(t, s, words)
 		}
 	}
+	if !textFile {
+		configs["observer.broker.ids"] = strings.Join(listed, ",")
+	}
+	s.Observers = kafka.ParseObservers(configs, zooKeeper)
+	s.Observers.Unknown = unknown
 	return s
 }
 

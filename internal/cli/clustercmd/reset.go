@@ -1,0 +1,51 @@
+package clustercmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+)
+
+// resettable maps the values of --only to settings.
+var resettable = map[string][]kafka.Setting{
+	"":          {kafka.SettingIDs, kafka.SettingRacks, kafka.SettingPromotion, kafka.SettingCount},
+	"list":      {kafka.SettingIDs, kafka.SettingRacks},
+	"promotion": {kafka.SettingPromotion},
+	"count":     {kafka.SettingCount},
+}
+
+// NewReset returns the reset command.
+func NewReset(env *cmdutil.Env) *cobra.Command {
+	var o changeOptions
+	var only string
+	var invalid bool
+	cmd := &cobra.Command{
+		Use:   "reset --topic TOPIC | --invalid",
+		Short: "Remove a topic's observer overrides, or invalid keys",
+		Long: `Delete the observer.topic.TOPIC.* keys, so that the topic follows the cluster defaults again, and wait for the
+resulting ISR changes. With --invalid, delete the stored observer.* keys that brokers ignore.
+
+Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
+		Example: `  observer-patch reset --topic orders --dry-run
+  observer-patch reset --topic orders --only promotion`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if resettable[only] == nil {
+				return errkind.Invalid.Errorf("--only %s: expected list, promotion or count", only)
+			}
+			if invalid == (len(o.request.Topics) > 0) || invalid && only != "" {
+				return errkind.Invalid.Errorf("expected either --topic, with or without --only, or --invalid")
+			}
+			return runChange(cmd.Context(), env, &o, func(s *kafka.Snapshot, r operate.Request) (operate.Change, error) {
+				return operate.PlanReset(s, r.Topics, resettable[only], invalid)
+			})
+		},
+	}
+	o.addFlags(cmd.Flags())
+	cmd.Flags().StringVar(&only, "only", "", "remove only this override: list (ids and racks), promotion or count")
+	cmd.Flags().BoolVar(&invalid, "invalid", false, "delete the observer.* keys that brokers ignore")
+	return cmd
+}

@@ -1,0 +1,255 @@
+package kafka
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file mirrors ObserverConfig.java and ObserverReplicas.java of the patch. testdata/observers.json tests both.
+
+const observerPrefix = "observer."
+
+// ClusterDefault stands for the cluster default wherever a topic name selects observer settings.
+const ClusterDefault = ""
+
+// Setting is the last part of an observer configuration key.
+type Setting string
+
+// The observer settings.
+const (
+	SettingIDs       Setting = "broker.ids"
+	SettingRacks     Setting = "racks"
+	SettingCount     Setting = "count"
+	SettingPromotion Setting = "promotion"
+)
+
+// Key returns observer.topic.TOPIC.SETTING, or observer.SETTING for [ClusterDefault].
+func (s Setting) Key(topic string) string {
+	if topic == ClusterDefault {
+		return observerPrefix + string(s)
+	}
+	return observerPrefix + "topic." + topic + "." + string(s)
+}
+
+// Policy is a value of observer.promotion.
+type Policy string
+
+// The promotion policies.
+const (
+	Manual          Policy = "none"
+	UnderMinISR     Policy = "under-min-isr"
+	UnderReplicated Policy = "under-replicated"
+)
+
+var (
+	observerKey    = regexp.MustCompile(`^observer\.(?:topic\.([\w.-]{1,249})\.)?(broker\.ids|racks|count|promotion)$`)
+	observerValues = map[Setting]struct {
+		pattern  *regexp.Regexp
+		expected string
+	}{
+		SettingIDs:   {regexp.MustCompile(`^ *(\d{1,9} *(, *\d{1,9} *)*)?$`), "comma-separated broker ids"},
+		SettingRacks: {regexp.MustCompile(`^[^\[\]]*$`), "comma-separated rack names, without brackets"},
+		SettingCount: {regexp.MustCompile(`^\d{1,4}$`), "a number of replicas"},
+		SettingPromotion: {
+			regexp.MustCompile(`^(none|under-min-isr|under-replicated)$`), "none, under-min-isr or under-replicated",
+		},
+	}
+)
+
+// ObserverList is the union of the brokers with these IDs and the brokers in these racks. Both are sorted sets.
+type ObserverList struct {
+	IDs   []int32
+	Racks []string
+}
+
+// NewObserverList returns a list with sorted, deduplicated copies of ids and racks.
+func NewObserverList(ids []int32, racks []string) ObserverList {
+	return ObserverList{
+		slices.Compact(slices.Sorted(slices.Values(ids))), slices.Compact(slices.Sorted(slices.Values(racks))),
+	}
+}
+
+// Contains reports whether the broker is known to be listed.
+func (l ObserverList) Contains(b Broker) bool {
+	return slices.Contains(l.IDs, b.ID) || slices.Contains(l.Racks, b.Rack)
+}
+
+// MayContain is like Contains, but also true if the answer depends on a rack that is unknown.
+func (l ObserverList) MayContain(b Broker) bool {
+	return l.Contains(b) || len(l.Racks) > 0 && b.RackUnknown()
+}
+
+// Equal reports whether both lists have the same IDs and racks.
+func (l ObserverList) Equal(other ObserverList) bool {
+	return slices.Equal(l.IDs, other.IDs) && slices.Equal(l.Racks, other.Racks)
+}
+
+// String formats the list as "4 5, rack c", or "none".
+func (l ObserverList) String() string {
+	var parts []string
+	if len(l.IDs) > 0 {
+		parts = append(parts, l.joinIDs(" "))
+	}
+	for _, rack := range l.Racks {
+		parts = append(parts, "rack "+rack)
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+func (l ObserverList) joinIDs(separator string) string {
+	words := make([]string, len(l.IDs))
+	for i, id := range l.IDs {
+		words[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(words, separator)
+}
+
+// ObserverSettings are the settings of one topic, or the cluster defaults.
+type ObserverSettings struct {
+	// List is known if IDs or racks are set, even to an empty value.
+	List      Value[ObserverList]
+	Promotion Policy
+	// Count is the number of observers among the replicas of a new partition.
+	Count Value[int]
+}
+
+// set stores a valid value.
+func (s *ObserverSettings) set(setting Setting, value string) {
+	switch setting {
+	case SettingIDs:
+		var ids []int32
+		for _, word := range splitTrimmed(value) {
+			id, _ := strconv.ParseInt(word, 10, 32)
+			ids = append(ids, int32(id))
+		}
+		s.List = Known(NewObserverList(ids, s.List.V.Racks))
+	case SettingRacks:
+		s.List = Known(NewObserverList(s.List.V.IDs, splitTrimmed(value)))
+	case SettingCount:
+		n, _ := strconv.Atoi(value)
+		s.Count = Known(n)
+	case SettingPromotion:
+		s.Promotion = Policy(value)
+	}
+}
+
+// splitTrimmed returns the non-empty elements of a comma-separated list, trimmed as by Java's String.trim.
+func splitTrimmed(list string) []string {
+	var out []string
+	for word := range strings.SplitSeq(list, ",") {
+		if word = strings.TrimFunc(word, func(r rune) bool { return r <= ' ' }); word != "" {
+			out = append(out, word)
+		}
+	}
+	return out
+}
+
+// Observers is the cluster's observer configuration. It is immutable.
+type Observers struct {
+	// Unknown reports that the configuration could not be read. It then appears empty.
+	Unknown bool
+	// ZooKeeper reports that only observer.broker.ids and observer.promotion are supported.
+	ZooKeeper bool
+	// Configs holds all stored observer.* keys.
+	Configs map[string]string
+	// Invalid maps the stored keys that brokers ignore to the reason.
+	Invalid  map[string]string
+	settings map[string]ObserverSettings
+}
+
+// ParseObservers parses the observer.* keys among the cluster's default broker configs. Invalid ones count as unset.
+func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
+	o := Observers{
+		ZooKeeper: zooKeeper, Configs: map[string]string{}, Invalid: map[string]string{},
+		settings: map[string]ObserverSettings{},
+	}
+	for key, value := range configs {
+		if !strings.HasPrefix(key, observerPrefix) {
+			continue
+		}
+		o.Configs[key] = value
+		parts := observerKey.FindStringSubmatch(key)
+		if parts == nil {
+			o.Invalid[key] = "unknown key"
+			continue
+		}
+		switch topic, setting := parts[1], Setting(parts[2]); {
+		case zooKeeper && (topic != ClusterDefault || setting == SettingRacks || setting == SettingCount):
+			o.Invalid[key] = "requires KRaft"
+		case !observerValues[setting].pattern.MatchString(value):
+			o.Invalid[key] = "expected " + observerValues[setting].expected
+		default:
+			settings := o.settings[topic]
+			settings.set(setting, value)
+			o.settings[topic] = settings
+		}
+	}
+	return o
+}
+
+// Own returns the settings that are stored for exactly this topic. Those that it inherits are zero.
+func (o *Observers) Own(topic string) ObserverSettings { return o.settings[topic] }
+
+// Of returns the effective settings of a topic. If their list is unknown, brokers fall back to a text file that clients
+// cannot see.
+func (o *Observers) Of(topic string) ObserverSettings {
+	s, defaults := o.settings[topic], o.settings[ClusterDefault]
+	if !s.List.Known {
+		s.List = defaults.List
+	}
+	s.Promotion, s.Count = cmp.Or(s.Promotion, defaults.Promotion, Manual), cmp.Or(s.Count, defaults.Count)
+	return s
+}
+
+// Overrides returns the sorted names of the topics that override any setting. They need not exist.
+func (o *Observers) Overrides() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(o.settings)), func(t string) bool { return t == ClusterDefault })
+}
+
+// Union returns the IDs and racks that appear in the default list or in any override.
+func (o *Observers) Union() ObserverList {
+	var all ObserverList
+	for _, s := range o.settings {
+		all.IDs, all.Racks = append(all.IDs, s.List.V.IDs...), append(all.Racks, s.List.V.Racks...)
+	}
+	return NewObserverList(all.IDs, all.Racks)
+}
+
+// ConfigUpdates maps keys to new values. A nil value deletes its key.
+type ConfigUpdates map[string]*string
+
+// ListUpdates returns the updates that store list for the topic.
+func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
+	updates, own := ConfigUpdates{}, o.Own(topic).List
+	ids, racks := list.joinIDs(","), strings.Join(list.Racks, ",")
+	if !slices.Equal(own.V.IDs, list.IDs) || !own.Known && racks == "" {
+		updates[SettingIDs.Key(topic)] = &ids
+	}
+	if !slices.Equal(own.V.Racks, list.Racks) {
+		updates[SettingRacks.Key(topic)] = &racks
+	}
+	return updates
+}
+
+// With returns the configuration after the updates.
+func (o *Observers) With(updates ConfigUpdates) Observers {
+	configs := map[string]string{}
+	maps.Copy(configs, o.Configs)
+	for key, value := range updates {
+		if value == nil {
+			delete(configs, key)
+		} else {
+			configs[key] = *value
+		}
+	}
+	return ParseObservers(configs, o.ZooKeeper)
+}
+
+// Reflects reports whether the updates are known to have been applied.
+func (o *Observers) Reflects(updates ConfigUpdates) bool {
+	return !o.Unknown && maps.Equal(o.Configs, o.With(updates).Configs)
+}

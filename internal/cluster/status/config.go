@@ -1,0 +1,76 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/textutil"
+)
+
+// ObserverSettings are the effective observer settings of a topic or, if Topic is empty, the cluster defaults.
+type ObserverSettings struct {
+	Topic string `json:"topic,omitempty"`
+	// Set reports whether a list is configured. If not, brokers fall back to their text file.
+	Set       bool             `json:"set"`
+	Brokers   []int32          `json:"brokers"`
+	Racks     []string         `json:"racks"`
+	Promotion kafka.Policy     `json:"promotion"`
+	Count     kafka.Value[int] `json:"count"`
+}
+
+func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
+	o := s.Observers.Of(topic)
+	return ObserverSettings{
+		Topic: topic, Set: o.List.Known, Promotion: o.Promotion, Count: o.Count,
+		Brokers: append([]int32{}, o.List.V.IDs...), Racks: append([]string{}, o.List.V.Racks...),
+	}
+}
+
+// checkConfig reports the parts of the observer configuration that have no effect, and returns the commands that remove
+// them.
+func (rb *builder) checkConfig() (fixes []Action) {
+	o := &rb.s.Observers
+	listed, unknown := o.Union(), rb.s.BrokersWhere(kafka.Broker.RackUnknown)
+	for _, id := range listed.IDs {
+		if !slices.ContainsFunc(rb.Brokers, func(b Broker) bool { return b.ID == id }) {
+			rb.addCause("Broker %d is listed as an observer, but is not in the cluster.", id)
+			fixes = append(fixes, Action{fmt.Sprintf("observer-patch promote %d", id), "removes it from the list"})
+		}
+	}
+	if len(listed.Racks) > 0 && len(unknown) > 0 {
+		rb.Unknown = append(rb.Unknown, "the role of "+textutil.Brokers(unknown)+
+			": observers are listed by rack, and the cluster does not report the racks of offline brokers")
+	}
+	for _, rack := range listed.Racks {
+		switch {
+		case slices.Contains(rb.s.Racks(), rack):
+		case len(unknown) > 0:
+			rb.addCause("Rack %q is listed for observers, but has no online broker.", rack)
+		default:
+			rb.misconfigured = true
+			rb.addCause("Rack %q is listed for observers, but no broker has it.", rack)
+			fixes = append(fixes, Action{operate.Request{Racks: []string{rack}}.Command("promote"), "removes it from the list"})
+		}
+	}
+	// Not a failure: an override may precede its topic, and ACLs may hide the topic.
+	if orphans := slices.DeleteFunc(o.Overrides(), func(t string) bool { return rb.s.Topic(t) != nil }); len(orphans) > 0 {
+		rb.addCause("Overrides name topics that do not exist, or that this user may not describe: %s.",
+			textutil.JoinFirst(orphans))
+		fixes = append(fixes, Action{operate.Request{Topics: orphans}.Command("reset"), "if these topics were deleted"})
+	}
+	for _, key := range slices.Sorted(maps.Keys(o.Invalid)) {
+		reason := o.Invalid[key]
+		if key == "observer.topics" && !o.ZooKeeper {
+			reason = "exempt topics with 'observer-patch promote --topic' instead"
+		}
+		rb.addCause("Brokers ignore %q: %s.", key+"="+o.Configs[key], reason)
+	}
+	if len(o.Invalid) > 0 {
+		rb.misconfigured = true
+		fixes = append(fixes, Action{"observer-patch reset --invalid", "deletes the keys that brokers ignore"})
+	}
+	return fixes
+}
