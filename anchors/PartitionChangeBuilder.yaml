@@ -7,6 +7,10 @@ anchors:
   in: "private ElectionResult electPreferredLeader("
   at: "int preferredReplica ="
   replace: targetReplicas
+- hunk: leader-preferred/fallback
+  in: "private ElectionResult electPreferredLeader("
+  at: ".skip(1)"
+  replace: .skip(1)
 - hunk: reassignment
   releases: ">=3.8"
   in: "private void completeReassignmentIfNeeded("

@@ -15,6 +15,10 @@ PartitionChangeBuilder setObservers(ObserverReplicas observers) {
 observers.exclude(UPSTREAM)
 // endregion
 
+// region leader-preferred/fallback: the preferred leader is not always the first replica
+.filter(replica -> replica != preferredReplica)
+// endregion
+
 // region reassignment: a reassignment does not wait for existing observers
 reassignmentReplicas.observers = observers;
 // endregion
