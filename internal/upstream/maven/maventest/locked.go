@@ -75,6 +75,12 @@ func Resolve(
 			wanted = append(wanted, a)
 		}
 	}
+	return Fetch(ctx, t, wanted)
+}
+
+// Fetch returns artifacts from the cache, downloading and verifying those that are missing.
+func Fetch(ctx context.Context, t testing.TB, wanted []release.LockedArtifact) []maven.Artifact {
+	t.Helper()
 	dir, err := cache.Dir()
 	require.NoError(t, err)
 	c, err := cache.Open(dir)
