@@ -43,6 +43,7 @@ func (h *harness) runHistories(ctx context.Context, t *testing.T, args ...string
 		java = append(java, "-XX:TieredStopAtLevel=1")
 	}
 	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), append(append(java, "histories.Main"), args...)...)
+	cmd.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + filepath.Join(h.dir, "observer.ids")} // no such file
 	out, err := cmd.Output()
 	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: invariant violated
 		require.NoError(t, err, "%s: the histories stopped: %s", h.version, out)
@@ -51,7 +52,10 @@ func (h *harness) runHistories(ctx context.Context, t *testing.T, args ...string
 }
 
 func randomHistories(t *testing.T, h harness) {
-	const batch = 4_000
+	batch := 4_000
+	if *minutes > 0 {
+		batch = 500_000 // amortizes the JVM's warm-up
+	}
 	end := time.Now().Add(time.Duration(*minutes) * time.Minute)
 	for next := *seed; next == *seed || time.Now().Before(end); next += batch {
 		report, passed := h.runHistories(t.Context(), t, "random", fmt.Sprint(next), fmt.Sprint(batch))

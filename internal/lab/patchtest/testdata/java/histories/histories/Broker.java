@@ -36,6 +36,8 @@ final class Broker {
     final List<Integer> log = new ArrayList<>();
     /** The records that a power loss or a new disk took. */
     final Set<Integer> lostRecords = new HashSet<>();
+    /** The records in *.saved.log files, which are flushed and outlive the replica. */
+    final Set<Integer> savedRecords = new HashSet<>();
     int highWatermark;
     private int recoveryPoint;
     private int highWatermarkCheckpoint;
@@ -43,7 +45,7 @@ final class Broker {
     boolean latched;
 
     PartitionRegistration partition;
-    private ObserverConfig observers = ObserverConfig.NONE;
+    ObserverConfig observers = ObserverConfig.NONE;
 
     /** What a leader knows about its followers. */
     private final int[] followerEnd = new int[Cluster.BROKERS + 1];
@@ -82,7 +84,7 @@ final class Broker {
         partition = newPartition;
         observers = newObservers;
         if (!Replicas.contains(partition.replicas, id)) {
-            replaceDisk();
+            cut(0);
             lostRecords.clear();
         }
         if (newEpoch) {
@@ -144,7 +146,12 @@ final class Broker {
     }
 
     private boolean mayJoinIsr(int follower) {
-        return !hooks.contains(LeaderHook.ADMISSION) || !isObserver(follower) || observers.promotion() && isUnderMinIsr();
+        return !hooks.contains(LeaderHook.ADMISSION) || !isObserver(follower) || partition.isr.length < promoteBelow();
+    }
+
+    private int promoteBelow() {
+        return hooks.contains(LeaderHook.PROMOTION)
+            ? observers.resolved.promoteBelow(observers.fullReplicas(partition), settings.minIsr()) : 0;
     }
 
     /**
@@ -163,7 +170,7 @@ final class Broker {
             }
         }
         withObservers.addAll(outOfSync);
-        boolean enough = partition.isr.length - withObservers.size() >= settings.minIsr();
+        boolean enough = partition.isr.length - withObservers.size() >= Math.max(settings.minIsr(), promoteBelow());
         return enough && hooks.contains(LeaderHook.EVICTION) ? withObservers : outOfSync;
     }
 
@@ -172,6 +179,10 @@ final class Broker {
      * records.
      */
     boolean truncateTo(int end, Checker checker) {
+        if (hooks.contains(LeaderHook.SALVAGE) && observers.resolved.isConfigured()
+            && (isObserver() || end < highWatermark)) {
+            savedRecords.addAll(log.subList(end, log.size()));
+        }
         if (end < highWatermark && isObserver() && !settings.uncleanElection() && hooks.contains(LeaderHook.LATCH)) {
             latched = true;
             return false;
@@ -201,6 +212,7 @@ final class Broker {
 
     void replaceDisk() {
         lostRecords.addAll(log);
+        savedRecords.clear();
         cut(0);
     }
 

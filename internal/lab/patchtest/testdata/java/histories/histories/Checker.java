@@ -6,8 +6,11 @@ package histories;
 
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.BitSet;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
@@ -25,6 +28,10 @@ final class Checker {
     private final Settings settings;
     /** The acknowledged records, without those that the history was allowed to lose. */
     private final List<Integer> acknowledged = new ArrayList<>();
+    /** All records that were acknowledged, including lost ones. */
+    private final BitSet everAcknowledged = new BitSet();
+    /** Per broker, the records for which it stopped fetching. */
+    private final Map<Integer, Set<Integer>> guarded = new HashMap<>();
     /** The epoch of the last leader that was allowed to lose records. What older leaders acknowledge does not count. */
     private int lossEpoch;
     /** The replicas of which the last clean election took one. */
@@ -47,6 +54,7 @@ final class Checker {
             int record = leader.log.get(offset);
             if (offset == acknowledged.size()) {
                 acknowledged.add(record);
+                everAcknowledged.set(record);
             } else if (acknowledged.get(offset) != record) {
                 throw new Violation(Rule.TWO_LEADERS, "leader " + leader.id + " acknowledged record " + record
                     + " at the offset of record " + acknowledged.get(offset));
@@ -57,7 +65,8 @@ final class Checker {
     void partitionChanged(
         PartitionRegistration before, List<Integer> proposedIsr, PartitionRegistration after, IntPredicate mayLead
     ) {
-        if (!settings.uncleanElection() && isKeptBy(before.replicas) && !isKeptBy(after.replicas)
+        if (!settings.uncleanElection() && !Arrays.equals(before.replicas, after.replicas)
+            && isKeptBy(before.replicas) && !isKeptBy(after.replicas)
             && Arrays.stream(after.isr).noneMatch(id -> cluster.broker(id).lostRecords.containsAll(missing(id)))) {
             throw new Violation(Rule.LAST_COPY_DELETED, "no replica that is left has all acknowledged records");
         }
@@ -94,7 +103,7 @@ final class Checker {
     private void joined(int replica, PartitionRegistration before, PartitionRegistration after) {
         ObserverConfig observers = cluster.controller().observers();
         boolean observer = observers.isObserver(replica, before) && observers.isObserver(replica, after);
-        boolean promoted = observers.promotion() && before.isr.length < settings.minIsr();
+        boolean promoted = before.isr.length < observers.promisedIsr(before, settings.minIsr());
         if (ReleasedController.IS_PATCHED && observer && !promoted) {
             throw new Violation(Rule.OBSERVER_JOINED, "observer " + replica + " joined the ISR");
         }
@@ -171,9 +180,38 @@ final class Checker {
             throw new Violation(Rule.OBSERVER_CUT, "observer " + follower.id + " cut its log at " + end
                 + ", below its high watermark " + follower.highWatermark);
         }
+        int protectedEnd = follower.isObserver() ? follower.log.size() : follower.highWatermark;
+        for (int offset = end; offset < protectedEnd; offset++) {
+            int record = follower.log.get(offset);
+            if (everAcknowledged.get(record) && !follower.savedRecords.contains(record) && follower.observers.hasList()) {
+                throw new Violation(Rule.NOT_SAVED, "broker " + follower.id + " deleted record " + record);
+            }
+        }
     }
 
-    void latched(Broker observer) {
+    void diskReplaced(int broker) {
+        guarded.remove(broker);
+    }
+
+    /** The available brokers have caught up; the others are fenced. */
+    void settled() {
+        Controller controller = cluster.controller();
+        PartitionRegistration partition = controller.partition();
+        int promised = controller.observers().promisedIsr(partition, settings.minIsr());
+        if (partition.leader == NOBODY || partition.isr.length >= promised) {
+            return;
+        }
+        for (int id : partition.replicas) {
+            if (controller.isActive(id) && !cluster.broker(id).latched && !Replicas.contains(partition.isr, id)) {
+                throw new Violation(Rule.NOT_PROMOTED, "broker " + id + " stays out of an ISR smaller than " + promised);
+            }
+        }
+    }
+
+    /** An observer stopped fetching instead of truncating its log to this offset. */
+    void latched(Broker observer, int end) {
+        guarded.computeIfAbsent(observer.id, id -> new HashSet<>())
+            .addAll(observer.log.subList(end, observer.log.size()));
         if (lossEpoch == 0) {
             throw new Violation(Rule.NEEDLESS_LATCH, "observer " + observer.id + " stopped fetching, but no record was lost");
         }
@@ -181,12 +219,24 @@ final class Checker {
 
     /** All brokers have been back for a while. */
     void atRest() {
+        guarded.forEach((id, records) -> {
+            for (int record : records) {
+                if (!cluster.broker(id).log.contains(record) && !cluster.broker(id).savedRecords.contains(record)) {
+                    throw new Violation(Rule.GUARDED_RECORDS_LOST, "broker " + id + " no longer has record " + record);
+                }
+            }
+        });
         PartitionRegistration partition = cluster.controller().partition();
         ObserverConfig observers = cluster.controller().observers();
         if (partition.leader == NOBODY) {
             throw new Violation(Rule.STUCK_LEADERLESS, "there is no leader, although all brokers are back");
         }
         if (cluster.controller().isReassigning()) {
+            // A promoted observer that stopped fetching resumes only in a new leader epoch, or after a restart.
+            if (Arrays.stream(partition.replicas)
+                .anyMatch(id -> cluster.broker(id).latched && !observers.isObserver(id, partition))) {
+                return;
+            }
             throw new Violation(Rule.STUCK_REASSIGNMENT, "the reassignment does not complete");
         }
         boolean patched = ReleasedController.IS_PATCHED;
@@ -197,11 +247,18 @@ final class Checker {
             }
         }
         long others = Arrays.stream(partition.isr).filter(id -> !observers.isObserver(id, partition)).count();
-        if (patched && others >= settings.minIsr() && others < partition.isr.length) {
+        int enough = Math.max(settings.minIsr(), observers.promisedIsr(partition, settings.minIsr()));
+        if (patched && others >= enough && others < partition.isr.length) {
             throw new Violation(Rule.STUCK_OBSERVER, "an observer stays in the ISR");
         }
+        int preferred = Arrays.stream(partition.replicas).filter(id -> !observers.isObserver(id, partition))
+            .findFirst().orElseThrow();
+        boolean balanced = partition.leader == preferred || partition.leader == partition.replicas[0];
+        if (!balanced && Replicas.contains(partition.isr, preferred)) {
+            throw new Violation(Rule.STUCK_LEADER, "broker " + preferred + " does not become the leader");
+        }
         boolean latched = Arrays.stream(partition.replicas).anyMatch(id -> cluster.broker(id).latched);
-        if (patched && observers.promotion() && !latched && partition.isr.length < Math.min(settings.minIsr(), partition.replicas.length)) {
+        if (patched && !latched && partition.isr.length < Math.min(settings.minIsr(), partition.replicas.length)) {
             throw new Violation(Rule.STUCK_WRITES, "the ISR stays below min.insync.replicas");
         }
     }

@@ -78,7 +78,7 @@ final class Cluster {
         }
         if (common < follower.log.size()) {
             if (!follower.truncateTo(common, checker)) {
-                checker.latched(follower);
+                checker.latched(follower, common);
                 return true;
             }
         }
@@ -150,6 +150,7 @@ final class Cluster {
             return false;
         }
         brokers[id].replaceDisk();
+        checker.diskReplaced(id);
         return true;
     }
 
@@ -247,6 +248,21 @@ final class Cluster {
         }
         controller.configure(config);
         return publish();
+    }
+
+    boolean switchOver() {
+        int leader = controller.partition().leader;
+        return leader > 0 && configure(controller.observers().switchOverFrom(leader));
+    }
+
+    /** Time passes without new faults or repairs. Then promotion has to have done its work. */
+    boolean settle() {
+        for (int id = 1; id <= BROKERS; id++) {
+            fence(id);
+        }
+        work();
+        checker.settled();
+        return true;
     }
 
     /** Propagates metadata to all connected brokers. */

@@ -42,7 +42,6 @@ final class Controller {
         for (int broker = 1; broker <= Cluster.BROKERS; broker++) {
             active.add(broker);
         }
-        configure(ObserverConfig.NONE);
     }
 
     PartitionRegistration partition() {
@@ -60,9 +59,6 @@ final class Controller {
 
     void configure(ObserverConfig config) {
         observers = config;
-        if (ReleasedController.IS_PATCHED) {
-            ReleasedController.configureObservers(config.toMap());
-        }
     }
 
     /** Handles a leader's AlterPartition request. */
@@ -173,7 +169,7 @@ final class Controller {
             return false;
         }
         PartitionChangeBuilder change = allowUnclean(change(this::isActive));
-        boolean unclean = ReleasedController.cancelReassignment(change, partition);
+        boolean unclean = ReleasedController.cancelReassignment(change, partition, observers.resolved);
         if (unclean && !settings.uncleanElection()) {
             return false;
         }
@@ -193,7 +189,12 @@ final class Controller {
 
     private PartitionChangeBuilder change(IntPredicate mayLeadAfterwards, boolean elr) {
         mayLead = mayLeadAfterwards;
-        return ReleasedController.change(partition, this::isAcceptable, Math.min(settings.minIsr(), partition.replicas.length), elr);
+        int minIsr = Math.min(settings.minIsr(), partition.replicas.length);
+        PartitionChangeBuilder change = ReleasedController.change(partition, this::isAcceptable, minIsr, elr);
+        if (ReleasedController.IS_PATCHED) {
+            observers.resolved.passTo(change);
+        }
+        return change;
     }
 
     /** Answers as upstream's LeaderAcceptor, which looks up the directory of the replica. */

@@ -7,7 +7,8 @@ package histories;
 import java.io.PrintStream;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Random;
+import java.util.SplittableRandom;
+import java.util.random.RandomGenerator;
 
 /** What happens to a partition, step by step, until a rule is broken. At the end all brokers come back. */
 record History(Settings settings, List<Step> steps) {
@@ -15,7 +16,7 @@ record History(Settings settings, List<Step> steps) {
 
     /** Generates and runs a history. Returns the steps that were possible, and the rule that the last one broke. */
     static Result random(long seed, Scope scope) {
-        Random random = new Random(seed);
+        RandomGenerator random = new SplittableRandom(seed);
         Settings settings = Settings.random(random, scope);
         List<Step> steps = new ArrayList<>();
         Cluster cluster = new Cluster(settings, scope);

@@ -15,6 +15,7 @@ import org.apache.kafka.controller.ReleasedController;
 /** Runs histories on the release that is on the class path. */
 final class Main {
     private static final int ENOUGH = 5;
+    private static final int PROGRESS_INTERVAL = 100_000;
 
     private Main() { }
 
@@ -49,6 +50,10 @@ final class Main {
         Map<Rule, Found> found = new EnumMap<>(Rule.class);
         long start = System.nanoTime();
         for (long seed = first; seed < first + count; seed++) {
+            if (seed > first && (seed - first) % PROGRESS_INTERVAL == 0) {
+                System.err.printf("%d histories so far; violated: %s%n", seed - first,
+                    found.entrySet().stream().map(e -> e.getKey() + " (seed " + e.getValue().seed + ")").toList());
+            }
             History.Result result = History.random(seed, scope);
             if (result.violation() == null) {
                 continue;

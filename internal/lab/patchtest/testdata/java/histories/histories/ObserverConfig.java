@@ -4,55 +4,132 @@
  */
 package histories;
 
+import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.stream.Collectors;
+import java.util.TreeMap;
+import java.util.random.RandomGenerator;
 
+import org.apache.kafka.controller.ReleasedController;
+import org.apache.kafka.controller.ReleasedController.TopicObservers;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 
 /**
- * The configuration of observers.
- *
- * @param brokers observer.broker.ids
- * @param promotion whether observer.promotion is under-min-isr
- * @param inTopic whether observer.topics matches the partition's topic
+ * The observer.* cluster defaults. Elections, promotion and saving follow {@link #resolved}, which the patch computes.
+ * The checker uses the methods of this class, which restate docs/configuration.md.
  */
-record ObserverConfig(Set<Integer> brokers, boolean promotion, boolean inTopic) {
-    static final ObserverConfig NONE = new ObserverConfig(Set.of(), false, true);
+final class ObserverConfig {
+    private static final Map<Integer, String> RACKS = Map.of(1, "a", 2, "a", 3, "b", 4, "b", 5, "c");
+    private static final String TOPIC = "ledger";
+    private static final String DEFAULT = "observer.";
+    private static final String OVERRIDE = "observer.topic." + TOPIC + ".";
+    private static final String OTHER_TOPIC = "observer.topic." + TOPIC + ".eu.";
 
-    /** Returns the configuration as the patch reads it. */
-    Map<String, String> toMap() {
-        return Map.of("observer.broker.ids", ids(),
-            "observer.promotion", promotion ? "under-min-isr" : "none",
-            "observer.topics", inTopic ? ".*" : "another-topic");
+    static final ObserverConfig NONE = new ObserverConfig(Map.of());
+
+    /** Null on an unpatched release. */
+    final TopicObservers resolved;
+    private final Map<String, String> configs;
+    private final boolean[] listed = new boolean[Cluster.BROKERS + 1];
+    private final String promotion;
+    private final ObserverConfig[] switchovers = new ObserverConfig[Cluster.BROKERS + 1];
+
+    private ObserverConfig(Map<String, String> configs) {
+        this.configs = configs;
+        resolved = ReleasedController.IS_PATCHED ? new TopicObservers(configs, RACKS, TOPIC) : null;
+        promotion = configs.getOrDefault(OVERRIDE + "promotion", configs.getOrDefault(DEFAULT + "promotion", "none"));
+        String scope = hasList(OVERRIDE) ? OVERRIDE : DEFAULT;
+        RACKS.forEach((id, rack) ->
+            listed[id] = values(scope + "broker.ids").contains(id.toString()) || values(scope + "racks").contains(rack));
     }
 
-    @Override
-    public String toString() {
-        return "observer.broker.ids=" + ids() + (promotion ? ", observer.promotion=under-min-isr" : "")
-            + (inTopic ? "" : ", observer.topics=another-topic");
+    static ObserverConfig random(RandomGenerator random) {
+        Map<String, String> configs = new TreeMap<>();
+        for (String scope : List.of(DEFAULT, OVERRIDE, OTHER_TOPIC)) {
+            int percent = scope.equals(DEFAULT) ? 70 : 25;
+            if (random.nextInt(100) < percent) {
+                configs.put(scope + "broker.ids", oneOf(random, "", "1", "2", "3", "4", "4", "5", "1,4", "2,3", "4,5"));
+            }
+            if (random.nextInt(100) < percent / 2) {
+                configs.put(scope + "racks", oneOf(random, "", "a", "b", "c", "b,c", "unknown"));
+            }
+            if (random.nextInt(100) < percent) {
+                configs.put(scope + "promotion", oneOf(random, "none", "under-min-isr", "under-replicated"));
+            }
+        }
+        return new ObserverConfig(configs);
     }
 
-    private String ids() {
-        return brokers.stream().map(String::valueOf).collect(Collectors.joining(","));
+    private static String oneOf(RandomGenerator random, String... values) {
+        return values[random.nextInt(values.length)];
+    }
+
+    /** Returns this configuration with an override that makes the leader's rack the topic's only observers. */
+    ObserverConfig switchOverFrom(int leader) {
+        if (switchovers[leader] == null) {
+            Map<String, String> next = new TreeMap<>(configs);
+            next.remove(OVERRIDE + "broker.ids");
+            next.put(OVERRIDE + "racks", RACKS.get(leader));
+            switchovers[leader] = next.equals(configs) ? this : new ObserverConfig(next);
+        }
+        return switchovers[leader];
+    }
+
+    private List<String> values(String key) {
+        return Arrays.asList(configs.getOrDefault(key, "").split(","));
+    }
+
+    private boolean hasList(String scope) {
+        return configs.containsKey(scope + "broker.ids") || configs.containsKey(scope + "racks");
+    }
+
+    /** Reports whether the topic has a list of observers, even an empty one. */
+    boolean hasList() {
+        return hasList(OVERRIDE) || hasList(DEFAULT);
     }
 
     /** Reports whether a replica is on a listed broker, and some replica that is to stay is not. */
     boolean isListed(int broker, PartitionRegistration partition) {
-        if (!brokers.contains(broker)) {
-            return false;
-        }
-        for (int replica : partition.replicas) {
-            if (!brokers.contains(replica) && !Replicas.contains(partition.removingReplicas, replica)) {
-                return true;
-            }
-        }
-        return false;
+        return listed[broker] && fullReplicas(partition, partition.removingReplicas) > 0;
     }
 
     /** Reports whether a replica is an observer. One that a reassignment adds is not, until it is in sync. */
     boolean isObserver(int broker, PartitionRegistration partition) {
-        return inTopic && isListed(broker, partition) && !Replicas.contains(partition.addingReplicas, broker);
+        return isListed(broker, partition) && !Replicas.contains(partition.addingReplicas, broker);
+    }
+
+    /** Returns the ISR size that promotion maintains. */
+    int promisedIsr(PartitionRegistration partition, int minIsr) {
+        int full = fullReplicas(partition);
+        if (full < minIsr) {
+            return partition.replicas.length;
+        }
+        return switch (promotion) {
+            case "under-replicated" -> full;
+            case "under-min-isr" -> minIsr;
+            default -> 0;
+        };
+    }
+
+    /** Returns the number of replicas on unlisted brokers before or after a reassignment, whichever is lower. */
+    int fullReplicas(PartitionRegistration partition) {
+        return Math.min(fullReplicas(partition, partition.addingReplicas),
+            fullReplicas(partition, partition.removingReplicas));
+    }
+
+    private int fullReplicas(PartitionRegistration partition, int[] except) {
+        int count = 0;
+        for (int replica : partition.replicas) {
+            if (!listed[replica] && !Replicas.contains(except, replica)) {
+                count++;
+            }
+        }
+        return count;
+    }
+
+    @Override
+    public String toString() {
+        return configs.toString();
     }
 }

@@ -16,14 +16,18 @@ enum Rule {
     UNCLEAN_ELECTION("A replica outside the ISR and the ELR is elected only where the topic allows it."),
     OBSERVER_ELECTED("An observer outside the ISR and the ELR is never elected."),
     OBSERVER_PREFERRED("An observer is elected only while no other in-sync replica can lead."),
-    OBSERVER_JOINED("An observer joins the ISR only by promotion, below min.insync.replicas."),
+    OBSERVER_JOINED("An observer joins the ISR only by promotion, or if there are too few full replicas."),
     OBSERVER_CUT("An observer keeps what is below its high watermark, unless the topic allows unclean election."),
+    NOT_PROMOTED("Available observers fill the ISR up to the size that the promotion policy promises."),
+    NOT_SAVED("A current or former observer saves acknowledged records before it truncates them."),
+    GUARDED_RECORDS_LOST("Records for which an observer stopped fetching survive anything but the loss of its disk."),
     NEEDLESS_LATCH("An observer stops fetching only when the leader has lost records."),
     STUCK_LEADERLESS("Once all brokers are back, the partition has a leader."),
     STUCK_REASSIGNMENT("Once all brokers are back, a reassignment completes."),
     STUCK_FOLLOWER("Once all brokers are back, all replicas but observers are in sync."),
     STUCK_OBSERVER("Once all brokers are back, observers are out of the ISR, if the others are enough."),
-    STUCK_WRITES("Once all brokers are back, promotion makes up for missing in-sync replicas.");
+    STUCK_LEADER("Once all brokers are back, leader balancing elects the first replica that is not an observer."),
+    STUCK_WRITES("Once all brokers are back, the partition accepts writes under every promotion policy.");
 
     final String text;
 

@@ -5,7 +5,7 @@
 package histories;
 
 import java.util.List;
-import java.util.Random;
+import java.util.random.RandomGenerator;
 
 import org.apache.kafka.controller.ReleasedController;
 
@@ -18,7 +18,7 @@ import org.apache.kafka.controller.ReleasedController;
  * @param elr whether eligible leader replicas are turned on
  */
 record Settings(int replicas, int minIsr, boolean uncleanElection, boolean elr) {
-    static Settings random(Random random, Scope scope) {
+    static Settings random(RandomGenerator random, Scope scope) {
         return new Settings(3 + random.nextInt(2), 1 + random.nextInt(3), random.nextInt(4) == 0,
             random.nextBoolean() && ReleasedController.HAS_ELR && !scope.avoided().contains(UpstreamDefect.LAST_LEADER_DOWN));
     }

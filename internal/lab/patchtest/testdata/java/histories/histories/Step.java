@@ -5,12 +5,12 @@
 package histories;
 
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
-import java.util.Set;
-import java.util.TreeSet;
 import java.util.function.Predicate;
+import java.util.random.RandomGenerator;
 
 /**
  * Something that happens to a cluster.
@@ -19,6 +19,14 @@ import java.util.function.Predicate;
  * @param action does it, and returns false if it is not possible now
  */
 record Step(String text, Predicate<Cluster> action) {
+    /** Steps other than reassignments come from a fixed pool: creating one costs more than playing it. */
+    private static final Step[] POOL = new Step[1 << 14];
+
+    static {
+        Random random = new Random(0);
+        Arrays.setAll(POOL, i -> generate(random));
+    }
+
     static Step write(int leader) {
         return new Step("a record is written to broker " + leader, c -> c.produce(leader));
     }
@@ -103,10 +111,22 @@ record Step(String text, Predicate<Cluster> action) {
         return new Step("set " + config, c -> c.configure(config));
     }
 
+    static Step switchOver() {
+        return new Step("the leader's rack becomes the topic's observer rack", Cluster::switchOver);
+    }
+
+    static Step settle() {
+        return new Step("unreachable brokers are fenced, and the others catch up", Cluster::settle);
+    }
+
     /** Returns a random step, weighted toward normal operation over faults. */
-    static Step random(Random random) {
+    static Step random(RandomGenerator random) {
+        return random.nextInt(100) < 2 ? reassign(randomReplicas(random)) : POOL[random.nextInt(POOL.length)];
+    }
+
+    private static Step generate(Random random) {
         int broker = 1 + random.nextInt(Cluster.BROKERS);
-        int percent = random.nextInt(100);
+        int percent = random.nextInt(98);
         if ((percent -= 14) < 0) return write(broker);
         if ((percent -= 22) < 0) return fetch(broker);
         if ((percent -= 4) < 0) return fetchOne(broker);
@@ -125,22 +145,14 @@ record Step(String text, Predicate<Cluster> action) {
         if ((percent -= 2) < 0) return electPreferredLeader();
         if ((percent -= 1) < 0) return electUncleanLeader();
         if ((percent -= 2) < 0) return assignDirectory(broker);
-        if ((percent -= 2) < 0) return reassign(randomReplicas(random));
         if ((percent -= 1) < 0) return cancelReassignment();
-        return configure(randomObservers(random));
+        if ((percent -= 1) < 0) return random.nextInt(3) == 0 ? settle() : switchOver();
+        return configure(ObserverConfig.random(random));
     }
 
-    private static List<Integer> randomReplicas(Random random) {
+    private static List<Integer> randomReplicas(RandomGenerator random) {
         List<Integer> brokers = new ArrayList<>(List.of(1, 2, 3, 4, 5));
-        Collections.shuffle(brokers, random);
+        Collections.shuffle(brokers, new Random(random.nextLong()));
         return List.copyOf(brokers.subList(0, 1 + random.nextInt(4)));
-    }
-
-    private static ObserverConfig randomObservers(Random random) {
-        Set<Integer> brokers = new TreeSet<>();
-        for (int count = random.nextInt(3); count > 0; count--) {
-            brokers.add(random.nextBoolean() ? 4 : 1 + random.nextInt(Cluster.BROKERS));
-        }
-        return new ObserverConfig(brokers, random.nextBoolean(), random.nextInt(5) > 0);
     }
 }

@@ -8,11 +8,14 @@ import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.IntPredicate;
 
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.metadata.RegisterBrokerRecord;
+import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.server.common.MetadataVersion;
@@ -57,12 +60,40 @@ public final class ReleasedController {
 
     private ReleasedController() { }
 
-    /** Hands the patch its configuration, as the metadata log does. */
-    public static void configureObservers(Map<String, String> configs) {
-        try {
-            call(Class.forName(OBSERVERS).getMethod("configure", Map.class), null, configs);
-        } catch (ReflectiveOperationException e) {
-            throw new IllegalStateException(e);
+    /** The patch's ObserverReplicas of one topic. Reflective, because the histories also run on unpatched releases. */
+    public static final class TopicObservers {
+        private static final Method SET_OBSERVERS = find(PartitionChangeBuilder.class, "setObservers");
+        private static final Class<?> TYPE = SET_OBSERVERS.getParameterTypes()[0];
+        private static final Method PROMOTE_BELOW = find(TYPE, "promoteBelow");
+        private static final Method IS_CONFIGURED = find(TYPE, "isConfigured");
+        private static final Method EXCLUDE = find(TYPE, "exclude");
+
+        private final Object observers;
+
+        /** Resolves a topic against the cluster defaults and the rack of each broker. */
+        public TopicObservers(Map<String, String> configs, Map<Integer, String> racks, String topic) {
+            Map<Integer, BrokerRegistration> brokers = new HashMap<>();
+            racks.forEach((id, rack) ->
+                brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
+            Constructor<?> constructor = TYPE.getDeclaredConstructors()[0];
+            Object config = create(constructor.getParameterTypes()[0].getDeclaredConstructors()[0], configs, brokers);
+            observers = create(constructor, config, topic);
+        }
+
+        public void passTo(PartitionChangeBuilder builder) {
+            call(SET_OBSERVERS, builder, observers);
+        }
+
+        public int promoteBelow(int fullReplicas, int minIsr) {
+            return (int) call(PROMOTE_BELOW, observers, fullReplicas, minIsr);
+        }
+
+        public boolean isConfigured() {
+            return (boolean) call(IS_CONFIGURED, observers);
+        }
+
+        private int firstFullReplica(List<Integer> replicas) {
+            return (Integer) ((List<?>) call(EXCLUDE, observers, replicas)).get(0);
         }
     }
 
@@ -84,12 +115,8 @@ public final class ReleasedController {
     /** Returns a change of a partition. What it leads to is decided by the release, in build(). */
     public static PartitionChangeBuilder change(PartitionRegistration partition, IntPredicate mayLead, int minIsr, boolean elr) {
         Object[] arguments = {partition, new Uuid(1, 2), 0, mayLead, METADATA_VERSION, minIsr, elr};
-        PartitionChangeBuilder builder;
-        try {
-            builder = (PartitionChangeBuilder) BUILDER.newInstance(Arrays.copyOf(arguments, BUILDER.getParameterCount()));
-        } catch (ReflectiveOperationException e) {
-            throw new IllegalStateException(e);
-        }
+        PartitionChangeBuilder builder =
+            (PartitionChangeBuilder) create(BUILDER, Arrays.copyOf(arguments, BUILDER.getParameterCount()));
         if (SET_ELR_ENABLED != null) {
             call(SET_ELR_ENABLED, builder, elr);
         }
@@ -110,8 +137,13 @@ public final class ReleasedController {
     }
 
     /** Makes the change a cancellation of the partition's reassignment. Returns whether that is an unclean election. */
-    public static boolean cancelReassignment(PartitionChangeBuilder builder, PartitionRegistration partition) {
+    public static boolean cancelReassignment(
+        PartitionChangeBuilder builder, PartitionRegistration partition, TopicObservers observers
+    ) {
         PartitionReassignmentRevert revert = new PartitionReassignmentRevert(partition);
+        if (IS_PATCHED && revert.unclean()) { // models the hook reassignment-cancel
+            revert.isr().set(0, observers.firstFullReplica(revert.replicas()));
+        }
         builder.setTargetIsr(revert.isr()).setTargetReplicas(revert.replicas())
             .setTargetRemoving(List.of()).setTargetAdding(List.of());
         return revert.unclean();
@@ -119,12 +151,12 @@ public final class ReleasedController {
 
     /** Returns the partition's eligible leader replicas. */
     public static int[] elr(PartitionRegistration partition) {
-        return HAS_ELR ? field(partition, "elr") : new int[0];
+        return HAS_ELR ? partition.elr : new int[0];
     }
 
     /** Returns the last known ELR, which from 4.0 on holds the last known leader alone. */
     public static int[] lastKnownElr(PartitionRegistration partition) {
-        return HAS_ELR ? field(partition, "lastKnownElr") : new int[0];
+        return HAS_ELR ? partition.lastKnownElr : new int[0];
     }
 
     private static MetadataVersion latestProduction() {
@@ -132,9 +164,9 @@ public final class ReleasedController {
         return (MetadataVersion) call(method != null ? method : find(MetadataVersion.class, "latest"), null); // 3.6
     }
 
-    private static int[] field(PartitionRegistration partition, String name) {
+    private static Object create(Constructor<?> constructor, Object... arguments) {
         try {
-            return (int[]) PartitionRegistration.class.getField(name).get(partition);
+            return constructor.newInstance(arguments);
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException(e);
         }
