@@ -158,7 +158,7 @@ soak: build build-lab
 histories:
 	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -minutes $(or $(MINUTES),20) -seed $(or $(SEED),$(shell date +%s))
 
-## upstream-tests: upstream's own tests on stock and on patched jars, with the same results; writes evidence/upstream-tests.md
+## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/upstream-tests.md
 upstream-tests:
 	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./internal/lab/patchtest -page $(CURDIR)/evidence/upstream-tests.md
 
@@ -171,7 +171,7 @@ throughput: build
 mutation:
 	rm -rf bin/mutations
 	$(GO) test -tags mutation -timeout 3h -count 1 -v -run Mutants ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations"
-	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks isr and isr-eviction. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
+	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks that others call: isr, isr-eviction, lag, gauges, salvage and controller-config. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
 arm64: jars binary-arm64
@@ -185,9 +185,10 @@ docs:
 	bin/venv/bin/pip install -q zensical==0.1.6
 	bin/venv/bin/zensical build --clean --strict
 
-## bench: how long check, build and verify take, measured in one run
+## bench: how long check, build, verify and the broker's observer check take, measured in one run
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
+	$(GO) test -tags bench -timeout 1h -count 1 -v -run ObserverCheckSpeed ./internal/lab/patchtest
 
 ## release: static binaries, SBOMs, Debian and RPM packages of HEAD in bin/release, built twice and compared (make release SIGN=KEY)
 release:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/maven/maventest"
 )
 
@@ -38,7 +40,7 @@ func TestLeader(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	h := newCoreHarness(ctx, t, "4.1.0", "")
-	h.compileTests(ctx, t, "partition")
+	h.compileTests(ctx, t, "rules", "controller", "partition")
 	report, passed := h.junit(ctx, t, "PartitionTest", "NodeTest")
 	require.True(t, passed, report)
 }
@@ -72,6 +74,12 @@ func compileInputs(ctx context.Context, t *testing.T, version string) (*harness,
 	}
 	in.Scalac = maventest.Resolve(ctx, t, version, "scalac/2.13", nil)
 	for _, a := range maventest.Resolve(ctx, t, version, "test", nil) {
+		h.classPath = append(h.classPath, a.Path)
+	}
+	// Some tests capture logs. The test jars do not declare a logging backend.
+	for _, a := range maventest.Resolve(ctx, t, version, "lab/2.13", func(c maven.Coordinates) bool {
+		return strings.HasSuffix(c.Artifact, "reload4j") || c.Artifact == "log4j-slf4j-impl"
+	}) {
 		h.classPath = append(h.classPath, a.Path)
 	}
 	return h, in, plan

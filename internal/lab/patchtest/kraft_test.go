@@ -33,6 +33,9 @@ var withTestJars = []string{"3.7.1", "3.9.2", "4.1.0", "4.3.1"}
 
 const metadataSources = "metadata/src/main/java/"
 
+// sharedCases is the table that tests both the Java and the Go code that decide who is an observer.
+const sharedCases = "../../cluster/kafka/testdata/observers.json"
+
 // harness runs Java tests against the patched classes of one release.
 type harness struct {
 	version string
@@ -63,7 +66,7 @@ func newMetadataHarness(ctx context.Context, t *testing.T, version, without stri
 	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: maventest.OldestScalac})
 	require.NoError(t, err)
 
-	h := &harness{version: version, jdk: jdk, dir: t.TempDir()}
+	h := &harness{version: version, jdk: jdk, dir: t.TempDir(), env: []string{"KAFKA_OBSERVER_BROKER_IDS=77"}}
 	for _, a := range maventest.Resolve(ctx, t, version, "classpath/2.13", nil) {
 		h.classPath = append(h.classPath, a.Path)
 	}
@@ -149,8 +152,11 @@ func (h *harness) launch(
 ) (output string, passed bool) {
 	t.Helper()
 	ids := filepath.Join(t.TempDir(), "observer.ids")
+	cases, err := filepath.Abs(sharedCases)
+	require.NoError(t, err)
+	require.FileExists(t, cases) // also makes it an input of Go's test cache
 	args := append(slices.Clone(h.jvm), "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dkafka.version="+h.version,
-		"-cp", h.path(),
+		"-Dobserver.cases="+cases, "-cp", h.path(),
 		"org.junit.platform.console.ConsoleLauncher", "execute", "--disable-banner", "--disable-ansi-colors",
 		"--fail-if-no-tests")
 	args = append(args, options...)
@@ -166,11 +172,11 @@ func (h *harness) launch(
 	}
 	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), args...)
 	cmd.Dir = t.TempDir() // upstream's tests write into the working directory
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "KAFKA_OBSERVER_IDS_FILE=" + ids, "KAFKA_OBSERVER_BROKER_IDS=7"}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "KAFKA_OBSERVER_IDS_FILE=" + ids}
 	cmd.Env = append(cmd.Env, h.env...)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	err := cmd.Run()
+	err = cmd.Run()
 	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: tests failed
 		require.NoError(t, err, "%s: JUnit did not come to its end: %s", h.version, out.String())
 	}
@@ -178,7 +184,7 @@ func (h *harness) launch(
 }
 
 // ruleClasses lists the tests that do not need upstream's test jars.
-var ruleClasses = []string{"ConfigTest", "ElectionTest", "PlacementTest", "ReassignmentTest"}
+var ruleClasses = []string{"ConfigTest", "ElectionTest", "ReassignmentTest"}
 
 // The releases cover every variant of the upstream controller. Some also run random histories.
 func TestController(t *testing.T) {
@@ -200,7 +206,7 @@ func TestController(t *testing.T) {
 				defer cancel()
 				classes := ruleClasses
 				if slices.Contains(withTestJars, version) {
-					classes = append([]string{"ControllerTest"}, classes...)
+					classes = append([]string{"ControllerTest", "OverrideTest", "PlacementTest"}, classes...)
 				}
 				report, passed := h.junit(ctx, t, classes...)
 				require.True(t, passed, report)

@@ -17,17 +17,23 @@ import (
 
 // mutants lists each hook to omit, the release, and the test class that must fail.
 var mutants = []struct{ hook, version, class string }{
-	{"config", "4.1.0", "ControllerTest"},
+	{"config", "4.1.0", "NodeTest"},
+	{"config-static", "4.1.0", "NodeTest"},
+	{"config-type", "4.1.0", "NodeTest"},
+	{"config-check", "4.1.0", "ControllerTest"},
+	{"leader-preferred", "4.1.0", "ControllerTest"},
 	{"initial-isr", "4.1.0", "ControllerTest"},
 	{"leader", "4.1.0", "ElectionTest"},
 	{"leader-unclean", "4.1.0", "ElectionTest"},
 	{"elr-assignment", "4.1.0", "ReassignmentTest"},
 	{"reassignment", "3.9.2", "ReassignmentTest"},
 	{"reassignment", "4.3.1", "ReassignmentTest"},
-	{"reassignment-cancel", "4.1.0", "ReassignmentTest"},
+	{"reassignment-cancel", "4.1.0", "OverrideTest"},
 	{"placement", "4.1.0", "PlacementTest"},
 	{"isr-admission", "4.1.0", "PartitionTest"},
 	{"isr-handover", "4.1.0", "PartitionTest"},
+	{"isr-prompt-eviction", "4.1.0", "PartitionTest"},
+	{"truncation-guard", "4.1.0", "PartitionTest"},
 	{"hw-wait", "4.1.0", "PartitionTest"},
 	{"under-replicated", "4.1.0", "PartitionTest"},
 	{"delete-records", "4.1.0", "PartitionTest"},
@@ -39,8 +45,8 @@ func TestHookMutants(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 			defer cancel()
 			patch, directories := newMetadataHarness, []string{"rules", "controller"}
-			if l.class == "PartitionTest" {
-				patch, directories = newCoreHarness, []string{"partition"}
+			if l.class == "PartitionTest" || l.class == "NodeTest" {
+				patch, directories = newCoreHarness, append(directories, "partition")
 			}
 			h := patch(ctx, t, l.version, l.hook)
 			h.compileTests(ctx, t, directories...)

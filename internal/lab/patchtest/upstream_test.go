@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/maven/maventest"
@@ -26,77 +28,103 @@ import (
 
 var page = flag.String("page", "", "write the results to this file, in Markdown")
 
-// upstreamClasses matches, per module, the upstream tests that cover patched code.
-var upstreamClasses = map[string]*regexp.Regexp{
-	"metadata": regexp.MustCompile(
-		`^org/apache/kafka/(controller/(ReplicationControlManager|ClusterControlManager|` +
-			`PartitionChangeBuilder|PartitionReassignment)\w*Test|metadata/placement/\w+Test)\.class$`),
-	"core": regexp.MustCompile(`^kafka/(cluster|controller|server|admin)/` +
-		`(Partition\w*|Replica([A-Z]\w*)?|IsrExpiration\w*|AlterPartition\w*|` +
-		`ControllerIntegration\w*|AdminRackAware)Test\.class$`),
-}
+const pageFormat = `# Upstream's own tests
 
-// Without observers, every test of upstream has the same outcome on stock and on patched jars.
+Written by %s on %s. Upstream's tests of every file that the patch changes run on patched jars
+without observers. A class with a failure also runs on stock jars, where each of its tests must have the same outcome.
+
+| release | module | classes | tests | passed on patched jars | the patch breaks none |
+| --- | --- | --- | --- | --- | --- |
+%s
+%s`
+
+// outcome is the result of one test: passed, failed or skipped.
+type outcome struct{ class, test, result string }
+
+// Without observers, the patch breaks none of upstream's tests.
 func TestUpstreamSuite(t *testing.T) {
 	var rows, others strings.Builder
 	for _, version := range withTestJars {
-		for _, module := range []string{"metadata", "core"} {
-			t.Run(version+"/"+module, func(t *testing.T) {
-				stock, patched := runUpstream(t, version, module, false), runUpstream(t, version, module, true)
-				require.Greater(t, len(stock), 100, "upstream's tests were not found")
-				same := "yes"
-				if !assert.Equal(t, stock, patched) {
-					same = "NO"
-				}
-				fmt.Fprintf(&rows, "| %s | %s | %d | %d | %s |\n", version, module, len(stock), len(patched), same)
-				for _, outcome := range stock {
-					if !strings.HasSuffix(outcome, " passed") {
-						fmt.Fprintf(&others, "- %s %s\n", version, outcome)
+		t.Run(version, func(t *testing.T) {
+			stock, in, plan := compileInputs(t.Context(), t, version)
+			patched := withPatchedJars(t, *stock, in)
+			for _, module := range []string{"metadata", "core"} {
+				t.Run(module, func(t *testing.T) {
+					classes := testClasses(t, plan, version, module)
+					outcomes := runUpstream(t, patched, classes)
+					passed := 0
+					for _, o := range outcomes {
+						if o.result == "passed" {
+							passed++
+						} else {
+							fmt.Fprintf(&others, "- %s %s %s %s\n", version, o.class, o.test, o.result)
+						}
 					}
-				}
-			})
-		}
+					t.Logf("%d of %d tests passed in %v", passed, len(outcomes), classes)
+					compareWithStock(t, *stock, classes, outcomes)
+					verdict := "yes"
+					if t.Failed() {
+						verdict = "NO"
+					}
+					fmt.Fprintf(&rows, "| %s | %s | %d | %d | %d | %s |\n",
+						version, module, len(classes), len(outcomes), passed, verdict)
+				})
+			}
+		})
 	}
 	if *page != "" {
-		failing := "Every test passed."
+		summary := "Every test passed.\n"
 		if others.Len() > 0 {
-			failing = "These did not pass on stock jars:\n\n" + others.String()
+			summary = "These did not pass:\n\n" + others.String()
+		} else if t.Failed() {
+			summary = "The run is incomplete.\n"
 		}
-		text := fmt.Sprintf(`# Upstream's own tests
-
-Written by `+"`make upstream-tests`"+
-			` on %s. Upstream's tests of the classes that the patch changes run on stock jars, and again on
-patched jars without observers.
-
-| release | module | tests on stock jars | on patched jars | same outcome of every test |
-| --- | --- | --- | --- | --- |
-%s
-%s`, time.Now().UTC().Format(time.DateOnly), rows.String(), strings.TrimSpace(failing)+"\n")
+		text := fmt.Sprintf(pageFormat, "`make upstream-tests`", time.Now().UTC().Format(time.DateOnly), &rows, summary)
 		require.NoError(t, os.WriteFile(*page, []byte(text), 0o644))
 	}
 }
 
-// runUpstream runs the tests of a module, and returns each with its outcome.
-func runUpstream(t *testing.T, version, module string, patched bool) []string {
+// compareWithStock requires a passing test in each class, and the same outcomes on stock jars where one failed.
+func compareWithStock(t *testing.T, stock harness, classes []string, patched []outcome) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Minute)
-	defer cancel()
-	h, in, _ := compileInputs(ctx, t, version)
-	if patched {
-		result, err := compile.Direct{}.Compile(ctx, in)
-		require.NoError(t, err)
-		for _, m := range result.Modules {
-			at := slices.Index(h.classPath, m.Jar.Path)
-			require.GreaterOrEqual(t, at, 0, "%s is not on the class path", m.Jar.Path)
-			h.classPath[at] = filepath.Join(h.dir, m.Name+".jar")
-			_, err := jar.RewriteFile(h.classPath[at], m.Jar.Path, m.Changes)
-			require.NoError(t, err)
+	for _, class := range classes {
+		var own []outcome
+		results := map[string]bool{}
+		for _, o := range patched {
+			if outer, _, _ := strings.Cut(o.class, "$"); outer == class {
+				own = append(own, o)
+				results[o.result] = true
+			}
+		}
+		assert.True(t, results["passed"], "no test of %s passed", class)
+		if results["failed"] {
+			assert.ElementsMatch(t, runUpstream(t, stock, []string{class}), own, "A: stock jars, B: patched jars")
 		}
 	}
-	for _, a := range maventest.Resolve(ctx, t, version, "lab/2.13", isLogBackend) {
-		h.classPath = append(h.classPath, a.Path)
+}
+
+// withPatchedJars returns a copy of h whose class path has patched jars in place of the stock ones.
+func withPatchedJars(t *testing.T, h harness, in compile.Inputs) harness {
+	t.Helper()
+	result, err := compile.Direct{}.Compile(t.Context(), in)
+	require.NoError(t, err)
+	h.classPath = slices.Clone(h.classPath)
+	for _, m := range result.Modules {
+		at := slices.Index(h.classPath, m.Jar.Path)
+		require.GreaterOrEqual(t, at, 0, "%s is not on the class path", m.Jar.Path)
+		h.classPath[at] = filepath.Join(h.dir, m.Name+".jar")
+		_, err := jar.RewriteFile(h.classPath[at], m.Jar.Path, m.Changes)
+		require.NoError(t, err)
 	}
-	reports := filepath.Join(h.dir, "reports")
+	return h
+}
+
+// runUpstream runs test classes in one JVM.
+func runUpstream(t *testing.T, h harness, classes []string) []outcome {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	reports := t.TempDir()
 	h.jvm = []string{"-Djava.io.tmpdir=" + t.TempDir()}
 	for _, opened := range []string{
 		"java.io", "java.nio", "java.nio.file", "java.util", "java.util.concurrent", "java.util.regex", "java.util.stream",
@@ -104,39 +132,45 @@ func runUpstream(t *testing.T, version, module string, patched bool) []string {
 	} {
 		h.jvm = append(h.jvm, "--add-opens=java.base/"+opened+"=ALL-UNNAMED") // as upstream's build does
 	}
-	output, _ := h.launch(ctx, t, []string{
-		"--details=none", "--reports-dir=" + reports,
-	}, testClasses(ctx, t, version, module)...)
+	output, passed := h.launch(ctx, t, []string{"--details=none", "--reports-dir=" + reports}, classes...)
+	if !passed {
+		t.Log(output)
+	}
 	outcomes := readReports(t, reports)
 	require.NotEmpty(t, outcomes, output)
 	return outcomes
 }
 
-// isLogBackend matches the logging backend that 3.x tests need to capture logs. The test jars do not declare one.
-func isLogBackend(c maven.Coordinates) bool { return strings.HasSuffix(c.Artifact, "reload4j") }
-
-// testClasses returns the names of a module's test classes that are run.
-func testClasses(ctx context.Context, t *testing.T, version, module string) []string {
+// testClasses returns upstream's test classes for the patched files of a module. Each file must have one.
+func testClasses(t *testing.T, plan *patch.Plan, version, module string) []string {
 	t.Helper()
-	var names []string
-	for _, a := range maventest.Resolve(ctx, t, version, "test", func(c maven.Coordinates) bool {
+	var entries, names []string
+	for _, a := range maventest.Resolve(t.Context(), t, version, "test", func(c maven.Coordinates) bool {
 		return c.Classifier == "test" && c.Artifact == compile.ArtifactOf(module, "2.13")
 	}) {
 		j, err := jar.Open(a.Path)
 		require.NoError(t, err)
-		for _, entry := range j.Names() {
-			if upstreamClasses[module].MatchString(entry) {
+		entries = append(entries, j.Names()...)
+		require.NoError(t, j.Close())
+	}
+	for _, f := range plan.Tree.Files {
+		if f.Before == nil || !strings.HasPrefix(f.Path, module+"/") {
+			continue
+		}
+		pattern := regexp.MustCompile(`/(` + upstreamTests[path.Base(f.Path)] + `)Test\.class$`)
+		require.True(t, slices.ContainsFunc(entries, pattern.MatchString), "upstreamTests selects no test for %s", f.Path)
+		for _, entry := range entries {
+			if pattern.MatchString(entry) {
 				names = append(names, strings.ReplaceAll(strings.TrimSuffix(entry, ".class"), "/", "."))
 			}
 		}
-		require.NoError(t, j.Close())
 	}
-	require.NotEmpty(t, names)
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// readReports returns "class test outcome" of every test in JUnit's reports, sorted.
-func readReports(t *testing.T, dir string) (outcomes []string) {
+// readReports returns the outcomes in JUnit's XML reports.
+func readReports(t *testing.T, dir string) (outcomes []outcome) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "TEST-*.xml"))
 	require.NoError(t, err)
@@ -154,16 +188,15 @@ func readReports(t *testing.T, dir string) (outcomes []string) {
 		}
 		require.NoError(t, xml.Unmarshal(text, &suite), file)
 		for _, c := range suite.Cases {
-			outcome := "passed"
+			result := "passed"
 			switch {
 			case c.Failure != nil || c.Error != nil:
-				outcome = "failed"
+				result = "failed"
 			case c.Skipped != nil:
-				outcome = "skipped"
+				result = "skipped"
 			}
-			outcomes = append(outcomes, c.Class+" "+c.Name+" "+outcome)
+			outcomes = append(outcomes, outcome{c.Class, c.Name, result})
 		}
 	}
-	slices.Sort(outcomes)
 	return outcomes
 }

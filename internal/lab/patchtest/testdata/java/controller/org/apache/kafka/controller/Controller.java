@@ -8,11 +8,15 @@ package org.apache.kafka.controller;
 
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
+import java.util.AbstractMap.SimpleEntry;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
 
+import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.config.ConfigResource;
@@ -23,12 +27,15 @@ import org.apache.kafka.common.message.AlterPartitionResponseData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
 import org.apache.kafka.common.message.CreatePartitionsResponseData.CreatePartitionsTopicResult;
 import org.apache.kafka.common.metadata.ConfigRecord;
+import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.ApiError;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 import org.apache.kafka.server.common.ApiMessageAndVersion;
+import org.apache.kafka.server.common.TopicIdPartition;
 
 /** A KRaft controller without a quorum, on top of the context of upstream's tests, which is private there. */
 final class Controller {
@@ -36,6 +43,7 @@ final class Controller {
 
     private final Object context;
     private final ReplicationControlManager manager;
+    private final ConfigurationControlManager configs;
 
     Controller(boolean elr, Integer... brokers) throws Exception {
         Constructor<?> constructor = Stream.of(Class.forName(CONTEXT + "$Builder").getDeclaredConstructors())
@@ -44,10 +52,27 @@ final class Controller {
         Object builder = constructor.newInstance();
         Reflect.call(builder, "setIsElrEnabled", elr);
         context = Reflect.call(builder, "build");
-        Field field = context.getClass().getDeclaredField("replicationControl");
-        field.setAccessible(true);
-        manager = (ReplicationControlManager) field.get(context);
+        manager = (ReplicationControlManager) field("replicationControl");
+        configs = (ConfigurationControlManager) field("configurationControl");
         Reflect.call(context, "registerBrokers", (Object) brokers);
+    }
+
+    private Object field(String name) throws ReflectiveOperationException {
+        Field field = context.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field.get(context);
+    }
+
+    /** A controller with live brokers 1, 2, ... Each letter names the rack of one. */
+    static Controller inRacks(String racks) throws Exception {
+        Controller controller = new Controller(false);
+        for (int id = 1; id <= racks.length(); id++) {
+            RegisterBrokerRecord broker = new RegisterBrokerRecord().setBrokerId(id).setBrokerEpoch(100 + id)
+                .setRack(racks.substring(id - 1, id)).setLogDirs(List.of(new Uuid(id, 1), new Uuid(id, 2)));
+            controller.replay(List.of(new ApiMessageAndVersion(broker, (short) 3)));
+            controller.unfence(id);
+        }
+        return controller;
     }
 
     /** A controller whose brokers are all alive. */
@@ -159,11 +184,43 @@ final class Controller {
     }
 
     /** Reads a config of the whole cluster from the log. */
-    void replayClusterConfig(String name, String value) throws Exception {
-        Field field = context.getClass().getDeclaredField("configurationControl");
-        field.setAccessible(true);
-        ((ConfigurationControlManager) field.get(context)).replay(new ConfigRecord()
+    void set(String name, String value) {
+        configs.replay(new ConfigRecord()
             .setResourceType(ConfigResource.Type.BROKER.id()).setResourceName("").setName(name).setValue(value));
+    }
+
+    /** Sends IncrementalAlterConfigs; a null value deletes the key. */
+    Errors alter(ConfigResource resource, String key, String value) {
+        Map.Entry<OpType, String> operation = new SimpleEntry<>(value == null ? OpType.DELETE : OpType.SET, value);
+        return alter("incrementalAlterConfigs", resource, Map.of(key, operation));
+    }
+
+    /** Sends the legacy AlterConfigs, which replaces all cluster defaults. */
+    Errors replaceDefaults(Map<String, String> defaults) {
+        return alter("legacyAlterConfigs", ConfigurationControlManager.DEFAULT_NODE, defaults);
+    }
+
+    private Errors alter(String method, ConfigResource resource, Map<String, ?> changes) {
+        Object[] arguments = {Map.of(resource, changes), false, false}; // older releases take only the first two
+        int count = Stream.of(ConfigurationControlManager.class.getDeclaredMethods())
+            .filter(m -> m.getName().equals(method)).findFirst().orElseThrow().getParameterCount();
+        ControllerResult<?> result = (ControllerResult<?>) Reflect.call(configs, method, Arrays.copyOf(arguments, count));
+        replay(result.records());
+        return ((ApiError) ((Map<?, ?>) result.response()).get(resource)).error();
+    }
+
+    Map<String, String> defaults() {
+        return Map.copyOf(configs.getConfigs(ConfigurationControlManager.DEFAULT_NODE));
+    }
+
+    void balanceLeaders() {
+        replay(manager.maybeBalancePartitionLeaders().records());
+    }
+
+    /** A broker of {@link #inRacks} moves its replica of partition 0 to its second log directory. */
+    void assignDirectory(String topic, int broker) {
+        Reflect.call(context, "assignReplicasToDirs", broker,
+            Map.of(new TopicIdPartition(manager.getTopicId(topic), 0), new Uuid(broker, 2)));
     }
 
     void allowUncleanElection(String topic) {

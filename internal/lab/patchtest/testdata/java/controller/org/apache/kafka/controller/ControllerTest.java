@@ -7,31 +7,30 @@
 package org.apache.kafka.controller;
 
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 
 import org.apache.kafka.common.ElectionType;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.metadata.Replicas;
 
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 /** Requests to a controller, and what they lead to. */
 class ControllerTest {
-    @BeforeEach
-    void noObservers() {
-        Observers.are();
-    }
+    private static final String IDS = "observer.broker.ids";
+    private static final ConfigResource DEFAULTS = ConfigurationControlManager.DEFAULT_NODE;
 
     @Test
     void aControllerTakesTheListFromItsLog() throws Exception {
         Controller c = Controller.with(1, 4);
-        c.replayClusterConfig("observer.broker.ids", "4");
+        c.set(IDS, "4");
         c.create("foo", Errors.NONE, 4, 1);
         assertEquals(List.of(1), c.isr("foo", 0));
-        c.replayClusterConfig("observer.broker.ids", "");
+        c.set(IDS, "");
         c.create("bar", Errors.NONE, 4, 1);
         assertEquals(List.of(4, 1), c.isr("bar", 0));
     }
@@ -39,7 +38,7 @@ class ControllerTest {
     @Test
     void newPartitionsStartWithoutObserversInTheirIsr() throws Exception {
         Controller c = Controller.with(1, 2, 3, 4);
-        Observers.are(4);
+        c.set(IDS, "4");
         c.create("assigned", Errors.NONE, 4, 1, 2);
         assertEquals(List.of(1, 2), c.isr("assigned", 0));
         assertEquals(1, c.leader("assigned"));
@@ -58,7 +57,7 @@ class ControllerTest {
         c.create("foo", Errors.NONE, 1, 2, 3);
         c.allowUncleanElection("foo");
         assertEquals(Errors.NONE, c.propose("foo", 1, 2));
-        Observers.are(1);
+        c.set(IDS, "1");
         c.fence(2);
         assertEquals(1, c.leader("foo"), "3 is behind");
         c.unfence(2);
@@ -71,20 +70,73 @@ class ControllerTest {
     void aPreferredElectionPassesOverAnObserver() throws Exception {
         Controller c = Controller.with(1, 2, 3);
         c.create("foo", Errors.NONE, 1, 2, 3);
-        Observers.are(1);
+        c.set(IDS, "1");
         assertEquals(Errors.NEW_LEADER_ELECTED, c.propose("foo", 1, 2, 3));
         assertEquals(2, c.leader("foo"));
-        assertEquals(Errors.PREFERRED_LEADER_NOT_AVAILABLE, c.elect("foo", ElectionType.PREFERRED));
+        assertEquals(Errors.ELECTION_NOT_NEEDED, c.elect("foo", ElectionType.PREFERRED));
     }
 
     @Test
     void aReassignmentDoesNotWaitForAnObserverThatStays() throws Exception {
         Controller c = Controller.with(1, 2, 3, 4);
-        Observers.are(4);
+        c.set(IDS, "4");
         c.create("foo", Errors.NONE, 1, 2, 4);
         assertEquals(Errors.NONE, c.reassign("foo", List.of(2, 3, 4)));
         c.propose("foo", 1, 2, 3);
         assertEquals(List.of(2, 3, 4), Replicas.toList(c.partition("foo", 0).replicas));
         assertEquals(List.of(2, 3), c.isr("foo", 0));
+    }
+
+    @Test
+    void theFirstFullReplicaIsPreferred() throws Exception {
+        Controller c = Controller.with(1, 2, 3, 4);
+        c.set(IDS, "4");
+        c.create("manual", Errors.NONE, 4, 1, 2, 3);
+        c.create("automatic", Errors.NONE, 4, 1, 2, 3);
+        c.fence(1);
+        assertEquals(Errors.PREFERRED_LEADER_NOT_AVAILABLE, c.elect("manual", ElectionType.PREFERRED));
+        c.unfence(1);
+        assertEquals(Errors.NONE, c.propose("manual", 1, 2, 3));
+        assertEquals(Errors.NONE, c.propose("automatic", 1, 2, 3));
+        assertEquals(Errors.NONE, c.elect("manual", ElectionType.PREFERRED));
+        assertEquals(List.of(1, 2), List.of(c.leader("manual"), c.leader("automatic")));
+        c.balanceLeaders();
+        assertEquals(List.of(1, 1), List.of(c.leader("manual"), c.leader("automatic")));
+    }
+
+    @Test
+    void invalidConfigsAreRejected() throws Exception {
+        Controller c = Controller.with(4);
+        c.create("foo", Errors.NONE, 4);
+        Map.of("observer.broker.id", "4", "observer.topics", ".*", IDS, "four", "observer.topic.foo.rack", "a")
+            .forEach((key, value) -> {
+                assertEquals(Errors.INVALID_CONFIG, c.alter(DEFAULTS, key, value), key);
+                assertEquals(Errors.INVALID_CONFIG, c.replaceDefaults(Map.of(key, value)), key);
+            });
+        assertEquals(Errors.INVALID_CONFIG, c.alter(new ConfigResource(ConfigResource.Type.BROKER, "4"), IDS, "4"));
+        assertEquals(Errors.INVALID_CONFIG, c.alter(new ConfigResource(ConfigResource.Type.TOPIC, "foo"), IDS, "4"));
+        assertEquals(Map.of(), c.defaults());
+    }
+
+    @Test
+    void aStoredInvalidKeyBlocksNothingAndCanBeDeleted() throws Exception {
+        Controller c = Controller.with(4);
+        c.set("observer.topics", ".*");
+        assertEquals(Errors.NONE, c.alter(DEFAULTS, IDS, "4"));
+        assertEquals(Errors.NONE, c.alter(DEFAULTS, "observer.topics", null));
+        assertEquals(Map.of(IDS, "4"), c.defaults());
+    }
+
+    @Test
+    void legacyAlterConfigsDoesNotDropTheObservers() throws Exception {
+        Controller c = Controller.with(4);
+        Map<String, String> unrelated = Map.of("log.cleaner.threads", "2");
+        assertEquals(Errors.NONE, c.alter(DEFAULTS, IDS, "4"));
+        assertEquals(Errors.INVALID_CONFIG, c.replaceDefaults(unrelated));
+        assertEquals(Map.of(IDS, "4"), c.defaults());
+        assertEquals(Errors.NONE, c.replaceDefaults(Map.of(IDS, "4", "log.cleaner.threads", "3")));
+        assertEquals(Errors.NONE, c.alter(DEFAULTS, IDS, null), "an explicit deletion");
+        assertEquals(Errors.NONE, c.replaceDefaults(unrelated));
+        assertEquals(unrelated, c.defaults());
     }
 }

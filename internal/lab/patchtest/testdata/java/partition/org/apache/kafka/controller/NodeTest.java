@@ -6,6 +6,8 @@
  */
 package org.apache.kafka.controller;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -16,8 +18,12 @@ import java.util.concurrent.atomic.AtomicReference;
 
 import kafka.server.KafkaConfig;
 
+import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.metadata.ConfigRecord;
 import org.apache.kafka.common.metadata.FeatureLevelRecord;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.utils.Exit;
+import org.apache.kafka.common.utils.LogCaptureAppender;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.loader.LoaderManifest;
@@ -28,13 +34,16 @@ import org.apache.kafka.raft.internals.MemoryBatchReader;
 import org.apache.kafka.server.common.ApiMessageAndVersion;
 import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.fault.MockFaultHandler;
+import org.apache.logging.log4j.Level;
 
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 import scala.Option;
 
 import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 /** When a node learns who the observers are. */
@@ -50,7 +59,7 @@ public class NodeTest {
 
     @Test
     public void theObserversAreKnownBeforeThePartitions() throws Exception {
-        ObserverReplicas.configure(Map.of());
+        ObserverConfig.update(Map.of(), Map.of());
         BlockingQueue<Boolean> known = new LinkedBlockingQueue<>();
         MetadataPublisher partitions = new MetadataPublisher() {
             @Override
@@ -60,7 +69,7 @@ public class NodeTest {
 
             @Override
             public void onMetadataUpdate(MetadataDelta delta, MetadataImage image, LoaderManifest manifest) {
-                known.add(ObserverReplicas.contains(4));
+                known.add(ObserverReplicas.of("foo").contains(4));
             }
         };
         AtomicReference<OptionalLong> highWatermark = new AtomicReference<>(OptionalLong.empty());
@@ -79,13 +88,53 @@ public class NodeTest {
     }
 
     @Test
-    public void aBrokerThatStartsDoesNotMakeItsControllerForgetThem() {
-        ObserverReplicas.configure(Map.of("observer.broker.ids", "4"));
+    public void aBrokerThatStartsDoesNotForgetThem() {
+        ObserverConfig.update(Map.of("observer.broker.ids", "4"), Map.of());
         KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker,controller", "node.id", "1",
             "controller.quorum.bootstrap.servers", "localhost:9093", "controller.listener.names", "CONTROLLER",
             "listeners", "PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"));
         config.dynamicConfig().initialize(Option.empty());
         config.dynamicConfig().updateDefaultConfig(new Properties(), false);
-        assertTrue(ObserverReplicas.contains(4));
+        assertTrue(ObserverReplicas.of("foo").contains(4));
+    }
+
+    @Test
+    public void theControllerIgnoresAnImageThatLagsBehind() throws Exception {
+        Controller controller = Controller.with(4, 5);
+        controller.set("observer.broker.ids", "4");
+        controller.set("observer.broker.ids", "5");
+        try (MetadataLoader loader = new MetadataLoader.Builder().setFaultHandler(new MockFaultHandler("NodeTest"))
+            .setHighWaterMarkAccessor(() -> OptionalLong.of(2)).build()) {
+            commit(loader, 0, "4");
+            Reflect.call(loader, "waitForAllEventsToBeHandled");
+        }
+        controller.create("foo", Errors.NONE, 4, 5);
+        assertEquals(List.of(4), controller.isr("foo", 0));
+    }
+
+    @Test
+    public void observerConfigsHaveAType() {
+        assertEquals(Option.apply(ConfigDef.Type.STRING), KafkaConfig.configType("observer.topic.foo.racks"));
+        assertEquals(Option.empty(), KafkaConfig.configType("unknown"));
+    }
+
+    @Test
+    public void staticObserverConfigsCauseAWarning(@TempDir Path dir) throws Exception {
+        Path properties = Files.writeString(dir.resolve("server.properties"), "observer.broker.ids=4");
+        String warning = "Ignoring observer.* in server.properties";
+        assertTrue(start(properties).contains(warning));
+        assertFalse(start(Files.writeString(properties, "node.id=4")).contains(warning));
+    }
+
+    /** Returns the warnings of a node that exits because its configuration is incomplete. */
+    private static String start(Path properties) {
+        Exit.setExitProcedure((status, message) -> { });
+        try (LogCaptureAppender log = LogCaptureAppender.createAndRegister()) {
+            log.setClassLogger(kafka.Kafka$.class, Level.WARN);
+            kafka.Kafka.main(new String[] {properties.toString()});
+            return log.getMessages().toString();
+        } finally {
+            Exit.resetExitProcedure();
+        }
     }
 }

@@ -6,20 +6,33 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.File;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 
 import kafka.cluster.AbstractPartitionTest;
+import kafka.server.FailedPartitions;
+import kafka.server.KafkaConfig;
+import kafka.server.OffsetTruncationState;
+import kafka.server.ReplicaFetcherThread;
+import kafka.server.ReplicaManager;
 
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
+import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
+import org.apache.kafka.server.LeaderEndPoint;
+import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogOffsetMetadata;
@@ -31,8 +44,11 @@ import scala.Option;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.anyInt;
+import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.when;
 
 /** What the leader of a partition does. The leader is 101, min.insync.replicas is 2, and the log has 10 records. */
@@ -43,7 +59,19 @@ public class PartitionTest extends AbstractPartitionTest {
     public void brokersAreAlive() {
         when(metadataCache().getAliveBrokerEpoch(anyInt())).thenReturn(Optional.of(1L));
         when(metadataCache().hasAliveBroker(anyInt())).thenReturn(true);
-        ObserverReplicas.configure(Map.of("observer.broker.ids", "104,105"));
+        configure(Map.of("observer.broker.ids", "104,105"));
+    }
+
+    private static void configure(Map<String, String> configs) {
+        ObserverConfig.update(configs, Map.of());
+    }
+
+    private static Map<Integer, BrokerRegistration> inRack(int broker, String rack) {
+        return Map.of(broker, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(broker).setRack(rack)));
+    }
+
+    private String override(String setting) {
+        return "observer.topic." + partition().topic() + "." + setting;
     }
 
     private void lead(List<Integer> replicas, List<Integer> adding, List<Integer> removing, Integer... isr) {
@@ -96,7 +124,7 @@ public class PartitionTest extends AbstractPartitionTest {
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
         fetch(104);
         assertEquals(List.of(), proposals());
-        ObserverReplicas.configure(Map.of("observer.broker.ids", ""));
+        configure(Map.of("observer.broker.ids", ""));
         fetch(104);
         assertEquals(isr(LEADER, 102, 104), proposals(), "promoted by hand");
     }
@@ -106,14 +134,14 @@ public class PartitionTest extends AbstractPartitionTest {
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER);
         fetch(104);
         assertEquals(List.of(), proposals(), "promotion is off");
-        ObserverReplicas.configure(Map.of("observer.broker.ids", "104", "observer.promotion", "under-min-isr"));
+        configure(Map.of("observer.broker.ids", "104", "observer.promotion", "under-min-isr"));
         fetch(104);
         assertEquals(isr(LEADER, 104), proposals());
     }
 
     @Test
     public void aTopicMayHaveNoObservers() {
-        ObserverReplicas.configure(Map.of("observer.broker.ids", "104", "observer.topics", "other"));
+        configure(Map.of("observer.broker.ids", "104", override("broker.ids"), ""));
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
         fetch(104);
         assertEquals(isr(LEADER, 102, 104), proposals());
@@ -139,7 +167,6 @@ public class PartitionTest extends AbstractPartitionTest {
     public void observersLeaveTheIsrWhenTheOthersAreEnough() {
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102, 104);
         fetch(102);
-        fetch(104);
         partition().maybeShrinkIsr();
         assertEquals(isr(LEADER, 102), proposals());
     }
@@ -163,7 +190,7 @@ public class PartitionTest extends AbstractPartitionTest {
 
     @Test
     public void anObserverThatLeadsAsksForAnotherLeader() {
-        ObserverReplicas.configure(Map.of("observer.broker.ids", "101"));
+        configure(Map.of("observer.broker.ids", "101"));
         lead(List.of(LEADER, 102, 103), List.of(), List.of(), LEADER, 102, 103);
         fetch(102);
         fetch(103);
@@ -173,7 +200,7 @@ public class PartitionTest extends AbstractPartitionTest {
 
     @Test
     public void nobodyTakesOverFromAnObserverWithoutAllRecords() {
-        ObserverReplicas.configure(Map.of("observer.broker.ids", "101"));
+        configure(Map.of("observer.broker.ids", "101"));
         lead(List.of(LEADER, 102), List.of(), List.of(), LEADER); // below min.insync.replicas, so acks=1 writes only
         fetch(102, 5, 0);
         assertEquals(List.of(), proposals(), "the controller would make it the leader, and the last 5 records were lost");
@@ -208,5 +235,179 @@ public class PartitionTest extends AbstractPartitionTest {
         fetch(102, 10, 0);
         fetch(104, 10, -1);
         assertEquals(0, partition().lowWatermarkIfLeader());
+    }
+
+    @Test
+    public void allObserversJoinIfFullReplicasAreTooFew() {
+        lead(List.of(LEADER, 104, 105), List.of(), List.of(), LEADER);
+        fetch(104);
+        assertEquals(isr(LEADER, 104), proposals());
+        alterPartitionManager().completeIsrUpdate(2);
+        fetch(105);
+        assertEquals(isr(LEADER, 104, 105), proposals());
+        alterPartitionManager().completeIsrUpdate(3);
+        fetch(104);
+        partition().maybeShrinkIsr();
+        assertEquals(List.of(), proposals());
+    }
+
+    @Test
+    public void observersJoinWhileASecondFullReplicaIsBeingAdded() {
+        lead(List.of(LEADER, 102, 104), List.of(102), List.of(), LEADER);
+        fetch(104);
+        assertEquals(isr(LEADER, 104), proposals());
+    }
+
+    @Test
+    public void observersJoinBeforeTheSecondFullReplicaIsRemoved() {
+        lead(List.of(LEADER, 104, 105, 102), List.of(105), List.of(102), LEADER, 102);
+        fetch(104);
+        assertEquals(isr(LEADER, 102, 104), proposals());
+        alterPartitionManager().completeIsrUpdate(2);
+        fetch(104);
+        partition().maybeShrinkIsr();
+        assertEquals(List.of(), proposals());
+    }
+
+    @Test
+    public void observersStayOutWhileAFullReplicaIsReplaced() {
+        lead(List.of(LEADER, 103, 104, 102), List.of(103), List.of(102), LEADER);
+        fetch(104);
+        assertEquals(List.of(), proposals());
+    }
+
+    @Test
+    public void underReplicatedReplacesEachMissingFullReplica() {
+        configure(Map.of("observer.broker.ids", "104,105", override("promotion"), "under-replicated"));
+        lead(List.of(LEADER, 102, 103, 104, 105), List.of(), List.of(), LEADER, 102);
+        fetch(104);
+        assertEquals(isr(LEADER, 102, 104), proposals());
+        alterPartitionManager().completeIsrUpdate(2);
+        fetch(104);
+        fetch(105);
+        partition().maybeShrinkIsr();
+        assertEquals(List.of(), proposals());
+        fetch(103);
+        alterPartitionManager().completeIsrUpdate(3);
+        fetch(104);
+        assertEquals(isr(LEADER, 102, 103), proposals());
+    }
+
+    @Test
+    public void underReplicatedIgnoresReplicasThatAreBeingAdded() {
+        configure(Map.of("observer.broker.ids", "104,105", override("promotion"), "under-replicated"));
+        lead(List.of(LEADER, 102, 103, 104), List.of(103), List.of(), LEADER, 102);
+        fetch(104);
+        assertEquals(List.of(), proposals());
+    }
+
+    @Test
+    public void aSurplusObserverLeavesAtItsNextFetch() {
+        lead(List.of(LEADER, 102, 104), List.of(104), List.of(), LEADER, 102, 104);
+        fetch(104);
+        assertEquals(List.of(), proposals());
+        partition().makeLeader(new LeaderAndIsrRequest.PartitionState().setLeader(LEADER).setLeaderEpoch(1)
+            .setPartitionEpoch(2).setIsr(List.of(LEADER, 102, 104)).setReplicas(List.of(LEADER, 102, 104)),
+            offsetCheckpoints(), topicId(), Option.empty()); // the reassignment completes
+        fetch(104);
+        assertEquals(isr(LEADER, 102), proposals());
+    }
+
+    @Test
+    public void racksFollowTheBrokerRegistrations() {
+        Map<String, String> configs = Map.of("observer.racks", "a", override("racks"), "b");
+        ObserverConfig.update(configs, inRack(104, "b"));
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        fetch(104);
+        assertEquals(List.of(), proposals());
+        ObserverConfig.update(configs, inRack(104, "a"));
+        fetch(104);
+        assertEquals(isr(LEADER, 102, 104), proposals());
+    }
+
+    @Test
+    public void aDeadObserverOfAnIdlePartitionIsMissing() {
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        fetch(104);
+        assertFalse(partition().isUnderReplicated());
+        time().sleep(60_000);
+        assertTrue(partition().isUnderReplicated(), "it stopped fetching");
+        fetch(104);
+        assertFalse(partition().isUnderReplicated());
+        when(metadataCache().hasAliveBroker(104)).thenReturn(false);
+        assertTrue(partition().isUnderReplicated(), "it is fenced");
+    }
+
+    @Test
+    public void lagIsMeasuredInRecordsAndTime() {
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        time().sleep(500);
+        assertEquals(List.of(10L, 500L), List.of(partition().lagRecords(104), partition().lagMs(104)));
+        fetch(104);
+        time().sleep(500);
+        assertEquals(List.of(0L, 0L), List.of(partition().lagRecords(104), partition().lagMs(104)));
+    }
+
+    @Test
+    public void withNothingConfiguredAllFollowersAreEqual() {
+        configure(Map.of());
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        fetch(102);
+        fetch(104, 5, -1);
+        assertEquals(-1, partition().lowWatermarkIfLeader());
+        assertTrue(partition().isUnderReplicated());
+        fetch(104);
+        assertEquals(isr(LEADER, 102, 104), proposals());
+        alterPartitionManager().completeIsrUpdate(2);
+        fetch(104);
+        partition().maybeShrinkIsr();
+        assertEquals(List.of(), proposals());
+        assertFalse(partition().isCaughtUpObserver(104));
+        assertTrue(partition().observers().isEmpty());
+    }
+
+    @Test
+    public void withNothingConfiguredTruncationSavesNothing() {
+        configure(Map.of());
+        truncateCommittedRecords();
+        assertEquals(0, partition().localLogOrException().logEndOffset());
+        assertEquals(0, savedBytes());
+    }
+
+    @Test
+    public void anObserverSavesAndKeepsCommittedRecords() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+        assertEquals(10, partition().localLogOrException().logEndOffset());
+        assertEquals(partition().localLogOrException().size(), savedBytes());
+    }
+
+    @Test
+    public void aFormerObserverSavesCommittedRecordsAndTruncates() {
+        configure(Map.of("observer.broker.ids", ""));
+        truncateCommittedRecords();
+        assertEquals(0, partition().localLogOrException().logEndOffset());
+        assertTrue(savedBytes() > 0);
+    }
+
+    /** Commits 10 records; then this broker's fetcher learns that a new leader has none. */
+    private void truncateCommittedRecords() {
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        fetch(102);
+        ReplicaManager replicas = mock(ReplicaManager.class);
+        when(replicas.getPartitionOrException(any(TopicPartition.class))).thenReturn(partition());
+        when(replicas.localLogOrException(any())).thenReturn(partition().localLogOrException());
+        when(replicas.savedSegments(any())).thenCallRealMethod();
+        LeaderEndPoint leader = mock(LeaderEndPoint.class);
+        when(leader.brokerEndPoint()).thenReturn(new BrokerEndPoint(102, "localhost", 9092));
+        KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", LEADER,
+            "controller.quorum.bootstrap.servers", "localhost:9093", "controller.listener.names", "CONTROLLER"));
+        new ReplicaFetcherThread("fetcher", leader, config, new FailedPartitions(), replicas, null, "")
+            .truncate(topicPartition(), new OffsetTruncationState(0, false));
+    }
+
+    private long savedBytes() {
+        return Stream.of(partition().localLogOrException().parentDirFile().listFiles())
+            .filter(file -> file.getName().endsWith(".saved.log")).mapToLong(File::length).sum();
     }
 }

@@ -7,7 +7,9 @@
 package org.apache.kafka.controller;
 
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.stream.Collectors;
 
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.metadata.PartitionChangeRecord;
@@ -71,9 +73,15 @@ record Change(
         return builder;
     }
 
+    /** Returns the observers of a topic while observer.broker.ids lists these brokers. */
+    static ObserverReplicas observers(List<Integer> brokers) {
+        String ids = brokers.stream().map(String::valueOf).collect(Collectors.joining(","));
+        return new ObserverReplicas(new ObserverConfig(Map.of("observer.broker.ids", ids), Map.of()), "foo");
+    }
+
     /** What is left behind, read from the record that the change leads to. */
-    Outcome outcome() {
-        PartitionChangeRecord record = builder(registration()).build()
+    Outcome outcome(ObserverReplicas observers) {
+        PartitionChangeRecord record = builder(registration()).setObservers(observers).build()
             .map(change -> (PartitionChangeRecord) change.message()).orElse(new PartitionChangeRecord());
         @SuppressWarnings("unchecked")
         List<Integer> elrAfter = HAS_ELR ? (List<Integer>) Reflect.call(record, "eligibleLeaderReplicas") : null;

@@ -6,22 +6,29 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.File;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 import org.apache.kafka.common.config.ConfigException;
+import org.apache.kafka.common.metadata.RegisterBrokerRecord;
+import org.apache.kafka.metadata.BrokerRegistration;
 
+import com.fasterxml.jackson.databind.ObjectMapper;
+import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestFactory;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 /** The configuration of the cluster, and the text file that is its fallback. */
@@ -29,67 +36,84 @@ class ConfigTest {
     private static final String IDS = "observer.broker.ids";
 
     private static Set<Integer> observers() {
-        return IntStream.range(0, 100).filter(ObserverReplicas::contains).boxed().collect(Collectors.toSet());
+        return IntStream.range(0, 100).filter(ObserverReplicas.of("foo")::contains).boxed().collect(Collectors.toSet());
+    }
+
+    private static void configure(Map<String, String> configs) {
+        ObserverConfig.update(configs, Map.of());
+    }
+
+    private static boolean isValid(String key, String value, boolean kraft) {
+        try {
+            ObserverConfig.validate(ConfigurationControlManager.DEFAULT_NODE, Map.of(key, value), kraft);
+            return true;
+        } catch (ConfigException e) {
+            return false;
+        }
+    }
+
+    /** A row of the table that also tests the Go implementation. */
+    record Case(
+        String name, boolean zookeeper, Map<String, String> configs, Map<Integer, String> racks, String topic,
+        List<Integer> observers, String promotion, int count, Set<String> invalid
+    ) { }
+
+    @TestFactory
+    Stream<DynamicTest> sharedCases() throws Exception {
+        Case[] cases = new ObjectMapper().readValue(new File(System.getProperty("observer.cases")), Case[].class);
+        assertTrue(cases.length > 0);
+        return Stream.of(cases).map(c -> DynamicTest.dynamicTest(c.name(), () -> check(c)));
+    }
+
+    private static void check(Case c) {
+        Map<Integer, BrokerRegistration> brokers = new HashMap<>();
+        c.racks().forEach((id, rack) ->
+            brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
+        ObserverConfig.update(c.configs(), c.zookeeper() ? null : brokers);
+        ObserverReplicas got = ObserverReplicas.of(c.topic());
+        assertEquals(c.observers(), brokers.keySet().stream().filter(got::contains).sorted().toList());
+        assertEquals(c.promotion(),
+            Map.of(0, "none", 2, "under-min-isr", 3, "under-replicated").get(got.promoteBelow(3, 2)));
+        assertEquals(c.count(), got.count);
+        assertEquals(c.invalid(), c.configs().keySet().stream()
+            .filter(key -> !isValid(key, c.configs().get(key), !c.zookeeper())).collect(Collectors.toSet()));
     }
 
     @Test
-    void idsAreSeparatedByCommas() {
-        Map<String, Set<Integer>> valid = Map.of("", Set.of(), "4", Set.of(4), "4,5", Set.of(4, 5), " 4 , 5 ", Set.of(4, 5), "4,4", Set.of(4));
-        valid.forEach((text, ids) -> {
-            ObserverReplicas.validate("", Map.of(IDS, text));
-            ObserverReplicas.configure(Map.of(IDS, text, "ssl.keystore.password", "secret"));
-            assertEquals(ids, observers(), text);
-        });
+    void malformedIdsAreRejected() {
         for (String text : List.of("4;5", "x", "4,", ",4", "-4", "4 5", "1234567890", "[4]")) {
-            assertThrows(ConfigException.class, () -> ObserverReplicas.validate("", Map.of(IDS, text)), text);
+            assertFalse(isValid(IDS, text, true), text);
         }
     }
 
     @Test
-    void promotionAndTopicsAreChecked() {
-        ObserverReplicas.configure(Map.of(IDS, "4"));
-        assertFalse(ObserverReplicas.promoteUnderMinIsr());
-        assertTrue(ObserverReplicas.inTopic("orders"));
-        Map<String, String> configs = Map.of(IDS, "4", "observer.promotion", "under-min-isr", "observer.topics", "orders|pay.*");
-        ObserverReplicas.validate("", configs);
-        ObserverReplicas.configure(configs);
-        assertTrue(ObserverReplicas.promoteUnderMinIsr());
-        assertEquals(List.of("orders", "payments"), List.of("orders", "orders-2", "payments", "users").stream().filter(ObserverReplicas::inTopic).toList());
-        assertThrows(ConfigException.class, () -> ObserverReplicas.validate("", Map.of("observer.promotion", "always")));
-        assertThrows(ConfigException.class, () -> ObserverReplicas.validate("", Map.of("observer.topics", "(")));
-    }
-
-    @Test
-    void observersAreNotConfiguredForOneBroker() {
-        assertThrows(ConfigException.class, () -> ObserverReplicas.validate("4", Map.of(IDS, "4")));
-        ObserverReplicas.validate("4", Map.of("log.cleaner.threads", "2"));
-    }
-
-    @Test
-    void whatOnlyAnUnpatchedControllerAcceptsChangesNothing() {
-        ObserverReplicas.configure(Map.of(IDS, "4"));
-        ObserverReplicas.configure(Map.of(IDS, "4", "observer.topics", "("));
-        ObserverReplicas.configure(Map.of(IDS, "five"));
-        assertEquals(Set.of(4), observers());
+    void theLongestListDoesNotOverflowTheStack() {
+        assertTrue(isValid(IDS, "4,".repeat(Short.MAX_VALUE / 2) + "4", true));
     }
 
     @Test
     void theTextFileCountsWhileTheConfigIsNotSet() throws Exception {
         Path file = Path.of(System.getenv("KAFKA_OBSERVER_IDS_FILE"));
-        ObserverReplicas.configure(Map.of());
-        assertEquals(Set.of(7), observers(), "KAFKA_OBSERVER_BROKER_IDS, until there is a file");
+        configure(Map.of());
+        assertEquals(Set.of(77), observers(), "KAFKA_OBSERVER_BROKER_IDS, until there is a file");
         read(file, "# east\n4, 5 and\t6 # not 8\n");
         read(file, null);
         assertEquals(Set.of(4, 5, 6), observers());
-        ObserverReplicas.configure(Map.of(IDS, ""));
+        configure(Map.of(IDS, ""));
         assertEquals(Set.of(), observers(), "an empty list is a list");
-        ObserverReplicas.configure(Map.of());
+        configure(Map.of());
         assertEquals(Set.of(4, 5, 6), observers());
+
+        configure(Map.of("observer.racks", "unknown"));
+        assertEquals(Set.of(), observers(), "racks replace the file, too");
+        configure(Map.of("observer.topic.bar.broker.ids", "1"));
+        ObserverReplicas cached = ObserverReplicas.of("foo");
 
         read(file, "9");
         assertEquals(Set.of(4, 5, 6), observers(), "a file that is being written may be cut short");
         read(file, null);
         assertEquals(Set.of(9), observers(), "it stayed the same for two reads");
+        assertFalse(cached.isCurrent());
         for (String damaged : List.of("none", "\0\0\0", "\u00e9".repeat(600_000))) {
             read(file, damaged);
             read(file, null);

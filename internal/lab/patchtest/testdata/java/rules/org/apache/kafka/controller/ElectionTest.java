@@ -31,9 +31,9 @@ class ElectionTest {
     void everyElectionFollowsTheRules() {
         List<Change.Outcome> upstream = new ArrayList<>();
         for (List<Integer> listed : subsets(REPLICAS)) {
-            Observers.are(listed);
+            ObserverReplicas observers = Change.observers(listed);
             each(change -> {
-                Change.Outcome got = change.outcome();
+                Change.Outcome got = change.outcome(observers);
                 if (listed.isEmpty()) {
                     upstream.add(got);
                 }

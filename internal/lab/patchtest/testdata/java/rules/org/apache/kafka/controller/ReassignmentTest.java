@@ -13,9 +13,8 @@ import org.junit.jupiter.api.Test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
-/** When a reassignment ends, and what cancelling it leaves behind. 4 and 5 are observers, 6 and 7 as well. */
+/** When a reassignment ends. 4 and 5 are observers, 6 and 7 as well. */
 class ReassignmentTest {
     private record Row(String what, List<Integer> from, List<Integer> to, List<Integer> isr, boolean complete) { }
 
@@ -40,31 +39,18 @@ class ReassignmentTest {
 
     @Test
     void aReassignmentWaitsForTheReplicasThatItAdds() {
-        Observers.are(4, 5, 6, 7);
+        ObserverReplicas observers = Change.observers(List.of(4, 5, 6, 7));
         for (Row row : TABLE) {
             List<Integer> removing = without(row.from(), row.to());
             List<Integer> replicas = new ArrayList<>(row.to());
             replicas.addAll(removing);
             Change.Outcome got = Change.of(replicas, row.isr(), row.isr().get(0), row.isr(), replicas.toArray(new Integer[0]))
-                .reassigning(removing, without(row.to(), row.from())).outcome();
+                .reassigning(removing, without(row.to(), row.from())).outcome(observers);
             assertEquals(row.complete() ? row.to() : replicas, got.replicas(), row.what());
             if (row.complete()) {
                 assertEquals(without(row.isr(), removing), got.isr(), row.what());
             }
         }
-    }
-
-    @Test
-    void cancellingNeverMakesAnObserverTheLeader() {
-        Observers.are(4);
-        PartitionReassignmentRevert unclean = new PartitionReassignmentRevert(
-            Change.of(List.of(4, 1, 2, 5), List.of(5), 5, List.of(5)).reassigning(List.of(2), List.of(5)).registration());
-        assertTrue(unclean.unclean());
-        assertEquals(List.of(1), unclean.isr());
-        PartitionReassignmentRevert clean = new PartitionReassignmentRevert(
-            Change.of(List.of(4, 1, 2, 5), List.of(5, 4), 5, List.of(5, 4)).reassigning(List.of(2), List.of(5)).registration());
-        assertFalse(clean.unclean());
-        assertEquals(List.of(4), clean.isr(), "it has every record");
     }
 
     /** Upstream's own defect: a replica that left the assignment stayed eligible, also after it was emptied. */
@@ -73,9 +59,9 @@ class ReassignmentTest {
         if (Integer.parseInt(System.getProperty("kafka.version").substring(0, 1)) < 4) {
             return; // the ELR cannot be turned on
         }
-        Observers.are();
+        ObserverReplicas observers = Change.observers(List.of());
         Change.Outcome got = Change.of(List.of(3, 2, 1), List.of(1, 2, 3), 2, List.of(1, 2, 3), 1, 2, 3)
-            .withElr(3, List.of(), List.of(), List.of()).reassigning(List.of(1), List.of(3)).outcome();
+            .withElr(3, List.of(), List.of(), List.of()).reassigning(List.of(1), List.of(3)).outcome(observers);
         assertEquals(List.of(3, 2), got.replicas());
         assertFalse(got.elr().contains(1), "ELR " + got.elr());
     }

@@ -1,0 +1,113 @@
+/*
+ * Copyright the observer-patch authors.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Part of observer-patch for upstream Kafka; not a file of upstream.
+ */
+package org.apache.kafka.controller;
+
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.metadata.Replicas;
+
+import org.junit.jupiter.api.Test;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+/** Where automatic placement puts 100 partitions. */
+class PlacementTest {
+    /** How many of a partition's replicas are on listed brokers. */
+    private record Row(int brokers, List<Integer> listed, List<Integer> fenced, int replicationFactor, int observers) { }
+
+    private static final List<Row> TABLE = List.of(
+        new Row(4, List.of(4), List.of(), 3, 0),
+        new Row(4, List.of(4), List.of(), 4, 1),
+        new Row(4, List.of(4), List.of(), 1, 0),
+        new Row(6, List.of(4, 5), List.of(), 4, 1),
+        new Row(6, List.of(4, 5), List.of(), 5, 2),
+        new Row(6, List.of(4, 5), List.of(), 6, 2),
+        new Row(3, List.of(2, 3), List.of(), 2, 1),
+        new Row(3, List.of(2, 3), List.of(), 3, 2),
+        new Row(4, List.of(4), List.of(1), 3, 0),
+        new Row(4, List.of(4), List.of(4), 4, 1),
+        new Row(5, List.of(4, 5), List.of(4), 5, 2),
+        new Row(4, List.of(9), List.of(), 4, 0));
+
+    /** Each broker has a rack of its own. */
+    private static List<List<Integer>> place(Row row) throws Exception {
+        Controller c = Controller.inRacks("abcdef".substring(0, row.brokers()));
+        c.set("observer.broker.ids", row.listed().stream().map(String::valueOf).collect(Collectors.joining(",")));
+        c.fence(row.fenced().toArray(new Integer[0]));
+        return place(c, "foo", row.replicationFactor());
+    }
+
+    /** Half of the partitions come from CreateTopics, the others from CreatePartitions. */
+    private static List<List<Integer>> place(Controller c, String topic, int replicationFactor) {
+        c.place(topic, Errors.NONE, 50, replicationFactor);
+        assertEquals(Errors.NONE, c.grow(topic, 100, List.of()));
+        return IntStream.range(0, 100).mapToObj(id -> Replicas.toList(c.partition(topic, id).replicas)).toList();
+    }
+
+    /** Returns the distinct sets of brokers that the assignments have from this position on. */
+    private static Set<Set<Integer>> tails(List<List<Integer>> assignments, int from) {
+        return assignments.stream().map(r -> Set.copyOf(r.subList(from, r.size()))).collect(Collectors.toSet());
+    }
+
+    @Test
+    void observersComeLast() throws Exception {
+        for (Row row : TABLE) {
+            Set<Integer> used = new HashSet<>();
+            for (List<Integer> replicas : place(row)) {
+                assertEquals(row.replicationFactor(), Set.copyOf(replicas).size(), row + ": " + replicas);
+                int others = row.replicationFactor() - row.observers();
+                assertTrue(replicas.subList(0, others).stream().noneMatch(row.listed()::contains), row + ": " + replicas);
+                assertTrue(row.listed().containsAll(replicas.subList(others, replicas.size())), row + ": " + replicas);
+                used.addAll(replicas.subList(others, replicas.size()));
+            }
+            assertTrue(row.observers() == 0 || used.containsAll(row.listed()), row + ": all observers get their share, not only " + used);
+        }
+    }
+
+    @Test
+    void withoutOthersThatAreAliveObserversAreBrokersLikeAll() throws Exception {
+        for (Row row : List.of(new Row(3, List.of(3), List.of(1, 2), 2, 0), new Row(3, List.of(1, 2, 3), List.of(), 2, 0))) {
+            Row unlisted = new Row(row.brokers(), List.of(), row.fenced(), row.replicationFactor(), 0);
+            assertEquals(place(unlisted), place(row), row.toString());
+        }
+    }
+
+    @Test
+    void liveObserversComeFirst() throws Exception {
+        assertEquals(Set.of(Set.of(5)), tails(place(new Row(5, List.of(4, 5), List.of(4), 4, 1)), 3));
+    }
+
+    @Test
+    void observersAreSpreadOverRacks() throws Exception {
+        Controller c = Controller.inRacks("abcddee");
+        c.set("observer.broker.ids", "4,5,6,7");
+        for (Set<Integer> observers : tails(place(c, "foo", 5), 3)) {
+            assertTrue(Set.of(Set.of(4, 6), Set.of(4, 7), Set.of(5, 6), Set.of(5, 7)).contains(observers),
+                observers.toString());
+        }
+    }
+
+    @Test
+    void theCountDecidesHowManyReplicasAreObservers() throws Exception {
+        Controller c = Controller.inRacks("aaaabb");
+        c.set("observer.broker.ids", "5,6");
+        c.set("observer.count", "2");
+        assertEquals(Set.of(Set.of(5, 6)), tails(place(c, "two-and-two", 4), 2));
+        assertEquals(Set.of(Set.of(1), Set.of(2), Set.of(3), Set.of(4)), tails(place(c, "single", 1), 0));
+        c.set("observer.topic.local.count", "0");
+        assertEquals(Set.of(Set.of(1, 2, 3, 4)), tails(place(c, "local", 4), 0));
+        c.set("observer.topic.west.broker.ids", "1,2");
+        assertEquals(Set.of(Set.of(1, 2)), tails(place(c, "west", 4), 2));
+        c.place("too-wide", Errors.INVALID_REPLICATION_FACTOR, 1, 7);
+    }
+}
