@@ -12,6 +12,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
+const fileApplies = "No default list is set. If the brokers read a text file of observers, that file applies."
+
 // Request selects the brokers and topics of a promotion or demotion.
 type Request struct {
 	Brokers []int32
@@ -100,7 +102,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 					"clients cannot read. Edit that file; or first replace it by naming all of its brokers in "+
 					"'observer-patch demote --ignore-file'; or add --ignore-file to promote all of them", textutil.Brokers(ids))
 			}
-			c.note("No default list is set. If the brokers read a text file of observers, it still applies.")
+			c.note(fileApplies)
 			continue
 		}
 		if err := c.unlist(s, topic, r); err != nil {
@@ -269,6 +271,9 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 	c.resolve(s, nil, Request{})
 	for _, topic := range topics {
 		c.Edits = append(c.Edits, Edit{topic, s.Observers.Of(topic).List.V, c.After.Of(topic).List.V})
+		if s.Observers.Of(topic).List.Known && !c.After.Of(topic).List.Known {
+			c.note(fileApplies)
+		}
 	}
 	return c, checkPromoted(s, c, false)
 }
