@@ -11,6 +11,7 @@ import org.apache.kafka.common.protocol.Errors;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
@@ -99,6 +100,8 @@ class OverrideTest {
     }
 
     @Test
+    @DisabledIfSystemProperty(named = "kafka.version", matches = "3\\.7\\..*",
+        disabledReason = "this KRaft controller ignores unclean.leader.election.enable")
     void uncleanCancellation() {
         leadFromAddedReplica(5);
         c.allowUncleanElection("foo");
