@@ -57,15 +57,15 @@ private def saveRecords(partition: kafka.cluster.Partition, offset: Long, lastEp
     if (Files.isSameFile(file.toPath, segment.log.file.toPath)) replaceWithCopy(file, segment)
 }
 
-private def replaceWithCopy(link: File, segment: LogSegment): Unit = {
+private def replaceWithCopy(link: File, segment: LogSegment): Unit = classOf[ReplicaFetcherThread].synchronized {
   val from = link.getName.takeWhile(_.isDigit).toLong
   var position = Option(segment.read(from, 0)).fold(0L)(_.fetchOffsetMetadata.relativePositionInSegment.toLong)
-  // Filling the disk would fail the appends of other partitions, and take the log directory offline.
-  val needed = segment.size - position + math.min(link.getTotalSpace / 20, 1L << 30)
-  if (link.getUsableSpace < needed) throw new IOException(s"Saving $link requires $needed free bytes")
   val temp = new File(s"$link.tmp")
   val out = new FileOutputStream(temp).getChannel
   try {
+    // A full disk would take the log directory offline. The lock keeps two fetchers from claiming the same space.
+    val needed = segment.size - position + math.min(link.getTotalSpace / 20, 1L << 30)
+    if (link.getUsableSpace < needed) throw new IOException(s"Saving $link requires $needed free bytes")
     while (position < segment.size) position += segment.log.channel.transferTo(position, segment.size - position, out)
     out.force(true)
     Utils.atomicMoveWithFallback(temp.toPath, link.toPath)
