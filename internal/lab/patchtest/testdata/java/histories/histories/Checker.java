@@ -183,7 +183,8 @@ final class Checker {
         int protectedEnd = follower.isObserver() ? follower.log.size() : follower.highWatermark;
         for (int offset = end; offset < protectedEnd; offset++) {
             int record = follower.log.get(offset);
-            if (everAcknowledged.get(record) && !follower.savedRecords.contains(record) && follower.observers.hasList()) {
+            if (everAcknowledged.get(record) && !follower.savedRecords.contains(record)
+                && follower.observers.hasList()) {
                 throw new Violation(Rule.NOT_SAVED, "broker " + follower.id + " deleted record " + record);
             }
         }
@@ -203,7 +204,8 @@ final class Checker {
         }
         for (int id : partition.replicas) {
             if (controller.isActive(id) && !cluster.broker(id).latched && !Replicas.contains(partition.isr, id)) {
-                throw new Violation(Rule.NOT_PROMOTED, "broker " + id + " stays out of an ISR smaller than " + promised);
+                throw new Violation(Rule.NOT_PROMOTED,
+                    "broker " + id + " stays out of an ISR smaller than " + promised);
             }
         }
     }

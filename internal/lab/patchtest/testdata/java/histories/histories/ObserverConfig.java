@@ -41,7 +41,8 @@ final class ObserverConfig {
         promotion = configs.getOrDefault(OVERRIDE + "promotion", configs.getOrDefault(DEFAULT + "promotion", "none"));
         String scope = hasList(OVERRIDE) ? OVERRIDE : DEFAULT;
         RACKS.forEach((id, rack) ->
-            listed[id] = values(scope + "broker.ids").contains(id.toString()) || values(scope + "racks").contains(rack));
+            listed[id] = values(scope + "broker.ids").contains(id.toString())
+                || values(scope + "racks").contains(rack));
     }
 
     static ObserverConfig random(RandomGenerator random) {

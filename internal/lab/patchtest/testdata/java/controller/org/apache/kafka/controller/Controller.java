@@ -204,7 +204,8 @@ final class Controller {
         Object[] arguments = {Map.of(resource, changes), false, false}; // older releases take only the first two
         int count = Stream.of(ConfigurationControlManager.class.getDeclaredMethods())
             .filter(m -> m.getName().equals(method)).findFirst().orElseThrow().getParameterCount();
-        ControllerResult<?> result = (ControllerResult<?>) Reflect.call(configs, method, Arrays.copyOf(arguments, count));
+        ControllerResult<?> result =
+            (ControllerResult<?>) Reflect.call(configs, method, Arrays.copyOf(arguments, count));
         replay(result.records());
         return ((ApiError) ((Map<?, ?>) result.response()).get(resource)).error();
     }

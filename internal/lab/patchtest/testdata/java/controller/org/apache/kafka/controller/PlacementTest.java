@@ -23,7 +23,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 /** Where automatic placement puts 100 partitions. */
 class PlacementTest {
     /** How many of a partition's replicas are on listed brokers. */
-    private record Row(int brokers, List<Integer> listed, List<Integer> fenced, int replicationFactor, int observers) { }
+    private record Row(int brokers, List<Integer> listed, List<Integer> fenced,
+        int replicationFactor, int observers) { }
 
     private static final List<Row> TABLE = List.of(
         new Row(4, List.of(4), List.of(), 3, 0),
@@ -66,17 +67,20 @@ class PlacementTest {
             for (List<Integer> replicas : place(row)) {
                 assertEquals(row.replicationFactor(), Set.copyOf(replicas).size(), row + ": " + replicas);
                 int others = row.replicationFactor() - row.observers();
-                assertTrue(replicas.subList(0, others).stream().noneMatch(row.listed()::contains), row + ": " + replicas);
+                assertTrue(replicas.subList(0, others).stream().noneMatch(row.listed()::contains),
+                    row + ": " + replicas);
                 assertTrue(row.listed().containsAll(replicas.subList(others, replicas.size())), row + ": " + replicas);
                 used.addAll(replicas.subList(others, replicas.size()));
             }
-            assertTrue(row.observers() == 0 || used.containsAll(row.listed()), row + ": all observers get their share, not only " + used);
+            assertTrue(row.observers() == 0 || used.containsAll(row.listed()),
+                row + ": all observers get their share, not only " + used);
         }
     }
 
     @Test
     void withoutOthersThatAreAliveObserversAreBrokersLikeAll() throws Exception {
-        for (Row row : List.of(new Row(3, List.of(3), List.of(1, 2), 2, 0), new Row(3, List.of(1, 2, 3), List.of(), 2, 0))) {
+        for (Row row : List.of(new Row(3, List.of(3), List.of(1, 2), 2, 0),
+            new Row(3, List.of(1, 2, 3), List.of(), 2, 0))) {
             Row unlisted = new Row(row.brokers(), List.of(), row.fenced(), row.replicationFactor(), 0);
             assertEquals(place(unlisted), place(row), row.toString());
         }

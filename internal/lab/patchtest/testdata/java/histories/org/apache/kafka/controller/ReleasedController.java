@@ -74,7 +74,8 @@ public final class ReleasedController {
         public TopicObservers(Map<String, String> configs, Map<Integer, String> racks, String topic) {
             Map<Integer, BrokerRegistration> brokers = new HashMap<>();
             racks.forEach((id, rack) ->
-                brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
+                brokers.put(id,
+                    BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
             Constructor<?> constructor = TYPE.getDeclaredConstructors()[0];
             Object config = create(constructor.getParameterTypes()[0].getDeclaredConstructors()[0], configs, brokers);
             observers = create(constructor, config, topic);

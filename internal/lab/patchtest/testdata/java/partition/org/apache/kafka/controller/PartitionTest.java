@@ -67,7 +67,8 @@ public class PartitionTest extends AbstractPartitionTest {
     }
 
     private static Map<Integer, BrokerRegistration> inRack(int broker, String rack) {
-        return Map.of(broker, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(broker).setRack(rack)));
+        return Map.of(broker,
+            BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(broker).setRack(rack)));
     }
 
     private String override(String setting) {
