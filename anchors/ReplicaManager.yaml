@@ -12,3 +12,5 @@ anchors:
   after: "private[server] val GaugeMetricNames = Set("
 - hunk: gauges
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
+- hunk: config-static
+  before: "metricsGroup.newGauge(LeaderCountMetricName"

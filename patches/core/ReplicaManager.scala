@@ -34,3 +34,8 @@ metricsGroup.newGauge("ObserverDivergedCount",
 metricsGroup.newGauge("ObserverSavedBytes", () => logManager.liveLogDirs.flatMap(savedSegments).map(_.length).sum)
 metricsGroup.newGauge("ObserverPatchGeneration", () => 2)
 // endregion
+
+// region config-static: all nodes must agree on the observers, so they cannot be configured per node
+if (org.apache.kafka.controller.ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
+  logger.warn("Ignoring observer.* in server.properties; set them with --entity-type brokers --entity-default")
+// endregion

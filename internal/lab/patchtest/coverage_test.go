@@ -56,8 +56,7 @@ var upstreamTests = map[string]string{
 
 	"AdminZkClient.scala":         `AdminZkClient|AdminRackAware`,
 	"DynamicBrokerConfig.scala":   `DynamicBrokerConfig`,
-	"Kafka.scala":                 `Kafka|KafkaConfig`, // kafka.KafkaTest became kafka.KafkaConfigTest
-	"KafkaConfig.scala":           `KafkaConfig`,
+	"KafkaConfig.scala":           `Kafka|KafkaConfig`, // kafka.KafkaTest became kafka.KafkaConfigTest
 	"KafkaController.scala":       `KafkaController|ControllerIntegration|ReplicaStateMachine`,
 	"Partition.scala":             `Partition(Lock|With\w+)?|Replica|AssignmentState|IsrExpiration|AlterPartition\w*`,
 	"PartitionStateMachine.scala": `PartitionStateMachine|PartitionLeaderElectionAlgorithms`,

@@ -6,8 +6,6 @@
  */
 package org.apache.kafka.controller;
 
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -16,13 +14,15 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicReference;
 
+import kafka.log.LogManager;
 import kafka.server.KafkaConfig;
+import kafka.server.ReplicaManager;
+import kafka.server.builders.ReplicaManagerBuilder;
 
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.metadata.ConfigRecord;
 import org.apache.kafka.common.metadata.FeatureLevelRecord;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.utils.Exit;
 import org.apache.kafka.common.utils.LogCaptureAppender;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
@@ -37,7 +37,6 @@ import org.apache.kafka.server.fault.MockFaultHandler;
 import org.apache.logging.log4j.Level;
 
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 import scala.Option;
 
@@ -45,6 +44,8 @@ import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.Mockito.doReturn;
+import static org.mockito.Mockito.mock;
 
 /** When a node learns who the observers are. */
 public class NodeTest {
@@ -119,22 +120,24 @@ public class NodeTest {
     }
 
     @Test
-    public void staticObserverConfigsCauseAWarning(@TempDir Path dir) throws Exception {
-        Path properties = Files.writeString(dir.resolve("server.properties"), "observer.broker.ids=4");
+    public void staticObserverConfigsCauseAWarning() {
         String warning = "Ignoring observer.* in server.properties";
-        assertTrue(start(properties).contains(warning));
-        assertFalse(start(Files.writeString(properties, "node.id=4")).contains(warning));
+        assertTrue(startWith("observer.broker.ids").contains(warning));
+        assertFalse(startWith("other.broker.ids").contains(warning));
     }
 
-    /** Returns the warnings of a node that exits because its configuration is incomplete. */
-    private static String start(Path properties) {
-        Exit.setExitProcedure((status, message) -> { });
+    /** Returns the warnings of a replica manager whose static configuration has the key. */
+    private static String startWith(String key) {
+        KafkaConfig config = new KafkaConfig(Map.of(key, "4", "process.roles", "broker", "node.id", "1",
+            "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER"));
+        LogManager logs = mock(LogManager.class);
+        doReturn(scala.collection.immutable.Nil$.MODULE$).when(logs).liveLogDirs();
         try (LogCaptureAppender log = LogCaptureAppender.createAndRegister()) {
-            log.setClassLogger(kafka.Kafka$.class, Level.WARN);
-            kafka.Kafka.main(new String[] {properties.toString()});
+            log.setClassLogger(ReplicaManager.class, Level.WARN);
+            new ReplicaManagerBuilder().setConfig(config).setLogManager(logs).setMetadataCache(mock())
+                .setLogDirFailureChannel(mock()).setAlterPartitionManager(mock()).setQuotaManagers(mock())
+                .setScheduler(mock()).build().shutdown(false);
             return log.getMessages().toString();
-        } finally {
-            Exit.resetExitProcedure();
         }
     }
 }
