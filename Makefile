@@ -109,6 +109,15 @@ quick:
 ## cluster-test: install, operate and break real clusters, with jars built here; about six minutes on a quiet machine
 cluster-test: jars
 	$(GO) test -tags cluster -timeout 2h -count 1 ./internal/lab/smoke/... -jars "$(CURDIR)/bin/jars" -release $(VERSION)
+	$(BROKER_TEST) -run TestCore
+
+## broker-test: the broker patch on real clusters: saved records, gauges, two sites, ZooKeeper; needs root
+.PHONY: broker-test
+BROKER_TEST = $(GO) test -tags cluster -timeout 2h -count 1 ./internal/lab/brokertest -release $(VERSION) \
+  -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
+broker-test: jars
+	$(TOOL) build 3.9.2 --out bin/zk-jars
+	$(BROKER_TEST) -v -zk-release 3.9.2 -zk-bundle "$(CURDIR)/bin/zk-jars/3.9.2-both" $(ARGS)
 
 ## image-test: put patched jars into a Kafka image, start it in a real container, produce and consume
 image-test: jars

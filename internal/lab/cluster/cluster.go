@@ -120,6 +120,11 @@ func (c *Cluster) prepareNodes() (err error) {
 				return err
 			}
 		}
+		if c.Spec.JMX && node.IsBroker() {
+			if node.JMXPort, err = c.ports.reserve(); err != nil {
+				return err
+			}
+		}
 		c.Nodes = append(c.Nodes, node)
 		c.byID[node.ID] = node
 	}
@@ -155,7 +160,7 @@ func (c *Cluster) SetClasspath(id int32, name string) error {
 	return nil
 }
 
-// Rack returns a broker's broker.rack. Every broker has its own.
+// Rack returns a broker's default broker.rack. Every broker has its own.
 func Rack(broker int32) string { return fmt.Sprintf("zone-%d", broker) }
 
 // Close kills all processes and waits for them to exit. It is idempotent.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -24,7 +25,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	p["log.dirs"] = n.DataDir()
 	client := "PLAINTEXT://" + n.Addr()
 	if n.IsBroker() {
-		p["broker.rack"] = Rack(n.ID)
+		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))
 	}
 	switch {
 	case c.Spec.Mode == release.ZK:

@@ -23,6 +23,8 @@ type Node struct {
 	Dir string
 	// Port is a broker's client port or a controller's quorum port.
 	Port int
+	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
+	JMXPort int
 
 	quorumPort int // combined nodes only
 	host       string
@@ -97,6 +99,11 @@ func (n *Node) arguments() []string {
 		"-Dlog4j.configuration=file:"+filepath.Join(n.Dir, "log4j.properties"),
 		"-Dlog4j2.configurationFile="+filepath.Join(n.Dir, "log4j2.properties"),
 		"-cp", strings.Join(n.classpath, string(os.PathListSeparator)))
+	if n.JMXPort != 0 {
+		const jmx = "-Dcom.sun.management.jmxremote."
+		args = append(args, jmx+"port="+strconv.Itoa(n.JMXPort), jmx+"host=127.0.0.1", jmx+"authenticate=false",
+			jmx+"ssl=false", "-Djava.rmi.server.hostname=127.0.0.1")
+	}
 	if n.role == roleZooKeeper {
 		return append(args, "org.apache.zookeeper.server.ZooKeeperServerMain", filepath.Join(n.Dir, "node.properties"))
 	}

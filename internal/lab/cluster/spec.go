@@ -32,6 +32,10 @@ type Spec struct {
 	Linked int32
 	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
 	Users map[string]string
+	// Racks overrides broker.rack by broker ID. The default is [Rack].
+	Racks map[int32]string
+	// JMX enables unauthenticated remote JMX on the loopback interface of each broker. See [Node.JMXPort].
+	JMX bool
 	// Java is the path of the java binary.
 	Java string
 }
