@@ -180,7 +180,7 @@ throughput: build
 mutation:
 	rm -rf bin/mutations
 	$(GO) test -tags mutation -timeout 3h -count 1 -v -run Mutants ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations"
-	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks that others call: isr, isr-eviction, lag, gauges, salvage and controller-config. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
+	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks isr, isr-eviction, lag, gauges, salvage, truncation-guard, config-type and controller-config. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
 arm64: jars binary-arm64

@@ -19,7 +19,6 @@ import (
 var mutants = []struct{ hook, version, class string }{
 	{"config", "4.1.0", "NodeTest"},
 	{"config-static", "4.1.0", "NodeTest"},
-	{"config-type", "4.1.0", "NodeTest"},
 	{"config-check", "4.1.0", "ControllerTest"},
 	{"leader-preferred", "4.1.0", "ControllerTest"},
 	{"initial-isr", "4.1.0", "ControllerTest"},
@@ -33,7 +32,6 @@ var mutants = []struct{ hook, version, class string }{
 	{"isr-admission", "4.1.0", "PartitionTest"},
 	{"isr-handover", "4.1.0", "PartitionTest"},
 	{"isr-prompt-eviction", "4.1.0", "PartitionTest"},
-	{"truncation-guard", "4.1.0", "PartitionTest"},
 	{"hw-wait", "4.1.0", "PartitionTest"},
 	{"under-replicated", "4.1.0", "PartitionTest"},
 	{"delete-records", "4.1.0", "PartitionTest"},
