@@ -24,7 +24,7 @@ endef
 
 .PHONY: help race cover fuzz gradle kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
 
-## kafka: patched, proven jars of one release in dist/ (make kafka VERSION=4.1.0)
+## kafka: run 'apply' for a release, into dist/ (make kafka VERSION=4.1.0)
 kafka: build gradle
 	$(TOOL) apply --version '$(VERSION)' $(ARGS)
 
@@ -134,7 +134,7 @@ login-test:
 fresh-debian:
 	ci/fresh-debian $(ARGS)
 
-## controllers: lose the controllers' majority and bring it back, as docs/controllers.md describes
+## controllers: lose and recover the controller quorum, as docs/controllers.md describes
 controllers:
 	ci/controllers 3.9.2 static 3 1
 	ci/controllers 3.9.2 static 5 2
