@@ -163,9 +163,9 @@ soak: build build-lab
 	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) run S16 --version $(VERSION) --seconds $$((60 * $(or $(MINUTES),30))) --seed $(SEED) --out evidence/soak/$(SEED)
 	$(LAB) report evidence --out evidence/README.md
 
-## histories: random histories of one partition on three releases (make histories MINUTES=60 SEED=7); make test plays a few
+## histories: random histories of one partition on three releases (make histories COUNT=1000000 SEED=7); make test plays a few
 histories:
-	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -minutes $(or $(MINUTES),20) -seed $(or $(SEED),$(shell date +%s))
+	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -histories $(or $(COUNT),3400000) -seed $(or $(SEED),$(shell date +%s))
 
 ## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/upstream-tests.md
 upstream-tests:

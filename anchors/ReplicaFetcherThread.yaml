@@ -4,6 +4,7 @@ anchors:
   before: "override def doWork("
   older:
   - {releases: "<4.1", from: orElse, to: getOrElse}
+  - {releases: "<4.1", from: get.epoch, to: get.leaderEpoch}
   - {releases: "<4.1", from: "java.util.Map.of(tp, request)).get(tp)", to: "Map(tp -> request))(tp)"}
 - hunk: truncation-guard/call
   in: "override def truncate("

@@ -2,34 +2,47 @@
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
 // region truncation-guard: an observer saves what it would truncate, and stops if the leader lost committed records
-private def guardTruncation(tp: TopicPartition, offset: Long): Unit = {
+private def guardTruncation(tp: TopicPartition, offset: Long, isLastRound: Boolean): Unit = {
   val partition = replicaMgr.getPartitionOrException(tp)
   val log = partition.localLogOrException
   val isObserver = partition.isObserver(brokerConfig.brokerId)
   val committed = offset < log.highWatermark && log.size > 0
   val lastEpoch: Int = latestEpoch(tp).orElse(-1)
   // A leader that replicated a compacted log can lack whole epochs without having lost an offset.
-  def explainedByCompaction = log.config.compact && {
-    val request = new EpochData().setPartition(tp.partition).setLeaderEpoch(lastEpoch)
-    leader.fetchEpochEndOffsets(java.util.Map.of(tp, request)).get(tp).endOffset >= log.highWatermark
-  }
+  def explainedByCompaction = log.config.compact && leaderEpochEnd(tp, lastEpoch).endOffset >= log.highWatermark
   // An observer's high watermark trails the leader's. Any other replica may have been an observer until just now.
   if (offset < log.logEndOffset && (isObserver || committed)) {
+    val stop = isObserver && committed && !log.config.uncleanLeaderElectionEnable && !explainedByCompaction
+    val from = if (stop && !isLastRound) divergenceOffset(tp, lastEpoch).min(offset) else offset
     partition.divergedInEpoch = Some(partition.getLeaderEpoch)
-    saveRecords(partition, offset, lastEpoch)
-    warn(s"Saved offsets $offset to ${log.logEndOffset - 1} of $tp, which the leader lacks, in ${log.parentDir}")
-    if (isObserver && committed && !log.config.uncleanLeaderElectionEnable && !explainedByCompaction)
-      throw new IllegalStateException(s"The leader of $tp has lost records after $offset. This observer keeps " +
+    saveRecords(partition, from, lastEpoch)
+    warn(s"Saved offsets $from to ${log.logEndOffset - 1} of $tp, which the leader lacks, in ${log.parentDir}")
+    if (stop)
+      throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
         s"its own up to ${log.highWatermark}, and stops fetching. Run 'observer-patch elect' to resolve this.")
     partition.divergedInEpoch = None
   }
+}
+
+/** Returns where all rounds of truncation would end (KIP-279), or 0 if the leader does not answer. */
+private def divergenceOffset(tp: TopicPartition, epoch: Int): Long = {
+  val remote = leaderEpochEnd(tp, epoch)
+  val local = endOffsetForEpoch(tp, remote.leaderEpoch)
+  if (local.isEmpty) 0L
+  else if (local.get.epoch < remote.leaderEpoch) divergenceOffset(tp, local.get.epoch)
+  else local.get.offset.min(remote.endOffset)
+}
+
+private def leaderEpochEnd(tp: TopicPartition, epoch: Int) = {
+  val request = new EpochData().setPartition(tp.partition).setLeaderEpoch(epoch)
+  leader.fetchEpochEndOffsets(java.util.Map.of(tp, request)).get(tp)
 }
 
 // endregion
 
 // region truncation-guard/call: this may be the last copy of acknowledged records
 if (org.apache.kafka.controller.ObserverReplicas.of(tp.topic).isConfigured)
-  guardTruncation(tp, offsetTruncationState.offset)
+  guardTruncation(tp, offsetTruncationState.offset, offsetTruncationState.truncationCompleted)
 // endregion
 
 // region salvage: saves records in the log directory itself, where Kafka neither loads nor deletes files

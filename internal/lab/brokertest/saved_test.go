@@ -152,9 +152,7 @@ func TestSavingUnderFaults(t *testing.T) {
 
 	// Broker 1 will return with this tail, which the observer never had.
 	f.write(stale.topic, 20)
-	f.kill(1)
-	staleLog := f.TempDir()
-	require.NoError(f, os.CopyFS(staleLog, os.DirFS(f.path(1, "stale-0"))))
+	restoreStale := f.backUp(stale)
 	f.powerLoss(written, stale)
 	f.powerLoss(kept, unlisted, checkpoint, linking, copying, compacted, full)
 	f.start(1)
@@ -187,9 +185,7 @@ func TestSavingUnderFaults(t *testing.T) {
 	f.write(stale.topic, 5)
 	f.awaitCommitted(2, stale.topic, written+5)
 	stale.acknowledged = f.replica(f, 1, stale.topic)
-	f.kill(1)
-	require.NoError(f, os.RemoveAll(f.path(1, "stale-0")))
-	require.NoError(f, os.CopyFS(f.path(1, "stale-0"), os.DirFS(staleLog)))
+	restoreStale()
 	f.start(1)
 	f.run("SpaceFreed", func(f fixture) {
 		f.awaitOverwritten(full, kept)
@@ -197,6 +193,49 @@ func TestSavingUnderFaults(t *testing.T) {
 	})
 	// To the observer, this looks like an epoch that compaction removed.
 	f.run("StaleLeaderOfCompactedTopic", func(f fixture) { f.awaitOverwritten(stale, written) })
+}
+
+// TestSavingAcrossEpochs gives each log a leader epoch that the other lacks, so that truncation takes two rounds.
+func TestSavingAcrossEpochs(t *testing.T) {
+	f := newFixture(t, clusterDir(t), cluster.Spec{Mode: release.KRaft, Brokers: 2})
+	f.set("observer.broker.ids", "2")
+	l := f.newLedger("ledger", 2)
+	f.stop(2)
+	restoreComplete := f.backUp(l)
+	f.powerLoss(kept, l)
+	f.start(1)
+	f.write(l.topic, 3)
+	restoreDiverged := f.backUp(l)
+
+	restoreComplete()
+	f.start(1)
+	f.start(2)
+	f.write(l.topic, 5)
+	f.awaitCommitted(2, l.topic, written+5)
+	l.acknowledged = f.replica(f, 1, l.topic)
+
+	restoreDiverged()
+	f.start(1)
+	f.awaitStopped(l)
+	f.awaitSaved(l, kept)
+
+	// Both rounds now cut a saved segment in place.
+	f.stop(2)
+	f.unlist(l.topic)
+	f.start(2)
+	f.awaitOverwritten(l, kept)
+}
+
+// backUp kills broker 1 and copies its replica. The returned function kills it again and restores the copy.
+func (f fixture) backUp(l ledger) (restore func()) {
+	f.kill(1)
+	replica, backup := f.path(1, l.topic+"-0"), f.TempDir()
+	require.NoError(f, os.CopyFS(backup, os.DirFS(replica)))
+	return func() {
+		f.kill(1)
+		require.NoError(f, os.RemoveAll(replica))
+		require.NoError(f, os.CopyFS(replica, os.DirFS(backup)))
+	}
 }
 
 // rewindCheckpoint lowers the checkpointed high watermark of a stopped observer.

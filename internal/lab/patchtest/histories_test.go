@@ -9,16 +9,17 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/stretchr/testify/require"
 )
 
 var (
-	seed    = flag.Int("seed", 1, "seed of the first random history")
-	minutes = flag.Int("minutes", 0, "how long to play random histories of each release; 0: 4,000 of them")
+	seed  = flag.Int("seed", 1, "seed of the first random history")
+	count = flag.Int("histories", shortRun, "number of random histories for each release")
 )
+
+const shortRun = 4_000
 
 // compileHistories compiles the simulator and adds it to the class path.
 func (h *harness) compileHistories(ctx context.Context, t *testing.T) {
@@ -39,7 +40,7 @@ func (h *harness) compileHistories(ctx context.Context, t *testing.T) {
 func (h *harness) runHistories(ctx context.Context, t *testing.T, args ...string) (report string, passed bool) {
 	t.Helper()
 	java := []string{"-XX:+UseSerialGC", "-cp", h.path()}
-	if *minutes == 0 { // too short to benefit from the C2 compiler
+	if *count <= shortRun { // too short to benefit from the C2 compiler
 		java = append(java, "-XX:TieredStopAtLevel=1")
 	}
 	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), append(append(java, "histories.Main"), args...)...)
@@ -52,22 +53,13 @@ func (h *harness) runHistories(ctx context.Context, t *testing.T, args ...string
 }
 
 func randomHistories(t *testing.T, h harness) {
-	batch := 4_000
-	if *minutes > 0 {
-		batch = 500_000 // amortizes the JVM's warm-up
-	}
-	end := time.Now().Add(time.Duration(*minutes) * time.Minute)
-	for next := *seed; next == *seed || time.Now().Before(end); next += batch {
-		report, passed := h.runHistories(t.Context(), t, "random", fmt.Sprint(next), fmt.Sprint(batch))
-		require.True(t, passed, report)
-		t.Log(report)
-		avoided := avoidedDefects.FindStringSubmatch(report)
-		require.NotNil(t, avoided, report)
-		require.Subset(t, upstreamDefects(h.version), strings.FieldsFunc(avoided[1], func(r rune) bool {
-			return r == ',' || r == ' '
-		}),
-			"the patch has a defect that the release does not have")
-	}
+	report, passed := h.runHistories(t.Context(), t, "random", fmt.Sprint(*seed), fmt.Sprint(*count))
+	require.True(t, passed, report)
+	t.Log(report)
+	avoided := avoidedDefects.FindStringSubmatch(report)
+	require.NotNil(t, avoided, report)
+	require.Subset(t, upstreamDefects(h.version), strings.Fields(strings.ReplaceAll(avoided[1], ",", " ")),
+		"the patch has a defect that the release does not have")
 }
 
 // avoidedDefects matches the upstream defects that the simulator reports as excluded.
