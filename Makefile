@@ -165,7 +165,7 @@ soak: build build-lab
 
 ## histories: random histories of one partition on three releases (make histories COUNT=1000000 SEED=7); make test plays a few
 histories:
-	$(GO) test -tags mutation -timeout 0 -count 1 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -histories $(or $(COUNT),3400000) -seed $(or $(SEED),$(shell date +%s))
+	$(GO) test -tags mutation -timeout 0 -count 1 -parallel 3 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -histories $(or $(COUNT),3400000) -seed $(or $(SEED),$(shell date +%s))
 
 ## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/upstream-tests.md
 upstream-tests:

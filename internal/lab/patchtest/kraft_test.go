@@ -196,6 +196,9 @@ func TestController(t *testing.T) {
 		"3.6.2": false, "3.7.1": false, "3.9.2": true, "4.0.2": false, "4.1.0": true, newest.version: true,
 	} {
 		t.Run(version, func(t *testing.T) {
+			if *count > shortRun {
+				t.Parallel()
+			}
 			h := newest
 			if version != newest.version {
 				h = newMetadataHarness(t.Context(), t, version, "")
