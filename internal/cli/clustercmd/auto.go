@@ -30,9 +30,9 @@ var policyText = map[kafka.Policy]string{
 // NewAuto returns the auto command.
 func NewAuto(env *cmdutil.Env) *cobra.Command {
 	var c connection
-	var topics []string
+	var topics, racks []string
 	cmd := &cobra.Command{
-		Use:   "auto [on | off | POLICY] [--topic TOPIC]",
+		Use:   "auto [on | off | POLICY] [--rack RACK] [--topic TOPIC]",
 		Short: "Show or set automatic promotion of observers",
 		Long: `Show or set observer.promotion, which decides when caught-up observers join an ISR. They leave once enough
 full replicas are back in sync.
@@ -54,21 +54,30 @@ Requires DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change the settin
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runAuto(cmd.Context(), env, &c, topics, args)
+			return runAuto(cmd.Context(), env, &c, topics, racks, args)
 		},
 	}
 	c.addFlags(cmd.Flags())
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
+	cmd.Flags().StringSliceVar(&racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
 	return cmd
 }
 
-func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, topics, args []string) error {
+func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, topics, racks, args []string) error {
 	client, s, err := c.connectToChange(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	if len(topics) > 0 {
+	for _, rack := range racks {
+		observed, err := operate.ObservedBy(s, rack)
+		if err != nil {
+			return err
+		}
+		topics = append(topics, observed...)
+	}
+	slices.Sort(topics)
+	if topics = slices.Compact(topics); len(topics) > 0 {
 		if err := operate.CheckTopics(s, topics); err != nil {
 			return err
 		}

@@ -39,3 +39,20 @@ func (sel Selector) Validate(s *kafka.Snapshot) error {
 	}
 	return nil
 }
+
+// ObservedBy returns the topics whose observer list includes a broker of the rack. It refuses if there are none.
+func ObservedBy(s *kafka.Snapshot, rack string) ([]string, error) {
+	if err := checkRequest(s, Request{Racks: []string{rack}}, kafka.ObserverList{}); err != nil {
+		return nil, err
+	}
+	var topics []string
+	for _, t := range s.Topics {
+		if slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Rack == rack && s.Listed(t.Name, b.ID) }) {
+			topics = append(topics, t.Name)
+		}
+	}
+	if len(topics) == 0 {
+		return nil, refuse("rack %q observes no topic; 'observer-patch status -v' shows the observers", rack)
+	}
+	return topics, nil
+}
