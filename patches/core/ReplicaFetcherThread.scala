@@ -15,7 +15,7 @@ private def guardTruncation(tp: TopicPartition, offset: Long, isLastRound: Boole
     val stop = isObserver && committed && !log.config.uncleanLeaderElectionEnable && !explainedByCompaction
     val from = if (stop && !isLastRound) divergenceOffset(tp, lastEpoch).min(offset) else offset
     partition.divergedInEpoch = Some(partition.getLeaderEpoch)
-    saveRecords(partition, from, lastEpoch)
+    saveRecords(partition, from, offset, lastEpoch)
     warn(s"Saved offsets $from to ${log.logEndOffset - 1} of $tp, which the leader lacks, in ${log.parentDir}")
     if (stop)
       throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
@@ -52,7 +52,7 @@ import org.apache.kafka.common.utils.Utils
 import org.apache.kafka.storage.internals.log.LogSegment
 
 /** Saves the records from offset on. Idempotent. If it throws, the log must not be truncated. */
-private def saveRecords(partition: kafka.cluster.Partition, offset: Long, lastEpoch: Int): Unit = {
+private def saveRecords(partition: kafka.cluster.Partition, offset: Long, firstCut: Long, lastEpoch: Int): Unit = {
   val log = partition.localLogOrException
   val segments = log.logSegments(offset, Long.MaxValue).toArray(Array.empty[LogSegment])
   val name = s"${partition.topicId.getOrElse("none")}.${partition.topic.take(120)}-${partition.partitionId}.saved.log"
@@ -64,9 +64,9 @@ private def saveRecords(partition: kafka.cluster.Partition, offset: Long, lastEp
     if (from < until && !file.exists) Files.createLink(file.toPath, segment.log.file.toPath)
   }
   Utils.flushDir(log.parentDirFile.toPath)
-  // Kafka truncates the first segment in place and appends to the last, so every link to these becomes a copy.
+  // Kafka truncates in place, at firstCut and below, and appends to the last segment: links to these become copies.
   for (file <- replicaMgr.savedSegments(log.parentDirFile) if file.getName.endsWith(name);
-       segment <- Set(segments.head, segments.last))
+       segment <- Set(segments.head, segments.last) ++ segments.filter(_.baseOffset <= firstCut))
     if (Files.isSameFile(file.toPath, segment.log.file.toPath)) replaceWithCopy(file, segment)
 }
 
@@ -77,7 +77,8 @@ private def replaceWithCopy(link: File, segment: LogSegment): Unit = classOf[Rep
   val out = new FileOutputStream(temp).getChannel
   try {
     // A full disk would take the log directory offline. The lock keeps two fetchers from claiming the same space.
-    val needed = segment.size - position + math.min(link.getTotalSpace / 20, 1L << 30)
+    val bytes = segment.size - position
+    val needed = bytes + math.min(link.getTotalSpace / 20, (1L << 30) + 100 * bytes)
     if (link.getUsableSpace < needed) throw new IOException(s"Saving $link requires $needed free bytes")
     while (position < segment.size) position += segment.log.channel.transferTo(position, segment.size - position, out)
     out.force(true)

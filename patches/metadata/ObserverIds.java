@@ -14,7 +14,7 @@ import java.util.Set;
 final class ObserverIds {
     static volatile Set<Integer> last =
         ObserverReplicas.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
-    private static FileTime lastModified;
+    static volatile FileTime lastModified;
     private static String lastMessage;
 
     static {

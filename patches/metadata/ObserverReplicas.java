@@ -51,7 +51,7 @@ public final class ObserverReplicas {
 
     /** Whether the topic has a list of observers. After the last promotion, that list is empty. */
     public boolean isConfigured() {
-        return !fromFile || !brokerIds.isEmpty();
+        return !fromFile || !brokerIds.isEmpty() || ObserverIds.lastModified != null;
     }
 
     public boolean contains(int brokerId) {

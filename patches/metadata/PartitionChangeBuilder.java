@@ -19,8 +19,9 @@ observers.exclude(UPSTREAM)
 .filter(replica -> replica != preferredReplica)
 // endregion
 
-// region reassignment: a reassignment does not wait for existing observers
-reassignmentReplicas.observers = observers;
+// region reassignment: a reassignment does not wait for existing observers, unless writes will depend on them
+if (targetReplicas.stream().filter(id -> !observers.contains(id) && !targetRemoving.contains(id)).count() >= minISR)
+    reassignmentReplicas.observers = observers;
 // endregion
 
 // region leader-unclean: an unclean election never picks an observer
@@ -33,5 +34,5 @@ if (observers.contains(replica) && targetReplicas.stream().anyMatch(other ->
 // endregion
 
 // region elr-assignment: a replica that has left the assignment, and may be empty when it returns, is not eligible
-.filter(targetReplicas::contains)
+.filter(replica -> targetReplicas.contains(replica) || !observers.isConfigured())
 // endregion

@@ -210,8 +210,8 @@ func TestSavingAcrossEpochs(t *testing.T) {
 	restoreComplete()
 	f.start(1)
 	f.start(2)
-	f.write(l.topic, 5)
-	f.awaitCommitted(2, l.topic, written+5)
+	f.write(l.topic, 10) // the first round ends in neither the first nor the last saved segment
+	f.awaitCommitted(2, l.topic, written+10)
 	l.acknowledged = f.replica(f, 1, l.topic)
 
 	restoreDiverged()
@@ -219,9 +219,9 @@ func TestSavingAcrossEpochs(t *testing.T) {
 	f.awaitStopped(l)
 	f.awaitSaved(l, kept)
 
-	// Both rounds now cut a saved segment in place.
+	// Without the guard, each round cuts a segment in place.
 	f.stop(2)
-	f.unlist(l.topic)
+	require.NoError(f, f.cluster.SetClasspath(2, stockJars))
 	f.start(2)
 	f.awaitOverwritten(l, kept)
 }

@@ -235,8 +235,12 @@ final class Checker {
         }
         if (cluster.controller().isReassigning()) {
             // A promoted observer that stopped fetching resumes only in a new leader epoch, or after a restart.
+            // A reassignment also waits for a stopped observer that writes will depend on.
+            boolean needsObservers = settings.minIsr() > Arrays.stream(partition.replicas)
+                .filter(id -> !observers.isListed(id, partition))
+                .filter(id -> !Replicas.contains(partition.removingReplicas, id)).count();
             if (Arrays.stream(partition.replicas)
-                .anyMatch(id -> cluster.broker(id).latched && !observers.isObserver(id, partition))) {
+                .anyMatch(id -> cluster.broker(id).latched && (needsObservers || !observers.isObserver(id, partition)))) {
                 return;
             }
             throw new Violation(Rule.STUCK_REASSIGNMENT, "the reassignment does not complete");

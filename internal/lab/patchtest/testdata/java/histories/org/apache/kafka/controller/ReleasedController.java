@@ -81,8 +81,11 @@ public final class ReleasedController {
             observers = create(constructor, config, topic);
         }
 
+        /** Passes an unset list as an empty one, so that histories need not avoid upstream's ELR defect. */
         public void passTo(PartitionChangeBuilder builder) {
-            call(SET_OBSERVERS, builder, observers);
+            if (isConfigured()) {
+                call(SET_OBSERVERS, builder, observers);
+            }
         }
 
         public int promoteBelow(int fullReplicas, int minIsr) {

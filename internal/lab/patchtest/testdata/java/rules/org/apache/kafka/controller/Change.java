@@ -44,6 +44,10 @@ record Change(
         return new Change(replicas, removing, adding, isr, members, last, leader, true, min, election, targetIsr, uncleanlyRestarted, alive);
     }
 
+    Change withMinIsr(int min) {
+        return new Change(replicas, removing, adding, isr, elr, lastKnown, leader, elrEnabled, min, election, targetIsr, unclean, alive);
+    }
+
     Change reassigning(List<Integer> going, List<Integer> coming) {
         return new Change(replicas, going, coming, isr, elr, lastKnown, leader, elrEnabled, minIsr, election, targetIsr, unclean, alive);
     }

@@ -133,6 +133,7 @@ class ConfigTest {
         read(file, "# nobody\n");
         read(file, null);
         assertEquals(Set.of(), observers(), "a comment is an empty list");
+        assertEquals(true, ObserverReplicas.of("foo").isConfigured(), "a promoted observer still saves records");
     }
 
     private long writes;

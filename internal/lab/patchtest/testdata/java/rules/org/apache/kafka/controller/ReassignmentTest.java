@@ -53,6 +53,17 @@ class ReassignmentTest {
         }
     }
 
+    @Test
+    void aReassignmentWaitsForAnObserverThatWritesWillDependOn() {
+        boolean stockWaits = !System.getProperty("kafka.version").matches("3\\.[67]\\..*");
+        List<Integer> replicas = List.of(1, 4, 2);
+        for (List<Integer> isr : List.of(List.of(1, 2), replicas)) {
+            Change.Outcome got = Change.of(replicas, isr, 1, isr, 1, 2, 4).withMinIsr(2)
+                .reassigning(List.of(2), List.of()).outcome(Change.observers(List.of(4)));
+            assertEquals(stockWaits && !isr.contains(4) ? replicas : List.of(1, 4), got.replicas(), "ISR " + isr);
+        }
+    }
+
     /** Upstream's own defect: a replica that left the assignment stayed eligible, also after it was emptied. */
     @Test
     void whoLeavesTheAssignmentIsNoLongerEligible() {
