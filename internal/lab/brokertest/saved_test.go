@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/safefs/mounttest"
@@ -108,9 +109,14 @@ func TestSavedRecordsSurvive(t *testing.T) {
 func (f fixture) advanceLogStart(l ledger, offset int64) {
 	f.Helper()
 	f.write(l.topic, int(offset)-kept+1)
-	resp, err := f.admin.DeleteRecords(f.Context(), kadm.OffsetsList{{Topic: l.topic, At: offset}}.Offsets())
+	// Straight to the leader: the admin client might look it up on the stopped observer.
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{
+		{Topic: l.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}},
+	}
+	resp, err := f.cluster.RequestBroker(f.Context(), 1, req)
 	require.NoError(f, err)
-	require.NoError(f, resp.Error())
+	require.Zero(f, resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
 // testDumpLog reads the saved files with the unpatched kafka-dump-log.
