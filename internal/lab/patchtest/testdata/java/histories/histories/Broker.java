@@ -28,7 +28,10 @@ final class Broker {
     /** Whether the broker reaches the controller. */
     boolean connected = true;
     boolean stoppedCleanly;
-    /** Counts restarts, as the broker epoch does. */
+    /**
+     * Counts restarts and deletions of the replica. A fetch from before either cannot expand the ISR: the controller
+     * rejects the stale broker epoch or partition epoch.
+     */
     private int incarnation;
     private boolean restarted;
 
@@ -86,6 +89,7 @@ final class Broker {
         if (!Replicas.contains(partition.replicas, id)) {
             cut(0);
             lostRecords.clear();
+            incarnation++;
         }
         if (newEpoch) {
             latched = false;
