@@ -34,6 +34,9 @@ func (c *connection) addAddressFlags(f *pflag.FlagSet) {
 
 // connect returns a client for the selected cluster. The caller must close it.
 func (c *connection) connect(env *cmdutil.Env) (*kafka.Client, error) {
+	if env.Transport != nil {
+		return kafka.NewClient(env.Transport), nil
+	}
 	s, err := kafka.Resolve(c.settings)
 	if err != nil {
 		return nil, errkind.Invalid.Wrap(err)
@@ -53,7 +56,7 @@ func (c *connection) connectToChange(
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := client.Snapshot(ctx, topics...)
+	s, err := client.Inspect(ctx, topics...)
 	if err == nil && s.NoController {
 		err = errkind.Refused.Errorf(
 			"no controller responds, so nothing can be changed; 'observer-patch status' shows the next steps")

@@ -1,11 +1,9 @@
 package clustercmd
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -220,33 +218,5 @@ func discardDiverged(
 	}
 	fmt.Fprintf(env.Out, "observer %d is replicating %s again; '%s' shows the progress\n",
 		o.discard, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
-	return nil
-}
-
-// confirm prompts on standard input, unless yes is set. Any answer but "yes" is a refusal.
-func confirm(ctx context.Context, env *cmdutil.Env, yes bool, question string) error {
-	if yes {
-		return nil
-	}
-	fmt.Fprintf(env.Err, "%s Type yes: ", question)
-	answers := make(chan string, 1)
-	go func() {
-		answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
-		answers <- answer
-	}()
-	answer := ""
-	select {
-	case answer = <-answers:
-	case <-ctx.Done():
-	}
-	if !strings.HasSuffix(answer, "\n") {
-		fmt.Fprintln(env.Err)
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if strings.TrimSpace(answer) != "yes" {
-		return errkind.Refused.Errorf("nothing was changed; type yes, or use --yes")
-	}
 	return nil
 }

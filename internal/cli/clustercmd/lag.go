@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/status"
@@ -50,7 +51,7 @@ func runLag(
 		return err
 	}
 	if err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, _ int32) bool {
-		return names.Matches(t.Name, operate.Name(t, p))
+		return names.Matches(t.Name, health.Name(t, p))
 	}); err != nil {
 		return err
 	}

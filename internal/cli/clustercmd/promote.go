@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
@@ -191,7 +192,7 @@ func printAvailability(ctx context.Context, env *cmdutil.Env, c *connection, cli
 	if err != nil {
 		return err
 	}
-	partitions, failing, unknown := operate.CountUnwritable(s)
+	partitions, failing, unknown := health.CountUnwritable(s)
 	switch {
 	case partitions == 0:
 		fmt.Fprintln(env.Out, operate.ErrNoTopics)

@@ -8,12 +8,17 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/release"
 )
 
 // Env is the process environment of a command.
 type Env struct {
+	// In answers confirmation prompts; nil means standard input.
+	In io.Reader
+	// Transport, if set, replaces the cluster that the connection flags select.
+	Transport kafka.Transport
 	// Out receives results; Err receives progress and logs.
 	Out, Err io.Writer
 	// Data has versions.yaml, versions.lock, anchors/ and patches/; --data replaces it.

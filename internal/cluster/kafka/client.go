@@ -31,8 +31,9 @@ var requestTimeout = 8 * time.Second
 
 // Client is a connection pool for one cluster. It is safe for concurrent use, and must be closed.
 type Client struct {
-	kgo      *kgo.Client
-	settings Settings
+	transport Transport
+	seeds     []string
+	settings  Settings
 }
 
 // Connect returns a client for the cluster, without dialing yet. It fails on invalid or unsupported security settings,
@@ -49,23 +50,19 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{kgo: cl, settings: s}, nil
+	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
+	return &Client{transport: network{cl}, seeds: seeds, settings: s}, nil
 }
 
 // Close closes all connections.
-func (c *Client) Close() { c.kgo.Close() }
+func (c *Client) Close() { c.transport.Close() }
 
 // Admin returns a client for administrative requests on the same connections.
-func (c *Client) Admin() *kadm.Client { return kadm.NewClient(c.kgo) }
-
-func (c *Client) seeds() []string {
-	seeds, _ := c.kgo.OptValue(kgo.SeedBrokers).([]string)
-	return seeds
-}
+func (c *Client) Admin() *kadm.Client { return kadm.NewClient(c.transport.(network).Client) }
 
 // explainUnreachable adds the bootstrap servers and the likely cause to a failed Metadata request.
 func (c *Client) explainUnreachable(err error) error {
-	where := strings.Join(c.seeds(), ", ")
+	where := strings.Join(c.seeds, ", ")
 	if c.settings.Context != "" {
 		where = fmt.Sprintf("context %q (%s)", c.settings.Context, where)
 	}
@@ -95,7 +92,7 @@ func (c *Client) explainUnreachable(err error) error {
 		err = errors.New("request timed out")
 	}
 	hint := ""
-	if len(c.seeds()) == 1 && errors.As(err, &reason) {
+	if len(c.seeds) == 1 && errors.As(err, &reason) {
 		hint = "; if this broker is down, name another one"
 	}
 	return fmt.Errorf("cannot reach any broker of %s: %w%s", where, err, hint)
@@ -103,7 +100,7 @@ func (c *Client) explainUnreachable(err error) error {
 
 // Ask sends a request to the given broker, without retries or hedging.
 func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := c.kgo.Broker(int(broker)).Request(ctx, req)
+	resp, err := c.transport.Broker(broker).Request(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}

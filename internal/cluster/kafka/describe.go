@@ -21,6 +21,7 @@ const controllerTimeout = 4 * time.Second
 // The ACLs that error messages name.
 const (
 	describeCluster = "DESCRIBE on the cluster"
+	alterCluster    = "ALTER on the cluster"
 	describeTopics  = "DESCRIBE on the topics"
 	describeConfigs = "DESCRIBE_CONFIGS on the topics"
 	readTopics      = "READ on the topics"
@@ -92,7 +93,7 @@ func (e *NoTopicError) Error() string {
 // Metadata returns one broker's view of the live brokers and the topics. Configurations are not read.
 func (c *Client) Metadata(ctx context.Context, broker int32, topics ...string) (*Snapshot, error) {
 	s := &Snapshot{}
-	return s, c.metadata(ctx, topics, s, func(int) kmsg.Requestor { return c.kgo.Broker(int(broker)) })
+	return s, c.metadata(ctx, topics, s, func(int) kmsg.Requestor { return c.transport.Broker(broker) })
 }
 
 // topicName matches legal topic names (Topic.validate). They end up in commands that operators paste into a shell.

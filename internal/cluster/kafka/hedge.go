@@ -36,16 +36,16 @@ func hedgedRequest[Q, R any, P interface {
 func noCode[R any](R) int16 { return 0 }
 
 // anyBroker leaves the choice to kgo, which rotates through the brokers.
-func (c *Client) anyBroker(int) kmsg.Requestor { return c.kgo }
+func (c *Client) anyBroker(int) kmsg.Requestor { return c.transport }
 
 // viaBroker routes requests for the active controller. In KRaft mode any broker forwards them, but kgo sticks to one,
 // so retries rotate explicitly. In ZooKeeper mode kgo locates the controller.
 func (c *Client) viaBroker(alive []int32, kraft bool) func(n int) kmsg.Requestor {
 	return func(n int) kmsg.Requestor {
 		if n == 0 || !kraft || len(alive) == 0 {
-			return c.kgo
+			return c.transport
 		}
-		return c.kgo.Broker(int(alive[n%len(alive)]))
+		return c.transport.Broker(alive[n%len(alive)])
 	}
 }
 

@@ -288,3 +288,15 @@ func (c *Client) commonEnd(ctx context.Context, t *Topic, p *Partition, l *Log) 
 	}
 	return min(max(result.EndOffset, 0), l.End.V), result.Err
 }
+
+// Inspect is like [Client.Snapshot], but also reads the logs that package health needs to classify every replica.
+func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
+	s, err := c.Snapshot(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	return s, errors.Join(
+		c.ReadLogs(ctx, s, true, func(_ *Topic, p *Partition, _ int32) bool { return p.Leader == None }),
+		c.ReadLogs(ctx, s, false, func(_ *Topic, p *Partition, _ int32) bool { return p.Leader != None }),
+		c.FindDiverged(ctx, s))
+}

@@ -9,11 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"observer-patch/internal/textutil"
 )
 
 // Listed reports whether the broker is known to be on the topic's observer list.
@@ -129,23 +126,13 @@ func (c *Client) UpdateObservers(ctx context.Context, updates ConfigUpdates) err
 	if len(updates) == 0 {
 		return nil
 	}
-	keys := slices.Sorted(maps.Keys(updates))
-	configs := make([]kadm.AlterConfig, len(keys))
-	for i, key := range keys {
-		configs[i] = kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: updates[key]}
-		if updates[key] == nil {
-			configs[i].Op = kadm.DeleteConfig
+	change := ConfigChange{ResourceType: kmsg.ConfigResourceTypeBroker}
+	for _, key := range slices.Sorted(maps.Keys(updates)) {
+		op := ConfigOp{Op: kmsg.IncrementalAlterConfigOpSet, Name: key, Value: updates[key]}
+		if op.Value == nil {
+			op.Op = kmsg.IncrementalAlterConfigOpDelete
 		}
+		change.Configs = append(change.Configs, op)
 	}
-	results, err := c.Admin().AlterBrokerConfigs(ctx, configs)
-	if err == nil && len(results) > 0 {
-		err = results[0].Err
-		if results[0].ErrMessage != "" && err != nil {
-			err = fmt.Errorf("%w: %s", err, results[0].ErrMessage)
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("change %s: %s", textutil.JoinFirst(keys), Reason(err, "ALTER_CONFIGS on the cluster"))
-	}
-	return nil
+	return c.AlterConfigs(ctx, change)
 }

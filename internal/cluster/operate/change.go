@@ -1,3 +1,5 @@
+// Package operate plans and executes promotions, demotions, unclean elections and reassignments. Planning functions are
+// pure functions of a [kafka.Snapshot], and reject unsafe operations with errors of kind errkind.Refused.
 package operate
 
 import (
@@ -7,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -105,16 +108,16 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 		if p.Leader == kafka.None || !slices.ContainsFunc(p.ISR, demoted) {
 			continue
 		}
-		if AlwaysJoin(&after, t, p) {
+		if health.AlwaysJoin(&after, t, p) {
 			cost.Permanent++
 			continue
 		}
-		if NeedsObservers(&after, t, p) {
+		if health.NeedsObservers(&after, t, p) {
 			cost.Deferred++
 			continue
 		}
 		cost.Shrunk++
-		if nonObservers(&after, t, p) == MinISR(t, p) {
+		if health.FullInSync(&after, t, p) == health.MinISR(t, p) {
 			cost.AtMinISR++
 		}
 		if demoted(p.Leader) {
@@ -147,7 +150,7 @@ func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
 			if !slices.Contains(p.ISR, b) {
 				return slices.Contains(c.join[t.Name], b)
 			}
-			return slices.Contains(c.leave[t.Name], b) && established(s, t, p, b) && !NeedsObservers(s, t, p)
+			return slices.Contains(c.leave[t.Name], b) && health.Established(s, t, p, b) && !health.NeedsObservers(s, t, p)
 		}) {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 )
 
@@ -21,7 +22,7 @@ func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snap
 	}
 	var topics []string
 	for t, p := range s.Partitions() {
-		if StateNow(t, p) != Writable {
+		if health.StateNow(t, p) != health.Writable {
 			topics = append(topics, t.Name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
@@ -19,7 +20,7 @@ func Diverged(s *kafka.Snapshot, broker int32) []string {
 	var out []string
 	for t, p := range s.Partitions() {
 		if p.Log(broker).Diverged {
-			out = append(out, Name(t, p))
+			out = append(out, health.Name(t, p))
 		}
 	}
 	return out

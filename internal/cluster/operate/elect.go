@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
@@ -72,7 +73,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		return e
 	}
 	// Ties go to the replica that Kafka would elect.
-	last := LastInSync(p)
+	last := health.LastInSync(p)
 	rank := func(b int32) int {
 		switch {
 		case slices.Contains(last, b):
@@ -96,7 +97,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 			lost++
 		}
 	}
-	e.Safe = t.MinISR.Known && lost < MinISR(t, p)
+	e.Safe = t.MinISR.Known && lost < health.MinISR(t, p)
 	// Kafka prefers the last in-sync replicas, even with replaced disks, and considers observers last.
 	var stop []int32
 	for _, l := range e.Logs[1:] {

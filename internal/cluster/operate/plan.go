@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -307,9 +308,9 @@ func checkPromoted(s *kafka.Snapshot, c Change, election bool) error {
 			switch {
 			case !promoted || after.Contains(b):
 			case p.Log(id).Diverged:
-				diverged[id] = append(diverged[id], Name(t, p))
+				diverged[id] = append(diverged[id], health.Name(t, p))
 			case p.Leader == kafka.None && !election:
-				leaderless[id] = append(leaderless[id], Name(t, p))
+				leaderless[id] = append(leaderless[id], health.Name(t, p))
 			}
 		}
 	}

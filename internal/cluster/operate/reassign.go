@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/placement"
 	"observer-patch/internal/textutil"
@@ -121,8 +122,8 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 	after := *p
 	after.Replicas, after.Adding, after.Removing = to, nil, nil
 	full := func(b int32) bool { return !s.Observer(t, &after, b) }
-	allJoin := AlwaysJoin(s, t, &after)
-	if n := count(to, full); n < MinISR(t, &after) && !AlwaysJoin(s, t, p) {
+	allJoin := health.AlwaysJoin(s, t, &after)
+	if n := count(to, full); n < health.MinISR(t, &after) && !health.AlwaysJoin(s, t, p) {
 		return fmt.Sprintf("only %d of its replicas would not be observers, and min.insync.replicas is %d, "+
 			"so acks=all would always wait for the observers", n, t.MinISR.V)
 	}
@@ -131,7 +132,7 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 		added := !slices.Contains(p.Replicas, b) || slices.Contains(p.Adding, b)
 		return slices.Contains(p.ISR, b) || added && (full(b) || allJoin)
 	})
-	if inSync < min(len(p.ISR), MinISR(t, &after)) {
+	if inSync < min(len(p.ISR), health.MinISR(t, &after)) {
 		return fmt.Sprintf("only %d of these replicas would be in sync (now: %v); wait until the others have caught up",
 			inSync, p.ISR)
 	}
@@ -159,7 +160,7 @@ func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []
 		return to
 	}
 	// If writes will depend on the observers, an extra full replica would push them out of the ISR in the meantime.
-	out, retainFull := slices.Clone(to), !AlwaysJoin(s, t, &after)
+	out, retainFull := slices.Clone(to), !health.AlwaysJoin(s, t, &after)
 	for _, b := range target(p) {
 		// An offline replica would block the reassignment.
 		if !slices.Contains(to, b) && s.Broker(b).Alive && (retainFull && caughtUp(p, b) || s.Observer(t, p, b)) {
@@ -187,7 +188,7 @@ func PlanCancel(s *kafka.Snapshot) ([]Move, error) {
 			continue
 		}
 		if !slices.ContainsFunc(to, func(b int32) bool { return slices.Contains(p.ISR, b) }) {
-			return nil, refuse("%s: only its new replicas %v are in sync; let the move continue", Name(t, p), p.ISR)
+			return nil, refuse("%s: only its new replicas %v are in sync; let the move continue", health.Name(t, p), p.ISR)
 		}
 		out = append(out, Move{Topic: t.Name, Partition: p.ID, From: p.Replicas, To: to})
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -26,7 +27,7 @@ func (sel Selector) Matches(topic, partition string) bool {
 func (sel Selector) Validate(s *kafka.Snapshot) error {
 	known := map[string]bool{}
 	for t, p := range s.Partitions() {
-		known[t.Name], known[Name(t, p)] = true, true
+		known[t.Name], known[health.Name(t, p)] = true, true
 	}
 	for _, name := range sel {
 		if !known[name] {

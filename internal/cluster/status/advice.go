@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
@@ -148,7 +149,7 @@ func (rb *builder) addDivergedCause(b Broker) {
 const maxUnits = 8
 
 // minimalSet returns a minimal subset of brokers whose event recovers as many partitions as that of all of them.
-func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) operate.Event) ([]int32, operate.Impact) {
+func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.Event) ([]int32, health.Impact) {
 	var units [][]int32
 	zones := map[string]int{}
 	for _, b := range brokers {
@@ -160,14 +161,14 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) operate.
 		zones[zone] = len(units)
 		units = append(units, []int32{b})
 	}
-	gain := func(i operate.Impact) int { return i.Resumes + i.Led }
-	chosen, impact := slices.Clone(brokers), operate.ImpactOf(s, event(brokers))
+	gain := func(i health.Impact) int { return i.Resumes + i.Led }
+	chosen, impact := slices.Clone(brokers), health.ImpactOf(s, event(brokers))
 	if gain(impact) == 0 {
 		return nil, impact
 	}
 	for _, unit := range slices.Backward(units) { // by elimination, because some help only in combination
 		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
-		if i := operate.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
+		if i := health.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
 			chosen, impact = fewer, i
 		}
 	}
@@ -210,8 +211,8 @@ func (rb *builder) addActions() {
 		}
 		return
 	}
-	if start, impact := minimalSet(rb.s, offline, func(b []int32) operate.Event {
-		return operate.Event{Started: b}
+	if start, impact := minimalSet(rb.s, offline, func(b []int32) health.Event {
+		return health.Event{Started: b}
 	}); len(start) > 0 {
 		effect := "writes resume on " + partitions(impact.Resumes)
 		if impact.Led > 0 {
@@ -277,7 +278,7 @@ func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
 	s.Topics = nil
 	for _, t := range rb.s.Topics {
 		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p kafka.Partition) bool {
-			return operate.StateNow(&t, &p) != operate.BelowMinISR || operate.PromotesItself(rb.s, &t, &p) != automatic
+			return health.StateNow(&t, &p) != health.BelowMinISR || health.PromotesItself(rb.s, &t, &p) != automatic
 		})
 		if len(t.Partitions) > 0 {
 			s.Topics = append(s.Topics, t)
@@ -288,7 +289,7 @@ func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
 
 // bestPromotion returns the fewest observers that recover the most partitions of s, and describes the effect.
 func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) (promote []int32, effect string) {
-	promote, impact := minimalSet(s, observers, func(b []int32) operate.Event { return operate.Event{Promoted: b} })
+	promote, impact := minimalSet(s, observers, func(b []int32) health.Event { return health.Event{Promoted: b} })
 	behind := int64(0)
 	for _, b := range rb.Brokers {
 		if slices.Contains(promote, b.ID) {

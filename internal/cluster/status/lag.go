@@ -3,8 +3,8 @@ package status
 import (
 	"slices"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 )
 
 // ReplicaLag is the position of one replica relative to its leader.
@@ -27,7 +27,7 @@ func Lag(s *kafka.Snapshot, all bool) []ReplicaLag {
 	for t, p := range s.Partitions() {
 		leader := p.Log(p.Leader)
 		for _, l := range p.Logs {
-			r := ReplicaLag{Partition: operate.Name(t, p), Broker: l.Broker, Role: "follower", LogEnd: l.End, Problem: l.Problem}
+			r := ReplicaLag{Partition: health.Name(t, p), Broker: l.Broker, Role: "follower", LogEnd: l.End, Problem: l.Problem}
 			switch {
 			case l.Broker == p.Leader:
 				r.Role = "leader"

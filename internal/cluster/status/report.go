@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 )
 
 // Verdict is the overall health of a cluster.
@@ -162,12 +162,12 @@ func (rb *builder) count() {
 	for t, p := range rb.s.Partitions() {
 		rb.Partitions++
 		problem := ""
-		switch operate.StateNow(t, p) {
-		case operate.Leaderless:
+		switch health.StateNow(t, p) {
+		case health.Leaderless:
 			rb.Leaderless++
 			problem = "no leader"
-			rb.firstLeaderless = cmp.Or(rb.firstLeaderless, operate.Name(t, p))
-			for _, b := range operate.LastInSync(p) {
+			rb.firstLeaderless = cmp.Or(rb.firstLeaderless, health.Name(t, p))
+			for _, b := range health.LastInSync(p) {
 				list := &rb.lastInSync
 				if rb.s.Broker(b).Alive {
 					list = &rb.notElected
@@ -176,13 +176,13 @@ func (rb *builder) count() {
 					*list = append(*list, b)
 				}
 			}
-		case operate.BelowMinISR:
+		case health.BelowMinISR:
 			rb.BelowMinISR++
 			problem = "below min.insync.replicas"
 		}
-		missing, alwaysJoin := false, operate.AlwaysJoin(rb.s, t, p)
+		missing, alwaysJoin := false, health.AlwaysJoin(rb.s, t, p)
 		if alwaysJoin && slices.ContainsFunc(p.Replicas, func(id int32) bool { return rb.s.Observer(t, p, id) }) {
-			rb.alwaysJoin = append(rb.alwaysJoin, operate.Name(t, p))
+			rb.alwaysJoin = append(rb.alwaysJoin, health.Name(t, p))
 		}
 		for _, id := range p.Replicas {
 			b := &rb.Brokers[index[id]]
@@ -194,7 +194,7 @@ func (rb *builder) count() {
 			switch {
 			case slices.Contains(p.ISR, id):
 				b.InSync++
-				if rb.s.Observer(t, p, id) && !alwaysJoin && operate.NeedsObservers(rb.s, t, p) {
+				if rb.s.Observer(t, p, id) && !alwaysJoin && health.NeedsObservers(rb.s, t, p) {
 					b.backfilling++
 				}
 			case l.Diverged:
@@ -226,7 +226,7 @@ func (rb *builder) count() {
 		}
 		if problem != "" && len(rb.Trouble) < maxTrouble {
 			rb.Trouble = append(rb.Trouble, Partition{
-				Name: operate.Name(t, p), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
+				Name: health.Name(t, p), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
 			})
 		}
 	}
@@ -250,11 +250,11 @@ func (rb *builder) predictOutages() {
 		if b.Zone != "" {
 			zones[b.Zone] = append(zones[b.Zone], b.ID)
 		}
-		impact := operate.ImpactOf(rb.s, operate.Event{Lost: []int32{b.ID}})
+		impact := health.ImpactOf(rb.s, health.Event{Lost: []int32{b.ID}})
 		b.Stops, b.Leaderless = impact.Stops, impact.Leaderless
 	}
 	for zone, brokers := range zones {
-		impact := operate.ImpactOf(rb.s, operate.Event{Lost: brokers})
+		impact := health.ImpactOf(rb.s, health.Event{Lost: brokers})
 		rb.Zones = append(rb.Zones, ZoneImpact{
 			Zone:        zone,
 			Brokers:     brokers,

@@ -1,6 +1,4 @@
-// Package operate plans and executes promotions, demotions, unclean elections and reassignments. Planning functions are
-// pure functions of a [kafka.Snapshot], and reject unsafe operations with errors of kind errkind.Refused.
-package operate
+package health
 
 import (
 	"fmt"
@@ -61,7 +59,7 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 		case !alive(b) || p.Log(b).Diverged:
 		case member(b):
 			inSync++
-		case !promoted && (established(s, t, p, b) || roleUnknown(s, t, b)):
+		case !promoted && (Established(s, t, p, b) || roleUnknown(s, t, b)):
 			observers++
 		case promoted || started(b) || p.Leader == kafka.None:
 			inSync++ // it catches up and joins the ISR
@@ -76,8 +74,8 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 	return Writable
 }
 
-// established reports whether the leader treats the replica as an observer. One that is being added joins the ISR.
-func established(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
+// Established reports whether the leader treats the replica as an observer. One that is being added joins the ISR.
+func Established(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
 	return s.Observer(t, p, b) && !slices.Contains(p.Adding, b)
 }
 
@@ -115,12 +113,12 @@ func PromotesItself(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool 
 
 // NeedsObservers reports whether the leader keeps the observers that are in the ISR.
 func NeedsObservers(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	return nonObservers(s, t, p) < max(MinISR(t, p), promoteBelow(s, t, p, nil))
+	return FullInSync(s, t, p) < max(MinISR(t, p), promoteBelow(s, t, p, nil))
 }
 
-// nonObservers counts the members of the ISR that are not observers.
-func nonObservers(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) int {
-	return count(p.ISR, func(b int32) bool { return !established(s, t, p, b) })
+// FullInSync counts the members of the ISR that are not observers.
+func FullInSync(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) int {
+	return count(p.ISR, func(b int32) bool { return !Established(s, t, p, b) })
 }
 
 // LastInSync returns the sorted candidates for a clean election: the ISR, the ELR and the last known leader (KIP-966).
@@ -196,4 +194,14 @@ func CountUnwritable(s *kafka.Snapshot) (partitions, failing, unknown int) {
 		}
 	}
 	return partitions, failing, unknown
+}
+
+func count(ids []int32, f func(int32) bool) int {
+	n := 0
+	for _, id := range ids {
+		if f(id) {
+			n++
+		}
+	}
+	return n
 }

@@ -1,4 +1,4 @@
-package operate_test
+package health_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
@@ -17,54 +18,54 @@ import (
 const zones = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 
 func TestStateAfter(t *testing.T) {
-	lost := func(b ...int32) operate.Event { return operate.Event{Lost: b} }
-	started := func(b ...int32) operate.Event { return operate.Event{Started: b} }
-	promoted := func(b ...int32) operate.Event { return operate.Event{Promoted: b} }
+	lost := func(b ...int32) health.Event { return health.Event{Lost: b} }
+	started := func(b ...int32) health.Event { return health.Event{Started: b} }
+	promoted := func(b ...int32) health.Event { return health.Event{Promoted: b} }
 	const twoDead = "broker 1 a\nbroker 2 b dead\nbroker 3 c dead\nbroker 4 d observer\n"
 	for name, c := range map[string]struct {
 		cluster, partition string
-		event              operate.Event
-		want               operate.State
+		event              health.Event
+		want               health.State
 	}{
-		"one zone of three":                  {zones, "isr=1,2,3", lost(1), operate.Writable},
-		"the observer's zone":                {zones, "isr=1,2,3", lost(4), operate.Writable},
-		"two zones of three":                 {zones, "isr=1,2,3", lost(1, 2), operate.BelowMinISR},
-		"two zones with automatic promotion": {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), operate.Writable},
+		"one zone of three":                  {zones, "isr=1,2,3", lost(1), health.Writable},
+		"the observer's zone":                {zones, "isr=1,2,3", lost(4), health.Writable},
+		"two zones of three":                 {zones, "isr=1,2,3", lost(1, 2), health.BelowMinISR},
+		"two zones with automatic promotion": {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), health.Writable},
 		"under-replicated": {
-			zones + "config topic.orders.promotion=under-replicated", "isr=1,2,3", lost(1, 2), operate.Writable,
+			zones + "config topic.orders.promotion=under-replicated", "isr=1,2,3", lost(1, 2), health.Writable,
 		},
 		"the topic opts out": {
-			zones + "auto-promotion\nconfig topic.orders.promotion=none", "isr=1,2,3", lost(1, 2), operate.BelowMinISR,
+			zones + "auto-promotion\nconfig topic.orders.promotion=none", "isr=1,2,3", lost(1, 2), health.BelowMinISR,
 		},
-		"too few full replicas": {twoDead + "config racks=b,c", "replicas=1,2,3 isr=1", started(2), operate.Writable},
+		"too few full replicas": {twoDead + "config racks=b,c", "replicas=1,2,3 isr=1", started(2), health.Writable},
 		"an unknown rack may be listed": {
-			"broker 1 a\nbroker 2 ? dead\nconfig racks=d", "isr=1", started(2), operate.BelowMinISR,
+			"broker 1 a\nbroker 2 ? dead\nconfig racks=d", "isr=1", started(2), health.BelowMinISR,
 		},
 		"all in-sync zones": {
-			zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), operate.Leaderless,
+			zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), health.Leaderless,
 		},
 		"an observer that has stopped replicating": {
-			zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), operate.BelowMinISR,
+			zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), health.BelowMinISR,
 		},
-		"the last leader":                     {twoDead, "isr=1", lost(1), operate.Leaderless},
-		"one that was in sync comes back":     {twoDead, "isr=1", started(2), operate.Writable},
-		"min.insync.replicas 3 needs both":    {twoDead, "min=3 isr=1", started(2), operate.BelowMinISR},
-		"both of them":                        {twoDead, "min=3 isr=1", started(2, 3), operate.Writable},
-		"promotion":                           {twoDead, "isr=1", promoted(4), operate.Writable},
-		"promotion without a leader":          {twoDead, "isr=2 leader=none", promoted(4), operate.Leaderless},
-		"the last in-sync replica comes back": {twoDead, "isr=2 leader=none", started(2), operate.Writable},
-		"another one comes back":              {twoDead, "isr=2 leader=none", started(3), operate.Leaderless},
-		"one of two eligible leader replicas": {twoDead, "isr= elr=2,3 leader=none", started(3), operate.Leaderless},
-		"both eligible leader replicas":       {twoDead, "isr= elr=2,3 leader=none", started(2, 3), operate.Writable},
+		"the last leader":                     {twoDead, "isr=1", lost(1), health.Leaderless},
+		"one that was in sync comes back":     {twoDead, "isr=1", started(2), health.Writable},
+		"min.insync.replicas 3 needs both":    {twoDead, "min=3 isr=1", started(2), health.BelowMinISR},
+		"both of them":                        {twoDead, "min=3 isr=1", started(2, 3), health.Writable},
+		"promotion":                           {twoDead, "isr=1", promoted(4), health.Writable},
+		"promotion without a leader":          {twoDead, "isr=2 leader=none", promoted(4), health.Leaderless},
+		"the last in-sync replica comes back": {twoDead, "isr=2 leader=none", started(2), health.Writable},
+		"another one comes back":              {twoDead, "isr=2 leader=none", started(3), health.Leaderless},
+		"one of two eligible leader replicas": {twoDead, "isr= elr=2,3 leader=none", started(3), health.Leaderless},
+		"both eligible leader replicas":       {twoDead, "isr= elr=2,3 leader=none", started(2, 3), health.Writable},
 		"without the last leader": {
-			twoDead, "isr= elr=2 last=3 leader=none", started(2), operate.Leaderless,
+			twoDead, "isr= elr=2 last=3 leader=none", started(2), health.Leaderless,
 		},
-		"min.insync.replicas above the replication": {zones, "min=9 isr=1,2,3,4", lost(), operate.Writable},
-		"a broker without a replica":                {zones, "isr=1,2,3", lost(9), operate.Writable},
+		"min.insync.replicas above the replication": {zones, "min=9 isr=1,2,3,4", lost(), health.Writable},
+		"a broker without a replica":                {zones, "isr=1,2,3", lost(9), health.Writable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, c.cluster+"\norders-0 replicas=1,2,3,4 "+c.partition)
-			assert.Equal(t, c.want, operate.StateAfter(s, &s.Topics[0], &s.Topics[0].Partitions[0], c.event))
+			assert.Equal(t, c.want, health.StateAfter(s, &s.Topics[0], &s.Topics[0].Partitions[0], c.event))
 		})
 	}
 }
@@ -141,19 +142,19 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			}
 		}
 		for topic, p := range s.Partitions() {
-			at := []any{"seed %d, %s: %+v", seed, operate.Name(topic, p), p}
-			now := operate.StateNow(topic, p)
-			require.Equal(t, now, operate.StateAfter(s, topic, p, operate.Event{}), at...)
+			at := []any{"seed %d, %s: %+v", seed, health.Name(topic, p), p}
+			now := health.StateNow(topic, p)
+			require.Equal(t, now, health.StateAfter(s, topic, p, health.Event{}), at...)
 			for _, b := range offline {
-				require.LessOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Started: []int32{b}}), now, at...)
+				require.LessOrEqual(t, health.StateAfter(s, topic, p, health.Event{Started: []int32{b}}), now, at...)
 			}
 			for _, b := range alive {
-				require.LessOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Promoted: []int32{b}}), now, at...)
-				if !operate.PromotesItself(s, topic, p) { // it may be about to help
-					require.GreaterOrEqual(t, operate.StateAfter(s, topic, p, operate.Event{Lost: []int32{b}}), now, at...)
+				require.LessOrEqual(t, health.StateAfter(s, topic, p, health.Event{Promoted: []int32{b}}), now, at...)
+				if !health.PromotesItself(s, topic, p) { // it may be about to help
+					require.GreaterOrEqual(t, health.StateAfter(s, topic, p, health.Event{Lost: []int32{b}}), now, at...)
 				}
 			}
-			require.Equal(t, operate.Leaderless, operate.StateAfter(s, topic, p, operate.Event{Lost: alive}), at...)
+			require.Equal(t, health.Leaderless, health.StateAfter(s, topic, p, health.Event{Lost: alive}), at...)
 		}
 		for _, e := range operate.PlanElections(s) {
 			p := s.Partition(e.Topic, e.Partition)

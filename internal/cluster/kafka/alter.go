@@ -1,0 +1,152 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/textutil"
+)
+
+// alterBatch keeps requests below the controller's limit of 10,000 records per operation.
+const alterBatch = 1000
+
+// PartitionID names a partition.
+type PartitionID struct {
+	Topic     string
+	Partition int32
+}
+
+// String formats the partition as Kafka does, such as "orders-0".
+func (id PartitionID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Partition) }
+
+// Assignment is the target of a reassignment, the preferred leader first. Nil Replicas cancel an ongoing one.
+type Assignment struct {
+	PartitionID
+	Replicas []int32
+}
+
+// failures collects the errors of the entries of a response.
+type failures []string
+
+func (f *failures) add(subject any, code int16, message *string, acl string) {
+	if err := kerr.ErrorForCode(code); err != nil {
+		text := fmt.Sprintf("%v: %s", subject, Reason(err, acl))
+		if message != nil && *message != "" {
+			text += " (" + *message + ")"
+		}
+		*f = append(*f, text)
+	}
+}
+
+func (f *failures) err(action string) error {
+	if len(*f) == 0 {
+		return nil
+	}
+	return errors.New(action + " " + textutil.JoinFirst(*f))
+}
+
+// Reassign submits reassignments without waiting for them (KIP-455). On error, some may have been accepted.
+//
+// It needs ALTER on the cluster.
+func (c *Client) Reassign(ctx context.Context, assignments []Assignment) error {
+	var failed failures
+	for batch := range slices.Chunk(assignments, alterBatch) {
+		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+		for i, a := range batch {
+			if i == 0 || batch[i-1].Topic != a.Topic {
+				req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: a.Topic})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions,
+				kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: a.Partition, Replicas: a.Replicas})
+		}
+		resp, err := req.RequestWith(ctx, c.transport)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return cmp.Or(ctx.Err(), fmt.Errorf("change assignments: %s", Reason(err, alterCluster)))
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				failed.add(PartitionID{t.Topic, p.Partition}, p.ErrorCode, p.ErrorMessage, alterCluster)
+			}
+		}
+	}
+	return failed.err("change the assignment of")
+}
+
+// ElectionType is the kind of a leader election (KIP-460).
+type ElectionType int8
+
+// The election types.
+const (
+	Preferred ElectionType = 0
+	Unclean   ElectionType = 1
+)
+
+// ElectLeaders requests elections for partitions that are grouped by topic. An election that is not needed succeeds.
+//
+// It needs ALTER on the cluster.
+func (c *Client) ElectLeaders(ctx context.Context, kind ElectionType, partitions []PartitionID) error {
+	var failed failures
+	for batch := range slices.Chunk(partitions, alterBatch) {
+		req := kmsg.NewPtrElectLeadersRequest()
+		req.ElectionType = int8(kind)
+		for i, id := range batch {
+			if i == 0 || batch[i-1].Topic != id.Topic {
+				req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: id.Topic})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions, id.Partition)
+		}
+		resp, err := req.RequestWith(ctx, c.transport)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			return cmp.Or(ctx.Err(), fmt.Errorf("elect leaders: %s", Reason(err, alterCluster)))
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != kerr.ElectionNotNeeded.Code {
+					failed.add(PartitionID{t.Topic, p.Partition}, p.ErrorCode, p.ErrorMessage, alterCluster)
+				}
+			}
+		}
+	}
+	return failed.err("elect a leader of")
+}
+
+// ConfigChange is the change to one resource in an IncrementalAlterConfigs request, and ConfigOp that to one key.
+type (
+	ConfigChange = kmsg.IncrementalAlterConfigsRequestResource
+	ConfigOp     = kmsg.IncrementalAlterConfigsRequestResourceConfig
+)
+
+// AlterConfigs applies each change atomically (KIP-339), without waiting for brokers to see it.
+//
+// It needs ALTER_CONFIGS on the topics, or on the cluster for brokers.
+func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) error {
+	var failed failures
+	for batch := range slices.Chunk(changes, alterBatch) {
+		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: batch}).RequestWith(ctx, c.transport)
+		if err != nil {
+			return fmt.Errorf("change the configuration: %w", err)
+		}
+		for _, r := range resp.Resources {
+			subject, acl := "broker "+cmp.Or(r.ResourceName, "defaults"), "ALTER_CONFIGS on the cluster"
+			if r.ResourceType == kmsg.ConfigResourceTypeTopic {
+				subject, acl = "topic "+r.ResourceName, "ALTER_CONFIGS on the topics"
+			}
+			failed.add(subject, r.ErrorCode, r.ErrorMessage, acl)
+		}
+	}
+	return failed.err("change the configuration of")
+}
