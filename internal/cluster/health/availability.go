@@ -23,16 +23,36 @@ const (
 
 // Event is a hypothetical change to brokers, given by ID.
 type Event struct {
-	// Lost brokers go offline.
+	// Lost brokers and controllers go offline.
 	Lost []int32
 	// Started brokers restart with their logs intact.
 	Started []int32
 	// Promoted brokers are no longer observers.
 	Promoted []int32
+	// CatchUp assumes that lagging replicas catch up. Otherwise only healthy ones count.
+	CatchUp bool
+}
+
+// withoutQuorum reports whether the cluster is known to have no active controller after e.
+func (e Event) withoutQuorum(s *kafka.Snapshot) bool {
+	return s.NoController || s.Quorum != nil && len(e.Lost) > 0 && !QuorumSurvives(s, e.Lost)
+}
+
+// replicates reports whether a replica outside the ISR, on a live broker, can be expected to follow the leader after e.
+func (e Event) replicates(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
+	if p.Leader == kafka.None {
+		return p.Log(b).Problem == "" && !(Established(s, t, p, b) && throttled(t, p, b))
+	}
+	c := Of(s, t, p, b).Condition
+	return c.Healthy() || e.CatchUp && c == Lagging
 }
 
 // StateAfter predicts the partition's state once the elections and ISR changes caused by e have completed.
 func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) State {
+	return stateAfter(s, t, p, e, e.withoutQuorum(s))
+}
+
+func stateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event, withoutQuorum bool) State {
 	touched := func(b int32) bool {
 		return slices.Contains(e.Lost, b) || slices.Contains(e.Started, b) || slices.Contains(e.Promoted, b)
 	}
@@ -40,8 +60,11 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 		return StateNow(t, p)
 	}
 	lost := func(b int32) bool { return slices.Contains(e.Lost, b) }
+	if withoutQuorum {
+		return frozenState(t, p, lost)
+	}
 	started := func(b int32) bool { return slices.Contains(e.Started, b) }
-	alive := func(b int32) bool { return !lost(b) && (s.Broker(b).Alive || started(b)) }
+	alive := func(b int32) bool { return !lost(b) && (s.Broker(b).Alive && !p.ReplicaOffline(b) || started(b)) }
 	member := func(b int32) bool { return slices.Contains(p.ISR, b) }
 	offline := func(b int32) bool { return !alive(b) }
 	last := LastInSync(p)
@@ -56,9 +79,10 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 	for _, b := range p.Replicas {
 		promoted := slices.Contains(e.Promoted, b) && s.Listed(t.Name, b)
 		switch {
-		case !alive(b) || p.Log(b).Diverged:
+		case !alive(b):
 		case member(b):
 			inSync++
+		case !started(b) && !e.replicates(s, t, p, b):
 		case !promoted && (Established(s, t, p, b) || roleUnknown(s, t, b)):
 			observers++
 		case promoted || started(b) || p.Leader == kafka.None:
@@ -72,6 +96,17 @@ func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) 
 		return BelowMinISR
 	}
 	return Writable
+}
+
+// frozenState is the state after a loss that no controller reacts to: acks=all waits for the lost members of the ISR.
+func frozenState(t *kafka.Topic, p *kafka.Partition, lost func(int32) bool) State {
+	switch {
+	case p.Leader == kafka.None || lost(p.Leader):
+		return Leaderless
+	case slices.ContainsFunc(p.ISR, lost):
+		return BelowMinISR
+	}
+	return StateNow(t, p)
 }
 
 // Established reports whether the leader treats the replica as an observer. One that is being added joins the ISR.
@@ -142,8 +177,11 @@ func StateNow(t *kafka.Topic, p *kafka.Partition) State {
 	return Writable
 }
 
-// MinISR returns the effective min.insync.replicas, clamped to between 1 and the replication factor.
+// MinISR returns the effective min.insync.replicas. From Kafka 3.7 on, the replication factor caps it.
 func MinISR(t *kafka.Topic, p *kafka.Partition) int {
+	if t.StrictMinISR {
+		return max(1, int(t.MinISR.V))
+	}
 	return max(1, min(int(t.MinISR.V), len(p.Replicas)))
 }
 
@@ -158,8 +196,9 @@ type Impact struct {
 // ImpactOf predicts the effect of e on all partitions in s.
 func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 	var i Impact
+	withoutQuorum := e.withoutQuorum(s)
 	for t, p := range s.Partitions() {
-		now, then := StateNow(t, p), StateAfter(s, t, p, e)
+		now, then := StateNow(t, p), stateAfter(s, t, p, e, withoutQuorum)
 		switch {
 		case now == then:
 			continue

@@ -47,16 +47,30 @@ func TestStateAfter(t *testing.T) {
 		"an observer that has stopped replicating": {
 			zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), health.BelowMinISR,
 		},
-		"the last leader":                     {twoDead, "isr=1", lost(1), health.Leaderless},
-		"one that was in sync comes back":     {twoDead, "isr=1", started(2), health.Writable},
-		"min.insync.replicas 3 needs both":    {twoDead, "min=3 isr=1", started(2), health.BelowMinISR},
-		"both of them":                        {twoDead, "min=3 isr=1", started(2, 3), health.Writable},
-		"promotion":                           {twoDead, "isr=1", promoted(4), health.Writable},
-		"promotion without a leader":          {twoDead, "isr=2 leader=none", promoted(4), health.Leaderless},
-		"the last in-sync replica comes back": {twoDead, "isr=2 leader=none", started(2), health.Writable},
-		"another one comes back":              {twoDead, "isr=2 leader=none", started(3), health.Leaderless},
-		"one of two eligible leader replicas": {twoDead, "isr= elr=2,3 leader=none", started(3), health.Leaderless},
-		"both eligible leader replicas":       {twoDead, "isr= elr=2,3 leader=none", started(2, 3), health.Writable},
+		"a lagging observer":     {zones + "auto-promotion", "isr=1,2,3 ends=1:9,4:8", lost(1, 2), health.BelowMinISR},
+		"an unread observer":     {zones + "auto-promotion", "isr=1,2,3 ends=1:9", lost(1, 2), health.BelowMinISR},
+		"a failed log directory": {twoDead, "isr=1 offline=4", promoted(4), health.BelowMinISR},
+		"a lagging observer catches up": {
+			twoDead, "isr=1 ends=1:9,4:8", health.Event{Promoted: []int32{4}, CatchUp: true}, health.Writable,
+		},
+		"a stalled observer does not": {
+			twoDead, "isr=1 ends=1:9,4:8 stalled=4", health.Event{Promoted: []int32{4}, CatchUp: true}, health.BelowMinISR,
+		},
+		"no promotion without a quorum": {
+			zones + "auto-promotion\ncontrollers 1 2 3", "isr=1,2,3", lost(2, 3), health.BelowMinISR,
+		},
+		"no election without a quorum":               {zones + "controllers 1", "isr=1,2,3", lost(1), health.Leaderless},
+		"Kafka 3.6 does not cap min.insync.replicas": {zones, "min=9 strict=true", lost(), health.BelowMinISR},
+		"the last leader":                            {twoDead, "isr=1", lost(1), health.Leaderless},
+		"one that was in sync comes back":            {twoDead, "isr=1", started(2), health.Writable},
+		"min.insync.replicas 3 needs both":           {twoDead, "min=3 isr=1", started(2), health.BelowMinISR},
+		"both of them":                               {twoDead, "min=3 isr=1", started(2, 3), health.Writable},
+		"promotion":                                  {twoDead, "isr=1", promoted(4), health.Writable},
+		"promotion without a leader":                 {twoDead, "isr=2 leader=none", promoted(4), health.Leaderless},
+		"the last in-sync replica comes back":        {twoDead, "isr=2 leader=none", started(2), health.Writable},
+		"another one comes back":                     {twoDead, "isr=2 leader=none", started(3), health.Leaderless},
+		"one of two eligible leader replicas":        {twoDead, "isr= elr=2,3 leader=none", started(3), health.Leaderless},
+		"both eligible leader replicas":              {twoDead, "isr= elr=2,3 leader=none", started(2, 3), health.Writable},
 		"without the last leader": {
 			twoDead, "isr= elr=2 last=3 leader=none", started(2), health.Leaderless,
 		},
@@ -64,7 +78,7 @@ func TestStateAfter(t *testing.T) {
 		"a broker without a replica":                {zones, "isr=1,2,3", lost(9), health.Writable},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := kafkatest.Snapshot(t, c.cluster+"\norders-0 replicas=1,2,3,4 "+c.partition)
+			s := kafkatest.Snapshot(t, c.cluster+"\norders-0 replicas=1,2,3,4 ends=1:9,4:9 "+c.partition)
 			assert.Equal(t, c.want, health.StateAfter(s, &s.Topics[0], &s.Topics[0].Partitions[0], c.event))
 		})
 	}

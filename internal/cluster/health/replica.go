@@ -3,8 +3,10 @@
 package health
 
 import (
-	"cmp"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"observer-patch/internal/cluster/kafka"
 )
@@ -15,8 +17,8 @@ type Condition string
 // The conditions of a replica.
 const (
 	InSync   Condition = "in sync"   // in the ISR of a partition that has a leader
-	CaughtUp Condition = "caught up" // outside the ISR, but close enough to join it
-	Lagging  Condition = "lagging"   // fetching, but too far behind to join the ISR
+	CaughtUp Condition = "caught up" // outside the ISR, but within kafka.CatchUpWindow of the leader
+	Lagging  Condition = "lagging"   // fetching, but further behind
 	Stalled  Condition = "stalled"   // behind, and not fetching
 	Diverged Condition = "diverged"  // holds records that the leader does not
 	Offline  Condition = "offline"   // its broker or its log directory is
@@ -32,28 +34,69 @@ func (c Condition) Redundant() bool { return c.Healthy() || c == Lagging || c ==
 // Replica is the classification of one replica.
 type Replica struct {
 	Condition Condition
-	// Lag is the number of offsets by which the replica trails its leader.
+	// Lag is the number of offsets by which the replica trails its leader. Under traffic, even a healthy replica's is
+	// rarely 0.
 	Lag kafka.Value[int64]
+	// Delay is the same in time, and known if Lag is; see [kafka.Log].
+	Delay time.Duration
 	// Cause explains an unhealthy condition, if the cluster reveals why.
 	Cause string
 }
 
+// Causes that have a remedy of their own.
+const (
+	CauseLogDirectory = "its log directory has failed"
+	CauseThrottle     = "replication is throttled"
+)
+
 // Of classifies the partition's replica on a broker. The snapshot must come from [kafka.Client.Inspect].
-func Of(s *kafka.Snapshot, _ *kafka.Topic, p *kafka.Partition, broker int32) Replica {
-	l, leader := p.Log(broker), p.Log(p.Leader)
+func Of(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) Replica {
+	b, l, leader := s.Broker(broker), p.Log(broker), p.Log(p.Leader)
 	switch {
-	case !s.Broker(broker).Alive:
+	case !b.Alive:
 		return Replica{Condition: Offline, Cause: "the broker is offline"}
+	case p.ReplicaOffline(broker):
+		return Replica{Condition: Offline, Cause: CauseLogDirectory}
+	case b.Unresponsive:
+		return Replica{Condition: Unknown, Cause: "the broker does not respond"}
 	case p.Leader == kafka.None:
 		return Replica{Condition: Unknown, Cause: "no leader"}
 	case slices.Contains(p.ISR, broker):
-		return Replica{Condition: InSync}
+		lag := kafka.Value[int64]{V: l.Trail, Known: l.End.Known && leader.End.Known}
+		return Replica{Condition: InSync, Lag: lag, Delay: l.Delay}
 	case l.Diverged:
-		return Replica{Condition: Diverged}
-	case !l.End.Known || !leader.End.Known || l.Problem != "":
-		return Replica{Condition: Unknown, Cause: cmp.Or(l.Problem, leader.Problem)}
-	case l.End.V < leader.End.V:
-		return Replica{Condition: Lagging, Lag: kafka.Known(leader.End.V - l.End.V)}
+		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
+	case !l.End.Known || l.Problem != "":
+		return Replica{Condition: Unknown, Cause: l.Problem}
+	case !leader.End.Known || leader.Problem != "":
+		return Replica{Condition: Unknown, Cause: "the leader's log is unknown: " + leader.Problem}
+	case l.End == leader.End && !l.Stalled:
+		return Replica{Condition: CaughtUp, Lag: kafka.Known(l.Trail), Delay: l.Delay}
 	}
-	return Replica{Condition: CaughtUp, Lag: kafka.Known[int64](0)}
+	r := Replica{Condition: Lagging, Lag: kafka.Known(max(0, leader.End.V-l.End.V)), Delay: l.Delay}
+	if l.Stalled {
+		r.Condition = Stalled
+	}
+	if throttled(t, p, broker) {
+		r.Cause = CauseThrottle
+	}
+	return r
+}
+
+// throttled reports whether a replication throttle names the follower or its leader (KIP-73).
+func throttled(t *kafka.Topic, p *kafka.Partition, follower int32) bool {
+	return throttleNames(t.Throttled, p.ID, follower) || throttleNames(t.LeaderThrottled, p.ID, p.Leader)
+}
+
+func throttleNames(list string, partition, broker int32) bool {
+	equals := func(digits string, id int32) bool {
+		n, err := strconv.Atoi(digits)
+		return err == nil && n == int(id)
+	}
+	for entry := range strings.SplitSeq(list, ",") {
+		if p, b, ok := strings.Cut(strings.TrimSpace(entry), ":"); p == "*" || ok && equals(p, partition) && equals(b, broker) {
+			return true
+		}
+	}
+	return false
 }

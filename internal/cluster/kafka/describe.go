@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,6 +40,9 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	features, err := c.features(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("ask the cluster for its features: %w", err)
+	}
+	for i := range s.Topics {
+		s.Topics[i].StrictMinISR = features.strictMinISR
 	}
 	alive := s.alive()
 	// The requests are independent of each other, and the failure of one does not stop the others.
@@ -151,7 +155,10 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 			s.Missing = append(s.Missing, fmt.Sprintf("topic %s: %s", *t.Topic, Reason(err, describeTopics)))
 		}
 		for i, p := range t.Partitions {
-			topic.Partitions[i] = Partition{ID: p.Partition, Replicas: p.Replicas, Leader: p.Leader, ISR: p.ISR}
+			topic.Partitions[i] = Partition{
+				ID: p.Partition, Replicas: p.Replicas, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR,
+				Offline: p.OfflineReplicas,
+			}
 		}
 		slices.SortFunc(topic.Partitions, func(a, b Partition) int { return cmp.Compare(a.ID, b.ID) })
 		s.Topics = append(s.Topics, topic)
@@ -206,7 +213,7 @@ func (c *Client) fencedBrokers(ctx context.Context) ([]Broker, error) {
 }
 
 // features are the optional APIs that the cluster supports.
-type features struct{ kraft, elr bool }
+type features struct{ kraft, elr, strictMinISR bool }
 
 // features issues ApiVersions. Only KRaft brokers advertise DescribeQuorum.
 func (c *Client) features(ctx context.Context) (features, error) {
@@ -219,6 +226,10 @@ func (c *Client) features(ctx context.Context) (features, error) {
 	describeQuorum := (&kmsg.DescribeQuorumRequest{}).Key()
 	f.kraft = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == describeQuorum
+	})
+	// Partition.effectiveMinIsr and version 16 of Fetch both arrived in Kafka 3.7.
+	f.strictMinISR = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == kmsg.Fetch.Int16() && k.MaxVersion < 16
 	})
 	f.elr = slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == "eligible.leader.replicas.version" && f.MaxVersionLevel > 0
@@ -291,10 +302,12 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 	return nil
 }
 
-// Topic configuration keys. ThrottledReplicas is a comma-separated list of PARTITION:BROKER (KIP-73).
+// Topic configuration keys. Throttled replicas are "*" or a comma-separated list of PARTITION:BROKER (KIP-73).
 const (
-	minISR            = "min.insync.replicas"
-	ThrottledReplicas = "follower.replication.throttled.replicas"
+	minISR                  = "min.insync.replicas"
+	uncleanElection         = "unclean.leader.election.enable"
+	LeaderThrottledReplicas = "leader.replication.throttled.replicas"
+	ThrottledReplicas       = "follower.replication.throttled.replicas"
 )
 
 // Request size limits: topics per DescribeConfigs, and partitions per DescribeTopicPartitions.
@@ -309,8 +322,8 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for i := start; i < min(start+configBatch, len(s.Topics)); i++ {
 			r := kmsg.NewDescribeConfigsRequestResource()
-			r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name, []string{minISR,
-				ThrottledReplicas}
+			r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name
+			r.ConfigNames = []string{minISR, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas}
 			req.Resources = append(req.Resources, r)
 		}
 		resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
@@ -331,6 +344,10 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 				case config.Value == nil:
 				case config.Name == ThrottledReplicas:
 					t.Throttled = *config.Value
+				case config.Name == LeaderThrottledReplicas:
+					t.LeaderThrottled = *config.Value
+				case config.Name == uncleanElection:
+					t.UncleanElection = strings.EqualFold(strings.TrimSpace(*config.Value), "true")
 				case config.Name == minISR:
 					n, err := strconv.ParseInt(*config.Value, 10, 32)
 					if err != nil {

@@ -29,7 +29,7 @@ func (s *Snapshot) Observer(t *Topic, p *Partition, broker int32) bool {
 // observers reads the observer configuration from every live broker and adopts the most common one. It marks the other
 // brokers as unresponsive, unpatched or outdated.
 func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooKeeper bool) error {
-	s.Observers.Unknown = true
+	s.Observers = Observers{Unknown: true, ZooKeeper: zooKeeper}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	type result struct {

@@ -29,9 +29,6 @@ func (v Value[T]) MarshalJSON() ([]byte, error) {
 // None is the leader ID of a leaderless partition.
 const None int32 = -1
 
-// NoEpoch is the leader epoch of an empty log.
-const NoEpoch int32 = -1
-
 // Snapshot is the state of a cluster. It is assembled from several requests, and is therefore not atomic.
 type Snapshot struct {
 	ClusterID string
@@ -113,6 +110,12 @@ type Topic struct {
 	MinISR Value[int32]
 	// Throttled is the value of [ThrottledReplicas].
 	Throttled string
+	// LeaderThrottled is the value of [LeaderThrottledReplicas].
+	LeaderThrottled string
+	// UncleanElection is the effective unclean.leader.election.enable. It is known if MinISR is.
+	UncleanElection bool
+	// StrictMinISR reports that leaders enforce a MinISR above the replication factor, as they do before Kafka 3.7.
+	StrictMinISR bool
 	// Partitions are ordered by number.
 	Partitions []Partition
 }
@@ -125,40 +128,16 @@ type Partition struct {
 	Adding   []int32
 	Removing []int32
 	// Leader is None when there is none.
-	Leader int32
-	ISR    []int32
+	Leader      int32
+	LeaderEpoch int32
+	ISR         []int32
+	// Offline are the replicas whose broker or log directory is offline, according to the controller.
+	Offline []int32
 	// ELR are the eligible leader replicas, and LastLeader is the last known leader of a partition without one
 	// (KIP-966). Both are empty where the feature is off.
 	ELR, LastLeader []int32
-	// Logs are the results of [Client.ReadLogs], sorted by broker ID.
+	// Logs are the results of [Client.Inspect], sorted by broker ID.
 	Logs []Log
-}
-
-// Log is the end of one replica's log, as that replica's broker reports it.
-type Log struct {
-	Broker int32
-	// End is the log end offset.
-	End Value[int64]
-	// LastEpoch is the leader epoch of the last batch; NoEpoch in an empty log. Compare logs by the pair
-	// (LastEpoch, End), never by End alone.
-	LastEpoch Value[int32]
-	// LastTime is the max timestamp of the last batch; CreateTime unless the topic uses LogAppendTime.
-	LastTime time.Time
-	// Diverged reports that the log has records that the leader does not, and Common is the end offset of their common
-	// prefix. Both are set by [Client.FindDiverged].
-	Diverged bool
-	Common   Value[int64]
-	// Problem describes why something is unknown.
-	Problem string
-}
-
-// Log returns the log of the broker's replica. If it was not read, all its values are unknown.
-func (p *Partition) Log(broker int32) Log {
-	i, found := slices.BinarySearchFunc(p.Logs, broker, func(l Log, id int32) int { return cmp.Compare(l.Broker, id) })
-	if !found {
-		return Log{Broker: broker, Problem: "not read"}
-	}
-	return p.Logs[i]
 }
 
 // Broker returns the broker with the given ID. An unknown ID yields an offline broker.

@@ -30,7 +30,9 @@ import (
 //	orders-0 min=2 leader=1 replicas=1,2,3,4 isr=1 elr=2 last=1 ends=1:100,4:90/3 diverged=4:80 adding=5 throttled=0:5
 //
 // By default min is 2, isr equals replicas, and the leader is the first ISR member; leader=none means no leader. Each
-// element of ends is BROKER:OFFSET or BROKER:OFFSET/EPOCH.
+// element of ends is BROKER:OFFSET or BROKER:OFFSET/EPOCH. Further keys of a partition are stalled=BROKERS,
+// offline=BROKERS (a failed log directory), delay=DURATION (of the logs that are behind), leader-throttled=LIST and
+// strict=true (Kafka 3.6).
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
 	s := &kafka.Snapshot{ClusterID: "test"}
@@ -117,6 +119,7 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 		Removing:   ids(t, values["removing"]),
 		ELR:        ids(t, values["elr"]),
 		LastLeader: ids(t, values["last"]),
+		Offline:    ids(t, values["offline"]),
 		Leader:     kafka.None,
 	}
 	p.ISR = p.Replicas
@@ -129,21 +132,7 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 	case leader == "" && len(p.ISR) > 0:
 		p.Leader = p.ISR[0]
 	}
-	for end := range strings.FieldsFuncSeq(values["ends"], func(r rune) bool { return r == ',' }) {
-		parts := strings.FieldsFunc(end, func(r rune) bool { return r == ':' || r == '/' })
-		l := kafka.Log{
-			Broker: ids(t, parts[0])[0], End: kafka.Known(int64(ids(t, parts[1])[0])), LastEpoch: kafka.Known[int32](0),
-		}
-		if len(parts) > 2 {
-			l.LastEpoch = kafka.Known(ids(t, parts[2])[0])
-		}
-		p.Logs = append(p.Logs, l)
-	}
-	slices.SortFunc(p.Logs, func(a, b kafka.Log) int { return cmp.Compare(a.Broker, b.Broker) })
-	if broker, common, found := strings.Cut(values["diverged"], ":"); found {
-		i := slices.IndexFunc(p.Logs, func(l kafka.Log) bool { return l.Broker == ids(t, broker)[0] })
-		p.Logs[i].Diverged, p.Logs[i].Common = true, kafka.Known(int64(ids(t, common)[0]))
-	}
+	logs(t, &p, values)
 	topic := s.Topic(words[0][:dash])
 	if topic == nil {
 		s.Topics = append(s.Topics, kafka.Topic{Name: words[0][:dash], MinISR: kafka.Known(ids(t, values["min"])[0])})
@@ -151,7 +140,36 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 		topic = s.Topic(words[0][:dash])
 	}
 	topic.Throttled = cmp.Or(topic.Throttled, values["throttled"])
+	topic.LeaderThrottled = cmp.Or(topic.LeaderThrottled, values["leader-throttled"])
+	topic.StrictMinISR = values["strict"] == "true"
 	topic.Partitions = append(topic.Partitions, p)
+}
+
+func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
+	t.Helper()
+	for end := range strings.FieldsFuncSeq(values["ends"], func(r rune) bool { return r == ',' }) {
+		n := append(ids(t, strings.NewReplacer(":", ",", "/", ",").Replace(end)), 0)
+		broker, offset, epoch := n[0], int64(n[1]), n[2]
+		p.Logs = append(p.Logs, kafka.Log{
+			Broker: broker, Start: kafka.Known[int64](0), End: kafka.Known(offset), LastEpoch: kafka.Known(epoch),
+			Epochs: []kafka.EpochEnd{{Epoch: epoch, End: offset}}, Stalled: slices.Contains(ids(t, values["stalled"]), broker),
+		})
+	}
+	slices.SortFunc(p.Logs, func(a, b kafka.Log) int { return cmp.Compare(a.Broker, b.Broker) })
+	delay, err := time.ParseDuration(cmp.Or(values["delay"], "4s"))
+	require.NoError(t, err)
+	diverged := ids(t, strings.ReplaceAll(values["diverged"], ":", ","))
+	for i := range p.Logs {
+		l := &p.Logs[i]
+		if trail := p.Log(p.Leader).End.V - l.End.V; trail > 0 {
+			l.Trail, l.Delay = trail, delay
+		}
+		for pair := range slices.Chunk(diverged, 2) {
+			if l.Broker == pair[0] {
+				l.Diverged, l.Common = true, kafka.Known(int64(pair[1]))
+			}
+		}
+	}
 }
 
 func ids(t testing.TB, list string) []int32 {

@@ -1,0 +1,38 @@
+package health
+
+import "observer-patch/internal/cluster/kafka"
+
+// Protection is the degree to which observers cover a partition.
+type Protection int
+
+// The degrees of protection.
+const (
+	Unprotected Protection = iota // no replica is known to be an observer
+	Exempt                        // the same, on purpose: the topic's own observer count is 0
+	Impaired                      // it has observers, but none is healthy
+	Protected                     // it has a healthy observer
+)
+
+// ProtectionOf classifies a partition of a snapshot from [kafka.Client.Inspect].
+func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protection {
+	protection := Unprotected
+	if s.Observers.Own(t.Name).Count == kafka.Known(0) {
+		protection = Exempt
+	}
+	for _, b := range p.Replicas {
+		switch {
+		case s.Observer(t, p, b) && Of(s, t, p, b).Condition.Healthy():
+			return Protected
+		case s.Observer(t, p, b) || roleUnknown(s, t, b):
+			protection = Impaired
+		}
+	}
+	return protection
+}
+
+// NoSpareReplica reports whether the partition has observers, and exactly min.insync.replicas full replicas. Restarting
+// one of those fails writes, under automatic promotion until an observer has joined.
+func NoSpareReplica(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
+	observers := count(p.Replicas, func(b int32) bool { return s.Observer(t, p, b) })
+	return observers > 0 && len(p.Replicas)-observers == MinISR(t, p)
+}

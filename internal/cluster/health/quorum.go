@@ -1,0 +1,70 @@
+package health
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// QuorumSurvives reports whether a majority of the controllers is online once the given nodes are lost. It is true with
+// ZooKeeper, where any broker can be the controller, and false if the quorum is unknown.
+func QuorumSurvives(s *kafka.Snapshot, lost []int32) bool {
+	if s.Quorum == nil {
+		return s.Observers.ZooKeeper && !s.NoController
+	}
+	return count(s.Quorum.Alive(), func(id int32) bool { return slices.Contains(lost, id) }) <= spareVoters(s.Quorum)
+}
+
+// spareVoters returns how many more voters can fail.
+func spareVoters(q *kafka.Quorum) int { return len(q.Alive()) - (len(q.Voters)/2 + 1) }
+
+// ControllerZones maps node IDs to zones. Kafka reports a rack only for controllers that are also brokers.
+type ControllerZones map[int32]string
+
+// Of returns the zone of a controller, or "" if it is unknown.
+func (z ControllerZones) Of(s *kafka.Snapshot, id int32) string {
+	return cmp.Or(z[id], s.Broker(id).Rack)
+}
+
+// In returns the voters that are known to be in the zone.
+func (z ControllerZones) In(s *kafka.Snapshot, zone string) []int32 {
+	if s.Quorum == nil {
+		return nil
+	}
+	return slices.DeleteFunc(s.Quorum.Alive(), func(id int32) bool { return z.Of(s, id) != zone })
+}
+
+// LosesQuorum reports whether a zone outage breaks the quorum. That is unknown with ZooKeeper, and if it depends on a
+// controller whose zone is unknown.
+func (z ControllerZones) LosesQuorum(s *kafka.Snapshot, zone string) kafka.Value[bool] {
+	best, worst := QuorumSurvives(s, z.In(s, zone)), QuorumSurvives(s, append(z.In(s, zone), z.In(s, "")...))
+	if s.Quorum == nil || best != worst {
+		return kafka.Value[bool]{}
+	}
+	return kafka.Known(!best)
+}
+
+// Tolerance returns how many zones, whichever they are, the quorum can lose. The bounds differ if that depends on
+// controllers whose zone is unknown. The snapshot must have a quorum.
+func (z ControllerZones) Tolerance(s *kafka.Snapshot) (least, most int) {
+	voters := map[string]int{}
+	for _, id := range s.Quorum.Alive() {
+		voters[z.Of(s, id)]++
+	}
+	unknown := voters[""]
+	delete(voters, "")
+	sizes := slices.Sorted(maps.Values(voters))
+	tolerated := func(sizes []int, spare int) (zones int) {
+		for _, size := range slices.Backward(sizes) {
+			if spare -= size; spare >= 0 {
+				zones++
+			}
+		}
+		return zones
+	}
+	// At worst the unknown ones are all in the largest zone; at best each has its own.
+	spare := spareVoters(s.Quorum)
+	return tolerated(sizes, spare-unknown), tolerated(append(slices.Repeat([]int{1}, unknown), sizes...), spare)
+}

@@ -1,0 +1,151 @@
+package kafka
+
+import (
+	"context"
+	"math"
+	"slices"
+)
+
+// compareEpochs sets Common and Diverged for the followers outside the ISR. Whole epoch histories are read only for
+// partitions that are leaderless, or have a follower that is not a prefix of its leader.
+func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
+	followers := s.replicas(func(r replica) bool { return !r.inSync() && r.comparable() })
+	in.confirmPrefixes(ctx, followers)
+	followers = slices.DeleteFunc(followers, func(r replica) bool { return r.Common.Known })
+	suspect := map[*Partition]bool{}
+	for _, r := range followers {
+		suspect[r.partition] = true
+	}
+	in.readOffsets(ctx, s.replicas(func(r replica) bool { return suspect[r.partition] && !r.Start.Known }), earliestOffset,
+		func(r replica, offset int64) { r.Start = Known(offset) })
+	in.readHistories(ctx, s.replicas(func(r replica) bool { return suspect[r.partition] || r.partition.Leader == None }))
+	for _, r := range followers {
+		leader := r.leader()
+		if r.Common = r.CommonEnd(*leader.Log); r.Common.Known {
+			r.Diverged = r.Common.V < r.End.V && !r.Empty()
+			r.Stalled = r.Stalled || r.Common.V < r.End.V
+		} else if r.Problem != errChanged.Error() && leader.Problem != errChanged.Error() {
+			r.Diverged = r.End.V > leader.End.V && !r.Empty() // evident even without READ
+		}
+	}
+}
+
+// confirmPrefixes sets Common for the followers whose last offset has the same epoch in the leader's log. It walks the
+// leader's epochs backwards, which takes one step for an active partition, and two for an idle one.
+func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica) {
+	candidates := make(map[*Log]*EpochEnd, len(followers))
+	for _, r := range followers {
+		candidates[r.Log] = &EpochEnd{r.partition.LeaderEpoch, r.leader().End.V}
+		if r.End.V == 0 {
+			r.Common = r.End
+		}
+	}
+	epoch := func(r replica) int32 { return candidates[r.Log].Epoch }
+	settled := func(r replica) bool {
+		return r.Common.Known || r.Problem != "" || epoch(r) < 0 || candidates[r.Log].End < r.End.V
+	}
+	for pending := slices.Clone(followers); len(pending) > 0; {
+		pending = slices.DeleteFunc(pending, settled)
+		in.probeEpochs(ctx, pending, itself, epoch, func(r replica, own Value[EpochEnd]) {
+			if own.Known && own.V.Epoch == epoch(r) && own.V.End >= r.End.V {
+				r.Common = r.End
+			}
+			candidates[r.Log].Epoch--
+		})
+		pending = slices.DeleteFunc(pending, settled)
+		in.probeEpochs(ctx, pending, itsLeader, epoch, func(r replica, previous Value[EpochEnd]) {
+			*candidates[r.Log] = previous.V
+			if r.End.V <= previous.V.End && previous.V.End <= r.leader().Start.V { // the leader has expired all of it
+				r.Common = r.End
+			}
+		})
+	}
+}
+
+// readHistories sets Epochs and LastEpoch.
+func (in *inspection) readHistories(ctx context.Context, replicas []replica) {
+	in.findLatestEpochs(ctx, replicas)
+	in.readEarlierEpochs(ctx, replicas)
+	for _, r := range replicas {
+		switch {
+		case r.Problem != "":
+			r.Epochs = nil
+		case len(r.Epochs) > 0:
+			r.LastEpoch = Known(r.Epochs[len(r.Epochs)-1].Epoch)
+		case r.Empty():
+			r.LastEpoch = Known(NoEpoch)
+		default:
+			r.Problem = "the log has no leader epochs, which need message format v2"
+		}
+	}
+	// An expired log may remember only an epoch in which it led without writing. That must not outrank a longer log.
+	for _, r := range replicas {
+		for _, other := range r.partition.Logs {
+			if r.Empty() && other.LastEpoch.Known && other.End.V > r.End.V {
+				r.LastEpoch.V = min(r.LastEpoch.V, other.LastEpoch.V)
+			}
+		}
+	}
+}
+
+// findLatestEpochs starts each history with the last entry of the log's epoch cache, which it finds by bisection.
+func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) {
+	type bounds struct{ low, high int32 } // the epochs that are yet to be ruled in or out, inclusive
+	searches := make(map[*Log]*bounds, len(replicas))
+	for _, r := range replicas {
+		searches[r.Log] = &bounds{0, min(r.partition.LeaderEpoch, math.MaxInt32-2) + 1}
+	}
+	middle := func(r replica) int32 { b := searches[r.Log]; return b.low + (b.high-b.low)/2 }
+	settled := func(r replica) bool { b := searches[r.Log]; return r.End.V == 0 || r.Problem != "" || b.low > b.high }
+	for pending := slices.Clone(replicas); len(pending) > 0; {
+		pending = slices.DeleteFunc(pending, settled)
+		in.probeEpochs(ctx, pending, itself, middle, func(r replica, e Value[EpochEnd]) {
+			switch {
+			case !e.Known:
+				searches[r.Log].high = middle(r) - 1
+			case middle(r) > r.partition.LeaderEpoch:
+				in.fail(r, errChanged, readTopics)
+			default:
+				searches[r.Log].low, r.Epochs = middle(r)+1, append(r.Epochs[:0], e.V)
+			}
+		})
+	}
+	for _, r := range replicas {
+		if r.Problem != "" || len(r.Epochs) == 0 {
+			continue
+		}
+		if end := r.Epochs[0].End; end < r.End.V || end > r.End.V && r.Stalled {
+			in.fail(r, errChanged, readTopics)
+		}
+		r.Epochs[0].End = r.End.V
+	}
+}
+
+// readEarlierEpochs extends each history back to the log start offset.
+func (in *inspection) readEarlierEpochs(ctx context.Context, replicas []replica) {
+	complete := make(map[*Log]*bool, len(replicas))
+	for _, r := range replicas {
+		complete[r.Log] = new(bool)
+	}
+	previous := func(r replica) int32 { return r.Epochs[0].Epoch - 1 }
+	settled := func(r replica) bool {
+		return *complete[r.Log] || r.Problem != "" || len(r.Epochs) == 0 || previous(r) < 0
+	}
+	for pending := slices.Clone(replicas); len(pending) > 0; {
+		pending = slices.DeleteFunc(pending, settled)
+		in.probeEpochs(ctx, pending, itself, previous, func(r replica, e Value[EpochEnd]) {
+			switch {
+			case !e.Known:
+				in.fail(r, errChanged, readTopics)
+			case e.V.End <= r.Start.V:
+				*complete[r.Log] = true
+			case e.V.End >= r.End.V: // the later epoch has no records
+				r.Epochs[0].Epoch = e.V.Epoch
+			case e.V.End == r.Epochs[0].End: // both are echoes: compaction has left a gap at the start of the log
+				r.Epochs, *complete[r.Log] = r.Epochs[1:], true
+			default:
+				r.Epochs = slices.Insert(r.Epochs, 0, e.V)
+			}
+		})
+	}
+}

@@ -1,0 +1,200 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// CatchUpWindow is how long a follower may take to reach a sampled log end offset of its leader and still count as
+// caught up. It exceeds the two replica.fetch.backoff.ms that a leader change can cost.
+const CatchUpWindow = 2500 * time.Millisecond
+
+const (
+	firstPause      = 10 * time.Millisecond // between samples of a follower; it doubles
+	inspectAttempts = 3
+)
+
+var errChanged = errors.New("the partition changed while it was read")
+
+// Inspect is like [Client.Snapshot], but also fills [Partition.Logs], from which package health classifies replicas. It
+// queries each broker directly and in batches, and transfers no records. If a replica outside the ISR does not reach
+// its leader's offset, it takes [CatchUpWindow] longer. If a leader changes meanwhile, it starts over, at most twice.
+//
+// It also needs READ on the topics. Failures to read a log are recorded in [Log.Problem].
+func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
+	for attempt := 1; ; attempt++ {
+		s, err := c.Snapshot(ctx, topics...)
+		if err != nil {
+			return nil, err
+		}
+		in := inspection{Client: c}
+		in.readLogs(ctx, s)
+		if !in.changed.Load() || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
+			return s, ctx.Err()
+		}
+	}
+}
+
+// inspection is one attempt to read the logs of a snapshot.
+type inspection struct {
+	*Client
+	// changed is set if a response contradicts the snapshot.
+	changed atomic.Bool
+}
+
+// replica is a log with its place in the snapshot.
+type replica struct {
+	*Log
+	topic     *Topic
+	partition *Partition
+}
+
+func (r replica) leads() bool { return r.Broker == r.partition.Leader }
+
+func (r replica) inSync() bool {
+	return r.partition.Leader != None && slices.Contains(r.partition.ISR, r.Broker)
+}
+
+// leader returns the leader's replica. Its Log is nil if there is none.
+func (r replica) leader() replica {
+	r.Log = nil
+	for i := range r.partition.Logs {
+		if l := &r.partition.Logs[i]; l.Broker == r.partition.Leader {
+			r.Log = l
+		}
+	}
+	return r
+}
+
+// comparable reports whether r is a follower, and both its log and the leader's are readable.
+func (r replica) comparable() bool {
+	leader := r.leader()
+	return !r.leads() && r.Problem == "" && leader.Log != nil && leader.Problem == ""
+}
+
+// replicas returns the readable replicas that satisfy want, in snapshot order.
+func (s *Snapshot) replicas(want func(replica) bool) []replica {
+	var out []replica
+	for t, p := range s.Partitions() {
+		for i := range p.Logs {
+			if r := (replica{&p.Logs[i], t, p}); r.Problem == "" && want(r) {
+				out = append(out, r)
+			}
+		}
+	}
+	return out
+}
+
+func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
+	s.resetLogs()
+	in.readOffsets(ctx, s.replicas(func(r replica) bool { return r.leads() || !r.inSync() }), earliestOffset,
+		func(r replica, offset int64) { r.Start = Known(offset) })
+	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
+	setEnd := func(r replica, offset int64) { r.End = Known(offset) }
+	in.readOffsets(ctx, s.replicas(func(r replica) bool { return !r.leads() }), latestOffset, setEnd)
+	in.readOffsets(ctx, s.replicas(replica.leads), latestOffset, setEnd)
+	in.watchFollowers(ctx, s)
+	in.compareEpochs(ctx, s)
+	in.readTimestamps(ctx, s)
+}
+
+// resetLogs gives every replica a log, with a problem if it cannot be queried.
+func (s *Snapshot) resetLogs() {
+	for _, p := range s.Partitions() {
+		p.Logs = make([]Log, len(p.Replicas))
+		for i, id := range p.Replicas {
+			l := &p.Logs[i]
+			l.Broker = id
+			switch b := s.Broker(id); {
+			case !b.Alive:
+				l.Problem = "the broker is offline"
+			case b.Unresponsive:
+				l.Problem = "the broker does not respond"
+			case slices.Contains(p.Offline, id):
+				l.Problem = kerr.KafkaStorageError.Message
+			}
+		}
+		slices.SortFunc(p.Logs, func(a, b Log) int { return cmp.Compare(a.Broker, b.Broker) })
+	}
+}
+
+// ReplicaOffline reports whether the controller or the broker itself considers the replica offline. On a live broker,
+// that means a failed log directory (KIP-112).
+func (p *Partition) ReplicaOffline(broker int32) bool {
+	return slices.Contains(p.Offline, broker) || p.Log(broker).Problem == kerr.KafkaStorageError.Message
+}
+
+// fail excludes a log from further requests.
+func (in *inspection) fail(r replica, err error, acl string) {
+	if errors.Is(err, errChanged) || errors.Is(err, kerr.FencedLeaderEpoch) || errors.Is(err, kerr.UnknownLeaderEpoch) {
+		in.changed.Store(true)
+		err = errChanged
+	}
+	r.Problem = Reason(err, acl)
+}
+
+// watchFollowers samples the followers whose end offset differs from their leader's sample, until they reach it or
+// CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after a leader change. In-sync
+// followers are sampled only once more.
+func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
+	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
+	pending, began := s.replicas(differs), time.Now()
+	for _, r := range pending {
+		r.Stalled = !r.inSync()
+	}
+	for wait := firstPause; ; wait *= 2 {
+		last := time.Since(began) >= CatchUpWindow
+		in.readOffsets(ctx, pending, latestOffset, func(r replica, offset int64) {
+			target := r.leader().End.V
+			if offset != r.End.V {
+				r.End.V, r.Stalled = min(offset, target), false
+			}
+			if r.Trail = max(r.Trail, target-r.End.V); r.Trail > 0 {
+				r.Delay = time.Since(began)
+			}
+		})
+		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.inSync() || !differs(r) })
+		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
+			return
+		}
+	}
+}
+
+// readTimestamps sets LastTime, and extends the Delay of the followers that did not catch up. Their oldest missing
+// record is the leader's first with a timestamp above all of theirs. Producers choose timestamps, so these values are
+// only displayed, and a failure to read them is not a problem of the log.
+func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
+	behind := func(r replica) bool {
+		return r.comparable() && !r.inSync() && !r.Diverged && r.End.V < r.leader().End.V
+	}
+	in.listOffsets(ctx, s.replicas(func(r replica) bool { return !r.Empty() && (r.LastEpoch.Known || behind(r)) }), itself,
+		func(replica) int64 { return maxTimestamp },
+		func(r replica, _, timestamp int64, err error) {
+			if err == nil && timestamp > 0 {
+				r.LastTime = time.UnixMilli(timestamp)
+			}
+		})
+	in.listOffsets(ctx, s.replicas(behind), itsLeader,
+		func(r replica) int64 { return max(0, r.LastTime.UnixMilli()+1) },
+		func(r replica, offset, timestamp int64, err error) {
+			if err == nil && timestamp > 0 && offset >= r.End.V {
+				r.Delay = max(r.Delay, time.Since(time.UnixMilli(timestamp)))
+			}
+		})
+}
+
+// pause waits for d, and returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

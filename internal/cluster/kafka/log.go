@@ -1,0 +1,93 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// NoEpoch is the leader epoch of a log that has none.
+const NoEpoch int32 = -1
+
+// Log is one replica's log, as that replica's broker reports it.
+type Log struct {
+	Broker int32
+	// Diverged reports that the log holds records that the leader does not.
+	Diverged bool
+	// Stalled reports that the log differs from the leader's, and did not change during [CatchUpWindow].
+	Stalled bool
+	// Start is the log start offset, tiered records included. For in-sync followers, it is read with Epochs.
+	Start Value[int64]
+	// End is the log end offset. That of a fetching follower is capped at the leader's, so that the two are comparable
+	// under concurrent writes.
+	End Value[int64]
+	// Common is the end offset of the prefix shared with the leader, for a replica outside the ISR. It can be below Start.
+	Common Value[int64]
+	// Trail is the number of offsets by which a follower trailed when the leader was sampled.
+	Trail int64
+	// Delay is how long the follower took to replicate those offsets. If it did not, Delay is the age of the oldest
+	// missing record by its timestamp, but at least [CatchUpWindow].
+	Delay time.Duration
+
+	// Epochs is the leader epoch history, oldest first (KIP-101). Like LastEpoch and LastTime, it is read for all live
+	// logs of a partition that is leaderless or has a diverged replica.
+	Epochs []EpochEnd
+	// LastEpoch is the leader epoch of the last record, even an expired one. Rank logs by the pair (LastEpoch, End),
+	// never by End alone.
+	LastEpoch Value[int32]
+	// LastTime is the largest timestamp in the local log, or zero; CreateTime unless the topic uses LogAppendTime.
+	LastTime time.Time
+
+	// Problem describes why something is unknown.
+	Problem string
+}
+
+// EpochEnd is the exclusive end offset of a leader epoch in one log.
+type EpochEnd struct {
+	Epoch int32
+	End   int64
+}
+
+// Log returns the log of the broker's replica. If it was not read, all its values are unknown.
+func (p *Partition) Log(broker int32) Log {
+	for i := range p.Logs {
+		if p.Logs[i].Broker == broker {
+			return p.Logs[i]
+		}
+	}
+	return Log{Broker: broker, Problem: "not read"}
+}
+
+// Empty reports whether the log is known to hold no records.
+func (l Log) Empty() bool { return l.End.Known && l.End.V <= l.Start.V }
+
+// CommonEnd returns the offset from which two logs differ, or the end of the shorter one if it is a prefix of the other
+// (KIP-279). Offsets that one log has expired count as common, unless the remaining epochs rule that out. The result
+// is symmetric, and unknown unless both epoch histories were read.
+func (l Log) CommonEnd(other Log) Value[int64] {
+	if !l.LastEpoch.Known || !other.LastEpoch.Known {
+		return Value[int64]{}
+	}
+	if len(l.Epochs) == 0 || len(other.Epochs) == 0 {
+		return Known(min(l.End.V, other.End.V))
+	}
+	for _, e := range slices.Backward(l.Epochs) {
+		if i, shared := other.findEpoch(e.Epoch); shared {
+			return Known(min(e.End, other.Epochs[i].End))
+		}
+	}
+	first := max(l.Epochs[0].Epoch, other.Epochs[0].Epoch)
+	return Known(min(l.endBefore(first), other.endBefore(first)))
+}
+
+func (l Log) findEpoch(epoch int32) (int, bool) {
+	return slices.BinarySearchFunc(l.Epochs, epoch, func(e EpochEnd, epoch int32) int { return cmp.Compare(e.Epoch, epoch) })
+}
+
+// endBefore returns the end offset of the epochs that precede the given one.
+func (l Log) endBefore(epoch int32) int64 {
+	if i, _ := l.findEpoch(epoch); i > 0 {
+		return l.Epochs[i-1].End
+	}
+	return l.Start.V
+}

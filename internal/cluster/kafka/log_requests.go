@@ -1,0 +1,204 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Replica IDs that read a broker's local log, even without a leader. ListOffsets returns the log end offset to the
+// debugging ID, and Fetch serves the future replica ID past the high watermark (FetchRequest.isConsumer and
+// FetchIsolation, 3.6.2 to 4.3.1).
+const (
+	debuggingReplica   int32 = -2
+	futureLocalReplica int32 = -3
+)
+
+// The special timestamps of ListOffsetsRequest.
+const (
+	latestOffset   = -1
+	earliestOffset = -2
+	maxTimestamp   = -3
+)
+
+// logBatch is the number of partitions per ListOffsets or Fetch request.
+const logBatch = 5000
+
+var errOmitted = errors.New("the response omits the partition")
+
+// target selects the broker that is asked on behalf of a replica.
+type target func(replica) int32
+
+func itself(r replica) int32    { return r.Broker }
+func itsLeader(r replica) int32 { return r.partition.Leader }
+
+// currentEpoch returns the epoch that makes a deposed leader reject a request (KIP-320). Followers are not fenced.
+func (p *Partition) currentEpoch(broker int32) int32 {
+	if broker == p.Leader {
+		return p.LeaderEpoch
+	}
+	return NoEpoch
+}
+
+// inBatches calls send for batches of replicas that share a target, concurrently across brokers. No batch names a
+// partition twice. After an error, the rest of that broker's replicas fail too, rather than wait for more timeouts.
+func inBatches(replicas []replica, to target, send func(int32, []replica) error, fail func(replica, error)) {
+	type route struct{ owner, target int32 }
+	routes := map[route][]replica{}
+	for _, r := range replicas {
+		key := route{r.Broker, to(r)}
+		routes[key] = append(routes[key], r)
+	}
+	var wg sync.WaitGroup
+	for route, all := range routes {
+		wg.Go(func() {
+			var err error
+			for batch := range slices.Chunk(all, logBatch) {
+				if err == nil {
+					err = send(route.target, batch)
+				}
+				if err != nil {
+					for _, r := range batch {
+						fail(r, err)
+					}
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// byTopic iterates over the runs of replicas that share a topic.
+func byTopic(replicas []replica) iter.Seq2[*Topic, []replica] {
+	return func(yield func(*Topic, []replica) bool) {
+		first := 0
+		for i, r := range replicas {
+			if i+1 == len(replicas) || replicas[i+1].topic != r.topic {
+				if !yield(r.topic, replicas[first:i+1]) {
+					return
+				}
+				first = i + 1
+			}
+		}
+	}
+}
+
+// readOffsets passes each log's earliest or latest offset to set, or records why it is unknown.
+func (in *inspection) readOffsets(ctx context.Context, replicas []replica, which int64, set func(replica, int64)) {
+	in.listOffsets(ctx, replicas, itself, func(replica) int64 { return which },
+		func(r replica, offset, _ int64, err error) {
+			if err != nil {
+				in.fail(r, err, describeTopics)
+				return
+			}
+			set(r, offset)
+		})
+}
+
+// listOffsets looks up a timestamp for each replica. It calls done once per replica, concurrently.
+func (c *Client) listOffsets(ctx context.Context, replicas []replica, to target, timestamp func(replica) int64,
+	done func(r replica, offset, timestamp int64, err error),
+) {
+	inBatches(replicas, to, func(broker int32, batch []replica) error {
+		req := kmsg.NewPtrListOffsetsRequest()
+		req.ReplicaID, req.TimeoutMillis = debuggingReplica, int32(CatchUpWindow.Milliseconds())
+		for t, run := range byTopic(batch) {
+			partitions := make([]kmsg.ListOffsetsRequestTopicPartition, len(run))
+			for i, r := range run {
+				p := &partitions[i]
+				p.Default()
+				p.Partition, p.Timestamp, p.CurrentLeaderEpoch = r.partition.ID, timestamp(r), r.partition.currentEpoch(broker)
+			}
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: partitions})
+		}
+		resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
+		if err != nil {
+			return err
+		}
+		results := make(map[PartitionID]*kmsg.ListOffsetsResponseTopicPartition, len(batch))
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				results[PartitionID{t.Topic, t.Partitions[i].Partition}] = &t.Partitions[i]
+			}
+		}
+		for _, r := range batch {
+			if p := results[PartitionID{r.topic.Name, r.partition.ID}]; p != nil {
+				done(r, p.Offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode))
+			} else {
+				done(r, 0, 0, errOmitted)
+			}
+		}
+		return nil
+	}, func(r replica, err error) { done(r, 0, 0, err) })
+}
+
+// probeEpochs looks up an epoch for each replica in the target's leader epoch cache. It calls done concurrently, or
+// records a failure in the replica's log.
+//
+// Only leaders serve OffsetForLeaderEpoch, but any replica answers a Fetch beyond its log end with the same result, as
+// the diverging epoch (Partition.readRecords). That is the largest epoch up to the requested one, with its end offset.
+// An epoch below all cached ones is echoed, with the start of the first; for one above all, the result is unknown.
+func (in *inspection) probeEpochs(ctx context.Context, replicas []replica, to target, epoch func(replica) int32,
+	done func(replica, Value[EpochEnd]),
+) {
+	fail := func(r replica, err error) { in.fail(r, err, readTopics) }
+	inBatches(replicas, to, func(broker int32, batch []replica) error {
+		results, err := in.fetchBeyondEnd(ctx, broker, batch, epoch)
+		if err != nil {
+			return err
+		}
+		for _, r := range batch {
+			switch p := results[PartitionID{r.topic.Name, r.partition.ID}]; {
+			case p == nil:
+				fail(r, errOmitted)
+			case p.ErrorCode == kerr.OffsetOutOfRange.Code:
+				done(r, Value[EpochEnd]{})
+			case p.ErrorCode != 0:
+				fail(r, kerr.ErrorForCode(p.ErrorCode))
+			case p.DivergingEpoch.Epoch < 0 || p.DivergingEpoch.Epoch > epoch(r):
+				fail(r, errors.New("the Fetch response has no valid diverging epoch"))
+			default:
+				done(r, Known(EpochEnd{p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset}))
+			}
+		}
+		return nil
+	}, fail)
+}
+
+func (c *Client) fetchBeyondEnd(
+	ctx context.Context, broker int32, batch []replica, epoch func(replica) int32,
+) (map[PartitionID]*kmsg.FetchResponseTopicPartition, error) {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.ReplicaState.ID = futureLocalReplica, futureLocalReplica // up to version 14, and from 15 on
+	names := map[[16]byte]string{}
+	for t, run := range byTopic(batch) {
+		partitions := make([]kmsg.FetchRequestTopicPartition, len(run))
+		for i, r := range run {
+			p := &partitions[i]
+			p.Default()
+			p.Partition, p.CurrentLeaderEpoch = r.partition.ID, r.partition.currentEpoch(broker)
+			p.FetchOffset, p.LastFetchedEpoch = math.MaxInt64, epoch(r)
+		}
+		names[t.ID] = t.Name
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: t.Name, TopicID: t.ID, Partitions: partitions})
+	}
+	resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
+	if err != nil {
+		return nil, err
+	}
+	results := make(map[PartitionID]*kmsg.FetchResponseTopicPartition, len(batch))
+	for _, t := range resp.Topics {
+		name := cmp.Or(t.Topic, names[t.TopicID]) // from version 13 on, responses carry only the ID
+		for i := range t.Partitions {
+			results[PartitionID{name, t.Partitions[i].Partition}] = &t.Partitions[i]
+		}
+	}
+	return results, kerr.ErrorForCode(resp.ErrorCode)
+}
