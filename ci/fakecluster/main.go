@@ -1,32 +1,45 @@
-// Command fakecluster serves a five-broker kfake cluster with many partitions, for ci/bench. It prints a bootstrap
-// address and exits when stdin is closed.
+// Command fakecluster serves a simulated cluster for ci/bench: non-empty partitions with three full replicas and one
+// observer each. It prints the bootstrap servers and exits when stdin is closed.
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"os"
 
-	"github.com/twmb/franz-go/pkg/kfake"
+	"observer-patch/internal/lab/sim"
 )
 
 func main() {
-	topics := flag.Int("topics", 1000, "topics")
-	partitions := flag.Int("partitions", 100, "partitions of each")
+	topics := flag.Int("topics", 1000, "number of topics")
+	partitions := flag.Int("partitions", 100, "partitions per topic")
 	flag.Parse()
-	opts := []kfake.Opt{kfake.NumBrokers(5)}
+
+	c := sim.New(sim.Spec{Racks: []string{"a", "b", "c", "d"}, ELR: true})
+	c.SetDefault("observer.broker.ids", "4")
+	var assignments [][]int32
+	for i := range int32(*partitions) {
+		assignments = append(assignments, []int32{i%3 + 1, (i+1)%3 + 1, (i+2)%3 + 1, 4})
+	}
 	for i := range *topics {
-		opts = append(opts, kfake.SeedTopics(int32(*partitions), fmt.Sprintf("topic-%04d", i)))
+		name := fmt.Sprintf("topic-%04d", i)
+		c.CreateAssigned(name, assignments...)
+		c.Write(name, 2)
 	}
-	c, err := kfake.NewCluster(opts...)
+	// After a rolling restart the last records are from an earlier leader epoch, as on idle partitions in production.
+	for _, id := range []int32{1, 2, 3} {
+		c.Stop(id)
+		c.Start(id)
+	}
+	bootstrap, err := c.Listen(context.Background())
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "fakecluster:", err)
-		os.Exit(1)
+		log.Fatal(err)
 	}
-	defer c.Close()
-	fmt.Println(c.ListenAddrs()[0])
+	fmt.Println(bootstrap)
 	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
-		fmt.Fprintln(os.Stderr, "fakecluster:", err)
+		log.Fatal(err)
 	}
 }

@@ -1,0 +1,52 @@
+package segment
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Record is the payload of a record. An empty key is encoded as null.
+type Record struct{ Key, Value string }
+
+// Encode returns an uncompressed batch with base offset 0, as a producer without idempotence sends it.
+func Encode(created time.Time, records ...Record) []byte {
+	batch := kmsg.RecordBatch{
+		Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
+		FirstTimestamp: created.UnixMilli(), MaxTimestamp: created.UnixMilli(),
+		NumRecords: int32(len(records)), LastOffsetDelta: int32(len(records) - 1),
+	}
+	for i, r := range records {
+		record := kmsg.Record{OffsetDelta: int32(i), Value: []byte(r.Value)}
+		if r.Key != "" {
+			record.Key = []byte(r.Key)
+		}
+		body := record.AppendTo(make([]byte, 0, 64))[1:] // without the length, which is still 0
+		batch.Records = append(binary.AppendVarint(batch.Records, int64(len(body))), body...)
+	}
+	batch.Length = int32(headerSize - prefixSize + len(batch.Records))
+	raw := batch.AppendTo(make([]byte, 0, headerSize+len(batch.Records)))
+	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[attributesAt:], crc32.MakeTable(crc32.Castagnoli)))
+	return raw
+}
+
+var decompressor = kgo.DefaultDecompressor()
+
+// Decode returns the records of consecutive batches, without transaction markers. It ignores an incomplete last batch,
+// and wraps [ErrCorrupt] for an invalid one.
+func Decode(batches []byte) ([]Record, error) {
+	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
+		&kmsg.FetchResponseTopicPartition{RecordBatches: batches}, decompressor, nil)
+	if fetched.Err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, fetched.Err)
+	}
+	records := make([]Record, len(fetched.Records))
+	for i, r := range fetched.Records {
+		records[i] = Record{string(r.Key), string(r.Value)}
+	}
+	return records, nil
+}
