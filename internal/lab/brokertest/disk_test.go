@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/recordbatch"
 	"observer-patch/internal/lab/segment"
 )
 
@@ -35,7 +36,7 @@ func readBatches(t require.TestingT, files ...string) batches {
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		require.NoError(t, err)
-		for reader := segment.NewReader(bytes.NewReader(data)); ; {
+		for reader := recordbatch.NewReader(bytes.NewReader(data)); ; {
 			batch, err := reader.Next()
 			if errors.Is(err, io.EOF) {
 				break

@@ -1,3 +1,4 @@
+// Package segment summarizes and truncates the log segments of a partition directory.
 package segment
 
 import (
@@ -10,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"observer-patch/internal/cluster/recordbatch"
 )
 
 // Summary describes the log of one replica.
@@ -21,8 +24,8 @@ type Summary struct {
 	End int64
 }
 
-// Summarize reads all segments in a partition directory. The error wraps [ErrCorrupt] if a batch is invalid or out
-// of order.
+// Summarize reads all segments in a partition directory. The error wraps [recordbatch.ErrCorrupt] if a batch is
+// invalid or out of order.
 func Summarize(dir string) (Summary, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil {
@@ -49,7 +52,7 @@ func (s *Summary) add(path string, h hash.Hash) error {
 		return err
 	}
 	defer f.Close()
-	r := NewReader(f)
+	r := recordbatch.NewReader(f)
 	for {
 		b, err := r.Next()
 		if errors.Is(err, io.EOF) {
@@ -59,7 +62,7 @@ func (s *Summary) add(path string, h hash.Hash) error {
 			return err
 		}
 		if b.BaseOffset < s.End {
-			return fmt.Errorf("%w: base offset %d after a batch that ends at %d", ErrCorrupt, b.BaseOffset, s.End)
+			return fmt.Errorf("%w: base offset %d after a batch that ends at %d", recordbatch.ErrCorrupt, b.BaseOffset, s.End)
 		}
 		s.Batches++
 		s.Bytes += int64(len(b.Raw))

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"observer-patch/internal/cluster/recordbatch"
 )
 
 // Truncate removes every batch in the partition directory dir whose last offset is at least offset. The broker must be
@@ -55,11 +57,11 @@ func position(path string, offset int64) (int64, error) {
 		return 0, err
 	}
 	defer f.Close()
-	r := NewReader(f)
+	r := recordbatch.NewReader(f)
 	for {
-		at := r.at
+		at := r.Position()
 		b, err := r.Next()
-		if errors.Is(err, io.EOF) || errors.Is(err, ErrCorrupt) || err == nil && b.LastOffset >= offset {
+		if errors.Is(err, io.EOF) || errors.Is(err, recordbatch.ErrCorrupt) || err == nil && b.LastOffset >= offset {
 			return at, nil
 		}
 		if err != nil {

@@ -1,0 +1,97 @@
+package recordbatch
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Record is a decoded record. Nil keys and values are null, which differs from empty.
+type Record struct {
+	Offset int64
+	// CreateTime is the producer's timestamp, and Timestamp the one that consumers see. Both are Unix milliseconds, and
+	// differ only with [LogAppendTime].
+	CreateTime, Timestamp int64
+	Key, Value            []byte
+	Headers               []kmsg.Header
+}
+
+var decompressor = kgo.DefaultDecompressor()
+
+// codecs is indexed by the codec bits of the attributes.
+var codecs = [codecMask + 1]kgo.CompressionCodec{
+	kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+}
+
+// Records decompresses and decodes the records, which are valid as long as the batch. Errors wrap [ErrCorrupt].
+func (b Batch) Records() ([]Record, error) {
+	h := b.Header
+	if h.NumRecords == 0 {
+		return nil, nil
+	}
+	data, err := decompressor.Decompress(h.Records, kgo.CompressionCodecType(h.Attributes&codecMask))
+	if err != nil {
+		return nil, fmt.Errorf("%w at offset %d: %w", ErrCorrupt, b.BaseOffset, err)
+	}
+	var records []Record
+	for i := range h.NumRecords {
+		var r kmsg.Record
+		length, n := binary.Varint(data)
+		if n <= 0 || length < 0 || length > int64(len(data)-n) || r.ReadFrom(data[:n+int(length)]) != nil {
+			return nil, fmt.Errorf("%w at offset %d: record %d is malformed", ErrCorrupt, b.BaseOffset, i)
+		}
+		data = data[n+int(length):]
+		created := h.FirstTimestamp + r.TimestampDelta64
+		record := Record{b.BaseOffset + int64(r.OffsetDelta), created, created, r.Key, r.Value, r.Headers}
+		if b.Is(LogAppendTime) {
+			record.Timestamp = h.MaxTimestamp
+		}
+		records = append(records, record)
+	}
+	return records, nil
+}
+
+// Encode returns a batch of one or more records at consecutive offsets, created at their Timestamp. The base offset,
+// leader epoch, producer and attributes, including the codec, come from h.
+func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
+	h.NumRecords, h.LastOffsetDelta, h.Records = int32(len(records)), int32(len(records)-1), nil
+	h.FirstTimestamp, h.MaxTimestamp = records[0].Timestamp, records[0].Timestamp
+	for i, r := range records {
+		h.MaxTimestamp = max(h.MaxTimestamp, r.Timestamp)
+		body := (&kmsg.Record{
+			TimestampDelta64: r.Timestamp - h.FirstTimestamp, OffsetDelta: int32(i),
+			Key: r.Key, Value: r.Value, Headers: r.Headers,
+		}).AppendTo(nil)[1:] // without the zero length
+		h.Records = append(binary.AppendVarint(h.Records, int64(len(body))), body...)
+	}
+	compressor, err := kgo.DefaultCompressor(codecs[h.Attributes&codecMask])
+	if err != nil {
+		return Batch{}, err
+	}
+	if compressor != nil {
+		var used kgo.CompressionCodecType
+		if h.Records, used = compressor.Compress(new(bytes.Buffer), h.Records); int16(used) != h.Attributes&codecMask {
+			return Batch{}, fmt.Errorf("compression with codec %d failed", h.Attributes&codecMask)
+		}
+	}
+	return Seal(h), nil
+}
+
+// Detach returns the records of a non-empty batch as a non-idempotent producer would send them, with the same codec and
+// with the timestamps that consumers saw.
+func (b Batch) Detach() (Batch, error) {
+	h := b.Header
+	h.FirstOffset, h.PartitionLeaderEpoch, h.ProducerID, h.ProducerEpoch, h.FirstSequence = 0, -1, -1, -1, -1
+	h.Attributes &= codecMask
+	if h.NumRecords == h.LastOffsetDelta+1 && !b.Is(LogAppendTime) {
+		return Seal(h), nil // recompressing might exceed max.message.bytes
+	}
+	records, err := b.Records()
+	if err != nil {
+		return Batch{}, err
+	}
+	return Encode(h, records)
+}
