@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,8 @@ import (
 	"observer-patch/internal/cluster/status"
 )
 
+var updateScreens = flag.Bool("update-screens", false, "rewrite the expected output in testdata/status")
+
 // Each golden file has a snapshot and, after a line of dashes, the expected output.
 func TestStatusGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/status/*.txt")
@@ -26,7 +29,12 @@ func TestStatusGolden(t *testing.T) {
 			situation, screen, found := strings.Cut(string(text), "---\n")
 			require.True(t, found)
 			var b strings.Builder
-			require.NoError(t, clustercmd.WriteStatus(&b, status.NewReport(kafkatest.Snapshot(t, situation)), false))
+			report := status.NewReport(kafkatest.Snapshot(t, situation), status.Options{})
+			require.NoError(t, clustercmd.WriteStatus(&b, report, false))
+			if *updateScreens {
+				screen = b.String()
+				require.NoError(t, os.WriteFile(file, []byte(situation+"---\n"+screen), 0o644))
+			}
 			assert.Equal(t, screen, b.String())
 		})
 	}

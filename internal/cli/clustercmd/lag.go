@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/status"
@@ -21,10 +20,11 @@ func NewLag(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lag [TOPIC | PARTITION]...",
 		Short: "Show the log end offset and lag of each replica",
-		Long: `Read the log end offset of each replica from its own broker. Without arguments, caught-up replicas are
-omitted. This also works for leaderless partitions.
+		Long: `Show each replica's log end offset, its lag in records and in time, and its condition: in sync, caught up,
+lagging, stalled, diverged, offline or unknown. Without arguments, healthy replicas are omitted. This also works for
+leaderless partitions.
 
-Requires DESCRIBE on the topics and on the cluster.`,
+Requires DESCRIBE and READ on the topics, and DESCRIBE on the cluster.`,
 		Example: "  observer-patch lag orders --bootstrap-server kafka-1:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := c.connect(env)
@@ -43,32 +43,30 @@ Requires DESCRIBE on the topics and on the cluster.`,
 func runLag(
 	ctx context.Context, env *cmdutil.Env, client *kafka.Client, format cmdutil.Format, names operate.Selector,
 ) error {
-	s, err := client.Snapshot(ctx)
+	s, err := client.Inspect(ctx)
 	if err != nil {
 		return err
 	}
 	if err := names.Validate(s); err != nil {
 		return err
 	}
-	if err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, _ int32) bool {
-		return names.Matches(t.Name, health.Name(t, p))
-	}); err != nil {
-		return err
-	}
-	rows := status.Lag(s, len(names) > 0)
+	rows := status.Lag(s, names)
 	if len(rows) == 0 && format == "table" {
-		_, err := fmt.Fprintln(env.Out, "every replica has every record")
+		_, err := fmt.Fprintln(env.Out, "every replica is in sync or caught up")
 		return err
 	}
-	return cmdutil.PrintRows(env.Out, format, rows, table.Row{"partition", "broker", "role", "log end", "behind"},
-		func(r status.ReplicaLag) table.Row {
-			end, behind := "?", r.Problem
-			if r.LogEnd.Known {
-				end = fmt.Sprint(r.LogEnd.V)
-			}
-			if r.Behind.Known && r.Problem == "" {
-				behind = fmt.Sprint(r.Behind.V)
-			}
-			return table.Row{r.Partition, r.Broker, r.Role, end, behind}
-		})
+	header := table.Row{"partition", "broker", "role", "log end", "behind", "time", "condition"}
+	return cmdutil.PrintRows(env.Out, format, rows, header, func(r status.ReplicaLag) table.Row {
+		end, behind, delay, condition := "?", "?", "?", string(r.Condition)
+		if r.LogEnd.Known {
+			end = fmt.Sprint(r.LogEnd.V)
+		}
+		if r.Behind.Known {
+			behind, delay = fmt.Sprint(r.Behind.V), status.FormatDelay(r.BehindMs.V)
+		}
+		if r.Problem != "" {
+			condition += ": " + r.Problem
+		}
+		return table.Row{r.Partition, r.Broker, r.Role, end, behind, delay, condition}
+	})
 }

@@ -3,19 +3,26 @@ package clustercmd
 import (
 	"context"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
-	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 type statusOptions struct {
 	connection
-	format  cmdutil.Format
-	verbose bool
+	format                        cmdutil.Format
+	verbose                       bool
+	ignoreTopics, controllerZones []string
+	restart                       kafka.Value[int32]
 }
 
 // NewStatus returns the status command.
@@ -23,19 +30,35 @@ func NewStatus(env *cmdutil.Env) *cobra.Command {
 	var o statusOptions
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show write availability and recovery steps",
-		Long: `Report whether the cluster accepts writes, followed by the cause of any failure, recovery steps and
-operations to avoid. With -v, also show the impact of losing each broker and zone. The command is read-only.
+		Short: "Show availability, protection, observer lag and quorum",
+		Long: `Report whether writes work, which topics observers protect, how far the observers lag, and which zone
+outages the controller quorum survives; then the cause of any failure, recovery steps and operations to avoid. With
+-v, also show the impact of losing each broker and zone. The command is read-only.
 
-The exit code is 0 if the cluster is healthy, and 1 otherwise. Requires DESCRIBE and DESCRIBE_CONFIGS on the
-topics and on the cluster, and READ on the topics to diagnose diverged observers.`,
+The exit code is 0 if all nodes and replicas are healthy and every partition has an observer, and 1 otherwise. Risks of
+the topology are only warnings. To leave a topic unprotected, run 'observer-patch protect TOPIC --count 0', or pass
+--ignore-topic.
+
+--can-restart is a gate for rolling restarts. It exits with 0 only if every partition keeps its leader and
+min.insync.replicas, the quorum holds, and all other nodes have caught up.
+
+Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics to compare leader
+epochs. No records are transferred.`,
 		Example: `  observer-patch status --bootstrap-server kafka-1:9092
-  observer-patch status -o json`,
+  observer-patch status --controller-zone 101=a,102=b,103=c -o json
+  observer-patch status --can-restart 2`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runStatus(cmd.Context(), env, &o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.restart.Known = cmd.Flags().Changed("can-restart")
+			return runStatus(cmd.Context(), env, &o)
+		},
 	}
-	o.connection.addFlags(cmd.Flags())
-	cmd.Flags().BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and unhealthy partitions")
+	f := cmd.Flags()
+	o.connection.addFlags(f)
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and unhealthy partitions")
+	f.Int32Var(&o.restart.V, "can-restart", 0, "only check whether the broker or controller with this `ID` can restart")
+	f.StringSliceVar(&o.ignoreTopics, "ignore-topic", nil, "a `TOPIC` that needs no observer; repeatable")
+	f.StringSliceVar(&o.controllerZones, "controller-zone", nil, "`ID=ZONE` of a dedicated controller; repeatable")
 	o.format.AddFlag(cmd)
 	return cmd
 }
@@ -46,14 +69,18 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 		return err
 	}
 	defer client.Close()
-	s, err := client.Snapshot(ctx)
+	s, err := client.Inspect(ctx)
 	if err != nil {
 		return err
 	}
-	if err := operate.ReadObservers(ctx, client, s); err != nil {
+	zones, err := parseControllerZones(s.Quorum, o.controllerZones)
+	if err != nil {
 		return err
 	}
-	r := status.NewReport(s)
+	if o.restart.Known {
+		return checkRestart(env.Out, o, s)
+	}
+	r := status.NewReport(s, status.Options{IgnoreTopics: o.ignoreTopics, ControllerZones: zones})
 	if err := printStatus(env.Out, o, r); err != nil {
 		return err
 	}
@@ -68,9 +95,42 @@ func printStatus(w io.Writer, o *statusOptions, r *status.Report) error {
 		return err
 	}
 	for i, a := range r.Do {
-		if strings.HasPrefix(a.Command, "observer-patch ") {
+		if strings.HasPrefix(a.Command, "observer-patch ") && !strings.HasPrefix(a.Command, "observer-patch help ") {
 			r.Do[i].Command = o.command(a.Command)
 		}
 	}
 	return WriteStatus(w, r, o.verbose)
+}
+
+// parseControllerZones parses ID=ZONE pairs. If the quorum is known, each ID must be one of its voters.
+func parseControllerZones(quorum *kafka.Quorum, pairs []string) (health.ControllerZones, error) {
+	zones := health.ControllerZones{}
+	for _, pair := range pairs {
+		digits, zone, _ := strings.Cut(pair, "=")
+		id, err := strconv.ParseInt(digits, 10, 32)
+		if err != nil || zone == "" {
+			return nil, errkind.Invalid.Errorf("--controller-zone %q: expected ID=ZONE, such as 101=a", pair)
+		}
+		if quorum != nil && !slices.ContainsFunc(quorum.Voters, func(v kafka.Voter) bool { return v.ID == int32(id) }) {
+			return nil, errkind.Invalid.Errorf("--controller-zone %q: node %d is not a controller; those online are %s",
+				pair, id, textutil.JoinIDs(quorum.Alive()))
+		}
+		zones[int32(id)] = zone
+	}
+	return zones, nil
+}
+
+func checkRestart(w io.Writer, o *statusOptions, s *kafka.Snapshot) error {
+	check, err := status.CanRestart(s, o.restart.V)
+	if err != nil {
+		return err
+	}
+	done, err := o.format.EncodeJSON(w, check)
+	if !done {
+		err = writeRestartCheck(w, check)
+	}
+	if err == nil && !check.Safe {
+		return cmdutil.ErrReported
+	}
+	return err
 }

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -19,15 +20,16 @@ var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", sta
 func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
-	for _, c := range r.Cause {
-		fmt.Fprintf(&b, "  %s\n", c)
-	}
+	fmt.Fprintf(&b, "  Availability  %s\n  Protection    %s\n  Observer lag  %s\n  Quorum        %s\n",
+		r.Availability(), r.Protection, r.ObserverLag, r.Quorum)
+	findings := slices.Clone(r.Cause)
 	for _, u := range r.Unknown {
-		fmt.Fprintf(&b, "  unknown: %s\n", u)
+		findings = append(findings, "unknown: "+u)
 	}
+	writeParagraph(&b, findings)
 	if len(r.Do) > 0 {
 		title := "Do this:"
-		if r.Verdict == status.Failing && len(r.Do) > 1 {
+		if r.BelowMinISR+r.Leaderless > 0 && len(r.Do) > 1 || r.Quorum.State == status.QuorumLost {
 			title = "Do one of these:"
 		}
 		fmt.Fprintf(&b, "\n  %s\n", title)
@@ -35,40 +37,26 @@ func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 			fmt.Fprintf(&b, "    %-32s   %s\n", a.Command, a.Effect)
 		}
 	}
-	if len(r.DoNot) > 0 {
-		b.WriteString("\n")
-	}
-	for _, d := range r.DoNot {
-		fmt.Fprintf(&b, "  %s\n", d)
-	}
-	if r.Verdict == status.OK {
-		writeZoneRisks(&b, r)
-	}
+	writeParagraph(&b, slices.Concat(r.DoNot, r.Risks))
 	if _, err := io.WriteString(w, b.String()); err != nil || !verbose {
 		return err
 	}
 	return writeDetails(w, r)
 }
 
-// writeZoneRisks prints the impact of each zone outage.
-func writeZoneRisks(b *strings.Builder, r *status.Report) {
-	if len(r.Zones) < 2 {
-		return
+func writeParagraph(b *strings.Builder, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(b, "\n  %s\n", strings.Join(lines, "\n  "))
 	}
-	safe := true
-	for _, z := range r.Zones {
-		if z.Stops > 0 {
-			safe = false
-			fmt.Fprintf(b, "  The loss of zone %s would stop writes on %s.\n", z.Zone, textutil.Count(z.Stops, "partition"))
-		}
-		if z.LosesQuorum.V {
-			safe = false
-			fmt.Fprintf(b, "  The loss of zone %s would break the controller quorum.\n", z.Zone)
-		}
+}
+
+func writeRestartCheck(w io.Writer, c *status.RestartCheck) error {
+	headline := fmt.Sprintf("✓ SAFE   node %d can be restarted", c.Node)
+	if !c.Safe {
+		headline = fmt.Sprintf("✗ NOT SAFE   do not restart node %d now", c.Node)
 	}
-	if safe {
-		b.WriteString("  Writes survive the loss of any one zone.\n")
-	}
+	_, err := fmt.Fprintln(w, strings.Join(slices.Concat([]string{headline}, c.Blockers, c.Risks), "\n  "))
+	return err
 }
 
 func formatSettings(o status.ObserverSettings) string {
@@ -93,6 +81,9 @@ func writeDetails(w io.Writer, r *status.Report) error {
 		"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now",
 	}, func(b status.Broker) table.Row {
 		state, then := "running", formatImpact(b.Stops, b.Leaderless)
+		if b.Stops+b.Leaderless == 0 && b.AtMinISR > 0 {
+			then = "writes fail on " + textutil.Count(b.AtMinISR, "partition") + " until an observer joins"
+		}
 		if !b.Alive {
 			state, then = "offline", ""
 		}
@@ -110,6 +101,8 @@ func writeDetails(w io.Writer, r *status.Report) error {
 				text := formatImpact(z.Stops, z.Leaderless)
 				if z.LosesQuorum.V {
 					text += "; the controller quorum is lost"
+				} else if !z.LosesQuorum.Known {
+					text += ", if the quorum survives (unknown)"
 				}
 				return table.Row{z.Zone, cmdutil.Join(z.Brokers), text}
 			}); err != nil {

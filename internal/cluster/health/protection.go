@@ -1,6 +1,10 @@
 package health
 
-import "observer-patch/internal/cluster/kafka"
+import (
+	"slices"
+
+	"observer-patch/internal/cluster/kafka"
+)
 
 // Protection is the degree to which observers cover a partition.
 type Protection int
@@ -35,4 +39,10 @@ func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protect
 func NoSpareReplica(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
 	observers := count(p.Replicas, func(b int32) bool { return s.Observer(t, p, b) })
 	return observers > 0 && len(p.Replicas)-observers == MinISR(t, p)
+}
+
+// PresumedObserver reports whether a replica is caught up but outside the ISR while the topic's observer list is
+// unknown. Most likely the brokers' text file lists it; but it may also be a full replica that is about to join.
+func PresumedObserver(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
+	return !s.Observers.Of(t.Name).List.Known && !slices.Contains(p.Adding, b) && Of(s, t, p, b).Condition == CaughtUp
 }

@@ -1,13 +1,8 @@
-// Package status derives operator reports from a cluster snapshot: write availability, causes, recovery steps and
-// replica lag.
+// Package status derives operator reports from a cluster snapshot: availability, protection, lag and quorum, with the
+// causes of failures and the steps that repair them.
 package status
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
-	"strings"
-
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 )
@@ -17,9 +12,9 @@ type Verdict string
 
 // The verdicts, in order of severity.
 const (
-	OK       Verdict = "ok"       // every partition accepts writes and has all its replicas
+	OK       Verdict = "ok"       // every partition accepts writes and is protected or exempt; every replica is healthy
 	Unknown  Verdict = "unknown"  // no failure was found, but the snapshot is incomplete
-	Degraded Verdict = "degraded" // writes work, but something has failed
+	Degraded Verdict = "degraded" // writes work, but redundancy is missing
 	Failing  Verdict = "failing"  // writes fail, or records are about to be lost
 )
 
@@ -30,12 +25,22 @@ type Report struct {
 	Cluster  string  `json:"cluster"`
 	// Partitions counts all partitions, BelowMinISR those that refuse writes with acks=all, Leaderless those without a
 	// leader.
-	Partitions  int      `json:"partitions"`
-	BelowMinISR int      `json:"belowMinIsr"`
-	Leaderless  int      `json:"leaderless"`
-	Cause       []string `json:"cause"`
-	Do          []Action `json:"do"`
-	DoNot       []string `json:"doNot"`
+	Partitions  int `json:"partitions"`
+	BelowMinISR int `json:"belowMinIsr"`
+	Leaderless  int `json:"leaderless"`
+	// Writable counts the partitions that are known to accept writes with acks=all.
+	Writable int `json:"writable"`
+	// UnderReplicated counts the partitions with a full replica outside the ISR.
+	UnderReplicated int         `json:"underReplicated"`
+	Protection      Protection  `json:"protection"`
+	ObserverLag     ObserverLag `json:"observerLag"`
+	Quorum          Quorum      `json:"quorum"`
+	Cause           []string    `json:"cause"`
+	// Do lists alternatives, the safest first, while writes fail or the quorum is lost, else consecutive steps.
+	Do    []Action `json:"do"`
+	DoNot []string `json:"doNot"`
+	// Risks are weaknesses of the topology or configuration. They do not affect the verdict.
+	Risks []string `json:"risks"`
 	// Unknown describes what could not be read, and why.
 	Unknown   []string         `json:"unknown"`
 	Brokers   []Broker         `json:"brokers"`
@@ -43,7 +48,7 @@ type Report struct {
 	Observers ObserverSettings `json:"observers"`
 	// Overrides has the effective settings of each topic that overrides any.
 	Overrides []ObserverSettings `json:"overrides"`
-	// Trouble lists up to 20 partitions that reject writes or have diverged observers.
+	// Trouble lists the partitions that reject writes or have diverged observers.
 	Trouble []Partition `json:"trouble"`
 }
 
@@ -72,11 +77,12 @@ type Broker struct {
 	// Stops and Leaderless count the partitions that would refuse writes, or have no leader, without the broker.
 	Stops      int `json:"stops"`
 	Leaderless int `json:"leaderless"`
-	// outOfSync counts regular replicas outside the ISR, and backfilling observer replicas that an ISR needs in place
-	// of those.
-	outOfSync, backfilling int
-	// unread counts observer replicas whose lag is unknown.
-	unread int
+	// AtMinISR counts the partitions whose ISR would fall below min.insync.replicas, at least until an observer joins.
+	AtMinISR int `json:"atMinIsr"`
+	// Conditions counts the broker's replicas by their health.
+	Conditions map[health.Condition]int `json:"conditions"`
+	// backfilling counts the observer replicas that an ISR needs in place of full replicas.
+	backfilling int
 	// listed counts the replicas of topics that list the broker.
 	listed int
 }
@@ -88,7 +94,7 @@ type ZoneImpact struct {
 	Stops   int     `json:"stops"`
 	// Leaderless counts the partitions that would lose their leader.
 	Leaderless int `json:"leaderless"`
-	// LosesQuorum reports whether the controller quorum would be lost. It is unknown with dedicated controllers.
+	// LosesQuorum reports whether the controller quorum would be lost. It can be unknown.
 	LosesQuorum kafka.Value[bool] `json:"losesControllers"`
 }
 
@@ -101,177 +107,27 @@ type Partition struct {
 	ISR      []int32 `json:"isr"`
 }
 
-// maxTrouble is how many partitions a report lists.
-const maxTrouble = 20
+// Options hold what the cluster cannot tell.
+type Options struct {
+	// IgnoreTopics are unprotected on purpose. Their availability and their replicas still count.
+	IgnoreTopics    []string
+	ControllerZones health.ControllerZones
+}
 
-// NewReport evaluates a snapshot. Call [operate.ReadObservers] first.
-func NewReport(s *kafka.Snapshot) *Report {
-	r := &Report{
-		Cluster: s.ClusterID,
-		Unknown: append([]string{}, s.Missing...),
-		Cause:   []string{},
-		Do:      []Action{},
-		DoNot:   []string{},
-		Zones:   []ZoneImpact{},
-		Trouble: []Partition{},
-	}
-	r.Observers, r.Overrides = settingsOf(s, kafka.ClusterDefault), []ObserverSettings{}
-	for _, topic := range s.Observers.Overrides() {
-		r.Overrides = append(r.Overrides, settingsOf(s, topic))
-	}
-	rb := builder{Report: r, s: s}
-	rb.count()
-	rb.predictOutages()
+// NewReport evaluates a snapshot from [kafka.Client.Inspect].
+func NewReport(s *kafka.Snapshot, o Options) *Report {
+	rb := newBuilder(s, o)
 	rb.addCauses()
 	fixes := rb.checkConfig()
-	rb.addActions()
-	rb.addWarnings()
 	rb.setVerdict()
-	if r.Verdict != Failing { // during an outage, every action is a way to recover
-		r.Do = append(r.Do, fixes...)
+	if rb.Verdict == Failing {
+		rb.addRecovery()
+	} else {
+		rb.addRepairs()
+		rb.addProtection()
+		rb.Do = append(rb.Do, fixes...)
+		rb.addRisks()
 	}
-	return r
-}
-
-// builder holds the intermediate totals from which a Report is derived.
-type builder struct {
-	*Report
-	s *kafka.Snapshot
-	// underReplicated counts partitions, and diverged counts observer replicas.
-	underReplicated, diverged int
-	// unresponsive counts the partitions with an unresponsive ISR member.
-	unresponsive int
-	// lastInSync are the offline brokers that are clean election candidates for a leaderless partition.
-	lastInSync []int32
-	// notElected are such brokers that are online, but ineligible after an unclean shutdown.
-	notElected      []int32
-	firstLeaderless string
-	// alwaysJoin names the partitions with observers but fewer full replicas than min.insync.replicas.
-	alwaysJoin []string
-	// misconfigured is set if a key is invalid, or a listed rack has no broker.
-	misconfigured bool
-}
-
-// count computes the partition and per-broker totals.
-func (rb *builder) count() {
-	index := map[int32]int{}
-	for i, b := range rb.s.Brokers {
-		index[b.ID] = i
-		rb.Brokers = append(rb.Brokers, Broker{ID: b.ID, Zone: b.Rack, Alive: b.Alive})
-	}
-	for t, p := range rb.s.Partitions() {
-		rb.Partitions++
-		problem := ""
-		switch health.StateNow(t, p) {
-		case health.Leaderless:
-			rb.Leaderless++
-			problem = "no leader"
-			rb.firstLeaderless = cmp.Or(rb.firstLeaderless, health.Name(t, p))
-			for _, b := range health.LastInSync(p) {
-				list := &rb.lastInSync
-				if rb.s.Broker(b).Alive {
-					list = &rb.notElected
-				}
-				if !slices.Contains(*list, b) {
-					*list = append(*list, b)
-				}
-			}
-		case health.BelowMinISR:
-			rb.BelowMinISR++
-			problem = "below min.insync.replicas"
-		}
-		missing, alwaysJoin := false, health.AlwaysJoin(rb.s, t, p)
-		if alwaysJoin && slices.ContainsFunc(p.Replicas, func(id int32) bool { return rb.s.Observer(t, p, id) }) {
-			rb.alwaysJoin = append(rb.alwaysJoin, health.Name(t, p))
-		}
-		for _, id := range p.Replicas {
-			b := &rb.Brokers[index[id]]
-			b.Replicas++
-			if rb.s.Listed(t.Name, id) {
-				b.listed++
-			}
-			l := p.Log(id)
-			switch {
-			case slices.Contains(p.ISR, id):
-				b.InSync++
-				if rb.s.Observer(t, p, id) && !alwaysJoin && health.NeedsObservers(rb.s, t, p) {
-					b.backfilling++
-				}
-			case l.Diverged:
-				b.Diverged++
-				problem = cmp.Or(problem, fmt.Sprintf("observer %d keeps records that the leader has lost", id))
-			case rb.s.Observer(t, p, id):
-				leader := p.Log(p.Leader).End
-				if p.Leader != kafka.None && !(l.End.Known && leader.Known) {
-					b.unread++
-				} else if lag := leader.V - l.End.V; lag > 0 {
-					b.Behind += lag
-					b.Lagging++
-				}
-			case !slices.Contains(p.Adding, id):
-				missing = true
-				if p.Leader != kafka.None {
-					b.outOfSync++
-				}
-			}
-			if id == p.Leader {
-				b.Leads++
-			}
-		}
-		if missing {
-			rb.underReplicated++
-		}
-		if slices.ContainsFunc(p.ISR, func(b int32) bool { return rb.s.Broker(b).Unresponsive }) {
-			rb.unresponsive++
-		}
-		if problem != "" && len(rb.Trouble) < maxTrouble {
-			rb.Trouble = append(rb.Trouble, Partition{
-				Name: health.Name(t, p), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR,
-			})
-		}
-	}
-	listed := rb.s.Observers.Union()
-	for i, b := range rb.Brokers {
-		rb.Brokers[i].Observer = b.listed > 0 || b.Replicas == 0 && listed.Contains(rb.s.Broker(b.ID))
-		rb.diverged += b.Diverged
-	}
-	slices.Sort(rb.lastInSync)
-	slices.Sort(rb.notElected)
-}
-
-// predictOutages computes the impact of losing each broker and each zone.
-func (rb *builder) predictOutages() {
-	zones := map[string][]int32{}
-	for i := range rb.Brokers {
-		b := &rb.Brokers[i]
-		if !b.Alive {
-			continue
-		}
-		if b.Zone != "" {
-			zones[b.Zone] = append(zones[b.Zone], b.ID)
-		}
-		impact := health.ImpactOf(rb.s, health.Event{Lost: []int32{b.ID}})
-		b.Stops, b.Leaderless = impact.Stops, impact.Leaderless
-	}
-	for zone, brokers := range zones {
-		impact := health.ImpactOf(rb.s, health.Event{Lost: brokers})
-		rb.Zones = append(rb.Zones, ZoneImpact{
-			Zone:        zone,
-			Brokers:     brokers,
-			Stops:       impact.Stops,
-			Leaderless:  impact.Leaderless,
-			LosesQuorum: rb.losesQuorum(brokers),
-		})
-	}
-	slices.SortFunc(rb.Zones, func(a, b ZoneImpact) int { return strings.Compare(a.Zone, b.Zone) })
-}
-
-// losesQuorum reports whether losing the brokers breaks the controller quorum. This is known only in combined mode.
-func (rb *builder) losesQuorum(brokers []int32) kafka.Value[bool] {
-	dedicated := func(v kafka.Voter) bool { return rb.s.Broker(v.ID).Host == "" }
-	if rb.s.Quorum == nil || slices.ContainsFunc(rb.s.Quorum.Voters, dedicated) {
-		return kafka.Value[bool]{}
-	}
-	left := slices.DeleteFunc(rb.s.Quorum.Alive(), func(id int32) bool { return slices.Contains(brokers, id) })
-	return kafka.Known(2*len(left) <= len(rb.s.Quorum.Voters))
+	rb.addWarnings()
+	return rb.Report
 }

@@ -1,0 +1,234 @@
+package kafka
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// stubLog serves the same log for every partition. The record at offset n has the timestamp logCreated + n seconds.
+type stubLog struct {
+	epochs []int32 // by offset, expired records included
+	start  int
+	led    int32 // the last epoch in which the broker led, if above 0
+	// ends are successive answers for the log end offset, of which the last repeats; by default len(epochs).
+	ends     []int64
+	fetchErr int16
+	requests atomic.Int32
+}
+
+// logCreated is one hour before the start of synctest's clock.
+var logCreated = time.Date(1999, 12, 31, 23, 0, 0, 0, time.UTC).UnixMilli()
+
+// endOffsetFor has the contract of LeaderEpochFileCache.endOffsetFor.
+func (l *stubLog) endOffsetFor(epoch int32) (e EpochEnd, found bool) {
+	e = EpochEnd{epoch, int64(l.start)}
+	for offset := max(0, min(l.start, len(l.epochs)-1)); offset < len(l.epochs); offset++ {
+		if found = l.epochs[offset] >= epoch; l.epochs[offset] <= epoch {
+			e = EpochEnd{l.epochs[offset], int64(offset + 1)}
+		}
+	}
+	if !found && l.led == epoch {
+		e.Epoch = epoch
+	}
+	return e, found || l.led >= max(1, epoch)
+}
+
+func (l *stubLog) lookUp(timestamp int64) int64 {
+	switch {
+	case timestamp == earliestOffset:
+		return int64(l.start)
+	case timestamp >= 0:
+		return max(0, (timestamp-logCreated+999)/1000)
+	case len(l.ends) == 0:
+		l.ends = []int64{int64(len(l.epochs))}
+	}
+	end := l.ends[0]
+	if timestamp == maxTimestamp {
+		return end - 1
+	}
+	if len(l.ends) > 1 {
+		l.ends = l.ends[1:]
+	}
+	return end
+}
+
+func (l *stubLog) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	l.requests.Add(1)
+	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
+		topic := kmsg.ListOffsetsResponseTopic{Topic: "t"}
+		for _, p := range req.Topics[0].Partitions {
+			r := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: l.lookUp(p.Timestamp)}
+			r.Timestamp = logCreated + 1000*r.Offset
+			if p.CurrentLeaderEpoch != NoEpoch && p.CurrentLeaderEpoch < l.led {
+				r.ErrorCode = kerr.FencedLeaderEpoch.Code
+			}
+			topic.Partitions = append(topic.Partitions, r)
+		}
+		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, nil
+	}
+	var topic kmsg.FetchResponseTopic
+	for _, p := range req.(*kmsg.FetchRequest).Topics[0].Partitions {
+		r := kmsg.FetchResponseTopicPartition{Partition: p.Partition, ErrorCode: l.fetchErr}
+		e, found := l.endOffsetFor(p.LastFetchedEpoch)
+		if r.DivergingEpoch.Epoch, r.DivergingEpoch.EndOffset = e.Epoch, e.End; !found && l.fetchErr == 0 {
+			r.ErrorCode = kerr.OffsetOutOfRange.Code
+		}
+		topic.Partitions = append(topic.Partitions, r)
+	}
+	return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{topic}}, nil
+}
+
+type stubBrokers struct {
+	Transport
+	logs []*stubLog
+}
+
+func (b stubBrokers) Broker(id int32) kmsg.Requestor { return b.logs[id] }
+
+// readStubs inspects partitions that have only their leader in the ISR. Broker IDs index logs.
+func readStubs(t *testing.T, partitions, leader, epoch int32, logs ...*stubLog) (_ []Partition, changed bool) {
+	s := &Snapshot{Topics: []Topic{{Name: "t"}}}
+	for id := range logs {
+		s.Brokers = append(s.Brokers, Broker{ID: int32(id), Alive: true})
+	}
+	for id := range partitions {
+		s.Topics[0].Partitions = append(s.Topics[0].Partitions,
+			Partition{ID: id, Replicas: s.alive(), Leader: leader, LeaderEpoch: epoch, ISR: []int32{leader}})
+	}
+	in := inspection{Client: NewClient(stubBrokers{logs: logs})}
+	synctest.Test(t, func(t *testing.T) { in.readLogs(t.Context(), s) })
+	return s.Topics[0].Partitions, in.changed.Load()
+}
+
+// randomLogs plays a history in which any of three brokers may lead, follow in part, or lose its tail.
+func randomLogs(r *rand.Rand) (logs []*stubLog, leader, epoch int32) {
+	logs = []*stubLog{{}, {}, {}}
+	for range 1 + r.IntN(8) {
+		leader, epoch = r.Int32N(3), epoch+1+r.Int32N(3)
+		l := logs[leader]
+		if r.IntN(4) == 0 {
+			l.epochs = l.epochs[:r.IntN(len(l.epochs)+1)]
+		}
+		l.led, l.epochs = epoch, slices.Concat(l.epochs, slices.Repeat([]int32{epoch}, r.IntN(4)))
+		for _, follower := range logs {
+			if follower != l && r.IntN(2) == 0 {
+				follower.led, follower.epochs = 0, l.epochs[:max(0, len(l.epochs)-r.IntN(3))]
+			}
+		}
+	}
+	return logs, leader, epoch
+}
+
+// firstDifference compares two logs record by record, from an offset on.
+func firstDifference(a, b *stubLog, offset int) int64 {
+	end := min(len(a.epochs), len(b.epochs))
+	for offset < end && a.epochs[offset] == b.epochs[offset] {
+		offset++
+	}
+	return int64(min(offset, end))
+}
+
+func TestDivergenceOfRandomLogs(t *testing.T) {
+	diverged := 0
+	for seed := range uint64(3000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		logs, leader, epoch := randomLogs(r)
+		for _, l := range logs {
+			l.start = r.IntN(len(l.epochs)+1) * int(seed%2)
+		}
+		led, _ := readStubs(t, 1, leader, epoch, logs...)
+		leaderless, _ := readStubs(t, 1, None, epoch+1, logs...)
+		for id, a := range logs {
+			// The bounds are equal unless the logs diverge at an offset that one of them has expired.
+			check := func(common Value[int64], b *stubLog) {
+				require.True(t, common.Known, "seed %d", seed)
+				require.GreaterOrEqual(t, common.V, firstDifference(a, b, 0), "seed %d", seed)
+				require.LessOrEqual(t, common.V, firstDifference(a, b, max(a.start, b.start)), "seed %d", seed)
+			}
+			own := leaderless[0].Logs[id]
+			for other, b := range logs {
+				check(own.CommonEnd(leaderless[0].Logs[other]), b)
+			}
+			if !own.Empty() {
+				require.Equal(t, Known(a.epochs[len(a.epochs)-1]), own.LastEpoch, "seed %d", seed)
+			}
+			if l := led[0].Logs[id]; l.Broker != leader {
+				check(l.Common, logs[leader])
+				require.Equal(t, max(l.Common.V, int64(a.start)) < int64(len(a.epochs)), l.Diverged, "seed %d", seed)
+				if l.Diverged {
+					diverged++
+				}
+			}
+		}
+	}
+	require.Greater(t, diverged, 500)
+}
+
+func TestEveryPartitionIsComparedInBatches(t *testing.T) {
+	observer := &stubLog{epochs: []int32{0, 0}}
+	partitions, _ := readStubs(t, logBatch+200, 0, 2, &stubLog{epochs: []int32{0, 2}}, observer)
+	for _, p := range partitions {
+		require.True(t, p.Log(1).Diverged, "partition %d", p.ID)
+	}
+	assert.Less(t, observer.requests.Load(), int32(30))
+}
+
+func TestFollowerUnderConcurrentWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		samples []int64 // the leader's is 100
+		want    Log
+	}{
+		"caught up":                        {[]int64{100}, Log{End: Known[int64](100)}},
+		"overtakes the sample":             {[]int64{90, 120}, Log{End: Known[int64](100)}},
+		"far away":                         {[]int64{80, 88, 95, 130}, Log{End: Known[int64](100), Trail: 12, Delay: 3 * firstPause}},
+		"lagging":                          {[]int64{50, 60}, Log{End: Known[int64](60), Trail: 40, Delay: 59*time.Minute + CatchUpWindow}},
+		"stalled":                          {[]int64{0}, Log{End: Known[int64](0), Trail: 100, Delay: time.Hour + CatchUpWindow, Stalled: true}},
+		"truncates an unacknowledged tail": {[]int64{110, 110, 100}, Log{End: Known[int64](100)}},
+		"keeps its tail":                   {[]int64{110}, Log{End: Known[int64](110), Stalled: true, Diverged: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			follower := &stubLog{epochs: make([]int32, c.samples[len(c.samples)-1]), ends: c.samples}
+			partitions, _ := readStubs(t, 1, 0, 0, &stubLog{epochs: make([]int32, 100)}, follower)
+			l := partitions[0].Log(1)
+			assert.Equal(t, c.want, Log{
+				End: l.End, Trail: l.Trail, Delay: l.Delay, Stalled: l.Stalled, Diverged: l.Diverged, Problem: l.Problem,
+			})
+		})
+	}
+}
+
+func TestLeaderChangeIsNotDivergence(t *testing.T) {
+	for name, logs := range map[string][]*stubLog{
+		"the old leader knows":         {{epochs: []int32{1}, led: 2}, {epochs: []int32{1, 1}}},
+		"the old leader does not know": {{epochs: []int32{1}}, {epochs: []int32{1, 2}}},
+	} {
+		partitions, changed := readStubs(t, 1, 0, 1, logs...)
+		assert.True(t, changed, name)
+		assert.False(t, partitions[0].Log(1).Diverged, name)
+	}
+}
+
+func TestInspectWithoutReadPermission(t *testing.T) {
+	denied := func(records int) *stubLog {
+		return &stubLog{epochs: make([]int32, records), fetchErr: kerr.TopicAuthorizationFailed.Code}
+	}
+	partitions, _ := readStubs(t, 1, 0, 0, denied(5), denied(5), denied(6))
+	assert.Contains(t, partitions[0].Log(1).Problem, "you need READ on the topics")
+	assert.True(t, partitions[0].Log(2).Diverged)
+}
+
+func TestExpiredLogDoesNotOutrankLongerOne(t *testing.T) {
+	partitions, _ := readStubs(t, 1, None, 8,
+		&stubLog{epochs: []int32{5}, start: 1, led: 7}, &stubLog{epochs: []int32{5, 5}})
+	assert.Equal(t, Known[int32](5), partitions[0].Log(0).LastEpoch)
+}

@@ -1,0 +1,127 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// addCauses explains what has failed, from nodes down to replicas.
+func (rb *builder) addCauses() {
+	rb.addOfflineNodes()
+	rb.addBrokerCauses()
+	for _, f := range rb.faults {
+		if f.condition == health.Unknown {
+			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the log of %s %d for %s: %s",
+				roleName[f.observer], f.broker, textutil.JoinFirst(f.partitions), f.cause))
+		} else {
+			rb.addCause("%s", f)
+		}
+	}
+	var helping []int32
+	helped := 0
+	for _, b := range rb.Brokers {
+		if b.Alive && b.backfilling > 0 {
+			helping, helped = append(helping, b.ID), helped+b.backfilling
+		}
+	}
+	if len(helping) > 0 {
+		rb.addCause("%s %s.", subject("Observer", helping, "replaces", "replace"),
+			textutil.Count(helped, "missing in-sync replica"))
+	}
+	if len(rb.alwaysJoin) > 0 {
+		rb.addCause("acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.",
+			textutil.JoinFirst(rb.alwaysJoin))
+	}
+	if len(rb.reassigning) > 0 {
+		rb.addCause("A reassignment of %s is in progress.", textutil.JoinFirst(rb.reassigning))
+	}
+	if len(rb.fromFile) > 0 {
+		rb.Unknown = append(rb.Unknown, "the observers: the cluster stores no list, but "+
+			subject("broker", rb.fromFile, "stays", "stay")+" outside the ISR as if the text file had one")
+	}
+}
+
+func (rb *builder) addOfflineNodes() {
+	var offline []string
+	for _, b := range rb.Brokers {
+		if !b.Alive {
+			name := fmt.Sprintf("%s %d", roleName[b.Observer && b.listed == b.Replicas], b.ID)
+			if b.Zone != "" {
+				name += fmt.Sprintf(" (zone %s)", b.Zone)
+			}
+			offline = append(offline, name)
+		}
+	}
+	for _, id := range rb.offlineControllers() {
+		offline = append(offline, fmt.Sprintf("controller %d", id))
+	}
+	if len(offline) > 0 {
+		rb.addCause("offline: %s.", joinTruncated(offline))
+	}
+	if rb.s.NoController {
+		rb.addCause("Until the quorum is restored, no leader can be elected, no broker can start, " +
+			"and no configuration can change.")
+	}
+}
+
+func (rb *builder) addBrokerCauses() {
+	if len(rb.notElected) > 0 {
+		rb.addCause("%s running, but Kafka elects no leader there: records may have been lost in a crash.",
+			subject("Broker", rb.notElected, "is", "are"))
+	}
+	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive }); len(ids) > 0 {
+		hint := " Kafka detects broker failures within seconds: run this command again."
+		if rb.s.NoController {
+			hint = ""
+		}
+		rb.addCause("%s not respond.%s", subject("Broker", ids, "does", "do"), hint)
+	}
+	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched }); len(ids) > 0 {
+		rb.addCause("%s without the patch: %s not know which brokers are observers.",
+			subject("Broker", ids, "runs", "run"), plural(len(ids), "it does", "they do"))
+	}
+	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated }); len(ids) > 0 {
+		rb.addCause("%s not applied the latest observer configuration.", subject("Broker", ids, "has", "have"))
+	}
+}
+
+// String describes the fault in one sentence.
+func (f *fault) String() string {
+	role, names, records, cause := "Broker", textutil.JoinFirst(f.partitions), "records", f.cause
+	if f.observer {
+		role = "Observer"
+	}
+	if f.records > 0 {
+		records = textutil.Count(f.records, "record")
+	}
+	var text string
+	switch f.condition {
+	case health.Diverged:
+		text = "has stopped replicating " + names
+		cause = fmt.Sprintf("it keeps %s that %s lost", records,
+			plural(len(f.partitions), "the leader has", "their leaders have"))
+	case health.Stalled:
+		text = fmt.Sprintf("is stalled on %s, %s behind", names, textutil.Count(f.records, "record"))
+		cause = cmp.Or(cause, "it fetched nothing within "+FormatDelay(kafka.CatchUpWindow.Milliseconds()))
+	case health.Lagging:
+		text = fmt.Sprintf("lags by %s on %s", records, names)
+	case health.Offline:
+		text = "does not replicate " + names
+	case health.Unknown:
+		text = "is not known to replicate " + names
+	default:
+		text = "has caught up, but has not joined the ISR of " + names
+	}
+	if cause != "" {
+		text += ": " + cause
+	}
+	return fmt.Sprintf("%s %d %s.", role, f.broker, text)
+}
+
+func (rb *builder) addCause(format string, args ...any) {
+	rb.Cause = append(rb.Cause, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,53 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"observer-patch/internal/textutil"
+)
+
+// roleName is keyed by whether a broker only observes.
+var roleName = map[bool]string{false: "broker", true: "observer"}
+
+// joinTruncated joins up to maxUnits names, and counts the rest.
+func joinTruncated(names []string) string {
+	if len(names) > maxUnits {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxUnits], ", "), len(names)-maxUnits)
+	}
+	return strings.Join(names, ", ")
+}
+
+// subject begins a sentence: "Observers 4 and 5 have".
+func subject(kind string, ids []int32, one, more string) string {
+	return kind + plural(len(ids), " ", "s ") + textutil.JoinIDs(ids) + " " + plural(len(ids), one, more)
+}
+
+func plural(n int, one, more string) string {
+	if n == 1 {
+		return one
+	}
+	return more
+}
+
+func partitions(n int) string { return textutil.Count(n, "partition") }
+
+func number(n int) string { return humanize.Comma(int64(n)) }
+
+// fraction formats "3 of 26 partitions".
+func fraction(n, total int) string { return number(n) + " of " + partitions(total) }
+
+// FormatDelay formats milliseconds as "40 ms", "2.5 s" or "1h2m3s".
+func FormatDelay(ms int64) string {
+	switch d := time.Duration(ms) * time.Millisecond; {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", ms)
+	case d < time.Minute:
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	default:
+		return d.Round(time.Second).String()
+	}
+}

@@ -1,0 +1,192 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/textutil"
+)
+
+// addRecovery lists the alternative ways out of a failure, the safest first.
+func (rb *builder) addRecovery() {
+	if rb.s.NoController {
+		rb.addAction("start the offline controllers", "no data loss; a quorum needs a majority")
+		rb.addAction("observer-patch help controllers", "explains recovery if their disks are lost")
+		return
+	}
+	if rb.BelowMinISR+rb.Leaderless == 0 {
+		rb.startOfflineNodes()
+	} else {
+		rb.suggestStart()
+		rb.suggestPromotion()
+		rb.suggestLowerMinISR()
+		if len(rb.Do) == 0 || len(rb.faulty(failedDirectory)) > 0 {
+			rb.repairReplicas()
+		}
+	}
+	switch {
+	case len(rb.lastInSync) > 0:
+		rb.addAction("observer-patch elect", fmt.Sprintf("if %s %s: may lose records of %s", textutil.Brokers(rb.lastInSync),
+			plural(len(rb.lastInSync), "has lost its disk", "have lost their disks"), rb.nameLeaderless(rb.Leaderless)))
+	case rb.Leaderless > 0:
+		rb.addAction("observer-patch elect", "compares the remaining logs, and asks for confirmation")
+	case rb.diverged > 0:
+		rb.addAction("observer-patch elect", "compares the diverged logs, and shows how to keep the records of both")
+	case len(rb.Do) == 0:
+		rb.startOfflineNodes()
+	}
+}
+
+// nameLeaderless refers to n of the leaderless partitions.
+func (rb *builder) nameLeaderless(n int) string {
+	return plural(rb.Leaderless, rb.leaderless[0], partitions(n))
+}
+
+// suggestStart picks the offline brokers whose return recovers the most partitions.
+func (rb *builder) suggestStart() {
+	offline := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
+	start, impact := minimalSet(rb.s, offline, func(b []int32) health.Event { return health.Event{Started: b} })
+	if len(start) == 0 {
+		if unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 && len(rb.s.Observers.Union().Racks) > 0 {
+			rb.addAction("start "+textutil.Brokers(unknown), "no data loss; full replicas among them rejoin the ISRs")
+		}
+		return
+	}
+	effects := []string{"no data loss"}
+	if impact.Led > 0 {
+		effects[0] += plural(len(start), " if its disk is intact", " if their disks are intact")
+		effects = append(effects, "brings back "+rb.nameLeaderless(impact.Led))
+	}
+	if rb.uncleanElection {
+		effects[0] = "unclean leader election is enabled, and may lose records"
+	}
+	if impact.Resumes != impact.Led {
+		effects = append(effects, "writes resume on "+partitions(impact.Resumes))
+	}
+	rb.addAction("start "+textutil.Brokers(start), strings.Join(effects, "; "))
+}
+
+// suggestLowerMinISR covers the topics that can never reach their min.insync.replicas, which Kafka 3.6 enforces.
+func (rb *builder) suggestLowerMinISR() {
+	var topics []string
+	for t, p := range rb.s.Partitions() {
+		if health.MinISR(t, p) > len(p.Replicas) {
+			topics = insert(topics, t.Name)
+		}
+	}
+	if len(topics) > 0 {
+		rb.addAction("add replicas to "+textutil.JoinFirst(topics),
+			"or lower min.insync.replicas, which exceeds the replication factor")
+	}
+}
+
+// suggestPromotion picks the observers to promote. While a partition is leaderless it suggests automatic promotion
+// instead, which keeps the truncation guard in force.
+func (rb *builder) suggestPromotion() {
+	observers := rb.s.BrokersWhere(func(b kafka.Broker) bool {
+		return b.Alive && rb.byID[b.ID].Observer && rb.byID[b.ID].Diverged == 0
+	})
+	if promote, effect := bestPromotion(rb.belowMinISR(true), observers); len(promote) > 0 {
+		rb.addCause("Observers join automatically: %s.", effect)
+	}
+	manual := rb.belowMinISR(false)
+	promote, effect := bestPromotion(manual, observers)
+	if len(promote) == 0 {
+		if len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
+			rb.addAction("observer-patch auto on", "no data loss; lets the observers of the text file join the ISRs")
+		}
+		return
+	}
+	var r operate.Request
+	if len(rb.s.Observers.Overrides()) > 0 { // topics differ, so leave the healthy ones alone
+		for _, t := range manual.Topics {
+			if slices.ContainsFunc(promote, func(b int32) bool { return rb.s.Listed(t.Name, b) }) {
+				r.Topics = append(r.Topics, t.Name)
+			}
+		}
+	}
+	if rb.Leaderless > 0 {
+		rb.addAction(r.Command("auto on"), "no data loss; "+effect)
+		return
+	}
+	// A listed rack cannot be split while any broker's rack is unknown.
+	indivisible := slices.ContainsFunc(rb.s.Brokers, kafka.Broker.RackUnknown)
+	for _, b := range promote {
+		if rack := rb.s.Broker(b).Rack; !indivisible || !slices.Contains(rb.s.Observers.Union().Racks, rack) {
+			r.Brokers = append(r.Brokers, b)
+		} else if !slices.Contains(r.Racks, rack) {
+			r.Racks = append(r.Racks, rack)
+		}
+	}
+	rb.addAction(r.Command("promote"), "no data loss; "+effect)
+}
+
+// belowMinISR narrows the snapshot to the partitions below min.insync.replicas whose observers join automatically, or
+// to those whose observers do not.
+func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
+	s := *rb.s
+	s.Topics = nil
+	for _, t := range rb.s.Topics {
+		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p kafka.Partition) bool {
+			return health.StateNow(&t, &p) != health.BelowMinISR || health.PromotesItself(rb.s, &t, &p) != automatic
+		})
+		if len(t.Partitions) > 0 {
+			s.Topics = append(s.Topics, t)
+		}
+	}
+	return &s
+}
+
+// bestPromotion returns the fewest observers that recover the most partitions of s, and describes the effect. Lagging
+// observers are chosen only if they add to the healthy ones, and the forecast does not count on them.
+func bestPromotion(s *kafka.Snapshot, observers []int32) (promote []int32, effect string) {
+	promote, now := minimalSet(s, observers, func(b []int32) health.Event { return health.Event{Promoted: b} })
+	lagging, later := minimalSet(s, observers, func(b []int32) health.Event {
+		return health.Event{Promoted: slices.Concat(promote, b), CatchUp: true}
+	})
+	var effects []string
+	if now.Resumes > 0 {
+		effects = append(effects, "writes resume on "+partitions(now.Resumes))
+	}
+	if waiting := later.Resumes - now.Resumes; waiting > 0 {
+		effects = append(effects, partitions(waiting)+" must wait until a lagging observer catches up")
+	}
+	return slices.Sorted(slices.Values(slices.Concat(promote, lagging))), strings.Join(effects, "; ")
+}
+
+// maxUnits is the number of brokers above which advice groups them by zone.
+const maxUnits = 8
+
+// minimalSet returns a minimal subset of brokers whose event recovers as many partitions as that of all of them.
+func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.Event) ([]int32, health.Impact) {
+	var units [][]int32
+	zones := map[string]int{}
+	for _, b := range brokers {
+		zone := s.Broker(b).Rack
+		if i, known := zones[zone]; known && len(brokers) > maxUnits {
+			units[i] = append(units[i], b)
+			continue
+		}
+		zones[zone] = len(units)
+		units = append(units, []int32{b})
+	}
+	gain := func(i health.Impact) int { return i.Resumes + i.Led }
+	chosen, impact := slices.Clone(brokers), health.ImpactOf(s, event(brokers))
+	if gain(impact) == 0 {
+		return nil, impact
+	}
+	for _, unit := range slices.Backward(units) { // by elimination, because some help only in combination
+		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
+		if i := health.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
+			chosen, impact = fewer, i
+		}
+	}
+	slices.Sort(chosen)
+	return chosen, impact
+}
+
+func (rb *builder) addAction(command, effect string) { rb.Do = append(rb.Do, Action{command, effect}) }

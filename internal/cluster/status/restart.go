@@ -1,0 +1,112 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// RestartCheck tells whether a node can be restarted now. Its JSON encoding is the output of
+// 'status --can-restart -o json'.
+type RestartCheck struct {
+	Node int32 `json:"node"`
+	// Safe reports that there are no Blockers.
+	Safe     bool     `json:"safe"`
+	Blockers []string `json:"blockers"`
+	// Risks are costs of the restart that no amount of waiting avoids.
+	Risks []string `json:"risks"`
+}
+
+// CanRestart is the gate of a rolling restart: without the broker or controller, every partition must keep its leader
+// and min.insync.replicas, and the quorum must hold; and all other nodes must have recovered. The snapshot must come
+// from [kafka.Client.Inspect]. An unknown node is an [errkind.Invalid] error.
+func CanRestart(s *kafka.Snapshot, node int32) (*RestartCheck, error) {
+	rb := newBuilder(s, Options{})
+	voter := slices.ContainsFunc(rb.Quorum.Controllers, func(c Controller) bool { return c.ID == node })
+	if rb.byID[node] == nil && !voter && !s.NoController {
+		return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", node,
+			textutil.Brokers(slices.Sorted(maps.Keys(rb.byID))))
+	}
+	c := &RestartCheck{Node: node, Blockers: []string{}, Risks: []string{}}
+	for _, missing := range s.Missing {
+		c.block("unknown: %s", missing)
+	}
+	if rb.Partitions == 0 {
+		c.block("There are no topics, or this user may not describe them.")
+	}
+	switch {
+	case health.QuorumSurvives(s, []int32{node}):
+	case s.Quorum == nil:
+		c.block("The controller quorum is %s.", rb.Quorum.State)
+	default:
+		c.block("The controller quorum would be lost.")
+	}
+	c.checkOtherNodes(rb)
+	if s.Broker(node).Alive {
+		c.checkPartitions(s)
+	}
+	c.Safe = len(c.Blockers) == 0
+	return c, nil
+}
+
+func (c *RestartCheck) block(format string, args ...any) {
+	c.Blockers = append(c.Blockers, fmt.Sprintf(format, args...))
+}
+
+// checkOtherNodes requires that whichever node was restarted before has caught up.
+func (c *RestartCheck) checkOtherNodes(rb *builder) {
+	if down := rb.s.BrokersWhere(func(b kafka.Broker) bool {
+		return b.ID != c.Node && (!b.Alive || b.Unresponsive) && rb.byID[b.ID].Replicas > 0
+	}); len(down) > 0 {
+		c.block("%s unavailable.", subject("Broker", down, "is", "are"))
+	}
+	if down := rb.Quorum.where(func(v Controller) bool { return v.ID != c.Node && !v.Alive }); len(down) > 0 {
+		c.block("%s offline.", subject("Controller", down, "is", "are"))
+	}
+	for _, f := range rb.faults {
+		if f.broker != c.Node && !f.adding || f.condition == health.Diverged {
+			c.block("%s", f)
+		}
+	}
+}
+
+// checkPartitions does not count on automatic promotion, because writes fail until an observer has joined.
+func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
+	blocked := map[string][]string{} // by the format of the message
+	var unprotected []string
+	for t, p := range s.Partitions() {
+		if !slices.Contains(p.Replicas, c.Node) {
+			continue
+		}
+		other := func(id int32) bool { return id != c.Node && s.Observer(t, p, id) }
+		if s.Observer(t, p, c.Node) && !slices.ContainsFunc(p.Replicas, other) {
+			unprotected = append(unprotected, health.Name(t, p))
+		}
+		var format string
+		switch {
+		case p.Leader == kafka.None:
+			format = "There is no leader for %s."
+		case !slices.Contains(p.ISR, c.Node) || len(p.ISR) > health.MinISR(t, p):
+			continue
+		case len(p.ISR) == 1:
+			format = "It is the only in-sync replica of %s."
+		case health.NoSpareReplica(s, t, p):
+			format = "Writes would fail on %s: there is no spare full replica. 'observer-patch protect --all' adds one."
+		default:
+			format = "Writes would fail on %s: the ISR would be below min.insync.replicas."
+		}
+		blocked[format] = append(blocked[format], health.Name(t, p))
+	}
+	for _, format := range slices.Sorted(maps.Keys(blocked)) {
+		c.block(format, textutil.JoinFirst(blocked[format]))
+	}
+	if len(unprotected) > 0 {
+		c.Risks = append(c.Risks,
+			fmt.Sprintf("It is the only observer of %s: protection pauses until it is back.", textutil.JoinFirst(unprotected)))
+	}
+}

@@ -1,0 +1,112 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// addRisks lists the weaknesses that a future failure would expose.
+func (rb *builder) addRisks() {
+	for _, z := range rb.Zones {
+		switch {
+		case len(rb.Zones) == 1 || rb.UnderReplicated > 0: // obvious, or temporary
+		case z.LosesQuorum.V:
+			rb.addRisk("The loss of zone %s would break the controller quorum.", z.Zone)
+		case z.Stops > 0:
+			rb.addRisk("The loss of zone %s would stop writes on %s.", z.Zone, partitions(z.Stops))
+		}
+	}
+	if risk := rb.Quorum.FailoverRisk(); risk != "" && rb.Quorum.State == QuorumAvailable && rb.ObserverLag.Measured > 0 {
+		rb.addRisk("%s", risk)
+	}
+	if len(rb.noSpare) > 0 {
+		fix := "Add a broker, then run 'observer-patch protect --all'."
+		if rb.canAddSpare() {
+			fix = "'observer-patch protect' adds one."
+		}
+		rb.addRisk("A restart fails writes on %s: there is no spare full replica. %s", textutil.JoinFirst(rb.noSpare), fix)
+	}
+	var throttled []string
+	for _, t := range rb.s.Topics {
+		moving := func(p kafka.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
+		if t.Throttled+t.LeaderThrottled != "" && !slices.ContainsFunc(t.Partitions, moving) {
+			throttled = append(throttled, t.Name)
+		}
+	}
+	if len(throttled) > 0 {
+		rb.addRisk("A leftover throttle on %s can slow replicas outside the ISR; no reassignment needs it.",
+			textutil.JoinFirst(throttled))
+	}
+}
+
+func (rb *builder) addRisk(format string, args ...any) {
+	rb.Risks = append(rb.Risks, fmt.Sprintf(format, args...))
+}
+
+// addWarnings lists the operations that would make the outage worse.
+func (rb *builder) addWarnings() {
+	if rb.s.NoController {
+		rb.addWarning("Do not restart any broker: it could not register again.")
+		return
+	}
+	rb.warnAgainstRestarts()
+	if len(rb.lastInSync) > 0 {
+		rb.addWarning("Do not start %s with %s: %s would lose all records.",
+			textutil.Brokers(rb.lastInSync), plural(len(rb.lastInSync), "an empty disk", "empty disks"),
+			rb.nameLeaderless(rb.Leaderless))
+	}
+	for _, b := range rb.Brokers {
+		if b.Diverged > 0 {
+			rb.addWarning("Do not promote observer %d: it would truncate its log, and could no longer restore the records.",
+				b.ID)
+		}
+	}
+	if len(rb.Quorum.offline()) > 0 && !health.QuorumSurvives(rb.s, []int32{rb.s.Quorum.Leader}) {
+		rb.addWarning("Do not lose another controller: the quorum would be lost.")
+	}
+}
+
+func (rb *builder) addWarning(format string, args ...any) {
+	rb.DoNot = append(rb.DoNot, fmt.Sprintf(format, args...))
+}
+
+func (rb *builder) warnAgainstRestarts() {
+	led := rb.Partitions - rb.Leaderless
+	var fragile []Broker
+	for _, b := range rb.Brokers {
+		if b.Alive && b.Leaderless > 0 {
+			fragile = append(fragile, b)
+		}
+	}
+	slices.SortStableFunc(fragile, func(a, b Broker) int { return cmp.Compare(b.Leaderless, a.Leaderless) })
+	for _, b := range fragile {
+		switch {
+		case rb.s.Quorum != nil && !health.QuorumSurvives(rb.s, []int32{b.ID}):
+			rb.addWarning("Do not restart broker %d: the controller quorum would be lost.", b.ID)
+		case b.Leaderless == led && led > 1:
+			rb.addWarning("Do not restart broker %d: it is the only leader left.", b.ID)
+		default:
+			rb.addWarning("Do not restart broker %d: it is the only in-sync replica of %s.", b.ID, partitions(b.Leaderless))
+		}
+	}
+	if rb.BelowMinISR+rb.Leaderless+rb.diverged == 0 && rb.UnderReplicated > 0 {
+		var stopping []int32
+		stops := 0
+		for _, b := range rb.Brokers {
+			if b.Stops > 0 && b.Leaderless == 0 {
+				stopping = append(stopping, b.ID)
+				stops = max(stops, b.Stops)
+			}
+		}
+		if len(stopping) > 0 {
+			rb.addWarning("Do not restart broker %s: writes would stop on %s.", strings.Replace(textutil.JoinIDs(stopping),
+				" and ", " or ", 1), plural(len(stopping), partitions(stops), "up to "+partitions(stops)))
+		}
+	}
+}
