@@ -109,7 +109,7 @@ func TestLagReportsProblems(t *testing.T) {
 	})
 	code, out, errs := runCLI(t, t.Context(), "lag", "--bootstrap-server", c.ListenAddrs()[0])
 	require.Equal(t, exit.Done, code, errs)
-	assert.Regexp(t, `(?m)^orders-0 .* 100 +has records that the leader lost$`, out)
+	assert.Regexp(t, `(?m)^orders-0 .* 100 .* has records that the leader lost$`, out)
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	require.NoError(t, err)
@@ -219,9 +219,9 @@ func TestStatusLargeCluster(t *testing.T) {
 
 	cmd := observerPatch(t, "status", "--bootstrap-server", address)
 	text, err := cmd.Output()
-	require.NoError(t, err, "%s", text)
-	assert.Contains(t, string(text), "100,000 partitions")
-	assert.Contains(t, string(text), "Observer 4")
+	require.Error(t, err, "broker 4 has only some of the partitions")
+	assert.Contains(t, string(text), "100,000 of 100,000 partitions accept writes")
+	assert.Contains(t, string(text), "Observer lag  at most 0 records")
 	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	t.Logf("%v of processor time, %d MB", used, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
 }

@@ -38,6 +38,9 @@ func Lag(s *kafka.Snapshot, selector operate.Selector) []ReplicaLag {
 			continue
 		}
 		for _, l := range p.Logs {
+			if leader := p.Log(p.Leader).End; leader.Known && l.End.V > leader.V { // even in the ISR, until it truncates
+				l.Problem = "has records that the leader lost"
+			}
 			if r := health.Of(s, t, p, l.Broker); len(selector) > 0 || !r.Condition.Healthy() || l.Problem != "" {
 				lags = append(lags, ReplicaLag{
 					Partition: name, Broker: l.Broker, Role: role(s, t, p, l.Broker), LogEnd: l.End, Behind: r.Lag,
