@@ -69,7 +69,7 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 		return err
 	}
 	defer client.Close()
-	s, err := client.Inspect(ctx)
+	s, err := client.InspectHealth(ctx)
 	if err != nil {
 		return err
 	}

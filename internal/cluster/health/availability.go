@@ -79,7 +79,7 @@ func stateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event, 
 	for _, b := range p.Replicas {
 		promoted := slices.Contains(e.Promoted, b) && s.Listed(t.Name, b)
 		switch {
-		case !alive(b):
+		case !alive(b) || p.Log(b).Diverged:
 		case member(b):
 			inSync++
 		case !started(b) && !e.replicates(s, t, p, b):

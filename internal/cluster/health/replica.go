@@ -61,11 +61,11 @@ func Of(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) Rep
 		return Replica{Condition: Unknown, Cause: "the broker does not respond"}
 	case p.Leader == kafka.None:
 		return Replica{Condition: Unknown, Cause: "no leader"}
+	case l.Diverged:
+		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
 	case slices.Contains(p.ISR, broker):
 		lag := kafka.Value[int64]{V: l.Trail, Known: l.End.Known && leader.End.Known}
 		return Replica{Condition: InSync, Lag: lag, Delay: l.Delay}
-	case l.Diverged:
-		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
 	case !l.End.Known || l.Problem != "":
 		return Replica{Condition: Unknown, Cause: l.Problem}
 	case !leader.End.Known || leader.Problem != "":
@@ -94,7 +94,8 @@ func throttleNames(list string, partition, broker int32) bool {
 		return err == nil && n == int(id)
 	}
 	for entry := range strings.SplitSeq(list, ",") {
-		if p, b, ok := strings.Cut(strings.TrimSpace(entry), ":"); p == "*" || ok && equals(p, partition) && equals(b, broker) {
+		p, b, ok := strings.Cut(strings.TrimSpace(entry), ":")
+		if p == "*" || ok && equals(p, partition) && equals(b, broker) {
 			return true
 		}
 	}

@@ -18,7 +18,7 @@ func TestOf(t *testing.T) {
 		"ends=1:9,4:8 throttled=0:04":       {Condition: health.Lagging, Cause: health.CauseThrottle},
 		"ends=1:9,4:8 leader-throttled=0:1": {Condition: health.Lagging, Cause: health.CauseThrottle},
 		"ends=1:9,4:9 stalled=4":            {Condition: health.Stalled},
-		"ends=1:9,4:9 diverged=4:5":         {Condition: health.Diverged, Cause: "it has records that the leader lost"},
+		"isr=1,4 ends=1:9,4:9 diverged=4:5": {Condition: health.Diverged, Cause: "it has records that the leader lost"},
 		"ends=1:9":                          {Condition: health.Unknown, Cause: "not read"},
 		"ends=4:0":                          {Condition: health.Unknown, Cause: "the leader's log is unknown: not read"},
 		"ends=4:9 leader=none":              {Condition: health.Unknown, Cause: "no leader"},

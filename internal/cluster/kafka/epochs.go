@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// compareEpochs sets Common and Diverged for the followers outside the ISR. Whole epoch histories are read only for
+// compareEpochs sets Common and Diverged for the followers that are not trusted. Whole epoch histories are read only for
 // partitions that are leaderless, or have a follower that is not a prefix of its leader.
 func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
-	followers := s.replicas(func(r replica) bool { return !r.inSync() && r.comparable() })
+	followers := s.replicas(func(r replica) bool { return !r.trusted && r.comparable() })
 	in.confirmPrefixes(ctx, followers)
 	followers = slices.DeleteFunc(followers, func(r replica) bool { return r.Common.Known })
 	suspect := map[*Partition]bool{}
@@ -25,7 +25,7 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 			r.Diverged = r.Common.V < r.End.V && !r.Empty()
 			r.Stalled = r.Stalled || r.Common.V < r.End.V
 		} else if r.Problem != errChanged.Error() && leader.Problem != errChanged.Error() {
-			r.Diverged = r.End.V > leader.End.V && !r.Empty() // evident even without READ
+			r.Diverged = r.End.V > leader.End.V // evident even without READ
 		}
 	}
 }

@@ -28,12 +28,22 @@ var errChanged = errors.New("the partition changed while it was read")
 //
 // It also needs READ on the topics. Failures to read a log are recorded in [Log.Problem].
 func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
+	return c.inspect(ctx, topics, false)
+}
+
+// InspectHealth is like [Client.Inspect] for all topics, but omits the logs of followers that are in-sync full
+// replicas. Their condition does not depend on them, and they are half of all logs or more.
+func (c *Client) InspectHealth(ctx context.Context) (*Snapshot, error) {
+	return c.inspect(ctx, nil, true)
+}
+
+func (c *Client) inspect(ctx context.Context, topics []string, skipTrusted bool) (*Snapshot, error) {
 	for attempt := 1; ; attempt++ {
 		s, err := c.Snapshot(ctx, topics...)
 		if err != nil {
 			return nil, err
 		}
-		in := inspection{Client: c}
+		in := inspection{Client: c, skipTrusted: skipTrusted}
 		in.readLogs(ctx, s)
 		if !in.changed.Load() || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
 			return s, ctx.Err()
@@ -44,6 +54,7 @@ func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, erro
 // inspection is one attempt to read the logs of a snapshot.
 type inspection struct {
 	*Client
+	skipTrusted bool
 	// changed is set if a response contradicts the snapshot.
 	changed atomic.Bool
 }
@@ -57,8 +68,10 @@ type replica struct {
 
 func (r replica) leads() bool { return r.Broker == r.partition.Leader }
 
-func (r replica) inSync() bool {
-	return r.partition.Leader != None && slices.Contains(r.partition.ISR, r.Broker)
+// trusted reports whether the replica is an in-sync full replica, whose log the leader vouches for. An observer that the
+// truncation guard has stopped can remain in the ISR for replica.lag.time.max.ms.
+func (s *Snapshot) trusted(t *Topic, p *Partition, broker int32) bool {
+	return p.Leader != None && slices.Contains(p.ISR, broker) && !s.Listed(t.Name, broker)
 }
 
 // leader returns the leader's replica. Its Log is nil if there is none.
@@ -92,8 +105,8 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 }
 
 func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
-	s.resetLogs()
-	in.readOffsets(ctx, s.replicas(func(r replica) bool { return r.leads() || !r.inSync() }), earliestOffset,
+	in.resetLogs(s)
+	in.readOffsets(ctx, s.replicas(func(r replica) bool { return r.leads() || !r.trusted }), earliestOffset,
 		func(r replica, offset int64) { r.Start = Known(offset) })
 	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
 	setEnd := func(r replica, offset int64) { r.End = Known(offset) }
@@ -104,14 +117,16 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.readTimestamps(ctx, s)
 }
 
-// resetLogs gives every replica a log, with a problem if it cannot be queried.
-func (s *Snapshot) resetLogs() {
-	for _, p := range s.Partitions() {
-		p.Logs = make([]Log, len(p.Replicas))
-		for i, id := range p.Replicas {
-			l := &p.Logs[i]
-			l.Broker = id
+// resetLogs creates the logs to read, with a problem if they cannot be queried.
+func (in *inspection) resetLogs(s *Snapshot) {
+	var logs []Log
+	for t, p := range s.Partitions() {
+		logs = logs[:0]
+		for _, id := range p.Replicas {
+			l := Log{Broker: id, trusted: s.trusted(t, p, id)}
 			switch b := s.Broker(id); {
+			case in.skipTrusted && l.trusted && id != p.Leader:
+				continue
 			case !b.Alive:
 				l.Problem = "the broker is offline"
 			case b.Unresponsive:
@@ -119,8 +134,10 @@ func (s *Snapshot) resetLogs() {
 			case slices.Contains(p.Offline, id):
 				l.Problem = kerr.KafkaStorageError.Message
 			}
+			logs = append(logs, l)
 		}
-		slices.SortFunc(p.Logs, func(a, b Log) int { return cmp.Compare(a.Broker, b.Broker) })
+		slices.SortFunc(logs, func(a, b Log) int { return cmp.Compare(a.Broker, b.Broker) })
+		p.Logs = slices.Clone(logs)
 	}
 }
 
@@ -140,13 +157,13 @@ func (in *inspection) fail(r replica, err error, acl string) {
 }
 
 // watchFollowers samples the followers whose end offset differs from their leader's sample, until they reach it or
-// CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after a leader change. In-sync
+// CatchUpWindow ends. That includes longer logs, which truncate an unacknowledged tail after a leader change. Trusted
 // followers are sampled only once more.
 func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
 	pending, began := s.replicas(differs), time.Now()
 	for _, r := range pending {
-		r.Stalled = !r.inSync()
+		r.Stalled = !r.trusted
 	}
 	for wait := firstPause; ; wait *= 2 {
 		last := time.Since(began) >= CatchUpWindow
@@ -159,7 +176,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 				r.Delay = time.Since(began)
 			}
 		})
-		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.inSync() || !differs(r) })
+		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.trusted || !differs(r) })
 		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return
 		}
@@ -171,7 +188,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 // only displayed, and a failure to read them is not a problem of the log.
 func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
 	behind := func(r replica) bool {
-		return r.comparable() && !r.inSync() && !r.Diverged && r.End.V < r.leader().End.V
+		return r.comparable() && !r.trusted && !r.Diverged && r.End.V < r.leader().End.V
 	}
 	in.listOffsets(ctx, s.replicas(func(r replica) bool { return !r.Empty() && (r.LastEpoch.Known || behind(r)) }), itself,
 		func(replica) int64 { return maxTimestamp },

@@ -16,12 +16,15 @@ type Log struct {
 	Diverged bool
 	// Stalled reports that the log differs from the leader's, and did not change during [CatchUpWindow].
 	Stalled bool
+	// trusted caches [Snapshot.trusted].
+	trusted bool
 	// Start is the log start offset, tiered records included. For in-sync followers, it is read with Epochs.
 	Start Value[int64]
 	// End is the log end offset. That of a fetching follower is capped at the leader's, so that the two are comparable
 	// under concurrent writes.
 	End Value[int64]
-	// Common is the end offset of the prefix shared with the leader, for a replica outside the ISR. It can be below Start.
+	// Common is the end offset of the prefix shared with the leader, unless the replica is an in-sync full replica.
+	// It can be below Start.
 	Common Value[int64]
 	// Trail is the number of offsets by which a follower trailed when the leader was sampled.
 	Trail int64
@@ -81,7 +84,9 @@ func (l Log) CommonEnd(other Log) Value[int64] {
 }
 
 func (l Log) findEpoch(epoch int32) (int, bool) {
-	return slices.BinarySearchFunc(l.Epochs, epoch, func(e EpochEnd, epoch int32) int { return cmp.Compare(e.Epoch, epoch) })
+	return slices.BinarySearchFunc(l.Epochs, epoch, func(e EpochEnd, epoch int32) int {
+		return cmp.Compare(e.Epoch, epoch)
+	})
 }
 
 // endBefore returns the end offset of the epochs that precede the given one.

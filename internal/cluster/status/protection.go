@@ -78,6 +78,7 @@ func (rb *builder) addProtection() {
 		protect += " --ignore-topic " + textutil.ShellQuote(strings.Join(rb.options.IgnoreTopics, ","))
 	}
 	switch {
+	case rb.UnderReplicated+rb.unresponsive > 0: // repairs come first, and a promoted observer may still be needed
 	case len(rb.fromFile) > 0:
 		rb.addAction(operate.Request{Brokers: rb.fromFile}.Command("demote"),
 			"if that is the text file's list: stores it in the cluster")
@@ -133,6 +134,8 @@ func (rb *builder) observerCandidates() []int32 {
 		}
 	}
 	candidates := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !needed[b.ID] })
-	slices.SortStableFunc(candidates, func(a, b int32) int { return cmp.Compare(rb.byID[a].Replicas, rb.byID[b].Replicas) })
+	slices.SortStableFunc(candidates, func(a, b int32) int {
+		return cmp.Compare(rb.byID[a].Replicas, rb.byID[b].Replicas)
+	})
 	return candidates
 }
