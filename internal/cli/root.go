@@ -152,7 +152,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if errors.As(err, &invalid) {
 		want := errors.Unwrap(invalid).Error()
 		switch invalid.GetFlag().Value.Type() {
-		case "int", "int32", "int64", "uint64":
+		case "int", "int32", "int32Slice", "int64", "uint64":
 			want = "expected a number"
 		case "bool":
 			want = "expected true or false"
@@ -280,6 +280,7 @@ func groups(env *Env) []group {
 			clustercmd.NewAuto(env),
 			clustercmd.NewReset(env),
 			clustercmd.NewElect(env),
+			clustercmd.NewSalvage(env),
 			clustercmd.NewReassign(env),
 			clustercmd.NewContext(env),
 		}},

@@ -27,15 +27,59 @@ func (a *approval) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&a.yes, "yes", false, "skip the confirmation prompt")
 }
 
-// approve runs the safety check on a plan that the command has printed, and asks before records may be deleted. It
-// returns the losses that the operator accepts. The command must stop unless proceed is set.
+const dryRunNotice = "dry run: nothing was changed"
+
+// approve runs the safety check on a plan that the command has printed. It refuses to endanger records of an online
+// replica, and asks before it endangers an offline one. It returns the losses that the operator accepts. The command
+// must stop unless proceed is set.
 func (a *approval) approve(
-	_ context.Context, env *cmdutil.Env, s *kafka.Snapshot, p plan.Plan,
+	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p plan.Plan,
 ) (accepted []plan.Loss, proceed bool, err error) {
-	if a.dryRun {
-		fmt.Fprintln(env.Out, "dry run: nothing was changed")
+	return a.approveWith(ctx, env, s, p, safeguard{})
+}
+
+// safeguard is what a command does about the readable records that its plan endangers.
+type safeguard struct {
+	// question, if set, is asked even if the plan has no losses.
+	question string
+	// notice announces what export does. Without export, such a plan is refused.
+	notice string
+	export func(context.Context, []plan.Loss) error
+}
+
+// approveWith is like approve, but accepts the loss of readable records once they are exported.
+func (a *approval) approveWith(
+	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p plan.Plan, guard safeguard,
+) (accepted []plan.Loss, proceed bool, err error) {
+	losses := plan.Losses(s, p)
+	var exportable, refused []plan.Loss
+	for _, l := range losses {
+		if l.Exportable() && guard.export != nil {
+			exportable = append(exportable, l)
+		} else if l.Evidence != plan.Offline {
+			refused = append(refused, l)
+		}
 	}
-	return plan.Losses(s, p), !a.dryRun, nil
+	if err := plan.Refuse(refused); err != nil {
+		return nil, false, err
+	}
+	for _, sentence := range plan.Describe(losses) {
+		fmt.Fprintln(env.Out, sentence)
+	}
+	if len(exportable) > 0 {
+		fmt.Fprintln(env.Out, guard.notice)
+	}
+	if a.dryRun {
+		fmt.Fprintln(env.Out, dryRunNotice)
+		return nil, false, nil
+	}
+	if len(losses) > 0 || guard.question != "" {
+		err = confirm(ctx, env, a.yes, cmp.Or(guard.question, "Give up any records that only offline replicas have?"))
+	}
+	if err == nil && len(exportable) > 0 {
+		err = guard.export(ctx, exportable)
+	}
+	return losses, err == nil, err
 }
 
 // confirm prompts on standard input, unless yes is set. Any answer but "yes" is a refusal.

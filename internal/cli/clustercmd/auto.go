@@ -1,17 +1,22 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/textutil"
 )
 
 // policies maps the arguments of auto to promotion policies.
@@ -27,10 +32,15 @@ var policyText = map[kafka.Policy]string{
 	kafka.UnderReplicated: "on: observers join when an ISR is smaller than the number of full replicas",
 }
 
+type autoOptions struct {
+	connection
+	approval
+	topics, racks []string
+}
+
 // NewAuto returns the auto command.
 func NewAuto(env *cmdutil.Env) *cobra.Command {
-	var c connection
-	var topics, racks []string
+	var o autoOptions
 	cmd := &cobra.Command{
 		Use:   "auto [on | off | POLICY] [--rack RACK] [--topic TOPIC]",
 		Short: "Show or set automatic promotion of observers",
@@ -54,22 +64,24 @@ Requires DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change the settin
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runAuto(cmd.Context(), env, &c, topics, racks, args)
+			return runAuto(cmd.Context(), env, &o, args)
 		},
 	}
-	c.addFlags(cmd.Flags())
-	cmd.Flags().StringSliceVar(&topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
-	cmd.Flags().StringSliceVar(&racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
+	o.connection.addFlags(cmd.Flags())
+	o.approval.addFlags(cmd.Flags())
+	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
+	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
 	return cmd
 }
 
-func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, topics, racks, args []string) error {
-	client, s, err := c.connectToChange(ctx, env)
+func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []string) error {
+	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	for _, rack := range racks {
+	topics := o.topics
+	for _, rack := range o.racks {
 		observed, err := operate.ObservedBy(s, rack)
 		if err != nil {
 			return err
@@ -85,7 +97,7 @@ func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, topics, racks
 	on := false
 	if len(args) == 1 {
 		on = policies[args[0]] != kafka.Manual
-		if s, err = operate.SetAuto(ctx, client, topics, policies[args[0]]); err != nil {
+		if s, err = o.setPolicy(ctx, env, client, s, topics, policies[args[0]]); err != nil || o.dryRun {
 			return err
 		}
 	}
@@ -109,6 +121,45 @@ func runAuto(ctx context.Context, env *cmdutil.Env, c *connection, topics, racks
 	if err := operate.CheckPatched(s); err != nil && on {
 		return err
 	}
+	if on {
+		lines = append(lines, quorumCaveat(s))
+	}
 	_, err = fmt.Fprintln(env.Out, strings.Join(append(lines, operate.Uncovered(s, topics)...), "\n"))
 	return err
+}
+
+// setPolicy returns a snapshot in which the brokers have applied the policy, unless this is a dry run.
+func (o *autoOptions) setPolicy(
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, topics []string, policy kafka.Policy,
+) (*kafka.Snapshot, error) {
+	if s.Observers.Unknown {
+		return nil, errors.New(strings.Join(s.Missing, "; "))
+	}
+	p := operate.PlanPolicy(topics, policy)
+	if o.dryRun {
+		for _, key := range slices.Sorted(maps.Keys(p.Config)) {
+			fmt.Fprintf(env.Out, "%s: %s -> %s\n", key, cmp.Or(s.Observers.Configs[key], "not set"), policy)
+		}
+	}
+	accepted, proceed, err := o.approve(ctx, env, s, p)
+	if !proceed {
+		return nil, err
+	}
+	if err := plan.Apply(ctx, client, p, accepted); err != nil {
+		return nil, err
+	}
+	return plan.AwaitConfig(ctx, client, p.Config)
+}
+
+// quorumCaveat states which outages are too large for automatic promotion, because no ISR can change.
+func quorumCaveat(s *kafka.Snapshot) string {
+	if s.Observers.ZooKeeper {
+		return "It needs the ZooKeeper quorum; which zone outages that survives is unknown."
+	}
+	if s.Quorum != nil {
+		if least, most := (health.ControllerZones{}).Tolerance(s); least == most {
+			return fmt.Sprintf("It needs the controller quorum, which the loss of %s can break.", textutil.Count(most+1, "zone"))
+		}
+	}
+	return "It needs the controller quorum; which zone outages that survives is unknown."
 }

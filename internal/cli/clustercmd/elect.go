@@ -1,28 +1,32 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net/url"
+	"path/filepath"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/textutil"
 )
 
 type electOptions struct {
 	connection
-	yes       bool
-	wholeRack bool
-	discard   int32
+	approval
+	names                          operate.Selector
+	discard                        []int32
+	exportDir, exported            string
+	wholeRack, skipExport, verbose bool
 }
 
 // NewElect returns the elect command.
@@ -32,191 +36,184 @@ func NewElect(env *cmdutil.Env) *cobra.Command {
 		Use:   "elect [TOPIC | PARTITION]...",
 		Short: "Run unclean leader elections and resolve diverged observers",
 		Long: `For each leaderless partition, compare the live replicas by (leader epoch, log end offset), show the best
-candidate and the possible data loss, and ask for confirmation before an unclean leader election. An observer
-is promoted first: with KRaft for the affected topics only, with ZooKeeper for all topics.
+one and the possible data loss, and ask before an unclean leader election. An observer that wins is unlisted
+only during the election. If the offline brokers still have their disks, start them instead: that loses nothing.
 
-Also list diverged observers, which hold records that the leader has lost, and how to keep either log.
+If all partitions have leaders, list the diverged observers, which hold records that their leader has lost,
+and the steps that recover these records.
 
-If the offline brokers still have their disks, restart them instead: that loses no data.
+Records that a live replica would lose are exported first, for 'observer-patch salvage replay'. After an
+interruption, run the same command in the same directory: it finishes from a file that it keeps there, or in
+--export-dir.
 
-Requires ALTER on the cluster, READ on the topics, ALTER_CONFIGS on the cluster to elect an observer, and
-the ACLs of 'observer-patch status'.`,
+Requires ALTER on the cluster, ALTER_CONFIGS on the cluster to elect an observer, and the ACLs of
+'observer-patch status'.`,
 		Example: `  observer-patch elect --bootstrap-server kafka-4:9092
-  observer-patch elect orders-0 --bootstrap-server kafka-4:9092`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runElect(cmd.Context(), env, &o, args) },
+  observer-patch elect orders-0 --dry-run
+  observer-patch elect --discard-diverged 4 --export-dir incident`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.names = args
+			return runElect(cmd.Context(), env, &o)
+		},
 	}
-	o.connection.addFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
-	cmd.Flags().BoolVar(&o.wholeRack, "whole-rack", false,
-		"if an elected observer is listed through its rack, promote that whole rack")
-	cmd.Flags().Int32Var(&o.discard, "discard-diverged", kafka.None,
-		"delete this observer's diverged logs and replicate them again from the leaders")
+	f := cmd.Flags()
+	o.connection.addFlags(f)
+	o.approval.addFlags(f)
+	f.Int32SliceVar(&o.discard, "discard-diverged", nil, "export and rebuild the diverged replicas of these `brokers`")
+	f.StringVar(&o.exportDir, "export-dir", "", exportDirUsage)
+	f.StringVar(&o.exported, "exported", "", "select the partitions of the export in this `directory`")
+	f.BoolVar(&o.skipExport, "skip-export", false, "give up the endangered records instead of exporting them")
+	f.BoolVar(&o.wholeRack, "whole-rack", false, "if a winner is listed through its rack, unlist that whole rack")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list all partitions, however many")
 	return cmd
 }
 
-func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions, names operate.Selector) error {
+// recovery is one run of elect.
+type recovery struct {
+	*electOptions
+	env    *cmdutil.Env
+	client *kafka.Client
+	s      *kafka.Snapshot
+	// dir receives exports, and rollbackFile exists while the cluster has temporary changes.
+	dir, rollbackFile string
+}
+
+func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions) error {
 	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	if err := names.Validate(s); err != nil {
-		return err
+	dir := cmp.Or(o.exportDir, o.exported)
+	r := &recovery{
+		electOptions: o, env: env, client: client, s: s, dir: cmp.Or(dir, newExportDir()),
+		rollbackFile: filepath.Join(dir, "elect-"+url.PathEscape(s.ClusterID)+".rollback.json"),
 	}
-	if err := errors.Join(operate.ReadObservers(ctx, client, s), operate.ReadLeaderless(ctx, client, s)); err != nil {
-		return err
-	}
-	diverged := slices.DeleteFunc(operate.DivergedReplicas(s), func(l operate.DivergedReplica) bool {
-		return !names.Matches(l.Topic, l.String())
-	})
-	if o.discard != kafka.None {
-		return discardDiverged(ctx, env, o, client, s, diverged)
-	}
-	elections := slices.DeleteFunc(operate.PlanElections(s), func(e operate.Election) bool {
-		return !names.Matches(e.Topic, e.String())
-	})
-	if len(diverged) > 0 {
-		printDiverged(env, o, s, diverged)
-	}
-	if len(elections) == 0 {
-		switch {
-		case len(diverged) > 0:
-		case len(names) > 0:
-			fmt.Fprintln(env.Out, "every partition that you named has a leader")
-		default:
-			fmt.Fprintln(env.Out, "every partition has a leader")
-		}
-		return nil
-	}
-	return electUnclean(ctx, env, o, client, s, elections)
-}
-
-// electUnclean prints the planned elections and their possible data loss, and runs them once confirmed.
-func electUnclean(
-	ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot,
-	elections []operate.Election,
-) error {
-	if err := cmdutil.PrintRows(env.Out, "table", elections, electionHeader, electionRow); err != nil {
-		return err
-	}
-	possible, offline := operate.Electable(elections)
-	if len(possible) == 0 {
-		return errkind.Refused.Errorf("no replica is electable: see the last column")
-	}
-	if len(offline) > 0 {
-		fmt.Fprintf(env.Out, "\nRecords held only by %s will be lost permanently: those after 'last record'.\n"+
-			"If an offline broker still has its disk, start it instead, "+
-			"unless you stopped it to keep the observer's records.\n\n",
-			textutil.Brokers(offline))
-	}
-	promotion, err := operate.PlanElectionPromotion(s, possible, o.wholeRack)
+	selected, err := r.selection()
 	if err != nil {
 		return err
 	}
-	printChange(env, s, promotion)
-	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Elect %s?", textutil.Count(len(possible), "leader"))); err != nil {
+	resumed, err := r.resume(ctx)
+	if err != nil {
 		return err
 	}
-	if err = operate.ElectUnclean(ctx, client, promotion, possible); err == nil {
-		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(possible), "leader"))
-		err = printAvailability(ctx, env, &o.connection, client)
-	}
-	if len(promotion.Undo) > 0 {
-		fmt.Fprintln(env.Out, "Next: start the other brokers. When they are in sync, restore the observers:")
-	}
-	for _, line := range promotion.Undo {
-		fmt.Fprintf(env.Out, "  %s\n", o.command(line))
-	}
-	if errors.Is(err, cmdutil.ErrReported) { // the election itself succeeded
-		return nil
-	}
-	return err
-}
-
-var electionHeader = table.Row{
-	"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline", "loss",
-}
-
-func electionRow(e operate.Election) table.Row {
-	if e.Leader == kafka.None {
-		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Offline), e.Problem}
-	}
-	best, others, last := e.Logs[0], []string{}, ""
-	for _, l := range e.Logs[1:] {
-		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.V))
-	}
-	if best.End.V > 0 {
-		last = best.LastTime.UTC().Format(time.DateTime)
-	}
-	loss := "records held only by offline replicas"
-	if e.Safe {
-		loss = "no records acknowledged with acks=all"
-	}
-	return table.Row{e, e.Leader, best.End.V, last, strings.Join(others, ", "), cmdutil.Join(e.Offline), loss}
-}
-
-// printDiverged compares the diverged logs and prints the commands that keep either side.
-func printDiverged(env *cmdutil.Env, o *electOptions, s *kafka.Snapshot, diverged []operate.DivergedReplica) {
-	fmt.Fprintln(env.Out,
-		"Observers have stopped replicating these partitions, because they have records that the leaders have lost:")
-	_ = cmdutil.PrintRows(env.Out, "table", diverged, table.Row{
-		"partition", "observer", "only the observer has", "leader", "only the leader has",
-	}, func(l operate.DivergedReplica) table.Row {
-		return table.Row{l, l.Observer, formatRecords(l.OnlyObserver), l.Leader, formatRecords(l.OnlyLeader)}
+	diverged, incomplete := operate.DivergedReplicas(r.s, selected)
+	elections := slices.DeleteFunc(operate.PlanElections(r.s), func(e operate.Election) bool {
+		return !selected.Matches(e.Topic, e.String())
 	})
-	for _, l := range diverged {
-		if !l.OnlyObserver.Known {
-			fmt.Fprintf(env.Out, "\nThe number of records is not known: %s\n",
-				s.Partition(l.Topic, l.Partition).Log(l.Observer).Problem)
-			break
-		}
+	switch {
+	case len(o.discard) > 0:
+		return cmp.Or(r.discardDiverged(ctx, diverged), incomplete)
+	case len(elections) > 0:
+		return r.electUnclean(ctx, elections)
+	case len(diverged) > 0:
+		return cmp.Or(r.adviseOnDiverged(diverged), incomplete)
+	case len(selected) > 0:
+		fmt.Fprintln(env.Out, "every partition that you named has a leader")
+	default:
+		fmt.Fprintln(env.Out, "every partition has a leader")
 	}
-	names, observers := "", []int32{}
-	for _, l := range diverged {
-		names += " " + l.String()
-		observers = append(observers, l.Observer)
+	if resumed {
+		printSteps(env, "Next:", r.replaySteps()...)
 	}
-	slices.Sort(observers)
-	fmt.Fprintf(env.Out, "\nTo keep the observer's records, stop %s, and run\n  %s\n",
-		textutil.Brokers(operate.CompetingBrokers(s, diverged)), o.command("observer-patch elect"+names))
-	fmt.Fprintf(env.Out, "To keep the leader's records, run\n")
-	for _, b := range slices.Compact(observers) {
-		fmt.Fprintf(env.Out, "  %s\n", o.command(fmt.Sprintf("observer-patch elect --discard-diverged %d", b)))
-	}
+	return incomplete
 }
 
-func formatRecords(n kafka.Value[int64]) string {
-	if !n.Known {
-		return "some records"
+// selection returns the partitions that the arguments and --exported name.
+func (r *recovery) selection() (operate.Selector, error) {
+	if err := r.names.Validate(r.s); err != nil || r.exported == "" {
+		return r.names, err
 	}
-	return fmt.Sprintf("%d records", n.V)
+	e, err := openExport(r.exported, r.names)
+	if err != nil {
+		return nil, err
+	}
+	var selected operate.Selector
+	for _, segment := range e.Segments {
+		t := segment.Find(r.s)
+		if t == nil {
+			return nil, errkind.Refused.Errorf("%s in %s is from another cluster or a deleted topic", segment, r.exported)
+		}
+		selected = append(selected, kafka.PartitionID{Topic: t.Name, Partition: segment.Partition}.String())
+	}
+	return slices.Compact(selected), nil
 }
 
-// discardDiverged implements --discard-diverged.
-func discardDiverged(
-	ctx context.Context, env *cmdutil.Env, o *electOptions, client *kafka.Client, s *kafka.Snapshot,
-	diverged []operate.DivergedReplica,
-) error {
-	diverged = slices.DeleteFunc(diverged, func(l operate.DivergedReplica) bool { return l.Observer != o.discard })
-	if len(diverged) == 0 {
-		if listed := s.Observers.Union(); !listed.Contains(s.Broker(o.discard)) {
-			return errkind.Invalid.Errorf("--discard-diverged %d: expected an observer; the cluster has %s", o.discard, listed)
+// resume finishes the rollback of an interrupted run, if there is one.
+func (r *recovery) resume(ctx context.Context) (resumed bool, err error) {
+	rollback, err := operate.LoadRollback(r.rollbackFile)
+	if rollback == nil {
+		return false, err
+	}
+	fmt.Fprintf(r.env.Out, "An earlier run was interrupted. The observer lists and assignments in %s are restored first.\n",
+		r.rollbackFile)
+	if r.dir = rollback.ExportDir; r.dryRun {
+		fmt.Fprintln(r.env.Out, dryRunNotice)
+		return false, nil
+	}
+	if err := rollback.Finish(ctx, r.client, r.rollbackFile); err != nil {
+		return false, err
+	}
+	r.s, err = r.client.Inspect(ctx)
+	return true, err
+}
+
+// execute approves and applies a plan, and rolls back its lists and assignments once await returns or anything fails.
+func (r *recovery) execute(ctx context.Context, p plan.Plan, question string, await func() error) (done bool, _ error) {
+	guard := safeguard{question, "The endangered records of live replicas are first exported to " + r.dir + ".", r.export}
+	if r.skipExport {
+		guard.notice = "With --skip-export, these records remain at most in the brokers' saved files."
+		guard.export = func(context.Context, []plan.Loss) error { return nil }
+	}
+	accepted, proceed, err := r.approveWith(ctx, r.env, r.s, p, guard)
+	if !proceed {
+		return false, err
+	}
+	if err := salvage.MakeDir(filepath.Dir(r.rollbackFile)); err != nil {
+		return false, err
+	}
+	rollback := operate.NewRollback(r.s, p, r.dir)
+	if err := rollback.Save(r.rollbackFile); err != nil {
+		return false, fmt.Errorf("nothing was changed: %w; name a writable directory with --export-dir", err)
+	}
+	if err = plan.Apply(ctx, r.client, p, accepted); err == nil {
+		err = await()
+	}
+	err = errors.Join(err, rollback.Finish(context.WithoutCancel(ctx), r.client, r.rollbackFile))
+	return err == nil, err
+}
+
+// export saves the endangered records. A replica that only loses its guard during an election normally keeps them, so
+// they go to a subdirectory that a replay of r.dir does not read.
+func (r *recovery) export(ctx context.Context, losses []plan.Loss) error {
+	ranges := map[string][]salvage.Range{}
+	for _, l := range losses {
+		dir := r.dir
+		if l.Effect == plan.Unguarded {
+			dir = filepath.Join(dir, "precaution")
 		}
-		fmt.Fprintf(env.Out, "observer %d keeps nothing that its leaders have lost\n", o.discard)
+		ranges[dir] = append(ranges[dir],
+			salvage.Range{PartitionID: l.PartitionID, Broker: l.Broker, From: l.From, Until: l.Until})
+	}
+	for _, dir := range slices.Sorted(maps.Keys(ranges)) {
+		e, err := salvage.FromBrokers(ctx, r.client, r.s, ranges[dir], dir)
+		if err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+		printExported(r.env, e)
+	}
+	return nil
+}
+
+// replaySteps returns the step that replays the export, if anything was exported.
+func (r *recovery) replaySteps() []nextStep {
+	if _, err := salvage.Open(r.dir); errkind.Of(err) == errkind.Invalid {
 		return nil
 	}
-	for _, l := range diverged {
-		fmt.Fprintf(env.Out, "%s: observer %d deletes %s that broker %d has lost, and replicates the partition again\n",
-			l, l.Observer, formatRecords(l.OnlyObserver), l.Leader)
-	}
-	fmt.Fprintln(env.Out, "Any *.saved.log files in its log directories remain until you delete them.")
-	if err := confirm(ctx, env, o.yes, "Delete these records from the log permanently?"); err != nil {
-		return err
-	}
-	if err := operate.DiscardDiverged(ctx, client, s, diverged); err != nil {
-		return err
-	}
-	fmt.Fprintf(env.Out, "observer %d is replicating %s again; '%s' shows the progress\n",
-		o.discard, textutil.Count(len(diverged), "partition"), o.command("observer-patch lag"))
-	return nil
+	return []nextStep{replayStep(&r.connection, r.dir)}
+}
+
+// commandLine returns a command for the same cluster and the same arguments.
+func (r *recovery) commandLine(words ...string) string {
+	return r.command(commandLine(append(words, r.names...)...))
 }

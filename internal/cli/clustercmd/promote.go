@@ -16,23 +16,24 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
 type changeOptions struct {
 	connection
+	approval
 	request operate.Request
 	// result is the state that the selected brokers reach.
 	result  string
-	dryRun  bool
 	timeout time.Duration
 }
 
 func (o *changeOptions) addFlags(f *pflag.FlagSet) {
 	o.connection.addFlags(f)
 	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable, requires KRaft")
-	f.BoolVar(&o.dryRun, "dry-run", false, "print what would happen, and change nothing")
+	o.approval.addFlags(f)
 	f.DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
 }
 
@@ -84,7 +85,7 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 }
 
 // newChangeCommand adds the flags and run function that promote and demote share.
-func newChangeCommand(env *cmdutil.Env, o *changeOptions, plan planner, cmd *cobra.Command) *cobra.Command {
+func newChangeCommand(env *cmdutil.Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
 	o.addFlags(cmd.Flags())
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false,
@@ -102,31 +103,29 @@ func newChangeCommand(env *cmdutil.Env, o *changeOptions, plan planner, cmd *cob
 		if o.request.Brokers, err = parseBrokerIDs(args); err != nil {
 			return err
 		}
-		return runChange(cmd.Context(), env, o, plan)
+		return runChange(cmd.Context(), env, o, planChange)
 	}
 	return cmd
 }
 
-func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, plan planner) error {
+func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, planChange planner) error {
 	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	if err := operate.ReadObservers(ctx, client, s); err != nil {
-		return err
-	}
-	c, err := plan(s, o.request)
+	c, err := planChange(s, o.request)
 	if err != nil {
 		return err
 	}
 	printChange(env, s, c)
-	if o.dryRun {
-		fmt.Fprintln(env.Out, "dry run: nothing was changed")
-		return nil
+	p := plan.Plan{Config: c.Updates}
+	accepted, proceed, err := o.approve(ctx, env, s, p)
+	if !proceed {
+		return err
 	}
 	start := time.Now()
-	if err := client.UpdateObservers(ctx, c.Updates); err != nil {
+	if err := plan.Apply(ctx, client, p, accepted); err != nil {
 		return err
 	}
 	defer printUndo(env, o, s, c)
@@ -147,10 +146,13 @@ func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 		if e.Topic != kafka.ClusterDefault {
 			label += " of " + e.Topic
 		}
-		if e.Before.Equal(e.After) {
-			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
-		} else {
+		switch {
+		case !e.Before.Equal(e.After):
 			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
+		case !s.Observers.Of(e.Topic).List.Known && c.After.Of(e.Topic).List.Known:
+			fmt.Fprintf(env.Out, "%s: those of the text file -> %s\n", label, e.After)
+		default:
+			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
 		}
 	}
 	for _, note := range c.Notes {

@@ -18,8 +18,8 @@ const alterBatch = 1000
 
 // PartitionID names a partition.
 type PartitionID struct {
-	Topic     string
-	Partition int32
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
 }
 
 // String formats the partition as Kafka does, such as "orders-0".

@@ -305,6 +305,7 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 // Topic configuration keys. Throttled replicas are "*" or a comma-separated list of PARTITION:BROKER (KIP-73).
 const (
 	minISR                  = "min.insync.replicas"
+	cleanupPolicy           = "cleanup.policy"
 	uncleanElection         = "unclean.leader.election.enable"
 	LeaderThrottledReplicas = "leader.replication.throttled.replicas"
 	ThrottledReplicas       = "follower.replication.throttled.replicas"
@@ -323,7 +324,7 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 		for i := start; i < min(start+configBatch, len(s.Topics)); i++ {
 			r := kmsg.NewDescribeConfigsRequestResource()
 			r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name
-			r.ConfigNames = []string{minISR, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas}
+			r.ConfigNames = []string{minISR, cleanupPolicy, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas}
 			req.Resources = append(req.Resources, r)
 		}
 		resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
@@ -346,6 +347,8 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 					t.Throttled = *config.Value
 				case config.Name == LeaderThrottledReplicas:
 					t.LeaderThrottled = *config.Value
+				case config.Name == cleanupPolicy:
+					t.Compacted = strings.Contains(*config.Value, "compact")
 				case config.Name == uncleanElection:
 					t.UncleanElection = strings.EqualFold(strings.TrimSpace(*config.Value), "true")
 				case config.Name == minISR:

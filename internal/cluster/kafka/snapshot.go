@@ -114,6 +114,8 @@ type Topic struct {
 	LeaderThrottled string
 	// UncleanElection is the effective unclean.leader.election.enable. It is known if MinISR is.
 	UncleanElection bool
+	// Compacted reports that cleanup.policy includes compact. It is known if MinISR is.
+	Compacted bool
 	// StrictMinISR reports that leaders enforce a MinISR above the replication factor, as they do before Kafka 3.7.
 	StrictMinISR bool
 	// Partitions are ordered by number.

@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -187,28 +188,6 @@ func CheckPatched(s *kafka.Snapshot) error {
 		textutil.Brokers(ids))
 }
 
-// SetAuto sets the promotion policy of the topics, or the cluster default, and waits up to 15 s for brokers to apply
-// it. It returns the last snapshot, early if brokers are unpatched or the configuration is unreadable.
-func SetAuto(ctx context.Context, client *kafka.Client, topics []string, policy kafka.Policy) (*kafka.Snapshot, error) {
-	updates, value := kafka.ConfigUpdates{}, string(policy)
-	for _, topic := range scopes(topics) {
-		updates[kafka.SettingPromotion.Key(topic)] = &value
-	}
-	if err := client.UpdateObservers(ctx, updates); err != nil {
-		return nil, err
-	}
-	for start := time.Now(); ; time.Sleep(pollInterval) {
-		s, err := client.Snapshot(ctx)
-		if err != nil || s.Observers.Unknown || s.Observers.Reflects(updates) || CheckPatched(s) != nil {
-			return s, err
-		}
-		if time.Since(start) > changeTimeout {
-			return nil, fmt.Errorf("the brokers did not apply the change within %s; check again with 'observer-patch auto'",
-				changeTimeout)
-		}
-	}
-}
-
 // Wait polls until all ISRs reflect an applied change, and calls progress with the number of pending partitions. It
 // returns ctx.Err() if ctx ends first.
 func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(left int)) error {
@@ -243,15 +222,14 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 	}
 }
 
-// ReadObservers reads the logs of all observers and their leaders into s, and detects divergence.
-func ReadObservers(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
-	err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
-		return s.Observer(t, p, b) || b == p.Leader && slices.ContainsFunc(p.Replicas, func(o int32) bool {
-			return s.Observer(t, p, o)
-		})
-	})
-	if err != nil {
-		return err
+// PlanPolicy plans to set the promotion policy of the topics, or the cluster default.
+func PlanPolicy(topics []string, policy kafka.Policy) plan.Plan {
+	updates := kafka.ConfigUpdates{}
+	for _, topic := range scopes(topics) {
+		updates[kafka.SettingPromotion.Key(topic)] = new(string(policy))
 	}
-	return client.FindDiverged(ctx, s)
+	return plan.Plan{Config: updates}
 }
+
+// changeTimeout is how long the controller and live brokers may take to apply a change.
+const changeTimeout = 15 * time.Second

@@ -1,6 +1,7 @@
 package operate_test
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -8,12 +9,13 @@ import (
 
 	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
 )
 
 func TestPlanPromotionRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ cluster, refusal string }{
-		"writes fail":  {zones + "orders-0 replicas=1,2,3,4 isr=1", ""},
+		"writes fail":  {zones + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5", ""},
 		"it is behind": {zones + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10", ""},
 		"it is dead": {
 			"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1", "broker 4 is not running",
@@ -27,13 +29,15 @@ func TestPlanPromotionRefusals(t *testing.T) {
 		},
 		"a leader has lost records": {
 			zones + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
-			"keeps records of orders-0 that the leader has lost",
+			"has records of orders-0 that the leader lacks",
 		},
-		"nobody leads one partition": {zones + "orders-0 replicas=1,2,3,4 isr=1\norders-1 replicas=1,2,3,4 isr=2 leader=none",
-			"no leader: orders-1. Observer 4 protects its log"},
+		"nobody leads one partition": {zones + "orders-1 replicas=1,2,3,4 isr=2 leader=none ends=4:5",
+			"has records of orders-1 that no remaining leader is known to have"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			change, err := operate.PlanPromotion(kafkatest.Snapshot(t, c.cluster), operate.Request{Brokers: []int32{4}})
+			s := kafkatest.Snapshot(t, c.cluster)
+			change, err := operate.PlanPromotion(s, operate.Request{Brokers: []int32{4}})
+			err = cmp.Or(err, plan.Refuse(plan.Losses(s, plan.Plan{Config: change.Updates})))
 			if c.refusal != "" {
 				require.Equal(t, errkind.Refused, errkind.Of(err))
 				assert.Contains(t, err.Error(), c.refusal)

@@ -5,121 +5,112 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/textutil"
 )
 
-// Diverged returns the names of the partitions on which the broker's log has diverged from the leader's.
-func Diverged(s *kafka.Snapshot, broker int32) []string {
-	var out []string
-	for t, p := range s.Partitions() {
-		if p.Log(broker).Diverged {
-			out = append(out, health.Name(t, p))
-		}
-	}
-	return out
-}
-
 // DivergedReplica is an observer with records that its leader has lost. The truncation guard has stopped its fetcher.
 type DivergedReplica struct {
-	Topic     string
-	Partition int32
-	Observer  int32
-	Leader    int32
-	// OnlyObserver counts the records that only the observer has, OnlyLeader those that only the leader has. Both are
-	// unknown without READ on the topic.
-	OnlyObserver, OnlyLeader kafka.Value[int64]
+	kafka.PartitionID
+	// The logs differ from Observer.Common on, which is unknown without READ on the topic.
+	Observer, Leader kafka.Log
 }
 
-// String returns the partition name, such as "orders-0".
-func (d DivergedReplica) String() string { return fmt.Sprintf("%s-%d", d.Topic, d.Partition) }
-
-// DivergedReplicas returns the diverged replicas in s. Call [ReadObservers] first.
-func DivergedReplicas(s *kafka.Snapshot) []DivergedReplica {
-	var out []DivergedReplica
+// DivergedReplicas returns the diverged replicas of the selected partitions. If some online replicas could not be
+// compared with their leaders, it also returns an error that names them.
+func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedReplica, incomplete error) {
+	var unknown []string
+	var cause string
 	for t, p := range s.Partitions() {
-		for _, l := range p.Logs {
-			if !l.Diverged {
-				continue
-			}
-			d := DivergedReplica{Topic: t.Name, Partition: p.ID, Observer: l.Broker, Leader: p.Leader}
-			if l.Common.Known {
-				d.OnlyObserver = kafka.Known(l.End.V - l.Common.V)
-				d.OnlyLeader = kafka.Known(p.Log(p.Leader).End.V - l.Common.V)
-			}
-			out = append(out, d)
+		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
+		if p.Leader == kafka.None || !sel.Matches(t.Name, id.String()) {
+			continue
 		}
+		for _, b := range without(p.Replicas, p.ISR) {
+			switch r := health.Of(s, t, p, b); r.Condition {
+			case health.Diverged:
+				diverged = append(diverged, DivergedReplica{id, p.Log(b), p.Log(p.Leader)})
+			case health.Unknown:
+				unknown, cause = append(unknown, fmt.Sprintf("%s on broker %d", id, b)), r.Cause
+			}
+		}
+	}
+	if len(unknown) > 0 {
+		incomplete = fmt.Errorf("cannot compare %s with the leader: %s", textutil.JoinFirst(unknown), cause)
+	}
+	return diverged, incomplete
+}
+
+// removals returns the assignments without the diverged replicas, which must be grouped by partition.
+func removals(s *kafka.Snapshot, diverged []DivergedReplica) []kafka.Assignment {
+	var out []kafka.Assignment
+	for i, d := range diverged {
+		if i == 0 || diverged[i-1].PartitionID != d.PartitionID {
+			out = append(out, kafka.Assignment{PartitionID: d.PartitionID, Replicas: s.Partition(d.Topic, d.Partition).Replicas})
+		}
+		last := &out[len(out)-1]
+		last.Replicas = without(last.Replicas, []int32{d.Observer.Broker})
 	}
 	return out
 }
 
-// DiscardDiverged permanently deletes the logs of diverged observers, which then replicate from scratch. It removes the
-// replicas from the assignment, waits up to 15 s for the deletion, and restores the assignment even on failure. It
-// ignores cancellation.
-func DiscardDiverged(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, diverged []DivergedReplica) error {
-	ctx = context.WithoutCancel(ctx)
-	var out, back kadm.AlterPartitionAssignmentsReq
-	for _, l := range diverged {
-		replicas := s.Partition(l.Topic, l.Partition).Replicas
-		out.Assign(l.Topic, l.Partition,
-			slices.DeleteFunc(slices.Clone(replicas), func(b int32) bool { return b == l.Observer }))
-		back.Assign(l.Topic, l.Partition, replicas)
+// remainingWhere returns the sorted brokers of the other replicas of the diverged partitions that satisfy f.
+func remainingWhere(
+	s *kafka.Snapshot, diverged []DivergedReplica, f func(*kafka.Topic, *kafka.Partition, int32) bool,
+) []int32 {
+	var out []int32
+	for _, a := range removals(s, diverged) {
+		t, p := s.Topic(a.Topic), s.Partition(a.Topic, a.Partition)
+		out = append(out, filter(a.Replicas, func(b int32) bool { return f(t, p, b) })...)
 	}
-	if err := setAssignments(ctx, client, out); err != nil {
-		return errors.Join(err, setAssignments(ctx, client, back)) // other partitions may have changed
-	}
-	failed := awaitDeleted(ctx, client, s, diverged)
-	if err := setAssignments(ctx, client, back); err != nil {
-		return errors.Join(failed, fmt.Errorf("%w; %s has lost a replica: add it again with 'observer-patch reassign'",
-			err, diverged[0]))
-	}
-	return failed
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
-// awaitDeleted polls until the observers no longer host the partitions.
-func awaitDeleted(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, diverged []DivergedReplica) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	for {
-		err := client.ReadLogs(ctx, s, false, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
-			return slices.ContainsFunc(diverged, func(l DivergedReplica) bool {
-				return l.Topic == t.Name && l.Partition == p.ID && l.Observer == b
-			})
-		})
-		var left []string
-		for _, l := range diverged {
-			problem := s.Partition(l.Topic, l.Partition).Log(l.Observer).Problem
-			if problem != kerr.NotLeaderForPartition.Message && problem != kerr.UnknownTopicOrPartition.Message {
-				left = append(left, l.String())
-			}
-		}
-		if len(left) == 0 {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("observer %d has not deleted its log of %s within %s; run the command again",
-				diverged[0].Observer, textutil.JoinFirst(left), changeTimeout)
-		}
-		time.Sleep(pollInterval)
-	}
-}
-
-// CompetingBrokers returns the sorted IDs of the brokers that must stop before the diverged observers can be elected.
+// CompetingBrokers returns the brokers that must stop before the diverged replicas can be elected.
 func CompetingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	var stop []int32
-	for _, l := range diverged {
-		for _, b := range s.Partition(l.Topic, l.Partition).Replicas {
-			if b != l.Observer && s.Broker(b).Alive {
-				stop = append(stop, b)
-			}
+	return remainingWhere(s, diverged, func(_ *kafka.Topic, _ *kafka.Partition, b int32) bool { return s.Broker(b).Alive })
+}
+
+// BlockingBrokers returns the brokers that must join the ISRs before Kafka completes the removal of diverged replicas.
+func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
+	return remainingWhere(s, diverged, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
+		return !slices.Contains(p.ISR, b) && (!s.Observer(t, p, b) || health.AlwaysJoin(s, t, p))
+	})
+}
+
+// PlanDiscard plans to delete diverged replicas by removing them from the assignments. A [Rollback] adds them again.
+// It returns an [errkind.Refused] error if Kafka would leave the removal pending.
+func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (plan.Plan, error) {
+	const meanwhile = "Meanwhile, 'observer-patch salvage export' and 'salvage replay' recover the records"
+	for _, d := range diverged {
+		if isReassigning(s.Partition(d.Topic, d.Partition)) {
+			return plan.Plan{}, refuse("%s is being reassigned; wait for that, or cancel it. %s", d, meanwhile)
 		}
 	}
-	slices.Sort(stop)
-	return slices.Compact(stop)
+	if blocking := BlockingBrokers(s, diverged); len(blocking) > 0 {
+		return plan.Plan{}, refuse("Kafka rebuilds a replica only while the full replicas are in sync; "+
+			"start or replace %s, and wait for the ISRs. %s", textutil.Brokers(blocking), meanwhile)
+	}
+	return plan.Plan{Assignments: removals(s, diverged)}, nil
+}
+
+// AwaitDeleted waits until the brokers no longer host the replicas. A broker that sees a replica removed and added in
+// one metadata update would keep its log.
+func AwaitDeleted(ctx context.Context, client *kafka.Client, diverged []DivergedReplica) error {
+	return plan.Await(ctx, func() (string, error) {
+		for ; len(diverged) > 0; diverged = diverged[1:] {
+			d := diverged[0]
+			_, _, err := client.LogRange(ctx, d.Observer.Broker, d.PartitionID)
+			if !errors.Is(err, kerr.NotLeaderForPartition) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return fmt.Sprintf("broker %d to delete its log of %s", d.Observer.Broker, d), err
+			}
+		}
+		return "", nil
+	})
 }

@@ -32,16 +32,23 @@ func TestPlanElections(t *testing.T) {
 		"only the observer is left":      {"1! 2! 3! 4o", "isr=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
 		"an observer as good as another": {"1! 2 3! 4o", "isr=1 ends=2:80,4:80", 2, false, []int32{1, 2, 3, 4}, ""},
 		"the observer has the best log": {
-			"1! 2 3! 4o", "isr=1 ends=2:70,4:80", kafka.None, false, nil, "stop broker 2 first",
+			"1! 2 3! 4o", "isr=1 ends=2:70,4:80", 4, false, []int32{4, 1, 2, 3}, "",
 		},
 		"Kafka would elect a new disk": {
 			"1 2 3! 4o", "isr= last=1 ends=1:0,2:200,4:200", kafka.None, false, nil,
-			"broker 2 has the best log; stop broker 1 first",
+			"broker 2 has the best log, but Kafka would prefer broker 1",
 		},
 		"and does not when it is stopped": {"1! 2 3! 4o", "isr= last=1 ends=2:200,4:200", 2, false, []int32{1, 2, 3, 4}, ""},
 		"a new disk counts as dead":       {"1 2! 3 4o", "isr=2 ends=1:0,3:100,4:90", 3, false, []int32{3, 1, 2, 4}, ""},
 		"the last in-sync one wins a tie": {"1 2 3 4o", "isr= elr=3 ends=1:9,2:9,3:9,4:9", 3, true, []int32{3, 1, 2, 4}, ""},
-		"nobody is alive":                 {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "all replicas are offline"},
+		"two equal observers":             {"1! 2! 3o 4o", "isr=1 ends=3:80,4:80", 3, false, []int32{1, 2, 3, 4}, ""},
+		"the second observer is ahead":    {"1! 2! 3o 4o", "isr=1 ends=3:80,4:81", 4, false, []int32{4, 1, 2, 3}, ""},
+		"a failed log directory":          {"1 2! 3! 4o", "isr=1 offline=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
+		"the ELR outranks a new disk":     {"1 2! 3! 4o", "isr= elr=2 last=1 ends=1:0,4:9", 4, false, []int32{4, 1, 2, 3}, ""},
+		"a reassignment fixes the order": {
+			"1! 2 3! 4o", "isr=1 adding=3 ends=2:7,4:8", kafka.None, false, nil, "Kafka would prefer broker 2",
+		},
+		"nobody is alive": {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "all replicas are offline"},
 		"one does not answer": {
 			"1! 2 3 4o!", "isr=1 ends=2:70", kafka.None, false, nil, "the log of broker 3 cannot be read",
 		},

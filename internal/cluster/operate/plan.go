@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -79,8 +78,7 @@ func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string
 }
 
 // PlanPromotion plans the removal of brokers from observer lists. It returns an [errkind.Refused] error if a named
-// broker is unknown or offline with replicas, if a promoted replica is diverged or leaderless, or if other observers
-// might be promoted too. Call [ReadObservers] first.
+// broker is unknown or offline with replicas, or if other observers might be promoted too.
 func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if err := checkRequest(s, r, s.Observers.Union()); err != nil {
 		return Change{}, err
@@ -116,7 +114,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	}); len(offline) > 0 {
 		c.note("Not waiting for offline %s.", textutil.Brokers(offline))
 	}
-	return c, checkPromoted(s, c, false)
+	return c, nil
 }
 
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
@@ -244,8 +242,7 @@ func (c *Change) addUndo(s *kafka.Snapshot, topic, verb string, r Request) {
 }
 
 // PlanReset plans the deletion of the topics' overrides of the given settings and, if invalid is set, of all keys that
-// brokers ignore. Like [PlanPromotion], it refuses to promote a diverged or leaderless replica. Call [ReadObservers]
-// first.
+// brokers ignore.
 func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, invalid bool) (Change, error) {
 	if err := cmp.Or(CheckTopics(s, topics), CheckPatched(s)); err != nil {
 		return Change{}, err
@@ -276,7 +273,7 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 			c.note(fileApplies)
 		}
 	}
-	return c, checkPromoted(s, c, false)
+	return c, nil
 }
 
 // possibleFileObservers returns the brokers that satisfy f and behave like observers in the topics that scope governs:
@@ -294,45 +291,6 @@ func possibleFileObservers(s *kafka.Snapshot, scope string, f func(kafka.Broker)
 		}
 	}
 	return s.BrokersWhere(func(b kafka.Broker) bool { return possible[b.ID] && f(b) })
-}
-
-// checkPromoted refuses a change that lifts the truncation guard from a diverged replica or, unless it prepares an
-// election, from a replica of a leaderless partition.
-func checkPromoted(s *kafka.Snapshot, c Change, election bool) error {
-	diverged, leaderless := map[int32][]string{}, map[int32][]string{}
-	for t, p := range s.Partitions() {
-		before, after := s.Observers.Of(t.Name).List.V, c.After.Of(t.Name).List.V
-		for _, id := range p.Replicas {
-			b := s.Broker(id)
-			promoted := s.Observer(t, p, id) || b.RackUnknown() && len(without(before.Racks, after.Racks)) > 0
-			switch {
-			case !promoted || after.Contains(b):
-			case p.Log(id).Diverged:
-				diverged[id] = append(diverged[id], health.Name(t, p))
-			case p.Leader == kafka.None && !election:
-				leaderless[id] = append(leaderless[id], health.Name(t, p))
-			}
-		}
-	}
-	next := "run 'observer-patch elect' to decide which records to keep"
-	if election {
-		next = "it must be promoted to lead, so stop the leaders of these partitions first"
-	}
-	for _, b := range s.Brokers {
-		if names := diverged[b.ID]; len(names) > 0 {
-			return refuse("broker %d keeps records of %s that the leader has lost, and would truncate them after a "+
-				"promotion; %s", b.ID, textutil.JoinFirst(names), next)
-		}
-		if names := leaderless[b.ID]; len(names) > 0 {
-			subject := fmt.Sprintf("Observer %d", b.ID)
-			if b.RackUnknown() {
-				subject = "An observer"
-			}
-			return refuse("no leader: %s. %s protects its log from a leader that has lost records, and would not after a "+
-				"promotion; 'observer-patch status' shows the next steps", textutil.JoinFirst(names), subject)
-		}
-	}
-	return nil
 }
 
 // CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.

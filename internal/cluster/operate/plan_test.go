@@ -1,6 +1,7 @@
 package operate_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
 )
 
@@ -51,7 +53,8 @@ func planCommand(t *testing.T, s *kafka.Snapshot, line string) (operate.Change, 
 	case "demote":
 		return operate.PlanDemotion(s, r)
 	case "elect":
-		return operate.PlanElectionPromotion(s, operate.PlanElections(s), *wholeRack)
+		p, err := operate.PlanUnclean(s, operate.PlanElections(s), *wholeRack)
+		return operate.Change{Updates: p.Config}, err
 	}
 	return operate.PlanReset(s, r.Topics, []kafka.Setting{kafka.SettingIDs, kafka.SettingRacks}, *invalid)
 }
@@ -116,10 +119,10 @@ func TestPlanRefusals(t *testing.T) {
 	for _, c := range []struct{ config, command, refusal string }{
 		{"racks=c" + unknownRack, "promote 4", "rack of offline broker 6. Start the offline brokers, or promote the whole"},
 		{"racks=c" + unknownRack + leaderlessY, "elect", "Add --whole-rack"},
-		{"racks=c" + unknownRack + "\ny-1 replicas=1,6 isr= leader=none", "promote --rack c", "no leader: y-1"},
-		{"racks=c" + divergedX, "promote --rack c", "broker 4 keeps records of x-1"},
-		{"racks= topic.x.racks=c" + divergedX, "reset --topic x", "broker 4 keeps records of x-1"},
-		{"broker.ids=4\nzookeeper" + unknownRack + leaderlessY + divergedX, "elect", "stop the leaders"},
+		{"racks=c" + unknownRack + "\ny-1 replicas=1,6 isr= leader=none", "promote --rack c", "replica of y-1"},
+		{"racks=c" + divergedX, "promote --rack c", "broker 4 has records of x-1"},
+		{"racks= topic.x.racks=c" + divergedX, "reset --topic x", "broker 4 has records of x-1"},
+		{"broker.ids=4\nzookeeper" + unknownRack + leaderlessY + divergedX, "elect", "broker 4 has records of x-1"},
 		{outsideISR, "promote 4", "broker 4 may be listed in the brokers' text file"},
 		{outsideISR, "promote 4 --topic x", "text file"},
 		{outsideISR, "demote 4", "it may list broker 5"},
@@ -131,7 +134,9 @@ func TestPlanRefusals(t *testing.T) {
 		{"\nzookeeper", "demote 4 --topic x", "require KRaft"},
 		{"\nmissing observers: timeout", "reset --invalid", "cannot be read"},
 	} {
-		_, err := planCommand(t, kafkatest.Snapshot(t, sites+"config "+c.config), c.command)
+		s := kafkatest.Snapshot(t, sites+"config "+c.config)
+		change, err := planCommand(t, s, c.command)
+		err = cmp.Or(err, plan.Refuse(plan.Losses(s, plan.Plan{Config: change.Updates})))
 		require.ErrorContains(t, err, c.refusal, c)
 		assert.Equal(t, errkind.Refused, errkind.Of(err), c)
 	}

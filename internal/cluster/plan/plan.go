@@ -4,34 +4,102 @@ package plan
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
 )
 
-// Plan is a change to a cluster. Its parts are applied in the order of the fields.
+// Plan is a change to a cluster. Its parts are applied in the order of the fields, and list partitions by topic.
 type Plan struct {
 	Config      kafka.ConfigUpdates
 	Assignments []kafka.Assignment
-	// Preferred lists the partitions that get a preferred leader election, grouped by topic.
+	Unclean     []Election
+	// Preferred lists the partitions that get a preferred leader election.
 	Preferred []kafka.PartitionID
 }
 
-// Loss is a replica that a plan deletes or truncates, and that may hold the last copy of a record.
-type Loss struct {
+// Election is an unclean leader election. A request cannot name the leader, so the rest of the plan must make the
+// controller choose it.
+type Election struct {
 	kafka.PartitionID
-	Broker int32
+	Leader int32
 }
 
-// Losses returns the losses that p causes, on all partitions of s.
-func Losses(*kafka.Snapshot, Plan) []Loss { return nil }
-
-// Apply checks p against a new snapshot, and submits it unless it causes a loss that is not accepted.
-func Apply(ctx context.Context, client *kafka.Client, p Plan, _ []Loss) error {
+// Apply checks p against a new snapshot, and submits it without waiting for the result. It returns an
+// [errkind.Refused] error, and changes nothing, if p causes a loss beyond the accepted ones or if an election would
+// have another winner. After any other error, p may be partly applied.
+func Apply(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss) error {
+	if err := recheck(ctx, client, p, accepted); err != nil {
+		return err
+	}
 	if err := client.UpdateObservers(ctx, p.Config); err != nil {
 		return err
 	}
 	if err := client.Reassign(ctx, p.Assignments); err != nil {
 		return err
 	}
+	var unclean []kafka.PartitionID
+	for _, e := range p.Unclean {
+		unclean = append(unclean, e.PartitionID)
+	}
+	if len(unclean) > 0 && len(p.Config) > 0 { // a ZooKeeper controller learns of the list like any other broker
+		if _, err := AwaitConfig(ctx, client, p.Config); err != nil {
+			return err
+		}
+	}
+	if err := client.ElectLeaders(ctx, kafka.Unclean, unclean); err != nil {
+		return err
+	}
 	return client.ElectLeaders(ctx, kafka.Preferred, p.Preferred)
+}
+
+func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss) error {
+	topics, harmless := p.scope()
+	if harmless {
+		return nil
+	}
+	s, err := client.Inspect(ctx, topics...)
+	if err != nil {
+		return err
+	}
+	if len(p.Config) > 0 && s.Observers.Unknown {
+		return errkind.Refused.Errorf("the observer configuration cannot be read: %s", strings.Join(s.Missing, "; "))
+	}
+	if err = Refuse(exceeding(Losses(s, p), accepted)); err == nil {
+		err = checkWinners(s, p)
+	}
+	if err != nil {
+		return fmt.Errorf("the cluster has changed since the plan was made: %w", err)
+	}
+	return nil
+}
+
+// scope returns the topics whose logs p can affect, or none if it can affect all.
+func (p Plan) scope() (topics []string, harmless bool) {
+	for key := range p.Config {
+		if strings.HasSuffix(key, string(kafka.SettingIDs)) || strings.HasSuffix(key, string(kafka.SettingRacks)) {
+			return nil, false
+		}
+	}
+	for _, a := range p.Assignments {
+		topics = append(topics, a.Topic)
+	}
+	for _, e := range p.Unclean {
+		topics = append(topics, e.Topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics), len(topics) == 0
+}
+
+func checkWinners(s *kafka.Snapshot, p Plan) error {
+	for c := range changes(s, p) {
+		if winner := c.winner(); c.elected.Known && winner != c.elected.V {
+			return errkind.Refused.Errorf("broker %d would not become the leader of %s; run the command again",
+				c.elected.V, c.id)
+		}
+	}
+	return nil
 }

@@ -11,6 +11,9 @@ import (
 // ErrCorrupt is wrapped by errors that report an invalid batch.
 var ErrCorrupt = errors.New("corrupt record batch")
 
+// ErrIncomplete reports that the input ends within a batch.
+var ErrIncomplete = errors.New("the batch is incomplete")
+
 // Reader reads batches sequentially, holding one of them in memory.
 type Reader struct {
 	in  io.Reader
@@ -26,7 +29,7 @@ func (r *Reader) Position() int64 { return r.at }
 
 // Next returns the next batch, which is valid until the following call. It returns io.EOF at the end of the input or at
 // preallocated zeros, and wraps [ErrCorrupt] for a CRC mismatch, an unsupported format or an incomplete batch. The last
-// also wraps io.ErrUnexpectedEOF.
+// also wraps [ErrIncomplete].
 func (r *Reader) Next() (Batch, error) {
 	r.buf.Reset()
 	if err := r.read(prefixSize); err != nil {
@@ -54,7 +57,7 @@ func (r *Reader) Next() (Batch, error) {
 func (r *Reader) read(n int64) error {
 	_, err := io.CopyN(&r.buf, r.in, n)
 	if errors.Is(err, io.EOF) && r.buf.Len() > 0 {
-		return r.corrupt(io.ErrUnexpectedEOF)
+		return r.corrupt(ErrIncomplete)
 	}
 	return err
 }

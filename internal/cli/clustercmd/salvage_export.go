@@ -1,0 +1,159 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/salvage"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// exportOptions are those of salvage export. Without dir, it only lists.
+type exportOptions struct {
+	connection
+	format    cmdutil.Format
+	logDirs   []string
+	dir       string
+	bothSides bool
+}
+
+func newSalvageList(env *cmdutil.Env) *cobra.Command {
+	var o exportOptions
+	cmd := &cobra.Command{
+		Use:   "list [TOPIC | PARTITION]... [--log-dir DIR]",
+		Short: "List diverged offsets, or saved files",
+		Long: `List the offsets that online replicas have and their leaders do not. Saved files are not visible over the
+network: use --log-dir on the broker's host to list and verify them.
+
+Requires the ACLs of 'observer-patch status', or read permission on the log directories.`,
+		Example: `  observer-patch salvage list --bootstrap-server kafka-1:9092
+  observer-patch salvage list --log-dir /var/lib/kafka/data`,
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), env, args) },
+	}
+	o.addFlags(cmd.Flags())
+	o.format.AddFlag(cmd)
+	cmd.Flags().StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
+	return cmd
+}
+
+func newSalvageExport(env *cmdutil.Env) *cobra.Command {
+	var o exportOptions
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "export [TOPIC | PARTITION]... [--log-dir DIR]",
+		Short: "Copy diverged or saved records to a directory",
+		Long: `Copy what 'observer-patch salvage list' shows, verifying the CRC of each batch. The cluster is not changed.
+Several runs can share a directory, and may overlap.
+
+Requires the ACLs of 'observer-patch status', or read permission on the log directories.`,
+		Example: `  observer-patch salvage export --export-dir incident
+  observer-patch salvage export orders --log-dir /var/lib/kafka/data --export-dir incident`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if o.bothSides && len(o.logDirs) > 0 {
+				return errkind.Invalid.Errorf("--both-sides and --log-dir exclude each other")
+			}
+			if o.dir = cmp.Or(o.dir, newExportDir()); dryRun {
+				o.dir = ""
+				defer fmt.Fprintln(env.Out, dryRunNotice)
+			}
+			return o.run(cmd.Context(), env, args)
+		},
+	}
+	f := cmd.Flags()
+	o.addFlags(f)
+	f.StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
+	f.StringVar(&o.dir, "export-dir", "", exportDirUsage)
+	f.BoolVar(&o.bothSides, "both-sides", false, "include what only the leaders have, and fail if they still get writes")
+	f.BoolVar(&dryRun, "dry-run", false, "list what would be exported, and write nothing")
+	return cmd
+}
+
+func (o *exportOptions) run(ctx context.Context, env *cmdutil.Env, names operate.Selector) error {
+	if len(o.logDirs) > 0 {
+		return o.fromFiles(ctx, env, names)
+	}
+	client, err := o.connect(env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	s, err := client.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := names.Validate(s); err != nil {
+		return err
+	}
+	ranges, incomplete := operate.DivergedRanges(s, names, o.bothSides)
+	if unseen := operate.UncomparedObservers(s, names); len(unseen) > 0 {
+		fmt.Fprintf(env.Err, "not compared, because the observer or the leader is offline: %s\n", textutil.JoinFirst(unseen))
+	}
+	if o.dir == "" || len(ranges) == 0 {
+		return cmp.Or(printRanges(env, o.format, ranges), incomplete)
+	}
+	e, err := salvage.FromBrokers(ctx, client, s, ranges, o.dir)
+	if err != nil {
+		return err
+	}
+	printExported(env, e)
+	if o.bothSides {
+		return cmp.Or(incomplete, operate.CheckIdle(ctx, client, ranges))
+	}
+	printSteps(env, "Next:", replayStep(&o.connection, o.dir))
+	return incomplete
+}
+
+func (o *exportOptions) fromFiles(ctx context.Context, env *cmdutil.Env, names operate.Selector) error {
+	files, err := findSaved(ctx, o.logDirs, names)
+	if err != nil {
+		return err
+	}
+	if o.dir == "" || len(files) == 0 {
+		return printSaved(env, o.format, files)
+	}
+	e, err := salvage.FromFiles(ctx, files, o.dir)
+	if err != nil {
+		return err
+	}
+	printExported(env, e)
+	printSteps(env, "Next:", replayStep(&o.connection, o.dir))
+	var damage []error
+	for _, f := range files {
+		if f.Damage != "" {
+			damage = append(damage, fmt.Errorf("%s was exported only in part: %s", f.Path, f.Damage))
+		}
+	}
+	return errkind.Integrity.Wrap(errors.Join(damage...))
+}
+
+func printRanges(env *cmdutil.Env, format cmdutil.Format, ranges []salvage.Range) error {
+	if len(ranges) == 0 && format != "json" {
+		_, err := fmt.Fprintln(env.Out, "found no diverged replica; for saved files, use --log-dir on the broker's host")
+		return err
+	}
+	return cmdutil.PrintRows(env.Out, format, ranges, table.Row{"partition", "broker", "first offset", "last offset"},
+		func(r salvage.Range) table.Row { return table.Row{r, r.Broker, r.From, r.Until - 1} })
+}
+
+func printSaved(env *cmdutil.Env, format cmdutil.Format, files []salvage.SavedFile) error {
+	if len(files) == 0 && format != "json" {
+		_, err := fmt.Fprintln(env.Out, "there are no saved files")
+		return err
+	}
+	header := table.Row{"partition", "first offset", "last offset", "records", "file", "state"}
+	return cmdutil.PrintRows(env.Out, format, files, header, func(f salvage.SavedFile) table.Row {
+		state := cmp.Or(f.Damage, "intact")
+		if f.Leftover {
+			state = "unfinished copy"
+		}
+		return table.Row{f, f.From, f.Until - 1, f.Records, f.Path, state}
+	})
+}

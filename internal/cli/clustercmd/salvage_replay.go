@@ -1,0 +1,175 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/salvage"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type replayOptions struct {
+	connection
+	approval
+	replay  salvage.ReplayOptions
+	verbose bool
+}
+
+func newSalvageReplay(env *cmdutil.Env) *cobra.Command {
+	var o replayOptions
+	cmd := &cobra.Command{
+		Use:   "replay DIR [TOPIC | PARTITION]...",
+		Short: "Produce the exported records that the leaders lack",
+		Long: `Append exported records to their partitions with acks=all, in their original order, with their keys, values,
+headers and timestamps. They get new offsets, after any records written since, and are no longer transactional.
+Aborted transactions are left out, and so are open ones unless --include-open is given.
+
+Batches that the leader already has are skipped, so the command can be repeated or interrupted. It cannot
+recognize a record that an application has sent again with a new timestamp.
+
+Requires READ, WRITE and DESCRIBE_CONFIGS on the topics, and write permission on DIR for a journal.`,
+		Example: `  observer-patch salvage replay incident --dry-run
+  observer-patch salvage replay incident orders --to-topic orders-recovered`,
+		Args: needsExport,
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), env, args[0], args[1:]) },
+	}
+	f := cmd.Flags()
+	o.connection.addFlags(f)
+	o.approval.addFlags(f)
+	f.StringVar(&o.replay.ToTopic, "to-topic", "", "produce to the same partitions of this existing `topic` instead")
+	f.BoolVar(&o.replay.IncludeOpen, "include-open", false, "also replay transactions whose outcome is unknown")
+	f.BoolVar(&o.replay.IgnoreIDs, "ignore-ids", false, "accept another cluster, or a topic that was re-created")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list all partitions, however many")
+	return cmd
+}
+
+func (o *replayOptions) run(ctx context.Context, env *cmdutil.Env, dir string, names operate.Selector) error {
+	e, err := openExport(dir, names)
+	if err != nil {
+		return err
+	}
+	client, err := o.connect(env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	s, err := client.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	if err := o.confirmCompacted(ctx, env, s, e); err != nil {
+		return err
+	}
+	o.replay.DryRun = o.dryRun
+	results, err := e.Replay(ctx, client, s, o.replay)
+	if err != nil {
+		return err
+	}
+	return o.report(env, results)
+}
+
+func (o *replayOptions) confirmCompacted(ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, e salvage.Export) error {
+	var compacted []string
+	for _, segment := range e.Segments {
+		switch t, err := o.replay.Target(s, segment.Origin); {
+		case err != nil:
+			return err
+		case salvage.IsInternal(t.Name):
+		case !t.MinISR.Known:
+			return errkind.Refused.Errorf("cannot read the configuration of %s: %s", t.Name, strings.Join(s.Missing, "; "))
+		case t.Compacted:
+			compacted = append(compacted, t.Name)
+		}
+	}
+	if len(compacted) == 0 {
+		return nil
+	}
+	fmt.Fprintf(env.Out, "Compacted: %s. A replayed value or tombstone overwrites any newer value of its key.\n"+
+		"To merge them yourself, use --to-topic or 'observer-patch salvage show'.\n",
+		textutil.JoinFirst(slices.Compact(compacted)))
+	return confirm(ctx, env, o.yes || o.dryRun, "Replay into compacted topics?")
+}
+
+// replayNotes explain the results that need the operator's attention. Each text takes the partitions.
+var replayNotes = []struct {
+	applies func(salvage.Result) bool
+	text    string
+}{
+	{
+		func(r salvage.Result) bool { return r.Open > 0 },
+		"Open transactions were left out of %s. 'observer-patch salvage show' marks their records;\n" +
+			"if the application committed them, run this command again with --include-open.",
+	},
+	{
+		func(r salvage.Result) bool { return r.Spanning > 0 },
+		"Transactions of %s began before the divergence. Their earlier records, read from the leader, are included.",
+	},
+	{
+		func(r salvage.Result) bool { return r.Unverified > 0 },
+		"Transactions of %s may have begun before the exported offsets, and may be incomplete.",
+	},
+	{
+		func(r salvage.Result) bool { return r.Blocked > 0 },
+		"Records of %s are blocked: the leader has them, or part of their transaction, uncommitted.\n" +
+			"If that persists, run 'kafka-transactions.sh find-hanging' and 'abort'; replay then restores the transaction.",
+	},
+	{
+		func(r salvage.Result) bool { return r.Expired },
+		"Retention has passed the exported offsets of %s, so consumers may have seen these records before.",
+	},
+	{
+		func(r salvage.Result) bool { return r.Internal },
+		"Skipped %s: clients cannot produce to internal topics. Check group offsets with\n" +
+			"'kafka-consumer-groups.sh --describe', restart transactional producers, and run " +
+			"'kafka-transactions.sh find-hanging'.",
+	},
+}
+
+// report prints the results, and fails if records that should be replayed were not.
+func (o *replayOptions) report(env *cmdutil.Env, results []salvage.Result) error {
+	verb := "replayed"
+	if o.dryRun {
+		verb = "would replay"
+		defer fmt.Fprintln(env.Out, dryRunNotice)
+	}
+	header := table.Row{"partition", verb, "already present", "aborted", "open", "blocked"}
+	err := printFirstRows(env, o.verbose, results, header, func(r salvage.Result) table.Row {
+		return table.Row{r, r.Replayed, r.Present, r.Aborted, r.Open, r.Blocked}
+	})
+	var total int64
+	for _, r := range results {
+		if total += r.Replayed; r.Err != nil && err == nil {
+			err = fmt.Errorf("%s: %w", r.Origin, r.Err)
+		}
+	}
+	fmt.Fprintln(env.Out, verb, textutil.Count(total, "record"))
+	for _, note := range replayNotes {
+		if names := partitionsWhere(results, note.applies); names != "" {
+			fmt.Fprintf(env.Out, "\n"+note.text+"\n", names)
+		}
+	}
+	if names := partitionsWhere(results, func(r salvage.Result) bool { return r.Err != nil || r.Blocked > 0 }); names != "" {
+		return errors.Join(err, fmt.Errorf("the replay of %s is incomplete; running it again duplicates nothing", names))
+	}
+	return err
+}
+
+func partitionsWhere(results []salvage.Result, f func(salvage.Result) bool) string {
+	var names []string
+	for _, r := range results {
+		if f(r) {
+			names = append(names, r.String())
+		}
+	}
+	return textutil.JoinFirst(names)
+}

@@ -1,0 +1,76 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	fetchBytes       = 1 << 20
+	produceTimeoutMs = 30_000
+)
+
+// LogRange returns the start and end offsets of one broker's log, whether or not it leads.
+//
+// It needs DESCRIBE on the topic.
+func (c *Client) LogRange(ctx context.Context, broker int32, id PartitionID) (start, end int64, err error) {
+	r := replica{&Log{Broker: broker}, &Topic{Name: id.Topic}, &Partition{ID: id.Partition, Leader: None}}
+	lookUp := func(timestamp int64, result *int64) {
+		c.listOffsets(ctx, []replica{r}, itself, func(replica) int64 { return timestamp },
+			func(_ replica, offset, _ int64, failure error) { *result, err = offset, failure })
+	}
+	if lookUp(earliestOffset, &start); err == nil {
+		lookUp(latestOffset, &end)
+	}
+	return start, end, err
+}
+
+// FetchLog returns about 1 MiB of one broker's log, from the batch that contains offset on, even beyond the high
+// watermark. The first batch is complete whatever its size; the last may be cut off.
+//
+// It needs READ on the topic.
+func (c *Client) FetchLog(
+	ctx context.Context, broker int32, t *Topic, partition int32, offset int64,
+) (batches []byte, highWatermark int64, err error) {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.ReplicaID, req.ReplicaState.ID, req.MaxBytes = futureLocalReplica, futureLocalReplica, fetchBytes
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, fetchBytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	for {
+		resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
+		if err != nil {
+			return nil, 0, err
+		}
+		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+			result := resp.Topics[0].Partitions[0]
+			return result.RecordBatches, result.HighWatermark, kerr.ErrorForCode(result.ErrorCode)
+		}
+		if resp.ThrottleMillis == 0 { // a client quota empties the response and delays the next one (KIP-219)
+			return nil, 0, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errOmitted)
+		}
+	}
+}
+
+// Produce appends one record batch with acks=all, and returns its base offset. It never retries: after an error, the
+// leader may have the batch.
+//
+// It needs WRITE on the topic.
+func (c *Client) Produce(ctx context.Context, leader int32, t *Topic, partition int32, batch []byte) (int64, error) {
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, produceTimeoutMs
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
+	}}
+	resp, err := req.RequestWith(ctx, c.transport.Broker(leader))
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, errOmitted
+	}
+	result := resp.Topics[0].Partitions[0]
+	return result.BaseOffset, kerr.ErrorForCode(result.ErrorCode)
+}

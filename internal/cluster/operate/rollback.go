@@ -1,0 +1,122 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/google/renameio/v2"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/plan"
+)
+
+// Rollback reverts the observer lists and assignments that a plan changes only to elect or rebuild replicas. Kafka does
+// not remember the originals, so it is saved before the plan is applied, and a later process can finish it.
+type Rollback struct {
+	Config      []detour[string, *string]
+	Assignments []detour[kafka.PartitionID, []int32]
+	// ExportDir is where the records that the plan endangers were exported.
+	ExportDir string
+}
+
+// detour is a temporary change to one value.
+type detour[K, V any] struct {
+	Key                 K
+	Original, Temporary V
+}
+
+// NewRollback returns the rollback of p to the state in s.
+func NewRollback(s *kafka.Snapshot, p plan.Plan, exportDir string) *Rollback {
+	r := &Rollback{ExportDir: exportDir}
+	for key, value := range p.Config {
+		d := detour[string, *string]{Key: key, Temporary: value}
+		if original, stored := s.Observers.Configs[key]; stored {
+			d.Original = &original
+		}
+		r.Config = append(r.Config, d)
+	}
+	for _, a := range p.Assignments {
+		r.Assignments = append(r.Assignments,
+			detour[kafka.PartitionID, []int32]{a.PartitionID, s.Partition(a.Topic, a.Partition).Replicas, a.Replicas})
+	}
+	return r
+}
+
+// LoadRollback reads a saved rollback, or returns nil if there is none.
+func LoadRollback(path string) (*Rollback, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := &Rollback{}
+	if err := json.Unmarshal(text, r); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return r, nil
+}
+
+// Save writes the rollback atomically.
+func (r *Rollback) Save(path string) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return renameio.WriteFile(path, text, 0o600, renameio.WithTempDir(filepath.Dir(path)))
+}
+
+// Finish restores the originals, however much of the plan was applied, waits until the cluster reports them, and
+// deletes the saved file. It skips values that somebody else has changed since.
+func (r *Rollback) Finish(ctx context.Context, client *kafka.Client, path string) error {
+	submitted := false
+	err := plan.Await(ctx, func() (string, error) {
+		s, err := client.Snapshot(ctx)
+		if err != nil {
+			return "", err
+		}
+		if err := CheckTopics(s, nil); err != nil {
+			return "", err
+		}
+		// The snapshot may predate the plan, so the first round also submits the values that appear unchanged.
+		p := r.remaining(s, !submitted)
+		if submitted = true; len(p.Config)+len(p.Assignments) == 0 {
+			return "", nil
+		}
+		return "the original observer lists and assignments", plan.Apply(ctx, client, p, nil)
+	})
+	if err != nil {
+		return fmt.Errorf("roll back the temporary changes in %s: %w; run the same command again to finish", path, err)
+	}
+	return os.Remove(path)
+}
+
+func (r *Rollback) remaining(s *kafka.Snapshot, includeUnchanged bool) plan.Plan {
+	p := plan.Plan{Config: kafka.ConfigUpdates{}}
+	for _, d := range r.Config {
+		current, stored := s.Observers.Configs[d.Key]
+		is := func(value *string) bool { return stored == (value != nil) && (!stored || current == *value) }
+		if is(d.Temporary) || includeUnchanged && is(d.Original) {
+			p.Config[d.Key] = d.Original
+		}
+	}
+	for _, d := range r.Assignments {
+		now := s.Partition(d.Key.Topic, d.Key.Partition)
+		if now == nil || len(now.Adding) > 0 {
+			continue
+		}
+		switch temporary := slices.Equal(without(now.Replicas, now.Removing), d.Temporary); {
+		case len(now.Removing) == 0 && (temporary || includeUnchanged && slices.Equal(now.Replicas, d.Original)):
+			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: d.Key, Replicas: d.Original})
+		case temporary: // with KRaft, a pending removal outlives a new assignment, so it must be canceled
+			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: d.Key})
+		}
+	}
+	return p
+}

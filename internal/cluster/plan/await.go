@@ -1,0 +1,54 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+const (
+	// settleTimeout is how long the controller and the live brokers may take to apply a change.
+	settleTimeout = time.Minute
+	pollInterval  = 100 * time.Millisecond
+)
+
+// Await polls pending, which describes what has yet to happen, until it returns "" or an error. It fails after a
+// minute.
+func Await(ctx context.Context, pending func() (string, error)) error {
+	for start := time.Now(); ; {
+		what, err := pending()
+		if what == "" || err != nil {
+			return err
+		}
+		if time.Since(start) > settleTimeout {
+			return fmt.Errorf("timed out after %s waiting for %s", settleTimeout, what)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// AwaitConfig waits until all responsive brokers have applied the updates, and returns that snapshot. It does not wait
+// for unpatched brokers, which hide the values.
+func AwaitConfig(ctx context.Context, client *kafka.Client, updates kafka.ConfigUpdates) (*kafka.Snapshot, error) {
+	var s *kafka.Snapshot
+	err := Await(ctx, func() (_ string, err error) {
+		if s, err = client.Snapshot(ctx); err != nil {
+			return "", err
+		}
+		applied := s.Observers.Reflects(updates)
+		if slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool {
+			return b.Alive && !b.Unpatched && (b.Outdated || !applied)
+		}) {
+			return "the brokers to apply the observer configuration", nil
+		}
+		return "", nil
+	})
+	return s, err
+}

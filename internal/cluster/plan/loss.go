@@ -1,0 +1,157 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// Effect is how a plan endangers a replica's records.
+type Effect string
+
+// The effects, which complete the phrase "this would".
+const (
+	Deleted   Effect = "delete the replica"
+	Truncated Effect = "make it truncate to the new leader's log"
+	Unguarded Effect = "lift its truncation guard"
+)
+
+// Evidence is why a replica may hold the last copy of a record.
+type Evidence int
+
+// The kinds of evidence. Only the first two can be exported.
+const (
+	// Diverged replicas have records that the present or planned leader does not.
+	Diverged Evidence = iota
+	// Leaderless replicas have records, and no leader remains to compare them with.
+	Leaderless
+	// Unreadable replicas are online, but could not be compared.
+	Unreadable
+	// Offline replicas cannot be compared until they return.
+	Offline
+)
+
+// Loss is a replica that a plan deletes or truncates, and that may hold the last copy of a record.
+type Loss struct {
+	kafka.PartitionID
+	Broker   int32
+	Effect   Effect
+	Evidence Evidence
+	// [From, Until) are the offsets at risk, and Epoch is the log's last leader epoch, if the loss is exportable.
+	From, Until int64
+	Epoch       int32
+	// Problem is why an unreadable replica could not be compared.
+	Problem string
+}
+
+// Exportable reports whether the records at risk can be read from the broker.
+func (l Loss) Exportable() bool { return l.Evidence == Diverged || l.Evidence == Leaderless }
+
+// Losses returns the losses that p causes, on all partitions of s, which must come from [kafka.Client.Inspect].
+func Losses(s *kafka.Snapshot, p Plan) []Loss {
+	var losses []Loss
+	for c := range changes(s, p) {
+		for _, broker := range c.p.Replicas {
+			if l, lost := c.loss(broker); lost {
+				losses = append(losses, l)
+			}
+		}
+	}
+	return losses
+}
+
+func (c change) loss(broker int32) (Loss, bool) {
+	l := Loss{PartitionID: c.id, Broker: broker}
+	elects := c.elected.Known && c.p.Leader == kafka.None
+	switch {
+	case c.deletes(broker):
+		l.Effect = Deleted
+	case elects && broker == c.elected.V:
+		return l, false
+	case elects:
+		l.Effect = Truncated
+	case c.unguards(broker):
+		l.Effect = Unguarded
+	default:
+		return l, false
+	}
+	replica, log := health.Of(c.s, c.t, c.p, broker), c.p.Log(broker)
+	var from kafka.Value[int64]
+	switch {
+	case c.keepsLeaderLog() && (replica.Condition.Redundant() || slices.Contains(c.p.ISR, broker)):
+		return l, false
+	case replica.Condition == health.Offline:
+		l.Evidence = Offline
+		return l, true
+	case log.Empty():
+		return l, false
+	case elects:
+		from = log.CommonEnd(c.p.Log(c.elected.V))
+	case !c.keepsLeaderLog():
+		l.Evidence, from = Leaderless, kafka.Value[int64]{Known: log.End.Known}
+	case replica.Condition == health.Diverged:
+		from = log.Common
+	}
+	if !from.Known {
+		l.Evidence, l.Problem = Unreadable, cmp.Or(log.Problem, replica.Cause)
+		return l, true
+	}
+	l.From, l.Until, l.Epoch = max(from.V, log.Start.V), log.End.V, log.LastEpoch.V
+	return l, l.From < l.Until
+}
+
+// exceeding returns the losses that no accepted one covers.
+func exceeding(losses, accepted []Loss) []Loss {
+	byPartition := map[kafka.PartitionID][]Loss{}
+	for _, a := range accepted {
+		byPartition[a.PartitionID] = append(byPartition[a.PartitionID], a)
+	}
+	return slices.DeleteFunc(losses, func(l Loss) bool {
+		return slices.ContainsFunc(byPartition[l.PartitionID], func(a Loss) bool {
+			return a.Broker == l.Broker && a.Evidence == l.Evidence && a.Epoch == l.Epoch &&
+				a.From <= l.From && l.Until <= a.Until
+		})
+	})
+}
+
+// Describe summarizes losses in one sentence for each combination of broker, evidence and effect.
+func Describe(losses []Loss) []string {
+	var kinds []Loss
+	names := map[Loss][]string{}
+	for _, l := range losses {
+		kind := Loss{Broker: l.Broker, Effect: l.Effect, Evidence: l.Evidence, Problem: l.Problem}
+		if names[kind] == nil {
+			kinds = append(kinds, kind)
+		}
+		names[kind] = append(names[kind], l.String())
+	}
+	sentences := make([]string, len(kinds))
+	for i, kind := range kinds {
+		partitions := textutil.JoinFirst(names[kind])
+		finding := map[Evidence]string{
+			Diverged:   "has records of " + partitions + " that the leader lacks",
+			Leaderless: "has records of " + partitions + " that no remaining leader is known to have",
+			Unreadable: "has a log of " + partitions + " that cannot be compared (" + kind.Problem + ")",
+			Offline:    "has an offline replica of " + partitions + " that may hold the last copy of records",
+		}[kind.Evidence]
+		sentences[i] = fmt.Sprintf("broker %d %s, and this would %s", kind.Broker, finding, kind.Effect)
+	}
+	return sentences
+}
+
+// Refuse returns an [errkind.Refused] error that explains the first kind of loss, or nil if there is none.
+func Refuse(losses []Loss) error {
+	if len(losses) == 0 {
+		return nil
+	}
+	next := "'observer-patch status' shows the next steps"
+	if losses[0].Evidence == Diverged {
+		next = "'observer-patch elect' shows how to keep these records"
+	}
+	return errkind.Refused.Errorf("%s; %s", Describe(losses)[0], next)
+}

@@ -1,0 +1,109 @@
+package salvage
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/recordbatch"
+)
+
+// entry is the state of one distinct data batch.
+type entry struct {
+	transaction *transaction
+	// done is set once the batch has been visited, and present if the target has its records.
+	done, present bool
+	// offset locates the records in the target, if they are present.
+	offset int64
+}
+
+// index describes the data batches of one partition, without their content. Overlapping streams share entries.
+type index struct {
+	streams []stream
+	byID    map[digest]*entry
+	// byContent lists the entries that a batch in the target may be a copy of, in replay order.
+	byContent map[digest][]*entry
+}
+
+func newIndex() *index { return &index{byID: map[digest]*entry{}, byContent: map[digest][]*entry{}} }
+
+// add reads and thereby verifies a part of one log.
+func (x *index) add(batches stream) error {
+	x.streams = append(x.streams, batches)
+	open := transactions{}
+	return batches(func(b recordbatch.Batch) error {
+		t, err := open.track(b)
+		if err != nil || b.Count() == 0 {
+			return err
+		}
+		id := identify(b)
+		if e := x.byID[id]; e != nil {
+			if e.transaction.outcome == Undecided { // this stream may reach the marker
+				open[b.Header.ProducerID] = e.transaction
+			}
+			return nil
+		}
+		records, err := b.Records()
+		if err != nil {
+			return err
+		}
+		e := &entry{transaction: t}
+		x.byID[id] = e
+		x.addContent(e, records)
+		if b.Is(recordbatch.LogAppendTime) { // a replayed copy is created at the original's append time
+			for i := range records {
+				records[i].CreateTime = records[i].Timestamp
+			}
+			x.addContent(e, records)
+		}
+		return nil
+	})
+}
+
+func (x *index) addContent(e *entry, records []recordbatch.Record) {
+	content := fingerprint(records)
+	x.byContent[content] = append(x.byContent[content], e)
+}
+
+// claim returns the next entry with this content that was not aborted and has no copy yet, or nil. Batches with equal
+// content thus need a copy each.
+func (x *index) claim(content digest) *entry {
+	for i, e := range x.byContent[content] {
+		if !e.present && e.transaction.outcome != Aborted {
+			x.byContent[content] = x.byContent[content][i+1:]
+			return e
+		}
+	}
+	return nil
+}
+
+// drain reads the streams again, and visits each distinct data batch once.
+func (x *index) drain(visit func(recordbatch.Batch, *entry) error) error {
+	for _, batches := range x.streams {
+		err := batches(func(b recordbatch.Batch) error {
+			e := x.byID[identify(b)]
+			if e == nil || e.done {
+				return nil
+			}
+			e.done = true
+			return visit(b, e)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fingerprint hashes what brokers preserve of a batch: keys, values, headers and the producer's timestamps.
+func fingerprint(records []recordbatch.Record) digest {
+	sum := sha256.New()
+	var buf []byte
+	for _, r := range records {
+		buf = binary.AppendVarint(buf[:0], r.CreateTime)
+		buf = (&kmsg.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}).AppendTo(buf)
+		sum.Write(buf)
+	}
+	return digest(sum.Sum(nil))
+}

@@ -1,0 +1,191 @@
+package salvage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recordbatch"
+)
+
+// partitionReplay replays the segments of one partition into the same partition of topic.
+type partitionReplay struct {
+	client   *kafka.Client
+	snapshot *kafka.Snapshot
+	options  ReplayOptions
+	dir      string
+	segments []Segment
+	topic    *kafka.Topic
+	result   Result
+
+	// target leads the partition that is written. original leads the one that was exported, and may be target or nil.
+	target, original *replica
+	// epochEnds maps the leader epochs in the compared part of the target to the offset after their last batch.
+	epochEnds map[int32]int64
+}
+
+func (r *partitionReplay) run(ctx context.Context) error {
+	if err := r.openLeaders(ctx); err != nil {
+		return err
+	}
+	x, from := newIndex(), r.target.end
+	for _, s := range r.segments {
+		batches, first, err := r.withBeginnings(ctx, s)
+		if err != nil {
+			return err
+		}
+		if err := x.add(batches); err != nil {
+			return err
+		}
+		from = min(from, first)
+	}
+	if r.target != r.original {
+		from = 0
+	}
+	if err := r.findCopies(ctx, x, from); err != nil {
+		return err
+	}
+	j, err := readJournal(r.dir, r.result.Origin,
+		Origin{r.snapshot.ClusterID, r.topic.Name, topicID(r.topic), r.result.Partition})
+	if err != nil {
+		return err
+	}
+	err = x.drain(func(b recordbatch.Batch, e *entry) error { return r.replayBatch(ctx, j, b, e) })
+	return errors.Join(err, j.close())
+}
+
+func (r *partitionReplay) openLeaders(ctx context.Context) (err error) {
+	open := func(t *kafka.Topic) (*replica, error) {
+		if p := r.snapshot.Partition(t.Name, r.result.Partition); p != nil && p.Leader != kafka.None {
+			return openReplica(ctx, r.client, t, p.ID, p.Leader)
+		}
+		return nil, nil
+	}
+	if r.target, err = open(r.topic); err != nil {
+		return err
+	}
+	switch original := r.result.Find(r.snapshot); {
+	case r.target == nil:
+		return errors.New("no leader; 'observer-patch status' shows the next steps")
+	case original == r.topic:
+		r.original = r.target
+	case original != nil:
+		r.original, err = open(original)
+	}
+	return err
+}
+
+// withBeginnings prepends to a segment the batches of the transactions that it continues. The leader has lost their
+// markers and may have aborted them since, so replaying only the segment would break atomicity. It also returns the
+// lowest offset at which the original partition can have a copy of any of these batches.
+func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batches stream, from int64, err error) {
+	producers, err := continuingProducers(s.read(ctx))
+	precedes := false
+	if err == nil && r.original != nil {
+		precedes, err = r.original.precedes(ctx, s)
+	}
+	if err != nil || !precedes {
+		r.result.Unverified += len(producers)
+		return s.read(ctx), 0, err
+	}
+	beginnings, err := r.original.openAt(ctx, s.From, producers)
+	r.result.Spanning += len(beginnings)
+	from = s.From
+	for _, offset := range beginnings {
+		from = min(from, offset)
+	}
+	return func(visit visitor) error {
+		err := r.original.read(ctx, from, s.From)(func(b recordbatch.Batch) error {
+			if first, ok := beginnings[b.Header.ProducerID]; ok && b.BaseOffset >= first {
+				return visit(b)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		return s.read(ctx)(visit)
+	}, from, err
+}
+
+// findCopies reads the target from an offset on, and marks the entries that it has: as originals, through a producer's
+// retry, or through an earlier replay.
+func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) error {
+	type candidate struct {
+		content     digest
+		offset      int64
+		transaction *transaction
+	}
+	var candidates []candidate
+	open := transactions{}
+	r.epochEnds = map[int32]int64{}
+	err := r.target.read(ctx, from, r.target.end)(func(b recordbatch.Batch) error {
+		r.epochEnds[b.Header.PartitionLeaderEpoch] = b.LastOffset + 1
+		t, err := open.track(b)
+		if err != nil || b.Count() == 0 {
+			return err
+		}
+		records, err := b.Records()
+		if content := fingerprint(records); x.byContent[content] != nil {
+			candidates = append(candidates, candidate{content, b.BaseOffset, t})
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("compare with the leader's log: %w", err)
+	}
+	for _, c := range candidates {
+		if c.transaction.outcome == Aborted {
+			for _, e := range x.byContent[c.content] {
+				e.transaction.revoked = true
+			}
+		} else if e := x.claim(c.content); e != nil {
+			e.present, e.offset = c.transaction.outcome != Undecided && c.offset < r.target.highWatermark, c.offset
+			e.transaction.blocked = e.transaction.blocked || !e.present
+		}
+	}
+	return nil
+}
+
+// cleanedUp reports whether the target had the batch, and retention or compaction explains its absence.
+func (r *partitionReplay) cleanedUp(j *journal, b recordbatch.Batch, t *transaction) bool {
+	offset, had := j.offsets[identify(b)]
+	if !had && r.target == r.original && !t.revoked {
+		offset, had = b.BaseOffset, b.LastOffset < r.epochEnds[b.Header.PartitionLeaderEpoch]
+	}
+	return had && (offset < r.target.start || r.topic.Compacted && offset < r.target.end)
+}
+
+func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordbatch.Batch, e *entry) error {
+	switch t := e.transaction; {
+	case t.outcome == Aborted:
+		r.result.Aborted += b.Count()
+	case e.present || !t.blocked && r.cleanedUp(j, b, t):
+		r.result.Present += b.Count()
+	case t.outcome == Undecided && !r.options.IncludeOpen:
+		r.result.Open += b.Count()
+	case t.blocked:
+		r.result.Blocked += b.Count()
+	default:
+		if err := r.produce(ctx, b, e); err != nil {
+			return fmt.Errorf("replay offset %d: %w", b.BaseOffset, err)
+		}
+		r.result.Replayed += b.Count()
+		r.result.Expired = r.result.Expired || r.target == r.original && b.BaseOffset < r.target.start
+	}
+	if !e.present || r.options.DryRun {
+		return nil
+	}
+	return j.record(identify(b), e.offset)
+}
+
+func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *entry) error {
+	detached, err := b.Detach()
+	if err != nil || r.options.DryRun {
+		return err
+	}
+	e.offset, err = r.target.produce(ctx, detached)
+	e.present = err == nil
+	return err
+}

@@ -1,0 +1,226 @@
+// Package salvage exports records that a partition's leader does not have, and produces them again.
+//
+// An export is a flat directory. Each segment in it is a plain Kafka log segment, NAME.log, with a manifest, NAME.json,
+// that is written last. Names derive from the content, so any number of runs can share a directory.
+package salvage
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/google/renameio/v2"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/internal/errkind"
+)
+
+const (
+	// noTopicID stands for the ID of a topic that has none, and maxTopicLength is where file names cut a topic's name.
+	// Both follow saveRecords in the broker patch.
+	noTopicID      = "none"
+	maxTopicLength = 120
+	// segmentSuffix precedes the extensions of a segment and of its manifest.
+	segmentSuffix = ".export"
+)
+
+// Origin identifies the partition that records come from.
+type Origin struct {
+	// ClusterID is empty for saved files that were copied without their meta.properties.
+	ClusterID string `json:"clusterId"`
+	// Topic is cut to 120 characters if it comes from a saved file.
+	Topic string `json:"topic"`
+	// TopicID is in Kafka's base64 form, or "none".
+	TopicID   string `json:"topicId"`
+	Partition int32  `json:"partition"`
+}
+
+// String returns the partition name, such as "orders-0".
+func (o Origin) String() string { return fmt.Sprintf("%s-%d", o.Topic, o.Partition) }
+
+// Find returns the topic that the records come from, or nil if it was deleted or s is another cluster.
+func (o Origin) Find(s *kafka.Snapshot) *kafka.Topic {
+	if o.ClusterID != "" && o.ClusterID != s.ClusterID {
+		return nil
+	}
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		if strings.HasPrefix(t.Name, o.Topic) && topicID(t) == o.TopicID && (o.TopicID != noTopicID || t.Name == o.Topic) {
+			return t
+		}
+	}
+	return nil
+}
+
+// key is equal for the origins of one partition, whether they come from a broker or from saved files.
+func (o Origin) key() string {
+	return fmt.Sprintf("%.*s %s %010d", maxTopicLength, o.Topic, o.TopicID, o.Partition)
+}
+
+func topicID(t *kafka.Topic) string {
+	if t.ID == [16]byte{} {
+		return noTopicID
+	}
+	return base64.RawURLEncoding.EncodeToString(t.ID[:])
+}
+
+// Segment is the manifest of a contiguous part of one replica's log.
+type Segment struct {
+	Origin
+	// From is the first offset, and Until the one after the last.
+	From  int64 `json:"from"`
+	Until int64 `json:"until"`
+	// Epoch is the leader epoch of the first batch.
+	Epoch int32 `json:"epoch"`
+	// Records includes those of aborted and open transactions, but no control records.
+	Records int64  `json:"records"`
+	Bytes   int64  `json:"bytes"`
+	SHA256  string `json:"sha256"`
+
+	path string
+}
+
+// read streams the segment. It ends with an [errkind.Integrity] error if the file does not match the manifest.
+func (s Segment) read(ctx context.Context) stream {
+	return func(visit visitor) error {
+		f, err := openFile(s.path)
+		if err != nil {
+			return errkind.Integrity.Wrap(err)
+		}
+		defer f.Close()
+		sum := sha256.New()
+		err = readBatches(ctx, io.TeeReader(f, sum), visit)
+		if errors.Is(err, recordbatch.ErrCorrupt) {
+			return errkind.Integrity.Errorf("%s: %w; export it again", s.path, err)
+		}
+		if err == nil && hex.EncodeToString(sum.Sum(nil)) != s.SHA256 {
+			return errkind.Integrity.Errorf("%s does not have the SHA-256 in its manifest; export it again", s.path)
+		}
+		return err
+	}
+}
+
+// writeSegment stores batches in dir, which the caller must sync. If there are none, it writes nothing.
+func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
+	s := Segment{Origin: origin}
+	f, err := os.CreateTemp(dir, ".segment-*.tmp")
+	if err != nil {
+		return s, err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	sum := sha256.New()
+	out := bufio.NewWriter(io.MultiWriter(f, sum))
+	err = batches(func(b recordbatch.Batch) error {
+		if s.Bytes == 0 {
+			s.From, s.Epoch = b.BaseOffset, b.Header.PartitionLeaderEpoch
+		}
+		s.Until, s.Records, s.Bytes = b.LastOffset+1, s.Records+b.Count(), s.Bytes+int64(len(b.Raw))
+		_, err := out.Write(b.Raw)
+		return err
+	})
+	if err != nil || s.Bytes == 0 {
+		return s, err
+	}
+	if err := cmp.Or(out.Flush(), f.Sync()); err != nil {
+		return s, err
+	}
+	s.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	manifest, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return s, err
+	}
+	// kafka-dump-log expects the base offset before the first dot.
+	name := filepath.Join(dir, fmt.Sprintf("%d.%d.%.8x.%.*s-%d%s",
+		s.From, s.Until, sha256.Sum256(manifest), maxTopicLength, s.Topic, s.Partition, segmentSuffix))
+	s.path = name + ".log"
+	if err := os.Rename(f.Name(), s.path); err != nil {
+		return s, err
+	}
+	return s, renameio.WriteFile(name+".json", append(manifest, '\n'), 0o600, renameio.WithTempDir(dir))
+}
+
+// Export is a set of segments in one directory, sorted by partition, leader epoch and offset.
+type Export struct {
+	Dir      string
+	Segments []Segment
+}
+
+// Open reads the manifests in dir. It returns an [errkind.Invalid] error if there are none, and an [errkind.Integrity]
+// error if a segment has none.
+func Open(dir string) (Export, error) {
+	e := Export{Dir: dir}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return e, errkind.Invalid.Wrap(err)
+	}
+	var names []string
+	for _, entry := range entries {
+		if name := strings.TrimSuffix(entry.Name(), filepath.Ext(entry.Name())); strings.HasSuffix(name, segmentSuffix) &&
+			!strings.HasPrefix(name, ".") {
+			names = append(names, filepath.Join(dir, name))
+		}
+	}
+	for _, name := range slices.Compact(names) {
+		s := Segment{path: name + ".log"}
+		manifest, err := os.ReadFile(name + ".json")
+		if err == nil {
+			err = json.Unmarshal(manifest, &s)
+		}
+		if errors.Is(err, fs.ErrPermission) {
+			return e, err
+		}
+		if err != nil {
+			return e, errkind.Integrity.Errorf("manifest of %s: %w; export it again, or move it away", s.path, err)
+		}
+		e.Segments = append(e.Segments, s)
+	}
+	if len(e.Segments) == 0 {
+		return e, errkind.Invalid.Errorf("%s has no exported records; see 'observer-patch salvage export --help'", dir)
+	}
+	e.normalize()
+	return e, nil
+}
+
+// normalize sorts the segments, and drops empty and repeated ones.
+func (e *Export) normalize() {
+	e.Segments = slices.DeleteFunc(e.Segments, func(s Segment) bool { return s.path == "" })
+	slices.SortFunc(e.Segments, func(a, b Segment) int {
+		return cmp.Or(cmp.Compare(a.key(), b.key()), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.From, b.From),
+			cmp.Compare(a.path, b.path))
+	})
+	e.Segments = slices.Compact(e.Segments)
+}
+
+// partitions groups the segments by partition.
+func (e Export) partitions() [][]Segment {
+	var groups [][]Segment
+	for i, s := range e.Segments {
+		if i == 0 || s.key() != e.Segments[i-1].key() {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], s)
+	}
+	return groups
+}
+
+// Size counts the partitions and records. A record counts once for each segment that has it.
+func (e Export) Size() (partitions int, records int64) {
+	for _, s := range e.Segments {
+		records += s.Records
+	}
+	return len(e.partitions()), records
+}
