@@ -3,8 +3,9 @@ package segment
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"time"
+
+	"observer-patch/internal/cluster/recordbatch"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,21 +29,18 @@ func Encode(created time.Time, records ...Record) []byte {
 		body := record.AppendTo(make([]byte, 0, 64))[1:] // without the length, which is still 0
 		batch.Records = append(binary.AppendVarint(batch.Records, int64(len(body))), body...)
 	}
-	batch.Length = int32(headerSize - prefixSize + len(batch.Records))
-	raw := batch.AppendTo(make([]byte, 0, headerSize+len(batch.Records)))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[attributesAt:], crc32.MakeTable(crc32.Castagnoli)))
-	return raw
+	return recordbatch.Seal(batch).Raw
 }
 
 var decompressor = kgo.DefaultDecompressor()
 
 // Decode returns the records of consecutive batches, without transaction markers. It ignores an incomplete last batch,
-// and wraps [ErrCorrupt] for an invalid one.
+// and wraps [recordbatch.ErrCorrupt] for an invalid one.
 func Decode(batches []byte) ([]Record, error) {
 	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
 		&kmsg.FetchResponseTopicPartition{RecordBatches: batches}, decompressor, nil)
 	if fetched.Err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrCorrupt, fetched.Err)
+		return nil, fmt.Errorf("%w: %w", recordbatch.ErrCorrupt, fetched.Err)
 	}
 	records := make([]Record, len(fetched.Records))
 	for i, r := range fetched.Records {
