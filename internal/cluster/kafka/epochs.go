@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// compareEpochs sets Common and Diverged for the followers that are not trusted. Whole epoch histories are read only for
-// partitions that are leaderless, or have a follower that is not a prefix of its leader.
+// compareEpochs sets Common and Diverged for the followers that are not trusted. Whole epoch histories are read only
+// for partitions that are leaderless, or have a follower that is not a prefix of its leader.
 func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	followers := s.replicas(func(r replica) bool { return !r.trusted && r.comparable() })
 	in.confirmPrefixes(ctx, followers)

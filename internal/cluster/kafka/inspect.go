@@ -68,8 +68,8 @@ type replica struct {
 
 func (r replica) leads() bool { return r.Broker == r.partition.Leader }
 
-// trusted reports whether the replica is an in-sync full replica, whose log the leader vouches for. An observer that the
-// truncation guard has stopped can remain in the ISR for replica.lag.time.max.ms.
+// trusted reports whether the replica is an in-sync full replica, whose log the leader vouches for. An observer that
+// the truncation guard has stopped can remain in the ISR for replica.lag.time.max.ms.
 func (s *Snapshot) trusted(t *Topic, p *Partition, broker int32) bool {
 	return p.Leader != None && slices.Contains(p.ISR, broker) && !s.Listed(t.Name, broker)
 }

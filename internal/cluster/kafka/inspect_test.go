@@ -22,6 +22,7 @@ type stubLog struct {
 	led    int32 // the last epoch in which the broker led, if above 0
 	// ends are successive answers for the log end offset, of which the last repeats; by default len(epochs).
 	ends     []int64
+	deposed  bool
 	fetchErr int16
 	requests atomic.Int32
 }
@@ -69,7 +70,7 @@ func (l *stubLog) Request(_ context.Context, req kmsg.Request) (kmsg.Response, e
 		for _, p := range req.Topics[0].Partitions {
 			r := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: l.lookUp(p.Timestamp)}
 			r.Timestamp = logCreated + 1000*r.Offset
-			if p.CurrentLeaderEpoch != NoEpoch && p.CurrentLeaderEpoch < l.led {
+			if p.CurrentLeaderEpoch != NoEpoch && l.deposed {
 				r.ErrorCode = kerr.FencedLeaderEpoch.Code
 			}
 			topic.Partitions = append(topic.Partitions, r)
@@ -188,13 +189,13 @@ func TestFollowerUnderConcurrentWrites(t *testing.T) {
 		samples []int64 // the leader's is 100
 		want    Log
 	}{
-		"caught up":                        {[]int64{100}, Log{End: Known[int64](100)}},
-		"overtakes the sample":             {[]int64{90, 120}, Log{End: Known[int64](100)}},
-		"far away":                         {[]int64{80, 88, 95, 130}, Log{End: Known[int64](100), Trail: 12, Delay: 3 * firstPause}},
-		"lagging":                          {[]int64{50, 60}, Log{End: Known[int64](60), Trail: 40, Delay: 59*time.Minute + CatchUpWindow}},
-		"stalled":                          {[]int64{0}, Log{End: Known[int64](0), Trail: 100, Delay: time.Hour + CatchUpWindow, Stalled: true}},
-		"truncates an unacknowledged tail": {[]int64{110, 110, 100}, Log{End: Known[int64](100)}},
-		"keeps its tail":                   {[]int64{110}, Log{End: Known[int64](110), Stalled: true, Diverged: true}},
+		"caught up": {[]int64{100}, Log{End: Known[int64](100)}},
+		"overtakes": {[]int64{90, 120}, Log{End: Known[int64](100)}},
+		"far away":  {[]int64{80, 88, 95, 130}, Log{End: Known[int64](100), Trail: 12, Delay: 3 * firstPause}},
+		"lagging":   {[]int64{50, 60}, Log{End: Known[int64](60), Trail: 40, Delay: 59*time.Minute + CatchUpWindow}},
+		"stalled":   {[]int64{0}, Log{End: Known[int64](0), Trail: 100, Delay: time.Hour + CatchUpWindow, Stalled: true}},
+		"truncates": {[]int64{110, 110, 100}, Log{End: Known[int64](100)}},
+		"diverged":  {[]int64{110}, Log{End: Known[int64](110), Stalled: true, Diverged: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			follower := &stubLog{epochs: make([]int32, c.samples[len(c.samples)-1]), ends: c.samples}
@@ -209,7 +210,7 @@ func TestFollowerUnderConcurrentWrites(t *testing.T) {
 
 func TestLeaderChangeIsNotDivergence(t *testing.T) {
 	for name, logs := range map[string][]*stubLog{
-		"the old leader knows":         {{epochs: []int32{1}, led: 2}, {epochs: []int32{1, 1}}},
+		"the old leader knows":         {{epochs: []int32{1}, deposed: true}, {epochs: []int32{1, 1}}},
 		"the old leader does not know": {{epochs: []int32{1}}, {epochs: []int32{1, 2}}},
 	} {
 		partitions, changed := readStubs(t, 1, 0, 1, logs...)
