@@ -31,11 +31,11 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 		if p.Leader == kafka.None || !sel.Matches(t.Name, id.String()) {
 			continue
 		}
-		for _, b := range without(p.Replicas, p.ISR) {
-			switch r := health.Of(s, t, p, b); r.Condition {
-			case health.Diverged:
+		for _, b := range p.Replicas {
+			switch r := health.Of(s, t, p, b); {
+			case r.Condition == health.Diverged:
 				diverged = append(diverged, DivergedReplica{id, p.Log(b), p.Log(p.Leader)})
-			case health.Unknown:
+			case r.Condition == health.Unknown && !slices.Contains(p.ISR, b):
 				unknown, cause = append(unknown, fmt.Sprintf("%s on broker %d", id, b)), r.Cause
 			}
 		}

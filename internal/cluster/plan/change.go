@@ -84,10 +84,16 @@ func (c change) unguards(broker int32) bool {
 	}
 }
 
+// inSync reports whether the leader vouches for the replica, even if it is unresponsive. A diverged observer can remain
+// in the ISR for a while.
+func (c change) inSync(broker int32) bool {
+	return slices.Contains(c.p.ISR, broker) && !c.p.Log(broker).Diverged
+}
+
 // keepsLeaderLog reports whether the partition has a leader, and Kafka keeps an in-sync copy of its log.
 func (c change) keepsLeaderLog() bool {
 	return c.p.Leader != kafka.None && slices.ContainsFunc(c.p.ISR, func(b int32) bool {
-		return !(c.reverts && c.deletes(b) && slices.Contains(c.p.Adding, b))
+		return c.inSync(b) && !(c.reverts && c.deletes(b) && slices.Contains(c.p.Adding, b))
 	})
 }
 

@@ -83,7 +83,7 @@ func (c change) loss(broker int32) (Loss, bool) {
 	replica, log := health.Of(c.s, c.t, c.p, broker), c.p.Log(broker)
 	var from kafka.Value[int64]
 	switch {
-	case c.keepsLeaderLog() && (replica.Condition.Redundant() || slices.Contains(c.p.ISR, broker)):
+	case c.keepsLeaderLog() && (replica.Condition.Redundant() || c.inSync(broker)):
 		return l, false
 	case replica.Condition == health.Offline:
 		l.Evidence = Offline
