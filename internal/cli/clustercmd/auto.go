@@ -12,11 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/plan"
-	"observer-patch/internal/textutil"
+	"observer-patch/internal/cluster/status"
 )
 
 // policies maps the arguments of auto to promotion policies.
@@ -121,8 +120,8 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 	if err := operate.CheckPatched(s); err != nil && on {
 		return err
 	}
-	if on {
-		lines = append(lines, quorumCaveat(s))
+	if risk := status.NewQuorum(s, nil).FailoverRisk(); on && risk != "" {
+		lines = append(lines, risk)
 	}
 	_, err = fmt.Fprintln(env.Out, strings.Join(append(lines, operate.Uncovered(s, topics)...), "\n"))
 	return err
@@ -149,17 +148,4 @@ func (o *autoOptions) setPolicy(
 		return nil, err
 	}
 	return plan.AwaitConfig(ctx, client, p.Config)
-}
-
-// quorumCaveat states which outages are too large for automatic promotion, because no ISR can change.
-func quorumCaveat(s *kafka.Snapshot) string {
-	if s.Observers.ZooKeeper {
-		return "It needs the ZooKeeper quorum; which zone outages that survives is unknown."
-	}
-	if s.Quorum != nil {
-		if least, most := (health.ControllerZones{}).Tolerance(s); least == most {
-			return fmt.Sprintf("It needs the controller quorum, which the loss of %s can break.", textutil.Count(most+1, "zone"))
-		}
-	}
-	return "It needs the controller quorum; which zone outages that survives is unknown."
 }
