@@ -275,6 +275,8 @@ func groups(env *Env) []group {
 		{"Run a cluster", []*cobra.Command{
 			clustercmd.NewStatus(env),
 			clustercmd.NewLag(env),
+			clustercmd.NewProtect(env),
+			clustercmd.NewSwitchover(env),
 			clustercmd.NewPromote(env),
 			clustercmd.NewDemote(env),
 			clustercmd.NewAuto(env),

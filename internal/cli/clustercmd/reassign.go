@@ -22,11 +22,8 @@ import (
 )
 
 type reassignOptions struct {
-	connection
-	throttle int64
-	backup   string
-	cancel   bool
-	dryRun   bool
+	moveOptions
+	cancel bool
 }
 
 // NewReassign returns the reassign command.
@@ -42,9 +39,11 @@ kafka-reassign-partitions, or the placement constraints of multi-region clusters
                               {"count": 1, "constraints": {"rack": "b"}}],
    "observers": [{"count": 1, "constraints": {"rack": "c"}}]}
 
-A placement moves as few replicas as possible. An observer is removed only once its successor has caught up.
-Replication is throttled until the end. If this command is interrupted, the reassignment continues in Kafka: run
-the same command again to finish it, or use --cancel.
+A placement spreads each partition over racks with as few moves as possible, and its observerPromotionPolicy
+becomes the topics' policy. Observers always go last, and one is removed only once its successor has caught up.
+
+Replication is throttled until the end. Throttles that others have set are never changed. If this command is
+interrupted, the reassignment continues in Kafka: run the same command again to finish it, or use --cancel.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
 'observer-patch status'.`,
@@ -53,78 +52,61 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
   observer-patch reassign --cancel`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runReassign(cmd.Context(), env, &o, args) },
 	}
-	o.connection.addFlags(cmd.Flags())
-	cmd.Flags().Int64Var(&o.throttle, "throttle", 50, "replication rate limit per broker in MB/s; 0 for no limit")
-	cmd.Flags().StringVar(&o.backup, "backup", "",
-		"write the current assignments to this file first; 'reassign' with it undoes the move")
-	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel ongoing reassignments and remove their throttle")
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would move, and change nothing")
+	o.addFlags(cmd.Flags())
+	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel ongoing reassignments, and remove this tool's throttle")
 	return cmd
 }
 
+
 func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args []string) error {
-	if o.throttle < 0 || o.throttle > 100_000 { // kafka-reassign-partitions takes bytes
-		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", o.throttle)
+	if err := o.validate(); err != nil {
+		return err
 	}
-	topics := args
-	var file *placement.File
-	if !o.cancel {
-		var err error
-		if file, topics, err = readPlacement(args); err != nil {
-			return errkind.Invalid.Wrap(err)
-		}
+	if o.cancel {
+		return runCancel(ctx, env, o, args)
+	}
+	file, topics, err := readPlacement(args)
+	if err != nil {
+		return errkind.Invalid.Wrap(err)
 	}
 	client, s, err := o.connectToChange(ctx, env, topics...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	if err := operate.ReadAll(ctx, client, s); err != nil {
-		return err
-	}
-	if o.cancel {
-		return cancelMoves(ctx, env, o, client, s)
-	}
-	moves, err := operate.PlanReassignment(s, file)
+	r, err := operate.PlanReassignment(s, file)
 	if err != nil {
 		return err
 	}
-	printMoves(ctx, env, client, s, moves)
-	if len(moves) == 0 {
+	printEdits(env, nil, r.Notes)
+	if len(r.Moves) == 0 {
 		fmt.Fprintln(env.Out, "every partition is where it should be")
 	}
-	if o.dryRun {
-		fmt.Fprintln(env.Out, "dry run: nothing was changed")
-		return nil
-	}
-	if o.backup != "" && len(moves) > 0 {
-		if err := writeBackup(o.backup, moves); err != nil {
-			return err
-		}
-	}
-	progress := &cmdutil.Progress{Out: env.Err}
-	moved, err := operate.MoveAll(ctx, client, s, moves, o.throttle*1_000_000, func(p operate.Progress) {
-		progress.Show(formatProgress(p))
-	})
-	progress.Clear()
-	if errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted; the reassignment continues in Kafka")
-	}
+	_, err = o.move(ctx, env, client, s, r)
+	return err
+}
+
+func runCancel(ctx context.Context, env *cmdutil.Env, o *reassignOptions, topics []string) error {
+	client, s, err := o.connectToChange(ctx, env, topics...)
 	if err != nil {
-		again := ""
-		if o.backup != "" {
-			again = ", without --backup,"
-		}
-		return fmt.Errorf("%w. Run the same command again%s to finish the move, or undo it with --cancel; "+
-			"both remove the throttle", err, again)
+		return err
 	}
-	if len(moves) == 0 {
-		return nil
+	defer client.Close()
+	r, err := operate.PlanCancel(s)
+	if err != nil {
+		return err
 	}
-	fmt.Fprintf(env.Out, "%s moved\n", textutil.Count(moved, "partition"))
-	if o.backup != "" {
-		fmt.Fprintf(env.Out, "undo: %s\n", o.command("observer-patch reassign "+o.backup))
+	printMoves(ctx, env, client, s, r.Moves)
+	printEdits(env, nil, r.Notes)
+	accepted, proceed, err := o.approve(ctx, env, s, r.Plan())
+	if !proceed {
+		return err
 	}
+	mover := operate.Mover{Client: client, Topics: r.Topics, Accepted: accepted}
+	if err := mover.Cancel(ctx, r.Plan()); err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Out, "%s cancelled\n", textutil.Count(len(r.Moves), "move"))
 	return nil
 }
 
@@ -155,69 +137,7 @@ func readPlacement(args []string) (*placement.File, []string, error) {
 	return f, slices.Compact(topics), nil
 }
 
-func cancelMoves(
-	ctx context.Context, env *cmdutil.Env, o *reassignOptions, client *kafka.Client, s *kafka.Snapshot,
-) error {
-	moves, err := operate.PlanCancel(s)
-	if err != nil {
-		return err
-	}
-	printMoves(ctx, env, client, s, moves)
-	if o.dryRun {
-		fmt.Fprintln(env.Out, "dry run: nothing was changed")
-		return nil
-	}
-	if err := operate.Cancel(ctx, client, s, moves); err != nil {
-		return err
-	}
-	fmt.Fprintf(env.Out, "%s cancelled\n", textutil.Count(len(moves), "move"))
-	return nil
-}
 
-// printMoves prints the plan and the amount of data to replicate.
-func printMoves(ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, moves []operate.Move) {
-	if len(moves) == 0 {
-		return
-	}
-	sizes := operate.Sizes(ctx, client, s)
-	var total int64
-	_ = cmdutil.PrintRows(env.Out, "table", moves, table.Row{"PARTITION", "CURRENT", "TARGET", "COPY TO", "SIZE"},
-		func(m operate.Move) table.Row {
-			size := sizes[operate.Replica{
-				Topic: m.Topic, Partition: m.Partition, Broker: s.Partition(m.Topic, m.Partition).Leader,
-			}]
-			total += size * int64(len(m.Copies))
-			return table.Row{m, cmdutil.Join(m.From), cmdutil.Join(m.To), cmdutil.Join(m.Copies), formatSize(size)}
-		})
-	if total > 0 {
-		fmt.Fprintf(env.Out, "\n%s to copy\n", formatSize(total))
-	}
-}
 
-// writeBackup never overwrites a file, which may hold the original assignments of a resumed move.
-func writeBackup(path string, moves []operate.Move) error {
-	if _, err := os.Lstat(path); err == nil {
-		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; "+
-			"leave --backup out to finish that, or name another file", path)
-	}
-	text, err := json.MarshalIndent(operate.RollbackPlan(moves), "", " ")
-	if err != nil {
-		return err
-	}
-	return outdir.WriteFile(path, append(text, '\n'))
-}
 
-// formatProgress returns the progress line of a reassignment.
-func formatProgress(p operate.Progress) string {
-	text := textutil.Count(p.Left, "partition") + " left"
-	if p.Total > 0 {
-		text = fmt.Sprintf("%d%% of %s copied, %s", 100*p.Copied/p.Total, formatSize(p.Total), text)
-	}
-	if p.Waiting != "" {
-		text += "; waiting: " + p.Waiting
-	}
-	return text
-}
 
-// formatSize formats a number of bytes in SI units, such as "1.5 GB".
-func formatSize(n int64) string { return humanize.Bytes(uint64(max(n, 0))) }

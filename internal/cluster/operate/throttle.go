@@ -2,92 +2,137 @@ package operate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
 )
 
-const followerRate = "follower.replication.throttled.rate"
+// Replication throttles (KIP-73) are shared with other tools, and Kafka does not record who set them. Ours are written
+// with a leading zero, which Kafka accepts and preserves: the entry 7:04, the rate 050000000. No others are changed.
+// Only followers are throttled, because a leader throttle would also slow down existing observers.
 
-func throttledReplica(partition, broker int32) string { return fmt.Sprintf("%d:%d", partition, broker) }
+func ownEntry(partition, broker int32) string { return fmt.Sprintf("%d:0%d", partition, broker) }
 
-// throttle limits the moves to rate bytes per second per broker (KIP-73). Only followers are throttled: a leader
-// throttle would also slow down existing observers.
-func throttle(ctx context.Context, client *kafka.Client, moves []Move, rate int64) error {
-	var brokers []int32
-	lists := map[string][]string{}
-	for _, m := range moves {
-		for _, b := range m.Copies {
-			brokers = append(brokers, b)
-			lists[m.Topic] = append(lists[m.Topic], throttledReplica(m.Partition, b))
-		}
-	}
-	slices.Sort(brokers)
-	if brokers = slices.Compact(brokers); len(brokers) == 0 {
-		return nil
-	}
-	change := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: followerRate}} // an earlier command may have set it
-	if rate > 0 {
-		value := strconv.FormatInt(rate, 10)
-		change = []kadm.AlterConfig{{Name: followerRate, Value: &value}}
-	}
-	if err := alterConfigs(client.Admin().AlterBrokerConfigs(ctx, change, brokers...)); err != nil {
-		return err
-	}
-	for topic, list := range lists {
-		value := strings.Join(list, ",")
-		if err := alterConfigs(client.Admin().AlterTopicConfigs(ctx, []kadm.AlterConfig{
-			{Name: kafka.ThrottledReplicas, Value: &value},
-		}, topic)); err != nil {
-			return err
-		}
-	}
-	return nil
+func parseOwnEntry(entry string) (partition, broker int32, own bool) {
+	_, err := fmt.Sscanf(entry, "%d:0%d", &partition, &broker)
+	return partition, broker, err == nil
 }
 
-// unthrottle removes the throttle from the topics in s, and from the brokers on which no other topic needs it. Topic
-// configurations go last, so that a later command retries after a failure.
-func unthrottle(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) error {
-	var topics []string
-	for _, t := range s.Topics {
-		if t.Throttled != "" {
-			topics = append(topics, t.Name)
+func hasForeignThrottle(t *kafka.Topic) bool {
+	return slices.ContainsFunc(strings.Split(t.Throttled, ","), func(entry string) bool {
+		_, _, own := parseOwnEntry(entry)
+		return entry != "" && !own
+	})
+}
+
+func isOwnRate(rate string) bool { return len(rate) > 1 && rate[0] == '0' }
+
+// throttledReplicas returns the topic's list of throttled replicas with entries for the moves, if limited is set. Of
+// our earlier entries, it keeps those of other partitions that are still being reassigned.
+func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited bool) string {
+	if strings.TrimSpace(t.Throttled) == "*" {
+		return t.Throttled
+	}
+	moves = filter(moves, func(m Move) bool { return m.Topic == t.Name })
+	entries := filter(strings.Split(t.Throttled, ","), func(entry string) bool {
+		id, broker, own := parseOwnEntry(entry)
+		if !own {
+			return entry != ""
 		}
-	}
-	if len(topics) == 0 {
-		return nil
-	}
-	all, err := client.Snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	remove := func(name string) []kadm.AlterConfig { return []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: name}} }
-	for _, b := range all.Brokers {
-		needed := slices.ContainsFunc(all.Topics, func(t kafka.Topic) bool {
-			return !slices.Contains(topics, t.Name) && strings.Contains(t.Throttled+",", fmt.Sprintf(":%d,", b.ID))
-		})
-		if b.Alive && !needed {
-			if err := alterConfigs(client.Admin().AlterBrokerConfigs(ctx, remove(followerRate), b.ID)); err != nil {
-				return err
+		p := s.Partition(t.Name, id)
+		return p != nil && slices.Contains(p.Adding, broker) &&
+			!slices.ContainsFunc(moves, func(m Move) bool { return m.Partition == id })
+	})
+	for _, m := range moves {
+		for _, b := range m.Copies {
+			if limited {
+				entries = append(entries, ownEntry(m.Partition, b))
 			}
 		}
 	}
-	return alterConfigs(client.Admin().AlterTopicConfigs(ctx, remove(kafka.ThrottledReplicas), topics...))
+	return strings.Join(entries, ",")
 }
 
-func alterConfigs(resps kadm.AlterConfigsResponses, err error) error {
-	errs := []error{err}
-	for _, a := range resps {
-		errs = append(errs, a.Err)
+// setThrottle limits the moves to rate bytes per second per receiving broker, or not at all if rate is 0, and removes
+// what finished moves of the topics have left behind.
+func setThrottle(ctx context.Context, client *kafka.Client, topics []string, moves []Move, rate int64) error {
+	s, err := client.Snapshot(ctx)
+	if err != nil {
+		return err
 	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("change the throttle: %s", kafka.Reason(err, "ALTER_CONFIGS on the cluster and the topics"))
+	var lists, rates []kafka.ConfigChange
+	throttled := map[int32]bool{}
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		list := t.Throttled
+		if slices.Contains(topics, t.Name) {
+			if !t.MinISR.Known {
+				return fmt.Errorf("the throttle of %s cannot be read: %s", t.Name, strings.Join(s.Missing, "; "))
+			}
+			list = throttledReplicas(s, t, moves, rate > 0)
+		}
+		if list != t.Throttled {
+			lists = append(lists, setConfig(kmsg.ConfigResourceTypeTopic, t.Name, kafka.ThrottledReplicas, list))
+		}
+		for entry := range strings.SplitSeq(list, ",") {
+			if _, broker, own := parseOwnEntry(entry); own {
+				throttled[broker] = true
+			}
+		}
 	}
-	return nil
+	for _, b := range s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !b.Unresponsive }) {
+		current, err := client.FollowerRate(ctx, b)
+		if err != nil {
+			return err
+		}
+		want := current
+		switch {
+		case current != "" && !isOwnRate(current):
+		case rate > 0 && receives(moves, b):
+			want = fmt.Sprintf("0%d", rate)
+		case !throttled[b]:
+			want = ""
+		}
+		if want != current {
+			rates = append(rates, setConfig(kmsg.ConfigResourceTypeBroker, fmt.Sprint(b), kafka.FollowerRateKey, want))
+		}
+	}
+	// The lists go last, so that status reports an interrupted removal.
+	if err := client.AlterConfigs(ctx, rates...); err != nil {
+		return err
+	}
+	return client.AlterConfigs(ctx, lists...)
+}
+
+// ForeignRates describes the rate limits that others have set on the receiving brokers, and that apply instead of ours.
+func ForeignRates(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, moves []Move) (string, error) {
+	var found []string
+	for _, b := range s.BrokersWhere(func(b kafka.Broker) bool { return receives(moves, b.ID) }) {
+		rate, err := client.FollowerRate(ctx, b)
+		if err != nil {
+			return "", err
+		}
+		if rate != "" && !isOwnRate(rate) {
+			found = append(found, fmt.Sprintf("%s bytes/s on broker %d", rate, b))
+		}
+	}
+	return textutil.JoinFirst(found), nil
+}
+
+func receives(moves []Move, broker int32) bool {
+	return slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.Copies, broker) })
+}
+
+// setConfig returns the change that sets a key, or deletes it if value is empty.
+func setConfig(kind kmsg.ConfigResourceType, resource, key, value string) kafka.ConfigChange {
+	op := kafka.ConfigOp{Op: kmsg.IncrementalAlterConfigOpDelete, Name: key}
+	if value != "" {
+		op.Op, op.Value = kmsg.IncrementalAlterConfigOpSet, &value
+	}
+	return kafka.ConfigChange{ResourceType: kind, ResourceName: resource, Configs: []kafka.ConfigOp{op}}
 }

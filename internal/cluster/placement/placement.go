@@ -19,7 +19,7 @@ type File struct {
 	Partitions []Assignment `json:"partitions,omitempty"`
 	Replicas   []Constraint `json:"replicas,omitempty"`
 	Observers  []Constraint `json:"observers,omitempty"`
-	// ObserverPromotionPolicy has no effect: 'observer-patch auto' sets the policy.
+	// ObserverPromotionPolicy is under-min-isr, under-replicated or leader-is-observer.
 	ObserverPromotionPolicy string `json:"observerPromotionPolicy,omitempty"`
 }
 
@@ -95,82 +95,3 @@ func (f *File) checkPartitions() error {
 	return nil
 }
 
-// Broker is a broker that can hold replicas.
-type Broker struct {
-	ID       int32
-	Rack     string
-	Observer bool
-	// Replicas is the broker's replica count. New replicas go to the least loaded brokers.
-	Replicas int
-}
-
-// Assign returns an assignment that satisfies the constraints, with observers last. It retains as many current replicas
-// as possible, in order, and updates the counts in brokers. It fails if a rack has too few brokers.
-func (f *File) Assign(current []int32, brokers []Broker) ([]int32, error) {
-	replicas, err := choose(f.Replicas, current, brokers, false)
-	if err != nil {
-		return nil, err
-	}
-	observers, err := choose(f.Observers, current, brokers, true)
-	if err != nil {
-		return nil, err
-	}
-	to := append(replicas, observers...)
-	for i, b := range brokers {
-		if slices.Contains(to, b.ID) {
-			brokers[i].Replicas++
-		}
-		if slices.Contains(current, b.ID) {
-			brokers[i].Replicas--
-		}
-	}
-	return to, nil
-}
-
-// choose picks brokers for each constraint, preferring current replicas and then the least loaded.
-func choose(constraints []Constraint, current []int32, brokers []Broker, observers bool) ([]int32, error) {
-	position := func(id int32) int {
-		if i := slices.Index(current, id); i >= 0 {
-			return i
-		}
-		return len(current)
-	}
-	free := slices.DeleteFunc(slices.Clone(brokers), func(b Broker) bool { return b.Observer != observers })
-	slices.SortStableFunc(free, func(a, b Broker) int {
-		return cmp.Or(cmp.Compare(position(a.ID), position(b.ID)), cmp.Compare(a.Replicas, b.Replicas),
-			cmp.Compare(a.ID, b.ID))
-	})
-	// Constraints without a rack are satisfied last.
-	ordered := slices.Clone(constraints)
-	slices.SortStableFunc(ordered, func(a, b Constraint) int {
-		return cmp.Compare(b.Constraints.Rack, a.Constraints.Rack)
-	})
-	var out []int32
-	for _, c := range ordered {
-		rack, left := c.Constraints.Rack, c.Count
-		free = slices.DeleteFunc(free, func(b Broker) bool {
-			if left == 0 || rack != "" && b.Rack != rack {
-				return false
-			}
-			left--
-			out = append(out, b.ID)
-			return true
-		})
-		if left > 0 {
-			return nil, shortage(rack, c.Count, c.Count-left, observers)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b int32) int { return cmp.Compare(position(a), position(b)) })
-	return out, nil
-}
-
-func shortage(rack string, want, have int, observers bool) error {
-	where, kind, hint := "the cluster", "brokers that are not observers", ""
-	if rack != "" {
-		where = fmt.Sprintf("rack %q", rack)
-	}
-	if observers {
-		kind, hint = "observers", "; make brokers observers with 'observer-patch demote'"
-	}
-	return fmt.Errorf("%s needs %d running %s, and has %d%s", where, want, kind, have, hint)
-}

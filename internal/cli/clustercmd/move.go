@@ -1,0 +1,149 @@
+package clustercmd
+
+import (
+	"encoding/json"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/pflag"
+
+	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/safefs/outdir"
+)
+
+// moveOptions holds the flags of the commands that reassign partitions.
+type moveOptions struct {
+	connection
+	approval
+	throttle int64
+	backup   string
+}
+
+func (o *moveOptions) addFlags(f *pflag.FlagSet) {
+	o.connection.addFlags(f)
+	o.approval.addFlags(f)
+	f.Int64Var(&o.throttle, "throttle", 50, "replication rate limit per broker in MB/s; 0 for no limit")
+	f.StringVar(&o.backup, "backup", "",
+		"write the current assignments to this file first; 'reassign' with it undoes the move")
+}
+
+func (o *moveOptions) validate() error {
+	if o.throttle < 0 || o.throttle > 100_000 { // kafka-reassign-partitions takes bytes
+		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", o.throttle)
+	}
+	return nil
+}
+
+// move prints, approves and carries out a reassignment. done is false after an error or a dry run.
+func (o *moveOptions) move(
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, r operate.Reassignment,
+) (done bool, err error) {
+	printMoves(ctx, env, client, s, r.Moves)
+	if err := o.warn(ctx, env, client, s, r.Moves); err != nil {
+		return false, err
+	}
+	accepted, proceed, err := o.approve(ctx, env, s, r.Plan())
+	if !proceed {
+		return false, err
+	}
+	again := "Run the same command again"
+	if o.backup != "" && len(r.Moves) > 0 {
+		if err := writeBackup(o.backup, r.Moves); err != nil {
+			return false, err
+		}
+		fmt.Fprintf(env.Out, "undo: %s\n", o.command("observer-patch reassign "+textutil.ShellQuote(o.backup)))
+		again += ", without --backup,"
+	}
+	progress := &cmdutil.Progress{Out: env.Err}
+	mover := operate.Mover{
+		Client: client, Topics: r.Topics, Rate: o.throttle * 1_000_000, Accepted: accepted,
+		Progress: func(p operate.Progress) { progress.Show(formatProgress(p)) },
+	}
+	if err := mover.Configure(ctx, r.Config); err != nil {
+		return false, err
+	}
+	moved, err := mover.Run(ctx, r.Moves)
+	progress.Clear()
+	if err != nil {
+		return false, resumable(err, "Submitted reassignments continue in Kafka. "+again+
+			" to finish the move, or run 'observer-patch reassign --cancel'; both remove the throttle")
+	}
+	if len(r.Moves) > 0 {
+		fmt.Fprintf(env.Out, "%s moved\n", textutil.Count(moved, "partition"))
+	}
+	return true, nil
+}
+
+// warn reports rate limits that override --throttle, and asks before moves that interrupt writes.
+func (o *moveOptions) warn(
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, moves []operate.Move,
+) error {
+	rates, err := operate.ForeignRates(ctx, client, s, moves)
+	if err != nil {
+		return err
+	}
+	if rates != "" && o.throttle > 0 {
+		fmt.Fprintf(env.Out, "An existing rate limit applies instead of --throttle: %s.\n", rates)
+	}
+	paused := operate.PausedWrites(s, moves)
+	if len(paused) == 0 {
+		return nil
+	}
+	fmt.Fprintf(env.Out, "Writes to %s fail until new replicas have caught up: min.insync.replicas exceeds the current "+
+		"replication factor. To avoid that, lower it for the move.\n", textutil.JoinFirst(paused))
+	return confirm(ctx, env, o.yes || o.dryRun, "Interrupt these writes?")
+}
+
+// resumable adds to err how to continue. Unlike a plain cancellation, the result is always printed in full.
+func resumable(err error, advice string) error {
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("interrupted")
+	}
+	return fmt.Errorf("%w. %s", err, advice)
+}
+
+// printMoves prints the moves and the amount of data to replicate.
+func printMoves(ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, moves []operate.Move) {
+	if len(moves) == 0 {
+		return
+	}
+	sizes := client.LogSizes(ctx, s)
+	var total int64
+	_ = cmdutil.PrintRows(env.Out, "table", moves, table.Row{"partition", "current", "target", "copy to", "size"},
+		func(m operate.Move) table.Row {
+			size := sizes[s.Partition(m.Topic, m.Partition).Leader][m.PartitionID]
+			total += size * int64(len(m.Copies))
+			return table.Row{m, cmdutil.Join(m.From), cmdutil.Join(m.To), cmdutil.Join(m.Copies), formatSize(size)}
+		})
+	if total > 0 {
+		fmt.Fprintf(env.Out, "\n%s to copy\n", formatSize(total))
+	}
+}
+
+// writeBackup never overwrites a file, which may hold the original assignments of a resumed move.
+func writeBackup(path string, moves []operate.Move) error {
+	if _, err := os.Lstat(path); err == nil {
+		return errkind.Refused.Errorf("--backup: %s exists, and may be what undoes an unfinished move; "+
+			"leave --backup out to finish that, or name another file", path)
+	}
+	text, err := json.MarshalIndent(operate.RollbackPlan(moves), "", " ")
+	if err != nil {
+		return err
+	}
+	return outdir.WriteFile(path, append(text, '\n'))
+}
+
+// formatProgress returns the progress line of a reassignment.
+func formatProgress(p operate.Progress) string {
+	text := textutil.Count(p.Left, "partition") + " left"
+	if p.Total > 0 {
+		text = fmt.Sprintf("%d%% of %s copied, %s", 100*p.Copied/p.Total, formatSize(p.Total), text)
+	}
+	if p.Waiting != "" {
+		text += "; waiting: " + p.Waiting
+	}
+	return text
+}
+
+// formatSize formats a number of bytes in SI units, such as "1.5 GB".
+func formatSize(n int64) string { return humanize.Bytes(uint64(max(n, 0))) }

@@ -1,0 +1,106 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+type switchoverOptions struct {
+	connection
+	approval
+	topics  operate.TopicSelection
+	racks   []string
+	timeout time.Duration
+}
+
+// NewSwitchover returns the switchover command.
+func NewSwitchover(env *cmdutil.Env) *cobra.Command {
+	var o switchoverOptions
+	cmd := &cobra.Command{
+		Use:   "switchover --to RACK (--all | TOPIC...)",
+		Short: "Move leadership to the other site without data loss",
+		Long: `Make the replicas in the given racks the in-sync replicas, and all others observers. The site first joins the
+ISRs, so every election is clean, and producers only retry. The same command with the other site switches back.
+
+Every partition needs min.insync.replicas replicas on the site, all of them caught up. If controllers are
+offline, the quorum must survive one more failure. A second run finishes an interrupted switchover.
+
+--all also changes the cluster default, which new topics follow. Named topics require KRaft.
+
+Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
+		Example: `  observer-patch switchover --to west --all --dry-run
+  observer-patch switchover --to east-a,east-b orders payments`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runSwitchover(cmd.Context(), env, &o) },
+	}
+	o.connection.addFlags(cmd.Flags())
+	o.approval.addFlags(cmd.Flags())
+	selectTopics(cmd, &o.topics)
+	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the site that is to lead")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
+	return cmd
+}
+
+func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) error {
+	if len(o.racks) == 0 {
+		return errkind.Invalid.Errorf("which site? Name its racks with --to; 'observer-patch status -v' lists them")
+	}
+	start := time.Now()
+	client, s, err := o.connectToChange(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	sw, err := operate.PlanSwitchover(s, o.racks, o.topics)
+	if err != nil {
+		return err
+	}
+	site := textutil.JoinAnd(o.racks)
+	printEdits(env, sw.Edits, nil)
+	fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
+		sw.Moving, textutil.Count(sw.Partitions, "partition"), site)
+	if !sw.SiteHasQuorum {
+		fmt.Fprintf(env.Out, "The quorum does not move, and is not known to survive in %s alone. "+
+			"Check that before you shut down the other site.\n", site)
+	}
+	accepted, proceed, err := o.approve(ctx, env, s, sw.Promote)
+	if !proceed {
+		return err
+	}
+	wait, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	progress := &cmdutil.Progress{Out: env.Err}
+	err = sw.Run(wait, client, accepted, progress.Show)
+	progress.Clear()
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("timed out waiting for ISR changes after %s", o.timeout)
+	}
+	if err != nil {
+		return resumable(err, "Both sites may be in the ISRs; run the same command again to finish the switchover")
+	}
+	fmt.Fprintf(env.Out, "%s led from %s after %.1f s\n",
+		textutil.Count(sw.Partitions, "partition"), site, time.Since(start).Seconds())
+	if len(sw.From) > 0 {
+		fmt.Fprintf(env.Out, "undo: %s\n", o.commandTo(sw.From))
+	}
+	return printAvailability(ctx, env, &o.connection, client)
+}
+
+// commandTo returns the command line that switches the same topics over to other racks.
+func (o *switchoverOptions) commandTo(racks []string) string {
+	line := fmt.Sprintf("observer-patch switchover --to %s %s", textutil.ShellQuote(strings.Join(racks, ",")),
+		cmp.Or(strings.Join(o.topics.Named, " "), "--all"))
+	if len(o.topics.Ignored) > 0 {
+		line += " --ignore-topic " + strings.Join(o.topics.Ignored, ",")
+	}
+	return o.command(line)
+}

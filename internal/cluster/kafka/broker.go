@@ -1,0 +1,70 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// FollowerRateKey limits a broker's throttled followers, in bytes per second (KIP-73).
+const FollowerRateKey = "follower.replication.throttled.rate"
+
+// FollowerRate returns the broker's [FollowerRateKey] exactly as it was set, or "" if it is not.
+//
+// It needs DESCRIBE_CONFIGS on the cluster.
+func (c *Client) FollowerRate(ctx context.Context, broker int32) (string, error) {
+	resp, err := c.Ask(ctx, broker, &kmsg.DescribeConfigsRequest{
+		IncludeSynonyms: true,
+		Resources: []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(broker),
+			ConfigNames: []string{FollowerRateKey},
+		}},
+	})
+	if err != nil {
+		return "", err
+	}
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return "", fmt.Errorf("read the throttle of broker %d: %s", broker, Reason(err, "DESCRIBE_CONFIGS on the cluster"))
+		}
+		for _, entry := range r.Configs {
+			value := entry.Value
+			if len(entry.ConfigSynonyms) > 0 { // unlike the value, synonyms are never normalized
+				value = entry.ConfigSynonyms[0].Value
+			}
+			if entry.Name == FollowerRateKey && entry.Source != kmsg.ConfigSourceDefaultConfig && value != nil {
+				return *value, nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// LogSizes holds the size in bytes of each log, by broker ID.
+type LogSizes map[int32]map[PartitionID]int64
+
+// LogSizes issues DescribeLogDirs to the responsive brokers of s. Those that fail are omitted.
+//
+// It needs DESCRIBE on the cluster.
+func (c *Client) LogSizes(ctx context.Context, s *Snapshot) LogSizes {
+	sizes := LogSizes{}
+	for _, broker := range s.BrokersWhere(func(b Broker) bool { return b.Alive && !b.Unresponsive }) {
+		resp, err := c.Ask(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
+		if err != nil {
+			continue
+		}
+		sizes[broker] = map[PartitionID]int64{}
+		for _, dir := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
+			for _, t := range dir.Topics {
+				for _, p := range t.Partitions {
+					if !p.IsFuture {
+						sizes[broker][PartitionID{t.Topic, p.Partition}] = p.Size
+					}
+				}
+			}
+		}
+	}
+	return sizes
+}

@@ -1,0 +1,154 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/plan"
+)
+
+// waveSize is the number of partitions that move at once. It keeps a topic's list of throttled replicas below Kafka's
+// limit of 32,767 characters.
+const waveSize = 500
+
+// Progress is the state of ongoing moves.
+type Progress struct {
+	// Left is the number of unfinished partitions.
+	Left int
+	// Copied and Total are bytes.
+	Copied, Total int64
+	// Waiting is the reason why one of the moves is blocked, or empty.
+	Waiting string
+}
+
+// Mover carries out reassignments.
+type Mover struct {
+	Client *kafka.Client
+	// Topics include those of all moves. The throttles that earlier runs left on them are removed.
+	Topics []string
+	// Rate is in bytes per second per receiving broker; 0 is unlimited.
+	Rate int64
+	// Accepted are the losses that the operator has confirmed.
+	Accepted []plan.Loss
+	Progress func(Progress)
+}
+
+// Configure applies the updates that precede the moves. It fails if brokers then turn out to be unpatched.
+func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) error {
+	if len(updates) == 0 {
+		return nil
+	}
+	if err := plan.Apply(ctx, m.Client, plan.Plan{Config: updates}, m.Accepted); err != nil {
+		return err
+	}
+	s, err := m.Client.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	return CheckPatched(s)
+}
+
+// Run carries out the moves, removes their throttle and returns how many completed, excluding deleted topics. If ctx
+// ends first, submitted reassignments continue in Kafka, and a later call resumes the rest.
+func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
+	for start := 0; start < len(moves); start += waveSize {
+		end := min(start+waveSize, len(moves))
+		if err := setThrottle(ctx, m.Client, m.Topics, moves[start:end], m.Rate); err != nil {
+			return 0, err
+		}
+		if err := m.runWave(ctx, moves[start:end], moves, len(moves)-end); err != nil {
+			return 0, err
+		}
+	}
+	moved = len(filter(moves, func(move Move) bool { return slices.Contains(m.Topics, move.Topic) }))
+	return moved, setThrottle(ctx, m.Client, m.Topics, nil, 0)
+}
+
+// runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
+func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
+	for round := 0; len(m.Topics) > 0; round++ {
+		start := time.Now()
+		progress, err := m.advance(ctx, wave, all)
+		var gone *kafka.NoTopicError
+		switch {
+		case errors.As(err, &gone):
+			m.Topics = without(m.Topics, []string{gone.Topic})
+			continue
+		case err == nil && progress.Left == 0:
+			return nil
+		case err != nil && (round == 0 || ctx.Err() != nil):
+			return cmp.Or(ctx.Err(), err)
+		case err != nil: // a move takes hours, and survives the failure of a controller
+			progress.Waiting = err.Error()
+		}
+		progress.Left += queued
+		m.Progress(progress)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(max(time.Second, time.Since(start))):
+		}
+	}
+	return nil
+}
+
+// advance submits the next assignment of each partition of the wave that is ready, and measures all moves.
+func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error) {
+	s, err := m.Client.Inspect(ctx, m.Topics...)
+	if err == nil {
+		err = CheckComplete(s)
+	}
+	if err != nil {
+		return Progress{Left: len(wave)}, err
+	}
+	next, progress := Next(s, wave)
+	if len(next) > 0 {
+		if err := plan.Apply(ctx, m.Client, plan.Plan{Assignments: next}, m.Accepted); err != nil {
+			return progress, err
+		}
+	}
+	sizes := m.Client.LogSizes(ctx, s)
+	for _, move := range all {
+		t, p := s.Topic(move.Topic), s.Partition(move.Topic, move.Partition)
+		if p == nil {
+			continue
+		}
+		size := sizes[p.Leader][move.PartitionID]
+		progress.Total += size * int64(len(move.Copies))
+		progress.Copied += size * int64(len(move.Copies))
+		for _, b := range lagging(s, t, p, move.Copies) {
+			progress.Copied -= max(0, size-sizes[b][move.PartitionID])
+		}
+	}
+	return progress, nil
+}
+
+// Next returns the assignments to submit now, and the progress without byte counts. It skips deleted partitions.
+func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Progress) {
+	for _, m := range moves {
+		t, p := s.Topic(m.Topic), s.Partition(m.Topic, m.Partition)
+		if p == nil || hasAssignment(p, m.To) && len(lagging(s, t, p, m.Copies)) == 0 {
+			continue
+		}
+		progress.Left++
+		if problem := moveBlocker(s, t, p, m.To); problem != "" {
+			progress.Waiting = fmt.Sprintf("%s: %s", m, problem)
+		} else if step := nextAssignment(s, t, p, m.To); !slices.Equal(target(p), step) {
+			next = append(next, kafka.Assignment{PartitionID: m.PartitionID, Replicas: step})
+		}
+	}
+	return next, progress
+}
+
+// Cancel applies the plan of [PlanCancel], and removes our throttle.
+func (m *Mover) Cancel(ctx context.Context, p plan.Plan) error {
+	if err := plan.Apply(ctx, m.Client, p, m.Accepted); err != nil {
+		return err
+	}
+	return setThrottle(ctx, m.Client, m.Topics, nil, 0)
+}
