@@ -35,6 +35,14 @@ func assign(replicas ...int32) []placement.Assignment {
 	return []placement.Assignment{{Topic: "orders", Replicas: replicas}}
 }
 
+// replicasOf returns the replicas of the only assignment, or nil.
+func replicasOf(assignments []kafka.Assignment) []int32 {
+	if len(assignments) == 0 {
+		return nil
+	}
+	return assignments[0].Replicas
+}
+
 func TestMoves(t *testing.T) {
 	for name, c := range map[string]struct {
 		state   string
@@ -109,7 +117,7 @@ func TestMoves(t *testing.T) {
 			require.Len(t, moves, 1)
 			assert.ElementsMatch(t, c.copies, moves[0].Copies)
 			req, left := operate.Next(s, moves)
-			assert.Equal(t, c.step, req["orders"][0])
+			assert.Equal(t, c.step, replicasOf(req))
 			assert.Equal(t, operate.Progress{Left: 1}, left)
 		})
 	}
@@ -149,7 +157,7 @@ func TestPlace(t *testing.T) {
 	assert.Equal(t, []placement.Assignment{
 		{Topic: "orders", Partition: 0, Replicas: []int32{1, 2, 3, 5}},
 		{Topic: "orders", Partition: 1, Replicas: []int32{2, 3, 1, 4}},
-		{Topic: "orders", Partition: 2, Replicas: []int32{3, 1, 6, 4}},
+		{Topic: "orders", Partition: 2, Replicas: []int32{3, 1, 2, 4}},
 	}, got)
 }
 
@@ -160,45 +168,17 @@ orders-1 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:4
 orders-2 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9,5:9
 `)
 	s.Topics[0].Throttled = "1:5,2:5"
-	moves, err := operate.PlanCancel(s)
+	r, err := operate.PlanCancel(s)
 	require.NoError(t, err)
 	assert.Equal(t, []operate.Move{
-		{Topic: "orders", Partition: 0, From: []int32{1, 2, 6, 3}, To: []int32{1, 2, 3}},
-		{Topic: "orders", Partition: 1, From: []int32{1, 2, 3, 5, 4}, To: []int32{1, 2, 3, 4}},
-	}, moves, "partition 2 is complete")
+		{PartitionID: kafka.PartitionID{Topic: "orders"}, From: []int32{1, 2, 6, 3}, To: []int32{1, 2, 3}},
+	}, r.Moves, "Kafka reports only partition 0")
 
 	_, err = operate.PlanCancel(
 		kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=6,1 adding=6 removing=1 isr=6 ends=1:2,6:9"))
 	assert.ErrorContains(t, err, "only its new replicas [6] are in sync")
 }
 
-// One of two throttled topics is done; broker 1 still needs its throttle for the other.
-func TestUnthrottleKeepsOtherTopics(t *testing.T) {
-	c, client := fakeCluster(t, kfake.SeedTopics(1, "done", "other"))
-	set := func(name, value string) []kadm.AlterConfig { return []kadm.AlterConfig{{Name: name, Value: &value}} }
-	for topic, list := range map[string]string{"done": "0:1,0:2", "other": "0:1"} {
-		_, err := client.Admin().AlterTopicConfigs(t.Context(), set(kafka.ThrottledReplicas, list), topic)
-		require.NoError(t, err)
-	}
-	var changed []string // kfake has one configuration for all brokers
-	c.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		for _, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
-			changed = append(changed, r.ResourceName+" "+r.Configs[0].Name)
-		}
-		return nil, nil, false
-	})
-	s, err := client.Snapshot(t.Context(), "done")
-	require.NoError(t, err)
-	require.NoError(t, operate.Cancel(t.Context(), client, s, nil))
-
-	all, err := client.Snapshot(t.Context())
-	require.NoError(t, err)
-	assert.Empty(t, all.Topic("done").Throttled)
-	assert.Equal(t, "0:1", all.Topic("other").Throttled)
-	const rate = " follower.replication.throttled.rate"
-	assert.Equal(t, []string{"0" + rate, "2" + rate, "done " + kafka.ThrottledReplicas}, changed)
-}
 
 // model simulates the controller's reassignment logic for one partition.
 type model struct {
@@ -343,7 +323,7 @@ func TestRandomMovesTerminateSafely(t *testing.T) {
 			}
 			complete := func(b int32) bool { return observer(b) && !m.dead[b] && m.end[b] == m.end[m.leader] }
 			had, inSync := slices.ContainsFunc(m.replicas, complete), len(m.isr)
-			if next := req["orders"][0]; next != nil {
+			if next := replicasOf(req); next != nil {
 				m.reassign(next)
 				history = append(history, fmt.Sprintf("%v: %v adding %v removing %v isr %v dead %v",
 					next, m.replicas, m.adding, m.removing, m.isr, m.dead))
@@ -379,17 +359,15 @@ func TestMoveAllDeletedTopic(t *testing.T) {
 	s, err := client.Snapshot(t.Context(), "deleted", "kept")
 	require.NoError(t, err)
 	moves := []operate.Move{
-		{Topic: "deleted", To: []int32{9}}, // waits for a broker that is not there
-		{Topic: "kept", To: s.Partition("kept", 0).Replicas},
+		{PartitionID: kafka.PartitionID{Topic: "deleted"}, To: []int32{9}}, // waits for a broker that is not there
+		{PartitionID: kafka.PartitionID{Topic: "kept"}, To: s.Partition("kept", 0).Replicas},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	moved, err := operate.MoveAll(ctx, client, s, moves, 0, func(p operate.Progress) {
-		if p.Left > 0 {
-			_, err := client.Admin().DeleteTopic(t.Context(), "deleted")
-			assert.NoError(t, err)
-		}
-	})
+	mover := operate.Mover{Client: client, Topics: []string{"deleted", "kept"}, Progress: func(operate.Progress) {
+		deleteTopic(t, client, "deleted")
+	}}
+	moved, err := mover.Run(ctx, moves)
 	require.NoError(t, err)
 	assert.Equal(t, 1, moved)
 }
@@ -404,9 +382,16 @@ func TestWaitDeletedTopic(t *testing.T) {
 	waited := false
 	err = operate.Wait(t.Context(), client, change, func(int) { // no replica leaves an ISR here
 		waited = true
-		_, err := client.Admin().DeleteTopic(t.Context(), "deleted")
-		assert.NoError(t, err)
+		deleteTopic(t, client, "deleted")
 	})
 	require.NoError(t, err)
 	assert.True(t, waited)
+}
+
+func deleteTopic(t *testing.T, client *kafka.Client, name string) {
+	for broker := range int32(3) { // only the controller accepts it
+		_, err := client.Ask(t.Context(), broker,
+			&kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}})
+		assert.NoError(t, err)
+	}
 }

@@ -60,11 +60,11 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func brokers() []Broker {
-	return []Broker{
+func brokers() Pool {
+	return Pool{Load: map[int32]int{}, Brokers: []Broker{
 		{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "r", Observer: true}, {ID: 5, Rack: "a"},
 		{ID: 6, Rack: "r", Observer: true},
-	}
+	}}
 }
 
 func TestAssign(t *testing.T) {
@@ -78,18 +78,16 @@ func TestAssign(t *testing.T) {
 		"two observers":            {[]int32{1, 2, 3, 6, 4}, []int32{1, 2, 3, 6}},
 		"a broker that has left":   {[]int32{9, 2, 3, 4}, []int32{2, 3, 1, 4}},
 	} {
-		got, err := parse(t, threeAndOne).Assign(c.from, brokers())
+		got, err := brokers().Assign(c.from, parse(t, threeAndOne))
 		require.NoError(t, err, name)
 		assert.Equal(t, c.to, got, name)
 	}
-	_, err := parse(t, `{"replicas":[{"count":2,"constraints":{"rack":"b"}}]}`).Assign([]int32{1}, brokers())
-	assert.EqualError(t, err, `rack "b" needs 2 running brokers that are not observers, and has 1`)
-	_, err = parse(t, `{"replicas":[{"count":1}],"observers":[{"count":1,"constraints":{"rack":"a"}}]}`).Assign(
-		[]int32{1}, brokers())
-	assert.EqualError(t, err,
-		`rack "a" needs 1 running observers, and has 0; make brokers observers with 'observer-patch demote'`)
-	got, err := parse(t, `{"replicas":[{"count":1},{"count":1,"constraints":{"rack":"a"}}]}`).Assign([]int32{1},
-		[]Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}})
+	_, err := brokers().Assign(nil, parse(t, `{"replicas":[{"count":2,"constraints":{"rack":"b"}}]}`))
+	assert.EqualError(t, err, `rack "b" needs 1 more online broker for full replicas`)
+	_, err = brokers().Assign(nil,
+		parse(t, `{"replicas":[{"count":1}],"observers":[{"count":1,"constraints":{"rack":"a"}}]}`))
+	assert.EqualError(t, err, `rack "a" needs 1 more online observer; make brokers observers with 'observer-patch demote'`)
+	got, err := brokers().Assign([]int32{1}, parse(t, `{"replicas":[{"count":1},{"count":1,"constraints":{"rack":"a"}}]}`))
 	require.NoError(t, err)
 	assert.Equal(t, []int32{1, 2}, got, "a constraint without a rack leaves broker 1 to the other")
 }
@@ -98,11 +96,11 @@ func TestAssignBalancesReplicas(t *testing.T) {
 	all := brokers()
 	f := parse(t, `{"replicas":[{"count":2}],"observers":[{"count":1}]}`)
 	for range 12 {
-		_, err := f.Assign(nil, all)
+		_, err := all.Assign(nil, f)
 		require.NoError(t, err)
 	}
-	for _, b := range all {
-		assert.Equal(t, 6, b.Replicas, b.ID)
+	for _, b := range all.Brokers {
+		assert.Equal(t, 6, all.Load[b.ID], b.ID)
 	}
 }
 
@@ -115,7 +113,7 @@ func TestAssignInvariants(t *testing.T) {
 		from := []int32{1, 2, 3, 4, 5, 6}
 		random.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
 		from = from[:1+random.IntN(len(from))]
-		to, err := f.Assign(from, brokers())
+		to, err := brokers().Assign(from, f)
 		require.NoError(t, err)
 		require.Len(t, to, len(racks))
 		for _, rack := range racks {
@@ -124,7 +122,7 @@ func TestAssignInvariants(t *testing.T) {
 			had := slices.ContainsFunc(rack, func(b int32) bool { return slices.Contains(from, b) })
 			require.Equal(t, had, slices.Contains(from, rack[chosen]), "%v -> %v copies a rack that has a replica", from, to)
 		}
-		again, err := f.Assign(to, brokers())
+		again, err := brokers().Assign(to, f)
 		require.NoError(t, err)
 		require.Equal(t, to, again)
 	}

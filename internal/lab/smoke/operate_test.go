@@ -34,7 +34,7 @@ import (
 // bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
 const bothDiverged = "Observer 4 has stopped replicating orders-0 and orders-1"
 
-// fixture is a four-zone cluster and an operator with only the documented ACLs.
+// fixture is a cluster and its operator.
 type fixture struct {
 	*testing.T
 	cluster *cluster.Cluster
@@ -217,7 +217,8 @@ func (s *fixture) awaitAssignments(assignments ...[]int32) {
 	}))
 }
 
-func newFixture(t *testing.T, version string, mode release.Mode, bundle string) *fixture {
+// startFixture starts a cluster on the patched jars.
+func startFixture(t *testing.T, version, bundle string, spec cluster.Spec) *fixture {
 	dir := t.TempDir()
 	var stock []string
 	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", nil) {
@@ -225,24 +226,30 @@ func newFixture(t *testing.T, version string, mode release.Mode, bundle string) 
 	}
 	patched, err := lab.Overlay(stock, bundle)
 	require.NoError(t, err)
+	spec.Classpath, spec.Java = patched, "java"
+	c, err := cluster.Start(t.Context(), spec, filepath.Join(dir, "cluster"),
+		slog.New(slog.NewTextHandler(t.Output(), nil)))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.properties"), nil, 0o600))
+	return &fixture{T: t, cluster: c, dir: dir}
+}
+
+// newFixture starts four zones, and grants the operator only the documented ACLs.
+func newFixture(t *testing.T, version string, mode release.Mode, bundle string) *fixture {
 	// Sessions last 9 s, the default of KRaft. Shorter ones expire on a busy machine, which adds unplanned failovers.
-	spec := cluster.Spec{Mode: mode, Brokers: 4, Classpath: patched, Java: "java",
-		Users: map[string]string{cluster.Admin: "secret", "ops": "secret"}}
+	spec := cluster.Spec{Mode: mode, Brokers: 4, Users: map[string]string{cluster.Admin: "secret", "ops": "secret"}}
 	if mode == release.KRaft {
 		spec.Controllers = 1
 	} else {
 		spec.First, spec.Properties = 4, map[string]string{"zookeeper.session.timeout.ms": "9000"}
 	}
-	c, err := cluster.Start(t.Context(), spec, filepath.Join(dir, "cluster"),
-		slog.New(slog.NewTextHandler(t.Output(), nil)))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	s := &fixture{T: t, cluster: c, dir: dir}
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.properties"), []byte(`security.protocol=SASL_PLAINTEXT
+	s := startFixture(t, version, bundle, spec)
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "client.properties"), []byte(`security.protocol=SASL_PLAINTEXT
 sasl.mechanism=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`),
 		0o600))
-	admin, err := c.Admin()
+	admin, err := s.cluster.Admin()
 	require.NoError(t, err)
 	created := 0
 	for _, acls := range []*kadm.ACLBuilder{
@@ -391,7 +398,7 @@ func (s *fixture) stallMove(broker int32) {
 	s.Helper()
 	admin, err := s.cluster.Admin()
 	require.NoError(s, err)
-	rate := []kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: kmsg.StringPtr("1")}}
+	rate := []kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: new("01")}}
 	results, err := admin.AlterBrokerConfigs(s.Context(), rate, broker)
 	require.NoError(s, err)
 	require.NoError(s, results[0].Err)
