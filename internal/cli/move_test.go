@@ -252,11 +252,11 @@ func TestSwitchover(t *testing.T) {
 
 func TestSwitchoverRefusals(t *testing.T) {
 	for want, fault := range map[string]func(console){
-		"broker 3 is stalled":        func(c console) { c.Pause(3); c.Write("orders", 5) },
-		"broker 4 is offline":        func(c console) { c.FailLogDir(4, 0) },
-		"broker 3 is diverged":       func(c console) { c.Kill(1, 2); c.LoseTail(5, 1, 2); c.Start(1, 2) },
-		"it has no leader":           func(c console) { c.Kill(1, 2) },
-		"only 2 of 3 controllers":    func(c console) { c.Kill(103) },
+		"broker 3 is stalled":         func(c console) { c.Pause(3); c.Write("orders", 5) },
+		"broker 4 is offline":         func(c console) { c.FailLogDir(4, 0) },
+		"broker 3 is diverged":        func(c console) { c.Kill(1, 2); c.LoseTail(5, 1, 2); c.Start(1, 2) },
+		"it has no leader":            func(c console) { c.Kill(1, 2) },
+		"only 2 of 3 controllers":     func(c console) { c.Kill(103) },
 		"'observer-patch protect new": func(c console) { c.CreateTopic("new", 1, 1, 2, 3) },
 	} {
 		withTwoSites(t, func(c console) {

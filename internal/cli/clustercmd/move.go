@@ -1,14 +1,22 @@
 package clustercmd
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/pflag"
 
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
 )
 
 // moveOptions holds the flags of the commands that reassign partitions.

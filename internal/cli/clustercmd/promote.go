@@ -141,6 +141,10 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, planChan
 // printChange shows the old and the new list of observers, and what a demotion costs.
 func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 	printCost(env, operate.CostOf(s, c))
+	printEdits(env, s, c)
+}
+
+func printEdits(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 	for _, e := range c.Edits {
 		label := "observers"
 		if e.Topic != kafka.ClusterDefault {
@@ -155,7 +159,11 @@ func printChange(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
 		}
 	}
-	for _, note := range c.Notes {
+	printNotes(env, c.Notes)
+}
+
+func printNotes(env *cmdutil.Env, notes []string) {
+	for _, note := range notes {
 		fmt.Fprintln(env.Out, note)
 	}
 }

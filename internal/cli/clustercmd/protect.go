@@ -87,7 +87,7 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 	if err != nil {
 		return err
 	}
-	printEdits(env, protection.Change.Edits, protection.Change.Notes)
+	printEdits(env, s, protection.Change)
 	r := operate.Reassignment{Topics: protection.Topics, Config: protection.Change.Updates, Moves: protection.Moves}
 	if done, err := o.move(ctx, env, client, s, r); !done {
 		return err

@@ -2,22 +2,17 @@ package clustercmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 
-	"github.com/dustin/go-humanize"
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/placement"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/textutil"
 )
 
@@ -57,7 +52,6 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	return cmd
 }
 
-
 func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args []string) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -78,7 +72,7 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 	if err != nil {
 		return err
 	}
-	printEdits(env, nil, r.Notes)
+	printNotes(env, r.Notes)
 	if len(r.Moves) == 0 {
 		fmt.Fprintln(env.Out, "every partition is where it should be")
 	}
@@ -97,13 +91,13 @@ func runCancel(ctx context.Context, env *cmdutil.Env, o *reassignOptions, topics
 		return err
 	}
 	printMoves(ctx, env, client, s, r.Moves)
-	printEdits(env, nil, r.Notes)
+	printNotes(env, r.Notes)
 	accepted, proceed, err := o.approve(ctx, env, s, r.Plan())
 	if !proceed {
 		return err
 	}
 	mover := operate.Mover{Client: client, Topics: r.Topics, Accepted: accepted}
-	if err := mover.Cancel(ctx, r.Plan()); err != nil {
+	if err := mover.Cancel(ctx, r); err != nil {
 		return err
 	}
 	fmt.Fprintf(env.Out, "%s cancelled\n", textutil.Count(len(r.Moves), "move"))
@@ -136,8 +130,3 @@ func readPlacement(args []string) (*placement.File, []string, error) {
 	slices.Sort(topics)
 	return f, slices.Compact(topics), nil
 }
-
-
-
-
-

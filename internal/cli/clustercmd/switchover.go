@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) 
 		return err
 	}
 	site := textutil.JoinAnd(o.racks)
-	printEdits(env, sw.Edits, nil)
+	printEdits(env, s, sw.Change)
 	fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
 		sw.Moving, textutil.Count(sw.Partitions, "partition"), site)
 	if !sw.SiteHasQuorum {

@@ -20,7 +20,7 @@ const (
 // ProtectionOf classifies a partition of a snapshot from [kafka.Client.Inspect].
 func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protection {
 	protection := Unprotected
-	if s.Observers.Own(t.Name).Count == kafka.Known(0) {
+	if s.Observers.Exempt(t.Name) {
 		protection = Exempt
 	}
 	for _, b := range p.Replicas {

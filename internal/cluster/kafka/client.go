@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,9 +55,6 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 
 // Close closes all connections.
 func (c *Client) Close() { c.transport.Close() }
-
-// Admin returns a client for administrative requests on the same connections.
-func (c *Client) Admin() *kadm.Client { return kadm.NewClient(c.transport.(network).Client) }
 
 // explainUnreachable adds the bootstrap servers and the likely cause to a failed Metadata request.
 func (c *Client) explainUnreachable(err error) error {

@@ -2,11 +2,13 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/plan"
 )
 
 // propagationTimeout is how long SnapshotAfterChange waits for the brokers to agree.
@@ -58,4 +60,29 @@ func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Bro
 		}
 	}
 	return true
+}
+
+// awaitAgreement waits until every responsive broker reports all partitions of the topics as done, so that the next
+// command cannot plan from stale metadata.
+func awaitAgreement(
+	ctx context.Context, client *kafka.Client, topics []string, done func(kafka.PartitionID, *kafka.Partition) bool,
+) error {
+	return plan.Await(ctx, func() (string, error) {
+		s, err := client.Snapshot(ctx, topics...)
+		if err != nil {
+			return "", err
+		}
+		for _, b := range s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !b.Unresponsive }) {
+			view, err := client.Metadata(ctx, b, topics...)
+			if err != nil {
+				return fmt.Sprintf("broker %d: %s", b, err), nil
+			}
+			for t, p := range view.Partitions() {
+				if id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); !done(id, p) {
+					return fmt.Sprintf("broker %d to report the change to %s", b, id), nil
+				}
+			}
+		}
+		return "", nil
+	})
 }

@@ -46,7 +46,7 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 	if err := plan.Apply(ctx, m.Client, plan.Plan{Config: updates}, m.Accepted); err != nil {
 		return err
 	}
-	s, err := m.Client.Snapshot(ctx)
+	s, err := plan.AwaitConfig(ctx, m.Client, updates)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 		}
 	}
 	moved = len(filter(moves, func(move Move) bool { return slices.Contains(m.Topics, move.Topic) }))
-	return moved, setThrottle(ctx, m.Client, m.Topics, nil, 0)
+	return moved, m.finish(ctx, moves)
 }
 
 // runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
@@ -145,9 +145,23 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 	return next, progress
 }
 
-// Cancel applies the plan of [PlanCancel], and removes our throttle.
-func (m *Mover) Cancel(ctx context.Context, p plan.Plan) error {
-	if err := plan.Apply(ctx, m.Client, p, m.Accepted); err != nil {
+// Cancel carries out the result of [PlanCancel], and removes our throttle.
+func (m *Mover) Cancel(ctx context.Context, r Reassignment) error {
+	if err := plan.Apply(ctx, m.Client, r.Plan(), m.Accepted); err != nil {
+		return err
+	}
+	return m.finish(ctx, r.Moves)
+}
+
+// finish verifies the assignments, and removes our throttle.
+func (m *Mover) finish(ctx context.Context, moves []Move) error {
+	want := map[kafka.PartitionID][]int32{}
+	for _, move := range moves {
+		want[move.PartitionID] = move.To
+	}
+	if err := awaitAgreement(ctx, m.Client, m.Topics, func(id kafka.PartitionID, p *kafka.Partition) bool {
+		return want[id] == nil || slices.Equal(want[id], p.Replicas)
+	}); err != nil {
 		return err
 	}
 	return setThrottle(ctx, m.Client, m.Topics, nil, 0)

@@ -1,13 +1,14 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/placement"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
@@ -26,14 +27,12 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 	var topics []*kafka.Topic
 	for i, t := range s.Topics {
 		if slices.Contains(sel.Named, t.Name) ||
-			len(sel.Named) == 0 && !slices.Contains(sel.Ignored, t.Name) && !exempt(s, t.Name) {
+			len(sel.Named) == 0 && !slices.Contains(sel.Ignored, t.Name) && !s.Observers.Exempt(t.Name) {
 			topics = append(topics, &s.Topics[i])
 		}
 	}
 	return topics, cmp.Or(CheckComplete(s), CheckPatched(s))
 }
-
-func exempt(s *kafka.Snapshot, topic string) bool { return s.Observers.Own(topic).Count == kafka.Known(0) }
 
 // ProtectRequest asks for observers on every partition of some topics.
 type ProtectRequest struct {
@@ -122,7 +121,7 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 	}
 	for _, topic := range r.Topics.Named {
 		switch key := kafka.SettingCount.Key(topic); {
-		case unprotect == exempt(s, topic):
+		case unprotect == s.Observers.Exempt(topic):
 		case unprotect:
 			c.Updates[key] = new("0")
 			c.note("set %s=0", key)

@@ -2,19 +2,15 @@ package operate
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/placement"
+	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
@@ -26,8 +22,6 @@ type Move struct {
 	// Copies are the members of To that are not caught up.
 	Copies []int32
 }
-
-
 
 // Reassignment is a planned set of moves.
 type Reassignment struct {
@@ -206,9 +200,9 @@ func Moves(s *kafka.Snapshot, assignments []placement.Assignment) ([]Move, error
 			return nil, refuse("there is no partition %s", a)
 		}
 		m := Move{
-PartitionID: kafka.PartitionID{Topic: a.Topic, Partition: a.Partition},
-From: target(p), To: a.Replicas, Copies: lagging(s, t, p, a.Replicas),
-}
+			PartitionID: kafka.PartitionID{Topic: a.Topic, Partition: a.Partition},
+			From:        target(p), To: a.Replicas, Copies: lagging(s, t, p, a.Replicas),
+		}
 		// Resume replicas that an interrupted command left catching up, but not offline or diverged ones.
 		if hasAssignment(p, m.To) && !slices.ContainsFunc(m.Copies, func(b int32) bool {
 			return health.Of(s, t, p, b).Condition.Redundant()
@@ -275,8 +269,6 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 	return ""
 }
 
-
-
 func caughtUp(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
 	return slices.Contains(p.Replicas, b) && health.Of(s, t, p, b).Condition.Healthy()
 }
@@ -310,18 +302,6 @@ func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []
 func hasAssignment(p *kafka.Partition, to []int32) bool {
 	return slices.Equal(p.Replicas, to) && len(p.Adding)+len(p.Removing) == 0
 }
-
-
-
-
-
-
-
-
-
-
-
-
 
 // RollbackPlan returns the assignments that undo the moves, in the format of kafka-reassign-partitions.
 func RollbackPlan(moves []Move) placement.File {

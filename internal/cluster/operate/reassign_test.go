@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -178,7 +177,6 @@ orders-2 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9,5:9
 		kafkatest.Snapshot(t, sixBrokers+"orders-0 replicas=6,1 adding=6 removing=1 isr=6 ends=1:2,6:9"))
 	assert.ErrorContains(t, err, "only its new replicas [6] are in sync")
 }
-
 
 // model simulates the controller's reassignment logic for one partition.
 type model struct {

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -19,8 +20,8 @@ import (
 type Switchover struct {
 	// Promote and Demote are the two steps.
 	Promote, Demote plan.Plan
-	// Edits are the observer lists before the first step and after the second.
-	Edits []Edit
+	// Change has the observer lists before the first step and after the second.
+	Change Change
 	// Partitions counts the selected partitions, and Moving those that are led from outside the site.
 	Partitions, Moving int
 	// From lists the racks of the full replicas that become observers.
@@ -146,8 +147,9 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		} else if after = fallback.V; between.Own(topic).List.Known {
 			sw.Demote.Config[kafka.SettingIDs.Key(topic)], sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil, nil
 		}
-		sw.Edits = append(sw.Edits, Edit{Topic: topic, Before: s.Observers.Of(topic).List.V, After: after})
+		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: s.Observers.Of(topic).List.V, After: after})
 	}
+	sw.Change.After = between.With(sw.Demote.Config)
 }
 
 // Run carries out both steps, and returns once the site alone forms every ISR. progress receives what it is waiting
@@ -185,5 +187,5 @@ func (sw *Switchover) Run(ctx context.Context, client *kafka.Client, accepted []
 			time.Sleep(max(pollInterval, time.Since(start)))
 		}
 	}
-	return nil
+	return awaitAgreement(ctx, client, sw.topics, func(_ kafka.PartitionID, p *kafka.Partition) bool { return alone(p) })
 }

@@ -3,7 +3,6 @@ package placement
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -94,4 +93,3 @@ func (f *File) checkPartitions() error {
 	}
 	return nil
 }
-

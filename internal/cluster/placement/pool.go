@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"observer-patch/internal/textutil"
 )
 
 // Broker is a broker with its role in one topic. An offline one gets no new replicas.
