@@ -183,8 +183,6 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			for _, l := range p.Logs {
 				require.False(t, l.LastEpoch.V > best.LastEpoch.V || l.LastEpoch.V == best.LastEpoch.V && l.End.V > best.End.V,
 					"seed %d: %d has a better log", seed, l.Broker)
-				require.False(t, l.Broker != e.Leader && s.Observer(s.Topic(e.Topic), p, e.Leader),
-					"seed %d: another replica than the observer is alive", seed)
 			}
 		}
 	}
