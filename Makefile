@@ -194,10 +194,13 @@ docs:
 	bin/venv/bin/pip install -q zensical==0.1.6
 	bin/venv/bin/zensical build --clean --strict
 
-## bench: how long check, build, verify and the broker's observer check take, measured in one run
+## bench: how long builds, status, switchover and the broker's observer check take, measured in one run
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
 	$(GO) test -tags bench -timeout 1h -count 1 -v -run ObserverCheckSpeed ./internal/lab/patchtest
+	$(TOOL) build $(VERSION) --mode kraft --out bin/bench >/dev/null
+	$(GO) test -tags cluster -count 1 -v -run KRaft/TwoSites ./internal/lab/smoke -jars "$(CURDIR)/bin/bench" -release $(VERSION) >bin/bench/switchover.log
+	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'; grep 'partitions led from' bin/bench/switchover.log
 
 ## release: static binaries, SBOMs, Debian and RPM packages of HEAD in bin/release, built twice and compared (make release SIGN=KEY)
 release:

@@ -124,7 +124,8 @@ func PlanCancel(s *kafka.Snapshot) (Reassignment, error) {
 			PartitionID: kafka.PartitionID{Topic: t.Name, Partition: p.ID}, From: p.Replicas, To: without(p.Replicas, p.Adding),
 		})
 	}
-	if foreign := filter(r.Topics, func(topic string) bool { return hasForeignThrottle(s.Topic(topic)) }); len(foreign) > 0 {
+	foreign := filter(r.Topics, func(topic string) bool { return s.Topic(topic).HasForeignThrottle() })
+	if len(foreign) > 0 {
 		r.Notes = append(r.Notes, "Another tool's throttle stays on "+textutil.JoinFirst(foreign)+
 			". If it is a leftover, remove it with kafka-reassign-partitions.sh --verify.")
 	}

@@ -12,26 +12,6 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Replication throttles (KIP-73) are shared with other tools, and Kafka does not record who set them. Ours are written
-// with a leading zero, which Kafka accepts and preserves: the entry 7:04, the rate 050000000. No others are changed.
-// Only followers are throttled, because a leader throttle would also slow down existing observers.
-
-func ownEntry(partition, broker int32) string { return fmt.Sprintf("%d:0%d", partition, broker) }
-
-func parseOwnEntry(entry string) (partition, broker int32, own bool) {
-	_, err := fmt.Sscanf(entry, "%d:0%d", &partition, &broker)
-	return partition, broker, err == nil
-}
-
-func hasForeignThrottle(t *kafka.Topic) bool {
-	return slices.ContainsFunc(strings.Split(t.Throttled, ","), func(entry string) bool {
-		_, _, own := parseOwnEntry(entry)
-		return entry != "" && !own
-	})
-}
-
-func isOwnRate(rate string) bool { return len(rate) > 1 && rate[0] == '0' }
-
 // throttledReplicas returns the topic's list of throttled replicas with entries for the moves, if limited is set. Of
 // our earlier entries, it keeps those of other partitions that are still being reassigned.
 func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited bool) string {
@@ -40,7 +20,7 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 	}
 	moves = filter(moves, func(m Move) bool { return m.Topic == t.Name })
 	entries := filter(strings.Split(t.Throttled, ","), func(entry string) bool {
-		id, broker, own := parseOwnEntry(entry)
+		id, broker, own := kafka.ParseOwnThrottleEntry(entry)
 		if !own {
 			return entry != ""
 		}
@@ -51,7 +31,7 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 	for _, m := range moves {
 		for _, b := range m.Copies {
 			if limited {
-				entries = append(entries, ownEntry(m.Partition, b))
+				entries = append(entries, kafka.OwnThrottleEntry(m.Partition, b))
 			}
 		}
 	}
@@ -59,7 +39,8 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 }
 
 // setThrottle limits the moves to rate bytes per second per receiving broker, or not at all if rate is 0, and removes
-// what finished moves of the topics have left behind.
+// what finished moves of the topics have left behind. It never changes another tool's entries or rates, and throttles
+// only followers, because a leader throttle would also slow down existing observers.
 func setThrottle(ctx context.Context, client *kafka.Client, topics []string, moves []Move, rate int64) error {
 	s, err := client.Snapshot(ctx)
 	if err != nil {
@@ -80,7 +61,7 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 			lists = append(lists, setConfig(kmsg.ConfigResourceTypeTopic, t.Name, kafka.ThrottledReplicas, list))
 		}
 		for entry := range strings.SplitSeq(list, ",") {
-			if _, broker, own := parseOwnEntry(entry); own {
+			if _, broker, own := kafka.ParseOwnThrottleEntry(entry); own {
 				throttled[broker] = true
 			}
 		}
@@ -92,9 +73,9 @@ func setThrottle(ctx context.Context, client *kafka.Client, topics []string, mov
 		}
 		want := current
 		switch {
-		case current != "" && !isOwnRate(current):
+		case kafka.IsForeignRate(current):
 		case rate > 0 && receives(moves, b):
-			want = fmt.Sprintf("0%d", rate)
+			want = kafka.OwnRate(rate)
 		case !throttled[b]:
 			want = ""
 		}
@@ -117,7 +98,7 @@ func ForeignRates(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, 
 		if err != nil {
 			return "", err
 		}
-		if rate != "" && !isOwnRate(rate) {
+		if kafka.IsForeignRate(rate) {
 			found = append(found, fmt.Sprintf("%s bytes/s on broker %d", rate, b))
 		}
 	}

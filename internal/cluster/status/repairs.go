@@ -2,9 +2,7 @@ package status
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -67,13 +65,13 @@ func (rb *builder) suggestRestart(id int32, condition string) {
 // removeThrottles covers the throttles that this tool left behind, and those of others that hold a replica back.
 func (rb *builder) removeThrottles() {
 	// 'reassign --cancel' would also cancel any reassignment, including one that could not be read.
-	if len(rb.reassigning)+len(rb.s.Missing) == 0 && slices.ContainsFunc(rb.s.Topics, hasOwnThrottle) {
+	if len(rb.reassigning)+len(rb.s.Missing) == 0 && slices.ContainsFunc(rb.s.Topics, kafka.Topic.HasOwnThrottle) {
 		rb.addAction("observer-patch reassign --cancel", "removes the leftover throttle of this tool; no replica changes")
 	}
 	var topics []string
 	for _, f := range rb.faults {
 		for _, name := range f.topics {
-			if f.cause == health.CauseThrottle && !f.adding && hasForeignThrottle(*rb.s.Topic(name)) {
+			if f.cause == health.CauseThrottle && !f.adding && rb.s.Topic(name).HasForeignThrottle() {
 				topics = insert(topics, name)
 			}
 		}
@@ -82,12 +80,4 @@ func (rb *builder) removeThrottles() {
 		rb.addAction("remove or raise the replication throttle of "+textutil.JoinFirst(topics),
 			"another tool set it; use that tool, or kafka-configs.sh")
 	}
-}
-
-var ownThrottle = regexp.MustCompile(`\d+:0\d+`)
-
-func hasOwnThrottle(t kafka.Topic) bool { return ownThrottle.MatchString(t.Throttled) }
-
-func hasForeignThrottle(t kafka.Topic) bool {
-	return t.LeaderThrottled != "" || strings.Trim(ownThrottle.ReplaceAllString(t.Throttled, ""), ", ") != ""
 }

@@ -34,6 +34,8 @@ import (
 // bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
 const bothDiverged = "Observer 4 has stopped replicating orders-0 and orders-1"
 
+const healthy = "✓ HEALTHY"
+
 // fixture is a cluster and its operator.
 type fixture struct {
 	*testing.T
@@ -45,11 +47,12 @@ type fixture struct {
 // replacement.
 func testOperations(t *testing.T, version string, mode release.Mode, bundle string) {
 	s := newFixture(t, version, mode, bundle)
+	t.Chdir(s.dir) // elect exports below the working directory
 	s.run(0, "demote", "3", "4")
 	require.NoError(t, s.cluster.CreateTopic(t.Context(), "orders", [][]int32{{1, 2, 3}, {2, 1, 3}}))
 	s.awaitISR(1, 2)
 	s.produce(100)
-	s.awaitStatus("ALL WRITES WORK", "Observer 3 has every record")
+	s.awaitStatus(healthy, "Protection    2 of 2")
 	s.reassign()
 
 	// One of two full replicas is lost: writes stop until the observer is promoted.
@@ -64,7 +67,7 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	s.produce(100)
 	s.restart(2)
 	s.awaitISR(1, 2, 4)
-	s.awaitStatus("ALL WRITES WORK")
+	s.awaitStatus("DEGRADED", "Protection    0 of 2")
 	s.run(0, "demote", "4")
 	s.awaitISR(1, 2)
 
@@ -87,31 +90,29 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	// Fail over to the observer, then fail back.
 	s.kill(1, 2)
 	s.awaitStatus("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
-	restore := "reset --only list --topic orders"
-	if mode == release.ZK {
-		restore = "demote 4"
-	}
-	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "observer-patch "+restore)
+	require.Contains(t, s.run(0, "elect", "orders-0", "--yes"), "observer lists and assignments are as before")
 	require.Regexp(t, `orders-0 +4 +leader +200 +0`, s.run(0, "lag", "orders-0"))
 	s.run(0, "elect", "--yes")
 	s.restart(1, 2)
-	s.awaitISR(1, 2, 4)
-	s.awaitStatus("ALL WRITES WORK")
-	s.run(0, strings.Fields(restore)...)
 	s.awaitISR(1, 2)
+	s.awaitStatus(healthy)
 	require.Equal(t, 6, strings.Count(s.run(0, "lag", "orders"), " 200 "), "every replica has every record again")
 
 	// Automatic promotion.
 	s.run(0, "auto", "on")
 	s.kill(2)
-	s.awaitStatus("WRITES WORK", "Observer 4 replaces missing in-sync replicas of 2 partitions.")
+	s.awaitStatus("DEGRADED", "Observer 4 replaces 2 missing in-sync replicas.")
 	s.produce(100)
 	s.restart(2)
 	s.awaitISR(1, 2)
-	s.awaitStatus("ALL WRITES WORK")
+	s.awaitStatus(healthy)
 	s.run(0, "auto", "off")
 	if mode == release.ZK {
 		require.Contains(t, s.run(exit.Refused, "promote", "4", "--topic", "orders"), "require KRaft")
+		s.run(0, "protect", "--all", "--count", "2")
+		s.run(0, "switchover", "--all", "--to", "zone-3,zone-4")
+		s.awaitISR(3, 4)
+		s.produce(1)
 		return // the rest is independent of the metadata mode
 	}
 
@@ -124,10 +125,12 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	s.restart(2)
 	s.awaitISR(1, 2)
 	s.awaitStatus(bothDiverged)
-	s.run(0, "elect", "--discard-diverged", "4", "--yes")
+	s.run(0, "elect", "--discard-diverged", "4", "--export-dir", "export", "--yes")
 	s.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
-	s.awaitStatus("ALL WRITES WORK")
+	s.awaitStatus(healthy)
 	require.Regexp(t, `orders-0 +4 +observer +0 +0`, s.run(0, "lag", "orders-0"))
+	s.run(0, "salvage", "replay", "export", "--yes")
+	require.Regexp(t, `orders-0 +\d +leader +300 `, s.run(0, "lag", "orders-0"))
 	s.racksAndOverrides()
 }
 
@@ -145,12 +148,12 @@ func (s *fixture) racksAndOverrides() {
 	s.awaitISR(1, 4)
 	s.produce(1)
 	awaitOther(1, 2)
-	s.awaitStatus("ALL WRITES WORK", "Observers 2 and 4 have every record")
+	s.awaitStatus(healthy, "Protection    3 of 3")
 
 	// With a single full replica, all observers join.
 	require.Contains(s, s.run(0, "demote", "4", "--topic", "orders"), "observers stay in the ISR of 2 partitions")
 	s.awaitISR(1, 2, 4)
-	s.awaitStatus("ALL WRITES WORK", "acks=all waits for the observers of orders-0 and orders-1")
+	s.awaitStatus("3 of 3 partitions accept writes", "acks=all waits for the observers of orders-0 and orders-1")
 
 	s.run(0, "auto", "under-replicated", "--topic", "orders")
 	require.Contains(s, s.run(0, "reset", "--topic", "orders"), "observer.topic.orders.promotion=under-replicated")
@@ -255,7 +258,7 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpAlter, kadm.OpAlterConfigs),
 		kadm.NewACLs().Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe,
-			kadm.OpDescribeConfigs, kadm.OpRead, kadm.OpAlterConfigs),
+			kadm.OpDescribeConfigs, kadm.OpRead, kadm.OpWrite, kadm.OpAlterConfigs),
 	} {
 		results, err := admin.CreateACLs(t.Context(), acls.Allow("User:ops").AllowHosts("*"))
 		require.NoError(t, err)

@@ -1,0 +1,39 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Replication throttles (KIP-73) are shared with other tools, and Kafka does not record who set them. Ours are written
+// with a leading zero, which Kafka accepts and preserves: the entry 7:04, the rate 050000000.
+
+// OwnThrottleEntry returns our entry for a list of [ThrottledReplicas].
+func OwnThrottleEntry(partition, broker int32) string {
+	return fmt.Sprintf("%d:0%d", partition, broker)
+}
+
+// ParseOwnThrottleEntry is the inverse of [OwnThrottleEntry]. For any other entry, own is false.
+func ParseOwnThrottleEntry(entry string) (partition, broker int32, own bool) {
+	_, err := fmt.Sscanf(entry, "%d:0%d", &partition, &broker)
+	return partition, broker, err == nil
+}
+
+// OwnRate returns our value of [FollowerRateKey].
+func OwnRate(bytesPerSecond int64) string { return fmt.Sprintf("0%d", bytesPerSecond) }
+
+// IsForeignRate reports whether another tool has set this value of [FollowerRateKey].
+func IsForeignRate(rate string) bool { return rate == "0" || rate != "" && rate[0] != '0' }
+
+// HasOwnThrottle reports whether this tool has throttled replicas of the topic.
+func (t Topic) HasOwnThrottle() bool { return t.hasThrottleEntry(true) }
+
+// HasForeignThrottle reports whether another tool has throttled replicas of the topic.
+func (t Topic) HasForeignThrottle() bool { return t.LeaderThrottled != "" || t.hasThrottleEntry(false) }
+
+func (t Topic) hasThrottleEntry(wantOwn bool) bool {
+	return slices.ContainsFunc(splitTrimmed(t.Throttled), func(entry string) bool {
+		_, _, own := ParseOwnThrottleEntry(entry)
+		return own == wantOwn
+	})
+}
