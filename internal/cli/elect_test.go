@@ -1,161 +1,265 @@
 package cli_test
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
-	"fmt"
-	"io"
 	"os"
-	"sync"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/lab/segment"
+	"observer-patch/internal/lab/sim"
 )
 
-// leaderlessCluster has one leaderless partition whose only live replica is observer 3, which is electable once
-// promoted.
-type leaderlessCluster struct {
-	mu     sync.Mutex
-	leader int32
-	listed bool
-	// interrupt is called instead of an election, when it is set.
-	interrupt func()
-}
+const newOffsets, originalOffsets = "To recover them", "Or, to restore"
 
-func (l *leaderlessCluster) start(t *testing.T) string {
-	c, err := kfake.NewCluster(kfake.NumBrokers(4), kfake.SeedTopics(1, "orders"), kfake.ClusterID("fake"))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	require.NoError(t, err)
-	defer client.Close()
-	brokers, err := kadm.NewClient(client).ListBrokers(t.Context())
-	require.NoError(t, err)
-	host, port := brokers[3].Host, brokers[3].Port
-	address := fmt.Sprintf("%s:%d", host, port)
-	_, err = kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
-		{Name: "observer.broker.ids", Value: kmsg.StringPtr("3")},
-	})
-	require.NoError(t, err)
-	l.leader, l.listed = -1, true
-	answer := func(key kmsg.Key, f func(kmsg.Request) kmsg.Response) {
-		c.ControlKey(int16(key), func(req kmsg.Request) (kmsg.Response, error, bool) {
-			c.KeepControl()
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			resp := f(req)
-			return resp, nil, resp != nil
+func TestElectAdviceKeepsBothSides(t *testing.T) {
+	for name, test := range map[string]struct {
+		way        string
+		partitions int32
+		replicas   []int32
+	}{
+		"new offsets":                     {newOffsets, 2, oneObserver},
+		"original offsets":                {originalOffsets, 2, oneObserver},
+		"new offsets, two observers":      {newOffsets, 2, twoObservers},
+		"original offsets, two observers": {originalOffsets, 2, twoObservers},
+		"many partitions":                 {originalOffsets, 1200, oneObserver},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, sim.Spec{}, test.partitions, test.replicas, func(c *incident) {
+				c.diverge()
+				c.run(exit.Refused, "promote 4")
+				advice := c.run(exit.Done, "elect --export-dir incident")
+				require.Less(c.t, len(advice), 3000)
+				c.follow(advice, test.way)
+				c.requireRecovered()
+			})
 		})
 	}
-	answer(kmsg.Metadata, func(req kmsg.Request) kmsg.Response {
-		resp := req.ResponseKind().(*kmsg.MetadataResponse)
-		resp.ClusterID, resp.ControllerID = kmsg.StringPtr("fake"), 3
-		b := kmsg.NewMetadataResponseBroker()
-		b.NodeID, b.Host, b.Port = 3, host, port
-		resp.Brokers = append(resp.Brokers, b)
-		p := kmsg.NewMetadataResponseTopicPartition()
-		p.Leader, p.Replicas, p.ISR = l.leader, []int32{0, 1, 2, 3}, []int32{0}
-		topic := kmsg.NewMetadataResponseTopic()
-		topic.Topic, topic.Partitions = kmsg.StringPtr("orders"), append(topic.Partitions, p)
-		resp.Topics = append(resp.Topics, topic)
-		return resp
-	})
-	answer(kmsg.IncrementalAlterConfigs, func(req kmsg.Request) kmsg.Response {
-		entry := req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].Configs[0]
-		assert.Equal(t, "observer.broker.ids", entry.Name)
-		l.listed = *entry.Value != ""
-		return nil // the cluster keeps it itself
-	})
-	answer(kmsg.ListOffsets, func(req kmsg.Request) kmsg.Response {
-		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-		rt, rp := kmsg.NewListOffsetsResponseTopic(), kmsg.NewListOffsetsResponseTopicPartition()
-		rp.Offset, rt.Topic = 100, "orders"
-		rt.Partitions = append(rt.Partitions, rp)
-		resp.Topics = append(resp.Topics, rt)
-		return resp
-	})
-	answer(kmsg.Fetch, func(req kmsg.Request) kmsg.Response {
-		r, resp := req.(*kmsg.FetchRequest), req.ResponseKind().(*kmsg.FetchResponse)
-		rt, rp := kmsg.NewFetchResponseTopic(), kmsg.NewFetchResponseTopicPartition()
-		rt.Topic, rt.TopicID = r.Topics[0].Topic, r.Topics[0].TopicID
-		rp.RecordBatches = make([]byte, 61)
-		rp.RecordBatches[16] = 2
-		binary.BigEndian.PutUint64(rp.RecordBatches[35:], uint64(time.Date(2026, 12, 17, 3, 12, 4, 0, time.UTC).UnixMilli()))
-		rt.Partitions = append(rt.Partitions, rp)
-		resp.Topics = append(resp.Topics, rt)
-		return resp
-	})
-	answer(kmsg.ElectLeaders, func(req kmsg.Request) kmsg.Response {
-		resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-		rt, rp := kmsg.NewElectLeadersResponseTopic(), kmsg.NewElectLeadersResponseTopicPartition()
-		rp.ErrorCode = kerr.EligibleLeadersNotAvailable.Code
-		if l.interrupt != nil {
-			l.interrupt()
-		} else if unclean := req.(*kmsg.ElectLeadersRequest).ElectionType == 1; unclean && !l.listed {
-			l.leader, rp.ErrorCode = 3, 0
-		}
-		rt.Topic, rt.Partitions = "orders", append(rt.Partitions, rp)
-		resp.Topics = append(resp.Topics, rt)
-		return resp
-	})
-	return address
 }
 
 func TestElectLastObserver(t *testing.T) {
-	l := &leaderlessCluster{}
-	address := l.start(t)
-	code, _, errs := runCLI(t, t.Context(), "promote", "3", "--bootstrap-server", address)
-	assert.Equal(t, exit.Refused, code)
-	assert.Contains(t, errs, "no leader: orders-0. Observer 3 protects its log")
+	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.forbidChanges()
+		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "lift its truncation guard")
+		c.answer = strings.NewReader("y\n")
+		require.Regexp(c.t, `(?m)^orders-0 +4 +5 +2000-01-01 00:00:00 +1 2 3 +records held only by offline replicas$`,
+			c.run(exit.Refused, "elect"))
 
-	code, out, errs := runCLI(t, t.Context(), "elect", "--bootstrap-server", address)
-	assert.Equal(t, exit.Refused, code, "nobody has typed yes")
-	assert.Regexp(t, `(?m)^orders-0 +3 +100 +2026-12-17 03:12:04 +0 1 2 +records held only by offline replicas$`, out)
-	assert.Contains(t, out, "Records held only by brokers 0, 1 and 2 will be lost permanently")
-	assert.Contains(t, errs, "nothing was changed")
-	assert.EqualValues(t, -1, l.leader)
-	assert.True(t, l.listed)
+		ctx, interrupt := context.WithCancel(c.t.Context())
+		c.answer = atPrompt(interrupt)
+		_, out := c.try(ctx, "elect")
+		require.Contains(c.t, out, "observer-patch: interrupted")
 
-	interrupted := observerPatch(t, "elect", "--bootstrap-server", address)
-	stdin, err := interrupted.StdinPipe()
-	require.NoError(t, err)
-	defer time.AfterFunc(5*time.Minute, func() { _ = stdin.Close() }).Stop() // ends one that ignores Ctrl-C
-	stderr, err := interrupted.StderrPipe()
-	require.NoError(t, err)
-	require.NoError(t, interrupted.Start())
-	question, err := bufio.NewReader(stderr).ReadString('?')
-	require.NoError(t, err, question)
-	require.NoError(t, interrupted.Process.Signal(os.Interrupt))
-	rest, err := io.ReadAll(stderr)
-	require.NoError(t, err)
-	require.Error(t, interrupted.Wait())
-	assert.Contains(t, string(rest), "observer-patch: interrupted")
-
-	code, out, errs = runCLI(t, t.Context(), "elect", "--yes", "--bootstrap-server", address)
-	require.Equal(t, exit.Done, code, errs)
-	assert.EqualValues(t, 3, l.leader)
-	assert.Contains(t, out, "writes work on all partitions", "min.insync.replicas is 1")
-	assert.Contains(t, out, "observer-patch demote 3 --bootstrap-server "+address)
+		c.Intercept(nil)
+		out = c.run(exit.Done, "elect --yes")
+		require.Contains(c.t, out, "writes still fail on 2 partitions")
+		c.follow(out, "Next")
+		c.requireRecovered()
+	})
 }
 
-func TestElectInterruptedPrintsUndo(t *testing.T) {
-	ctx, interrupt := context.WithCancel(t.Context())
-	l := &leaderlessCluster{interrupt: interrupt}
-	address := l.start(t)
-	code, out, errs := runCLI(t, ctx, "elect", "--yes", "--bootstrap-server", address)
-	assert.Equal(t, exit.Failed, code)
-	assert.Contains(t, errs, "interrupted")
-	assert.False(t, l.listed)
-	assert.NotContains(t, out, "elected")
-	assert.Contains(t, out, "observer-patch demote 3 --bootstrap-server "+address)
+// atPrompt is an event that happens before the operator confirms.
+type atPrompt func()
+
+func (event atPrompt) Read(p []byte) (int, error) {
+	event()
+	return copy(p, "yes\n"), nil
+}
+
+func TestElectChecksAgainAfterPrompt(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.ReplaceDisk(1, 2, 3)
+		c.answer = atPrompt(func() { c.Start(1, 2, 3) })
+		require.Contains(c.t, c.run(exit.Refused, "elect"), "the cluster has changed")
+		require.Equal(c.t, c.acknowledged, c.Records("orders", 0, 4))
+	})
+}
+
+func TestElectLeavesOtherPartitionsGuarded(t *testing.T) {
+	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		kept := c.Records("orders", 1, 4)
+		c.Stop(1, 2, 3)
+		c.run(exit.Done, "elect orders-0 --export-dir x")
+		c.Start(1, 2, 3)
+		require.Equal(c.t, kept, c.Records("orders", 1, 4))
+		require.Contains(c.t, c.run(exit.Done, "salvage show x/precaution"), kept[4].Value)
+	})
+}
+
+// crossLogs leaves observer 4 ahead on partition 0, and observer 5 on partition 1.
+func crossLogs(c *incident) {
+	c.Kill(1, 2, 3, 4, 5)
+	c.Truncate("orders", 0, 5, 2)
+	c.Truncate("orders", 1, 4, 2)
+	c.Start(4, 5)
+}
+
+func TestElectExportsLogOfLowerEpoch(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Kill(1, 2, 3)
+		c.Start(1)
+		c.follow(c.run(exit.Done, "elect"), "Next")
+		require.ElementsMatch(c.t, c.acknowledged, c.Records("orders", 0, 1))
+	})
+}
+
+func TestElectExpiredLog(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Expire("orders")
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "elect")
+		require.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
+	})
+}
+
+func TestElectStatesConditionOfNoLoss(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.Start(1, 2)
+		require.Contains(c.t, c.run(exit.Done, "elect --dry-run"), "unless a live replica lost its tail")
+	})
+}
+
+func TestElectNeverStopsQuorum(t *testing.T) {
+	withIncident(t, sim.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		require.NotContains(c.t, c.run(exit.Done, "elect"), "stop broker")
+	})
+}
+
+func TestDiscardWithOfflineBroker(t *testing.T) {
+	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		c.answer = atPrompt(func() { c.Kill(3) })
+		require.Contains(c.t, c.run(exit.Failed, "elect --discard-diverged 4"), "broker 4 to delete its log")
+		require.Empty(c.t, c.Partition("orders", 0).Removing)
+
+		c.answer = nil
+		require.Contains(c.t, c.run(exit.Refused, "elect --discard-diverged 4"), "start or replace broker 3")
+		c.follow(c.run(exit.Done, "elect"), newOffsets)
+		c.requireRecovered()
+	})
+}
+
+func TestDiscardNeedsExport(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.forbidChanges()
+		require.NoError(c.t, os.WriteFile("meta.properties", nil, 0o600))
+		require.Contains(c.t, c.run(exit.Refused, "elect --discard-diverged 4"), "would be in a log directory")
+	})
+}
+
+func TestExportDetectsProducers(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Intercept(func(int, int32, kmsg.Request) error { c.Write("orders", 1); return nil })
+		require.Contains(c.t, c.run(exit.Refused, "salvage export --both-sides"), "producers still write to orders-0")
+	})
+}
+
+func TestRecoveryDryRuns(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.SetTopicConfig("orders", "cleanup.policy", "compact")
+		c.SetDefault("observer.topic.orders.promotion", "none")
+		c.forbidChanges()
+		c.run(exit.Done, "salvage export --export-dir x")
+		for _, line := range []string{
+			"promote 5", "demote 3", "auto on", "reset --topic orders", "elect --discard-diverged 4", "salvage export",
+			"salvage replay x",
+		} {
+			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
+		}
+		c.answer = strings.NewReader("no\n")
+		require.Contains(c.t, c.run(exit.Refused, "salvage replay x"), "overwrites any newer value")
+		entries, err := os.ReadDir(".")
+		require.NoError(c.t, err)
+		require.Len(c.t, entries, 1)
+	})
+}
+
+func TestElectRollsBackOnInterrupt(t *testing.T) {
+	withIncident(t, sim.Spec{}, 2, twoObservers, func(c *incident) {
+		crossLogs(c)
+		ctx, interrupt := context.WithCancel(c.t.Context())
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() != kmsg.ElectLeaders.Int16() {
+				return nil
+			}
+			interrupt()
+			return ctx.Err()
+		})
+		_, out := c.try(ctx, "elect")
+		require.Contains(c.t, out, "interrupted")
+		c.Start(1, 2, 3)
+		c.requireRecovered()
+	})
+}
+
+// A killed command sends no further request. Running it again must finish its work.
+func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
+	then := func(line string) func(*incident) { return func(c *incident) { c.run(exit.Done, line) } }
+	const discard = "elect --discard-diverged 4,5 --export-dir x"
+	for line, test := range map[string]struct{ before, after func(*incident) }{
+		"elect":            {crossLogs, func(c *incident) { c.Start(1, 2, 3) }},
+		discard:            {(*incident).diverge, then("salvage replay x")},
+		"salvage replay x": {func(c *incident) { c.diverge(); c.run(exit.Done, discard) }, then("status")},
+		"demote 4":         {then("promote 4"), then("status")},
+	} {
+		t.Run(line, func(t *testing.T) {
+			var killed atomic.Bool
+			for last := 0; last == 0 || killed.Swap(false); last++ {
+				withIncident(t, sim.Spec{}, 2, twoObservers, func(c *incident) {
+					test.before(c)
+					c.Intercept(func(n int, _ int32, _ kmsg.Request) error {
+						if n <= last {
+							return nil
+						}
+						killed.Store(true)
+						return syscall.ECONNRESET
+					})
+					c.try(c.t.Context(), line)
+					synctest.Wait()
+					c.Intercept(nil)
+					c.run(exit.Done, line)
+					test.after(c)
+					c.requireRecovered()
+				})
+			}
+		})
+	}
+}
+
+func TestSalvageSavedFiles(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		const file = "data/0.1.0.none.orders-0.saved.log"
+		require.NoError(c.t, os.Mkdir("data", 0o700))
+		c.run(exit.Usage, "salvage list --log-dir data")
+		require.NoError(c.t, os.WriteFile(file, segment.Encode(time.Now(), segment.Record{Value: "saved"}), 0o600))
+		require.Contains(c.t, c.run(exit.Done, "salvage list --log-dir data -o json"), `"records": 1`)
+		c.run(exit.Refused, "salvage delete --log-dir data --yes")
+		c.run(exit.Done, "salvage delete --log-dir data --force --dry-run")
+		c.run(exit.Done, "salvage export --log-dir data --export-dir x")
+		c.answer = strings.NewReader("")
+		c.run(exit.Refused, "salvage delete --log-dir data --export-dir x")
+		require.FileExists(c.t, file)
+		c.run(exit.Done, "salvage delete --log-dir data --export-dir x --yes")
+		require.NoFileExists(c.t, file)
+		require.Contains(c.t, c.run(exit.Refused, "salvage replay x"), "has been re-created")
+		c.run(exit.Done, "salvage replay x --ignore-ids")
+		require.Contains(c.t, c.Records("orders", 0, 1), segment.Record{Value: "saved"})
+	})
 }

@@ -14,8 +14,8 @@ type entry struct {
 	transaction *transaction
 	// done is set once the batch has been visited, and present if the target has its records.
 	done, present bool
-	// offset locates the records in the target, if they are present.
-	offset int64
+	// at locates the records in the target, if they are present.
+	at position
 }
 
 // index describes the data batches of one partition, without their content. Overlapping streams share entries.

@@ -13,17 +13,23 @@ import (
 // journal remembers where the batches of one partition are in a target. The target's log is the authority; the journal
 // speaks only for offsets that retention or compaction may have removed since.
 type journal struct {
-	path    string
-	offsets map[digest]int64
-	file    *os.File
+	path   string
+	copies map[digest]position
+	file   *os.File
 }
 
-// journalLine has a batch's identity and offset. The period tells a complete line from a torn one.
-const journalLine = "%x %d."
+// position is the base offset and leader epoch of a batch in the target.
+type position struct {
+	offset int64
+	epoch  int32
+}
+
+// journalLine has a batch's identity and position. The period tells a complete line from a torn one.
+const journalLine = "%x %d %d."
 
 func readJournal(dir string, source, target Origin) (*journal, error) {
 	name := fmt.Sprintf("%.16x.journal", sha256.Sum256([]byte(source.key()+target.ClusterID+target.key())))
-	j := &journal{path: filepath.Join(dir, name), offsets: map[digest]int64{}}
+	j := &journal{path: filepath.Join(dir, name), copies: map[digest]position{}}
 	f, err := openFile(j.path)
 	if errors.Is(err, os.ErrNotExist) {
 		return j, nil
@@ -35,16 +41,16 @@ func readJournal(dir string, source, target Origin) (*journal, error) {
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
 		var id []byte
-		var offset int64
-		if _, err := fmt.Sscanf(lines.Text(), journalLine, &id, &offset); err == nil && len(id) == len(digest{}) {
-			j.offsets[digest(id)] = offset
+		var at position
+		if _, err := fmt.Sscanf(lines.Text(), journalLine, &id, &at.offset, &at.epoch); err == nil && len(id) == len(digest{}) {
+			j.copies[digest(id)] = at
 		}
 	}
 	return j, lines.Err()
 }
 
-func (j *journal) record(id digest, offset int64) (err error) {
-	if known, ok := j.offsets[id]; ok && known == offset {
+func (j *journal) record(id digest, at position) (err error) {
+	if known, ok := j.copies[id]; ok && known == at {
 		return nil
 	}
 	if j.file == nil {
@@ -52,7 +58,7 @@ func (j *journal) record(id digest, offset int64) (err error) {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(j.file, "\n"+journalLine, id, offset)
+	_, err = fmt.Fprintf(j.file, "\n"+journalLine, id, at.offset, at.epoch)
 	return err
 }
 

@@ -21,8 +21,8 @@ type partitionReplay struct {
 
 	// target leads the partition that is written. original leads the one that was exported, and may be target or nil.
 	target, original *replica
-	// epochEnds maps the leader epochs in the compared part of the target to the offset after their last batch.
-	epochEnds map[int32]int64
+	// epochs maps the leader epochs in the compared part of the target to the offsets of their batches.
+	epochs map[int32]struct{ from, until int64 }
 }
 
 func (r *partitionReplay) run(ctx context.Context) error {
@@ -114,21 +114,25 @@ func (r *partitionReplay) withBeginnings(ctx context.Context, s Segment) (batche
 func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) error {
 	type candidate struct {
 		content     digest
-		offset      int64
+		at          position
 		transaction *transaction
 	}
 	var candidates []candidate
 	open := transactions{}
-	r.epochEnds = map[int32]int64{}
+	r.epochs = map[int32]struct{ from, until int64 }{}
 	err := r.target.read(ctx, from, r.target.end)(func(b recordbatch.Batch) error {
-		r.epochEnds[b.Header.PartitionLeaderEpoch] = b.LastOffset + 1
+		offsets, seen := r.epochs[b.Header.PartitionLeaderEpoch]
+		if offsets.until = b.LastOffset + 1; !seen {
+			offsets.from = b.BaseOffset
+		}
+		r.epochs[b.Header.PartitionLeaderEpoch] = offsets
 		t, err := open.track(b)
 		if err != nil || b.Count() == 0 {
 			return err
 		}
 		records, err := b.Records()
 		if content := fingerprint(records); x.byContent[content] != nil {
-			candidates = append(candidates, candidate{content, b.BaseOffset, t})
+			candidates = append(candidates, candidate{content, position{b.BaseOffset, b.Header.PartitionLeaderEpoch}, t})
 		}
 		return err
 	})
@@ -141,7 +145,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 				e.transaction.revoked = true
 			}
 		} else if e := x.claim(c.content); e != nil {
-			e.present, e.offset = c.transaction.outcome != Undecided && c.offset < r.target.highWatermark, c.offset
+			e.present, e.at = c.transaction.outcome != Undecided && c.at.offset < r.target.highWatermark, c.at
 			e.transaction.blocked = e.transaction.blocked || !e.present
 		}
 	}
@@ -150,11 +154,17 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 
 // cleanedUp reports whether the target had the batch, and retention or compaction explains its absence.
 func (r *partitionReplay) cleanedUp(j *journal, b recordbatch.Batch, t *transaction) bool {
-	offset, had := j.offsets[identify(b)]
+	at, had := j.copies[identify(b)]
 	if !had && r.target == r.original && !t.revoked {
-		offset, had = b.BaseOffset, b.LastOffset < r.epochEnds[b.Header.PartitionLeaderEpoch]
+		at = position{b.BaseOffset, b.Header.PartitionLeaderEpoch}
+		had = b.LastOffset < r.epochs[at.epoch].until
 	}
-	return had && (offset < r.target.start || r.topic.Compacted && offset < r.target.end)
+	for epoch, offsets := range r.epochs {
+		if epoch > at.epoch && offsets.from <= at.offset { // the copy was lost too, and its offset reused
+			return false
+		}
+	}
+	return had && (at.offset < r.target.start || r.topic.Compacted && at.offset < r.target.end)
 }
 
 func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordbatch.Batch, e *entry) error {
@@ -177,7 +187,7 @@ func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordb
 	if !e.present || r.options.DryRun {
 		return nil
 	}
-	return j.record(identify(b), e.offset)
+	return j.record(identify(b), e.at)
 }
 
 func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *entry) error {
@@ -185,7 +195,8 @@ func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *e
 	if err != nil || r.options.DryRun {
 		return err
 	}
-	e.offset, err = r.target.produce(ctx, detached)
+	e.at.epoch = r.snapshot.Partition(r.topic.Name, r.target.partition).LeaderEpoch
+	e.at.offset, err = r.target.produce(ctx, detached)
 	e.present = err == nil
 	return err
 }

@@ -1,0 +1,118 @@
+package salvage_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gofrs/flock"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/salvage"
+	"observer-patch/internal/errkind"
+)
+
+var defaults salvage.ReplayOptions
+
+func TestReplay(t *testing.T) {
+	type result = salvage.Result
+	for name, c := range map[string]struct {
+		common, lost, later, want string
+		result                    result
+	}{
+		"plain":                {"a", "b c", "d", "b c", result{Replayed: 2}},
+		"equal records":        {"a", "a a", "", "a a", result{Replayed: 2}},
+		"the producer retried": {"a", "b c", "c", "b", result{Replayed: 1, Present: 1}},
+		"interleaved":          {"", "1a 2b 3c 2- 1+ 2d 2+", "", "1a 2d", result{Replayed: 2, Aborted: 1, Open: 1}},
+		"after a transaction":  {"1a 1-", "1b 1+", "", "1b", result{Replayed: 1}},
+		"beginning aborted":    {"1z 1- 1a x", "1b 1+", "1-", "1a 1b", result{Replayed: 2, Spanning: 1}},
+		"beginning committed":  {"1a", "1b 1+", "1+", "1b", result{Replayed: 1, Present: 1, Spanning: 1}},
+		"beginning hangs":      {"1a", "1b 1+ c", "", "c", result{Replayed: 1, Blocked: 2, Spanning: 1}},
+		"only the marker lost": {"1a", "1+", "1-", "1a", result{Replayed: 1, Spanning: 1}},
+		"open on both sides":   {"1a", "1b", "", "", result{Open: 2, Spanning: 1}},
+		"beginning far back":   {"1a" + strings.Repeat(" x", 1100), "1+", "1-", "1a", result{Replayed: 1, Spanning: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, from := newFixture(t, "orders", c.common, c.lost, c.later), len(strings.Fields(c.common))
+			until := from + len(strings.Fields(c.lost))
+			f.requireReplay("", f.export(from, until), salvage.ReplayOptions{DryRun: true})
+			got, result := f.replay(f.export(from, until), defaults)
+			require.Equal(t, c.result, result)
+			require.Equal(t, c.want, got)
+			f.requireReplay("", f.export(from, until), defaults) // without a journal
+		})
+	}
+}
+
+func TestReplayOverlappingExports(t *testing.T) {
+	f := newFixture(t, "orders", "a", "1b 1c 1+ d e 2f", "")
+	f.requireReplay("e", f.export(5, 6), defaults)
+	f.write("u v w x y")
+	f.requireReplay("", f.export(5, 6), defaults) // the copy is below the exported offsets
+	e := f.export(0, 3, 2, 7, 1, 2)
+	f.requireReplay("1b 1c d", e, defaults)
+	f.requireReplay("2f", e, salvage.ReplayOptions{IncludeOpen: true})
+	f.requireReplay("a 1b 1c d e", e, salvage.ReplayOptions{ToTopic: "other"})
+	f.requireReplay("", e, salvage.ReplayOptions{ToTopic: "other"})
+}
+
+func TestJournalSpeaksOnlyForCleanedOffsets(t *testing.T) {
+	f := newFixture(t, "orders", "a", "b c", "")
+	e := f.export(1, 3)
+	f.requireReplay("b c", e, defaults)
+	f.lose(1)
+	f.write("d")
+	f.requireReplay("c", e, defaults)
+
+	f.s.Topic("orders").Compacted = true
+	f.lose(1)
+	f.write("d")
+	f.requireReplay("c", e, defaults)
+	f.write("e")
+	f.Compact("orders")
+	f.requireReplay("", e, defaults)
+
+	f.s.Topic("orders").Compacted = false
+	f.Expire("orders")
+	f.requireReplay("", e, defaults)
+}
+
+func TestReplayRefusals(t *testing.T) {
+	for want, alter := range map[string]func(*fixture, salvage.Export){
+		"but this is cluster": func(f *fixture, _ salvage.Export) { f.s.ClusterID = "another" },
+		"re-created":          func(f *fixture, _ salvage.Export) { f.s.Topic("orders").ID[3]++ },
+		"no partition 7":      func(_ *fixture, e salvage.Export) { e.Segments[0].Partition = 7 },
+		"another process": func(_ *fixture, e salvage.Export) {
+			lock := flock.New(filepath.Join(e.Dir, "replay.lock"))
+			require.NoError(t, lock.Lock())
+			t.Cleanup(func() { _ = lock.Close() })
+		},
+	} {
+		f := newFixture(t, "orders", "", "a", "")
+		e := f.export(0, 1)
+		alter(f, e)
+		_, err := e.Replay(t.Context(), f.client, f.s, defaults)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, errkind.Refused, errkind.Of(err))
+	}
+}
+
+func TestReplaySkipsInternalTopics(t *testing.T) {
+	f := newFixture(t, "__consumer_offsets", "", "a", "")
+	got, result := f.replay(f.export(0, 1), defaults)
+	require.Empty(t, got)
+	require.Equal(t, salvage.Result{Internal: true}, result)
+}
+
+func TestReplayVerifiesFirst(t *testing.T) {
+	f := newFixture(t, "orders", "", "a b", "")
+	e := f.export(0, 2)
+	files, _ := filepath.Glob(filepath.Join(e.Dir, "*.log"))
+	for _, size := range []int64{e.Segments[0].Bytes - 1, e.Segments[0].Bytes / 2} {
+		require.NoError(t, os.Truncate(files[0], size))
+		got, result := f.replay(e, defaults)
+		require.Empty(t, got)
+		require.Equal(t, errkind.Integrity, errkind.Of(result.Err))
+	}
+}
