@@ -58,7 +58,8 @@ func (c *incident) diverge() {
 
 func (c *incident) try(ctx context.Context, line string) (code int, output string) {
 	var out bytes.Buffer
-	env := &cli.Env{In: cmp.Or[io.Reader](c.answer, strings.NewReader("yes\n")), Out: &out, Err: &out, Transport: c.Cluster}
+	in := cmp.Or[io.Reader](c.answer, strings.NewReader("yes\n"))
+	env := &cli.Env{In: in, Out: &out, Err: &out, Transport: c.Cluster}
 	return cli.Run(ctx, env, strings.Fields(line)), out.String()
 }
 

@@ -45,6 +45,16 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 	}
 }
 
+// The leader's side then holds copies of the observer's records.
+func TestRestoreOffsetsAfterReplay(t *testing.T) {
+	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.follow(c.run(exit.Done, "salvage export"), "Next")
+		c.follow(c.run(exit.Done, "elect"), originalOffsets)
+		c.requireRecovered()
+	})
+}
+
 func TestElectLastObserver(t *testing.T) {
 	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)

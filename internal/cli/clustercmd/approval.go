@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // approval holds the flags of every command that changes a cluster.
@@ -42,8 +43,8 @@ func (a *approval) approve(
 type safeguard struct {
 	// question, if set, is asked even if the plan has no losses.
 	question string
-	// notice announces what export does. Without export, such a plan is refused.
-	notice string
+	// fate says what export does with the records. Without export, such a plan is refused.
+	fate   string
 	export func(context.Context, []plan.Loss) error
 }
 
@@ -53,9 +54,10 @@ func (a *approval) approveWith(
 ) (accepted []plan.Loss, proceed bool, err error) {
 	losses := plan.Losses(s, p)
 	var exportable, refused []plan.Loss
+	var records int64
 	for _, l := range losses {
 		if l.Exportable() && guard.export != nil {
-			exportable = append(exportable, l)
+			exportable, records = append(exportable, l), records+l.Until-l.From
 		} else if l.Evidence != plan.Offline {
 			refused = append(refused, l)
 		}
@@ -67,7 +69,7 @@ func (a *approval) approveWith(
 		fmt.Fprintln(env.Out, sentence)
 	}
 	if len(exportable) > 0 {
-		fmt.Fprintln(env.Out, guard.notice)
+		fmt.Fprintf(env.Out, "Up to %s of live replicas will be %s.\n", textutil.Count(records, "record"), guard.fate)
 	}
 	if a.dryRun {
 		fmt.Fprintln(env.Out, dryRunNotice)

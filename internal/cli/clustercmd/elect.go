@@ -145,7 +145,7 @@ func (r *recovery) resume(ctx context.Context) (resumed bool, err error) {
 	if rollback == nil {
 		return false, err
 	}
-	fmt.Fprintf(r.env.Out, "An earlier run was interrupted. The observer lists and assignments in %s are restored first.\n",
+	fmt.Fprintf(r.env.Out, "An earlier run was interrupted. The lists and assignments in %s are restored first.\n",
 		r.rollbackFile)
 	if r.dir = rollback.ExportDir; r.dryRun {
 		fmt.Fprintln(r.env.Out, dryRunNotice)
@@ -160,9 +160,9 @@ func (r *recovery) resume(ctx context.Context) (resumed bool, err error) {
 
 // execute approves and applies a plan, and rolls back its lists and assignments once await returns or anything fails.
 func (r *recovery) execute(ctx context.Context, p plan.Plan, question string, await func() error) (done bool, _ error) {
-	guard := safeguard{question, "The endangered records of live replicas are first exported to " + r.dir + ".", r.export}
+	guard := safeguard{question, "exported to " + r.dir + " first", r.export}
 	if r.skipExport {
-		guard.notice = "With --skip-export, these records remain at most in the brokers' saved files."
+		guard.fate = "protected only by the brokers' saved files (--skip-export)"
 		guard.export = func(context.Context, []plan.Loss) error { return nil }
 	}
 	accepted, proceed, err := r.approveWith(ctx, r.env, r.s, p, guard)

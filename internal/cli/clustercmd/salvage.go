@@ -85,7 +85,9 @@ func openExport(dir string, names operate.Selector) (salvage.Export, error) {
 }
 
 func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([]salvage.SavedFile, error) {
-	files, err := salvage.FindSaved(ctx, logDirs, func(o salvage.Origin) bool { return names.Matches(o.Topic, o.String()) })
+	files, err := salvage.FindSaved(ctx, logDirs, func(o salvage.Origin) bool {
+		return names.Matches(o.Topic, o.String())
+	})
 	if err == nil && len(files) == 0 && len(names) > 0 {
 		err = errkind.Invalid.Errorf("no saved file belongs to %s; file names cut a topic to 120 characters",
 			textutil.JoinFirst(names))

@@ -78,7 +78,9 @@ func (o *replayOptions) run(ctx context.Context, env *cmdutil.Env, dir string, n
 	return o.report(env, results)
 }
 
-func (o *replayOptions) confirmCompacted(ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, e salvage.Export) error {
+func (o *replayOptions) confirmCompacted(
+	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, e salvage.Export,
+) error {
 	var compacted []string
 	for _, segment := range e.Segments {
 		switch t, err := o.replay.Target(s, segment.Origin); {
@@ -158,7 +160,8 @@ func (o *replayOptions) report(env *cmdutil.Env, results []salvage.Result) error
 			fmt.Fprintf(env.Out, "\n"+note.text+"\n", names)
 		}
 	}
-	if names := partitionsWhere(results, func(r salvage.Result) bool { return r.Err != nil || r.Blocked > 0 }); names != "" {
+	incomplete := func(r salvage.Result) bool { return r.Err != nil || r.Blocked > 0 }
+	if names := partitionsWhere(results, incomplete); names != "" {
 		return errors.Join(err, fmt.Errorf("the replay of %s is incomplete; running it again duplicates nothing", names))
 	}
 	return err

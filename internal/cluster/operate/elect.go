@@ -99,7 +99,7 @@ func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafk
 // PlanUnclean returns the plan for elections that have a candidate. The controller never elects an observer, so the
 // plan unlists those that win: with KRaft for their topics, with ZooKeeper for all. A [Rollback] lists them again.
 //
-// It refuses to split a listed rack while the rack of an offline broker is unknown. With wholeRack, it unlists the rack.
+// It refuses to split a listed rack while the rack of an offline broker is unknown; wholeRack unlists the rack.
 func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.Plan, error) {
 	var p plan.Plan
 	if err := CheckTopics(s, nil); err != nil {

@@ -44,7 +44,9 @@ func TestPlanElections(t *testing.T) {
 		"two equal observers":             {"1! 2! 3o 4o", "isr=1 ends=3:80,4:80", 3, false, []int32{1, 2, 3, 4}, ""},
 		"the second observer is ahead":    {"1! 2! 3o 4o", "isr=1 ends=3:80,4:81", 4, false, []int32{4, 1, 2, 3}, ""},
 		"a failed log directory":          {"1 2! 3! 4o", "isr=1 offline=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
-		"the ELR outranks a new disk":     {"1 2! 3! 4o", "isr= elr=2 last=1 ends=1:0,4:9", 4, false, []int32{4, 1, 2, 3}, ""},
+		"the ELR outranks a new disk": {
+			"1 2! 3! 4o", "isr= elr=2 last=1 ends=1:0,4:9", 4, false, []int32{4, 1, 2, 3}, "",
+		},
 		"a reassignment fixes the order": {
 			"1! 2 3! 4o", "isr=1 adding=3 ends=2:7,4:8", kafka.None, false, nil, "Kafka would prefer broker 2",
 		},

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"observer-patch/internal/cluster/health"
@@ -17,7 +16,7 @@ type Effect string
 // The effects, which complete the phrase "this would".
 const (
 	Deleted   Effect = "delete the replica"
-	Truncated Effect = "make it truncate to the new leader's log"
+	Truncated Effect = "truncate its log"
 	Unguarded Effect = "lift its truncation guard"
 )
 
@@ -119,27 +118,30 @@ func exceeding(losses, accepted []Loss) []Loss {
 	})
 }
 
-// Describe summarizes losses in one sentence for each combination of broker, evidence and effect.
+// Describe summarizes losses in one sentence for each combination of evidence, effect and online broker.
 func Describe(losses []Loss) []string {
 	var kinds []Loss
-	names := map[Loss][]string{}
+	names, brokers := map[Loss][]string{}, map[Loss][]int32{}
 	for _, l := range losses {
-		kind := Loss{Broker: l.Broker, Effect: l.Effect, Evidence: l.Evidence, Problem: l.Problem}
+		kind := Loss{Effect: l.Effect, Evidence: l.Evidence, Problem: l.Problem}
+		if l.Evidence != Offline {
+			kind.Broker = l.Broker
+		}
 		if names[kind] == nil {
 			kinds = append(kinds, kind)
 		}
-		names[kind] = append(names[kind], l.String())
+		names[kind], brokers[kind] = append(names[kind], l.String()), append(brokers[kind], l.Broker)
 	}
 	sentences := make([]string, len(kinds))
 	for i, kind := range kinds {
-		partitions := textutil.JoinFirst(names[kind])
-		finding := map[Evidence]string{
-			Diverged:   "has records of " + partitions + " that the leader lacks",
-			Leaderless: "has records of " + partitions + " that no remaining leader is known to have",
-			Unreadable: "has a log of " + partitions + " that cannot be compared (" + kind.Problem + ")",
-			Offline:    "has an offline replica of " + partitions + " that may hold the last copy of records",
-		}[kind.Evidence]
-		sentences[i] = fmt.Sprintf("broker %d %s, and this would %s", kind.Broker, finding, kind.Effect)
+		slices.Sort(brokers[kind])
+		who, what := textutil.Brokers(slices.Compact(brokers[kind])), textutil.JoinFirst(slices.Compact(names[kind]))
+		sentences[i] = map[Evidence]string{
+			Diverged:   who + " has records of " + what + " that the leader lacks",
+			Leaderless: who + " has records of " + what + " that no remaining leader is known to have",
+			Unreadable: who + " has a log of " + what + " that cannot be compared (" + kind.Problem + ")",
+			Offline:    "an offline replica of " + what + " on " + who + " may hold the last copy of records",
+		}[kind.Evidence] + ", and this would " + string(kind.Effect)
 	}
 	return sentences
 }

@@ -43,7 +43,7 @@ func TestLosses(t *testing.T) {
 		"remove a failed one":       {"offline=4", assign(1, 2), "4 offline 0-0"},
 		"cancel the only copy":      {"adding=4 isr=4 ends=4:9", assign(), "4 leaderless 0-9"},
 		"cancel a redundant copy":   {"adding=4 isr=4,1 ends=4:9", assign(), ""},
-		"replace it with ZooKeeper": {"adding=4 isr=4 ends=4:9\nzookeeper", assign(1), "4 leaderless 0-9"},
+		"replace it with ZooKeeper": {"adding=4 isr=4 ends=4:9\nzookeeper", assign(2, 1), "4 leaderless 0-9"},
 		"promote":                   {diverged, list(""), "4 diverged 5-9"},
 		"promote within the ISR":    {diverged + " isr=1,4", list(""), "4 diverged 5-9"},
 		"promote without a leader":  {"leader=none ends=4:9", list(""), "4 leaderless 0-9"},
@@ -55,7 +55,8 @@ func TestLosses(t *testing.T) {
 		"elect the longest log":     {"leader=none ends=1:9,2:3,4:9", elect, ""},
 		"elect a shorter log":       {"leader=none ends=1:5,2:8,4:5", elect, "2 diverged 5-8"},
 	} {
-		s := kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "+c.partition)
+		s := kafkatest.Snapshot(t,
+			"broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "+c.partition)
 		got := ""
 		for _, l := range plan.Losses(s, c.plan) {
 			evidence := []string{"diverged", "leaderless", "unreadable", "offline"}[l.Evidence]

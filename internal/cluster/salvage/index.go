@@ -16,6 +16,9 @@ type entry struct {
 	done, present bool
 	// at locates the records in the target, if they are present.
 	at position
+	// stream numbers the last stream that had the batch, and epoch is its original leader epoch.
+	stream int
+	epoch  int32
 }
 
 // index describes the data batches of one partition, without their content. Overlapping streams share entries.
@@ -39,6 +42,7 @@ func (x *index) add(batches stream) error {
 		}
 		id := identify(b)
 		if e := x.byID[id]; e != nil {
+			e.stream = len(x.streams)
 			if e.transaction.outcome == Undecided { // this stream may reach the marker
 				open[b.Header.ProducerID] = e.transaction
 			}
@@ -48,7 +52,11 @@ func (x *index) add(batches stream) error {
 		if err != nil {
 			return err
 		}
-		e := &entry{transaction: t}
+		if e := x.originalOf(b, records); e != nil {
+			x.byID[id], e.stream = e, len(x.streams)
+			return nil
+		}
+		e := &entry{transaction: t, stream: len(x.streams), epoch: b.Header.PartitionLeaderEpoch}
 		x.byID[id] = e
 		x.addContent(e, records)
 		if b.Is(recordbatch.LogAppendTime) { // a replayed copy is created at the original's append time
@@ -59,6 +67,23 @@ func (x *index) add(batches stream) error {
 		}
 		return nil
 	})
+}
+
+// originalOf returns the entry, from the other side of a divergence, of which a plain batch is a retry or a replay.
+func (x *index) originalOf(b recordbatch.Batch, records []recordbatch.Record) *entry {
+	if b.Is(recordbatch.Transactional) {
+		return nil
+	}
+	for _, e := range x.byContent[fingerprint(records)] {
+		if e.epoch >= b.Header.PartitionLeaderEpoch {
+			break
+		}
+		outcome := e.transaction.outcome
+		if e.stream != len(x.streams) && (outcome == NoTransaction || outcome == Committed) {
+			return e
+		}
+	}
+	return nil
 }
 
 func (x *index) addContent(e *entry, records []recordbatch.Record) {

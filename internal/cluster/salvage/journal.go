@@ -42,7 +42,8 @@ func readJournal(dir string, source, target Origin) (*journal, error) {
 	for lines.Scan() {
 		var id []byte
 		var at position
-		if _, err := fmt.Sscanf(lines.Text(), journalLine, &id, &at.offset, &at.epoch); err == nil && len(id) == len(digest{}) {
+		_, err := fmt.Sscanf(lines.Text(), journalLine, &id, &at.offset, &at.epoch)
+		if err == nil && len(id) == len(digest{}) {
 			j.copies[digest(id)] = at
 		}
 	}

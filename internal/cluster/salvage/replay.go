@@ -57,7 +57,9 @@ func IsInternal(topic string) bool {
 //
 // It returns an [errkind.Refused] error, before producing anything, if a target is missing or has another ID, or if the
 // directory is being replayed. Later failures are in [Result.Err]. It needs READ and WRITE on the topics.
-func (e Export) Replay(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ReplayOptions) ([]Result, error) {
+func (e Export) Replay(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ReplayOptions,
+) ([]Result, error) {
 	var jobs []*partitionReplay
 	for _, segments := range e.partitions() {
 		origin, first := segments[0].Origin, e.Segments[0]
