@@ -230,6 +230,3 @@ func PlanPolicy(topics []string, policy kafka.Policy) plan.Plan {
 	}
 	return plan.Plan{Config: updates}
 }
-
-// changeTimeout is how long the controller and live brokers may take to apply a change.
-const changeTimeout = 15 * time.Second
