@@ -110,6 +110,20 @@ quick:
 cluster-test: jars
 	$(GO) test -tags cluster -timeout 2h -count 1 ./internal/lab/smoke/... -jars "$(CURDIR)/bin/jars" -release $(VERSION)
 	$(BROKER_TEST) -run TestCore
+	$(REAL_DRILLS) -seed 0 -drills 3
+
+.PHONY: drills real-drills
+DRILL_TEST  = TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -timeout 0 -count 1 -v ./internal/lab/drill
+BUNDLE     ?= $(CURDIR)/bin/jars/$(VERSION)-kraft
+REAL_DRILLS = $(DRILL_TEST) -tags cluster -run TestRealBrokers -release $(VERSION) -bundle "$(abspath $(BUNDLE))"
+
+## drills: follow the advice of status and elect in random incidents, on the model (make drills COUNT=1000 SEED=7)
+drills:
+	$(DRILL_TEST) -cpu 1 -run TestModel -seed $(or $(SEED),0) -drills $(or $(COUNT),100000) $(ARGS)
+
+## real-drills: the same on real brokers; BUNDLE=DIR uses existing jars (make real-drills COUNT=10 SEED=7)
+real-drills: $(if $(filter file,$(origin BUNDLE)),jars)
+	$(REAL_DRILLS) -seed $(or $(SEED),0) -drills $(or $(COUNT),100) $(ARGS)
 
 ## broker-test: the broker patch on real clusters: saved records, gauges, two sites, ZooKeeper; needs root
 .PHONY: broker-test

@@ -22,7 +22,10 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	}
 	p := Settings()
 	maps.Copy(p, footprintProperties(c.Spec.Brokers))
-	p["log.dirs"] = n.DataDir()
+	p["log.dirs"] = strings.Join(n.LogDirs(), ",")
+	if n.logDirs > 0 {
+		p["metadata.log.dir"] = n.DataDir()
+	}
 	client := "PLAINTEXT://" + n.Addr()
 	if n.IsBroker() {
 		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))

@@ -42,22 +42,26 @@ func (c *Cluster) format(ctx context.Context) error {
 		if bytes.Equal(own, meta) {
 			return fmt.Errorf("formatted storage: no node.id in meta.properties of node %d:\n%s", first.ID, meta)
 		}
-		if err := n.format(own, boot); err != nil {
+		if err := formatDirs(append(n.LogDirs(), n.DataDir()), own, boot); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// format writes the storage metadata with a fresh directory ID.
-func (n *Node) format(meta, boot []byte) error {
-	meta = directoryID.ReplaceAll(meta, []byte("directory.id="+uuid()))
-	return errors.Join(
-		os.WriteFile(filepath.Join(n.DataDir(), "meta.properties"), meta, 0o644),
-		os.WriteFile(filepath.Join(n.DataDir(), "bootstrap.checkpoint"), boot, 0o644))
+// formatDirs writes the storage metadata to each directory, with a fresh directory ID.
+func formatDirs(dirs []string, meta, boot []byte) error {
+	var errs []error
+	for _, dir := range dirs {
+		meta = directoryID.ReplaceAll(meta, []byte("directory.id="+uuid()))
+		errs = append(errs, os.MkdirAll(dir, 0o755),
+			os.WriteFile(filepath.Join(dir, "meta.properties"), meta, 0o644),
+			os.WriteFile(filepath.Join(dir, "bootstrap.checkpoint"), boot, 0o644))
+	}
+	return errors.Join(errs...)
 }
 
-// ReplaceDisk wipes and reformats a broker's log directory. It fails if the broker is running.
+// ReplaceDisk wipes and reformats a broker's log directories. It fails if the broker is running.
 func (c *Cluster) ReplaceDisk(id int32) error {
 	n := c.byID[id]
 	if n.Running() {
@@ -70,13 +74,15 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 			return fmt.Errorf("replace the disk of node %d: %w", id, err)
 		}
 	}
-	if err := errors.Join(os.RemoveAll(n.DataDir()), os.Mkdir(n.DataDir(), 0o755)); err != nil {
-		return fmt.Errorf("replace the disk of node %d: %w", id, err)
+	for _, dir := range n.LogDirs() {
+		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
+			return fmt.Errorf("replace the disk of node %d: %w", id, err)
+		}
 	}
 	if c.Spec.Mode == release.ZK {
 		return nil // ZooKeeper brokers format on startup
 	}
-	return n.format(files[0], files[1])
+	return formatDirs(n.LogDirs(), files[0], files[1])
 }
 
 var (

@@ -31,6 +31,8 @@ type Node struct {
 	prefix     []string // command prefix, e.g. ip netns exec
 	classpath  []string
 	java       string
+	flags      []string
+	logDirs    int
 	spawner    *spawner
 
 	mu     sync.Mutex
@@ -55,8 +57,20 @@ func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
 // IDsPath returns the path of the node's observer ids file, which initially does not exist.
 func (n *Node) IDsPath() string { return filepath.Join(n.Dir, "observer.ids") }
 
-// DataDir returns the node's log.dirs.
+// DataDir returns the directory of the node's metadata log and, without Spec.LogDirs, of its partitions.
 func (n *Node) DataDir() string { return filepath.Join(n.Dir, "data") }
+
+// LogDirs returns the node's log.dirs.
+func (n *Node) LogDirs() []string {
+	if n.logDirs == 0 {
+		return []string{n.DataDir()}
+	}
+	dirs := make([]string, n.logDirs)
+	for i := range dirs {
+		dirs[i] = filepath.Join(n.Dir, fmt.Sprint("logs-", i))
+	}
+	return dirs
+}
 
 // Start launches the process without waiting for readiness. It fails if the node is already running.
 func (n *Node) Start() error {
@@ -95,7 +109,7 @@ func (n *Node) arguments() []string {
 	if !n.IsBroker() {
 		heap = "-Xmx192m"
 	}
-	args := append(jvmFlags(), heap,
+	args := append(slices.Concat(jvmFlags(), n.flags), heap,
 		"-Dlog4j.configuration=file:"+filepath.Join(n.Dir, "log4j.properties"),
 		"-Dlog4j2.configurationFile="+filepath.Join(n.Dir, "log4j2.properties"),
 		"-cp", strings.Join(n.classpath, string(os.PathListSeparator)))

@@ -19,6 +19,12 @@ type Spec struct {
 	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. Zero selects combined
 	// nodes, and is required in ZooKeeper mode.
 	Controllers int
+	// Voters, if nonzero, limits combined nodes to the first brokers.
+	Voters int
+	// LogDirs, if nonzero, gives each KRaft broker that many log directories, separate from its metadata log.
+	LogDirs int
+	// JVMFlags are added to the command line of every node.
+	JVMFlags []string
 	// Properties overrides server properties on all brokers and controllers.
 	Properties map[string]string
 	// Classpath is the default class path. Jars holds named alternatives, and NodeJars assigns them by node ID. See
@@ -95,12 +101,12 @@ func (s Spec) nodes() []*Node {
 	for i := range s.Controllers {
 		out = append(out, &Node{ID: FirstController + int32(i), role: roleController})
 	}
-	r := roleBroker
-	if s.Mode == release.KRaft && s.Controllers == 0 {
-		r = roleCombined
-	}
 	for i := range s.Brokers {
-		out = append(out, &Node{ID: 1 + int32(i), role: r})
+		r := roleBroker
+		if s.Mode == release.KRaft && s.Controllers == 0 && (s.Voters == 0 || i < s.Voters) {
+			r = roleCombined
+		}
+		out = append(out, &Node{ID: 1 + int32(i), role: r, logDirs: s.LogDirs})
 	}
 	return out
 }

@@ -59,11 +59,11 @@ type Cluster struct {
 	topicIDs map[[16]byte]*topic
 	defaults map[string]string
 
-	hook      Hook
-	requests  int
-	written   int
-	producers int64
-	throttled bool // some replica waits for its quota
+	hook        Hook
+	requests    int
+	written     int
+	producers   int64
+	throttledAt time.Time // when a replica last had to wait for its quota; zero if none does
 }
 
 // node is a broker, a controller or both.
@@ -199,7 +199,7 @@ func (c *Cluster) Records(topic string, partition, broker int32) []segment.Recor
 // lock acquires the mutex, lets throttled replicas use the time that has passed, and returns the unlock function.
 func (c *Cluster) lock() (unlock func()) {
 	c.mu.Lock()
-	if c.throttled {
+	if !c.throttledAt.IsZero() && time.Now().After(c.throttledAt) {
 		c.replicateAll()
 	}
 	return c.mu.Unlock

@@ -3,10 +3,11 @@ package sim
 import (
 	"math"
 	"slices"
+	"time"
 )
 
 func (c *Cluster) replicateAll() {
-	c.throttled = false
+	c.throttledAt = time.Time{}
 	for p := range c.partitions() {
 		c.replicate(p)
 	}
@@ -154,7 +155,7 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	}
 	for _, b := range leader.from(l.end) {
 		if !l.caughtUp && !c.spendQuota(p, broker, len(b.raw)) {
-			c.throttled = true
+			c.throttledAt = time.Now()
 			return false
 		}
 		l.append(b)

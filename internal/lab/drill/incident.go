@@ -1,0 +1,180 @@
+package drill
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// pauser is a cluster whose fetchers can be stopped from outside, which those of real brokers cannot.
+type pauser interface{ Pause(brokers ...int32) }
+
+// unflushed is the number of records per partition that a power loss can destroy.
+const unflushed = 4
+
+// causeIncident injects one incident, and sometimes takes another broker down afterwards.
+func (d *drill) causeIncident() error {
+	switch n := d.random.IntN(20); {
+	case n < 6 || d.seed%(2*largeEvery) == firstLarge:
+		d.losePower()
+		if len(d.down) == 0 && d.vary(8, "incident", "second power loss") {
+			d.losePower()
+		}
+	case n < 8:
+		d.replaceDisks()
+	case n < 11:
+		d.loseZones()
+	case n < 15:
+		d.loseInSyncReplicas()
+	case n < 18:
+		d.stallObserver()
+	case n < 19:
+		if err := d.loseOnlyFullReplica(); err != nil {
+			return err
+		}
+	default:
+		d.note("incident", "none")
+	}
+	if up := d.running(brokers); len(up) > 2 && d.vary(4, "incident", "another broker is down") {
+		d.stop(pick(d, up...))
+	}
+	return nil
+}
+
+// losePower crashes all full replicas, which lose a part of their unflushed records.
+func (d *drill) losePower() {
+	d.note("incident", "power loss")
+	flushed := maps.Clone(d.ends)
+	d.write(d.active, unflushed)
+	d.kill(d.shuffled(fullBrokers)...)
+	lost := 2 + d.random.IntN(unflushed-1)
+	uneven := len(d.active) < largePartitions && d.vary(3, "incident", "uneven tails")
+	for _, p := range d.active {
+		for _, id := range fullBrokers {
+			if uneven {
+				lost = d.random.IntN(unflushed + 1)
+			}
+			d.ends[p] = flushed[p] + int64(unflushed-lost)
+			d.cluster.Truncate(p.Topic, p.Index, id, d.ends[p])
+		}
+	}
+	d.damaged = true
+	returning := d.shuffled(fullBrokers)
+	if d.vary(5, "incident", "one broker does not return") {
+		d.strand(returning[0])
+		returning = returning[1:]
+	}
+	d.start(returning...)
+	d.refill(max(lost, 2))
+}
+
+// refill lets producers write on, so that the leaders' logs end before, at or after their former ends.
+func (d *drill) refill(lost int) {
+	i := d.random.IntN(4)
+	d.note("incident", []string{"no refill", "shorter refill", "equal refill", "longer refill"}[i])
+	d.write(d.active, []int{0, lost - 1, lost, lost + 2}[i])
+}
+
+func (d *drill) replaceDisks() {
+	d.note("incident", "replaced disks")
+	d.kill(d.shuffled(fullBrokers)...)
+	d.wipe(d.shuffled(fullBrokers)[d.random.IntN(3):]...)
+	d.start(d.shuffled(fullBrokers)...)
+	d.refill(int(d.ends[d.active[0]]))
+}
+
+func (d *drill) loseZones() {
+	d.note("incident", "lost zones")
+	for _, id := range d.shuffled(fullBrokers)[:pick(d, 1, 2, 2)] {
+		d.kill(id)
+		d.write(d.active, 1)
+		if d.random.IntN(2) == 0 {
+			d.strand(id)
+		}
+	}
+}
+
+func (d *drill) loseInSyncReplicas() {
+	d.note("incident", "all in-sync replicas lost")
+	var absent []int32
+	if d.vary(3, "incident", "one replica was behind") {
+		absent = []int32{pick(d, slices.Concat(fullBrokers, d.observers)...)}
+		d.stop(absent...)
+	} else if len(d.observers) == 2 && len(d.active) > 1 && d.vary(2, "incident", "observers ahead of each other") {
+		absent = d.observers
+	}
+	d.write(d.active, 2)
+	lost := d.shuffled(d.running(fullBrokers))
+	d.kill(slices.Concat(lost, d.running(absent))...)
+	if len(absent) == 2 {
+		d.damaged = true
+		for i, p := range d.active {
+			d.cluster.Truncate(p.Topic, p.Index, absent[i%2], d.ends[p]-1)
+		}
+	}
+	switch n := d.random.IntN(5); {
+	case n < 3:
+		d.strand(lost...)
+	case n == 3:
+		d.note("incident", "all but one in-sync replica return")
+		d.strand(lost[len(lost)-1])
+		d.start(lost[:len(lost)-1]...)
+	}
+	d.start(absent...)
+}
+
+// stallObserver keeps an observer from replicating while its broker looks healthy.
+func (d *drill) stallObserver() {
+	id := pick(d, d.observers...)
+	fetchers, canPause := d.cluster.(pauser)
+	switch n := d.random.IntN(3); {
+	case n == 0 && canPause:
+		d.note("incident", "stopped fetcher")
+		fetchers.Pause(id)
+		d.write(d.active, 3)
+	case n <= 1 && d.layout.LogDirs > 1:
+		d.note("incident", "failed log directory")
+		d.cluster.FailLogDir(id, d.random.IntN(d.layout.LogDirs))
+		d.write(d.active, 3)
+	default:
+		d.note("incident", "throttled observer")
+		d.throttle(d.active[0].Topic, "*", "1", id)
+		d.stop(id)
+		for range 4 { // a follower is only throttled while it has a backlog
+			d.produce(d.active[:1], "", strings.Repeat(".", 8<<10))
+		}
+		d.start(id)
+	}
+	if d.random.IntN(3) == 0 {
+		d.loseZones()
+	}
+}
+
+// loseOnlyFullReplica adds an observer to a single replica with kafka-reassign-partitions --throttle, omits --verify,
+// and replaces the disk of that replica.
+func (d *drill) loseOnlyFullReplica() error {
+	d.note("incident", "leftover throttle")
+	id := pick(d, fullBrokers...)
+	single := d.createTopic("single", 1, []int32{id}, nil)
+	topic := single[0].Topic
+	d.cluster.SetTopicConfig(topic, "min.insync.replicas", "1")
+	d.throttle(topic, "0:4", "10000000", id, 4)
+	if err := d.cluster.Reassign(topic, 0, id, 4); err != nil {
+		return err
+	}
+	d.write(single, 3)
+	d.kill(id)
+	d.wipe(id)
+	d.start(id)
+	return nil
+}
+
+// strand puts stopped brokers out of reach. They return, with or without their disks, only when the operator has
+// nothing else left to do.
+func (d *drill) strand(ids ...int32) {
+	d.logf("# out of reach: %v", ids)
+	d.stranded = append(d.stranded, ids...)
+	if d.vary(2, "incident", "destroyed brokers") {
+		d.wipe(ids...)
+	}
+}

@@ -1,0 +1,62 @@
+package drill
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The ways in which a drill fails. [Result.Err] wraps one of them.
+var (
+	ErrRecordsLost   = errors.New("acknowledged records were lost")
+	ErrWrongForecast = errors.New("a forecast did not come true")
+	ErrFalselyGreen  = errors.New("status exits with 0, but observers do not replicate")
+	ErrBadAdvice     = errors.New("bad advice")
+)
+
+// Event is something that a drill exercised. Kind is "cluster", "incident", "operator", "step" or "check".
+type Event struct{ Kind, Name string }
+
+// Result is the outcome of one drill.
+type Result struct {
+	// Err is the first failed check, or nil.
+	Err    error
+	Events []Event
+	// Transcript has the faults, the commands and their output.
+	Transcript string
+}
+
+// Scenario describes the cluster, the incident and the operator's habits in one line.
+func (r Result) Scenario() string {
+	var names []string
+	for _, e := range r.Events {
+		if e.Kind != "step" && e.Kind != "check" && !slices.Contains(names, e.Name) {
+			names = append(names, e.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Summary counts the events of many drills.
+type Summary map[Event]int
+
+// Add counts the events of a drill.
+func (s Summary) Add(r Result) {
+	for _, e := range r.Events {
+		s[e]++
+	}
+}
+
+// String returns one line per event, sorted.
+func (s Summary) String() string {
+	var b strings.Builder
+	for _, e := range slices.SortedFunc(maps.Keys(s), func(a, b Event) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	}) {
+		fmt.Fprintf(&b, "%8d  %-8s  %s\n", s[e], e.Kind, e.Name)
+	}
+	return b.String()
+}
