@@ -99,12 +99,13 @@ func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafk
 // PlanUnclean returns the plan for elections that have a candidate. The controller never elects an observer, so the
 // plan unlists those that win: with KRaft for their topics, with ZooKeeper for all. A [Rollback] lists them again.
 //
-// It refuses to split a listed rack while the rack of an offline broker is unknown; wholeRack unlists the rack.
+// It unlists a winner's whole rack with wholeRack, and when an offline broker's unknown rack prevents splitting it.
 func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.Plan, error) {
 	var p plan.Plan
 	if err := CheckTopics(s, nil); err != nil {
 		return p, err
 	}
+	wholeRack = wholeRack || slices.ContainsFunc(s.Brokers, kafka.Broker.RackUnknown)
 	requests := map[string]Request{}
 	for _, e := range elections {
 		p.Unclean = append(p.Unclean, e.Election)
@@ -128,7 +129,7 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.
 	c := newChange()
 	for _, scope := range slices.Sorted(maps.Keys(requests)) {
 		if err := c.unlist(s, scope, requests[scope]); err != nil {
-			return p, refuse("%s. Add --whole-rack to unlist the whole rack during the election", err)
+			return p, err
 		}
 	}
 	p.Config = c.Updates

@@ -98,6 +98,7 @@ func TestPlannedUpdates(t *testing.T) {
 		{"broker.ids=4,5" + unknownRack + leaderlessY + divergedX, "elect", "topic.y.broker.ids=5"},
 		{"broker.ids=4,5\nzookeeper" + unknownRack + leaderlessY, "elect", "broker.ids=5"},
 		{"racks=c\nbroker 6 a dead" + leaderlessY, "elect", "topic.y.broker.ids=5"},
+		{"racks=c" + unknownRack + leaderlessY, "elect", "topic.y.broker.ids="},
 		{"racks=c" + unknownRack + leaderlessY, "elect --whole-rack", "topic.y.broker.ids="},
 		{"broker.ids=4" + unknownRack + leaderlessY + " removing=6", "elect", "topic.y.broker.ids="},
 	} {
@@ -118,7 +119,6 @@ func TestPlannedUpdates(t *testing.T) {
 func TestPlanRefusals(t *testing.T) {
 	for _, c := range []struct{ config, command, refusal string }{
 		{"racks=c" + unknownRack, "promote 4", "rack of offline broker 6. Start the offline brokers, or promote the whole"},
-		{"racks=c" + unknownRack + leaderlessY, "elect", "Add --whole-rack"},
 		{"racks=c" + unknownRack + "\ny-1 replicas=1,6 isr= leader=none", "promote --rack c", "replica of y-1"},
 		{"racks=c" + divergedX, "promote --rack c", "broker 4 has records of x-1"},
 		{"racks= topic.x.racks=c" + divergedX, "reset --topic x", "broker 4 has records of x-1"},

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"observer-patch/internal/lab/segment"
 	"observer-patch/internal/lab/sim"
@@ -75,7 +76,10 @@ func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 	}
 }
 
-func (d *drill) logf(format string, args ...any) { fmt.Fprintf(&d.transcript, format+"\n", args...) }
+func (d *drill) logf(format string, args ...any) {
+	d.transcript.WriteString(time.Now().Format("15:04:05.0 "))
+	fmt.Fprintf(&d.transcript, format+"\n", args...)
+}
 
 func (d *drill) note(kind, name string) { d.events = append(d.events, Event{kind, name}) }
 
