@@ -14,7 +14,7 @@ import (
 // addRecovery lists the alternative ways out of a failure, the safest first.
 func (rb *builder) addRecovery() {
 	if rb.s.NoController {
-		rb.addAction("start the offline controllers", "no data loss; a quorum needs a majority")
+		rb.addAction("start the offline controllers", "a quorum needs a majority")
 		rb.addAction("observer-patch help controllers", "explains recovery if their disks are lost")
 		return
 	}
@@ -46,25 +46,26 @@ func (rb *builder) nameLeaderless(n int) string {
 	return plural(rb.Leaderless, rb.leaderless[0], partitions(n))
 }
 
-// suggestStart picks the offline brokers whose return recovers the most partitions.
+// suggestStart picks the offline brokers whose return recovers the most partitions. It promises nothing about the
+// records of partitions that have a leader: after an unclean election, a returning replica truncates what only it has.
 func (rb *builder) suggestStart() {
 	offline := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
 	start, impact := minimalSet(rb.s, offline, func(b []int32) health.Event { return health.Event{Started: b} })
 	if len(start) == 0 {
 		if unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 && len(rb.s.Observers.Union().Racks) > 0 {
-			rb.addAction("start "+textutil.Brokers(unknown), "no data loss; full replicas among them rejoin the ISRs")
+			rb.addAction("start "+textutil.Brokers(unknown), "full replicas among them rejoin the ISRs")
 		}
 		return
 	}
-	effects := []string{"no data loss"}
+	var effects []string
 	if impact.Led > 0 {
-		effects[0] += plural(len(start), " if its disk is intact", " if their disks are intact")
-		effects = append(effects, "brings back "+rb.nameLeaderless(impact.Led))
+		loss := plural(len(start), "losing nothing if its disk is intact", "losing nothing if their disks are intact")
+		if rb.uncleanElection {
+			loss = "but unclean leader election is enabled, and may lose records"
+		}
+		effects = append(effects, "brings back "+rb.nameLeaderless(impact.Led)+", "+loss)
 	}
-	if rb.uncleanElection {
-		effects[0] = "unclean leader election is enabled, and may lose records"
-	}
-	if impact.Resumes != impact.Led {
+	if impact.Resumes > 0 {
 		effects = append(effects, "writes resume on "+partitions(impact.Resumes))
 	}
 	rb.addAction("start "+textutil.Brokers(start), strings.Join(effects, "; "))
@@ -90,11 +91,11 @@ func (rb *builder) suggestPromotion() {
 	observers := rb.s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && rb.byID[b.ID].Observer && rb.byID[b.ID].Diverged == 0
 	})
-	if promote, effect := bestPromotion(rb.belowMinISR(true), observers); len(promote) > 0 {
+	if promote, effect := rb.bestPromotion(rb.belowMinISR(true), observers); len(promote) > 0 {
 		rb.addCause("Observers join automatically: %s.", effect)
 	}
 	manual := rb.belowMinISR(false)
-	promote, effect := bestPromotion(manual, observers)
+	promote, effect := rb.bestPromotion(manual, observers)
 	if len(promote) == 0 {
 		if len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
 			rb.addAction("observer-patch auto on", "no data loss; lets the observers of the text file join the ISRs")
@@ -143,13 +144,19 @@ func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
 
 // bestPromotion returns the fewest observers that recover the most partitions of s, and describes the effect. Lagging
 // observers are chosen only if they add to the healthy ones, and the forecast does not count on them.
-func bestPromotion(s *kafka.Snapshot, observers []int32) (promote []int32, effect string) {
+func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) (promote []int32, effect string) {
 	promote, now := minimalSet(s, observers, func(b []int32) health.Event { return health.Event{Promoted: b} })
 	lagging, later := minimalSet(s, observers, func(b []int32) health.Event {
 		return health.Event{Promoted: slices.Concat(promote, b), CatchUp: true}
 	})
 	var effects []string
-	if now.Resumes > 0 {
+	// On an idle partition, a stalled observer looks caught up.
+	if stalled := rb.faulty(func(f *fault) bool {
+		return f.condition == health.Stalled && slices.Contains(promote, f.broker)
+	}); len(stalled) > 0 {
+		effects = append(effects, fmt.Sprintf("may help %s, but %s stalled on others",
+			partitions(now.Resumes), subject("observer", stalled, "is", "are")))
+	} else if now.Resumes > 0 {
 		effects = append(effects, "writes resume on "+partitions(now.Resumes))
 	}
 	if waiting := later.Resumes - now.Resumes; waiting > 0 {

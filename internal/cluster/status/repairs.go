@@ -17,7 +17,7 @@ func (rb *builder) addRepairs() {
 
 func (rb *builder) startOfflineNodes() {
 	if offline := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive }); len(offline) > 0 {
-		effect := "no data loss"
+		effect := "to replicate from the current leaders"
 		if !slices.ContainsFunc(offline, func(id int32) bool { return rb.byID[id].Replicas > 0 }) {
 			effect = "or remove it with kafka-cluster.sh unregister: it has no replicas"
 		}
