@@ -74,6 +74,7 @@ func upstreamDefects(version string) []string {
 		{"LAST_LEADER_DOWN", "~4.0"},
 		{"FORMER_LEADER_STOPS_CONTROLLER", ">=4.1"},
 		{"CHANGED_REASSIGNMENT_HANGS", "<3.8 || >=4.3"},
+		{"STALE_FOLLOWER_OFFSET", "*"},
 	} {
 		if in, err := semver.NewConstraint(d.releases); err != nil {
 			panic(err)

@@ -23,6 +23,7 @@ final class Broker {
     final int id;
     private final Settings settings;
     private final Set<LeaderHook> hooks;
+    private final boolean avoidsStaleOffsets;
 
     boolean running = true;
     /** Whether the broker reaches the controller. */
@@ -55,10 +56,11 @@ final class Broker {
     private final int[] followerIncarnation = new int[Cluster.BROKERS + 1];
     private int epochStart;
 
-    Broker(int id, Settings settings, Set<LeaderHook> hooks, PartitionRegistration partition) {
+    Broker(int id, Settings settings, Scope scope, PartitionRegistration partition) {
         this.id = id;
         this.settings = settings;
-        this.hooks = hooks;
+        hooks = scope.hooks();
+        avoidsStaleOffsets = scope.avoided().contains(UpstreamDefect.STALE_FOLLOWER_OFFSET);
         this.partition = partition;
         Arrays.fill(followerEnd, UNKNOWN);
     }
@@ -81,7 +83,8 @@ final class Broker {
 
     /** Applies the controller's metadata. Returns whether the broker now leads in a new epoch, or after a restart. */
     boolean learn(PartitionRegistration newPartition, ObserverConfig newObservers) {
-        boolean led = !restarted && partition.leader == id;
+        boolean skippedEpoch = newPartition.leaderEpoch > partition.leaderEpoch + 1;
+        boolean led = !restarted && partition.leader == id && !(skippedEpoch && avoidsStaleOffsets);
         boolean newEpoch = restarted || partition.leaderEpoch != newPartition.leaderEpoch;
         restarted = false;
         partition = newPartition;

@@ -36,7 +36,7 @@ final class Cluster {
         checker = new Checker(this, settings);
         controller = new Controller(settings, checker);
         for (int id = 1; id <= BROKERS; id++) {
-            brokers[id] = new Broker(id, settings, scope.hooks(), controller.partition());
+            brokers[id] = new Broker(id, settings, scope, controller.partition());
         }
     }
 

@@ -27,7 +27,12 @@ enum UpstreamDefect {
         Step.cancelReassignment(), Step.reassign(List.of(2)), Step.unfence(1), Step.restart(2)),
 
     CHANGED_REASSIGNMENT_HANGS(Rule.STUCK_REASSIGNMENT, new Settings(3, 1, false, false),
-        Step.reassign(List.of(1, 2, 4)), Step.reassign(List.of(1, 2, 3)));
+        Step.reassign(List.of(1, 2, 4)), Step.reassign(List.of(1, 2, 3))),
+
+    STALE_FOLLOWER_OFFSET(Rule.RECORDS_LOST, new Settings(3, 2, false, false),
+        Step.disconnect(1), Step.write(1), Step.fetch(3), Step.fetch(3), Step.reassign(List.of(2, 1, 3)),
+        Step.electPreferredLeader(), Step.fetch(3), Step.reassign(List.of(1, 3)), Step.reconnect(1), Step.kill(1),
+        Step.fence(1));
 
     final History history;
     private final Rule rule;
