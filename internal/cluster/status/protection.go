@@ -72,8 +72,10 @@ func (rb *builder) countProtection(t *kafka.Topic, p *kafka.Partition) {
 
 // addProtection lists the steps that give every partition an observer and a spare full replica.
 func (rb *builder) addProtection() {
-	if slices.ContainsFunc(rb.Brokers, func(b Broker) bool { return !b.Alive && b.Replicas > 0 }) {
-		return // offline replicas block reassignments, and may turn out to have diverged
+	if slices.ContainsFunc(rb.Brokers, func(b Broker) bool {
+		return b.Conditions[health.Offline]+b.Conditions[health.Stalled] > 0
+	}) {
+		return // repairs come first: such brokers block reassignments, and their logs may turn out to have diverged
 	}
 	unlisted := slices.DeleteFunc(slices.Clone(rb.Protection.UnprotectedTopics), rb.listsBroker)
 	protect := "observer-patch protect --all"

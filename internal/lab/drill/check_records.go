@@ -46,6 +46,7 @@ func valuesOf(records []segment.Record) []string {
 
 // checkRecords requires every survivor in the log of a replica, or in an export.
 func (d *drill) checkRecords() error {
+	d.settle()
 	d.note("check", "records: all survivors are kept")
 	if err := d.requireKept(d.survivors); err != nil {
 		return fmt.Errorf("%w: %w", ErrRecordsLost, err)

@@ -30,7 +30,7 @@ func TestModel(t *testing.T) {
 	eachSeed(t, func(seed uint64) (result drill.Result) {
 		synctest.Test(t, func(t *testing.T) {
 			c := sim.New(drill.Layout(seed))
-			result = drill.Run(t.Context(), seed, drill.Model{Cluster: c, Delay: time.Minute}, inProcess(c, ""))
+			result = drill.Run(t.Context(), seed, drill.Model{Cluster: c, Delay: 10 * time.Second}, inProcess(c, ""))
 		})
 		return result
 	})

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 )
 
 // An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times.
@@ -13,6 +14,9 @@ const (
 	maxRounds = 16
 	maxDepth  = 6
 )
+
+// stepTimeout is far more than any step needs for the few records of a drill.
+const stepTimeout = 5 * time.Minute
 
 // Exit codes of observer-patch.
 const (
@@ -65,8 +69,9 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 	}
 	var printed string
 	for _, s := range pick(d, alternatives...) {
-		if !d.possible(s) && depth > 0 {
-			break // the steps of elect build on each other; those of status do not
+		if depth > 0 && s.is("start ") && overlap(d.nodesOf(s), d.stranded) {
+			d.start(without(d.nodesOf(s), d.stranded)...)
+			return d.checkRecords() // the steps of elect build on each other; those of status do not
 		}
 		if !d.possible(s) {
 			continue
@@ -112,9 +117,14 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		d.write(d.active, 1)
 	}
 	verify := d.expect(s)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
 	o, err := d.perform(ctx, s)
 	if err != nil {
 		return outcome{}, err
+	}
+	if ctx.Err() != nil {
+		return outcome{}, fmt.Errorf("%w: it does not finish within %s", ErrBadAdvice, stepTimeout)
 	}
 	if o.code == exitUsage {
 		return outcome{}, fmt.Errorf("%w: the command line is invalid", ErrBadAdvice)
@@ -123,7 +133,6 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	if o.code == exitRefused && !strings.Contains(o.output, "no replica is electable") {
 		return outcome{}, fmt.Errorf("%w: the command refuses", ErrBadAdvice)
 	}
-	d.settle()
 	if err := d.checkRecords(); err != nil {
 		return outcome{}, err
 	}
