@@ -14,7 +14,8 @@ import (
 // addRecovery lists the alternative ways out of a failure, the safest first.
 func (rb *builder) addRecovery() {
 	if rb.s.NoController {
-		rb.addAction("start the offline controllers", "a quorum needs a majority")
+		rb.addAction("start the offline controllers",
+			"a quorum needs a majority; if a broker lost data, first copy the log directories of the other full replicas")
 		rb.addAction("observer-patch help controllers", "explains recovery if their disks are lost")
 		return
 	}
@@ -30,8 +31,7 @@ func (rb *builder) addRecovery() {
 	}
 	switch {
 	case len(rb.lastInSync) > 0:
-		rb.addAction("observer-patch elect", fmt.Sprintf("if %s %s: may lose records of %s", textutil.Brokers(rb.lastInSync),
-			plural(len(rb.lastInSync), "has lost its disk", "have lost their disks"), rb.nameLeaderless(rb.Leaderless)))
+		rb.suggestUncleanElection()
 	case rb.Leaderless > 0:
 		rb.addAction("observer-patch elect", "compares the remaining logs, and asks for confirmation")
 	case rb.diverged > 0:
@@ -39,6 +39,27 @@ func (rb *builder) addRecovery() {
 	case len(rb.Do) == 0:
 		rb.startOfflineNodes()
 	}
+}
+
+// suggestUncleanElection covers the loss of the last in-sync replicas. The other offline replicas must start first:
+// one that returns after the election truncates its log, which may have been the best.
+func (rb *builder) suggestUncleanElection() {
+	ifLost := func(ids []int32) string {
+		return "if " + subject("broker", ids, "has lost its disk: ", "have lost their disks: ")
+	}
+	var others []int32
+	for _, p := range rb.s.Partitions() {
+		for _, id := range p.Replicas {
+			if p.Leader == kafka.None && !rb.s.Broker(id).Alive && !slices.Contains(rb.lastInSync, id) {
+				others = insert(others, id)
+			}
+		}
+	}
+	if len(others) > 0 {
+		rb.addAction("start "+textutil.Brokers(others), ifLost(rb.lastInSync)+"gives elect more logs to choose from")
+	}
+	all := slices.Sorted(slices.Values(slices.Concat(rb.lastInSync, others)))
+	rb.addAction("observer-patch elect", ifLost(all)+"may lose records of "+rb.nameLeaderless(rb.Leaderless))
 }
 
 // nameLeaderless refers to n of the leaderless partitions.

@@ -35,6 +35,10 @@ func parseAdvice(output string) (alternatives []procedure) {
 // is reports whether the instruction begins with the given words.
 func (s step) is(words string) bool { return strings.HasPrefix(s.instruction, words) }
 
+func (s step) startsNodes() bool {
+	return s.is("start broker") || s.is("start controller") || s.is("start the offline controllers")
+}
+
 // parseIDs returns the numbers in a text such as "start brokers 1, 2 and 3".
 func parseIDs(text string) (ids []int32) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {

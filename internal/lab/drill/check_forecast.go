@@ -10,7 +10,7 @@ import (
 func (d *drill) expect(s step) (verify func(outcome) error) {
 	d.settle()
 	forecast := s.forecast
-	if s.is("start ") && overlap(d.nodesOf(s), d.stranded) {
+	if s.startsNodes() && overlap(d.nodesOf(s), d.stranded) {
 		forecast = "" // the step can only be done in part
 	}
 	checks := []func() error{

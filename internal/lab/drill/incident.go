@@ -158,7 +158,7 @@ func (d *drill) loseOnlyFullReplica() error {
 	single := d.createTopic("single", 1, []int32{id}, nil)
 	topic := single[0].Topic
 	d.cluster.SetTopicConfig(topic, "min.insync.replicas", "1")
-	d.throttle(topic, "0:4", "10000000", id, 4)
+	d.throttle(topic, "0:4", ampleRate, id, 4)
 	if err := d.cluster.Reassign(topic, 0, id, 4); err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 	}
 	var printed string
 	for _, s := range pick(d, alternatives...) {
-		if depth > 0 && s.is("start ") && overlap(d.nodesOf(s), d.stranded) {
+		if depth > 0 && s.startsNodes() && overlap(d.nodesOf(s), d.stranded) {
 			d.start(without(d.nodesOf(s), d.stranded)...)
 			return d.checkRecords() // the steps of elect build on each other; those of status do not
 		}
@@ -97,10 +97,10 @@ func (d *drill) applicable(p procedure) bool { return slices.ContainsFunc(p, d.p
 // possible reports whether a step can be done, and its stated condition holds. Controllers never lose their disks.
 func (d *drill) possible(s step) bool {
 	switch condition, _, _ := strings.Cut(s.forecast, ":"); {
-	case s.is("start broker"), s.is("start controller"), s.is("start the offline controllers"):
+	case strings.HasPrefix(condition, "if broker") && len(without(parseIDs(condition), d.stranded)) > 0:
+		return false
+	case s.startsNodes():
 		return len(without(d.nodesOf(s), d.stranded)) > 0
-	case strings.HasPrefix(condition, "if broker"):
-		return overlap(parseIDs(condition), d.stranded)
 	}
 	return !s.is("observer-patch help controllers")
 }
@@ -137,88 +137,4 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		return outcome{}, err
 	}
 	return o, verify(o)
-}
-
-func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
-	words := strings.Fields(s.instruction)
-	switch {
-	case s.is("observer-patch "):
-		return d.performCommand(ctx, words[1:]), nil
-	case s.is("start broker"), s.is("start controller"), s.is("start the offline controllers"):
-		d.start(d.shuffled(without(d.nodesOf(s), d.stranded))...)
-	case s.is("stop broker"), s.is("restart broker"):
-		if d.stop(d.shuffled(d.nodesOf(s))...); !d.hasQuorum() {
-			return outcome{}, fmt.Errorf("%w: it stops a majority of the controllers", ErrBadAdvice)
-		}
-		if s.is("restart") {
-			d.start(d.nodesOf(s)...)
-		}
-	case s.is("remove or raise the replication throttle of "):
-		for _, word := range words {
-			if topic := strings.TrimSuffix(word, ","); d.foreignThrottles[topic] != "" {
-				d.logf("# remove the throttle of %s", topic)
-				d.cluster.SetTopicConfig(topic, throttledReplicas, "")
-				d.foreignThrottles[topic], d.unsettled = "", true
-			}
-		}
-	case s.is("choose or add an observer broker"):
-		return d.performCommand(ctx, []string{"demote", "4"}), nil
-	case s.is("check the server log"):
-	default:
-		return outcome{}, fmt.Errorf("%w: the operator does not understand it", ErrBadAdvice)
-	}
-	d.note("step", words[0]+" (manual)")
-	return outcome{}, nil
-}
-
-// performCommand sometimes narrows an election to one partition, and sometimes interrupts the first attempt.
-func (d *drill) performCommand(ctx context.Context, args []string) outcome {
-	name := args[0]
-	if len(args) > 1 && (name == "salvage" || args[1] == "--discard-diverged") {
-		name += " " + args[1]
-	}
-	d.note("step", name)
-	if args[0] == "elect" && d.vary(5, "operator", "one partition first") {
-		args, d.followed = d.narrow(args), nil
-	}
-	if d.random.IntN(4) == 0 {
-		d.settle()
-		attempt, cancel := context.WithCancel(ctx)
-		defer cancel()
-		disarm := d.cluster.Interrupt(d.random.IntN(1+d.random.IntN(10)), cancel)
-		output, code := d.command(attempt, args...)
-		if disarm(); attempt.Err() == nil {
-			return outcome{output, code}
-		}
-		d.note("operator", "interrupted and repeated")
-	}
-	output, code := d.command(ctx, args...)
-	return outcome{output, code}
-}
-
-// narrow limits a command line to one of the partitions that it names or, failing that, that elect last listed.
-func (d *drill) narrow(args []string) []string {
-	var named, listed []string
-	for _, p := range d.partitions {
-		if name := p.String(); slices.Contains(args, name) {
-			named = append(named, name)
-		} else if d.listing == "" || strings.Contains(d.listing, name+" ") {
-			listed = append(listed, name)
-		}
-	}
-	switch {
-	case len(named) > 0:
-		return append(without(args, named), pick(d, named...))
-	case len(listed) > 0:
-		return append(args, pick(d, listed...))
-	}
-	return args
-}
-
-func (d *drill) command(ctx context.Context, args ...string) (output string, code int) {
-	d.settle()
-	output, code = d.run(ctx, args)
-	d.logf("$ observer-patch %s\n%s(exit %d)", strings.Join(args, " "), output, code)
-	d.unsettled = args[0] != "status"
-	return output, code
 }

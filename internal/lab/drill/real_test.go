@@ -111,7 +111,7 @@ func baseSpec(t *testing.T) cluster.Spec {
 	defer c.Close()
 	require.NoError(t, c.CreateTopic(t.Context(), "warm-up", [][]int32{{1}}))
 	require.NoError(t, c.Node(1).Stop(t.Context()))
-	spec.JVMFlags = []string{"-XX:SharedArchiveFile=" + archive}
+	spec.JVMFlags = []string{"-XX:SharedArchiveFile=" + archive, "-XX:CompileThresholdScaling=5", "-XX:MetaspaceSize=128m"}
 	return spec
 }
 

@@ -14,6 +14,7 @@ var (
 const (
 	throttledReplicas = "follower.replication.throttled.replicas"
 	throttledRate     = "follower.replication.throttled.rate"
+	ampleRate         = "10000000" // bytes per second
 )
 
 // One seed in largeEvery, starting with firstLarge, has a topic with largePartitions.
@@ -42,7 +43,7 @@ func (d *drill) setUp() {
 		d.start(id)
 	}
 	if d.vary(5, "cluster", "foreign throttle") {
-		d.throttle(d.active[0].Topic, pick(d, "*", "0:1,0:2,0:3,0:4"), "10000000", brokers...)
+		d.throttle(d.active[0].Topic, pick(d, "*", "0:1,0:2,0:3,0:4"), ampleRate, brokers...)
 	}
 }
 

@@ -80,7 +80,7 @@ type node struct {
 	paused     bool
 	stoppedAt  time.Time
 	failedDirs []int
-	quotas     map[string]time.Time // by rate key: the time up to which the quota is spent
+	quotas     map[string]time.Time // by rate key and value: the time up to which the quota is spent
 }
 
 type topic struct {

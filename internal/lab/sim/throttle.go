@@ -35,13 +35,13 @@ func (c *Cluster) spendQuota(p *partition, follower int32, bytes int) bool {
 		if value == "" || !listsReplica(p.topic.configs[side.replicas], p.index, side.broker.id) {
 			continue
 		}
-		spent := max(side.broker.quotas[side.rate].Sub(now), -quotaWindow)
+		spent := max(side.broker.quotas[side.rate+value].Sub(now), -quotaWindow)
 		if spent > 0 {
 			return false
 		}
 		rate, _ := strconv.Atoi(value)
 		cost := time.Duration(bytes) * time.Second / time.Duration(max(rate, 1))
-		charges = append(charges, func() { side.broker.quotas[side.rate] = now.Add(spent + cost) })
+		charges = append(charges, func() { side.broker.quotas[side.rate+value] = now.Add(spent + cost) })
 	}
 	for _, charge := range charges {
 		charge()
