@@ -124,11 +124,11 @@ func (c *Client) ElectLeaders(ctx context.Context, kind ElectionType, partitions
 	return failed.err("elect a leader of")
 }
 
-// ConfigChange is the change to one resource in an IncrementalAlterConfigs request, and ConfigOp that to one key.
-type (
-	ConfigChange = kmsg.IncrementalAlterConfigsRequestResource
-	ConfigOp     = kmsg.IncrementalAlterConfigsRequestResourceConfig
-)
+// ConfigChange is the change to one resource in an IncrementalAlterConfigs request.
+type ConfigChange = kmsg.IncrementalAlterConfigsRequestResource
+
+// ConfigOp is the change to one key of a [ConfigChange].
+type ConfigOp = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
 // AlterConfigs applies each change atomically (KIP-339), without waiting for brokers to see it.
 //

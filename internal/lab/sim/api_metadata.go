@@ -20,7 +20,7 @@ var releases = sync.OnceValue(func() map[string]*kversion.Versions {
 	versions := map[string]*kversion.Versions{}
 	for _, release := range []string{"3.6", "3.7", "3.8", "3.9", "4.0", "4.1"} {
 		versions[release] = kversion.FromString(release)
-		versions[release].SetMaxKeyVersion(kmsg.DescribeQuorum.Int16(), 1)             // kversion describes 3.x with ZooKeeper
+		versions[release].SetMaxKeyVersion(kmsg.DescribeQuorum.Int16(), 1)             // kversion's 3.x uses ZooKeeper
 		versions[release].SetMaxKeyVersion(kmsg.GetTelemetrySubscriptions.Int16(), -1) // needs a metrics plugin
 	}
 	return versions

@@ -70,7 +70,9 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return nil, err
 	}
 	defer c.lock()()
-	i := slices.IndexFunc(c.brokers, func(b *node) bool { return b.serving && (r.broker == AnyBroker || r.broker == b.id) })
+	i := slices.IndexFunc(c.brokers, func(b *node) bool {
+		return b.serving && (r.broker == AnyBroker || r.broker == b.id)
+	})
 	if i < 0 {
 		return nil, fmt.Errorf("unable to dial: %w", syscall.ECONNREFUSED)
 	}

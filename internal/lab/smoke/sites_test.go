@@ -28,7 +28,8 @@ func testTwoSites(t *testing.T, version, bundle string) {
 	s := startFixture(t, version, bundle, cluster.Spec{
 		Mode: release.KRaft, Brokers: 4, Controllers: 1, Racks: map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 	})
-	require.NoError(t, s.cluster.CreateTopic(t.Context(), "orders", slices.Repeat([][]int32{{1, 2}, {2, 1}}, partitions/2)))
+	require.NoError(t, s.cluster.CreateTopic(t.Context(), "orders",
+		slices.Repeat([][]int32{{1, 2}, {2, 1}}, partitions/2)))
 	l := s.startLedger()
 	l.awaitProgress()
 	require.Contains(t, s.run(exit.Refused, "switchover", "--to", "west", "orders"), "protect orders --count 2")
