@@ -4,10 +4,7 @@ import (
 	"context"
 	"os"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -230,20 +227,10 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 		"demote 4":         {then("promote 4"), then("status")},
 	} {
 		t.Run(line, func(t *testing.T) {
-			var killed atomic.Bool
-			for last := 0; last == 0 || killed.Swap(false); last++ {
+			for last, killed := 0, true; killed; last++ {
 				withIncident(t, sim.Spec{}, 2, twoObservers, func(c *incident) {
 					test.before(c)
-					c.Intercept(func(n int, _ int32, _ kmsg.Request) error {
-						if n <= last {
-							return nil
-						}
-						killed.Store(true)
-						return syscall.ECONNRESET
-					})
-					c.try(c.t.Context(), line)
-					synctest.Wait()
-					c.Intercept(nil)
+					killed = c.kill(line, last)
 					c.run(exit.Done, line)
 					test.after(c)
 					c.requireRecovered()

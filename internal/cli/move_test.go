@@ -1,91 +1,17 @@
 package cli_test
 
 import (
-	"context"
-	"os"
-	"path/filepath"
-	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/lab/sim"
 )
-
-// console runs commands against a simulated cluster, on a fake clock.
-type console struct {
-	*sim.Cluster
-	t *testing.T
-}
-
-// withConsole runs test on a cluster with one broker for each word of racks.
-func withConsole(t *testing.T, racks string, test func(c console)) {
-	synctest.Test(t, func(t *testing.T) { test(console{sim.New(sim.Spec{Racks: strings.Fields(racks)}), t}) })
-}
-
-// try interrupts the command after ten minutes.
-func (c console) try(ctx context.Context, line string) (int, string) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	var out strings.Builder
-	code := cli.Run(ctx, &cli.Env{In: strings.NewReader(""), Out: &out, Err: &out, Transport: c}, strings.Fields(line))
-	return code, out.String()
-}
-
-func (c console) run(code int, line string, texts ...string) {
-	c.t.Helper()
-	got, out := c.try(c.t.Context(), line)
-	require.Equal(c.t, code, got, "%s\n%s", line, out)
-	for _, text := range texts {
-		require.Contains(c.t, out, text)
-	}
-}
-
-// runReadOnly is like run, and requires that the command changes nothing.
-func (c console) runReadOnly(code int, line string, texts ...string) {
-	c.t.Helper()
-	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-		assert.False(c.t, sim.Mutates(req), "%s sent %+v", line, req)
-		return nil
-	})
-	defer c.Intercept(nil)
-	c.run(code, line, texts...)
-}
-
-// crash ends the command before its nth change, and reports whether it got that far.
-func (c console) crash(line string, n int32) bool {
-	ctx, cancel := context.WithCancel(c.t.Context())
-	defer cancel()
-	var changes atomic.Int32
-	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-		if sim.Mutates(req) && changes.Add(1) == n {
-			cancel()
-		}
-		return ctx.Err()
-	})
-	defer c.Intercept(nil)
-	c.try(ctx, line)
-	return ctx.Err() != nil
-}
-
-func (c console) file(text string) string {
-	path := filepath.Join(c.t.TempDir(), "placement.json")
-	require.NoError(c.t, os.WriteFile(path, []byte(text), 0o600))
-	return path
-}
-
-func (c console) requireReplicas(topic string, want ...int32) {
-	c.t.Helper()
-	require.Equal(c.t, want, c.Partition(topic, 0).Replicas, topic)
-}
 
 func TestProtect(t *testing.T) {
 	const protect = "protect --all --observer 4"
@@ -264,4 +190,47 @@ func TestSwitchoverRefusals(t *testing.T) {
 			c.runReadOnly(exit.Refused, "switchover --to west --all --yes", want)
 		})
 	}
+}
+
+func TestSwitchoverLeavesIgnoredTopics(t *testing.T) {
+	const there = "switchover --to west --all --ignore-topic payments"
+	for n, crashed := int32(1), true; crashed; n++ {
+		withTwoSites(t, func(c console) {
+			crashed = c.crash(there, n)
+			c.run(0, there)
+			require.ElementsMatch(t, []int32{1, 2}, c.Partition("payments", 0).ISR)
+			c.run(0, "switchover --to east --all --ignore-topic payments")
+			assert.Equal(t, map[string]string{"observer.racks": "west"}, c.Defaults())
+		})
+	}
+}
+
+func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
+	withConsole(t, "a b c d a", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		move := sync.OnceValue(func() error { return c.Reassign("orders", 0, 5, 2, 3) })
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if sim.Mutates(req) {
+				return move()
+			}
+			return nil
+		})
+		c.run(exit.Failed, "protect --all", "orders-0 was reassigned by another client")
+		c.run(0, "protect --all")
+		c.requireReplicas("orders", 5, 2, 3, 4)
+		assert.Empty(t, c.TopicConfigs("orders"))
+	})
+}
+
+const threePlusOne = `{"replicas":[{"count":3}],"observers":[{"count":1}]}`
+
+func TestReplaceLostObserver(t *testing.T) {
+	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(4)
+		c.run(exit.Failed, "protect --all", "observer-patch reassign")
+		c.run(0, "reassign "+c.file(threePlusOne)+" orders", "may hold the last copy")
+		c.replicas = []int32{1, 2, 3, 5}
+		c.requireRecovered()
+	})
 }

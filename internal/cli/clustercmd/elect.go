@@ -25,6 +25,7 @@ type electOptions struct {
 	approval
 	names                          operate.Selector
 	discard                        []int32
+	throttle                       int64
 	exportDir, exported            string
 	wholeRack, skipExport, verbose bool
 }
@@ -46,8 +47,8 @@ Records that a live replica would lose are exported first, for 'observer-patch s
 interruption, run the same command in the same directory: it finishes from a file that it keeps there, or in
 --export-dir.
 
-Requires ALTER on the cluster, ALTER_CONFIGS on the cluster to elect an observer, and the ACLs of
-'observer-patch status'.`,
+Requires ALTER on the cluster, ALTER_CONFIGS on the cluster to elect an observer or without a stored observer
+list, ALTER_CONFIGS on the cluster and the topics for --throttle, and the ACLs of 'observer-patch status'.`,
 		Example: `  observer-patch elect --bootstrap-server kafka-4:9092
   observer-patch elect orders-0 --dry-run
   observer-patch elect --discard-diverged 4 --export-dir incident`,
@@ -60,6 +61,7 @@ Requires ALTER on the cluster, ALTER_CONFIGS on the cluster to elect an observer
 	o.connection.addFlags(f)
 	o.approval.addFlags(f)
 	f.Int32SliceVar(&o.discard, "discard-diverged", nil, "export and rebuild the diverged replicas of these `brokers`")
+	f.Int64Var(&o.throttle, "throttle", 0, "limit that rebuild to this many MB/s per broker, and wait for its end")
 	f.StringVar(&o.exportDir, "export-dir", "", exportDirUsage)
 	f.StringVar(&o.exported, "exported", "", "select the partitions of the export in this `directory`")
 	f.BoolVar(&o.skipExport, "skip-export", false, "give up the endangered records instead of exporting them")
@@ -79,6 +81,9 @@ type recovery struct {
 }
 
 func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions) error {
+	if err := checkThrottle(o.throttle); err != nil {
+		return err
+	}
 	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err

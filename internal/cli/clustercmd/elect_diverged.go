@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -29,6 +31,23 @@ func divergedRow(d operate.DivergedReplica) table.Row {
 	return table.Row{d, d.Observer.Broker, only(d.Observer), d.Leader.Broker, only(d.Leader)}
 }
 
+// printDiverged compares the logs, and names the topics whose records a replay cannot restore.
+func (r *recovery) printDiverged(diverged []operate.DivergedReplica) error {
+	err := printFirstRows(r.env, r.verbose, diverged, divergedHeader, divergedRow)
+	var internal []string
+	for _, d := range diverged {
+		if salvage.IsInternal(d.Topic) {
+			internal = append(internal, d.Topic)
+		}
+	}
+	if len(internal) > 0 {
+		fmt.Fprintf(r.env.Out, "\n%s can be exported, but not replayed.\nThe discarded side's offset commits and "+
+			"transaction states are lost: consumers may repeat records, and transactions may hang.\n",
+			textutil.JoinAnd(slices.Compact(internal)))
+	}
+	return err
+}
+
 func observersOf(diverged []operate.DivergedReplica) []int32 {
 	return sortedIDs(diverged, func(d operate.DivergedReplica) []int32 { return []int32{d.Observer.Broker} })
 }
@@ -37,7 +56,7 @@ func observersOf(diverged []operate.DivergedReplica) []int32 {
 func (r *recovery) adviseOnDiverged(diverged []operate.DivergedReplica) error {
 	fmt.Fprintln(r.env.Out,
 		"Observers have stopped replicating these partitions, because they have records that the leaders have lost:")
-	if err := printFirstRows(r.env, r.verbose, diverged, divergedHeader, divergedRow); err != nil {
+	if err := r.printDiverged(diverged); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(diverged, func(d operate.DivergedReplica) bool { return !d.Observer.Common.Known }); i >= 0 {
@@ -97,31 +116,48 @@ func (r *recovery) discardDiverged(ctx context.Context, diverged []operate.Diver
 		}
 	}
 	if len(diverged) > 0 {
-		if done, err := r.rebuild(ctx, diverged); !done {
-			return err
-		}
+		return r.rebuild(ctx, diverged)
 	}
 	printSteps(r.env, "Next:", r.replaySteps()...)
 	return nil
 }
 
-func (r *recovery) rebuild(ctx context.Context, diverged []operate.DivergedReplica) (done bool, err error) {
+// rebuild deletes the replicas and adds them again. It waits for their copies only to remove a throttle.
+func (r *recovery) rebuild(ctx context.Context, diverged []operate.DivergedReplica) error {
 	p, err := operate.PlanDiscard(r.s, diverged)
 	if err != nil {
-		return false, err
+		return err
 	}
-	if err := printFirstRows(r.env, r.verbose, diverged, divergedHeader, divergedRow); err != nil {
-		return false, err
+	if err := r.printDiverged(diverged); err != nil {
+		return err
 	}
 	fmt.Fprintln(r.env.Out)
-	replicas := textutil.Count(len(diverged), "replica")
-	done, err = r.execute(ctx, p, "Delete and rebuild "+replicas+"?", func() error {
-		return operate.AwaitDeleted(ctx, r.client, diverged)
-	})
-	if done {
-		fmt.Fprintf(r.env.Out, "rebuilding %s; '%s' shows the progress\n"+
-			"Saved files remain in the observer's log directories until 'observer-patch salvage delete'.\n",
-			replicas, r.command("observer-patch lag"))
+	copies, progress := operate.PlanRebuild(r.s, diverged), &cmdutil.Progress{Out: r.env.Err}
+	defer progress.Clear()
+	mover := operate.Mover{
+		Client: r.client, Before: r.s, Topics: copies.Topics, Rate: r.throttle * humanize.MByte,
+		Progress: func(p operate.Progress) { progress.Show(formatProgress(p)) },
 	}
-	return done, err
+	replicas := textutil.Count(len(diverged), "replica")
+	done, err := r.execute(ctx, p, "Delete and rebuild "+replicas+"?", func() error {
+		if err := operate.AwaitDeleted(ctx, r.client, diverged); err != nil || r.throttle == 0 {
+			return err
+		}
+		return mover.Throttle(ctx, copies.Moves)
+	})
+	if !done {
+		return err
+	}
+	fmt.Fprintf(r.env.Out, "rebuilding %s; '%s' shows the progress\n"+
+		"Saved files remain in the observer's log directories until 'observer-patch salvage delete'.\n",
+		replicas, r.command("observer-patch lag"))
+	printSteps(r.env, "Next:", r.replaySteps()...)
+	if r.throttle == 0 {
+		return nil
+	}
+	fmt.Fprintln(r.env.Out, "\nWaiting for the rebuild, to remove its throttle. The replay can run meanwhile.")
+	if _, err := mover.Run(ctx, copies.Moves); err != nil {
+		return resumable(err, "The rebuild continues; after it, 'observer-patch status' shows how to remove the throttle")
+	}
+	return nil
 }

@@ -35,9 +35,9 @@ func (o *moveOptions) addFlags(f *pflag.FlagSet) {
 		"write the current assignments to this file first; 'reassign' with it undoes the move")
 }
 
-func (o *moveOptions) validate() error {
-	if o.throttle < 0 || o.throttle > 100_000 { // kafka-reassign-partitions takes bytes
-		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", o.throttle)
+func checkThrottle(megabytes int64) error {
+	if megabytes < 0 || megabytes > 100_000 { // kafka-reassign-partitions takes bytes
+		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", megabytes)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (o *moveOptions) move(
 	}
 	progress := &cmdutil.Progress{Out: env.Err}
 	mover := operate.Mover{
-		Client: client, Topics: r.Topics, Rate: o.throttle * 1_000_000, Accepted: accepted,
+		Client: client, Before: s, Topics: r.Topics, Rate: o.throttle * humanize.MByte, Accepted: accepted,
 		Progress: func(p operate.Progress) { progress.Show(formatProgress(p)) },
 	}
 	if err := mover.Configure(ctx, r.Config); err != nil {

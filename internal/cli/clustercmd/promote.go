@@ -84,12 +84,13 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 	})
 }
 
+const ignoreFileUsage = "set the first list even if that promotes observers of the brokers' text file"
+
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *cmdutil.Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
 	o.addFlags(cmd.Flags())
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
-	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false,
-		"set the first list even if that promotes observers of the brokers' text file")
+	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if len(args)+len(o.request.Racks) == 0 {
 			return errors.New("which broker? Name its id, for example 4, or use --rack")

@@ -50,6 +50,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	f.IntVar(&o.request.Count.V, "count", 0, "observers per partition (default: observer.count, or 1)")
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
+	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
 	return cmd
 }
 
@@ -75,7 +76,7 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 	if o.request.Count.V < 0 || unprotect && len(o.request.Topics.Named) == 0 {
 		return errkind.Invalid.Errorf("--count %d: expected 1 or more, or 0 for named topics", o.request.Count.V)
 	}
-	if err := o.validate(); err != nil {
+	if err := checkThrottle(o.throttle); err != nil {
 		return err
 	}
 	client, s, err := o.connectToChange(ctx, env)

@@ -39,6 +39,7 @@ becomes the topics' policy. Observers always go last, and one is removed only on
 
 Replication is throttled until the end. Throttles that others have set are never changed. If this command is
 interrupted, the reassignment continues in Kafka: run the same command again to finish it, or use --cancel.
+Interrupt a running reassign or protect before you cancel, or it submits its moves again.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
 'observer-patch status'.`,
@@ -53,7 +54,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 }
 
 func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args []string) error {
-	if err := o.validate(); err != nil {
+	if err := checkThrottle(o.throttle); err != nil {
 		return err
 	}
 	if o.cancel {

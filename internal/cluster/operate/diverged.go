@@ -100,6 +100,18 @@ func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (plan.Plan, erro
 	return plan.Plan{Assignments: removals(s, diverged)}, nil
 }
 
+// PlanRebuild returns the moves with which a [Rollback] of [PlanDiscard] adds the replicas again.
+func PlanRebuild(s *kafka.Snapshot, diverged []DivergedReplica) Reassignment {
+	var r Reassignment
+	for _, a := range removals(s, diverged) {
+		to := s.Partition(a.Topic, a.Partition).Replicas
+		r.Topics = append(r.Topics, a.Topic)
+		r.Moves = append(r.Moves, Move{PartitionID: a.PartitionID, From: a.Replicas, To: to, Copies: without(to, a.Replicas)})
+	}
+	r.Topics = slices.Compact(r.Topics)
+	return r
+}
+
 // AwaitDeleted waits until the brokers no longer host the replicas. A broker that sees a replica removed and added in
 // one metadata update would keep its log.
 func AwaitDeleted(ctx context.Context, client *kafka.Client, diverged []DivergedReplica) error {

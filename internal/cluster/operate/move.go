@@ -29,6 +29,8 @@ type Progress struct {
 // Mover carries out reassignments.
 type Mover struct {
 	Client *kafka.Client
+	// Before is the snapshot from which the moves were planned.
+	Before *kafka.Snapshot
 	// Topics include those of all moves. The throttles that earlier runs left on them are removed.
 	Topics []string
 	// Rate is in bytes per second per receiving broker; 0 is unlimited.
@@ -58,7 +60,7 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 	for start := 0; start < len(moves); start += waveSize {
 		end := min(start+waveSize, len(moves))
-		if err := setThrottle(ctx, m.Client, m.Topics, moves[start:end], m.Rate); err != nil {
+		if err := m.Throttle(ctx, moves[start:end]); err != nil {
 			return 0, err
 		}
 		if err := m.runWave(ctx, moves[start:end], moves, len(moves)-end); err != nil {
@@ -67,6 +69,11 @@ func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 	}
 	moved = len(filter(moves, func(move Move) bool { return slices.Contains(m.Topics, move.Topic) }))
 	return moved, m.finish(ctx, moves)
+}
+
+// Throttle limits the copies of the moves to m.Rate. [Mover.Run] does so itself, and removes the limit.
+func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
+	return setThrottle(ctx, m.Client, m.Topics, moves, m.Rate)
 }
 
 // runWave polls until the moves of a wave are complete. queued is the number of moves in later waves.
@@ -81,7 +88,7 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 			continue
 		case err == nil && progress.Left == 0:
 			return nil
-		case err != nil && (round == 0 || ctx.Err() != nil):
+		case err != nil && (round == 0 || ctx.Err() != nil || errors.Is(err, errOvertaken)):
 			return cmp.Or(ctx.Err(), err)
 		case err != nil: // a move takes hours, and survives the failure of a controller
 			progress.Waiting = err.Error()
@@ -101,7 +108,7 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error) {
 	s, err := m.Client.Inspect(ctx, m.Topics...)
 	if err == nil {
-		err = CheckComplete(s)
+		err = cmp.Or(CheckComplete(s), m.checkOvertaken(s, wave))
 	}
 	if err != nil {
 		return Progress{Left: len(wave)}, err
@@ -126,6 +133,19 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error)
 		}
 	}
 	return progress, nil
+}
+
+var errOvertaken = errors.New("was reassigned by another client since the plan was made")
+
+// checkOvertaken fails if a partition has gained a replica that the plan does not know, and would therefore delete.
+func (m *Mover) checkOvertaken(s *kafka.Snapshot, moves []Move) error {
+	for _, move := range moves {
+		known := slices.Concat(m.Before.Partition(move.Topic, move.Partition).Replicas, move.To)
+		if p := s.Partition(move.Topic, move.Partition); p != nil && len(without(p.Replicas, known)) > 0 {
+			return fmt.Errorf("%s %w", move, errOvertaken)
+		}
+	}
+	return nil
 }
 
 // Next returns the assignments to submit now, and the progress without byte counts. It skips deleted partitions.

@@ -145,8 +145,8 @@ func (pr Protection) Verify(s *kafka.Snapshot) error {
 		}
 	}
 	if len(unprotected) > 0 {
-		return fmt.Errorf("no observer keeps up with %s; 'observer-patch status' shows why",
-			textutil.JoinFirst(unprotected))
+		return fmt.Errorf("no observer keeps up with %s; 'observer-patch status' shows why. "+
+			"If one is lost for good, replace it with 'observer-patch reassign'", textutil.JoinFirst(unprotected))
 	}
 	return CheckPatched(s)
 }

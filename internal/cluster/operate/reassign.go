@@ -244,16 +244,20 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 			return fmt.Sprintf("the move would wait for the replica on broker %d: %s", b, r.Cause)
 		}
 	}
-	for _, b := range p.Replicas {
-		if health.Of(s, t, p, b).Condition == health.Diverged {
-			return fmt.Sprintf(
-				"broker %d has records that the leader has lost; run 'observer-patch elect' to recover them first", b)
-		}
-	}
 	after := *p
 	after.Replicas, after.Adding, after.Removing = to, nil, nil
 	full := func(b int32) bool { return !s.Observer(t, &after, b) }
 	allJoin := health.AlwaysJoin(s, t, &after)
+	// A diverged observer can be rebuilt only once lost brokers are replaced. Kafka does not wait for it meanwhile.
+	repairs := !allJoin && slices.ContainsFunc(without(p.Replicas, to), func(b int32) bool {
+		return health.Of(s, t, p, b).Condition == health.Offline
+	})
+	for _, b := range p.Replicas {
+		if p.Log(b).Diverged && (!repairs || full(b) || !slices.Contains(to, b)) {
+			return fmt.Sprintf(
+				"broker %d has records that the leader has lost; run 'observer-patch elect' to recover them first", b)
+		}
+	}
 	if n := count(to, full); n < health.MinISR(t, &after) && !health.AlwaysJoin(s, t, p) {
 		return fmt.Sprintf("only %d of its replicas would not be observers, and min.insync.replicas is %d, "+
 			"so acks=all would always wait for the observers", n, t.MinISR.V)
@@ -274,8 +278,9 @@ func caughtUp(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bo
 	return slices.Contains(p.Replicas, b) && health.Of(s, t, p, b).Condition.Healthy()
 }
 
+// lagging returns the replicas that have yet to catch up. A diverged one never does.
 func lagging(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, replicas []int32) []int32 {
-	return filter(replicas, func(b int32) bool { return !caughtUp(s, t, p, b) })
+	return filter(replicas, func(b int32) bool { return !caughtUp(s, t, p, b) && !p.Log(b).Diverged })
 }
 
 // nextAssignment returns the next step toward the assignment to. Kafka completes a reassignment without waiting for

@@ -362,7 +362,8 @@ func TestMoveAllDeletedTopic(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	mover := operate.Mover{Client: client, Topics: []string{"deleted", "kept"}, Progress: func(operate.Progress) {
+	topics := []string{"deleted", "kept"}
+	mover := operate.Mover{Client: client, Before: s, Topics: topics, Progress: func(operate.Progress) {
 		deleteTopic(t, client, "deleted")
 	}}
 	moved, err := mover.Run(ctx, moves)

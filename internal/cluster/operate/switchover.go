@@ -64,7 +64,8 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 	slices.Sort(sw.From)
 	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, without(s.Quorum.Alive(), sw.site))
 	sw.planLists(s, racks, sel)
-	return sw, nil
+	err = sw.pinSkipped(s)
+	return sw, err
 }
 
 // checkQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
@@ -145,16 +146,47 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		if !inherit || topic == kafka.ClusterDefault {
 			maps.Copy(sw.Demote.Config, between.ListUpdates(topic, outside))
 		} else if after = fallback.V; between.Own(topic).List.Known {
-			sw.Demote.Config[kafka.SettingIDs.Key(topic)], sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil, nil
+			sw.inherit(topic)
 		}
 		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: s.Observers.Of(topic).List.V, After: after})
 	}
 	sw.Change.After = between.With(sw.Demote.Config)
 }
 
+// pinSkipped keeps a change of the cluster default away from the topics that are not selected, and hence not checked.
+// They get the old default as their own list, and inherit again once the default returns to it.
+func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
+	before, after := s.Observers.Of(kafka.ClusterDefault).List, sw.Change.After.Of(kafka.ClusterDefault).List
+	if before.V.Equal(after.V) {
+		return nil
+	}
+	spansSites := func(p kafka.Partition) bool { n := count(p.Replicas, sw.inSite); return 0 < n && n < len(p.Replicas) }
+	for _, t := range s.Topics {
+		switch _, selected := slices.BinarySearch(sw.topics, t.Name); {
+		case selected || !slices.ContainsFunc(t.Partitions, spansSites):
+		case s.Observers.ZooKeeper:
+			return refuse("%s cannot be ignored: it has replicas on both sites, and with ZooKeeper all topics share one "+
+				"observer list. Include it, or move it to one site with 'observer-patch reassign'", t.Name)
+		case inherits(s, t.Name):
+			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(t.Name, before.V))
+			sw.Change.note("%s stays where it is, and gets its own observer list: %s.", t.Name, before.V)
+		case s.Observers.Own(t.Name).List.V.Equal(after.V):
+			sw.inherit(t.Name)
+		}
+	}
+	return nil
+}
+
+// inherit makes the second step delete the topic's own list.
+func (sw *Switchover) inherit(topic string) {
+	sw.Demote.Config[kafka.SettingIDs.Key(topic)], sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil, nil
+}
+
 // Run carries out both steps, and returns once the site alone forms every ISR. progress receives what it is waiting
 // for. If ctx ends first, writes continue, possibly with both sites in the ISRs.
-func (sw *Switchover) Run(ctx context.Context, client *kafka.Client, accepted []plan.Loss, progress func(string)) error {
+func (sw *Switchover) Run(
+	ctx context.Context, client *kafka.Client, accepted []plan.Loss, progress func(string),
+) error {
 	joined := func(p *kafka.Partition) bool { return len(without(filter(p.Replicas, sw.inSite), p.ISR)) == 0 }
 	alone := func(p *kafka.Partition) bool { return sw.inSite(p.Leader) && len(without(p.ISR, sw.site)) == 0 }
 	for _, step := range []struct {

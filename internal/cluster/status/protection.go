@@ -79,14 +79,17 @@ func (rb *builder) addProtection() {
 	}
 	unlisted := slices.DeleteFunc(slices.Clone(rb.Protection.UnprotectedTopics), rb.listsBroker)
 	protect := "observer-patch protect --all"
-	if len(rb.options.IgnoreTopics) > 0 {
-		protect += " --ignore-topic " + textutil.ShellQuote(strings.Join(rb.options.IgnoreTopics, ","))
+	deleted := func(topic string) bool { return rb.s.Topic(topic) == nil }
+	if ignored := slices.DeleteFunc(slices.Clone(rb.options.IgnoreTopics), deleted); len(ignored) > 0 {
+		protect += " --ignore-topic " + textutil.ShellQuote(strings.Join(ignored, ","))
 	}
 	switch {
 	case rb.UnderReplicated+rb.unresponsive > 0: // repairs come first, and a promoted observer may still be needed
 	case len(rb.fromFile) > 0:
-		rb.addAction(operate.Request{Brokers: rb.fromFile}.Command("demote"),
-			"if that is the text file's list: stores it in the cluster")
+		r := operate.Request{Brokers: rb.fromFile}
+		_, err := operate.PlanDemotion(rb.s, r)
+		r.IgnoreFile = err != nil // under automatic promotion, any member of an ISR may be in the file too
+		rb.addAction(r.Command("demote"), "if that is the text file's list: stores it in the cluster")
 	case len(unlisted) > 0:
 		rb.suggestObservers(unlisted)
 	case rb.Protection.Unprotected > 0:
@@ -108,7 +111,7 @@ func (rb *builder) canAddSpare() bool {
 			return b.Alive && !rb.s.Listed(t.Name, b.ID) && !slices.Contains(p.Replicas, b.ID)
 		}
 		if health.NoSpareReplica(rb.s, t, p) && !slices.Contains(rb.options.IgnoreTopics, t.Name) &&
-			slices.ContainsFunc(rb.s.Brokers, free) {
+			!rb.s.Observers.Exempt(t.Name) && slices.ContainsFunc(rb.s.Brokers, free) {
 			return true
 		}
 	}

@@ -32,12 +32,24 @@ func (rb *builder) addRisks() {
 		}
 		rb.addRisk("A restart fails writes on %s: there is no spare full replica. %s", textutil.JoinFirst(rb.noSpare), fix)
 	}
-	var throttled []string
+	rb.addTopicRisks()
+}
+
+// addTopicRisks lists the topic configurations that weaken observers.
+func (rb *builder) addTopicRisks() {
+	var throttled, unguarded []string
 	for _, t := range rb.s.Topics {
+		if t.UncleanElection && rb.listsBroker(t.Name) && !rb.s.Observers.Exempt(t.Name) {
+			unguarded = append(unguarded, t.Name)
+		}
 		moving := func(p kafka.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
 		if t.Throttled+t.LeaderThrottled != "" && !slices.ContainsFunc(t.Partitions, moving) {
 			throttled = append(throttled, t.Name)
 		}
+	}
+	if len(unguarded) > 0 {
+		rb.addRisk("Unclean leader election disables the truncation guard of %s: "+
+			"observers follow a leader that lost records.", textutil.JoinFirst(unguarded))
 	}
 	if len(throttled) > 0 {
 		rb.addRisk("A leftover throttle on %s can slow replicas outside the ISR; no reassignment needs it.",
