@@ -41,6 +41,7 @@ nav:
   - Maintain:
       - Architecture: internals/architecture.md
       - Hooks: internals/hooks.md
+      - Drills: internals/drills.md
       - Sentinel: internals/sentinel.md
       - Rebuilding a release: internals/proof-measured.md
       - Native libraries: internals/natives.md

@@ -11,7 +11,7 @@ import (
 
 // An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times.
 const (
-	maxRounds = 16
+	maxRounds = 30
 	maxDepth  = 6
 )
 
