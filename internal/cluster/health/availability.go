@@ -41,7 +41,7 @@ func (e Event) withoutQuorum(s *kafka.Snapshot) bool {
 // replicates reports whether a replica outside the ISR, on a live broker, can be expected to follow the leader after e.
 func (e Event) replicates(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
 	if p.Leader == kafka.None {
-		return p.Log(b).Problem == "" && !(Established(s, t, p, b) && throttled(t, p, b))
+		return p.Log(b).Problem == "" && !Established(s, t, p, b) // nothing shows whether an observer still fetches
 	}
 	c := Of(s, t, p, b).Condition
 	return c.Healthy() || e.CatchUp && c == Lagging
