@@ -141,7 +141,8 @@ func TestDocumentedScreens(t *testing.T) {
 	n := 0
 	for _, p := range pages(t) {
 		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
-			if screen := strings.TrimPrefix(block[1], "$ observer-patch status\n"); strings.HasPrefix(screen, "✗ ") {
+			screen, prompted := strings.CutPrefix(block[1], "$ observer-patch status\n")
+			if prompted || strings.HasPrefix(screen, "✗ ") {
 				n++
 				assert.Contains(t, screens, screen, p.path)
 			}

@@ -63,6 +63,7 @@ func (a *approval) approveWith(
 		}
 	}
 	if err := plan.Refuse(refused); err != nil {
+		fmt.Fprintln(env.Out, "refused: this plan was not applied")
 		return nil, false, err
 	}
 	for _, sentence := range plan.Describe(losses) {

@@ -90,7 +90,7 @@ func (r *recovery) adviseOnKeepingOffsets(diverged []operate.DivergedReplica) {
 		printSteps(r.env, "Or, to restore their original offsets, with an outage of all topics on "+brokers+":",
 			nextStep{
 				r.commandLine("salvage", "export", "--both-sides", "--export-dir", r.dir),
-				"stop the producers first; fails if they still write",
+				"stop the producers first, until after the replay",
 			},
 			nextStep{"stop " + brokers, ""},
 			nextStep{r.through(observers[0]).command(commandLine("elect", "--exported", r.dir)), "elects the observers"},

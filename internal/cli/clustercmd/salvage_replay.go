@@ -97,7 +97,8 @@ func (o *replayOptions) confirmCompacted(
 		return nil
 	}
 	fmt.Fprintf(env.Out, "Compacted: %s. A replayed value or tombstone overwrites any newer value of its key.\n"+
-		"To merge them yourself, use --to-topic or 'observer-patch salvage show'.\n",
+		"The export has the newest values after 'elect --exported', if the producers have stayed stopped.\n"+
+		"Otherwise, name only the other topics, and merge these with --to-topic or 'observer-patch salvage show'.\n",
 		textutil.JoinFirst(slices.Compact(compacted)))
 	return confirm(ctx, env, o.yes || o.dryRun, "Replay into compacted topics?")
 }

@@ -91,7 +91,7 @@ func (rb *builder) addProtection() {
 		r.IgnoreFile = err != nil // under automatic promotion, any member of an ISR may be in the file too
 		rb.addAction(r.Command("demote"), "if that is the text file's list: stores it in the cluster")
 	case len(unlisted) > 0:
-		rb.suggestObservers(unlisted)
+		rb.suggestObservers(unlisted, protect)
 	case rb.Protection.Unprotected > 0:
 		rb.addAction(protect, "adds an observer to "+partitions(rb.Protection.Unprotected))
 	case len(rb.noSpare) > 0 && rb.canAddSpare():
@@ -119,7 +119,8 @@ func (rb *builder) canAddSpare() bool {
 }
 
 // suggestObservers fills the empty observer list of the topics. They never had one, or a promotion was not undone.
-func (rb *builder) suggestObservers(topics []string) {
+// A broker that is needed as a full replica is demoted with the protect command line, which also replaces it.
+func (rb *builder) suggestObservers(topics []string, protect string) {
 	defaults := rb.s.Observers.Of(kafka.ClusterDefault).List.V
 	if rb.listsBroker(kafka.ClusterDefault) {
 		rb.addAction(operate.Request{Brokers: defaults.IDs, Racks: defaults.Racks, Topics: topics}.Command("demote"),
@@ -128,7 +129,7 @@ func (rb *builder) suggestObservers(topics []string) {
 		rb.addAction(operate.Request{Brokers: candidates[len(candidates)-1:]}.Command("demote"),
 			"if this broker is meant to be the observer; then run status again")
 	} else {
-		rb.addAction("choose or add an observer broker", "list it with 'observer-patch demote ID', then run status again")
+		rb.addAction("choose or add an observer broker", "then run '"+protect+" --observer ID'")
 	}
 }
 
