@@ -216,3 +216,12 @@ func TestDiscardFailureRestoresAssignments(t *testing.T) {
 		})
 	}
 }
+
+func TestLastCopyIsNotProtected(t *testing.T) {
+	onEachCluster(t, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(0, "elect")
+		c.run(exit.Failed, "protect --all")
+		c.run(exit.Failed, "status", "Protection    0 of 2")
+	})
+}

@@ -13,7 +13,7 @@ type Protection int
 const (
 	Unprotected Protection = iota // no replica is known to be an observer
 	Exempt                        // the same, on purpose: the topic's own observer count is 0
-	Impaired                      // it has observers, but none is healthy
+	Impaired                      // its observers are unhealthy, or are the only copy
 	Protected                     // it has a healthy observer
 )
 
@@ -24,8 +24,8 @@ func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protect
 		protection = Exempt
 	}
 	for _, b := range p.Replicas {
-		switch {
-		case s.Observer(t, p, b) && Of(s, t, p, b).Condition.Healthy():
+		switch onlyCopy := b == p.Leader && len(p.ISR) == 1; {
+		case s.Observer(t, p, b) && !onlyCopy && Of(s, t, p, b).Condition.Healthy():
 			return Protected
 		case s.Observer(t, p, b) || roleUnknown(s, t, b):
 			protection = Impaired

@@ -138,9 +138,7 @@ func (pr Protection) Verify(s *kafka.Snapshot) error {
 	var unprotected []string
 	for t, p := range s.Partitions() {
 		if _, selected := slices.BinarySearch(pr.Topics, t.Name); selected &&
-			!slices.ContainsFunc(p.Replicas, func(b int32) bool {
-				return s.Observer(t, p, b) && health.Of(s, t, p, b).Condition.Healthy()
-			}) {
+			health.ProtectionOf(s, t, p) != health.Protected {
 			unprotected = append(unprotected, health.Name(t, p))
 		}
 	}
