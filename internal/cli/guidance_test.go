@@ -41,3 +41,13 @@ func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
 		require.Contains(c.t, c.run(exit.Done, "salvage replay x --dry-run"), "after 'elect --exported'")
 	})
 }
+
+func TestLastReplicaDoesNotProtectItself(t *testing.T) {
+	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "elect")
+		out := c.run(exit.Failed, "status")
+		require.Contains(c.t, out, "Protection    0 of 2 partitions")
+		require.NotContains(c.t, out, "your RPO")
+	})
+}

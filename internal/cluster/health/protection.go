@@ -13,7 +13,7 @@ type Protection int
 const (
 	Unprotected Protection = iota // no replica is known to be an observer
 	Exempt                        // the same, on purpose: the topic's own observer count is 0
-	Impaired                      // its observers are unhealthy, or are the only copy
+	Impaired                      // it has observers, but each is unhealthy or the only in-sync replica
 	Protected                     // it has a healthy observer
 )
 
@@ -24,8 +24,8 @@ func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protect
 		protection = Exempt
 	}
 	for _, b := range p.Replicas {
-		switch onlyCopy := b == p.Leader && len(p.ISR) == 1; {
-		case s.Observer(t, p, b) && !onlyCopy && Of(s, t, p, b).Condition.Healthy():
+		switch {
+		case s.Observer(t, p, b) && Of(s, t, p, b).Condition.Healthy() && !OnlyInSync(p, b):
 			return Protected
 		case s.Observer(t, p, b) || roleUnknown(s, t, b):
 			protection = Impaired
@@ -33,6 +33,9 @@ func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protect
 	}
 	return protection
 }
+
+// OnlyInSync reports whether the broker is the whole ISR. Such an observer is the primary copy, and backs up nothing.
+func OnlyInSync(p *kafka.Partition, b int32) bool { return slices.Equal(p.ISR, []int32{b}) }
 
 // NoSpareReplica reports whether the partition has observers, and exactly min.insync.replicas full replicas. Restarting
 // one of those fails writes, under automatic promotion until an observer has joined.

@@ -81,7 +81,8 @@ func (l *ObserverLag) add(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition)
 	for _, id := range p.Replicas {
 		if s.Observer(t, p, id) || health.PresumedObserver(s, t, p, id) {
 			observed = true
-			if r := health.Of(s, t, p, id); r.Lag.Known && (!best.Lag.Known || r.Lag.V < best.Lag.V) {
+			r := health.Of(s, t, p, id)
+			if r.Lag.Known && !health.OnlyInSync(p, id) && (!best.Lag.Known || r.Lag.V < best.Lag.V) {
 				best = r
 			}
 		}

@@ -33,7 +33,7 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	case s.is("remove or raise the replication throttle of "):
 		d.liftThrottles(words)
 	case s.is("choose or add an observer broker"):
-		return d.performCommand(ctx, []string{"demote", "4"}), nil
+		return d.performCommand(ctx, []string{"protect", "--all", "--observer", "4"}), nil
 	case s.is("check the server log"):
 	default:
 		return outcome{}, fmt.Errorf("%w: the operator does not understand it", ErrBadAdvice)
