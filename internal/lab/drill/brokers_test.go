@@ -179,6 +179,11 @@ func (r *realCluster) Kill(ids ...int32) {
 	require.NoError(r.t, fault.Kill(ids...).Inject(r.t.Context(), r.cluster))
 }
 
+func (r *realCluster) Suspend(broker int32) (resume func()) {
+	require.NoError(r.t, r.cluster.Node(broker).Pause())
+	return func() { require.NoError(r.t, r.cluster.Node(broker).Resume()) }
+}
+
 func (r *realCluster) Truncate(topic string, partition, broker int32, offset int64) {
 	for _, dir := range r.cluster.Node(broker).LogDirs() {
 		require.NoError(r.t, segment.Truncate(filepath.Join(dir, fmt.Sprint(topic, "-", partition)), offset))

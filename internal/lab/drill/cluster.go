@@ -48,6 +48,8 @@ type Cluster interface {
 
 	// ProduceAll writes one record per partition with acks=all, and returns the partitions that acknowledged theirs.
 	ProduceAll(records map[Partition]segment.Record) []Partition
+	// Suspend keeps a broker from fetching for less than a session timeout.
+	Suspend(broker int32) (resume func())
 	// Settle returns when elections, ISR changes and replication have come to rest.
 	Settle()
 	// Interrupt calls cancel during the next command, the later the larger point is, unless disarm is called first.
@@ -83,6 +85,12 @@ func (m Model) ProduceAll(records map[Partition]segment.Record) []Partition {
 	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(records), comparePartitions), func(p Partition) bool {
 		return m.Produce(p.Topic, p.Index, records[p]) != nil
 	})
+}
+
+// Suspend implements [Cluster].
+func (m Model) Suspend(broker int32) (resume func()) {
+	m.Pause(broker)
+	return func() { m.Resume(broker) }
 }
 
 // Settle implements [Cluster].

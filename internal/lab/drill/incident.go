@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -27,7 +28,9 @@ func (d *drill) causeIncident() error {
 	case n < 15:
 		d.loseInSyncReplicas()
 	case n < 18:
-		d.stallObserver()
+		if err := d.stallObserver(); err != nil {
+			return err
+		}
 	case n < 19:
 		if err := d.loseOnlyFullReplica(); err != nil {
 			return err
@@ -124,7 +127,7 @@ func (d *drill) loseInSyncReplicas() {
 }
 
 // stallObserver keeps an observer from replicating while its broker looks healthy.
-func (d *drill) stallObserver() {
+func (d *drill) stallObserver() error {
 	id := pick(d, d.observers...)
 	fetchers, canPause := d.cluster.(pauser)
 	switch n := d.random.IntN(3); {
@@ -137,17 +140,32 @@ func (d *drill) stallObserver() {
 		d.cluster.FailLogDir(id, d.random.IntN(d.layout.LogDirs))
 		d.write(d.active, 3)
 	default:
-		d.note("incident", "throttled observer")
-		d.throttle(d.active[0].Topic, "*", "1", id)
-		d.stop(id)
-		for range 4 { // a follower is only throttled while it has a backlog
-			d.produce(d.active[:1], "", strings.Repeat(".", 8<<10))
+		if err := d.throttleObserver(id); err != nil {
+			return err
 		}
-		d.start(id)
 	}
 	if d.random.IntN(3) == 0 {
 		d.loseZones()
 	}
+	return nil
+}
+
+// throttleObserver also builds up a backlog, without which a follower is exempt from its throttle.
+func (d *drill) throttleObserver(id int32) error {
+	d.note("incident", "throttled observer")
+	p := d.active[0]
+	d.settle()
+	d.throttle(p.Topic, "*", "1", id)
+	resume := d.cluster.Suspend(id)
+	for range 6 {
+		d.produce([]Partition{p}, "", strings.Repeat(".", 8<<10))
+	}
+	resume()
+	d.cluster.Settle()
+	if len(d.missingFrom(p, d.acknowledged[p], id)) == 0 {
+		return fmt.Errorf("the incident had no effect: observer %d has caught up on %s despite its throttle", id, p)
+	}
+	return nil
 }
 
 // loseOnlyFullReplica adds an observer to a single replica with kafka-reassign-partitions --throttle, omits --verify,

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// The ways in which a drill fails. [Result.Err] wraps one of them.
+// The ways in which a drill fails. [Result.Err] wraps one of them, unless the incident could not be set up.
 var (
 	ErrRecordsLost   = errors.New("acknowledged records were lost")
 	ErrWrongForecast = errors.New("a forecast did not come true")
