@@ -108,7 +108,7 @@ func runElect(ctx context.Context, env *cmdutil.Env, o *electOptions) error {
 	})
 	switch {
 	case len(o.discard) > 0:
-		return cmp.Or(r.discardDiverged(ctx, diverged), incomplete)
+		return cmp.Or(r.discardDiverged(ctx, operate.WithIncomplete(r.s, selected, diverged)), incomplete)
 	case len(elections) > 0:
 		return r.electUnclean(ctx, elections)
 	case len(diverged) > 0:

@@ -46,6 +46,7 @@ type Replica struct {
 // Causes that have a remedy of their own.
 const (
 	CauseLogDirectory = "its log directory has failed"
+	CauseIncomplete   = "it has skipped the leader's first records"
 	CauseThrottle     = "replication is throttled"
 )
 
@@ -70,6 +71,9 @@ func Of(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) Rep
 		return Replica{Condition: Unknown, Cause: l.Problem}
 	case !leader.End.Known || leader.Problem != "":
 		return Replica{Condition: Unknown, Cause: "the leader's log is unknown: " + leader.Problem}
+	case l.Incomplete:
+		lag := l.Start.V - leader.Start.V + leader.End.V - l.End.V
+		return Replica{Condition: Lagging, Lag: kafka.Known(lag), Delay: l.Delay, Cause: CauseIncomplete}
 	case l.End == leader.End && !l.Stalled:
 		return Replica{Condition: CaughtUp, Lag: kafka.Known(l.Trail), Delay: l.Delay}
 	}

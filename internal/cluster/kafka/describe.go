@@ -306,6 +306,8 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 const (
 	minISR                  = "min.insync.replicas"
 	cleanupPolicy           = "cleanup.policy"
+	retentionMs             = "retention.ms"
+	retentionBytes          = "retention.bytes"
 	uncleanElection         = "unclean.leader.election.enable"
 	LeaderThrottledReplicas = "leader.replication.throttled.replicas"
 	ThrottledReplicas       = "follower.replication.throttled.replicas"
@@ -324,7 +326,9 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 		for i := start; i < min(start+configBatch, len(s.Topics)); i++ {
 			r := kmsg.NewDescribeConfigsRequestResource()
 			r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name
-			r.ConfigNames = []string{minISR, cleanupPolicy, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas}
+			r.ConfigNames = []string{
+				minISR, cleanupPolicy, retentionMs, retentionBytes, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas,
+			}
 			req.Resources = append(req.Resources, r)
 		}
 		resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeConfigsResponse])
@@ -349,6 +353,10 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 					t.LeaderThrottled = *config.Value
 				case config.Name == cleanupPolicy:
 					t.Compacted = strings.Contains(*config.Value, "compact")
+				case config.Name == retentionMs:
+					t.retentionMs, _ = strconv.ParseInt(*config.Value, 10, 64) // validated by the broker
+				case config.Name == retentionBytes:
+					t.retentionBytes, _ = strconv.ParseInt(*config.Value, 10, 64)
 				case config.Name == uncleanElection:
 					t.UncleanElection = strings.EqualFold(strings.TrimSpace(*config.Value), "true")
 				case config.Name == minISR:

@@ -18,6 +18,7 @@ const CatchUpWindow = 2500 * time.Millisecond
 const (
 	firstPause      = 10 * time.Millisecond // between samples of a follower; it doubles
 	inspectAttempts = 3
+	clockSkew       = 5 * time.Minute // tolerated between this host and the brokers
 )
 
 var errChanged = errors.New("the partition changed while it was read")
@@ -114,6 +115,7 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.readOffsets(ctx, s.replicas(replica.leads), latestOffset, setEnd)
 	in.watchFollowers(ctx, s)
 	in.compareEpochs(ctx, s)
+	in.findIncomplete(ctx, s)
 	in.readTimestamps(ctx, s)
 }
 
@@ -181,6 +183,26 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 			return
 		}
 	}
+}
+
+// findIncomplete sets Incomplete. A follower whose log has expired keeps its end offset, and so skips the records of a
+// leader that lost its log and reused offsets. Each replica applies retention by itself, so a later start counts only if
+// the skipped records are too young for that, and the topic has no size limit.
+func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
+	startsLater := s.replicas(func(r replica) bool {
+		return r.comparable() && !r.trusted && r.Start.V > r.leader().Start.V && r.topic.retentionBytes < 0
+	})
+	retainedSince := func(r replica) int64 {
+		if r.topic.retentionMs < 0 {
+			return 0
+		}
+		return max(0, time.Now().Add(clockSkew).UnixMilli()-r.topic.retentionMs)
+	}
+	in.listOffsets(ctx, startsLater, itsLeader, retainedSince, func(r replica, offset, _ int64, err error) {
+		if r.Incomplete = err == nil && offset >= 0 && offset < r.Start.V; err != nil {
+			in.fail(r, err, describeTopics)
+		}
+	})
 }
 
 // readTimestamps sets LastTime, and extends the Delay of the followers that did not catch up. Their oldest missing

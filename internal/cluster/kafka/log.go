@@ -16,6 +16,8 @@ type Log struct {
 	Diverged bool
 	// Stalled reports that the log differs from the leader's, and did not change during [CatchUpWindow].
 	Stalled bool
+	// Incomplete reports that the log starts after records that the leader retains. Fetching never fills that gap.
+	Incomplete bool
 	// trusted caches [Snapshot.trusted].
 	trusted bool
 	// Start is the log start offset, tiered records included. For in-sync followers, it is read with Epochs.

@@ -116,6 +116,8 @@ type Topic struct {
 	UncleanElection bool
 	// Compacted reports that cleanup.policy includes compact. It is known if MinISR is.
 	Compacted bool
+	// retentionMs and retentionBytes are retention.ms and retention.bytes. Negative values mean no limit.
+	retentionMs, retentionBytes int64
 	// StrictMinISR reports that leaders enforce a MinISR above the replication factor, as they do before Kafka 3.7.
 	StrictMinISR bool
 	// Partitions are ordered by number.

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,22 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 		incomplete = fmt.Errorf("cannot compare %s with the leader: %s", textutil.JoinFirst(unknown), cause)
 	}
 	return diverged, incomplete
+}
+
+// WithIncomplete adds the selected replicas that only a rebuild can complete, and groups the result by partition.
+func WithIncomplete(s *kafka.Snapshot, sel Selector, replicas []DivergedReplica) []DivergedReplica {
+	for t, p := range s.Partitions() {
+		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
+		for _, l := range p.Logs {
+			if health.Of(s, t, p, l.Broker).Cause == health.CauseIncomplete && sel.Matches(t.Name, id.String()) {
+				replicas = append(replicas, DivergedReplica{id, l, p.Log(p.Leader)})
+			}
+		}
+	}
+	slices.SortStableFunc(replicas, func(a, b DivergedReplica) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return replicas
 }
 
 // removals returns the assignments without the diverged replicas, which must be grouped by partition.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/plan"
 )
@@ -156,6 +157,11 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 			continue
 		}
 		progress.Left++
+		for _, b := range p.Adding {
+			if r := health.Of(s, t, p, b); r.Condition == health.Stalled && r.Cause == "" {
+				progress.Waiting = fmt.Sprintf("%s: broker %d is not fetching", m, b)
+			}
+		}
 		if problem := moveBlocker(s, t, p, m.To); problem != "" {
 			progress.Waiting = fmt.Sprintf("%s: %s", m, problem)
 		} else if step := nextAssignment(s, t, p, m.To); !slices.Equal(target(p), step) {

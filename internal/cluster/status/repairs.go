@@ -37,6 +37,9 @@ func (rb *builder) repairReplicas() {
 	for _, id := range failed {
 		rb.suggestRestart(id, "once its log directory is repaired")
 	}
+	for _, id := range rb.faulty(func(f *fault) bool { return f.cause == health.CauseIncomplete }) {
+		rb.addAction(fmt.Sprintf("observer-patch elect --discard-diverged %d", id), "rebuilds its incomplete replicas")
+	}
 	// A broker that is catching up may not get to each of its partitions while it is watched.
 	for _, id := range rb.faulty(func(f *fault) bool {
 		return f.condition == health.Stalled && f.cause == "" && !f.adding && !slices.Contains(failed, f.broker) &&

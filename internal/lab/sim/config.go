@@ -17,7 +17,8 @@ const (
 // topicDefaults has every topic configuration that the model accepts.
 var topicDefaults = map[string]string{
 	minISRKey: "2", uncleanKey: "false", cleanupKey: "delete", leaderReplicas: "", followerReplicas: "",
-	"retention.ms": "604800000", "delete.retention.ms": "86400000", "max.message.bytes": "1048588",
+	"retention.bytes": "-1",
+	"retention.ms":    "604800000", "delete.retention.ms": "86400000", "max.message.bytes": "1048588",
 	"message.timestamp.type": "CreateTime", "remote.storage.enable": "false",
 }
 
