@@ -42,7 +42,7 @@ func (rb *builder) repairReplicas() {
 	}
 	// A broker that is catching up may not get to each of its partitions while it is watched.
 	for _, id := range rb.faulty(func(f *fault) bool {
-		return f.condition == health.Stalled && f.cause == "" && !f.adding && !slices.Contains(failed, f.broker) &&
+		return f.condition == health.Stalled && f.cause == "" && !slices.Contains(failed, f.broker) &&
 			rb.byID[f.broker].Conditions[health.Lagging] == 0
 	}) {
 		rb.suggestRestart(id, "if it stays stalled; its server log has the cause")
