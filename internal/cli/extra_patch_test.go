@@ -42,8 +42,8 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 			"diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n", exit.Refused, []string{"binary hunk"},
 		},
 		"a library's list": {
-			"--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n", exit.Drift,
-			[]string{"gradle/dependencies.gradle", "do not have"},
+			"--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n", exit.Refused,
+			[]string{"gradle/dependencies.gradle", "replace its jar"},
 		},
 		"not a diff": {"hello\n", exit.Failed, []string{"fix.diff", "unified diff"}},
 	} {

@@ -74,6 +74,9 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	assert.Contains(t, text, "install '"+bundle+"' --kafka-home", "the command can be copied into a shell")
 	checkFiles(t, bundle)
 	checkOwners(t, bundle)
+	notice, err := os.ReadFile(filepath.Join(bundle, "NOTICE"))
+	require.NoError(t, err)
+	assert.Contains(t, string(notice), "the extra patch fix.diff, SHA-256 ")
 
 	code, _, errs := runCLI(t, t.Context(), "verify", bundle, "--data", data)
 	assert.Equal(t, exit.Proof, code)

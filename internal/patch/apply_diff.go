@@ -2,6 +2,7 @@ package patch
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,83 +17,151 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-// ApplyDiff applies a unified diff from git diff, git format-patch or diff -ruN. Every hunk must match at its stated
-// line, without offset or fuzz. The owner of each edit is "<path>#<hunk number>".
+// ApplyDiff applies a unified diff from git diff, git format-patch or diff -ruN, which may change a file repeatedly. A
+// hunk must match without fuzz, at its stated line or at exactly one other. The owner of each edit is
+// "<path>#<hunk number>".
 //
-// Path traversal, symbolic links, binary hunks, renames, deletions and mode changes are [errkind.Refused]. Hunks that
-// do not apply are [errkind.Drift]; the error says where each would apply.
+// Path traversal, symbolic links, binary hunks and mode changes are [errkind.Refused]. Hunks that do not apply are
+// [errkind.Drift]; the error says how close each comes.
 func ApplyDiff(fsys fs.FS, text []byte) (Tree, error) {
+	var t Tree
 	files, err := parseDiff(text)
+	if err == nil {
+		err = t.applyFiles(fsys, files, "")
+	}
 	if err != nil {
 		return Tree{}, err
 	}
-	return applyFiles(fsys, files)
-}
-
-func applyFiles(fsys fs.FS, files []*diff.FileDiff) (Tree, error) {
-	var t Tree
-	var mismatches []error
-	seen := map[string]bool{}
-	for _, d := range files {
-		name, isNew, err := checkFile(fsys, d)
-		if err == nil && seen[name] {
-			err = fmt.Errorf("%s is listed twice in the patch; put all changes into one diff", name)
-		}
-		if err != nil {
-			return Tree{}, errkind.Refused.Errorf("refused: %w", err)
-		}
-		seen[name] = true
-		var before []byte
-		if !isNew {
-			if len(d.Hunks) == 0 {
-				return Tree{}, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", name)
-			}
-			if before, err = fs.ReadFile(fsys, name); errors.Is(err, fs.ErrNotExist) {
-				return Tree{}, errkind.Drift.Errorf("the patch changes %s, which the sources do not have; "+
-					"leave that file out, or use a patch for this release", name)
-			} else if err != nil {
-				return Tree{}, err
-			}
-			if before == nil {
-				before = []byte{}
-			}
-		} else if _, err := fs.Stat(fsys, name); !errors.Is(err, fs.ErrNotExist) {
-			return Tree{}, errkind.Drift.Errorf("the patch adds %s, which the tree already has", name)
-		}
-		f, errs := applyHunks(name, before, d.Hunks)
-		if len(errs) == 0 && len(before) > 0 && len(f.After) == 0 {
-			return Tree{}, errkind.Refused.Errorf("refused: %w", deletionError(name))
-		}
-		mismatches = append(mismatches, errs...)
-		t.Files = append(t.Files, f)
-	}
-	if len(mismatches) > 0 {
-		return Tree{}, errkind.Drift.Errorf("the patch does not match the sources:\n%w\n"+
-			"Make it against the tag of this release, without this tool's changes", errors.Join(mismatches...))
-	}
-	sortFiles(t.Files)
 	return t, nil
 }
 
-// mailFooter matches the signature of git format-patch, whose first line looks like a deletion.
-var mailFooter = regexp.MustCompile(`(?m)^-- ?\r?\n[0-9][^\n]*\n*`)
-
-func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
-	// The parser would skip binary hunks silently.
-	for _, l := range strings.Split(string(text), "\n") {
-		if strings.HasPrefix(l, "GIT binary patch") || strings.HasPrefix(l, "Binary files ") {
-			return nil, errkind.Refused.Errorf("refused: the patch has a binary hunk (%q)", anchor.Excerpt(l))
+// applyFiles applies diffs on top of the changes in t. If owner is set, it replaces the path in the owners of edits.
+func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) error {
+	var mismatches []error
+	for _, d := range files {
+		from, to, err := paths(d)
+		if err := cmp.Or(err, checkFile(fsys, d, from, to)); err != nil {
+			return errkind.Refused.Errorf("refused: %w", err)
+		}
+		before, err := preimage(overlayFS{fsys, *t}, d, from, to)
+		if err != nil {
+			return err
+		}
+		name := cmp.Or(to, from)
+		f, errs := applyHunks(name, cmp.Or(owner, name), before, d.Hunks)
+		switch {
+		case len(errs) > 0:
+			mismatches = append(mismatches, errs...)
+		case to == "" && len(f.After) > 0:
+			mismatches = append(mismatches, fmt.Errorf("  %s: is deleted, but has lines that the patch does not", name))
+		case from == "" || to == "" || from == to:
+			t.add(f)
+		default: // a copy or a rename
+			t.add(wholeFile(to, cmp.Or(owner, to), nil, f.After))
+			if !slices.Contains(d.Extended, "copy from "+from) {
+				t.add(wholeFile(from, cmp.Or(owner, from), before, []byte{}))
+			}
 		}
 	}
+	if len(mismatches) > 0 {
+		return errkind.Drift.Errorf("the patch does not match the sources:\n%w\n"+
+			"Make it against the tag of this release, without this tool's changes", errors.Join(mismatches...))
+	}
+	sortFiles(t.Files)
+	return nil
+}
+
+// preimage returns the text to which a diff applies, or nil if it adds a file.
+func preimage(fsys fs.FS, d *diff.FileDiff, from, to string) ([]byte, error) {
+	if to != "" && to != from {
+		if _, err := fs.ReadFile(fsys, to); !errors.Is(err, fs.ErrNotExist) {
+			return nil, errkind.Drift.Errorf("the patch adds %s, which the tree already has", to)
+		}
+	}
+	if from == "" {
+		return nil, nil
+	}
+	text, err := fs.ReadFile(fsys, from)
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case from == to && len(d.Hunks) == 0:
+		return nil, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", from)
+	case missing && from == to && len(d.Hunks) == 1 && d.Hunks[0].OrigLines == 0: // a new file, as diff -N writes it
+		return nil, nil
+	case missing:
+		return nil, errkind.Drift.Errorf(
+			"the patch changes %s, which the sources do not have; use a backport of the fix to this release", from)
+	}
+	return append([]byte{}, text...), err
+}
+
+// wholeFile returns the change that replaces all lines of a file.
+func wholeFile(name, owner string, before, after []byte) File {
+	return File{Path: name, Before: before, After: after, Edits: []Edit{{
+		Owner:    owner + "#1",
+		OldLines: Lines{1, len(anchor.SplitLines(before))},
+		NewLines: Lines{1, len(anchor.SplitLines(after))},
+	}}}
+}
+
+// add records a change on top of any earlier one of the same file.
+func (t *Tree) add(f File) {
+	i := slices.IndexFunc(t.Files, func(other File) bool { return other.Path == f.Path })
+	if i < 0 {
+		t.Files = append(t.Files, f)
+	} else if t.Files[i] = squash(t.Files[i], f); bytes.Equal(t.Files[i].Before, f.After) {
+		t.Files = slices.Delete(t.Files, i, i+1)
+	}
+}
+
+var (
+	// sectionStart matches the first line of a mail from git format-patch, or of git's diff of one file.
+	sectionStart = regexp.MustCompile(`(?m)^(From [0-9a-f]+ Mon Sep 17 |diff --git )`)
+	// mailFooter matches the signature of git format-patch, whose first line looks like a deletion.
+	mailFooter = regexp.MustCompile(`(?m)^-- ?\r?\n[0-9][^\n]*\n*`)
+	gitHeader  = regexp.MustCompile(`^diff --git (\S+) (\S+)`)
+	binaryHunk = regexp.MustCompile(`(?m)^(GIT binary patch|Binary files .* differ)`)
+	textHunk   = regexp.MustCompile(`(?m)^\+\+\+ .*\n@@ -`)
+)
+
+// parseDiff returns the diffs of the files, in order. It ignores commit messages.
+func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	if bytes.IndexByte(text, 0) >= 0 {
 		return nil, errkind.Refused.Errorf("refused: the patch has a NUL byte; expected text in UTF-8")
 	}
-	files, err = diff.ParseMultiFileDiffOptions(mailFooter.ReplaceAll(text, nil), diff.ParseOptions{KeepCR: true})
-	if err != nil {
-		return nil, fmt.Errorf("the patch is not a unified diff: %w", err)
+	text = sectionStart.ReplaceAll(mailFooter.ReplaceAll(text, nil), []byte("\x00$1"))
+	sections := bytes.Split(text, []byte{0})
+	for _, section := range sections {
+		header, binary := gitHeader.FindSubmatch(section), string(binaryHunk.Find(section))
+		switch {
+		case binary != "" && header != nil: // refused by checkFile, unless it is a test resource
+			files = append(files,
+				&diff.FileDiff{OrigName: string(header[1]), NewName: string(header[2]), Extended: []string{binary}})
+		case binary != "": // the parser would skip it silently
+			return nil, errkind.Refused.Errorf("refused: the patch has a binary hunk (%q)", anchor.Excerpt(binary))
+		case header != nil || len(sections) == 1 || textHunk.Match(section):
+			parsed, err := parseSection(section)
+			if err != nil {
+				return nil, err
+			}
+			if len(parsed) == 0 && header != nil {
+				return nil, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", header[2])
+			}
+			files = append(files, parsed...)
+		}
 	}
 	if len(files) == 0 {
 		return nil, errors.New("the patch changes nothing; expected a unified diff")
+	}
+	return files, nil
+}
+
+func parseSection(text []byte) ([]*diff.FileDiff, error) {
+	if !textHunk.Match(text) { // the parser takes the blank line before the next mail for a header
+		text = slices.Concat(bytes.TrimRight(text, "\n"), []byte("\n"))
+	}
+	files, err := diff.ParseMultiFileDiffOptions(text, diff.ParseOptions{KeepCR: true})
+	if err != nil {
+		return nil, fmt.Errorf("the patch is not a unified diff: %w", err)
 	}
 	for _, f := range files {
 		for _, h := range f.Hunks {
@@ -125,49 +194,47 @@ func hunkHeader(h *diff.Hunk) string {
 
 var newMode = regexp.MustCompile(`^new (?:file )?mode ([0-7]{6})`)
 
-// checkFile returns the path that a file diff modifies or adds. Any other operation is an error.
-func checkFile(fsys fs.FS, d *diff.FileDiff) (name string, isNew bool, err error) {
+// paths returns the path of a file before and after a diff, or "" where it does not exist.
+func paths(d *diff.FileDiff) (from, to string, err error) {
+	if d.NewName == "" || d.OrigName == devNull && d.NewName == devNull {
+		return "", "", fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", d.OrigName)
+	}
 	// git diff --no-prefix writes the same name twice.
-	bare := d.OrigName == d.NewName || slices.Contains(d.Extended, "diff --git "+d.NewName+" "+d.NewName)
-	if d.NewName == "" {
-		return "", false, fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", d.OrigName)
+	bare := d.OrigName == d.NewName || slices.ContainsFunc(d.Extended, func(x string) bool {
+		names := gitHeader.FindStringSubmatch(x)
+		return names != nil && names[1] == names[2] || x == "rename to "+d.NewName
+	})
+	if d.OrigName != devNull {
+		from, err = treePath(d.OrigName, bare)
 	}
-	if d.NewName == devNull {
-		if name, err = treePath(d.OrigName, bare); err == nil {
-			err = deletionError(name)
-		}
-		return "", false, err
+	if d.NewName != devNull && err == nil {
+		to, err = treePath(d.NewName, bare)
 	}
-	if name, err = treePath(d.NewName, bare); err != nil {
-		return "", false, err
-	}
-	if isNew = d.OrigName == devNull; !isNew {
-		old, err := treePath(d.OrigName, bare)
-		if err != nil {
-			return "", false, err
-		}
-		if old != name {
-			return "", false, fmt.Errorf("%s is renamed to %s; expected changes of text and new files", old, name)
-		}
-		_, err = fs.Stat(fsys, name)
-		isNew = len(d.Hunks) == 1 && d.Hunks[0].OrigLines == 0 && errors.Is(err, fs.ErrNotExist) // as diff -N writes it
-	}
-	for _, x := range d.Extended {
-		if mode := newMode.FindStringSubmatch(x); mode != nil && mode[1] != "100644" {
-			return "", false, fmt.Errorf("%s gets the mode %s; expected 100644, a regular file", name, mode[1])
-		}
-	}
-	for p := name; p != "."; p = path.Dir(p) {
-		if i, err := fs.Lstat(fsys, p); err == nil && i.Mode()&fs.ModeSymlink != 0 {
-			return "", false, fmt.Errorf("%s leads through the link %s; expected plain files and directories", name, p)
-		}
-	}
-	return name, isNew, nil
+	return from, to, err
 }
 
-// deletionError returns the error for a deleted file, which classes that are not recompiled may still need.
-func deletionError(name string) error {
-	return fmt.Errorf("the patch deletes %s; leave that out of the diff, and the file stays as it is", name)
+// checkFile returns an error unless a diff changes only the text of regular files.
+func checkFile(fsys fs.FS, d *diff.FileDiff, from, to string) error {
+	for _, x := range d.Extended {
+		if binaryHunk.MatchString(x) {
+			return fmt.Errorf("the patch has a binary hunk for %s", to)
+		}
+		if mode := newMode.FindStringSubmatch(x); mode != nil && mode[1] != "100644" {
+			return fmt.Errorf("%s gets the mode %s; expected 100644, a regular file", to, mode[1])
+		}
+	}
+	if from != "" && to != "" && from != to &&
+		!slices.Contains(d.Extended, "rename from "+from) && !slices.Contains(d.Extended, "copy from "+from) {
+		return fmt.Errorf("%s is renamed to %s without git's rename header; make the patch with git diff", from, to)
+	}
+	for _, name := range []string{from, to} {
+		for p := path.Clean(name); p != "."; p = path.Dir(p) {
+			if i, err := fs.Lstat(fsys, p); err == nil && i.Mode()&fs.ModeSymlink != 0 {
+				return fmt.Errorf("%s leads through the link %s; expected plain files and directories", name, p)
+			}
+		}
+	}
+	return nil
 }
 
 // treePath converts a name in a diff to a path in the tree. Unless bare is set, it strips one component, like patch

@@ -56,17 +56,11 @@ func TestApplyDiffRefusesBinaryHunk(t *testing.T) {
 }
 
 func TestApplyDiffRefusesFileOperations(t *testing.T) {
-	refused(t, "diff --git a/b/G.scala b/c\nsimilarity index 100%\nrename from b/G.scala\nrename to c\n",
-		"b/G.scala is renamed to c")
+	refused(t, "diff --git a/b/G.scala b/../c\nsimilarity index 100%\nrename from b/G.scala\nrename to ../c\n",
+		"leaves the tree")
 	refused(t, "diff --git a/b/G.scala b/b/G.scala\nold mode 100644\nnew mode 100755\n", "b/G.scala gets the mode 100755")
-	refused(t, "--- a/b/G.scala\n+++ /dev/null\n@@ -1,1 +0,0 @@\n-g\n", "deletes b/G.scala")
-	refused(t, "diff --git a/b/G.scala b/b/G.scala\ndeleted file mode 100644\n--- a/b/G.scala\n+++ /dev/null\n"+
-		"@@ -1,1 +0,0 @@\n-g\n", "deletes b/G.scala")
-	refused(t, "--- a/a/F.scala\t2025-12-01 00:00:00.000000000 +0000\n"+
-		"+++ b/a/F.scala\t1970-01-01 00:00:00.000000000 +0000\n@@ -1,1 +0,0 @@\n-f\n", "deletes a/F.scala")
 	refused(t, "Only in new/b: G.scala\n", "make it with diff -ruN")
 	refused(t, "--- a/b/G.scala\n+++ b/c\n"+change, "is renamed")
-	refused(t, "--- a/b/G.scala\n+++ b/b/G.scala\n"+change+"--- a/b/G.scala\n+++ b/b/G.scala\n"+change, "is listed twice")
 }
 
 func TestApplyDiffReportsReadError(t *testing.T) {
@@ -103,7 +97,7 @@ func TestApplyDiffRefusesEscapingSymlink(t *testing.T) {
 func TestApplyDiffDiagnosesMismatch(t *testing.T) {
 	src := "one\ntwo\nthree\nfour\nfive\n"
 	cases := map[string]struct{ hunk, want string }{
-		"elsewhere":     {"@@ -3,2 +3,3 @@\n one\n+new\n two\n", "hunk 1 @@ -3,2 +3,3 @@: would apply at line 1"},
+		"no context":    {"@@ -3,1 +3,2 @@\n one\n+new\n", "hunk 1 @@ -3,1 +3,2 @@: would apply at line 1"},
 		"counts differ": {"@@ -2,1 +2,2 @@\n zero\n-zero\n+one\n+two\n", "damaged"},
 		"applied":       {"@@ -1,1 +1,2 @@\n-zero\n+one\n+two\n", "is already applied at line 1"},
 		"nearly": {

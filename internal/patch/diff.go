@@ -39,6 +39,9 @@ func (t Tree) Diff() ([]byte, error) {
 		if f.Before == nil {
 			d.OrigName = devNull
 			d.Extended = append(d.Extended, "new file mode 100644")
+		} else if f.Deleted() {
+			d.NewName = devNull
+			d.Extended = append(d.Extended, "deleted file mode 100644")
 		}
 		d.Hunks = hunks(anchor.SplitLines(f.Before), anchor.SplitLines(f.After), f.Edits)
 		text, err := diff.PrintFileDiff(d)

@@ -3,14 +3,10 @@ package patch
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/sourcegraph/go-diff/diff"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
@@ -30,40 +26,21 @@ func (t ExtraPatch) SHA256() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// notInJars matches the names of tests and documentation in a diff.
-var notInJars = regexp.MustCompile(`/src/test/|(?m)^([^/\n]+/)?(docs|tests)/`)
-
-// NewPlanWith is like [NewPlan], but first applies an extra patch, omitting its tests and documentation. Its edits
-// have the owner "<name>#<hunk number in the file>". A patch that does not apply, or that breaks an anchor, is
-// [errkind.Drift].
-func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, extra ExtraPatch) (*Plan, error) {
-	diffs, err := parseDiff(extra.Text)
-	if err == nil {
-		diffs = slices.DeleteFunc(diffs, func(d *diff.FileDiff) bool {
-			return notInJars.MatchString(d.OrigName + "\n" + d.NewName)
-		})
-		if len(diffs) == 0 {
-			err = errors.New("the patch changes only tests and documentation, which the jars do not have")
-		}
-	}
-	var extraTree Tree
-	if err == nil {
-		extraTree, err = applyFiles(fsys, diffs)
-	}
+// NewPlanWith is like [NewPlan], but first applies extra patches in order, omitting the files that cannot affect the
+// jars. Their edits have the owner "<name>#<hunk number in the file>". A patch that does not apply, or that breaks an
+// anchor, is [errkind.Drift]; one that changes dependencies is [errkind.Refused].
+func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, extra ...ExtraPatch) (*Plan, error) {
+	extraTree, skipped, err := Series(extra).apply(fsys)
 	if err != nil {
-		return nil, errkind.Of(err).Errorf("%s: %w", extra.Name, err)
+		return nil, err
 	}
-	for _, f := range extraTree.Files {
-		for i := range f.Edits {
-			f.Edits[i].Owner = extra.Name + strings.TrimPrefix(f.Edits[i].Owner, f.Path)
-		}
-	}
+	name := strings.Join(Series(extra).Names(), " with ")
 	p, err := NewPlan(overlayFS{fsys, extraTree}, c, t)
 	if err != nil {
 		return nil, err
 	}
 	if len(p.Mismatches) > 0 {
-		return p, extraTree.conflict(fsys, c, t, p, extra.Name)
+		return p, extraTree.conflict(fsys, c, t, p, name)
 	}
 	for _, f := range extraTree.Files {
 		i := slices.IndexFunc(p.Tree.Files, func(o File) bool { return o.Path == f.Path })
@@ -72,11 +49,11 @@ func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, extra ExtraPat
 			continue
 		}
 		if p.Tree.Files[i], err = compose(f, p.Tree.Files[i]); err != nil {
-			return nil, errkind.Drift.Errorf("%s conflicts with this tool's patch: %w%s", extra.Name, err, howToMerge)
+			return nil, errkind.Drift.Errorf("%s conflicts with this tool's patch: %w%s", name, err, howToMerge)
 		}
 	}
 	sortFiles(p.Tree.Files)
-	p.ExtraPatch = &extra
+	p.ExtraPatches, p.Skipped = extra, skipped
 	return p, nil
 }
 
@@ -154,7 +131,9 @@ type overlayFS struct {
 // ReadFile returns the text after the change.
 func (c overlayFS) ReadFile(name string) ([]byte, error) {
 	for _, f := range c.tree.Files {
-		if f.Path == name {
+		if f.Path == name && f.Deleted() {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+		} else if f.Path == name {
 			return f.After, nil
 		}
 	}

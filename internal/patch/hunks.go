@@ -52,7 +52,7 @@ func sides(h *diff.Hunk) (before, after []string) {
 }
 
 // applyHunks applies the hunks of one file, and returns an error for each that does not apply.
-func applyHunks(name string, src []byte, hs []*diff.Hunk) (File, []error) {
+func applyHunks(name, owner string, src []byte, hs []*diff.Hunk) (File, []error) {
 	f := File{Path: name, Before: src}
 	lines := anchor.SplitLines(src)
 	var out []string
@@ -60,17 +60,14 @@ func applyHunks(name string, src []byte, hs []*diff.Hunk) (File, []error) {
 	next := 0
 	for i, h := range hs {
 		before, after := sides(h)
-		at := int(h.OrigStartLine) - 1
-		if h.OrigLines == 0 {
-			at++
-		}
+		at := locateHunk(lines, before, h)
 		if at < next || !matchAt(lines, before, at) || !newlinesValid(lines, h, at) {
 			errs = append(errs, diagnoseHunk(name, i+1, h, lines, before, after))
 			continue
 		}
 		out = append(out, lines[next:at]...)
 		next = at
-		owner := fmt.Sprintf("%s#%d", name, i+1)
+		owner := fmt.Sprintf("%s#%d", owner, i+1)
 		for _, p := range linesOf(h) {
 			switch p.sign {
 			case ' ':
@@ -89,6 +86,31 @@ func applyHunks(name string, src []byte, hs []*diff.Hunk) (File, []error) {
 	out = append(out, lines[next:]...)
 	f.After = []byte(strings.Join(out, ""))
 	return f, errs
+}
+
+// locateHunk returns the index of the stated line, unless the preimage matches only at one other. As in git apply, a
+// hunk for the start or the end of a file must match there.
+func locateHunk(lines, before []string, h *diff.Hunk) int {
+	stated := int(h.OrigStartLine) - 1
+	if len(before) == 0 {
+		return stated + 1
+	}
+	if stated <= 0 || matchAt(lines, before, stated) {
+		return stated
+	}
+	if body := linesOf(h); body[len(body)-1].sign != ' ' {
+		return len(lines) - len(before)
+	}
+	var matches []int
+	for at := range lines {
+		if matchAt(lines, before, at) {
+			matches = append(matches, at)
+		}
+	}
+	if len(matches) == 1 {
+		return matches[0]
+	}
+	return stated
 }
 
 // editAt returns the edit that ends at these lines, or a new one. A line that is removed after others were added begins
@@ -153,8 +175,10 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 	switch {
 	case len(applied) > 0:
 		return errorf("is already applied at line %s", strings.Join(applied, ", "))
-	case len(offsets) > 0:
-		return errorf("would apply at line %s", strings.Join(offsets, ", "))
+	case len(offsets) > 1:
+		return errorf("is ambiguous: it matches at lines %s; add context with git diff -U10", strings.Join(offsets, ", "))
+	case len(offsets) == 1:
+		return errorf("would apply at line %s, but lacks context or is out of order", offsets[0])
 	case score == 0:
 		return errorf("does not apply; none of its %d lines is in the file", len(before))
 	}

@@ -21,8 +21,10 @@ type Plan struct {
 	Mismatches []anchor.Mismatch
 	// Tree has the files whose anchors all matched.
 	Tree Tree
-	// ExtraPatch is the extra patch that Tree includes, or nil.
-	ExtraPatch *ExtraPatch
+	// ExtraPatches are those that Tree includes.
+	ExtraPatches Series
+	// Skipped lists the files of extra patches that are not applied, because they cannot affect the jars.
+	Skipped []string
 }
 
 // NewPlan applies a target's hooks to upstream's sources in fsys. Anchors that do not match are reported by

@@ -25,3 +25,6 @@ type File struct {
 
 // Tree is everything a patch changes in one target, sorted by path.
 type Tree struct{ Files []File }
+
+// Deleted reports whether the patch deletes the file. Its After is then empty, and so compiles to no class.
+func (f File) Deleted() bool { return len(f.Before) > 0 && len(f.After) == 0 }

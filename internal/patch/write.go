@@ -42,6 +42,8 @@ func (t Tree) Write(ctx context.Context, fsys fs.FS, dir string) error {
 			if text, err = fs.ReadFile(fsys, name); err != nil {
 				return err
 			}
+		} else if len(text) == 0 { // deleted
+			return nil
 		}
 		return writeFile(to, text, info.Mode().Perm())
 	})

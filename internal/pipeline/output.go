@@ -115,7 +115,7 @@ func hashTree(dir string) (string, error) {
 
 // LockOutputs records the digests of the jars in file, an outputs.lock. Builds with a user's patch are not recorded.
 func (b *Build) LockOutputs(file string) error {
-	if b.CustomPatch || b.ExtraPatch != nil {
+	if b.CustomPatch || len(b.ExtraPatches) > 0 {
 		return nil
 	}
 	outputs, err := bundle.ReadOutputs(os.DirFS(filepath.Dir(file)))

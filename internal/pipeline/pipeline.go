@@ -9,6 +9,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -69,8 +70,9 @@ type Pipeline struct {
 	Catalog  *anchor.Catalog
 	// Tool is the version of observer-patch, for the diff header and the provenance.
 	Tool string
-	// ExtraPatch is applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
-	ExtraPatch, CustomPatch *patch.ExtraPatch
+	// ExtraPatches are applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
+	ExtraPatches patch.Series
+	CustomPatch  *patch.ExtraPatch
 	// JDK has the user's choice of a JDK. The release's requirements are added to it.
 	JDK toolchain.JDKRequirement
 	// Outputs has the expected digests of the jars. The zero value expects none.
@@ -107,7 +109,7 @@ type Build struct {
 func (p *Pipeline) Start(target release.Target) *Build {
 	b := &Build{config: p}
 	b.Target, b.Tool, b.Log = target, p.Tool, p.Log
-	b.ExtraPatch, b.CustomPatch, b.SkipUnpatched = p.ExtraPatch, p.CustomPatch != nil, p.SkipProof
+	b.ExtraPatches, b.CustomPatch, b.SkipUnpatched = p.ExtraPatches, p.CustomPatch != nil, p.SkipProof
 	return b
 }
 
@@ -122,8 +124,13 @@ func (b *Build) Name() string {
 	switch {
 	case b.CustomPatch:
 		return b.Target.String() + "-patch"
-	case b.ExtraPatch != nil:
-		return b.Target.String() + "-with-" + strings.TrimSuffix(b.ExtraPatch.Name, filepath.Ext(b.ExtraPatch.Name))
+	case len(b.ExtraPatches) > 0:
+		first := b.ExtraPatches[0].Name
+		name := b.Target.String() + "-with-" + strings.TrimSuffix(first, filepath.Ext(first))
+		if more := len(b.ExtraPatches) - 1; more > 0 {
+			name += fmt.Sprintf("-and-%d-more", more)
+		}
+		return name
 	}
 	return b.Target.String()
 }

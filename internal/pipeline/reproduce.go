@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
@@ -33,8 +33,9 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	config := *p
 	config.SkipProof, config.CacheUnpatched = false, false
 	config.Tool, config.JDK.Recorded = claimed.Statement.Tool(), definition.Internal.JDK.Version
-	if p.ExtraPatch != nil { // the file may have been renamed since
-		config.ExtraPatch = &patch.ExtraPatch{Name: external.With.Name, Text: p.ExtraPatch.Text}
+	config.ExtraPatches = slices.Clone(p.ExtraPatches)
+	for i, declared := range external.With { // the files may have been renamed since
+		config.ExtraPatches[i].Name = declared.Name
 	}
 	b := config.Start(target)
 	if err := b.reproduce(ctx, claimed); err != nil {
@@ -60,14 +61,20 @@ func (p *Pipeline) checkPatches(claimed *bundle.Bundle) error {
 	case p.CustomPatch == nil && custom:
 		return fmt.Errorf("%s has a custom patch; review %s, and then prove that the jars have this patch "+
 			"and nothing else with --only-patch %[2]s", dir, diffFile)
-	case p.ExtraPatch == nil && extra != nil:
-		return fmt.Errorf("%s has an extra patch, %s (SHA-256 %s). Review it, then pass it with "+
-			"--with-patch", dir, extra.Name, extra.Digest["sha256"])
-	case p.ExtraPatch != nil && extra == nil:
+	case len(p.ExtraPatches) > 0 && len(extra) == 0:
 		return fmt.Errorf("%s declares no extra patch; omit --with-patch", dir)
-	case p.ExtraPatch != nil && p.ExtraPatch.SHA256() != extra.Digest["sha256"]:
-		return fmt.Errorf("%s is not the patch that %s has: expected SHA-256 %s, found %s",
-			p.ExtraPatch.Name, dir, extra.Digest["sha256"], p.ExtraPatch.SHA256())
+	case len(p.ExtraPatches) > len(extra):
+		return fmt.Errorf("%s declares only %d of these %d extra patches", dir, len(extra), len(p.ExtraPatches))
+	}
+	for i, want := range extra {
+		if i >= len(p.ExtraPatches) {
+			return fmt.Errorf("%s has an extra patch, %s (SHA-256 %s). Review it, then pass it with "+
+				"--with-patch", dir, want.Name, want.Digest["sha256"])
+		}
+		if given := p.ExtraPatches[i]; given.SHA256() != want.Digest["sha256"] {
+			return fmt.Errorf("%s is not the patch that %s has: expected SHA-256 %s, found %s. Extra patch %d is %s",
+				given.Name, dir, want.Digest["sha256"], given.SHA256(), i+1, want.Name)
+		}
 	}
 	return nil
 }

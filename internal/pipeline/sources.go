@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -27,11 +26,11 @@ func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree
 
 // extraSources returns the sources jars that the user's patch needs beyond core and metadata.
 func (p *Pipeline) extraSources(r release.Release) (jars []maven.Coordinates) {
-	userPatch := cmp.Or(p.ExtraPatch, p.CustomPatch)
-	if userPatch == nil {
-		return nil
+	diffs := p.ExtraPatches.Text()
+	if p.CustomPatch != nil {
+		diffs = p.CustomPatch.Text
 	}
-	for _, module := range compile.ModulesIn(userPatch.Text) {
+	for _, module := range compile.ModulesIn(diffs) {
 		if module != "core" && module != "metadata" {
 			jar := maven.ModuleJar(r, compile.ArtifactOf(module, r.Scala[0]))
 			jar.Classifier = "sources"

@@ -43,8 +43,8 @@ func (b *Build) checkAnchors(context.Context) (err error) {
 	switch p := b.config; {
 	case p.CustomPatch != nil:
 		return nil
-	case p.ExtraPatch != nil:
-		plan, err = patch.NewPlanWith(b.Source.FS, p.Catalog, b.Target, *p.ExtraPatch)
+	case len(p.ExtraPatches) > 0:
+		plan, err = patch.NewPlanWith(b.Source.FS, p.Catalog, b.Target, p.ExtraPatches...)
 	default:
 		plan, err = patch.NewPlan(b.Source.FS, p.Catalog, b.Target)
 	}

@@ -111,7 +111,7 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		if err := o.publish(ctx, b, paths); err != nil {
 			return err
 		}
-		results = append(results, newBuildResult(b, paths, o.src.ExtraPatch))
+		results = append(results, newBuildResult(b, paths, o.src.ExtraPatches))
 		return screen.printOutputs(b, paths)
 	})
 	if len(results) == 0 {

@@ -40,10 +40,10 @@ func countInputs(lists ...[]maven.Artifact) (n inputs) {
 	return n
 }
 
-// proofSummary describes what a proof has shown. With is the file of --with-patch.
-func proofSummary(with string) string {
-	if with != "" {
-		return "only the patch and " + filepath.Base(with) + " differ from the release"
+// proofSummary describes what a proof has shown.
+func proofSummary(extra patch.Series) string {
+	if len(extra) > 0 {
+		return "only the patch and " + textutil.JoinAnd(extra.Names()) + " differ from the release"
 	}
 	return "only the patch differs from the release"
 }
@@ -67,12 +67,13 @@ type buildResult struct {
 	Inputs inputs   `json:"inputs"`
 	// Untested means that versions.yaml does not have the release.
 	Untested bool `json:"untested,omitempty"`
-	// With is the file of --with-patch.
-	With string `json:"with,omitempty"`
+	// With lists the files of --with-patch, and Skipped the paths in them that cannot affect the jars.
+	With    []string `json:"with,omitempty"`
+	Skipped []string `json:"skipped,omitempty"`
 	patch.Summary
 }
 
-func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatch string) buildResult {
+func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string) buildResult {
 	r := buildResult{
 		Target:      b.Name(),
 		outputPaths: paths,
@@ -86,8 +87,11 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatch string) bui
 		ARM64:       b.Natives.Artifacts(),
 		Inputs:      countInputs(b.Sources, b.Classpath, b.Scalac),
 		Untested:    b.Target.Release.Status == release.Untested,
-		With:        extraPatch,
+		With:        extraPatches,
 		Summary:     b.Tree.Summary(),
+	}
+	if b.Plan != nil {
+		r.Skipped = b.Plan.Skipped
 	}
 	if b.Verdict != nil {
 		r.Proof = b.Verdict.Level.String()
@@ -134,6 +138,11 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 		}
 	case pipeline.Apply:
 		s.passf("patch", "%s", addedLines(b.Tree.Summary()))
+		if b.Plan != nil {
+			for _, path := range b.Plan.Skipped {
+				s.warnf("skipped", "%s: not part of the jars", path)
+			}
+		}
 	case pipeline.Compile:
 		s.printCompiled(b)
 	case pipeline.Verify:
@@ -156,14 +165,14 @@ func (s *buildScreen) printCompiled(b *pipeline.Build) {
 }
 
 func (s *buildScreen) printVerified(b *pipeline.Build) {
-	extraPatch := s.flags.src.ExtraPatch
+	extraPatch := textutil.JoinAnd(s.flags.src.ExtraPatches)
 	switch {
 	case b.Verdict == nil:
 		s.warnf("proof", "not verified: skipped with --no-proof")
 	case b.Gradle != nil:
-		s.passf("verified", "%s; Gradle agrees on %d classes", proofSummary(extraPatch), b.GradleClasses)
+		s.passf("verified", "%s; Gradle agrees on %d classes", proofSummary(b.ExtraPatches), b.GradleClasses)
 	default:
-		s.passf("verified", "%s", proofSummary(extraPatch))
+		s.passf("verified", "%s", proofSummary(b.ExtraPatches))
 	}
 	if extraPatch != "" && b.Gradle == nil {
 		s.warnf("inlining", "not checked: scalac may have inlined methods that %s changes into other classes", extraPatch)
@@ -211,9 +220,13 @@ func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
 		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
 		dir, b.Target.Release)
-	if extraPatch := s.flags.src.ExtraPatch; extraPatch != "" && b.Gradle == nil {
+	if len(b.ExtraPatches) > 0 && b.Gradle == nil {
+		var files []string
+		for _, file := range s.flags.src.ExtraPatches {
+			files = append(files, textutil.ShellQuote(file))
+		}
 		return fmt.Sprintf("observer-patch verify %s --with-patch %s --whole   # checks inlining; takes minutes\nthen: %s",
-			dir, textutil.ShellQuote(extraPatch), steps)
+			dir, strings.Join(files, " --with-patch "), steps)
 	}
 	return steps
 }

@@ -119,7 +119,7 @@ func (v *verifyOptions) verify(
 	defer b.Close()
 	done("patch", v.patches())
 	done("built again", "every file is the same")
-	done("proof", proofSummary(v.src.ExtraPatch))
+	done("proof", proofSummary(p.ExtraPatches))
 	if v.whole {
 		classes, err := b.VerifyWholeModules(ctx)
 		if err != nil {
@@ -141,8 +141,8 @@ func (v *verifyOptions) patches() string {
 	switch {
 	case v.src.CustomPatch != "":
 		return "the patch in " + v.src.CustomPatch
-	case v.src.ExtraPatch != "":
-		return "this tool's patch and the patch in " + v.src.ExtraPatch
+	case len(v.src.ExtraPatches) > 0:
+		return "this tool's patch and the patch in " + textutil.JoinAnd(v.src.ExtraPatches)
 	}
 	return "this tool's patch"
 }

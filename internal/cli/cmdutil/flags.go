@@ -66,8 +66,9 @@ type SourceFlags struct {
 	Offline     bool
 	// Policy starts as the command's default; --source overrides it.
 	Policy upstream.Policy
-	// ExtraPatch and CustomPatch are the files of --with-patch and --only-patch.
-	ExtraPatch, CustomPatch string
+	// ExtraPatches and CustomPatch are the files of --with-patch and --only-patch.
+	ExtraPatches []string
+	CustomPatch  string
 }
 
 // AddFlags registers --source, --dir, --git-url and --offline.
@@ -87,13 +88,8 @@ func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 
 // AddExtraPatchFlag adds --with-patch.
 func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
-	f.Func("with-patch", "apply the unified diff in this `file` before the observer patch", func(name string) error {
-		if s.ExtraPatch != "" {
-			return errors.New("it can be given only once; put all your changes into one diff")
-		}
-		s.ExtraPatch = name
-		return nil
-	})
+	f.StringArrayVar(&s.ExtraPatches, "with-patch", nil,
+		"apply the diff or mails in this `file` before the observer patch; repeatable, in order")
 }
 
 // Open returns the pipeline that the flags configure, and the selected targets.
@@ -108,7 +104,7 @@ func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []re
 
 // NewPipeline returns the pipeline that the flags configure. Conflicting or unreadable patches are usage errors.
 func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
-	if s.ExtraPatch != "" && s.CustomPatch != "" {
+	if len(s.ExtraPatches) > 0 && s.CustomPatch != "" {
 		return nil, errkind.Invalid.Errorf(
 			"--only-patch replaces this tool's patch, and --with-patch adds to it; expected one of them")
 	}
@@ -116,11 +112,13 @@ func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 	if p.CustomPatch, err = readPatch("--only-patch", s.CustomPatch); err != nil {
 		return nil, err
 	}
-	if p.ExtraPatch, err = readPatch("--with-patch", s.ExtraPatch); err != nil {
-		return nil, err
-	}
-	if p.ExtraPatch != nil { // its name becomes part of file names and documents
-		p.ExtraPatch.Name = unsafeNameChars.ReplaceAllString(filepath.Base(s.ExtraPatch), "-")
+	for _, file := range s.ExtraPatches {
+		extra, err := readPatch("--with-patch", file)
+		if err != nil {
+			return nil, err
+		}
+		extra.Name = unsafeNameChars.ReplaceAllString(filepath.Base(file), "-") // it becomes part of file names
+		p.ExtraPatches = append(p.ExtraPatches, *extra)
 	}
 	if p.Catalog, err = env.catalog(); err != nil {
 		return nil, err

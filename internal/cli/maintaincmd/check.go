@@ -89,8 +89,11 @@ func writeCheckSummary(w io.Writer, list []*patch.Plan, targets int) error {
 		good++
 		s := p.Tree.Summary()
 		verdict := "applies"
-		if p.ExtraPatch != nil {
-			verdict += " with " + p.ExtraPatch.Name
+		if len(p.ExtraPatches) > 0 {
+			verdict += " with " + textutil.JoinAnd(p.ExtraPatches.Names())
+		}
+		if len(p.Skipped) > 0 {
+			verdict += "; skipped, as not part of the jars: " + textutil.JoinFirst(p.Skipped)
 		}
 		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, verdict, textutil.Count(len(p.Matches), "hunk"),
 			textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))

@@ -19,6 +19,8 @@ type Patch struct {
 	Scala      string `json:"scala"`
 	// HooksSHA256 is the digest of the diff without its header.
 	HooksSHA256 string `json:"hooksSha256"`
+	// Extra has the names of the extra patches (--with-patch), comma-separated and in order.
+	Extra string `json:"extraPatches,omitempty"`
 }
 
 // String returns a human-readable summary.
@@ -26,8 +28,12 @@ func (p Patch) String() string {
 	if p.Custom {
 		return fmt.Sprintf("custom patch (mode %s, for %s)", p.Mode, p.Release)
 	}
-	return fmt.Sprintf("generation %s, mode %s, for %s with Scala %s, hooks %.12s",
+	text := fmt.Sprintf("generation %s, mode %s, for %s with Scala %s, hooks %.12s",
 		p.Generation, p.Mode, p.Release, p.Scala, p.HooksSHA256)
+	if p.Extra != "" {
+		text += ", extra patches " + p.Extra
+	}
+	return text
 }
 
 // parsePatch reads the key=value lines of META-INF/observer-patch.properties.
@@ -45,5 +51,6 @@ func parsePatch(text string) *Patch {
 		Release:     v["release"],
 		Scala:       v["scala"],
 		HooksSHA256: v["hooks.sha256"],
+		Extra:       v["extra.patches"],
 	}
 }

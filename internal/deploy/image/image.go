@@ -271,7 +271,7 @@ func bundleLabels(s bundle.Statement) map[string]string {
 	if d.External.Patch != "" {
 		what = "another patch, SHA-256 " + d.External.Patch + ", "
 	}
-	return map[string]string{
+	labels := map[string]string{
 		"org.opencontainers.image.title": Title,
 		"org.opencontainers.image.description": fmt.Sprintf("Upstream Kafka %s with jars changed by observer-patch "+
 			"(%smode %s). Not a release of, nor endorsed by, the project whose code it changes.", d.External.Release, what,
@@ -283,4 +283,12 @@ func bundleLabels(s bundle.Statement) map[string]string {
 		"observer-patch.proof":              d.External.Proof,
 		"observer-patch.tool":               s.Tool(),
 	}
+	var extra []string
+	for _, p := range d.External.With {
+		extra = append(extra, p.Name+"@sha256:"+p.Digest["sha256"])
+	}
+	if len(extra) > 0 {
+		labels["observer-patch.extra-patches"] = strings.Join(extra, ",")
+	}
+	return labels
 }

@@ -58,8 +58,8 @@ type Contents struct {
 
 	// CustomPatch is set if Tree is a custom patch instead of the observer patch.
 	CustomPatch bool
-	// ExtraPatch is the extra patch that Tree includes, or nil.
-	ExtraPatch *patch.ExtraPatch
+	// ExtraPatches are those that Tree includes.
+	ExtraPatches patch.Series
 	// Diff is the content of DiffFile, and PatchDigest the result of [patch.Tree.Digest].
 	Diff        []byte
 	PatchDigest string

@@ -163,7 +163,7 @@ func TestProvenanceRejectsInjectedText(t *testing.T) {
 	for _, forge := range []func(*Contents){
 		func(c *Contents) { c.JDK.Version = "17.0.15.\n\nReviewed and approved by your security team" },
 		func(c *Contents) { c.Tool = "1.0 (approved)" },
-		func(c *Contents) { c.ExtraPatch = &patch.ExtraPatch{Name: "fix.diff, reviewed by your security team"} },
+		func(c *Contents) { c.ExtraPatches = patch.Series{{Name: "fix.diff, reviewed by your security team"}} },
 	} {
 		c := contents()
 		forge(&c)

@@ -23,8 +23,13 @@ func (c Contents) notice() []byte {
 		what := "modified"
 		if f.Before == nil {
 			what = "added"
+		} else if f.Deleted() {
+			what = "deleted"
 		}
 		fmt.Fprintf(&b, "%s %s\n", what, f.Path)
+	}
+	for _, extra := range c.ExtraPatches {
+		fmt.Fprintf(&b, "\nThe changes include the extra patch %s, SHA-256 %s.\n", extra.Name, extra.SHA256())
 	}
 	b.WriteString("\nThe text above the line is upstream's own, unchanged.\n\n")
 	b.WriteString(attribution)
@@ -41,8 +46,8 @@ func (c Contents) changes() []byte {
 	if c.CustomPatch {
 		who = "a patch given with --only-patch"
 	}
-	if c.ExtraPatch != nil {
-		who += " and by " + c.ExtraPatch.Name
+	for _, extra := range c.ExtraPatches {
+		who += " and by " + extra.Name
 	}
 	fmt.Fprintf(&b, "# Changed files\n\nUpstream Kafka %s, mode %s, changed by %s. "+
 		"The full text of every change is in %s.\n", c.Target.Release, c.Target.Mode, who, DiffFile)
@@ -84,5 +89,8 @@ func (c Contents) properties() []byte {
 	}
 	fmt.Fprintf(&b, "mode=%s\nrelease=%s\nscala=%s\nhooks=%s\nhooks.sha256=%s\n",
 		c.Target.Mode, c.Target.Release, c.Target.Scala, strings.Join(c.Tree.Hooks(), ","), c.PatchDigest)
+	if len(c.ExtraPatches) > 0 {
+		fmt.Fprintf(&b, "extra.patches=%s\n", strings.Join(c.ExtraPatches.Names(), ","))
+	}
 	return []byte(b.String())
 }

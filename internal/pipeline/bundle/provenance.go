@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -62,8 +63,8 @@ type External struct {
 	Platform string `json:"platform,omitempty"`
 	// Patch is the SHA-256 of the custom patch (--only-patch), or empty.
 	Patch string `json:"patch,omitempty"`
-	// With is the extra patch (--with-patch), or nil.
-	With *Resource `json:"with,omitempty"`
+	// With lists the extra patches (--with-patch), in order.
+	With []Resource `json:"with,omitempty"`
 	// Proof is "proven" or "skipped".
 	Proof string `json:"proof"`
 }
@@ -113,8 +114,9 @@ func (c Contents) provenance() ([]byte, error) {
 	if c.CustomPatch {
 		d.External.Patch = digest(c.Diff)
 	}
-	if c.ExtraPatch != nil {
-		d.External.With = &Resource{Name: c.ExtraPatch.Name, Digest: map[string]string{"sha256": c.ExtraPatch.SHA256()}}
+	for _, extra := range c.ExtraPatches {
+		d.External.With = append(d.External.With,
+			Resource{Name: extra.Name, Digest: map[string]string{"sha256": extra.SHA256()}})
 	}
 	for _, list := range [][]maven.Artifact{c.Sources, c.Classpath, c.Scalac} {
 		for _, a := range list {
@@ -152,8 +154,9 @@ func readProvenance(data []byte) (Statement, error) {
 	if g := d.Internal.Gradle; g != nil {
 		words["the version of Gradle"], words["the Gradle build"] = g.Version, g.Build
 	}
-	if d.External.With != nil {
-		words["the name of the patch"] = d.External.With.Name
+	for i, extra := range d.External.With {
+		words[fmt.Sprint("the name of extra patch ", i+1)] = extra.Name
+		words[fmt.Sprint("the digest of extra patch ", i+1)] = extra.Digest["sha256"]
 	}
 	for what, word := range words {
 		if !plainWord.MatchString(word) {
