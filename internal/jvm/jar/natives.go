@@ -35,15 +35,18 @@ const pageSize64K = 0x10000
 
 // Natives returns the native libraries in a jar, in entry order. An entry with a library's extension but an unknown
 // format is an error.
-func Natives(jarPath string) ([]Native, error) {
-	j, err := Open(jarPath)
-	if err != nil {
-		return nil, err
-	}
-	defer j.Close()
+func Natives(jarPath string) (natives []Native, err error) {
+	err = Inspect(jarPath, func(j Reader) error {
+		natives, err = readNatives(j, jarPath)
+		return err
+	})
+	return natives, err
+}
+
+func readNatives(j Reader, jarPath string) ([]Native, error) {
 	var natives []Native
 	for _, name := range j.Names() {
-		if !isLibrary(name) {
+		if !isLibrary(name) || strings.HasSuffix(name, "/") {
 			continue
 		}
 		content, err := j.Read(name)

@@ -1,0 +1,117 @@
+package jar
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+)
+
+// Reader lists and reads the entries of a jar. See [Jar] for the methods.
+type Reader interface {
+	Names() []string
+	Read(name string) ([]byte, error)
+}
+
+// Inspect calls use with the entries of a third-party jar. Unlike [Open], it accepts comments, launcher scripts, ZIP64,
+// duplicate entries and unknown extra fields, as a JVM does. A file without one unambiguous central directory is a
+// [*FormatError]. Use [Open] for jars whose content must be proven.
+func Inspect(path string, use func(Reader) error) error {
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return InspectFile(file, use)
+}
+
+// InspectFile is like [Inspect] for an open file, which the caller closes.
+func InspectFile(file *os.File, use func(Reader) error) error {
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return &FormatError{Path: file.Name(), Err: errors.New("not a regular file")}
+	}
+	j, strictErr := New(file.Name(), file, info.Size())
+	if strictErr == nil {
+		return use(j)
+	}
+	if !hasOneDirectory(file, info.Size()) {
+		return strictErr
+	}
+	z, err := zip.NewReader(file, info.Size())
+	if err != nil {
+		return &FormatError{Path: file.Name(), Err: err}
+	}
+	return use(zipReader{z})
+}
+
+// hasOneDirectory reports whether archive/zip and java.util.zip.ZipFile locate the same central directory.
+func hasOneDirectory(r io.ReaderAt, size int64) bool {
+	le := binary.LittleEndian
+	read := func(offset, length int64) []byte {
+		b := make([]byte, length)
+		_, _ = r.ReadAt(b, offset) // unread bytes stay zero, which is no signature
+		return b
+	}
+	offset := max(0, size-endSize-0xffff)
+	tail, signature := read(offset, size-offset), le.AppendUint32(nil, endSignature)
+	at := bytes.LastIndex(tail, signature)
+	if at < 0 || len(tail)-at < endSize {
+		return false
+	}
+	end := tail[at:]
+	// If padding follows the last end record, a JVM may prefer an earlier one.
+	if int(le.Uint16(end[20:])) != len(end)-endSize && bytes.Count(tail, signature) > 1 {
+		return false
+	}
+	offset += int64(at)
+	count, length, start := int64(le.Uint16(end[10:])), int64(le.Uint32(end[12:])), int64(le.Uint32(end[16:]))
+	if locator := read(offset-locatorSize, locatorSize); le.Uint32(locator) == locatorSignature {
+		const end64Size, end64Signature = 56, 0x06064b50 // APPNOTE 4.3.14
+		offset = int64(le.Uint64(locator[8:]))
+		end = read(offset, end64Size)
+		field := func(at int) int64 { return int64(le.Uint64(end[at:])) }
+		return le.Uint32(end) == end64Signature && field(48)+field(40) == offset && field(40) <= maxEntry &&
+			(count == 0xffff || count == field(32)) &&
+			(length == 0xffffffff || length == field(40)) && (start == 0xffffffff || start == field(48))
+	}
+	// A prefix shifts the directory. archive/zip would prefer a second one at the unshifted offset.
+	return length <= maxEntry && (start+length == offset || le.Uint32(read(start, 4)) != centralSignature)
+}
+
+// zipReader implements [Reader] with archive/zip.
+type zipReader struct{ zip *zip.Reader }
+
+func (z zipReader) Names() []string {
+	names := make([]string, len(z.zip.File))
+	for i, f := range z.zip.File {
+		names[i] = f.Name
+	}
+	return names
+}
+
+func (z zipReader) Read(name string) ([]byte, error) {
+	for _, f := range slices.Backward(z.zip.File) { // a JVM uses the last of several entries
+		if f.Name != name {
+			continue
+		}
+		if f.UncompressedSize64 > maxEntry {
+			return nil, fmt.Errorf("entry %q has %d bytes; at most %d are accepted", name, f.UncompressedSize64, maxEntry)
+		}
+		content, err := f.Open()
+		if err != nil {
+			return nil, fmt.Errorf("entry %q: %w", name, err)
+		}
+		defer content.Close()
+		return io.ReadAll(content)
+	}
+	return nil, fmt.Errorf("entry %q: %w", name, os.ErrNotExist)
+}
