@@ -120,6 +120,7 @@ func TestSBOMComponents(t *testing.T) {
 	} {
 		p := (*bom.Components)[i]
 		assert.Equal(t, want.ref, p.BOMRef)
+		assert.Equal(t, strings.TrimSuffix(want.ref, "#modified"), p.PackageURL, "scanners need it")
 		assert.Equal(t, want.sum, (*p.Hashes)[0].Value)
 		assert.Equal(t, want.license, (*p.Licenses)[0].Expression)
 	}

@@ -9,9 +9,9 @@ import (
 	"observer-patch/internal/upstream/maven"
 )
 
-// maxGlibc is the highest glibc version that a native library may require. It is that of Amazon Linux 2, the
+// MaxGlibc is the highest glibc version that a native library may require. It is that of Amazon Linux 2, the
 // oldest arm64 distribution that brokers run on.
-const maxGlibc = "2.26"
+const MaxGlibc = "2.26"
 
 // Natives lists the native libraries of each jar that has any, by Maven coordinates.
 type Natives map[string][]jar.Native
@@ -38,7 +38,7 @@ func CheckARM64(classpath []maven.Artifact) (Natives, error) {
 		if len(list) == 0 {
 			continue
 		}
-		if err := jar.CheckARM64(list, maxGlibc); err != nil {
+		if err := jar.CheckARM64(list, MaxGlibc); err != nil {
 			return nil, fmt.Errorf("%s would not work on arm64: %w", a.Coordinates, err)
 		}
 		found[a.Coordinates.String()] = list
