@@ -266,6 +266,7 @@ func groups(env *Env) []group {
 			buildcmd.NewGenerate(env),
 			buildcmd.NewVerify(env),
 			deploycmd.NewImage(env),
+			deploycmd.NewTarball(env),
 		}},
 		{"Install it on hosts", []*cobra.Command{
 			deploycmd.NewInstall(env),

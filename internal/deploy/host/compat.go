@@ -20,8 +20,8 @@ var ErrPatched = errors.New("is patched already")
 
 // CheckCompatible verifies that home has exactly the stock jars that b was built for, and returns the changes
 // Install would make. A mismatch is an [errkind.Refused] error. It is read-only, and ignores ownership and running
-// brokers.
-func CheckCompatible(home string, b *bundle.Bundle) ([]Jar, error) {
+// brokers. home is a temporary copy from an image or archive; messages refer to its libs directory as origin.
+func CheckCompatible(home, origin string, b *bundle.Bundle) ([]Jar, error) {
 	h, err := Open(home)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,11 @@ func CheckCompatible(home string, b *bundle.Bundle) ([]Jar, error) {
 	if err := h.scan(); err != nil {
 		return nil, err
 	}
-	return h.planInstall(d, slog.New(slog.DiscardHandler))
+	jars, err := h.planInstall(d, slog.New(slog.DiscardHandler))
+	if err != nil && !errors.Is(err, ErrPatched) {
+		err = errkind.Of(err).Errorf("%s", strings.ReplaceAll(err.Error(), h.Libs, origin))
+	}
+	return jars, err
 }
 
 func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {

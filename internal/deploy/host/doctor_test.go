@@ -138,8 +138,9 @@ func TestDoctorFindings(t *testing.T) {
 			}, ids, []string{"error duplicate-jar"},
 		},
 		"a directory with a class of core": {
-			[]func(*fixture){write("kafka_2.13-4.1.0/libs/a/kafka/Kafka.class", "x")}, ids, []string{"error damaged-jar"},
+			[]func(*fixture){write("kafka_2.13-4.1.0/libs/a/kafka/Kafka.class", "x")}, ids, []string{"error duplicate-jar"},
 		},
+		"a plugin directory": {[]func(*fixture){write("kafka_2.13-4.1.0/libs/a/a.jar", "x"), installed}, ids, []string{}},
 		"a link to a second core": {[]func(*fixture){func(s *fixture) {
 			require.NoError(s.t,
 				hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.Release()[hosttest.Core], repackTime))

@@ -5,10 +5,11 @@
 package host
 
 import (
-	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -29,7 +30,7 @@ type Home struct {
 	files []libFile
 }
 
-// libFile is a jar in libs, whatever its extension.
+// libFile is a class path entry in libs: a jar, whatever its extension, or a directory.
 type libFile struct {
 	name    string
 	patch   *Patch // nil if unpatched
@@ -86,12 +87,10 @@ func (h *Home) scan() error {
 			continue
 		}
 		f := libFile{name: e.Name(), link: e.Type()&fs.ModeSymlink != 0}
-		if e.IsDir() {
-			inside, err := safefs.ReadDir(h.root, libPath(e.Name()))
-			if len(inside) > 0 || err != nil {
-				f.readErr = cmp.Or(err, errDirectory)
-				h.files = append(h.files, f)
-			}
+		dir := filepath.Join(h.Libs, f.name)
+		if info, err := os.Stat(dir); err == nil && info.IsDir() {
+			f.classes, f.readErr = directoryClasses(dir)
+			h.files = append(h.files, f)
 			continue
 		}
 		f.readErr = h.read(&f)
@@ -108,34 +107,68 @@ func (h *Home) scan() error {
 	return nil
 }
 
-// errDirectory marks a subdirectory of libs, which bin/kafka-run-class.sh adds to the class path.
-var errDirectory = errors.New("it is a directory, in which a JVM looks for classes")
+// maxDirectoryEntries bounds the search of a subdirectory of libs, which may link to anything.
+const maxDirectoryEntries = 200_000
 
+// directoryClasses returns the class files below dir, following links. bin/kafka-run-class.sh adds each subdirectory of
+// libs to the class path, where a JVM loads class files from it but ignores jars.
+func directoryClasses(dir string) (map[string]bool, error) {
+	classes, count := map[string]bool{}, 0
+	for queue := []string{""}; len(queue) > 0; queue = queue[1:] {
+		entries, err := os.ReadDir(filepath.Join(dir, queue[0]))
+		if err != nil {
+			return nil, err
+		}
+		if count += len(entries); count > maxDirectoryEntries {
+			return nil, fmt.Errorf("it has more than %d entries", maxDirectoryEntries)
+		}
+		for _, e := range entries {
+			name := path.Join(queue[0], e.Name())
+			switch info, err := os.Stat(filepath.Join(dir, name)); {
+			case errors.Is(err, fs.ErrNotExist): // a dangling link
+			case err != nil:
+				return nil, err
+			case info.IsDir():
+				queue = append(queue, name)
+			case isClass(name):
+				classes[name] = true
+			}
+		}
+	}
+	return classes, nil
+}
+
+// read sets the classes and the patch of f.
 func (h *Home) read(f *libFile) error {
-	list := func(j *jar.Jar) error {
+	return h.inspect(f, func(j jar.Reader) error {
 		f.classes = map[string]bool{}
-		for _, name := range j.Names() {
+		names := j.Names()
+		for _, name := range names {
 			if name = multiReleasePrefix.ReplaceAllString(name, ""); isClass(name) {
 				f.classes[name] = true
 			}
 		}
-		if !j.Has(propertiesEntry) {
+		if !slices.Contains(names, propertiesEntry) {
 			return nil
 		}
 		text, err := j.Read(propertiesEntry)
 		f.patch = parsePatch(string(text))
 		return err
+	})
+}
+
+// inspect calls use with the entries of f, which may be a third-party jar.
+func (h *Home) inspect(f *libFile, use func(jar.Reader) error) error {
+	if f.link {
+		// Symlinks may point outside the home, e.g. to an agent. Their targets are only read.
+		return jar.Inspect(filepath.Join(h.Libs, f.name), use)
 	}
-	if !f.link {
-		return h.openJar(libPath(f.name), list)
-	}
-	// Symlinks may point outside the home, e.g. to an agent. Their targets are only read.
-	j, err := jar.Open(filepath.Join(h.Libs, f.name))
+	file, err := safefs.Open(h.root, libPath(f.name))
 	if err != nil {
 		return err
 	}
-	defer j.Close()
-	return list(j)
+	defer file.Close()
+	return jar.InspectFile(file, use)
 }
 
 // openJar opens a jar relative to the home, calls use, and closes it.

@@ -328,13 +328,14 @@ func TestInstallRefusals(t *testing.T) {
 		"a directory of classes": {
 			func(s *fixture) {
 				require.NoError(s.t, os.MkdirAll(s.lib("a/kafka"), 0o755))
-			}, errkind.Refused, "it is a directory",
+				require.NoError(s.t, os.WriteFile(s.lib("a/kafka/Kafka.class"), nil, 0o644))
+			}, errkind.Refused, "2 files with the classes",
 		},
-		"a jar that only a JVM can read": {
+		"a shadowing jar with a comment": {
 			func(s *fixture) {
 				copyJar(hosttest.Core, "a.jar")(s)
 				appendComment(s.t, s.lib("a.jar"))
-			}, errkind.Refused, "cannot list the classes",
+			}, errkind.Refused, "2 files with the classes",
 		},
 		"a file that is not a jar": {
 			func(s *fixture) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) }, errkind.None, "",

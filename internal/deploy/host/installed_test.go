@@ -38,10 +38,23 @@ func TestCheckInstalled(t *testing.T) {
 			func(s *fixture) {
 				hide("kafka/cluster/Partition.class")(s)
 				appendComment(s.t, s.lib("a.jar"))
-			}, "cannot list the classes",
+			}, "may shadow",
 		},
 		"exploded jar": {
-			func(s *fixture) { require.NoError(s.t, os.MkdirAll(s.lib("a/kafka/cluster"), 0o755)) }, "it is a directory",
+			func(s *fixture) {
+				require.NoError(s.t, os.MkdirAll(s.lib("a"), 0o755))
+				require.NoError(s.t, os.Symlink(s.t.TempDir(), s.lib("a/kafka")))
+				require.NoError(s.t, os.WriteFile(s.lib("a/kafka/Kafka.class"), nil, 0o644))
+			}, "may shadow",
+		},
+		"a third-party jar with a comment": {
+			func(s *fixture) {
+				require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"Agent.class": "x"}, repackTime))
+				appendComment(s.t, s.lib("a.jar"))
+			}, "",
+		},
+		"a link cycle": {
+			func(s *fixture) { require.NoError(s.t, os.Symlink(".", s.lib("a"))) }, "cannot list the classes",
 		},
 		"a jar with classes of its own": {hide("Agent.class"), ""},
 		"an empty directory":            {func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib("a"), 0o755)) }, ""},
@@ -56,7 +69,7 @@ func TestCheckInstalled(t *testing.T) {
 			require.NoError(s.t, syscall.Mkfifo(s.lib(hosttest.Core), 0o644))
 		}, "expected a regular file, found a named pipe"},
 		"symlink to external directory": {
-			func(s *fixture) { require.NoError(s.t, os.Symlink(s.dist, s.lib("a"))) }, "cannot list the classes",
+			func(s *fixture) { require.NoError(s.t, os.Symlink(s.dist, s.lib("a"))) }, "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -31,7 +31,7 @@ func (s Spec) addBinary(top layerBuilder, m *PlatformImage) error {
 	if err != nil {
 		return err
 	}
-	name := top.base.resolve(binaryPath)
+	name := top.base.Resolve(binaryPath)
 	top.add(name, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: binaryModTime}, content)
 	m.Binary, m.BinarySHA256 = "/"+name, fmt.Sprintf("%x", sha256.Sum256(content))
 	return nil

@@ -16,10 +16,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/klauspost/compress/s2"
-)
 
-// fileTree is the flattened file system of an image, keyed by path without a leading slash.
-type fileTree map[string]*tar.Header
+	"observer-patch/internal/deploy/tartree"
+)
 
 // walkFiles calls visit for every file of the flattened image. Paths that escape the root are an error.
 func walkFiles(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reader) error) (err error) {
@@ -43,8 +42,8 @@ func walkFiles(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reade
 	}
 }
 
-func listFiles(ctx context.Context, i v1.Image) (fileTree, error) {
-	all := fileTree{}
+func listFiles(ctx context.Context, i v1.Image) (tartree.Tree, error) {
+	all := tartree.Tree{}
 	return all, walkFiles(ctx, i, func(h *tar.Header, _ io.Reader) error {
 		all[h.Name] = h
 		return nil
@@ -129,53 +128,12 @@ func cacheLayers(ctx context.Context, i v1.Image, dir string) (v1.Image, error) 
 	return repacked, nil
 }
 
-// resolve resolves hard and symbolic links within the image.
-func (f fileTree) resolve(name string) string {
-	name = strings.TrimPrefix(path.Clean("/"+name), "/")
-	for range 40 { // Linux's MAXSYMLINKS
-		above := append(parents(name), name)
-		i := slices.IndexFunc(above, func(p string) bool { return f.target(p) != "" })
-		if i < 0 {
-			break
-		}
-		name = strings.TrimPrefix(path.Join(f.target(above[i]), strings.TrimPrefix(name, above[i])), "/")
-	}
-	return name
-}
-
-// target returns the absolute target of a link, or "" if name is not a link.
-func (f fileTree) target(name string) string {
-	h := f[name]
-	switch {
-	case h == nil:
-		return ""
-	case h.Typeflag == tar.TypeLink:
-		return path.Join("/", h.Linkname)
-	case h.Typeflag == tar.TypeSymlink && path.IsAbs(h.Linkname):
-		return h.Linkname
-	case h.Typeflag == tar.TypeSymlink:
-		return path.Join("/", path.Dir(name), h.Linkname)
-	}
-	return ""
-}
-
-// parents returns the ancestors of name, outermost first.
-func parents(name string) []string {
-	var out []string
-	for i, c := range name {
-		if c == '/' {
-			out = append(out, name[:i])
-		}
-	}
-	return out
-}
-
 // serverScript distinguishes a Kafka home from other applications that ship Kafka's jars, such as Cruise Control.
 const serverScript = "bin/kafka-server-start.sh"
 
 // brokerLibs returns the directory that contains jars. If several do, it selects the one in a Kafka home and returns
 // the rest as others.
-func (f fileTree) brokerLibs(jars []string) (libs string, others []string, err error) {
+func brokerLibs(f tartree.Tree, jars []string) (libs string, others []string, err error) {
 	directories := map[string]bool{}
 	for _, jar := range jars {
 		for name := range f {
@@ -186,11 +144,16 @@ func (f fileTree) brokerLibs(jars []string) (libs string, others []string, err e
 	}
 	found := slices.Sorted(maps.Keys(directories))
 	if len(found) == 0 {
-		return "", nil, f.missingJarsError(jars)
+		return "", nil, missingJarsError(f, jars)
 	}
-	homes := found
-	if len(found) > 1 {
-		homes = slices.DeleteFunc(slices.Clone(found), func(dir string) bool {
+	// Subdirectories hold plugins, whose jars are not on the broker's class path.
+	homes := slices.DeleteFunc(slices.Clone(found), func(dir string) bool {
+		return slices.ContainsFunc(tartree.Parents(dir), func(p string) bool {
+			return directories[p] && path.Base(p) == "libs"
+		})
+	})
+	if len(homes) > 1 {
+		homes = slices.DeleteFunc(homes, func(dir string) bool {
 			return f[path.Join(path.Dir(dir), serverScript)] == nil
 		})
 	}
@@ -203,7 +166,7 @@ func (f fileTree) brokerLibs(jars []string) (libs string, others []string, err e
 }
 
 // missingJarsError reports which Kafka version the base contains instead, if any.
-func (f fileTree) missingJarsError(jars []string) error {
+func missingJarsError(f tartree.Tree, jars []string) error {
 	var other []string
 	for name := range f {
 		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {

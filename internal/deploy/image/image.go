@@ -18,7 +18,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"observer-patch/internal/deploy/host"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 )
 
@@ -160,7 +159,7 @@ func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, t
 	}
 	directories := s.Libs
 	if len(directories) == 0 {
-		libs, others, err := below.brokerLibs(changed)
+		libs, others, err := brokerLibs(below, changed)
 		if err != nil {
 			return nil, err
 		}
@@ -171,26 +170,24 @@ func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, t
 	}
 	homes := map[string]string{}
 	for n, libs := range directories {
-		homes[below.resolve(libs)] = filepath.Join(temp, fmt.Sprint(n))
+		homes[below.Resolve(libs)] = filepath.Join(temp, fmt.Sprint(n))
 	}
-	stale, err := below.extractLibs(ctx, base, homes, changed)
+	stale, err := extractLibs(ctx, below, base, homes, changed)
 	if err != nil {
 		return nil, err
 	}
 	top := layerBuilder{base: below, all: map[string]entry{}}
 	for _, libs := range slices.Sorted(maps.Keys(homes)) {
-		rows, err := host.CheckCompatible(homes[libs], s.Bundle)
+		rows, err := host.CheckCompatible(homes[libs], "/"+libs, s.Bundle)
 		if errors.Is(err, host.ErrPatched) {
 			return nil, refusef("the base image is patched already; use the stock image as --base")
 		}
 		if err != nil {
-			// Report the path in the image, not the temporary one.
-			text := strings.ReplaceAll(err.Error(), filepath.Join(homes[libs], "libs"), "/"+libs)
-			return nil, errkind.Of(err).Errorf("base image: %s", text)
+			return nil, fmt.Errorf("base image: %w", err)
 		}
 		for _, row := range rows {
 			name := path.Join(libs, row.Name)
-			header := *below[below.resolve(name)]
+			header := *below[below.Resolve(name)]
 			// The JVM validates a CDS archive only by the size and mtime of its jars.
 			header.ModTime = header.ModTime.Add(time.Second)
 			top.add(name, header, s.Bundle.Files[row.Name])

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/klauspost/compress/gzip"
+
+	"observer-patch/internal/deploy/tartree"
 )
 
 // entry is a file, directory or whiteout in a layer.
@@ -26,14 +28,14 @@ const whiteoutPrefix = ".wh."
 
 // layerBuilder accumulates the entries of a new layer by path.
 type layerBuilder struct {
-	base fileTree
+	base tartree.Tree
 	all  map[string]entry
 }
 
 // add adds an entry and its parent directories. Podman and Docker would reset the owner of an omitted parent to
 // root.
 func (e layerBuilder) add(name string, header tar.Header, content []byte) {
-	for _, dir := range parents(name) {
+	for _, dir := range tartree.Parents(name) {
 		directory := tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, ModTime: header.ModTime}
 		if below := e.base[dir]; below != nil {
 			directory = *below

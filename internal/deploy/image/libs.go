@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"observer-patch/internal/deploy/tartree"
 )
 
 // maxExtractedBytes limits the bytes extracted from a base image. Kafka's jars total about 150 MB.
@@ -18,17 +20,18 @@ const maxExtractedBytes = 2 << 30
 
 // extractLibs extracts jar directories, dereferencing links, so that package host can check them. homes maps each
 // directory in the image to a local Kafka home. It returns the CDS archives that reference a changed jar.
-func (f fileTree) extractLibs(
-	ctx context.Context, i v1.Image, homes map[string]string, changed []string,
+func extractLibs(
+	ctx context.Context, f tartree.Tree, i v1.Image, homes map[string]string, changed []string,
 ) (archives []string, err error) {
 	copies := map[string][]string{}
-	for name := range f {
-		if home, ok := homes[path.Dir(name)]; ok {
-			from := f.resolve(name)
-			copies[from] = append(copies[from], filepath.Join(home, "libs", path.Base(name)))
+	for libs, home := range homes {
+		files, err := f.Files(libs)
+		if err != nil {
+			return nil, err
 		}
-	}
-	for _, home := range homes {
+		for name, source := range files {
+			copies[source] = append(copies[source], filepath.Join(home, "libs", name))
+		}
 		if err := os.MkdirAll(filepath.Join(home, "libs"), 0o755); err != nil {
 			return nil, err
 		}
@@ -60,6 +63,9 @@ func (f fileTree) extractLibs(
 func writeCopies(content io.Reader, names []string) (err error) {
 	var all []io.Writer
 	for _, name := range names {
+		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+			return err
+		}
 		out, err := os.Create(name)
 		if err != nil {
 			return err

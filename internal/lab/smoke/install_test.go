@@ -3,11 +3,9 @@
 package smoke
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -66,12 +64,7 @@ func testInstall(t *testing.T, version, bundle string) {
 	require.NotEqual(t, own, installed)
 	require.Len(t, installed, len(own), "no second copy of a jar")
 	require.NoError(t, c.Restart(t.Context(), 1))
-	require.NoError(t, c.AwaitEachBroker(t.Context(), "the bundle's jars log", func(context.Context, int32) error {
-		if patchedLines() == 0 {
-			return fmt.Errorf("no line with %q", patchedLine)
-		}
-		return nil
-	}))
+	awaitPatched(t, c)
 	seen := doctor(t, home)
 	require.True(t, seen.Patched)
 	require.Equal(t, "installed", seen.Installation)

@@ -29,6 +29,7 @@ var (
 func TestKRaft(t *testing.T) {
 	bundle := filepath.Join(*jars, *version+"-kraft")
 	t.Run("Install", func(t *testing.T) { testInstall(t, *version, bundle) })
+	t.Run("Tarball", func(t *testing.T) { testTarball(t, *version, bundle) })
 	t.Run("Operate", func(t *testing.T) { testOperations(t, *version, release.KRaft, bundle) })
 	t.Run("TwoSites", func(t *testing.T) { testTwoSites(t, *version, bundle) })
 	t.Run("Demo", func(t *testing.T) { runDemo(t, *jars) })

@@ -1,0 +1,95 @@
+package deploycmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/deploy/archive"
+	"observer-patch/internal/errkind"
+)
+
+// tarballOptions are the flags of tarball.
+type tarballOptions struct {
+	archive.Spec
+	signature cmdutil.SignatureFlags
+	format    cmdutil.Format
+}
+
+// NewTarball returns the tarball command.
+func NewTarball(env *cmdutil.Env) *cobra.Command {
+	var o tarballOptions
+	cmd := &cobra.Command{
+		Use:   "tarball BUNDLE --base FILE --out FILE",
+		Short: "Put patched jars into a Kafka tarball",
+		Long: `Replace Kafka's jars in upstream's binary distribution with those of BUNDLE, and write a reproducible .tgz
+file and its .sha512 file. NOTICE, SBOM, provenance and proof are added in the directory observer-patch.
+
+Nothing is written if the base is corrupt or fails --sha512 (exit code 4), or if it has other jars than BUNDLE
+was built for, a native library that does not load on arm64, or a path or link that leaves it (exit code 5).`,
+		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
+			"--sha512 kafka_2.13-4.1.0.tgz.sha512 --out kafka-observer.tgz",
+		Args: cmdutil.ExactlyOneArg("a bundle"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if err := o.validate(); err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("sha512") { // an empty shell variable must not disable the check
+				if o.SHA512, err = archive.ReadSHA512(o.SHA512); err != nil {
+					return fmt.Errorf("--sha512: %w", err)
+				}
+			}
+			return o.run(cmd.Context(), env, args[0])
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Base, "base", "", "upstream's binary distribution, e.g. kafka_2.13-4.1.0.tgz")
+	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of the base: the digest, or upstream's .sha512 file")
+	f.StringVar(&o.Out, "out", "", "write the patched tarball to this file, and its checksum next to it")
+	f.BoolVar(&o.SkipARM64, "no-arm64-check", false, "accept jars whose native libraries do not load on arm64")
+	o.signature.AddFlags(f)
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+func (o *tarballOptions) validate() error {
+	switch {
+	case o.Base == "":
+		return errkind.Invalid.Errorf("--base is missing; name upstream's tarball, for example kafka_2.13-4.1.0.tgz")
+	case o.Out == "":
+		return errkind.Invalid.Errorf("--out is missing; name the file to write, for example kafka-observer.tgz")
+	}
+	return o.signature.Validate()
+}
+
+func (o *tarballOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (err error) {
+	if o.Bundle, err = o.signature.Open(ctx, dir); err != nil {
+		return err
+	}
+	o.signature.WarnUnsigned(env)
+	r, err := archive.Build(ctx, o.Spec)
+	if err != nil {
+		return err
+	}
+	if done, err := o.format.EncodeJSON(env.Out, r); done {
+		return err
+	}
+	base, arm64 := "SHA-512 not checked: pass upstream's .sha512 file as --sha512", "not checked"
+	if r.BaseVerified {
+		base = "SHA-512 verified"
+	}
+	if r.ARM64 != nil {
+		arm64 = fmt.Sprintf("all jars checked, %d with native libraries", len(r.ARM64))
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n  base      %s\n  arm64     %s\n", r.Release, o.Base, base, arm64)
+	for _, name := range r.Replaced {
+		fmt.Fprintf(&b, "  replaced  %s\n", name)
+	}
+	fmt.Fprintf(&b, "  added     %s/\n\nWrote %s and %s\n", r.Documents, r.File, r.File+archive.ChecksumSuffix)
+	_, err = fmt.Fprint(env.Out, b.String())
+	return err
+}

@@ -1,0 +1,176 @@
+package archive_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/archive"
+	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+type entry struct {
+	tar.Header
+	content string
+}
+
+func file(name, content string) entry {
+	return entry{tar.Header{Name: name, Mode: 0o750, Uid: 1001, Size: int64(len(content))}, content}
+}
+
+func link(kind byte, name, target string) entry {
+	return entry{Header: tar.Header{Typeflag: kind, Name: name, Linkname: target}}
+}
+
+func jarFile(t *testing.T, name string, contents hosttest.Contents) entry {
+	t.Helper()
+	to := filepath.Join(t.TempDir(), "a.jar")
+	require.NoError(t, hosttest.WriteJar(to, contents, time.Unix(1600000000, 0)))
+	content, err := os.ReadFile(to)
+	require.NoError(t, err)
+	return file(name, string(content))
+}
+
+// stockTar returns an uncompressed archive of the Kafka home k, followed by extra.
+func stockTar(t *testing.T, extra ...entry) []byte {
+	t.Helper()
+	entries := []entry{file("k/NOTICE", "upstream's notice\n")}
+	for name, contents := range hosttest.Release() {
+		entries = append(entries, jarFile(t, "k/libs/"+name, contents))
+	}
+	var out bytes.Buffer
+	w := tar.NewWriter(&out)
+	for _, e := range append(entries, extra...) {
+		require.NoError(t, w.WriteHeader(&e.Header))
+		_, err := io.WriteString(w, e.content)
+		require.NoError(t, err)
+	}
+	require.NoError(t, w.Close())
+	return out.Bytes()
+}
+
+func compress(t *testing.T, content []byte) []byte {
+	t.Helper()
+	var out bytes.Buffer
+	z := gzip.NewWriter(&out)
+	_, err := z.Write(content)
+	require.NoError(t, errors.Join(err, z.Close()))
+	return out.Bytes()
+}
+
+func newSpec(t *testing.T, base []byte) archive.Spec {
+	t.Helper()
+	dir := t.TempDir()
+	require.NoError(t, hosttest.MakeBundle(dir, "1", "full", true))
+	b, err := bundle.Open(dir)
+	require.NoError(t, err)
+	s := archive.Spec{Bundle: b, Base: filepath.Join(dir, "base.tgz"), Out: filepath.Join(t.TempDir(), "out.tgz")}
+	require.NoError(t, os.WriteFile(s.Base, base, 0o644))
+	return s
+}
+
+func requireRejected(t *testing.T, base []byte, kind errkind.Kind, message string) {
+	t.Helper()
+	s := newSpec(t, base)
+	_, err := archive.Build(t.Context(), s)
+	require.ErrorContains(t, err, message)
+	require.Equal(t, kind, errkind.Of(err))
+	written, err := os.ReadDir(filepath.Dir(s.Out))
+	require.NoError(t, err)
+	require.Empty(t, written)
+}
+
+func TestBuildReplacesEveryCopy(t *testing.T) {
+	s := newSpec(t, compress(t, stockTar(t,
+		jarFile(t, "k/libs/plugin/copy.jar", hosttest.Release()[hosttest.Core]),
+		link(tar.TypeLink, "k/hard", "k/libs/"+hosttest.Core),
+		link(tar.TypeSymlink, "k/bin/soft", "../libs/"+hosttest.Core))))
+	_, err := archive.Build(t.Context(), s)
+	require.NoError(t, err)
+	home := t.TempDir()
+	out, err := exec.Command("tar", "-xpzf", s.Out, "-C", home, "--strip-components=1", "--no-same-owner").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, name := range []string{"libs/" + hosttest.Core, "libs/plugin/copy.jar", "hard", "bin/soft"} {
+		content, err := os.ReadFile(filepath.Join(home, name))
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(s.Bundle.Files[hosttest.Core], content), name)
+		info, err := os.Stat(filepath.Join(home, name))
+		require.NoError(t, err)
+		require.EqualValues(t, 0o750, info.Mode(), name)
+	}
+	notice, err := os.ReadFile(filepath.Join(home, "NOTICE"))
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)^upstream's notice\n.*MODIFIED`, string(notice))
+}
+
+func TestBuildRefusesEntries(t *testing.T) {
+	const leaves = "leaves the archive"
+	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
+	for name, c := range map[string]struct {
+		want  string
+		extra []entry
+	}{
+		"parent path":          {leaves, []entry{file("k/../../x", "")}},
+		"absolute path":        {leaves, []entry{file("/x", "")}},
+		"absolute link":        {leaves, []entry{symlink("k/x", "/etc")}},
+		"parent link":          {leaves, []entry{symlink("k/bin/x", "../..")}},
+		"link chain":           {leaves, []entry{symlink("k/a", "."), symlink("k/b", "a/..")}},
+		"hard link":            {leaves, []entry{link(tar.TypeLink, "k/x", "/etc/passwd")}},
+		"hard link to a link":  {leaves, []entry{symlink("k/a/b", ".."), link(tar.TypeLink, "k/x", "k/a/b")}},
+		"write through a link": {"is below", []entry{symlink("k/a", "libs"), file("k/a/x.jar", "")}},
+		"link cycle":           {"link cycle", []entry{symlink("k/libs/a", ".")}},
+		"duplicate":            {"occurs twice", []entry{file("./k/libs/"+hosttest.Core, "")}},
+		"device":               {"not a regular file", []entry{link(tar.TypeChar, "k/x", "")}},
+		"second directory":     {"outside the Kafka home", []entry{file("etc/x", "")}},
+		"shadowing class":      {"2 files with", []entry{file("k/a/kafka/Kafka.class", ""), symlink("k/libs/a", "../a")}},
+		"native library": {"fails the arm64 check", []entry{
+			jarFile(t, "k/plugins/a.jar", hosttest.Contents{"linux/aarch64/a.so": "MZ"}),
+		}},
+	} {
+		t.Run(name, func(t *testing.T) { requireRejected(t, compress(t, stockTar(t, c.extra...)), errkind.Refused, c.want) })
+	}
+}
+
+func TestBuildRejectsCorruptBase(t *testing.T) {
+	plain := stockTar(t)
+	whole := compress(t, plain)
+	for name, base := range map[string][]byte{
+		"empty":             nil,
+		"not compressed":    plain,
+		"half":              whole[:len(whole)/2],
+		"last byte missing": whole[:len(whole)-1],
+		"no end marker":     compress(t, plain[:len(plain)-1024]),
+		"concatenated":      slices.Concat(whole, whole),
+	} {
+		t.Run(name, func(t *testing.T) { requireRejected(t, base, errkind.Integrity, "truncated") })
+	}
+}
+
+func TestReadSHA512(t *testing.T) {
+	digest := strings.Repeat("0123abcd", 16)
+	for _, text := range []string{
+		digest, digest + "  kafka.tgz\n", "SHA512 (kafka.tgz) = " + digest,
+		"kafka_2.13-4.1.0.tgz:" + strings.Repeat(" 0123ABCD 0123ABCD 0123ABCD 0123ABCD\r\n      ", 4),
+	} {
+		got, err := archive.ReadSHA512(text)
+		require.NoError(t, err)
+		require.Equal(t, digest, got)
+	}
+	for _, text := range []string{"", "missing.sha512", digest[1:], digest + "0", digest + "\n" + digest} {
+		_, err := archive.ReadSHA512(text)
+		require.Equal(t, errkind.Invalid, errkind.Of(err), text)
+	}
+}

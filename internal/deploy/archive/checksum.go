@@ -1,0 +1,34 @@
+package archive
+
+import (
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"observer-patch/internal/errkind"
+)
+
+// sha512Pattern matches a digest that is either contiguous or in the groups of 'gpg --print-md'.
+var sha512Pattern = regexp.MustCompile(`(?i)\b(?:[0-9a-f]{128}|[0-9a-f]{8}(?:\s+[0-9a-f]{8}){15})\b`)
+
+// ReadSHA512 returns the lowercase hex digest in value, which is a file name or the text itself. It accepts a bare
+// digest and the formats of sha512sum, openssl and 'gpg --print-md', which upstream uses. Anything but exactly one
+// digest is an [errkind.Invalid] error.
+func ReadSHA512(value string) (string, error) {
+	text := []byte(value)
+	if file, err := os.Open(value); err == nil {
+		defer file.Close()
+		if text, err = io.ReadAll(io.LimitReader(file, 1<<20)); err != nil {
+			return "", errkind.Invalid.Wrap(err)
+		}
+	} else if !sha512Pattern.Match(text) {
+		return "", errkind.Invalid.Errorf("expected 128 hexadecimal digits or a .sha512 file: %w", err)
+	}
+	found := sha512Pattern.FindAllString(string(text), -1)
+	if len(found) != 1 {
+		return "", errkind.Invalid.Errorf("%s has %d SHA-512 digests; expected one, as in upstream's .sha512 file",
+			value, len(found))
+	}
+	return strings.ToLower(strings.Join(strings.Fields(found[0]), "")), nil
+}

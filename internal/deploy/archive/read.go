@@ -1,0 +1,233 @@
+package archive
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/sha512"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/klauspost/compress/gzip"
+
+	"observer-patch/internal/deploy/tartree"
+	"observer-patch/internal/errkind"
+)
+
+// Limits for crafted archives. A Kafka distribution has about 150 MB in 250 entries.
+const (
+	maxBytes       = 4 << 30
+	maxHeaderBytes = 32 << 20
+)
+
+const blockSize = 512
+
+// distribution is a tarball whose files are spooled to disk. Spool files have generated names, so nothing is ever
+// written through a path or link of the archive.
+type distribution struct {
+	temp   string
+	sha512 string
+	// home is the Kafka home in the archive, or "." if there is no top-level directory.
+	home string
+	tree tartree.Tree
+	// order lists the keys of tree as they appear in the archive.
+	order []string
+	files map[string]spoolFile
+}
+
+// spoolFile is the content of a regular file.
+type spoolFile struct{ path, sha256 string }
+
+// contextReader fails once its context is done.
+type contextReader struct {
+	ctx context.Context
+	in  io.Reader
+}
+
+func (r contextReader) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.in.Read(p)
+}
+
+// readBase reads and validates the base in one pass, so the bytes that are hashed are the bytes that are used.
+func readBase(ctx context.Context, s Spec, temp string) (*distribution, error) {
+	file, err := os.Open(s.Base)
+	if err != nil {
+		return nil, errkind.Invalid.Errorf("expected a local .tgz file: %w", err)
+	}
+	defer file.Close()
+	d := &distribution{temp: temp, tree: tartree.Tree{}, files: map[string]spoolFile{}}
+	sum := sha512.New()
+	err = d.readEntries(bufio.NewReaderSize(io.TeeReader(contextReader{ctx, file}, sum), 1<<16))
+	var fileErr *fs.PathError
+	if errkind.Of(err) == errkind.Other && ctx.Err() == nil && !errors.As(err, &fileErr) {
+		err = errkind.Integrity.Errorf("it is truncated, corrupt or not a .tgz file (%w); download it again", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.sha512 = fmt.Sprintf("%x", sum.Sum(nil))
+	if s.SHA512 != "" && s.SHA512 != d.sha512 {
+		return nil, errkind.Integrity.Errorf("expected SHA-512 %s, found %s; download the archive and its checksum again",
+			s.SHA512, d.sha512)
+	}
+	if err := d.findHome(); err != nil {
+		return nil, err
+	}
+	return d, d.checkLinks()
+}
+
+func (d *distribution) readEntries(compressed io.Reader) error {
+	z, err := gzip.NewReader(compressed)
+	if err != nil {
+		return err
+	}
+	stream := &io.LimitedReader{R: z, N: maxBytes + 2*maxHeaderBytes}
+	var headers, content int64
+	for r := tar.NewReader(stream); ; {
+		before := stream.N
+		h, err := r.Next()
+		consumed := before - stream.N
+		if errors.Is(err, io.EOF) {
+			if consumed < 2*blockSize { // archive/tar tolerates a missing end-of-archive marker
+				return io.ErrUnexpectedEOF
+			}
+			return readPadding(stream)
+		}
+		if err != nil {
+			return err
+		}
+		if headers += consumed; headers > maxHeaderBytes || h.Size > maxBytes-content {
+			return refusef("it has more than %d GiB of files or %d MiB of headers", maxBytes>>30, maxHeaderBytes>>20)
+		}
+		content += max(h.Size, 0)
+		if err := d.readEntry(h, r); err != nil {
+			return err
+		}
+	}
+}
+
+// readPadding consumes the zeros after the end-of-archive marker, which makes gzip verify its checksum.
+func readPadding(stream io.Reader) error {
+	const maxPadding = 4 << 20
+	rest, err := io.ReadAll(io.LimitReader(stream, maxPadding))
+	if err == nil && (len(rest) == maxPadding || len(bytes.Trim(rest, "\x00")) > 0) {
+		err = errors.New("data follows the end of the archive")
+	}
+	return err
+}
+
+func (d *distribution) readEntry(h *tar.Header, content io.Reader) error {
+	if h.Typeflag == tar.TypeXGlobalHeader {
+		return nil
+	}
+	if !isPlain(h.Name) {
+		return refusef("the path %q leaves the archive", h.Name)
+	}
+	name := path.Clean(h.Name)
+	if earlier := d.tree[name]; earlier != nil && (earlier.Typeflag != tar.TypeDir || h.Typeflag != tar.TypeDir) {
+		return refusef("%q occurs twice", name)
+	}
+	switch h.Typeflag {
+	case tar.TypeReg:
+		return d.putFile(name, h, content)
+	case tar.TypeLink:
+		if _, ok := d.files[path.Clean(h.Linkname)]; !ok || !isPlain(h.Linkname) {
+			return refusef("the hard link %q leaves the archive: %q is not an earlier file", name, h.Linkname)
+		}
+	case tar.TypeDir, tar.TypeSymlink:
+	default:
+		return refusef("%q is not a regular file, directory or link (tar type %q)", name, h.Typeflag)
+	}
+	d.put(name, h)
+	return nil
+}
+
+// isPlain reports whether name is relative and has no ".." element.
+func isPlain(name string) bool {
+	return !path.IsAbs(name) && !slices.Contains(strings.Split(name, "/"), "..")
+}
+
+// put adds an entry, or replaces it in its position.
+func (d *distribution) put(name string, h *tar.Header) {
+	if d.tree[name] == nil {
+		d.order = append(d.order, name)
+	}
+	d.tree[name] = h
+}
+
+// putFile is like put for a regular file. It sets h.Size.
+func (d *distribution) putFile(name string, h *tar.Header, content io.Reader) error {
+	out, err := os.CreateTemp(d.temp, "")
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	h.Size, err = io.Copy(io.MultiWriter(out, sum), content)
+	d.put(name, h)
+	d.files[name] = spoolFile{out.Name(), fmt.Sprintf("%x", sum.Sum(nil))}
+	return errors.Join(err, out.Close())
+}
+
+// libsPattern captures the Kafka home of an entry in libs.
+var libsPattern = regexp.MustCompile(`^([^/]+/)??libs(/|$)`)
+
+func (d *distribution) findHome() error {
+	homes := map[string]bool{}
+	for name := range d.tree {
+		if m := libsPattern.FindStringSubmatch(name); m != nil {
+			d.home = path.Clean(m[1])
+			homes[d.home] = true
+		}
+	}
+	if len(homes) != 1 {
+		return refusef("expected one top-level directory with libs, found %d", len(homes))
+	}
+	return nil
+}
+
+// checkLinks verifies that links stay inside the Kafka home, so that 'tar --strip-components 1' is safe as well.
+func (d *distribution) checkLinks() error {
+	for _, name := range d.order {
+		for _, parent := range append(tartree.Parents(name), ".") {
+			if h := d.tree[parent]; h != nil && h.Typeflag != tar.TypeDir {
+				return refusef("%q is below %q, which is a link or a file", name, parent)
+			}
+		}
+		relative, inside := strings.CutPrefix(name, d.home+"/")
+		// macOS adds an AppleDouble file next to the top-level directory.
+		if !inside && d.home != "." && !slices.Contains([]string{".", d.home, "._" + d.home}, name) {
+			return refusef("%q is outside the Kafka home %q", name, d.home)
+		}
+		h := d.tree[name]
+		if h.Typeflag != tar.TypeSymlink {
+			continue
+		}
+		// Only leading ".." elements can be judged lexically: later ones may follow another link.
+		target := strings.TrimPrefix(h.Linkname+"/", "./")
+		for range strings.Count(relative, "/") {
+			target = strings.TrimPrefix(target, "../")
+		}
+		if !isPlain(target) {
+			return refusef("the link %q to %q leaves the archive", name, h.Linkname)
+		}
+	}
+	return nil
+}
+
+// refusef returns the error for an archive with an unacceptable structure.
+func refusef(format string, args ...any) error {
+	return errkind.Refused.Errorf("%s; use upstream's binary distribution, kafka_SCALA-VERSION.tgz",
+		fmt.Sprintf(format, args...))
+}
