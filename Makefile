@@ -157,9 +157,14 @@ controllers:
 	ci/controllers 4.1.0 dynamic 5 2
 	ci/controllers 4.1.0 dynamic 3 0
 
-## matrix: build and prove every release, mode and Scala version
+## matrix: build and prove every target, and compare it with outputs.lock; an unlocked target fails. Needs JDK 17
 matrix: build
-	ci/matrix $(TOOL)
+	$(TOOL) sentinel --require-locked --out bin/matrix $(ARGS)
+
+## relock: build and prove every target, and rewrite its entry in outputs.lock
+.PHONY: relock
+relock: build
+	ci/relock $(TOOL)
 
 ## build-lab: the fault injection binary, bin/observer-lab
 .PHONY: build-lab

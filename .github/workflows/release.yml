@@ -5,12 +5,19 @@ on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
-  packages: write
+  contents: read
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
   release:
+    needs: test
+    permissions:
+      contents: write
+    outputs:
+      kafka: ${{ steps.list.outputs.kafka }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 60
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
@@ -29,17 +36,49 @@ jobs:
           umask 077
           echo "${SIGNING_KEY:?add this secret to the repository}" > "$RUNNER_TEMP/key"
       - run: make release SIGN="$RUNNER_TEMP/key" GO_COMMAND=go
-      - name: Publish images
+      - name: List the Kafka releases that have an upstream image
+        id: list
+        shell: bash
         run: |
-          echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          tool=bin/release/observer-patch-linux-amd64
-          $tool build --version '>=3.7' --mode kraft --sign "$RUNNER_TEMP/key"
-          for bundle in dist/*-kraft; do
-            kafka=$(basename "$bundle" -kraft)
-            $tool image "$bundle" --base "docker.io/apache/kafka:$kafka" --sign "$RUNNER_TEMP/key" \
-              --push "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$kafka-${GITHUB_REF_NAME#v}"
-          done
+          kafka=$(bin/release/observer-patch-linux-amd64 versions --version '>=3.7' -o json | jq -c 'map(.version)')
+          echo "kafka=$kafka" >> "$GITHUB_OUTPUT"
       - name: Publish the release
         run: |
           ssh-keygen -y -f "$RUNNER_TEMP/key" > bin/release/signing_key.pub
           gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes bin/release/*
+
+  # One job per image: a failure blocks neither the release nor the other images, and can be rerun alone.
+  image:
+    needs: release
+    permissions:
+      contents: read
+      packages: write
+    strategy:
+      fail-fast: false
+      matrix:
+        kafka: ${{ fromJSON(needs.release.outputs.kafka) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    env:
+      GH_TOKEN: ${{ github.token }}
+      KAFKA: ${{ matrix.kafka }}
+    steps:
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: "17"
+      - name: Download the released binaries
+        run: |
+          gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" \
+            --pattern observer-patch-linux-amd64 --pattern observer-patch-linux-arm64
+          chmod +x observer-patch-linux-*
+      - name: Publish the image in the release's default mode, which includes ZooKeeper on 3.x
+        env:
+          SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
+        run: |
+          (umask 077 && echo "$SIGNING_KEY" > "$RUNNER_TEMP/key")
+          echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          ./observer-patch-linux-amd64 build "$KAFKA" --sign "$RUNNER_TEMP/key"
+          ./observer-patch-linux-amd64 image dist/"$KAFKA"-* --base "docker.io/apache/kafka:$KAFKA" \
+            --sign "$RUNNER_TEMP/key" \
+            --push "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$KAFKA-${GITHUB_REF_NAME#v}"

@@ -1,5 +1,6 @@
 # The weekly sentinel: the whole matrix on amd64 and arm64, and upstream's new releases and trunk.
-# One issue lists the failures, and one pull request adds the new releases that work. Each run updates them.
+# One issue lists the failures, and one pull request adds the new releases that work. Each run updates them,
+# and a green run closes the issue. docs/internals/sentinel.md lists the repository settings that this needs.
 name: sentinel
 on:
   schedule:
@@ -38,7 +39,7 @@ jobs:
           PART: ${{ matrix.part }}
         run: |
           make build GO_COMMAND=go
-          bin/observer-patch sentinel --whole --shard "$PART/6" --out report
+          bin/observer-patch sentinel --whole --require-locked --shard "$PART/6" --out report
       - name: Summary
         if: always()
         run: if [ -f report/report.md ]; then cat report/report.md >> "$GITHUB_STEP_SUMMARY"; fi
@@ -47,6 +48,7 @@ jobs:
         with:
           name: report-${{ matrix.runner }}-${{ matrix.part }}
           path: report
+          overwrite: true
           if-no-files-found: error
 
   # The whole pipeline on upstream's tags, with upstream's own Gradle build. --source git rules out the fallback.
@@ -86,6 +88,7 @@ jobs:
         with:
           name: report-apply-${{ matrix.target }}
           path: report
+          overwrite: true
       - uses: actions/upload-artifact@v4
         with:
           name: bundle-${{ matrix.target }}
@@ -95,6 +98,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
+      actions: write # to start the tests of the pull request
       contents: write
       pull-requests: write
     steps:
@@ -110,19 +114,14 @@ jobs:
         run: |
           make build GO_COMMAND=go
           bin/observer-patch sentinel discover --data . --add --steps build,proof --out report/releases
+      - name: Update the table of native libraries
+        if: ${{ !cancelled() }}
+        run: git diff --quiet versions.lock || go test ./internal/jvm/jar -run ReleaseNatives -update-natives
       - name: A pull request with the releases that work
-        if: always()
+        if: ${{ !cancelled() }}
         env:
           GH_TOKEN: ${{ github.token }}
-        run: |
-          if git diff --quiet; then exit 0; fi
-          git config user.name "github-actions[bot]"
-          git config user.email "41898282+github-actions[bot]@users.noreply.github.com"
-          git switch -C new-releases
-          git commit -am "Add the releases that upstream published"
-          git push --force origin new-releases
-          gh pr view new-releases --json state --jq .state | grep -q OPEN ||
-            gh pr create --head new-releases --title "New Kafka releases" --body-file report/releases/report.md
+        run: ci/sentinel-pull-request report/releases/report.md
       - name: Trunk, before it is a release
         if: always()
         run: bin/observer-patch sentinel discover --ref trunk --out report/trunk
@@ -137,23 +136,32 @@ jobs:
         with:
           name: report-discover
           path: report
+          overwrite: true
           if-no-files-found: error
 
   issue:
     needs: [watch, apply, discover]
-    if: always() && contains(needs.*.result, 'failure')
+    # A manual run on another branch says nothing about the default branch.
+    if: >-
+      !cancelled() &&
+      (github.event_name == 'schedule' || github.ref_name == github.event.repository.default_branch)
     runs-on: ubuntu-24.04
     permissions:
+      actions: read # to name the failed steps
       contents: read
       issues: write
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
+        continue-on-error: true # a run without reports needs its issue, too
         with:
           path: reports
           pattern: report-*
-      - name: Open the issue, or update the one that is open
+      - name: Open, update or close the issue
         env:
           GH_TOKEN: ${{ github.token }}
           RUN_URL: ${{ github.server_url }}/${{ github.repository }}/actions/runs/${{ github.run_id }}
-        run: ci/sentinel-issue reports "$RUN_URL"
+          WATCH: ${{ needs.watch.result }}
+          APPLY: ${{ needs.apply.result }}
+          DISCOVER: ${{ needs.discover.result }}
+        run: ci/sentinel-issue reports "$RUN_URL" "watch=$WATCH" "apply=$APPLY" "discover=$DISCOVER"

@@ -2,7 +2,10 @@
 name: test
 on:
   push:
+    branches: ["**"]
   pull_request:
+  workflow_call: # release.yml, for tags
+  workflow_dispatch: # ci/sentinel-pull-request
 permissions:
   contents: read
 concurrency:

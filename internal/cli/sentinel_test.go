@@ -59,14 +59,14 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 	out := mustRun(t, args...)
 	assert.Contains(t, out,
 		"hook reassignment: metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentReplicas.java: ")
-	assert.Contains(t, out, "last found in 4.2.1, in: ")
+	assert.Regexp(t, `last found in 4\.2\.\d+, in: `, out)
 	assert.Contains(t, out, "\n-")
 	assert.Contains(t, out, "\n+")
 
 	var drifts []sentinel.Drift
 	require.NoError(t, json.Unmarshal([]byte(mustRun(t, append(args, "-o", "json")...)), &drifts))
 	require.Len(t, drifts, 1)
-	assert.Equal(t, "4.2.1", drifts[0].LastGood)
+	assert.Regexp(t, `^4\.2\.\d+$`, drifts[0].LastGood)
 
 	code, _, errs := runCLI(t, t.Context(), "sentinel", "--data", dir, "--version", "4.3.1", "--steps", "check",
 		"--out", t.TempDir())

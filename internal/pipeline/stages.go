@@ -88,7 +88,14 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	if !b.JDK.Supported {
 		b.Log.Warn("compiling with a JDK that is not supported for this release", "jdk", b.JDK.Version)
 	}
-	return b.resolveLibraries(ctx)
+	if err := b.resolveLibraries(ctx); err != nil {
+		return err
+	}
+	resolver, err := b.config.Upstream.Maven()
+	if err != nil {
+		return err
+	}
+	return b.ResolveLicenses(ctx, resolver)
 }
 
 func (b *Build) resolveLibraries(ctx context.Context) (err error) {

@@ -38,7 +38,7 @@ type Candidate struct {
 	Targets []Result `json:"targets,omitempty"`
 	// Drifts lists the distinct anchor mismatches.
 	Drifts []Drift `json:"drifts,omitempty"`
-	// Entry is the entry for versions.yaml.
+	// Entry is the entry for versions.yaml. It is empty for a branch or a release candidate.
 	Entry string `json:"entry,omitempty"`
 }
 
@@ -84,6 +84,11 @@ func (n Candidate) Release(m *release.Matrix) (release.Release, error) {
 	r, err := m.Untested(v)
 	r.Tag = cmp.Or(n.Tag, r.Tag)
 	return r, err
+}
+
+// isPrerelease reports whether n is a tag other than that of its version, such as 4.4.0-rc1.
+func (n Candidate) isPrerelease() bool {
+	return n.Tag != "" && n.Version != "" && strings.TrimPrefix(n.Tag, "v") != n.Version
 }
 
 // Evaluate derives Verdict and Status from Targets and Drifts. Drift on a branch counts the same as in a release.
@@ -178,6 +183,9 @@ func (n Candidate) markdown(b *strings.Builder) {
 		if len(d.Elsewhere) > 0 {
 			fmt.Fprintf(b, "  Possibly moved to %s.\n", strings.Join(d.Elsewhere, ", "))
 		}
+	}
+	if n.isPrerelease() {
+		fmt.Fprintf(b, "\nThis tag is a candidate for %s, which can be added once it is released.\n", n.Version)
 	}
 	if n.Entry != "" {
 		fmt.Fprintf(b, "\nThe entry for versions.yaml, which `sentinel discover --add` writes:\n\n```yaml\n%s```\n", n.Entry)

@@ -25,6 +25,8 @@ type Checker struct {
 	Steps    []Step
 	// Open returns a release's sources, checked against the lock.
 	Open SourceFunc
+	// RequireLocked makes the Outputs step fail for a target that it would otherwise skip.
+	RequireLocked bool
 }
 
 func (c *Checker) wants(s Step) bool { return slices.Contains(c.Steps, s) }
@@ -155,22 +157,29 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 	}
 }
 
-// checkOutputs compares a build with outputs.lock. It skips targets that are not locked.
+// checkOutputs compares a build with outputs.lock.
 func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 	want, ok := c.Outputs.Get(target, got.JDK)
 	switch {
 	case !ok:
-		return &skipError{fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK)}
+		return c.unlocked(fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK))
 	case want.Generation != got.Generation:
-		return &skipError{
-			fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation),
-		}
+		return c.unlocked(
+			fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation))
 	case want.Diff != got.Diff:
 		return errkind.Integrity.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since "+
-			"it was locked; 'make matrix' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
+			"it was locked; 'make relock' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}
 	_, err := c.Outputs.Check(target, got)
 	return err
+}
+
+// unlocked returns the outcome for a target that outputs.lock has no comparable entry for.
+func (c *Checker) unlocked(reason string) error {
+	if c.RequireLocked {
+		return errkind.Integrity.Errorf("%s; select a locked JDK with --jdk, or run 'make relock'", reason)
+	}
+	return &skipError{reason}
 }
 
 func short(digest string) string { return digest[:min(len(digest), 16)] }

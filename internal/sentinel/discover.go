@@ -73,7 +73,7 @@ func (d *Discoverer) Try(ctx context.Context, n *Candidate) error {
 		return err
 	}
 	n.Evaluate()
-	if n.Branch == "" {
+	if n.Branch == "" && !n.isPrerelease() {
 		n.Entry, err = rel.Entry()
 	}
 	return err

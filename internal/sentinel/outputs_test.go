@@ -28,5 +28,8 @@ func TestCheckerOutputs(t *testing.T) {
 		var r Result
 		c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs(x.checkTarget, x.got) })
 		assert.Equal(t, x.want, r.Steps[0].Status, name)
+
+		strict := Checker{Outputs: c.Outputs, RequireLocked: true}
+		assert.Equal(t, x.want != Passed, statusOf(strict.checkOutputs(x.checkTarget, x.got)) == Unproven, name)
 	}
 }

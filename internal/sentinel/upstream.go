@@ -75,7 +75,7 @@ func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*sour
 			return nil, err
 		}
 	}
-	if n.Tag != "" && strings.TrimPrefix(n.Tag, "v") != n.Version && !strings.Contains(n.Tag, "-rc") {
+	if n.isPrerelease() && !strings.Contains(n.Tag, "-rc") {
 		client.Log.Warn("tag name differs from the version in gradle.properties", "tag", n.Tag, "version", n.Version)
 	}
 	return tree, nil
@@ -112,9 +112,10 @@ func AddReleases(ctx context.Context, client *upstream.Client, dir string, candi
 			return err
 		}
 		text = release.AddEntry(text, rel.Version, n.Entry)
-		t := n.Targets[0]
-		result := bundle.LockedOutput{JDK: t.JDK, Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
-		outputs.Put(t.Target, result)
+		for _, t := range n.Targets {
+			result := bundle.LockedOutput{JDK: t.JDK, Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
+			outputs.Put(t.Target, result)
+		}
 		added = append(added, n.Version)
 	}
 	if len(added) == 0 {

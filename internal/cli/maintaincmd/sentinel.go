@@ -23,6 +23,8 @@ type sentinelOptions struct {
 	steps    []string
 	out      string
 	format   cmdutil.Format
+
+	requireLocked bool // not a flag of discover
 }
 
 func (s *sentinelOptions) addFlags(cmd *cobra.Command, steps []string) {
@@ -59,6 +61,9 @@ else failed.`,
 			if whole {
 				s.steps = append(s.steps, string(sentinel.Whole))
 			}
+			if s.requireLocked {
+				s.steps = append(s.steps, string(sentinel.Outputs))
+			}
 			return s.runMatrix(cmd.Context(), env, sel, shard, jobs)
 		},
 	}
@@ -70,6 +75,7 @@ else failed.`,
 	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
 	f.BoolVar(&whole, "whole", false,
 		"also compile whole modules and compare class by class (takes minutes for each target)")
+	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for the JDK in use")
 	s.src.AddFlags(f)
 	s.addFlags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
 	cmd.AddCommand(newDiscoverCommand(env))
@@ -94,6 +100,7 @@ func (s *sentinelOptions) runMatrix(
 	}
 	p.JDK = s.compiler.JDKRequirement
 	c := sentinel.NewChecker(p, steps)
+	c.RequireLocked = s.requireLocked
 	if c.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
 		return err
 	}

@@ -74,4 +74,6 @@ type Contents struct {
 	// Verdict is nil if the proof was skipped.
 	Verdict *proof.Verdict
 	Natives Natives
+
+	declaredLicenses map[maven.Coordinates][]string // set by ResolveLicenses
 }

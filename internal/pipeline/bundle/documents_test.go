@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"encoding/json"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
 )
@@ -92,17 +94,41 @@ func TestLockedArtifactsHaveLicenses(t *testing.T) {
 	require.NoError(t, err)
 	lock, err := release.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
+	c := contents()
 	for _, r := range lock.Releases {
 		for use, list := range r.Uses {
 			if !strings.HasPrefix(use, "classpath/") {
 				continue
 			}
 			for _, a := range list {
-				_, err := licenseOf(a.Group, a.Artifact)
-				assert.NoError(t, err)
+				c.Classpath = append(c.Classpath, maven.Artifact{Coordinates: a})
 			}
 		}
 	}
+	resolveLicenses(t, &c, maven.LocalRepositories())
+	for _, a := range c.Classpath {
+		_, err := c.licensesOf(a.Coordinates)
+		assert.NoError(t, err)
+	}
+}
+
+func resolveLicenses(t *testing.T, c *Contents, repositories []string) {
+	t.Helper()
+	store, err := cache.Open(t.TempDir())
+	require.NoError(t, err)
+	c.Log = slog.New(slog.DiscardHandler)
+	require.NoError(t, c.ResolveLicenses(t.Context(), &maven.Resolver{Cache: store, Repositories: repositories}))
+}
+
+func TestNewDependencyGetsLicenseFromPOM(t *testing.T) {
+	c := contents()
+	c.Classpath = append(c.Classpath, maven.Artifact{
+		Coordinates: maven.Coordinates{Group: "org.hamcrest", Artifact: "hamcrest", Version: "2.2"},
+	})
+	resolveLicenses(t, &c, nil) // through mvn
+	text, err := c.sbom()
+	require.NoError(t, err)
+	assert.Contains(t, string(text), `"name": "BSD License 3"`)
 }
 
 func TestSBOMComponents(t *testing.T) {

@@ -1,12 +1,17 @@
 package bundle
 
 import (
+	"context"
 	"fmt"
 	"strings"
+
+	cdx "github.com/CycloneDX/cyclonedx-go"
+
+	"observer-patch/internal/upstream/maven"
 )
 
 // licenses maps a group:artifact prefix to the license in its POM, as an SPDX expression. The longest prefix wins.
-// An unlisted dependency fails the build, to force a review.
+// An unlisted dependency gets the license names of its POM verbatim; see [Contents.ResolveLicenses].
 var licenses = map[string]string{
 	"at.yawk.lz4:":                          "Apache-2.0",
 	"ch.qos.reload4j:":                      "Apache-2.0",
@@ -51,16 +56,47 @@ var licenses = map[string]string{
 	"org.yaml:snakeyaml":                    "Apache-2.0",
 }
 
-// licenseOf returns the SPDX expression for an artifact.
-func licenseOf(group, artifact string) (string, error) {
-	id, best := group+":"+artifact, ""
+// reviewedLicense returns the SPDX expression for an artifact, or "" if it is not listed.
+func reviewedLicense(a maven.Coordinates) string {
+	id, best := a.Group+":"+a.Artifact, ""
 	for prefix := range licenses {
 		if strings.HasPrefix(id, prefix) && len(prefix) > len(best) {
 			best = prefix
 		}
 	}
-	if best == "" {
-		return "", fmt.Errorf("%s: unknown license; read its POM and add it to internal/pipeline/bundle/licenses.go", id)
+	return licenses[best]
+}
+
+// ResolveLicenses reads the POMs of the libraries in Classpath whose license has not been reviewed, such as a new
+// dependency of a new release. It fails if a POM cannot be read.
+func (c *Contents) ResolveLicenses(ctx context.Context, resolver *maven.Resolver) error {
+	c.declaredLicenses = map[maven.Coordinates][]string{}
+	for _, a := range c.Classpath {
+		if reviewedLicense(a.Coordinates) != "" {
+			continue
+		}
+		names, err := resolver.Licenses(ctx, a.Coordinates)
+		if err != nil {
+			return err
+		}
+		c.Log.Warn("unreviewed dependency; the SBOM quotes its POM", "artifact", a.Coordinates, "licenses", names)
+		c.declaredLicenses[a.Coordinates] = names
 	}
-	return licenses[best], nil
+	return nil
+}
+
+// licensesOf returns an artifact's licenses for the SBOM. It fails if there is none, to force a review.
+func (c Contents) licensesOf(a maven.Coordinates) (*cdx.Licenses, error) {
+	if expression := reviewedLicense(a); expression != "" {
+		return &cdx.Licenses{{Expression: expression}}, nil
+	}
+	var out cdx.Licenses
+	for _, name := range c.declaredLicenses[a] {
+		out = append(out, cdx.LicenseChoice{License: &cdx.License{Name: name}})
+	}
+	if len(out) == 0 {
+		return nil, fmt.Errorf("%s:%s: unknown license: its POM names none; "+
+			"look it up and add it to internal/pipeline/bundle/licenses.go", a.Group, a.Artifact)
+	}
+	return &out, nil
 }

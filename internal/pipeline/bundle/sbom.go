@@ -64,12 +64,12 @@ func (c Contents) sbom() ([]byte, error) {
 	}
 	var parts []cdx.Component
 	for _, a := range c.Classpath {
-		license, err := licenseOf(a.Coordinates.Group, a.Coordinates.Artifact)
+		license, err := c.licensesOf(a.Coordinates)
 		if err != nil {
 			return nil, err
 		}
 		part := component(a)
-		part.Licenses = &cdx.Licenses{{Expression: license}}
+		part.Licenses = license
 		if j, ok := changed[a.Coordinates.File()]; ok {
 			// The package URL stays upstream's: scanners skip components without one, and its advisories still apply.
 			part.BOMRef += "#modified"

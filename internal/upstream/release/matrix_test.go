@@ -14,7 +14,12 @@ import (
 
 func matrix(t *testing.T) *release.Matrix {
 	t.Helper()
-	text, err := os.ReadFile("../../../versions.yaml")
+	return readMatrix(t, "testdata/versions.yaml")
+}
+
+func readMatrix(t *testing.T, path string) *release.Matrix {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	m, err := release.ReadMatrix(text, "versions.yaml")
 	require.NoError(t, err)
@@ -33,8 +38,8 @@ const supported = "3.6.2 3.7.0 3.7.1 3.7.2 3.8.0 3.8.1 3.9.0 3.9.1 3.9.2 4.0.0 4
 	"4.2.1 4.3.0 4.3.1"
 
 func TestMatrixReleasesAndModes(t *testing.T) {
-	m := matrix(t)
-	require.Equal(t, supported, names(m.Releases))
+	m := readMatrix(t, "../../../versions.yaml")
+	require.Subset(t, strings.Fields(names(m.Releases)), strings.Fields(supported), "releases are only ever added")
 	for _, r := range m.Releases {
 		if r.Version.Major() == 3 {
 			require.Equal(t, []release.Mode{release.Both, release.ZK, release.KRaft}, r.Modes, r)

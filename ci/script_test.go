@@ -1,0 +1,61 @@
+//go:build linux
+
+package ci
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/upstream/cache"
+)
+
+// quickJVM halves the CPU time of a short run of mvn.
+const quickJVM = " -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+
+// TestMain puts observer-patch on PATH.
+func TestMain(m *testing.M) {
+	testscript.Main(m, map[string]func(){"observer-patch": func() { os.Exit(cli.Main(cli.Run, "test")) }})
+}
+
+// TestSentinelScripts runs testdata/*.txtar with the stand-ins of testdata/bin. $ROOT is the repository.
+func TestSentinelScripts(t *testing.T) {
+	root, err := filepath.Abs("..")
+	require.NoError(t, err)
+	mvn, err := exec.LookPath("mvn")
+	require.NoError(t, err)
+	// Maven needs the user's home and proxies; git must not see the user's identity or repository.
+	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(GIT_|MAKE|WORK=|TMPDIR=)`).MatchString)
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata",
+		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error {
+			env.Vars = append(env.Vars, inherited...)
+			env.Setenv("ROOT", root)
+			env.Setenv("REAL_MVN", mvn)
+			env.Setenv("PATH", filepath.Join(root, "ci", "testdata", "bin")+":"+os.Getenv("PATH"))
+			env.Setenv("MAVEN_OPTS", os.Getenv("MAVEN_OPTS")+quickJVM)
+			env.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+			env.Setenv(cache.Variable, filepath.Join(env.WorkDir, "cache"))
+			return os.MkdirAll(filepath.Join(env.WorkDir, "github"), 0o755)
+		},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"long-report": writeLongReport},
+	})
+}
+
+// writeLongReport writes a failed report of more than 150 kB: long-report DIR
+func writeLongReport(ts *testscript.TestScript, _ bool, args []string) {
+	dir := ts.MkAbs(args[0])
+	text := "# Sentinel: a step failed\n\n" + strings.Repeat(fmt.Sprintf("- ✗ problem in %s\n", args[0]), 8000)
+	ts.Check(os.MkdirAll(dir, 0o755))
+	ts.Check(os.WriteFile(filepath.Join(dir, "report.md"), []byte(text), 0o644))
+}
