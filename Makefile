@@ -206,6 +206,13 @@ arm64: jars binary-arm64
 	ci/prerequisites containers arm64 >/dev/null
 	$(call CONTAINER_TEST,TwoPlatformsRun)
 
+## examples: check the syntax of examples/; needs Packer 1.7 or later and Ansible on PATH
+.PHONY: examples
+examples:
+	packer fmt -check -diff examples/graviton
+	packer validate -syntax-only examples/graviton
+	ansible-playbook --syntax-check -i localhost, examples/graviton/kafka.yml
+
 ## docs: the pages as a site with search, in bin/site; a broken link is an error
 docs:
 	ci/prerequisites docs >/dev/null

@@ -30,6 +30,7 @@ nav:
   - Install:
       - Hosts: install.md
       - Images: image.md
+      - Graviton images: graviton.md
       - Kubernetes and Strimzi: kubernetes.md
       - Upgrade: upgrade.md
       - Newer releases: build.md

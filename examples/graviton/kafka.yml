@@ -1,0 +1,66 @@
+# Provisions a machine image; see docs/graviton.md. The variables tarball and binary are absolute local paths.
+- name: Install Kafka with observer replicas
+  hosts: all
+  become: true
+  vars:
+    java_package: >-
+      {{ 'java-17-amazon-corretto-headless' if ansible_facts.distribution == 'Amazon' else 'default-jre-headless' }}
+  tasks:
+    - name: Refuse to unpack over an existing installation
+      ansible.builtin.stat:
+        path: /opt/kafka/libs
+      register: libs
+      failed_when: libs.stat.exists
+
+    - name: Verify the tarball's checksum
+      delegate_to: localhost
+      become: false
+      ansible.builtin.stat:
+        path: "{{ tarball }}"
+        follow: true
+        checksum_algorithm: sha512
+      register: archive
+      failed_when: archive.stat.checksum != lookup('ansible.builtin.file', tarball ~ '.sha512').split()[0]
+
+    - name: Install Java
+      ansible.builtin.package:
+        name: ["{{ java_package }}", tar, gzip]
+        update_cache: true
+
+    - name: Create the broker's user
+      ansible.builtin.user:
+        name: kafka
+        system: true
+        home: /var/lib/kafka
+        shell: /usr/sbin/nologin
+
+    - name: Create directories
+      ansible.builtin.file:
+        path: "{{ item }}"
+        state: directory
+        mode: "0755"
+      loop: [/opt/kafka, /etc/kafka]
+
+    - name: Unpack Kafka, read-only for the broker
+      ansible.builtin.unarchive:
+        src: "{{ tarball }}"
+        dest: /opt/kafka
+        extra_opts: [--strip-components=1, --no-same-owner, --no-same-permissions]
+
+    - name: Install observer-patch
+      ansible.builtin.copy:
+        src: "{{ binary }}"
+        dest: /usr/local/bin/observer-patch
+        mode: "0755"
+
+    - name: Install the systemd unit
+      ansible.builtin.copy:
+        src: kafka.service
+        dest: /etc/systemd/system/kafka.service
+        mode: "0644"
+
+    - name: Require a healthy, patched installation
+      ansible.builtin.command: /usr/local/bin/observer-patch doctor /opt/kafka --as-user kafka -o json
+      register: doctor
+      changed_when: false
+      failed_when: doctor.rc != 0 or not (doctor.stdout | from_json).patched
