@@ -34,6 +34,7 @@ func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 	p := pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log}
 	require.NoError(t, p.ForEach(t.Context(), targets, func(b *pipeline.Build) error {
 		err := b.Run(t.Context(), pipeline.Apply)
+		assert.Check(t, len(outputs.Targets[b.Name()]) > 0, "outputs.lock lacks %s", b.Name())
 		for _, locked := range outputs.Targets[b.Name()] {
 			assert.Equal(t, locked.Diff, b.PatchDigest, "%s on JDK %d: run 'make matrix'", b.Name(), locked.JDK)
 		}

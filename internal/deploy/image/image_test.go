@@ -268,7 +268,11 @@ func entriesOf(t *testing.T, l v1.Layer, uid int) []string {
 }
 
 func TestBuildLabels(t *testing.T) {
-	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
+	b := newBundle(t)
+	b.Statement.Predicate.BuildDefinition.External.With = []bundle.Resource{
+		{Name: "fix.diff", Digest: map[string]string{"sha256": "ab"}},
+	}
+	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), b)
 	require.NoError(t, err)
 	i := images(t, r.Index)[1]
 	c, err := i.ConfigFile()
@@ -278,6 +282,7 @@ func TestBuildLabels(t *testing.T) {
 	require.Equal(t, "4.1.0", labels["org.opencontainers.image.version"])
 	require.Equal(t, r.Images[1].Base, labels["org.opencontainers.image.base.digest"])
 	require.Equal(t, "2023-11-14T22:13:20Z", labels["org.opencontainers.image.created"])
+	require.Equal(t, "fix.diff@sha256:ab", labels["observer-patch.extra-patches"])
 	require.Equal(t, "kept", labels["ours"])
 	require.NotContains(t, labels, "maintainer")
 	require.Empty(t, c.Author)
