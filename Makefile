@@ -48,7 +48,7 @@ build:
 
 ## binary-arm64: the tool for arm64; 'image' puts it into arm64 images (binary-amd64 likewise)
 binary-%:
-	CGO_ENABLED=0 GOARCH=$* $(GO) build $(STAMP) -o $(TOOL)-linux-$* ./cmd/observer-patch
+	CGO_ENABLED=0 GOOS=linux GOARCH=$* $(GO) build $(STAMP) -o $(TOOL)-linux-$* ./cmd/observer-patch
 
 # The cluster and image tests run the jars that this test builds with 'apply' and Gradle.
 jars: build gradle
@@ -137,6 +137,17 @@ broker-test: jars
 image-test: jars
 	ci/prerequisites containers >/dev/null || true # without containers the test says what it did not test
 	$(call CONTAINER_TEST,PatchedImageRuns)
+
+## interop-test: push an image to a real registry, and read it with crane, cosign and trivy; BUNDLE=DIR uses existing jars
+.PHONY: interop-test stock-lock
+interop-test: build $(if $(filter file,$(origin BUNDLE)),jars)
+	ci/prerequisites interop >/dev/null
+	PATH="$(CURDIR)/bin/tools:$$PATH" $(GO) test -tags interop -count 1 -v -run Interop ./internal/deploy/image \
+	  -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))"
+
+## stock-lock: add the Kafka jars of versions.lock to stock.lock, which doctor compares with
+stock-lock:
+	$(GO) run ./ci/stock lock
 
 ## login-test: every security protocol on a real broker, with a Kerberos server
 login-test:

@@ -37,11 +37,15 @@ running broker.`,
 				return err
 			}
 			defer home.Close()
+			stock, err := host.ReadStock(env.Data)
+			if err != nil {
+				return err
+			}
 			ids, err := dropPrivileges(home, asUser)
 			if err != nil {
 				return err
 			}
-			r, err := home.Diagnose(ids)
+			r, err := home.Diagnose(ids, stock)
 			if err != nil {
 				return err
 			}
@@ -83,6 +87,8 @@ func printReport(w io.Writer, f cmdutil.Format, r *host.Report) error {
 	}
 	if r.Patch != nil {
 		facts[3][1] = r.Patch.String()
+	} else if len(r.Modified) > 0 {
+		facts[3][1] = "unknown: the jars are not the release's"
 	}
 	for _, j := range r.Jars {
 		facts = append(facts, [2]string{"patched jar", j.Name})

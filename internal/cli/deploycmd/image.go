@@ -120,6 +120,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 	}
 	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
 	if !o.noBinary {
+		spec.Progress = env.Err
 		if spec.Binary, err = os.Executable(); err != nil {
 			return fmt.Errorf("locate this binary to add it to the image (--no-binary leaves it out): %w", err)
 		}
@@ -171,6 +172,9 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 		}
 		for _, name := range i.Unchanged {
 			fmt.Fprintf(&b, "    unchanged  %s (not a broker's)\n", name)
+		}
+		for _, warning := range i.Warnings {
+			fmt.Fprintf(&b, "    warning    %s\n", warning)
 		}
 		switch {
 		case i.Binary != "":

@@ -55,6 +55,8 @@ type Report struct {
 	Patch   *Patch `json:"patch"`
 	// Jars lists the patched jars.
 	Jars []PatchedJar `json:"jars"`
+	// Modified lists the Kafka jars that declare no patch but differ from the release.
+	Modified []string `json:"modified,omitempty"`
 	// Installation is "none", "installed" or "interrupted".
 	Installation string    `json:"installation"`
 	Findings     []Finding `json:"findings"`
@@ -76,8 +78,8 @@ func (r *Report) addFinding(s Severity, code, do, format string, args ...any) {
 }
 
 // Diagnose reports the installed patch and any inconsistencies, most severe first. It is read-only. For idsFile it
-// checks type, location and permissions, but not the content.
-func (h *Home) Diagnose(idsFile string) (*Report, error) {
+// checks type, location and permissions, but not the content. Unpatched Kafka jars are compared with stock.
+func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	if err := h.scan(); err != nil {
 		return nil, err
 	}
@@ -98,6 +100,7 @@ func (h *Home) Diagnose(idsFile string) (*Report, error) {
 	}
 	r.checkModules(h)
 	r.checkPatches()
+	r.checkStock(h, stock)
 	if err := r.checkBackups(h, i); err != nil {
 		return nil, err
 	}
@@ -131,10 +134,17 @@ func (r *Report) checkModules(h *Home) {
 		allRead = false
 	}
 	core, metadata := h.filesWith(coreClass), h.filesWith(metadataClass)
-	for _, m := range []struct {
+	type module struct {
 		name  string
 		files []libFile
-	}{{"core", core}, {"metadata", metadata}} {
+	}
+	modules := []module{{"core", core}, {"metadata", metadata}}
+	for _, f := range h.files {
+		if f.patch != nil && len(f.classes) > 0 && !f.classes[coreClass] && !f.classes[metadataClass] {
+			modules = append(modules, module{strings.TrimSuffix(f.name, ".jar"), []libFile{f}})
+		}
+	}
+	for _, m := range modules {
 		if len(m.files) == 1 { // another file may shadow just a subset of its classes
 			m.files = h.filesWith(slices.Collect(maps.Keys(m.files[0].classes))...)
 		}

@@ -23,7 +23,9 @@ func (s *fixture) diagnoseWith(ids string) *host.Report {
 	h, err := host.Open(s.home)
 	require.NoError(s.t, err)
 	defer h.Close()
-	r, err := h.Diagnose(ids)
+	stock, err := hosttest.Stock(s.t.TempDir())
+	require.NoError(s.t, err)
+	r, err := h.Diagnose(ids, stock)
 	require.NoError(s.t, err)
 	return r
 }
@@ -102,13 +104,13 @@ func TestDoctorFindings(t *testing.T) {
 		}}, ids, []string{"error half-patched", "error changed-since"}},
 		"a second core": {[]func(*fixture){func(s *fixture) {
 			require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), hosttest.Release()[hosttest.Core], repackTime))
-		}}, ids, []string{"error duplicate-jar"}},
+		}}, ids, []string{"error duplicate-jar", "note unknown-release"}},
 		"a jar of another release": {
 			[]func(*fixture){
 				installed, func(s *fixture) {
 					require.NoError(s.t, os.Rename(s.lib(hosttest.Core), s.lib("kafka_2.13-4.1.1.jar")))
 				},
-			}, ids, []string{"error other-release", "error changed-since"},
+			}, ids, []string{"error other-release", "error changed-since", "note unknown-release"},
 		},
 		"no metadata": {
 			[]func(*fixture){
@@ -173,5 +175,20 @@ func TestDoctorFindings(t *testing.T) {
 			assert.Equal(t, c.want, codes(s.diagnoseWith(filepath.Join(s.dir, c.ids))))
 			assert.Equal(t, before, s.snapshot(), "doctor changes nothing")
 		})
+	}
+}
+
+func TestDoctorReportsHandBuiltJars(t *testing.T) {
+	for name, original := range map[string]string{
+		hosttest.Core: hosttest.Core, hosttest.Clients: hosttest.Clients,
+		"kafka_2.13-4.1.0-SNAPSHOT.jar": hosttest.Core, "core.jar": hosttest.Core,
+	} {
+		s, contents := newFixture(t), hosttest.Release()[original]
+		require.NoError(t, os.Remove(s.lib(original)))
+		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
+		assert.Empty(t, codes(s.diagnose()), "%s is only repackaged", name)
+		contents["kafka/Observer.class"] = "x"
+		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
+		assert.Equal(t, []string{"warning modified-jar"}, codes(s.diagnose()), name)
 	}
 }

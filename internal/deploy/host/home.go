@@ -32,11 +32,12 @@ type Home struct {
 
 // libFile is a class path entry in libs: a jar, whatever its extension, or a directory.
 type libFile struct {
-	name    string
-	patch   *Patch // nil if unpatched
-	link    bool   // is a symlink
-	readErr error  // non-nil if unreadable
-	classes map[string]bool
+	name      string
+	patch     *Patch // nil if unpatched
+	link      bool   // is a symlink
+	readErr   error  // non-nil if unreadable
+	classes   map[string]bool
+	directory bool
 }
 
 // Open opens the Kafka home at dir, which contains bin, config and libs. The error is [errkind.Invalid] if dir is
@@ -89,6 +90,7 @@ func (h *Home) scan() error {
 		f := libFile{name: e.Name(), link: e.Type()&fs.ModeSymlink != 0}
 		dir := filepath.Join(h.Libs, f.name)
 		if info, err := os.Stat(dir); err == nil && info.IsDir() {
+			f.directory = true
 			f.classes, f.readErr = directoryClasses(dir)
 			h.files = append(h.files, f)
 			continue

@@ -81,11 +81,15 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 	return parsed, nil
 }
 
-func (r Registry) options(ctx context.Context) []remote.Option {
+func (r Registry) transport() http.RoundTripper {
 	transport := remote.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = cmp.Or(r.Timeout, 2*time.Minute)
+	return transport
+}
+
+func (r Registry) options(ctx context.Context) []remote.Option {
 	return []remote.Option{
-		remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithTransport(transport),
+		remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithTransport(r.transport()),
 	}
 }
 

@@ -2,6 +2,7 @@ package image
 
 import (
 	"archive/tar"
+	"context"
 	"crypto/sha256"
 	"debug/elf"
 	"fmt"
@@ -19,9 +20,14 @@ const binaryPath = "usr/local/bin/observer-patch"
 var binaryModTime = time.Date(1980, 2, 1, 0, 0, 0, 0, time.UTC)
 
 // addBinary adds the observer-patch binary if one is available for the platform.
-func (s Spec) addBinary(top layerBuilder, m *PlatformImage) error {
+func (s Spec) addBinary(ctx context.Context, top layerBuilder, m *PlatformImage) error {
 	if s.Binary == "" {
 		return nil
+	}
+	if s.Progress != nil {
+		if err := CrossCompile(ctx, s.Binary, m.Platform, s.Progress); err != nil {
+			return err
+		}
 	}
 	file := findBinary(s.Binary, m.Platform)
 	if file == "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path"
@@ -35,6 +36,8 @@ type Spec struct {
 	Libs []string
 	// Binary is the path of an observer-patch binary to include. Optional.
 	Binary string
+	// Progress receives the output of [CrossCompile]. If it is nil, only existing binaries are used.
+	Progress io.Writer
 	// Tool is the observer-patch version recorded in the provenance.
 	Tool string
 	// Temp is a scratch directory that must outlive the Result.
@@ -63,6 +66,8 @@ type PlatformImage struct {
 	Binary string `json:"program,omitempty"`
 	// BinarySHA256 is the hex digest of that binary.
 	BinarySHA256 string `json:"programSha256,omitempty"`
+	// Warnings describe properties of the base that may affect a broker at run time.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Result is a multi-platform index and its attachments.
@@ -194,11 +199,15 @@ func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, t
 			m.Jars = append(m.Jars, Jar{Path: "/" + name, Before: row.Before, After: row.After})
 		}
 	}
-	for _, name := range stale {
-		top.remove(name)
-		m.Removed = append(m.Removed, "/"+name)
+	config, err := base.ConfigFile()
+	if err != nil {
+		return nil, err
 	}
-	if err := s.addBinary(top, m); err != nil {
+	replaceCDSArchives(top, m, stale, config.Config)
+	if err := s.checkLibc(below, m); err != nil {
+		return nil, err
+	}
+	if err := s.addBinary(ctx, top, m); err != nil {
 		return nil, err
 	}
 	return top.write(filepath.Join(temp, "layer.tar.gz"))

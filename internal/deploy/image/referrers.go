@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	cdx "github.com/CycloneDX/cyclonedx-go"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -22,6 +23,9 @@ const (
 	plainType      = "text/plain; charset=utf-8"
 )
 
+const sbomScope = "Covers the patched jars and the dependencies that they were built against. It omits the base " +
+	"image's operating system, JDK and other jars, and the observer-patch binary: scan the image itself for those."
+
 // imageBuildType is the SLSA buildType of an image.
 const imageBuildType = "urn:observer-patch:build:image:1"
 
@@ -38,7 +42,14 @@ func (s Spec) attach(r *Result) error {
 	if err != nil {
 		return err
 	}
-	if err := s.addReferrer(r, subject, SBOMType, nil, bundle.SBOMFile); err != nil {
+	sbom, err := s.Bundle.DistributionSBOM(bundle.Distribution{
+		Type: cdx.ComponentTypeContainer, Name: "observer-patch-image", Base: r.Images[len(r.Images)-1].Base,
+		Scope: sbomScope,
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.addReferrer(r, subject, SBOMType, map[string][]byte{bundle.SBOMFile: sbom}, bundle.SBOMFile); err != nil {
 		return err
 	}
 	if err := s.addReferrer(r, subject, ProvenanceType, map[string][]byte{"image." + bundle.ProvenanceFile: statement},
@@ -74,9 +85,15 @@ func (s Spec) addReferrer(
 	if len(files) == 0 {
 		return fmt.Errorf("bundle %s has none of %v", s.Bundle.Dir, names)
 	}
+	// Validators compare the platform in the config with that in the index; see newIndex.
+	a, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		OS: "unknown", Architecture: "unknown", RootFS: v1.RootFS{Type: "layers"},
+	})
+	if err != nil {
+		return err
+	}
 	// The config media type doubles as the artifact type (OCI image spec, "Guidelines for Artifact Usage").
-	a, err := mutate.Append(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
-		artifactType), files...)
+	a, err = mutate.Append(mutate.ConfigMediaType(mutate.MediaType(a, types.OCIManifestSchema1), artifactType), files...)
 	if err != nil {
 		return err
 	}

@@ -3,18 +3,14 @@ package image
 import (
 	"archive/tar"
 	"bytes"
-	"context"
-	"crypto/ecdsa"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/partial"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/google/renameio/v2"
 )
@@ -158,42 +154,4 @@ func (a archive) file(name string, size int64, content io.Reader) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
-}
-
-// Push uploads the images and attachments to ref and returns the digest reference. Registries without the referrers
-// API get fallback tags. If key is non-nil, the index and each image are signed, since a policy may verify either.
-func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *ecdsa.PrivateKey) (string, error) {
-	to, err := registry.parse(ref)
-	if err != nil {
-		return "", err
-	}
-	// Push sequentially: concurrent updates of a fallback tag would lose referrers.
-	for _, i := range slices.Concat(r.images, r.attachments) {
-		digest, err := i.Digest()
-		if err != nil {
-			return "", err
-		}
-		if err := remote.Write(to.Context().Digest(digest.String()), i, registry.options(ctx)...); err != nil {
-			return "", fmt.Errorf("push %s: %w", ref, withLoginHint(err))
-		}
-	}
-	if err := remote.WriteIndex(to, r.Index, registry.options(ctx)...); err != nil {
-		return "", fmt.Errorf("push %s: %w", ref, withLoginHint(err))
-	}
-	if key != nil {
-		signed := []interface{ Digest() (v1.Hash, error) }{r.Index}
-		for _, i := range r.images {
-			signed = append(signed, i)
-		}
-		for _, i := range signed {
-			digest, err := i.Digest()
-			if err == nil {
-				err = sign(ctx, key, to, digest, registry.options(ctx))
-			}
-			if err != nil {
-				return "", fmt.Errorf("sign %s: %w", ref, err)
-			}
-		}
-	}
-	return to.Context().Digest(r.Digest).String(), nil
 }

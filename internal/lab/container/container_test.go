@@ -43,7 +43,7 @@ func TestPatchedImageRuns(t *testing.T) {
 		requirePatched(t, base, name, home)
 		b := start(t, name)
 		b.requireRecompression(t)
-		require.NotContains(t, b.logs(t), "[warning][cds]")
+		require.NotContains(t, b.logs(t), "][cds")
 	})
 
 	t.Run("a directory below opt", func(t *testing.T) {
@@ -114,8 +114,9 @@ func derive(t *testing.T, from, name, lines string) string {
 // requireSameFiles asserts that the image preserves its base's files, owners and modes, except for CDS archives.
 func requireSameFiles(t *testing.T, base, name, home string) {
 	t.Helper()
-	before := slices.DeleteFunc(files(t, base, home), func(line string) bool { return strings.Contains(line, ".jsa ") })
-	require.Equal(t, before, files(t, name, home))
+	isArchive := func(line string) bool { return strings.Contains(line, ".jsa ") }
+	before := slices.DeleteFunc(files(t, base, home), isArchive)
+	require.Equal(t, before, slices.DeleteFunc(files(t, name, home), isArchive))
 }
 
 // requirePatched verifies a patched image and removes it on cleanup.

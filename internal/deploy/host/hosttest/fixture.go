@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/proof"
 )
@@ -110,6 +112,15 @@ func MakeHome(dir string) error {
 	}
 	return os.WriteFile(filepath.Join(dir, "config", "server.properties"),
 		[]byte("process.roles=broker,controller\n"), 0o644)
+}
+
+// Stock returns the digests of the jars of [Release]. It writes them to the scratch directory dir.
+func Stock(dir string) (host.Stock, error) {
+	stock, err := host.Stock{}, MakeHome(dir)
+	for name := range Release() {
+		err = errors.Join(err, stock.Add(name, filepath.Join(dir, "libs", name)))
+	}
+	return stock, err
 }
 
 // MakeBundle creates a bundle in dir that is compatible with [MakeHome]. It includes proof.json only if proven is

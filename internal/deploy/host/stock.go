@@ -1,0 +1,104 @@
+package host
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/jvm/jar"
+)
+
+// StockFile is the name of the lock file that holds a [Stock].
+const StockFile = "stock.lock"
+
+// Stock maps the file names of published Kafka jars to a hex SHA-256 over their class files. File digests would not do:
+// upstream packages its tarball and its Maven artifacts separately, so timestamps and manifests may differ.
+type Stock map[string]string
+
+// ReadStock parses stock.lock in fsys. A missing file yields an empty Stock.
+func ReadStock(fsys fs.FS) (Stock, error) {
+	text, err := fs.ReadFile(fsys, StockFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	s := Stock{}
+	for line := range strings.Lines(string(text)) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		fields := strings.Fields(line)
+		if len(fields) != 2 || len(fields[0]) != 2*sha256.Size {
+			return nil, fmt.Errorf("%s: expected a SHA-256 and a file name, found %q", StockFile, line)
+		}
+		s[fields[1]] = fields[0]
+	}
+	return s, nil
+}
+
+// Add records the jar at path under name.
+func (s Stock) Add(name, path string) error {
+	return jar.Inspect(path, func(j jar.Reader) (err error) {
+		s[name], err = classesDigest(j)
+		return err
+	})
+}
+
+// Format returns the content of stock.lock, sorted by name.
+func (s Stock) Format() []byte {
+	text := []byte("# Digests of the classes in Kafka's published jars, for doctor. Written by \"make stock-lock\".\n")
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		text = fmt.Appendf(text, "%s  %s\n", s[name], name)
+	}
+	return text
+}
+
+func classesDigest(j jar.Reader) (string, error) {
+	sum := sha256.New()
+	for _, name := range slices.Sorted(slices.Values(j.Names())) {
+		if !strings.HasSuffix(name, ".class") {
+			continue
+		}
+		content, err := j.Read(name)
+		if err != nil {
+			return "", err
+		}
+		fmt.Fprintf(sum, "%x %q\n", sha256.Sum256(content), name)
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil)), nil
+}
+
+// checkStock reports Kafka jars that declare no patch, yet differ from the release.
+func (r *Report) checkStock(h *Home, stock Stock) {
+	const remedy = "take it from the release's archive; add changes of your own with 'observer-patch build --with-patch'"
+	version, _, _ := strings.Cut(r.Release, "-")
+	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == ""
+	if unknownRelease {
+		r.addFinding(Note, "unknown-release", "update observer-patch",
+			"the jars were not compared with Kafka %s, whose digests this binary does not have", r.Release)
+		return
+	}
+	published := slices.Collect(maps.Values(stock))
+	for _, f := range h.files {
+		want, known := stock[f.name]
+		if f.patch != nil || f.readErr != nil || f.directory || !known && !f.classes[coreClass] && !f.classes[metadataClass] {
+			continue
+		}
+		var digest string
+		err := h.inspect(&f, func(j jar.Reader) (err error) {
+			digest, err = classesDigest(j)
+			return err
+		})
+		switch {
+		case err != nil:
+			r.addFinding(Error, "damaged-jar", "take it from the release's archive", "%s cannot be read: %v", f.name, err)
+		case known && digest != want, !slices.Contains(published, digest): // a stock jar may have been renamed
+			r.Modified = append(r.Modified, f.name)
+			r.addFinding(Warning, "modified-jar", remedy,
+				"%s is not the release's jar: its classes differ, and observer-patch did not build it", f.name)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package image
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"syscall"
+)
+
+// CrossCompile builds the sibling of binary that [Build] adds to an image for platform, by running 'make binary-ARCH'
+// with its output sent to progress. It does nothing unless binary is in the bin directory of a checkout that belongs
+// to the current user, and the sibling is needed and is missing or older than binary.
+func CrossCompile(ctx context.Context, binary, platform string, progress io.Writer) error {
+	root := filepath.Dir(filepath.Dir(binary))
+	if _, ok := machines[platform]; !ok || filepath.Base(filepath.Dir(binary)) != "bin" || !isOwnCheckout(root) {
+		return nil
+	}
+	own, err := os.Stat(binary)
+	if err != nil {
+		return err
+	}
+	if found, err := os.Stat(findBinary(binary, platform)); err == nil && !found.ModTime().Before(own.ModTime()) {
+		return nil
+	}
+	fmt.Fprintf(progress, "Compiling observer-patch for %s; the first time takes a few minutes\n", platform)
+	cmd := exec.CommandContext(ctx, "make", "-s", "-f", "Makefile", "binary-"+path.Base(platform))
+	cmd.Dir, cmd.Stdout, cmd.Stderr = root, progress, progress
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s in %s: %w; --no-binary builds the image without observer-patch", cmd, root, err)
+	}
+	return nil
+}
+
+// isOwnCheckout reports whether root holds this project's sources, and another user cannot have planted them.
+func isOwnCheckout(root string) bool {
+	for _, name := range []string{".", "Makefile", "cmd/observer-patch"} {
+		info, err := os.Stat(filepath.Join(root, name))
+		if err != nil || info.Mode().Perm()&0o002 != 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,124 @@
+package image
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+)
+
+// Push uploads the images and attachments to ref and returns the digest reference. Registries without the referrers
+// API get fallback tags. If key is non-nil, the index and each image are signed, since a policy may verify either.
+//
+// Each tag is written at most once, as registries with immutable tags require. ref is written last, so it never names
+// an image whose signature or attachments are missing.
+func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *ecdsa.PrivateKey) (string, error) {
+	to, err := registry.parse(ref)
+	if err != nil {
+		return "", err
+	}
+	if err := r.push(ctx, to, registry, key); err != nil {
+		return "", fmt.Errorf("push %s: %w", ref, withLoginHint(err))
+	}
+	return to.Context().Digest(r.Digest).String(), nil
+}
+
+func (r *Result) push(ctx context.Context, to name.Reference, registry Registry, key *ecdsa.PrivateKey) error {
+	repo, options := to.Context(), registry.options(ctx)
+	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{registry.transport()}))
+	for _, i := range slices.Concat(r.images, r.attachments) { // subjects precede their referrers
+		digest, err := i.Digest()
+		if err != nil {
+			return err
+		}
+		if err := remote.Write(repo.Digest(digest.String()), i, upload...); err != nil {
+			return err
+		}
+	}
+	digests := []string{r.Digest}
+	for _, i := range r.Images {
+		if err := r.pushReferrers(repo.Digest(i.Digest), options); err != nil {
+			return fmt.Errorf("list the attachments of %s: %w", i.Platform, err)
+		}
+		digests = append(digests, i.Digest)
+	}
+	if key != nil {
+		if err := remote.WriteIndex(repo.Digest(r.Digest), r.Index, upload...); err != nil {
+			return err
+		}
+		for _, digest := range digests {
+			hash, err := v1.NewHash(digest)
+			if err == nil {
+				err = sign(ctx, key, to, hash, options)
+			}
+			if err != nil {
+				return fmt.Errorf("sign %s: %w", digest, err)
+			}
+		}
+	}
+	return remote.WriteIndex(to, r.Index, upload...)
+}
+
+// pushReferrers adds the attachments of subject that the registry does not list to the fallback tag, in one write (OCI
+// distribution spec, "Referrers Tag Schema").
+func (r *Result) pushReferrers(subject name.Digest, options []remote.Option) error {
+	index, err := remote.Referrers(subject, options...)
+	if err != nil {
+		return err
+	}
+	listed, err := index.IndexManifest()
+	if err != nil {
+		return err
+	}
+	all := slices.Clone(listed.Manifests)
+	for _, a := range r.attachments {
+		m, err := a.Manifest()
+		if err != nil {
+			return err
+		}
+		d, err := partial.Descriptor(a)
+		if err != nil {
+			return err
+		}
+		present := slices.ContainsFunc(all, func(e v1.Descriptor) bool { return e.Digest == d.Digest })
+		if m.Subject.Digest.String() == subject.DigestStr() && !present {
+			d.ArtifactType, d.Annotations = string(m.Config.MediaType), m.Annotations
+			all = append(all, *d)
+		}
+	}
+	if len(all) == len(listed.Manifests) {
+		return nil
+	}
+	tag := subject.Context().Tag(strings.Replace(subject.DigestStr(), ":", "-", 1))
+	return remote.Put(tag, referrersIndex(all), options...)
+}
+
+// referrersIndex is the manifest under a fallback tag.
+type referrersIndex []v1.Descriptor
+
+func (referrersIndex) MediaType() (types.MediaType, error) { return types.OCIImageIndex, nil }
+
+func (r referrersIndex) RawManifest() ([]byte, error) {
+	return json.Marshal(v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: r})
+}
+
+// noFallbackTags answers go-containerregistry's probe for the referrers API with success. The library would otherwise
+// rewrite the fallback tag after each attachment, and its option to disable that makes the push fail.
+type noFallbackTags struct{ http.RoundTripper }
+
+func (t noFallbackTags) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodGet && path.Base(path.Dir(r.URL.Path)) == "referrers" {
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+	}
+	return t.RoundTripper.RoundTrip(r)
+}

@@ -1,0 +1,90 @@
+package image
+
+import (
+	"archive/tar"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"observer-patch/internal/deploy/tartree"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+// replaceCDSArchives replaces stale class data sharing archives with links to the JDK's default archive. Start scripts
+// name them in -XX:SharedArchiveFile; if that file is missing, the JVM disables sharing, and Java 25 logs an error.
+func replaceCDSArchives(top layerBuilder, m *PlatformImage, stale []string, config v1.Config) {
+	target := defaultCDSArchive(top.base, config.Env)
+	for _, name := range stale {
+		m.Removed = append(m.Removed, "/"+name)
+		if target == "" || slices.Contains(stale, target) {
+			top.remove(name)
+			m.Warnings = append(m.Warnings, "found no default CDS archive of the JDK to replace /"+name+
+				"; Java 25 logs a harmless [error][cds] unless you remove -XX:SharedArchiveFile from the start script")
+			continue
+		}
+		h := *top.base[name]
+		h.Typeflag, h.Linkname, h.Mode = tar.TypeSymlink, "/"+target, 0o777
+		top.add(name, h, nil)
+	}
+}
+
+// defaultCDSArchive returns the default archive (JEP 341) of the JVM that Kafka's scripts start: the one in JAVA_HOME,
+// or else on PATH. It returns "" if there is none.
+func defaultCDSArchive(files tartree.Tree, env []string) string {
+	dirs := []string{"/usr/local/bin", "/usr/bin"}
+	for _, variable := range env {
+		key, value, _ := strings.Cut(variable, "=")
+		if key == "JAVA_HOME" && value != "" {
+			dirs = []string{value + "/bin"}
+			break
+		}
+		if key == "PATH" {
+			dirs = strings.Split(value, ":")
+		}
+	}
+	for _, dir := range dirs {
+		if java := files.Resolve(dir + "/java"); files[java] != nil {
+			if archive := files.Resolve(path.Join(java, "../../lib/server/classes.jsa")); files[archive] != nil {
+				return archive
+			}
+			break
+		}
+	}
+	return ""
+}
+
+// checkLibc warns about native libraries that need glibc if the base has only musl. gcompat counts as glibc, because
+// it installs that loader.
+func (s Spec) checkLibc(files tartree.Tree, m *PlatformImage) error {
+	var musl, glibc bool
+	for name := range files {
+		musl = musl || strings.HasPrefix(path.Base(name), "ld-musl-")
+		glibc = glibc || strings.HasPrefix(path.Base(name), "ld-linux")
+	}
+	if !musl || glibc {
+		return nil
+	}
+	var natives bundle.Natives
+	if err := json.Unmarshal(s.Bundle.Files[bundle.NativesFile], &natives); err != nil {
+		return fmt.Errorf("%s of %s: %w", bundle.NativesFile, s.Bundle.Dir, err)
+	}
+	maps.DeleteFunc(natives, func(coordinates string, libraries []jar.Native) bool {
+		has := func(libc string) bool {
+			return slices.ContainsFunc(libraries, func(n jar.Native) bool {
+				return n.Libc == libc && n.Machine == machines[m.Platform].String()
+			})
+		}
+		return !has("glibc") || has("musl") || !strings.Contains(coordinates, ":")
+	})
+	if len(natives) > 0 {
+		m.Warnings = append(m.Warnings, fmt.Sprintf("the base has musl, but the native libraries of %s need glibc and "+
+			"may fail to load; add gcompat to the base, or use one with glibc", strings.Join(natives.Artifacts(), ", ")))
+	}
+	return nil
+}

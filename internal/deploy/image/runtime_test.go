@@ -1,0 +1,65 @@
+package image_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+func TestBuildLinksDefaultCDSArchive(t *testing.T) {
+	r, err := makeImage(t, baseWith(t, append(stockFiles(t, "libs"),
+		file{name: "kafka.jsa", content: []byte(hosttest.Core)},
+		file{name: "usr/bin/java", link: "/jdk25/bin/java"}, file{name: "jdk25/bin/java"},
+		file{name: "jdk17/lib/server/classes.jsa"}, file{name: "jdk25/lib/server/classes.jsa"})), newBundle(t))
+	require.NoError(t, err)
+	require.Empty(t, r.Images[0].Warnings)
+	require.Equal(t, "/jdk25/lib/server/classes.jsa", flatten(t, images(t, r.Index)[0])["kafka.jsa"].Linkname)
+}
+
+func TestBuildWarnsAboutMusl(t *testing.T) {
+	b := newBundle(t)
+	b.Files[bundle.NativesFile] = []byte(`{"org.lz4:lz4-java:1.8.0": [
+		{"machine": "EM_AARCH64", "libc": "glibc"},
+		{"machine": "EM_X86_64", "libc": "glibc"}, {"machine": "EM_X86_64", "libc": "musl"}]}`)
+	files := append(stockFiles(t, "libs"), file{name: "lib/ld-musl-aarch64.so.1"})
+	r, err := makeImage(t, baseWith(t, files), b)
+	require.NoError(t, err)
+	require.Empty(t, r.Images[0].Warnings)
+	require.Contains(t, strings.Join(r.Images[1].Warnings, "\n"), "lz4-java need glibc")
+
+	r, err = makeImage(t, baseWith(t, append(files, file{name: "lib/ld-linux-aarch64.so.1"})), b)
+	require.NoError(t, err)
+	require.Empty(t, r.Images[1].Warnings, "gcompat")
+}
+
+func TestBuildAcceptsPluginsUnlessTheyShadow(t *testing.T) {
+	files := stockFiles(t, "libs")
+	files = append(files, file{name: "libs/plugin/" + hosttest.Core, content: jar(t, files, hosttest.Core).content},
+		file{name: "libs/agent.jar", content: append([]byte("#!/bin/sh\n"), repackJar(t, hosttest.Contents{"A": ""})...)})
+	_, err := makeImage(t, baseWith(t, files), newBundle(t))
+	require.NoError(t, err)
+	_, err = makeImage(t, baseWith(t, append(files, file{name: "libs/plugin/kafka/Kafka.class"})), newBundle(t))
+	require.ErrorContains(t, err, "2 files with the classes")
+}
+
+func TestCrossCompileOnlyInOwnCheckout(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{
+		"bin/observer-patch": {}, "cmd/observer-patch/main.go": {},
+		"Makefile": {Data: []byte("binary-arm64:\n\techo compiled\n")},
+	}))
+	for mode, want := range map[os.FileMode]bool{0o755: true, 0o777: false} {
+		require.NoError(t, os.Chmod(root, mode))
+		var out strings.Builder
+		require.NoError(t, image.CrossCompile(t.Context(), filepath.Join(root, "bin/observer-patch"), "linux/arm64", &out))
+		require.Equal(t, want, strings.Contains(out.String(), "compiled"), mode)
+	}
+}
