@@ -177,6 +177,11 @@ matrix: build
 relock: build
 	ci/relock $(TOOL)
 
+## extra-patches: build and verify a change to every source file, and to COUNT single files per release; about an hour
+.PHONY: extra-patches
+extra-patches: gradle
+	$(GO) test -tags extra -timeout 6h -count 1 -v -run ExtraPatch ./internal/pipeline -seed $(or $(SEED),1) -files $(or $(COUNT),10) $(ARGS)
+
 ## build-lab: the fault injection binary, bin/observer-lab
 .PHONY: build-lab
 build-lab:

@@ -2,6 +2,8 @@
 // renders the result as a unified diff.
 package patch
 
+import "strings"
+
 // Lines is a range of lines. First is 1-based; an empty range is the insertion point before First.
 type Lines struct{ First, Count int }
 
@@ -28,3 +30,6 @@ type Tree struct{ Files []File }
 
 // Deleted reports whether the patch deletes the file. Its After is then empty, and so compiles to no class.
 func (f File) Deleted() bool { return len(f.Before) > 0 && len(f.After) == 0 }
+
+// IsHook reports whether the edit belongs to the observer patch rather than to a user's diff.
+func (e Edit) IsHook() bool { return !strings.Contains(e.Owner, "#") }

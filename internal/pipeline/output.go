@@ -50,6 +50,9 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
+	if b.direct != nil && !b.Source.HasBuild {
+		in.Tree = treeOf(b.direct) // the generated build has to include the modules of dependents
+	}
 	if len(b.Source.Skipped) > 0 {
 		b.Log.Warn("skipped paths that are not regular files", "paths", b.Source.Skipped)
 	}

@@ -93,6 +93,8 @@ type Build struct {
 	Plan *patch.Plan
 	// GradleClasses counts the classes from Gradle that were compared with those in the jars.
 	GradleClasses int
+	// InliningUnchecked is that of [compile.Result], unless Gradle compiled all of core.
+	InliningUnchecked bool
 	// MatchesLock is false if [Pipeline.Outputs] has nothing to compare the jars with.
 	MatchesLock bool
 	// Files has the content of every file of the bundle, by name.
@@ -110,6 +112,7 @@ func (p *Pipeline) Start(target release.Target) *Build {
 	b := &Build{config: p}
 	b.Target, b.Tool, b.Log = target, p.Tool, p.Log
 	b.ExtraPatches, b.CustomPatch, b.SkipUnpatched = p.ExtraPatches, p.CustomPatch != nil, p.SkipProof
+	b.ExtraNames = p.ExtraPatches.Names()
 	return b
 }
 

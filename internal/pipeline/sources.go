@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/drift"
@@ -12,10 +13,10 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
-// Sources returns the tree of a release, with every module that the configured patches touch. If an untested
+// Sources returns the tree of a release, with every module that the configured patches affect. If an untested
 // release has no sources, the [*upstream.UnavailableError] describes what its jars reveal.
 func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree, error) {
-	tree, err := p.Upstream.Sources(ctx, r, p.extraSources(r)...)
+	tree, err := p.Upstream.Sources(ctx, r, p.scope())
 	if unavailable, ok := errors.AsType[*upstream.UnavailableError](err); ok && r.Status == release.Untested {
 		if changes, err := p.UpstreamChanges(ctx, r); err == nil {
 			unavailable.Note = "Its jars are published. " + changes.Summary()
@@ -24,20 +25,14 @@ func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree
 	return tree, err
 }
 
-// extraSources returns the sources jars that the user's patch needs beyond core and metadata.
-func (p *Pipeline) extraSources(r release.Release) (jars []maven.Coordinates) {
-	diffs := p.ExtraPatches.Text()
-	if p.CustomPatch != nil {
-		diffs = p.CustomPatch.Text
+// scope returns the modules that the configured patches can affect.
+func (p *Pipeline) scope() upstream.Scope {
+	unhooked := func(module string) bool { return module != "core" && module != "metadata" }
+	if len(p.ExtraPatches) > 0 ||
+		p.CustomPatch != nil && slices.ContainsFunc(compile.ModulesIn(p.CustomPatch.Text), unhooked) {
+		return upstream.AllModules
 	}
-	for _, module := range compile.ModulesIn(diffs) {
-		if module != "core" && module != "metadata" {
-			jar := maven.ModuleJar(r, compile.ArtifactOf(module, r.Scala[0]))
-			jar.Classifier = "sources"
-			jars = append(jars, jar)
-		}
-	}
-	return jars
+	return upstream.HookedModules
 }
 
 // UpstreamChanges compares the published jars of an untested release with those of the supported release before

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -20,6 +21,7 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/release"
 )
@@ -82,6 +84,9 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	b.Scala = pins.Scalac[b.Target.Scala]
 	want := b.config.JDK
 	want.Oldest, want.Scalac = pins.Javac, b.Scala
+	if len(b.ExtraPatches) > 0 {
+		want.Preferred = b.Target.Release.UpstreamJDK()
+	}
 	if b.JDK, err = toolchain.FindJDK(want); err != nil {
 		return fmt.Errorf("%s: %w", b.Target, err)
 	}
@@ -103,6 +108,15 @@ func (b *Build) resolveLibraries(ctx context.Context) (err error) {
 	if b.Classpath, err = client.Artifacts(ctx, t.Release, "classpath/"+t.Scala); err != nil {
 		return err
 	}
+	pins, err := client.Pins(ctx, t.Release)
+	if err != nil {
+		return err
+	}
+	if b.config.scope() == upstream.AllModules && pins.Uses[release.ExtraClasspath] != nil {
+		if b.ExtraClasspath, err = client.Artifacts(ctx, t.Release, release.ExtraClasspath); err != nil {
+			return err
+		}
+	}
 	b.Scalac, err = client.Artifacts(ctx, t.Release, "scalac/"+t.Scala)
 	return err
 }
@@ -114,7 +128,7 @@ func (b *Build) checkDirectory(ctx context.Context) error {
 	if client.Dir == "" || r.Status == release.Untested {
 		return nil
 	}
-	locked, err := client.Fetch(ctx, r, b.config.extraSources(r)...)
+	locked, err := client.Fetch(ctx, r, b.config.scope())
 	if err != nil {
 		return err
 	}
@@ -143,11 +157,16 @@ func (b *Build) compile(ctx context.Context) error {
 			Options: *b.gradleOptions, Tree: b.Source, CacheDir: cacheDir, Offline: b.config.Upstream.Offline,
 		})
 	}
-	results, err := compileAll(ctx, compilers, b.Inputs)
+	run := compileAll
+	if len(b.ExtraPatches) > 0 {
+		run = compileInTurn
+	}
+	results, err := run(ctx, compilers, b.Inputs)
 	if err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
 	}
 	b.direct, b.Unconfined = results[0], results[0].Unconfined
+	b.InliningUnchecked = b.direct.InliningUnchecked && b.gradleOptions == nil
 	if len(b.Unconfined) > 0 {
 		b.Log.Warn("this system cannot fully sandbox the compilers", "retained", strings.Join(b.Unconfined, ", "))
 	}
@@ -179,6 +198,28 @@ func compileAll(ctx context.Context, compilers []compile.Compiler, in compile.In
 	return results, cmp.Or(err, gradleErr)
 }
 
+// compileInTurn is like compileAll, but adds the dependents that one compiler finds to the tree of the next.
+func compileInTurn(ctx context.Context, compilers []compile.Compiler, in compile.Inputs) ([]*compile.Result, error) {
+	var results []*compile.Result
+	for _, compiler := range compilers {
+		result, err := compiler.Compile(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		results, in.Tree = append(results, result), treeOf(result)
+	}
+	return results, nil
+}
+
+// treeOf returns the files whose classes a result has: the patched ones and their dependents.
+func treeOf(result *compile.Result) (tree patch.Tree) {
+	for _, m := range result.Modules {
+		tree.Files = append(tree.Files, m.Files...)
+	}
+	slices.SortFunc(tree.Files, func(a, b patch.File) int { return strings.Compare(a.Path, b.Path) })
+	return tree
+}
+
 func (b *Build) verify(context.Context) (err error) {
 	if err := b.prove(); err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
@@ -192,10 +233,13 @@ func (b *Build) verify(context.Context) (err error) {
 func (b *Build) prove() (err error) {
 	modules, jars := b.direct.Modules, b.JarPaths()
 	if !b.config.SkipProof {
-		if err := proof.CheckLinkage(modules, b.Classpath); err != nil {
+		if err := proof.CheckLinkage(modules, slices.Concat(b.Classpath, b.ExtraClasspath)); err != nil {
 			return err
 		}
 		if b.Verdict, err = proof.Prove(modules, jars, bundle.PropertiesEntry); err != nil {
+			return err
+		}
+		if err := b.checkLevel(); err != nil {
 			return err
 		}
 	}
@@ -203,6 +247,31 @@ func (b *Build) prove() (err error) {
 		b.GradleClasses, err = proof.CompareGradle(modules, b.whole.Modules, jars)
 	}
 	return err
+}
+
+// checkLevel accepts the weaker level of the proof only for pinned sources, and records what the full one needs.
+func (b *Build) checkLevel() error {
+	classes, r := b.Verdict.Unreproduced(), b.Target.Release
+	if len(classes) == 0 {
+		return nil
+	}
+	usable, err := toolchain.JDKRequirement{Scalac: b.Scala}.Majors()
+	if err != nil {
+		return err
+	}
+	switch jdk := r.UpstreamJDK(); {
+	case jdk == b.JDK.Major:
+		b.Verdict.FullLevel = "no JDK is known to give the full level"
+	case slices.Contains(usable, jdk):
+		b.Verdict.FullLevel = fmt.Sprintf("for the full level, try upstream's JDK %d (--jdk DIR)", jdk)
+	default:
+		b.Verdict.FullLevel = fmt.Sprintf("the full level needs upstream's JDK %d, which this tool does not support", jdk)
+	}
+	if r.Status == release.Untested {
+		return errkind.Integrity.Errorf("the proof failed: without the patch, the sources of %s do not reproduce the "+
+			"release, and versions.lock does not pin them; %s", strings.Join(classes, ", "), b.Verdict.FullLevel)
+	}
+	return nil
 }
 
 func (b *Build) bundle(context.Context) (err error) {

@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/maven"
 )
 
 // VerifyWholeModules compiles all sources of the patched modules, without Gradle, and compares each class with the
@@ -21,15 +22,15 @@ func (b *Build) VerifyWholeModules(ctx context.Context) (classes int, err error)
 		return 0, err
 	}
 	patched := b.Inputs
-	patched.Classpath = slices.Clone(b.Classpath)
+	patched.Classpath, patched.ExtraClasspath = slices.Clone(b.Classpath), slices.Clone(b.ExtraClasspath)
 	for _, jar := range b.Jars {
-		i := slices.Index(b.Classpath, compile.JarOf(b.Classpath, jar.Module, b.Target.Scala))
-		patched.Classpath[i].Path, patched.Classpath[i].SHA256 = jar.Path, jar.SHA256
+		for _, list := range [][]maven.Artifact{patched.Classpath, patched.ExtraClasspath} {
+			if i := slices.Index(list, b.Jar(jar.Module)); i >= 0 {
+				list[i].Path, list[i].SHA256 = jar.Path, jar.SHA256
+			}
+		}
 	}
 	for _, jar := range b.Jars {
-		if compile.Shaded(jar.Module) {
-			continue // Java only: javac inlines nothing but constants, and the proof refuses changes to those
-		}
 		n, err := b.verifyWholeModule(ctx, patched, jar.Module, jar.Path)
 		if err != nil {
 			return 0, err

@@ -60,7 +60,7 @@ func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*sour
 		if err != nil {
 			return nil, err
 		}
-		tree, err := client.Sources(ctx, rel)
+		tree, err := client.Sources(ctx, rel, upstream.HookedModules)
 		if err == nil {
 			n.Commit = cmp.Or(tree.Commit, n.Commit)
 		}

@@ -16,10 +16,19 @@ import (
 	"observer-patch/internal/upstream/source"
 )
 
+// Scope selects the modules of a tree that is made from sources jars.
+type Scope int
+
+// The scopes.
+const (
+	HookedModules Scope = iota // core and metadata
+	AllModules                 // all that a user's patch can affect
+)
+
 // Sources returns the source tree of a release: that in [Options.Dir], or else that of [Client.Fetch].
-func (c *Client) Sources(ctx context.Context, r release.Release, extra ...maven.Coordinates) (*source.Tree, error) {
+func (c *Client) Sources(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
 	if c.Dir == "" {
-		return c.Fetch(ctx, r, extra...)
+		return c.Fetch(ctx, r, scope)
 	}
 	tree, err := OpenDir(c.Dir)
 	if err != nil {
@@ -40,8 +49,8 @@ func OpenDir(dir string) (*source.Tree, error) {
 }
 
 // Fetch returns the source tree of a release from git or Maven, following the policy. A tree from Maven has the
-// modules core and metadata, and the sources jars in extra. If both were tried, the error is an [*UnavailableError].
-func (c *Client) Fetch(ctx context.Context, r release.Release, extra ...maven.Coordinates) (*source.Tree, error) {
+// modules in scope. If both were tried, the error is an [*UnavailableError].
+func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
 	isFinal := func(err error) bool { return ctx.Err() != nil || errkind.Of(err) != errkind.Other }
 	var gitErr error
 	if c.Policy == PreferGit || c.Policy == OnlyGit {
@@ -54,7 +63,7 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, extra ...maven.Co
 			c.OnFallback(unreachable)
 		}
 	}
-	tree, mavenErr := c.fromMaven(ctx, r, extra)
+	tree, mavenErr := c.fromMaven(ctx, r, scope)
 	if c.Policy == OnlyMaven || isFinal(mavenErr) {
 		return tree, mavenErr
 	}
@@ -70,7 +79,7 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, extra ...maven.Co
 	return nil, &UnavailableError{Release: r, Maven: mavenErr, Git: gitErr}
 }
 
-func (c *Client) fromMaven(ctx context.Context, r release.Release, extra []maven.Coordinates) (*source.Tree, error) {
+func (c *Client) fromMaven(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
 	if !slices.Contains(r.Sources, "maven") {
 		return nil, fmt.Errorf("no sources of %s in Maven", r)
 	}
@@ -78,14 +87,36 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, extra []maven
 	if err != nil {
 		return nil, err
 	}
-	var locked []maven.Artifact
 	if r.Status == release.Untested {
-		extra = append(maven.SourcesOf(r), extra...)
-	} else if locked, err = c.Artifacts(ctx, r, "source"); err != nil {
+		return c.fromUnlockedJars(ctx, resolver, r, scope)
+	}
+	locked, err := c.LockedSources(r, scope)
+	if err != nil {
 		return nil, err
 	}
-	unlocked, err := resolver.ResolveUnlocked(ctx, extra)
-	if r.Status == release.Untested && maven.IsNotPublished(err) {
+	jars, err := resolver.Resolve(ctx, locked)
+	if err != nil {
+		return nil, err
+	}
+	return source.Maven(jars)
+}
+
+// LockedSources returns the sources jars that versions.lock pins for a release. It is an error if it has none.
+func (c *Client) LockedSources(r release.Release, scope Scope) ([]release.LockedArtifact, error) {
+	locked, err := c.Lock.Artifacts(r.String(), "source")
+	if err != nil || scope == HookedModules {
+		return locked, err
+	}
+	extra, err := c.Lock.Artifacts(r.String(), release.ExtraSources)
+	return append(locked, extra...), err
+}
+
+// fromUnlockedJars returns the sources of an untested release. They are limited to the broker's modules.
+func (c *Client) fromUnlockedJars(
+	ctx context.Context, resolver *maven.Resolver, r release.Release, scope Scope,
+) (*source.Tree, error) {
+	jars, err := resolver.ResolveUnlocked(ctx, maven.SourcesOf(r))
+	if maven.IsNotPublished(err) {
 		if _, err := resolver.ResolveUnlocked(ctx,
 			[]maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.IsNotPublished(err) {
 			return nil, errkind.Invalid.Errorf("there is no Kafka %s; the nearest releases are %s",
@@ -95,7 +126,18 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, extra []maven
 	if err != nil {
 		return nil, err
 	}
-	return source.Maven(append(locked, unlocked...))
+	if scope == AllModules {
+		pins, err := c.Pins(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		extra, err := resolver.ResolveUnlocked(ctx, maven.ExtraSourcesOf(r, pins.Uses["classpath/2.13"]))
+		if err != nil {
+			return nil, err
+		}
+		jars = append(jars, extra...)
+	}
+	return source.Maven(jars)
 }
 
 func (c *Client) fromTag(ctx context.Context, r release.Release) (*source.Tree, error) {

@@ -3,6 +3,7 @@ package buildcmd
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,7 @@ type buildResult struct {
 	Source string       `json:"source"`
 	Commit string       `json:"commit,omitempty"`
 	Jars   []bundle.Jar `json:"jars"`
-	// Proof is the lowest similarity between an unpatched class and the release's, or "skipped".
+	// Proof is the lowest similarity between an unpatched class and the release's, "same-compiler" or "skipped".
 	Proof string `json:"proof"`
 	// Locked reports whether the jars were compared with outputs.lock.
 	Locked bool               `json:"locked"`
@@ -85,7 +86,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 		JDK:         b.JDK.Version,
 		Gradle:      b.Gradle,
 		ARM64:       b.Natives.Artifacts(),
-		Inputs:      countInputs(b.Sources, b.Classpath, b.Scalac),
+		Inputs:      countInputs(b.Sources, b.Classpath, b.ExtraClasspath, b.Scalac),
 		Untested:    b.Target.Release.Status == release.Untested,
 		With:        extraPatches,
 		Summary:     b.Tree.Summary(),
@@ -94,7 +95,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 		r.Skipped = b.Plan.Skipped
 	}
 	if b.Verdict != nil {
-		r.Proof = b.Verdict.Level.String()
+		r.Proof = b.Verdict.LevelName()
 	}
 	return r
 }
@@ -153,7 +154,7 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 }
 
 func (s *buildScreen) printCompiled(b *pipeline.Build) {
-	modules := strings.Join(slices.Sorted(slices.Values(compile.Modules(b.Tree))), ", ")
+	modules := strings.Join(slices.Sorted(maps.Keys(b.JarPaths())), ", ")
 	if b.Gradle == nil {
 		s.passf("compiled", "%s (javac %s, scalac %s)", modules, b.JDK.Version, b.Scala)
 		return
@@ -174,8 +175,13 @@ func (s *buildScreen) printVerified(b *pipeline.Build) {
 	default:
 		s.passf("verified", "%s", proofSummary(b.ExtraPatches))
 	}
-	if extraPatch != "" && b.Gradle == nil {
-		s.warnf("inlining", "not checked: scalac may have inlined methods that %s changes into other classes", extraPatch)
+	if b.Verdict != nil && len(b.Verdict.Unreproduced()) > 0 {
+		s.warnf("level", "%s", b.Verdict.DescribeLevel())
+	} else if b.Verdict != nil && extraPatch != "" {
+		s.passf("level", "%s", b.Verdict.DescribeLevel())
+	}
+	if b.InliningUnchecked {
+		s.warnf("inlining", "checked only in Scala files that name a class and method that %s changes", extraPatch)
 	}
 	if b.Target.Release.Status == release.Untested {
 		s.warnf("untested", "the patch has not been tested on this release: start with a test cluster")
@@ -220,7 +226,7 @@ func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
 		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
 		dir, b.Target.Release)
-	if len(b.ExtraPatches) > 0 && b.Gradle == nil {
+	if b.InliningUnchecked {
 		var files []string
 		for _, file := range s.flags.src.ExtraPatches {
 			files = append(files, textutil.ShellQuote(file))

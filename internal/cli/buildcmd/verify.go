@@ -120,6 +120,9 @@ func (v *verifyOptions) verify(
 	done("patch", v.patches())
 	done("built again", "every file is the same")
 	done("proof", proofSummary(p.ExtraPatches))
+	if len(p.ExtraPatches) > 0 && b.Verdict != nil {
+		done("proof level", b.Verdict.DescribeLevel())
+	}
 	if v.whole {
 		classes, err := b.VerifyWholeModules(ctx)
 		if err != nil {

@@ -74,7 +74,9 @@ func (s *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if err != nil {
 		return err
 	}
-	known := func(ctx context.Context, r release.Release) (*source.Tree, error) { return p.Upstream.Fetch(ctx, r) }
+	known := func(ctx context.Context, r release.Release) (*source.Tree, error) {
+		return p.Upstream.Fetch(ctx, r, upstream.HookedModules)
+	}
 	tree, targets, err := s.open(ctx, p)
 	if err != nil {
 		return err

@@ -49,6 +49,7 @@ type Outline struct {
 const (
 	private   = 0x0002
 	Static    = 0x0008
+	Final     = 0x0010
 	Interface = 0x0200
 	Abstract  = 0x0400
 )

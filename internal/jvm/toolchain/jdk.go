@@ -58,6 +58,8 @@ type JDKRequirement struct {
 	// Recorded is the JDK version in the provenance of a bundle being verified, e.g. 21.0.4. If set, only that major
 	// version is accepted, even with AnyVersion: another javac generates other bytes from the same sources.
 	Recorded string
+	// Preferred is a major version to choose over the others, if it is installed and acceptable.
+	Preferred int
 	// Home is the directory given by --jdk; if set, it is the only candidate.
 	Home string
 	// AnyVersion (--any-jdk) accepts an unsupported JDK if no candidate is supported.
@@ -118,6 +120,10 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 	jdks, found, err := installedJDKs(want.Home, patterns)
 	if err != nil {
 		return JDK{}, err
+	}
+	if slices.Contains(required, want.Preferred) &&
+		slices.ContainsFunc(jdks, func(j JDK) bool { return j.Major == want.Preferred }) {
+		required = []int{want.Preferred}
 	}
 	for _, jdk := range jdks {
 		if slices.Contains(required, jdk.Major) {

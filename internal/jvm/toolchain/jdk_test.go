@@ -155,3 +155,22 @@ func TestFindJDKRecordedVersion(t *testing.T) {
 	require.Equal(t, 23, jdk.Major)
 	require.False(t, jdk.Supported)
 }
+
+func TestFindJDKPreferred(t *testing.T) {
+	root := t.TempDir()
+	j17 := fakeJDK(t, filepath.Join(root, "17"), "17.0.15")
+	fakeJDK(t, filepath.Join(root, "21"), "21.0.4")
+	fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")
+	setJDKEnv(t, map[string]string{"JAVA_HOME": j17})
+	for want, major := range map[JDKRequirement]int{
+		{Preferred: 21}:                     21,
+		{Preferred: 8}:                      17,
+		{Preferred: 25}:                     17,
+		{Preferred: 21, Home: j17}:          17,
+		{Preferred: 21, Recorded: "17.0.1"}: 17,
+	} {
+		jdk, err := findJDK(want, []string{filepath.Join(root, "*")})
+		require.NoError(t, err)
+		require.Equal(t, major, jdk.Major, "%+v", want)
+	}
+}

@@ -118,7 +118,7 @@ func (c Contents) provenance() ([]byte, error) {
 		d.External.With = append(d.External.With,
 			Resource{Name: extra.Name, Digest: map[string]string{"sha256": extra.SHA256()}})
 	}
-	for _, list := range [][]maven.Artifact{c.Sources, c.Classpath, c.Scalac} {
+	for _, list := range [][]maven.Artifact{c.Sources, c.Classpath, c.ExtraClasspath, c.Scalac} {
 		for _, a := range list {
 			r := Resource{URI: purl(a.Coordinates), Digest: map[string]string{"sha256": a.SHA256}}
 			if !slices.ContainsFunc(d.ResolvedDependencies, func(o Resource) bool { return o.URI == r.URI }) {

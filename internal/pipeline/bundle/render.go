@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/compile"
@@ -62,7 +63,7 @@ func (c Contents) Render() (map[string][]byte, error) {
 
 // artifact returns the upstream jar of a module.
 func (c Contents) artifact(module string) maven.Artifact {
-	return compile.JarOf(c.Classpath, module, c.Target.Scala)
+	return c.Jar(module)
 }
 
 // writeJar writes a module's patched jar to dir under its upstream name, adding [PropertiesEntry].
@@ -102,4 +103,15 @@ func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
 		}
 	}
 	return files, nil
+}
+
+// components returns the broker's class path, followed by the upstream jars of the other patched modules.
+func (c Contents) components() []maven.Artifact {
+	list := slices.Clone(c.Classpath)
+	for _, j := range c.Jars {
+		if a := c.artifact(j.Module); slices.Contains(c.ExtraClasspath, a) {
+			list = append(list, a)
+		}
+	}
+	return list
 }

@@ -63,7 +63,7 @@ func (c Contents) sbom() ([]byte, error) {
 		changed[j.Name] = j
 	}
 	var parts []cdx.Component
-	for _, a := range c.Classpath {
+	for _, a := range c.components() {
 		license, err := c.licensesOf(a.Coordinates)
 		if err != nil {
 			return nil, err

@@ -91,7 +91,7 @@ func (c *compilation) write() error {
 		return os.WriteFile(path, text, 0o644)
 	}
 	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
-		if err := put("src", s.Path, s.Text); err != nil {
+		if err := put("src", s.Path, Relocate(s.Path, s.Text)); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,12 @@
 package compile
 
-import "context"
+import (
+	"context"
+	"slices"
+
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
+)
 
 // Compiler turns patched sources into class files. [Direct] compiles only the patched files; package gradle
 // compiles whole modules. For the same inputs, both produce the same bytes.
@@ -10,10 +16,13 @@ type Compiler interface {
 
 // Result is the output of a [Compiler].
 type Result struct {
-	// Modules are those that the patch touches, in dependency order. Gradle sets only Name and Patched.Classes.
+	// Modules are those that the patch affects, in dependency order. Gradle sets only Name and Patched.Classes.
 	Modules []Module
 	// Unconfined names the privileges that this system could not remove from the direct compile.
 	Unconfined []string
+	// InliningUnchecked is set if an extra patch changes a Java method that scalac could inline, and only the Scala
+	// files that name the method and its class were checked for copies.
+	InliningUnchecked bool
 	// Gradle is nil for the direct compile.
 	Gradle *GradleRun
 }
@@ -39,6 +48,15 @@ func (in Inputs) Options(module string) Options {
 	return optionsFor(module, in.Target.Release, in.Target.Scala, in.Scalac, in.Scala)
 }
 
-// Shaded reports whether a module's jar contains relocated libraries. Not all sources of such a module compile
-// against the release's class path.
-func Shaded(module string) bool { return module == "clients" }
+// ClasspathOf returns the jars that a module is compiled against, in lookup order.
+func (in Inputs) ClasspathOf(module string) []maven.Artifact {
+	if release.ModuleAt(module).Broker {
+		return in.Classpath
+	}
+	return slices.Concat(in.Classpath, in.ExtraClasspath)
+}
+
+// Jar returns a module's upstream jar, or the zero Artifact if the release has none.
+func (in Inputs) Jar(module string) maven.Artifact {
+	return JarOf(in.ClasspathOf(module), module, in.Target.Scala)
+}

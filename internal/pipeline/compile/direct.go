@@ -29,6 +29,10 @@ type Inputs struct {
 	Upstream fs.FS
 	// Classpath lists the release's jars and their transitive dependencies, in order.
 	Classpath []maven.Artifact
+	// ExtraClasspath lists the further jars of Connect, Streams and the tools. Only a user's patch needs them.
+	ExtraClasspath []maven.Artifact
+	// ExtraNames names the extra patches in Tree. If there are any, Upstream must have the sources of all modules.
+	ExtraNames []string
 	// Scalac is the pinned compiler's class path, Scala its version.
 	Scalac []maven.Artifact
 	Scala  string
@@ -48,8 +52,12 @@ type Module struct {
 	Name string
 	// Jar is the upstream jar.
 	Jar maven.Artifact
-	// Files are the patched files of this module.
+	// Files are the patched files of this module and, without edits, the dependents that extra patches affect.
 	Files []patch.File
+	// Extra maps the path of a file to the names of the extra patches that touch it or may affect it.
+	Extra map[string][]string
+	// Whole is set if all sources of the module were compiled together.
+	Whole bool
 	// Unpatched is nil if [Inputs.SkipUnpatched] is set.
 	Unpatched *Output
 	Patched   Output
@@ -74,17 +82,23 @@ func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = in.compile(ctx, server, modules)
+	result := &Result{Modules: modules}
+	if len(in.ExtraNames) > 0 {
+		result, err = in.compileExtra(ctx, server, modules)
+	} else {
+		err = in.compile(ctx, server, modules)
+	}
 	unconfined, serr := server.Stop()
 	if err := cmp.Or(err, serr); err != nil {
 		return nil, err
 	}
-	for i := range modules {
-		if err := modules[i].computeChanges(); err != nil {
+	for i := range result.Modules {
+		if err := result.Modules[i].computeChanges(); err != nil {
 			return nil, err
 		}
 	}
-	return &Result{Modules: modules, Unconfined: unconfined}, nil
+	result.Unconfined = unconfined
+	return result, nil
 }
 
 // compile compiles the unpatched modules concurrently, and meanwhile the patched ones in dependency order.
@@ -94,40 +108,44 @@ func (in Inputs) compile(ctx context.Context, server *Server, modules []Module) 
 		if in.SkipUnpatched {
 			break
 		}
-		g.Go(func() error {
-			u, err := in.unit(&modules[i], unpatched, nil)
-			if err != nil {
-				return err
-			}
-			modules[i].Unpatched = &Output{}
-			if len(u.Files) == 0 {
-				return nil
-			}
-			in.debug("compile unpatched " + modules[i].Name)
-			if *modules[i].Unpatched, err = server.compileCached(ctx, in.CacheDir, u); err != nil {
-				return fmt.Errorf("unpatched: %w", err)
-			}
-			return nil
-		})
+		g.Go(func() error { return in.compileUnpatched(ctx, server, &modules[i]) })
 	}
 	g.Go(func() error {
 		precompiled := map[string][]byte{}
 		for i := range modules {
-			m := &modules[i]
-			u, err := in.unit(m, patched, precompiled)
-			if err != nil {
+			if err := in.compilePatched(ctx, server, &modules[i], precompiled); err != nil {
 				return err
 			}
-			in.debug("compile patched " + m.Name)
-			if m.Patched, err = server.Compile(ctx, u); err != nil {
-				return m.attributeError(err)
-			}
-			precompiled = maps.Clone(precompiled)
-			maps.Copy(precompiled, m.Patched.Classes)
+			maps.Copy(precompiled, modules[i].Patched.Classes)
 		}
 		return nil
 	})
 	return g.Wait()
+}
+
+func (in Inputs) compileUnpatched(ctx context.Context, server *Server, m *Module) error {
+	m.Unpatched = &Output{}
+	u, err := in.unit(m, unpatched, nil)
+	if err != nil || len(u.Files) == 0 {
+		return err
+	}
+	in.debug("compile unpatched " + m.Name)
+	if *m.Unpatched, err = server.compileCached(ctx, in.CacheDir, u); err != nil {
+		return fmt.Errorf("unpatched: %w", err)
+	}
+	return nil
+}
+
+func (in Inputs) compilePatched(ctx context.Context, server *Server, m *Module, precompiled map[string][]byte) error {
+	u, err := in.unit(m, patched, precompiled)
+	if err != nil {
+		return err
+	}
+	in.debug("compile patched " + m.Name)
+	if m.Patched, err = server.Compile(ctx, u); err != nil {
+		return m.attributeError(err)
+	}
+	return nil
 }
 
 func (in Inputs) debug(what string) {
@@ -152,9 +170,10 @@ func groupByModule(in Inputs) ([]Module, error) {
 		if !touched {
 			continue
 		}
-		lib := JarOf(in.Classpath, name, in.Target.Scala)
+		lib := in.Jar(name)
 		if lib.Path == "" {
-			return nil, fmt.Errorf("release %s has no jar of module %s on its class path", in.Target.Release, name)
+			return nil, errkind.Refused.Errorf("release %s has no jar of module %s on its class path in versions.lock; "+
+				"build that module with upstream's Gradle build", in.Target.Release, name)
 		}
 		modules = append(modules, Module{Name: name, Jar: lib, Files: files})
 	}
@@ -171,16 +190,16 @@ const (
 
 // unit returns the patched or unpatched unit of a module. The unpatched one is empty if all files are new.
 func (in Inputs) unit(m *Module, withPatch bool, precompiled map[string][]byte) (u Unit, err error) {
-	u = Unit{Module: m.Name, Precompiled: precompiled, Classpath: in.Classpath, ModuleJar: m.Jar}
+	u = Unit{Module: m.Name, Precompiled: precompiled, Classpath: in.ClasspathOf(m.Name), ModuleJar: m.Jar}
 	scala := false
 	for _, f := range m.Files {
 		text := f.Before
 		if withPatch {
 			text = f.After
 		}
-		if text != nil {
+		if withPatch || text != nil { // a deleted file is compiled as an empty one
 			u.Files = append(u.Files, Source{Path: f.Path, Text: text})
-			scala = scala || strings.HasSuffix(f.Path, ".scala")
+			scala = scala || isScala(f.Path)
 		}
 	}
 	u.Options = in.Options(m.Name)

@@ -66,6 +66,7 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 			n, k := attribute(fileAt(m.Files, d.Path), d), key{d.Path, d.Severity, d.Message}
 			switch {
 			case (n.Owner != "") != inHunk, !inHunk && m.Unpatched == nil:
+			case m.Extra[d.Path] != nil && n.Hint == "": // our lint options are not binding for an extra patch
 			case known[k] > 0:
 				known[k]--
 			default:

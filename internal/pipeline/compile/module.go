@@ -8,13 +8,16 @@ import (
 
 	"observer-patch/internal/patch"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
 )
 
-// moduleOrder lists the patchable modules in the dependency order of upstream's build.gradle.
-var moduleOrder = []string{
-	"clients", "server-common", "raft", "metadata", "storage", "coordinator-common", "group-coordinator",
-	"transaction-coordinator", "share-coordinator", "server", "core",
-}
+// moduleOrder lists the directories of [release.Modules].
+var moduleOrder = func() (dirs []string) {
+	for _, m := range release.Modules {
+		dirs = append(dirs, m.Dir)
+	}
+	return dirs
+}()
 
 // ModuleOf returns the Gradle module of a source path, such as "core" for
 // core/src/main/scala/kafka/cluster/Partition.scala. Paths outside the main sources of a patchable module are an
@@ -36,7 +39,7 @@ func ArtifactOf(module, scala string) string {
 	if module == "core" {
 		return "kafka_" + scala
 	}
-	return "kafka-" + module
+	return release.ModuleAt(module).Artifact
 }
 
 // JarOf returns a module's upstream jar in classpath, or the zero Artifact if there is none.

@@ -28,8 +28,8 @@ var (
 // pinned compiler, used by the modules that have Scala.
 func optionsFor(module string, r release.Release, scala string, scalac []maven.Artifact, version string) Options {
 	java := r.ClassRelease
-	if module == "clients" && java > 11 {
-		java = 11 // clients supports older Java versions than the broker
+	if (module == "clients" || module == "streams") && java > 11 {
+		java = 11 // these support older Java versions than the broker
 	}
 	o := Options{
 		// Disable the lints that upstream disables, and those added after javac 8.

@@ -2,6 +2,7 @@ package compile
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"slices"
 	"strings"
@@ -10,37 +11,41 @@ import (
 // WholeModule compiles all sources of a module in the source tree fsys, with the patch applied. Generated packages
 // come from the module's jar. Compile errors are returned as an [*Error].
 func WholeModule(ctx context.Context, in Inputs, fsys fs.FS, module string) (Output, error) {
-	texts := map[string][]byte{}
+	sources, err := moduleSources(fsys, module)
+	if err != nil {
+		return Output{}, err
+	}
+	sources = slices.DeleteFunc(sources, func(s Source) bool { return fileAt(in.Tree.Files, s.Path).Path != "" })
+	for _, f := range in.Tree.Files {
+		if strings.HasPrefix(f.Path, module+"/src/main/") {
+			sources = append(sources, Source{Path: f.Path, Text: f.After})
+		}
+	}
+	slices.SortFunc(sources, func(a, b Source) int { return strings.Compare(a.Path, b.Path) })
+	return Compile(ctx, in.JDK, Unit{
+		Module: module, Files: sources, Classpath: in.ClasspathOf(module), ModuleJar: in.Jar(module),
+		Options: in.Options(module),
+	})
+}
+
+// moduleSources returns the Java and Scala files of a module in the source tree fsys.
+func moduleSources(fsys fs.FS, module string) (sources []Source, err error) {
 	for _, lang := range []string{"java", "scala"} {
 		root := module + "/src/main/" + lang
-		if _, err := fs.Stat(fsys, root); err != nil {
+		if _, err := fs.Stat(fsys, root); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		err := fs.WalkDir(fsys, root, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".java") && !strings.HasSuffix(path, ".scala") {
+			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".java") && !isScala(path) {
 				return err
 			}
-			texts[path], err = fs.ReadFile(fsys, path)
+			text, err := fs.ReadFile(fsys, path)
+			sources = append(sources, Source{Path: path, Text: text})
 			return err
 		})
 		if err != nil {
-			return Output{}, err
+			return nil, err
 		}
 	}
-	for _, f := range in.Tree.Files {
-		if strings.HasPrefix(f.Path, module+"/") {
-			texts[f.Path] = f.After
-		}
-	}
-	u := Unit{Module: module, Classpath: in.Classpath, ModuleJar: JarOf(in.Classpath, module, in.Target.Scala),
-		Options: in.Options(module)}
-	var paths []string
-	for path := range texts {
-		paths = append(paths, path)
-	}
-	slices.Sort(paths)
-	for _, path := range paths {
-		u.Files = append(u.Files, Source{Path: path, Text: texts[path]})
-	}
-	return Compile(ctx, in.JDK, u)
+	return sources, nil
 }

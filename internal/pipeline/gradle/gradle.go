@@ -6,6 +6,7 @@
 package gradle
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -96,7 +97,13 @@ func (c *Compiler) arguments(in compile.Inputs) []string {
 	if !c.online() {
 		args = append(args, "--offline")
 	}
-	for _, name := range compile.Modules(in.Tree) {
+	for _, name := range projectPaths(compile.Modules(in.Tree)) {
+		if name == "storage:api" && c.Tree.HasBuild {
+			settings, _ := fs.ReadFile(c.Tree.FS, "settings.gradle") // Gradle reports it if the file is unreadable
+			if bytes.Contains(settings, []byte("storage-api")) {     // newer releases rename the project
+				name = "storage:storage-api"
+			}
+		}
 		args = append(args, ":"+name+":classes")
 	}
 	return args

@@ -37,13 +37,23 @@ type module struct {
 // WriteProject writes the patched sources to dir, which must be empty or missing. A tree that has its own Gradle
 // build keeps it unchanged. Any other gets the generated build, with copies of in.Classpath and in.Scalac.
 func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir string) error {
+	if !tree.HasBuild {
+		in.Tree.Files = slices.Clone(in.Tree.Files)
+		for i, f := range in.Tree.Files {
+			in.Tree.Files[i].After = compile.Relocate(f.Path, f.After)
+		}
+	}
 	if err := in.Tree.Write(ctx, tree.FS, dir); err != nil || tree.HasBuild {
 		return err
 	}
 	if err := os.Mkdir(filepath.Join(dir, "libs"), 0o755); err != nil {
 		return err
 	}
-	for _, jar := range slices.Concat(in.Classpath, in.Scalac) {
+	names, libraries := compile.Modules(in.Tree), in.Classpath
+	if len(names) > 0 {
+		libraries = in.ClasspathOf(names[len(names)-1]) // includes those of the modules before it
+	}
+	for _, jar := range slices.Concat(libraries, in.Scalac) {
 		content, err := os.ReadFile(jar.Path)
 		if err != nil {
 			return err
@@ -57,7 +67,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 		return err
 	}
 	settings := fmt.Sprintf("rootProject.name = 'observer-patch'\ninclude '%s'\n",
-		strings.Join(compile.Modules(in.Tree), "', '"))
+		strings.Join(projectPaths(names), "', '"))
 	for name, content := range map[string][]byte{
 		"build.gradle":      buildScript,
 		"settings.gradle":   []byte(settings),
@@ -73,15 +83,15 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 
 func describeModules(in compile.Inputs) []module {
 	names := compile.Modules(in.Tree)
-	modules := make([]module, len(names))
+	modules, projects := make([]module, len(names)), projectPaths(names)
 	for i, name := range names {
 		options := in.Options(name)
 		m := module{
-			Name:         name,
-			Jar:          libPath(compile.JarOf(in.Classpath, name, in.Target.Scala)),
-			DependsOn:    names[:i],
+			Name:         projects[i],
+			Jar:          libPath(in.Jar(name)),
+			DependsOn:    projects[:i],
 			Include:      []string{},
-			Classpath:    libPaths(in.Classpath),
+			Classpath:    libPaths(in.ClasspathOf(name)),
 			JavacOptions: options.JavaFlags,
 		}
 		if len(options.Scalac) > 0 {
@@ -89,7 +99,7 @@ func describeModules(in compile.Inputs) []module {
 			// With the module's own bytecode on the class path, scalac inlines more than in upstream's build.
 			m.Classpath = slices.DeleteFunc(m.Classpath, func(jar string) bool { return jar == m.Jar })
 		}
-		if compile.Shaded(name) {
+		if compile.Shaded(name) { // only the patched files are relocated
 			for _, f := range in.Tree.Files {
 				if file, ok := strings.CutPrefix(f.Path, name+"/src/main/java/"); ok {
 					m.Include = append(m.Include, file)
@@ -99,6 +109,15 @@ func describeModules(in compile.Inputs) []module {
 		modules[i] = m
 	}
 	return modules
+}
+
+// projectPaths returns the Gradle project of each module directory, without the leading colon.
+func projectPaths(modules []string) []string {
+	paths := make([]string, len(modules))
+	for i, dir := range modules {
+		paths[i] = strings.ReplaceAll(dir, "/", ":")
+	}
+	return paths
 }
 
 func libPath(jar maven.Artifact) string { return path.Join("libs", jar.Coordinates.File()) }

@@ -21,7 +21,7 @@ const maxListed = 20
 // Classes of patched files must be byte-identical. All other Scala classes, into which scalac may have inlined
 // patched code, must be equivalent to the release's: its optimizer does not number local variables reproducibly.
 // Equivalence also suffices for patched files on scalac 2.12, whose debug tables for inlined code depend on
-// whether the callee was read from a jar.
+// whether the callee was read from a jar, and for the Scala files of a module that was compiled as a whole.
 //
 // Classes of unpatched Java files are not compared: their bytes depend on the version of javac, and the jars keep
 // the release's.
@@ -43,8 +43,12 @@ func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (com
 			if !isPatched && !isScala(shipped[entry]) && !isScala(built[entry]) {
 				continue
 			}
+			if compile.Shaded(module.Name) && compile.UsesShaded(shipped[entry]) &&
+				built[entry] != nil && !compile.UsesShaded(built[entry]) {
+				continue // upstream's build relocates only when it packs the jar
+			}
 			compared++
-			exact := isPatched && (!scala212 || !isScala(shipped[entry]))
+			exact := isPatched && (!scala212 && !module.Whole || !isScala(shipped[entry]))
 			switch {
 			case built[entry] == nil:
 				problems = append(problems, entry+" is missing from Gradle's output")

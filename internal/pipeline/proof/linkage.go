@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -44,9 +45,16 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 		for entry, class := range m.Patched.Classes {
 			l.patched[entry] = class
 		}
+	}
+	for _, m := range modules {
 		for _, entry := range m.Removed {
-			l.removed[strings.TrimSuffix(entry, ".class")] = true
+			if l.patched[entry] == nil { // otherwise it moved to another module
+				l.removed[strings.TrimSuffix(entry, ".class")] = true
+			}
 		}
+	}
+	if err := l.checkDeleted(); err != nil {
+		return err
 	}
 	for _, m := range modules {
 		if m.Unpatched == nil {
@@ -64,6 +72,21 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 		return nil
 	}
 	return l.check()
+}
+
+// checkDeleted rejects patched classes that use a deleted class, which the compiler still finds in the release's jar.
+func (l *linker) checkDeleted() error {
+	for _, entry := range slices.Sorted(maps.Keys(l.patched)) {
+		uses, err := classfile.Uses(l.patched[entry])
+		if err != nil {
+			return fmt.Errorf("%s: %w", entry, err)
+		}
+		if i := slices.IndexFunc(uses, func(use string) bool { return l.removed[use] }); i >= 0 {
+			return errkind.Drift.Errorf("the patch deletes %s, but %s uses it; keep the class, or remove that use",
+				uses[i], entry)
+		}
+	}
+	return nil
 }
 
 // compare records the incompatible changes between two builds of a class.

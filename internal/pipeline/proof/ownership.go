@@ -2,15 +2,14 @@ package proof
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"observer-patch/internal/jvm/classfile"
-	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 )
 
@@ -28,6 +27,8 @@ type classBuild struct {
 	// newFile is the hook that adds the source file, if any. It owns everything in the class, even code without line
 	// numbers.
 	newFile string
+	// extra names the extra patches that affect the source file. They own the changes that no single hunk explains.
+	extra []string
 }
 
 // attribute compares the two builds of a module class by class, and assigns each difference to edits.
@@ -49,7 +50,7 @@ func attribute(m compile.Module) (ownership, error) {
 			if i == 0 && !had || i == 1 && !has {
 				continue
 			}
-			s, err := readBuild(m.Files, entry, class, i == 1)
+			s, err := readBuild(m, entry, class, i == 1)
 			if err != nil {
 				return o, fmt.Errorf("%s: %w", entry, err)
 			}
@@ -62,24 +63,16 @@ func attribute(m compile.Module) (ownership, error) {
 	return o, nil
 }
 
-func readBuild(files []patch.File, entry string, class []byte, after bool) (*classBuild, error) {
+func readBuild(m compile.Module, entry string, class []byte, after bool) (*classBuild, error) {
 	s := &classBuild{}
 	var err error
 	if s.outline, err = classfile.ParseOutline(class); err != nil {
 		return nil, err
 	}
-	found := false
-	for _, f := range files {
-		// The package disambiguates files with the same base name.
-		if path.Base(f.Path) != s.outline.Source || found && !strings.HasSuffix(path.Dir(f.Path), path.Dir(entry)) {
-			continue
-		}
-		found = true
-		s.scopes = editScopes(f, after)
-		s.newFile = ""
-		if f.Before == nil && len(f.Edits) == 1 {
-			s.newFile = f.Edits[0].Owner
-		}
+	f := m.SourceOf(entry, class)
+	s.scopes, s.extra = editScopes(f, after), m.Extra[f.Path]
+	if f.Before == nil && len(f.Edits) == 1 {
+		s.newFile = f.Edits[0].Owner
 	}
 	return s, nil
 }
@@ -88,7 +81,7 @@ func readBuild(files []patch.File, entry string, class []byte, after bool) (*cla
 func (o *ownership) attributeClass(m compile.Module, entry string, before, after *classBuild) error {
 	var changes []Method
 	owners := map[string]bool{}
-	methods := diffMethods(before, after)
+	methods, extra := diffMethods(before, after), cmp.Or(after, before).extra
 	// Initializers and $deserializeLambda$ come last, because they may inherit the owners of other methods.
 	for round := range 2 {
 		for _, c := range methods {
@@ -107,6 +100,9 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 				}
 			}
 			if len(list) == 0 {
+				list = extra
+			}
+			if len(list) == 0 {
 				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)",
 					entry, c.method.Name, c.method.Descriptor, c.kind, lineList(c.method.Lines)))
 			}
@@ -119,7 +115,7 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 		}
 	}
 	o.attributeFields(entry, before, after, owners)
-	if before != nil {
+	if before != nil && extra == nil { // the dependents of an extra patch are recompiled
 		for _, name := range slices.Sorted(maps.Keys(before.outline.Constants)) {
 			if after == nil || after.outline.Constants[name] != before.outline.Constants[name] {
 				o.problems = append(o.problems,
@@ -143,7 +139,7 @@ func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error)
 	var builds [2]*classBuild
 	for i, classes := range []map[string][]byte{m.Unpatched.Classes, m.Patched.Classes} {
 		if class, ok := classes[entry]; ok {
-			s, err := readBuild(m.Files, entry, class, i == 1)
+			s, err := readBuild(m, entry, class, i == 1)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", entry, err)
 			}
@@ -188,6 +184,9 @@ func (o *ownership) attributeFields(entry string, before, after *classBuild, own
 		}
 		if !isField && len(owners) > 0 {
 			continue
+		}
+		if len(list) == 0 {
+			list = slices.Clone(cmp.Or(after, before).extra)
 		}
 		if list = unique(list); len(list) == 0 {
 			o.problems = append(o.problems, fmt.Sprintf("%s: %s differs, but no hook accounts for it", entry, part))

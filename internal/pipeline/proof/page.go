@@ -17,6 +17,12 @@ func (v *Verdict) Page(target string) ([]byte, error) {
 		b.WriteString("NOT PROVEN: the build was told to skip the proof (--no-proof).\n")
 		return []byte(b.String()), nil
 	}
+	fmt.Fprintf(&b, "Level: %s.\n\n", v.DescribeLevel())
+	if names := v.Unreproduced(); len(names) > 0 {
+		fmt.Fprintf(&b, "These classes, or classes nested in them, have the level %s. That their sources are the release's "+
+			"rests on the digests\nin versions.lock, not on the next sentence:\n\n- `%s`\n\n",
+			SameCompiler, strings.Join(names, "`\n- `"))
+	}
 	b.WriteString("Compiled without the patch, the same files give the release's classes again. " +
 		"Compiled with the patch, only the entries below\n" +
 		"differ from the release's jars, and each changed method belongs to a change of the patch. " +

@@ -15,7 +15,8 @@ import (
 )
 
 // Prove verifies that the unpatched sources compile to the release's classes, that the patched jars differ from the
-// release only by the compiler's output, and that every changed method belongs to an edit.
+// release only by the compiler's output, and that every changed method belongs to an edit. Files that only extra
+// patches affect may have the level [SameCompiler] instead of reproducing the release.
 //
 // jars maps module names to the paths of the patched jars. properties names the one other entry that may be added.
 // All violations are joined in one [errkind.Integrity] error.
@@ -33,7 +34,12 @@ func Prove(modules []compile.Module, jars map[string]string, properties string) 
 			return nil, err
 		}
 		out.Unpatched = classes
+		exempt := sameCompilerClasses(m)
 		for _, entry := range slices.Sorted(maps.Keys(different)) {
+			if exempt[compile.Outermost(entry)] {
+				out.SameCompiler = append(out.SameCompiler, entry)
+				continue
+			}
 			found = append(found, fmt.Sprintf("without the patch, %s %s", entry, different[entry]))
 		}
 		for _, c := range classes {

@@ -336,3 +336,24 @@ func TestSkippedProof(t *testing.T) {
 	_, err = Prove([]compile.Module{{Name: "core"}}, nil, properties)
 	assert.ErrorContains(t, err, "nothing can be proven")
 }
+
+func TestSameCompilerLevelIsOnlyForExtraPatches(t *testing.T) {
+	b := newFixture(t)
+	m, patched := b.module(insert(t, "fix.diff#1", "public int first", "        x++;\n"))
+	*m.Unpatched = b.compile(strings.Replace(limit, "7", "8", 1), map[string]string{javaPath: upstream}, "-g")
+	prove := func() (*Verdict, error) {
+		return Prove([]compile.Module{m}, map[string]string{m.Name: patched}, properties)
+	}
+	_, err := prove()
+	require.ErrorContains(t, err, "without the patch, a/A.class", "a custom patch")
+
+	m.Extra = map[string][]string{javaPath: {"fix.diff"}}
+	v, err := prove()
+	require.NoError(t, err)
+	require.Equal(t, SameCompiler, v.LevelName())
+	require.Equal(t, []string{"a.A"}, v.Unreproduced())
+
+	m.Files[0].Edits[0].Owner = "hook"
+	_, err = prove()
+	require.ErrorContains(t, err, "without the patch, a/A.class", "a file that also has a hook")
+}

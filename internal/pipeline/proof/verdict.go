@@ -13,6 +13,8 @@ type Verdict struct {
 	Level     classfile.Level     `json:"level"`
 	Modules   []Module            `json:"modules"`
 	Toolchain []compile.Toolchain `json:"toolchain"`
+	// FullLevel says which JDK the full level needs. The caller of [Prove] sets it if a class lacks that level.
+	FullLevel string `json:"fullLevel,omitempty"`
 }
 
 // Module is the proof of one jar.
@@ -22,6 +24,8 @@ type Module struct {
 	// Unpatched compares the touched files, rebuilt without the patch, with the release.
 	Unpatched []Class `json:"unpatched"`
 	Entries   Entries `json:"entries"`
+	// SameCompiler lists the entries that do not reproduce the release; see [SameCompiler].
+	SameCompiler []string `json:"sameCompiler,omitempty"`
 	// Methods lists the methods that differ between the unpatched and the patched build.
 	Methods []Method `json:"methods"`
 }

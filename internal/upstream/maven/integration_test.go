@@ -82,7 +82,7 @@ func TestLockCoversEveryRelease(t *testing.T) {
 func neededUses(r release.Release) []string {
 	var out []string
 	if slices.Contains(r.Sources, "maven") {
-		out = append(out, "source")
+		out = append(out, "source", release.ExtraSources)
 	}
 	for _, scala := range r.Scala {
 		out = append(out, "module/"+scala, "classpath/"+scala, "scalac/"+scala, "lab/"+scala)

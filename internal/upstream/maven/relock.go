@@ -29,6 +29,18 @@ const oldestJavac = 17
 // Relock resolves the dependencies of the releases and adds them to lock. It never changes an existing entry: a
 // different digest or artifact list is an [errkind.Integrity] error.
 func (r *Resolver) Relock(ctx context.Context, releases []release.Release, lock *release.Lock) error {
+	if err := r.lockBrokers(ctx, releases, lock); err != nil {
+		return err
+	}
+	for _, rel := range releases {
+		if err := r.lockExtras(ctx, rel, lock); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Resolver) lockBrokers(ctx context.Context, releases []release.Release, lock *release.Lock) error {
 	return r.Cache.Stage(ctx, func(dir string) error {
 		classpaths, err := r.classpaths(ctx, dir, releases)
 		if err != nil {

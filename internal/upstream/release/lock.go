@@ -38,7 +38,7 @@ type LockedRelease struct {
 	// Scalac is the full compiler version by Scala binary version.
 	Scalac map[string]string
 	// Uses holds ordered artifact lists by purpose: source, module/<scala>, classpath/<scala>, scalac/<scala>,
-	// lab/<scala> and, for some releases, test.
+	// lab/<scala>, [ExtraSources], [ExtraClasspath] and, for some releases, test.
 	Uses map[string][]Coordinates
 }
 
@@ -66,7 +66,7 @@ var (
 	digestPattern = regexp.MustCompile(`^([0-9a-f]{64}) ([0-9]{1,12})$`)
 	commitPattern = regexp.MustCompile(`^([0-9a-f]{40})?$`)
 	prefixPattern = regexp.MustCompile(`^([0-9a-f]{7,40})?$`)
-	usePattern    = regexp.MustCompile(`^(source|test|(module|classpath|scalac|lab)/2\.1[23])$`)
+	usePattern    = regexp.MustCompile(`^(source|test|extra-(source|classpath)|(module|classpath|scalac|lab)/2\.1[23])$`)
 )
 
 // ReadLock parses versions.lock, using name in error messages. It rejects unknown fields, malformed digests and
@@ -144,7 +144,8 @@ func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, erro
 
 func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, error) {
 	if !usePattern.MatchString(use) {
-		return nil, fmt.Errorf("expected source, test, or module, classpath, scalac, lab with a Scala version")
+		return nil, fmt.Errorf("expected source, test, extra-source, extra-classpath, " +
+			"or module, classpath, scalac, lab with a Scala version")
 	}
 	var out []Coordinates
 	add := func(text string) error {

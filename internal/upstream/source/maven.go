@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
 )
 
 // generatedPackages maps a module to its generated package, which is in the sources jar but not in the repository.
@@ -18,14 +19,16 @@ var generatedPackages = map[string]string{
 	"group-coordinator":       "org/apache/kafka/coordinator/group/generated/",
 	"transaction-coordinator": "org/apache/kafka/coordinator/transaction/generated/",
 	"share-coordinator":       "org/apache/kafka/coordinator/share/generated/",
+	"raft":                    "org/apache/kafka/raft/generated/",
+	"streams":                 "org/apache/kafka/streams/internals/generated/",
 	"storage":                 "org/apache/kafka/server/log/remote/metadata/storage/generated/",
 }
 
 // module returns upstream's Gradle module of an artifact: kafka_2.13 is core, kafka-metadata
 // is metadata, and so on.
 func module(artifact string) (string, error) {
-	if strings.HasPrefix(artifact, "kafka_") {
-		return "core", nil
+	if m := release.ModuleFor(artifact); m.Dir != "" {
+		return m.Dir, nil
 	}
 	if m, ok := strings.CutPrefix(artifact, "kafka-"); ok && m != "" {
 		return m, nil

@@ -1,0 +1,171 @@
+package compile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/patch"
+	"observer-patch/internal/upstream/release"
+)
+
+// extraBuild compiles a tree with extra patches. Unlike the hooks, these may affect files that they do not touch:
+// through a constant, a signature, or a method that scalac inlines. Such dependents are compiled with and without
+// the patches, and replace the release's classes only if the results differ.
+type extraBuild struct {
+	Inputs
+	server *Server
+	// precompiled holds the patched classes of the modules so far, and impact what the extra patches changed in them.
+	precompiled map[string][]byte
+	impact      impact
+}
+
+// compileExtra returns the touched modules and those with affected dependents, in dependency order.
+func (in Inputs) compileExtra(ctx context.Context, server *Server, touched []Module) (*Result, error) {
+	b := extraBuild{Inputs: in, server: server, precompiled: map[string][]byte{}, impact: newImpact()}
+	result := &Result{}
+	for _, module := range release.Modules {
+		m := Module{Name: module.Dir, Jar: in.Jar(module.Dir)}
+		if i := slices.IndexFunc(touched, func(t Module) bool { return t.Name == m.Name }); i >= 0 {
+			m = touched[i]
+		} else if m.Jar.Path == "" {
+			continue
+		}
+		mayInline := m.Name == "core" && len(b.impact.inlinable) > 0
+		if err := b.compileModule(ctx, &m); err != nil {
+			return nil, err
+		}
+		result.InliningUnchecked = result.InliningUnchecked || mayInline && !m.Whole
+		if len(m.Files) > 0 {
+			maps.Copy(b.precompiled, m.Patched.Classes)
+			result.Modules = append(result.Modules, m)
+		}
+	}
+	return result, nil
+}
+
+// compileModule compiles the touched files of m, and adds dependents until no more are found.
+func (b *extraBuild) compileModule(ctx context.Context, m *Module) error {
+	sources, err := moduleSources(b.Upstream, m.Name)
+	if err != nil {
+		return err
+	}
+	m.Extra = map[string][]string{}
+	for _, f := range m.Files {
+		if names := b.patchesOf(f); len(names) > 0 {
+			m.Extra[f.Path] = names
+		}
+	}
+	m.Whole = slices.ContainsFunc(sources, func(s Source) bool { return isScala(s.Path) }) && len(m.Files) >= len(sources)
+	if !m.Whole {
+		if m.Whole, err = b.affectsScala(ctx, *m, sources); err != nil {
+			return err
+		}
+	}
+	b.addDependents(m, sources)
+	for again := len(m.Files) > 0; again; again = b.addDependents(m, sources) {
+		if err := b.compileBoth(ctx, m); err != nil {
+			return err
+		}
+		own, err := impactOf(m)
+		if err != nil {
+			return err
+		}
+		b.impact.add(own)
+		m.Whole = m.Whole || slices.ContainsFunc(sources, func(s Source) bool {
+			return isScala(s.Path) && m.Extra[s.Path] == nil && own.usedBy(s)
+		})
+		if !m.Whole {
+			if m.Whole, err = m.needsWholeModule(); err != nil {
+				return err
+			}
+		}
+	}
+	if len(m.Files) == 0 {
+		return nil
+	}
+	return m.dropUnaffected()
+}
+
+// patchesOf returns the names of the extra patches that touch f.
+func (b *extraBuild) patchesOf(f patch.File) []string {
+	return slices.DeleteFunc(slices.Clone(b.ExtraNames), func(name string) bool {
+		return !slices.ContainsFunc(f.Edits, func(e patch.Edit) bool { return strings.Contains(e.Owner, name+"#") })
+	})
+}
+
+// addDependents adds the sources that the extra patches may affect to m, and reports whether any was new.
+func (b *extraBuild) addDependents(m *Module, sources []Source) (added bool) {
+	for _, s := range sources {
+		if m.Extra[s.Path] != nil || !m.Whole && (isScala(s.Path) || !b.impact.usedBy(s)) {
+			continue
+		}
+		m.Extra[s.Path], added = b.ExtraNames, true
+		if fileAt(m.Files, s.Path).Path == "" {
+			m.Files = append(m.Files, s.unchanged())
+		}
+	}
+	slices.SortFunc(m.Files, func(a, b patch.File) int { return strings.Compare(a.Path, b.Path) })
+	return added
+}
+
+// affectsScala reports whether a Scala file of the module compiles differently against the patched modules before
+// it. Trying the few files that name a changed member is much faster than compiling the whole module.
+func (b *extraBuild) affectsScala(ctx context.Context, probe Module, sources []Source) (bool, error) {
+	probe.Files = nil
+	for _, s := range sources {
+		if isScala(s.Path) && (b.impact.usedBy(s) || b.impact.inlinedBy(s)) {
+			probe.Files = append(probe.Files, s.unchanged())
+		}
+	}
+	if len(probe.Files) == 0 {
+		return false, nil
+	}
+	err := b.compileBoth(ctx, &probe)
+	if _, ok := errors.AsType[*Error](err); ok {
+		return true, nil // the compile of the whole module reports it, unless it is due to the selection of files
+	} else if err != nil {
+		return false, err
+	}
+	changed, err := probe.changedClasses()
+	return len(changed) > 0, err
+}
+
+// compileBoth compiles m without and with the patch. It does so in turn, to halve the heap that all of core needs.
+func (b *extraBuild) compileBoth(ctx context.Context, m *Module) error {
+	if m.Whole && b.Log != nil {
+		b.Log.Info("an extra patch affects Scala code; compiling the whole module, which takes minutes", "module", m.Name)
+	}
+	if err := b.compileUnpatched(ctx, b.server, m); err != nil {
+		return err
+	}
+	return b.compilePatched(ctx, b.server, m, b.precompiled)
+}
+
+// dropUnaffected removes the dependents whose classes did not change, so that the jar keeps the release's.
+func (m *Module) dropUnaffected() error {
+	changed, err := m.changedClasses()
+	if err != nil {
+		return fmt.Errorf("module %s: %w", m.Name, err)
+	}
+	affected := map[string]bool{}
+	for _, entry := range changed {
+		affected[m.SourceOf(entry, m.Unpatched.Classes[entry]).Path] = true
+		affected[m.SourceOf(entry, m.Patched.Classes[entry]).Path] = true
+	}
+	unaffected := func(f patch.File) bool { return f.Path != "" && len(f.Edits) == 0 && !affected[f.Path] }
+	for _, classes := range []map[string][]byte{m.Unpatched.Classes, m.Patched.Classes} {
+		maps.DeleteFunc(classes, func(entry string, class []byte) bool { return unaffected(m.SourceOf(entry, class)) })
+	}
+	m.Files = slices.DeleteFunc(m.Files, unaffected)
+	return nil
+}
+
+func (s Source) unchanged() patch.File {
+	return patch.File{Path: s.Path, Before: s.Text, After: s.Text}
+}
+
+func isScala(path string) bool { return strings.HasSuffix(path, ".scala") }

@@ -1,0 +1,109 @@
+//go:build extra
+
+package pipeline_test
+
+import (
+	"flag"
+	"io/fs"
+	"math/rand/v2"
+	"path"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/gradle"
+)
+
+var (
+	seed       = flag.Uint64("seed", 1, "seed of the sample of single files")
+	sampleSize = flag.Int("files", 10, "single files per release")
+	releases   = []string{"3.7.1", "3.9.2", "4.1.0"}
+)
+
+// files returns the paths of all sources of the patchable modules.
+func (f *fix) files() (paths []string) {
+	require.NoError(f.t, fs.WalkDir(f.sources, ".", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			paths = append(paths, name)
+		}
+		return err
+	}))
+	return paths
+}
+
+// buildAndVerify writes the bundle of b, and reproduces it as the verify command does.
+func (f *fix) buildAndVerify(b *pipeline.Build) {
+	t, dir := f.t, filepath.Join(f.t.TempDir(), "bundle")
+	require.NoError(t, b.WriteBundle(t.Context(), dir, ""))
+	t.Logf("built %d files into %d jars; level %s", len(b.Tree.Files), len(b.Jars), b.Verdict.DescribeLevel())
+	claimed, err := bundle.Open(dir)
+	require.NoError(t, err)
+	again, err := f.config.Reproduce(t.Context(), claimed)
+	require.NoError(t, err)
+	require.NoError(t, again.Close())
+}
+
+func TestExtraPatchToEveryFile(t *testing.T) {
+	for _, version := range releases {
+		t.Run(version, func(t *testing.T) {
+			f := newFix(t, version, "2.13")
+			for _, file := range f.files() {
+				f.touch(file)
+			}
+			f.buildAndVerify(f.start())
+		})
+	}
+}
+
+func TestExtraPatchToSingleFiles(t *testing.T) {
+	random := rand.New(rand.NewPCG(*seed, 0))
+	for _, version := range releases {
+		files := newFix(t, version, "2.13").files()
+		for _, i := range random.Perm(len(files))[:*sampleSize] {
+			t.Run(version+"/"+path.Base(files[i]), func(t *testing.T) {
+				f := newFix(t, version, "2.13")
+				f.touch(files[i])
+				f.buildAndVerify(f.start())
+			})
+		}
+	}
+}
+
+func TestExtraPatchWithGradle(t *testing.T) {
+	f := javaFix(t)
+	b := f.start()
+	b.UseGradle(gradle.Options{LogFile: filepath.Join(t.TempDir(), "gradle.log")})
+	f.buildAndVerify(b)
+	assert.Positive(t, b.GradleClasses)
+}
+
+func TestExtraPatchToScalaSources(t *testing.T) {
+	const root = "core/src/main/scala/kafka/"
+	f := newFix(t, "3.7.0", "2.12")
+	f.touch(root + "server/KafkaServer.scala")
+	f.replace(root+"Kafka.scala", endOfType, "}\n\nobject Fixed { val value: () => Int = () => 1 }\n")
+	f.replace(root+"utils/CoreUtils.scala", `def inLock\[.*\n`, "${0}    Thread.`yield`()\n")
+	b := f.start()
+	f.buildAndVerify(b)
+	assert.Contains(t, jarOf(t, b, "core").Added, "kafka/Fixed$.class")
+	assert.Contains(t, jarOf(t, b, "core").Replaced, "kafka/log/LogCleanerManager.class", "inlines inLock")
+}
+
+func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {
+	f := newFix(t, "4.1.0", "2.13")
+	f.replace("clients"+javaRoot+"common/internals/Topic.java", `TRANSACTION_STATE_TOPIC_NAME = "`, "${0}_")
+	b := f.start()
+	require.NoError(t, b.Run(t.Context(), pipeline.Verify))
+	assert.Contains(t, jarOf(t, b, "core").Replaced, "kafka/coordinator/transaction/TransactionStateManager.class")
+}
+
+func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
+	f := newFix(t, "4.1.0", "2.13")
+	f.remove("connect/runtime" + javaRoot + "connect/util/SinkUtils.java")
+	f.touch("connect/runtime" + javaRoot + "connect/runtime/Worker.java")
+	assert.ErrorContains(t, f.start().Run(t.Context(), pipeline.Verify), "Worker.class uses it")
+}

@@ -1,0 +1,66 @@
+package proof
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"observer-patch/internal/patch"
+	"observer-patch/internal/pipeline/compile"
+)
+
+// SameCompiler names the weaker level of the proof: a class does not reproduce the release's, so its changes are
+// established between the unpatched and the patched output of one compiler, from sources that are pinned by digest.
+const SameCompiler = "same-compiler"
+
+// sameCompilerClasses returns the top-level classes for which the weaker level suffices: those of files that only
+// extra patches affect. A file with a hook always has to reproduce the release.
+func sameCompilerClasses(m compile.Module) map[string]bool {
+	classes := map[string]bool{}
+	for entry, class := range m.Unpatched.Classes {
+		f := m.SourceOf(entry, class)
+		if m.Extra[f.Path] != nil && !slices.ContainsFunc(f.Edits, patch.Edit.IsHook) {
+			classes[compile.Outermost(entry)] = true
+		}
+	}
+	return classes
+}
+
+// Unreproduced returns the top-level classes that have the level [SameCompiler], as sorted, qualified names.
+func (v *Verdict) Unreproduced() []string {
+	names := map[string]bool{}
+	for _, m := range v.Modules {
+		for _, entry := range m.SameCompiler {
+			names[strings.ReplaceAll(compile.Outermost(entry), "/", ".")] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// LevelName returns [SameCompiler] if any class has that level, and otherwise the name of v.Level.
+func (v *Verdict) LevelName() string {
+	if len(v.Unreproduced()) > 0 {
+		return SameCompiler
+	}
+	return v.Level.String()
+}
+
+// DescribeLevel states the level of the proof on one line.
+func (v *Verdict) DescribeLevel() string {
+	names := v.Unreproduced()
+	if len(names) == 0 {
+		return "full: without the patches, every recompiled file reproduces the release's classes"
+	}
+	const limit = 3
+	for i, name := range names {
+		names[i] = name[strings.LastIndexByte(name, '.')+1:]
+	}
+	if len(names) > limit {
+		names = append(names[:limit], fmt.Sprintf("%d more (see PROOF.md)", len(names)-limit))
+	}
+	return fmt.Sprintf("%s for %s: compared with this compiler's unpatched output, which differs from the release; %s",
+		SameCompiler, english.WordSeries(names, "and"), v.FullLevel)
+}
