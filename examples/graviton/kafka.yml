@@ -6,13 +6,17 @@
     java_package: >-
       {{ 'java-17-amazon-corretto-headless' if ansible_facts.distribution == 'Amazon' else 'default-jre-headless' }}
   tasks:
-    - name: Refuse to unpack over an existing installation
+    - name: Look for an existing installation
       ansible.builtin.stat:
         path: /opt/kafka/libs
       register: libs
-      failed_when: libs.stat.exists
 
-    - name: Verify the tarball's checksum
+    - name: Refuse to unpack over it
+      ansible.builtin.assert:
+        that: not libs.stat.exists
+        fail_msg: /opt/kafka/libs exists; start from a clean image, or use 'observer-patch install'
+
+    - name: Compute the tarball's checksum
       delegate_to: localhost
       become: false
       ansible.builtin.stat:
@@ -20,7 +24,11 @@
         follow: true
         checksum_algorithm: sha512
       register: archive
-      failed_when: archive.stat.checksum != lookup('ansible.builtin.file', tarball ~ '.sha512').split()[0]
+
+    - name: Verify it
+      ansible.builtin.assert:
+        that: archive.stat.checksum == lookup('ansible.builtin.file', tarball ~ '.sha512').split()[0]
+        fail_msg: "{{ tarball }} does not match its .sha512 file; run 'observer-patch tarball' again"
 
     - name: Install Java
       ansible.builtin.package:
@@ -59,8 +67,12 @@
         dest: /etc/systemd/system/kafka.service
         mode: "0644"
 
-    - name: Require a healthy, patched installation
+    - name: Check the installation
       ansible.builtin.command: /usr/local/bin/observer-patch doctor /opt/kafka --as-user kafka -o json
       register: doctor
       changed_when: false
-      failed_when: doctor.rc != 0 or not (doctor.stdout | from_json).patched
+
+    - name: Require patched jars
+      ansible.builtin.assert:
+        that: (doctor.stdout | from_json).patched
+        fail_msg: "{{ tarball }} has stock jars; pass the output of 'observer-patch tarball'"

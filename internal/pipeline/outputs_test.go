@@ -36,7 +36,7 @@ func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 		err := b.Run(t.Context(), pipeline.Apply)
 		assert.Check(t, len(outputs.Targets[b.Name()]) > 0, "outputs.lock lacks %s", b.Name())
 		for _, locked := range outputs.Targets[b.Name()] {
-			assert.Equal(t, locked.Diff, b.PatchDigest, "%s on JDK %d: run 'make matrix'", b.Name(), locked.JDK)
+			assert.Equal(t, locked.Diff, b.PatchDigest, "%s on JDK %d: run 'make relock'", b.Name(), locked.JDK)
 		}
 		return err
 	}))
