@@ -21,8 +21,8 @@ type ExtraPatch struct {
 }
 
 // SHA256 returns the digest of the diff in lower-case hexadecimal.
-func (t ExtraPatch) SHA256() string {
-	sum := sha256.Sum256(t.Text)
+func (p ExtraPatch) SHA256() string {
+	sum := sha256.Sum256(p.Text)
 	return hex.EncodeToString(sum[:])
 }
 

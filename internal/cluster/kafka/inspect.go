@@ -186,8 +186,8 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 }
 
 // findIncomplete sets Incomplete. A follower whose log has expired keeps its end offset, and so skips the records of a
-// leader that lost its log and reused offsets. Each replica applies retention by itself, so a later start counts only if
-// the skipped records are too young for that, and the topic has no size limit.
+// leader that lost its log and reused offsets. Each replica applies retention by itself, so a later start counts only
+// if the skipped records are too young for that, and the topic has no size limit.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	startsLater := s.replicas(func(r replica) bool {
 		return r.comparable() && !r.trusted && r.Start.V > r.leader().Start.V && r.topic.retentionBytes < 0
