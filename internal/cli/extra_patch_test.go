@@ -75,7 +75,7 @@ func TestExtraPatchNamesDiff(t *testing.T) {
 func TestCheckExtraPatch(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fix.diff")
 	require.NoError(t, os.WriteFile(file, insertionDiff(t, "4.1.0", "core/src/main/scala/kafka/cluster/Partition.scala",
-		"  def logStartOffset: Long = {\n", "    require(true)\n"), 0o644))
+		"import java.lang.{Long => JLong}\n", "// Only 4.x has this import.\n"), 0o644))
 	code, out, errs := runCLI(t, t.Context(), "check", "3.9.2", "4.1.0", "--with-patch", file)
 	assert.Equal(t, exit.Drift, code)
 	assert.Contains(t, errs, "3.9.2-both: fix.diff: the patch does not match the sources")

@@ -121,7 +121,7 @@ func TestModuleOf(t *testing.T) {
 		"metadata/src/main/java/org/apache/kafka/controller/Replicas.java":  "metadata",
 		"server-common/src/main/java/org/apache/kafka/server/common/X.java": "server-common",
 		"clients/src/main/java/org/apache/kafka/clients/X.java":             "clients",
-		"streams/src/main/java/org/apache/kafka/streams/X.java":             "",
+		"streams/src/main/java/org/apache/kafka/streams/X.java":             "streams",
 		"core/src/test/scala/unit/kafka/cluster/PartitionTest.scala":        "",
 		"metadata/src/main/resources/common/metadata/PartitionRecord.json":  "",
 	} {

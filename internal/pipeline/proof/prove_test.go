@@ -339,7 +339,7 @@ func TestSkippedProof(t *testing.T) {
 
 func TestSameCompilerLevelIsOnlyForExtraPatches(t *testing.T) {
 	b := newFixture(t)
-	m, patched := b.module(insert(t, "fix.diff#1", "public int first", "        x++;\n"))
+	m, patched := b.module(insert(t, "fix.diff#1", "public int first", "        Thread.yield();\n"))
 	*m.Unpatched = b.compile(strings.Replace(limit, "7", "8", 1), map[string]string{javaPath: upstream}, "-g")
 	prove := func() (*Verdict, error) {
 		return Prove([]compile.Module{m}, map[string]string{m.Name: patched}, properties)

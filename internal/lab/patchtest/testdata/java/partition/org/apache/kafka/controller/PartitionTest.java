@@ -24,6 +24,7 @@ import kafka.server.ReplicaFetcherThread;
 import kafka.server.ReplicaManager;
 
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.record.MemoryRecords;
@@ -401,6 +402,8 @@ public class PartitionTest extends AbstractPartitionTest {
         when(replicas.savedSegments(any())).thenCallRealMethod();
         LeaderEndPoint leader = mock(LeaderEndPoint.class);
         when(leader.brokerEndPoint()).thenReturn(new BrokerEndPoint(102, "localhost", 9092));
+        // As after a failed request: the epoch and its end offset are undefined.
+        when(leader.fetchEpochEndOffsets(any())).thenReturn(Map.of(topicPartition(), new EpochEndOffset()));
         KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", LEADER,
             "controller.quorum.bootstrap.servers", "localhost:9093", "controller.listener.names", "CONTROLLER"));
         new ReplicaFetcherThread("fetcher", leader, config, new FailedPartitions(), replicas, null, "")
