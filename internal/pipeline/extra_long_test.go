@@ -107,3 +107,15 @@ func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
 	f.touch("connect/runtime" + javaRoot + "connect/runtime/Worker.java")
 	assert.ErrorContains(t, f.start().Run(t.Context(), pipeline.Verify), "Worker.class uses it")
 }
+
+func TestExtraPatchToScalaFields(t *testing.T) {
+	const root = "core/src/main/scala/kafka/server/"
+	f := newFix(t, "4.1.0", "2.13")
+	f.replace(root+"ControllerApis.scala", `val (registrationsPublisher:)`, "${1}")
+	f.replace(root+"AlterPartitionManager.scala", `private\[server\]( val unsent)`, "private[this]${1}")
+	b := f.start()
+	require.NoError(t, b.Run(t.Context(), pipeline.Verify))
+	assert.Contains(t, jarOf(t, b, "core").Replaced, "kafka/server/DefaultAlterPartitionManager.class")
+	_, err := b.VerifyWholeModules(t.Context())
+	assert.NoError(t, err)
+}

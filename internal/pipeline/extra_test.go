@@ -104,6 +104,10 @@ func javaFix(t *testing.T) *fix {
 	f.replace("clients"+javaRoot+"clients/CommonClientConfigs.java", `\bSEND_BUFFER_DOC = "`, "${0}Fixed. ")
 	f.replace("connect/runtime"+javaRoot+"connect/util/SinkUtils.java", `String( consumerGroupId\()String`,
 		"String${1}CharSequence")
+	// storage depends on metadata in this release, unlike in older and newer ones.
+	f.replace("metadata"+javaRoot+"metadata/LeaderConstants.java", endOfType, "    public static final int FIX = 7;\n}\n")
+	f.replace("storage"+javaRoot+"storage/internals/log/LogManager.java", endOfType,
+		"    static int fixed = org.apache.kafka.metadata.LeaderConstants.FIX;\n}\n")
 	f.create("storage/api"+javaRoot+"fix/Added.java", "package org.apache.kafka.fix;\n\npublic class Added { }\n")
 	f.remove("tools" + javaRoot + "tools/EndToEndLatency.java")
 	return f

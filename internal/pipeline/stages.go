@@ -69,6 +69,11 @@ func (b *Build) applyHunks(context.Context) (err error) {
 			return err
 		}
 	}
+	if b.config.scope() == upstream.AllModules {
+		if b.Order, err = compile.ModuleOrder(b.Source.FS); err != nil {
+			return err
+		}
+	}
 	b.PatchDigest, err = b.Tree.Digest()
 	return err
 }
@@ -140,7 +145,8 @@ func (b *Build) checkDirectory(ctx context.Context) error {
 		}
 	}
 	b.Upstream, b.Sources, b.Commit = locked.FS, locked.Jars, locked.Commit
-	return nil
+	b.Order, err = compile.ModuleOrder(locked.FS)
+	return err
 }
 
 func (b *Build) compile(ctx context.Context) error {

@@ -58,6 +58,7 @@ class Compilers {
             return com.sun.tools.javac.Main.compile(args) == 0;
         }
         // Java files alone are compiled without Scala on the class path, hence the reflection.
+        Class.forName("StableHashes");
         Class<?> type = Class.forName("scala.tools.nsc.MainClass");
         Object scalac = type.getConstructor().newInstance();
         type.getMethod("process", String[].class).invoke(scalac, (Object) args);

@@ -152,5 +152,5 @@ func TestModuleOrder(t *testing.T) {
 			{Path: "core/src/main/scala/A.scala"}, {Path: "metadata/src/main/java/B.java"}, {Path: "README.md"},
 		},
 	}
-	assert.Equal(t, []string{"metadata", "core"}, Modules(tree))
+	assert.Equal(t, []string{"metadata", "core"}, Inputs{Tree: tree}.Modules())
 }

@@ -33,6 +33,8 @@ type Inputs struct {
 	ExtraClasspath []maven.Artifact
 	// ExtraNames names the extra patches in Tree. If there are any, Upstream must have the sources of all modules.
 	ExtraNames []string
+	// Order is the result of [ModuleOrder]. It may be nil if only core and metadata are patched.
+	Order []string
 	// Scalac is the pinned compiler's class path, Scala its version.
 	Scalac []maven.Artifact
 	Scala  string
@@ -165,7 +167,7 @@ func groupByModule(in Inputs) ([]Module, error) {
 		by[name] = append(by[name], f)
 	}
 	var modules []Module
-	for _, name := range moduleOrder {
+	for _, name := range in.moduleOrder() {
 		files, touched := by[name]
 		if !touched {
 			continue

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"observer-patch/internal/patch"
-	"observer-patch/internal/upstream/release"
 )
 
 // extraBuild compiles a tree with extra patches. Unlike the hooks, these may affect files that they do not touch:
@@ -27,8 +26,8 @@ type extraBuild struct {
 func (in Inputs) compileExtra(ctx context.Context, server *Server, touched []Module) (*Result, error) {
 	b := extraBuild{Inputs: in, server: server, precompiled: map[string][]byte{}, impact: newImpact()}
 	result := &Result{}
-	for _, module := range release.Modules {
-		m := Module{Name: module.Dir, Jar: in.Jar(module.Dir)}
+	for _, module := range in.moduleOrder() {
+		m := Module{Name: module, Jar: in.Jar(module)}
 		if i := slices.IndexFunc(touched, func(t Module) bool { return t.Name == m.Name }); i >= 0 {
 			m = touched[i]
 		} else if m.Jar.Path == "" {

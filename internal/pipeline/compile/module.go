@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// moduleOrder lists the directories of [release.Modules].
-var moduleOrder = func() (dirs []string) {
+// moduleDirs lists the directories of [release.Modules].
+var moduleDirs = func() (dirs []string) {
 	for _, m := range release.Modules {
 		dirs = append(dirs, m.Dir)
 	}
@@ -23,7 +23,7 @@ var moduleOrder = func() (dirs []string) {
 // core/src/main/scala/kafka/cluster/Partition.scala. Paths outside the main sources of a patchable module are an
 // error.
 func ModuleOf(path string) (string, error) {
-	for _, m := range moduleOrder {
+	for _, m := range moduleDirs {
 		for _, lang := range []string{"java", "scala"} {
 			if strings.HasPrefix(path, m+"/src/main/"+lang+"/") {
 				return m, nil
@@ -31,7 +31,7 @@ func ModuleOf(path string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("%s: not in a patchable module; expected a path below src/main/java or src/main/scala of %s",
-		path, strings.Join(moduleOrder, ", "))
+		path, strings.Join(moduleDirs, ", "))
 }
 
 // ArtifactOf returns the artifact id of a module's jar for a Scala binary version.
@@ -54,18 +54,18 @@ func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
 }
 
 // Modules returns the modules that a patch touches, in dependency order. It ignores files that [ModuleOf] rejects.
-func Modules(t patch.Tree) []string {
-	return slices.DeleteFunc(slices.Clone(moduleOrder), func(m string) bool {
-		return !slices.ContainsFunc(t.Files, func(f patch.File) bool {
+func (in Inputs) Modules() []string {
+	return slices.DeleteFunc(slices.Clone(in.moduleOrder()), func(m string) bool {
+		return !slices.ContainsFunc(in.Tree.Files, func(f patch.File) bool {
 			of, err := ModuleOf(f.Path)
 			return err == nil && of == m
 		})
 	})
 }
 
-// ModulesIn returns the modules that a unified diff touches, in dependency order.
+// ModulesIn returns the modules that a unified diff touches.
 func ModulesIn(diff []byte) []string {
-	return slices.DeleteFunc(slices.Clone(moduleOrder), func(m string) bool {
+	return slices.DeleteFunc(slices.Clone(moduleDirs), func(m string) bool {
 		return !regexp.MustCompile(`(?m)^\+\+\+ ([^/\s]+/)?` + regexp.QuoteMeta(m) + `/src/main/`).Match(diff)
 	})
 }

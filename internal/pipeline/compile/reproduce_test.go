@@ -95,3 +95,21 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		})
 	}
 }
+
+// Without StableHashes.java, scalac numbers the local variables of one method in this file at random.
+func TestScalaOutputIsDeterministic(t *testing.T) {
+	const entry = "kafka/server/ClientQuotaManager$DefaultQuotaCallback.class"
+	u := unit(t, "3.9.2", "core/src/main/scala/kafka/server/ClientQuotaManager.scala")
+	server, err := compile.Start(t.Context(), maventest.JDK(t), u.Options.Scalac)
+	require.NoError(t, err)
+	distinct := map[string]bool{}
+	for range 8 {
+		out, err := server.Compile(t.Context(), u)
+		require.NoError(t, err)
+		require.NotEmpty(t, out.Classes[entry])
+		distinct[string(out.Classes[entry])] = true
+	}
+	_, err = server.Stop()
+	require.NoError(t, err)
+	assert.Equal(t, 1, len(distinct))
+}

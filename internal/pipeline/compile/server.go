@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,6 +32,9 @@ func JVMFlags() []string {
 
 //go:embed Compilers.java
 var serverSource []byte
+
+//go:embed StableHashes.java
+var stableHashesSource []byte
 
 // Server is a JVM that runs javac and scalac on request. Reusing it more than halves the time of later
 // compilations. It is safe for concurrent use.
@@ -67,7 +71,11 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 			return nil, err
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, "Compilers.java"), serverSource, 0o644); err != nil {
+	source := serverSource
+	if len(scalac) > 0 {
+		source = slices.Concat(source, stableHashesSource)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "Compilers.java"), source, 0o644); err != nil {
 		return nil, err
 	}
 	if err := makeReadable(dir); err != nil {

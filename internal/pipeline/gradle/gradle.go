@@ -77,7 +77,7 @@ func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.R
 		run.Build = compile.TreeBuild
 	}
 	result := &compile.Result{Gradle: run}
-	for _, name := range compile.Modules(in.Tree) {
+	for _, name := range in.Modules() {
 		classes, err := w.classes(name)
 		if err != nil {
 			return nil, fmt.Errorf("read Gradle's output for module %s: %w", name, err)
@@ -97,7 +97,7 @@ func (c *Compiler) arguments(in compile.Inputs) []string {
 	if !c.online() {
 		args = append(args, "--offline")
 	}
-	for _, name := range projectPaths(compile.Modules(in.Tree)) {
+	for _, name := range projectPaths(in.Modules()) {
 		if name == "storage:api" && c.Tree.HasBuild {
 			settings, _ := fs.ReadFile(c.Tree.FS, "settings.gradle") // Gradle reports it if the file is unreadable
 			if bytes.Contains(settings, []byte("storage-api")) {     // newer releases rename the project

@@ -49,7 +49,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 	if err := os.Mkdir(filepath.Join(dir, "libs"), 0o755); err != nil {
 		return err
 	}
-	names, libraries := compile.Modules(in.Tree), in.Classpath
+	names, libraries := in.Modules(), in.Classpath
 	if len(names) > 0 {
 		libraries = in.ClasspathOf(names[len(names)-1]) // includes those of the modules before it
 	}
@@ -82,7 +82,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 }
 
 func describeModules(in compile.Inputs) []module {
-	names := compile.Modules(in.Tree)
+	names := in.Modules()
 	modules, projects := make([]module, len(names)), projectPaths(names)
 	for i, name := range names {
 		options := in.Options(name)

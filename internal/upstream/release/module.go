@@ -15,7 +15,7 @@ type Module struct {
 	Broker bool
 }
 
-// Modules lists the patchable modules in the dependency order of upstream's build.gradle. Not every release has all.
+// Modules lists the patchable modules in the dependency order of the newest release. Not every release has all.
 var Modules = []Module{
 	{"clients", "kafka-clients", true},
 	{"server-common", "kafka-server-common", true},

@@ -1,0 +1,65 @@
+package compile
+
+import (
+	"bytes"
+	"io/fs"
+	"path"
+	"strings"
+)
+
+// ModuleOrder returns the directories of all patchable modules, each after the modules that its sources in fsys
+// import from. It is derived from the sources because upstream reverses dependencies between releases: storage
+// depends on metadata in 4.1 and 4.2 only. Independent modules keep the order of [release.Modules].
+func ModuleOrder(fsys fs.FS) ([]string, error) {
+	moduleOf, imports := map[string]string{}, map[string][]string{}
+	for _, module := range moduleDirs {
+		sources, err := moduleSources(fsys, module)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range sources {
+			if class, ok := strings.CutPrefix(s.Path, module+"/src/main/java/"); ok {
+				moduleOf[strings.TrimSuffix(class, ".java")] = module
+				imports[module] = append(imports[module], importsOf(s)...)
+			}
+		}
+	}
+	var order []string
+	visited := map[string]bool{"": true}
+	var visit func(module string)
+	visit = func(module string) {
+		if visited[module] {
+			return
+		}
+		visited[module] = true
+		for _, name := range imports[module] {
+			for ; strings.LastIndexByte(name, '/') > 0; name = path.Dir(name) { // a member, or a nested class
+				visit(moduleOf[name])
+			}
+		}
+		order = append(order, module)
+	}
+	for _, module := range moduleDirs {
+		visit(module)
+	}
+	return order, nil
+}
+
+// importsOf returns the names that a Java file imports, with slashes for dots.
+func importsOf(s Source) (names []string) {
+	for line := range bytes.Lines(s.Text) {
+		if rest, ok := bytes.CutPrefix(line, []byte("import ")); ok {
+			name, _, _ := strings.Cut(strings.TrimPrefix(string(rest), "static "), ";")
+			names = append(names, strings.ReplaceAll(name, ".", "/"))
+		}
+	}
+	return names
+}
+
+// moduleOrder returns the directories of all patchable modules in dependency order.
+func (in Inputs) moduleOrder() []string {
+	if in.Order == nil {
+		return moduleDirs
+	}
+	return in.Order
+}
