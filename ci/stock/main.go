@@ -47,13 +47,7 @@ func updateStock(lock *release.Lock) error {
 	if err != nil {
 		return err
 	}
-	var missing []release.LockedArtifact
-	for c, digest := range lock.Digests {
-		if c.Group == "org.apache.kafka" && c.Classifier == "" && filepath.Ext(c.File()) == ".jar" && stock[c.File()] == "" {
-			missing = append(missing, release.LockedArtifact{Coordinates: c, Digest: digest})
-		}
-	}
-	jars, err := resolve(missing)
+	jars, err := resolve(missingJars(lock, stock))
 	if err != nil {
 		return err
 	}
@@ -63,6 +57,16 @@ func updateStock(lock *release.Lock) error {
 		}
 	}
 	return os.WriteFile(host.StockFile, stock.Format(), 0o644)
+}
+
+// missingJars returns the Kafka jars that lock pins and stock lacks.
+func missingJars(lock *release.Lock, stock host.Stock) (missing []release.LockedArtifact) {
+	for c, digest := range lock.Digests {
+		if c.Group == "org.apache.kafka" && c.Classifier == "" && filepath.Ext(c.File()) == ".jar" && stock[c.File()] == "" {
+			missing = append(missing, release.LockedArtifact{Coordinates: c, Digest: digest})
+		}
+	}
+	return missing
 }
 
 func copyLibs(lock *release.Lock, version, dir string) error {
