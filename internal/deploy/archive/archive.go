@@ -28,11 +28,8 @@ import (
 // ChecksumSuffix names the file next to the output that holds its digest, in the format of sha512sum.
 const ChecksumSuffix = ".sha512"
 
-// documentsDir is the directory in the Kafka home that receives the bundle's documents.
-const documentsDir = "observer-patch"
-
 const noticeSuffix = "\n----\n\nMODIFIED: this is not a release of the upstream project. observer-patch changed jars " +
-	"in libs/.\n" + documentsDir + "/NOTICE lists the changes.\n"
+	"in libs/.\n" + host.DocumentsDir + "/NOTICE lists the changes.\n"
 
 const sbomScope = "Covers the jars in libs. Those that the bundle was not built against, such as the dependencies " +
 	"of Connect, have a name and digest but no package URL: scan the extracted directory for them."
@@ -119,17 +116,19 @@ func (d *distribution) patch(s Spec) (*Result, error) {
 	}
 	r := &Result{
 		Release: s.Bundle.Statement.Predicate.BuildDefinition.External.Release, File: s.Out,
-		BaseSHA512: d.sha512, BaseVerified: s.SHA512 != "", Documents: path.Join(d.home, documentsDir),
+		BaseSHA512: d.sha512, BaseVerified: s.SHA512 != "", Documents: path.Join(d.home, host.DocumentsDir),
 	}
-	// Matching by digest also replaces link targets and copies outside the class path.
+	copies, err := d.findCopies(jars, libs)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range d.order {
-		i := slices.IndexFunc(jars, func(j host.Jar) bool { return j.Before == d.files[name].sha256 })
-		if i < 0 {
+		if copies[name] == "" {
 			continue
 		}
 		h := d.tree[name]
 		h.ModTime = h.ModTime.Add(time.Second) // rsync and CDS archives compare only size and mtime
-		if err := d.putFile(name, h, bytes.NewReader(s.Bundle.Files[jars[i].Name])); err != nil {
+		if err := d.putFile(name, h, bytes.NewReader(s.Bundle.Files[copies[name]])); err != nil {
 			return nil, err
 		}
 		r.Replaced = append(r.Replaced, name)
@@ -145,6 +144,40 @@ func (d *distribution) patch(s Spec) (*Result, error) {
 		return nil, err
 	}
 	return r, d.addDocuments(r.Documents, template, libs, s.Bundle)
+}
+
+// findCopies maps each file that is one of the stock jars to that jar's name. This includes link targets and copies
+// outside the class path, which may come from Maven and thus be packaged differently.
+func (d *distribution) findCopies(jars []host.Jar, libs map[string]string) (map[string]string, error) {
+	copies, byContent := map[string]string{}, map[string][]string{}
+	for name, file := range d.files {
+		if i := slices.IndexFunc(jars, func(j host.Jar) bool { return j.Before == file.sha256 }); i >= 0 {
+			copies[name] = jars[i].Name
+			continue
+		}
+		if !isJar(name) || libs[path.Base(name)] == name { // checkCompatible has ruled out copies on the class path
+			continue
+		}
+		digest, err := host.ContentDigest(file.path)
+		if err == nil {
+			byContent[digest] = append(byContent[digest], name)
+		} else if !errors.As(err, new(*jar.FormatError)) { // third-party jars need not pass the strict reader
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	if len(byContent) == 0 {
+		return copies, nil
+	}
+	for _, j := range jars {
+		digest, err := host.ContentDigest(d.files[libs[j.Name]].path)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", j.Name, err)
+		}
+		for _, name := range byContent[digest] {
+			copies[name] = j.Name
+		}
+	}
+	return copies, nil
 }
 
 // checkCompatible applies the rules of package host to libs, a result of Tree.Files.

@@ -94,16 +94,20 @@ func requireRejected(t *testing.T, base []byte, kind errkind.Kind, message strin
 }
 
 func TestBuildReplacesEveryCopy(t *testing.T) {
+	repackaged, different := hosttest.Release()[hosttest.Core], hosttest.Release()[hosttest.Core]
+	repackaged["kafka/"], different["plugin.properties"] = "", "x"
 	s := newSpec(t, compress(t, stockTar(t,
+		jarFile(t, "k/maven.jar", repackaged), jarFile(t, "k/different.jar", different),
 		jarFile(t, "k/libs/plugin/copy.jar", hosttest.Release()[hosttest.Core]),
 		link(tar.TypeLink, "k/hard", "k/libs/"+hosttest.Core),
 		link(tar.TypeSymlink, "k/bin/soft", "../libs/"+hosttest.Core))))
-	_, err := archive.Build(t.Context(), s)
+	r, err := archive.Build(t.Context(), s)
 	require.NoError(t, err)
+	require.NotContains(t, r.Replaced, "k/different.jar")
 	home := t.TempDir()
 	out, err := exec.Command("tar", "-xpzf", s.Out, "-C", home, "--strip-components=1", "--no-same-owner").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	for _, name := range []string{"libs/" + hosttest.Core, "libs/plugin/copy.jar", "hard", "bin/soft"} {
+	for _, name := range []string{"libs/" + hosttest.Core, "libs/plugin/copy.jar", "maven.jar", "hard", "bin/soft"} {
 		content, err := os.ReadFile(filepath.Join(home, name))
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(s.Bundle.Files[hosttest.Core], content), name)

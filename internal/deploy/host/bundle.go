@@ -23,6 +23,10 @@ type installSet struct {
 	jars []bundleJar
 }
 
+func (d *installSet) has(name string) bool {
+	return slices.ContainsFunc(d.jars, func(j bundleJar) bool { return j.name == name })
+}
+
 // bundleJar is a patched jar.
 type bundleJar struct {
 	name    string

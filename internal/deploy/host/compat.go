@@ -1,6 +1,7 @@
 package host
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,10 +44,9 @@ func CheckCompatible(home, origin string, b *bundle.Bundle) ([]Jar, error) {
 
 func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
 	var jars []Jar
-	var problems []error
+	problems := []error{h.checkOtherBundles(d)}
 	for _, f := range h.files {
-		inBundle := slices.ContainsFunc(d.jars, func(j bundleJar) bool { return j.name == f.name })
-		if f.readErr != nil && !inBundle {
+		if f.readErr != nil && !d.has(f.name) {
 			problems = append(problems, refusef("cannot list the classes of %s (%w), and a JVM may use them; "+
 				"move it out of that directory", h.path(libPath(f.name)), f.readErr))
 		}
@@ -56,6 +56,18 @@ func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
 		jars, problems = append(jars, j), append(problems, err)
 	}
 	return jars, errors.Join(problems...)
+}
+
+// checkOtherBundles refuses patched jars that d does not have, such as those of a bundle with an extra patch.
+func (h *Home) checkOtherBundles(d *installSet) error {
+	var problems []error
+	for _, f := range h.files {
+		if f.patch != nil && !d.has(f.name) {
+			problems = append(problems, refusef("%s %w (%s), and is not part of this bundle; put the stock jar there",
+				h.path(libPath(f.name)), ErrPatched, f.patch))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 func (h *Home) planJar(d *installSet, j *bundleJar, log *slog.Logger) (Jar, error) {
@@ -111,7 +123,7 @@ func CheckInstalled(home string, b *bundle.Bundle) error {
 	if err != nil {
 		return err
 	}
-	var problems []error
+	problems := []error{h.checkOtherBundles(d)}
 	for _, f := range h.files {
 		if f.readErr != nil {
 			problems = append(problems, fmt.Errorf("cannot list the classes of %s: %w", h.path(libPath(f.name)), f.readErr))
@@ -159,6 +171,18 @@ func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
 	}
 	log.Info("accepting a repackaged stock jar", "jar", name)
 	return nil
+}
+
+// ContentDigest returns a hex SHA-256 of a jar that ignores its packaging: entry order, timestamps, compression,
+// directory entries and the manifest's build metadata. An invalid jar is a [jar.FormatError].
+func ContentDigest(file string) (string, error) {
+	j, err := jar.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer j.Close()
+	sums, err := entryDigests(j)
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", sums))), err // fmt sorts the keys
 }
 
 // diffEntries returns the sorted differences between present and the stock jar, whose digests it reconstructs from

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs"
 	"observer-patch/internal/textutil"
 )
@@ -170,6 +172,10 @@ func (r *Report) checkModules(h *Home) {
 		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
 			"%s is patched and %s is not; the jars of a bundle belong together", fileNames(yes), fileNames(no))
 	}
+	if r.Patched && !r.Patch.Custom && len(core) > 0 && len(metadata) > 0 && !patched(core) && !patched(metadata) {
+		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
+			"%s is patched and %s is not; this node does not support observers", r.Jars[0].Name, fileNames(core))
+	}
 }
 
 // checkPatches reports jars whose patch disagrees with the other jars or with their file name.
@@ -192,6 +198,7 @@ func (r *Report) checkBackups(h *Home, i *installation) error {
 		if r.Patched {
 			r.addFinding(Note, "not-installed", "nothing, if the jars came with an image; 'rollback' cannot undo it",
 				"the jars are patched, but 'observer-patch install' did not do it here")
+			r.checkProvenance(h)
 		}
 		return nil
 	}
@@ -215,6 +222,35 @@ func (r *Report) checkBackups(h *Home, i *installation) error {
 		}
 	}
 	return nil
+}
+
+// DocumentsDir is the directory in the Kafka home where a patched tarball has the documents of its bundle.
+const DocumentsDir = "observer-patch"
+
+// checkProvenance compares the jars of a home that was extracted from a patched tarball with their recorded digests.
+func (r *Report) checkProvenance(h *Home) {
+	const remedy = "extract the patched tarball again"
+	name := path.Join(DocumentsDir, bundle.ProvenanceFile)
+	text, err := safefs.Read(h.root, name, 16<<20)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // the binary has the directory's name
+		return
+	}
+	var statement bundle.Statement
+	if err == nil {
+		err = json.Unmarshal(text, &statement)
+	}
+	if err != nil {
+		r.addFinding(Warning, "provenance-unreadable", remedy, "the jars were not compared with %s: %v", name, err)
+		return
+	}
+	for _, subject := range statement.Subject {
+		if path.Ext(subject.Name) != ".jar" {
+			continue
+		}
+		if sum, err := h.digest(libPath(subject.Name)); err != nil || sum != subject.Digest["sha256"] {
+			r.addFinding(Error, "changed-since", remedy, "%q is missing, unreadable or differs from %s", subject.Name, name)
+		}
+	}
 }
 
 // checkIDsFile checks the observer ids file, the fallback for the dynamic configuration.

@@ -1,6 +1,7 @@
 package host_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/pipeline/bundle"
 )
 
 // diagnose diagnoses the home without an observer ids file.
@@ -182,6 +184,7 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 	for name, original := range map[string]string{
 		hosttest.Core: hosttest.Core, hosttest.Clients: hosttest.Clients,
 		"kafka_2.13-4.1.0-SNAPSHOT.jar": hosttest.Core, "core.jar": hosttest.Core,
+		"kafka-clients-4.1.0-SNAPSHOT.jar": hosttest.Clients, "kafka-clients-4.1.9.jar": hosttest.Clients,
 	} {
 		s, contents := newFixture(t), hosttest.Release()[original]
 		require.NoError(t, os.Remove(s.lib(original)))
@@ -191,4 +194,63 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
 		assert.Equal(t, []string{"warning modified-jar"}, codes(s.diagnose()), name)
 	}
+}
+
+// patchClients replaces the clients jar with that of a bundle with an extra patch.
+func (s *fixture) patchClients() {
+	s.t.Helper()
+	contents := hosttest.Release()[hosttest.Clients]
+	contents[bundle.PropertiesEntry] = "generation=1\nmode=kraft\nrelease=4.1.0\nextra.patches=a.diff,b.diff\n"
+	require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Clients), contents, repackTime))
+}
+
+func TestJarOfAnotherBundle(t *testing.T) {
+	s := newFixture(t)
+	s.patchClients()
+	r := s.diagnose()
+	assert.Contains(t, r.Patch.String(), "extra patches a.diff,b.diff")
+	assert.Equal(t, []string{"error half-patched", "note not-installed"}, codes(r))
+	assert.ErrorIs(t, s.install(), host.ErrPatched)
+
+	s = newFixture(t)
+	require.NoError(t, s.install())
+	s.patchClients()
+	b, err := bundle.Open(s.dist)
+	require.NoError(t, err)
+	assert.ErrorContains(t, host.CheckInstalled(s.home, b), hosttest.Clients)
+	assert.ErrorIs(t, s.install(), host.ErrPatched)
+}
+
+func TestDoctorReportsStockJarOfAnotherRelease(t *testing.T) {
+	const older = "kafka-metadata-4.0.0.jar"
+	for _, name := range []string{older, "metadata.jar"} {
+		s, contents := newFixture(t), hosttest.Release()[hosttest.Metadata]
+		contents["Older.class"] = "x"
+		require.NoError(t, os.Remove(s.lib(hosttest.Metadata)))
+		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
+		stock, err := hosttest.Stock(t.TempDir())
+		require.NoError(t, err)
+		require.NoError(t, stock.Add(older, s.lib(name)))
+		h, err := host.Open(s.home)
+		require.NoError(t, err)
+		r, err := h.Diagnose("", stock)
+		require.NoError(t, errors.Join(err, h.Close()))
+		assert.Equal(t, []string{"error other-release"}, codes(r), name)
+	}
+}
+
+func TestDoctorComparesTarballWithProvenance(t *testing.T) {
+	s := newFixture(t)
+	require.NoError(t, s.install())
+	require.NoError(t, os.RemoveAll(s.lib(".observer-patch")))
+	require.NoError(t, os.Rename(s.dist, filepath.Join(s.home, "observer-patch")))
+	assert.Equal(t, []string{"note not-installed"}, codes(s.diagnose()))
+
+	contents := hosttest.Changed("1", "full")[hosttest.Core]
+	contents["kafka/Kafka.class"] = "edited"
+	require.NoError(t, hosttest.WriteJar(s.lib(hosttest.Core), contents, repackTime))
+	assert.Equal(t, []string{"error changed-since", "note not-installed"}, codes(s.diagnose()))
+
+	require.NoError(t, os.Truncate(filepath.Join(s.home, "observer-patch", bundle.ProvenanceFile), 1))
+	assert.Equal(t, []string{"warning provenance-unreadable", "note not-installed"}, codes(s.diagnose()))
 }

@@ -135,6 +135,9 @@ func (r *operation) checkSameBundle(d *installSet, before *installation) ([]Jar,
 		}
 		jars = append(jars, Jar{Name: j.name, Action: "installed already", Before: now, After: now})
 	}
+	if err := r.checkOtherBundles(d); err != nil {
+		return nil, err
+	}
 	return jars, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -71,6 +72,20 @@ func classesDigest(j jar.Reader) (string, error) {
 	return fmt.Sprintf("%x", sum.Sum(nil)), nil
 }
 
+// versionedJar captures the artifact and the version of a file name, without a suffix such as -SNAPSHOT.
+var versionedJar = regexp.MustCompile(`^(.+?)-(\d+\.\d+\.\d+).*\.jar$`)
+
+// releasesOf returns the releases that have a jar with the given digest.
+func (s Stock) releasesOf(digest string) (releases []string) {
+	for name, published := range s {
+		if m := versionedJar.FindStringSubmatch(name); m != nil && published == digest {
+			releases = append(releases, m[2])
+		}
+	}
+	slices.Sort(releases)
+	return releases
+}
+
 // checkStock reports Kafka jars that declare no patch, yet differ from the release.
 func (r *Report) checkStock(h *Home, stock Stock) {
 	const remedy = "take it from the release's archive; add changes of your own with 'observer-patch build --with-patch'"
@@ -81,9 +96,12 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 			"the jars were not compared with Kafka %s, whose digests this binary does not have", r.Release)
 		return
 	}
-	published := slices.Collect(maps.Values(stock))
 	for _, f := range h.files {
 		want, known := stock[f.name]
+		auxiliary := len(f.classes) == 0 || notOnClassPath.MatchString(f.name) // sources, Javadoc or tests
+		if m := versionedJar.FindStringSubmatch(f.name); m != nil && !known && !auxiliary {
+			want, known = stock[m[1]+"-"+version+".jar"]
+		}
 		if f.patch != nil || f.readErr != nil || f.directory || !known && !f.classes[coreClass] && !f.classes[metadataClass] {
 			continue
 		}
@@ -92,10 +110,14 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 			digest, err = classesDigest(j)
 			return err
 		})
+		releases := stock.releasesOf(digest)
 		switch {
 		case err != nil:
 			r.addFinding(Error, "damaged-jar", "take it from the release's archive", "%s cannot be read: %v", f.name, err)
-		case known && digest != want, !slices.Contains(published, digest): // a stock jar may have been renamed
+		case version != "" && len(releases) > 0 && !slices.Contains(releases, version):
+			r.addFinding(Error, "other-release", "take it from the release's archive",
+				"%s is from Kafka %s, but the core jar is named for %s", f.name, strings.Join(releases, " or "), version)
+		case known && digest != want, len(releases) == 0: // a stock jar may have been renamed
 			r.Modified = append(r.Modified, f.name)
 			r.addFinding(Warning, "modified-jar", remedy,
 				"%s is not the release's jar: its classes differ, and observer-patch did not build it", f.name)
