@@ -152,28 +152,44 @@ func brokerLibs(f tartree.Tree, jars []string) (libs string, others []string, er
 			return directories[p] && path.Base(p) == "libs"
 		})
 	})
+	cores := coreJars(f)
+	inHome := func(dir string) bool { return f[f.Resolve(path.Join(path.Dir(dir), serverScript))] != nil }
 	if len(homes) > 1 {
 		homes = slices.DeleteFunc(homes, func(dir string) bool {
-			return f[path.Join(path.Dir(dir), serverScript)] == nil
+			return !inHome(dir) && !slices.ContainsFunc(cores, func(core string) bool { return path.Dir(core) == "/"+dir })
 		})
 	}
+	if len(homes) > 1 {
+		homes = slices.DeleteFunc(homes, func(dir string) bool { return !inHome(dir) })
+	}
 	if len(homes) != 1 {
-		return "", nil, refusef("the base image has %s in several directories: /%s. "+
-			"Name the one that brokers run with --libs", jars[0], strings.Join(found, ", /"))
+		return "", nil, refusef("the base image has jars of the bundle in several directories: /%s. "+
+			"Name the one that brokers run with --libs", strings.Join(found, ", /"))
 	}
 	libs = homes[0]
+	for _, core := range cores {
+		if !inHome(libs) && inHome(path.Dir(core)) {
+			return "", nil, refusef("brokers run %s, but the bundle's jars are in /%s; "+
+				"build the bundle for the brokers' release, or name the directory with --libs", core, libs)
+		}
+	}
 	return libs, slices.DeleteFunc(found, func(dir string) bool { return dir == libs }), nil
+}
+
+// coreJars returns the sorted absolute paths of the core jars of any release.
+func coreJars(f tartree.Tree) (cores []string) {
+	for name := range f {
+		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
+			cores = append(cores, "/"+name)
+		}
+	}
+	slices.Sort(cores)
+	return cores
 }
 
 // missingJarsError reports which Kafka version the base contains instead, if any.
 func missingJarsError(f tartree.Tree, jars []string) error {
-	var other []string
-	for name := range f {
-		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
-			other = append(other, "/"+name)
-		}
-	}
-	slices.Sort(other)
+	other := coreJars(f)
 	if len(other) == 0 {
 		return refusef("the base image has no Kafka: found no %s", jars[0])
 	}

@@ -476,6 +476,22 @@ func TestBuildSelectsBrokerLibs(t *testing.T) {
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 
+func TestBuildRefusesBrokerOfAnotherRelease(t *testing.T) {
+	files := append(stockFiles(t, "opt/cruise-control/libs"),
+		file{name: "opt/kafka/bin/kafka-server-start.sh"}, file{name: "opt/kafka/libs/kafka_2.13-4.0.0.jar"})
+	_, err := makeImage(t, baseWith(t, files), newBundle(t))
+	require.ErrorContains(t, err, "/opt/kafka/libs/kafka_2.13-4.0.0.jar")
+	require.Equal(t, errkind.Refused, errkind.Of(err))
+}
+
+// Extra patches change jars that other applications ship too, such as kafka-clients.
+func TestBuildSkipsDirectoriesWithoutCore(t *testing.T) {
+	files := append(stockFiles(t, "usr/share/java/kafka"), file{name: "opt/app/" + hosttest.Metadata})
+	r, err := makeImage(t, baseWith(t, files), newBundle(t))
+	require.NoError(t, err)
+	require.Equal(t, []string{"/opt/app"}, r.Images[0].Unchanged)
+}
+
 // Some images symlink jars and agents into libs.
 func TestBuildFollowsLinks(t *testing.T) {
 	files := stockFiles(t, "opt/kafka/libs")
