@@ -75,16 +75,19 @@ jobs:
       - name: Apply
         shell: bash
         run: |
-          make build GO_COMMAND=go
-          bin/observer-patch apply --version "${TARGET%-*}" --mode "${TARGET#*-}" --source git 2>&1 | tee apply.log
+          mkdir report
+          make build GO_COMMAND=go 2>&1 | tee report/apply.log
+          bin/observer-patch apply --version "${TARGET%-*}" --mode "${TARGET#*-}" --source git 2>&1 |
+            tee report/apply.log
       - name: Report
         if: failure()
         run: |
-          mkdir report
-          { printf '## apply %s failed\n\n' "$TARGET"; tail -n 30 apply.log | sed 's/^/    /'; } > report/report.md
+          mkdir -p report
+          printf '## apply %s failed\n\n' "$TARGET" > report/report.md
+          tail -n 30 report/apply.log | sed 's/^/    /' >> report/report.md
           if [ -f "dist/$TARGET-gradle.log" ]; then cp "dist/$TARGET-gradle.log" report; fi
       - uses: actions/upload-artifact@v4
-        if: failure()
+        if: always() # a green rerun must replace the failed attempt's report, which would keep the issue open
         with:
           name: report-apply-${{ matrix.target }}
           path: report
@@ -93,6 +96,7 @@ jobs:
         with:
           name: bundle-${{ matrix.target }}
           path: dist/${{ matrix.target }}
+          overwrite: true
 
   discover:
     runs-on: ubuntu-24.04
