@@ -139,15 +139,11 @@ image-test: jars
 	$(call CONTAINER_TEST,PatchedImageRuns)
 
 ## interop-test: push an image to a real registry, and read it with crane, cosign and trivy; BUNDLE=DIR uses existing jars
-.PHONY: interop-test stock-lock
+.PHONY: interop-test
 interop-test: build $(if $(filter file,$(origin BUNDLE)),jars)
 	ci/prerequisites interop >/dev/null
 	PATH="$(CURDIR)/bin/tools:$$PATH" $(GO) test -tags interop -count 1 -v -run Interop ./internal/deploy/image \
 	  -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))"
-
-## stock-lock: add the Kafka jars of versions.lock to stock.lock, which doctor compares with
-stock-lock:
-	$(GO) run ./ci/stock lock
 
 ## login-test: every security protocol on a real broker, with a Kerberos server
 login-test:

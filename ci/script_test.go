@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/maven/maventest"
 )
 
 // quickJVM halves the CPU time of a short run of mvn.
@@ -48,7 +49,16 @@ func TestSentinelScripts(t *testing.T) {
 			env.Setenv(cache.Variable, filepath.Join(env.WorkDir, "cache"))
 			return os.MkdirAll(filepath.Join(env.WorkDir, "github"), 0o755)
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"long-report": writeLongReport},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"long-report": writeLongReport,
+			"kafka-home": func(ts *testscript.TestScript, _ bool, args []string) { // VERSION DIR
+				libs := filepath.Join(ts.MkAbs(args[1]), "libs")
+				ts.Check(os.MkdirAll(libs, 0o755))
+				for _, a := range maventest.Resolve(t.Context(), t, args[0], "module/2.13", nil) {
+					ts.Check(ts.Exec("cp", a.Path, filepath.Join(libs, a.Coordinates.File())))
+				}
+			},
+		},
 	})
 }
 

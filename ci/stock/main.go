@@ -1,7 +1,6 @@
-// Command stock derives files from the published jars that versions.lock pins. Run it in the repository's root.
+// Command stock copies the published class path of a release to a directory. Run it in the repository's root.
 //
-//	stock lock              adds the missing Kafka jars to stock.lock
-//	stock libs VERSION DIR  copies the class path of a release to DIR
+//	stock libs VERSION DIR
 package main
 
 import (
@@ -11,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
@@ -25,48 +24,14 @@ func main() {
 }
 
 func run(args []string) error {
-	text, err := os.ReadFile("versions.lock")
+	if len(args) != 3 || args[0] != "libs" {
+		return errors.New("usage: stock libs VERSION DIR")
+	}
+	lock, err := upstream.LoadLock(os.DirFS("."))
 	if err != nil {
 		return err
 	}
-	lock, err := release.ReadLock(text, "versions.lock")
-	if err != nil {
-		return err
-	}
-	switch {
-	case len(args) == 1 && args[0] == "lock":
-		return updateStock(lock)
-	case len(args) == 3 && args[0] == "libs":
-		return copyLibs(lock, args[1], args[2])
-	}
-	return errors.New("usage: stock lock | stock libs VERSION DIR")
-}
-
-func updateStock(lock *release.Lock) error {
-	stock, err := host.ReadStock(os.DirFS("."))
-	if err != nil {
-		return err
-	}
-	jars, err := resolve(missingJars(lock, stock))
-	if err != nil {
-		return err
-	}
-	for _, a := range jars {
-		if err := stock.Add(a.Coordinates.File(), a.Path); err != nil {
-			return err
-		}
-	}
-	return os.WriteFile(host.StockFile, stock.Format(), 0o644)
-}
-
-// missingJars returns the Kafka jars that lock pins and stock lacks.
-func missingJars(lock *release.Lock, stock host.Stock) (missing []release.LockedArtifact) {
-	for c, digest := range lock.Digests {
-		if c.Group == "org.apache.kafka" && c.Classifier == "" && filepath.Ext(c.File()) == ".jar" && stock[c.File()] == "" {
-			missing = append(missing, release.LockedArtifact{Coordinates: c, Digest: digest})
-		}
-	}
-	return missing
+	return copyLibs(lock, args[1], args[2])
 }
 
 func copyLibs(lock *release.Lock, version, dir string) error {

@@ -323,7 +323,9 @@ func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
 func TestDoctorAsBrokerUser(t *testing.T) {
 	x := newAttackFixture(t)
 	require.NoError(t, os.Chmod(filepath.Join(x.libs, hosttest.Core), 0o600))
-	code, said := runProcess(t, "doctor", x.home, "--data", t.TempDir()) // the fixture's jars are not in stock.lock
+	data := t.TempDir()
+	require.NoError(t, writeFixtureLock(data))
+	code, said := runProcess(t, "doctor", x.home, "--data", data)
 	assert.Equal(t, exit.Done, code, "root can read it: %s", said)
 	code, said = runProcess(t, "doctor", x.home, "--as-user", fmt.Sprint(user))
 	assert.Equal(t, exit.Failed, code)

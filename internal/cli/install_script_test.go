@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/upstream/release"
 )
 
 // kafkaHome makes a small Kafka home and a bundle that fits it: kafka-home HOME BUNDLE. It
@@ -21,13 +23,27 @@ func kafkaHome(ts *testscript.TestScript, neg bool, args []string) {
 	home := ts.MkAbs(args[0])
 	ts.Check(hosttest.MakeHome(home))
 	ts.Check(hosttest.MakeBundle(ts.MkAbs(args[1]), "1", "full", true))
-	stock, err := hosttest.Stock(ts.MkAbs("stock"))
-	ts.Check(err)
-	ts.Check(os.WriteFile(ts.MkAbs("stock/stock.lock"), stock.Format(), 0o644))
+	ts.Check(writeFixtureLock(ts.MkAbs("stock")))
 	real, err := filepath.EvalSymlinks(home)
 	ts.Check(err)
 	ts.Setenv("HOME_DIR", real)
 	hooks := fmt.Sprintf("%x", sha256.Sum256([]byte("full")))
 	ts.Setenv("HOOKS", hooks)
 	ts.Setenv("SHORT_HOOKS", hooks[:12])
+}
+
+// writeFixtureLock writes a versions.lock to dir that declares the jars of [hosttest.Release] to be the published ones.
+func writeFixtureLock(dir string) error {
+	stock, err := hosttest.Stock(dir)
+	if err != nil {
+		return err
+	}
+	lock := release.NewLock()
+	for name, classes := range stock {
+		if artifact, ok := strings.CutSuffix(name, "-4.1.0.jar"); ok {
+			c := release.Coordinates{Group: "org.apache.kafka", Artifact: artifact, Version: "4.1.0", Extension: "jar"}
+			lock.Digests[c] = release.Digest{SHA256: classes, Classes: classes}
+		}
+	}
+	return os.WriteFile(filepath.Join(dir, "versions.lock"), lock.Format(), 0o644)
 }

@@ -41,6 +41,9 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 }
 
 func (b *Build) checkAnchors(context.Context) (err error) {
+	if err := b.requireModuleSources(); err != nil {
+		return err
+	}
 	var plan *patch.Plan
 	switch p := b.config; {
 	case p.CustomPatch != nil:
@@ -79,6 +82,9 @@ func (b *Build) applyHunks(context.Context) (err error) {
 }
 
 func (b *Build) resolveInputs(ctx context.Context) error {
+	if err := b.requireModuleJars(); err != nil {
+		return err
+	}
 	if err := b.checkDirectory(ctx); err != nil {
 		return err
 	}

@@ -70,11 +70,16 @@ func New(data fs.FS, opts Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := load(data, "versions.lock", release.ReadLock)
+	lock, err := LoadLock(data)
 	if err != nil {
 		return nil, err
 	}
 	return &Client{Options: opts, Matrix: matrix, Lock: lock, resolver: sync.OnceValues(opts.newResolver)}, nil
+}
+
+// LoadLock parses versions.lock in data. A missing or malformed file is an error.
+func LoadLock(data fs.FS) (*release.Lock, error) {
+	return load(data, "versions.lock", release.ReadLock)
 }
 
 func load[T any](data fs.FS, name string, parse func([]byte, string) (*T, error)) (*T, error) {

@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/upstream"
 )
 
 // NewDoctor returns the doctor command.
@@ -37,7 +38,7 @@ running broker.`,
 				return err
 			}
 			defer home.Close()
-			stock, err := host.ReadStock(env.Data)
+			lock, err := upstream.LoadLock(env.Data)
 			if err != nil {
 				return err
 			}
@@ -45,7 +46,7 @@ running broker.`,
 			if err != nil {
 				return err
 			}
-			r, err := home.Diagnose(ids, stock)
+			r, err := home.Diagnose(ids, lock.ClassDigests())
 			if err != nil {
 				return err
 			}

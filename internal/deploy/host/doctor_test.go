@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
 )
 
@@ -230,7 +231,8 @@ func TestDoctorReportsStockJarOfAnotherRelease(t *testing.T) {
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
 		stock, err := hosttest.Stock(t.TempDir())
 		require.NoError(t, err)
-		require.NoError(t, stock.Add(older, s.lib(name)))
+		stock[older], err = jar.ClassesDigestAt(s.lib(name))
+		require.NoError(t, err)
 		h, err := host.Open(s.home)
 		require.NoError(t, err)
 		r, err := h.Diagnose("", stock)

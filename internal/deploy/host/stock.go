@@ -1,11 +1,6 @@
 package host
 
 import (
-	"crypto/sha256"
-	"errors"
-	"fmt"
-	"io/fs"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,64 +8,8 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// StockFile is the name of the lock file that holds a [Stock].
-const StockFile = "stock.lock"
-
-// Stock maps the file names of published Kafka jars to a hex SHA-256 over their class files. File digests would not do:
-// upstream packages its tarball and its Maven artifacts separately, so timestamps and manifests may differ.
+// Stock maps the file names of published Kafka jars to their [jar.ClassesDigest].
 type Stock map[string]string
-
-// ReadStock parses stock.lock in fsys. A missing file yields an empty Stock.
-func ReadStock(fsys fs.FS) (Stock, error) {
-	text, err := fs.ReadFile(fsys, StockFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	s := Stock{}
-	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "#") {
-			continue
-		}
-		fields := strings.Fields(line)
-		if len(fields) != 2 || len(fields[0]) != 2*sha256.Size {
-			return nil, fmt.Errorf("%s: expected a SHA-256 and a file name, found %q", StockFile, line)
-		}
-		s[fields[1]] = fields[0]
-	}
-	return s, nil
-}
-
-// Add records the jar at path under name.
-func (s Stock) Add(name, path string) error {
-	return jar.Inspect(path, func(j jar.Reader) (err error) {
-		s[name], err = classesDigest(j)
-		return err
-	})
-}
-
-// Format returns the content of stock.lock, sorted by name.
-func (s Stock) Format() []byte {
-	text := []byte("# Digests of the classes in Kafka's published jars, for doctor. Written by \"make stock-lock\".\n")
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		text = fmt.Appendf(text, "%s  %s\n", s[name], name)
-	}
-	return text
-}
-
-func classesDigest(j jar.Reader) (string, error) {
-	sum := sha256.New()
-	for _, name := range slices.Sorted(slices.Values(j.Names())) {
-		if !strings.HasSuffix(name, ".class") {
-			continue
-		}
-		content, err := j.Read(name)
-		if err != nil {
-			return "", err
-		}
-		fmt.Fprintf(sum, "%x %q\n", sha256.Sum256(content), name)
-	}
-	return fmt.Sprintf("%x", sum.Sum(nil)), nil
-}
 
 // versionedJar captures the artifact and the version of a file name, without a suffix such as -SNAPSHOT.
 var versionedJar = regexp.MustCompile(`^(.+?)-(\d+\.\d+\.\d+).*\.jar$`)
@@ -107,7 +46,7 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		}
 		var digest string
 		err := h.inspect(&f, func(j jar.Reader) (err error) {
-			digest, err = classesDigest(j)
+			digest, err = jar.ClassesDigest(j)
 			return err
 		})
 		releases := stock.releasesOf(digest)

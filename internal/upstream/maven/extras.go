@@ -8,19 +8,33 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// lockExtras pins [release.ExtraClasspath] and [release.ExtraSources] for a release that lock already has. If
-// upstream did not publish all modules outside the broker, it pins those of the broker; if it did not publish
-// their sources either, nothing.
+// lockExtras extends [release.ExtraClasspath] and [release.ExtraSources] of a release that lock already has. It omits
+// a module if the repository lacks its jar, its sources or a dependency; a later call tries that module again. Without
+// the sources of the broker's modules it pins nothing.
 func (r *Resolver) lockExtras(ctx context.Context, rel release.Release, lock *release.Lock) error {
-	v := rel.String()
-	if !slices.Contains(rel.Sources, "maven") || lock.Releases[v].Uses[release.ExtraSources] != nil {
+	if !slices.Contains(rel.Sources, "maven") {
+		return nil
+	}
+	err := r.Cache.Stage(ctx, func(dir string) error { return r.pinExtras(ctx, dir, rel, nil, lock) })
+	if IsNotPublished(err) {
+		r.progressf("%s: extra patches need the git tag: %v", rel, err)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return r.pinModules(ctx, rel, lock.UnpinnedModules(rel.String()), lock)
+}
+
+// pinModules pins the modules that resolve. It finds the others by bisection, because each run of mvn takes seconds.
+func (r *Resolver) pinModules(
+	ctx context.Context, rel release.Release, modules []release.Module, lock *release.Lock,
+) error {
+	if len(modules) == 0 {
 		return nil
 	}
 	project := Project{Name: "extras"}
-	for _, m := range release.Modules {
-		if !m.Broker {
-			project.Roots = append(project.Roots, jar(kafka, m.Artifact, v))
-		}
+	for _, m := range modules {
+		project.Roots = append(project.Roots, ModuleJar(rel, m.Artifact))
 	}
 	err := r.Cache.Stage(ctx, func(dir string) error {
 		resolved, err := resolveClasspaths(ctx, dir, []Project{project}, nil)
@@ -29,26 +43,35 @@ func (r *Resolver) lockExtras(ctx context.Context, rel release.Release, lock *re
 		}
 		return r.pinExtras(ctx, dir, rel, resolved[project.Name], lock)
 	})
-	if IsNotPublished(err) {
-		r.progressf("%s: extra patches cannot change Connect, Streams and the tools: %v", v, err)
-		err = r.Cache.Stage(ctx, func(dir string) error { return r.pinExtras(ctx, dir, rel, nil, lock) })
+	if !IsNotPublished(err) {
+		return err
 	}
-	if IsNotPublished(err) {
-		r.progressf("%s: extra patches need the git tag: %v", v, err)
+	if len(modules) == 1 {
+		r.progressf("%s: extra patches cannot change %s: %v", rel, modules[0].Dir, err)
 		return nil
 	}
-	return err
+	half := len(modules) / 2
+	if err := r.pinModules(ctx, rel, modules[:half], lock); err != nil {
+		return err
+	}
+	return r.pinModules(ctx, rel, modules[half:], lock)
 }
 
-// pinExtras pins the jars that the broker's class path lacks, and the sources of the modules in either.
+// pinExtras appends jars to the extra class path, and pins the sources of every module on either class path. A jar is
+// never pinned without its sources, which a build needs to find the dependents of a change.
 func (r *Resolver) pinExtras(
 	ctx context.Context, dir string, rel release.Release, jars []Coordinates, lock *release.Lock,
 ) error {
 	uses := lock.Releases[rel.String()].Uses
 	broker := uses["classpath/2.13"]
-	all := extend(broker, jars)
+	all := extend(slices.Concat(broker, uses[release.ExtraClasspath]), jars)
 	jars, sources := all[len(broker):], ExtraSourcesOf(rel, all)
-	if err := r.pinArtifacts(ctx, dir, slices.Concat(jars, sources), lock); err != nil {
+	pinned := slices.Concat(uses[release.ExtraClasspath], uses[release.ExtraSources])
+	added := extend(pinned, slices.Concat(jars, sources))[len(pinned):]
+	if len(added) == 0 {
+		return nil
+	}
+	if err := r.pinArtifacts(ctx, dir, added, lock); err != nil {
 		return err
 	}
 	uses[release.ExtraClasspath], uses[release.ExtraSources] = jars, sources

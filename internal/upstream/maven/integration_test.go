@@ -45,6 +45,9 @@ func TestLockCoversEveryRelease(t *testing.T) {
 	lock, err := release.ReadLock(text, "versions.lock")
 	require.NoError(t, err)
 	require.Equal(t, string(text), string(lock.Format()), "the lock is written by hand or by another tool")
+	for c, d := range lock.Digests {
+		require.Equal(t, c.IsKafkaJar(), d.Classes != "", "doctor needs the class digests of exactly Kafka's jars: %s", c)
+	}
 	for _, r := range m.Releases {
 		v := r.String()
 		entry := lock.Releases[v]

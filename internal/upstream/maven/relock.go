@@ -138,6 +138,9 @@ func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordin
 	var conflicts []error
 	for i, c := range files {
 		d, err := digest(paths[i])
+		if err == nil && c.IsKafkaJar() {
+			d.Classes, err = jarfile.ClassesDigestAt(paths[i])
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", c, err)
 		}

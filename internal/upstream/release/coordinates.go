@@ -87,3 +87,8 @@ func (c Coordinates) ext() string {
 	}
 	return c.Extension
 }
+
+// IsKafkaJar reports whether c is the main jar of one of Kafka's modules, as opposed to sources, tests or a library.
+func (c Coordinates) IsKafkaJar() bool {
+	return c.Group == "org.apache.kafka" && c.Classifier == "" && c.Extension == "jar"
+}

@@ -25,6 +25,9 @@ type Digest struct {
 	SHA256 string
 	// Size is in bytes.
 	Size int64
+	// Classes is a SHA-256 over the class files, which doctor compares installed jars with. It is empty unless
+	// [Coordinates.IsKafkaJar].
+	Classes string
 }
 
 // LockedRelease holds the pins of one release.
@@ -63,7 +66,7 @@ type lockedEntry struct {
 }
 
 var (
-	digestPattern = regexp.MustCompile(`^([0-9a-f]{64}) ([0-9]{1,12})$`)
+	digestPattern = regexp.MustCompile(`^([0-9a-f]{64}) ([0-9]{1,12})(?: ([0-9a-f]{64}))?$`)
 	commitPattern = regexp.MustCompile(`^([0-9a-f]{40})?$`)
 	prefixPattern = regexp.MustCompile(`^([0-9a-f]{7,40})?$`)
 	usePattern    = regexp.MustCompile(`^(source|test|extra-(source|classpath)|(module|classpath|scalac|lab)/2\.1[23])$`)
@@ -106,13 +109,14 @@ func ReadLock(data []byte, name string) (*Lock, error) {
 func parseDigest(s string) (Digest, error) {
 	m := digestPattern.FindStringSubmatch(s)
 	if m == nil {
-		return Digest{}, fmt.Errorf("digest %q: expected 64 lower-case hexadecimal digits, a space, the size in bytes", s)
+		return Digest{}, fmt.Errorf("digest %q: expected 64 lower-case hexadecimal digits, a space, the size in bytes, "+
+			"and optionally a space and another 64 digits", s)
 	}
 	var size int64
 	if _, err := fmt.Sscan(m[2], &size); err != nil {
 		return Digest{}, fmt.Errorf("size %q: %w", m[2], err)
 	}
-	return Digest{SHA256: m[1], Size: size}, nil
+	return Digest{SHA256: m[1], Size: size, Classes: m[3]}, nil
 }
 
 func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, error) {
@@ -199,6 +203,30 @@ func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 		out[i] = LockedArtifact{c, l.Digests[c]}
 	}
 	return out, nil
+}
+
+// ClassDigests returns the [Digest.Classes] of Kafka's jars, by file name.
+func (l *Lock) ClassDigests() map[string]string {
+	digests := map[string]string{}
+	for c, d := range l.Digests {
+		if d.Classes != "" {
+			digests[c.File()] = d.Classes
+		}
+	}
+	return digests
+}
+
+// UnpinnedModules returns the modules outside the broker whose jars are not pinned for a release, so that no patch to
+// them can be compiled. For an unknown version it returns all of them.
+func (l *Lock) UnpinnedModules(version string) []Module {
+	var jars []Coordinates
+	if r := l.Releases[version]; r != nil {
+		jars = slices.Concat(r.Uses["classpath/2.13"], r.Uses[ExtraClasspath])
+	}
+	return slices.DeleteFunc(slices.Clone(Modules), func(m Module) bool {
+		return m.Broker ||
+			slices.ContainsFunc(jars, func(c Coordinates) bool { return c.IsKafkaJar() && c.Artifact == m.Artifact })
+	})
 }
 
 func (r *LockedRelease) useNames() []string { return slices.Sorted(maps.Keys(r.Uses)) }

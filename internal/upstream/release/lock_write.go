@@ -14,6 +14,7 @@ import (
 const lockHeader = `# Inputs of every build, by SHA-256 and size in bytes. Written by "observer-patch lock", which only
 # adds: a known file whose digest changes is an error. A use may begin with "+" and another
 # use of the same release, which stands for that list. Order counts in class paths.
+# Kafka's own jars have a second SHA-256, over their class files, for "observer-patch doctor".
 `
 
 // NewLock returns an empty lock.
@@ -24,7 +25,7 @@ func NewLock() *Lock {
 // Add pins an artifact. A conflict with an existing digest is an [errkind.Integrity] error.
 func (l *Lock) Add(c Coordinates, d Digest) error {
 	known, ok := l.Digests[c]
-	if ok && known != d {
+	if ok && (known.SHA256 != d.SHA256 || known.Size != d.Size) {
 		return errkind.Integrity.Errorf("%s: versions.lock has SHA-256 %s (%d bytes), found %s (%d bytes); "+
 			"published files do not change: find out which is right before touching the lock",
 			c, known.SHA256, known.Size, d.SHA256, d.Size)
@@ -73,7 +74,7 @@ func (l *Lock) Format() []byte {
 		}
 	}
 	for c, d := range l.Digests {
-		f.Artifacts[c.String()] = fmt.Sprintf("%s %d", d.SHA256, d.Size)
+		f.Artifacts[c.String()] = strings.TrimSpace(fmt.Sprintf("%s %d %s", d.SHA256, d.Size, d.Classes))
 	}
 	text, err := yaml.Marshal(f)
 	if err != nil {

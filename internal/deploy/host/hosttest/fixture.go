@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/proof"
 )
@@ -116,11 +116,18 @@ func MakeHome(dir string) error {
 
 // Stock returns the digests of the jars of [Release]. It writes them to the scratch directory dir.
 func Stock(dir string) (host.Stock, error) {
-	stock, err := host.Stock{}, MakeHome(dir)
-	for name := range Release() {
-		err = errors.Join(err, stock.Add(name, filepath.Join(dir, "libs", name)))
+	if err := MakeHome(dir); err != nil {
+		return nil, err
 	}
-	return stock, err
+	stock := host.Stock{}
+	for name := range Release() {
+		digest, err := jar.ClassesDigestAt(filepath.Join(dir, "libs", name))
+		if err != nil {
+			return nil, err
+		}
+		stock[name] = digest
+	}
+	return stock, nil
 }
 
 // MakeBundle creates a bundle in dir that is compatible with [MakeHome]. It includes proof.json only if proven is

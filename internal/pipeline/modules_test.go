@@ -1,0 +1,41 @@
+package pipeline_test
+
+import (
+	"bytes"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline"
+	"observer-patch/internal/upstream/release"
+)
+
+func TestExtraPatchWithUnpinnedModule(t *testing.T) {
+	f := newFix(t, "4.1.0", "2.13")
+	unpinStreams := func(use string) {
+		uses := f.config.Upstream.Lock.Releases["4.1.0"].Uses
+		uses[use] = slices.DeleteFunc(uses[use], func(c release.Coordinates) bool { return c.Artifact == "kafka-streams" })
+	}
+	assertRefused := func(stage pipeline.Stage) {
+		err := f.start().Run(t.Context(), stage)
+		assert.Equal(t, errkind.Refused, errkind.Of(err))
+		assert.Regexp(t, `(?s)does not pin kafka-streams .*unavailable from Maven.*lock --data . --version 4.1.0`, err)
+	}
+	var log bytes.Buffer
+	f.config.Log = slog.New(slog.NewTextHandler(&log, nil))
+
+	unpinStreams(release.ExtraClasspath)
+	f.touch("connect/runtime" + javaRoot + "connect/util/SinkUtils.java")
+	require.NoError(t, f.start().Run(t.Context(), pipeline.Resolve))
+	assert.Regexp(t, `neither checked nor recompiled.* modules=streams\n`, log.String())
+
+	f.touch("streams" + javaRoot + "streams/KeyValue.java")
+	require.NoError(t, f.start().Run(t.Context(), pipeline.Apply), "the tree has the module, like one from git")
+	assertRefused(pipeline.Resolve)
+	unpinStreams(release.ExtraSources)
+	assertRefused(pipeline.Check)
+}

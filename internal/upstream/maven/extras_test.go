@@ -1,0 +1,56 @@
+package maven
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// partialMvn serves $REMOTE/any.jar as every artifact, but fails with $REASON if the POMs match $MISSING.
+const partialMvn = `#!/bin/sh
+if grep -rqE "$MISSING" --include pom.xml .; then echo "[ERROR] $REASON"; exit 1; fi
+if [ -d extras ]; then
+  sed -nE 's,.*<artifactId>(.*-.*)<.*,@/org/apache/kafka/\1/4.1.0/\1-4.1.0.jar,p' extras/pom.xml |
+    paste -sd '|' - >extras/classpath.txt
+fi
+for name in $(sed -nE 's,.*<destFileName>(.*)<.*,\1,p' pom.xml); do cp "$REMOTE/any.jar" "files/$name"; done
+`
+
+func TestLockExtrasPinsWhatResolves(t *testing.T) {
+	b := newFixture(t)
+	require.NoError(t, os.WriteFile(filepath.Join(b.remote, "..", "bin", "mvn"), []byte(partialMvn), 0o755))
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	_, err := w.Create("A.class")
+	require.NoError(t, errors.Join(err, w.Close()))
+	require.NoError(t, os.WriteFile(filepath.Join(b.remote, "any.jar"), archive.Bytes(), 0o644))
+	rel := release.Release{Version: semver.MustParse("4.1.0"), Sources: []string{"maven"}}
+	lock, uses := release.NewLock(), map[string][]Coordinates{"classpath/2.13": {ModuleJar(rel, "kafka-clients")}}
+	lock.Releases["4.1.0"] = &release.LockedRelease{Uses: uses}
+
+	t.Setenv("MISSING", "connect-file|kafka-shell-4.1.0-sources")
+	t.Setenv("REASON", "Connection reset")
+	require.ErrorContains(t, b.resolver.lockExtras(t.Context(), rel, lock), "Connection reset")
+
+	t.Setenv("REASON", "Could not find artifact")
+	require.NoError(t, b.resolver.lockExtras(t.Context(), rel, lock))
+	require.Equal(t, []release.Module{release.ModuleAt("connect/file"), release.ModuleAt("shell")},
+		lock.UnpinnedModules("4.1.0"))
+	require.Contains(t, uses[release.ExtraSources], classified("kafka-streams", "4.1.0", "sources"))
+	require.Contains(t, lock.ClassDigests(), "kafka-streams-4.1.0.jar")
+	require.Contains(t, b.progress.String(), "cannot change connect/file")
+
+	before := uses[release.ExtraClasspath]
+	t.Setenv("MISSING", "nothing-is-missing")
+	require.NoError(t, b.resolver.lockExtras(t.Context(), rel, lock))
+	require.Empty(t, lock.UnpinnedModules("4.1.0"))
+	require.Equal(t, before, uses[release.ExtraClasspath][:len(before)], "a later run only appends")
+}
