@@ -276,6 +276,7 @@ func groups(env *Env) []group {
 		{"Run a cluster", []*cobra.Command{
 			clustercmd.NewStatus(env),
 			clustercmd.NewLag(env),
+			clustercmd.NewWatch(env),
 			clustercmd.NewProtect(env),
 			clustercmd.NewSwitchover(env),
 			clustercmd.NewPromote(env),

@@ -34,8 +34,17 @@ func (c *connection) addAddressFlags(f *pflag.FlagSet) {
 
 // connect returns a client for the selected cluster. The caller must close it.
 func (c *connection) connect(env *cmdutil.Env) (*kafka.Client, error) {
+	connect, err := c.connector(env)
+	if err != nil {
+		return nil, err
+	}
+	return connect()
+}
+
+// connector selects the cluster once, and returns a function that connects to it with the current credentials.
+func (c *connection) connector(env *cmdutil.Env) (func() (*kafka.Client, error), error) {
 	if env.Transport != nil {
-		return kafka.NewClient(env.Transport), nil
+		return func() (*kafka.Client, error) { return kafka.NewClient(env.Transport), nil }, nil
 	}
 	s, err := kafka.Resolve(c.settings)
 	if err != nil {
@@ -44,8 +53,12 @@ func (c *connection) connect(env *cmdutil.Env) (*kafka.Client, error) {
 	if s.Assumed {
 		fmt.Fprintf(env.Err, "context: %s\n", s.Context)
 	}
-	client, err := kafka.Connect(s, func(text string) { env.Log.Warn(text) })
-	return client, errkind.Invalid.Wrap(err)
+	warn := func(text string) { env.Log.Warn(text) }
+	return func() (*kafka.Client, error) {
+		client, err := kafka.Connect(s, warn)
+		warn = func(string) {}
+		return client, errkind.Invalid.Wrap(err)
+	}, nil
 }
 
 // connectToChange is like connect, but also takes a snapshot, and refuses if there is no active controller.

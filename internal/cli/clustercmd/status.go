@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/health"
@@ -57,10 +58,15 @@ epochs. No records are transferred.`,
 	o.connection.addFlags(f)
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and unhealthy partitions")
 	f.Int32Var(&o.restart.V, "can-restart", 0, "only check whether the broker or controller with this `ID` can restart")
-	f.StringSliceVar(&o.ignoreTopics, "ignore-topic", nil, "a `TOPIC` that needs no observer; repeatable")
-	f.StringSliceVar(&o.controllerZones, "controller-zone", nil, "`ID=ZONE` of a dedicated controller; repeatable")
+	addTopologyFlags(f, &o.ignoreTopics, &o.controllerZones)
 	o.format.AddFlag(cmd)
 	return cmd
+}
+
+// addTopologyFlags registers the flags for [status.Options].
+func addTopologyFlags(f *pflag.FlagSet, ignoreTopics, controllerZones *[]string) {
+	f.StringSliceVar(ignoreTopics, "ignore-topic", nil, "a `TOPIC` that needs no observer; repeatable")
+	f.StringSliceVar(controllerZones, "controller-zone", nil, "`ID=ZONE` of a dedicated controller; repeatable")
 }
 
 func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {

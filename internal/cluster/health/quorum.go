@@ -14,11 +14,11 @@ func QuorumSurvives(s *kafka.Snapshot, lost []int32) bool {
 	if s.Quorum == nil {
 		return s.Observers.ZooKeeper && !s.NoController
 	}
-	return count(s.Quorum.Alive(), func(id int32) bool { return slices.Contains(lost, id) }) <= spareVoters(s.Quorum)
+	return count(s.Quorum.Alive(), func(id int32) bool { return slices.Contains(lost, id) }) <= SpareVoters(s.Quorum)
 }
 
-// spareVoters returns how many more voters can fail.
-func spareVoters(q *kafka.Quorum) int { return len(q.Alive()) - (len(q.Voters)/2 + 1) }
+// SpareVoters returns how many more voters can fail.
+func SpareVoters(q *kafka.Quorum) int { return len(q.Alive()) - (len(q.Voters)/2 + 1) }
 
 // ControllerZones maps node IDs to zones. Kafka reports a rack only for controllers that are also brokers.
 type ControllerZones map[int32]string
@@ -65,6 +65,6 @@ func (z ControllerZones) Tolerance(s *kafka.Snapshot) (least, most int) {
 		return zones
 	}
 	// At worst the unknown ones are all in the largest zone; at best each has its own.
-	spare := spareVoters(s.Quorum)
+	spare := SpareVoters(s.Quorum)
 	return tolerated(sizes, spare-unknown), tolerated(append(slices.Repeat([]int{1}, unknown), sizes...), spare)
 }

@@ -25,6 +25,9 @@ const (
 	Unknown  Condition = "unknown"   // its log could not be compared with a leader's
 )
 
+// Conditions lists all conditions.
+var Conditions = []Condition{InSync, CaughtUp, Lagging, Stalled, Diverged, Offline, Unknown}
+
 // Healthy reports whether the replica keeps up with its leader.
 func (c Condition) Healthy() bool { return c == InSync || c == CaughtUp }
 

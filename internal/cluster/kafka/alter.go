@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -32,7 +31,19 @@ type Assignment struct {
 }
 
 // failures collects the errors of the entries of a response.
-type failures []string
+type failures struct {
+	texts  []string
+	causes []error
+}
+
+// responseError summarizes failures, and wraps their [kerr.Error] values.
+type responseError struct {
+	text   string
+	causes []error
+}
+
+func (e *responseError) Error() string   { return e.text }
+func (e *responseError) Unwrap() []error { return e.causes }
 
 func (f *failures) add(subject any, code int16, message *string, acl string) {
 	if err := kerr.ErrorForCode(code); err != nil {
@@ -40,15 +51,15 @@ func (f *failures) add(subject any, code int16, message *string, acl string) {
 		if message != nil && *message != "" {
 			text += " (" + *message + ")"
 		}
-		*f = append(*f, text)
+		f.texts, f.causes = append(f.texts, text), append(f.causes, err)
 	}
 }
 
 func (f *failures) err(action string) error {
-	if len(*f) == 0 {
+	if len(f.texts) == 0 {
 		return nil
 	}
-	return errors.New(action + " " + textutil.JoinFirst(*f))
+	return &responseError{action + " " + textutil.JoinFirst(f.texts), f.causes}
 }
 
 // Reassign submits reassignments without waiting for them (KIP-455). On error, some may have been accepted.

@@ -238,6 +238,18 @@ func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
 	return updates
 }
 
+// StoredList returns the updates that restore the topic's own list exactly as it is stored now.
+func (o *Observers) StoredList(topic string) ConfigUpdates {
+	updates := ConfigUpdates{}
+	for _, key := range []string{SettingIDs.Key(topic), SettingRacks.Key(topic)} {
+		updates[key] = nil
+		if value, stored := o.Configs[key]; stored {
+			updates[key] = &value
+		}
+	}
+	return updates
+}
+
 // With returns the configuration after the updates.
 func (o *Observers) With(updates ConfigUpdates) Observers {
 	configs := map[string]string{}

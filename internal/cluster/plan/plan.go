@@ -32,7 +32,16 @@ type Election struct {
 // [errkind.Refused] error, and changes nothing, if p causes a loss beyond the accepted ones or if an election would
 // have another winner. After any other error, p may be partly applied.
 func Apply(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss) error {
-	if err := recheck(ctx, client, p, accepted); err != nil {
+	return ApplyIf(ctx, client, p, accepted, nil)
+}
+
+// Precondition is a caller's own check of the snapshot that [ApplyIf] takes.
+type Precondition func(*kafka.Snapshot) error
+
+// ApplyIf is like [Apply], but calls precondition, unless it is nil, after all other checks and immediately before the
+// first change. Its error is returned unchanged.
+func ApplyIf(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss, precondition Precondition) error {
+	if err := recheck(ctx, client, p, accepted, precondition); err != nil {
 		return err
 	}
 	if err := client.UpdateObservers(ctx, p.Config); err != nil {
@@ -56,9 +65,9 @@ func Apply(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss) e
 	return client.ElectLeaders(ctx, kafka.Preferred, p.Preferred)
 }
 
-func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss) error {
+func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss, precondition Precondition) error {
 	topics, harmless := p.scope()
-	if harmless {
+	if harmless && precondition == nil {
 		return nil
 	}
 	s, err := client.Inspect(ctx, topics...)
@@ -73,6 +82,9 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss)
 	}
 	if err != nil {
 		return fmt.Errorf("the cluster has changed since the plan was made: %w", err)
+	}
+	if precondition != nil {
+		return precondition(s)
 	}
 	return nil
 }

@@ -1,0 +1,107 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/plan"
+)
+
+// recheckDelay separates the two checks that precede a demotion.
+const recheckDelay = 5 * time.Second
+
+// errObsolete reports that the second check of an action disagrees with the first.
+var errObsolete = errors.New("the cluster has changed since the scan")
+
+// act takes the next action, or logs what it would be or what prevents it.
+func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) {
+	const subject = "action"
+	var a *action
+	err := w.reconcile(s)
+	if err == nil {
+		a, err = decide(s, w.journal.state, time.Now().Add(-w.options.Cooldown))
+	}
+	switch {
+	case err != nil:
+		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
+	case a == nil:
+		delete(w.logged, subject)
+	case !w.journal.writable():
+		w.logChange(subject, slog.LevelWarn, "would-"+string(a.Verb), a.attrs()...)
+	default:
+		err := w.execute(ctx, s, *a)
+		if errors.Is(err, errObsolete) || ctx.Err() != nil {
+			return
+		}
+		w.Metrics.recordAction(a.Verb, err)
+		if err != nil {
+			w.logChange(subject, slog.LevelError, "blocked", "reason", fmt.Sprintf("%s: %s", a.Verb, err))
+		}
+	}
+}
+
+// reconcile updates the journal with the outcome of an interrupted action, and with the changes of operators.
+func (w *Watcher) reconcile(s *kafka.Snapshot) error {
+	next, events, err := w.journal.state.reconcile(s, time.Now())
+	if err != nil || reflect.DeepEqual(next, w.journal.state) {
+		return err
+	}
+	return w.commit(next, events...)
+}
+
+func (w *Watcher) commit(next state, events ...event) error {
+	if err := w.journal.commit(next, events); err != nil {
+		return err
+	}
+	for _, e := range events {
+		w.log.Warn(e.name, e.attrs()...)
+	}
+	return nil
+}
+
+// execute checks the action against a second snapshot, records the intent, and then submits it.
+func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) error {
+	if a.Verb == demote {
+		if err := wait(ctx, recheckDelay); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
+	defer cancel()
+	err := plan.ApplyIf(ctx, w.client, plan.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
+		again, _ := decide(second, w.journal.state, time.Now().Add(-w.options.Cooldown))
+		if again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
+			return errObsolete
+		}
+		// Reading the logs can take seconds, and Kafka has no compare-and-set for configurations.
+		latest, err := w.client.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		if !maps.Equal(latest.Observers.Configs, s.Observers.Configs) {
+			return errObsolete
+		}
+		return w.commit(w.journal.state.begin(s.ClusterID, a, time.Now()), event{string(a.Verb), a})
+	})
+	next := w.journal.state
+	if rejected, ok := errors.AsType[*kerr.Error](err); ok && !rejected.Retriable && next.Pending != nil {
+		next.Pending, a.Reason = nil, err.Error()
+		return errors.Join(err, w.commit(next, event{eventFailed, a}))
+	}
+	if err != nil {
+		return err // if the request was sent, its outcome is unknown until a later scan reconciles it
+	}
+	if err := w.commit(next.complete(time.Now())); err != nil {
+		return err
+	}
+	_, err = plan.AwaitConfig(ctx, w.client, a.Updates)
+	return err
+}

@@ -1,0 +1,155 @@
+package watch
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/gofrs/flock"
+	"github.com/google/renameio/v2"
+
+	"observer-patch/internal/errkind"
+)
+
+const (
+	stateFile = "state.json"
+	auditFile = "audit.jsonl"
+)
+
+// Journal holds a watcher's state and its audit log. The two are separate files, so the log can be rotated at any time.
+// The zero Journal is empty and read-only.
+type Journal struct {
+	dir, auditLog string
+	lock          *flock.Flock // nil if read-only
+	state         state
+	// failed is set while the last write has failed.
+	failed bool
+}
+
+// ReadJournal returns a read-only copy of the journal in dir, which is empty if there is none. A corrupt state file is
+// an [errkind.Refused] error.
+func ReadJournal(dir string) (*Journal, error) {
+	j, path := &Journal{dir: dir}, filepath.Join(dir, stateFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return j, nil
+	} else if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(text, &j.state)
+	if a := j.state.Pending; a != nil && a.Verb != promote && (a.Reverts < 0 || a.Reverts >= len(j.state.Promotions)) {
+		err = errors.New("the pending demotion has no promotion")
+	}
+	if err != nil {
+		return nil, errkind.Refused.Errorf("%s is corrupt: %w; remove it, and demote by hand what the audit log shows "+
+			"as promoted", path, err)
+	}
+	return j, nil
+}
+
+// OpenJournal creates and locks dir. An empty auditLog selects audit.jsonl in dir. It returns an [errkind.Refused]
+// error if another process holds the lock, the state is corrupt, or either file cannot be written.
+func OpenJournal(dir, auditLog string) (*Journal, error) {
+	lock := flock.New(filepath.Join(dir, "lock"))
+	mkdirErr := os.MkdirAll(dir, 0o750)
+	locked, err := lock.TryLock()
+	if err := cmp.Or(mkdirErr, err); err != nil {
+		return nil, errkind.Refused.Errorf("cannot use the state directory: %w; name a writable one", err)
+	} else if !locked {
+		return nil, errkind.Refused.Errorf("another watch is using %s; run only one with --promote per cluster", dir)
+	}
+	j, err := ReadJournal(dir)
+	if err == nil {
+		j.lock, j.auditLog = lock, cmp.Or(auditLog, filepath.Join(dir, auditFile))
+		err = errkind.Refused.Wrap(j.commit(j.state, []event{{name: "started"}}))
+	}
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return j, nil
+}
+
+// Close releases the lock.
+func (j *Journal) Close() error {
+	if !j.writable() {
+		return nil
+	}
+	return j.lock.Close()
+}
+
+func (j *Journal) writable() bool { return j.lock != nil }
+
+// commit appends the events to the audit log, and then replaces the state. Both are on disk when it returns nil.
+func (j *Journal) commit(next state, events []event) (err error) {
+	if j.writable() {
+		if err = j.audit(next.Cluster, events); err == nil {
+			err = j.save(next)
+		}
+	}
+	if j.failed = err != nil; err == nil {
+		j.state = next
+	}
+	return err
+}
+
+// probe reports whether the audit log can be opened or, after a failed write, written.
+func (j *Journal) probe() error {
+	if j.failed {
+		return j.commit(j.state, []event{{name: "resumed"}})
+	}
+	return j.audit("", nil)
+}
+
+func (j *Journal) audit(cluster string, events []event) error {
+	var lines bytes.Buffer
+	for _, e := range events {
+		if log := NewLogger(&lines); e.Verb == "" {
+			log.Info(e.name)
+		} else {
+			log.Warn(e.name, append(e.attrs(), "cluster", cluster)...)
+		}
+	}
+	// Without O_NONBLOCK, a named pipe would block forever.
+	f, err := os.OpenFile(j.auditLog, os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NONBLOCK, 0o640)
+	if err == nil {
+		_, err = lines.WriteTo(f)
+		err = cmp.Or(err, f.Sync(), f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the audit log: %w; it must be a writable regular file", err)
+	}
+	return nil
+}
+
+func (j *Journal) save(st state) error {
+	text, err := json.MarshalIndent(st, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := renameio.WriteFile(filepath.Join(j.dir, stateFile), text, 0o640, renameio.WithTempDir(j.dir)); err != nil {
+		return fmt.Errorf("cannot save the state: %w", err)
+	}
+	dir, err := os.Open(j.dir)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(dir.Sync(), dir.Close())
+}
+
+// NewLogger returns a logger that writes JSON lines with the keys time, level and event.
+func NewLogger(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.MessageKey {
+			a.Key = "event"
+		}
+		return a
+	}}))
+}

@@ -1,0 +1,237 @@
+package watch
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+)
+
+const prefix = "observer_patch_"
+
+func gauge(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(prefix+name, help, labels, nil)
+}
+
+// Gauges about the watcher.
+var (
+	upGauge       = gauge("up", "Whether the last scan succeeded and is recent. If 0, all cluster series are absent.")
+	lastSuccess   = gauge("last_success_timestamp_seconds", "End of the last successful scan, or 0.")
+	scanDuration  = gauge("scan_duration_seconds", "Duration of the last scan.")
+	auditWritable = gauge("audit_log_writable", "Whether the audit log can be written. If 0, watch does not act.")
+	promotions    = gauge("promotions", "Promotions that watch has made and not yet reverted.")
+)
+
+// Gauges about the cluster.
+var (
+	verdict         = gauge("verdict", "1 for the verdict of 'observer-patch status', 0 for the others.", "verdict")
+	scanComplete    = gauge("scan_complete", "Whether the last scan could read everything.")
+	partitions      = gauge("partitions", "Partitions by their availability for acks=all.", "state")
+	underReplicated = gauge("under_replicated_partitions", "Partitions with a full replica outside the ISR.")
+	protection      = gauge("protection_partitions", "Partitions by their coverage with observers.", "state")
+	lagRecords      = gauge("observer_lag_records", "Lag of the best observer of the worst partition, in offsets.")
+	lagSeconds      = gauge("observer_lag_seconds", "Lag of the best observer of the worst partition.")
+	brokerUp        = gauge("broker_up", "Whether the broker is unfenced and responds.", "broker", "rack")
+	replicas        = gauge("replicas", "Replicas by role and condition.", "broker", "role", "condition")
+	quorumAvailable = gauge("quorum_available", "Whether there is an active KRaft controller.")
+	quorumVoters    = gauge("quorum_voters", "KRaft controllers.", "state")
+	spareVoters     = gauge("quorum_spare_voters", "Further controllers that can fail without loss of the quorum.")
+	zoneTolerance   = gauge("quorum_zone_tolerance", "Zones, whichever they are, that the quorum can lose.")
+
+	partitionWritable = gauge("partition_writable", "Whether the partition has a leader and min.insync.replicas.",
+		"topic", "partition")
+	partitionLag = gauge("partition_observer_lag_records", "Lag of one observer, in offsets.",
+		"topic", "partition", "broker")
+)
+
+// Metrics serves the result of the last scan to Prometheus. A value that is unknown or stale has no series.
+type Metrics struct {
+	http.Handler
+	options        Options
+	scans, actions *prometheus.CounterVec
+
+	mu               sync.Mutex
+	cluster, journal series
+	succeeded        time.Time
+	duration         time.Duration
+}
+
+func newMetrics(o Options) *Metrics {
+	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, labels)
+	}
+	m := &Metrics{
+		options: o,
+		scans:   counter("scans_total", "Scans of the cluster.", "result"),
+		actions: counter("actions_total", "Attempted promotions and demotions.", "action", "result"),
+	}
+	for _, result := range []string{"success", "failure"} { // increase() misses the first increment of a new series
+		m.scans.WithLabelValues(result)
+		m.actions.WithLabelValues(string(promote), result)
+		m.actions.WithLabelValues(string(demote), result)
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(m, m.scans, m.actions,
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.Handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+	return m
+}
+
+// Describe implements [prometheus.Collector]. It describes nothing, because the set of metrics varies.
+func (*Metrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements [prometheus.Collector].
+func (m *Metrics) Collect(out chan<- prometheus.Metric) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := slices.Clone(m.journal)
+	up := m.cluster != nil && time.Since(m.succeeded) <= m.options.Interval+m.options.Timeout+recheckDelay
+	if up {
+		all = append(all, m.cluster...)
+	}
+	all.flag(upGauge, up)
+	all.add(lastSuccess, float64(max(0, m.succeeded.Unix())))
+	all.add(scanDuration, m.duration.Seconds())
+	for _, metric := range all {
+		out <- metric
+	}
+}
+
+func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Report) {
+	var all series
+	all.addReport(r)
+	all.addQuorum(s, r.Quorum)
+	all.addBrokers(s)
+	if m.options.PartitionMetrics {
+		all.addPartitions(s)
+	}
+	m.scans.WithLabelValues("success").Inc()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cluster, m.succeeded, m.duration = all, time.Now(), time.Since(start)
+}
+
+func (m *Metrics) recordFailure(start time.Time) {
+	m.scans.WithLabelValues("failure").Inc()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cluster, m.duration = nil, time.Since(start)
+}
+
+func (m *Metrics) recordAction(v verb, err error) {
+	result := "success"
+	if err != nil {
+		result = "failure"
+	}
+	m.actions.WithLabelValues(string(v), result).Inc()
+}
+
+func (m *Metrics) recordJournal(writable bool, promoted int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.journal = nil
+	m.journal.flag(auditWritable, writable)
+	m.journal.count(promotions, promoted)
+}
+
+// series is a list of gauge values.
+type series []prometheus.Metric
+
+func (all *series) add(desc *prometheus.Desc, value float64, labels ...string) {
+	*all = append(*all, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))
+}
+
+func (all *series) count(desc *prometheus.Desc, n int, labels ...string) {
+	all.add(desc, float64(n), labels...)
+}
+
+func (all *series) flag(desc *prometheus.Desc, set bool, labels ...string) {
+	if set {
+		all.add(desc, 1, labels...)
+	} else {
+		all.add(desc, 0, labels...)
+	}
+}
+
+func (all *series) addReport(r *status.Report) {
+	for _, v := range []status.Verdict{status.OK, status.Unknown, status.Degraded, status.Failing} {
+		all.flag(verdict, r.Verdict == v, string(v))
+	}
+	all.flag(scanComplete, len(r.Unknown) == 0)
+	all.count(partitions, r.Writable, "writable")
+	all.count(partitions, r.BelowMinISR, "below_min_isr")
+	all.count(partitions, r.Leaderless, "leaderless")
+	all.count(partitions, r.Partitions-r.Writable-r.BelowMinISR-r.Leaderless, "unknown")
+	all.count(underReplicated, r.UnderReplicated)
+	all.count(protection, r.Protection.Protected, "protected")
+	all.count(protection, r.Protection.Impaired, "impaired")
+	all.count(protection, r.Protection.Unprotected, "unprotected")
+	all.count(protection, r.Protection.Exempt, "exempt")
+	all.count(protection, r.Protection.Unknown, "unknown")
+	if lag := r.ObserverLag; lag.Measured > 0 {
+		all.add(lagRecords, float64(lag.MaxRecords.V))
+		all.add(lagSeconds, float64(lag.MaxMs.V)/1000)
+	}
+}
+
+func (all *series) addQuorum(s *kafka.Snapshot, q status.Quorum) {
+	if q.State == status.QuorumAvailable || q.State == status.QuorumLost {
+		all.flag(quorumAvailable, q.State == status.QuorumAvailable)
+	}
+	if q.State == status.QuorumAvailable {
+		online := len(s.Quorum.Alive())
+		all.count(quorumVoters, online, "online")
+		all.count(quorumVoters, len(s.Quorum.Voters)-online, "offline")
+		all.count(spareVoters, health.SpareVoters(s.Quorum))
+	}
+	if q.SurvivesZones.Known {
+		all.count(zoneTolerance, q.SurvivesZones.V)
+	}
+}
+
+func (all *series) addBrokers(s *kafka.Snapshot) {
+	type group struct {
+		broker    int32
+		observer  bool
+		condition health.Condition
+	}
+	counts := map[group]int{}
+	for t, p := range s.Partitions() {
+		for _, b := range p.Replicas {
+			counts[group{b, s.Observer(t, p, b), health.Of(s, t, p, b).Condition}]++
+		}
+	}
+	for _, b := range s.Brokers {
+		all.flag(brokerUp, b.Alive && !b.Unresponsive, label(b.ID), strings.ToValidUTF8(b.Rack, "?"))
+		for _, c := range health.Conditions {
+			condition := strings.ReplaceAll(string(c), " ", "_")
+			all.count(replicas, counts[group{b.ID, true, c}], label(b.ID), "observer", condition)
+			all.count(replicas, counts[group{b.ID, false, c}], label(b.ID), "full", condition)
+		}
+	}
+}
+
+func (all *series) addPartitions(s *kafka.Snapshot) {
+	for t, p := range s.Partitions() {
+		if t.MinISR.Known {
+			all.flag(partitionWritable, health.StateNow(t, p) == health.Writable, t.Name, label(p.ID))
+		}
+		for _, b := range p.Replicas {
+			if lag := health.Of(s, t, p, b).Lag; lag.Known && s.Observer(t, p, b) {
+				all.add(partitionLag, float64(lag.V), t.Name, label(p.ID), label(b))
+			}
+		}
+	}
+}
+
+func label(id int32) string { return strconv.Itoa(int(id)) }

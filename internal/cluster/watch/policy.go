@@ -1,0 +1,249 @@
+package watch
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/textutil"
+)
+
+// decide returns the next action, or an error that says why a necessary one cannot be taken, or neither. Brokers with
+// an action after cooldownStart are left alone. It is a pure function.
+func decide(s *kafka.Snapshot, st state, cooldownStart time.Time) (*action, error) {
+	p := policy{s, st, cooldownStart}
+	a, err := p.nextPromotion()
+	if a == nil {
+		demotion, demotionErr := p.nextDemotion()
+		a, err = demotion, cmp.Or(err, demotionErr)
+	}
+	if a == nil {
+		return nil, err
+	}
+	switch {
+	case s.NoController:
+		return nil, errors.New("no controller responds")
+	case st.Pending != nil:
+		return nil, errors.New("the outcome of the last action is not known yet")
+	}
+	if err := configUnsettled(s); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// configUnsettled returns an error unless all responsive brokers report the same observer configuration.
+func configUnsettled(s *kafka.Snapshot) error {
+	if s.Observers.Unknown {
+		return errors.New("the observer configuration cannot be read: " + strings.Join(s.Missing, "; "))
+	}
+	if ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated }); len(ids) > 0 {
+		return fmt.Errorf("the observer configuration differs on %s", textutil.Brokers(ids))
+	}
+	return operate.CheckPatched(s)
+}
+
+type policy struct {
+	s *kafka.Snapshot
+	state
+	cooldownStart time.Time
+}
+
+// needsPromotion reports whether the partition rejects writes, and will do so until somebody promotes an observer.
+func needsPromotion(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
+	if health.StateNow(t, p) != health.BelowMinISR || health.PromotesItself(s, t, p) {
+		return false
+	}
+	expected := len(p.ISR)
+	for _, b := range p.Replicas {
+		if health.Of(s, t, p, b).Condition == health.CaughtUp && !health.Established(s, t, p, b) &&
+			!health.PresumedObserver(s, t, p, b) {
+			expected++ // it is about to join
+		}
+	}
+	return expected < health.MinISR(t, p)
+}
+
+// inIncident reports whether a partition on the broker may lack min.insync.replicas without it.
+func inIncident(s *kafka.Snapshot, broker int32) bool {
+	for t, p := range s.Partitions() {
+		if slices.Contains(p.Replicas, broker) && s.Observer(t, p, broker) && !health.PromotesItself(s, t, p) &&
+			(p.Leader == kafka.None || !t.MinISR.Known || health.NeedsObservers(s, t, p)) {
+			return true
+		}
+	}
+	return false
+}
+
+// nextPromotion prefers the observer that the most partitions need.
+func (pol policy) nextPromotion() (*action, error) {
+	var blocked error
+	topics := map[int32][]string{} // by observer, one entry per partition
+	for t, p := range pol.s.Partitions() {
+		if !needsPromotion(pol.s, t, p) {
+			continue
+		}
+		if blocked == nil {
+			blocked = fmt.Errorf("%s is below min.insync.replicas, and the cluster's configuration lists no observer "+
+				"outside its ISR; 'observer-patch status' shows the next steps", health.Name(t, p))
+		}
+		for _, b := range p.Replicas {
+			if pol.s.Observer(t, p, b) && !slices.Contains(p.ISR, b) {
+				topics[b] = append(topics[b], t.Name)
+			}
+		}
+	}
+	var reasons error
+	for _, b := range slices.SortedFunc(maps.Keys(topics), func(a, b int32) int {
+		return cmp.Or(len(topics[b])-len(topics[a]), cmp.Compare(a, b))
+	}) {
+		reason := textutil.Count(len(topics[b]), "partition") + " below min.insync.replicas"
+		a, err := pol.planPromotion(b, slices.Compact(topics[b]))
+		if err == nil {
+			a.Reason = reason
+			return a, nil
+		}
+		reasons = errors.Join(reasons, fmt.Errorf("cannot promote broker %d: %w", b, err))
+	}
+	return nil, cmp.Or(reasons, blocked)
+}
+
+// planPromotion edits the lists that govern the topics. If the default list also governs a topic for which the
+// promotion is not allowed, it creates overrides for the others instead.
+func (pol policy) planPromotion(broker int32, topics []string) (*action, error) {
+	s := pol.s
+	r := operate.Request{Brokers: []int32{broker}}
+	brokers, rack := r.Brokers, s.Broker(broker).Rack
+	if slices.ContainsFunc(s.Brokers, kafka.Broker.RackUnknown) && slices.ContainsFunc(topics, func(t string) bool {
+		return slices.Contains(s.Observers.Of(t).List.V.Racks, rack)
+	}) { // the rack cannot be replaced with the IDs of its other brokers
+		r.Racks, brokers = []string{rack}, s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
+	}
+	if err := pol.checkBrokers(brokers); err != nil {
+		return nil, err
+	}
+
+	var objection, defaultObjection error
+	var inheriting, overriding []string
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		err, inherits := checkTopic(s, t, brokers), !s.Observers.Own(t.Name).List.Known
+		if inherits {
+			defaultObjection = cmp.Or(defaultObjection, err)
+		}
+		switch _, needed := slices.BinarySearch(topics, t.Name); {
+		case !needed:
+		case err != nil:
+			objection = cmp.Or(objection, err)
+		case inherits:
+			inheriting = append(inheriting, t.Name)
+		default:
+			overriding = append(overriding, t.Name)
+		}
+	}
+	var requests []operate.Request
+	if len(inheriting) > 0 && defaultObjection == nil {
+		requests, inheriting = append(requests, operate.Request{Brokers: r.Brokers, Racks: r.Racks, DefaultOnly: true}), nil
+	}
+	if r.Topics = append(overriding, inheriting...); len(r.Topics) > 0 && !s.Observers.ZooKeeper {
+		requests = append(requests, r)
+	}
+	if len(requests) == 0 {
+		return nil, cmp.Or(objection, defaultObjection)
+	}
+	return newPromotion(s, brokers, requests)
+}
+
+// checkTopic returns an error if the brokers must not be promoted for the topic.
+func checkTopic(s *kafka.Snapshot, t *kafka.Topic, brokers []int32) error {
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		for _, b := range brokers {
+			if !slices.Contains(p.Replicas, b) || !s.Observer(t, p, b) {
+				continue
+			}
+			if s.Observers.Of(t.Name).Promotion != kafka.Manual {
+				return fmt.Errorf("the brokers promote the observers of %s", t.Name)
+			}
+			if r := health.Of(s, t, p, b); !r.Condition.Healthy() {
+				return fmt.Errorf("the replica of %s on broker %d is not caught up: %s",
+					health.Name(t, p), b, cmp.Or(r.Cause, string(r.Condition)))
+			}
+		}
+	}
+	return nil
+}
+
+// newPromotion combines requests for disjoint lists into one action.
+func newPromotion(s *kafka.Snapshot, brokers []int32, requests []operate.Request) (*action, error) {
+	a := &action{Verb: promote, Brokers: brokers, Updates: kafka.ConfigUpdates{}, Previous: kafka.ConfigUpdates{}}
+	for _, r := range requests {
+		c, err := operate.PlanPromotion(s, r)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range c.Edits {
+			maps.Copy(a.Previous, s.Observers.StoredList(e.Topic))
+			maps.Copy(a.Updates, c.After.StoredList(e.Topic))
+		}
+	}
+	return a, plan.Refuse(plan.Losses(s, plan.Plan{Config: a.Updates}))
+}
+
+func (pol policy) checkBrokers(brokers []int32) error {
+	for _, b := range brokers {
+		if slices.Contains(pol.Overridden, b) {
+			return errors.New("an operator has overridden its promotion during this incident")
+		}
+		if last := pol.LastAction[b]; last.After(pol.cooldownStart) {
+			return fmt.Errorf("its cooldown began at %s", last.UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
+// nextDemotion reverts the newest promotion that is no longer needed, and whose lists no later one has changed.
+func (pol policy) nextDemotion() (a *action, blocked error) {
+	for i, promotion := range slices.Backward(pol.Promotions) {
+		if !pol.s.Observers.Reflects(promotion.Updates) || !dispensable(pol.s, promotion) {
+			continue
+		}
+		err := cmp.Or(pol.checkBrokers(promotion.Brokers),
+			plan.Refuse(plan.Losses(pol.s, plan.Plan{Config: promotion.Previous})))
+		if err == nil {
+			return &action{
+				Verb: demote, Brokers: promotion.Brokers, Reason: "enough full replicas are in sync",
+				Updates: promotion.Previous, Previous: promotion.Updates, Reverts: i,
+			}, nil
+		}
+		blocked = cmp.Or(blocked, fmt.Errorf("cannot demote %s: %w", textutil.Brokers(promotion.Brokers), err))
+	}
+	return nil, blocked
+}
+
+// dispensable reports whether each partition that a promotion affects is known to keep min.insync.replicas responsive
+// full replicas without it.
+func dispensable(s *kafka.Snapshot, promotion action) bool {
+	after := *s
+	after.Observers = s.Observers.With(promotion.Previous)
+	for t, p := range s.Partitions() {
+		demoted := func(b int32) bool { return after.Observer(t, p, b) && !s.Observer(t, p, b) }
+		unhealthy := func(b int32) bool { return health.Of(s, t, p, b).Condition != health.InSync }
+		if !slices.ContainsFunc(p.Replicas, demoted) {
+			continue
+		}
+		if p.Leader == kafka.None || !t.MinISR.Known || slices.ContainsFunc(p.ISR, unhealthy) ||
+			health.NeedsObservers(&after, t, p) && !health.AlwaysJoin(&after, t, p) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,123 @@
+package watch
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// pendingTimeout is how long a request with an unknown outcome is given to show in the cluster's configuration.
+const pendingTimeout = 15 * time.Second
+
+type verb string
+
+const (
+	promote verb = "promote"
+	demote  verb = "demote"
+)
+
+// action is one atomic change to the observer lists.
+type action struct {
+	Verb    verb    `json:"verb"`
+	Brokers []int32 `json:"brokers"`
+	Reason  string  `json:"reason"`
+	// Updates and Previous hold both keys of each changed list, after and before the action.
+	Updates  kafka.ConfigUpdates `json:"updates"`
+	Previous kafka.ConfigUpdates `json:"previous"`
+	// Reverts is the index in state.Promotions of the promotion that a demotion reverts.
+	Reverts int `json:"reverts,omitempty"`
+}
+
+func (a action) attrs() []any {
+	return []any{"brokers", a.Brokers, "reason", a.Reason, "config", a.Updates, "previous", a.Previous}
+}
+
+// event is a record of the audit log.
+type event struct {
+	name string
+	action
+}
+
+const (
+	eventFailed   = "failed"
+	eventReleased = "released"
+)
+
+// state is what a watcher remembers across restarts. Its methods return modified copies.
+type state struct {
+	Cluster string `json:"cluster"`
+	// Promotions are those that the watcher made and may revert, oldest first.
+	Promotions []action `json:"promotions"`
+	// Pending is the action that was submitted at PendingSince, until its outcome is known.
+	Pending      *action   `json:"pending,omitempty"`
+	PendingSince time.Time `json:"pendingSince,omitzero"`
+	// LastAction is the start of each broker's cooldown.
+	LastAction map[int32]time.Time `json:"lastAction"`
+	// Overridden lists the brokers whose promotion an operator changed. They are left alone until the incident ends.
+	Overridden []int32 `json:"overridden"`
+}
+
+func (st state) begin(cluster string, a action, now time.Time) state {
+	st.Cluster, st.Pending, st.PendingSince = cluster, &a, now
+	return st
+}
+
+// complete records that the pending action took effect.
+func (st state) complete(now time.Time) (state, event) {
+	a := *st.Pending
+	st.Pending, st.PendingSince, st.Promotions = nil, time.Time{}, slices.Clone(st.Promotions)
+	if a.Verb == promote {
+		st.Promotions = append(st.Promotions, a)
+	} else {
+		st.Promotions = slices.Delete(st.Promotions, a.Reverts, a.Reverts+1)
+	}
+	last := map[int32]time.Time{}
+	maps.Copy(last, st.LastAction)
+	for _, b := range a.Brokers {
+		last[b] = now
+	}
+	st.LastAction = last
+	return st, event{string(a.Verb) + "d", a}
+}
+
+// reconcile compares the state with the cluster. It fails if they cannot be compared.
+func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []event, err error) {
+	if st.Cluster != "" && st.Cluster != s.ClusterID {
+		return st, nil, fmt.Errorf("the state directory belongs to cluster %s, but this is %s; use one per cluster",
+			st.Cluster, s.ClusterID)
+	}
+	if configUnsettled(s) != nil {
+		return st, nil, nil
+	}
+	switch {
+	case st.Pending == nil:
+	case s.Observers.Reflects(st.Pending.Updates):
+		var completed event
+		st, completed = st.complete(now)
+		events = append(events, completed)
+	case now.Sub(st.PendingSince) < pendingTimeout:
+		return st, nil, nil
+	default:
+		a := *st.Pending
+		st.Pending, a.Reason = nil, "the configuration does not reflect the request"
+		events = append(events, event{eventFailed, a})
+	}
+
+	// Undo the promotions on paper, newest first. One that does not match was changed by somebody else.
+	config := s.Observers
+	for i, a := range slices.Backward(st.Promotions) {
+		if config.Reflects(a.Updates) {
+			config = config.With(a.Previous)
+			continue
+		}
+		st.Promotions = slices.Delete(slices.Clone(st.Promotions), i, i+1)
+		st.Overridden = slices.Concat(st.Overridden, a.Brokers)
+		a.Reason = "somebody else has changed the observer list"
+		events = append(events, event{eventReleased, a})
+	}
+	st.Overridden = slices.DeleteFunc(slices.Clone(st.Overridden), func(b int32) bool { return !inIncident(s, b) })
+	return st, events, nil
+}

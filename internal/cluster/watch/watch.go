@@ -1,0 +1,136 @@
+// Package watch scans a cluster periodically. It logs each change of state, exports Prometheus metrics and, on request,
+// promotes and demotes observers from outside the brokers. docs/watch.md states the rules.
+package watch
+
+import (
+	"context"
+	"log/slog"
+	"reflect"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+)
+
+// Options configure a [Watcher].
+type Options struct {
+	// Interval is the pause between scans. Timeout bounds one scan, and one action.
+	Interval, Timeout time.Duration
+	// Cooldown is the minimum time between two actions on the same broker.
+	Cooldown time.Duration
+	// PartitionMetrics adds series for each partition.
+	PartitionMetrics bool
+	Status           status.Options
+}
+
+// Watcher watches one cluster. Only its Metrics are safe for concurrent use.
+type Watcher struct {
+	Metrics *Metrics
+	options Options
+	connect func() (*kafka.Client, error)
+	client  *kafka.Client // nil after a failed scan
+	journal *Journal
+	log     *slog.Logger
+	// logged holds the last record on each subject, to suppress repetitions.
+	logged map[string]any
+}
+
+// New returns a watcher, which the caller must close. It changes the cluster only if the journal comes from
+// [OpenJournal]. It calls connect again after each failed scan, which picks up rotated credentials.
+func New(connect func() (*kafka.Client, error), journal *Journal, log *slog.Logger, o Options) *Watcher {
+	return &Watcher{
+		Metrics: newMetrics(o), options: o, connect: connect, journal: journal, log: log, logged: map[string]any{},
+	}
+}
+
+// Close closes the connections to the cluster.
+func (w *Watcher) Close() {
+	if w.client != nil {
+		w.client.Close()
+		w.client = nil
+	}
+}
+
+// Run scans until ctx ends.
+func (w *Watcher) Run(ctx context.Context) {
+	for w.Scan(ctx); wait(ctx, w.options.Interval) == nil; {
+		w.Scan(ctx)
+	}
+}
+
+// Scan reads the cluster, updates the metrics, and takes at most one action. Failures are logged.
+func (w *Watcher) Scan(ctx context.Context) {
+	start := time.Now()
+	s, err := w.inspect(ctx)
+	switch {
+	case ctx.Err() != nil:
+		return
+	case err != nil:
+		w.Close()
+		w.Metrics.recordFailure(start)
+		w.logChange("state", slog.LevelError, "unreachable", "error", err.Error())
+	default:
+		report := status.NewReport(s, w.options.Status)
+		w.Metrics.recordScan(start, s, report)
+		w.logState(report)
+		w.act(ctx, s)
+	}
+	if w.journal.writable() {
+		err := w.journal.probe()
+		w.Metrics.recordJournal(err == nil, len(w.journal.state.Promotions))
+	}
+}
+
+func (w *Watcher) inspect(ctx context.Context) (s *kafka.Snapshot, err error) {
+	if w.client == nil {
+		if w.client, err = w.connect(); err != nil {
+			return nil, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
+	defer cancel()
+	return w.client.InspectHealth(ctx)
+}
+
+// logState logs the report if it differs from the last one in more than its lag.
+func (w *Watcher) logState(r *status.Report) {
+	brokers := map[int32]any{}
+	for _, b := range r.Brokers {
+		brokers[b.ID] = map[string]any{"online": b.Alive, "observer": b.Observer, "replicas": b.Conditions}
+	}
+	level := slog.LevelWarn
+	switch r.Verdict {
+	case status.OK:
+		level = slog.LevelInfo
+	case status.Failing:
+		level = slog.LevelError
+	}
+	attrs := []any{
+		"verdict", r.Verdict, "headline", r.Headline, "partitions", r.Partitions, "writable", r.Writable,
+		"protected", r.Protection.Protected, "brokers", brokers, "quorum", r.Quorum,
+	}
+	if w.changed("state", attrs) {
+		w.log.Log(context.Background(), level, "state", append(attrs, "cause", r.Cause, "unknown", r.Unknown)...)
+	}
+}
+
+// logChange logs an event unless it repeats the last one on the subject.
+func (w *Watcher) logChange(subject string, level slog.Level, event string, attrs ...any) {
+	if w.changed(subject, []any{event, attrs}) {
+		w.log.Log(context.Background(), level, event, attrs...)
+	}
+}
+
+func (w *Watcher) changed(subject string, record any) bool {
+	last := w.logged[subject]
+	w.logged[subject] = record
+	return !reflect.DeepEqual(last, record)
+}
+
+func wait(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}
