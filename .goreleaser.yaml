@@ -49,6 +49,7 @@ nfpms:
       - src: bin/goreleaser/observer-patch-linux-{{ if eq .Arch "amd64" }}arm64{{ else }}amd64{{ end }}
         dst: /usr/lib/observer-patch/
       - {src: "../lib/observer-patch/observer-patch-linux-{{ .Arch }}", dst: /usr/bin/observer-patch, type: symlink}
+      - {src: examples/systemd/observer-patch-watch.service, dst: /usr/lib/systemd/system/}
       - {src: bin/docs/man/*, dst: /usr/share/man/man1/}
       - {src: bin/docs/observer-patch.bash, dst: /usr/share/bash-completion/completions/observer-patch}
       - {src: bin/docs/observer-patch.fish, dst: /usr/share/fish/vendor_completions.d/}

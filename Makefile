@@ -232,9 +232,10 @@ docs:
 	bin/venv/bin/pip install -q zensical==0.1.6
 	bin/venv/bin/zensical build --clean --strict
 
-## bench: how long builds, status, switchover and the broker's observer check take, measured in one run
+## bench: how long builds, status, watch, switchover and the broker's observer check take, measured in one run
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
+	ci/bench-watch $(TOOL) $(GO)
 	$(GO) test -tags bench -timeout 1h -count 1 -v -run ObserverCheckSpeed ./internal/lab/patchtest
 	$(TOOL) build $(VERSION) --mode kraft --out bin/bench >/dev/null
 	$(GO) test -tags cluster -count 1 -v -run KRaft/TwoSites ./internal/lab/smoke -jars "$(CURDIR)/bin/bench" -release $(VERSION) >bin/bench/switchover.log

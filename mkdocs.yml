@@ -25,6 +25,7 @@ nav:
   - Configuration: configuration.md
   - Operate:
       - Runbook: runbook.md
+      - Watching a cluster: watch.md
       - Monitoring: monitoring.md
       - Lost controllers: controllers.md
   - Install:

@@ -54,6 +54,7 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 	s.produce(100)
 	s.awaitStatus(healthy, "Protection    2 of 2")
 	s.reassign()
+	s.watchCycle()
 
 	// One of two full replicas is lost: writes stop until the observer is promoted.
 	s.kill(2)
@@ -293,10 +294,16 @@ func (s *fixture) awaitACLs(want int) {
 	}))
 }
 
+func (s *fixture) connectionFlags() []string {
+	return []string{
+		"--bootstrap-server", strings.Join(s.cluster.Addrs(), ","),
+		"--command-config", filepath.Join(s.dir, "client.properties"),
+	}
+}
+
 // tool runs a command as the operator, and returns its exit code.
 func (s *fixture) tool(ctx context.Context, out io.Writer, args ...string) int {
-	args = append(args, "--bootstrap-server", strings.Join(s.cluster.Addrs(), ","), "--command-config",
-		filepath.Join(s.dir, "client.properties"))
+	args = append(args, s.connectionFlags()...)
 	return cli.Run(ctx, &cli.Env{Out: out, Err: out, Data: observerpatch.Data(), Version: "smoke-test"}, args)
 }
 

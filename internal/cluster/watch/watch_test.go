@@ -1,0 +1,366 @@
+package watch_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/watch"
+	"observer-patch/internal/lab/sim"
+)
+
+const idsKey = "observer.broker.ids"
+
+var options = watch.Options{Interval: 5 * time.Second, Timeout: 30 * time.Second, Cooldown: 300 * time.Second}
+
+// fixture is a promoting watcher of a simulated cluster, on a fake clock. Brokers 4 and 5 share a rack and are
+// observers; orders is on brokers 1 to 4.
+type fixture struct {
+	*testing.T
+	*sim.Cluster
+	dir     string
+	log     bytes.Buffer
+	journal *watch.Journal
+	watcher *watch.Watcher
+}
+
+func withFixture(t *testing.T, release string, test func(f *fixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		spec := sim.Spec{Racks: strings.Fields("a b c d d"), Release: release}
+		f := &fixture{T: t, Cluster: sim.New(spec), dir: t.TempDir(), journal: &watch.Journal{}}
+		f.SetDefault(idsKey, "4,5")
+		f.CreateTopic("orders", 2, 1, 2, 3, 4)
+		f.Write("orders", 3)
+		f.restart()
+		defer func() {
+			require.NoError(t, f.journal.Close())
+			if t.Failed() {
+				t.Log(f.log.String())
+			}
+		}()
+		test(f)
+	})
+}
+
+func (f *fixture) restart() {
+	require.NoError(f, f.journal.Close())
+	journal, err := watch.OpenJournal(f.dir, "")
+	require.NoError(f, err)
+	f.journal = journal
+	f.watch(journal, options)
+}
+
+func (f *fixture) watch(journal *watch.Journal, o watch.Options) {
+	connect := func() (*kafka.Client, error) { return kafka.NewClient(f.Cluster), nil }
+	f.watcher = watch.New(connect, journal, watch.NewLogger(&f.log), o)
+}
+
+// scan advances the fake clock, scans once, and requires the resulting default list.
+func (f *fixture) scan(after time.Duration, observers string) {
+	f.Helper()
+	<-time.After(after)
+	f.watcher.Scan(f.Context())
+	require.Equal(f, observers, f.Defaults()[idsKey])
+}
+
+func (f *fixture) failOver() {
+	f.Helper()
+	f.Kill(1, 2)
+	f.scan(0, "5")
+}
+
+func (f *fixture) metrics() string {
+	response := httptest.NewRecorder()
+	f.watcher.Metrics.ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
+	return response.Body.String()
+}
+
+func (f *fixture) auditLog() string { return filepath.Join(f.dir, "audit.jsonl") }
+
+func (f *fixture) audited() string {
+	text, err := os.ReadFile(f.auditLog())
+	require.NoError(f, err)
+	return f.events(text)
+}
+
+func (f *fixture) events(lines []byte) string {
+	var names []string
+	for line := range bytes.Lines(lines) {
+		var record struct{ Event string }
+		require.NoError(f, json.Unmarshal(line, &record))
+		names = append(names, record.Event)
+	}
+	return strings.Join(names, " ")
+}
+
+var rules = map[string]func(f *fixture){
+	"read-only by default": func(f *fixture) {
+		f.watch(&watch.Journal{}, options)
+		for _, lost := range [][]int32{nil, nil, {1, 2}, nil} {
+			f.Kill(lost...)
+			f.scan(0, "4,5")
+		}
+		require.Equal(f, "state state would-promote", f.events(f.log.Bytes()))
+	},
+	"dry run": func(f *fixture) {
+		f.failOver()
+		f.Start(1, 2)
+		journal, err := watch.ReadJournal(f.dir)
+		require.NoError(f, err)
+		f.watch(journal, options)
+		f.scan(time.Hour, "5")
+		require.Contains(f, f.log.String(), "would-demote")
+		require.Equal(f, "started promote promoted", f.audited())
+	},
+	"only below min ISR": func(f *fixture) {
+		f.Kill(1)
+		f.scan(0, "4,5")
+	},
+	"only a caught-up observer": func(f *fixture) {
+		f.Pause(4)
+		f.Write("orders", 5)
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
+		require.Contains(f, f.log.String(), "not caught up: stalled")
+		f.Resume(4)
+		f.scan(0, "5")
+		require.NotEmpty(f, f.Write("orders", 1))
+	},
+	"never a diverged observer, and no election": func(f *fixture) {
+		f.Kill(1, 2, 3)
+		f.scan(0, "4,5")
+		f.LoseTail(2, 1, 2, 3)
+		f.Start(3)
+		f.scan(0, "4,5")
+		require.Len(f, f.Records("orders", 0, 4), 3)
+	},
+	"cooldown, across restarts": func(f *fixture) {
+		f.failOver()
+		f.Start(1, 2)
+		f.restart()
+		f.scan(290*time.Second, "5")
+		f.scan(11*time.Second, "4,5")
+		f.Kill(1, 2)
+		f.scan(290*time.Second, "4,5")
+		f.scan(11*time.Second, "5")
+		require.Equal(f, "started promote promoted started demote demoted promote promoted", f.audited())
+	},
+	"one action per scan": func(f *fixture) {
+		f.CreateTopic("payments", 1, 1, 2, 3, 5)
+		f.failOver()
+		f.scan(0, "")
+		f.scan(time.Hour, "")
+		f.Start(1, 2)
+		f.scan(0, "5")
+		f.scan(0, "4,5")
+	},
+	"no more observers than needed": func(f *fixture) {
+		f.CreateTopic("payments", 1, 1, 2, 3, 4, 5)
+		f.failOver()
+		f.scan(time.Hour, "5")
+	},
+	"two checks before a demotion": func(f *fixture) {
+		f.failOver()
+		f.Start(1)
+		time.AfterFunc(time.Hour+4900*time.Millisecond, func() { f.Kill(1) })
+		f.scan(time.Hour, "5")
+	},
+	"only its own promotions": func(f *fixture) {
+		f.Kill(1, 2)
+		f.SetDefault(idsKey, "5")
+		f.scan(0, "5")
+		f.Start(1, 2)
+		f.scan(time.Hour, "5")
+	},
+	"no action without the audit log": func(f *fixture) {
+		require.NoError(f, os.Remove(f.auditLog()))
+		require.NoError(f, os.Symlink("/dev/full", f.auditLog()))
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
+		require.Contains(f, f.metrics(), "audit_log_writable 0")
+		require.NoError(f, os.Remove(f.auditLog()))
+		f.scan(0, "5")
+		require.Contains(f, f.metrics(), "audit_log_writable 1")
+	},
+	"an operator's demotion wins until the incident ends": func(f *fixture) {
+		f.failOver()
+		f.SetDefault(idsKey, "4,5")
+		f.scan(time.Hour, "4,5")
+		f.Kill(4)
+		f.Start(4)
+		f.restart()
+		f.scan(time.Hour, "4,5")
+		f.Start(1, 2)
+		f.scan(0, "4,5")
+		f.failOver()
+	},
+	"an operator's edit wins, also between the two checks": func(f *fixture) {
+		f.failOver()
+		f.Start(1, 2)
+		time.AfterFunc(time.Hour+time.Second, func() { f.SetDefault(idsKey, "3") })
+		f.scan(time.Hour, "3")
+		f.scan(time.Hour, "3")
+		require.Equal(f, "started promote promoted released", f.audited())
+	},
+	"not where brokers promote": func(f *fixture) {
+		f.SetDefault("observer.promotion", "under-min-isr")
+		f.CreateTopic("manual", 1, 1, 2, 3, 4)
+		f.SetDefault("observer.topic.manual.promotion", "none")
+		before := f.Defaults()
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
+		require.Equal(f, "5", f.Defaults()["observer.topic.manual.broker.ids"])
+		require.Len(f, f.Defaults(), len(before)+1)
+		f.Start(1, 2)
+		f.scan(time.Hour, "4,5")
+		require.Equal(f, before, f.Defaults())
+	},
+	"an unreachable cluster has no series": func(f *fixture) {
+		f.scan(0, "4,5")
+		require.Contains(f, f.metrics(), `observer_patch_partitions{state="writable"} 2`)
+		f.Intercept(func(int, int32, kmsg.Request) error { return syscall.ECONNREFUSED })
+		f.scan(0, "4,5")
+		require.Contains(f, f.metrics(), "observer_patch_up 0")
+		require.NotContains(f, f.metrics(), "observer_patch_partitions")
+		f.Intercept(nil)
+		f.scan(0, "4,5")
+		require.Contains(f, f.metrics(), "observer_patch_up 1")
+		require.Equal(f, "state unreachable state", f.events(f.log.Bytes()))
+		<-time.After(time.Minute)
+		require.Contains(f, f.metrics(), "observer_patch_up 0", "the last scan is stale")
+	},
+	"series per partition only on request": func(f *fixture) {
+		count := func() int { f.scan(0, "4,5"); return strings.Count(f.metrics(), "\nobserver_patch_") }
+		few := count()
+		f.CreateTopic("payments", 100, 1, 2, 3, 5)
+		require.Equal(f, few, count())
+		o := options
+		o.PartitionMetrics = true
+		f.watch(f.journal, o)
+		require.Equal(f, few+2*102, count())
+	},
+	"one process, and one cluster, per state directory": func(f *fixture) {
+		_, err := watch.OpenJournal(f.dir, "")
+		require.ErrorContains(f, err, "another watch")
+		require.NoError(f, os.WriteFile(filepath.Join(f.dir, "state.json"), []byte(`{"cluster":"other"}`), 0o600))
+		f.restart()
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
+		require.Contains(f, f.log.String(), "belongs to cluster other")
+	},
+}
+
+func TestRules(t *testing.T) {
+	for name, test := range rules {
+		t.Run(name, func(t *testing.T) { withFixture(t, "4.1", test) })
+	}
+}
+
+// crash scans until the nth request, which it aborts, and then restarts the watcher. If that request is a change, the
+// cluster applies it, but the watcher never learns the result.
+func (f *fixture) crash(n int) (reached bool) {
+	ctx, cancel := context.WithCancel(f.Context())
+	defer cancel()
+	var requests atomic.Int64
+	var lost atomic.Pointer[kmsg.Request]
+	f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		if requests.Add(1) == int64(n) {
+			lost.Store(&req)
+			cancel()
+		}
+		return ctx.Err()
+	})
+	f.watcher.Scan(ctx)
+	synctest.Wait()
+	f.Intercept(nil)
+	if req := lost.Load(); req != nil && sim.Mutates(*req) {
+		_, err := f.Request(f.Context(), *req)
+		require.NoError(f, err)
+	}
+	f.restart()
+	return ctx.Err() != nil
+}
+
+func TestCrashAtEveryRequest(t *testing.T) {
+	for n, reached := 1, true; reached && !t.Failed(); n++ {
+		withFixture(t, "4.1", func(f *fixture) {
+			f.Kill(1, 2)
+			reached = f.crash(n)
+			f.scan(time.Minute, "5")
+			f.Start(1, 2)
+			<-time.After(time.Hour)
+			reached = f.crash(n) || reached
+			f.scan(time.Minute, "4,5")
+			require.Equal(f, "promote promoted demote demoted",
+				strings.Join(strings.Fields(strings.ReplaceAll(f.audited(), "started", "")), " "))
+		})
+	}
+}
+
+// Whatever fails, writes resume while broker 3 and the observers run, and the configuration is restored exactly.
+func TestRandomHistories(t *testing.T) {
+	for seed := range uint64(40) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 0))
+			withFixture(t, []string{"3.7", "4.1"}[seed%2], func(f *fixture) { playHistory(f, r) })
+		})
+	}
+}
+
+func playHistory(f *fixture, r *rand.Rand) {
+	topics := []string{"orders", "a", "b", "c"}
+	for _, topic := range append(topics[1:], kafka.ClusterDefault) {
+		switch r.IntN(5) {
+		case 0:
+			f.SetDefault(kafka.SettingRacks.Key(topic), "d")
+		case 1:
+			f.SetDefault(kafka.SettingIDs.Key(topic), "5, 4")
+		case 2:
+			f.SetDefault(kafka.SettingPromotion.Key(topic), string(kafka.UnderMinISR))
+		}
+	}
+	for _, topic := range topics[1:] {
+		f.CreateAssigned(topic, []int32{1, 2, 3, 4 + r.Int32N(2)}, []int32{1 + r.Int32N(2), 3, 4 + r.Int32N(2)})
+	}
+	settle := func() {
+		for range 6 {
+			<-time.After(options.Cooldown + time.Second)
+			f.watcher.Scan(f.Context())
+		}
+		for _, topic := range topics {
+			require.Len(f, f.Write(topic, 1), 2, topic)
+		}
+	}
+	before, down := f.Defaults(), map[int32]bool{}
+	for range 5 {
+		if b := 1 + r.Int32N(2); down[b] {
+			f.Start(b)
+			delete(down, b)
+		} else {
+			f.Kill(b)
+			down[b] = true
+		}
+		f.crash(r.IntN(100))
+		settle()
+	}
+	for b := range down {
+		f.Start(b)
+	}
+	settle()
+	require.Equal(f, before, f.Defaults())
+}
