@@ -33,6 +33,7 @@ type Client struct {
 	transport Transport
 	seeds     []string
 	settings  Settings
+	lastRacks map[int32]string
 }
 
 // Connect returns a client for the cluster, without dialing yet. It fails on invalid or unsupported security settings,

@@ -84,8 +84,17 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	wg.Wait()
 	slices.Sort(s.Missing)
 	s.addOffline(fenced)
+	for i, b := range s.Brokers {
+		if b.RackUnknown() {
+			s.Brokers[i].Rack = c.lastRacks[b.ID]
+		}
+	}
 	return s, ctx.Err()
 }
+
+// SetLastKnownRacks supplies later snapshots with the racks, by broker ID, that the cluster does not report; see
+// [Broker.RackUnknown]. It must not be called while a snapshot is taken.
+func (c *Client) SetLastKnownRacks(racks map[int32]string) { c.lastRacks = racks }
 
 // NoTopicError indicates that a topic does not exist or that the principal may not describe it.
 type NoTopicError struct{ Topic string }

@@ -65,7 +65,7 @@ type Broker struct {
 
 // RackUnknown reports that the cluster does not describe the broker. Before Kafka 4.0 (KIP-1073), that holds for every
 // offline broker, although the patch still knows its rack.
-func (b Broker) RackUnknown() bool { return !b.Alive && b.Host == "" }
+func (b Broker) RackUnknown() bool { return !b.Alive && b.Host == "" && b.Rack == "" }
 
 // Quorum is the KRaft quorum (DescribeQuorum, KIP-595).
 type Quorum struct {

@@ -89,7 +89,7 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 		if !maps.Equal(latest.Observers.Configs, s.Observers.Configs) {
 			return errObsolete
 		}
-		return w.commit(w.journal.state.begin(s.ClusterID, a, time.Now()), event{string(a.Verb), a})
+		return w.commit(w.journal.state.begin(a, time.Now()), event{string(a.Verb), a})
 	})
 	next := w.journal.state
 	if rejected, ok := errors.AsType[*kerr.Error](err); ok && !rejected.Retriable && next.Pending != nil {

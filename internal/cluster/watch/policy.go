@@ -120,14 +120,7 @@ func (pol policy) nextPromotion() (*action, error) {
 // promotion is not allowed, it creates overrides for the others instead.
 func (pol policy) planPromotion(broker int32, topics []string) (*action, error) {
 	s := pol.s
-	r := operate.Request{Brokers: []int32{broker}}
-	brokers, rack := r.Brokers, s.Broker(broker).Rack
-	if slices.ContainsFunc(s.Brokers, kafka.Broker.RackUnknown) && slices.ContainsFunc(topics, func(t string) bool {
-		return slices.Contains(s.Observers.Of(t).List.V.Racks, rack)
-	}) { // the rack cannot be replaced with the IDs of its other brokers
-		r.Racks, brokers = []string{rack}, s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
-	}
-	if err := pol.checkBrokers(brokers); err != nil {
+	if err := pol.checkBroker(broker); err != nil {
 		return nil, err
 	}
 
@@ -135,7 +128,7 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	var inheriting, overriding []string
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		err, inherits := checkTopic(s, t, brokers), !s.Observers.Own(t.Name).List.Known
+		err, inherits := checkTopic(s, t, broker), !s.Observers.Own(t.Name).List.Known
 		if inherits {
 			defaultObjection = cmp.Or(defaultObjection, err)
 		}
@@ -151,41 +144,39 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	}
 	var requests []operate.Request
 	if len(inheriting) > 0 && defaultObjection == nil {
-		requests, inheriting = append(requests, operate.Request{Brokers: r.Brokers, Racks: r.Racks, DefaultOnly: true}), nil
+		requests, inheriting = append(requests, operate.Request{DefaultOnly: true}), nil
 	}
-	if r.Topics = append(overriding, inheriting...); len(r.Topics) > 0 && !s.Observers.ZooKeeper {
-		requests = append(requests, r)
+	if named := slices.Concat(overriding, inheriting); len(named) > 0 && !s.Observers.ZooKeeper {
+		requests = append(requests, operate.Request{Topics: named})
 	}
 	if len(requests) == 0 {
 		return nil, cmp.Or(objection, defaultObjection)
 	}
-	return newPromotion(s, brokers, requests)
+	return newPromotion(s, broker, requests)
 }
 
-// checkTopic returns an error if the brokers must not be promoted for the topic.
-func checkTopic(s *kafka.Snapshot, t *kafka.Topic, brokers []int32) error {
+// checkTopic returns an error if the broker must not be promoted for the topic.
+func checkTopic(s *kafka.Snapshot, t *kafka.Topic, broker int32) error {
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		for _, b := range brokers {
-			if !slices.Contains(p.Replicas, b) || !s.Observer(t, p, b) {
-				continue
-			}
-			if s.Observers.Of(t.Name).Promotion != kafka.Manual {
-				return fmt.Errorf("the brokers promote the observers of %s", t.Name)
-			}
-			if r := health.Of(s, t, p, b); !r.Condition.Healthy() {
-				return fmt.Errorf("the replica of %s on broker %d is not caught up: %s",
-					health.Name(t, p), b, cmp.Or(r.Cause, string(r.Condition)))
-			}
+		if !slices.Contains(p.Replicas, broker) || !s.Observer(t, p, broker) {
+			continue
+		}
+		if s.Observers.Of(t.Name).Promotion != kafka.Manual {
+			return fmt.Errorf("the brokers promote the observers of %s", t.Name)
+		}
+		if r := health.Of(s, t, p, broker); !r.Condition.Healthy() {
+			return fmt.Errorf("its replica of %s is not caught up: %s", health.Name(t, p), cmp.Or(r.Cause, string(r.Condition)))
 		}
 	}
 	return nil
 }
 
 // newPromotion combines requests for disjoint lists into one action.
-func newPromotion(s *kafka.Snapshot, brokers []int32, requests []operate.Request) (*action, error) {
-	a := &action{Verb: promote, Brokers: brokers, Updates: kafka.ConfigUpdates{}, Previous: kafka.ConfigUpdates{}}
+func newPromotion(s *kafka.Snapshot, broker int32, requests []operate.Request) (*action, error) {
+	a := &action{Verb: promote, Broker: broker, Updates: kafka.ConfigUpdates{}, Previous: kafka.ConfigUpdates{}}
 	for _, r := range requests {
+		r.Brokers = []int32{broker}
 		c, err := operate.PlanPromotion(s, r)
 		if err != nil {
 			return nil, err
@@ -198,14 +189,12 @@ func newPromotion(s *kafka.Snapshot, brokers []int32, requests []operate.Request
 	return a, plan.Refuse(plan.Losses(s, plan.Plan{Config: a.Updates}))
 }
 
-func (pol policy) checkBrokers(brokers []int32) error {
-	for _, b := range brokers {
-		if slices.Contains(pol.Overridden, b) {
-			return errors.New("an operator has overridden its promotion during this incident")
-		}
-		if last := pol.LastAction[b]; last.After(pol.cooldownStart) {
-			return fmt.Errorf("its cooldown began at %s", last.UTC().Format(time.RFC3339))
-		}
+func (pol policy) checkBroker(b int32) error {
+	if slices.Contains(pol.Overridden, b) {
+		return errors.New("an operator has overridden its promotion during this incident")
+	}
+	if last := pol.LastAction[b]; last.After(pol.cooldownStart) {
+		return fmt.Errorf("its cooldown began at %s", last.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
@@ -216,15 +205,15 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 		if !pol.s.Observers.Reflects(promotion.Updates) || !dispensable(pol.s, promotion) {
 			continue
 		}
-		err := cmp.Or(pol.checkBrokers(promotion.Brokers),
+		err := cmp.Or(pol.checkBroker(promotion.Broker),
 			plan.Refuse(plan.Losses(pol.s, plan.Plan{Config: promotion.Previous})))
 		if err == nil {
 			return &action{
-				Verb: demote, Brokers: promotion.Brokers, Reason: "enough full replicas are in sync",
+				Verb: demote, Broker: promotion.Broker, Reason: "enough full replicas are in sync",
 				Updates: promotion.Previous, Previous: promotion.Updates, Reverts: i,
 			}, nil
 		}
-		blocked = cmp.Or(blocked, fmt.Errorf("cannot demote %s: %w", textutil.Brokers(promotion.Brokers), err))
+		blocked = cmp.Or(blocked, fmt.Errorf("cannot demote broker %d: %w", promotion.Broker, err))
 	}
 	return nil, blocked
 }

@@ -21,9 +21,9 @@ const (
 
 // action is one atomic change to the observer lists.
 type action struct {
-	Verb    verb    `json:"verb"`
-	Brokers []int32 `json:"brokers"`
-	Reason  string  `json:"reason"`
+	Verb   verb   `json:"verb"`
+	Broker int32  `json:"broker"`
+	Reason string `json:"reason"`
 	// Updates and Previous hold both keys of each changed list, after and before the action.
 	Updates  kafka.ConfigUpdates `json:"updates"`
 	Previous kafka.ConfigUpdates `json:"previous"`
@@ -32,7 +32,7 @@ type action struct {
 }
 
 func (a action) attrs() []any {
-	return []any{"brokers", a.Brokers, "reason", a.Reason, "config", a.Updates, "previous", a.Previous}
+	return []any{"broker", a.Broker, "reason", a.Reason, "config", a.Updates, "previous", a.Previous}
 }
 
 // event is a record of the audit log.
@@ -49,6 +49,8 @@ const (
 // state is what a watcher remembers across restarts. Its methods return modified copies.
 type state struct {
 	Cluster string `json:"cluster"`
+	// Racks has each broker's last known rack. Before Kafka 4.0, the cluster omits those of offline brokers.
+	Racks map[int32]string `json:"racks"`
 	// Promotions are those that the watcher made and may revert, oldest first.
 	Promotions []action `json:"promotions"`
 	// Pending is the action that was submitted at PendingSince, until its outcome is known.
@@ -60,8 +62,8 @@ type state struct {
 	Overridden []int32 `json:"overridden"`
 }
 
-func (st state) begin(cluster string, a action, now time.Time) state {
-	st.Cluster, st.Pending, st.PendingSince = cluster, &a, now
+func (st state) begin(a action, now time.Time) state {
+	st.Pending, st.PendingSince = &a, now
 	return st
 }
 
@@ -76,9 +78,7 @@ func (st state) complete(now time.Time) (state, event) {
 	}
 	last := map[int32]time.Time{}
 	maps.Copy(last, st.LastAction)
-	for _, b := range a.Brokers {
-		last[b] = now
-	}
+	last[a.Broker] = now
 	st.LastAction = last
 	return st, event{string(a.Verb) + "d", a}
 }
@@ -88,6 +88,10 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 	if st.Cluster != "" && st.Cluster != s.ClusterID {
 		return st, nil, fmt.Errorf("the state directory belongs to cluster %s, but this is %s; use one per cluster",
 			st.Cluster, s.ClusterID)
+	}
+	st.Cluster, st.Racks = s.ClusterID, map[int32]string{}
+	for _, b := range s.Brokers {
+		st.Racks[b.ID] = b.Rack
 	}
 	if configUnsettled(s) != nil {
 		return st, nil, nil
@@ -114,7 +118,7 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 			continue
 		}
 		st.Promotions = slices.Delete(slices.Clone(st.Promotions), i, i+1)
-		st.Overridden = slices.Concat(st.Overridden, a.Brokers)
+		st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
 		a.Reason = "somebody else has changed the observer list"
 		events = append(events, event{eventReleased, a})
 	}

@@ -89,6 +89,7 @@ func (w *Watcher) inspect(ctx context.Context) (s *kafka.Snapshot, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
 	defer cancel()
+	w.client.SetLastKnownRacks(w.journal.state.Racks)
 	return w.client.InspectHealth(ctx)
 }
 

@@ -346,6 +346,7 @@ func playHistory(f *fixture, r *rand.Rand) {
 			require.Len(f, f.Write(topic, 1), 2, topic)
 		}
 	}
+	settle()
 	before, down := f.Defaults(), map[int32]bool{}
 	for range 5 {
 		if b := 1 + r.Int32N(2); down[b] {
