@@ -133,6 +133,12 @@ broker-test: jars
 	$(TOOL) build 3.9.2 --out bin/zk-jars
 	$(BROKER_TEST) -v -zk-release 3.9.2 -zk-bundle "$(CURDIR)/bin/zk-jars/3.9.2-both" $(ARGS)
 
+## compatibility-test: Kafka Streams and Connect lose two zones, in about three minutes; BUNDLE=DIR uses existing jars
+.PHONY: compatibility-test
+compatibility-test: build $(if $(filter file,$(origin BUNDLE)),jars)
+	$(GO) test -tags cluster -timeout 1h -count 1 -parallel 2 -v ./internal/lab/compatibility -release $(VERSION) \
+	  -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))" $(ARGS)
+
 ## image-test: put patched jars into a Kafka image, start it in a real container, produce and consume
 image-test: jars
 	ci/prerequisites containers >/dev/null || true # without containers the test says what it did not test

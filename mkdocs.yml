@@ -23,6 +23,7 @@ nav:
   - Quick start: quickstart.md
   - Concepts: concepts.md
   - Configuration: configuration.md
+  - Compatibility: compatibility.md
   - Operate:
       - Runbook: runbook.md
       - Watching a cluster: watch.md

@@ -109,10 +109,7 @@ func (n *Node) arguments() []string {
 	if !n.IsBroker() {
 		heap = "-Xmx192m"
 	}
-	args := append(slices.Concat(jvmFlags(), n.flags), heap,
-		"-Dlog4j.configuration=file:"+filepath.Join(n.Dir, "log4j.properties"),
-		"-Dlog4j2.configurationFile="+filepath.Join(n.Dir, "log4j2.properties"),
-		"-cp", strings.Join(n.classpath, string(os.PathListSeparator)))
+	args := slices.Concat(jvmFlags(), n.flags, []string{heap}, runtimeFlags(n.Dir, n.classpath))
 	if n.JMXPort != 0 {
 		const jmx = "-Dcom.sun.management.jmxremote."
 		args = append(args, jmx+"port="+strconv.Itoa(n.JMXPort), jmx+"host=127.0.0.1", jmx+"authenticate=false",
@@ -122,6 +119,15 @@ func (n *Node) arguments() []string {
 		return append(args, "org.apache.zookeeper.server.ZooKeeperServerMain", filepath.Join(n.Dir, "node.properties"))
 	}
 	return append(args, "kafka.Kafka", filepath.Join(n.Dir, "node.properties"))
+}
+
+// runtimeFlags selects the class path, and the logging configuration in a node's directory.
+func runtimeFlags(dir string, classpath []string) []string {
+	return []string{
+		"-Dlog4j.configuration=file:" + filepath.Join(dir, "log4j.properties"),
+		"-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.properties"),
+		"-cp", strings.Join(classpath, string(os.PathListSeparator)),
+	}
 }
 
 // jvmFlags minimizes CPU use, since many nodes share one machine.

@@ -1,0 +1,107 @@
+//go:build cluster
+
+package compatibility
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// accounts is the number of accounts in testdata/Ledger.java.
+const accounts = 16
+
+// streamsApp is testdata/Ledger.java under load. All payments have different amounts, so the difference between two
+// consecutive balances of an account identifies one.
+type streamsApp struct {
+	kill     func()
+	load     *load
+	results  *kgo.Client
+	balances map[string]int64
+	booked   map[int64]bool
+}
+
+func startStreams(f fixture) *streamsApp {
+	producer := f.client(kgo.DefaultProduceTopic("payments"))
+	s := &streamsApp{
+		results:  f.client(kgo.ConsumeTopics("balances"), kgo.FetchIsolationLevel(kgo.ReadCommitted())),
+		balances: map[string]int64{}, booked: map[int64]bool{},
+	}
+	s.load = f.startLoad(func(n int64) {
+		// The producer is idempotent and retries indefinitely. A failure shows as a missing payment.
+		producer.Produce(f.Context(), kgo.KeyStringRecord(fmt.Sprint(n), fmt.Sprint(n)), nil)
+	})
+	s.start(f, "streams")
+	return s
+}
+
+func (s *streamsApp) start(f fixture, name string) {
+	s.kill = f.startJVM(name, "testdata/Ledger.java",
+		"application.id=ledger", "processing.guarantee=exactly_once_v2", "state.dir="+f.path(name),
+		"statestore.cache.max.bytes=0", // one result per payment
+		"session.timeout.ms=15000",     // the group evicts a killed instance sooner
+	)
+}
+
+// restartWithoutState replaces the instance with one that must restore the balances from the changelog.
+func (s *streamsApp) restartWithoutState(f fixture) {
+	s.kill()
+	s.start(f, "streams-restarted")
+	s.awaitProgress(f)
+	log, err := os.ReadFile(f.path("streams-restarted.log"))
+	require.NoError(f, err)
+	for partition := range 3 {
+		restored := regexp.MustCompile(fmt.Sprint(`Ledger restored [1-9]\d* records of \S+-changelog-`, partition))
+		require.True(f, restored.Match(log), "the log does not match %s", restored)
+	}
+}
+
+// awaitProgress waits for a future payment to each account, and for all earlier ones.
+func (s *streamsApp) awaitProgress(f fixture) {
+	f.Helper()
+	s.awaitBooked(f, s.load.last.Load()+accounts)
+}
+
+func (s *streamsApp) awaitBooked(f fixture, last int64) {
+	f.Helper()
+	ctx, cancel := context.WithTimeout(f.Context(), *timeout)
+	defer cancel()
+	for n := int64(1); n <= last; n++ {
+		for !s.booked[n] {
+			fetches := s.results.PollFetches(ctx)
+			require.NoError(f, fetches.Err(), "waiting for payment %d of %d", n, last)
+			fetches.EachRecord(func(r *kgo.Record) { s.book(f, r) })
+		}
+	}
+	f.logf("Streams has booked payments 1 to %d", last)
+}
+
+// book requires that a result adds exactly one new payment to its account.
+func (s *streamsApp) book(f fixture, r *kgo.Record) {
+	balance, err := strconv.ParseInt(string(r.Value), 10, 64)
+	require.NoError(f, err)
+	account := string(r.Key)
+	amount := balance - s.balances[account]
+	require.True(f, amount > 0 && amount <= s.load.last.Load() && fmt.Sprint(amount%accounts) == account,
+		"account %s changed by %d, which is none of its payments", account, amount)
+	require.False(f, s.booked[amount], "payment %d was booked twice", amount)
+	s.balances[account], s.booked[amount] = balance, true
+}
+
+// verify stops the load, and requires that each account has the sum of its payments.
+func (s *streamsApp) verify(f fixture) {
+	s.awaitProgress(f) // duplicates from the restart would precede these results
+	s.load.stop()
+	s.awaitBooked(f, s.load.last.Load())
+	want := map[string]int64{}
+	for n := range s.load.last.Load() + 1 {
+		want[fmt.Sprint(n%accounts)] += n
+	}
+	assert.Equal(f, want, s.balances)
+}
