@@ -24,10 +24,11 @@ var errObsolete = errors.New("the cluster has changed since the scan")
 // act takes the next action, or logs what it would be or what prevents it.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) {
 	const subject = "action"
+	w.joins = w.joins.update(s, time.Now())
 	var a *action
 	err := w.reconcile(s)
 	if err == nil {
-		a, err = decide(s, w.journal.state, time.Now().Add(-w.options.Cooldown))
+		a, err = decide(w.policy(s))
 	}
 	switch {
 	case err != nil:
@@ -46,6 +47,10 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) {
 			w.logChange(subject, slog.LevelError, "blocked", "reason", fmt.Sprintf("%s: %s", a.Verb, err))
 		}
 	}
+}
+
+func (w *Watcher) policy(s *kafka.Snapshot) policy {
+	return policy{s, w.journal.state, time.Now().Add(-w.options.Cooldown), w.joins}
 }
 
 // reconcile updates the journal with the outcome of an interrupted action, and with the changes of operators.
@@ -77,7 +82,7 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
 	defer cancel()
 	err := plan.ApplyIf(ctx, w.client, plan.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
-		again, _ := decide(second, w.journal.state, time.Now().Add(-w.options.Cooldown))
+		again, _ := decide(w.policy(second))
 		if again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete
 		}
@@ -86,13 +91,13 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 		if err != nil {
 			return err
 		}
-		if !maps.Equal(latest.Observers.Configs, s.Observers.Configs) {
+		if configUnsettled(latest) != nil || !maps.Equal(latest.Observers.Configs, s.Observers.Configs) {
 			return errObsolete
 		}
 		return w.commit(w.journal.state.begin(a, time.Now()), event{string(a.Verb), a})
 	})
 	next := w.journal.state
-	if rejected, ok := errors.AsType[*kerr.Error](err); ok && !rejected.Retriable && next.Pending != nil {
+	if isRejection(err) && next.Pending != nil {
 		next.Pending, a.Reason = nil, err.Error()
 		return errors.Join(err, w.commit(next, event{eventFailed, a}))
 	}
@@ -104,4 +109,11 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	}
 	_, err = plan.AwaitConfig(ctx, w.client, a.Updates)
 	return err
+}
+
+// isRejection reports whether err proves that a request had no effect. A broker returns UNKNOWN_SERVER_ERROR for any
+// unexpected failure, even after it has forwarded the request.
+func isRejection(err error) bool {
+	code, ok := errors.AsType[*kerr.Error](err)
+	return ok && !code.Retriable && !errors.Is(err, kerr.UnknownServerError)
 }

@@ -110,6 +110,9 @@ func (j *Journal) probe() error {
 
 func (j *Journal) audit(cluster string, events []event) error {
 	var lines bytes.Buffer
+	if len(events) > 0 && endsMidLine(j.auditLog) {
+		lines.WriteByte('\n')
+	}
 	for _, e := range events {
 		if log := NewLogger(&lines); e.Verb == "" {
 			log.Info(e.name)
@@ -127,6 +130,20 @@ func (j *Journal) audit(cluster string, events []event) error {
 		return fmt.Errorf("cannot write the audit log: %w; it must be a writable regular file", err)
 	}
 	return nil
+}
+
+// endsMidLine reports whether the file is known to end in a partial record, as after a full disk or a power loss.
+func endsMidLine(path string) bool {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var last [1]byte
+	if _, err = f.Seek(-1, io.SeekEnd); err == nil {
+		_, err = f.Read(last[:])
+	}
+	return err == nil && last[0] != '\n'
 }
 
 func (j *Journal) save(st state) error {

@@ -16,10 +16,9 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// decide returns the next action, or an error that says why a necessary one cannot be taken, or neither. Brokers with
-// an action after cooldownStart are left alone. It is a pure function.
-func decide(s *kafka.Snapshot, st state, cooldownStart time.Time) (*action, error) {
-	p := policy{s, st, cooldownStart}
+// decide returns the next action, or an error that says why a necessary one cannot be taken, or neither. It is a pure
+// function.
+func decide(p policy) (*action, error) {
 	a, err := p.nextPromotion()
 	if a == nil {
 		demotion, demotionErr := p.nextDemotion()
@@ -29,12 +28,12 @@ func decide(s *kafka.Snapshot, st state, cooldownStart time.Time) (*action, erro
 		return nil, err
 	}
 	switch {
-	case s.NoController:
+	case p.s.NoController:
 		return nil, errors.New("no controller responds")
-	case st.Pending != nil:
+	case p.Pending != nil:
 		return nil, errors.New("the outcome of the last action is not known yet")
 	}
-	if err := configUnsettled(s); err != nil {
+	if err := configUnsettled(p.s); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -54,29 +53,35 @@ func configUnsettled(s *kafka.Snapshot) error {
 type policy struct {
 	s *kafka.Snapshot
 	state
+	// Brokers with an action after cooldownStart are left alone.
 	cooldownStart time.Time
+	joins         joins
 }
 
 // needsPromotion reports whether the partition rejects writes, and will do so until somebody promotes an observer.
-func needsPromotion(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	if health.StateNow(t, p) != health.BelowMinISR || health.PromotesItself(s, t, p) {
-		return false
-	}
-	expected := len(p.ISR)
-	for _, b := range p.Replicas {
-		if health.Of(s, t, p, b).Condition == health.CaughtUp && !health.Established(s, t, p, b) &&
-			!health.PresumedObserver(s, t, p, b) {
-			expected++ // it is about to join
-		}
-	}
-	return expected < health.MinISR(t, p)
+func (pol policy) needsPromotion(t *kafka.Topic, p *kafka.Partition) bool {
+	return health.StateNow(t, p) == health.BelowMinISR && !health.PromotesItself(pol.s, t, p) &&
+		len(p.ISR)+pol.joins.expected(pol.s, t, p) < health.MinISR(t, p)
 }
 
-// inIncident reports whether a partition on the broker may lack min.insync.replicas without it.
+// inIncident reports whether a partition on the broker may lack min.insync.replicas without it, whatever its role is
+// now. Partitions that have no replica to spare always do, and are ignored.
 func inIncident(s *kafka.Snapshot, broker int32) bool {
 	for t, p := range s.Partitions() {
-		if slices.Contains(p.Replicas, broker) && s.Observer(t, p, broker) && !health.PromotesItself(s, t, p) &&
-			(p.Leader == kafka.None || !t.MinISR.Known || health.NeedsObservers(s, t, p)) {
+		if !slices.Contains(p.Replicas, broker) || health.PromotesItself(s, t, p) {
+			continue
+		}
+		others, inSync := 0, 0
+		for _, b := range p.Replicas {
+			if b != broker && !health.Established(s, t, p, b) {
+				others++
+				if slices.Contains(p.ISR, b) {
+					inSync++
+				}
+			}
+		}
+		minISR := health.MinISR(t, p)
+		if others >= minISR && (p.Leader == kafka.None || !t.MinISR.Known || inSync < minISR) {
 			return true
 		}
 	}
@@ -88,7 +93,7 @@ func (pol policy) nextPromotion() (*action, error) {
 	var blocked error
 	topics := map[int32][]string{} // by observer, one entry per partition
 	for t, p := range pol.s.Partitions() {
-		if !needsPromotion(pol.s, t, p) {
+		if !pol.needsPromotion(t, p) {
 			continue
 		}
 		if blocked == nil {
@@ -205,7 +210,7 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 		if !pol.s.Observers.Reflects(promotion.Updates) || !dispensable(pol.s, promotion) {
 			continue
 		}
-		err := cmp.Or(pol.checkBroker(promotion.Broker),
+		err := cmp.Or(pol.checkBroker(promotion.Broker), checkUnlisted(pol.s, promotion.Previous),
 			plan.Refuse(plan.Losses(pol.s, plan.Plan{Config: promotion.Previous})))
 		if err == nil {
 			return &action{
@@ -216,6 +221,24 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 		blocked = cmp.Or(blocked, fmt.Errorf("cannot demote broker %d: %w", promotion.Broker, err))
 	}
 	return nil, blocked
+}
+
+// checkUnlisted applies the rules of a promotion to the observers that updates unlist. Removing an override does that
+// if the default list has shrunk in the meantime.
+func checkUnlisted(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+	after := *s
+	after.Observers = s.Observers.With(updates)
+	for i, t := range s.Topics {
+		for _, b := range s.Brokers {
+			if !s.Listed(t.Name, b.ID) || after.Listed(t.Name, b.ID) {
+				continue
+			}
+			if err := checkTopic(s, &s.Topics[i], b.ID); err != nil {
+				return fmt.Errorf("that would promote broker %d, but %w", b.ID, err)
+			}
+		}
+	}
+	return nil
 }
 
 // dispensable reports whether each partition that a promotion affects is known to keep min.insync.replicas responsive

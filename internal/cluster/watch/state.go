@@ -102,12 +102,15 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		var completed event
 		st, completed = st.complete(now)
 		events = append(events, completed)
-	case now.Sub(st.PendingSince) < pendingTimeout:
+	case s.NoController || now.Sub(st.PendingSince) < pendingTimeout: // a new controller may still commit the request
 		return st, nil, nil
 	default:
 		a := *st.Pending
 		st.Pending, a.Reason = nil, "the configuration does not reflect the request"
 		events = append(events, event{eventFailed, a})
+		if !s.Observers.Reflects(a.Previous) { // somebody else has changed the list
+			st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
+		}
 	}
 
 	// Undo the promotions on paper, newest first. One that does not match was changed by somebody else.

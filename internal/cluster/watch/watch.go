@@ -30,6 +30,7 @@ type Watcher struct {
 	connect func() (*kafka.Client, error)
 	client  *kafka.Client // nil after a failed scan
 	journal *Journal
+	joins   joins
 	log     *slog.Logger
 	// logged holds the last record on each subject, to suppress repetitions.
 	logged map[string]any
