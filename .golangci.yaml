@@ -1,7 +1,7 @@
 version: "2"
 
 run:
-  build-tags: [cluster, upstream, mutation, throughput, container, interop, extra, bench]
+  build-tags: [cluster, upstream, mutation, throughput, container, interop, extra, monitoring, bench]
   allow-serial-runners: true
 
 formatters:

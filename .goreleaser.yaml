@@ -55,6 +55,8 @@ nfpms:
       - {src: bin/docs/observer-patch.fish, dst: /usr/share/fish/vendor_completions.d/}
       - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/vendor-completions/, packager: deb}
       - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/site-functions/, packager: rpm}
+      - {src: monitoring/*, dst: /usr/share/observer-patch/monitoring/}
+      - {src: docs, dst: /usr/share/doc/observer-patch/docs} # the alerts link to these pages
       - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
       - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
 

@@ -39,7 +39,7 @@ gradle:
 ## test: everything that CI runs. Clusters mostly wait for something; the others use that time
 # Both halves run at normal priority: under nice, one would starve on a busy machine.
 test: build gradle
-	$(MAKE) lint check unit race GO_COMMAND=$(GO) & \
+	$(MAKE) lint check alerts-test unit race GO_COMMAND=$(GO) & \
 	$(MAKE) cluster-test image-test login-test GO_COMMAND=$(GO); clusters=$$?; wait $$! && exit $$clusters
 
 ## build: the binary, in bin/
@@ -138,6 +138,19 @@ broker-test: jars
 compatibility-test: build $(if $(filter file,$(origin BUNDLE)),jars)
 	$(GO) test -tags cluster -timeout 1h -count 1 -parallel 2 -v ./internal/lab/compatibility -release $(VERSION) \
 	  -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))" $(ARGS)
+
+## alerts-test: check the Prometheus rules and run their unit tests
+.PHONY: alerts-test monitoring-test
+alerts-test:
+	ci/prerequisites promtool >/dev/null
+	promtool check config --lint-fatal monitoring/prometheus.yaml
+	promtool test rules monitoring/alerts_test.yaml
+
+## monitoring-test: fire every alert, with Prometheus scraping a real cluster; BUNDLE=DIR uses existing jars
+monitoring-test: build $(if $(filter file,$(origin BUNDLE)),jars)
+	ci/prerequisites prometheus >/dev/null
+	$(GO) test -tags cluster,monitoring -timeout 1h -count 1 -v -run TestMonitoring ./internal/lab/brokertest \
+	  -release $(VERSION) -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))"
 
 ## image-test: put patched jars into a Kafka image, start it in a real container, produce and consume
 image-test: jars

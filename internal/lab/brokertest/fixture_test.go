@@ -66,7 +66,7 @@ func newFixture(t *testing.T, dir string, spec cluster.Spec) fixture {
 	version, bundle := *version, *bundle
 	if spec.Mode == release.ZK {
 		version, bundle, spec.First = *zkVersion, *zkBundle, 1
-	} else {
+	} else if spec.Voters == 0 {
 		spec.Controllers = 1
 	}
 	var stock []string

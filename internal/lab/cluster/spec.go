@@ -25,6 +25,8 @@ type Spec struct {
 	LogDirs int
 	// JVMFlags are added to the command line of every node.
 	JVMFlags []string
+	// NodeJVMFlags are further flags by node ID.
+	NodeJVMFlags map[int32][]string
 	// Properties overrides server properties on all brokers and controllers.
 	Properties map[string]string
 	// Classpath is the default class path. Jars holds named alternatives, and NodeJars assigns them by node ID. See

@@ -1,0 +1,119 @@
+# Alerts on the metrics of the JMX exporter, on brokers and controllers.
+# Targets need the job name and the cluster label of prometheus.yaml. See docs/monitoring.md.
+groups:
+  - name: observer-patch-jmx
+    rules:
+      - alert: KafkaPartitionsOffline
+        expr: max by (cluster) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 1m
+        labels: {severity: critical, source: jmx}
+        annotations:
+          summary: Partitions have no leader
+          description: "Reads and writes fail on {{ $value }} partition(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkapartitionsoffline
+
+      - alert: KafkaPartitionsUnderMinIsr
+        expr: sum by (cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: {severity: critical, source: jmx}
+        annotations:
+          summary: Partitions are below min.insync.replicas
+          description: "Writes with acks=all fail on {{ $value }} partition(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkapartitionsunderminisr
+
+      # Not "== 0": the series is absent when all dedicated controllers are down.
+      - alert: KafkaQuorumLost
+        expr: |
+          group by (cluster) (kafka_server_replicamanager_leadercount)
+          unless on (cluster) kafka_controller_kafkacontroller_activecontrollercount > 0
+        for: 1m
+        labels: {severity: critical, source: jmx}
+        annotations:
+          summary: There is no active controller
+          description: "Failover is impossible, or Prometheus does not scrape the active controller."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaquorumlost
+
+      - alert: KafkaObserverDiverged
+        expr: kafka_server_replicamanager_observerdivergedcount > 0
+        for: 1m
+        labels: {severity: critical, source: jmx}
+        annotations:
+          summary: An observer has records that its leader lacks
+          description: "{{ $value }} replica(s) on {{ $labels.instance }} may hold lost records."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverdiverged
+
+      - alert: KafkaObserverRecordsSaved
+        expr: kafka_server_replicamanager_observersavedbytes > 0
+        for: 1m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: An observer has saved records from truncation
+          description: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of saved records."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverrecordssaved
+
+      - alert: KafkaBrokerOffline
+        expr: max by (cluster) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
+        for: 5m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: A broker is offline
+          description: "The controller has fenced {{ $value }} broker(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkabrokeroffline
+
+      - alert: KafkaPartitionsUnderReplicated
+        expr: sum by (cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: Partitions are under-replicated
+          description: "A full replica or an observer is offline or lags on {{ $value }} partition(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkapartitionsunderreplicated
+
+      - alert: KafkaObserverUnhealthy
+        expr: |
+          sum by (cluster) (
+            kafka_server_replicamanager_observercount - kafka_server_replicamanager_observercaughtupcount
+          ) > 0
+        for: 5m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: An observer is offline or behind
+          description: "{{ $value }} observer replica(s) are not ready for failover."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverunhealthy
+
+      # Set the threshold to your RPO.
+      - alert: KafkaObserverLagHigh
+        expr: max by (cluster) (kafka_server_replicamanager_observermaxlagms) / 1000 > 30
+        for: 5m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: Observer lag exceeds 30 seconds
+          description: "An observer lags by {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverlaghigh
+
+      - alert: KafkaObserverPromoted
+        expr: sum by (cluster) (kafka_server_replicamanager_observerinisrcount) > 0
+        for: 1m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: An observer has been promoted
+          description: "Writes with acks=all wait for {{ $value }} observer replica(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverpromoted
+
+      - alert: KafkaObserverPatchMissing
+        expr: kafka_server_replicamanager_leadercount unless kafka_server_replicamanager_observerpatchgeneration
+        for: 15m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: A broker runs without the observer patch
+          description: "{{ $labels.instance }} treats observers as full replicas."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverpatchmissing
+
+      - alert: KafkaNodeDown
+        expr: up{job="kafka"} == 0
+        for: 5m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: A JMX exporter cannot be scraped
+          description: "{{ $labels.instance }} is down, or its metrics are missing from all other alerts."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkanodedown

@@ -1,0 +1,12 @@
+# Configuration of the Prometheus JMX exporter, for brokers and controllers. See docs/monitoring.md.
+lowercaseOutputName: true
+
+# No MBean here is per partition, so the number of series is constant.
+includeObjectNames:
+  - kafka.server:type=ReplicaManager,name=*
+  - kafka.controller:type=KafkaController,name=*
+
+rules:
+  - pattern: kafka\.(server|controller)<type=(ReplicaManager|KafkaController), name=(\w+)><>Value
+    name: kafka_$1_$2_$3
+    type: GAUGE
