@@ -220,13 +220,18 @@ func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 // Name formats a partition as Kafka does, such as "orders-0".
 func Name(t *kafka.Topic, p *kafka.Partition) string { return fmt.Sprintf("%s-%d", t.Name, p.ID) }
 
+// WritesFail reports whether acks=all writes are known to be rejected, or to wait for an unresponsive ISR member.
+func WritesFail(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
+	unresponsive := func(id int32) bool { return s.Broker(id).Unresponsive }
+	return StateNow(t, p) != Writable || slices.ContainsFunc(p.ISR, unresponsive)
+}
+
 // CountUnwritable counts all partitions, those on which acks=all writes fail, and those for which that is unknown
 // because min.insync.replicas could not be read.
 func CountUnwritable(s *kafka.Snapshot) (partitions, failing, unknown int) {
-	unresponsive := func(id int32) bool { return s.Broker(id).Unresponsive } // acks=all waits for it
 	for t, p := range s.Partitions() {
 		partitions++
-		if StateNow(t, p) != Writable || slices.ContainsFunc(p.ISR, unresponsive) {
+		if WritesFail(s, t, p) {
 			failing++
 		} else if !t.MinISR.Known {
 			unknown++

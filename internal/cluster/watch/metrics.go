@@ -48,7 +48,7 @@ var (
 	spareVoters     = gauge("quorum_spare_voters", "Further controllers that can fail without loss of the quorum.")
 	zoneTolerance   = gauge("quorum_zone_tolerance", "Zones, whichever they are, that the quorum can lose.")
 
-	partitionWritable = gauge("partition_writable", "Whether the partition has a leader and min.insync.replicas.",
+	partitionWritable = gauge("partition_writable", "Whether the partition accepts writes with acks=all.",
 		"topic", "partition")
 	partitionLag = gauge("partition_observer_lag_records", "Lag of one observer, in offsets.",
 		"topic", "partition", "broker")
@@ -109,7 +109,7 @@ func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 
 func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Report) {
 	var all series
-	all.addReport(r)
+	all.addReport(s, r)
 	all.addQuorum(s, r.Quorum)
 	all.addBrokers(s)
 	if m.options.PartitionMetrics {
@@ -163,15 +163,18 @@ func (all *series) flag(desc *prometheus.Desc, set bool, labels ...string) {
 	}
 }
 
-func (all *series) addReport(r *status.Report) {
+func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
 	for _, v := range []status.Verdict{status.OK, status.Unknown, status.Degraded, status.Failing} {
 		all.flag(verdict, r.Verdict == v, string(v))
 	}
-	all.flag(scanComplete, len(r.Unknown) == 0)
+	unresponsive := slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Unresponsive })
+	all.flag(scanComplete, len(r.Unknown) == 0 && !unresponsive)
 	all.count(partitions, r.Writable, "writable")
 	all.count(partitions, r.BelowMinISR, "below_min_isr")
 	all.count(partitions, r.Leaderless, "leaderless")
-	all.count(partitions, r.Partitions-r.Writable-r.BelowMinISR-r.Leaderless, "unknown")
+	_, failing, unknown := health.CountUnwritable(s)
+	all.count(partitions, failing-r.BelowMinISR-r.Leaderless, "unresponsive")
+	all.count(partitions, unknown, "unknown")
 	all.count(underReplicated, r.UnderReplicated)
 	all.count(protection, r.Protection.Protected, "protected")
 	all.count(protection, r.Protection.Impaired, "impaired")
@@ -223,8 +226,8 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 
 func (all *series) addPartitions(s *kafka.Snapshot) {
 	for t, p := range s.Partitions() {
-		if t.MinISR.Known {
-			all.flag(partitionWritable, health.StateNow(t, p) == health.Writable, t.Name, label(p.ID))
+		if fail := health.WritesFail(s, t, p); fail || t.MinISR.Known {
+			all.flag(partitionWritable, !fail, t.Name, label(p.ID))
 		}
 		for _, b := range p.Replicas {
 			if lag := health.Of(s, t, p, b).Lag; lag.Known && s.Observer(t, p, b) {

@@ -75,6 +75,10 @@ func (w *Watcher) Scan(ctx context.Context) {
 		w.Metrics.recordScan(start, s, report)
 		w.logState(report)
 		w.act(ctx, s)
+		if s.NoController {
+			// A broker still holds the quorum request, and would seem unresponsive on that connection.
+			w.Close()
+		}
 	}
 	if w.journal.writable() {
 		err := w.journal.probe()

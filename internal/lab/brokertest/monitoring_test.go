@@ -105,6 +105,7 @@ func TestMonitoring(t *testing.T) {
 	}, "jmx/KafkaObserverPatchMissing")
 	m.inject("two offline controllers", func() { m.kill(1); m.kill(2) },
 		"watch/KafkaQuorumLost", "jmx/KafkaQuorumLost", "watch/ObserverWatchScanIncomplete")
+	m.checkFrozenMetadata()
 	m.inject("offline cluster", func() { m.kill(3); m.kill(4) }, "watch/ObserverWatchScanFailing")
 	m.inject("offline watcher", m.killWatch, "watch/ObserverWatchDown")
 
@@ -157,6 +158,19 @@ func (m *monitored) requireSilenceUnderTraffic() {
 	w.stop()
 	window := time.Since(start).Milliseconds()
 	require.Empty(m, m.query(m, fmt.Sprintf(`count_over_time(ALERTS{alertstate="firing"}[%dms])`, window)))
+}
+
+// checkFrozenMetadata requires that watch tells offline brokers from online ones when no controller can fence them.
+// Brokers 1 and 2, which lead all partitions, must be offline.
+func (m *monitored) checkFrozenMetadata() {
+	start := time.Now()
+	window := func() string { return fmt.Sprintf("[%dms]", time.Since(start).Milliseconds()+1) }
+	m.await("two more scans", func(t *assert.CollectT) {
+		require.NotEmpty(t, m.query(t, "changes(observer_patch_last_success_timestamp_seconds"+window()+") >= 2"))
+	})
+	assert.Len(m, m.query(m, "min_over_time(observer_patch_broker_up"+window()+") == 1"), 2, "online brokers")
+	assert.Len(m, m.query(m, "observer_patch_partition_writable == 0"), 3, "unwritable partitions")
+	assert.NotEmpty(m, m.query(m, `observer_patch_partitions{state="unresponsive"} == 3`))
 }
 
 // awaitDocumentedQueries waits until check holds for the result of each query in docs/monitoring.md.
