@@ -206,6 +206,12 @@ build-lab:
 lab: build build-lab
 	ci/lab $(TOOL)
 
+## experiment: latency, failover, mirrormaker, exactly-once or replication, into evidence/ (make experiment NAME=latency)
+.PHONY: experiment
+experiment: build build-lab
+	$(TOOL) build --version $(VERSION) --out dist
+	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) experiment $(NAME) --version $(VERSION) --out evidence/experiments
+
 ## soak: random faults against automatic promotion, about 6 a minute; adds to evidence/soak (make soak MINUTES=60 SEED=7)
 soak: SEED ?= 1
 soak: build build-lab

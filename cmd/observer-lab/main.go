@@ -5,9 +5,10 @@ import (
 	"os"
 
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/experimentcmd"
 )
 
 // stamp is the version or commit, set with -ldflags.
 var stamp string
 
-func main() { os.Exit(cli.Main(cli.RunLab, stamp)) }
+func main() { os.Exit(cli.Main(cli.RunLabWith(experimentcmd.New), stamp)) }

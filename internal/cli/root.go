@@ -36,7 +36,14 @@ func Run(ctx context.Context, env *Env, args []string) int { return execute(ctx,
 
 // RunLab is like [Run], for observer-lab.
 func RunLab(ctx context.Context, env *Env, args []string) int {
-	return execute(ctx, env, LabCommands, args)
+	return execute(ctx, env, func(env *Env) *cobra.Command { return LabCommands(env) }, args)
+}
+
+// RunLabWith returns [RunLab] with a further command, whose dependencies observer-patch should not link.
+func RunLabWith(command func(*Env) *cobra.Command) func(context.Context, *Env, []string) int {
+	return func(ctx context.Context, env *Env, args []string) int {
+		return execute(ctx, env, func(env *Env) *cobra.Command { return LabCommands(env, command(env)) }, args)
+	}
 }
 
 func execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, args []string) int {
@@ -77,7 +84,7 @@ func Commands(env *Env) *cobra.Command {
 }
 
 // LabCommands returns the command tree of observer-lab.
-func LabCommands(env *Env) *cobra.Command {
+func LabCommands(env *Env, extra ...*cobra.Command) *cobra.Command {
 	root := newRoot(env, "observer-lab", "Inject faults into patched Kafka clusters and record the evidence")
 	root.AddCommand(
 		labcmd.NewRun(env),
@@ -85,6 +92,7 @@ func LabCommands(env *Env) *cobra.Command {
 		labcmd.NewRecheck(env),
 		labcmd.NewReport(env),
 	)
+	root.AddCommand(extra...)
 	wrapArgErrors(root)
 	wrapHelp(root)
 	return root

@@ -92,7 +92,7 @@ func (r *Runner) runOne(
 			return sum, nil
 		}
 	}
-	p.Machine, p.Commit, p.Seed, p.Seconds = describeHost(), r.Version, r.Seed, r.Seconds
+	p.Machine, p.Commit, p.Seed, p.Seconds = DescribeHost(), r.Version, r.Seed, r.Seconds
 	if p.Seed == 0 {
 		p.Seed = rand.Uint64N(1 << 32)
 	}
@@ -153,8 +153,8 @@ func (r *Runner) FindJDK(t release.Target) (toolchain.JDK, error) {
 	return toolchain.FindJDK(want)
 }
 
-// describeHost describes the host, so that recorded timings can be interpreted.
-func describeHost() string {
+// DescribeHost describes the host, so that recorded timings can be interpreted.
+func DescribeHost() string {
 	load := "unknown"
 	if text, err := os.ReadFile("/proc/loadavg"); err == nil {
 		load, _, _ = strings.Cut(string(text), " ")

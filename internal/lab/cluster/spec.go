@@ -126,6 +126,15 @@ func Settings() map[string]string {
 	}
 }
 
+// FailoverProfile returns the server properties that we recommend for a short RTO in KRaft mode.
+func FailoverProfile() map[string]string {
+	return map[string]string{
+		"broker.session.timeout.ms":    "3000",
+		"broker.heartbeat.interval.ms": "500",
+		"replica.fetch.backoff.ms":     "200",
+	}
+}
+
 // footprintProperties returns the properties that reduce a node's footprint.
 func footprintProperties(brokers int) map[string]string {
 	rf := fmt.Sprint(min(3, brokers))

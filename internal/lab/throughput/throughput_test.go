@@ -22,6 +22,7 @@ import (
 
 	"observer-patch/internal/lab"
 	"observer-patch/internal/lab/cluster"
+	"observer-patch/internal/lab/paired"
 	"observer-patch/internal/upstream/maven/maventest"
 	"observer-patch/internal/upstream/release"
 )
@@ -209,7 +210,7 @@ precise: it gives the share of CPU samples in patched lines and their callees. B
 | --- | --- | --- |
 `, "`make throughput`", time.Now().UTC().Format(time.DateOnly), *version, runtime.NumCPU(), len(results[0].stock))
 	for _, r := range results {
-		ratio, err := Compare(r.patched, r.stock)
+		ratio, err := paired.Compare(r.patched, r.stock)
 		require.NoError(t, err)
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", r.name, ratio, r.profile)
 	}

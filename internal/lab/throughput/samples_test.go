@@ -4,64 +4,12 @@ package throughput
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"gonum.org/v1/gonum/stat"
 	"gonum.org/v1/gonum/stat/distuv"
 )
-
-// Ratio is throughput relative to a baseline.
-type Ratio struct {
-	// Mean is the geometric mean over all pairs. Low and High are its 95% confidence interval.
-	Mean, Low, High float64
-}
-
-// Compare returns the paired ratio of speeds to baseline. It requires at least two pairs.
-func Compare(speeds, baseline []float64) (Ratio, error) {
-	if len(speeds) != len(baseline) || len(speeds) < 2 {
-		return Ratio{}, fmt.Errorf("%d speeds and %d of the baseline: expected as many, and at least two",
-			len(speeds), len(baseline))
-	}
-	var logs []float64
-	for i, s := range speeds {
-		if s <= 0 || baseline[i] <= 0 {
-			return Ratio{}, fmt.Errorf("speeds %v and %v: expected them above 0", s, baseline[i])
-		}
-		logs = append(logs, math.Log(s/baseline[i]))
-	}
-	mean, deviation := stat.MeanStdDev(logs, nil)
-	student := distuv.StudentsT{Sigma: 1, Nu: float64(len(logs) - 1)}
-	off := student.Quantile(0.975) * stat.StdErr(deviation, float64(len(logs)))
-	return Ratio{Mean: math.Exp(mean), Low: math.Exp(mean - off), High: math.Exp(mean + off)}, nil
-}
-
-// String returns the mean with its bounds.
-func (r Ratio) String() string { return fmt.Sprintf("%.3f (%.3f to %.3f)", r.Mean, r.Low, r.High) }
-
-func TestCompareConfidenceInterval(t *testing.T) {
-	var speeds, baseline []float64
-	for _, log := range []float64{-2, -1, 0, 1, 2} { // standard deviation 1.5811, standard error 0.7071
-		speeds, baseline = append(speeds, math.Exp(log)), append(baseline, 1)
-	}
-	r, err := Compare(speeds, baseline)
-	require.NoError(t, err)
-	require.InDelta(t, 1, r.Mean, 1e-9)
-	require.InDelta(t, 2.776*0.7071, math.Log(r.High), 1e-3, "2.776 for 5 pairs, from a table")
-	require.InDelta(t, -2.776*0.7071, math.Log(r.Low), 1e-3)
-}
-
-func TestCompareRefusesUnpairedSamples(t *testing.T) {
-	for name, c := range map[string][2][]float64{
-		"none": {nil, nil}, "one": {{1}, {1}}, "one is missing": {{1, 2}, {1}}, "zero": {{1, 0}, {1, 1}},
-		"negative": {{1, 1}, {1, -1}},
-	} {
-		_, err := Compare(c[0], c[1])
-		require.Error(t, err, name)
-	}
-}
 
 // profile counts execution samples, in total and in patched lines.
 type profile struct{ samples, patched int }

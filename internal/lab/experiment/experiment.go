@@ -1,0 +1,120 @@
+// Package experiment measures observers on real clusters. Each experiment stores its raw data; its page, plot and
+// findings are pure functions of that data.
+package experiment
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs/outdir"
+)
+
+// The files in an experiment's directory.
+const (
+	DataFile = "data.json.zst"
+	PageFile = "README.md"
+	PlotFile = "plot.svg"
+)
+
+// Experiment is one measurement and its evaluation.
+type Experiment struct {
+	Name, Title string
+	// method describes the setup in Markdown.
+	method   string
+	run      func(*session)
+	evaluate func(Data) Report
+}
+
+// All lists the experiments.
+var All = []Experiment{latency, failover, mirrorMaker, exactlyOnce, replication}
+
+// Find returns the named experiment, or an [errkind.Invalid] error that lists the names.
+func Find(name string) (Experiment, error) {
+	var names []string
+	for _, e := range All {
+		if e.Name == name {
+			return e, nil
+		}
+		names = append(names, e.Name)
+	}
+	return Experiment{}, errkind.Invalid.Errorf("unknown experiment %q: expected %s", name, strings.Join(names, ", "))
+}
+
+// Conditions describe what was measured, and where.
+type Conditions struct {
+	Release string `json:"release"`
+	Date    string `json:"date"`
+	Machine string `json:"machine"`
+	Java    string `json:"java"`
+	// Jars maps the names of the patched jars to their SHA-256.
+	Jars map[string]string `json:"jars"`
+}
+
+// Data is the record of one run. Its keys are labels joined by slashes; each experiment defines the units.
+type Data struct {
+	Conditions
+	Samples map[string][]float64 `json:"samples"`
+	Texts   map[string]string    `json:"texts"`
+}
+
+func key(labels ...string) string { return strings.Join(labels, "/") }
+
+func (d Data) add(value float64, labels ...string) {
+	d.Samples[key(labels...)] = append(d.Samples[key(labels...)], value)
+}
+
+func (d Data) samples(labels ...string) []float64 { return d.Samples[key(labels...)] }
+
+// value returns the only sample, or NaN, which fails every comparison.
+func (d Data) value(labels ...string) float64 {
+	if samples := d.samples(labels...); len(samples) == 1 {
+		return samples[0]
+	}
+	return math.NaN()
+}
+
+// Load reads the experiment's data below root.
+func (e Experiment) Load(root string) (d Data, err error) {
+	file, err := os.Open(filepath.Join(root, e.Name, DataFile))
+	if err != nil {
+		return d, err
+	}
+	defer file.Close()
+	text, err := zstd.NewReader(file)
+	if err != nil {
+		return d, err
+	}
+	defer text.Close()
+	if err := json.NewDecoder(text).Decode(&d); err != nil {
+		return d, fmt.Errorf("%s: %w", file.Name(), err)
+	}
+	return d, nil
+}
+
+// Store writes the data, page and plot to the experiment's directory below root, and returns the evaluation.
+func (e Experiment) Store(root string, d Data) (Report, error) {
+	report, dir := e.evaluate(d), filepath.Join(root, e.Name)
+	text, textErr := json.Marshal(d)
+	encoder, encoderErr := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	if err := cmp.Or(textErr, encoderErr, os.MkdirAll(dir, 0o755)); err != nil {
+		return report, err
+	}
+	if err := outdir.WriteFile(filepath.Join(dir, DataFile), encoder.EncodeAll(text, nil)); err != nil {
+		return report, err
+	}
+	svg, err := report.chart.render(e.Title)
+	if err != nil {
+		return report, err
+	}
+	return report, errors.Join(outdir.WriteFile(filepath.Join(dir, PlotFile), svg),
+		outdir.WriteFile(filepath.Join(dir, PageFile), []byte(e.page(d))))
+}
