@@ -16,6 +16,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/experimentcmd"
 )
 
 // page is a file that people read.
@@ -55,7 +56,7 @@ func check(line string, complete bool) error {
 	binary, line, _ := strings.Cut(line, " ")
 	commands := cli.Commands
 	if binary == "observer-lab" {
-		commands = cli.LabCommands
+		commands = labCommands
 	}
 	root := commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
 	var args []string
@@ -123,7 +124,7 @@ func TestHelpWidthAndExamples(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(cli.LabCommands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
+	visit(labCommands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
 	visit(cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
 }
 
@@ -187,3 +188,5 @@ func TestLinks(t *testing.T) {
 		}
 	}
 }
+
+func labCommands(env *cli.Env) *cobra.Command { return cli.LabCommands(env, experimentcmd.New(env)) }
