@@ -164,10 +164,10 @@ interop-test: build $(if $(filter file,$(origin BUNDLE)),jars)
 	PATH="$(CURDIR)/bin/tools:$$PATH" $(GO) test -tags interop -count 1 -v -run Interop ./internal/deploy/image \
 	  -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))"
 
-## login-test: every security protocol on a real broker, with a Kerberos server
+## login-test: compare TLS and SASL with Kafka's Java client, on a real broker (ARGS="-inputs 500000 -seed 7")
 login-test:
 	ci/prerequisites kerberos >/dev/null
-	$(GO) test -tags cluster -timeout 2h -count 1 -run SecurityProtocol ./internal/cluster/kafka
+	$(GO) test -tags cluster -timeout 2h -count 1 -run SecurityProtocol ./internal/cluster/kafka $(ARGS)
 
 ## fresh-debian: the README's commands on new Debian 12 and 13, as root (ARGS="--suite trixie 'make quick'")
 .PHONY: fresh-debian

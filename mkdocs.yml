@@ -25,6 +25,7 @@ nav:
   - Configuration: configuration.md
   - Compatibility: compatibility.md
   - Operate:
+      - Connecting: connecting.md
       - Runbook: runbook.md
       - Watching a cluster: watch.md
       - Monitoring: monitoring.md

@@ -1,8 +1,9 @@
-// Package auth translates the TLS and SASL settings of a Java client.properties into franz-go options. It supports
-// PEM, JKS and PKCS12 stores, and the mechanisms PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and GSSAPI.
+// Package auth translates a client.properties of Kafka's Java client into franz-go options. The Java client is the
+// specification; docs/connecting.md lists the differences. Errors and warnings never contain secrets.
 package auth
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,24 +14,94 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Options returns the client options for the security.*, ssl.* and sasl.* properties, loading the stores and keytabs
-// that they name. An unsupported property that may affect security is an error. It calls warn if hostname
-// verification is disabled.
-func Options(props map[string]string, warn func(string)) ([]kgo.Opt, error) {
-	p := newProperties(props)
-	opts, err := securityOptions(p, warn)
-	if err != nil {
+// Options returns the TLS and SASL options for security.protocol, and loads the stores and keytabs that it needs.
+// Unused and unknown keys are ignored, but a custom Java class that affects security is an error. It calls warn for
+// likely mistakes and weakened security, possibly later and from another goroutine.
+func (p Properties) Options(warn func(string)) ([]kgo.Opt, error) {
+	p.warnOfMistakes(warn)
+	if err := p.checkClasses(); err != nil {
 		return nil, err
 	}
-	unsupported := p.unconsumed()
-	for _, key := range unsupported {
-		if near, ok := textutil.Nearest(key, slices.Sorted(maps.Keys(p.taken))); ok {
-			return nil, fmt.Errorf("unknown key %s; did you mean %s?", key, near)
-		}
+	protocol := cmp.Or(strings.ToUpper(p.Get("security.protocol")), "PLAINTEXT")
+	if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) ||
+		p.isBlank("security.protocol") {
+		return nil, p.errorf("security.protocol", "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
 	}
-	if len(unsupported) > 0 {
-		return nil, fmt.Errorf("%s: not supported, and security may depend on it; remove it, or use Kafka's own scripts",
-			strings.Join(unsupported, ", "))
+	var opts []kgo.Opt
+	if strings.HasSuffix(protocol, "SSL") {
+		client, err := newTLSClient(p, warn)
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.Dialer(client.dial))
+	}
+	if strings.HasPrefix(protocol, "SASL") {
+		mechanism, err := saslMechanism(p, warn)
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.SASL(mechanism))
 	}
 	return opts, nil
+}
+
+const securityPackage = "org.apache.kafka.common.security."
+
+// builtinClasses lists the classes of securityPackage whose behavior this package implements, by extension point.
+var builtinClasses = map[string][]string{
+	"security.providers":       nil,
+	"ssl.engine.factory.class": {"ssl.DefaultSslEngineFactory"},
+	"sasl.login.class": {
+		"authenticator.DefaultLogin", "kerberos.KerberosLogin", "oauthbearer.internals.OAuthBearerRefreshingLogin",
+	},
+	"sasl.client.callback.handler.class": {
+		"authenticator.SaslClientCallbackHandler", "kerberos.KerberosClientCallbackHandler",
+		"oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
+	},
+	loginHandlerKey: {
+		"oauthbearer.OAuthBearerLoginCallbackHandler", "oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+		"oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler",
+		"authenticator.AbstractLogin$DefaultLoginCallbackHandler",
+	},
+	retrieverKey: {
+		"oauthbearer.DefaultJwtRetriever", "oauthbearer.ClientCredentialsJwtRetriever", "oauthbearer.FileJwtRetriever",
+		"oauthbearer.JwtBearerJwtRetriever",
+	},
+	"sasl.oauthbearer.jwt.validator.class": {"oauthbearer.DefaultJwtValidator", "oauthbearer.ClientJwtValidator"},
+}
+
+const noCustomClasses = "observer-patch does not run in a JVM and cannot load custom Java classes; " +
+	"see docs/connecting.md for alternatives"
+
+func (p Properties) checkClasses() error {
+	for _, key := range slices.Sorted(maps.Keys(builtinClasses)) {
+		class, builtin := strings.CutPrefix(p.Get(key), securityPackage)
+		if p.Get(key) != "" && (!builtin || !slices.Contains(builtinClasses[key], class)) {
+			return p.errorf(key, noCustomClasses)
+		}
+	}
+	return nil
+}
+
+// commonKeys are the keys whose misspellings cause a warning.
+var commonKeys = []string{
+	"bootstrap.servers", "config.providers", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
+	"sasl.kerberos.service.name", loginHandlerKey, endpointKey, identificationKey, "ssl.cipher.suites",
+	"ssl.enabled.protocols", "ssl.key.password", "ssl.keystore.certificate.chain", "ssl.keystore.key",
+	"ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.truststore.certificates",
+	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type",
+}
+
+// warnOfMistakes does not list all unknown keys: after a missing line continuation, a key is part of a secret.
+func (p Properties) warnOfMistakes(warn func(string)) {
+	for _, key := range slices.Sorted(maps.Keys(p.values)) {
+		switch near, found := textutil.Nearest(key, commonKeys); {
+		case strings.HasPrefix(key, "\u00ef\u00bb\u00bf"):
+			warn("ignoring the first line, as Java does: it starts with a byte order mark")
+		case found && !p.has(near):
+			warn(fmt.Sprintf("ignoring unknown key %s; did you mean %s?", key, near))
+		case key == near && variable.MatchString(p.values[key]):
+			warn(key + " has an unresolved ${...} reference; check config.providers and the file or variable that it names")
+		}
+	}
 }

@@ -2,12 +2,13 @@ package auth
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/config"
@@ -17,90 +18,101 @@ import (
 	krb "github.com/twmb/franz-go/pkg/sasl/kerberos"
 )
 
-const kerberosModule = "com.sun.security.auth.module.Krb5LoginModule"
+// kerberos is the GSSAPI mechanism. Each authentication reads the keytab or ticket cache again, so that a long-running
+// process outlives its tickets and keys.
+type kerberos struct {
+	login   Properties // the options of Krb5LoginModule
+	service string
+	config  *config.Config
+}
 
-// kerberosOptions are the accepted Krb5LoginModule options. Those from storeKey on are ignored: they concern only
-// servers and interactive logins.
-var kerberosOptions = []string{"useKeyTab", "keyTab", "principal", "useTicketCache", "ticketCache", "serviceName",
-	"storeKey", "doNotPrompt", "renewTGT", "isInitiator", "refreshKrb5Config", "debug"}
+// Active Directory does not support FAST negotiation.
+var disableFAST = client.DisablePAFXFAST(true)
 
-// kerberos returns the GSSAPI mechanism for a keytab or ticket cache. It locates krb5.conf as Kafka's scripts and MIT
-// Kerberos do.
-func kerberos(l loginModule, service string) (sasl.Mechanism, error) {
-	for option := range l.options {
-		if !slices.Contains(kerberosOptions, option) {
-			return nil, fmt.Errorf("sasl.jaas.config: option %s is not supported", option)
-		}
+func newKerberos(p, login Properties) (sasl.Mechanism, error) {
+	const serviceKey = "sasl.kerberos.service.name"
+	k := &kerberos{login: login, service: cmp.Or(p.Get(serviceKey), login.Get("serviceName"))}
+	if k.service == "" {
+		return nil, errors.New(serviceKey + " is missing; it is the first part of the brokers' principal, usually kafka")
 	}
-	service = cmp.Or(service, l.options["serviceName"])
-	if service == "" {
-		return nil, errors.New(
-			"sasl.kerberos.service.name is missing; it is the first part of the brokers' principal, usually kafka")
+	if login.has("serviceName") && login.Get("serviceName") != k.service {
+		return nil, p.errorf(serviceKey, "conflicts with the JAAS option serviceName; remove one of them")
 	}
-	path := cmp.Or(javaProperty("java.security.krb5.conf"), os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
-	conf, err := config.Load(path)
-	if err != nil {
+	path := cmp.Or(systemProperties().Get("java.security.krb5.conf"), os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
+	var err error
+	if k.config, err = config.Load(path); err != nil && !errors.As(err, new(config.UnsupportedDirective)) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	cl, err := kerberosClient(l, conf)
-	if err != nil {
+	if _, err := k.newClient(); err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
-	return krb.Auth{Client: cl, Service: service}.AsMechanismWithClose(), nil
+	return k, nil
 }
 
-func kerberosClient(l loginModule, conf *config.Config) (*client.Client, error) {
-	on := func(option string) bool { return strings.EqualFold(l.options[option], "true") }
-	// Active Directory does not support FAST negotiation.
-	settings := client.DisablePAFXFAST(true)
-	switch {
-	case on("useKeyTab"):
-		user, realm, _ := strings.Cut(l.options["principal"], "@")
-		if user == "" || l.options["keyTab"] == "" {
-			return nil, errors.New("expected keyTab and principal with useKeyTab=true")
-		}
-		keys, err := keytab.Load(strings.TrimPrefix(l.options["keyTab"], "FILE:"))
-		if err != nil {
-			return nil, fmt.Errorf("keyTab: %w", err)
-		}
-		return client.NewWithKeytab(user, cmp.Or(realm, conf.LibDefaults.DefaultRealm), keys, conf, settings), nil
-	case on("useTicketCache"):
-		path := strings.TrimPrefix(cmp.Or(l.options["ticketCache"], os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d",
-			os.Getuid())), "FILE:")
-		cache, err := credentials.LoadCCache(path)
-		if err != nil {
-			return nil, fmt.Errorf("ticket cache (run kinit first): %w", err)
-		}
-		return client.NewFromCCache(cache, conf, settings)
-	}
-	return nil, errors.New("expected useKeyTab=true or useTicketCache=true")
-}
+func (*kerberos) Name() string { return "GSSAPI" }
 
-// javaProperty returns the value of a -D system property in $KAFKA_OPTS.
-func javaProperty(name string) string {
-	for word := range strings.FieldsSeq(os.Getenv("KAFKA_OPTS")) {
-		if value, found := strings.CutPrefix(word, "-D"+name+"="); found {
-			return strings.Trim(value, `"'`)
-		}
-	}
-	return ""
-}
-
-var kafkaClient = regexp.MustCompile(`(?s)\bKafkaClient\s*\{(.*?)\}\s*;`)
-
-// jaasFile returns the KafkaClient section of the JAAS file set in $KAFKA_OPTS, or "" if none is set.
-func jaasFile() (string, error) {
-	path := javaProperty("java.security.auth.login.config")
-	if path == "" {
-		return "", nil
-	}
-	text, err := os.ReadFile(path)
+func (k *kerberos) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	cl, err := k.newClient()
 	if err != nil {
-		return "", err
+		return nil, nil, err
 	}
-	section := kafkaClient.FindSubmatch(text)
-	if section == nil {
-		return "", fmt.Errorf("%s: no section KafkaClient", path)
+	defer cl.Destroy() // the session has its own key
+	return krb.Auth{Client: cl, Service: k.service}.AsMechanism().Authenticate(ctx, strings.ToLower(host))
+}
+
+// newClient prefers the ticket cache to the keytab, as Krb5LoginModule does.
+func (k *kerberos) newClient() (*client.Client, error) {
+	name, realm, _ := strings.Cut(k.login.Get("principal"), "@")
+	realm = cmp.Or(realm, k.config.LibDefaults.DefaultRealm)
+	if k.login.isTrue("useTicketCache") {
+		cl, err := k.fromTicketCache(name, realm)
+		if err == nil {
+			return cl, nil
+		}
+		if !k.login.isTrue("useKeyTab") {
+			return nil, fmt.Errorf("ticket cache (run kinit first): %s", err.Error())
+		}
 	}
-	return strings.TrimSpace(string(section[1])), nil
+	if !k.login.isTrue("useKeyTab") {
+		return nil, errors.New("expected useKeyTab=true or useTicketCache=true")
+	}
+	if name == "" {
+		return nil, errors.New("expected keyTab and principal with useKeyTab=true")
+	}
+	path := kerberosPath(cmp.Or(k.login.Get("keyTab"), k.config.LibDefaults.DefaultKeytabName))
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("keyTab: %s", err.Error())
+	}
+	keys := keytab.New()
+	if keys.Unmarshal(data) != nil { // its errors quote the keys
+		return nil, fmt.Errorf("keyTab: %s is malformed; check it with 'klist -k'", path)
+	}
+	return client.NewWithKeytab(name, realm, keys, k.config, disableFAST), nil
+}
+
+func (k *kerberos) fromTicketCache(name, realm string) (cl *client.Client, err error) {
+	path := kerberosPath(
+		cmp.Or(k.login.Get("ticketCache"), os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid())))
+	defer func() {
+		if recover() != nil { // gokrb5 panics on a truncated file, such as one that kinit is writing
+			err = fmt.Errorf("%s is malformed", path)
+		}
+	}()
+	cache, err := credentials.LoadCCache(path)
+	if err != nil {
+		return nil, err
+	}
+	if name != "" && (cache.GetClientPrincipalName().PrincipalNameString() != name || cache.GetClientRealm() != realm) {
+		return nil, fmt.Errorf("%s has no ticket for %s@%s", path, name, realm)
+	}
+	valid := func(c *credentials.Credential) bool { return time.Until(c.EndTime) > 0 }
+	if !slices.ContainsFunc(cache.GetEntries(), valid) {
+		return nil, fmt.Errorf("the tickets in %s have expired", path)
+	}
+	return client.NewFromCCache(cache, k.config, disableFAST)
+}
+
+func kerberosPath(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:")
 }

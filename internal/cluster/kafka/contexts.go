@@ -8,13 +8,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/goccy/go-yaml"
 	"github.com/google/renameio/v2"
-	javaproperties "github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cluster/auth"
@@ -105,11 +105,11 @@ func SaveContext(path, name string, context Context) error {
 }
 
 // Resolve fills unset fields from a context: flags.Context, else $OBSERVER_PATCH_CONTEXT, else the current one.
-// Explicit bootstrap servers never inherit the credentials of the current context. It fails if the context does not
-// exist or no cluster is selected.
+// Explicit bootstrap servers, also those in flags.CommandConfig, take precedence over the current context and never
+// inherit its credentials. It fails if the context does not exist or no cluster is selected.
 func Resolve(flags Settings) (Settings, error) {
 	named := cmp.Or(flags.Context, os.Getenv(ContextVariable))
-	if named == "" && len(flags.Bootstrap) > 0 {
+	if named == "" && (len(flags.Bootstrap) > 0 || namesCluster(flags.CommandConfig)) {
 		return flags, nil
 	}
 	path, err := ContextsFile()
@@ -124,6 +124,8 @@ func Resolve(flags Settings) (Settings, error) {
 	context, found := c.Contexts[name]
 	create := fmt.Sprintf("create it with 'observer-patch context %s --bootstrap-server HOST:PORT'", cmp.Or(name, "NAME"))
 	switch {
+	case name == "" && flags.CommandConfig != "":
+		return flags, nil
 	case name == "":
 		return flags, errors.New("which cluster? Use --bootstrap-server HOST:PORT")
 	case len(c.Contexts) == 0:
@@ -148,24 +150,27 @@ func Resolve(flags Settings) (Settings, error) {
 	return s, nil
 }
 
+// namesCluster reports whether a client.properties sets bootstrap.servers. [Connect] reports errors in the file.
+func namesCluster(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return false
+	}
+	props, err := auth.Load(path)
+	return err == nil && props.Get("bootstrap.servers") != ""
+}
+
 func splitList(s string) []string {
-	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' })
+	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r <= ' ' })
 }
 
 // options returns the kgo options for s. An unsupported security property is an error.
 func (s Settings) options(warn func(string)) ([]kgo.Opt, error) {
-	var props map[string]string
+	var props auth.Properties
 	if s.CommandConfig != "" {
-		text, err := os.ReadFile(s.CommandConfig)
-		if err != nil {
+		var err error
+		if props, err = auth.Load(s.CommandConfig); err != nil {
 			return nil, err
 		}
-		loader := javaproperties.Loader{Encoding: javaproperties.ISO_8859_1, DisableExpansion: true}
-		list, err := loader.LoadBytes(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", s.CommandConfig, err)
-		}
-		props = list.Map()
 	}
 	opts, err := s.fromProperties(props, warn)
 	if err != nil && s.CommandConfig != "" {
@@ -174,27 +179,38 @@ func (s Settings) options(warn func(string)) ([]kgo.Opt, error) {
 	return opts, err
 }
 
-func (s Settings) fromProperties(props map[string]string, warn func(string)) ([]kgo.Opt, error) {
-	servers := splitList(strings.TrimSpace(props["bootstrap.servers"]))
-	if len(s.Bootstrap) > 0 {
-		servers = s.Bootstrap
+// listenerName matches the prefix of an address such as SASL_SSL://kafka:9092. As in Java, it has no effect.
+var listenerName = regexp.MustCompile(`^[\w%.-]*://`)
+
+// parseAddress converts [LISTENER://]HOST:PORT to HOST:PORT. The brackets of an IPv6 address are optional.
+func parseAddress(server string) (string, error) {
+	host, port := listenerName.ReplaceAllString(server, ""), ""
+	if i := strings.LastIndex(host, ":"); i >= 0 {
+		host, port = strings.Trim(host[:i], "[]"), host[i+1:]
 	}
+	if strings.ContainsAny(server, "@=") || auth.Redact(server) != server {
+		return "", errors.New("bootstrap server: expected HOST:PORT, without credentials or a trailing backslash")
+	}
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+		return "", fmt.Errorf("bootstrap server %q: expected HOST:PORT, for example %s:9092", server, host)
+	}
+	return net.JoinHostPort(cmp.Or(host, "localhost"), port), nil
+}
+
+func (s Settings) fromProperties(props auth.Properties, warn func(string)) ([]kgo.Opt, error) {
+	servers := splitList(cmp.Or(strings.Join(s.Bootstrap, ","), props.Get("bootstrap.servers")))
 	if len(servers) == 0 {
 		return nil, errors.New("which cluster? Use --bootstrap-server HOST:PORT")
 	}
-	for _, server := range servers {
-		host, port, err := net.SplitHostPort(server)
-		if err == nil {
-			_, err = strconv.ParseUint(port, 10, 16)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("bootstrap server %q: expected HOST:PORT, for example %s:9092",
-				server, cmp.Or(host, strings.Trim(server, ":")))
+	for i, server := range servers {
+		var err error
+		if servers[i], err = parseAddress(server); err != nil {
+			return nil, err
 		}
 	}
-	id := cmp.Or(strings.TrimSpace(props["client.id"]), "observer-patch")
+	id := cmp.Or(props.Get("client.id"), "observer-patch")
 	opts := []kgo.Opt{kgo.SeedBrokers(servers...), kgo.ClientID(id), kgo.RequestTimeoutOverhead(requestTimeout)}
-	security, err := auth.Options(props, warn)
+	security, err := props.Options(warn)
 	if err != nil {
 		return nil, err
 	}

@@ -58,3 +58,16 @@ func TestResolvePrecedence(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("contexts: {a: {bootstrap-servers: a:1}}"), 0o600))
 	kafkaErr(kafka.Settings{}, path, "bootstrap-servers")
 }
+
+func TestBootstrapServersInFileOverrideCurrentContext(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(kafka.ConfigVariable, "config.yaml")
+	t.Setenv(kafka.ContextVariable, "")
+	require.NoError(t, kafka.SaveContext("config.yaml", "prod", kafka.Context{Bootstrap: "prod:9092"}))
+	for properties, context := range map[string]string{"bootstrap.servers=staging:9092": "", "client.id=a": "prod"} {
+		require.NoError(t, os.WriteFile("client.properties", []byte(properties), 0o600))
+		s, err := kafka.Resolve(kafka.Settings{CommandConfig: "client.properties"})
+		require.NoError(t, err)
+		require.Equal(t, context, s.Context)
+	}
+}

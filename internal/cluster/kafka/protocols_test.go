@@ -3,18 +3,24 @@
 package kafka_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"text/template"
 	"time"
 
+	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/upstream/maven/maventest"
 )
@@ -97,121 +103,138 @@ func acceptsConnections(t *testing.T, port int) {
 	}, 5*time.Minute, 100*time.Millisecond)
 }
 
-// A stock broker is reached with every security protocol, by the client.properties that Kafka's own scripts take.
-func TestSecurityProtocols(t *testing.T) {
-	k := makeKeys(t)
-	kerberos, env := kdc(t)
-	dir := t.TempDir()
-	plain, controller, scram, mutual, gssapi := freePort(t), freePort(t), freePort(t), freePort(t), freePort(t)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "server.properties"), fmt.Appendf(nil, `node.id=1
-process.roles=broker,controller
-initial.broker.registration.timeout.ms=240000
-log.dirs=%[1]s/data
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:%[3]d
-listeners=PLAIN://127.0.0.1:%[2]d,CONTROLLER://127.0.0.1:%[3]d,\
-  SCRAM://127.0.0.1:%[4]d,MUTUAL://127.0.0.1:%[5]d,KERBEROS://127.0.0.1:%[6]d
-advertised.listeners=PLAIN://127.0.0.1:%[2]d,SCRAM://127.0.0.1:%[4]d,MUTUAL://127.0.0.1:%[5]d,KERBEROS://127.0.0.1:%[6]d
-listener.security.protocol.map=PLAIN:PLAINTEXT,CONTROLLER:PLAINTEXT,SCRAM:SASL_SSL,MUTUAL:SSL,KERBEROS:SASL_PLAINTEXT
-inter.broker.listener.name=PLAIN
-ssl.keystore.location=%[7]s
-ssl.keystore.password=secret
-ssl.truststore.location=%[8]s
-ssl.truststore.password=secret
-listener.name.mutual.ssl.client.auth=required
-listener.name.scram.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
-listener.name.scram.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
-listener.name.scram.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
-listener.name.kerberos.sasl.enabled.mechanisms=GSSAPI
-listener.name.kerberos.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required \
-  useKeyTab=true storeKey=true keyTab="%[9]s/keys.tab" principal="kafka/127.0.0.1@%[10]s";
-sasl.kerberos.service.name=kafka
-`, dir, plain, controller, scram, mutual, gssapi, k.file("id.p12"), k.file("trust.p12"), kerberos, realm), 0o600))
+// loginFixture is a stock broker, a KDC, an identity provider and the Java client. Its files are in the working
+// directory; the exported fields are for the templates in testdata/login.
+type loginFixture struct {
+	Dir, Kerberos, HTTP, HTTPS, TokenID, TokenHMAC string
+	Port                                           map[string]int // by listener name
+	Certificates                                   []string
+
+	java      oracle
+	templates *template.Template
+}
+
+func (f *loginFixture) render(t *testing.T, text string) string {
+	var out strings.Builder
+	require.NoError(t, template.Must(f.templates.New("case").Parse(text)).Execute(&out, f))
+	return out.String()
+}
+
+func newLoginFixture(t *testing.T) *loginFixture {
+	f := &loginFixture{Dir: t.TempDir(), Port: map[string]int{}}
+	f.templates = template.Must(template.New("").Option("missingkey=error").Funcs(template.FuncMap{
+		"inline": func(path, eol string) string {
+			return strings.ReplaceAll(strings.TrimSpace(readFile(t, path)), "\n", eol)
+		},
+	}).ParseFiles("testdata/login/fragments.tmpl"))
+	files, err := txtar.ParseFile("testdata/login/files.txtar")
+	require.NoError(t, err)
 	var jars []string
 	for _, a := range maventest.Resolve(t.Context(), t, "4.1.0", "lab/2.13", nil) {
 		jars = append(jars, a.Path)
 	}
-	java := []string{
-		"-Xmx320m", "-XX:TieredStopAtLevel=1", "-Djava.security.krb5.conf=" + kerberos + "/krb5.conf", "-cp",
-		strings.Join(jars, ":"),
+	t.Chdir(f.Dir)
+	var env []string
+	f.Kerberos, env = kdc(t)
+	t.Setenv("KRB5_CONFIG", f.Kerberos+"/krb5.conf")
+	t.Setenv("TEST_PASSWORD", secret)
+	t.Setenv("KAFKA_OPTS", "")
+	run(t, env, "kinit", "-k", "-t", f.Kerberos+"/keys.tab", "-c", "tickets", "ann")
+	writeFile(t, "truncated.tab", "\x05\x02\x00\x00\x01\x00"+secret)
+	f.Certificates = issueCertificates(t)
+	f.HTTP, f.HTTPS = startTokenEndpoints(t)
+	for _, name := range append([]string{"plain", "controller", "mutual", "sasl", "oauth", "gssapi"}, f.Certificates...) {
+		f.Port[name] = freePort(t)
 	}
+	for _, file := range files.Files {
+		writeFile(t, file.Name, strings.TrimSpace(f.render(t, string(file.Data))))
+	}
+	java := []string{
+		"-Xmx320m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", strings.Join(jars, ":"),
+		"-Djava.security.krb5.conf=" + f.Kerberos + "/krb5.conf", "@jvm.options",
+	}
+	f.java = startOracle(t, java)
 	run(t, nil, "java", append(java, "kafka.tools.StorageTool", "format", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAQ",
-		"--config", dir+"/server.properties",
-		"--add-scram", "SCRAM-SHA-256=[name=bob,password=secret]", "--add-scram",
-		"SCRAM-SHA-512=[name=cat,password=secret]")...)
-	background(t, nil, "java", append(java, "kafka.Kafka", dir+"/server.properties")...)
-	for _, port := range []int{plain, scram, mutual, gssapi} { // listeners open one by one
+		"--config", "server.properties", "--add-scram", "SCRAM-SHA-256=[name=ann,password=hunter2]",
+		"--add-scram", "SCRAM-SHA-512=[name=ann,password=hunter2]")...)
+	background(t, nil, "java", append(java, "kafka.Kafka", "server.properties")...)
+	writeStores(t, f.java)
+	for _, port := range f.Port { // listeners open one by one
 		acceptsConnections(t, port)
 	}
+	f.awaitLogin(t, `{{template "scram" .}}`)
+	client := f.client(t, `{{template "scram" .}}`)
+	resp, err := client.Ask(t.Context(), 1, kmsg.NewPtrCreateDelegationTokenRequest())
+	require.NoError(t, err)
+	token := resp.(*kmsg.CreateDelegationTokenResponse)
+	require.Zero(t, token.ErrorCode)
+	f.TokenID, f.TokenHMAC = token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC)
+	f.awaitLogin(t, `{{template "delegation" .}}`)
+	return f
+}
+
+func (f *loginFixture) client(t *testing.T, properties string) *kafka.Client {
+	writeFile(t, "client.properties", f.render(t, properties))
+	client, err := kafka.Connect(kafka.Settings{CommandConfig: "client.properties"}, func(string) {})
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+func (f *loginFixture) awaitLogin(t *testing.T, properties string) {
+	properties = f.render(t, properties)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		_, err := tryConnect(t, fmt.Sprintf("127.0.0.1:%d", plain), "")
+		_, err := tryConnect(t, "", properties)
 		assert.NoError(c, err)
-	}, 5*time.Minute, 100*time.Millisecond, "the broker lists itself in its metadata")
+	}, 5*time.Minute, 100*time.Millisecond)
+}
 
-	trust := "ssl.truststore.location=" + k.file("trust.p12") + "\nssl.truststore.password=secret\n"
-	identity := "ssl.keystore.location=" + k.file("id.p12") + "\nssl.keystore.password=secret\n"
-	scramLogin := func(mechanism, user, password string) string {
-		return "security.protocol=SASL_SSL\nsasl.mechanism=" + mechanism + "\n" + trust + jaas("scram.ScramLoginModule",
-			fmt.Sprintf("username=%s password=%s", user, password))
+var kafkaOpts = regexp.MustCompile(`-D\S+`)
+
+// compare requires that both clients connect, or that both fail and our error contains wantErr.
+func (f *loginFixture) compare(t *testing.T, properties, wantErr string) {
+	properties = f.render(t, properties)
+	comment, _, _ := strings.Cut(properties, "\n")
+	options := kafkaOpts.FindAllString(comment, -1)
+	t.Setenv("KAFKA_OPTS", strings.Join(options, " "))
+	writeFile(t, "client.properties", properties)
+	_, javaErr := f.java.ask(t, append([]string{"connect", "client.properties"}, options...)...)
+	warnings, err := tryConnect(t, "", properties)
+	if wantErr == "" {
+		assert.NoError(t, javaErr, "Java")
+		assert.NoError(t, err)
+	} else {
+		assert.Error(t, javaErr, "Java")
+		assert.NotContains(t, fmt.Sprint(javaErr), "TimeoutException")
+		assert.ErrorContains(t, err, wantErr)
 	}
-	const krb = "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n"
-	const module = "com.sun.security.auth.module.Krb5LoginModule required "
-	keytab := module + "useKeyTab=true keyTab=\"" + kerberos + "/keys.tab\" principal=\"ann@" + realm + "\";"
-	run(t, env, "kinit", "-k", "-t", kerberos+"/keys.tab", "-c", kerberos+"/tickets", "ann")
-	require.NoError(t, os.WriteFile(kerberos+"/jaas.conf", []byte("KafkaClient {\n  "+keytab+"\n};\n"), 0o600))
-	t.Setenv("KRB5_CONFIG", kerberos+"/krb5.conf")
+	for _, confidential := range []string{secret, f.TokenHMAC, "eyJ", "MII"} { // JWTs and PEM keys start with these
+		assert.NotContains(t, fmt.Sprint(warnings, err), confidential)
+	}
+}
 
-	for _, c := range []struct {
-		name       string
-		port       int
-		properties string
-		opts       string
-		refused    string
-	}{
-		{name: "no security", port: plain},
-		{
-			name:       "TLS without a certificate",
-			port:       mutual,
-			properties: "security.protocol=SSL\n" + trust,
-			refused:    "remote error: tls: ", // bad_certificate or certificate_required, depending on the JDK update
-		},
-		{name: "mutual TLS", port: mutual, properties: "security.protocol=SSL\n" + trust + identity},
-		{name: "SCRAM-SHA-256", port: scram, properties: scramLogin("SCRAM-SHA-256", "bob", "secret")},
-		{name: "SCRAM-SHA-512", port: scram, properties: scramLogin("SCRAM-SHA-512", "cat", "secret")},
-		{
-			name:       "wrong password",
-			port:       scram,
-			properties: scramLogin("SCRAM-SHA-512", "cat", "wrong"),
-			refused:    "SASL_AUTHENTICATION_FAILED",
-		},
-		{name: "keytab", port: gssapi, properties: krb + "sasl.mechanism=GSSAPI\nsasl.jaas.config=" + keytab},
-		{name: "GSSAPI is the default", port: gssapi, properties: krb + "sasl.jaas.config=" + keytab},
-		{
-			name:       "ticket cache",
-			port:       gssapi,
-			properties: krb + "sasl.jaas.config=" + module + "useTicketCache=true ticketCache=\"" + kerberos + "/tickets\";",
-		},
-		{
-			name:       "JAAS file",
-			port:       gssapi,
-			properties: krb,
-			opts:       "-Djava.security.auth.login.config=" + kerberos + "/jaas.conf",
-		},
-		{
-			name:       "no such principal",
-			port:       gssapi,
-			properties: krb + "sasl.jaas.config=" + strings.ReplaceAll(keytab, "ann@", "eve@"),
-			refused:    "Client not found in Kerberos database",
-		},
+// TestSecurityProtocols is a differential test against Kafka's Java client, on a stock broker.
+func TestSecurityProtocols(t *testing.T) {
+	cases, err := txtar.ParseFile("testdata/login/cases.txtar")
+	require.NoError(t, err)
+	f := newLoginFixture(t)
+	t.Run("parsers", f.java.compareParsers)
+	for _, c := range cases.Files {
+		name, wantErr, _ := strings.Cut(c.Name, " ! ")
+		t.Run(name, func(t *testing.T) { f.compare(t, string(c.Data), wantErr) })
+	}
+	for name, c := range map[string]struct{ file, properties string }{
+		"ticket cache": {"tickets", `{{template "gssapi" .}} useTicketCache=true ticketCache=tickets;`},
+		"token file":   {"token", `{{template "oauth" .}};` + "\nsasl.oauthbearer.token.endpoint.url=file:token"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Setenv("KAFKA_OPTS", c.opts)
-			_, err := tryConnect(t, fmt.Sprintf("127.0.0.1:%d", c.port), c.properties)
-			if c.refused == "" {
-				require.NoError(t, err)
-			} else {
-				require.ErrorContains(t, err, c.refused)
-			}
+		t.Run("rotation of the "+name, func(t *testing.T) {
+			client, valid := f.client(t, c.properties), readFile(t, c.file)
+			writeFile(t, c.file, valid[:20])
+			_, err := client.Snapshot(t.Context())
+			require.Error(t, err)
+			writeFile(t, c.file, valid)
+			_, err = client.Snapshot(t.Context())
+			require.NoError(t, err)
 		})
 	}
 }

@@ -64,27 +64,25 @@ func TestConnectRejectsUnsupportedSecurity(t *testing.T) {
 	const plain = "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
 	for properties, want := range map[string]string{
 		"ssl.engine.factory.class=x":                     "ssl.engine.factory.class",
-		"ssl.keymanager.algorithm=PKIX\nssl.provider=BC": "ssl.keymanager.algorithm, ssl.provider",
+		"security.protocol=SSL\nssl.provider=BC":         "ssl.provider=BC",
 		"security.providers=x":                           "security.providers",
-		"config.providers=file":                          "config.providers",
+		"config.providers=v\nconfig.providers.v.class=x": "config.providers",
 		"sasl.client.callback.handler.class=x":           "sasl.client.callback.handler.class",
 		"security.protocol=SASL_SSL":                     "sasl.mechanism=GSSAPI",
 		"security.protocol=TLS":                          "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 		plain:                                            "sasl.jaas.config is missing",
-		plain + jaas("scram.ScramLoginModule",
+		plain + jaas("oauthbearer.OAuthBearerLoginModule",
 			"username=a password=b"): "expected module",
 		plain + jaas("plain.PlainLoginModule",
 			"username=a"): "expected username and password",
-		plain + jaas("plain.PlainLoginModule",
-			"username=a password=b x=y"): "option x is not supported",
 		plain + "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
 			"username=a password=b": "with one module",
 		plain + "sasl.login.callback.handler.class=x\n" + jaas("plain.PlainLoginModule",
 			"username=a password=b"): "callback.handler",
-		"security.protocol=SSL\nssl.truststore.location=/nowhere":            "ssl.truststore.location",
-		"security.protocol=SSL\nssl.endpoint.identification.algorithm=ldaps": "ssl.endpoint.identification.algorithm=ldaps",
-		"security.protocol=SSL\nssl.keystore.key=x":                          "expected both of them",
-		`a=\u12`: "Line 1",
+		"security.protocol=SSL\nssl.truststore.location=/nowhere":           "ssl.truststore.location",
+		"security.protocol=SSL\nssl.endpoint.identification.algorithm=none": "ssl.endpoint.identification.algorithm=none",
+		"security.protocol=SSL\nssl.keystore.key=x":                         "expected both of them",
+		`a=\u12`: "line 1",
 	} {
 		_, err := tryConnect(t, "127.0.0.1:1", properties)
 		assert.ErrorContains(t, err, want, properties)
@@ -99,7 +97,7 @@ func TestErrorsOmitPasswords(t *testing.T) {
 		sasl + jaas("plain.PlainLoginModule", `username=a password="b" "hunter2"`),
 		sasl + "sasl.jaas.config=x required password=\"hunter2",
 		"ssl.key.password=\\uhunter2",
-		"ssl.truststore.location=/nowhere\nssl.truststore.password=hunter2",
+		"security.protocol=SSL\nssl.truststore.location=/nowhere\nssl.truststore.password=hunter2",
 	} {
 		_, err := tryConnect(t, "127.0.0.1:1", properties)
 		if assert.Error(t, err, properties) {

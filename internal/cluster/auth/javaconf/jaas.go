@@ -1,0 +1,131 @@
+package javaconf
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// LoginModule is an entry of a JAAS configuration, without its control flag.
+type LoginModule struct {
+	Class   string
+	Options map[string]string
+}
+
+var errJAAS = errors.New(`expected MODULE required name="value" ... ; (quote every value, and end with a semicolon)`)
+
+// ParseJAAS parses the value of sasl.jaas.config, as org.apache.kafka.common.security.JaasConfig does.
+func ParseJAAS(text string) (LoginModule, error) {
+	s := tokenize(inlineSyntax, text)
+	module, ok := s.module()
+	if !ok || len(s) > 0 {
+		return LoginModule{}, fmt.Errorf("%w, with one module", errJAAS)
+	}
+	return module, nil
+}
+
+// ParseJAASFile parses a JAAS file (see javax.security.auth.login.Configuration), and returns the modules of each
+// section. It does not expand ${...} references.
+func ParseJAASFile(text string) (map[string][]LoginModule, error) {
+	sections := map[string][]LoginModule{}
+	errSection := errors.New("expected sections such as KafkaClient { ... }; with unique names")
+	for s := tokenize(fileSyntax, text); len(s) > 0; {
+		name := s.next()
+		if !name.isString || sections[name.text] != nil || !s.accept("{") {
+			return nil, errSection
+		}
+		for !s.accept("}") {
+			module, ok := s.module()
+			if !ok {
+				return nil, errJAAS
+			}
+			sections[name.text] = append(sections[name.text], module)
+		}
+		if !s.accept(";") {
+			return nil, errSection
+		}
+	}
+	return sections, nil
+}
+
+var (
+	inlineSyntax = tokenSyntax(`_$`)
+	fileSyntax   = tokenSyntax(`_$*`)
+	jaasEscape   = regexp.MustCompile(`(?s)\\(?:[0-3][0-7]{2}|[0-7]{1,2}|.)`)
+)
+
+// tokenSyntax matches one token of a java.io.StreamTokenizer that has additional word characters.
+func tokenSyntax(wordChars string) *regexp.Regexp {
+	letters := `a-zA-Z\x{a0}-\x{10ffff}` + wordChars
+	return regexp.MustCompile(`(?s)([\x00- ]+|/\*.*?(?:\*/|$)|/[^\r\n]*)` + // a single slash also starts a comment
+		`|(-?(?:\d+\.?|\.)\d*|[^"'` + letters + `])` + // number or punctuation
+		`|([` + letters + `\d.-]+)` +
+		`|"((?:[^"\\\r\n]|\\.)*)"?|'((?:[^'\\\r\n]|\\.)*)'?`) // a line break also ends a string
+}
+
+type token struct {
+	text     string
+	isString bool // a word or a quoted string
+}
+
+type tokens []token
+
+func tokenize(syntax *regexp.Regexp, text string) tokens {
+	var s tokens
+	for _, match := range syntax.FindAllStringSubmatch(text, -1) {
+		ignored, symbol, value := match[1], match[2], strings.Join(match[3:], "")
+		if ignored == "" {
+			s = append(s, token{symbol + jaasEscape.ReplaceAllStringFunc(value, unescapeJAAS), symbol == ""})
+		}
+	}
+	return s
+}
+
+func unescapeJAAS(escape string) string {
+	if code, err := strconv.ParseUint(escape[1:], 8, 8); err == nil {
+		return string(rune(code))
+	}
+	if i := strings.IndexByte("abfnrtv", escape[1]); i >= 0 {
+		return "\a\b\f\n\r\t\v"[i : i+1]
+	}
+	return escape[1:]
+}
+
+// next consumes a token. At the end of the input it returns the zero token.
+func (s *tokens) next() (t token) {
+	if len(*s) > 0 {
+		t, *s = (*s)[0], (*s)[1:]
+	}
+	return t
+}
+
+// accept consumes the next token if it is the given punctuation.
+func (s *tokens) accept(symbol string) bool {
+	found := len(*s) > 0 && (*s)[0] == token{text: symbol}
+	if found {
+		s.next()
+	}
+	return found
+}
+
+func (s *tokens) module() (LoginModule, bool) {
+	class, flag := s.next(), strings.ToLower(s.next().text)
+	if !class.isString || class.text == "" ||
+		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, flag) {
+		return LoginModule{}, false
+	}
+	module := LoginModule{Class: class.text, Options: map[string]string{}}
+	for !s.accept(";") {
+		name, assigned, value := s.next(), s.accept("="), s.next()
+		if !assigned || !value.isString {
+			return LoginModule{}, false
+		}
+		if name.isString {
+			module.Options[name.text] = value.text
+		}
+	}
+	return module, true
+}

@@ -1,0 +1,63 @@
+// Package javaconf parses Java properties and JAAS configurations. Both hold secrets, so errors never quote the input.
+// `make login-test` compares the parsers with Java's on random input.
+package javaconf
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+)
+
+var (
+	lineBreak      = regexp.MustCompile(`\r\n|\r|\n`)
+	propertyEntry  = regexp.MustCompile(`^((?:[^\\=: \t\f]|\\.)*)[ \t\f]*[=:]?[ \t\f]*(.*)$`)
+	propertyEscape = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
+)
+
+// ParseProperties parses decoded text as java.util.Properties.load does, except that it drops an entry with an empty
+// key. The only error is a malformed \u escape.
+func ParseProperties(text string) (map[string]string, error) {
+	values := map[string]string{}
+	logical := ""
+	for i, line := range append(lineBreak.Split(text, -1), "") {
+		line = strings.TrimLeft(line, " \t\f")
+		if logical == "" && (line == "" || line[0] == '#' || line[0] == '!') {
+			continue
+		}
+		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
+			logical += line[:len(line)-1]
+			continue
+		}
+		entry := propertyEntry.FindStringSubmatch(logical + line)
+		key, keyOK := unescapeProperty(entry[1])
+		value, valueOK := unescapeProperty(entry[2])
+		if !keyOK || !valueOK {
+			return nil, fmt.Errorf(`line %d: malformed \uXXXX escape; write a literal backslash as \\`, i+1)
+		}
+		values[key], logical = value, ""
+	}
+	delete(values, "")
+	return values, nil
+}
+
+func unescapeProperty(text string) (string, bool) {
+	ok := true
+	text = propertyEscape.ReplaceAllStringFunc(text, func(escape string) string {
+		if i := strings.IndexByte("tnrf", escape[1]); i >= 0 {
+			return "\t\n\r\f"[i : i+1]
+		}
+		if escape[1] != 'u' {
+			return escape[1:]
+		}
+		var units []uint16
+		for digits := range strings.SplitSeq(escape[2:], `\u`) {
+			unit, err := strconv.ParseUint(digits, 16, 16)
+			ok = ok && err == nil
+			units = append(units, uint16(unit))
+		}
+		return string(utf16.Decode(units))
+	})
+	return text, ok
+}
