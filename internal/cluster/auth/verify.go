@@ -26,18 +26,31 @@ func (v verifier) verify(state tls.ConnectionState, host string) error {
 	if err != nil {
 		return err
 	}
-	// Java checks the key usage, unless the certificate itself is trusted; crypto/x509 never does.
-	usage := x509.KeyUsageDigitalSignature
-	if strings.HasPrefix(tls.CipherSuiteName(state.CipherSuite), "TLS_RSA_") {
-		usage = x509.KeyUsageKeyEncipherment
-	}
-	if len(chains[0]) > 1 && leaf.KeyUsage != 0 && leaf.KeyUsage&usage == 0 {
+	if len(chains[0]) > 1 && !allowsServerUse(leaf, state.CipherSuite) { // Java exempts a directly trusted certificate
 		return errors.New("the certificate's key usage does not allow TLS server authentication")
 	}
 	if v.skipHostname {
 		return nil
 	}
 	return verifyHostname(chains[0], host)
+}
+
+// allowsServerUse checks the extensions that sun.security.validator.EndEntityChecker enforces and crypto/x509 ignores.
+func allowsServerUse(leaf *x509.Certificate, cipherSuite uint16) bool {
+	const netscapeCertType, serverBit = "2.16.840.1.113730.1.1", 1
+	for _, extension := range leaf.Extensions {
+		if extension.Id.String() == netscapeCertType {
+			var types asn1.BitString
+			if _, err := asn1.Unmarshal(extension.Value, &types); err != nil || types.At(serverBit) == 0 {
+				return false
+			}
+		}
+	}
+	usage := x509.KeyUsageDigitalSignature
+	if strings.HasPrefix(tls.CipherSuiteName(cipherSuite), "TLS_RSA_") {
+		usage = x509.KeyUsageKeyEncipherment
+	}
+	return leaf.KeyUsage == 0 || leaf.KeyUsage&usage != 0
 }
 
 // verifyHostname follows sun.security.util.HostnameChecker: an IP address must be a subject alternative name, and the
@@ -55,18 +68,14 @@ func verifyHostname(chain []*x509.Certificate, host string) error {
 	if constrained {
 		return leaf.VerifyHostname(host)
 	}
-	for _, attribute := range leaf.Subject.Names { // the first one; Subject.CommonName is the last
-		if name, ok := attribute.Value.(string); ok && len(names) == 0 && attribute.Type.Equal(oidCommonName) {
-			names = []string{name}
-		}
+	if len(names) == 0 {
+		names = []string{leaf.Subject.CommonName}
 	}
 	if !slices.ContainsFunc(names, func(name string) bool { return matchesHost(name, host) }) {
 		return fmt.Errorf("the certificate is valid for %q, not %s", names, host)
 	}
 	return nil
 }
-
-var oidCommonName = asn1.ObjectIdentifier{2, 5, 4, 3}
 
 // matchesHost allows one wildcard within the first of several labels, as in kafka-*.example.com.
 func matchesHost(pattern, host string) bool {

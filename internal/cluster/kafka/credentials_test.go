@@ -91,6 +91,8 @@ func issueCertificates(t *testing.T) (servers []string) {
 	server("forged", "user", &cert{DNSNames: localhost})
 	server("client_only", "ca", &cert{DNSNames: localhost, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	server("key_usage", "ca", &cert{DNSNames: localhost, KeyUsage: x509.KeyUsageKeyEncipherment})
+	netscapeClient := pkix.Extension{Id: []int{2, 16, 840, 1, 113730, 1, 1}, Value: []byte{3, 2, 7, 0x80}}
+	server("netscape", "ca", &cert{DNSNames: localhost, ExtraExtensions: []pkix.Extension{netscapeClient}})
 	return servers
 }
 

@@ -65,7 +65,7 @@ func background(t *testing.T, env []string, name string, args ...string) string 
 	return log.Name()
 }
 
-// kdc starts a Kerberos server of its own, with the principals kafka/127.0.0.1 and ann, whose keys are in keys.tab. It
+// kdc starts a Kerberos server of its own, with the principals kafka/localhost and ann, whose keys are in keys.tab. It
 // returns its directory and environment.
 func kdc(t *testing.T) (string, []string) {
 	t.Helper()
@@ -84,7 +84,7 @@ func kdc(t *testing.T) (string, []string) {
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin",
 	}
 	run(t, env, "/usr/sbin/kdb5_util", "create", "-s", "-r", realm, "-P", "master")
-	for _, principal := range []string{"kafka/127.0.0.1", "ann"} {
+	for _, principal := range []string{"kafka/localhost", "ann"} {
 		run(t, env, "/usr/sbin/kadmin.local", "-r", realm, "-q", "addprinc -randkey "+principal)
 		run(t, env, "/usr/sbin/kadmin.local", "-r", realm, "-q", "ktadd -k "+dir+"/keys.tab "+principal)
 	}
@@ -205,7 +205,9 @@ func (f *loginFixture) compare(t *testing.T, properties, wantErr string) {
 		assert.NoError(t, err)
 	} else {
 		assert.Error(t, javaErr, "Java")
-		assert.NotContains(t, fmt.Sprint(javaErr), "TimeoutException")
+		if !strings.Contains(properties, "default.api.timeout.ms") {
+			assert.NotContains(t, fmt.Sprint(javaErr), "TimeoutException")
+		}
 		assert.ErrorContains(t, err, wantErr)
 	}
 	for _, confidential := range []string{secret, f.TokenHMAC, "eyJ", "MII"} { // JWTs and PEM keys start with these
