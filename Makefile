@@ -202,7 +202,7 @@ extra-patches: gradle
 build-lab:
 	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(LAB) ./cmd/observer-lab
 
-## lab: the fault matrix on five releases; writes evidence/. Several hours
+## lab: the fault matrix on five releases; writes evidence/. Several hours; resumable
 lab: build build-lab
 	ci/lab $(TOOL)
 
@@ -211,13 +211,11 @@ lab: build build-lab
 experiment: build build-lab
 	$(TOOL) build --version $(VERSION) --out dist
 	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) experiment $(NAME) --version $(VERSION) --out evidence/experiments
+	$(LAB) report evidence
 
-## soak: random faults against automatic promotion, about 6 a minute; adds to evidence/soak (make soak MINUTES=60 SEED=7)
-soak: SEED ?= 1
+## soak: two hours of random faults, five minutes per seed; writes evidence/. Resumable (make soak MINUTES=60 SEED=7)
 soak: build build-lab
-	$(TOOL) build --version $(VERSION) --out dist
-	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) run S16 --version $(VERSION) --seconds $$((60 * $(or $(MINUTES),30))) --seed $(SEED) --out evidence/soak/$(SEED)
-	$(LAB) report evidence --out evidence/README.md
+	ci/soak $(TOOL) $(VERSION) $(or $(MINUTES),120) $(or $(SEED),1)
 
 ## histories: random histories of one partition on three releases (make histories COUNT=1000000 SEED=7); make test plays a few
 histories:

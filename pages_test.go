@@ -26,6 +26,9 @@ type page struct{ path, text string }
 func pages(t *testing.T) []page {
 	t.Helper()
 	paths := []string{"README.md", "CHANGELOG.md", "SECURITY.md", "evidence/README.md"}
+	releases, err := filepath.Glob("evidence/[0-9]*.md")
+	require.NoError(t, err)
+	paths = append(paths, releases...)
 	require.NoError(t, filepath.WalkDir("docs", func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".md") {
 			paths = append(paths, path)

@@ -90,7 +90,8 @@ func LabCommands(env *Env, extra ...*cobra.Command) *cobra.Command {
 		labcmd.NewRun(env),
 		labcmd.NewList(env),
 		labcmd.NewRecheck(env),
-		labcmd.NewReport(env),
+		labcmd.NewReport(),
+		labcmd.NewEvents(env),
 	)
 	root.AddCommand(extra...)
 	wrapArgErrors(root)

@@ -44,7 +44,7 @@ type Options struct {
 }
 
 // Run executes a scenario on a new cluster and stores the evidence. A failed scenario is reported in the outcome,
-// not as an error.
+// not as an error. An interrupted run leaves the stored evidence unchanged.
 func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options) (run evidence.Run, err error) {
 	p.Date = time.Now().UTC().Format("2006-01-02 15:04 UTC")
 	if p.Jars, err = opt.Jars.Digests(); err != nil {
@@ -84,7 +84,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 		return run, fmt.Errorf("%w; see %s", err, dir)
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	stored, rec, err := evidence.Record(opt.Out, p)
+	rec, err := evidence.Record(filepath.Join(dir, "events.jsonl.zst"), p)
 	if err != nil {
 		return run, err
 	}
@@ -93,8 +93,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	if err := errors.Join(ctx.Err(), rec.Close()); err != nil {
 		return run, err
 	}
-	// Evaluate the stored history, as recheck does.
-	if run, err = evidence.Evaluate(stored); err != nil {
+	if run, err = evidence.Store(opt.Out, rec.History()); err != nil {
 		return run, err
 	}
 	if run.Outcome.Verdict != scenario.Pass || opt.Keep {
@@ -102,7 +101,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	} else if err := errors.Join(c.Close(), c.Remove()); err != nil {
 		return run, err
 	}
-	return run, run.Write()
+	return run, evidence.WritePages(opt.Out)
 }
 
 // Digests returns the hex SHA-256 of each patched jar by file name.

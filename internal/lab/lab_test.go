@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/scenario"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -29,4 +32,20 @@ func TestOverlay(t *testing.T) {
 	require.ErrorContains(t, err, "replaces 2 jars", "two copies")
 	_, err = Overlay(stock, t.TempDir())
 	require.ErrorContains(t, err, "no jar in")
+}
+
+func TestCovers(t *testing.T) {
+	p := scenario.Plan{Scenario: scenario.Soak, Seconds: 300, Jars: map[string]string{"kafka.jar": "aa"}}
+	after := func(change func(*evidence.Run)) bool {
+		stored := evidence.Run{Plan: p, Outcome: scenario.Outcome{Verdict: scenario.Pass}}
+		change(&stored)
+		return covers(stored, p)
+	}
+	require.True(t, after(func(*evidence.Run) {}))
+	require.True(t, after(func(r *evidence.Run) { r.Outcome.Verdict = scenario.Fail }))
+	require.False(t, after(func(r *evidence.Run) { r.Outcome.Verdict = scenario.Inconclusive }))
+	require.False(t, after(func(r *evidence.Run) { r.Plan.Seconds = 60 }))
+	require.False(t, after(func(r *evidence.Run) { r.Plan.Jars = map[string]string{"kafka.jar": "bb"} }))
+	require.False(t, after(func(r *evidence.Run) { r.Plan.Settings = map[string]string{"a": "b"} }))
+	require.False(t, covers(evidence.Run{}, p))
 }

@@ -24,9 +24,9 @@ type RecheckResult struct {
 	Jars string `json:"jars"`
 }
 
-// Recheck recomputes the outcome of every run under root that has stored events. Along with the results, it returns
-// an error if a run used outdated jars of the current generation, or an outcome differs. With rewrite,
-// it stores differing outcomes instead.
+// Recheck recomputes the outcome of every run under root. Along with the results, it returns
+// an error if a run used outdated jars of the current generation, or an outcome or page differs. With rewrite,
+// it stores the recomputed outcomes and pages instead.
 func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult, error) {
 	results := []RecheckResult{}
 	runs, err := evidence.Load(root)
@@ -35,10 +35,7 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 	}
 	different, old := 0, 0
 	for _, stored := range runs {
-		if !stored.HasEvents() {
-			continue
-		}
-		now, err := evidence.Evaluate(stored.Dir)
+		now, err := evidence.Evaluate(stored.Path)
 		if err != nil {
 			return results, err
 		}
@@ -48,7 +45,7 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 		}
 		results = append(results, RecheckResult{
 			Leg:      evidence.Leg(now.Plan),
-			Scenario: now.Plan.Scenario,
+			Scenario: evidence.Name(now.Plan),
 			Stored:   stored.Outcome.Verdict,
 			Now:      now.Outcome.Verdict,
 			Same:     same,
@@ -57,7 +54,7 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 		if results[len(results)-1].Jars == "old" {
 			old++
 		}
-		if rewrite {
+		if rewrite && !same {
 			if err := now.Write(); err != nil {
 				return results, err
 			}
@@ -65,6 +62,14 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 	}
 	if different > 0 && !rewrite {
 		return results, fmt.Errorf("%d of %d stored outcomes do not match their events", different, len(results))
+	}
+	if rewrite {
+		err = evidence.WritePages(root)
+	} else {
+		err = evidence.CheckPages(root, runs)
+	}
+	if err != nil {
+		return results, err
 	}
 	if old > 0 {
 		return results, fmt.Errorf("%d of %d runs used other jars than those of %s: run them again, or delete them",

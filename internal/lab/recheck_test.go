@@ -1,10 +1,16 @@
 package lab
 
 import (
+	"io/fs"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	observerpatch "observer-patch"
+	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/scenario"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/release"
@@ -23,4 +29,48 @@ func TestJarsAge(t *testing.T) {
 		p.Generation = release.Generation
 		require.Equal(t, want, jarsAge(outputs, p), version)
 	}
+}
+
+const storedEvidence = "../../evidence"
+
+func TestStoredEvidence(t *testing.T) {
+	outputs, err := bundle.ReadOutputs(observerpatch.Data())
+	require.NoError(t, err)
+	_, err = Recheck(storedEvidence, outputs, false)
+	require.NoError(t, err, "after changing a rule, run: observer-lab recheck --rewrite evidence")
+}
+
+func TestStoredEvidenceSize(t *testing.T) {
+	const block = 4096
+	var size int64
+	require.NoError(t, filepath.Walk(storedEvidence, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			size += (info.Size() + block - 1) / block * block
+		}
+		return err
+	}))
+	require.Less(t, size, int64(5_000_000))
+}
+
+func TestRecheckDetectsTampering(t *testing.T) {
+	h, err := history.Load(filepath.Join(storedEvidence, "4.1.0-kraft", "S20.events.zst"))
+	require.NoError(t, err)
+	root := t.TempDir()
+	run, err := evidence.Store(root, h)
+	require.NoError(t, err)
+	detectAndRepair := func(want string) {
+		_, err := Recheck(root, bundle.Outputs{}, false)
+		require.ErrorContains(t, err, want)
+		for _, rewrite := range []bool{true, false} {
+			_, err = Recheck(root, bundle.Outputs{}, rewrite)
+			require.NoError(t, err)
+		}
+	}
+	run.Outcome.Measurements[0].MS++
+	require.NoError(t, run.Write())
+	detectAndRepair("do not match their events")
+	require.NoError(t, os.Remove(filepath.Join(root, "4.1.0-kraft", "results.json.zst")))
+	detectAndRepair("do not match their events")
+	require.NoError(t, os.WriteFile(filepath.Join(root, "4.1.0.md"), []byte("pass"), 0o644))
+	detectAndRepair("4.1.0.md does not match")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -30,6 +31,7 @@ type Runner struct {
 	JDKHome   string // JDK that runs the nodes; empty to detect one
 	NextScala string // Scala version of the release that upgrade scenarios move to; empty for its default
 	Keep      bool   // keep a cluster's files even if its run passed
+	Resume    bool   // report the stored verdict of a run with the same jars and settings, instead of repeating it
 	Seed      uint64 // seed of random faults; 0 picks one per run
 	Seconds   int    // duration of random faults
 }
@@ -37,13 +39,14 @@ type Runner struct {
 // NotApplicable is the verdict of a scenario that does not apply to a release or mode.
 const NotApplicable = "not applicable"
 
-// Summary is the outcome of one scenario on one leg (RELEASE-MODE). Dir is the directory with its evidence.
+// Summary is the outcome of one scenario on one leg (RELEASE-MODE). Path is the file with its history.
 type Summary struct {
 	Leg      string        `json:"leg"`
 	Scenario string        `json:"scenario"`
 	Verdict  string        `json:"verdict"`
 	Reason   string        `json:"reason,omitempty"`
-	Dir      string        `json:"dir,omitempty"`
+	Path     string        `json:"path,omitempty"`
+	Resumed  bool          `json:"resumed,omitempty"` // the verdict is that of a stored run
 	Took     time.Duration `json:"took_ns"`
 }
 
@@ -66,7 +69,7 @@ func (r *Runner) RunAll(
 					return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, t.Release, mode, err)
 				}
 				r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
-					sum.Took.Round(time.Second), "why", sum.Reason)
+					sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
 				summaries = append(summaries, sum)
 				if sum.Verdict != scenario.Pass && sum.Verdict != NotApplicable {
 					failed++
@@ -101,6 +104,16 @@ func (r *Runner) runOne(
 	if opt.Jars, err = r.FindJars(ctx, t, mode); err != nil {
 		return sum, err
 	}
+	if r.Resume {
+		if p.Jars, err = opt.Jars.Digests(); err != nil {
+			return sum, err
+		}
+		stored, err := evidence.Find(r.Out, p)
+		if err != nil || covers(stored, p) {
+			sum.Verdict, sum.Reason, sum.Path, sum.Resumed = stored.Outcome.Verdict, stored.Outcome.Reason(), stored.Path, true
+			return sum, err
+		}
+	}
 	jdk, err := r.FindJDK(t)
 	if err != nil {
 		return sum, err
@@ -116,8 +129,17 @@ func (r *Runner) runOne(
 		}
 	}
 	run, err := Run(ctx, s, p, opt)
-	sum.Verdict, sum.Reason, sum.Dir, sum.Took = run.Outcome.Verdict, run.Outcome.Reason(), run.Dir, time.Since(start)
+	sum.Verdict, sum.Reason, sum.Path, sum.Took = run.Outcome.Verdict, run.Outcome.Reason(), run.Path, time.Since(start)
 	return sum, err
+}
+
+// covers reports whether a stored run makes a run of p unnecessary. A failure does: repeating it could hide a defect.
+func covers(stored evidence.Run, p scenario.Plan) bool {
+	if !maps.Equal(stored.Plan.Jars, p.Jars) || !maps.Equal(stored.Plan.Settings, p.Settings) {
+		return false
+	}
+	tooShort := p.Scenario == scenario.Soak && stored.Plan.Seconds < p.Seconds
+	return stored.Outcome.Verdict == scenario.Fail || stored.Outcome.Verdict == scenario.Pass && !tooShort
 }
 
 // FindJars returns the stock and patched class paths of a target. A missing bundle is an [errkind.Invalid] error.

@@ -3,8 +3,8 @@ package labcmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -16,9 +16,9 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/lab"
 	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/scenario"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/safefs/outdir"
 )
 
 // scenarioRow is one line of the output of list.
@@ -65,7 +65,7 @@ func NewRun(env *cmdutil.Env) *cobra.Command {
 		Use:   "run [SCENARIO...] --version V",
 		Short: "Run scenarios on real clusters and store the evidence",
 		Long: `Run fault scenarios on local clusters with the jars of a bundle, and store the events, outcome and summary
-in OUT/<release>-<mode>/<scenario>. The exit code is 1 if a run fails, or is inconclusive because its fault
+in OUT, with a page per release. The exit code is 1 if a run fails, or is inconclusive because its fault
 did not occur.`,
 		Example: "  observer-lab run S17 S18 --version 4.1.0",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,6 +74,9 @@ did not occur.`,
 				err = errors.Join(err, cmdutil.PrintRows(env.Out, o.format, rows, table.Row{
 					"leg", "scenario", "verdict", "took", "why",
 				}, func(r lab.Summary) table.Row {
+					if r.Resumed {
+						return table.Row{r.Leg, r.Scenario, r.Verdict, "stored", r.Reason}
+					}
 					return table.Row{r.Leg, r.Scenario, r.Verdict, r.Took.Round(time.Second), r.Reason}
 				}))
 			}
@@ -85,6 +88,7 @@ did not occur.`,
 	o.format.AddFlag(cmd)
 	f.BoolVar(&o.all, "all", false, "run every scenario")
 	f.BoolVar(&o.runner.Keep, "keep", false, "keep the files of the clusters even if everything passed")
+	f.BoolVar(&o.runner.Resume, "resume", false, "skip runs that have passed or failed with the same jars and settings")
 	f.BoolVar(&o.offline, "offline", false, "use only what is in the cache and the local Maven repository")
 	f.Uint64Var(&o.runner.Seed, "seed", 0, "seed of random faults (S16); default: a new one, recorded with the run")
 	f.IntVar(&o.runner.Seconds, "seconds", 60, "how long random faults continue (S16)")
@@ -131,7 +135,7 @@ func NewRecheck(env *cmdutil.Env) *cobra.Command {
 		Short: "Recompute every verdict from the stored events",
 		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The exit
 code is 1 if they differ, or if a run of the current patch generation used other jars than those in
-outputs.lock. Runs without stored events are skipped.`,
+outputs.lock. The generated pages are compared, too.`,
 		Example: "  observer-lab recheck evidence",
 		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -156,29 +160,35 @@ outputs.lock. Runs without stored events are skipped.`,
 }
 
 // NewReport returns the report command.
-func NewReport(env *cmdutil.Env) *cobra.Command {
-	var out string
-	cmd := &cobra.Command{
+func NewReport() *cobra.Command {
+	return &cobra.Command{
 		Use:     "report DIR",
-		Short:   "Write a summary of all runs in a directory",
-		Example: "  observer-lab report evidence --out evidence/README.md",
+		Short:   "Write the index and release pages of the runs in DIR",
+		Example: "  observer-lab report evidence",
 		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE:    func(_ *cobra.Command, args []string) error { return evidence.WritePages(args[0]) },
+	}
+}
+
+// NewEvents returns the events command.
+func NewEvents(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "events FILE",
+		Short:   "Print the history of a run as JSON Lines",
+		Example: "  observer-lab events evidence/4.1.0-kraft/S17.events.zst",
+		Args:    cmdutil.ExactlyOneArg("the file with a run's events"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			runs, err := evidence.Load(args[0])
+			h, err := history.Load(args[0])
 			if err != nil {
 				return err
 			}
-			page, err := evidence.Report(args[0], runs)
-			if err != nil {
-				return err
+			out := json.NewEncoder(env.Out)
+			for _, e := range h {
+				if err := out.Encode(e); err != nil {
+					return err
+				}
 			}
-			if out == "" {
-				_, err = fmt.Fprint(env.Out, page)
-				return err
-			}
-			return outdir.WriteFile(out, []byte(page))
+			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write the page to this file; default: standard output")
-	return cmd
 }

@@ -1,7 +1,8 @@
 // Package check implements the invariants of a lab run as pure functions of its history, so that stored runs can be
 // rechecked offline.
 //
-// Rule and detail strings are stored in evidence/ and compared on recheck. Rewording them invalidates those runs.
+// Rule and detail strings are stored in evidence/ and compared on recheck. After rewording them, run
+// observer-lab recheck --rewrite evidence.
 package check
 
 import (
@@ -9,19 +10,47 @@ import (
 	"strings"
 )
 
+// Status is what a history shows about a rule.
+type Status string
+
+// The statuses of a finding.
+const (
+	Holds        Status = "holds"
+	Violated     Status = "violated"
+	NotExercised Status = "not exercised" // the history lacks the situation that the rule is about
+)
+
 // Finding is the result of checking one invariant.
 type Finding struct {
 	// Rule states the invariant.
-	Rule string `json:"rule"`
-	OK   bool   `json:"ok"`
+	Rule   string `json:"rule"`
+	Status Status `json:"status"`
 	// Detail holds statistics on success, and the first violations on failure.
 	Detail string `json:"detail"`
 }
 
 // NewFinding returns a finding with a formatted detail.
 func NewFinding(rule string, ok bool, format string, args ...any) Finding {
-	return Finding{Rule: rule, OK: ok, Detail: fmt.Sprintf(format, args...)}
+	f := Finding{Rule: rule, Status: Violated, Detail: fmt.Sprintf(format, args...)}
+	if ok {
+		f.Status = Holds
+	}
+	return f
 }
+
+// Exercised returns f, with [NotExercised] in place of [Holds] unless exercised is true.
+func (f Finding) Exercised(exercised bool) Finding {
+	if f.Holds() && !exercised {
+		f.Status = NotExercised
+	}
+	return f
+}
+
+// Holds reports whether the rule was exercised and not violated.
+func (f Finding) Holds() bool { return f.Status == Holds }
+
+// Violated reports whether the history contradicts the rule.
+func (f Finding) Violated() bool { return f.Status == Violated }
 
 // maxExamples limits the violations listed in a finding.
 const maxExamples = 3

@@ -38,7 +38,7 @@ func bound(at float64, n int64) history.Event {
 func violatedRules(fs ...Finding) []string {
 	var out []string
 	for _, f := range fs {
-		if !f.OK {
+		if f.Violated() {
 			out = append(out, f.Rule)
 		}
 	}
@@ -109,20 +109,20 @@ func view(at float64, p history.Partition) history.Event {
 
 func TestWatermarks(t *testing.T) {
 	hw := func(at float64, w int64) history.Event { return view(at, history.Partition{HW: w}) }
-	require.True(t, Watermarks(history.History{hw(20, 5), hw(30, -1), hw(40, 5), hw(50, 9)}, topic).OK,
+	require.True(t, Watermarks(history.History{hw(20, 5), hw(30, -1), hw(40, 5), hw(50, 9)}, topic).Holds(),
 		"grows, once unknown")
-	require.False(t, Watermarks(history.History{hw(20, 5), hw(30, 4)}, topic).OK, "goes back")
-	require.False(t, Watermarks(nil, topic).OK, "nothing sampled")
+	require.True(t, Watermarks(history.History{hw(20, 5), hw(30, 4)}, topic).Violated(), "goes back")
+	require.True(t, Watermarks(nil, topic).Violated(), "nothing sampled")
 }
 
 func TestEpochs(t *testing.T) {
 	led := func(at float64, epoch, leader int32) history.Event {
 		return view(at, history.Partition{Epoch: epoch, Leader: leader})
 	}
-	require.True(t, Epochs(history.History{led(20, 0, 1), led(30, 1, -1), led(40, 2, 2)}, topic).OK)
-	require.False(t, Epochs(history.History{led(20, 3, 1), led(30, 2, 1)}, topic).OK, "goes back")
-	require.False(t, Epochs(history.History{led(20, 3, 1), led(30, 3, 2)}, topic).OK, "two leaders in one epoch")
-	require.False(t, Epochs(nil, topic).OK, "nothing sampled")
+	require.True(t, Epochs(history.History{led(20, 0, 1), led(30, 1, -1), led(40, 2, 2)}, topic).Holds())
+	require.True(t, Epochs(history.History{led(20, 3, 1), led(30, 2, 1)}, topic).Violated(), "goes back")
+	require.True(t, Epochs(history.History{led(20, 3, 1), led(30, 3, 2)}, topic).Violated(), "two leaders in one epoch")
+	require.True(t, Epochs(nil, topic).Violated(), "nothing sampled")
 }
 
 func TestReplicas(t *testing.T) {
@@ -132,11 +132,13 @@ func TestReplicas(t *testing.T) {
 		}
 	}
 	seen := view(20, history.Partition{Replicas: []int32{1, 4}})
-	require.True(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "aa", "")}, topic).OK)
-	require.False(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "ab", "")}, topic).OK, "differs")
-	require.False(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "aa", "bad checksum")}, topic).OK, "damaged")
-	require.False(t, Replicas(history.History{seen, log(1, "aa", "")}, topic).OK, "one was not read")
-	require.False(t, Replicas(nil, topic).OK, "nothing sampled")
+	require.True(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "aa", "")}, topic).Holds())
+	require.True(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "ab", "")}, topic).Violated(),
+		"differs")
+	require.True(t, Replicas(history.History{seen, log(1, "aa", ""), log(4, "aa", "bad checksum")}, topic).Violated(),
+		"damaged")
+	require.True(t, Replicas(history.History{seen, log(1, "aa", "")}, topic).Violated(), "one was not read")
+	require.True(t, Replicas(nil, topic).Violated(), "nothing sampled")
 }
 
 func TestObservers(t *testing.T) {
@@ -222,9 +224,10 @@ func TestObservers(t *testing.T) {
 				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(1200, 1, 2, 5),
 			}, false,
 		},
-		"nothing listed": {history.History{isr(50, 1, 2)}, false},
+		"no replica on an observer": {history.History{config(1, false, 9), isr(50, 1, 2)}, false},
+		"nothing listed":            {history.History{isr(50, 1, 2)}, false},
 	} {
 		f := Observers(c.h, topic, 2, 1000)
-		require.Equal(t, c.ok, f.OK, "%s: %s", name, f.Detail)
+		require.Equal(t, c.ok, f.Holds(), "%s: %s", name, f.Detail)
 	}
 }

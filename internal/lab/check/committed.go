@@ -25,10 +25,13 @@ func unackedOutcomes(h history.History) map[recordID]string {
 	return out
 }
 
+// Isolation is the rule about aborted transactions that Records checks.
+const Isolation = "read_committed consumers see the same log without aborted transactions"
+
 // checkIsolation checks that the read_committed log equals the read_uncommitted log minus aborted records. Records
 // with an unknown outcome may be present or absent.
 func checkIsolation(h history.History) Finding {
-	t := violations{rule: "read_committed consumers see the same log without aborted transactions"}
+	t := violations{rule: Isolation}
 	uncommitted := map[partition][]history.Run{}
 	for _, r := range h.Reads(false) {
 		uncommitted[partition{r.Topic, r.Partition}] = r.Runs
@@ -63,7 +66,8 @@ func checkIsolation(h history.History) Finding {
 				p, seen[0].producer, seen[0].seq, seen[0].offset)
 		}
 	}
-	return t.finding("%d partitions compared, %d records of aborted transactions in the logs", len(uncommitted), aborted)
+	return t.finding("%d partitions compared, %d aborted records", len(uncommitted), aborted).
+		Exercised(aborted > 0)
 }
 
 // entry is a record and its offset.

@@ -36,10 +36,10 @@ func TestReadCommittedExcludesAborted(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.ok, checkIsolation(append(append(history.History{}, ops...), all, c.committed)).OK)
+			require.Equal(t, c.ok, checkIsolation(append(append(history.History{}, ops...), all, c.committed)).Holds())
 		})
 	}
-	require.False(t, checkIsolation(append(append(history.History{}, ops...), all)).OK, "not read with read_committed")
+	require.True(t, checkIsolation(append(append(history.History{}, ops...), all)).Violated(), "not read")
 }
 
 func TestFollowerFetch(t *testing.T) {
@@ -49,7 +49,7 @@ func TestFollowerFetch(t *testing.T) {
 			Read: &history.Read{Topic: topic, Committed: true, End: end, Runs: runs, Rack: "z", Broker: broker},
 		}
 	}
-	ok := func(h ...history.Event) bool { return FollowerFetch(h, "z", 4).OK }
+	ok := func(h ...history.Event) bool { return FollowerFetch(h, "z", 4).Holds() }
 	require.True(t, ok(leader, rack(4, 3, run(0, 0, 2))))
 	require.False(t, ok(leader, rack(1, 3, run(0, 0, 2))), "the leader served it")
 	require.False(t, ok(leader, rack(0, 3, run(0, 0, 2))), "several served it")

@@ -46,7 +46,9 @@ func Observers(h history.History, topic string, minISR int, window float64) Find
 			if len(Without(s.Replicas, config.Observers)) == 0 {
 				continue
 			}
-			samples++
+			if len(Without(s.Replicas, config.Observers)) < len(s.Replicas) {
+				samples++
+			}
 			others := Without(s.ISR, config.Observers)
 			for _, id := range config.Observers {
 				if seen && slices.Contains(Without(s.Replicas, last.Replicas), id) {

@@ -88,11 +88,12 @@ func checkDuplicates(reads []history.Read) Finding {
 			records++
 		}
 	}
-	return t.finding("%d records read", records)
+	return t.finding("%d records read", records).Exercised(records > 1)
 }
 
 func checkOrder(reads []history.Read) Finding {
 	t := violations{rule: "a producer's records keep their order in every partition"}
+	ordered := false
 	for _, r := range reads {
 		next := map[string]int64{}
 		for _, run := range r.Runs {
@@ -100,30 +101,27 @@ func checkOrder(reads []history.Read) Finding {
 				t.add("%s-%d: %s %d at offset %d comes after %d", r.Topic, r.Partition, run.Producer, run.Seq, run.Offset,
 					next[run.Producer]-1)
 			}
+			ordered = ordered || run.N > 1 || next[run.Producer] > 0
 			next[run.Producer] = run.Seq + run.N
 		}
 	}
-	return t.finding("%d partitions read", len(reads))
+	return t.finding("%d partitions read", len(reads)).Exercised(ordered)
 }
 
 func checkPhantoms(ops []history.Op, reads []history.Read) Finding {
 	t := violations{rule: "every record in a log was sent"}
-	type from struct {
-		partition
-		producer string
-	}
-	sent := map[from]int64{}
+	sent := make(map[recordID]bool, len(ops))
 	for _, op := range ops {
-		f := from{partition{op.Topic, op.Partition}, op.Producer}
-		sent[f] = max(sent[f], op.Seq+1)
+		sent[recordID{partition{op.Topic, op.Partition}, op.Producer, op.Seq}] = op.Outcome != history.Failed
 	}
+	records := 0
 	for _, r := range reads {
-		for _, run := range r.Runs {
-			f := from{partition{r.Topic, r.Partition}, run.Producer}
-			if run.Seq+run.N > sent[f] {
-				t.add("%v: %s %d was never sent", f.partition, run.Producer, run.Seq+run.N-1)
+		p := partition{r.Topic, r.Partition}
+		for _, e := range expandRuns(r.Runs) {
+			if records++; !sent[recordID{p, e.producer, e.seq}] {
+				t.add("%v: %s %d was never sent, or was rejected", p, e.producer, e.seq)
 			}
 		}
 	}
-	return t.finding("%d records sent", len(ops))
+	return t.finding("%d records sent", len(ops)).Exercised(records > 0)
 }

@@ -30,10 +30,11 @@ func Watermarks(h history.History, topic string) Finding {
 	if n == 0 {
 		t.add("no watermark was sampled")
 	}
-	return t.finding("%d samples", n)
+	return t.finding("%d samples", n).Exercised(n > len(high))
 }
 
-// Epochs checks that leader epochs are monotonic per broker, and that all brokers agree on each epoch's leader.
+// Epochs checks that leader epochs are monotonic per broker, and that all brokers agree on each epoch's leader. It is
+// not exercised while all partitions are in their first epoch.
 func Epochs(h history.History, topic string) Finding {
 	t := violations{rule: "leader epochs only grow and have one leader each"}
 	type viewpoint struct {
@@ -45,13 +46,14 @@ func Epochs(h history.History, topic string) Finding {
 		epoch int32
 	}
 	newest, leaders := map[viewpoint]int32{}, map[term]int32{}
-	n := 0
+	n, changed := 0, false
 	for _, s := range h.Samples(topic) {
 		n++
 		e := viewpoint{partition{s.Topic, s.ID}, s.Via}
 		if old, ok := newest[e]; ok && s.Epoch < old {
 			t.add("%v: epoch %d after %d, as broker %d knows it, at %.0f ms", e.partition, s.Epoch, old, s.Via, s.At)
 		}
+		changed = changed || s.Epoch > 0
 		newest[e] = s.Epoch
 		// In ZooKeeper mode an offline leader appears as -1 without an epoch bump.
 		if s.Leader < 0 {
@@ -66,7 +68,7 @@ func Epochs(h history.History, topic string) Finding {
 	if n == 0 {
 		t.add("nothing was sampled")
 	}
-	return t.finding("%d samples", n)
+	return t.finding("%d samples", n).Exercised(changed)
 }
 
 // Replicas checks that the final logs of all replicas are valid and byte-identical. A replica that was not read
@@ -111,5 +113,6 @@ func Replicas(h history.History, topic string) Finding {
 	if len(want) == 0 {
 		t.add("no partition was sampled")
 	}
-	return t.finding("%d partitions, %d batches, %d bytes over all replicas", len(want), batches, bytes)
+	return t.finding("%d partitions, %d batches, %d bytes over all replicas", len(want), batches, bytes).
+		Exercised(batches > 0)
 }

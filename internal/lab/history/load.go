@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,20 +12,29 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Load reads a file written by a Recorder. It rejects unknown fields, events without exactly one payload, and
-// decreasing timestamps.
+// Load reads a file written by a Recorder or holding a [History.Archive]. It rejects unknown fields, events without
+// exactly one payload, and decreasing timestamps. Events may share memory.
 func Load(path string) (History, error) {
-	f, err := os.Open(path)
+	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("open history: %w", err)
 	}
-	defer f.Close()
-	z, err := zstd.NewReader(f)
+	if data, err = zstd.DecodeTo(nil, data); err != nil {
+		return nil, fmt.Errorf("history %s: %w", path, err)
+	}
+	decode := decodeLines
+	if sections, ok := bytes.CutPrefix(data, []byte(archiveMagic)); ok {
+		data, decode = sections, decodeArchive
+	}
+	h, err := decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("history %s: %w", path, err)
 	}
-	defer z.Close()
-	dec := json.NewDecoder(z)
+	return h, nil
+}
+
+func decodeLines(data []byte) (History, error) {
+	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	var h History
 	for {
@@ -37,7 +47,7 @@ func Load(path string) (History, error) {
 			err = validateEvent(e, h)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("history %s, event %d: %w", path, len(h)+1, err)
+			return nil, fmt.Errorf("event %d: %w", len(h)+1, err)
 		}
 		h = append(h, e)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 )
@@ -35,7 +36,7 @@ func changeScenarios() []Scenario {
 				begins, _ := h.Mark("catch-up")
 				lag := map[int32]int64{}
 				for _, s := range h.Samples(p.Topic) {
-					if s.At < begins.At && s.HW >= 0 {
+					if _, known := s.LEO[Observer]; known && s.At < begins.At && s.HW >= 0 {
 						lag[s.ID] = s.HW - s.LEO[Observer]
 					}
 				}
@@ -44,18 +45,19 @@ func changeScenarios() []Scenario {
 					sum += n
 				}
 				o.require("it was far behind when it was promoted", sum >= 30000, "%d records", sum)
-				early, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
+				early, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool {
 					return s.HW >= 0 && s.InISR(Observer) && s.LEO[Observer] < s.HW
 				})
-				o.assert("it is in the ISR only with everything that is committed", early == 0, "%d samples, %d without it",
-					all, early)
+				in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.HW >= 0 && s.InISR(Observer) })
+				o.expect(check.NewFinding("it is in the ISR only with everything that is committed", early == 0,
+					"in the ISR in %d samples, lagging in %d", in, early).Exercised(in > 0))
 				o.measureUntil("until it had caught up and joined", h, p, begins.At, func(s history.Sample) bool {
 					return s.InISR(Observer)
 				})
 			},
 		},
 		{
-			ID: "S6", Title: "brokers that miss changes of the list, one frozen and one dead",
+			ID: "S6", Title: "brokers that miss configuration changes, one frozen and one offline",
 			Expect: "they follow the list as soon as they are back; no proposal is rejected after that",
 			Run: func(l *Lab) {
 				l.StartLoad()
@@ -83,7 +85,7 @@ func changeScenarios() []Scenario {
 			},
 		},
 		{
-			ID: "S7", Title: "the text file: damage it on every node, in every way",
+			ID: "S7", Title: "corrupt the observer ids file on every node",
 			Expect: "the last ids stay, and writes continue",
 			Setup:  func(p *Plan) { p.TextFile = true },
 			Run: func(l *Lab) {
@@ -107,7 +109,7 @@ func changeScenarios() []Scenario {
 						lost++
 					}
 				}
-				o.assert("all writes are acknowledged", lost == 0, "%d are not", lost)
+				o.expect(check.NewFinding("all writes are acknowledged", lost == 0, "%d are not", lost).Exercised(len(h.Ops()) > 0))
 				damaged := h.Faults("", history.Inject)
 				o.require("the file was damaged", len(damaged) == len(fault.Corruptions), "in %d ways", len(damaged))
 				if len(damaged) > 0 {
@@ -154,7 +156,7 @@ func changeScenarios() []Scenario {
 			},
 		},
 		{
-			ID: "S10", Title: "list the current leader: while others are in sync, and while nobody else is",
+			ID: "S10", Title: "demote the leader, with and without other in-sync replicas",
 			Expect: "the partition never goes offline; the leadership moves when somebody else can lead",
 			Setup:  func(p *Plan) { p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 3, 2, 4}} },
 			Run: func(l *Lab) {
@@ -180,7 +182,7 @@ func changeScenarios() []Scenario {
 				o.assert("there is always a leader", none == 0 && all > 0, "%d of %d samples have none", none, all)
 			},
 		},
-		demotionScenario("S11", "list a member of the ISR, restart the other one twice, take it off the list; "+
+		demotionScenario("S11", "demote an ISR member, restart the other one twice, promote it again; "+
 			"min.insync.replicas=1", 1, []int32{1, 4}),
 		demotionScenario("S11-min2", "the same with min.insync.replicas=2", 2, []int32{1, 2, 4}),
 		{

@@ -25,7 +25,7 @@ func crashScenarios() []Scenario {
 		crashScenario("S3", "kill -9 of the observer", Observer),
 		{
 			ID: "S4", Title: "kill -9 of all but the observer, which is behind",
-			Expect: "no leader, for good; after a comparison and an explicit election the observer leads, " +
+			Expect: "no automatic election; after a comparison and an explicit election the observer leads, " +
 				"and at most its lag is lost",
 			ExpectedViolations: []string{check.HighWatermark},
 			Run: func(l *Lab) {
@@ -88,8 +88,8 @@ func crashScenarios() []Scenario {
 			},
 		},
 		{
-			ID: "S19", Title: "two zones lost, with and without the majority of the controllers",
-			Expect: "with a majority the observer joins the last in-sync replica, and writes continue; " +
+			ID: "S19", Title: "two zones lost, with and without the controller quorum",
+			Expect: "with a quorum the observer joins the last in-sync replica, and writes continue; " +
 				"without one nobody is elected and nothing is acknowledged until it is back",
 			Setup: func(p *Plan) { p.Controllers, p.Promote = 3, true },
 			Run: func(l *Lab) {
@@ -114,15 +114,18 @@ func crashScenarios() []Scenario {
 			Check: func(h history.History, p Plan, o *Outcome) {
 				from, _ := h.Mark("without-majority")
 				to, ok := h.Mark("majority-returns")
-				o.require("the majority was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
-				done := 0
-				for _, op := range acked(h) {
-					if op.Start > from.At && op.End < to.At {
-						done++
+				o.require("the quorum was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
+				done, sent := 0, 0
+				for _, op := range h.Ops() {
+					if op.Start > from.At && op.Start < to.At {
+						if sent++; op.Outcome == history.Acked && op.End < to.At {
+							done++
+						}
 					}
 				}
-				o.assert("nothing is acknowledged without a majority", done == 0, "%d records", done)
-				o.measureUntil("from the return of the majority until another broker leads", h, p, to.At,
+				o.expect(check.NewFinding("nothing is acknowledged without a quorum", done == 0, "%d of %d records", done, sent).
+					Exercised(sent > 0))
+				o.measureUntil("from the return of the quorum until another broker leads", h, p, to.At,
 					func(s history.Sample) bool { return s.Leader >= 3 })
 			},
 		},

@@ -75,7 +75,7 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 func checkRecovery(h history.History, p Plan, o *Outcome) {
 	from, _ := h.Mark(shortLeader)
 	to, ok := h.Mark(recovery)
-	o.require("somebody else led before the recovery", ok, "from %.0f to %.0f ms", from.At, to.At)
+	o.require("another broker led before the recovery", ok, "from %.0f to %.0f ms", from.At, to.At)
 	ends := map[int32]int64{}
 	for _, op := range acked(h) {
 		if op.Producer == "before" {
@@ -84,7 +84,7 @@ func checkRecovery(h history.History, p Plan, o *Outcome) {
 	}
 	lost := int64(0)
 	for _, s := range h.Samples(p.Topic) {
-		if s.From > from.At && s.At < to.At && s.Leader >= 0 {
+		if _, known := s.LEO[s.Leader]; known && s.From > from.At && s.At < to.At {
 			lost = max(lost, ends[s.ID]-s.LEO[s.Leader])
 		}
 	}

@@ -15,8 +15,11 @@ import (
 const (
 	Pass         = "pass"
 	Fail         = "fail"
-	Inconclusive = "inconclusive" // a precondition was not met
+	Inconclusive = "inconclusive" // a precondition was not met, or a scenario's own rule was not exercised
 )
+
+// outageLimit bounds write outages in every scenario, in milliseconds. It exceeds all session and client timeouts.
+const outageLimit = 60_000
 
 // Outcome is the result of evaluating a history.
 type Outcome struct {
@@ -41,15 +44,19 @@ type Measurement struct {
 // Evaluate checks the common invariants and the scenario's own. It is a pure function of h and p.
 func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 	var o Outcome
-	if e, failed := h.Mark(failureMark); failed { // report the root cause first
-		o.assert("the run reached its end", false, "%s", e.Mark.Text)
+	failure, failed := h.Mark(failureMark)
+	cause := ""
+	if failed {
+		cause = failure.Mark.Text
 	}
-	common := append(check.Records(h), check.Watermarks(h, p.Topic), check.Epochs(h, p.Topic), check.Replicas(h, p.Topic))
+	o.assert("no step failed or timed out", !failed, "%s", cause) // report the root cause first
+	common := append(check.Records(h), check.Watermarks(h, p.Topic), check.Epochs(h, p.Topic), check.Replicas(h, p.Topic),
+		check.WritesResume(h, outageLimit))
 	if !p.TextFile {
 		common = append(common, check.Observers(h, p.Topic, p.MinISR, p.demotionWindow()))
 	}
 	for _, f := range common {
-		if !f.OK && slices.Contains(s.ExpectedViolations, f.Rule) {
+		if f.Violated() && slices.Contains(s.ExpectedViolations, f.Rule) {
 			o.Notes = append(o.Notes, "does not hold here, as expected: "+f.Rule+": "+f.Detail)
 			continue
 		}
@@ -57,6 +64,11 @@ func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 	}
 	n := len(acked(h))
 	o.require("there was enough traffic", n >= 300, "%d records acknowledged", n)
+	steps := len(h.Faults("", history.Inject))
+	for _, mark := range []string{"restarted", "reassign", "catch-up"} {
+		steps += len(h.Marks(mark))
+	}
+	o.require("the cluster was disrupted", steps > 0, "disruptions: %d", steps)
 	o.measureOutages(h, p)
 	if s.Check != nil {
 		s.Check(h, p, &o)
@@ -69,7 +81,7 @@ func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 func (o *Outcome) measureOutages(h history.History, p Plan) {
 	var names []string
 	longest := map[string]float64{}
-	injected := h.Faults("", history.Inject)
+	injected, ends := h.Faults("", history.Inject), outageEnds(h, p.Topic)
 	for i, f := range injected {
 		end := math.Inf(1)
 		if i+1 < len(injected) {
@@ -79,7 +91,7 @@ func (o *Outcome) measureOutages(h history.History, p Plan) {
 		if _, seen := longest[name]; !seen {
 			names = append(names, name)
 		}
-		longest[name] = max(longest[name], longestOutage(h, p.Topic, f.Fault.Began, end))
+		longest[name] = max(longest[name], longestGap(ends, f.Fault.Began, end))
 	}
 	for _, name := range names {
 		o.measure("longest time without an acknowledged record after: "+name, longest[name], 0)
@@ -88,11 +100,10 @@ func (o *Outcome) measureOutages(h history.History, p Plan) {
 
 // verdict gives violations precedence over unmet preconditions.
 func (o *Outcome) verdict() string {
-	bad := func(f check.Finding) bool { return !f.OK }
 	switch {
-	case slices.ContainsFunc(o.Findings, bad):
+	case slices.ContainsFunc(o.Findings, check.Finding.Violated):
 		return Fail
-	case slices.ContainsFunc(o.Preconditions, bad):
+	case slices.ContainsFunc(o.Preconditions, unmet):
 		return Inconclusive
 	}
 	return Pass
@@ -100,13 +111,15 @@ func (o *Outcome) verdict() string {
 
 // Reason describes the first violation or unmet precondition, or returns "".
 func (o *Outcome) Reason() string {
-	for _, f := range slices.Concat(o.Findings, o.Preconditions) {
-		if !f.OK {
+	for i, f := range slices.Concat(o.Findings, o.Preconditions) {
+		if f.Violated() || i >= len(o.Findings) && unmet(f) {
 			return f.Rule + ": " + f.Detail
 		}
 	}
 	return ""
 }
+
+func unmet(precondition check.Finding) bool { return !precondition.Holds() }
 
 func (o *Outcome) require(rule string, ok bool, format string, args ...any) {
 	o.Preconditions = append(o.Preconditions, check.NewFinding(rule, ok, format, args...))
@@ -114,6 +127,15 @@ func (o *Outcome) require(rule string, ok bool, format string, args ...any) {
 
 func (o *Outcome) assert(rule string, ok bool, format string, args ...any) {
 	o.Findings = append(o.Findings, check.NewFinding(rule, ok, format, args...))
+}
+
+// expect adds a rule that the scenario exists to exercise. If it was not exercised, the run is inconclusive.
+func (o *Outcome) expect(f check.Finding) {
+	if f.Status == check.NotExercised {
+		o.Preconditions = append(o.Preconditions, f)
+		return
+	}
+	o.Findings = append(o.Findings, f)
 }
 
 // measure records a duration in milliseconds and checks it against bound, if nonzero.
@@ -153,11 +175,29 @@ func ackTimes(h history.History, topic string) map[int32][]float64 {
 	return out
 }
 
-// longestOutage returns the longest gap between acknowledgements in any partition within [from, to]. Time after a
-// partition's last record is ignored.
+// longestOutage returns the longest gap between acknowledgements in any partition within [from, to]. Time after the
+// producers have stopped is ignored.
 func longestOutage(h history.History, topic string, from, to float64) float64 {
+	return longestGap(outageEnds(h, topic), from, to)
+}
+
+// outageEnds is ackTimes, plus the completion of each partition's last write, even if that failed.
+func outageEnds(h history.History, topic string) map[int32][]float64 {
+	ends, last := ackTimes(h, topic), map[int32]float64{}
+	for _, op := range h.Ops() {
+		if op.Topic == topic {
+			last[op.Partition] = max(last[op.Partition], op.End)
+		}
+	}
+	for id, end := range last {
+		ends[id] = append(ends[id], end)
+	}
+	return ends
+}
+
+func longestGap(ends map[int32][]float64, from, to float64) float64 {
 	longest := 0.0
-	for _, times := range ackTimes(h, topic) {
+	for _, times := range ends {
 		last := from
 		for _, t := range times {
 			if t >= from {
@@ -174,9 +214,16 @@ func longestOutage(h history.History, topic string, from, to float64) float64 {
 
 // measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
 // timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Shrinks that leave too few
-// live replicas are ignored. Results overestimate by up to one sampling interval.
+// live replicas are left to [check.WritesResume]. An outage that never ends lasts until the last sample or write.
+// Results overestimate by up to one sampling interval.
 func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
 	times, acks := []float64{}, ackTimes(h, p.Topic)
+	end := 0.0
+	for _, e := range h {
+		if e.View != nil || e.Op != nil {
+			end = e.At
+		}
+	}
 	previous, waiting := map[int32]history.Sample{}, map[int32]float64{}
 	for _, s := range h.Samples(p.Topic) {
 		last, seen := previous[s.ID]
@@ -196,12 +243,16 @@ func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
 		}
 		i, _ := slices.BinarySearch(acks[s.ID], s.From)
 		switch {
-		case i == len(acks[s.ID]): // no further writes
+		case i == len(acks[s.ID]):
+			times = append(times, end-last.At)
 		case pausedBetween(h, last.At, acks[s.ID][i]):
-			waiting[s.ID] = last.At
+			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
 		default:
 			times = append(times, acks[s.ID][i]-last.At)
 		}
+	}
+	for _, from := range waiting {
+		times = append(times, end-from)
 	}
 	o.require("the ISR shrank under load", len(times) > 0, "%d times", len(times))
 	if len(times) > 0 {
@@ -236,14 +287,13 @@ func pausedBetween(h history.History, from, to float64) bool {
 	return false
 }
 
-// measureUntil records the time until all partitions satisfied cond.
+// measureUntil records the time until all partitions satisfied cond, and fails if one never did.
 func (o *Outcome) measureUntil(name string, h history.History, p Plan, from float64, cond func(history.Sample) bool) {
 	at, ok := h.WhenAllPartitions(p.Topic, from, cond)
-	if !ok {
-		o.assert(name, false, "never seen")
-		return
+	o.assert("finite time "+name, ok, "")
+	if ok {
+		o.measure(name, at-from, 0)
 	}
-	o.measure(name, at-from, 0)
 }
 
 // countSamples returns the number of matching and of all samples within [from, to]. A zero to is unbounded.

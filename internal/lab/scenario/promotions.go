@@ -50,8 +50,8 @@ func promotionScenarios() []Scenario {
 			o.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
 		},
 	}, {
-		ID: "S17", Title: "automatic promotion: kill the in-sync replicas one after the other, bring them back",
-		Expect: "writes resume within 2 s after the ISR shrank; the observer takes over and hands back",
+		ID: "S17", Title: "automatic promotion: kill the in-sync replicas in turn, then restart them",
+		Expect: "writes resume within 2 s after the ISR shrank; the observer becomes leader and hands leadership back",
 		Setup:  func(p *Plan) { p.Promote = true },
 		Run: func(l *Lab) {
 			l.StartLoad()
@@ -79,7 +79,9 @@ func promotionScenarios() []Scenario {
 			led, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader == Observer })
 			o.require("the observer led for a while", led > 0, "%d samples", led)
 			o.measureFailover(h, p, 2000)
-			if heals := h.Faults("", history.Heal); len(heals) == 4 {
+			heals := h.Faults("", history.Heal)
+			o.require("every broker was restarted", len(heals) == 4, "%d restarts", len(heals))
+			if len(heals) == 4 {
 				o.measureUntil("from the return of the second broker until the observer has handed over and left the ISR", h,
 					p, heals[2].At,
 					func(s history.Sample) bool { return s.Leader >= 0 && s.Leader != Observer && !s.InISR(Observer) })

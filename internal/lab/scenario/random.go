@@ -7,9 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 )
+
+// Soak is the ID of the scenario with random faults. Its runs differ by Plan.Seed.
+const Soak = "S16"
 
 // cycleMark begins a random cycle and names its kind.
 const cycleMark = "cycle"
@@ -67,9 +71,9 @@ func randomOutage(r *rand.Rand, broker int32) fault.Fault {
 // randomScenarios runs cycles drawn from Plan.Seed for Plan.Seconds.
 func randomScenarios() []Scenario {
 	return []Scenario{{
-		ID: "S16", Title: "random faults against automatic promotion, from a seed",
+		ID: Soak, Title: "random faults against automatic promotion, from a seed",
 		Expect: "no record is lost, no observer joins without need or stays too long, none flaps, " +
-			"and writes resume within 2 s after the ISR shrank",
+			"there is no false failover, and writes resume within 2 s after the ISR shrank",
 		Setup: func(p *Plan) {
 			p.Promote, p.Observers = true, []int32{3, 4}
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
@@ -102,8 +106,11 @@ func randomScenarios() []Scenario {
 			}
 			o.Cycles = len(h.Marks(cycleMark))
 			o.require("there were several cycles", o.Cycles >= 3, "seed %d, %d cycles: %v", p.Seed, o.Cycles, kinds)
-			o.assert("no observer flaps: it joins at most once for each fault of a cycle", len(flaps(h, p)) == 0,
-				"%v", flaps(h, p))
+			in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return slices.ContainsFunc(p.Observers, s.InISR) })
+			flapped := flaps(h, p)
+			o.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
+				"%d flaps %v", len(flapped), flapped).Exercised(in > 0))
+			o.expect(check.NoFalseFailover(h, p.Topic, p.Observers))
 			o.measureFailover(h, p, 2000)
 		},
 	}}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/traffic"
@@ -46,13 +47,13 @@ func regionScenarios() []Scenario {
 		Check: func(h history.History, p Plan, o *Outcome) {
 			near, far := medianAck(h, observer), medianAck(h, fullMember)
 			roundTrip := 2 * float64(oneWay.Milliseconds())
-			o.require("acks=all waits for a distant full member", far >= roundTrip,
-				"half of the records are acknowledged within %.0f ms", far)
-			o.assert("acks=all does not wait for a distant observer", near < roundTrip/2, "half of the records are "+
-				"acknowledged within %.0f ms, and within %.0f ms when the same broker is a full member", near, far)
+			o.require("acks=all waits for a distant full member", far >= roundTrip && !math.IsInf(far, 1),
+				"p50 latency: %.0f ms", far)
+			o.assert("acks=all does not wait for a distant observer", near < roundTrip/2,
+				"p50 latency: %.0f ms, and %.0f ms with the same broker in the ISR", near, far)
 		},
 	}, {
-		ID: "S20", Title: "lose a region for good, with a consumer group and an open transaction; " +
+		ID: "S20", Title: "lose a region permanently, with a consumer group and an open transaction; " +
 			"continue in the region of the observers",
 		Expect: "the group resumes where it had committed, the open transaction is aborted, new ones are committed",
 		Setup: func(p *Plan) {
@@ -95,8 +96,13 @@ func regionScenarios() []Scenario {
 			l.AwaitISRWithout(Observer, secondObserver)
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
-			first, _ := h.Mark("before-failover")
+			o.require("the logs contain an aborted transaction", !slices.ContainsFunc(o.Findings, func(f check.Finding) bool {
+				return f.Rule == check.Isolation && f.Status == check.NotExercised
+			}), "")
+			first, began := h.Mark("before-failover")
 			second, ok := h.Mark("after-failover")
+			ok = ok && began && first.Mark.Value > 0
+			o.require("the group consumed before and after the failover", ok, "")
 			if !ok {
 				return
 			}

@@ -1,6 +1,7 @@
 // Package scenario defines the fault matrix: the steps of each scenario and the checks on its history.
 //
-// Mark names, rules and details are stored in evidence/. Rewording them invalidates those runs.
+// Mark and fault names are stored in the histories in evidence/. Renaming them invalidates those runs. Every rule
+// needs a bad history in rules_test.go.
 package scenario
 
 import (
@@ -100,8 +101,8 @@ func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 		p.Controllers = 0
 	}
 	if p.Promote {
-		// A follower backs off after fetching from a new leader too early, and again after truncating. With the default of
-		// 1 s, promotion can take 2.6 s.
+		// A follower backs off after fetching from a new leader too early, and again after truncating. The default of
+		// 1 s can thus delay a promotion by 2 s.
 		p.Settings["replica.fetch.backoff.ms"] = "200"
 	}
 	return p

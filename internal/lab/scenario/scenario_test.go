@@ -1,10 +1,12 @@
 package scenario
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/upstream/release"
 )
@@ -47,6 +49,8 @@ func TestLongestOutage(t *testing.T) {
 	require.InDelta(t, 700, longestOutage(h, "t", 150, 1000), 0)
 	require.InDelta(t, 650, longestOutage(h, "t", 250, 1000), 0, "the fault is the beginning")
 	require.InDelta(t, 1000, longestOutage(h, "t", 950, 2000), 0, "until the next fault")
+	h[4].Op.Outcome = history.Unknown
+	require.InDelta(t, 8000, longestOutage(h, "t", 950, 20000), 0, "writes never resume")
 	require.Zero(t, longestOutage(nil, "t", 0, 1))
 }
 
@@ -63,6 +67,8 @@ func TestMeasureFailover(t *testing.T) {
 	require.Equal(t, Fail, verdict(append(shrink, write(2300))), "2.2 s")
 	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, two, 1, 2), write(400)}),
 		"no shrink")
+	recovered := append(slices.Clone(shrink), write(400), isr(500, all, 1, 2), isr(700, two, 1))
+	require.Equal(t, Fail, verdict(append(recovered, isr(600_000, two, 1))), "the second outage never ends")
 	frozen := history.Event{Fault: &history.Fault{Name: "pause", Phase: history.Inject, Targets: []int32{1}}}
 	require.Equal(t, Pass, verdict(history.History{
 		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(900, two, 2, 4), write(9000),
@@ -70,6 +76,8 @@ func TestMeasureFailover(t *testing.T) {
 	require.Equal(t, Fail, verdict(history.History{
 		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(2900, two, 2, 4), write(9000),
 	}), "late promotion")
+	require.Equal(t, Fail, verdict(slices.Concat(history.History{frozen}, recovered, history.History{write(600_000)})),
+		"the second promotion never happens")
 	frozen.Fault.Began = 500
 	require.Equal(t, Pass, verdict(history.History{
 		isr(100, all, 1, 2), isr(300, two, 1), frozen, isr(600, two, 1, 4), write(9000),
@@ -106,4 +114,11 @@ func TestCheckRecovery(t *testing.T) {
 	require.Equal(t, Pass, verdict(4, 10))
 	require.Equal(t, Fail, verdict(4, 4), "the observer truncated")
 	require.Equal(t, Inconclusive, verdict(10, 10), "no data loss")
+}
+
+func TestUnexercisedRuleIsInconclusive(t *testing.T) {
+	var o Outcome
+	o.expect(check.NewFinding("rule", true, "no data").Exercised(false))
+	require.Equal(t, Inconclusive, o.verdict())
+	require.Equal(t, "rule: no data", o.Reason())
 }

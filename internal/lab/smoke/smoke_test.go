@@ -70,7 +70,7 @@ func runLab(t *testing.T, version, dist, id string) {
 	require.NotEmpty(t, r.Plan.Jars, "the cluster ran the jars of the bundle")
 	require.NotEqual(t, scenario.Inconclusive, r.Outcome.Verdict, r.Outcome.Reason())
 	for _, f := range r.Outcome.Findings {
-		require.True(t, f.OK || f.Rule == check.OutOfISR, "%s: %s", f.Rule, f.Detail)
+		require.True(t, !f.Violated() || f.Rule == check.OutOfISR, "%s: %s", f.Rule, f.Detail)
 	}
 	require.Zero(t, cli.RunLab(t.Context(), env, []string{"recheck", out}))
 }

@@ -1,0 +1,111 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"observer-patch/internal/lab/history"
+)
+
+// WritesResume checks that every write outage ends. After each attempted write, its partition must acknowledge that
+// record or a later one within limit milliseconds. Injecting or healing a fault restarts the clock.
+func WritesResume(h history.History, limit float64) Finding {
+	t := violations{rule: fmt.Sprintf("every write outage ends within %.0f s of the last fault or repair", limit/1000)}
+	var steps []float64
+	for _, e := range h {
+		if e.Fault != nil {
+			steps = append(steps, e.At)
+		}
+	}
+	ops := slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome == history.Aborted })
+	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Start, b.Start) })
+	nextAck, longest := map[partition]float64{}, 0.0
+	for _, op := range slices.Backward(ops) {
+		p := partition{op.Topic, op.Partition}
+		end, ok := nextAck[p]
+		if op.Outcome == history.Acked && (!ok || op.End < end) {
+			end, nextAck[p] = op.End, op.End
+		} else if !ok {
+			t.add("%v: nothing sent since %.0f ms was acknowledged", p, op.Start)
+			continue
+		}
+		from, wait := op.Start, 0.0
+		for i, _ := slices.BinarySearch(steps, from); i < len(steps) && steps[i] < end; i++ {
+			from, wait = steps[i], max(wait, steps[i]-from)
+		}
+		if wait = max(wait, end-from); wait > limit {
+			t.add("%v: no acknowledgment from %.0f to %.0f ms", p, op.Start, end)
+		}
+		longest = max(longest, wait)
+	}
+	return t.finding("at most %.1f s", longest/1000).Exercised(len(ops) > 0)
+}
+
+// propagationDelay is how many milliseconds after a broker's recovery its failover may still appear in a view.
+const propagationDelay = 2000
+
+// NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
+// of its own. One of observers may also hand leadership back to a regular replica. A fencing that moves no leader and
+// ends between two views is not detected.
+func NoFalseFailover(h history.History, topic string, observers []int32) Finding {
+	t := violations{rule: "no false failover: a fault explains every leader change and fencing"}
+	down := downtimes(h)
+	explained := func(broker int32, from, to float64) bool {
+		return slices.ContainsFunc(down[broker], func(d interval) bool {
+			return d.from <= to && from <= d.to+propagationDelay
+		})
+	}
+	views, leaders := map[int32]*history.View{}, map[int32]history.Sample{}
+	compared, fencings, changes := 0, 0, 0
+	for _, e := range h {
+		if e.View == nil {
+			continue
+		}
+		if last := views[e.View.Via]; last != nil { // brokers apply metadata at their own pace
+			compared++
+			for _, id := range Without(last.Brokers, e.View.Brokers) {
+				if fencings++; !explained(id, last.From, e.At) {
+					t.add("broker %d was fenced at %.0f ms", id, e.At)
+				}
+			}
+		}
+		views[e.View.Via] = e.View
+		for _, s := range e.Samples(topic) {
+			last, seen := leaders[s.ID]
+			if seen && s.Epoch < last.Epoch {
+				continue
+			}
+			leaders[s.ID] = s
+			if !seen || last.Leader < 0 || last.Leader == s.Leader {
+				continue
+			}
+			handback := slices.Contains(observers, last.Leader) && s.Leader >= 0 && !slices.Contains(observers, s.Leader)
+			if changes++; !handback && !explained(last.Leader, last.From, s.At) {
+				t.add("%s-%d: leader %d after %d, at %.0f ms", s.Topic, s.ID, s.Leader, last.Leader, s.At)
+			}
+		}
+	}
+	return t.finding("%d leader changes, %d fencings", changes, fencings).Exercised(compared > 0)
+}
+
+type interval struct{ from, to float64 }
+
+// downtimes returns, by node, the intervals from the start of a fault's injection to the end of its healing.
+func downtimes(h history.History) map[int32][]interval {
+	out := map[int32][]interval{}
+	for _, e := range h {
+		if e.Fault == nil {
+			continue
+		}
+		for _, id := range e.Fault.Targets {
+			if e.Fault.Phase == history.Inject {
+				out[id] = append(out[id], interval{e.Fault.Began, math.Inf(1)})
+			} else if n := len(out[id]); n > 0 {
+				out[id][n-1].to = e.At
+			}
+		}
+	}
+	return out
+}

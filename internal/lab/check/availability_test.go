@@ -1,0 +1,62 @@
+package check
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/lab/history"
+)
+
+func faultAt(at float64, phase string, node int32) history.Event {
+	return history.Event{At: at, Fault: &history.Fault{Phase: phase, Began: at, Targets: []int32{node}}}
+}
+
+func TestWritesResume(t *testing.T) {
+	op := func(start, end float64, outcome string) history.Event {
+		return history.Event{At: end, Op: &history.Op{Start: start, End: end, Outcome: outcome}}
+	}
+	status := func(h ...history.Event) Status { return WritesResume(h, 100).Status }
+	first := op(0, 90, history.Acked)
+	require.Equal(t, NotExercised, status())
+	require.Equal(t, Holds, status(first, op(900, 910, history.Acked)), "idle in between")
+	require.Equal(t, Violated, status(first, op(100, 250, history.Acked)))
+	require.Equal(t, Holds, status(first, faultAt(180, history.Heal, 1), op(100, 250, history.Acked)))
+	require.Equal(t, Violated, status(first, faultAt(240, history.Heal, 1), op(100, 250, history.Acked)))
+	require.Equal(t, Violated, status(first, op(100, 110, history.Unknown)), "never resumes")
+	require.Equal(t, Violated, status(first, op(100, 110, history.Failed), op(300, 310, history.Acked)))
+}
+
+func TestNoFalseFailover(t *testing.T) {
+	led := func(at float64, epoch, leader int32, brokers ...int32) history.Event {
+		e := view(at, history.Partition{Epoch: epoch, Leader: leader})
+		e.View.Brokers = brokers
+		return e
+	}
+	status := func(h ...history.Event) Status { return NoFalseFailover(h, topic, []int32{4}).Status }
+	before, after := led(9000, 1, 1, 1, 2), led(9200, 2, 2, 2)
+	require.Equal(t, NotExercised, status(before))
+	require.Equal(t, Holds, status(faultAt(1, history.Inject, 1), before, after))
+	require.Equal(t, Violated, status(faultAt(1, history.Inject, 3), before, after), "another broker's fault")
+	require.Equal(t, Violated, status(faultAt(1, history.Inject, 1), faultAt(2, history.Heal, 1), before, after))
+	require.Equal(t, Violated, status(before, after, faultAt(9300, history.Inject, 1)), "a later fault")
+	require.Equal(t, Violated, status(before, led(9200, 1, 1, 1)), "a follower is fenced")
+	require.Equal(t, Violated, status(before, led(9200, 2, 2, 1, 2)), "only the leader changes")
+	require.Equal(t, Holds, status(before, led(9200, 0, 2, 1, 2)), "stale metadata")
+	require.Equal(t, Holds, status(led(8000, 0, 4), before), "the observer hands back")
+	require.Equal(t, Violated, status(led(8000, 0, 4), led(9000, 1, -1)))
+}
+
+func TestNothingHoldsWithoutData(t *testing.T) {
+	for _, f := range Records(nil) {
+		require.NotEqual(t, Holds, f.Status, f.Rule)
+	}
+	require.Equal(t, NotExercised, checkIsolation(append(read(run(0, 0, 1)), acked(0, 0))).Status)
+}
+
+func TestRejectedRecordIsPhantom(t *testing.T) {
+	h := history.History(append(read(run(0, 0, 2)), acked(1, 1)))
+	require.True(t, checkPhantoms(h.Ops(), h.Reads(false)).Violated(), "a gap in what was sent")
+	h = append(h, history.Event{Op: &history.Op{Producer: "p", Topic: topic, Outcome: history.Failed}})
+	require.True(t, checkPhantoms(h.Ops(), h.Reads(false)).Violated())
+}

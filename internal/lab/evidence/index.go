@@ -1,0 +1,226 @@
+package evidence
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/lab/scenario"
+	"observer-patch/internal/upstream/release"
+)
+
+// claims ties each guarantee to the scenario that demonstrates it, and to the prefix of the rule or measurement to
+// quote.
+var claims = []struct{ text, scenario, figure string }{
+	{"`acks=all` does not wait for an observer 100 ms away, but would for a full member", "S22", "acks=all does not wait"},
+	{
+		"A power loss in all in-sync zones does not destroy the observer's copy, " +
+			"and the runbook brings every record back if nobody has written since", "S18", "no acknowledged record is lost",
+	},
+	{"Neither does the replaced disk of the last in-sync broker", "S18-disk", "no acknowledged record is lost"},
+	{"With automatic promotion, writes resume within 2 s after the ISR shrank", "S17", failoverMeasurement},
+	{"Producers do not notice that the observer's zone is cut", "S14", "longest pause of writes after: cut link"},
+	{
+		"An observer that is 30,000 records behind joins the ISR only after it has caught up", "S5",
+		"it is in the ISR only with everything",
+	},
+	{
+		"Reassignments with observers complete, and never remove the last in-sync copy", "S9",
+		"the ISR always has a full member",
+	},
+	{"A rolling upgrade from stock jars and back loses nothing", "S13", "no acknowledged record is lost"},
+	{
+		"After the loss of a region whose records had been replicated, " +
+			"groups resume and transactions end in the region of the observers", "S20",
+		"the group resumes where it had committed",
+	},
+}
+
+// failoverMeasurement names the failover latency measurement.
+const failoverMeasurement = "until writes resumed after the ISR shrank, longest"
+
+// figure returns the first measurement or finding whose name has the given prefix.
+func (r Run) figure(name string) string {
+	for _, m := range r.Outcome.Measurements {
+		if strings.HasPrefix(m.Name, name) {
+			return fmt.Sprintf("%.1f s", m.MS/1000)
+		}
+	}
+	for _, f := range slices.Concat(r.Outcome.Findings, r.Outcome.Preconditions) {
+		if strings.HasPrefix(f.Rule, name) {
+			return f.Detail
+		}
+	}
+	return ""
+}
+
+// describeGenerations returns a paragraph for each generation of the patch that the runs tested.
+func describeGenerations(runs []Run) string {
+	counts := map[int]int{}
+	for _, r := range runs {
+		counts[r.Plan.PatchGeneration()]++
+	}
+	var b strings.Builder
+	for _, g := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(&b, "**%d of %d runs describe generation %d of the broker patch.**", counts[g], len(runs), g)
+		if g < release.Generation {
+			fmt.Fprintf(&b, " The current patch, generation %d, is newer: these runs did not test it.", release.Generation)
+		}
+		b.WriteString("\n\n")
+	}
+	return b.String()
+}
+
+const introduction = `# Evidence
+
+Results of experiments and fault injection on real clusters, with all nodes on one machine. Each run records a
+history of writes, metadata samples and faults, and its verdict is computed from that history alone.
+
+`
+
+const legend = `
+A rule **holds**, is **violated**, or is **not exercised** if the run lacks the situation that it is about.
+A run **fails** if a rule is violated. It is **inconclusive** if a precondition was not met or a rule specific to its
+scenario was not exercised. Every rule is tested with a corrupted history that it must reject.
+
+## Reproducing the results
+
+` + "```sh" + `
+make lab                        # the fault matrix; skips runs stored for the current jars
+make soak                       # random faults; resumes in the same way
+observer-lab run S17 --version 4.1.0
+observer-lab recheck evidence   # recompute every verdict and page, as make test does
+observer-lab events evidence/4.1.0-kraft/S17.events.zst
+observer-lab report evidence    # generate this page and those of the releases
+` + "```\n"
+
+// renderIndex renders the index page. Every figure on it is computed from runs.
+func renderIndex(root string, runs []Run) (string, error) {
+	var b strings.Builder
+	b.WriteString(introduction)
+	if err := writeReports(&b, os.DirFS(root)); err != nil {
+		return "", fmt.Errorf("reports in %s: %w", root, err)
+	}
+	b.WriteString("## Guarantees\n\n" + describeGenerations(runs))
+	if err := writeClaims(&b, runs); err != nil {
+		return "", err
+	}
+	writeSoak(&b, ofScenario(runs, scenario.Soak))
+	b.WriteString("\n## Fault matrix\n\n")
+	writeMatrix(&b, runs)
+	return b.String() + legend, nil
+}
+
+// writeReports links the pages that other generators write, under their own titles, and embeds their plots.
+func writeReports(b *strings.Builder, root fs.FS) error {
+	for _, section := range []struct{ title, pattern string }{
+		{"Experiments", "experiments/*/README.md"}, {"Other reports", "[a-z]*.md"},
+	} {
+		pages, err := fs.Glob(root, section.pattern)
+		if err != nil {
+			return err
+		}
+		if len(pages) > 0 {
+			fmt.Fprintf(b, "## %s\n\n", section.title)
+		}
+		for _, page := range pages {
+			text, err := fs.ReadFile(root, page)
+			if err != nil {
+				return err
+			}
+			title, _, _ := strings.Cut(strings.TrimPrefix(string(text), "# "), "\n")
+			fmt.Fprintf(b, "[%s](%s)\n\n", title, page)
+			plot := path.Join(path.Dir(page), "plot.svg")
+			if _, err := fs.Stat(root, plot); err == nil {
+				fmt.Fprintf(b, "![%s](%s)\n\n", title, plot)
+			}
+		}
+	}
+	return nil
+}
+
+func passed(r Run) bool { return r.Outcome.Verdict == scenario.Pass }
+
+// writeClaims quotes each claim's run of the newest generation and release, unless a run of that generation did not
+// pass.
+func writeClaims(b *strings.Builder, runs []Run) error {
+	b.WriteString("| claim | figure | run | patch generation | date |\n| --- | --- | --- | --- | --- |\n")
+	for _, c := range claims {
+		var r Run
+		for _, next := range ofScenario(runs, c.scenario) {
+			newer := next.Plan.PatchGeneration() - r.Plan.PatchGeneration()
+			if r.Plan.Scenario == "" || newer > 0 || newer == 0 && passed(r) {
+				r = next
+			}
+		}
+		if r.Plan.Scenario == "" {
+			continue
+		}
+		figure := r.figure(c.figure)
+		if !passed(r) {
+			figure = "**not shown: " + r.Outcome.Verdict + "**"
+		} else if figure == "" {
+			return fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", r.Path, c.figure, c.text)
+		}
+		fmt.Fprintf(b, "| %s | %s | [%s on %s](%s) | %d | %.10s |\n", c.text, escapeCell(figure), r.Plan.Scenario,
+			Leg(r.Plan), r.link(), r.Plan.PatchGeneration(), r.Plan.Date)
+	}
+	return nil
+}
+
+// writeSoak totals the soak runs by generation, including those that did not pass.
+func writeSoak(b *strings.Builder, runs []Run) {
+	b.WriteString("\n## Soak\n\nRandom faults against automatic promotion (" + scenario.Soak + "). Recovery is the time " +
+		"from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient ISR. It excludes " +
+		"failure detection.\n\n| patch generation | runs passed | minutes | fault cycles | longest recovery |\n" +
+		"| --- | --- | --- | --- | --- |\n")
+	for g := release.Generation; g > 0; g-- {
+		own := filter(runs, func(r Run) bool { return r.Plan.PatchGeneration() == g })
+		if len(own) == 0 {
+			fmt.Fprintf(b, "| %d | not run | | | |\n", g)
+			continue
+		}
+		seconds, cycles, longest := 0, 0, 0.0
+		for _, r := range own {
+			seconds, cycles = seconds+r.Plan.Seconds, cycles+r.Outcome.Cycles
+			for _, m := range r.Outcome.Measurements {
+				if m.Name == failoverMeasurement {
+					longest = max(longest, m.MS)
+				}
+			}
+		}
+		fmt.Fprintf(b, "| %d | %d of %d | %d | %d | %.1f s |\n",
+			g, len(filter(own, passed)), len(own), seconds/60, cycles, longest/1000)
+	}
+}
+
+// writeMatrix writes the verdicts with a row per scenario and a column per leg.
+func writeMatrix(b *strings.Builder, runs []Run) {
+	plans := map[string]scenario.Plan{}
+	for _, r := range runs {
+		plans[Leg(r.Plan)] = r.Plan
+	}
+	legs := slices.Sorted(maps.Keys(plans))
+	fmt.Fprintf(b, "| scenario | %s |\n| --- |%s\n", strings.Join(legs, " | "), strings.Repeat(" --- |", len(legs)))
+	for _, s := range scenario.All() {
+		fmt.Fprintf(b, "| %s: %s |", s.ID, s.Title)
+		for _, leg := range legs {
+			cell := ""
+			for _, r := range ofScenario(runs, s.ID) {
+				if Leg(r.Plan) == leg {
+					cell += fmt.Sprintf(" [%s](%s)", r.label(), r.link())
+				}
+			}
+			if cell == "" && s.SkipReason != nil && s.SkipReason(s.NewPlan(plans[leg].Release, plans[leg].Mode)) != "" {
+				cell = " not applicable"
+			}
+			b.WriteString(cmp.Or(cell, " not run") + " |")
+		}
+		b.WriteString("\n")
+	}
+}
