@@ -1,0 +1,92 @@
+package experiment
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+const stored = "../../../evidence/experiments"
+
+func eachStored(t *testing.T, test func(*testing.T, Experiment, Data)) {
+	for _, e := range All {
+		t.Run(e.Name, func(t *testing.T) {
+			d, err := e.Load(stored)
+			require.NoError(t, err)
+			test(t, e, d)
+		})
+	}
+}
+
+func TestStoredPagesFollowFromTheirData(t *testing.T) {
+	outputs, err := bundle.ReadOutputs(observerpatch.Data())
+	require.NoError(t, err)
+	eachStored(t, func(t *testing.T, e Experiment, d Data) {
+		report, err := e.Store(t.TempDir(), d)
+		require.NoError(t, err)
+		assert.NoError(t, report.Err())
+		page, err := os.ReadFile(filepath.Join(stored, e.Name, PageFile))
+		require.NoError(t, err)
+		assert.Equal(t, e.page(d), string(page), "regenerate it with 'observer-lab experiment --redraw'")
+		locked := slices.Concat(outputs.Targets[d.Release+"-kraft"], outputs.Targets[d.Release+"-both"])
+		assert.True(t, slices.ContainsFunc(locked, func(o bundle.LockedOutput) bool { return maps.Equal(o.Jars, d.Jars) }),
+			"the run used other jars than those in outputs.lock; run 'make experiment NAME=%s'", e.Name)
+	})
+}
+
+func claimsOf(r Report) []Claim { return slices.Concat(r.Invariants, r.Targets) }
+
+func TestNoClaimHoldsWithoutData(t *testing.T) {
+	for _, e := range All {
+		for _, c := range claimsOf(e.evaluate(Data{})) {
+			assert.False(t, c.Holds, c.Text)
+		}
+	}
+}
+
+// Each claim must fail for some corruption of a single series or digest.
+func TestEveryClaimRejectsBadData(t *testing.T) {
+	eachStored(t, func(t *testing.T, e Experiment, d Data) {
+		rejected := map[int]bool{}
+		evaluate := func() {
+			for i, c := range claimsOf(e.evaluate(d)) {
+				rejected[i] = rejected[i] || !c.Holds
+			}
+		}
+		for name, samples := range d.Samples {
+			for _, wrong := range []float64{0, 1000} {
+				d.Samples[name] = slices.Repeat([]float64{wrong}, len(samples))
+				evaluate()
+			}
+			d.Samples[name] = samples
+		}
+		for name, text := range d.Texts {
+			d.Texts[name] = "wrong"
+			evaluate()
+			d.Texts[name] = text
+		}
+		for i, c := range claimsOf(e.evaluate(d)) {
+			assert.True(t, rejected[i], c.Text)
+		}
+	})
+}
+
+func TestTally(t *testing.T) {
+	d := Data{Samples: map[string][]float64{}}
+	d.tally([]string{"a", "b", "c"}, []string{"a", "a", "c", "a"}, "x")
+	assert.Equal(t, map[string][]float64{"x/expected": {3}, "x/found": {4}, "x/missing": {1}, "x/duplicates": {2}},
+		d.Samples)
+}
+
+func TestLongestGap(t *testing.T) {
+	assert.EqualValues(t, 7, longestGap([]int64{0, 90, 107, 108}, 100), "counts from the fault")
+	assert.EqualValues(t, 50, longestGap([]int64{101, 103, 153, 154}, 100), "an early recovery hides no later outage")
+}
