@@ -125,7 +125,9 @@ func (d Data) describeView(view history.Read, ops []history.Op, label string) {
 func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 func evaluateExactlyOnce(d Data) Report {
-	r := Report{header: table.Row{"replica", "batches", "commits", "aborts", "log digest", "visible records", "view digest"}}
+	r := Report{header: table.Row{
+		"replica", "batches", "commits", "aborts", "log digest", "visible records", "view digest",
+	}}
 	r.chart = chart{
 		unit: "count", series: []string{"batches", "commit markers", "abort markers"},
 		value: func(label, count string) float64 { return d.value(label, count) },

@@ -20,7 +20,9 @@ func (c *Server) compileCached(ctx context.Context, dir string, u Unit) (out Out
 		return c.Compile(ctx, u)
 	}
 	const version = 1 // increment when Compile's output changes for the same unit
-	input, err := json.Marshal([]any{version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), serverSource, stableHashesSource})
+	input, err := json.Marshal([]any{
+		version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), serverSource, stableHashesSource,
+	})
 	if err != nil {
 		return Output{}, err
 	}
