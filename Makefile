@@ -225,7 +225,7 @@ histories:
 upstream-tests:
 	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./internal/lab/patchtest -page $(CURDIR)/evidence/upstream-tests.md
 
-## throughput: what a producer pays; writes evidence/throughput.md. half an hour on a quiet machine (make throughput ARGS="-series 30" tells more)
+## throughput: patched against stock brokers, in half an hour; writes evidence/throughput.md (ARGS="-series 30")
 throughput: build
 	$(TOOL) build --version $(VERSION) --mode kraft --out dist
 	TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -tags throughput -timeout 2h -count 1 -v ./internal/lab/throughput -dist "$(CURDIR)/dist" -release $(VERSION) -page "$(CURDIR)/evidence/throughput.md" $(ARGS)
@@ -247,6 +247,13 @@ examples:
 	packer fmt -check -diff examples/graviton
 	packer validate -syntax-only examples/graviton
 	ansible-playbook --syntax-check -i localhost, examples/graviton/kafka.yml
+
+## cli-reference: regenerate docs/cli.md from the commands' help
+.PHONY: cli-reference
+cli-reference:
+	mkdir -p bin
+	$(GO) run ./ci/gendocs -reference >bin/cli.md
+	mv bin/cli.md docs/cli.md
 
 ## docs: the pages as a site with search, in bin/site; a broken link is an error
 docs:

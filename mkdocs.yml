@@ -13,40 +13,47 @@ theme:
       scheme: default
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
+extra_css: [site.css]
 plugins: [search]
 markdown_extensions: [tables, pymdownx.superfences, pymdownx.highlight]
 validation:
   links: {not_found: warn, anchors: warn, absolute_links: warn, unrecognized_links: warn}
   nav: {omitted_files: warn}
 nav:
-  - Start: README.md
+  - Overview: README.md
   - Quick start: quickstart.md
   - Concepts: concepts.md
-  - Configuration: configuration.md
-  - Compatibility: compatibility.md
+  - Build:
+      - Installing the tool: install-tool.md
+      - Patched jars: build.md
+      - Container images: image.md
+      - Graviton images: graviton.md
+      - Sentinel: internals/sentinel.md
+  - Deploy:
+      - Topologies: topologies.md
+      - Hosts: install.md
+      - Kubernetes and Strimzi: kubernetes.md
+      - Tuning: tuning.md
+      - Upgrading: upgrade.md
   - Operate:
       - Connecting: connecting.md
       - Runbook: runbook.md
+      - Quorum recovery: controllers.md
       - Watching a cluster: watch.md
       - Monitoring: monitoring.md
-      - Lost controllers: controllers.md
-  - Install:
-      - Hosts: install.md
-      - Images: image.md
-      - Graviton images: graviton.md
-      - Kubernetes and Strimzi: kubernetes.md
-      - Upgrade: upgrade.md
-      - Newer releases: build.md
-  - Trust:
-      - The patch: patch.md
-      - Security: security.md
+  - Reference:
+      - CLI: cli.md
+      - Configuration: configuration.md
+      - Compatibility: compatibility.md
+      - Broker patch: patch.md
+      - Security model: security.md
       - Compliance: compliance.md
-  - Questions: faq.md
-  - Maintain:
-      - Architecture: internals/architecture.md
-      - Hooks: internals/hooks.md
-      - Drills: internals/drills.md
-      - Sentinel: internals/sentinel.md
-      - Rebuilding a release: internals/proof-measured.md
-      - Native libraries: internals/natives.md
-      - Defects of Kafka: internals/upstream-defects.md
+      - Original design: original-design.md
+      - FAQ: faq.md
+      - Internals:
+          - Architecture: internals/architecture.md
+          - Hooks: internals/hooks.md
+          - Drills: internals/drills.md
+          - Reproducibility: internals/proof-measured.md
+          - Native libraries: internals/natives.md
+          - Upstream defects: internals/upstream-defects.md

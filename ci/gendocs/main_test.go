@@ -21,3 +21,10 @@ func TestWriteDocs(t *testing.T) {
 		require.Contains(t, strings.ReplaceAll(string(page), `\-`, "-"), text, name)
 	}
 }
+
+func TestReferenceIsCurrent(t *testing.T) {
+	page, err := os.ReadFile("../../docs/cli.md")
+	require.NoError(t, err)
+	require.Contains(t, reference(), "### salvage replay\n")
+	require.Equal(t, reference(), string(page), "docs/cli.md is stale; run 'make cli-reference'")
+}

@@ -30,7 +30,7 @@ const (
 )
 
 // roles is the legend: CSS class and label.
-var roles = [][2]string{{"leader", "leader"}, {"sync", "in sync"}, {"copying", "copies, not in sync"}, {"down", "down"},
+var roles = [][2]string{{"leader", "leader"}, {"sync", "in sync"}, {"copying", "outside the ISR"}, {"down", "down"},
 	{"writes", "writes are acknowledged"}}
 
 func draw(w io.Writer, h history.History) {
