@@ -89,6 +89,9 @@ func check(line string, complete bool) error {
 func TestDocumentedCommandsExist(t *testing.T) {
 	n := 0
 	for _, p := range pages(t) {
+		if p.path == "docs/cli.md" {
+			continue // has synopses; TestHelpWidthAndExamples checks its examples
+		}
 		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
 			for line := range strings.Lines(strings.ReplaceAll(block[1], "\\\n", " ")) {
 				line, _, _ = strings.Cut(strings.TrimSpace(line), "   ") // status explains a command after a gap

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -47,15 +46,11 @@ func writeCommand(page *strings.Builder, cmd *cobra.Command) {
 		return
 	}
 	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
-	fmt.Fprintf(page, "\n### %s\n\n```text\nUsage: %s\n\n%s\n",
-		name, cmd.UseLine(), strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
-	if cmd.HasExample() {
-		fmt.Fprintf(page, "\nExamples:\n%s\n", cmd.Example)
-	}
-	if cmd.HasAvailableLocalFlags() {
-		fmt.Fprintf(page, "\nFlags:\n%s", cmd.LocalFlags().FlagUsagesWrapped(80))
-	}
-	page.WriteString("```\n")
+	var help strings.Builder
+	cmd.SetOut(&help)
+	cmd.HelpFunc()(cmd, nil)
+	text, _, _ := strings.Cut(help.String(), "Global Flags:")
+	fmt.Fprintf(page, "\n### %s\n\n```text\n%s\n```\n", name, strings.TrimSpace(text))
 	for _, sub := range cmd.Commands() {
 		writeCommand(page, sub)
 	}

@@ -61,7 +61,8 @@ func Run(ctx context.Context, opt Options) (err error) {
 		}
 		err = errors.Join(ctx.Err(), os.RemoveAll(dir)) // cancellation supersedes the step's error
 	}()
-	s.printf("Starting Kafka %s: a controller and 4 brokers, each in a zone of its own.", opt.Release)
+	s.printf("Starting Kafka %s: a controller and 4 brokers, each in a separate zone.", opt.Release)
+	s.printf("Failure detection is tuned; with Kafka's defaults, failover takes longer.")
 	quiet := slog.New(slog.DiscardHandler)
 	c, err := cluster.Start(ctx, cluster.Spec{
 		Mode:        p.Mode,
@@ -104,7 +105,7 @@ func (s narrator) run(l *scenario.Lab) {
 	l.Produce("demo", rate, 0)
 	l.AwaitISRWithout(scenario.Observer)
 	l.AwaitWrites()
-	s.printf("Broker 4 is an observer: a full copy that no write waits for.")
+	s.printf("Broker 4 is an observer: acks=all does not wait for it.")
 	s.printState(l)
 
 	l.AwaitISRWithout(scenario.Observer) // on a busy machine, broker 3 may have fallen out of sync during the pause
@@ -113,7 +114,7 @@ func (s narrator) run(l *scenario.Lab) {
 	s.printf("Zones 1 and 2 are lost. 1 replica is in sync, min.insync.replicas is 2.")
 	l.AwaitISRWithout(1, 2)
 	l.AwaitWrites()
-	s.printf("Writes continue after %.1f s: the observer has joined the ISR by itself.", time.Since(killed).Seconds())
+	s.printf("Writes continue after %.1f s: the observer has joined the ISR.", time.Since(killed).Seconds())
 	s.printState(l)
 
 	l.Heal(zones)

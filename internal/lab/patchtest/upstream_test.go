@@ -32,6 +32,7 @@ const pageFormat = `# Upstream's own tests
 
 Written by %s on %s. Upstream's tests of every file that the patch changes run on patched jars
 without observers. A class with a failure also runs on stock jars, where each of its tests must have the same outcome.
+The releases share most of their tests, so the rows do not add up to a number of distinct tests.
 
 | release | module | classes | tests | passed on patched jars | the patch breaks none |
 | --- | --- | --- | --- | --- | --- |

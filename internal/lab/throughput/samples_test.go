@@ -33,7 +33,7 @@ func (p *profile) count(printed []byte, added map[string]bool) {
 // String returns the patch's share of samples and its 95% Clopper-Pearson upper bound.
 func (p profile) String() string {
 	most := distuv.Beta{Alpha: float64(p.patched + 1), Beta: float64(p.samples - p.patched)}.Quantile(0.95)
-	return fmt.Sprintf("%.2f %%, at most %.2f %% (%d of %d looks)", 100*float64(p.patched)/float64(p.samples), 100*most,
+	return fmt.Sprintf("%.2f %%, at most %.2f %% (%d of %d samples)", 100*float64(p.patched)/float64(p.samples), 100*most,
 		p.patched, p.samples)
 }
 
@@ -64,5 +64,5 @@ jdk.ExecutionSample {
 }
 
 func TestProfileUpperBound(t *testing.T) {
-	require.Equal(t, "0.00 %, at most 0.30 % (0 of 1000 looks)", profile{samples: 1000}.String(), "the rule of three")
+	require.Equal(t, "0.00 %, at most 0.30 % (0 of 1000 samples)", profile{samples: 1000}.String(), "the rule of three")
 }

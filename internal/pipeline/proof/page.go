@@ -23,7 +23,7 @@ func (v *Verdict) Page(target string) ([]byte, error) {
 			"rests on the digests\nin versions.lock, not on the next sentence:\n\n- `%s`\n\n",
 			SameCompiler, strings.Join(names, "`\n- `"))
 	}
-	b.WriteString("Compiled without the patch, the same files give the release's classes again. " +
+	b.WriteString("Compiled without the patch, the same files yield identical or equivalent classes. " +
 		"Compiled with the patch, only the entries below\n" +
 		"differ from the release's jars, and each changed method belongs to a change of the patch. " +
 		"Entries for which no change is\nnamed were compiled again together with changed ones, and do the same.\n")
