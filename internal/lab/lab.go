@@ -61,6 +61,8 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 		Mode:        p.Mode,
 		Brokers:     p.Brokers,
 		Controllers: p.Controllers,
+		LogDirs:     p.LogDirs,
+		Migratable:  p.Migrate,
 		Properties:  p.Settings,
 		Java:        opt.Java,
 		Classpath:   opt.Jars.Patched,

@@ -126,7 +126,7 @@ func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
 // for the old session to expire, because a stale registration prevents startup.
 func (c *Cluster) Restart(ctx context.Context, id int32) error {
 	n := c.byID[id]
-	if c.Spec.Mode == release.ZK && len(c.LiveBrokers()) > 0 {
+	if c.Spec.Mode == release.ZK && n.phase != Migrated && len(c.LiveBrokers()) > 0 {
 		err := c.Await(ctx, startTimeout, fmt.Sprintf("the old registration of broker %d is gone", id),
 			func(ctx context.Context) error {
 				for _, other := range c.LiveBrokers() {

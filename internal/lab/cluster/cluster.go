@@ -65,7 +65,7 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 	}
-	nodes := slices.Clone(c.Nodes)
+	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.phase == Migrating })
 	slices.SortStableFunc(nodes, func(a, b *Node) int { return startOrder(a, c.Spec.First) - startOrder(b, c.Spec.First) })
 	for _, n := range nodes {
 		if err := n.Start(); err != nil {

@@ -31,7 +31,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))
 	}
 	switch {
-	case c.Spec.Mode == release.ZK:
+	case c.Spec.Mode == release.ZK && n.IsBroker() && n.phase != Migrated:
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
 		// The default, the session timeout, is too short for JVM startup on a busy machine.
@@ -40,9 +40,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	default:
 		p["node.id"] = fmt.Sprint(n.ID)
 		p["process.roles"] = string(n.role)
-		p["controller.listener.names"] = "CONTROLLER"
-		p["listener.security.protocol.map"] = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"
-		p["controller.quorum.voters"] = c.voters()
+		maps.Copy(p, c.quorumProperties())
 		switch n.role {
 		case roleController:
 			p["listeners"] = "CONTROLLER://" + n.Addr()
@@ -52,6 +50,9 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		default:
 			p["listeners"] = client
 		}
+	}
+	if n.phase == Migrating {
+		maps.Copy(p, c.migrationProperties())
 	}
 	maps.Copy(p, c.securityProperties(n))
 	maps.Copy(p, c.Spec.Properties)
@@ -83,6 +84,15 @@ func (c *Cluster) securityProperties(n *Node) map[string]string {
 	}
 	p["listener.name.plaintext.plain.sasl.jaas.config"] = login + ";"
 	return p
+}
+
+// quorumProperties returns the properties that locate the controller quorum.
+func (c *Cluster) quorumProperties() map[string]string {
+	return map[string]string{
+		"controller.listener.names":      "CONTROLLER",
+		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+		"controller.quorum.voters":       c.voters(),
+	}
 }
 
 // voters returns the value of controller.quorum.voters.

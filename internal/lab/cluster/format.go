@@ -20,14 +20,8 @@ import (
 // their own node and directory IDs.
 func (c *Cluster) format(ctx context.Context) error {
 	first := c.kafkaNodes()[0]
-	args := append(jvmFlags(), "-Xmx128m",
-		"-Dlog4j.configuration=file:"+filepath.Join(first.Dir, "log4j.properties"),
-		"-Dlog4j2.configurationFile="+filepath.Join(first.Dir, "log4j2.properties"),
-		"-cp", strings.Join(first.classpath, string(os.PathListSeparator)),
-		"kafka.tools.StorageTool", "format", "--cluster-id", uuid(), "--config", filepath.Join(first.Dir, "node.properties"))
-	cmd := exec.CommandContext(ctx, first.java, args...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("format storage with upstream's StorageTool: %w\n%s", err, out)
+	if err := first.formatStorage(ctx, uuid()); err != nil {
+		return err
 	}
 	meta, err := os.ReadFile(filepath.Join(first.DataDir(), "meta.properties"))
 	if err != nil {
@@ -45,6 +39,20 @@ func (c *Cluster) format(ctx context.Context) error {
 		if err := formatDirs(append(n.LogDirs(), n.DataDir()), own, boot); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// formatStorage runs StorageTool on the node.
+func (n *Node) formatStorage(ctx context.Context, clusterID string) error {
+	args := append(jvmFlags(), "-Xmx128m",
+		"-Dlog4j.configuration=file:"+filepath.Join(n.Dir, "log4j.properties"),
+		"-Dlog4j2.configurationFile="+filepath.Join(n.Dir, "log4j2.properties"),
+		"-cp", strings.Join(n.classpath, string(os.PathListSeparator)),
+		"kafka.tools.StorageTool", "format", "--cluster-id="+clusterID, "--config", filepath.Join(n.Dir, "node.properties"))
+	cmd := exec.CommandContext(ctx, n.java, args...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("format storage with upstream's StorageTool: %w\n%s", err, out)
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ type Node struct {
 	java       string
 	flags      []string
 	logDirs    int
+	phase      MigrationPhase
 	spawner    *spawner
 
 	mu     sync.Mutex
@@ -70,6 +71,17 @@ func (n *Node) LogDirs() []string {
 		dirs[i] = filepath.Join(n.Dir, fmt.Sprint("logs-", i))
 	}
 	return dirs
+}
+
+// PartitionDir returns the directory of the node's replica of a partition. It fails if no log directory has one.
+func (n *Node) PartitionDir(topic string, partition int32) (string, error) {
+	for _, logDir := range n.LogDirs() {
+		dir := filepath.Join(logDir, fmt.Sprintf("%s-%d", topic, partition))
+		if _, err := os.Stat(dir); err == nil {
+			return dir, nil
+		}
+	}
+	return "", fmt.Errorf("broker %d has no directory for %s-%d", n.ID, topic, partition)
 }
 
 // Start launches the process without waiting for readiness. It fails if the node is already running.

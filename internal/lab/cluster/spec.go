@@ -19,6 +19,8 @@ type Spec struct {
 	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. Zero selects combined
 	// nodes, and is required in ZooKeeper mode.
 	Controllers int
+	// Migratable adds a stopped KRaft controller to a ZooKeeper cluster. See [Cluster.StartMigration].
+	Migratable bool
 	// Voters, if nonzero, limits combined nodes to the first brokers.
 	Voters int
 	// LogDirs, if nonzero, gives each KRaft broker that many log directories, separate from its metadata log.
@@ -99,6 +101,9 @@ func (s Spec) nodes() []*Node {
 	var out []*Node
 	if s.Mode == release.ZK {
 		out = append(out, &Node{ID: ZooKeeperID, role: roleZooKeeper})
+		if s.Migratable {
+			out = append(out, &Node{ID: FirstController, role: roleController, phase: Migrating})
+		}
 	}
 	for i := range s.Controllers {
 		out = append(out, &Node{ID: FirstController + int32(i), role: roleController})

@@ -128,6 +128,22 @@ func ReplaceDisk(nodes ...int32) Fault {
 		}}
 }
 
+// FailLogDir replaces a broker's log directory with a regular file, so that its next checkpoint fails with an I/O error
+// (KIP-112, KIP-858). Healing restarts the broker with the directory restored.
+func FailLogDir(node int32, dir string) Fault {
+	moved := dir + ".failed"
+	return Fault{Name: "log directory failure", Nodes: []int32{node},
+		inject: func(context.Context, *cluster.Cluster, *cluster.Node) error {
+			return errors.Join(os.Rename(dir, moved), os.WriteFile(dir, nil, 0o644))
+		},
+		heal: func(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error {
+			if err := errors.Join(n.Kill(), os.Remove(dir), os.Rename(moved, dir)); err != nil {
+				return err
+			}
+			return restart(ctx, c, n)
+		}}
+}
+
 // Partition drops all packets to and from node, which must be cluster.Spec.Linked.
 func Partition(node int32) Fault {
 	return Fault{Name: "cut link", Nodes: []int32{node},

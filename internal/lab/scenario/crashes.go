@@ -53,10 +53,8 @@ func crashScenarios() []Scenario {
 					lag += e.Mark.Value
 				}
 				o.require("the observer was behind", lag >= 300, "%d records", lag)
-				none, _ := h.Mark("leaderless")
 				printed, _ := h.Mark(check.LossBound)
-				led, all := countSamples(h, p, none.At, printed.At, func(s history.Sample) bool { return s.Leader >= 0 })
-				o.assert("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
+				checkLeaderless(h, p, o, printed.At)
 				o.measureUntil("from the operator's decision until the observer leads", h, p, printed.At, ledByObserver)
 			},
 		},
@@ -163,10 +161,21 @@ func crashScenario(id, title string, broker int32) Scenario {
 	}
 }
 
+// checkLeaderless checks that no leader is elected between the mark "leaderless" and the operator's decision.
+func checkLeaderless(h history.History, p Plan, o *Outcome, decided float64) {
+	none, _ := h.Mark("leaderless")
+	led, all := countSamples(h, p, none.At, decided, func(s history.Sample) bool { return s.Leader >= 0 })
+	o.assert("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
+}
+
+// noImpactLimit is the longest pause of writes, in milliseconds, that is attributed to the machine and not to a fault.
+const noImpactLimit = 3000
+
 // checkNoImpact checks that an observer fault affects neither the ISR nor producers.
 func checkNoImpact(h history.History, p Plan, o *Outcome) {
 	for _, f := range h.Faults("", history.Inject) {
-		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, f.At+15000), 3000)
+		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, f.At+15000),
+			noImpactLimit)
 	}
 	same, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
 		return len(s.ISR) == len(s.Replicas)-1 && s.Leader == s.Replicas[0]

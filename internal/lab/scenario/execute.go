@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"time"
 
 	"observer-patch/internal/lab/cluster"
@@ -79,7 +78,9 @@ func (l *Lab) recordFinalState() {
 			}, l.Rec))
 		}
 		for _, b := range p.Replicas {
-			sum, err := segment.Summarize(filepath.Join(l.Cluster.Node(b).DataDir(), fmt.Sprintf("%s-%d", p.Topic, p.ID)))
+			dir, err := l.Cluster.Node(b).PartitionDir(p.Topic, p.ID)
+			l.must(err)
+			sum, err := segment.Summarize(dir)
 			log := history.ReplicaLog{Broker: b, Topic: p.Topic, Partition: p.ID, Leader: b == p.Leader,
 				Batches: sum.Batches, Bytes: sum.Bytes, SHA256: sum.SHA256, End: sum.End}
 			if err != nil {

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"observer-patch/internal/lab/check"
+	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/fault"
 	"observer-patch/internal/lab/history"
+	"observer-patch/internal/upstream/release"
 )
 
 // Soak is the ID of the scenario with random faults. Its runs differ by Plan.Seed.
@@ -77,12 +79,12 @@ func randomScenarios() []Scenario {
 		Setup: func(p *Plan) {
 			p.Promote, p.Observers = true, []int32{3, 4}
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
-			maps.Copy(p.Settings, map[string]string{
-				"replica.lag.time.max.ms":      "2000",
-				"broker.session.timeout.ms":    "4000",
-				"broker.heartbeat.interval.ms": "500",
-				"zookeeper.session.timeout.ms": "4000",
-			})
+			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
+			if p.Mode == release.KRaft {
+				maps.Copy(p.Settings, cluster.FailoverProfile())
+			} else {
+				p.Settings["zookeeper.session.timeout.ms"] = "4000"
+			}
 		},
 		Run: func(l *Lab) {
 			l.Produce("load", 20, 0) // a light load allows more cycles

@@ -97,6 +97,20 @@ var corruptions = map[string]corruption{
 		}
 	}),
 
+	// Sites, migration, log directories and scale.
+	"each site was lost": dropFaults,
+	"promotion works in": samples(func(p *history.Partition) { p.ISR = []int32{1, 2, 3} }),
+	"replicas were offline": events(func(e history.Event) {
+		if e.View != nil {
+			e.View.Brokers = []int32{2, 3}
+		}
+	}),
+	"every ISR is": samples(func(p *history.Partition) {
+		if p.ID == 2999 {
+			allInSync(p)
+		}
+	}),
+
 	// Data loss and regions.
 	"another broker led before": dropMarks("recovery"),
 	"the new leader had lost":   samples(ledBy(scenario.Observer)),

@@ -57,6 +57,10 @@ type Plan struct {
 	TextFile    bool `json:"text_file,omitempty"`
 	Brokers     int  `json:"brokers"`
 	Controllers int  `json:"controllers"`
+	// LogDirs is the number of log directories per broker, or 0 for one that also holds the metadata log.
+	LogDirs int `json:"log_dirs,omitempty"`
+	// Migrate prepares a KRaft controller for a ZooKeeper cluster.
+	Migrate bool `json:"migrate,omitempty"`
 	// Linked is the broker subject to network faults, or 0.
 	Linked int32 `json:"linked,omitempty"`
 	// Stock lists the nodes that start unpatched.
@@ -133,7 +137,8 @@ func ids(first int32, n int) []int32 {
 // All returns every scenario, ordered by number.
 func All() []Scenario {
 	all := slices.Concat(crashScenarios(), changeScenarios(), promotionScenarios(), dataLossScenarios(),
-		upgradeScenarios(), randomScenarios(), regionScenarios())
+		upgradeScenarios(), randomScenarios(), regionScenarios(),
+		[]Scenario{twoSitesScenario(), migrationScenario(), logDirScenario(), scaleScenario()})
 	slices.SortStableFunc(all, func(a, b Scenario) int { return a.row() - b.row() })
 	return all
 }
