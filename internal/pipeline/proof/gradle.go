@@ -21,7 +21,7 @@ const maxListed = 20
 // Classes of patched files must be byte-identical. All other Scala classes, into which scalac may have inlined
 // patched code, must be equivalent to the release's: its optimizer does not number local variables reproducibly.
 // Equivalence also suffices for patched files on scalac 2.12, whose debug tables for inlined code depend on
-// whether the callee was read from a jar, and for the Scala files of a module that was compiled as a whole.
+// whether the callee was read from a jar, and for the Scala files that extra patches touch or affect.
 //
 // Classes of unpatched Java files are not compared: their bytes depend on the version of javac, and the jars keep
 // the release's.
@@ -48,7 +48,8 @@ func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (com
 				continue // upstream's build relocates only when it packs the jar
 			}
 			compared++
-			exact := isPatched && (!scala212 && !module.Whole || !isScala(shipped[entry]))
+			extra := module.Extra[module.SourceOf(entry, shipped[entry]).Path] != nil
+			exact := isPatched && (!scala212 && !extra || !isScala(shipped[entry]))
 			switch {
 			case built[entry] == nil:
 				problems = append(problems, entry+" is missing from Gradle's output")

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/maven/maventest"
@@ -28,9 +29,9 @@ func TestCompareGradle(t *testing.T) {
 	}
 
 	for name, tc := range map[string]struct {
-		entry           string
-		attributeClass  []byte
-		requireAbstract string
+		entry   string
+		class   []byte
+		problem string
 	}{
 		"identical":                        {patched, released[patched], ""},
 		"debug information, patched class": {patched, edit(patched, "\x00\x04this", "\x00\x04that"), "differs"},
@@ -41,21 +42,27 @@ func TestCompareGradle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			built := maps.Clone(released)
-			if built[tc.entry] = tc.attributeClass; tc.attributeClass == nil {
+			if built[tc.entry] = tc.class; tc.class == nil {
 				delete(built, tc.entry)
 			}
 			direct := module(map[string][]byte{patched: released[patched]})
 			compared, err := CompareGradle(direct, module(built), map[string]string{"core": core})
-			if tc.requireAbstract == "" {
+			if tc.problem == "" {
 				require.NoError(t, err)
 				assert.Greater(t, compared, 400)
 				return
 			}
-			assert.ErrorContains(t, err, tc.entry+" "+tc.requireAbstract)
+			assert.ErrorContains(t, err, tc.entry+" "+tc.problem)
 
 			direct[0].Patched.Toolchain.Scalac = "2.12.18"
 			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})
 			assert.Equal(t, strings.HasPrefix(name, "debug information"), err == nil, "with Scala 2.12: %v", err)
+
+			const path = "core/src/main/scala/kafka/cluster/Partition.scala"
+			direct = module(direct[0].Patched.Classes)
+			direct[0].Files, direct[0].Extra = []patch.File{{Path: path}}, map[string][]string{path: {"fix.diff"}}
+			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})
+			assert.Equal(t, strings.HasPrefix(name, "debug information"), err == nil, "with an extra patch: %v", err)
 		})
 	}
 }
