@@ -230,11 +230,9 @@ throughput: build
 	$(TOOL) build --version $(VERSION) --mode kraft --out dist
 	TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -tags throughput -timeout 2h -count 1 -v ./internal/lab/throughput -dist "$(CURDIR)/dist" -release $(VERSION) -page "$(CURDIR)/evidence/throughput.md" $(ARGS)
 
-## mutation: leave out one hook after the other; for each, some test must fail
+## mutation: break each hook in turn, and require that a test fails; resumes from bin/mutations; writes evidence/mutation.md
 mutation:
-	rm -rf bin/mutations
-	$(GO) test -tags mutation -timeout 3h -count 1 -v -run Mutants ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations"
-	{ printf '# Every hook left out in turn\n\nMade by `make mutation`. A row is a hook that was left out, and the tests that failed then; with every hook they pass. Nothing compiles without our own files and the hooks isr, isr-eviction, lag, gauges, salvage, truncation-guard, config-type and controller-config. Real clusters judge the others (make lab).\n\n| hook | release | failed without it | when (UTC) |\n| --- | --- | --- | --- |\n'; cat bin/mutations/*.row; } >evidence/mutation.md
+	$(GO) test -tags mutation -timeout 3h -count 1 -v -run HookMutants ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations" -mutation-page "$(CURDIR)/evidence/mutation.md" $(ARGS)
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
 arm64: jars binary-arm64

@@ -38,7 +38,7 @@ func pinned(group, artifact, version, sha256 string, size int64) release.LockedA
 // Prints a Markdown table. Fails if a check is too slow, or slows down with the number of overrides.
 func TestObserverCheckSpeed(t *testing.T) {
 	const maxNanos, maxGrowth = 50.0, 2.0 // the factor allows for noise between JVMs
-	h := newCoreHarness(t.Context(), t, "4.1.0", "")
+	h := newCoreHarness(t.Context(), t, brokerRelease)
 	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
 		h.classPath = append(h.classPath, a.Path)
 	}

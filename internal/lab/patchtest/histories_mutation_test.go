@@ -10,6 +10,9 @@ import (
 
 // Omitting a controller hook, or the model of a broker hook, must violate the invariant that the hook enforces.
 func TestRandomHistoriesKillMutants(t *testing.T) {
+	unmutated := newMetadataHarness(t.Context(), t, "4.1.0", "")
+	unmutated.compileHistories(t.Context(), t)
+	baseline, _ := unmutated.runHistories(t.Context(), t, "random", "1", "6000", "all", "")
 	for _, l := range []struct{ controllerHook, brokerHook, rule string }{
 		{controllerHook: "leader", rule: "OBSERVER_PREFERRED"},
 		{controllerHook: "leader-unclean", rule: "OBSERVER_ELECTED"},
@@ -25,8 +28,12 @@ func TestRandomHistoriesKillMutants(t *testing.T) {
 		{brokerHook: "LATCH", rule: "OBSERVER_CUT"},
 	} {
 		t.Run(l.controllerHook+l.brokerHook, func(t *testing.T) {
-			h := newMetadataHarness(t.Context(), t, "4.1.0", l.controllerHook)
-			h.compileHistories(t.Context(), t)
+			require.NotContains(t, baseline, "\n"+l.rule+" in ", "violated without a mutation")
+			h := unmutated
+			if l.controllerHook != "" {
+				h = newMetadataHarness(t.Context(), t, "4.1.0", l.controllerHook)
+				h.compileHistories(t.Context(), t)
+			}
 			report, _ := h.runHistories(t.Context(), t, "random", "1", "6000", "all", l.brokerHook)
 			t.Log(report)
 			require.Contains(t, report, "\n"+l.rule+" in ")

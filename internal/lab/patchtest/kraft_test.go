@@ -81,7 +81,9 @@ func newMetadataHarness(ctx context.Context, t *testing.T, version, without stri
 	}
 
 	plan, _ := planOf(ctx, t, version)
-	omitHook(t, plan, without)
+	if without != "" {
+		plan.Tree.Files = mutant{hook: without}.apply(t, plan)
+	}
 	var files []string
 	for _, f := range plan.Tree.Files {
 		if name, ok := strings.CutPrefix(f.Path, metadataSources); ok {

@@ -14,25 +14,35 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 import kafka.cluster.AbstractPartitionTest;
 import kafka.server.FailedPartitions;
+import kafka.server.HostedPartition;
 import kafka.server.KafkaConfig;
 import kafka.server.OffsetTruncationState;
 import kafka.server.ReplicaFetcherThread;
 import kafka.server.ReplicaManager;
+import kafka.server.ReplicaQuota;
+import kafka.server.builders.ReplicaManagerBuilder;
 
+import com.yammer.metrics.core.Gauge;
+
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
+import org.apache.kafka.common.replica.ClientMetadata.DefaultClientMetadata;
+import org.apache.kafka.common.replica.RackAwareReplicaSelector;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.server.LeaderEndPoint;
+import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
 import org.apache.kafka.storage.internals.log.LogConfig;
@@ -348,6 +358,87 @@ public class PartitionTest extends AbstractPartitionTest {
         fetch(104);
         time().sleep(500);
         assertEquals(List.of(0L, 0L), List.of(partition().lagRecords(104), partition().lagMs(104)));
+    }
+
+    /** Runs a test with a replica manager that hosts the partition. */
+    private void withReplicaManager(Consumer<ReplicaManager> test) {
+        KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", LEADER,
+            "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER",
+            "replica.selector.class", RackAwareReplicaSelector.class.getName()));
+        ReplicaManager replicas = new ReplicaManagerBuilder().setConfig(config).setLogManager(logManager())
+            .setMetadataCache(metadataCache()).setLogDirFailureChannel(mock()).setQuotaManagers(mock())
+            .setAlterPartitionManager(alterPartitionManager()).setScheduler(mock()).build();
+        try {
+            replicas.allPartitions().put(topicPartition(), new HostedPartition.Online(partition()));
+            test.accept(replicas);
+        } finally {
+            replicas.shutdown(false);
+        }
+    }
+
+    @Test
+    public void consumersMayFetchFromACaughtUpObserver() {
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        when(metadataCache().getPartitionReplicaEndpoints(any(), any()))
+            .thenReturn(Map.of(104, new Node(104, "localhost", 9092, "remote")));
+        var client = new DefaultClientMetadata("remote", "consumer", null, null, "PLAINTEXT");
+        withReplicaManager(replicas -> {
+            fetch(104);
+            assertEquals(Option.apply(104), replicas.findPreferredReadReplica(partition(), client, -1, 0, 0));
+            time().sleep(60_000);
+            assertEquals(Option.empty(), replicas.findPreferredReadReplica(partition(), client, -1, 0, 0));
+        });
+    }
+
+    @Test
+    public void onlyALaggingObserverIsThrottled() {
+        lead(List.of(LEADER, 102, 103, 104), List.of(), List.of(), LEADER, 102);
+        ReplicaQuota quota = mock();
+        when(quota.isThrottled(any())).thenReturn(true);
+        when(quota.isQuotaExceeded()).thenReturn(true);
+        withReplicaManager(replicas -> {
+            fetch(104);
+            append();
+            assertTrue(replicas.shouldLeaderThrottle(quota, partition(), 103), "a full replica outside the ISR");
+            assertFalse(replicas.shouldLeaderThrottle(quota, partition(), 104));
+            time().sleep(60_000);
+            assertTrue(replicas.shouldLeaderThrottle(quota, partition(), 104));
+        });
+    }
+
+    /** Returns the Observer* gauges, without that prefix. */
+    private static Map<String, Integer> gauges() {
+        Map<String, Integer> values = new HashMap<>();
+        KafkaYammerMetrics.defaultRegistry().allMetrics().forEach((name, metric) -> {
+            if (name.getName().startsWith("Observer") && metric instanceof Gauge<?> gauge) {
+                values.put(name.getName().substring("Observer".length()), ((Number) gauge.value()).intValue());
+            }
+        });
+        return values;
+    }
+
+    @Test
+    public void gaugesReportTheObservers() {
+        configure(Map.of("observer.broker.ids", "104,105,106"));
+        lead(List.of(LEADER, 102, 104, 105, 106), List.of(), List.of(), LEADER, 104);
+        time().sleep(60_000);
+        fetch(104);
+        fetch(105);
+        fetch(106, 3, 0);
+        withReplicaManager(replicas -> assertEquals(Map.of("Count", 3, "InIsrCount", 1, "CaughtUpCount", 2,
+            "MaxLagRecords", 7, "MaxLagMs", 60_000, "DivergedCount", 0, "SavedBytes", 0, "PatchGeneration", 2),
+            gauges()));
+        assertEquals(Map.of(), gauges(), "removed on shutdown");
+    }
+
+    @Test
+    public void gaugesReportADivergedLog() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+        withReplicaManager(replicas -> {
+            assertEquals(1, gauges().get("DivergedCount"));
+            assertEquals((int) savedBytes(), gauges().get("SavedBytes"));
+        });
     }
 
     @Test
