@@ -100,13 +100,18 @@ func (p Properties) errorf(key, format string, args ...any) error {
 }
 
 // Redact shortens a value for an error message. A stray backslash appends the next line of a properties file to a
-// value, so whatever follows a separator may be a password.
+// value, so whatever follows a separator may be a password. A very long word may be a store in Base64, in place of
+// its path.
 func Redact(value string) string {
+	const maxShown = 300
 	end := strings.IndexAny(value+"=", "= \t\n")
 	for _, secret := range []string{".password:", ".secret:", ".passphrase:"} {
 		if i := strings.Index(value[:end], secret); i >= 0 {
 			end = i
 		}
+	}
+	if end > maxShown {
+		end = 0
 	}
 	if end == len(value) {
 		return value

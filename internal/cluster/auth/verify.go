@@ -3,6 +3,7 @@ package auth
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
 	"fmt"
@@ -26,31 +27,76 @@ func (v verifier) verify(state tls.ConnectionState, host string) error {
 	if err != nil {
 		return err
 	}
-	if len(chains[0]) > 1 && !allowsServerUse(leaf, state.CipherSuite) { // Java exempts a directly trusted certificate
-		return errors.New("the certificate's key usage does not allow TLS server authentication")
+	for _, chain := range chains {
+		if err = verifyExtensions(chain, state.CipherSuite); err == nil && !v.skipHostname {
+			err = verifyHostname(chain, host)
+		}
+		if err == nil {
+			break
+		}
 	}
-	if v.skipHostname {
-		return nil
-	}
-	return verifyHostname(chains[0], host)
+	return err
 }
 
-// allowsServerUse checks the extensions that sun.security.validator.EndEntityChecker enforces and crypto/x509 ignores.
-func allowsServerUse(leaf *x509.Certificate, cipherSuite uint16) bool {
-	const netscapeCertType, serverBit = "2.16.840.1.113730.1.1", 1
-	for _, extension := range leaf.Extensions {
-		if extension.Id.String() == netscapeCertType {
-			var types asn1.BitString
-			if _, err := asn1.Unmarshal(extension.Value, &types); err != nil || types.At(serverBit) == 0 {
-				return false
+const (
+	oidKeyUsage         = "2.5.29.15"
+	oidNameConstraints  = "2.5.29.30"
+	oidCRLDistribution  = "2.5.29.31"
+	oidExtKeyUsage      = "2.5.29.37"
+	oidNetscapeCertType = "2.16.840.1.113730.1.1"
+)
+
+// verifyExtensions checks what the JDK enforces and crypto/x509 ignores. As in Java, the trust anchor is exempt.
+func verifyExtensions(chain []*x509.Certificate, cipherSuite uint16) error {
+	for i, cert := range chain[:len(chain)-1] {
+		for _, extension := range cert.Extensions {
+			switch oid := extension.Id.String(); {
+			case i == 0 && !allowsServerUse(cert, extension, cipherSuite):
+				return errors.New("the certificate's key usage does not allow TLS server authentication")
+			case i > 0 && oid == oidKeyUsage && cert.KeyUsage&x509.KeyUsageCertSign == 0:
+				return fmt.Errorf("the key usage of %q does not allow signing certificates", cert.Subject)
+			case i > 0 && oid == oidNameConstraints && constrainsSubjects(extension):
+				return fmt.Errorf("%q has directory name constraints, which are not supported; "+
+					"add it to the trust store to trust it without them", cert.Subject)
+			case oid == oidCRLDistribution && extension.Critical:
+				return fmt.Errorf("%q requires revocation checks, which are not supported", cert.Subject)
 			}
 		}
 	}
-	usage := x509.KeyUsageDigitalSignature
-	if strings.HasPrefix(tls.CipherSuiteName(cipherSuite), "TLS_RSA_") {
-		usage = x509.KeyUsageKeyEncipherment
+	return nil
+}
+
+// allowsServerUse follows sun.security.validator.EndEntityChecker, for which an empty extension allows nothing.
+func allowsServerUse(leaf *x509.Certificate, extension pkix.Extension, cipherSuite uint16) bool {
+	switch extension.Id.String() {
+	case oidNetscapeCertType:
+		const serverBit = 1
+		var types asn1.BitString
+		_, err := asn1.Unmarshal(extension.Value, &types)
+		return err == nil && types.At(serverBit) != 0
+	case oidExtKeyUsage:
+		return len(leaf.ExtKeyUsage) > 0 // crypto/x509 has checked the values
+	case oidKeyUsage:
+		if strings.HasPrefix(tls.CipherSuiteName(cipherSuite), "TLS_RSA_") {
+			return leaf.KeyUsage&x509.KeyUsageKeyEncipherment != 0
+		}
+		return leaf.KeyUsage&x509.KeyUsageDigitalSignature != 0
 	}
-	return leaf.KeyUsage == 0 || leaf.KeyUsage&usage != 0
+	return true
+}
+
+// constrainsSubjects reports whether name constraints (RFC 5280, section 4.2.1.10) include a directory name.
+// crypto/x509 ignores those unless the extension is critical.
+func constrainsSubjects(extension pkix.Extension) bool {
+	const directoryName = 4
+	type subtree struct{ Base asn1.RawValue }
+	var constraints struct {
+		Permitted []subtree `asn1:"optional,tag:0"`
+		Excluded  []subtree `asn1:"optional,tag:1"`
+	}
+	_, err := asn1.Unmarshal(extension.Value, &constraints)
+	return err != nil || slices.ContainsFunc(slices.Concat(constraints.Permitted, constraints.Excluded),
+		func(s subtree) bool { return s.Base.Tag == directoryName })
 }
 
 // verifyHostname follows sun.security.util.HostnameChecker: an IP address must be a subject alternative name, and the
@@ -86,7 +132,7 @@ func matchesHost(pattern, host string) bool {
 	label, domain, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(host, ".")), ".")
 	prefix, suffix, wildcard := strings.Cut(patternLabel, "*")
 	if !wildcard || domain == "" {
-		return label == patternLabel && domain == patternDomain
+		return label != "" && label == patternLabel && domain == patternDomain
 	}
 	rest, found := strings.CutPrefix(label, prefix)
 	return found && domain == patternDomain && strings.HasSuffix(rest, suffix)

@@ -14,4 +14,5 @@ func TestMatchesHost(t *testing.T) {
 	} {
 		assert.Equal(t, want, matchesHost(pattern, "kafka-1.example.com"), pattern)
 	}
+	assert.False(t, matchesHost("", ""), "a certificate without names, for the address :9092")
 }

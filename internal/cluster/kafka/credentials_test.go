@@ -93,6 +93,22 @@ func issueCertificates(t *testing.T) (servers []string) {
 	server("key_usage", "ca", &cert{DNSNames: localhost, KeyUsage: x509.KeyUsageKeyEncipherment})
 	netscapeClient := pkix.Extension{Id: []int{2, 16, 840, 1, 113730, 1, 1}, Value: []byte{3, 2, 7, 0x80}}
 	server("netscape", "ca", &cert{DNSNames: localhost, ExtraExtensions: []pkix.Extension{netscapeClient}})
+	extension := func(id int, critical bool, der string) []pkix.Extension {
+		return []pkix.Extension{{Id: []int{2, 5, 29, id}, Critical: critical, Value: []byte(der)}}
+	}
+	noUsage, noPurpose := extension(15, false, "\x03\x02\x07\x00"), extension(37, false, "\x30\x00")
+	criticalCRL := extension(31, true, "\x30\x10\x30\x0e\xa0\x0c\xa0\x0a\x86\x08http://a")
+	onlyOrganizationX := extension(30, false,
+		"\x30\x14\xa0\x12\x30\x10\xa4\x0e\x30\x0c\x31\x0a\x30\x08\x06\x03\x55\x04\x0a\x13\x01X")
+	issue("unusable", "ca", &cert{IsCA: true, ExtraExtensions: noUsage})
+	issue("department", "ca", &cert{IsCA: true, ExtraExtensions: onlyOrganizationX})
+	issue("local", "ca", &cert{IsCA: true, PermittedDNSDomains: localhost})
+	server("no_usage", "ca", &cert{DNSNames: localhost, ExtraExtensions: noUsage})
+	server("no_purpose", "ca", &cert{DNSNames: localhost, ExtraExtensions: noPurpose})
+	server("critical_crl", "ca", &cert{DNSNames: localhost, ExtraExtensions: criticalCRL})
+	server("issuer_usage", "unusable", &cert{DNSNames: localhost})
+	server("foreign_subject", "department", &cert{DNSNames: localhost})
+	server("permitted", "local", &cert{DNSNames: localhost})
 	return servers
 }
 

@@ -11,9 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
-	"golang.org/x/text/encoding/charmap"
 )
 
 var (
@@ -85,54 +82,6 @@ func (s *Store) KeyPairs(password string) ([]tls.Certificate, error) {
 		pairs = append(pairs, tls.Certificate{Certificate: entry.chain, PrivateKey: key, Leaf: leaf})
 	}
 	return pairs, nil
-}
-
-func parseJKS(data []byte, password *string) (*Store, error) {
-	body, digest := data[:len(data)-sha1.Size], data[len(data)-sha1.Size:]
-	if password != nil && !bytes.Equal(digest, jksDigest(body, *password)) {
-		return nil, errPassword
-	}
-	// The library cannot skip the integrity check, so it reads a copy that is sealed with the empty password.
-	body = slices.Concat(jksMagic, body[len(jksMagic):])
-	file := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
-	if file.Load(bytes.NewReader(slices.Concat(body, jksDigest(body, ""))), nil) != nil {
-		return nil, errFormat
-	}
-	store := &Store{}
-	for _, alias := range file.Aliases() {
-		if entry, err := file.GetTrustedCertificateEntry(alias); err == nil {
-			store.trusted = append(store.trusted, entry.Certificate.Content)
-			continue
-		}
-		chain, err := file.GetPrivateKeyEntryCertificateChain(alias)
-		if err != nil || len(chain) == 0 {
-			return nil, errFormat
-		}
-		key := keyEntry{decrypt: func(password string) (crypto.PrivateKey, error) {
-			if bytes.HasPrefix(data, jceksMagic) {
-				return nil, errors.New("JCEKS keys are not supported; convert the store with 'keytool -importkeystore'")
-			}
-			latin1, err := charmap.ISO8859_1.NewEncoder().Bytes([]byte(password))
-			if err != nil {
-				return nil, errors.New("JKS key passwords must be in ISO 8859-1; change it with 'keytool -keypasswd'")
-			}
-			entry, err := file.GetPrivateKeyEntry(alias, latin1)
-			if err != nil {
-				return nil, errPassword
-			}
-			return parseKey(entry.PrivateKey)
-		}}
-		for _, cert := range chain {
-			key.chain = append(key.chain, cert.Content)
-		}
-		store.keys = append(store.keys, key)
-	}
-	return store, nil
-}
-
-func jksDigest(body []byte, password string) []byte {
-	sum := sha1.Sum(slices.Concat(utf16BE(password), []byte("Mighty Aphrodite"), body))
-	return sum[:]
 }
 
 func parseKey(der []byte) (crypto.PrivateKey, error) {
