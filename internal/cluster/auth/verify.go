@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/net/publicsuffix"
 )
 
 // verifier checks a server's certificate as the JDK's X509TrustManager does.
@@ -29,7 +32,7 @@ func (v verifier) verify(state tls.ConnectionState, host string) error {
 	}
 	for _, chain := range chains {
 		if err = verifyExtensions(chain, state.CipherSuite); err == nil && !v.skipHostname {
-			err = verifyHostname(chain, host)
+			err = v.verifyHostname(chain, host)
 		}
 		if err == nil {
 			break
@@ -101,10 +104,16 @@ func constrainsSubjects(extension pkix.Extension) bool {
 
 // verifyHostname follows sun.security.util.HostnameChecker: an IP address must be a subject alternative name, and the
 // common name counts only in a certificate without DNS names.
-func verifyHostname(chain []*x509.Certificate, host string) error {
+func (v verifier) verifyHostname(chain []*x509.Certificate, host string) error {
 	leaf := chain[0]
 	if _, err := netip.ParseAddr(host); err == nil {
 		return leaf.VerifyHostname(host)
+	}
+	if !dnsName.MatchString(host) {
+		return fmt.Errorf("%q is not a valid host name for TLS; use one of only letters, digits, hyphens and dots", host)
+	}
+	if v.hasPublicWildcard(chain) {
+		return errors.New("the certificate has a wildcard for a public suffix, such as *.com; reissue it")
 	}
 	names := leaf.DNSNames
 	// crypto/x509 does not apply name constraints to the common name, so the fallback would bypass them.
@@ -121,6 +130,22 @@ func verifyHostname(chain []*x509.Certificate, host string) error {
 		return fmt.Errorf("the certificate is valid for %q, not %s", names, host)
 	}
 	return nil
+}
+
+// dnsName matches the host names of RFC 1123, which javax.net.ssl.SNIHostName requires.
+var dnsName = regexp.MustCompile(`^([[:alnum:]]([[:alnum:]-]*[[:alnum:]])?(\.|$))+$`)
+
+// hasPublicWildcard reports whether a public CA has issued a wildcard for an ICANN suffix. Private CAs may do so.
+func (v verifier) hasPublicWildcard(chain []*x509.Certificate) bool {
+	if !slices.ContainsFunc(append([]string{chain[0].Subject.CommonName}, chain[0].DNSNames...), func(name string) bool {
+		label, domain, _ := strings.Cut(strings.ToLower(name), ".")
+		suffix, icann := publicsuffix.PublicSuffix(domain)
+		return strings.Contains(label, "*") && icann && suffix == domain
+	}) {
+		return false
+	}
+	_, err := chain[len(chain)-1].Verify(x509.VerifyOptions{}) // against the operating system's roots
+	return v.roots == nil || err == nil
 }
 
 // matchesHost allows one wildcard within the first of several labels, as in kafka-*.example.com.

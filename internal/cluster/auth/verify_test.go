@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"crypto/x509"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,4 +16,23 @@ func TestMatchesHost(t *testing.T) {
 		assert.Equal(t, want, matchesHost(pattern, "kafka-1.example.com"), pattern)
 	}
 	assert.False(t, matchesHost("", ""), "a certificate without names, for the address :9092")
+}
+
+func TestVerifyHostname(t *testing.T) {
+	public, private := verifier{}, verifier{roots: x509.NewCertPool()}
+	for _, tc := range []struct {
+		verifier
+		name, host string
+		valid      bool
+	}{
+		{private, "kafka-1", "kafka-1", true},
+		{private, "kafka_1", "kafka_1", false},
+		{private, "*.example.com", "-a.example.com", false},
+		{private, "*.prod", "kafka.prod", true},
+		{public, "*.example.com", "kafka.example.com.", true},
+		{public, "*.co.uk", "kafka.co.uk", false},
+	} {
+		err := tc.verifyHostname([]*x509.Certificate{{DNSNames: []string{tc.name}}}, tc.host)
+		assert.Equal(t, tc.valid, err == nil, "%s for %s: %v", tc.name, tc.host, err)
+	}
 }
