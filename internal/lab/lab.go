@@ -36,6 +36,8 @@ type Options struct {
 	// Next holds the jars of Plan.Next, for upgrade scenarios.
 	Next Jars
 	Java string
+	// JVMFlags are added to the command line of every node.
+	JVMFlags []string
 	// Out is the root directory for evidence.
 	Out string
 	// Keep retains the cluster's files even if the run passes.
@@ -65,6 +67,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 		Migratable:  p.Migrate,
 		Properties:  p.Settings,
 		Java:        opt.Java,
+		JVMFlags:    opt.JVMFlags,
 		Classpath:   opt.Jars.Patched,
 		Jars:        map[string][]string{scenario.Stock: opt.Jars.Stock, scenario.Next: opt.Next.Patched},
 		NodeJars:    map[int32]string{},

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/lab/cluster"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/scenario"
 	"observer-patch/internal/upstream"
@@ -32,8 +34,9 @@ type Runner struct {
 	NextScala string // Scala version of the release that upgrade scenarios move to; empty for its default
 	Keep      bool   // keep a cluster's files even if its run passed
 	Resume    bool   // report the stored verdict of a run with the same jars and settings, instead of repeating it
-	Seed      uint64 // seed of random faults; 0 picks one per run
-	Seconds   int    // duration of random faults
+	Seed      uint64 // first seed of random faults; 0 picks one
+	Seeds     int    // number of runs with random faults, with consecutive seeds; 0 means 1
+	Seconds   int    // duration of random faults, per run
 }
 
 // NotApplicable is the verdict of a scenario that does not apply to a release or mode.
@@ -56,25 +59,22 @@ func (r *Runner) RunAll(
 	ctx context.Context, targets []release.Target, scenarios []scenario.Scenario,
 ) ([]Summary, error) {
 	var summaries []Summary
-	failed := 0
 	for _, t := range targets {
 		modes := []release.Mode{t.Mode}
 		if t.Mode == release.Both {
 			modes = []release.Mode{release.ZK, release.KRaft}
 		}
 		for _, mode := range modes {
-			for _, s := range scenarios {
-				sum, err := r.runOne(ctx, t, mode, s)
-				if err != nil {
-					return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, t.Release, mode, err)
-				}
-				r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
-					sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
-				summaries = append(summaries, sum)
-				if sum.Verdict != scenario.Pass && sum.Verdict != NotApplicable {
-					failed++
-				}
+			done, err := r.runLeg(ctx, &leg{target: t, mode: mode}, scenarios)
+			if summaries = append(summaries, done...); err != nil {
+				return summaries, err
 			}
+		}
+	}
+	failed := 0
+	for _, sum := range summaries {
+		if sum.Verdict != scenario.Pass && sum.Verdict != NotApplicable {
+			failed++
 		}
 	}
 	if failed > 0 {
@@ -83,25 +83,52 @@ func (r *Runner) RunAll(
 	return summaries, nil
 }
 
-func (r *Runner) runOne(
-	ctx context.Context, t release.Target, mode release.Mode, s scenario.Scenario,
-) (Summary, error) {
+// leg is a column of the fault matrix. Its runs share a class data archive, which the first one creates in dir.
+type leg struct {
+	target   release.Target
+	mode     release.Mode
+	dir      string
+	jvmFlags []string
+}
+
+func (r *Runner) runLeg(ctx context.Context, l *leg, scenarios []scenario.Scenario) (summaries []Summary, err error) {
+	if l.dir, err = os.MkdirTemp("", "observer-patch-archive-"); err != nil {
+		return nil, fmt.Errorf("directory for a class data archive: %w", err)
+	}
+	defer os.RemoveAll(l.dir)
+	firstSeed := cmp.Or(r.Seed, 1+rand.Uint64N(1<<32))
+	for _, s := range scenarios {
+		runs := 1
+		if s.ID == scenario.Soak {
+			runs = max(r.Seeds, 1)
+		}
+		for i := range uint64(runs) {
+			sum, err := r.runOne(ctx, l, s, firstSeed+i)
+			if err != nil {
+				return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, l.target.Release, l.mode, err)
+			}
+			r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
+				sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
+			summaries = append(summaries, sum)
+		}
+	}
+	return summaries, nil
+}
+
+func (r *Runner) runOne(ctx context.Context, l *leg, s scenario.Scenario, seed uint64) (Summary, error) {
 	start := time.Now()
-	p := s.NewPlan(t.Release.String(), mode)
-	sum := Summary{Leg: evidence.Leg(p), Scenario: s.ID}
+	p := s.NewPlan(l.target.Release.String(), l.mode)
+	p.Machine, p.Commit, p.Seed, p.Seconds = DescribeHost(), r.Version, seed, r.Seconds
+	sum := Summary{Leg: evidence.Leg(p), Scenario: evidence.Name(p)}
 	if s.SkipReason != nil {
 		if sum.Reason = s.SkipReason(p); sum.Reason != "" {
 			sum.Verdict = NotApplicable
 			return sum, nil
 		}
 	}
-	p.Machine, p.Commit, p.Seed, p.Seconds = DescribeHost(), r.Version, r.Seed, r.Seconds
-	if p.Seed == 0 {
-		p.Seed = rand.Uint64N(1 << 32)
-	}
 	opt := Options{Out: r.Out, Keep: r.Keep, Log: r.Log}
 	var err error
-	if opt.Jars, err = r.FindJars(ctx, t, mode); err != nil {
+	if opt.Jars, err = r.FindJars(ctx, l.target, l.mode); err != nil {
 		return sum, err
 	}
 	if r.Resume {
@@ -114,7 +141,7 @@ func (r *Runner) runOne(
 			return sum, err
 		}
 	}
-	jdk, err := r.FindJDK(t)
+	jdk, err := r.FindJDK(l.target)
 	if err != nil {
 		return sum, err
 	}
@@ -128,6 +155,13 @@ func (r *Runner) runOne(
 			return sum, err
 		}
 	}
+	if l.jvmFlags == nil {
+		spec := cluster.Spec{Mode: l.mode, Classpath: opt.Jars.Patched, Java: opt.Java}
+		if l.jvmFlags, err = cluster.ArchiveClasses(ctx, spec, l.dir); err != nil {
+			return sum, err
+		}
+	}
+	opt.JVMFlags = l.jvmFlags
 	run, err := Run(ctx, s, p, opt)
 	sum.Verdict, sum.Reason, sum.Path, sum.Took = run.Outcome.Verdict, run.Outcome.Reason(), run.Path, time.Since(start)
 	return sum, err

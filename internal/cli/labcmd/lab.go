@@ -91,6 +91,7 @@ did not occur.`,
 	f.BoolVar(&o.runner.Resume, "resume", false, "skip runs that have passed or failed with the same jars and settings")
 	f.BoolVar(&o.offline, "offline", false, "use only what is in the cache and the local Maven repository")
 	f.Uint64Var(&o.runner.Seed, "seed", 0, "seed of random faults (S16); default: a new one, recorded with the run")
+	f.IntVar(&o.runner.Seeds, "seeds", 1, "number of runs with random faults (S16), with consecutive seeds")
 	f.IntVar(&o.runner.Seconds, "seconds", 60, "how long random faults continue (S16)")
 	f.StringVar(&o.runner.Dist, "dist", "dist", "directory with bundles")
 	f.StringVar(&o.runner.Out, "out", filepath.Join("dist", "lab"), "directory for evidence")

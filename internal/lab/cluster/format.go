@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/upstream/release"
@@ -45,11 +46,9 @@ func (c *Cluster) format(ctx context.Context) error {
 
 // formatStorage runs StorageTool on the node.
 func (n *Node) formatStorage(ctx context.Context, clusterID string) error {
-	args := append(jvmFlags(), "-Xmx128m",
-		"-Dlog4j.configuration=file:"+filepath.Join(n.Dir, "log4j.properties"),
-		"-Dlog4j2.configurationFile="+filepath.Join(n.Dir, "log4j2.properties"),
-		"-cp", strings.Join(n.classpath, string(os.PathListSeparator)),
-		"kafka.tools.StorageTool", "format", "--cluster-id="+clusterID, "--config", filepath.Join(n.Dir, "node.properties"))
+	args := slices.Concat(jvmFlags(), n.archiveFlags(), []string{"-Xmx128m"}, runtimeFlags(n.Dir, n.classpath), []string{
+		"kafka.tools.StorageTool", "format", "--cluster-id=" + clusterID, "--config", filepath.Join(n.Dir, "node.properties"),
+	})
 	cmd := exec.CommandContext(ctx, n.java, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("format storage with upstream's StorageTool: %w\n%s", err, out)

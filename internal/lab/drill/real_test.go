@@ -93,7 +93,7 @@ func TestRealBrokers(t *testing.T) {
 	fmt.Print(summary)
 }
 
-// baseSpec returns the patched class path with a class data archive, which a short-lived broker writes at exit.
+// baseSpec returns the patched class path with a class data archive.
 func baseSpec(t *testing.T) cluster.Spec {
 	var stock []string
 	for _, a := range maventest.Resolve(t.Context(), t, *version, "lab/2.13", nil) {
@@ -101,17 +101,9 @@ func baseSpec(t *testing.T) cluster.Spec {
 	}
 	patched, err := lab.Overlay(stock, *bundle)
 	require.NoError(t, err)
-	archive := filepath.Join(t.TempDir(), "kafka.jsa")
-	spec := cluster.Spec{
-		Mode: release.KRaft, Brokers: 1, Classpath: patched, Java: "java", Properties: properties,
-		JVMFlags: []string{"-XX:ArchiveClassesAtExit=" + archive},
-	}
-	c, err := cluster.Start(t.Context(), spec, t.TempDir(), slog.New(slog.DiscardHandler))
+	spec := cluster.Spec{Mode: release.KRaft, Classpath: patched, Java: "java", Properties: properties}
+	spec.JVMFlags, err = cluster.ArchiveClasses(t.Context(), spec, t.TempDir())
 	require.NoError(t, err)
-	defer c.Close()
-	require.NoError(t, c.CreateTopic(t.Context(), "warm-up", [][]int32{{1}}))
-	require.NoError(t, c.Node(1).Stop(t.Context()))
-	spec.JVMFlags = []string{"-XX:SharedArchiveFile=" + archive, "-XX:CompileThresholdScaling=5", "-XX:MetaspaceSize=128m"}
 	return spec
 }
 
