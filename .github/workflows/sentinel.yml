@@ -121,9 +121,6 @@ jobs:
       - name: Update the table of native libraries
         if: ${{ !cancelled() }}
         run: git diff --quiet versions.lock || go test ./internal/jvm/jar -run ReleaseNatives -update-natives
-      - name: Update the digests that doctor compares with
-        if: ${{ !cancelled() }}
-        run: go run ./ci/stock lock
       - name: A pull request with the releases that work
         if: ${{ !cancelled() }}
         env:
