@@ -25,7 +25,7 @@ type page struct{ path, text string }
 // pages returns the README, and every page below docs/.
 func pages(t *testing.T) []page {
 	t.Helper()
-	paths := []string{"README.md", "CHANGELOG.md", "SECURITY.md", "evidence/README.md"}
+	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "evidence/README.md"}
 	releases, err := filepath.Glob("evidence/[0-9]*.md")
 	require.NoError(t, err)
 	paths = append(paths, releases...)
@@ -109,6 +109,19 @@ func TestDocumentedCommandsExist(t *testing.T) {
 		}
 	}
 	assert.Greater(t, n, 40, "commands found")
+}
+
+func TestDocumentedMakeTargetsExist(t *testing.T) {
+	makefile, checked := readText(t, "Makefile"), 0
+	invocation := regexp.MustCompile("(?m)(?:^|`)make ([a-z0-9-]+)(?:`|$| +[A-Z#])")
+	for _, p := range pages(t) {
+		for _, m := range invocation.FindAllStringSubmatch(p.text, -1) {
+			checked++
+			listed := strings.Contains(makefile, "\n## "+m[1]+":")
+			assert.True(t, listed, "%s: 'make help' does not list %s", p.path, m[1])
+		}
+	}
+	assert.NotZero(t, checked)
 }
 
 func TestHelpWidthAndExamples(t *testing.T) {

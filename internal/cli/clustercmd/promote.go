@@ -52,7 +52,7 @@ func NewPromote(env *cmdutil.Env) *cobra.Command {
 		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Promote observers into the ISR",
 		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. A caught-up broker joins
-within a second, and no records are lost. For leaderless partitions, use 'observer-patch elect' instead.
+at its next fetch, and no records are lost. For leaderless partitions, use 'observer-patch elect' instead.
 
 Without --topic, the cluster default and all overrides change. With --topic, a topic that inherits the default
 gets its own list; 'observer-patch reset' removes it. Promoting part of a listed rack replaces the rack with

@@ -25,7 +25,8 @@ func NewDemo(env *cmdutil.Env) *cobra.Command {
 		Use:   "demo [VERSION]",
 		Short: "Run a two-zone failover on a local cluster",
 		Long: `Start a local cluster of four patched brokers, take two zones offline, and watch the failover to the
-observer. This takes a minute and about 2 GB of memory. The cluster is deleted afterwards, even on Ctrl-C.
+observer. Timeouts are shorter than Kafka's defaults. Allow 2 GB of memory.
+The cluster is deleted afterwards, even on Ctrl-C.
 
 The jars are taken from dist/, and built first if they are missing.`,
 		Example: "  observer-patch demo",
