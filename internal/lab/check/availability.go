@@ -9,8 +9,12 @@ import (
 	"observer-patch/internal/lab/history"
 )
 
+// maxOutageFactor bounds an outage that spans several faults, as a multiple of the limit for one.
+const maxOutageFactor = 3
+
 // WritesResume checks that every write outage ends. After each attempted write, its partition must acknowledge that
-// record or a later one within limit milliseconds. Injecting or healing a fault restarts the clock.
+// record or a later one within limit milliseconds. Injecting or healing a fault restarts the clock, up to a total
+// of three times the limit.
 func WritesResume(h history.History, limit float64) Finding {
 	t := violations{rule: fmt.Sprintf("every write outage ends within %.0f s of the last fault or repair", limit/1000)}
 	var steps []float64
@@ -35,7 +39,7 @@ func WritesResume(h history.History, limit float64) Finding {
 		for i, _ := slices.BinarySearch(steps, from); i < len(steps) && steps[i] < end; i++ {
 			from, wait = steps[i], max(wait, steps[i]-from)
 		}
-		if wait = max(wait, end-from); wait > limit {
+		if wait = max(wait, end-from); wait > limit || end-op.Start > maxOutageFactor*limit {
 			t.add("%v: no acknowledgment from %.0f to %.0f ms", p, op.Start, end)
 		}
 		longest = max(longest, wait)
@@ -46,44 +50,54 @@ func WritesResume(h history.History, limit float64) Finding {
 // propagationDelay is how many milliseconds after a broker's recovery its failover may still appear in a view.
 const propagationDelay = 2000
 
+// FalseFailover is the rule that NoFalseFailover checks.
+const FalseFailover = "no false failover: a fault explains every leader change and fencing"
+
 // NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
-// of its own. One of observers may also hand leadership back to a regular replica. A fencing that moves no leader and
-// ends between two views is not detected.
+// of its own. One of observers may also hand leadership back to a regular replica. A failover that is undone between
+// two views is detected only if it moved a leader while no replica of the partition had a fault.
 func NoFalseFailover(h history.History, topic string, observers []int32) Finding {
-	t := violations{rule: "no false failover: a fault explains every leader change and fencing"}
+	t := violations{rule: FalseFailover}
 	down := downtimes(h)
 	explained := func(broker int32, from, to float64) bool {
 		return slices.ContainsFunc(down[broker], func(d interval) bool {
 			return d.from <= to && from <= d.to+propagationDelay
 		})
 	}
-	views, leaders := map[int32]*history.View{}, map[int32]history.Sample{}
+	var previous *history.View
+	leaders := map[int32]history.Sample{}
 	compared, fencings, changes := 0, 0, 0
 	for _, e := range h {
 		if e.View == nil {
 			continue
 		}
-		if last := views[e.View.Via]; last != nil { // brokers apply metadata at their own pace
+		if previous != nil {
 			compared++
-			for _, id := range Without(last.Brokers, e.View.Brokers) {
-				if fencings++; !explained(id, last.From, e.At) {
+			for _, id := range Without(previous.Brokers, e.View.Brokers) {
+				if fencings++; !explained(id, previous.From, e.At) {
 					t.add("broker %d was fenced at %.0f ms", id, e.At)
 				}
 			}
 		}
-		views[e.View.Via] = e.View
+		previous = e.View
 		for _, s := range e.Samples(topic) {
 			last, seen := leaders[s.ID]
 			if seen && s.Epoch < last.Epoch {
 				continue
 			}
 			leaders[s.ID] = s
-			if !seen || last.Leader < 0 || last.Leader == s.Leader {
+			if !seen || last.Leader < 0 || last.Leader == s.Leader && s.Epoch < last.Epoch+2 {
 				continue
 			}
 			handback := slices.Contains(observers, last.Leader) && s.Leader >= 0 && !slices.Contains(observers, s.Leader)
-			if changes++; !handback && !explained(last.Leader, last.From, s.At) {
-				t.add("%s-%d: leader %d after %d, at %.0f ms", s.Topic, s.ID, s.Leader, last.Leader, s.At)
+			suspects := []int32{last.Leader}
+			if last.Leader == s.Leader { // away and back, unless ISR shrinks bumped the epoch, as in ZooKeeper mode
+				suspects = s.Replicas
+			}
+			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return explained(id, last.From, s.At) })
+			if changes++; !handback && !faulty {
+				t.add("%s-%d: leader %d in epoch %d after %d in epoch %d, at %.0f ms",
+					s.Topic, s.ID, s.Leader, s.Epoch, last.Leader, last.Epoch, s.At)
 			}
 		}
 	}

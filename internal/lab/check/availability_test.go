@@ -3,6 +3,7 @@ package check
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/lab/history"
@@ -25,6 +26,11 @@ func TestWritesResume(t *testing.T) {
 	require.Equal(t, Violated, status(first, faultAt(240, history.Heal, 1), op(100, 250, history.Acked)))
 	require.Equal(t, Violated, status(first, op(100, 110, history.Unknown)), "never resumes")
 	require.Equal(t, Violated, status(first, op(100, 110, history.Failed), op(300, 310, history.Acked)))
+	var faults history.History
+	for at := 150.0; at < 1100; at += 50 {
+		faults = append(faults, faultAt(at, history.Inject, 4))
+	}
+	require.Equal(t, Violated, status(append(faults, op(100, 1100, history.Acked))...), "faults keep coming")
 }
 
 func TestNoFalseFailover(t *testing.T) {
@@ -45,6 +51,16 @@ func TestNoFalseFailover(t *testing.T) {
 	require.Equal(t, Holds, status(before, led(9200, 0, 2, 1, 2)), "stale metadata")
 	require.Equal(t, Holds, status(led(8000, 0, 4), before), "the observer hands back")
 	require.Equal(t, Violated, status(led(8000, 0, 4), led(9000, 1, -1)))
+	assert.Equal(t, Violated, status(before, led(9200, 3, 1, 1, 2)), "away and back between two views")
+	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 3), before, led(9200, 3, 1, 1, 2)),
+		"in ZooKeeper mode, an ISR shrink bumps the epoch")
+	via2 := func(e history.Event) history.Event {
+		e.View.Via = 2
+		return e
+	}
+	assert.Equal(t, Violated, status(before, before, via2(led(9200, 1, 1, 1))), "seen through another broker")
+	assert.Equal(t, Violated, status(via2(led(20, 1, 1, 1, 2)), faultAt(30, history.Inject, 2),
+		faultAt(40, history.Heal, 2), before, via2(led(9200, 1, 1, 1))), "a fault since that broker's previous view")
 }
 
 func TestNothingHoldsWithoutData(t *testing.T) {

@@ -27,6 +27,8 @@ type Finding struct {
 	Status Status `json:"status"`
 	// Detail holds statistics on success, and the first violations on failure.
 	Detail string `json:"detail"`
+	// Violations is the number of violations, for the rules of this package.
+	Violations int `json:"violations,omitempty"`
 }
 
 // NewFinding returns a finding with a formatted detail.
@@ -74,7 +76,9 @@ func (t *violations) finding(format string, args ...any) Finding {
 	if t.total == 0 {
 		return NewFinding(t.rule, true, format, args...)
 	}
-	return NewFinding(t.rule, false, "%d violations: %s", t.total, strings.Join(t.first, "; "))
+	f := NewFinding(t.rule, false, "%d violations: %s", t.total, strings.Join(t.first, "; "))
+	f.Violations = t.total
+	return f
 }
 
 // partition identifies a topic partition.

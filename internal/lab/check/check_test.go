@@ -48,7 +48,7 @@ func violatedRules(fs ...Finding) []string {
 func TestRecords(t *testing.T) {
 	const (
 		loses   = "no acknowledged record is lost"
-		bounded = "no more acknowledged records are lost than was printed before the election"
+		bounded = "no more acknowledged records are lost than the observer lagged before the election"
 		twice   = "no record is in a log twice"
 		order   = "a producer's records keep their order in every partition"
 		phantom = "every record in a log was sent"
@@ -73,6 +73,9 @@ func TestRecords(t *testing.T) {
 		"lost beyond the bound": {
 			append(history.History{acked(0, 0), acked(1, 1), acked(2, 2), bound(1, 1)}, read(run(0, 0, 1))...),
 			[]string{bounded},
+		},
+		"lost after the election": {
+			append(history.History{bound(-1, 1), acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...), []string{bounded},
 		},
 		"at another offset": {
 			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1), run(5, 1, 1))...), []string{loses},

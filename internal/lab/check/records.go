@@ -7,7 +7,7 @@ import (
 )
 
 // LossBound is the mark that declares, before an unclean election, how many acknowledged records a partition may
-// lose.
+// lose. It does not cover records acknowledged later.
 const LossBound = "loss-bound"
 
 // Records compares produced with consumed records. It detects loss beyond any LossBound, duplicates, reordering,
@@ -30,6 +30,7 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 		}
 	}
 	bounds := lossBounds(h)
+	declared, _ := h.Mark(LossBound)
 	t := violations{rule: "no acknowledged record is lost"}
 	acked, missing := 0, map[partition]int64{}
 	for _, op := range ops {
@@ -44,7 +45,7 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 		case found && offset != op.Offset:
 			t.add("%v: %s %d is at offset %d, acknowledged at %d", p, op.Producer, op.Seq, offset, op.Offset)
 		case !found:
-			if missing[p]++; missing[p] > bounds[p.id] {
+			if missing[p]++; missing[p] > bounds[p.id] || op.End > declared.At {
 				t.add("%v: %s %d, acknowledged at offset %d", p, op.Producer, op.Seq, op.Offset)
 			}
 		}
@@ -60,8 +61,8 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 		bound += n
 	}
 	if len(bounds) > 0 {
-		t.rule = "no more acknowledged records are lost than was printed before the election"
-		return t.finding("%d acknowledged, %d lost, at most %d printed", acked, sum, bound)
+		t.rule = "no more acknowledged records are lost than the observer lagged before the election"
+		return t.finding("%d acknowledged, %d lost, lag %d", acked, sum, bound)
 	}
 	return t.finding("%d acknowledged, %d lost", acked, sum)
 }

@@ -75,18 +75,18 @@ func Epochs(h history.History, topic string) Finding {
 // fails the check.
 func Replicas(h history.History, topic string) Finding {
 	t := violations{rule: "all replicas are byte-identical, every batch's checksum right"}
-	want := map[partition]int{}
+	want := map[partition][]int32{}
 	for _, s := range h.Samples(topic) {
-		want[partition{s.Topic, s.ID}] = len(s.Replicas)
+		want[partition{s.Topic, s.ID}] = s.Replicas
 	}
-	first, got := map[partition]history.ReplicaLog{}, map[partition]int{}
+	first, got := map[partition]history.ReplicaLog{}, map[partition][]int32{}
 	var bytes, batches int64
 	for _, l := range h.Logs() {
 		if topic != "" && l.Topic != topic {
 			continue
 		}
 		p := partition{l.Topic, l.Partition}
-		got[p]++
+		got[p] = append(got[p], l.Broker)
 		bytes, batches = bytes+l.Bytes, batches+l.Batches
 		if l.Err != "" {
 			t.add("%v on %d: %s", p, l.Broker, l.Err)
@@ -106,8 +106,8 @@ func Replicas(h history.History, topic string) Finding {
 		return cmp.Or(cmp.Compare(x.topic, y.topic), cmp.Compare(x.id, y.id))
 	})
 	for _, p := range parts {
-		if n := want[p]; got[p] != n {
-			t.add("%v: %d of %d replicas were read", p, got[p], n)
+		if len(got[p]) != len(want[p]) || len(Without(want[p], got[p])) > 0 {
+			t.add("%v: replicas %v of %v were read", p, got[p], want[p])
 		}
 	}
 	if len(want) == 0 {

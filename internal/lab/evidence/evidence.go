@@ -53,6 +53,10 @@ func Name(p scenario.Plan) string {
 	return p.Scenario
 }
 
+func eventsPath(root string, p scenario.Plan) string {
+	return filepath.Join(root, Leg(p), Name(p)+eventsSuffix)
+}
+
 // Record starts the history of a run in the scratch file path.
 func Record(path string, p scenario.Plan) (*history.Recorder, error) {
 	plan, err := json.Marshal(p)
@@ -89,7 +93,7 @@ func Store(root string, h history.History) (Run, error) {
 	if err != nil {
 		return Run{}, err
 	}
-	path := filepath.Join(root, Leg(p), Name(p)+eventsSuffix)
+	path := eventsPath(root, p)
 	if err := writeFile(path, data); err != nil {
 		return Run{}, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/scenario"
 	"observer-patch/internal/upstream/release"
 )
@@ -64,11 +65,14 @@ func TestClaimsRequirePass(t *testing.T) {
 	failed := storeRun(t, root)
 	good := failed
 	good.Outcome = scenario.Outcome{
-		Verdict: scenario.Pass, Measurements: []scenario.Measurement{{Name: failoverMeasurement, MS: 1234}},
+		Verdict: scenario.Pass, Measurements: []scenario.Measurement{{Name: scenario.LongestRecovery, MS: 1234}},
 	}
 	require.Contains(t, index(failed), "[fail (generation 1)](4.1.0.md#s17-kraft)")
 	require.Contains(t, index(good), "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft)")
 	require.Contains(t, index(good, failed, good), "not shown: fail")
+	slow := good
+	slow.Outcome.Measurements = []scenario.Measurement{{Name: scenario.LongestRecovery, MS: 1900}}
+	require.Contains(t, index(good, slow, good), "| 1.9 s |")
 	good.Plan.Generation = release.Generation
 	require.Contains(t, index(good, failed), "| 1.2 s |")
 	for _, c := range claims {
@@ -89,9 +93,11 @@ func TestNoFiguresWithoutRuns(t *testing.T) {
 func TestIndexEmbedsPlots(t *testing.T) {
 	var b strings.Builder
 	require.NoError(t, writeReports(&b, fstest.MapFS{
-		"experiments/a/README.md": {Data: []byte("# Latency\n\nText.")}, "experiments/a/plot.svg": {},
+		"experiments/a/README.md": {Data: []byte("# Latency\n\n- **Target not met:** x.")},
+		"experiments/a/plot.svg":  {},
 	}))
 	require.Contains(t, b.String(), "[Latency](experiments/a/README.md)\n\n![Latency](experiments/a/plot.svg)")
+	require.Contains(t, b.String(), "**Targets or invariants not met: 1.**")
 }
 
 func TestStoreKeepsUnrelatedFiles(t *testing.T) {
@@ -100,4 +106,35 @@ func TestStoreKeepsUnrelatedFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(notes, nil, 0o644))
 	storeRun(t, root)
 	require.FileExists(t, notes)
+}
+
+func TestCopiedRunsAreRejected(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(filepath.Join(root, "copy"), os.DirFS(filepath.Dir(storeRun(t, root).Path))))
+	require.ErrorContains(t, WritePages(root), "belongs in")
+}
+
+func TestPageWithoutRunsIsRejected(t *testing.T) {
+	root := t.TempDir()
+	runs := []Run{storeRun(t, root)}
+	require.NoError(t, WritePages(root))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "3.7.1.md"), []byte("pass"), 0o644))
+	require.ErrorContains(t, CheckPages(root, runs), "3.7.1.md has no stored run")
+}
+
+// The run ends early, with a false failover and an outage that spans a fault and never ends.
+func TestSoakTotalsComeFromTheHistory(t *testing.T) {
+	s, err := scenario.Find(scenario.Soak)
+	require.NoError(t, err)
+	p := s.NewPlan("4.1.0", release.KRaft)
+	p.Seconds = 7200
+	r := Run{Plan: p, Outcome: s.Evaluate(history.History{
+		{Mark: &history.Mark{Name: "cycle"}},
+		{At: 100, View: &history.View{Brokers: []int32{1, 2}}},
+		{At: 200, View: &history.View{Brokers: []int32{1}}},
+		{At: 90_000, Op: &history.Op{Topic: p.Topic, End: 90_000}},
+		{At: 95_000, Fault: &history.Fault{Phase: history.Inject, Began: 95_000, Targets: []int32{1}}},
+		{At: 99_000, Op: &history.Op{Topic: p.Topic, End: 99_000, Outcome: history.Unknown}},
+	}, p)}
+	require.Equal(t, "0 of 2 | 3 | 2 | 2 | [9.0 s]("+r.link()+") | [not measured]("+r.link()+")", soakTotals([]Run{r, r}))
 }

@@ -10,12 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/scenario"
 	"observer-patch/internal/upstream/release"
 )
 
-// claims ties each guarantee to the scenario that demonstrates it, and to the prefix of the rule or measurement to
-// quote.
+// claims ties each guarantee to the scenario that demonstrates it, and to the measurement, or prefix of the rule, to
+// quote. A text must not say more than the scenario's rules check.
 var claims = []struct{ text, scenario, figure string }{
 	{"`acks=all` does not wait for an observer 100 ms away, but would for a full member", "S22", "acks=all does not wait"},
 	{
@@ -23,33 +24,45 @@ var claims = []struct{ text, scenario, figure string }{
 			"and the runbook brings every record back if nobody has written since", "S18", "no acknowledged record is lost",
 	},
 	{"Neither does the replaced disk of the last in-sync broker", "S18-disk", "no acknowledged record is lost"},
-	{"With automatic promotion, writes resume within 2 s after the ISR shrank", "S17", failoverMeasurement},
-	{"Producers do not notice that the observer's zone is cut", "S14", "longest pause of writes after: cut link"},
+	{
+		"After kill -9 in a cluster with few partitions, automatic promotion restores writes within 2 s of the ISR " +
+			"shrink; failure detection comes on top", "S17", scenario.LongestRecovery,
+	},
+	{"With 3,000 partitions it also restores writes; no time limit is checked", "S26", scenario.LongestRecovery},
+	{
+		"Writes continue while the observer's zone is cut off (longest pause)", "S14",
+		"longest pause of writes after: cut link",
+	},
 	{
 		"An observer that is 30,000 records behind joins the ISR only after it has caught up", "S5",
 		"it is in the ISR only with everything",
 	},
 	{
-		"Reassignments with observers complete, and never remove the last in-sync copy", "S9",
+		"Reassignments with observers complete, and the ISR always has a full member", "S9",
 		"the ISR always has a full member",
 	},
 	{"A rolling upgrade from stock jars and back loses nothing", "S13", "no acknowledged record is lost"},
 	{
 		"After the loss of a region whose records had been replicated, " +
-			"groups resume and transactions end in the region of the observers", "S20",
-		"the group resumes where it had committed",
+			"transactions continue in the region of the observers", "S20",
+		"transactions with the same id",
 	},
 }
 
-// failoverMeasurement names the failover latency measurement.
-const failoverMeasurement = "until writes resumed after the ISR shrank, longest"
-
-// figure returns the first measurement or finding whose name has the given prefix.
-func (r Run) figure(name string) string {
+// seconds returns the named measurement, or 0.
+func (r Run) seconds(name string) float64 {
 	for _, m := range r.Outcome.Measurements {
-		if strings.HasPrefix(m.Name, name) {
-			return fmt.Sprintf("%.1f s", m.MS/1000)
+		if m.Name == name {
+			return m.MS / 1000
 		}
+	}
+	return 0
+}
+
+// figure returns the named measurement, or the detail of the first finding whose rule begins with name.
+func (r Run) figure(name string) string {
+	if s := r.seconds(name); s > 0 {
+		return fmt.Sprintf("%.1f s", s)
 	}
 	for _, f := range slices.Concat(r.Outcome.Findings, r.Outcome.Preconditions) {
 		if strings.HasPrefix(f.Rule, name) {
@@ -139,6 +152,9 @@ func writeReports(b *strings.Builder, root fs.FS) error {
 			if _, err := fs.Stat(root, plot); err == nil {
 				fmt.Fprintf(b, "![%s](%s)\n\n", title, plot)
 			}
+			if n := strings.Count(string(text), "\n- **"); n > 0 && path.Dir(page) != "." { // how experiments list a miss
+				fmt.Fprintf(b, "**Targets or invariants not met: %d.**\n\n", n)
+			}
 		}
 	}
 	return nil
@@ -146,20 +162,28 @@ func writeReports(b *strings.Builder, root fs.FS) error {
 
 func passed(r Run) bool { return r.Outcome.Verdict == scenario.Pass }
 
-// writeClaims quotes each claim's run of the newest generation and release, unless a run of that generation did not
-// pass.
+func ofGeneration(runs []Run, generation int) []Run {
+	return filter(runs, func(r Run) bool { return r.Plan.PatchGeneration() == generation })
+}
+
+// writeClaims quotes each claim's worst run of the newest generation that has one.
 func writeClaims(b *strings.Builder, runs []Run) error {
-	b.WriteString("| claim | figure | run | patch generation | date |\n| --- | --- | --- | --- | --- |\n")
+	b.WriteString("Each row quotes a run that did not pass if there is one, otherwise the slowest if the figure is " +
+		"in seconds, otherwise that of the newest release.\n\n" +
+		"| claim | figure | run | runs passed | patch generation | date |\n| --- | --- | --- | --- | --- | --- |\n")
 	for _, c := range claims {
-		var r Run
-		for _, next := range ofScenario(runs, c.scenario) {
-			newer := next.Plan.PatchGeneration() - r.Plan.PatchGeneration()
-			if r.Plan.Scenario == "" || newer > 0 || newer == 0 && passed(r) {
+		var own []Run
+		for g := release.Generation; g > 0 && len(own) == 0; g-- {
+			own = ofGeneration(ofScenario(runs, c.scenario), g)
+		}
+		if len(own) == 0 {
+			continue
+		}
+		r := own[0]
+		for _, next := range own {
+			if passed(r) && (!passed(next) || next.seconds(c.figure) >= r.seconds(c.figure)) {
 				r = next
 			}
-		}
-		if r.Plan.Scenario == "" {
-			continue
 		}
 		figure := r.figure(c.figure)
 		if !passed(r) {
@@ -167,36 +191,62 @@ func writeClaims(b *strings.Builder, runs []Run) error {
 		} else if figure == "" {
 			return fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", r.Path, c.figure, c.text)
 		}
-		fmt.Fprintf(b, "| %s | %s | [%s on %s](%s) | %d | %.10s |\n", c.text, escapeCell(figure), r.Plan.Scenario,
-			Leg(r.Plan), r.link(), r.Plan.PatchGeneration(), r.Plan.Date)
+		fmt.Fprintf(b, "| %s | %s | [%s on %s](%s) | %s | %d | %.10s |\n", c.text, escapeCell(figure), r.Plan.Scenario,
+			Leg(r.Plan), r.link(), countPassed(own), r.Plan.PatchGeneration(), r.Plan.Date)
 	}
 	return nil
 }
 
-// writeSoak totals the soak runs by generation, including those that did not pass.
+const soakHeader = `
+## Soak
+
+Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs that did not pass.
+
+- **False failovers** counts the sampled fencings and leader changes that no fault of that broker explains.
+- An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
+  faults and the timeouts of the lab's producer, which does not use the recommended client settings.
+- **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient
+  ISR. It excludes failure detection.
+
+| patch generation | mode | runs passed | minutes | fault cycles | false failovers | longest outage | longest recovery |
+| --- | --- | --- | --- | --- | --- | --- | --- |
+`
+
+// writeSoak totals the soak runs by generation and mode, because the modes detect failures differently.
 func writeSoak(b *strings.Builder, runs []Run) {
-	b.WriteString("\n## Soak\n\nRandom faults against automatic promotion (" + scenario.Soak + "). Recovery is the time " +
-		"from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient ISR. It excludes " +
-		"failure detection.\n\n| patch generation | runs passed | minutes | fault cycles | longest recovery |\n" +
-		"| --- | --- | --- | --- | --- |\n")
+	b.WriteString(soakHeader)
 	for g := release.Generation; g > 0; g-- {
-		own := filter(runs, func(r Run) bool { return r.Plan.PatchGeneration() == g })
-		if len(own) == 0 {
-			fmt.Fprintf(b, "| %d | not run | | | |\n", g)
-			continue
-		}
-		seconds, cycles, longest := 0, 0, 0.0
-		for _, r := range own {
-			seconds, cycles = seconds+r.Plan.Seconds, cycles+r.Outcome.Cycles
-			for _, m := range r.Outcome.Measurements {
-				if m.Name == failoverMeasurement {
-					longest = max(longest, m.MS)
-				}
+		for _, mode := range []release.Mode{release.KRaft, release.ZK} {
+			if own := filter(ofGeneration(runs, g), func(r Run) bool { return r.Plan.Mode == mode }); len(own) > 0 {
+				fmt.Fprintf(b, "| %d | %s | %s |\n", g, mode, soakTotals(own))
+			} else if g == release.Generation {
+				fmt.Fprintf(b, "| %d | %s | not run | | | | | |\n", g, mode)
 			}
 		}
-		fmt.Fprintf(b, "| %d | %d of %d | %d | %d | %.1f s |\n",
-			g, len(filter(own, passed)), len(own), seconds/60, cycles, longest/1000)
 	}
+}
+
+// soakTotals returns the cells of a row in the soak table. runs must not be empty.
+func soakTotals(runs []Run) string {
+	seconds, cycles, falseFailovers := 0.0, 0, 0
+	for _, r := range runs {
+		seconds, cycles = seconds+r.seconds(scenario.SoakDuration), cycles+r.Outcome.Cycles
+		for _, f := range r.Outcome.Findings {
+			if f.Rule == check.FalseFailover {
+				falseFailovers += f.Violations
+			}
+		}
+	}
+	longest := func(name string) string {
+		r := slices.MaxFunc(runs, func(a, b Run) int { return cmp.Compare(a.seconds(name), b.seconds(name)) })
+		return fmt.Sprintf("[%s](%s)", cmp.Or(r.figure(name), "not measured"), r.link())
+	}
+	return fmt.Sprintf("%s | %d | %d | %d | %s | %s", countPassed(runs), int(seconds/60), cycles, falseFailovers,
+		longest(scenario.LongestOutage), longest(scenario.LongestRecovery))
+}
+
+func countPassed(runs []Run) string {
+	return fmt.Sprintf("%d of %d", len(filter(runs, passed)), len(runs))
 }
 
 // writeMatrix writes the verdicts with a row per scenario and a column per leg.

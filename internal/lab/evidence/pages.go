@@ -3,6 +3,7 @@ package evidence
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,6 +20,9 @@ func Pages(root string, runs []Run) (map[string]string, error) {
 	for _, r := range runs {
 		if r.Outcome.Verdict == "" {
 			return nil, fmt.Errorf("%s has no stored outcome; run: observer-lab recheck --rewrite %s", r.Path, root)
+		}
+		if want := eventsPath(root, r.Plan); r.Path != want { // a copy would count twice
+			return nil, fmt.Errorf("%s belongs in %s; move or delete it", r.Path, want)
 		}
 		releases[r.Plan.Release] = append(releases[r.Plan.Release], r)
 	}
@@ -136,11 +140,20 @@ func escapeCell(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(s, "|", "\\|"), "\n", " ")
 }
 
-// CheckPages fails unless root contains the [Pages] of runs.
+// CheckPages fails unless root contains the [Pages] of runs, and no page of another release.
 func CheckPages(root string, runs []Run) error {
 	pages, err := Pages(root, runs)
 	if err != nil {
 		return err
+	}
+	stored, err := fs.Glob(os.DirFS(root), "[0-9]*.md")
+	if err != nil {
+		return err
+	}
+	for _, name := range stored {
+		if pages[name] == "" {
+			return fmt.Errorf("%s has no stored run; delete it", filepath.Join(root, name))
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(pages)) {
 		if text, err := os.ReadFile(filepath.Join(root, name)); err != nil || string(text) != pages[name] {

@@ -110,6 +110,7 @@ func changeScenarios() []Scenario {
 					}
 				}
 				o.expect(check.NewFinding("all writes are acknowledged", lost == 0, "%d are not", lost).Exercised(len(h.Ops()) > 0))
+				checkNoPause(h, p, o)
 				damaged := h.Faults("", history.Inject)
 				o.require("the file was damaged", len(damaged) == len(fault.Corruptions), "in %d ways", len(damaged))
 				if len(damaged) > 0 {
@@ -241,7 +242,10 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 			l.AwaitWrites()
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
-			in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) && !s.InISR(1) })
+			in := 0
+			if heals := h.Faults("", history.Heal); len(heals) > 0 { // during the second fault, the broker is promoted
+				in, _ = countSamples(h, p, 0, heals[0].At, func(s history.Sample) bool { return s.InISR(Observer) && !s.InISR(1) })
+			}
 			o.require("the listed broker was still in the ISR when broker 1 died", in > 0, "%d samples", in)
 		},
 	}

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -123,6 +124,14 @@ func crashScenarios() []Scenario {
 				}
 				o.expect(check.NewFinding("nothing is acknowledged without a quorum", done == 0, "%d of %d records", done, sent).
 					Exercised(sent > 0))
+				epochs := map[int32]int32{}
+				elected, all := countSamples(h, p, from.At, to.At, func(s history.Sample) bool {
+					last, seen := epochs[s.ID]
+					epochs[s.ID] = s.Epoch
+					return seen && s.Epoch != last
+				})
+				o.expect(check.NewFinding("nobody is elected without a quorum", elected == 0,
+					"%d new epochs in %d samples", elected, all).Exercised(all > len(epochs)))
 				o.measureUntil("from the return of the quorum until another broker leads", h, p, to.At,
 					func(s history.Sample) bool { return s.Leader >= 3 })
 			},
@@ -171,12 +180,17 @@ func checkLeaderless(h history.History, p Plan, o *Outcome, decided float64) {
 // noImpactLimit is the longest pause of writes, in milliseconds, that is attributed to the machine and not to a fault.
 const noImpactLimit = 3000
 
-// checkNoImpact checks that an observer fault affects neither the ISR nor producers.
-func checkNoImpact(h history.History, p Plan, o *Outcome) {
+// checkNoPause checks that writes continue from each fault to the end of the run, which includes the repair.
+func checkNoPause(h history.History, p Plan, o *Outcome) {
 	for _, f := range h.Faults("", history.Inject) {
-		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, f.At+15000),
+		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, math.Inf(1)),
 			noImpactLimit)
 	}
+}
+
+// checkNoImpact checks that an observer fault affects neither the ISR nor producers.
+func checkNoImpact(h history.History, p Plan, o *Outcome) {
+	checkNoPause(h, p, o)
 	same, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
 		return len(s.ISR) == len(s.Replicas)-1 && s.Leader == s.Replicas[0]
 	})

@@ -55,7 +55,8 @@ func logDirScenario() Scenario {
 				}
 			}
 			o.require("replicas were offline on live brokers", offline == 2, "on %d brokers", offline)
-			o.measureFailover(h, p, 2000)
+			o.measureFailover(h, p, failoverLimit)
+			o.checkHealthyWrites(h, p)
 		},
 	}
 }

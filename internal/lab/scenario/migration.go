@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"observer-patch/internal/lab/cluster"
@@ -63,7 +62,7 @@ func migrationScenario() Scenario {
 				}
 				o.assert("promotion works in migration phase: "+phase, in > 0, "in the ISR in %d samples", in)
 			}
-			o.measure("longest time without an acknowledged record", longestOutage(h, p.Topic, firstAck(h), math.Inf(1)), 0)
+			o.measureLongestOutage(h, p)
 		},
 	}
 }

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -20,6 +19,19 @@ const (
 
 // outageLimit bounds write outages in every scenario, in milliseconds. It exceeds all session and client timeouts.
 const outageLimit = 60_000
+
+// failoverLimit bounds the time from an ISR shrink until automatic promotion has restored writes, in milliseconds.
+const failoverLimit = 2000
+
+// samplingLimit is the longest time without a sample, in milliseconds, in a conclusive run.
+const samplingLimit = 15_000
+
+// Names of the measurements that the evidence index quotes.
+const (
+	LongestRecovery = "until writes resumed after the ISR shrank, longest"
+	LongestOutage   = "longest time without an acknowledged record"
+	SoakDuration    = "time from the first fault cycle to the last acknowledgment"
+)
 
 // Outcome is the result of evaluating a history.
 type Outcome struct {
@@ -62,8 +74,10 @@ func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 		}
 		o.Findings = append(o.Findings, f)
 	}
-	n := len(acked(h))
-	o.require("there was enough traffic", n >= 300, "%d records acknowledged", n)
+	n, written := len(acked(h)), len(ackTimes(h, p.Topic))
+	o.require("there was enough traffic", n >= 300 && written == len(p.Assignment),
+		"%d records acknowledged in %d of %d partitions", n, written, len(p.Assignment))
+	o.requireSamples(h, p)
 	steps := len(h.Faults("", history.Inject))
 	for _, mark := range []string{"restarted", "reassign", "catch-up"} {
 		steps += len(h.Marks(mark))
@@ -77,25 +91,20 @@ func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 	return o
 }
 
-// measureOutages records, per fault and target set, the longest write outage before the next fault.
-func (o *Outcome) measureOutages(h history.History, p Plan) {
-	var names []string
-	longest := map[string]float64{}
-	injected, ends := h.Faults("", history.Inject), outageEnds(h, p.Topic)
-	for i, f := range injected {
-		end := math.Inf(1)
-		if i+1 < len(injected) {
-			end = injected[i+1].Fault.Began
-		}
-		name := fmt.Sprintf("%s %v", f.Fault.Name, f.Fault.Targets)
-		if _, seen := longest[name]; !seen {
-			names = append(names, name)
-		}
-		longest[name] = max(longest[name], longestGap(ends, f.Fault.Began, end))
+// requireSamples requires samples of every partition from the first to the last acknowledgment. The sampler drops
+// failed samples, and no rule can see a violation in the resulting gap.
+func (o *Outcome) requireSamples(h history.History, p Plan) {
+	times := map[int32][]float64{}
+	for _, s := range h.Samples(p.Topic) {
+		times[s.ID] = append(times[s.ID], s.At)
 	}
-	for _, name := range names {
-		o.measure("longest time without an acknowledged record after: "+name, longest[name], 0)
+	for id := range times {
+		times[id] = append(times[id], math.Inf(1))
 	}
+	first, last := ackSpan(h)
+	gap := longestGap(times, first, last)
+	o.require("every partition was sampled throughout", len(times) == len(p.Assignment) && gap <= samplingLimit,
+		"%d partitions, longest gap %.0f ms, bound %d ms", len(times), gap, samplingLimit)
 }
 
 // verdict gives violations precedence over unmet preconditions.
@@ -155,136 +164,6 @@ func (p Plan) demotionWindow() float64 {
 		lag = 10000
 	}
 	return float64(lag)/2 + 3000
-}
-
-func acked(h history.History) []history.Op {
-	return slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome != history.Acked })
-}
-
-// ackTimes returns the sorted acknowledgement times by partition.
-func ackTimes(h history.History, topic string) map[int32][]float64 {
-	out := map[int32][]float64{}
-	for _, op := range acked(h) {
-		if op.Topic == topic {
-			out[op.Partition] = append(out[op.Partition], op.End)
-		}
-	}
-	for _, times := range out {
-		slices.Sort(times)
-	}
-	return out
-}
-
-// longestOutage returns the longest gap between acknowledgements in any partition within [from, to]. Time after the
-// producers have stopped is ignored.
-func longestOutage(h history.History, topic string, from, to float64) float64 {
-	return longestGap(outageEnds(h, topic), from, to)
-}
-
-// outageEnds is ackTimes, plus the completion of each partition's last write, even if that failed.
-func outageEnds(h history.History, topic string) map[int32][]float64 {
-	ends, last := ackTimes(h, topic), map[int32]float64{}
-	for _, op := range h.Ops() {
-		if op.Topic == topic {
-			last[op.Partition] = max(last[op.Partition], op.End)
-		}
-	}
-	for id, end := range last {
-		ends[id] = append(ends[id], end)
-	}
-	return ends
-}
-
-func longestGap(ends map[int32][]float64, from, to float64) float64 {
-	longest := 0.0
-	for _, times := range ends {
-		last := from
-		for _, t := range times {
-			if t >= from {
-				longest = max(longest, min(t, to)-last)
-				last = t
-			}
-			if t >= to {
-				break
-			}
-		}
-	}
-	return longest
-}
-
-// measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
-// timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Shrinks that leave too few
-// live replicas are left to [check.WritesResume]. An outage that never ends lasts until the last sample or write.
-// Results overestimate by up to one sampling interval.
-func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
-	times, acks := []float64{}, ackTimes(h, p.Topic)
-	end := 0.0
-	for _, e := range h {
-		if e.View != nil || e.Op != nil {
-			end = e.At
-		}
-	}
-	previous, waiting := map[int32]history.Sample{}, map[int32]float64{}
-	for _, s := range h.Samples(p.Topic) {
-		last, seen := previous[s.ID]
-		previous[s.ID] = s
-		if from, ok := waiting[s.ID]; ok && s.Leader >= 0 && len(s.ISR) >= p.MinISR {
-			times = append(times, s.At-from)
-			delete(waiting, s.ID)
-		}
-		caughtUp := 0
-		for _, b := range s.Brokers {
-			if end, ok := s.LEO[b]; ok && end >= last.HW {
-				caughtUp++
-			}
-		}
-		if !seen || len(check.Without(last.ISR, s.ISR)) == 0 || caughtUp < p.MinISR {
-			continue
-		}
-		i, _ := slices.BinarySearch(acks[s.ID], s.From)
-		switch {
-		case i == len(acks[s.ID]):
-			times = append(times, end-last.At)
-		case pausedBetween(h, last.At, acks[s.ID][i]):
-			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
-		default:
-			times = append(times, acks[s.ID][i]-last.At)
-		}
-	}
-	for _, from := range waiting {
-		times = append(times, end-from)
-	}
-	o.require("the ISR shrank under load", len(times) > 0, "%d times", len(times))
-	if len(times) > 0 {
-		slices.Sort(times)
-		o.measure("until writes resumed after the ISR shrank, longest", times[len(times)-1], bound)
-		o.measure("until writes resumed after the ISR shrank, median", times[len(times)/2], 0)
-	}
-}
-
-// pausedBetween reports whether any broker was paused within [from, to].
-func pausedBetween(h history.History, from, to float64) bool {
-	since := map[int32]float64{}
-	for _, e := range h {
-		if e.Fault == nil || e.Fault.Name != "pause" {
-			continue
-		}
-		for _, id := range e.Fault.Targets {
-			if e.Fault.Phase == history.Inject {
-				since[id] = e.Fault.Began
-			} else if since[id] < to && e.At > from {
-				return true
-			} else {
-				delete(since, id)
-			}
-		}
-	}
-	for _, began := range since {
-		if began < to {
-			return true
-		}
-	}
-	return false
 }
 
 // measureUntil records the time until all partitions satisfied cond, and fails if one never did.

@@ -78,7 +78,8 @@ func promotionScenarios() []Scenario {
 		Check: func(h history.History, p Plan, o *Outcome) {
 			led, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader == Observer })
 			o.require("the observer led for a while", led > 0, "%d samples", led)
-			o.measureFailover(h, p, 2000)
+			o.measureFailover(h, p, failoverLimit)
+			o.checkHealthyWrites(h, p)
 			heals := h.Faults("", history.Heal)
 			o.require("every broker was restarted", len(heals) == 4, "%d restarts", len(heals))
 			if len(heals) == 4 {

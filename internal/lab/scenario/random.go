@@ -75,7 +75,8 @@ func randomScenarios() []Scenario {
 	return []Scenario{{
 		ID: Soak, Title: "random faults against automatic promotion, from a seed",
 		Expect: "no record is lost, no observer joins without need or stays too long, none flaps, " +
-			"there is no false failover, and writes resume within 2 s after the ISR shrank",
+			"there is no false failover, and within 2 s after the ISR shrank, writes resume or, " +
+			"while a broker is frozen, the ISR is sufficient again",
 		Setup: func(p *Plan) {
 			p.Promote, p.Observers = true, []int32{3, 4}
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
@@ -113,7 +114,13 @@ func randomScenarios() []Scenario {
 			o.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
 				"%d flaps %v", len(flapped), flapped).Exercised(in > 0))
 			o.expect(check.NoFalseFailover(h, p.Topic, p.Observers))
-			o.measureFailover(h, p, 2000)
+			o.measureFailover(h, p, failoverLimit)
+			o.checkHealthyWrites(h, p)
+			o.measureLongestOutage(h, p)
+			if began, ok := h.Mark(cycleMark); ok {
+				_, last := ackSpan(h)
+				o.measure(SoakDuration, max(0, last-began.At), 0)
+			}
 		},
 	}}
 }

@@ -40,10 +40,11 @@ var corruptions = map[string]corruption{
 			e.Log.SHA256 = "other"
 		}
 	}),
-	"every write outage ends":   writesStop,
-	check.OutOfISR:              lastSample(allInSync),
-	"there was enough traffic":  drop(func(e history.Event) bool { return e.Op != nil && e.Op.Seq > 9 }),
-	"the cluster was disrupted": drop(func(e history.Event) bool { return e.Fault != nil || e.Mark != nil }),
+	"every write outage ends":     writesStop,
+	check.OutOfISR:                lastSample(allInSync),
+	"there was enough traffic":    drop(func(e history.Event) bool { return e.Op != nil && e.Op.Seq > 9 }),
+	"the cluster was disrupted":   drop(func(e history.Event) bool { return e.Fault != nil || e.Mark != nil }),
+	"every partition was sampled": samplingStops(0),
 	"finite time": events(func(e history.Event) {
 		if e.View != nil {
 			e.View.Controller, e.View.Partitions[0].Leader, e.View.Partitions[0].ISR = -1, -1, nil
@@ -52,12 +53,14 @@ var corruptions = map[string]corruption{
 
 	// Crashes.
 	"the observer is never elected":   lastSample(ledBy(scenario.Observer)),
-	"longest pause of writes":         writesStop,
+	"longest pause of writes after":   writesStop,
 	"ISR and leaders stay":            lastSample(func(p *history.Partition) { p.ISR = p.ISR[1:] }),
 	"the observer was behind":         marks(check.LossBound, 0),
 	"no leader until an operator":     samples(ledBy(scenario.Observer)),
 	"a topic starts without":          samples(allInSync),
 	"the read_committed view of":      reads(func(r *history.Read) { r.Broker = 1 }),
+	"nobody is elected without":       epochsGrow,
+	"longest pause of writes without": finalStall(30_000),
 	"the quorum was lost":             dropMarks("majority-returns"),
 	"nothing is acknowledged without": latency(1),
 
@@ -162,16 +165,21 @@ func TestEveryRuleRejectsABadHistory(t *testing.T) {
 	}
 }
 
-func testRule(t *testing.T, run evidence.Run, rule string) {
+func evaluateCorrupted(t *testing.T, run evidence.Run, corrupt corruption) scenario.Outcome {
+	t.Helper()
 	s, err := scenario.Find(run.Plan.Scenario)
 	require.NoError(t, err)
 	h, err := history.Load(run.Path)
 	require.NoError(t, err)
+	return s.Evaluate(corrupt(h), run.Plan)
+}
+
+func testRule(t *testing.T, run evidence.Run, rule string) {
 	for prefix, corrupt := range corruptions {
 		if !strings.HasPrefix(rule, prefix) {
 			continue
 		}
-		o := s.Evaluate(corrupt(h), run.Plan)
+		o := evaluateCorrupted(t, run, corrupt)
 		rejected := slices.ContainsFunc(findings(o), func(f check.Finding) bool { return f.Rule == rule && f.Violated() })
 		require.True(t, rejected, "the rule accepts the corrupted %s", run.Path)
 		require.NotEqual(t, scenario.Pass, o.Verdict)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/lab/check"
@@ -84,6 +85,12 @@ func TestMeasureFailover(t *testing.T) {
 	}), "clients wait for a broker that was paused later")
 	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, []int32{1}, 1), write(9000)}),
 		"no observer to promote")
+	frozen.Fault.Began = 8000
+	assert.Equal(t, Fail, verdict(history.History{
+		isr(100, all, 1, 2), isr(300, two, 1), isr(600, two, 1, 4), frozen, write(9000),
+	}), "a pause does not excuse an outage that was already too long")
+	recovered[4].View.Partitions[0].LEO[4]--
+	assert.Equal(t, Fail, verdict(append(recovered, write(50_000))), "the observer lags by one record")
 }
 
 func TestFlaps(t *testing.T) {

@@ -68,7 +68,7 @@ func twoSitesScenario() Scenario {
 			o.require("each site was lost and restored", ok, "")
 			if ok {
 				o.measure("longest pause of writes after: loss of the standby site",
-					longestOutage(h, p.Topic, lost[0].Fault.Began, healed[0].Fault.Began), noImpactLimit)
+					longestOutage(h, p.Topic, lost[0].Fault.Began, healed[0].At), noImpactLimit)
 			}
 			decided, _ := h.Mark(recovery)
 			checkLeaderless(h, p, o, decided.At)

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -61,7 +60,7 @@ func checkRestarts(h history.History, p Plan, o *Outcome) {
 	restarts := h.Marks("restarted")
 	o.require("every node was restarted twice", len(restarts) == 2*len(p.nodes()), "%d restarts", len(restarts))
 	if len(restarts) > 0 {
-		o.measure("longest time without an acknowledged record", longestOutage(h, p.Topic, firstAck(h), math.Inf(1)), 0)
+		o.measureLongestOutage(h, p)
 	}
 }
 
@@ -94,12 +93,4 @@ func mixedScenario(id, title string, setup func(p *Plan)) Scenario {
 				"after 10 s the observer is in the ISR in %d and leads in %d of %d samples", in, led, all))
 		},
 	}
-}
-
-// firstAck returns the time of the first acknowledgment, or 0.
-func firstAck(h history.History) float64 {
-	if ops := acked(h); len(ops) > 0 {
-		return ops[0].End
-	}
-	return 0
 }

@@ -1,0 +1,65 @@
+package scenario_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/lab/evidence"
+	"observer-patch/internal/lab/history"
+	"observer-patch/internal/lab/scenario"
+)
+
+// Each corruption is local and leaves the rest of a passing run intact.
+func TestLocalDefectsDoNotPass(t *testing.T) {
+	for name, c := range map[string]struct {
+		run     string
+		corrupt corruption
+		reason  string
+	}{
+		"stall after the observer's restart": {"S3", finalStall(30_000), "longest pause of writes"},
+		"stall after a corrupt ids file":     {"S7", finalStall(30_000), "longest pause of writes"},
+		"stall without an ISR shrink":        {"S17", finalStall(30_000), "longest pause of writes"},
+		"stall at the end of a soak":         {"S16-seed1", finalStall(30_000), "longest pause of writes"},
+		"sampling stops":                     {"S16-seed1", samplingStops(40_000), "every partition was sampled"},
+		"election without a quorum":          {"S19", epochsGrow, "nobody is elected"},
+		"a partition is never written": {"S1", drop(func(e history.Event) bool {
+			return e.Op != nil && e.Op.Partition == 1 || e.Read != nil && e.Read.Partition == 1
+		}), "there was enough traffic"},
+		"one replica is read in place of the others": {"S1", events(func(e history.Event) {
+			if e.Log != nil {
+				e.Log.Broker = 1
+			}
+		}), "all replicas are byte-identical"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run, err := evidence.Evaluate("../../../evidence/4.1.0-kraft/" + c.run + ".events.zst")
+			require.NoError(t, err)
+			require.Equal(t, scenario.Pass, run.Outcome.Verdict, run.Outcome.Reason())
+			o := evaluateCorrupted(t, run, c.corrupt)
+			require.Contains(t, o.Reason(), c.reason)
+		})
+	}
+}
+
+// finalStall delays the last acknowledgment of one partition.
+func finalStall(ms float64) corruption {
+	return func(h history.History) history.History {
+		last := len(h) - 1
+		for h[last].Op == nil {
+			last--
+		}
+		h[last].Op.End += ms
+		return h
+	}
+}
+
+func samplingStops(at float64) corruption {
+	return drop(func(e history.Event) bool { return e.View != nil && e.At > at })
+}
+
+var epochsGrow = events(func(e history.Event) {
+	if e.View != nil {
+		e.View.Partitions[0].Epoch = int32(e.At)
+	}
+})
