@@ -3,6 +3,7 @@
 package patchtest_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"flag"
@@ -39,17 +40,18 @@ The releases share most of their tests, so the rows do not add up to a number of
 %s
 %s`
 
-// outcome is the result of one test: passed, failed or skipped.
+// outcome is the result of one test: passed, failed, aborted (by an assumption) or skipped (disabled).
 type outcome struct{ class, test, result string }
 
 // Without observers, the patch breaks none of upstream's tests.
 func TestUpstreamSuite(t *testing.T) {
 	var rows, others strings.Builder
+	modules := []string{"metadata", "core"}
 	for _, version := range withTestJars {
 		t.Run(version, func(t *testing.T) {
 			stock, in, plan := compileInputs(t.Context(), t, version)
 			patched := withPatchedJars(t, *stock, in)
-			for _, module := range []string{"metadata", "core"} {
+			for _, module := range modules {
 				t.Run(module, func(t *testing.T) {
 					classes := testClasses(t, plan, version, module)
 					outcomes := runUpstream(t, patched, classes)
@@ -74,18 +76,21 @@ func TestUpstreamSuite(t *testing.T) {
 		})
 	}
 	if *page != "" {
-		summary := "Every test passed.\n"
-		if others.Len() > 0 {
-			summary = "These did not pass:\n\n" + others.String()
-		} else if t.Failed() {
-			summary = "The run is incomplete.\n"
+		summary := ""
+		if t.Failed() || strings.Count(rows.String(), "\n") < len(withTestJars)*len(modules) {
+			summary = "**The run failed, or covers only some releases or modules.**\n\n"
 		}
+		if others.Len() > 0 {
+			summary += "These did not pass:\n\n" + others.String()
+		}
+		summary = cmp.Or(summary, "Every test passed.\n")
 		text := fmt.Sprintf(pageFormat, "`make upstream-tests`", time.Now().UTC().Format(time.DateOnly), &rows, summary)
 		require.NoError(t, os.WriteFile(*page, []byte(text), 0o644))
 	}
 }
 
-// compareWithStock requires a passing test in each class, and the same outcomes on stock jars where one failed.
+// compareWithStock requires a passing test in each class, and the same outcomes on stock jars where one failed or
+// was aborted.
 func compareWithStock(t *testing.T, stock harness, classes []string, patched []outcome) {
 	t.Helper()
 	for _, class := range classes {
@@ -98,7 +103,7 @@ func compareWithStock(t *testing.T, stock harness, classes []string, patched []o
 			}
 		}
 		assert.True(t, results["passed"], "no test of %s passed", class)
-		if results["failed"] {
+		if results["failed"] || results["aborted"] {
 			assert.ElementsMatch(t, runUpstream(t, stock, []string{class}), own, "A: stock jars, B: patched jars")
 		}
 	}
@@ -184,7 +189,7 @@ func readReports(t *testing.T, dir string) (outcomes []outcome) {
 				Class   string    `xml:"classname,attr"`
 				Failure *struct{} `xml:"failure"`
 				Error   *struct{} `xml:"error"`
-				Skipped *struct{} `xml:"skipped"`
+				Skipped *string   `xml:"skipped"`
 			} `xml:"testcase"`
 		}
 		require.NoError(t, xml.Unmarshal(text, &suite), file)
@@ -193,6 +198,8 @@ func readReports(t *testing.T, dir string) (outcomes []outcome) {
 			switch {
 			case c.Failure != nil || c.Error != nil:
 				result = "failed"
+			case c.Skipped != nil && strings.Contains(*c.Skipped, "TestAbortedException"):
+				result = "aborted"
 			case c.Skipped != nil:
 				result = "skipped"
 			}
