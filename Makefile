@@ -5,7 +5,7 @@ ARGS    ?=
 
 # Resolved when first used: installs what is missing and prints the Go command.
 GO = $(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))
-STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD 2>/dev/null || echo -dirty)"
+STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- ':!evidence' 2>/dev/null || echo -dirty)"
 TOOL  = bin/observer-patch
 LAB   = bin/observer-lab
 # Go's cache then serves every clone, and programs and logs have no path of the machine.
@@ -206,7 +206,7 @@ build-lab:
 lab: build build-lab
 	ci/lab $(TOOL)
 
-## experiment: latency, failover, mirrormaker, exactly-once or replication, into evidence/ (make experiment NAME=latency)
+## experiment: NAME=latency, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
 .PHONY: experiment
 experiment: build build-lab
 	$(TOOL) build --version $(VERSION) --out dist

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"observer-patch/internal/lab/history"
 )
@@ -53,9 +54,12 @@ const propagationDelay = 2000
 // FalseFailover is the rule that NoFalseFailover checks.
 const FalseFailover = "no false failover: a fault explains every leader change and fencing"
 
+// SessionExpired marks a fencing from a controller's log. The value is its time in the history, the text the broker ID.
+const SessionExpired = "session-expired"
+
 // NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
 // of its own. One of observers may also hand leadership back to a regular replica. A failover that is undone between
-// two views is detected only if it moved a leader while no replica of the partition had a fault.
+// two views is detected only by a [SessionExpired] mark, or if it moved a leader while no replica had a fault.
 func NoFalseFailover(h history.History, topic string, observers []int32) Finding {
 	t := violations{rule: FalseFailover}
 	down := downtimes(h)
@@ -101,7 +105,15 @@ func NoFalseFailover(h history.History, topic string, observers []int32) Finding
 			}
 		}
 	}
-	return t.finding("%d leader changes, %d fencings", changes, fencings).Exercised(compared > 0)
+	expiries := h.Marks(SessionExpired)
+	for _, e := range expiries {
+		at := float64(e.Mark.Value)
+		if id, err := strconv.ParseInt(e.Mark.Text, 10, 32); err != nil || !explained(int32(id), at, at) {
+			t.add("the session of broker %s expired at %.0f ms", e.Mark.Text, at)
+		}
+	}
+	return t.finding("%d leader changes, %d fencings, %d logged session expiries", changes, fencings, len(expiries)).
+		Exercised(compared > 0)
 }
 
 type interval struct{ from, to float64 }

@@ -54,6 +54,9 @@ func TestNoFalseFailover(t *testing.T) {
 	assert.Equal(t, Violated, status(before, led(9200, 3, 1, 1, 2)), "away and back between two views")
 	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 3), before, led(9200, 3, 1, 1, 2)),
 		"in ZooKeeper mode, an ISR shrink bumps the epoch")
+	expired := history.Event{At: 60000, Mark: &history.Mark{Name: SessionExpired, Value: 9100, Text: "2"}}
+	assert.Equal(t, Violated, status(before, before, faultAt(9300, history.Inject, 2), expired), "only in the log")
+	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 2), before, before, faultAt(9300, history.Heal, 2), expired))
 	via2 := func(e history.Event) history.Event {
 		e.View.Via = 2
 		return e

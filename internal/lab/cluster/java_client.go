@@ -12,7 +12,7 @@ import (
 // class path on the command line. Like a node, it never outlives the calling process. kill sends SIGKILL and waits; it
 // is idempotent, and must be called before the cluster is closed.
 func (c *Cluster) StartClient(logPath string, classpath []string, args ...string) (kill func(), err error) {
-	log, err := os.Create(logPath)
+	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("log of a client: %w", err)
 	}

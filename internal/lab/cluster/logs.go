@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // LogStart returns the byte offset in the log at which the current process started.
@@ -39,4 +42,34 @@ func (n *Node) CountLines(from int64, text string) (int, error) {
 			count++
 		}
 	}
+}
+
+// Fencing is the expiry of a broker's session, as a KRaft controller logged it.
+type Fencing struct {
+	Controller, Broker int32
+	At                 time.Time
+}
+
+var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) `)
+
+// Fencings returns the session expiries that the controllers have logged after since. A controller that has lost its
+// leadership without noticing also logs expiries, which take no effect.
+func (c *Cluster) Fencings(since time.Time) (fencings []Fencing, err error) {
+	for _, id := range c.ids(func(n *Node) bool { return n.role == roleController || n.role == roleCombined }) {
+		log, err := os.ReadFile(c.byID[id].LogPath())
+		if err != nil {
+			return nil, fmt.Errorf("log of node %d: %w", id, err)
+		}
+		for _, match := range fencingLine.FindAllStringSubmatch(string(log), -1) {
+			at, timeErr := time.ParseInLocation(time.DateTime, match[1], time.Local)
+			broker, idErr := strconv.ParseInt(match[2], 10, 32)
+			if err := errors.Join(timeErr, idErr); err != nil {
+				return nil, fmt.Errorf("log of node %d: %w", id, err)
+			}
+			if at.After(since) {
+				fencings = append(fencings, Fencing{id, int32(broker), at})
+			}
+		}
+	}
+	return fencings, nil
 }

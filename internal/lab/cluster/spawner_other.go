@@ -11,3 +11,6 @@ import (
 func dropFileOverride() error { return errors.New("the lab needs Linux") }
 
 func openTUN(string) (*os.File, error) { return nil, errors.New("links between brokers need Linux") }
+
+// IsolateCPU requires Linux.
+func (*Cluster) IsolateCPU(int32) error { return errors.ErrUnsupported }

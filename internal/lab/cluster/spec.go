@@ -134,9 +134,13 @@ func Settings() map[string]string {
 // FailoverProfile returns the server properties that we recommend for a short RTO in KRaft mode.
 func FailoverProfile() map[string]string {
 	return map[string]string{
-		"broker.session.timeout.ms":    "3000",
+		"broker.session.timeout.ms":    "4000",
 		"broker.heartbeat.interval.ms": "500",
 		"replica.fetch.backoff.ms":     "200",
+		// A broker must find the successor of an unresponsive controller within its session, or it is fenced.
+		"controller.quorum.request.timeout.ms": "1000",
+		// A leader sends AlterPartition, and thus a promotion, to the last controller it used until this expires.
+		"controller.socket.timeout.ms": "2000",
 	}
 }
 

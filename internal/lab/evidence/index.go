@@ -47,6 +47,7 @@ var claims = []struct{ text, scenario, figure string }{
 			"transactions continue in the region of the observers", "S20",
 		"transactions with the same id",
 	},
+	{"Consumer groups resume there at their committed offsets", "S20", "the group resumes"},
 }
 
 // seconds returns the named measurement, or 0.

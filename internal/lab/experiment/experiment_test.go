@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -30,16 +31,27 @@ func TestStoredPagesFollowFromTheirData(t *testing.T) {
 	outputs, err := bundle.ReadOutputs(observerpatch.Data())
 	require.NoError(t, err)
 	eachStored(t, func(t *testing.T, e Experiment, d Data) {
-		report, err := e.Store(t.TempDir(), d)
+		redrawn := t.TempDir()
+		report, err := e.Store(redrawn, d)
 		require.NoError(t, err)
 		assert.NoError(t, report.Err())
 		page, err := os.ReadFile(filepath.Join(stored, e.Name, PageFile))
 		require.NoError(t, err)
 		assert.Equal(t, e.page(d), string(page), "regenerate it with 'observer-lab experiment --redraw'")
+		assert.Equal(t, plotLabels(t, redrawn, e), plotLabels(t, stored, e))
 		locked := slices.Concat(outputs.Targets[d.Release+"-kraft"], outputs.Targets[d.Release+"-both"])
 		assert.True(t, slices.ContainsFunc(locked, func(o bundle.LockedOutput) bool { return maps.Equal(o.Jars, d.Jars) }),
 			"the run used other jars than those in outputs.lock; run 'make experiment NAME=%s'", e.Name)
 	})
+}
+
+// plotLabels returns a plot's text, which includes each bar's value. Its coordinates may differ between architectures.
+func plotLabels(t *testing.T, root string, e Experiment) []string {
+	svg, err := os.ReadFile(filepath.Join(root, e.Name, PlotFile))
+	require.NoError(t, err)
+	labels := regexp.MustCompile(`[^>]+</text>`).FindAllString(string(svg), -1)
+	require.NotEmpty(t, labels)
+	return labels
 }
 
 func claimsOf(r Report) []Claim { return slices.Concat(r.Invariants, r.Targets) }
@@ -89,4 +101,13 @@ func TestTally(t *testing.T) {
 func TestLongestGap(t *testing.T) {
 	assert.EqualValues(t, 7, longestGap([]int64{0, 90, 107, 108}, 100), "counts from the fault")
 	assert.EqualValues(t, 50, longestGap([]int64{101, 103, 153, 154}, 100), "an early recovery hides no later outage")
+}
+
+func TestOutageIncludesLeaderAndActiveController(t *testing.T) {
+	assert.ElementsMatch(t, []int32{3, 1, 105, 101}, topologies[0].outage(3, 105))
+	assert.ElementsMatch(t, []int32{2, 4, 101}, topologies[3].outage(2, 101))
+}
+
+func TestAnOutageEndedByTheExperimentIsALowerBound(t *testing.T) {
+	assert.EqualValues(t, []any{3, "4.0", "42.0", "over 60"}, rtoCells([]float64{61.2, 4, 42}))
 }

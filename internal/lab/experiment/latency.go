@@ -17,7 +17,7 @@ import (
 
 const (
 	farBroker      = 4
-	latencyRounds  = 40
+	latencyRounds  = 100
 	blockWrites    = 100
 	latencyMargin  = 1.03
 	observerKilled = "observer killed"
@@ -27,10 +27,11 @@ var latency = Experiment{
 	Name: "latency", Title: "Latency of acks=all", run: runLatency, evaluate: evaluateLatency,
 	method: fmt.Sprintf(`Brokers 1 to 3 have no delay between them. Broker 4 is behind a link with the given round-trip
 time. Each layout is a topic of one partition, led by broker 1. One idempotent producer writes 1 kB records, one at a
-time. Each of %d rounds visits every round-trip time and, in random order, every layout, for %d writes (fewer with the
-far broker in the ISR). The rounds with a killed observer come last. Ratios are geometric means of the rounds' mean
-latencies, with 95 %% confidence intervals. The observer and the simulated link compete with the ISR for the same CPUs,
-which they would not in production.`, latencyRounds, blockWrites),
+time. Each of %d rounds visits every round-trip time and, in random order, every layout, for %d writes (one with the
+far broker in the ISR) after two round trips of unmeasured ones.
+The rounds with a killed observer come last. Ratios are geometric means of the rounds' mean
+latencies, with 95 %% confidence intervals. Broker 4 is pinned to one CPU and the other nodes to the rest, to
+approximate a separate host. The producer and the simulated link may use any CPU.`, latencyRounds, blockWrites),
 }
 
 type layout struct {
@@ -68,25 +69,29 @@ func runLatency(s *session) {
 		check(client.ProduceSync(s.ctx, &kgo.Record{Topic: l.topic, Value: make([]byte, 1000)}).FirstErr())
 		return float64(time.Since(start).Microseconds()) / 1000
 	}
-	round := func(link string, layouts []layout) {
+	round := func(link string, rtt time.Duration, layouts []layout) {
 		for _, i := range rand.Perm(len(layouts)) {
 			l, writes := layouts[i], blockWrites
 			if l.waitsForFarBroker() {
-				writes = 5
+				writes = 1
 			}
-			write(l) // absorbs the change of topic
+			// The far broker needs two round trips to finish with the previous topic.
+			for start := time.Now(); time.Since(start) < max(2*rtt, 10*time.Millisecond); {
+				write(l)
+			}
 			for range writes {
 				s.add(write(l), link, l.name)
 			}
 		}
 	}
-	for i := range 5000 { // warms up the JVMs
+	for i := range 10000 { // warms up the JVMs
 		write(layouts[i%len(layouts)])
 	}
+	check(c.IsolateCPU(farBroker))
 	for range latencyRounds {
 		for _, rtt := range roundTrips {
 			check(c.SetLatency(rtt / 2))
-			round(rtt.String(), layouts)
+			round(rtt.String(), rtt, layouts)
 		}
 	}
 	for _, l := range layouts {
@@ -97,7 +102,7 @@ func runLatency(s *session) {
 	}
 	check(c.Node(farBroker).Kill())
 	for range latencyRounds {
-		round(observerKilled, slices.DeleteFunc(slices.Clone(layouts), layout.waitsForFarBroker))
+		round(observerKilled, 0, slices.DeleteFunc(slices.Clone(layouts), layout.waitsForFarBroker))
 	}
 }
 
@@ -124,7 +129,7 @@ func evaluateLatency(d Data) Report {
 				ratio, err := paired.Compare(blockMeans(ms), blockMeans(d.samples(link, l.baseline)))
 				relative = ratio.String()
 				r.target(err == nil && ratio.High <= latencyMargin,
-					"%s, %s: the whole confidence interval is below %v", link, l.name, latencyMargin)
+					"%s, %s: an upper confidence bound of at most %v", link, l.name, latencyMargin)
 			}
 			if len(ms) > 0 {
 				r.row(link, l.name, len(ms), decimals(2, stat.Mean(ms, nil)), decimals(2, quantile(0.5, ms)),

@@ -25,7 +25,8 @@ var mirrorMaker = Experiment{
 	Name: "mirrormaker", Title: "An observer and MirrorMaker 2 after kill -9",
 	run: runMirrorMaker, evaluate: evaluateMirrorMaker,
 	method: `An idempotent producer writes distinct records to one partition with two full replicas and an observer. Each
-replicator gets kill -9 once, and is restarted. The observer is killed halfway, and its segment files are counted.
+replicator gets kill -9 once, and is restarted. The observer is killed between the two halves of the writes, and its
+segment files are counted.
 MirrorMaker 2 runs in dedicated mode, and is killed once it has replicated everything, which is before its first offset
 flush (offset.flush.interval.ms is 60 s by default). This is its worst case. With exactly.once.source.support=enabled it
 commits offsets together with each batch of records, so it is killed while it is still replicating.`,
@@ -126,5 +127,6 @@ func evaluateMirrorMaker(d Data) Report {
 	}
 	r.invariant(killed, "each replicator had replicated some records when it was killed")
 	r.invariant(d.exact(viaObserver), "the observer has each record exactly once")
+	r.invariant(d.exact(viaCommitted), "so does the read_committed view of MirrorMaker's exactly-once mode")
 	return r
 }

@@ -59,6 +59,7 @@ type session struct {
 	ctx      context.Context
 	dir      string
 	clusters []*cluster.Cluster
+	jvmFlags []string // shared by the clusters
 }
 
 type abort struct{ err error }
@@ -103,6 +104,10 @@ func (s *session) start(spec cluster.Spec, defaults ...string) *cluster.Cluster 
 		check(cluster.CanLink())
 	}
 	spec.Mode, spec.Classpath, spec.Java = release.KRaft, s.env.Classpath, s.env.JavaBinary
+	if s.jvmFlags == nil {
+		s.jvmFlags = must(cluster.ArchiveClasses(s.ctx, spec, filepath.Join(s.dir, "archive")))
+	}
+	spec.JVMFlags = s.jvmFlags
 	c := must(cluster.Start(s.ctx, spec, filepath.Join(s.dir, strconv.Itoa(len(s.clusters))), s.env.Log))
 	s.clusters = append(s.clusters, c)
 	for _, pair := range defaults {

@@ -56,7 +56,11 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		l.Heal(observer)
 	},
 	"lose the controller": func(l *Lab, _ *rand.Rand) {
-		l.Heal(l.Inject(fault.Kill(l.Plan.controllers()[0])))
+		controller := l.Plan.controllers()[0]
+		if l.Plan.Mode == release.KRaft {
+			controller = l.AwaitController(-1)
+		}
+		l.Heal(l.Inject(fault.Kill(controller)))
 	},
 	"change the list": func(l *Lab, r *rand.Rand) {
 		l.SetObservers(3 + r.Int32N(2))
@@ -82,6 +86,7 @@ func randomScenarios() []Scenario {
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
 			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
 			if p.Mode == release.KRaft {
+				p.Controllers = 3
 				maps.Copy(p.Settings, cluster.FailoverProfile())
 			} else {
 				p.Settings["zookeeper.session.timeout.ms"] = "4000"
@@ -91,6 +96,7 @@ func randomScenarios() []Scenario {
 			l.Produce("load", 20, 0) // a light load allows more cycles
 			l.AwaitWrites()
 			l.AwaitISRWithout(3, 4)
+			began, beganAt := time.Now(), l.Rec.Now()
 			r := rand.New(rand.NewPCG(l.Plan.Seed, 16))
 			kinds := slices.Sorted(maps.Keys(cycles))
 			for end := l.Rec.Now() + float64(l.Plan.Seconds)*1000; l.Rec.Now() < end; {
@@ -100,6 +106,11 @@ func randomScenarios() []Scenario {
 				cycles[kind](l, r)
 				l.AwaitISRWithout(3, 4)
 				l.AwaitWrites()
+			}
+			fencings, err := l.Cluster.Fencings(began)
+			l.must(err)
+			for _, f := range fencings {
+				l.Rec.Mark(check.SessionExpired, int64(beganAt)+f.At.Sub(began).Milliseconds(), fmt.Sprint(f.Broker))
 			}
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {

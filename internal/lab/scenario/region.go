@@ -65,7 +65,8 @@ func regionScenarios() []Scenario {
 		},
 		Run: func(l *Lab) {
 			l.Write("before")
-			l.consume("before-failover", 50)
+			_, consumed := l.consume(50)
+			l.Rec.Mark("before-failover", consumed, "")
 			opt := traffic.Options{Name: "open", ID: id, Topic: l.Plan.Topic, Partitions: 2, Size: 300, Timeout: waitTimeout}
 			l.must(traffic.LeaveOpen(l.ctx, l.Cluster.Addrs(), opt, l.Rec))
 			l.AwaitCaughtUp(Observer)
@@ -83,7 +84,8 @@ func regionScenarios() []Scenario {
 				}
 				return nil
 			}))
-			l.consume("after-failover", 50)
+			resumed, _ := l.consume(50)
+			l.Rec.Mark("after-failover", resumed, "")
 			opt.Name = "goes-on"
 			next, err := traffic.StartTransactions(l.ctx, l.Cluster.Addrs(), opt, l.Rec)
 			l.must(err)
@@ -136,16 +138,16 @@ func medianAck(h history.History, mark string) float64 {
 	return times[len(times)/2]
 }
 
-// consume reads and commits at least n records in a consumer group. It marks the sum of committed offsets: from
-// before the call for an existing group, from after it for a new one.
-func (l *Lab) consume(mark string, n int) {
+// consume reads and commits at least n records in a consumer group. It returns the sum of the group's committed
+// offsets before and after.
+func (l *Lab) consume(n int) (before, after int64) {
 	const group = "readers"
 	client, err := kgo.NewClient(kgo.SeedBrokers(l.Cluster.Addrs()...), kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics(l.Plan.Topic),
 		kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DialTimeout(2*time.Second))
 	l.must(err)
 	defer client.Close()
-	had := l.committed(client, group)
+	before = l.committed(client, group)
 	ctx, cancel := context.WithTimeout(l.ctx, waitTimeout)
 	defer cancel()
 	for read := 0; read < n; {
@@ -154,10 +156,7 @@ func (l *Lab) consume(mark string, n int) {
 		read += fetches.NumRecords()
 		l.must(client.CommitUncommittedOffsets(ctx))
 	}
-	if had == 0 {
-		had = l.committed(client, group)
-	}
-	l.Rec.Mark(mark, had, group)
+	return before, l.committed(client, group)
 }
 
 // committed returns the sum of a group's committed offsets. client must be new, because franz-go keeps a cached
