@@ -3,6 +3,7 @@ package observerpatch_test
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 var (
 	measurement = regexp.MustCompile(`\d\s?(%|(ms|s|seconds|MB/s|records|duplicates|tests)\b)`)
 	number      = regexp.MustCompile(`\b\d+([.,]\d+)*`)
+	fraction    = regexp.MustCompile(`\d+\.\d+`)
 	experiment  = regexp.MustCompile("`make experiment NAME=([a-z-]+)`")
 	jarDigest   = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
 )
@@ -41,6 +43,35 @@ func storedRun(t *testing.T, text string) (path, run string) {
 	return path, run
 }
 
+// cell locates a value in a Markdown table, by the first cells of its row and the heading of its column.
+type cell struct{ row, column string }
+
+// quotedCells lists, by experiment, the source of each decimal fraction in its README entry, in order.
+var quotedCells = map[string][]cell{
+	"latency": {
+		{"50ms | 2 near", "p50"}, {"50ms | 2 near + observer", "p50"}, {"50ms | 2 near + far broker in the ISR", "p50"},
+		{"5ms | 2 near", "mean (ms)"}, {"5ms | 2 near + observer", "mean (ms)"},
+	},
+	"failover": {
+		{"Kafka's defaults | kill -9", "longest"}, {"Kafka's defaults | frozen leader", "longest"},
+		{"recommended profile | kill -9", "longest"}, {"recommended profile | frozen leader", "longest"},
+	},
+	"topologies": {
+		{"Kafka's defaults | 3+1, five controllers", "longest"}, {"recommended profile | 3+1, five controllers", "longest"},
+	},
+	"replication": {{"Kafka's defaults", "MB/s"}, {"four fetchers", "MB/s"}},
+}
+
+func (c cell) read(t *testing.T, page string) string {
+	t.Helper()
+	firstRow := func(prefix string) []string {
+		return strings.Split(regexp.MustCompile(`(?m)^`+regexp.QuoteMeta(prefix)+`.*`).FindString(page), "|")
+	}
+	column, row := slices.Index(firstRow("|"), " "+c.column+" "), firstRow("| "+c.row+" |")
+	require.True(t, 0 < column && column < len(row), "no cell %v", c)
+	return strings.TrimSpace(row[column])
+}
+
 func TestReadmeFiguresComeFromStoredRuns(t *testing.T) {
 	checked := 0
 	for _, block := range regexp.MustCompile(`\n\n|\n- `).Split(readText(t, "README.md"), -1) {
@@ -49,6 +80,11 @@ func TestReadmeFiguresComeFromStoredRuns(t *testing.T) {
 		}
 		path, run := storedRun(t, block)
 		assert.Contains(t, block, "]("+path+")")
+		var results []string
+		for _, c := range quotedCells[experiment.FindStringSubmatch(block)[1]] {
+			results = append(results, c.read(t, run))
+		}
+		assert.Equal(t, results, fraction.FindAllString(block, -1), path)
 		for _, figure := range number.FindAllString(block, -1) {
 			checked++
 			assert.Contains(t, number.FindAllString(run, -1), strings.ReplaceAll(figure, ",", ""), path)
@@ -57,16 +93,18 @@ func TestReadmeFiguresComeFromStoredRuns(t *testing.T) {
 	assert.NotZero(t, checked)
 }
 
-// The site cannot link to evidence/, so the tuning guide quotes its tables and settings.
-func TestTuningGuideQuotesStoredRuns(t *testing.T) {
-	quoted := regexp.MustCompile(`(?m)^(\|.*\||[a-z.]+=\S+)$`)
-	checked := 0
-	for section := range strings.SplitSeq(readText(t, "docs/tuning.md"), "\n## ") {
-		for _, line := range quoted.FindAllString(section, -1) {
-			checked++
-			path, run := storedRun(t, section)
-			assert.Regexp(t, regexp.QuoteMeta(line)+`\W`, run, path)
+// The site cannot link to evidence/, so its sections about an experiment quote the tables and settings.
+func TestGuidesQuoteStoredRuns(t *testing.T) {
+	quoted := regexp.MustCompile(`(?m)^(\|.*\d\.\d.*\||[a-z.]+=\S+)$`)
+	for _, guide := range []string{"docs/tuning.md", "docs/topologies.md"} {
+		checked := 0
+		for section := range strings.SplitSeq(readText(t, guide), "\n## ") {
+			for _, line := range quoted.FindAllString(section, -1) {
+				checked++
+				path, run := storedRun(t, section)
+				assert.Regexp(t, regexp.QuoteMeta(line)+`\W`, run, path)
+			}
 		}
+		assert.NotZero(t, checked, guide)
 	}
-	assert.NotZero(t, checked)
 }
