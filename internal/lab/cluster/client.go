@@ -86,12 +86,12 @@ func (c *Cluster) AuthOpts() []kgo.Opt {
 	return []kgo.Opt{kgo.SASL(plain.Auth{User: Admin, Pass: c.Spec.Users[Admin]}.AsMechanism())}
 }
 
-// Admin returns a shared admin client, which is closed with the cluster.
+// Admin returns a shared admin client, which is closed with the cluster. It avoids paused brokers.
 func (c *Cluster) Admin() (*kadm.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.admin == nil {
-		cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.Addrs()...), kgo.DialTimeout(requestTimeout),
+		cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.dialAdmin),
 			kgo.RetryTimeout(20*time.Second), kgo.MetadataMinAge(100*time.Millisecond))...)
 		if err != nil {
 			return nil, fmt.Errorf("admin client: %w", err)
@@ -99,6 +99,29 @@ func (c *Cluster) Admin() (*kadm.Client, error) {
 		c.admin = cl
 	}
 	return kadm.NewClient(c.admin), nil
+}
+
+// adminConn fails instead of writing to a paused broker. The client then picks another one, and the request cannot
+// take effect later, when the broker resumes.
+type adminConn struct {
+	net.Conn
+	broker *Node
+}
+
+func (c adminConn) Write(p []byte) (int, error) {
+	if !c.broker.Responsive() {
+		return 0, fmt.Errorf("broker %d is paused or stopped: %w", c.broker.ID, net.ErrClosed)
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *Cluster) dialAdmin(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: requestTimeout}).DialContext(ctx, network, addr)
+	i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Addr() == addr })
+	if err != nil || i < 0 {
+		return conn, err
+	}
+	return adminConn{conn, c.Nodes[i]}, nil
 }
 
 // Request sends req through the admin client, which routes and retries it.
