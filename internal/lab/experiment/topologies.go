@@ -12,8 +12,8 @@ import (
 var zoneOutage = Experiment{
 	Name: "topologies", Title: "RTO and RPO of a zone outage", run: runZoneOutage, evaluate: evaluateZoneOutage,
 	method: `Each topology loses as many zones as it tolerates, including those of the partition leader and the active
-controller. Their brokers and controllers get SIGSTOP, so that, as in a power outage, no connection is reset. Unlike in a
-power outage, the kernel still accepts new connections. If writes have not resumed after a minute, the zones are
+controller. Their brokers and controllers get SIGSTOP, so that, as in a power outage, no connection is reset. Unlike in
+a power outage, the kernel still accepts new connections. If writes have not resumed after a minute, the zones are
 restored. Each trial has a new producer. The last column is the total over all trials.
 There is one partition, with min.insync.replicas=2 and observer.promotion=under-min-isr, and no network delay.` +
 		probeMethod,
