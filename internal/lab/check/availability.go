@@ -60,9 +60,10 @@ const SessionExpired = "session-expired"
 // NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
 // of its own. One of observers may also hand leadership back to a regular replica. A failover that is undone between
 // two views is detected only by a [SessionExpired] mark, or if it moved a leader while no replica had a fault.
-func NoFalseFailover(h history.History, topic string, observers []int32) Finding {
+// A pause of less than tolerated milliseconds explains nothing, because the broker's session must survive it.
+func NoFalseFailover(h history.History, topic string, observers []int32, tolerated float64) Finding {
 	t := violations{rule: FalseFailover}
-	down := downtimes(h)
+	down := downtimes(h, tolerated)
 	explained := func(broker int32, from, to float64) bool {
 		return slices.ContainsFunc(down[broker], func(d interval) bool {
 			return d.from <= to && from <= d.to+propagationDelay
@@ -118,8 +119,9 @@ func NoFalseFailover(h history.History, topic string, observers []int32) Finding
 
 type interval struct{ from, to float64 }
 
-// downtimes returns, by node, the intervals from the start of a fault's injection to the end of its healing.
-func downtimes(h history.History) map[int32][]interval {
+// downtimes returns, by node, the intervals from the start of a fault's injection to the end of its healing. It
+// omits pauses of less than tolerated milliseconds.
+func downtimes(h history.History, tolerated float64) map[int32][]interval {
 	out := map[int32][]interval{}
 	for _, e := range h {
 		if e.Fault == nil {
@@ -130,6 +132,9 @@ func downtimes(h history.History) map[int32][]interval {
 				out[id] = append(out[id], interval{e.Fault.Began, math.Inf(1)})
 			} else if n := len(out[id]); n > 0 {
 				out[id][n-1].to = e.At
+				if e.Fault.Name == "pause" && e.At-out[id][n-1].from < tolerated {
+					out[id] = out[id][:n-1]
+				}
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func TestNoFalseFailover(t *testing.T) {
 		e.View.Brokers = brokers
 		return e
 	}
-	status := func(h ...history.Event) Status { return NoFalseFailover(h, topic, []int32{4}).Status }
+	status := func(h ...history.Event) Status { return NoFalseFailover(h, topic, []int32{4}, 0).Status }
 	before, after := led(9000, 1, 1, 1, 2), led(9200, 2, 2, 2)
 	require.Equal(t, NotExercised, status(before))
 	require.Equal(t, Holds, status(faultAt(1, history.Inject, 1), before, after))

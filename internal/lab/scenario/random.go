@@ -124,7 +124,7 @@ func randomScenarios() []Scenario {
 			flapped := flaps(h, p)
 			o.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
 				"%d flaps %v", len(flapped), flapped).Exercised(in > 0))
-			o.expect(check.NoFalseFailover(h, p.Topic, p.Observers))
+			o.checkFalseFailovers(h, p)
 			o.measureFailover(h, p, failoverLimit)
 			o.checkHealthyWrites(h, p)
 			o.measureLongestOutage(h, p)
@@ -134,6 +134,17 @@ func randomScenarios() []Scenario {
 			}
 		},
 	}}
+}
+
+// toleratedPause is the pause, in milliseconds, that a broker must survive: half of the soak's session timeout.
+const toleratedPause = 2000
+
+// checkFalseFailovers requires logged session expiries in KRaft mode. The soak's own faults cause some, so there are
+// none only if the run was aborted or the log format has changed. Runs of generation 1 did not read the logs.
+func (o *Outcome) checkFalseFailovers(h history.History, p Plan) {
+	_, logged := h.Mark(check.SessionExpired)
+	o.expect(check.NoFalseFailover(h, p.Topic, p.Observers, toleratedPause).
+		Exercised(logged || p.Mode == release.ZK || p.PatchGeneration() == 1))
 }
 
 // flaps reports observers that joined an ISR more often than the cycle had faults and config changes.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/lab/check"
 	"observer-patch/internal/lab/evidence"
 	"observer-patch/internal/lab/history"
 	"observer-patch/internal/lab/scenario"
@@ -22,6 +23,8 @@ func TestLocalDefectsDoNotPass(t *testing.T) {
 		"stall without an ISR shrink":        {"S17", finalStall(30_000), "longest pause of writes"},
 		"stall at the end of a soak":         {"S16-seed1", finalStall(30_000), "longest pause of writes"},
 		"sampling stops":                     {"S16-seed1", samplingStops(40_000), "every partition was sampled"},
+		"the logs show no expiry":            {"S16-seed1", dropMarks(check.SessionExpired), "no false failover"},
+		"a session expires in a short pause": {"S16-seed1", expiryInShortPause, "no false failover"},
 		"election without a quorum":          {"S19", epochsGrow, "nobody is elected"},
 		"a partition is never written": {"S1", drop(func(e history.Event) bool {
 			return e.Op != nil && e.Op.Partition == 1 || e.Read != nil && e.Read.Partition == 1
@@ -52,6 +55,16 @@ func finalStall(ms float64) corruption {
 		h[last].Op.End += ms
 		return h
 	}
+}
+
+// expiryInShortPause appends a pause of 300 ms, during which the broker's session expires.
+func expiryInShortPause(h history.History) history.History {
+	at := h[len(h)-1].At + 10_000
+	pause := func(phase string, at float64) history.Event {
+		return history.Event{At: at, Fault: &history.Fault{Name: "pause", Phase: phase, Began: at, Targets: []int32{3}}}
+	}
+	return append(h, pause(history.Inject, at), pause(history.Heal, at+300),
+		history.Event{At: at + 300, Mark: &history.Mark{Name: check.SessionExpired, Value: int64(at) + 200, Text: "3"}})
 }
 
 func samplingStops(at float64) corruption {
