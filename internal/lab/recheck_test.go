@@ -40,6 +40,19 @@ func TestStoredEvidence(t *testing.T) {
 	require.NoError(t, err, "after changing a rule, run: observer-lab recheck --rewrite evidence")
 }
 
+// The index adds up the soak runs, so they must all have tested the settings that we recommend now.
+func TestStoredSoakUsedTheCurrentSettings(t *testing.T) {
+	runs, err := evidence.Load(storedEvidence)
+	require.NoError(t, err)
+	soak, err := scenario.Find(scenario.Soak)
+	require.NoError(t, err)
+	for _, r := range runs {
+		if p := r.Plan; p.Scenario == soak.ID && p.PatchGeneration() == release.Generation {
+			require.Equal(t, soak.NewPlan(p.Release, p.Mode).Settings, p.Settings, "repeat or delete %s", r.Path)
+		}
+	}
+}
+
 func TestStoredEvidenceSize(t *testing.T) {
 	const block = 4096
 	var size int64
