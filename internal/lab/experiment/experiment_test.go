@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -38,20 +40,44 @@ func TestStoredPagesFollowFromTheirData(t *testing.T) {
 		page, err := os.ReadFile(filepath.Join(stored, e.Name, PageFile))
 		require.NoError(t, err)
 		assert.Equal(t, e.page(d), string(page), "regenerate it with 'observer-lab experiment --redraw'")
-		assert.Equal(t, plotLabels(t, redrawn, e), plotLabels(t, stored, e))
+		wantText, wantCoordinates := readPlot(t, redrawn, e)
+		text, coordinates := readPlot(t, stored, e)
+		require.Equal(t, wantText, text, "regenerate it with 'observer-lab experiment --redraw'")
+		assert.InDeltaSlice(t, wantCoordinates, coordinates, 0.1)
 		locked := slices.Concat(outputs.Targets[d.Release+"-kraft"], outputs.Targets[d.Release+"-both"])
 		assert.True(t, slices.ContainsFunc(locked, func(o bundle.LockedOutput) bool { return maps.Equal(o.Jars, d.Jars) }),
 			"the run used other jars than those in outputs.lock; run 'make experiment NAME=%s'", e.Name)
 	})
 }
 
-// plotLabels returns a plot's text, which includes each bar's value. Its coordinates may differ between architectures.
-func plotLabels(t *testing.T, root string, e Experiment) []string {
+// readPlot separates the numbers in a plot's tags, whose rounding may differ between architectures, from the rest.
+func readPlot(t *testing.T, root string, e Experiment) (text string, coordinates []float64) {
 	svg, err := os.ReadFile(filepath.Join(root, e.Name, PlotFile))
 	require.NoError(t, err)
-	labels := regexp.MustCompile(`[^>]+</text>`).FindAllString(string(svg), -1)
-	require.NotEmpty(t, labels)
-	return labels
+	number := regexp.MustCompile(`-?\d+(\.\d+)?(e-\d+)?`)
+	text = regexp.MustCompile(`<[^>]+>`).ReplaceAllStringFunc(string(svg), func(tag string) string {
+		for _, digits := range number.FindAllString(tag, -1) {
+			value, err := strconv.ParseFloat(digits, 64)
+			require.NoError(t, err)
+			coordinates = append(coordinates, value)
+		}
+		return number.ReplaceAllString(tag, "0")
+	})
+	return text, coordinates
+}
+
+// The guides recommend the stored profile, and the soak runs the one in the code.
+func TestStoredRunsUsedTheCurrentProfile(t *testing.T) {
+	for _, e := range []Experiment{failover, zoneOutage} {
+		d, err := e.Load(stored)
+		require.NoError(t, err)
+		for _, p := range profiles {
+			for role, settings := range map[string]map[string]string{"broker": p.broker, "producer": p.producer} {
+				assert.Equal(t, strings.Join(properties(settings), " "), d.Texts[key(p.name, role)],
+					"run 'make experiment NAME=%s'", e.Name)
+			}
+		}
+	}
 }
 
 func claimsOf(r Report) []Claim { return slices.Concat(r.Invariants, r.Targets) }
