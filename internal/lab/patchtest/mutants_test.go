@@ -1,9 +1,11 @@
 package patchtest_test
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -114,6 +116,31 @@ func (m mutant) apply(t *testing.T, plan *patch.Plan) []patch.File {
 		}
 	}
 	return files
+}
+
+// cells returns the first cells of the mutant's row in evidence/mutation.md.
+func (m mutant) cells(version string) string {
+	change := "omitted"
+	if m.from != "" {
+		change = fmt.Sprintf("`%s` → `%s`", m.from, m.to)
+	}
+	return fmt.Sprintf("%s | %s | %s | `%s`", m.hook, version, change, m.test)
+}
+
+func TestStoredRunKilledEveryMutant(t *testing.T) {
+	page, err := os.ReadFile("../../../evidence/mutation.md")
+	require.NoError(t, err)
+	var want, rows []string
+	for version, list := range mutants {
+		for _, m := range list {
+			want = append(want, m.cells(version)+" | killed")
+		}
+	}
+	for _, row := range regexp.MustCompile(`(?m)^\| (.*) \| \d{4}-\d\d-\d\d \|$`).FindAllSubmatch(page, -1) {
+		rows = append(rows, string(row[1]))
+	}
+	assert.ElementsMatch(t, want, rows, "run 'make mutation'")
+	assert.Contains(t, string(page), fmt.Sprintf("**%d of %[1]d mutants killed**, 0 not run.", len(want)))
 }
 
 func TestEveryHookHasAMutant(t *testing.T) {

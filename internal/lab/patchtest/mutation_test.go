@@ -198,14 +198,11 @@ func (r mutationResults) writePage(t *testing.T) {
 	hooks, outcomes := map[string]bool{}, map[string]int{}
 	for version, list := range mutants {
 		for _, m := range list {
-			change, cells := "omitted", r.load(version, m)
-			if m.from != "" {
-				change = fmt.Sprintf("`%s` → `%s`", m.from, m.to)
-			}
+			cells := r.load(version, m)
 			outcome, _, _ := strings.Cut(cells, " |")
 			outcomes[outcome]++
 			hooks[m.hook] = true
-			rows = append(rows, fmt.Sprintf("| %s | %s | %s | `%s` | %s |\n", m.hook, version, change, m.test, cells))
+			rows = append(rows, fmt.Sprintf("| %s | %s |\n", m.cells(version), cells))
 		}
 	}
 	slices.Sort(rows)
