@@ -14,7 +14,7 @@ import (
 var (
 	measurement = regexp.MustCompile(`\d\s?(%|(ms|s|seconds|MB/s|records|duplicates|tests)\b)`)
 	number      = regexp.MustCompile(`\b\d+([.,]\d+)*`)
-	fraction    = regexp.MustCompile(`\d+\.\d+`)
+	result      = regexp.MustCompile(`\d+[.,]\d+`)
 	experiment  = regexp.MustCompile("`make experiment NAME=([a-z-]+)`")
 	jarDigest   = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
 )
@@ -46,7 +46,7 @@ func storedRun(t *testing.T, text string) (path, run string) {
 // cell locates a value in a Markdown table, by the first cells of its row and the heading of its column.
 type cell struct{ row, column string }
 
-// quotedCells lists, by experiment, the source of each decimal fraction in its README entry, in order.
+// quotedCells lists, by experiment, the source of each number with a point or comma in its README entry, in order.
 var quotedCells = map[string][]cell{
 	"latency": {
 		{"50ms | 2 near", "p50"}, {"50ms | 2 near + observer", "p50"}, {"50ms | 2 near + far broker in the ISR", "p50"},
@@ -59,6 +59,7 @@ var quotedCells = map[string][]cell{
 	"topologies": {
 		{"Kafka's defaults | 3+1, five controllers", "longest"}, {"recommended profile | 3+1, five controllers", "longest"},
 	},
+	"mirrormaker": {{"MirrorMaker 2", "produced"}, {"MirrorMaker 2", "found"}},
 	"replication": {{"Kafka's defaults", "MB/s"}, {"four fetchers", "MB/s"}},
 }
 
@@ -84,7 +85,11 @@ func TestReadmeFiguresComeFromStoredRuns(t *testing.T) {
 		for _, c := range quotedCells[experiment.FindStringSubmatch(block)[1]] {
 			results = append(results, c.read(t, run))
 		}
-		assert.Equal(t, results, fraction.FindAllString(block, -1), path)
+		var quoted []string
+		for _, figure := range result.FindAllString(block, -1) {
+			quoted = append(quoted, strings.ReplaceAll(figure, ",", ""))
+		}
+		assert.Equal(t, results, quoted, path)
 		for _, figure := range number.FindAllString(block, -1) {
 			checked++
 			assert.Contains(t, number.FindAllString(run, -1), strings.ReplaceAll(figure, ",", ""), path)
