@@ -28,6 +28,7 @@ func TestCanRestart(t *testing.T) {
 		"the previous one lags":     {1, "min=1 isr=1,2 ends=1:9,3:5,4:9", "Broker 3 lags"},
 		"it has not joined yet":     {1, "min=1 isr=1,2 ends=1:9,3:9,4:9", "has not joined"},
 		"two plus one":              {1, "replicas=1,2,4 isr=1,2\nauto-promotion", "no spare full replica"},
+		"two plus one, promoted":    {1, "replicas=1,2,5 isr=1,2,5 ends=1:9\nbroker 5 e", ""},
 		"a single replica":          {1, "replicas=1 isr=1", "only in-sync replica"},
 		"the last healthy observer": {4, "replicas=1,2,3,4,5 ends=1:9,4:9,5:1\nbroker 5 e observer", "Observer 5 lags"},
 		"diverged":                  {4, "diverged=4:5", "keeps 4 records"},
