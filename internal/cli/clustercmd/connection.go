@@ -22,12 +22,12 @@ type connection struct {
 func (c *connection) addFlags(f *pflag.FlagSet) {
 	c.addAddressFlags(f)
 	f.StringVar(&c.settings.Context, "context", "",
-		"a cluster that 'observer-patch context' has saved (default: the last one)")
+		"name of a saved context (default: the most recently saved)")
 }
 
 // addAddressFlags registers the flags that a context stores.
 func (c *connection) addAddressFlags(f *pflag.FlagSet) {
-	f.StringSliceVar(&c.settings.Bootstrap, "bootstrap-server", nil, "HOST:PORT of a broker, or of several")
+	f.StringSliceVar(&c.settings.Bootstrap, "bootstrap-server", nil, "comma-separated HOST:PORT list of brokers")
 	f.StringVar(&c.settings.CommandConfig, "command-config", "",
 		"client.properties with TLS and SASL settings, as for Kafka's own scripts")
 }

@@ -61,12 +61,12 @@ list, ALTER_CONFIGS on the cluster and the topics for --throttle, and the ACLs o
 	o.connection.addFlags(f)
 	o.approval.addFlags(f)
 	f.Int32SliceVar(&o.discard, "discard-diverged", nil, "export and rebuild the diverged replicas of these `brokers`")
-	f.Int64Var(&o.throttle, "throttle", 0, "limit that rebuild to this many MB/s per broker, and wait for its end")
+	f.Int64Var(&o.throttle, "throttle", 0, "throttle --discard-diverged to this many MB/s per broker, and wait for it")
 	f.StringVar(&o.exportDir, "export-dir", "", exportDirUsage)
 	f.StringVar(&o.exported, "exported", "", "select the partitions of the export in this `directory`")
-	f.BoolVar(&o.skipExport, "skip-export", false, "give up the endangered records instead of exporting them")
-	f.BoolVar(&o.wholeRack, "whole-rack", false, "if a winner is listed through its rack, unlist that whole rack")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "list all partitions, however many")
+	f.BoolVar(&o.skipExport, "skip-export", false, "do not export records that may be truncated (risks data loss)")
+	f.BoolVar(&o.wholeRack, "whole-rack", false, "to elect an observer of a listed rack, unlist the whole rack")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition")
 	return cmd
 }
 

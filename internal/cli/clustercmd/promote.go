@@ -84,7 +84,7 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 	})
 }
 
-const ignoreFileUsage = "set the first list even if that promotes observers of the brokers' text file"
+const ignoreFileUsage = "set the first list even if that promotes brokers listed in observer.ids"
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *cmdutil.Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {

@@ -71,7 +71,7 @@ Requires the ACLs of 'observer-patch status', or read permission on the log dire
 	o.addFlags(f)
 	f.StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
 	f.StringVar(&o.dir, "export-dir", "", exportDirUsage)
-	f.BoolVar(&o.bothSides, "both-sides", false, "include what only the leaders have, and fail if they still get writes")
+	f.BoolVar(&o.bothSides, "both-sides", false, "also export records held only by leaders; fails if writes continue")
 	f.BoolVar(&dryRun, "dry-run", false, "list what would be exported, and write nothing")
 	return cmd
 }

@@ -49,7 +49,7 @@ Requires READ, WRITE and DESCRIBE_CONFIGS on the topics, and write permission on
 	f.StringVar(&o.replay.ToTopic, "to-topic", "", "produce to the same partitions of this existing `topic` instead")
 	f.BoolVar(&o.replay.IncludeOpen, "include-open", false, "also replay transactions whose outcome is unknown")
 	f.BoolVar(&o.replay.IgnoreIDs, "ignore-ids", false, "accept another cluster, or a topic that was re-created")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "list all partitions, however many")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition")
 	return cmd
 }
 

@@ -46,7 +46,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch
 	o.connection.addFlags(cmd.Flags())
 	o.approval.addFlags(cmd.Flags())
 	selectTopics(cmd, &o.topics)
-	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the site that is to lead")
+	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the target site")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
 	return cmd
 }

@@ -39,8 +39,8 @@ func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 // AddFlags registers --version, --mode and --scala.
 func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
-	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: the release's first")
-	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: the release's first")
+	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: both for 3.x, otherwise kraft")
+	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: 2.13")
 }
 
 // VersionsHelp is the usage text of --version.
@@ -89,7 +89,7 @@ func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 // AddExtraPatchFlag adds --with-patch.
 func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.ExtraPatches, "with-patch", nil,
-		"apply the diff or mails in this `file` before the observer patch; repeatable, in order")
+		"apply the diff or git format-patch output in this `file` before the observer patch; repeatable, in order")
 }
 
 // Open returns the pipeline that the flags configure, and the selected targets.

@@ -29,7 +29,7 @@ func NewTarball(env *cmdutil.Env) *cobra.Command {
 file and its .sha512 file. NOTICE, SBOM, provenance and proof are added in the directory observer-patch.
 
 Nothing is written if the base is corrupt or fails --sha512 (exit code 4), or if it has other jars than BUNDLE
-was built for, a native library that does not load on arm64, or a path or link that leaves it (exit code 5).`,
+was built for, a native library that does not load on arm64, or a path or link that escapes it (exit code 5).`,
 		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
 			"--sha512 kafka_2.13-4.1.0.tgz.sha512 --out kafka-observer.tgz",
 		Args: cmdutil.ExactlyOneArg("a bundle"),
