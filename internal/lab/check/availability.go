@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 
 	"observer-patch/internal/lab/history"
 )
@@ -54,8 +53,12 @@ const propagationDelay = 2000
 // FalseFailover is the rule that NoFalseFailover checks.
 const FalseFailover = "no false failover: a fault explains every leader change and fencing"
 
-// SessionExpired marks a fencing from a controller's log. The value is its time in the history, the text the broker ID.
-const SessionExpired = "session-expired"
+// SessionExpired marks a fencing from a controller's log. The value is its time in the history, and the text has the
+// IDs of the broker and the controller in ExpiryFormat.
+const (
+	SessionExpired = "session-expired"
+	ExpiryFormat   = "broker %d, controller %d"
+)
 
 // NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
 // of its own. One of observers may also hand leadership back to a regular replica. A failover that is undone between
@@ -109,8 +112,11 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 	expiries := h.Marks(SessionExpired)
 	for _, e := range expiries {
 		at := float64(e.Mark.Value)
-		if id, err := strconv.ParseInt(e.Mark.Text, 10, 32); err != nil || !explained(int32(id), at, at) {
-			t.add("the session of broker %s expired at %.0f ms", e.Mark.Text, at)
+		var broker, controller int32
+		_, err := fmt.Sscanf(e.Mark.Text, ExpiryFormat, &broker, &controller)
+		// A controller that resumes after losing its leadership expires every session, but cannot commit that.
+		if err != nil || !explained(broker, at, at) && !explained(controller, at, at) {
+			t.add("a session expired at %.0f ms: %s", at, e.Mark.Text)
 		}
 	}
 	return t.finding("%d leader changes, %d fencings, %d logged session expiries", changes, fencings, len(expiries)).

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -54,7 +55,10 @@ func TestNoFalseFailover(t *testing.T) {
 	assert.Equal(t, Violated, status(before, led(9200, 3, 1, 1, 2)), "away and back between two views")
 	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 3), before, led(9200, 3, 1, 1, 2)),
 		"in ZooKeeper mode, an ISR shrink bumps the epoch")
-	expired := history.Event{At: 60000, Mark: &history.Mark{Name: SessionExpired, Value: 9100, Text: "2"}}
+	expired := history.Event{At: 60000, Mark: &history.Mark{Name: SessionExpired, Value: 9100}}
+	expired.Mark.Text = fmt.Sprintf(ExpiryFormat, 2, 101)
+	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 101), before, before, expired), "by a deposed controller")
+	assert.Equal(t, Violated, status(faultAt(1, history.Inject, 102), before, before, expired), "by its successor")
 	assert.Equal(t, Violated, status(before, before, faultAt(9300, history.Inject, 2), expired), "only in the log")
 	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 2), before, before, faultAt(9300, history.Heal, 2), expired))
 	via2 := func(e history.Event) history.Event {

@@ -13,19 +13,35 @@ const HighWatermark = "the high watermark never goes back"
 
 // Watermarks checks that each partition's high watermark is monotonic. It fails if none was sampled.
 func Watermarks(h history.History, topic string) Finding {
-	t := violations{rule: HighWatermark}
-	high := map[partition]int64{}
+	return watermarks(h, topic, HighWatermark, func(history.Sample) int32 { return 0 })
+}
+
+// EpochWatermarks is [Watermarks] for runs with unclean elections: only a new leader epoch may lower the watermark.
+func EpochWatermarks(h history.History, topic string) Finding {
+	const rule = "within a leader epoch, " + HighWatermark
+	return watermarks(h, topic, rule, func(s history.Sample) int32 { return s.Epoch })
+}
+
+// term is a leader epoch of a partition.
+type term struct {
+	partition
+	epoch int32
+}
+
+func watermarks(h history.History, topic, rule string, epoch func(history.Sample) int32) Finding {
+	t := violations{rule: rule}
+	high := map[term]int64{}
 	n := 0
 	for _, s := range h.Samples(topic) {
 		if s.HW < 0 {
 			continue
 		}
 		n++
-		p := partition{s.Topic, s.ID}
-		if s.HW < high[p] {
-			t.add("%v: %d after %d, at %.0f ms", p, s.HW, high[p], s.At)
+		k := term{partition{s.Topic, s.ID}, epoch(s)}
+		if s.HW < high[k] {
+			t.add("%v: %d after %d, at %.0f ms", k.partition, s.HW, high[k], s.At)
 		}
-		high[p] = s.HW
+		high[k] = s.HW
 	}
 	if n == 0 {
 		t.add("no watermark was sampled")
@@ -40,10 +56,6 @@ func Epochs(h history.History, topic string) Finding {
 	type viewpoint struct {
 		partition
 		via int32
-	}
-	type term struct {
-		partition
-		epoch int32
 	}
 	newest, leaders := map[viewpoint]int32{}, map[term]int32{}
 	n, changed := 0, false

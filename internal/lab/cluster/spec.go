@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"observer-patch/internal/upstream/release"
 )
@@ -131,10 +132,13 @@ func Settings() map[string]string {
 	}
 }
 
+// FailoverSessionTimeout is the broker.session.timeout.ms of [FailoverProfile].
+const FailoverSessionTimeout = 4 * time.Second
+
 // FailoverProfile returns the server properties that we recommend for a short RTO in KRaft mode.
 func FailoverProfile() map[string]string {
 	return map[string]string{
-		"broker.session.timeout.ms":    "4000",
+		"broker.session.timeout.ms":    fmt.Sprint(FailoverSessionTimeout.Milliseconds()),
 		"broker.heartbeat.interval.ms": "500",
 		"replica.fetch.backoff.ms":     "200",
 		// A broker must find the successor of an unresponsive controller within its session, or it is fenced.

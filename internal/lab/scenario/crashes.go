@@ -49,6 +49,7 @@ func crashScenarios() []Scenario {
 				l.Write("after")
 			},
 			Check: func(h history.History, p Plan, o *Outcome) {
+				o.expect(check.EpochWatermarks(h, p.Topic))
 				lag := int64(0)
 				for _, e := range h.Marks(check.LossBound) {
 					lag += e.Mark.Value

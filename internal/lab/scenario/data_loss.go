@@ -73,6 +73,7 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 }
 
 func checkRecovery(h history.History, p Plan, o *Outcome) {
+	o.expect(check.EpochWatermarks(h, p.Topic))
 	from, _ := h.Mark(shortLeader)
 	to, ok := h.Mark(recovery)
 	o.require("another broker led before the recovery", ok, "from %.0f to %.0f ms", from.At, to.At)

@@ -20,6 +20,9 @@ const Soak = "S16"
 // cycleMark begins a random cycle and names its kind.
 const cycleMark = "cycle"
 
+// sessionTimeout is that of [cluster.FailoverProfile]. The soak also applies it to ZooKeeper sessions.
+const sessionTimeout = cluster.FailoverSessionTimeout
+
 // cycles holds the fault and recovery cycles by name. Brokers 3 and 4 are observers, so losing 1 or 2 forces a
 // promotion. Each cycle restores the initial state.
 var cycles = map[string]func(l *Lab, r *rand.Rand){
@@ -55,12 +58,16 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		l.Hold(time.Duration(r.IntN(5000)) * time.Millisecond)
 		l.Heal(observer)
 	},
-	"lose the controller": func(l *Lab, _ *rand.Rand) {
-		controller := l.Plan.controllers()[0]
-		if l.Plan.Mode == release.KRaft {
-			controller = l.AwaitController(-1)
+	"lose the controller": func(l *Lab, r *rand.Rand) {
+		if l.Plan.Mode == release.ZK {
+			l.Heal(l.Inject(fault.Kill(cluster.ZooKeeperID)))
+			return
 		}
-		l.Heal(l.Inject(fault.Kill(controller)))
+		active := l.AwaitController(-1)
+		lost := l.Inject(randomOutage(r, active))
+		l.AwaitController(active)
+		l.Hold(sessionTimeout + time.Second) // a broker that does not find the successor is fenced by then
+		l.Heal(lost)
 	},
 	"change the list": func(l *Lab, r *rand.Rand) {
 		l.SetObservers(3 + r.Int32N(2))
@@ -69,9 +76,9 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 	},
 }
 
-// randomOutage returns a kill, pause or controlled shutdown of broker.
-func randomOutage(r *rand.Rand, broker int32) fault.Fault {
-	return []func(...int32) fault.Fault{fault.Kill, fault.Pause, fault.Stop}[r.IntN(3)](broker)
+// randomOutage returns a kill, pause or controlled shutdown of node.
+func randomOutage(r *rand.Rand, node int32) fault.Fault {
+	return []func(...int32) fault.Fault{fault.Kill, fault.Pause, fault.Stop}[r.IntN(3)](node)
 }
 
 // randomScenarios runs cycles drawn from Plan.Seed for Plan.Seconds.
@@ -89,14 +96,14 @@ func randomScenarios() []Scenario {
 				p.Controllers = 3
 				maps.Copy(p.Settings, cluster.FailoverProfile())
 			} else {
-				p.Settings["zookeeper.session.timeout.ms"] = "4000"
+				p.Settings["zookeeper.session.timeout.ms"] = fmt.Sprint(sessionTimeout.Milliseconds())
 			}
 		},
 		Run: func(l *Lab) {
 			l.Produce("load", 20, 0) // a light load allows more cycles
 			l.AwaitWrites()
 			l.AwaitISRWithout(3, 4)
-			began, beganAt := time.Now(), l.Rec.Now()
+			defer l.recordExpiries(time.Now(), l.Rec.Now()) // also if the run is aborted
 			r := rand.New(rand.NewPCG(l.Plan.Seed, 16))
 			kinds := slices.Sorted(maps.Keys(cycles))
 			for end := l.Rec.Now() + float64(l.Plan.Seconds)*1000; l.Rec.Now() < end; {
@@ -106,11 +113,6 @@ func randomScenarios() []Scenario {
 				cycles[kind](l, r)
 				l.AwaitISRWithout(3, 4)
 				l.AwaitWrites()
-			}
-			fencings, err := l.Cluster.Fencings(began)
-			l.must(err)
-			for _, f := range fencings {
-				l.Rec.Mark(check.SessionExpired, int64(beganAt)+f.At.Sub(began).Milliseconds(), fmt.Sprint(f.Broker))
 			}
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
@@ -136,15 +138,23 @@ func randomScenarios() []Scenario {
 	}}
 }
 
-// toleratedPause is the pause, in milliseconds, that a broker must survive: half of the soak's session timeout.
-const toleratedPause = 2000
+// recordExpiries copies the session expiries since began from the controllers' logs. beganAt is that time in the
+// history.
+func (l *Lab) recordExpiries(began time.Time, beganAt float64) {
+	fencings, err := l.Cluster.Fencings(began)
+	l.must(err)
+	for _, f := range fencings {
+		l.Rec.Mark(check.SessionExpired, int64(beganAt)+f.At.Sub(began).Milliseconds(),
+			fmt.Sprintf(check.ExpiryFormat, f.Broker, f.Controller))
+	}
+}
 
-// checkFalseFailovers requires logged session expiries in KRaft mode. The soak's own faults cause some, so there are
-// none only if the run was aborted or the log format has changed. Runs of generation 1 did not read the logs.
+// checkFalseFailovers requires logged session expiries in KRaft mode. The soak's own faults cause some, so their
+// absence means that the log format has changed. A broker must survive a pause of half its session timeout.
 func (o *Outcome) checkFalseFailovers(h history.History, p Plan) {
 	_, logged := h.Mark(check.SessionExpired)
-	o.expect(check.NoFalseFailover(h, p.Topic, p.Observers, toleratedPause).
-		Exercised(logged || p.Mode == release.ZK || p.PatchGeneration() == 1))
+	o.expect(check.NoFalseFailover(h, p.Topic, p.Observers, float64(sessionTimeout.Milliseconds())/2).
+		Exercised(logged || p.Mode == release.ZK))
 }
 
 // flaps reports observers that joined an ISR more often than the cycle had faults and config changes.

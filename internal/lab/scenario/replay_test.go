@@ -1,6 +1,7 @@
 package scenario_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,14 +19,16 @@ func TestLocalDefectsDoNotPass(t *testing.T) {
 		corrupt corruption
 		reason  string
 	}{
-		"stall after the observer's restart": {"S3", finalStall(30_000), "longest pause of writes"},
-		"stall after a corrupt ids file":     {"S7", finalStall(30_000), "longest pause of writes"},
-		"stall without an ISR shrink":        {"S17", finalStall(30_000), "longest pause of writes"},
-		"stall at the end of a soak":         {"S16-seed1", finalStall(30_000), "longest pause of writes"},
-		"sampling stops":                     {"S16-seed1", samplingStops(40_000), "every partition was sampled"},
-		"the logs show no expiry":            {"S16-seed1", dropMarks(check.SessionExpired), "no false failover"},
-		"a session expires in a short pause": {"S16-seed1", expiryInShortPause, "no false failover"},
-		"election without a quorum":          {"S19", epochsGrow, "nobody is elected"},
+		"stall after the observer's restart":   {"S3", finalStall(30_000), "longest pause of writes"},
+		"stall after a corrupt ids file":       {"S7", finalStall(30_000), "longest pause of writes"},
+		"stall without an ISR shrink":          {"S17", finalStall(30_000), "longest pause of writes"},
+		"stall at the end of a soak":           {"S16-seed1", finalStall(30_000), "longest pause of writes"},
+		"sampling stops":                       {"S16-seed1", samplingStops(40_000), "every partition was sampled"},
+		"the logs show no expiry":              {"S16-seed1", dropMarks(check.SessionExpired), "no false failover"},
+		"a session expires in a short pause":   {"S16-seed1", expiryInShortPause, "no false failover"},
+		"the watermark falls after a recovery": {"S18", corruptions[check.HighWatermark], "within a leader epoch"},
+		"patched leaders keep the observer":    {"S13", samples(allInSync), "the observer has left the ISR"},
+		"election without a quorum":            {"S19", epochsGrow, "nobody is elected"},
 		"a partition is never written": {"S1", drop(func(e history.Event) bool {
 			return e.Op != nil && e.Op.Partition == 1 || e.Read != nil && e.Read.Partition == 1
 		}), "there was enough traffic"},
@@ -64,7 +67,9 @@ func expiryInShortPause(h history.History) history.History {
 		return history.Event{At: at, Fault: &history.Fault{Name: "pause", Phase: phase, Began: at, Targets: []int32{3}}}
 	}
 	return append(h, pause(history.Inject, at), pause(history.Heal, at+300),
-		history.Event{At: at + 300, Mark: &history.Mark{Name: check.SessionExpired, Value: int64(at) + 200, Text: "3"}})
+		history.Event{At: at + 300, Mark: &history.Mark{
+			Name: check.SessionExpired, Value: int64(at) + 200, Text: fmt.Sprintf(check.ExpiryFormat, 3, 101),
+		}})
 }
 
 func samplingStops(at float64) corruption {

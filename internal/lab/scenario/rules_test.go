@@ -34,6 +34,7 @@ var corruptions = map[string]corruption{
 	"every record in a log was sent": reads(func(r *history.Read) { r.Runs[0].Producer = "phantom" }),
 	check.Isolation:                  ops(func(op *history.Op) { op.Outcome = history.Aborted }),
 	check.HighWatermark:              lastSample(func(p *history.Partition) { p.HW = 0 }),
+	"within a leader epoch":          lastSample(func(p *history.Partition) { p.HW = 0 }),
 	"leader epochs only grow":        lastSample(func(p *history.Partition) { p.Epoch = -1 }),
 	"all replicas are byte-identical": events(func(e history.Event) {
 		if e.Log != nil && e.Log.Leader {
@@ -82,6 +83,7 @@ var corruptions = map[string]corruption{
 	"there is always a leader":         lastSample(ledBy(-1)),
 	"the listed broker was still":      samples(allInSync),
 	"the one that is behind never":     lastSample(allInSync),
+	"the observer has left the ISR":    samples(allInSync),
 	"every node was restarted":         dropMarks("restarted"),
 
 	// Promotion.

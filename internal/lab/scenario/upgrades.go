@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,7 +28,19 @@ func upgradeScenarios() []Scenario {
 				l.Rec.Mark("patched", 0, "")
 				l.RollingRestart(Stock, l.Plan.nodes()...)
 			},
-			Check: checkRestarts,
+			Check: func(h history.History, p Plan, o *Outcome) {
+				checkRestarts(h, p, o)
+				patched, ok := h.Mark("patched")
+				inISR := map[int32]bool{}
+				for _, s := range h.Samples(p.Topic) {
+					if s.At <= patched.At {
+						inISR[s.ID] = s.InISR(Observer)
+					}
+				}
+				o.assert("the observer has left the ISR when all nodes are patched",
+					ok && len(inISR) == len(p.Assignment) && !slices.Contains(slices.Collect(maps.Values(inISR)), true),
+					"in the ISR, by partition: %v", inISR)
+			},
 		},
 		{
 			ID: "S13-upgrade", Title: "rolling upgrade from 3.9.2 to 4.1.0, both patched, and back",
