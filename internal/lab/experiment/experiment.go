@@ -28,7 +28,7 @@ const (
 // Experiment is one measurement and its evaluation.
 type Experiment struct {
 	Name, Title string
-	// method describes the setup in Markdown.
+	// method describes the setup in Markdown. A run copies it to its [Conditions].
 	method   string
 	run      func(*session)
 	evaluate func(Data) Report
@@ -51,6 +51,8 @@ func Find(name string) (Experiment, error) {
 
 // Conditions describe what was measured, and where.
 type Conditions struct {
+	// Method is the experiment's description of its setup at the time of the run, in Markdown.
+	Method  string `json:"method"`
 	Release string `json:"release"`
 	Date    string `json:"date"`
 	Machine string `json:"machine"`

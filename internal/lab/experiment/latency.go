@@ -111,6 +111,7 @@ func evaluateLatency(d Data) Report {
 	r.chart = chart{unit: "p50 (ms)", value: func(link, name string) float64 {
 		return quantile(0.5, d.samples(link, name))
 	}}
+	r.chart.label = func(ms float64) string { return fmt.Sprintf("%.3g", ms) }
 	for _, l := range layouts {
 		r.chart.series = append(r.chart.series, l.name)
 	}
@@ -129,7 +130,7 @@ func evaluateLatency(d Data) Report {
 				ratio, err := paired.Compare(blockMeans(ms), blockMeans(d.samples(link, l.baseline)))
 				relative = ratio.String()
 				r.target(err == nil && ratio.High <= latencyMargin,
-					"%s, %s: an upper confidence bound of at most %v", link, l.name, latencyMargin)
+					"%s, %s: the upper confidence bound must not exceed %v", link, l.name, latencyMargin)
 			}
 			if len(ms) > 0 {
 				r.row(link, l.name, len(ms), decimals(2, stat.Mean(ms, nil)), decimals(2, quantile(0.5, ms)),

@@ -138,20 +138,20 @@ func longestGap(times []int64, start int64) (longest int64) {
 
 var rtoHeader = table.Row{"trials", "shortest RTO (s)", "median", "longest"}
 
-func rtoCells(rto []float64) table.Row {
-	cell := func(p float64) string {
-		if quantile(p, rto) >= freezeLimit.Seconds() {
-			return fmt.Sprint("over ", freezeLimit.Seconds())
-		}
-		return decimals(1, quantile(p, rto))
+func formatRTO(seconds float64) string {
+	if seconds >= freezeLimit.Seconds() {
+		return fmt.Sprint("over ", freezeLimit.Seconds())
 	}
-	return table.Row{len(rto), cell(0), cell(0.5), cell(1)}
+	return decimals(1, seconds)
+}
+
+func rtoCells(rto []float64) table.Row {
+	return table.Row{len(rto), formatRTO(quantile(0, rto)), formatRTO(quantile(0.5, rto)), formatRTO(quantile(1, rto))}
 }
 
 // rtoChart has a series per profile. The caller adds the groups.
 func rtoChart(d Data) chart {
-	unit := fmt.Sprintf("longest RTO (s), capped at %v", freezeLimit.Seconds())
-	c := chart{unit: unit, value: func(group, profile string) float64 {
+	c := chart{unit: "longest RTO (s)", label: formatRTO, value: func(group, profile string) float64 {
 		return min(quantile(1, d.samples(profile, group)), freezeLimit.Seconds())
 	}}
 	for _, p := range profiles {

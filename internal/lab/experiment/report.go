@@ -76,7 +76,7 @@ func (r Report) Markdown() string {
 
 func (e Experiment) page(d Data) string {
 	text := fmt.Sprintf("# %s\n\n![%[1]s](%s)\n\n%s\n## Conditions\n\n%s\n\n",
-		e.Title, PlotFile, e.evaluate(d).Markdown(), e.method)
+		e.Title, PlotFile, e.evaluate(d).Markdown(), d.Method)
 	text += fmt.Sprintf("Kafka %s (KRaft) on %s, %s. All nodes and clients share one machine (%s), and run with small "+
 		"heaps and the C1 compiler only.\n\n", d.Release, d.Java, d.Date, d.Machine)
 	for _, name := range slices.Sorted(maps.Keys(d.Jars)) {
@@ -91,13 +91,30 @@ type chart struct {
 	unit           string
 	groups, series []string
 	value          func(group, series string) float64
+	// label formats the value above a bar. The default rounds to one decimal.
+	label func(float64) string
+}
+
+// plainTicks labels the default ticks without trailing zeros.
+func plainTicks(from, to float64) []plot.Tick {
+	ticks := plot.DefaultTicks{}.Ticks(from, to)
+	for i, tick := range ticks {
+		if !tick.IsMinor() {
+			ticks[i].Label = fmt.Sprintf("%.6g", tick.Value)
+		}
+	}
+	return ticks
 }
 
 // render returns the chart as SVG.
 func (c chart) render(title string) ([]byte, error) {
-	const width, height = 600, 300
+	const width, height = 700, 300
 	p := plot.New()
 	p.Title.Text, p.Y.Label.Text, p.Legend.Top, p.Legend.Left = title, c.unit, true, true
+	p.Y.Tick.Marker = plot.TickerFunc(plainTicks)
+	if c.label == nil {
+		c.label = func(value float64) string { return fmt.Sprint(math.Round(10*value) / 10) }
+	}
 	barWidth := vg.Length(0.7 * width / float64(len(c.groups)*len(c.series)))
 	for i, series := range c.series {
 		for x, group := range c.groups {
@@ -107,7 +124,7 @@ func (c chart) render(title string) ([]byte, error) {
 			}
 			bar, barErr := plotter.NewBarChart(plotter.Values{value}, barWidth)
 			label, labelErr := plotter.NewLabels(plotter.XYLabels{
-				XYs: plotter.XYs{{X: float64(x), Y: value}}, Labels: []string{fmt.Sprint(math.Round(10*value) / 10)},
+				XYs: plotter.XYs{{X: float64(x), Y: value}}, Labels: []string{c.label(value)},
 			})
 			if err := cmp.Or(barErr, labelErr); err != nil {
 				return nil, err

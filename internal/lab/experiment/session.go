@@ -78,6 +78,7 @@ func must[T any](value T, err error) T {
 // Run carries out the experiment. On error, it keeps the nodes' files and names their directory.
 func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error) {
 	s := &session{Data: Data{env.Conditions, map[string][]float64{}, map[string]string{}}, env: env, ctx: ctx}
+	s.Method = e.method
 	if s.dir, err = os.MkdirTemp("", "observer-patch-experiment-"); err != nil {
 		return Data{}, err
 	}

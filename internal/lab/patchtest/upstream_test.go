@@ -38,6 +38,9 @@ The releases share most of their tests, so the rows do not add up to a number of
 | release | module | classes | tests | passed on patched jars | the patch breaks none |
 | --- | --- | --- | --- | --- | --- |
 %s
+%s
+The patches, as in outputs.lock:
+
 %s`
 
 // outcome is the result of one test: passed, failed, aborted (by an assumption) or skipped (disabled).
@@ -45,12 +48,15 @@ type outcome struct{ class, test, result string }
 
 // Without observers, the patch breaks none of upstream's tests.
 func TestUpstreamSuite(t *testing.T) {
-	var rows, others strings.Builder
+	var rows, others, patches strings.Builder
 	modules := []string{"metadata", "core"}
 	for _, version := range withTestJars {
 		t.Run(version, func(t *testing.T) {
 			stock, in, plan := compileInputs(t.Context(), t, version)
 			patched := withPatchedJars(t, *stock, in)
+			digest, err := plan.Tree.Digest()
+			require.NoError(t, err)
+			fmt.Fprintf(&patches, "- %s: SHA-256 `%s`\n", version, digest)
 			for _, module := range modules {
 				t.Run(module, func(t *testing.T) {
 					classes := testClasses(t, plan, version, module)
@@ -84,7 +90,8 @@ func TestUpstreamSuite(t *testing.T) {
 			summary += "These did not pass:\n\n" + others.String()
 		}
 		summary = cmp.Or(summary, "Every test passed.\n")
-		text := fmt.Sprintf(pageFormat, "`make upstream-tests`", time.Now().UTC().Format(time.DateOnly), &rows, summary)
+		today := time.Now().UTC().Format(time.DateOnly)
+		text := fmt.Sprintf(pageFormat, "`make upstream-tests`", today, &rows, summary, &patches)
 		require.NoError(t, os.WriteFile(*page, []byte(text), 0o644))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -55,6 +56,8 @@ func TestProducerThroughput(t *testing.T) {
 	var err error
 	jars.Patched, err = lab.Overlay(jars.Stock, filepath.Join(*dist, *version+"-kraft"))
 	require.NoError(t, err)
+	digests, err := jars.Digests()
+	require.NoError(t, err)
 	without, with := result{name: "no observers"}, result{name: "the cluster has an observer"}
 	for n := range *series {
 		ok := t.Run(fmt.Sprintf("series %d", n+1), func(t *testing.T) { // scopes the cluster's lifetime
@@ -74,7 +77,10 @@ func TestProducerThroughput(t *testing.T) {
 		if n == 0 {
 			continue // variance needs two pairs
 		}
-		text := table(t, without, with)
+		text := table(t, without, with) + "\n"
+		for _, name := range slices.Sorted(maps.Keys(digests)) {
+			text += fmt.Sprintf("- `%s`, SHA-256 `%s`\n", name, digests[name])
+		}
 		t.Log("\n" + text)
 		if *page != "" {
 			require.NoError(t, os.WriteFile(*page, []byte(text), 0o644))
