@@ -96,7 +96,7 @@ func TestStatusWarnsOfUnguardedTopics(t *testing.T) {
 
 func TestObserversOfTextFile(t *testing.T) {
 	for name, test := range map[string]func(console){
-		"promote": func(c console) { c.runReadOnly(exit.Refused, "promote 4", "text file") },
+		"promote": func(c console) { c.runReadOnly(exit.Refused, "promote 4", "observer.ids file") },
 		"protect": func(c console) {
 			c.runReadOnly(exit.Refused, "protect --all --observer 4", "--ignore-file")
 			c.run(0, "protect --all --observer 4 --ignore-file")

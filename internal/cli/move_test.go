@@ -21,7 +21,7 @@ func TestProtect(t *testing.T) {
 			c.CreateTopic("orders", 1, 1, 4, 3)
 			c.CreateTopic("scratch", 1, 1, 2, 3)
 			c.Write("orders", 10)
-			c.run(0, "protect scratch --count 0", "unprotected on purpose")
+			c.run(0, "protect scratch --count 0", "intentionally unprotected")
 			c.runReadOnly(exit.Refused, "protect --all", "needs 1 more online observer")
 			c.runReadOnly(0, protect+" --dry-run", "orders-0")
 

@@ -155,7 +155,7 @@ func printEdits(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 		case !e.Before.Equal(e.After):
 			fmt.Fprintf(env.Out, "%s: %s -> %s\n", label, e.Before, e.After)
 		case !s.Observers.Of(e.Topic).List.Known && c.After.Of(e.Topic).List.Known:
-			fmt.Fprintf(env.Out, "%s: those of the text file -> %s\n", label, e.After)
+			fmt.Fprintf(env.Out, "%s: those of the observer.ids file -> %s\n", label, e.After)
 		default:
 			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
 		}

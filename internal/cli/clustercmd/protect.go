@@ -32,7 +32,7 @@ Partitions also get min.insync.replicas + 1 full replicas where the cluster has 
 rolling restart does not interrupt writes. No replica is removed. Replication is throttled until the end.
 A second run finishes an interrupted one, and otherwise changes nothing.
 
-With --count 0, the named topics are unprotected on purpose: status and --all skip them. This requires KRaft.
+With --count 0, the named topics are intentionally unprotected: status and --all skip them. This requires KRaft.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
 'observer-patch status'.`,
@@ -56,9 +56,9 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 
 // selectTopics makes cmd take either topic names or --all, and store them in sel.
 func selectTopics(cmd *cobra.Command, sel *operate.TopicSelection) {
-	all := cmd.Flags().Bool("all", false, "all topics, including internal ones, unless unprotected on purpose")
+	all := cmd.Flags().Bool("all", false, "all topics, including internal ones, unless intentionally unprotected")
 	cmd.Flags().StringSliceVar(&sel.Ignored, "ignore-topic", nil,
-		"with --all, treat this topic as unprotected on purpose; repeatable")
+		"with --all, treat this topic as intentionally unprotected; repeatable")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		sel.Named = args
 		if *all == (len(args) > 0) {
@@ -94,7 +94,7 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 		return err
 	}
 	if unprotect {
-		fmt.Fprintf(env.Out, "unprotected on purpose: %s\n", textutil.JoinFirst(o.request.Topics.Named))
+		fmt.Fprintf(env.Out, "intentionally unprotected: %s\n", textutil.JoinFirst(o.request.Topics.Named))
 		return nil
 	}
 	if len(protection.Topics) == 0 {

@@ -45,7 +45,7 @@ func NoSpareReplica(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool 
 }
 
 // PresumedObserver reports whether a replica is caught up but outside the ISR while the topic's observer list is
-// unknown. Most likely the brokers' text file lists it; but it may also be a full replica that is about to join.
+// unknown. Most likely the observer.ids file lists it, but it may also be a full replica that is about to join.
 func PresumedObserver(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
 	return !s.Observers.Of(t.Name).List.Known && !slices.Contains(p.Adding, b) && Of(s, t, p, b).Condition == CaughtUp
 }

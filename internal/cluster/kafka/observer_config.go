@@ -194,11 +194,11 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 // Own returns the settings that are stored for exactly this topic. Those that it inherits are zero.
 func (o *Observers) Own(topic string) ObserverSettings { return o.settings[topic] }
 
-// Exempt reports whether the topic is unprotected on purpose: its own observer count is 0.
+// Exempt reports whether the topic is intentionally unprotected: its own observer count is 0.
 func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Known(0) }
 
-// Of returns the effective settings of a topic. If their list is unknown, brokers fall back to a text file that clients
-// cannot see.
+// Of returns the effective settings of a topic. If their list is unknown, brokers fall back to an observer.ids file
+// that clients cannot see.
 func (o *Observers) Of(topic string) ObserverSettings {
 	s, defaults := o.settings[topic], o.settings[ClusterDefault]
 	if !s.List.Known {

@@ -98,7 +98,7 @@ func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafk
 
 // PlanUnclean returns the plan for elections that have a candidate. The controller never elects an observer, so the
 // plan unlists those that win: with KRaft for their topics, with ZooKeeper for all. A [Rollback] lists them again.
-// Where no list is stored, an empty one supersedes the text file, which may name the winner.
+// Where no list is stored, an empty one supersedes the observer.ids file, which may name the winner.
 //
 // It unlists a winner's whole rack with wholeRack, and when an offline broker's unknown rack prevents splitting it.
 func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.Plan, error) {

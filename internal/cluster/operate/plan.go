@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-const fileApplies = "No default list is set. If the brokers read a text file of observers, that file applies."
+const fileApplies = "No default list is set. If the brokers read an observer.ids file, that file applies."
 
 // Request selects the brokers and topics of a promotion or demotion.
 type Request struct {
@@ -22,7 +22,7 @@ type Request struct {
 	// also changes every override unless DefaultOnly is set.
 	Topics      []string
 	DefaultOnly bool
-	// IgnoreFile allows a first list to supersede the brokers' text file, whichever observers that names.
+	// IgnoreFile allows a first list to supersede the brokers' observer.ids file, whichever observers that names.
 	IgnoreFile bool
 }
 
@@ -97,8 +97,8 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	for _, topic := range topics {
 		if !s.Observers.Of(topic).List.Known && !r.IgnoreFile {
 			if ids := possibleFileObservers(s, topic, r.selects); len(ids) > 0 {
-				return Change{}, refuse("no observer list is set, so %s may be listed in the brokers' text file, which "+
-					"clients cannot read. Edit that file; or first replace it by naming all of its brokers in "+
+				return Change{}, refuse("no observer list is set, so %s may be listed in the brokers' observer.ids file, "+
+					"which clients cannot read. Edit that file; or first replace it by naming all of its brokers in "+
 					"'observer-patch demote --ignore-file'; or add --ignore-file to promote all of them", textutil.Brokers(ids))
 			}
 			c.note(fileApplies)
@@ -148,7 +148,7 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 
 // PlanDemotion plans the addition of brokers to observer lists. It returns an [errkind.Refused] error if a broker, a
 // rack or the configuration is unknown, if only observers would remain online, or if a first list might promote
-// observers of the text file.
+// observers of the observer.ids file.
 func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
 		return Change{}, err
@@ -184,8 +184,9 @@ func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 	before := s.Observers.Of(topic).List
 	if !before.Known && !r.IgnoreFile {
 		if ids := possibleFileObservers(s, topic, func(b kafka.Broker) bool { return !r.selects(b) }); len(ids) > 0 {
-			return refuse("the first observer list supersedes the brokers' text file, which clients cannot read, and the "+
-				"ISRs suggest that it may list %s. Name all brokers of that file too, if there is one, and add --ignore-file",
+			return refuse("the first observer list supersedes the brokers' observer.ids file, which clients cannot read, "+
+				"and the ISRs suggest that it may list %s. Name all brokers of that file too, if there is one, "+
+				"and add --ignore-file",
 				textutil.Brokers(ids))
 		}
 	}
@@ -217,7 +218,7 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList)
 	}
 	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
 	if !before.Known {
-		c.note("No observer list was set. The new one supersedes any text file of observers on the brokers.")
+		c.note("No observer list was set. The new one supersedes any observer.ids file on the brokers.")
 	}
 	if inherits(s, topic) {
 		c.note("A topic with its own list no longer follows the cluster default.")

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// TopicSelection is the named topics or, if there are none, all that are neither ignored nor unprotected on purpose.
+// TopicSelection is the named topics or, if there are none, all except ignored and intentionally unprotected ones.
 type TopicSelection struct {
 	Named, Ignored []string
 }
@@ -40,7 +40,7 @@ type ProtectRequest struct {
 	// Demote selects the brokers that become observers first, if any.
 	Demote Request
 	// Count is the number of observers per partition. It defaults to the topic's observer.count, or else 1. Zero marks
-	// named topics as unprotected on purpose.
+	// named topics as intentionally unprotected.
 	Count kafka.Value[int]
 }
 

@@ -68,7 +68,7 @@ func TestMoves(t *testing.T) {
 		"interrupted before the old observer was removed": {
 			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:9", to: []int32{1, 2, 3, 5},
 			step: []int32{1, 2, 3, 5}},
-		"the observers are in a text file": {
+		"the observers are in an observer.ids file": {
 			state: "text-file\norders-0 replicas=1,2 ends=1:9,2:9", to: []int32{1, 3}, copies: []int32{3},
 			step: []int32{1, 3, 2}},
 		"all observers already join": {

@@ -20,7 +20,7 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 		settings := s.Observers.Of(t.Name)
 		switch {
 		case !topics.Matches(t.Name, "") || settings.Promotion == kafka.Manual:
-		case !settings.List.Known: // a text file may list observers
+		case !settings.List.Known: // an observer.ids file may list observers
 		case slices.ContainsFunc(t.Partitions, func(p kafka.Partition) bool {
 			return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.Observer(t, &p, id) })
 		}):

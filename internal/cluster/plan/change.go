@@ -75,7 +75,7 @@ func (c change) unguards(broker int32) bool {
 	switch full := c.unlisted(broker) || !keepsFullReplica; {
 	case health.Established(c.s, c.t, c.p, broker):
 		return full
-	case !c.before.Known: // the first list supersedes a text file, which clients cannot read
+	case !c.before.Known: // the first list supersedes an observer.ids file, which clients cannot read
 		return full && c.after.Known && b.Alive
 	default:
 		return full && b.RackUnknown() && slices.ContainsFunc(c.before.V.Racks, func(rack string) bool {

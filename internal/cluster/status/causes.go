@@ -41,7 +41,7 @@ func (rb *builder) addCauses() {
 	}
 	if len(rb.fromFile) > 0 {
 		rb.Unknown = append(rb.Unknown, "the observers: the cluster stores no list, but "+
-			subject("broker", rb.fromFile, "stays", "stay")+" outside the ISR as if the text file had one")
+			subject("broker", rb.fromFile, "stays", "stay")+" outside the ISR as if listed in observer.ids")
 	}
 }
 

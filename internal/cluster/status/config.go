@@ -13,7 +13,7 @@ import (
 // ObserverSettings are the effective observer settings of a topic or, if Topic is empty, the cluster defaults.
 type ObserverSettings struct {
 	Topic string `json:"topic,omitempty"`
-	// Set reports whether a list is configured. If not, brokers fall back to their text file.
+	// Set reports whether a list is configured. If not, brokers fall back to their observer.ids file.
 	Set       bool             `json:"set"`
 	Brokers   []int32          `json:"brokers"`
 	Racks     []string         `json:"racks"`

@@ -18,7 +18,7 @@ type Protection struct {
 	Impaired    int `json:"impaired"`
 	Unprotected int `json:"unprotected"`
 	Exempt      int `json:"exempt"`
-	// Unknown counts those whose observer list is unreadable, or appears to come from the brokers' text file.
+	// Unknown counts those whose observer list is unreadable, or appears to come from the brokers' observer.ids file.
 	Unknown int `json:"unknown"`
 	// UnprotectedTopics are the topics with an unprotected partition, sorted.
 	UnprotectedTopics []string `json:"unprotectedTopics"`
@@ -30,7 +30,7 @@ func (p Protection) String() string {
 	for _, part := range []struct {
 		n    int
 		what string
-	}{{p.Impaired, "without a healthy observer"}, {p.Unknown, "unknown"}, {p.Exempt, "unprotected on purpose"}} {
+	}{{p.Impaired, "without a healthy observer"}, {p.Unknown, "unknown"}, {p.Exempt, "intentionally unprotected"}} {
 		if part.n > 0 {
 			text += fmt.Sprintf("; %s %s", number(part.n), part.what)
 		}
@@ -89,7 +89,7 @@ func (rb *builder) addProtection() {
 		r := operate.Request{Brokers: rb.fromFile}
 		_, err := operate.PlanDemotion(rb.s, r)
 		r.IgnoreFile = err != nil // under automatic promotion, any member of an ISR may be in the file too
-		rb.addAction(r.Command("demote"), "if that is the text file's list: stores it in the cluster")
+		rb.addAction(r.Command("demote"), "if observer.ids has that list: stores it in the cluster")
 	case len(unlisted) > 0:
 		rb.suggestObservers(unlisted, protect)
 	case rb.Protection.Unprotected > 0:

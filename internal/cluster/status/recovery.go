@@ -119,7 +119,7 @@ func (rb *builder) suggestPromotion() {
 	promote, effect := rb.bestPromotion(manual, observers)
 	if len(promote) == 0 {
 		if len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
-			rb.addAction("observer-patch auto on", "no data loss; lets the observers of the text file join the ISRs")
+			rb.addAction("observer-patch auto on", "no data loss; lets the observers of the observer.ids file join the ISRs")
 		}
 		return
 	}

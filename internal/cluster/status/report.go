@@ -109,7 +109,7 @@ type Partition struct {
 
 // Options hold what the cluster cannot tell.
 type Options struct {
-	// IgnoreTopics are unprotected on purpose. Their availability and their replicas still count.
+	// IgnoreTopics are intentionally unprotected. Their availability and their replicas still count.
 	IgnoreTopics    []string
 	ControllerZones health.ControllerZones
 }

@@ -39,7 +39,7 @@ func (rb *builder) setVerdict() {
 	case rb.Partitions == 0:
 		rb.Verdict, rb.Headline = Unknown, "NO PARTITIONS   there are no topics, or this user may not describe them"
 	case rb.Protection.Protected == 0:
-		rb.Verdict, rb.Headline = OK, "HEALTHY   writes work; all topics are unprotected on purpose"
+		rb.Verdict, rb.Headline = OK, "HEALTHY   writes work; all topics are intentionally unprotected"
 	default:
 		rb.Verdict, rb.Headline = OK, "HEALTHY   writes work, and all observers are caught up"
 	}

@@ -31,7 +31,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-/** The configuration of the cluster, and the text file that is its fallback. */
+/** The configuration of the cluster, and the observer.ids file that is its fallback. */
 class ConfigTest {
     private static final String IDS = "observer.broker.ids";
 
