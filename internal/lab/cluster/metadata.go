@@ -24,8 +24,9 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, assignment [][]i
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
 	for _, r := range resp.(*kmsg.CreateTopicsResponse).Topics {
-		// The client resends a request whose response was lost.
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		// The client resends a request whose response was lost. After a timeout, the creation continues (KIP-4).
+		err := kerr.ErrorForCode(r.ErrorCode)
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.RequestTimedOut) {
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}
 	}
