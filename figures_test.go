@@ -12,11 +12,11 @@ import (
 )
 
 var (
-	measurement = regexp.MustCompile(`\d\s?(%|(ms|s|seconds|MB/s|records|duplicates|tests)\b)`)
-	number      = regexp.MustCompile(`\b\d+([.,]\d+)*`)
-	result      = regexp.MustCompile(`\d+[.,]\d+`)
-	experiment  = regexp.MustCompile("`make experiment NAME=([a-z-]+)`")
-	jarDigest   = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
+	measurement  = regexp.MustCompile(`\d\s?(%|(ms|s|seconds|minutes|hours|MB/s|records|duplicates|tests|runs)\b)`)
+	number       = regexp.MustCompile(`\b\d+([.,]\d+)*`)
+	result       = regexp.MustCompile(`\d+[.,]\d+`)
+	experiment   = regexp.MustCompile("`make experiment NAME=([a-z-]+)`")
+	sha256Digest = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
 )
 
 func readText(t *testing.T, path string) string {
@@ -34,13 +34,25 @@ func storedRun(t *testing.T, text string) (path, run string) {
 	path = "evidence/experiments/" + name[1] + "/README.md"
 	run = readText(t, path)
 	_, conditions, _ := strings.Cut(run, "## Conditions")
-	digests, lock := jarDigest.FindAllString(conditions, -1), readText(t, "outputs.lock")
-	require.NotEmpty(t, digests, "%s names no jars", path)
+	assertCurrent(t, conditions, name[0])
+	return path, run
+}
+
+// assertCurrent requires that text has digests of jars or patches, all of them locked. command regenerates text.
+func assertCurrent(t *testing.T, text, command string) {
+	t.Helper()
+	digests, lock := sha256Digest.FindAllString(text, -1), readText(t, "outputs.lock")
+	assert.NotEmpty(t, digests, "the stored run does not say what it tested; run %s", command)
 	for _, digest := range digests {
 		locked := strings.Contains(lock, digest)
-		assert.True(t, locked, "%s used jars that are not in outputs.lock; run %s", path, name[0])
+		assert.True(t, locked, "the stored run tested %s, which is not in outputs.lock; run %s", digest, command)
 	}
-	return path, run
+}
+
+func TestReportsDescribeTheCurrentPatch(t *testing.T) {
+	for _, target := range []string{"throughput", "upstream-tests"} {
+		assertCurrent(t, readText(t, "evidence/"+target+".md"), "`make "+target+"`")
+	}
 }
 
 // cell locates a value in a Markdown table, by the first cells of its row and the heading of its column.
