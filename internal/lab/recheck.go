@@ -80,7 +80,7 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 
 // jarsAge compares the patched jars of a run with those that outputs.lock has for its release.
 func jarsAge(outputs bundle.Outputs, p scenario.Plan) string {
-	if g := p.PatchGeneration(); g < release.Generation {
+	if g := p.Generation; g < release.Generation {
 		return fmt.Sprintf("generation %d", g)
 	}
 	age := "not locked"

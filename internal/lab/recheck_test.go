@@ -24,7 +24,7 @@ func TestJarsAge(t *testing.T) {
 		"4.1.0-kraft": {{JDK: 17, Jars: map[string]string{"kafka.jar": "bb"}}},
 	}}
 	for version, want := range map[string]string{"3.9.2": "current", "4.1.0": "old", "4.3.1": "not locked"} {
-		p := scenario.Plan{Release: version, Mode: release.KRaft, Jars: jars}
+		p := scenario.Plan{Release: version, Mode: release.KRaft, Jars: jars, Generation: 1}
 		require.Equal(t, "generation 1", jarsAge(outputs, p), version)
 		p.Generation = release.Generation
 		require.Equal(t, want, jarsAge(outputs, p), version)
@@ -47,7 +47,7 @@ func TestStoredSoakUsedTheCurrentSettings(t *testing.T) {
 	soak, err := scenario.Find(scenario.Soak)
 	require.NoError(t, err)
 	for _, r := range runs {
-		if p := r.Plan; p.Scenario == soak.ID && p.PatchGeneration() == release.Generation {
+		if p := r.Plan; p.Scenario == soak.ID && p.Generation == release.Generation {
 			require.Equal(t, soak.NewPlan(p.Release, p.Mode).Settings, p.Settings, "repeat or delete %s", r.Path)
 		}
 	}

@@ -19,7 +19,9 @@ func storeRun(t *testing.T, root string) Run {
 	t.Helper()
 	s, err := scenario.Find("s17")
 	require.NoError(t, err)
-	rec, err := Record(filepath.Join(t.TempDir(), "events"), s.NewPlan("4.1.0", release.KRaft))
+	p := s.NewPlan("4.1.0", release.KRaft)
+	p.Generation = 1
+	rec, err := Record(filepath.Join(t.TempDir(), "events"), p)
 	require.NoError(t, err)
 	rec.Mark("some", 1, "mark")
 	require.NoError(t, rec.Close())
@@ -52,7 +54,8 @@ func TestEvaluateRequiresPlan(t *testing.T) {
 func TestDescribeGenerations(t *testing.T) {
 	current := Run{Plan: scenario.Plan{Generation: release.Generation}}
 	require.NotContains(t, describeGenerations([]Run{current}), "newer")
-	require.Regexp(t, `1 of 2 runs describe generation 1 .* is newer`, describeGenerations([]Run{current, {}}))
+	old := Run{Plan: scenario.Plan{Generation: 1}}
+	require.Regexp(t, `1 of 2 runs describe generation 1 .* is newer`, describeGenerations([]Run{current, old}))
 }
 
 func TestClaimsRequirePass(t *testing.T) {

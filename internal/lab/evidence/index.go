@@ -77,7 +77,7 @@ func (r Run) figure(name string) string {
 func describeGenerations(runs []Run) string {
 	counts := map[int]int{}
 	for _, r := range runs {
-		counts[r.Plan.PatchGeneration()]++
+		counts[r.Plan.Generation]++
 	}
 	var b strings.Builder
 	for _, g := range slices.Sorted(maps.Keys(counts)) {
@@ -93,7 +93,8 @@ func describeGenerations(runs []Run) string {
 const introduction = `# Evidence
 
 Results of experiments and fault injection on real clusters, with all nodes on one machine. Each run records a
-history of writes, metadata samples and faults, and its verdict is computed from that history alone.
+history of writes, metadata samples and faults, and its verdict is computed from that history alone. The fault runs use
+newly started JVMs that share the CPUs, so their latencies are higher than those of the experiments.
 
 `
 
@@ -164,7 +165,7 @@ func writeReports(b *strings.Builder, root fs.FS) error {
 func passed(r Run) bool { return r.Outcome.Verdict == scenario.Pass }
 
 func ofGeneration(runs []Run, generation int) []Run {
-	return filter(runs, func(r Run) bool { return r.Plan.PatchGeneration() == generation })
+	return filter(runs, func(r Run) bool { return r.Plan.Generation == generation })
 }
 
 // writeClaims quotes each claim's worst run of the newest generation that has one.
@@ -193,7 +194,7 @@ func writeClaims(b *strings.Builder, runs []Run) error {
 			return fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", r.Path, c.figure, c.text)
 		}
 		fmt.Fprintf(b, "| %s | %s | [%s on %s](%s) | %s | %d | %.10s |\n", c.text, escapeCell(figure), r.Plan.Scenario,
-			Leg(r.Plan), r.link(), countPassed(own), r.Plan.PatchGeneration(), r.Plan.Date)
+			Leg(r.Plan), r.link(), countPassed(own), r.Plan.Generation, r.Plan.Date)
 	}
 	return nil
 }
@@ -202,8 +203,11 @@ const soakHeader = `
 ## Soak
 
 Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs that did not pass.
+Brokers and KRaft controllers are killed, frozen and stopped; ZooKeeper is only killed. KRaft runs use the recommended
+failover profile.
 
-- **False failovers** counts the sampled fencings and leader changes that no fault of that broker explains.
+- **False failovers** counts the fencings and leader changes that no fault of that broker explains. They are sampled,
+  and in KRaft mode also read from the controllers' logs. A pause shorter than half a session timeout is no fault.
 - An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
   faults and the timeouts of the lab's producer, which does not use the recommended client settings.
 - **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient

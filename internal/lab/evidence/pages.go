@@ -62,7 +62,7 @@ func (r Run) link() string {
 
 // label returns the verdict, with the generation of the patch unless it is the current one.
 func (r Run) label() string {
-	if g := r.Plan.PatchGeneration(); g != release.Generation {
+	if g := r.Plan.Generation; g != release.Generation {
 		return fmt.Sprintf("%s (generation %d)", r.Outcome.Verdict, g)
 	}
 	return r.Outcome.Verdict

@@ -40,11 +40,7 @@ func promotionScenarios() []Scenario {
 				return s.InISR(Observer)
 			})
 			led, _ := countSamples(h, p, 0, 0, ledByObserver)
-			if p.PatchGeneration() == 1 { // its controller did not distinguish topics
-				o.assert("the promoted replica does not lead while others can", led == 0, "%d samples", led)
-			} else {
-				o.assert("the controller elects the promoted replica like any other", led > 0, "%d samples", led)
-			}
+			o.assert("the controller elects the promoted replica like any other", led > 0, "%d samples", led)
 			p.Topic = other
 			in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) })
 			o.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)

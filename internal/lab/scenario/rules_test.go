@@ -91,7 +91,6 @@ var corruptions = map[string]corruption{
 	"until writes resumed":               writesStop,
 	"the observer led for a while":       samples(ledBy(1)),
 	"every broker was restarted":         dropFaults,
-	"the promoted replica does not":      samples(ledBy(scenario.Observer)),
 	"the controller elects the promoted": samples(ledBy(1)),
 	"it stays out of the ISR":            lastSample(allInSync),
 	"there were several cycles":          dropMarks("cycle"),

@@ -80,12 +80,9 @@ type Plan struct {
 	Commit string `json:"commit"`
 	// Jars maps patched jar names to their SHA-256.
 	Jars map[string]string `json:"jars"`
-	// Generation is that of the patch in Jars. Read it with [Plan.PatchGeneration].
+	// Generation is that of the patch in Jars.
 	Generation int `json:"generation,omitempty"`
 }
-
-// PatchGeneration returns the generation of the patch under test. Runs of generation 1 did not record it.
-func (p Plan) PatchGeneration() int { return max(p.Generation, 1) }
 
 // Class path names for [Lab.RollingRestart]: the unpatched release, and the patched jars of Plan.Next.
 const (
