@@ -2,6 +2,8 @@
 
 VERSION ?= 4.1.0
 ARGS    ?=
+# lab and soak store their runs here, and skip those that are already there.
+EVIDENCE ?= evidence
 
 # Resolved when first used: installs what is missing and prints the Go command.
 GO = $(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))
@@ -202,9 +204,9 @@ extra-patches: gradle
 build-lab:
 	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(LAB) ./cmd/observer-lab
 
-## lab: the fault matrix on five releases; writes evidence/. Several hours; resumable
+## lab: the fault matrix, in several hours; completes evidence/ (to repeat all of it: make lab EVIDENCE=bin/evidence)
 lab: build build-lab
-	ci/lab $(TOOL)
+	ci/lab $(TOOL) "$(EVIDENCE)"
 
 ## experiment: NAME=latency, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
 .PHONY: experiment
@@ -213,9 +215,9 @@ experiment: build build-lab
 	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) experiment $(NAME) --version $(VERSION) --out evidence/experiments
 	$(LAB) report evidence
 
-## soak: two hours of random faults, five minutes per seed; writes evidence/. Resumable (make soak MINUTES=60 SEED=7)
+## soak: two hours of random faults, five minutes per seed; completes evidence/ (make soak EVIDENCE=bin/evidence MINUTES=60 SEED=7)
 soak: build build-lab
-	ci/soak $(TOOL) $(VERSION) $(or $(MINUTES),120) $(or $(SEED),1)
+	ci/soak $(TOOL) "$(EVIDENCE)" $(VERSION) $(or $(MINUTES),120) $(or $(SEED),1)
 
 ## histories: random histories of one partition on three releases (make histories COUNT=1000000 SEED=7); make test plays a few
 histories:
