@@ -47,7 +47,7 @@ func WritesResume(h history.History, limit float64) Finding {
 	return t.finding("at most %.1f s", longest/1000).Exercised(len(ops) > 0)
 }
 
-// propagationDelay is how many milliseconds after a broker's recovery its failover may still appear in a view.
+// propagationDelay is how many milliseconds after a node's recovery its failover may still appear in a view.
 const propagationDelay = 2000
 
 // FalseFailover is the rule that NoFalseFailover checks.
@@ -67,11 +67,6 @@ const (
 func NoFalseFailover(h history.History, topic string, observers []int32, tolerated float64) Finding {
 	t := violations{rule: FalseFailover}
 	down := downtimes(h, tolerated)
-	explained := func(broker int32, from, to float64) bool {
-		return slices.ContainsFunc(down[broker], func(d interval) bool {
-			return d.from <= to && from <= d.to+propagationDelay
-		})
-	}
 	var previous *history.View
 	leaders := map[int32]history.Sample{}
 	compared, fencings, changes := 0, 0, 0
@@ -82,7 +77,7 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		if previous != nil {
 			compared++
 			for _, id := range Without(previous.Brokers, e.View.Brokers) {
-				if fencings++; !explained(id, previous.From, e.At) {
+				if fencings++; !down.explains(id, previous.From, e.At) {
 					t.add("broker %d was fenced at %.0f ms", id, e.At)
 				}
 			}
@@ -102,7 +97,7 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 			if last.Leader == s.Leader { // away and back, unless ISR shrinks bumped the epoch, as in ZooKeeper mode
 				suspects = s.Replicas
 			}
-			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return explained(id, last.From, s.At) })
+			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return down.explains(id, last.From, s.At) })
 			if changes++; !handback && !faulty {
 				t.add("%s-%d: leader %d in epoch %d after %d in epoch %d, at %.0f ms",
 					s.Topic, s.ID, s.Leader, s.Epoch, last.Leader, last.Epoch, s.At)
@@ -115,7 +110,7 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		var broker, controller int32
 		_, err := fmt.Sscanf(e.Mark.Text, ExpiryFormat, &broker, &controller)
 		// A controller that resumes after losing its leadership expires every session, but cannot commit that.
-		if err != nil || !explained(broker, at, at) && !explained(controller, at, at) {
+		if err != nil || !down.explains(broker, at, at) && !down.explains(controller, at, at) {
 			t.add("a session expired at %.0f ms: %s", at, e.Mark.Text)
 		}
 	}
@@ -123,12 +118,46 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		Exercised(compared > 0)
 }
 
+// FalseElection is the rule that NoFalseElection checks.
+const FalseElection = "no false election: the active controller changes only during a fault of its own"
+
+// NoFalseElection checks the leader of the KRaft quorum. It sees only the views, so it misses an election that the
+// same controller wins again.
+func NoFalseElection(h history.History) Finding {
+	t := violations{rule: FalseElection}
+	down := downtimes(h, 0)
+	var previous *history.View
+	compared, changes := 0, 0
+	for _, e := range h {
+		if e.View == nil || e.View.Controller < 0 {
+			continue
+		}
+		if previous != nil {
+			if compared++; e.View.Controller != previous.Controller {
+				if changes++; !down.explains(previous.Controller, previous.From, e.At) {
+					t.add("controller %d replaced %d at %.0f ms", e.View.Controller, previous.Controller, e.At)
+				}
+			}
+		}
+		previous = e.View
+	}
+	return t.finding("%d controller changes", changes).Exercised(compared > 0)
+}
+
 type interval struct{ from, to float64 }
+
+// nodeFaults holds the intervals in which each node had a fault.
+type nodeFaults map[int32][]interval
+
+// explains reports whether a fault of node accounts for a change that happened between from and to.
+func (f nodeFaults) explains(node int32, from, to float64) bool {
+	return slices.ContainsFunc(f[node], func(d interval) bool { return d.from <= to && from <= d.to+propagationDelay })
+}
 
 // downtimes returns, by node, the intervals from the start of a fault's injection to the end of its healing. It
 // omits pauses of less than tolerated milliseconds.
-func downtimes(h history.History, tolerated float64) map[int32][]interval {
-	out := map[int32][]interval{}
+func downtimes(h history.History, tolerated float64) nodeFaults {
+	out := nodeFaults{}
 	for _, e := range h {
 		if e.Fault == nil {
 			continue

@@ -70,6 +70,29 @@ func TestNoFalseFailover(t *testing.T) {
 		faultAt(40, history.Heal, 2), before, via2(led(9200, 1, 1, 1))), "a fault since that broker's previous view")
 }
 
+func TestNoFalseElection(t *testing.T) {
+	active := func(at float64, controller int32) history.Event {
+		return history.Event{At: at, View: &history.View{From: at, Controller: controller}}
+	}
+	before, unknown, after := active(9000, 101), active(9100, -1), active(9200, 102)
+	for name, c := range map[string]struct {
+		history history.History
+		want    Status
+	}{
+		"never known twice":       {history.History{before, unknown}, NotExercised},
+		"an unanswered request":   {history.History{before, unknown, active(9200, 101)}, Holds},
+		"its own fault":           {history.History{faultAt(1, history.Inject, 101), before, unknown, after}, Holds},
+		"no fault":                {history.History{before, unknown, after}, Violated},
+		"a fault of another node": {history.History{faultAt(1, history.Inject, 103), before, after}, Violated},
+		"a later fault":           {history.History{before, after, faultAt(9300, history.Inject, 101)}, Violated},
+		"a fault that had ended": {
+			history.History{faultAt(1, history.Inject, 101), faultAt(2, history.Heal, 101), before, after}, Violated,
+		},
+	} {
+		assert.Equal(t, c.want, NoFalseElection(c.history).Status, name)
+	}
+}
+
 func TestNothingHoldsWithoutData(t *testing.T) {
 	for _, f := range Records(nil) {
 		require.NotEqual(t, Holds, f.Status, f.Rule)

@@ -155,6 +155,9 @@ func (o *Outcome) checkFalseFailovers(h history.History, p Plan) {
 	_, logged := h.Mark(check.SessionExpired)
 	o.expect(check.NoFalseFailover(h, p.Topic, p.Observers, float64(sessionTimeout.Milliseconds())/2).
 		Exercised(logged || p.Mode == release.ZK))
+	if p.Mode == release.KRaft { // with ZooKeeper, a view has only the controller that one broker last heard of
+		o.expect(check.NoFalseElection(h))
+	}
 }
 
 // flaps reports observers that joined an ISR more often than the cycle had faults and config changes.

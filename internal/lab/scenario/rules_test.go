@@ -95,6 +95,11 @@ var corruptions = map[string]corruption{
 	"it stays out of the ISR":            lastSample(allInSync),
 	"there were several cycles":          dropMarks("cycle"),
 	"no false failover":                  dropFaults,
+	"no false election": events(func(e history.Event) {
+		if e.View != nil {
+			e.View.Controller = int32(e.At) / 10_000
+		}
+	}),
 	"no observer flaps": samples(func(p *history.Partition) {
 		if p.HW%3 == 0 {
 			allInSync(p)
