@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,6 +50,22 @@ func TestStoredSoakUsedTheCurrentSettings(t *testing.T) {
 	for _, r := range runs {
 		if p := r.Plan; p.Scenario == soak.ID && p.Generation == release.Generation {
 			require.Equal(t, soak.NewPlan(p.Release, p.Mode).Settings, p.Settings, "repeat or delete %s", r.Path)
+		}
+	}
+}
+
+// Deleting a run that failed leaves a gap in the matrix, or in the seeds of the soak.
+func TestStoredEvidenceHasNoGaps(t *testing.T) {
+	runs, err := evidence.Load(storedEvidence)
+	require.NoError(t, err)
+	pages, err := evidence.Pages(storedEvidence, runs)
+	require.NoError(t, err)
+	require.Empty(t, regexp.MustCompile(`.*\| not run \|.*`).FindAllString(pages["README.md"], -1), "run 'make lab'")
+	seeds := map[string]uint64{}
+	for _, r := range runs {
+		if leg := evidence.Leg(r.Plan); r.Plan.Scenario == scenario.Soak {
+			seeds[leg]++
+			require.Equal(t, int(seeds[leg]), int(r.Plan.Seed), "the soak on %s skips a seed; run 'make soak'", leg)
 		}
 	}
 }

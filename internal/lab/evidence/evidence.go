@@ -8,6 +8,7 @@
 package evidence
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -176,8 +177,8 @@ func Find(root string, p scenario.Plan) (Run, error) {
 	return runs[Name(p)], err
 }
 
-// Load returns the runs under root, sorted by leg and name. A result counts only if its history is stored. Load fails
-// if there are no runs.
+// Load returns the runs under root, sorted by leg, scenario and seed. A result counts only if its history is stored.
+// Load fails if there are no runs.
 func Load(root string) ([]Run, error) {
 	entries, err := os.ReadDir(root)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -195,12 +196,15 @@ func Load(root string) ([]Run, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range slices.Sorted(maps.Keys(leg)) {
-			runs = append(runs, leg[name])
-		}
+		runs = append(runs, slices.SortedFunc(maps.Values(leg), compareRuns)...)
 	}
 	if len(runs) == 0 {
 		return nil, fmt.Errorf("no run below %s: expected RELEASE-MODE/*%s", root, eventsSuffix)
 	}
 	return runs, nil
+}
+
+func compareRuns(a, b Run) int {
+	return cmp.Or(
+		cmp.Compare(a.Plan.Scenario, b.Plan.Scenario), cmp.Compare(a.Plan.Seed, b.Plan.Seed), cmp.Compare(a.Path, b.Path))
 }

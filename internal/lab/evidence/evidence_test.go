@@ -141,3 +141,15 @@ func TestSoakTotalsComeFromTheHistory(t *testing.T) {
 	}, p)}
 	require.Equal(t, "0 of 2 | 3 | 2 | 2 | [9.0 s]("+r.link()+") | [not measured]("+r.link()+")", soakTotals([]Run{r, r}))
 }
+
+func TestMatrixCellShowsEveryVerdict(t *testing.T) {
+	soak, err := scenario.Find(scenario.Soak)
+	require.NoError(t, err)
+	var leg []Run
+	for i, verdict := range []string{scenario.Pass, scenario.Fail, scenario.Pass} {
+		p := soak.NewPlan("4.1.0", release.KRaft)
+		p.Seed, p.Generation = uint64(i+1), release.Generation
+		leg = append(leg, Run{Plan: p, Outcome: scenario.Outcome{Verdict: verdict}})
+	}
+	require.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft) (2 runs), [fail](4.1.0.md#s16-seed2-kraft)", matrixCell(soak, leg))
+}

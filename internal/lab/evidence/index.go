@@ -106,13 +106,14 @@ scenario was not exercised. Every rule is tested with a corrupted history that i
 ## Reproducing the results
 
 ` + "```sh" + `
-make lab                        # the fault matrix; skips runs stored for the current jars
-make soak                       # random faults; resumes in the same way
+make lab EVIDENCE=bin/evidence    # the fault matrix
+make soak EVIDENCE=bin/evidence   # random faults
 observer-lab run S17 --version 4.1.0
-observer-lab recheck evidence   # recompute every verdict and page, as make test does
+observer-lab recheck evidence     # recompute every verdict and page, as make test does
 observer-lab events evidence/4.1.0-kraft/S17.events.zst
-observer-lab report evidence    # generate this page and those of the releases
-` + "```\n"
+observer-lab report evidence      # generate this page and those of the releases
+` + "```\n\nBoth `make` targets skip the runs that the directory already holds for the current jars, so they resume " +
+	"after an interruption. Without `EVIDENCE`, they only add what is missing here.\n"
 
 // renderIndex renders the index page. Every figure on it is computed from runs.
 func renderIndex(root string, runs []Run) (string, error) {
@@ -206,29 +207,35 @@ Random faults against automatic promotion (` + scenario.Soak + `). The totals in
 Brokers and KRaft controllers are killed, frozen and stopped; ZooKeeper is only killed. KRaft runs use the recommended
 failover profile.
 
-- **False failovers** counts the fencings and leader changes that no fault of that broker explains. They are sampled,
-  and in KRaft mode also read from the controllers' logs. A pause shorter than half a session timeout is no fault.
+- **False failovers** counts the fencings, leader changes and KRaft controller changes that no fault of that node
+  explains. They are sampled; in KRaft mode, fencings are also read from the controllers' logs. A broker's pause of less
+  than half a session timeout is no fault.
 - An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
   faults and the timeouts of the lab's producer, which does not use the recommended client settings.
 - **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient
   ISR. It excludes failure detection.
 
-| patch generation | mode | runs passed | minutes | fault cycles | false failovers | longest outage | longest recovery |
+| release | patch generation | runs passed | minutes | fault cycles | false failovers | longest outage | longest recovery |
 | --- | --- | --- | --- | --- | --- | --- | --- |
 `
 
-// writeSoak totals the soak runs by generation and mode, because the modes detect failures differently.
+// writeSoak totals the soak runs by generation and leg.
 func writeSoak(b *strings.Builder, runs []Run) {
 	b.WriteString(soakHeader)
 	for g := release.Generation; g > 0; g-- {
-		for _, mode := range []release.Mode{release.KRaft, release.ZK} {
-			if own := filter(ofGeneration(runs, g), func(r Run) bool { return r.Plan.Mode == mode }); len(own) > 0 {
-				fmt.Fprintf(b, "| %d | %s | %s |\n", g, mode, soakTotals(own))
-			} else if g == release.Generation {
-				fmt.Fprintf(b, "| %d | %s | not run | | | | | |\n", g, mode)
-			}
+		legs := byLeg(ofGeneration(runs, g))
+		for _, leg := range slices.Sorted(maps.Keys(legs)) {
+			fmt.Fprintf(b, "| %s | %d | %s |\n", leg, g, soakTotals(legs[leg]))
 		}
 	}
+}
+
+func byLeg(runs []Run) map[string][]Run {
+	legs := map[string][]Run{}
+	for _, r := range runs {
+		legs[Leg(r.Plan)] = append(legs[Leg(r.Plan)], r)
+	}
+	return legs
 }
 
 // soakTotals returns the cells of a row in the soak table. runs must not be empty.
@@ -237,7 +244,7 @@ func soakTotals(runs []Run) string {
 	for _, r := range runs {
 		seconds, cycles = seconds+r.seconds(scenario.SoakDuration), cycles+r.Outcome.Cycles
 		for _, f := range r.Outcome.Findings {
-			if f.Rule == check.FalseFailover {
+			if f.Rule == check.FalseFailover || f.Rule == check.FalseElection {
 				falseFailovers += f.Violations
 			}
 		}
@@ -256,26 +263,33 @@ func countPassed(runs []Run) string {
 
 // writeMatrix writes the verdicts with a row per scenario and a column per leg.
 func writeMatrix(b *strings.Builder, runs []Run) {
-	plans := map[string]scenario.Plan{}
-	for _, r := range runs {
-		plans[Leg(r.Plan)] = r.Plan
-	}
-	legs := slices.Sorted(maps.Keys(plans))
-	fmt.Fprintf(b, "| scenario | %s |\n| --- |%s\n", strings.Join(legs, " | "), strings.Repeat(" --- |", len(legs)))
+	legs := byLeg(runs)
+	columns := slices.Sorted(maps.Keys(legs))
+	fmt.Fprintf(b, "| scenario | %s |\n| --- |%s\n", strings.Join(columns, " | "), strings.Repeat(" --- |", len(columns)))
 	for _, s := range scenario.All() {
 		fmt.Fprintf(b, "| %s: %s |", s.ID, s.Title)
-		for _, leg := range legs {
-			cell := ""
-			for _, r := range ofScenario(runs, s.ID) {
-				if Leg(r.Plan) == leg {
-					cell += fmt.Sprintf(" [%s](%s)", r.label(), r.link())
-				}
-			}
-			if cell == "" && s.SkipReason != nil && s.SkipReason(s.NewPlan(plans[leg].Release, plans[leg].Mode)) != "" {
-				cell = " not applicable"
-			}
-			b.WriteString(cmp.Or(cell, " not run") + " |")
+		for _, leg := range columns {
+			fmt.Fprintf(b, " %s |", matrixCell(s, legs[leg]))
 		}
 		b.WriteString("\n")
 	}
+}
+
+// matrixCell returns the verdicts of s among the runs of a leg. Runs with the same verdict share a link to the first.
+func matrixCell(s scenario.Scenario, leg []Run) string {
+	var links []string
+	own := ofScenario(leg, s.ID)
+	for _, r := range own {
+		same := filter(own, func(other Run) bool { return other.label() == r.label() })
+		switch {
+		case len(same) == 1:
+			links = append(links, fmt.Sprintf("[%s](%s)", r.label(), r.link()))
+		case Name(same[0].Plan) == Name(r.Plan):
+			links = append(links, fmt.Sprintf("[%s](%s) (%d runs)", r.label(), r.link(), len(same)))
+		}
+	}
+	if p := leg[0].Plan; len(own) == 0 && s.SkipReason != nil && s.SkipReason(s.NewPlan(p.Release, p.Mode)) != "" {
+		return "not applicable"
+	}
+	return cmp.Or(strings.Join(links, ", "), "not run")
 }
