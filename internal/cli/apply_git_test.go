@@ -7,6 +7,8 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -38,6 +40,12 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Regexp(t, `Gradle agrees on \d{3,} classes`, screen)
 	assert.Contains(t, screen, "linux/aarch64 libraries in lz4-java, snappy-java, zstd-jni")
 	assert.NotContains(t, screen, "unlocked", "the jars are those that 'build' recorded in outputs.lock")
+	readme, err := os.ReadFile("../../README.md")
+	require.NoError(t, err)
+	if _, example, ok := strings.Cut(string(readme), "$ observer-patch apply --version "+version+"\n"); ok {
+		steps := regexp.MustCompile(`✓ (anchors|patch|arm64) .*`) // the others depend on the network and the JDK
+		assert.Equal(t, steps.FindAllString(screen, -1), steps.FindAllString(example, -1), "update the README")
+	}
 
 	dir := filepath.Join(out, version+"-kraft")
 	log, err := os.ReadFile(dir + "-gradle.log")

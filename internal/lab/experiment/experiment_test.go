@@ -50,6 +50,22 @@ func TestStoredPagesFollowFromTheirData(t *testing.T) {
 	})
 }
 
+func TestEveryStoredPageHasAnExperiment(t *testing.T) {
+	entries, err := os.ReadDir(stored)
+	require.NoError(t, err)
+	for _, entry := range entries {
+		known := slices.ContainsFunc(All, func(e Experiment) bool { return e.Name == entry.Name() })
+		assert.True(t, known, "no experiment generates %s; delete it", entry.Name())
+	}
+}
+
+func TestPageDescribesTheMethodOfItsRun(t *testing.T) {
+	eachStored(t, func(t *testing.T, e Experiment, d Data) {
+		d.Method = "An earlier method."
+		assert.Contains(t, e.page(d), "## Conditions\n\n"+d.Method+"\n\n")
+	})
+}
+
 // readPlot separates the numbers in a plot's tags, whose rounding may differ between architectures, from the rest.
 func readPlot(t *testing.T, root string, e Experiment) (text string, coordinates []float64) {
 	svg, err := os.ReadFile(filepath.Join(root, e.Name, PlotFile))
