@@ -113,6 +113,14 @@ func planOf(ctx context.Context, t *testing.T, version string) (*patch.Plan, fs.
 	return plan, sources.FS
 }
 
+// describePatch returns the item that identifies a tested patch in a report.
+func describePatch(t *testing.T, version string, plan *patch.Plan) string {
+	t.Helper()
+	digest, err := plan.Tree.Digest()
+	require.NoError(t, err)
+	return "- " + version + ": SHA-256 `" + digest + "`\n"
+}
+
 func (h *harness) javac(ctx context.Context, t *testing.T, into string, files []string, options ...string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(into, 0o755))

@@ -4,6 +4,7 @@ package patchtest_test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"flag"
 	"fmt"
@@ -136,13 +137,18 @@ func (r *mutantRunner) run(t *testing.T, m mutant) string {
 	return killed
 }
 
-// mutationResults is a directory with a file for each mutant that has run. A file holds the last cells of a table row.
-type mutationResults string
+// mutationResults stores the outcome of each mutant that has run.
+type mutationResults struct {
+	dir     string // has a file per mutant, with the last cells of its table row
+	patches string // a Markdown list of the digests of the tested patches
+}
 
 // openMutationResults selects a subdirectory by a digest of the patch and the tests, so that no stale result counts.
 func openMutationResults(t *testing.T) mutationResults {
-	if *mutationDir == "" {
-		return mutationResults(t.TempDir())
+	var patches string
+	for _, version := range slices.Sorted(maps.Keys(mutants)) {
+		plan, _ := planOf(t.Context(), t, version)
+		patches += describePatch(t, version, plan)
 	}
 	digest := sha256.New()
 	for _, root := range []string{"../../../anchors", "../../../patches", "testdata/java"} {
@@ -155,13 +161,13 @@ func openMutationResults(t *testing.T) mutationResults {
 			return err
 		}))
 	}
-	dir := filepath.Join(*mutationDir, fmt.Sprintf("%.8x", digest.Sum(nil)))
+	dir := filepath.Join(cmp.Or(*mutationDir, t.TempDir()), fmt.Sprintf("%.8x", digest.Sum(nil)))
 	require.NoError(t, os.MkdirAll(dir, 0o755))
-	return mutationResults(dir)
+	return mutationResults{dir, patches}
 }
 
 func (r mutationResults) path(version string, m mutant) string {
-	return filepath.Join(string(r), fmt.Sprintf("%s-%s-%.4x", version, m.hook, sha256.Sum256(fmt.Append(nil, m))))
+	return filepath.Join(r.dir, fmt.Sprintf("%s-%s-%.4x", version, m.hook, sha256.Sum256(fmt.Append(nil, m))))
 }
 
 func (r mutationResults) load(version string, m mutant) string {
@@ -188,6 +194,9 @@ branch is.
 
 | hook | release | mutation | test | result | date (UTC) |
 | --- | --- | --- | --- | --- | --- |
+%s
+The unmodified patches, as in outputs.lock:
+
 %s`
 
 func (r mutationResults) writePage(t *testing.T) {
@@ -207,6 +216,6 @@ func (r mutationResults) writePage(t *testing.T) {
 	}
 	slices.Sort(rows)
 	text := fmt.Appendf(nil, mutationPageFormat,
-		outcomes[killed], len(rows), outcomes[notRun], len(hooks), strings.Join(rows, ""))
+		outcomes[killed], len(rows), outcomes[notRun], len(hooks), strings.Join(rows, ""), r.patches)
 	require.NoError(t, os.WriteFile(*mutationPage, text, 0o644))
 }

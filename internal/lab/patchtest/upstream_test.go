@@ -54,9 +54,7 @@ func TestUpstreamSuite(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			stock, in, plan := compileInputs(t.Context(), t, version)
 			patched := withPatchedJars(t, *stock, in)
-			digest, err := plan.Tree.Digest()
-			require.NoError(t, err)
-			fmt.Fprintf(&patches, "- %s: SHA-256 `%s`\n", version, digest)
+			patches.WriteString(describePatch(t, version, plan))
 			for _, module := range modules {
 				t.Run(module, func(t *testing.T) {
 					classes := testClasses(t, plan, version, module)
