@@ -215,7 +215,7 @@ failover profile.
 - **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient
   ISR. It excludes failure detection.
 
-| release | patch generation | runs passed | minutes | fault cycles | false failovers | longest outage | longest recovery |
+| release | patch generation | runs passed | minutes | cycles | false failovers | longest outage | longest recovery |
 | --- | --- | --- | --- | --- | --- | --- | --- |
 `
 
