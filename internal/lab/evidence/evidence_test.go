@@ -153,3 +153,10 @@ func TestMatrixCellShowsEveryVerdict(t *testing.T) {
 	}
 	require.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft) (2 runs), [fail](4.1.0.md#s16-seed2-kraft)", matrixCell(soak, leg))
 }
+
+func TestSoakExplainsFailedRuns(t *testing.T) {
+	failed := storeRun(t, t.TempDir())
+	var b strings.Builder
+	writeSoak(&b, []Run{failed})
+	require.Contains(t, b.String(), "("+failed.link()+"): fail (generation 1).** "+failed.Outcome.Reason())
+}

@@ -219,13 +219,18 @@ failover profile.
 | --- | --- | --- | --- | --- | --- | --- | --- |
 `
 
-// writeSoak totals the soak runs by generation and leg.
+// writeSoak totals the soak runs by generation and leg, and explains those that did not pass.
 func writeSoak(b *strings.Builder, runs []Run) {
 	b.WriteString(soakHeader)
 	for g := release.Generation; g > 0; g-- {
 		legs := byLeg(ofGeneration(runs, g))
 		for _, leg := range slices.Sorted(maps.Keys(legs)) {
 			fmt.Fprintf(b, "| %s | %d | %s |\n", leg, g, soakTotals(legs[leg]))
+		}
+	}
+	for _, r := range runs {
+		if !passed(r) {
+			fmt.Fprintf(b, "\n**[%s on %s](%s): %s.** %s.\n", Name(r.Plan), Leg(r.Plan), r.link(), r.label(), r.Outcome.Reason())
 		}
 	}
 }
