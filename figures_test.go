@@ -50,7 +50,7 @@ func assertCurrent(t *testing.T, text, command string) {
 }
 
 func TestReportsDescribeTheCurrentPatch(t *testing.T) {
-	for _, target := range []string{"throughput", "upstream-tests"} {
+	for _, target := range []string{"mutation", "throughput", "upstream-tests"} {
 		assertCurrent(t, readText(t, "evidence/"+target+".md"), "`make "+target+"`")
 	}
 }
@@ -88,6 +88,10 @@ func (c cell) read(t *testing.T, page string) string {
 func TestReadmeFiguresComeFromStoredRuns(t *testing.T) {
 	checked := 0
 	for _, block := range regexp.MustCompile(`\n\n|\n- `).Split(readText(t, "README.md"), -1) {
+		if strings.HasPrefix(block, soakLink) {
+			assertQuotesSoak(t, block)
+			continue
+		}
 		if !measurement.MatchString(block) && !experiment.MatchString(block) {
 			continue
 		}
@@ -108,6 +112,24 @@ func TestReadmeFiguresComeFromStoredRuns(t *testing.T) {
 		}
 	}
 	assert.NotZero(t, checked)
+}
+
+const soakLink = "**[Soak](evidence/README.md#soak).**"
+
+// assertQuotesSoak requires that the numbers in text are the totals of the soak on 4.1.0, and that it lost nothing.
+func assertQuotesSoak(t *testing.T, text string) {
+	t.Helper()
+	_, soak, _ := strings.Cut(readText(t, "evidence/README.md"), "\n## Soak\n")
+	total := func(column string) []string {
+		return number.FindAllString(cell{"4.1.0-kraft", column}.read(t, soak), -1)
+	}
+	passed, runs := total("runs passed")[0], total("runs passed")[1]
+	want := []string{
+		total("minutes")[0], total("cycles")[0], total("false failovers")[0], total("longest outage")[0], runs, passed,
+	}
+	assert.Equal(t, want, number.FindAllString(strings.ReplaceAll(text, ",", ""), -1))
+	lost := strings.Contains(readText(t, "evidence/4.1.0.md"), "| **violated** | no acknowledged record is lost |")
+	assert.False(t, lost, "a run lost records")
 }
 
 // The site cannot link to evidence/, so its sections about an experiment quote the tables and settings.
