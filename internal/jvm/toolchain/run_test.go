@@ -114,16 +114,13 @@ func TestCancelKillsProcessGroup(t *testing.T) {
 	}
 }
 
-func TestTimeoutKillsProcessGroup(t *testing.T) {
-	c, pids := family(t, false)
-	c.Timeout = 3 * time.Second
-	_, err := Run(context.Background(), c)
+// A timeout cancels the command's context, so TestCancelKillsProcessGroup covers its children.
+func TestTimeoutStopsCommand(t *testing.T) {
+	c := sh("while :; do sleep 1; done")
+	c.Timeout = 100 * time.Millisecond
+	_, err := Run(t.Context(), c)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.ErrorContains(t, err, "timed out after 3s")
-	if _, err := os.Stat(pids); err != nil {
-		t.Skip("the time limit expired before the shell had started its child")
-	}
-	requireGone(t, pids)
+	require.ErrorContains(t, err, "timed out after 100ms")
 }
 
 // TestMain doubles as the parent process in TestCommandDiesWithParent.
@@ -137,7 +134,7 @@ func TestMain(m *testing.M) {
 
 func TestCommandDiesWithParent(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		return // Pdeathsig is Linux-only
+		t.Skip("Pdeathsig is Linux-only")
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
