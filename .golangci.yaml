@@ -114,11 +114,11 @@ linters:
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
         lab:
-          files: ["**/internal/lab/**", "!$test"]
+          files: ["**/test/robustness/lab/**", "!$test"]
           list-mode: lax
           deny: *layers
           allow:
-            - observer-patch/internal/lab
+            - observer-patch/test/robustness/lab
             - observer-patch/internal/jvm
             - observer-patch/internal/upstream
             - observer-patch/internal/pipeline/bundle

@@ -21,7 +21,7 @@ $(error write VERSION=$(version), in capital letters)
 endif
 
 define CONTAINER_TEST
-$(GO) test -tags container -timeout 2h -count 1 -v -run $(1) ./internal/lab/container -tool "$(CURDIR)/$(TOOL)" -release $(VERSION) -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
+$(GO) test -tags container -timeout 2h -count 1 -v -run $(1) ./test/e2e/container -tool "$(CURDIR)/$(TOOL)" -release $(VERSION) -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
 endef
 
 .PHONY: help race cover fuzz gradle kafka test quick build jars lint vuln unit cluster-test login-test controllers matrix check checkstyle lab soak histories bench upstream-tests mutation image-test throughput arm64 release docs clean
@@ -110,12 +110,12 @@ quick:
 
 ## cluster-test: install, operate and break real clusters, with jars built here; about six minutes on a quiet machine
 cluster-test: jars
-	$(GO) test -tags cluster -timeout 2h -count 1 ./internal/lab/smoke/... -jars "$(CURDIR)/bin/jars" -release $(VERSION)
+	$(GO) test -tags cluster -timeout 2h -count 1 ./test/e2e/smoke/... -jars "$(CURDIR)/bin/jars" -release $(VERSION)
 	$(BROKER_TEST) -run TestCore
 	$(REAL_DRILLS) -seed 0 -drills 3
 
 .PHONY: drills real-drills
-DRILL_TEST  = TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -timeout 0 -count 1 -v ./internal/lab/drill
+DRILL_TEST  = TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -timeout 0 -count 1 -v ./test/robustness/drill
 BUNDLE     ?= $(CURDIR)/bin/jars/$(VERSION)-kraft
 REAL_DRILLS = $(DRILL_TEST) -tags cluster -run TestRealBrokers -release $(VERSION) -bundle "$(abspath $(BUNDLE))"
 
@@ -129,7 +129,7 @@ real-drills: $(if $(filter file,$(origin BUNDLE)),jars)
 
 ## broker-test: the broker patch on real clusters: saved records, gauges, two sites, ZooKeeper; needs root
 .PHONY: broker-test
-BROKER_TEST = $(GO) test -tags cluster -timeout 2h -count 1 ./internal/lab/brokertest -release $(VERSION) \
+BROKER_TEST = $(GO) test -tags cluster -timeout 2h -count 1 ./test/e2e/brokertest -release $(VERSION) \
   -bundle "$(CURDIR)/bin/jars/$(VERSION)-kraft"
 broker-test: jars
 	$(TOOL) build 3.9.2 --out bin/zk-jars
@@ -138,7 +138,7 @@ broker-test: jars
 ## compatibility-test: Kafka Streams and Connect lose two zones, in about three minutes; BUNDLE=DIR uses existing jars
 .PHONY: compatibility-test
 compatibility-test: build $(if $(filter file,$(origin BUNDLE)),jars)
-	$(GO) test -tags cluster -timeout 1h -count 1 -parallel 2 -v ./internal/lab/compatibility -release $(VERSION) \
+	$(GO) test -tags cluster -timeout 1h -count 1 -parallel 2 -v ./test/e2e/compatibility -release $(VERSION) \
 	  -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))" $(ARGS)
 
 ## alerts-test: check the Prometheus rules and run their unit tests
@@ -151,7 +151,7 @@ alerts-test:
 ## monitoring-test: fire every alert, with Prometheus scraping a real cluster; BUNDLE=DIR uses existing jars
 monitoring-test: build $(if $(filter file,$(origin BUNDLE)),jars)
 	ci/prerequisites prometheus >/dev/null
-	$(GO) test -tags cluster,monitoring -timeout 1h -count 1 -v -run TestMonitoring ./internal/lab/brokertest \
+	$(GO) test -tags cluster,monitoring -timeout 1h -count 1 -v -run TestMonitoring ./test/e2e/brokertest \
 	  -release $(VERSION) -tool "$(CURDIR)/$(TOOL)" -bundle "$(abspath $(BUNDLE))"
 
 ## image-test: put patched jars into a Kafka image, start it in a real container, produce and consume
@@ -202,7 +202,7 @@ extra-patches: gradle
 ## build-lab: the fault injection binary, bin/observer-lab
 .PHONY: build-lab
 build-lab:
-	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(LAB) ./cmd/observer-lab
+	CGO_ENABLED=0 $(GO) build $(STAMP) -o $(LAB) ./test/cmd/observer-lab
 
 ## lab: the fault matrix, in several hours; completes evidence/ (to repeat all of it: make lab EVIDENCE=bin/evidence)
 lab: build build-lab
@@ -221,20 +221,20 @@ soak: build build-lab
 
 ## histories: random histories of one partition on three releases (make histories COUNT=1000000 SEED=7); make test plays a few
 histories:
-	$(GO) test -tags mutation -timeout 0 -count 1 -parallel 3 -v -run "TestController/./Histories|RandomHistories|Defects" ./internal/lab/patchtest -histories $(or $(COUNT),3400000) -seed $(or $(SEED),$(shell date +%s))
+	$(GO) test -tags mutation -timeout 0 -count 1 -parallel 3 -v -run "TestController/./Histories|RandomHistories|Defects" ./test/patch -histories $(or $(COUNT),3400000) -seed $(or $(SEED),$(shell date +%s))
 
 ## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/upstream-tests.md
 upstream-tests:
-	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./internal/lab/patchtest -page $(CURDIR)/evidence/upstream-tests.md
+	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./test/patch -page $(CURDIR)/evidence/upstream-tests.md
 
 ## throughput: patched against stock brokers, in half an hour; writes evidence/throughput.md (ARGS="-series 30")
 throughput: build
 	$(TOOL) build --version $(VERSION) --mode kraft --out dist
-	TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -tags throughput -timeout 2h -count 1 -v ./internal/lab/throughput -dist "$(CURDIR)/dist" -release $(VERSION) -page "$(CURDIR)/evidence/throughput.md" $(ARGS)
+	TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -tags throughput -timeout 2h -count 1 -v ./test/bench/throughput -dist "$(CURDIR)/dist" -release $(VERSION) -page "$(CURDIR)/evidence/throughput.md" $(ARGS)
 
 ## mutation: break each hook in turn, and require that a test fails; resumes from bin/mutations; writes evidence/mutation.md
 mutation:
-	$(GO) test -tags mutation -timeout 3h -count 1 -v -run HookMutants ./internal/lab/patchtest -mutations "$(CURDIR)/bin/mutations" -mutation-page "$(CURDIR)/evidence/mutation.md" $(ARGS)
+	$(GO) test -tags mutation -timeout 3h -count 1 -v -run HookMutants ./test/patch -mutations "$(CURDIR)/bin/mutations" -mutation-page "$(CURDIR)/evidence/mutation.md" $(ARGS)
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
 arm64: jars binary-arm64
@@ -266,9 +266,9 @@ docs:
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
 	ci/bench-watch $(TOOL) $(GO)
-	$(GO) test -tags bench -timeout 1h -count 1 -v -run ObserverCheckSpeed ./internal/lab/patchtest
+	$(GO) test -tags bench -timeout 1h -count 1 -v -run ObserverCheckSpeed ./test/patch
 	$(TOOL) build $(VERSION) --mode kraft --out bin/bench >/dev/null
-	$(GO) test -tags cluster -count 1 -v -run KRaft/TwoSites ./internal/lab/smoke -jars "$(CURDIR)/bin/bench" -release $(VERSION) >bin/bench/switchover.log
+	$(GO) test -tags cluster -count 1 -v -run KRaft/TwoSites ./test/e2e/smoke -jars "$(CURDIR)/bin/bench" -release $(VERSION) >bin/bench/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'; grep 'partitions led from' bin/bench/switchover.log
 
 ## release: static binaries, SBOMs, Debian and RPM packages of HEAD in bin/release, built twice and compared (make release SIGN=KEY)

@@ -18,7 +18,7 @@ import (
 
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // guideBlocks returns the two code blocks of a section of docs/graviton.md.

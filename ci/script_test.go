@@ -17,7 +17,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/upstream/cache"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // quickJVM halves the CPU time of a short run of mvn.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"observer-patch/internal/lab/history"
+	"observer-patch/test/framework/history"
 )
 
 func main() {

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 // runProcess runs observer-patch as a subprocess, and returns its exit code and output.

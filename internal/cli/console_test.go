@@ -19,12 +19,12 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 // console runs commands against a simulated cluster, on a fake clock.
 type console struct {
-	*sim.Cluster
+	*fakekafka.Cluster
 	t *testing.T
 	// input is the standard input of each command, unless answer is set.
 	input  string
@@ -34,7 +34,7 @@ type console struct {
 // withConsole runs test on a cluster with one broker for each word of racks.
 func withConsole(t *testing.T, racks string, test func(c console)) {
 	synctest.Test(t, func(t *testing.T) {
-		test(console{Cluster: sim.New(sim.Spec{Racks: strings.Fields(racks)}), t: t})
+		test(console{Cluster: fakekafka.New(fakekafka.Spec{Racks: strings.Fields(racks)}), t: t})
 	})
 }
 
@@ -72,7 +72,7 @@ func (c console) crash(line string, n int32) bool {
 	defer cancel()
 	var changes atomic.Int32
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-		if sim.Mutates(req) && changes.Add(1) == n {
+		if fakekafka.Mutates(req) && changes.Add(1) == n {
 			cancel()
 		}
 		return ctx.Err()
@@ -114,7 +114,7 @@ func (c console) follow(output, heading string) {
 // forbidChanges fails the test if a later request changes the cluster.
 func (c console) forbidChanges() {
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-		if sim.Mutates(req) {
+		if fakekafka.Mutates(req) {
 			c.t.Errorf("unexpected %T", req)
 		}
 		return nil

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/lab/segment"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
 )
 
 // incident is a simulated cluster with full replicas on brokers 1 to 3, observers 4 and 5, and the topic orders.
@@ -23,12 +23,12 @@ type incident struct {
 var oneObserver, twoObservers = []int32{1, 2, 3, 4}, []int32{1, 2, 3, 4, 5}
 
 // withIncident runs test on virtual time, in an empty directory, with five records in each partition.
-func withIncident(t *testing.T, spec sim.Spec, partitions int32, replicas []int32, test func(*incident)) {
+func withIncident(t *testing.T, spec fakekafka.Spec, partitions int32, replicas []int32, test func(*incident)) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		spec.Racks = []string{"a", "b", "c", "d", "e"}
 		c := &incident{partitions: partitions, replicas: replicas}
-		c.console = console{Cluster: sim.New(spec), t: t, input: "yes\n"}
+		c.console = console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
 		c.SetDefault("observer.broker.ids", "4,5")
 		c.CreateTopic("orders", int(partitions), replicas...)
 		c.write(5)

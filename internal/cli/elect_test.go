@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/lab/segment"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
 )
 
 const newOffsets, originalOffsets = "To recover them", "Or, to restore"
@@ -30,7 +30,7 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 		"many partitions":                 {originalOffsets, 1200, oneObserver},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withIncident(t, sim.Spec{}, test.partitions, test.replicas, func(c *incident) {
+			withIncident(t, fakekafka.Spec{}, test.partitions, test.replicas, func(c *incident) {
 				c.diverge()
 				c.run(exit.Refused, "promote 4")
 				advice := c.run(exit.Done, "elect --export-dir incident")
@@ -44,7 +44,7 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 
 // The leader's side then holds copies of the observer's records.
 func TestRestoreOffsetsAfterReplay(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.follow(c.run(exit.Done, "salvage export"), "Next")
 		c.follow(c.run(exit.Done, "elect"), originalOffsets)
@@ -53,7 +53,7 @@ func TestRestoreOffsetsAfterReplay(t *testing.T) {
 }
 
 func TestElectLastObserver(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.forbidChanges()
 		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "lift its truncation guard")
@@ -83,7 +83,7 @@ func (event atPrompt) Read(p []byte) (int, error) {
 }
 
 func TestElectChecksAgainAfterPrompt(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.ReplaceDisk(1, 2, 3)
 		c.answer = atPrompt(func() { c.Start(1, 2, 3) })
@@ -93,7 +93,7 @@ func TestElectChecksAgainAfterPrompt(t *testing.T) {
 }
 
 func TestElectLeavesOtherPartitionsGuarded(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
 		kept := c.Records("orders", 1, 4)
 		c.Stop(1, 2, 3)
@@ -113,7 +113,7 @@ func crossLogs(c *incident) {
 }
 
 func TestElectExportsLogOfLowerEpoch(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.Kill(1, 2, 3)
 		c.Start(1)
@@ -123,7 +123,7 @@ func TestElectExportsLogOfLowerEpoch(t *testing.T) {
 }
 
 func TestElectExpiredLog(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Expire("orders")
 		c.Kill(1, 2, 3)
 		c.run(exit.Done, "elect")
@@ -132,7 +132,7 @@ func TestElectExpiredLog(t *testing.T) {
 }
 
 func TestElectStatesConditionOfNoLoss(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.Start(1, 2)
 		require.Contains(c.t, c.run(exit.Done, "elect --dry-run"), "unless a live replica lost its tail")
@@ -140,14 +140,14 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 }
 
 func TestElectNeverStopsQuorum(t *testing.T) {
-	withIncident(t, sim.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		require.NotContains(c.t, c.run(exit.Done, "elect"), "stop broker")
 	})
 }
 
 func TestDiscardWithOfflineBroker(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
 		c.answer = atPrompt(func() { c.Kill(3) })
 		require.Contains(c.t, c.run(exit.Failed, "elect --discard-diverged 4"), "broker 4 to delete its log")
@@ -161,7 +161,7 @@ func TestDiscardWithOfflineBroker(t *testing.T) {
 }
 
 func TestDiscardNeedsExport(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.forbidChanges()
 		require.NoError(c.t, os.WriteFile("meta.properties", nil, 0o600))
@@ -170,7 +170,7 @@ func TestDiscardNeedsExport(t *testing.T) {
 }
 
 func TestExportDetectsProducers(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.Intercept(func(int, int32, kmsg.Request) error { c.Write("orders", 1); return nil })
 		require.Contains(c.t, c.run(exit.Refused, "salvage export --both-sides"), "producers still write to orders-0")
@@ -178,7 +178,7 @@ func TestExportDetectsProducers(t *testing.T) {
 }
 
 func TestRecoveryDryRuns(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.SetTopicConfig("orders", "cleanup.policy", "compact")
 		c.SetDefault("observer.topic.orders.promotion", "none")
@@ -199,7 +199,7 @@ func TestRecoveryDryRuns(t *testing.T) {
 }
 
 func TestElectRollsBackOnInterrupt(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, twoObservers, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, twoObservers, func(c *incident) {
 		crossLogs(c)
 		ctx, interrupt := context.WithCancel(c.t.Context())
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
@@ -228,7 +228,7 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 	} {
 		t.Run(line, func(t *testing.T) {
 			for last, killed := 0, true; killed; last++ {
-				withIncident(t, sim.Spec{}, 2, twoObservers, func(c *incident) {
+				withIncident(t, fakekafka.Spec{}, 2, twoObservers, func(c *incident) {
 					test.before(c)
 					killed = c.kill(line, last)
 					c.run(exit.Done, line)
@@ -241,7 +241,7 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 }
 
 func TestSalvageSavedFiles(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		const file = "data/0.1.0.none.orders-0.saved.log"
 		require.NoError(c.t, os.Mkdir("data", 0o700))
 		c.run(exit.Usage, "salvage list --log-dir data")

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // insertionDiff creates a diff that inserts a line into an upstream file. The context is read at test time.

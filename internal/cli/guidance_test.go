@@ -6,12 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 // Demoting broker 3 alone would leave the partition without a spare full replica.
 func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
 		c.SetDefault("observer.broker.ids", "")
 		c.CreateTopic("clicks", 1, 3, 4, 5)
 		require.Contains(c.t, c.run(exit.Failed, "status --ignore-topic clicks"),
@@ -22,7 +22,7 @@ func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
 }
 
 func TestRefusalRetractsPrintedPlan(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.forbidChanges()
 		require.Regexp(c.t, `(?s)observers: .* -> .*this plan was not applied`, c.run(exit.Refused, "promote 4"))
@@ -31,7 +31,7 @@ func TestRefusalRetractsPrintedPlan(t *testing.T) {
 
 // A write before the replay would be overwritten by an older value on a compacted topic.
 func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetTopicConfig("orders", "cleanup.policy", "compact")
 		c.diverge()
 		advice := c.run(exit.Done, "elect --export-dir x")
@@ -43,7 +43,7 @@ func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
 }
 
 func TestLastReplicaDoesNotProtectItself(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.run(exit.Done, "elect")
 		out := c.run(exit.Failed, "status")

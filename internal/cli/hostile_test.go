@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/test/framework/hosttest"
 )
 
 // Unpatched, this tree compiles to the release's classes, because a branch guarded by an empty string constant is

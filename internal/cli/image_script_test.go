@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"observer-patch/internal/deploy/host/hosttest"
+	"observer-patch/test/framework/hosttest"
 )
 
 // kafkaBase writes what 'docker save' makes of an image with the release that kafka-home's bundle is for: kafka-base

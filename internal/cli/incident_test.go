@@ -11,12 +11,12 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 // onEachCluster runs test on releases with different election rules.
 func onEachCluster(t *testing.T, replicas []int32, test func(*incident)) {
-	for _, spec := range []sim.Spec{{Release: "3.6"}, {Release: "3.9", LogDirs: 2}, {Release: "4.1", ELR: true}} {
+	for _, spec := range []fakekafka.Spec{{Release: "3.6"}, {Release: "3.9", LogDirs: 2}, {Release: "4.1", ELR: true}} {
 		t.Run(spec.Release, func(t *testing.T) { withIncident(t, spec, 2, replicas, test) })
 	}
 }
@@ -79,7 +79,7 @@ func TestStatusRepairsForgottenPromotion(t *testing.T) {
 }
 
 func TestStatusAdvisesOnlyWhatProtectDoes(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
 		c.run(0, "protect orders --count 0")
 		assert.NotContains(c.t, c.run(0, "status"), "Do this")
 		c.CreateTopic("payments", 1, 1, 2, 3)
@@ -88,7 +88,7 @@ func TestStatusAdvisesOnlyWhatProtectDoes(t *testing.T) {
 }
 
 func TestStatusWarnsOfUnguardedTopics(t *testing.T) {
-	withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetTopicConfig("orders", "unclean.leader.election.enable", "true")
 		c.run(0, "status", "disables the truncation guard of orders")
 	})
@@ -116,7 +116,7 @@ func TestObserversOfTextFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			synctest.Test(t, func(t *testing.T) {
-				c := console{Cluster: sim.New(sim.Spec{Racks: make([]string, 5), ObserverFile: []int32{4, 5}}), t: t}
+				c := console{Cluster: fakekafka.New(fakekafka.Spec{Racks: make([]string, 5), ObserverFile: []int32{4, 5}}), t: t}
 				c.CreateTopic("orders", 1, twoObservers...)
 				c.Write("orders", 5)
 				test(c)
@@ -133,7 +133,7 @@ func TestConfigChangesResumeAfterAnyRequest(t *testing.T) {
 		"reset --topic orders":   {ids: "4,5"},
 	} {
 		for last, killed := 0, true; killed; last++ {
-			withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 				c.SetDefault(policy, "none")
 				killed = c.kill(line, last)
 				c.run(0, line)
@@ -158,7 +158,7 @@ func TestDiscardAfterBrokerIsLostForGood(t *testing.T) {
 
 func TestDiscardWarnsOfInternalTopics(t *testing.T) {
 	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
-		withIncident(t, sim.Spec{}, 1, oneObserver, func(c *incident) {
+		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 			c.CreateTopic(topic, 1, oneObserver...)
 			c.Write(topic, 5)
 			c.diverge()
@@ -172,7 +172,7 @@ func TestDiscardWarnsOfInternalTopics(t *testing.T) {
 }
 
 func TestDiscardThrottlesRebuild(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
 		c.Pause(4)
 		time.AfterFunc(5*time.Minute, func() { c.Resume(4) })
@@ -198,7 +198,7 @@ func TestDiscardFailureRestoresAssignments(t *testing.T) {
 		"assignment of orders-1": func(_ *incident, r *removal) { r.Topics[0].Partitions[1].Replicas = []int32{99} },
 		"KAFKA_STORAGE_ERROR":    func(c *incident, _ *removal) { c.Kill(3); c.FailLogDir(4, 0) },
 	} {
-		withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+		withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 			c.diverge()
 			c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 				if r, ok := req.(*removal); ok {

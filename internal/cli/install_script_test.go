@@ -9,8 +9,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/hosttest"
 )
 
 // kafkaHome makes a small Kafka home and a bundle that fits it: kafka-home HOME BUNDLE. It

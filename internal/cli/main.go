@@ -10,7 +10,7 @@ import (
 	observerpatch "observer-patch"
 )
 
-// Main calls run, which is [Run] or [RunLab], with the arguments, streams and signals of the process, and returns the
+// Main calls run, usually [Run], with the arguments, streams and signals of the process, and returns the
 // exit code. An empty version is reported as "devel".
 func Main(run func(context.Context, *Env, []string) int, version string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)

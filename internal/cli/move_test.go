@@ -10,7 +10,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 func TestProtect(t *testing.T) {
@@ -211,7 +211,7 @@ func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
 		c.CreateTopic("orders", 1, 1, 2, 3)
 		move := sync.OnceValue(func() error { return c.Reassign("orders", 0, 5, 2, 3) })
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-			if sim.Mutates(req) {
+			if fakekafka.Mutates(req) {
 				return move()
 			}
 			return nil
@@ -226,7 +226,7 @@ func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
 const threePlusOne = `{"replicas":[{"count":3}],"observers":[{"count":1}]}`
 
 func TestReplaceLostObserver(t *testing.T) {
-	withIncident(t, sim.Spec{}, 2, oneObserver, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.Kill(4)
 		c.run(exit.Failed, "protect --all", "observer-patch reassign")
 		c.run(0, "reassign "+c.file(threePlusOne)+" orders", "may hold the last copy")

@@ -14,8 +14,9 @@ import (
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/upstream/cache"
+	"observer-patch/test/cmd/observer-lab/labcmd"
+	"observer-patch/test/framework/hosttest"
 )
 
 // fullDisk fails every write.
@@ -33,7 +34,7 @@ func TestOutputWriteError(t *testing.T) {
 		assert.Contains(t, errs.String(), "no space left on device", args)
 	}
 	var errs bytes.Buffer
-	code := cli.RunLab(t.Context(), &cli.Env{Out: fullDisk{}, Err: &errs}, []string{"list", "-o", "json"})
+	code := labcmd.Run(t.Context(), &cli.Env{Out: fullDisk{}, Err: &errs}, []string{"list", "-o", "json"})
 	assert.Equal(t, exit.Failed, code)
 	assert.Contains(t, errs.String(), "no space left on device")
 }

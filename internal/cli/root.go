@@ -1,4 +1,4 @@
-// Package cli assembles the command trees of observer-patch and observer-lab. Its subpackages define the commands:
+// Package cli assembles the command tree of observer-patch. Its subpackages define the commands:
 // they parse flags, call the libraries and print the results.
 package cli
 
@@ -20,9 +20,9 @@ import (
 	"observer-patch/internal/cli/buildcmd"
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cli/democmd"
 	"observer-patch/internal/cli/deploycmd"
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cli/labcmd"
 	"observer-patch/internal/cli/maintaincmd"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -32,21 +32,12 @@ import (
 type Env = cmdutil.Env
 
 // Run runs observer-patch with args and returns its exit code. It prints errors to env.Err.
-func Run(ctx context.Context, env *Env, args []string) int { return execute(ctx, env, Commands, args) }
-
-// RunLab is like [Run], for observer-lab.
-func RunLab(ctx context.Context, env *Env, args []string) int {
-	return execute(ctx, env, func(env *Env) *cobra.Command { return LabCommands(env) }, args)
+func Run(ctx context.Context, env *Env, args []string) int {
+	return Execute(ctx, env, Commands, args)
 }
 
-// RunLabWith returns [RunLab] with a further command, whose dependencies observer-patch should not link.
-func RunLabWith(command func(*Env) *cobra.Command) func(context.Context, *Env, []string) int {
-	return func(ctx context.Context, env *Env, args []string) int {
-		return execute(ctx, env, func(env *Env) *cobra.Command { return LabCommands(env, command(env)) }, args)
-	}
-}
-
-func execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, args []string) int {
+// Execute is like [Run], for any command tree.
+func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, args []string) int {
 	own := *env
 	own.Out = cmdutil.SanitizingWriter{Writer: env.Out, Allowed: "\n\t"}
 	env = &own
@@ -83,17 +74,10 @@ func Commands(env *Env) *cobra.Command {
 	return root
 }
 
-// LabCommands returns the command tree of observer-lab.
-func LabCommands(env *Env, extra ...*cobra.Command) *cobra.Command {
-	root := newRoot(env, "observer-lab", "Inject faults into patched Kafka clusters and record the evidence")
-	root.AddCommand(
-		labcmd.NewRun(env),
-		labcmd.NewList(env),
-		labcmd.NewRecheck(env),
-		labcmd.NewReport(),
-		labcmd.NewEvents(env),
-	)
-	root.AddCommand(extra...)
+// NewProgram returns the command tree of another program, with the global flags, help and errors of observer-patch.
+func NewProgram(env *Env, name, short string, commands ...*cobra.Command) *cobra.Command {
+	root := newRoot(env, name, short)
+	root.AddCommand(commands...)
 	wrapArgErrors(root)
 	wrapHelp(root)
 	return root
@@ -298,7 +282,7 @@ func groups(env *Env) []group {
 			clustercmd.NewContext(env),
 		}},
 		{tryIt, []*cobra.Command{
-			labcmd.NewDemo(env),
+			democmd.New(env),
 		}},
 		{"Maintain the patch", []*cobra.Command{
 			maintaincmd.NewCheck(env),

@@ -11,6 +11,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/test/cmd/observer-lab/labcmd"
 )
 
 // TestMain lets scripts run the binaries as subprocesses.
@@ -22,7 +23,7 @@ func TestMain(m *testing.M) {
 			defer stop()
 			os.Exit(cli.Run(ctx, env, os.Args[1:]))
 		},
-		"observer-lab": func() { os.Exit(cli.Main(cli.RunLab, "test")) },
+		"observer-lab": func() { os.Exit(cli.Main(labcmd.Run, "test")) },
 		"attacker":     swapJar,
 	})
 }

@@ -21,8 +21,8 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/patch"
-	"observer-patch/internal/upstream/maven/maventest"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
 )
 
 // runCLI runs a command in-process with the embedded data, and returns its exit code and output.

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/clustercmd"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/test/framework/kafkatest"
 )
 
 var updateScreens = flag.Bool("update-screens", false, "rewrite the expected output in testdata/status")

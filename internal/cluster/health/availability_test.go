@@ -11,8 +11,8 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/test/framework/kafkatest"
 )
 
 const zones = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"

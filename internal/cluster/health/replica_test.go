@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cluster/health"
-	"observer-patch/internal/cluster/kafka/kafkatest"
+	"observer-patch/test/framework/kafkatest"
 )
 
 func TestOf(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/lab/cluster"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/maventest"
 )
 
 const realm = "OBSERVER.TEST"
@@ -30,7 +30,7 @@ const realm = "OBSERVER.TEST"
 // freePort reserves a port until the test ends.
 func freePort(t *testing.T) int {
 	t.Helper()
-	port, release, err := cluster.ReservePort()
+	port, release, err := localkafka.ReservePort()
 	require.NoError(t, err)
 	t.Cleanup(release)
 	return port

@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/kafkatest"
 )
 
 func TestPlanPromotionRefusals(t *testing.T) {

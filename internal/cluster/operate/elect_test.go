@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/test/framework/kafkatest"
 )
 
 func TestPlanElections(t *testing.T) {

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/kafkatest"
 )
 
 // sites has no observer configuration.

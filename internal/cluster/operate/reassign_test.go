@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/placement"
 	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/kafkatest"
 )
 
 const sixBrokers = `

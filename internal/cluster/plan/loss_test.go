@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/plan"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/lab/segment"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/segment"
 )
 
 var orders = kafka.PartitionID{Topic: "orders"}
@@ -67,9 +67,9 @@ func TestLosses(t *testing.T) {
 }
 
 // damagedCluster returns the same random history for the same seed.
-func damagedCluster(seed uint64) *sim.Cluster {
+func damagedCluster(seed uint64) *fakekafka.Cluster {
 	random := rand.New(rand.NewPCG(seed, 0))
-	c := sim.New(sim.Spec{Racks: []string{"a", "b", "c", "d"}})
+	c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c", "d"}})
 	c.SetDefault("observer.broker.ids", "3,4")
 	c.CreateTopic("orders", 1, 1, 2, 3, 4)
 	for range 3 {
@@ -86,7 +86,7 @@ func damagedCluster(seed uint64) *sim.Cluster {
 }
 
 // survivors restarts all brokers, which completes every truncation, and returns the records that any of them has.
-func survivors(c *sim.Cluster) (records []segment.Record) {
+func survivors(c *fakekafka.Cluster) (records []segment.Record) {
 	c.Stop(1, 2, 3, 4)
 	c.Start(1, 2, 3, 4)
 	for broker := range int32(4) {

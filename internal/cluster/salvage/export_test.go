@@ -18,7 +18,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
 	"observer-patch/internal/cluster/salvage"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 func TestExportIsPrivateAndAtomic(t *testing.T) {
@@ -76,7 +76,7 @@ func TestSavedFiles(t *testing.T) {
 
 // endlessLog answers each Fetch with a new batch of 1 MiB and the start of another, and samples the heap.
 type endlessLog struct {
-	*sim.Cluster
+	*fakekafka.Cluster
 	peak uint64
 }
 
@@ -101,7 +101,7 @@ func (l *endlessLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 func BenchmarkExport(b *testing.B) {
 	for _, mebibytes := range []int64{32, 512} {
 		b.Run(fmt.Sprint(mebibytes, "MiB"), func(b *testing.B) {
-			log := &endlessLog{Cluster: sim.New(sim.Spec{Racks: []string{"a"}})}
+			log := &endlessLog{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a"}})}
 			log.CreateTopic("orders", 1, 1)
 			client, dir := kafka.NewClient(log), b.TempDir()
 			s, err := client.Snapshot(b.Context())

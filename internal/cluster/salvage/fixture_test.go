@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
 	"observer-patch/internal/cluster/salvage"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 // script turns words into batches of one record with a fixed timestamp. "a" is a plain value, "1a" one in a transaction
@@ -41,7 +41,7 @@ func script(t testing.TB, words string) (batches [][]byte) {
 
 // fixture is a partition with leader 1 and observer 2.
 type fixture struct {
-	*sim.Cluster
+	*fakekafka.Cluster
 	t      *testing.T
 	topic  string
 	client *kafka.Client
@@ -50,7 +50,7 @@ type fixture struct {
 
 // newFixture writes common and lost, lets the leader lose the latter, and writes later.
 func newFixture(t *testing.T, topic, common, lost, later string) *fixture {
-	f := &fixture{Cluster: sim.New(sim.Spec{Racks: []string{"a", "b"}}), t: t, topic: topic}
+	f := &fixture{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}}), t: t, topic: topic}
 	f.SetDefault("observer.broker.ids", "2")
 	f.SetDefault("min.insync.replicas", "1")
 	f.CreateTopic(topic, 1, 1, 2)

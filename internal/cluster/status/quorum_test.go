@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cluster/health"
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/test/framework/kafkatest"
 )
 
 func TestQuorum(t *testing.T) {

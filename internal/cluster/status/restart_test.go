@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka/kafkatest"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/test/framework/kafkatest"
 )
 
 const brokers = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"

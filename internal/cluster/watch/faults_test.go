@@ -11,14 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 // failPromotion causes an outage, and fails the watcher's request with err. deliver applies the request nevertheless.
 func (f *fixture) failPromotion(err error) (deliver func()) {
 	var held kmsg.Request
 	f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-		if !sim.Mutates(req) {
+		if !fakekafka.Mutates(req) {
 			return nil
 		}
 		held = req

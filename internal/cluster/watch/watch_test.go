@@ -21,7 +21,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/watch"
-	"observer-patch/internal/lab/sim"
+	"observer-patch/test/fakekafka"
 )
 
 const idsKey = "observer.broker.ids"
@@ -32,7 +32,7 @@ var options = watch.Options{Interval: 5 * time.Second, Timeout: 30 * time.Second
 // observers; orders is on brokers 1 to 4.
 type fixture struct {
 	*testing.T
-	*sim.Cluster
+	*fakekafka.Cluster
 	dir     string
 	log     bytes.Buffer
 	journal *watch.Journal
@@ -41,8 +41,8 @@ type fixture struct {
 
 func withFixture(t *testing.T, release string, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		spec := sim.Spec{Racks: strings.Fields("a b c d d"), Release: release}
-		f := &fixture{T: t, Cluster: sim.New(spec), dir: t.TempDir(), journal: &watch.Journal{}}
+		spec := fakekafka.Spec{Racks: strings.Fields("a b c d d"), Release: release}
+		f := &fixture{T: t, Cluster: fakekafka.New(spec), dir: t.TempDir(), journal: &watch.Journal{}}
 		f.SetDefault(idsKey, "4,5")
 		f.CreateTopic("orders", 2, 1, 2, 3, 4)
 		f.Write("orders", 3)
@@ -288,7 +288,7 @@ func (f *fixture) crash(n int) (reached bool) {
 	f.watcher.Scan(ctx)
 	synctest.Wait()
 	f.Intercept(nil)
-	if req := lost.Load(); req != nil && sim.Mutates(*req) {
+	if req := lost.Load(); req != nil && fakekafka.Mutates(*req) {
 		_, err := f.Request(f.Context(), *req)
 		require.NoError(f, err)
 	}

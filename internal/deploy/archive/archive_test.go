@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/archive"
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 type entry struct {

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/host"
-	"observer-patch/internal/deploy/host/hosttest"
-	"observer-patch/internal/safefs/mounttest"
+	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/mounttest"
 )
 
 // Environment variables that control the child process.

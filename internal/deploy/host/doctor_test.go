@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/host"
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 // diagnose diagnoses the home without an observer ids file.

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/safefs/mounttest"
+	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/mounttest"
 )
 
 // With any amount of free space, Install succeeds or changes nothing, and Rollback succeeds or can be retried.

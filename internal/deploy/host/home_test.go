@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/host"
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 // noProcesses is an empty procfs. Scanning the real one is slow on a busy machine.

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/host"
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 // Jars must be byte-identical: even a difference that a compiler could introduce, such as a cast, may throw. No

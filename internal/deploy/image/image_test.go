@@ -35,10 +35,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 var both = []string{"linux/amd64", "linux/arm64"}

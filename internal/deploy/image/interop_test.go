@@ -22,10 +22,10 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"observer-patch/internal/deploy/image"
-	"observer-patch/internal/lab/cluster"
+	"observer-patch/internal/localkafka"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 var (
@@ -101,7 +101,7 @@ func writeMuslBase(t *testing.T, dir, version string) {
 // startDistribution starts a registry with basic authentication, and returns its address.
 func startDistribution(t *testing.T, user, password string) string {
 	t.Helper()
-	port, release, err := cluster.ReservePort()
+	port, release, err := localkafka.ReservePort()
 	require.NoError(t, err)
 	t.Cleanup(release)
 	dir, address := t.TempDir(), fmt.Sprint("127.0.0.1:", port)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/hosttest"
 )
 
 func TestBuildLinksDefaultCDSArchive(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/deploy/host/hosttest"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/hosttest"
 )
 
 // hookedImage is an image that calls a function when its layers are read.

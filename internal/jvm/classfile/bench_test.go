@@ -10,7 +10,7 @@ import (
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // pair is a class and its copy.

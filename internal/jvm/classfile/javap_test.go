@@ -18,7 +18,7 @@ import (
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // classesOf unpacks the classes of a release's own jars, by artifact.

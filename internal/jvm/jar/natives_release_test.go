@@ -18,7 +18,7 @@ import (
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 var updateNatives = flag.Bool("update-natives", false,

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/jar"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // closure returns the paths of a release's class path by file name.

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/toolchain"
-	"observer-patch/internal/safefs/mounttest"
+	"observer-patch/test/framework/mounttest"
 )
 
 // Builds of two different bundles into one directory are killed at 60 random times. One complete bundle must

@@ -24,9 +24,9 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/safefs/mounttest"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/mounttest"
 )
 
 // fixture builds bundles of a tiny release with a fake JDK. All processes of a test share its directory.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 func TestCheckARM64RejectsMissingLibrary(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 func javaUnit(texts ...string) Unit {

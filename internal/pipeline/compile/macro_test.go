@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // The patch adds a Java class to one module, and a Scala macro that refers to it to the next. Expanding the macro

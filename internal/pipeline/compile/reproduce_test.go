@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/proof"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // unit returns the unit for one unpatched file of core.

@@ -10,7 +10,7 @@ import (
 
 	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // The sources of both releases are the oracle for which files changed.

@@ -12,7 +12,7 @@ import (
 
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/drift"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 // One line of getOutOfSyncReplicas is changed.

@@ -15,8 +15,8 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/drift"
-	"observer-patch/internal/upstream/maven/maventest"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
 )
 
 // tracked is a source line with its original line number, or 0 if the mutation added it.

@@ -10,7 +10,7 @@ import (
 
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/upstream/maven/maventest"
+	"observer-patch/test/framework/maventest"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/safefs/mounttest"
+	"observer-patch/test/framework/mounttest"
 )
 
 func TestMain(m *testing.M) { os.Exit(mounttest.Main(m)) }

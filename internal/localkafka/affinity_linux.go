@@ -1,0 +1,49 @@
+package localkafka
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// IsolateCPU pins a node to one of this process's CPUs, and the other nodes to the rest, until they restart. It fails
+// with fewer than two CPUs, or if a node is not running.
+func (c *Cluster) IsolateCPU(id int32) error {
+	var own, rest unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &rest); err != nil {
+		return fmt.Errorf("read the CPU affinity: %w", err)
+	}
+	if rest.Count() < 2 {
+		return fmt.Errorf("cannot isolate node %d with one CPU; use a machine with at least two", id)
+	}
+	cpu := 0
+	for !rest.IsSet(cpu) {
+		cpu++
+	}
+	own.Set(cpu)
+	rest.Clear(cpu)
+	for _, n := range c.Nodes {
+		cpus := &rest
+		if n.ID == id {
+			cpus = &own
+		}
+		if err := pinThreads(n.PID(), cpus); err != nil {
+			return fmt.Errorf("pin node %d: %w", n.ID, err)
+		}
+	}
+	return nil
+}
+
+func pinThreads(pid int, cpus *unix.CPUSet) error {
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	for _, thread := range threads {
+		tid, _ := strconv.Atoi(thread.Name()) // always numeric, see proc(5)
+		if err := unix.SchedSetaffinity(tid, cpus); err != nil && !errors.Is(err, unix.ESRCH) {
+			return err
+		}
+	}
+	return err
+}

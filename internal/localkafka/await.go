@@ -1,0 +1,154 @@
+package localkafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/upstream/release"
+)
+
+// pollInterval is how often Await evaluates its condition.
+const pollInterval = 100 * time.Millisecond
+
+// ErrTimeout is wrapped by the error that Await returns on timeout.
+var ErrTimeout = errors.New("timed out")
+
+// errExited makes Await fail immediately.
+var errExited = errors.New("process exited")
+
+// Await polls cond until it returns nil or ctx is done. After timeout it returns an error that wraps [ErrTimeout]
+// and cond's last error. what describes the condition in errors.
+func (c *Cluster) Await(
+	ctx context.Context, timeout time.Duration, what string, cond func(context.Context) error,
+) error {
+	deadline := time.Now().Add(timeout)
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		err := cond(ctx)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("waiting until %s: %w", what, ctx.Err())
+		}
+		if errors.Is(err, errExited) {
+			return fmt.Errorf("waiting until %s: %w", what, err)
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("waiting %v until %s: %w; last: %w", timeout, what, ErrTimeout, err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		}
+	}
+}
+
+// startTimeout bounds node startup, allowing for a busy machine.
+const startTimeout = 240 * time.Second
+
+// AwaitBrokers waits until each of the brokers lists all of them in its metadata.
+func (c *Cluster) AwaitBrokers(ctx context.Context, ids ...int32) error {
+	return c.Await(ctx, startTimeout, fmt.Sprintf("brokers %v are registered", ids), func(ctx context.Context) error {
+		for _, id := range ids {
+			if !c.byID[id].Running() {
+				return fmt.Errorf("broker %d, see %s/node.log: %w", id, filepath.Base(c.byID[id].Dir), errExited)
+			}
+			known, err := c.knownBrokers(ctx, id)
+			if err != nil {
+				return err
+			}
+			for _, other := range ids {
+				if !slices.Contains(known, other) {
+					return fmt.Errorf("broker %d knows %v only", id, known)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// knownBrokers returns the brokers in the broker's own metadata.
+func (c *Cluster) knownBrokers(ctx context.Context, broker int32) ([]int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := c.RequestBroker(ctx, broker, req)
+	if err != nil {
+		return nil, err
+	}
+	var out []int32
+	for _, b := range resp.(*kmsg.MetadataResponse).Brokers {
+		out = append(out, b.NodeID)
+	}
+	return out, nil
+}
+
+// ActiveController returns the ID of the KRaft quorum leader or the ZooKeeper-mode controller, or -1 if there is
+// none.
+func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
+	if c.Spec.Mode == release.ZK {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{}
+		resp, _, err := c.RequestAny(ctx, req)
+		if err != nil {
+			return -1, err
+		}
+		return resp.(*kmsg.MetadataResponse).ControllerID, nil
+	}
+	resp, _, err := c.requestAny(ctx, c.forwards, forwardTimeout, kafka.DescribeQuorumRequest())
+	if err != nil {
+		return -1, err
+	}
+	r := resp.(*kmsg.DescribeQuorumResponse)
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return -1, fmt.Errorf("describe quorum: %w", err)
+	}
+	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+		return -1, fmt.Errorf("describe quorum: %d topics in the response, expected one with one partition", len(r.Topics))
+	}
+	p := r.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+		return -1, fmt.Errorf("describe quorum: %w", err)
+	}
+	return p.LeaderID, nil
+}
+
+// Restart starts a stopped node on its existing data and waits until it is ready. In ZooKeeper mode it first waits
+// for the old session to expire, because a stale registration prevents startup.
+func (c *Cluster) Restart(ctx context.Context, id int32) error {
+	n := c.byID[id]
+	if c.Spec.Mode == release.ZK && n.phase != Migrated && len(c.LiveBrokers()) > 0 {
+		err := c.Await(ctx, startTimeout, fmt.Sprintf("the old registration of broker %d is gone", id),
+			func(ctx context.Context) error {
+				for _, other := range c.LiveBrokers() {
+					known, err := c.knownBrokers(ctx, other)
+					if err != nil {
+						return err
+					}
+					if slices.Contains(known, id) {
+						return fmt.Errorf("broker %d still lists it", other)
+					}
+				}
+				return nil
+			})
+		if err != nil {
+			return err
+		}
+	}
+	if err := n.Start(); err != nil {
+		return err
+	}
+	if !n.IsBroker() {
+		return c.Await(ctx, startTimeout, fmt.Sprintf("node %d listens", id), n.listening)
+	}
+	return c.AwaitBrokers(ctx, id)
+}

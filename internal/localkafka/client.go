@@ -1,0 +1,189 @@
+package localkafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+)
+
+// requestTimeout bounds a single request, so that an unresponsive broker fails fast.
+const requestTimeout = 2 * time.Second
+
+// RequestBroker sends req to the given broker, without retries. The caller must check the response's error codes.
+func (c *Cluster) RequestBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	return c.requestBroker(ctx, c.clients, requestTimeout, broker, req)
+}
+
+// forwardTimeout bounds requests that brokers forward to the controller. They use separate connections, to avoid
+// head-of-line blocking when the quorum is lost.
+const forwardTimeout = time.Second
+
+func (c *Cluster) requestBroker(
+	ctx context.Context, clients map[int32]*kgo.Client, timeout time.Duration, broker int32, req kmsg.Request,
+) (kmsg.Response, error) {
+	cl, err := c.client(clients, broker)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
+	if err != nil {
+		return nil, fmt.Errorf("broker %d: %w", broker, err)
+	}
+	return resp, nil
+}
+
+// RequestAny tries the live brokers in turn, and returns the first response and the ID of its broker.
+func (c *Cluster) RequestAny(ctx context.Context, req kmsg.Request) (kmsg.Response, int32, error) {
+	return c.requestAny(ctx, c.clients, requestTimeout, req)
+}
+
+func (c *Cluster) requestAny(
+	ctx context.Context, clients map[int32]*kgo.Client, timeout time.Duration, req kmsg.Request,
+) (kmsg.Response, int32, error) {
+	errs := []error{errors.New("no broker responded")}
+	for _, id := range c.LiveBrokers() {
+		resp, err := c.requestBroker(ctx, clients, timeout, id, req)
+		if err == nil {
+			return resp, id, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, 0, errors.Join(errs...)
+}
+
+func (c *Cluster) client(clients map[int32]*kgo.Client, broker int32) (*kgo.Client, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cl, ok := clients[broker]; ok {
+		return cl, nil
+	}
+	cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0),
+		kgo.DialTimeout(requestTimeout))...)
+	if err != nil {
+		return nil, fmt.Errorf("client of broker %d: %w", broker, err)
+	}
+	clients[broker] = cl
+	return cl, nil
+}
+
+// AuthOpts returns the client options that authenticate as the superuser, or nil if SASL is disabled.
+func (c *Cluster) AuthOpts() []kgo.Opt {
+	if len(c.Spec.Users) == 0 {
+		return nil
+	}
+	return []kgo.Opt{kgo.SASL(plain.Auth{User: Admin, Pass: c.Spec.Users[Admin]}.AsMechanism())}
+}
+
+// Admin returns a shared admin client, which is closed with the cluster. It avoids paused brokers.
+func (c *Cluster) Admin() (*kadm.Client, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.admin == nil {
+		cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.dialAdmin),
+			kgo.RetryTimeout(20*time.Second), kgo.MetadataMinAge(100*time.Millisecond))...)
+		if err != nil {
+			return nil, fmt.Errorf("admin client: %w", err)
+		}
+		c.admin = cl
+	}
+	return kadm.NewClient(c.admin), nil
+}
+
+// adminConn fails instead of writing to a paused broker. The client then picks another one, and the request cannot
+// take effect later, when the broker resumes.
+type adminConn struct {
+	net.Conn
+	broker *Node
+}
+
+func (c adminConn) Write(p []byte) (int, error) {
+	if !c.broker.Responsive() {
+		return 0, fmt.Errorf("broker %d is paused or stopped: %w", c.broker.ID, net.ErrClosed)
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *Cluster) dialAdmin(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: requestTimeout}).DialContext(ctx, network, addr)
+	i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Addr() == addr })
+	if err != nil || i < 0 {
+		return conn, err
+	}
+	return adminConn{conn, c.Nodes[i]}, nil
+}
+
+// Request sends req through the admin client, which routes and retries it.
+func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if _, err := c.Admin(); err != nil {
+		return nil, err
+	}
+	return c.admin.Request(ctx, req)
+}
+
+// Configure sets cluster-wide dynamic configs, like kafka-configs --entity-type brokers --entity-default. A nil
+// value deletes the key.
+func (c *Cluster) Configure(ctx context.Context, values map[string]*string) error {
+	adm, err := c.Admin()
+	if err != nil {
+		return err
+	}
+	var changes []kadm.AlterConfig
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		change := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: values[name]}
+		if change.Value == nil {
+			change.Op = kadm.DeleteConfig
+		}
+		changes = append(changes, change)
+	}
+	responses, err := adm.AlterBrokerConfigs(ctx, changes)
+	if err != nil {
+		return fmt.Errorf("configure %v: %w", slices.Sorted(maps.Keys(values)), err)
+	}
+	for _, a := range responses {
+		if a.Err != nil {
+			return fmt.Errorf("configure %v: %w (%s)", slices.Sorted(maps.Keys(values)), a.Err, a.ErrMessage)
+		}
+	}
+	return nil
+}
+
+// Topic builds one topic of a CreateTopics request (KIP-4). assignment lists the replicas of each partition;
+// settings are name=value.
+func Topic(name string, assignment [][]int32, settings ...string) kmsg.CreateTopicsRequestTopic {
+	t := kmsg.NewCreateTopicsRequestTopic()
+	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
+	for i, replicas := range assignment {
+		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
+		a.Partition, a.Replicas = int32(i), replicas
+		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
+	}
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		c := kmsg.NewCreateTopicsRequestTopicConfig()
+		c.Name, c.Value = key, kmsg.StringPtr(value)
+		t.Configs = append(t.Configs, c)
+	}
+	return t
+}
+
+// listening returns nil if the node accepts TCP connections.
+func (n *Node) listening(ctx context.Context) error {
+	d := net.Dialer{Timeout: time.Second}
+	conn, err := d.DialContext(ctx, "tcp", n.Addr())
+	if err != nil {
+		return fmt.Errorf("port of node %d: %w", n.ID, err)
+	}
+	return conn.Close()
+}

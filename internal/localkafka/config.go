@@ -1,0 +1,146 @@
+package localkafka
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// properties returns the node's server properties.
+func (c *Cluster) properties(n *Node) map[string]string {
+	if n.role == roleZooKeeper {
+		return map[string]string{
+			"dataDir": n.DataDir(), "clientPort": fmt.Sprint(n.Port), "clientPortAddress": n.host,
+			"maxClientCnxns": "0", "admin.enableServer": "false",
+		}
+	}
+	p := Settings()
+	maps.Copy(p, footprintProperties(c.Spec.Brokers))
+	p["log.dirs"] = strings.Join(n.LogDirs(), ",")
+	if n.logDirs > 0 {
+		p["metadata.log.dir"] = n.DataDir()
+	}
+	client := "PLAINTEXT://" + n.Addr()
+	if n.IsBroker() {
+		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))
+	}
+	switch {
+	case c.Spec.Mode == release.ZK && n.IsBroker() && n.phase != Migrated:
+		p["broker.id"] = fmt.Sprint(n.ID)
+		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
+		// The default, the session timeout, is too short for JVM startup on a busy machine.
+		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(startTimeout.Milliseconds())
+		p["listeners"] = client
+	default:
+		p["node.id"] = fmt.Sprint(n.ID)
+		p["process.roles"] = string(n.role)
+		maps.Copy(p, c.quorumProperties())
+		switch n.role {
+		case roleController:
+			p["listeners"] = "CONTROLLER://" + n.Addr()
+		case roleCombined:
+			p["listeners"] = fmt.Sprintf("%s,CONTROLLER://%s:%d", client, n.host, n.quorumPort)
+			p["advertised.listeners"] = client
+		default:
+			p["listeners"] = client
+		}
+	}
+	if n.phase == Migrating {
+		maps.Copy(p, c.migrationProperties())
+	}
+	maps.Copy(p, c.securityProperties(n))
+	maps.Copy(p, c.Spec.Properties)
+	return p
+}
+
+// securityProperties enables SASL/PLAIN and ACLs if the spec has users. Controller listeners stay unauthenticated.
+func (c *Cluster) securityProperties(n *Node) map[string]string {
+	if len(c.Spec.Users) == 0 {
+		return nil
+	}
+	p := map[string]string{
+		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT",
+		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users":                    "User:" + Admin + ";User:ANONYMOUS",
+	}
+	if c.Spec.Mode == release.ZK {
+		p["authorizer.class.name"] = "kafka.security.authorizer.AclAuthorizer"
+	}
+	if !n.IsBroker() {
+		return p
+	}
+	p["inter.broker.listener.name"] = "PLAINTEXT"
+	p["sasl.enabled.mechanisms"], p["sasl.mechanism.inter.broker.protocol"] = "PLAIN", "PLAIN"
+	login := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q",
+		Admin, c.Spec.Users[Admin])
+	for _, user := range slices.Sorted(maps.Keys(c.Spec.Users)) {
+		login += fmt.Sprintf(" user_%s=%q", user, c.Spec.Users[user])
+	}
+	p["listener.name.plaintext.plain.sasl.jaas.config"] = login + ";"
+	return p
+}
+
+// quorumProperties returns the properties that locate the controller quorum.
+func (c *Cluster) quorumProperties() map[string]string {
+	return map[string]string{
+		"controller.listener.names":      "CONTROLLER",
+		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+		"controller.quorum.voters":       c.voters(),
+	}
+}
+
+// voters returns the value of controller.quorum.voters.
+func (c *Cluster) voters() string {
+	var v []string
+	for _, n := range c.Nodes {
+		switch n.role {
+		case roleController:
+			v = append(v, fmt.Sprintf("%d@%s", n.ID, n.Addr()))
+		case roleCombined:
+			v = append(v, fmt.Sprintf("%d@%s:%d", n.ID, n.host, n.quorumPort))
+		}
+	}
+	return strings.Join(v, ",")
+}
+
+const log4j1 = `log4j.rootLogger=INFO, out
+log4j.appender.out=org.apache.log4j.ConsoleAppender
+log4j.appender.out.layout=org.apache.log4j.PatternLayout
+log4j.appender.out.layout.ConversionPattern=[%d{ISO8601}] %p %m (%c)%n
+log4j.logger.org.apache.zookeeper=WARN
+`
+
+const log4j2 = `status=warn
+rootLogger.level=info
+rootLogger.appenderRef.out.ref=out
+appender.out.type=Console
+appender.out.name=out
+appender.out.layout.type=PatternLayout
+appender.out.layout.pattern=[%d] %p %m (%c)%n
+`
+
+// writeFiles creates the node's directory with its server and logging configuration.
+func (c *Cluster) writeFiles(n *Node) error {
+	if err := os.MkdirAll(n.DataDir(), 0o755); err != nil {
+		return fmt.Errorf("directory of node %d: %w", n.ID, err)
+	}
+	p := c.properties(n)
+	var b strings.Builder
+	for _, k := range slices.Sorted(maps.Keys(p)) {
+		fmt.Fprintf(&b, "%s=%s\n", k, p[k])
+	}
+	for name, text := range map[string]string{
+		"node.properties": b.String(), "log4j.properties": log4j1, "log4j2.properties": log4j2,
+	} {
+		if err := os.WriteFile(filepath.Join(n.Dir, name), []byte(text), 0o644); err != nil {
+			return fmt.Errorf("files of node %d: %w", n.ID, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package localkafka
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// link connects the host to a network namespace that holds one broker. This process forwards all packets between two
+// TUN devices, and can delay or drop them. Other nodes listen on the host side, so they stay connected when the link
+// is cut.
+type link struct {
+	namespace string // network namespace
+	near, far string // interfaces
+	nearAddr  string
+	farAddr   string
+	ends      []*os.File
+
+	isCut atomic.Bool
+	delay atomic.Int64 // one-way latency in nanoseconds
+	rate  atomic.Int64 // bits per second towards the broker, 0 for no limit
+}
+
+// CanLink returns nil if this machine supports Spec.Linked, which requires root, ip(8) and /dev/net/tun.
+func CanLink() error {
+	if os.Geteuid() != 0 {
+		return errors.New("network namespaces need root")
+	}
+	l, err := newLink()
+	if err != nil {
+		return err
+	}
+	return l.remove()
+}
+
+func newLink() (*link, error) {
+	n := rand.IntN(1 << 14)
+	id := fmt.Sprintf("%x-%x", os.Getpid(), n)
+	net := fmt.Sprintf("10.%d.%d", 192+n>>8, n&0xff)
+	l := &link{namespace: "lab-" + id, near: "ln" + id, far: "lf" + id, nearAddr: net + ".1", farAddr: net + ".2"}
+	for _, name := range []string{l.near, l.far} {
+		end, err := openTUN(name)
+		if err != nil {
+			return nil, errors.Join(err, l.closeEnds())
+		}
+		l.ends = append(l.ends, end)
+	}
+	if err := ip("netns add " + l.namespace); err != nil {
+		return nil, errors.Join(err, l.closeEnds())
+	}
+	for _, args := range []string{
+		"link set " + l.far + " netns " + l.namespace,
+		"addr add " + l.nearAddr + "/30 dev " + l.near,
+		"link set " + l.near + " up",
+		"-n " + l.namespace + " addr add " + l.farAddr + "/30 dev " + l.far,
+		"-n " + l.namespace + " link set lo up",
+		"-n " + l.namespace + " link set " + l.far + " up",
+	} {
+		if err := ip(args); err != nil {
+			return nil, errors.Join(err, l.remove())
+		}
+	}
+	unlimited := new(atomic.Int64)
+	go l.forward(l.ends[0], l.ends[1], &l.rate)
+	go l.forward(l.ends[1], l.ends[0], unlimited)
+	return l, nil
+}
+
+// packet is in flight until due.
+type packet struct {
+	data []byte
+	due  time.Time
+}
+
+// maxQueueDelay bounds queueing on a rate-limited link. Excess packets are tail-dropped.
+const maxQueueDelay = 400 * time.Millisecond
+
+// forward relays packets in one direction until from is closed.
+func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
+	inFlight := make(chan packet, 1<<16)
+	defer close(inFlight)
+	go func() {
+		for p := range inFlight {
+			time.Sleep(time.Until(p.due))
+			if !l.isCut.Load() {
+				_, _ = to.Write(p.data) // a failed write is packet loss
+			}
+		}
+	}()
+	free := time.Now() // when the queue drains
+	for {
+		buf := make([]byte, 1500)
+		n, err := from.Read(buf)
+		if err != nil {
+			return
+		}
+		now := time.Now()
+		if free.Before(now) {
+			free = now
+		}
+		if free.Sub(now) > maxQueueDelay {
+			continue
+		}
+		if bits := rate.Load(); bits > 0 {
+			free = free.Add(time.Duration(n) * 8 * time.Second / time.Duration(bits))
+		}
+		inFlight <- packet{buf[:n], free.Add(time.Duration(l.delay.Load()))}
+	}
+}
+
+// attach assigns the node's address, and its namespace if it is behind the link.
+func (l *link) attach(n *Node, behind bool) {
+	n.host = l.nearAddr
+	if behind {
+		n.host, n.prefix = l.farAddr, l.execPrefix()
+	}
+}
+
+func (l *link) execPrefix() []string { return []string{"ip", "netns", "exec", l.namespace} }
+
+// remove deletes the namespace and interfaces.
+func (l *link) remove() error { return errors.Join(ip("netns delete "+l.namespace), l.closeEnds()) }
+
+// closeEnds closes the interfaces, which deletes them.
+func (l *link) closeEnds() error {
+	var errs []error
+	for _, end := range l.ends {
+		errs = append(errs, end.Close())
+	}
+	return errors.Join(errs...)
+}
+
+func ip(args string) error {
+	if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %s: %w: %s", args, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// SetPartitioned partitions Spec.Linked from the network, or reconnects it. Packets are dropped silently, with no TCP
+// reset or ICMP error.
+func (c *Cluster) SetPartitioned(cut bool) error {
+	return c.onLink(func(l *link) { l.isCut.Store(cut) })
+}
+
+// SetBandwidth limits the bandwidth toward Spec.Linked, in bits per second. Zero removes the limit.
+func (c *Cluster) SetBandwidth(bits int) error {
+	return c.onLink(func(l *link) { l.rate.Store(int64(bits)) })
+}
+
+// SetLatency sets the one-way latency between Spec.Linked and all other nodes.
+func (c *Cluster) SetLatency(d time.Duration) error {
+	return c.onLink(func(l *link) { l.delay.Store(int64(d)) })
+}
+
+func (c *Cluster) onLink(do func(*link)) error {
+	if c.link == nil {
+		return errors.New("no broker of this cluster is behind a link")
+	}
+	do(c.link)
+	return nil
+}

@@ -1,0 +1,75 @@
+package localkafka
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// LogStart returns the byte offset in the log at which the current process started.
+func (n *Node) LogStart() int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.logFrom
+}
+
+// CountLines counts the complete log lines after byte offset from that contain text.
+func (n *Node) CountLines(from int64, text string) (int, error) {
+	file, err := os.Open(n.LogPath())
+	if err != nil {
+		return 0, fmt.Errorf("log of node %d: %w", n.ID, err)
+	}
+	defer file.Close()
+	if _, err := file.Seek(from, io.SeekStart); err != nil {
+		return 0, fmt.Errorf("log of node %d: %w", n.ID, err)
+	}
+	in := bufio.NewReader(file)
+	for count := 0; ; {
+		line, err := in.ReadString('\n')
+		if errors.Is(err, io.EOF) {
+			return count, nil // ignore a partial last line
+		}
+		if err != nil {
+			return count, fmt.Errorf("log of node %d: %w", n.ID, err)
+		}
+		if strings.Contains(line, text) {
+			count++
+		}
+	}
+}
+
+// Fencing is the expiry of a broker's session, as a KRaft controller logged it.
+type Fencing struct {
+	Controller, Broker int32
+	At                 time.Time
+}
+
+var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) `)
+
+// Fencings returns the session expiries that the controllers have logged after since. A controller that has lost its
+// leadership without noticing also logs expiries, which take no effect.
+func (c *Cluster) Fencings(since time.Time) (fencings []Fencing, err error) {
+	for _, id := range c.ids(func(n *Node) bool { return n.role == roleController || n.role == roleCombined }) {
+		log, err := os.ReadFile(c.byID[id].LogPath())
+		if err != nil {
+			return nil, fmt.Errorf("log of node %d: %w", id, err)
+		}
+		for _, match := range fencingLine.FindAllStringSubmatch(string(log), -1) {
+			at, timeErr := time.ParseInLocation(time.DateTime, match[1], time.Local)
+			broker, idErr := strconv.ParseInt(match[2], 10, 32)
+			if err := errors.Join(timeErr, idErr); err != nil {
+				return nil, fmt.Errorf("log of node %d: %w", id, err)
+			}
+			if at.After(since) {
+				fencings = append(fencings, Fencing{id, int32(broker), at})
+			}
+		}
+	}
+	return fencings, nil
+}

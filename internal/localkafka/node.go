@@ -1,0 +1,245 @@
+package localkafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Node is one process of a cluster: a broker, a controller, both, or ZooKeeper.
+type Node struct {
+	ID   int32
+	role role
+	// Dir holds the node's data, properties and log.
+	Dir string
+	// Port is a broker's client port or a controller's quorum port.
+	Port int
+	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
+	JMXPort int
+
+	quorumPort int // combined nodes only
+	host       string
+	prefix     []string // command prefix, e.g. ip netns exec
+	classpath  []string
+	java       string
+	flags      []string
+	logDirs    int
+	phase      MigrationPhase
+	spawner    *spawner
+
+	mu     sync.Mutex
+	cmd    *exec.Cmd
+	exited chan struct{} // closed when the process exits
+	paused bool
+	// since is when the process was started or resumed.
+	since time.Time
+	// logFrom is the size of the log when the process started.
+	logFrom int64
+}
+
+// IsBroker reports whether the node serves clients.
+func (n *Node) IsBroker() bool { return n.role == roleBroker || n.role == roleCombined }
+
+// Addr returns the host:port of the node's listener.
+func (n *Node) Addr() string { return n.host + ":" + strconv.Itoa(n.Port) }
+
+// LogPath returns the file that collects stdout and stderr across restarts.
+func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
+
+// IDsPath returns the path of the node's observer ids file, which initially does not exist.
+func (n *Node) IDsPath() string { return filepath.Join(n.Dir, "observer.ids") }
+
+// DataDir returns the directory of the node's metadata log and, without Spec.LogDirs, of its partitions.
+func (n *Node) DataDir() string { return filepath.Join(n.Dir, "data") }
+
+// LogDirs returns the node's log.dirs.
+func (n *Node) LogDirs() []string {
+	if n.logDirs == 0 {
+		return []string{n.DataDir()}
+	}
+	dirs := make([]string, n.logDirs)
+	for i := range dirs {
+		dirs[i] = filepath.Join(n.Dir, fmt.Sprint("logs-", i))
+	}
+	return dirs
+}
+
+// PartitionDir returns the directory of the node's replica of a partition. It fails if no log directory has one.
+func (n *Node) PartitionDir(topic string, partition int32) (string, error) {
+	for _, logDir := range n.LogDirs() {
+		dir := filepath.Join(logDir, fmt.Sprintf("%s-%d", topic, partition))
+		if _, err := os.Stat(dir); err == nil {
+			return dir, nil
+		}
+	}
+	return "", fmt.Errorf("broker %d has no directory for %s-%d", n.ID, topic, partition)
+}
+
+// Start launches the process without waiting for readiness. It fails if the node is already running.
+func (n *Node) Start() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.running() {
+		return fmt.Errorf("node %d is running already", n.ID)
+	}
+	log, err := os.OpenFile(n.LogPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return fmt.Errorf("log of node %d: %w", n.ID, err)
+	}
+	defer log.Close() // the child has its own descriptor
+	info, err := log.Stat()
+	if err != nil {
+		return fmt.Errorf("log of node %d: %w", n.ID, err)
+	}
+	line := append(append(slices.Clone(n.prefix), n.java), n.arguments()...)
+	cmd := exec.Command(line[0], line[1:]...)
+	cmd.Dir = n.Dir
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env = append(os.Environ(), "KAFKA_OBSERVER_IDS_FILE="+n.IDsPath())
+	if err := n.spawner.start(cmd); err != nil {
+		return fmt.Errorf("start node %d: %w", n.ID, err)
+	}
+	n.cmd, n.exited, n.paused, n.since, n.logFrom = cmd, make(chan struct{}), false, time.Now(), info.Size()
+	go func(exited chan struct{}) {
+		_ = cmd.Wait() // nodes are killed on purpose
+		close(exited)
+	}(n.exited)
+	return nil
+}
+
+func (n *Node) arguments() []string {
+	heap := "-Xmx320m"
+	if !n.IsBroker() {
+		heap = "-Xmx192m"
+	}
+	args := slices.Concat(jvmFlags(), n.flags, []string{heap}, runtimeFlags(n.Dir, n.classpath))
+	if n.JMXPort != 0 {
+		const jmx = "-Dcom.sun.management.jmxremote."
+		args = append(args, jmx+"port="+strconv.Itoa(n.JMXPort), jmx+"host=127.0.0.1", jmx+"authenticate=false",
+			jmx+"ssl=false", "-Djava.rmi.server.hostname=127.0.0.1")
+	}
+	if n.role == roleZooKeeper {
+		return append(args, "org.apache.zookeeper.server.ZooKeeperServerMain", filepath.Join(n.Dir, "node.properties"))
+	}
+	return append(args, "kafka.Kafka", filepath.Join(n.Dir, "node.properties"))
+}
+
+// runtimeFlags selects the class path, and the logging configuration in a node's directory.
+func runtimeFlags(dir string, classpath []string) []string {
+	return []string{
+		"-Dlog4j.configuration=file:" + filepath.Join(dir, "log4j.properties"),
+		"-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.properties"),
+		"-cp", strings.Join(classpath, string(os.PathListSeparator)),
+	}
+}
+
+// jvmFlags minimizes CPU use, since many nodes share one machine.
+func jvmFlags() []string {
+	return []string{
+		"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true",
+	}
+}
+
+// Running reports whether the process exists, even if paused.
+func (n *Node) Running() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.running()
+}
+
+func (n *Node) running() bool {
+	if n.cmd == nil {
+		return false
+	}
+	select {
+	case <-n.exited:
+		return false
+	default:
+		return true
+	}
+}
+
+// PID returns the process ID, or 0 if the node is not running.
+func (n *Node) PID() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.running() {
+		return 0
+	}
+	return n.cmd.Process.Pid
+}
+
+// signal sends sig and returns a channel that is closed on exit, or nil if the node is not running.
+func (n *Node) signal(sig syscall.Signal) (<-chan struct{}, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.running() {
+		return nil, nil
+	}
+	if err := n.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return nil, fmt.Errorf("signal %v to node %d: %w", sig, n.ID, err)
+	}
+	return n.exited, nil
+}
+
+// Kill sends SIGKILL and waits for the process to exit.
+func (n *Node) Kill() error {
+	exited, err := n.signal(syscall.SIGKILL)
+	if err == nil && exited != nil {
+		<-exited
+	}
+	return err
+}
+
+// Pause sends SIGSTOP. The node becomes unresponsive, but its connections stay open.
+func (n *Node) Pause() error { return n.setPaused(syscall.SIGSTOP, true) }
+
+// Resume sends SIGCONT.
+func (n *Node) Resume() error { return n.setPaused(syscall.SIGCONT, false) }
+
+func (n *Node) setPaused(sig syscall.Signal, paused bool) error {
+	_, err := n.signal(sig)
+	if err == nil {
+		n.mu.Lock()
+		n.paused, n.since = paused, time.Now()
+		n.mu.Unlock()
+	}
+	return err
+}
+
+// Responsive reports whether the process is alive and not paused.
+func (n *Node) Responsive() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.running() && !n.paused
+}
+
+// responsiveSince returns when the process was started or resumed.
+func (n *Node) responsiveSince() time.Time {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.since
+}
+
+// Stop sends SIGTERM and waits for the controlled shutdown. It fails if ctx is done first.
+func (n *Node) Stop(ctx context.Context) error {
+	exited, err := n.signal(syscall.SIGTERM)
+	if err != nil || exited == nil {
+		return err
+	}
+	select {
+	case <-exited:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("node %d did not shut down: %w", n.ID, ctx.Err())
+	}
+}

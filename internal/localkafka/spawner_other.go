@@ -1,0 +1,16 @@
+//go:build !linux
+
+package localkafka
+
+import (
+	"errors"
+	"os"
+)
+
+// dropFileOverride always fails: without a parent-death signal, a crashed lab would leak its children.
+func dropFileOverride() error { return errors.New("the lab needs Linux") }
+
+func openTUN(string) (*os.File, error) { return nil, errors.New("links between brokers need Linux") }
+
+// IsolateCPU requires Linux.
+func (*Cluster) IsolateCPU(int32) error { return errors.ErrUnsupported }

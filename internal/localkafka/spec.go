@@ -1,0 +1,167 @@
+// Package localkafka runs Kafka clusters as local processes, in KRaft mode (dedicated or combined controllers) or
+// ZooKeeper mode. Nodes never outlive the calling process. It requires Linux.
+package localkafka
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// Spec describes a cluster.
+type Spec struct {
+	// Mode is release.KRaft or release.ZK.
+	Mode release.Mode
+	// Brokers is the number of brokers, 1 to 99. IDs start at 1.
+	Brokers int
+	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. Zero selects combined
+	// nodes, and is required in ZooKeeper mode.
+	Controllers int
+	// Migratable adds a stopped KRaft controller to a ZooKeeper cluster. See [Cluster.StartMigration].
+	Migratable bool
+	// Voters, if nonzero, limits combined nodes to the first brokers.
+	Voters int
+	// LogDirs, if nonzero, gives each KRaft broker that many log directories, separate from its metadata log.
+	LogDirs int
+	// JVMFlags are added to the command line of every node.
+	JVMFlags []string
+	// NodeJVMFlags are further flags by node ID.
+	NodeJVMFlags map[int32][]string
+	// Properties overrides server properties on all brokers and controllers.
+	Properties map[string]string
+	// Classpath is the default class path. Jars holds named alternatives, and NodeJars assigns them by node ID. See
+	// also [Cluster.SetClasspath].
+	Classpath []string
+	Jars      map[string][]string
+	NodeJars  map[int32]string
+	// First, if nonzero, is the broker that registers first. In ZooKeeper mode it becomes the controller.
+	First int32
+	// Linked, if nonzero, is the broker subject to network faults. See [CanLink].
+	Linked int32
+	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
+	Users map[string]string
+	// Racks overrides broker.rack by broker ID. The default is [Rack].
+	Racks map[int32]string
+	// JMX enables unauthenticated remote JMX on the loopback interface of each broker. See [Node.JMXPort].
+	JMX bool
+	// Java is the path of the java binary.
+	Java string
+}
+
+// Node IDs of the first dedicated controller and the ZooKeeper server.
+const (
+	FirstController = 101
+	ZooKeeperID     = 100
+)
+
+// Admin is the name of the superuser.
+const Admin = "admin"
+
+func (s Spec) validate() error {
+	switch {
+	case len(s.Users) > 0 && s.Users[Admin] == "":
+		return fmt.Errorf("users %v: expected %s among them", slices.Sorted(maps.Keys(s.Users)), Admin)
+	case s.Mode != release.KRaft && s.Mode != release.ZK:
+		return fmt.Errorf("cluster mode %q: expected %s or %s", s.Mode, release.KRaft, release.ZK)
+	case s.Brokers < 1 || s.Brokers > 99:
+		return fmt.Errorf("%d brokers: expected 1 to 99", s.Brokers)
+	case len(s.Classpath) == 0 || s.Java == "":
+		return fmt.Errorf("cluster without a class path or a java binary")
+	case s.Mode == release.ZK && s.Controllers != 0:
+		return fmt.Errorf("%d separate controllers: a ZooKeeper cluster has none", s.Controllers)
+	}
+	return nil
+}
+
+// classpath returns the named class path, or the default for "".
+func (s Spec) classpath(name string) ([]string, error) {
+	if name == "" {
+		return s.Classpath, nil
+	}
+	if jars, ok := s.Jars[name]; ok {
+		return jars, nil
+	}
+	return nil, fmt.Errorf("no jars named %q: the cluster has %v", name, slices.Sorted(maps.Keys(s.Jars)))
+}
+
+// role is a value of process.roles, or "zookeeper".
+type role string
+
+const (
+	roleBroker     role = "broker"
+	roleController role = "controller"
+	roleCombined   role = "broker,controller"
+	roleZooKeeper  role = "zookeeper"
+)
+
+// nodes returns the spec's nodes in startup order.
+func (s Spec) nodes() []*Node {
+	var out []*Node
+	if s.Mode == release.ZK {
+		out = append(out, &Node{ID: ZooKeeperID, role: roleZooKeeper})
+		if s.Migratable {
+			out = append(out, &Node{ID: FirstController, role: roleController, phase: Migrating})
+		}
+	}
+	for i := range s.Controllers {
+		out = append(out, &Node{ID: FirstController + int32(i), role: roleController})
+	}
+	for i := range s.Brokers {
+		r := roleBroker
+		if s.Mode == release.KRaft && s.Controllers == 0 && (s.Voters == 0 || i < s.Voters) {
+			r = roleCombined
+		}
+		out = append(out, &Node{ID: 1 + int32(i), role: r, logDirs: s.LogDirs})
+	}
+	return out
+}
+
+// Settings returns the server properties that affect failover behavior and timing. They are recorded with every run.
+func Settings() map[string]string {
+	return map[string]string{
+		"replica.lag.time.max.ms":        "10000",
+		"min.insync.replicas":            "2",
+		"auto.create.topics.enable":      "false",
+		"auto.leader.rebalance.enable":   "false",
+		"unclean.leader.election.enable": "false",
+		// Affects only consumers that set client.rack.
+		"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+	}
+}
+
+// FailoverSessionTimeout is the broker.session.timeout.ms of [FailoverProfile].
+const FailoverSessionTimeout = 4 * time.Second
+
+// FailoverProfile returns the server properties that we recommend for a short RTO in KRaft mode.
+func FailoverProfile() map[string]string {
+	return map[string]string{
+		"broker.session.timeout.ms":    fmt.Sprint(FailoverSessionTimeout.Milliseconds()),
+		"broker.heartbeat.interval.ms": "500",
+		"replica.fetch.backoff.ms":     "200",
+		// A broker must find the successor of an unresponsive controller within its session, or it is fenced.
+		"controller.quorum.request.timeout.ms": "1000",
+		// A leader sends AlterPartition, and thus a promotion, to the last controller it used until this expires.
+		"controller.socket.timeout.ms": "2000",
+	}
+}
+
+// footprintProperties returns the properties that reduce a node's footprint.
+func footprintProperties(brokers int) map[string]string {
+	rf := fmt.Sprint(min(3, brokers))
+	return map[string]string{
+		// Registration can exceed the default minute on a busy machine.
+		"initial.broker.registration.timeout.ms":   "240000",
+		"num.network.threads":                      "2",
+		"num.io.threads":                           "4",
+		"log.cleaner.dedupe.buffer.size":           "4194304",
+		"offsets.topic.replication.factor":         rf,
+		"offsets.topic.num.partitions":             "3",
+		"transaction.state.log.replication.factor": rf,
+		"transaction.state.log.min.isr":            fmt.Sprint(min(2, brokers)),
+		"transaction.state.log.num.partitions":     "3",
+		"group.initial.rebalance.delay.ms":         "0",
+	}
+}

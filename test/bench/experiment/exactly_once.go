@@ -1,0 +1,153 @@
+package experiment
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/traffic"
+)
+
+const (
+	beforeFailover = "before failover"
+	afterFailover  = "after failover"
+)
+
+var exactlyOnce = Experiment{
+	Name: "exactly-once", Title: "Transactions on a leader and an observer",
+	run: runExactlyOnce, evaluate: evaluateExactlyOnce,
+	method: `The topic and the transaction log have two full replicas and two observers, with automatic promotion. A
+producer commits two transactions and aborts the third, repeatedly. For the failover, both full replicas get kill -9 in
+turn while it runs, so that one former observer leads and the other follows. The log digest covers all bytes of the
+segment files, and hence each batch's CRC, producer ID and epoch, and each marker. The view digest covers the offsets
+and records that a read_committed consumer gets from that broker.`,
+}
+
+func runExactlyOnce(s *session) {
+	c := s.start(localkafka.Spec{
+		Brokers: 4, Controllers: 1, Properties: map[string]string{"transaction.state.log.replication.factor": "4"},
+	}, "observer.broker.ids=3,4", "observer.count=2", "observer.promotion=under-min-isr")
+	check(c.CreateTopic(s.ctx, ledger, [][]int32{{1, 2, 3, 4}}))
+	rec := must(history.NewRecorder(filepath.Join(s.dir, "events.jsonl.zst")))
+	defer rec.Close()
+	transact := func(name string, victims ...int32) {
+		producer := must(traffic.StartTransactions(s.ctx, c.Addrs(), traffic.Options{
+			Name: name, ID: ledger, Topic: ledger, Partitions: 1, Rate: 50, Size: 100, Timeout: waitTimeout,
+		}, rec))
+		progress := func() {
+			goal := len(rec.History()) + 200
+			s.await(c, "transactions complete", func() bool { return len(rec.History()) >= goal })
+		}
+		progress()
+		for _, id := range victims {
+			check(c.Node(id).Kill())
+			progress()
+		}
+		check(producer.Stop())
+	}
+
+	transact("first")
+	s.compareReplicas(c, rec, beforeFailover, s.awaitISR(c, ledger, 1, 2), 4)
+	original := readLog(c, 1, ledger)
+	transact("second", 1, 2)
+	leader := s.awaitISR(c, ledger, 3, 4)
+	s.compareReplicas(c, rec, afterFailover, leader, map[int32]int32{3: 4, 4: 3}[leader])
+	log := readLog(c, leader, ledger)
+	s.Texts["prefix"] = digest(log[:min(len(log), len(original))])
+}
+
+// compareReplicas records the log and the read_committed view of two brokers, once the last marker has reached both.
+func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, phase string, leader, observer int32) {
+	admin, end := must(c.Admin()), int64(0)
+	s.await(c, "the last transaction has ended", func() bool {
+		stable, stableErr := admin.ListCommittedOffsets(s.ctx, ledger)
+		latest, latestErr := admin.ListEndOffsets(s.ctx, ledger)
+		end = latest[ledger][0].Offset
+		return cmp.Or(stableErr, latestErr, latest.Error()) == nil && stable[ledger][0].Offset == end &&
+			logSize(c, observer, ledger) >= logSize(c, leader, ledger)
+	})
+	for role, broker := range map[string]int32{"leader": leader, "observer": observer} {
+		label := key(phase, role)
+		s.describeLog(readLog(c, broker, ledger), label)
+		check(traffic.Read(s.ctx, []string{c.Node(leader).Addr()}, ledger, 0, traffic.ReadOptions{
+			End: end, Committed: true, Rack: localkafka.Rack(broker), Timeout: waitTimeout,
+		}, rec))
+		reads := rec.History().RackReads()
+		view := reads[len(reads)-1]
+		if view.Broker != broker {
+			check(fmt.Errorf("%s: the consumer was served by broker %d, not by %d", label, view.Broker, broker))
+		}
+		s.describeView(view, rec.History().Ops(), label)
+	}
+}
+
+func (d Data) describeLog(log []byte, label string) {
+	counts := map[string]float64{"batches": 0, "commit markers": 0, "abort markers": 0}
+	for reader := recordbatch.NewReader(bytes.NewReader(log)); reader.Position() < int64(len(log)); {
+		switch batch := must(reader.Next()); {
+		case !batch.Is(recordbatch.Control):
+			counts["batches"]++
+		case bytes.HasSuffix(must(batch.Records())[0].Key, []byte{0, 1}): // the marker's type (KIP-98)
+			counts["commit markers"]++
+		default:
+			counts["abort markers"]++
+		}
+	}
+	for name, n := range counts {
+		d.add(n, label, name)
+	}
+	d.Texts[key(label, "log")] = digest(log)
+}
+
+func (d Data) describeView(view history.Read, ops []history.Op, label string) {
+	var visible []string
+	for _, run := range view.Runs {
+		for i := range run.N {
+			visible = append(visible, fmt.Sprint(run.Producer, run.Seq+i))
+		}
+	}
+	byOutcome := map[string][]string{}
+	for _, op := range ops {
+		byOutcome[op.Outcome] = append(byOutcome[op.Outcome], fmt.Sprint(op.Producer, op.Seq))
+	}
+	d.tally(byOutcome[history.Acked], visible, label)
+	d.tally(byOutcome[history.Aborted], visible, key(label, "aborted"))
+	d.Texts[key(label, "view")] = digest(fmt.Append(nil, view.Runs))
+}
+
+func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+
+func evaluateExactlyOnce(d Data) Report {
+	r := Report{header: table.Row{
+		"replica", "batches", "commits", "aborts", "log digest", "visible records", "view digest",
+	}}
+	r.chart = chart{
+		unit: "count", series: []string{"batches", "commit markers", "abort markers"},
+		value: func(label, count string) float64 { return d.value(label, count) },
+	}
+	same := func(a, b string) bool { return d.Texts[a] != "" && d.Texts[a] == d.Texts[b] }
+	short := func(labels ...string) string { return fmt.Sprintf("`%.12s`", d.Texts[key(labels...)]) }
+	for _, phase := range []string{beforeFailover, afterFailover} {
+		leader, observer := key(phase, "leader"), key(phase, "observer")
+		for _, label := range []string{leader, observer} {
+			r.chart.groups = append(r.chart.groups, label)
+			r.row(label, d.value(label, "batches"), d.value(label, "commit markers"), d.value(label, "abort markers"),
+				short(label, "log"), d.value(label, "found"), short(label, "view"))
+		}
+		aborted := d.value(observer, "aborted", "expected")
+		r.invariant(same(key(leader, "log"), key(observer, "log")), "%s, both logs are identical", phase)
+		r.invariant(same(key(leader, "view"), key(observer, "view")), "%s, both views are identical", phase)
+		r.invariant(d.exact(observer), "%s, the view has each committed record exactly once", phase)
+		r.invariant(aborted > 0 && d.value(observer, "aborted", "missing") == aborted,
+			"%s, the view has none of the %v aborted records", phase, aborted)
+	}
+	r.invariant(same("prefix", key(beforeFailover, "leader", "log")), "the new leader's log begins with the old one's")
+	return r
+}

@@ -1,0 +1,149 @@
+package experiment
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"gonum.org/v1/gonum/stat"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/bench/paired"
+)
+
+const (
+	farBroker      = 4
+	latencyRounds  = 100
+	blockWrites    = 100
+	latencyMargin  = 1.03
+	observerKilled = "observer killed"
+)
+
+var latency = Experiment{
+	Name: "latency", Title: "Latency of acks=all", run: runLatency, evaluate: evaluateLatency,
+	method: fmt.Sprintf(`Brokers 1 to 3 have no delay between them. Broker 4 is behind a link with the given round-trip
+time. Each layout is a topic of one partition, led by broker 1. One idempotent producer writes 1 kB records, one at a
+time. Each of %d rounds visits every round-trip time and, in random order, every layout, for %d writes (one with the
+far broker in the ISR) after two round trips of unmeasured ones.
+The rounds with a killed observer come last. Ratios are geometric means of the rounds' mean
+latencies, with 95 %% confidence intervals. Broker 4 is pinned to one CPU and the other nodes to the rest, to
+approximate a separate host. The producer and the simulated link may use any CPU.`, latencyRounds, blockWrites),
+}
+
+type layout struct {
+	name, topic   string
+	replicas, isr []int32
+	// baseline names the layout with the same ISR and no observer.
+	baseline string
+}
+
+func (l layout) waitsForFarBroker() bool { return slices.Contains(l.isr, farBroker) }
+
+var (
+	layouts = []layout{
+		{"2 near", "two", []int32{1, 2}, []int32{1, 2}, ""},
+		{"2 near + observer", "two.one", []int32{1, 2, 4}, []int32{1, 2}, "2 near"},
+		{"3 near", "three", []int32{1, 2, 3}, []int32{1, 2, 3}, ""},
+		{"3 near + observer", "three.one", []int32{1, 2, 3, 4}, []int32{1, 2, 3}, "3 near"},
+		{"2 near + far broker in the ISR", "stretched", []int32{1, 2, 4}, []int32{1, 2, 4}, ""},
+	}
+	roundTrips = []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 150 * time.Millisecond}
+)
+
+// runLatency records milliseconds by link and layout.
+func runLatency(s *session) {
+	c := s.start(localkafka.Spec{Brokers: 4, Controllers: 1, Linked: farBroker},
+		"observer.broker.ids=4", "observer.topic.stretched.broker.ids=")
+	for _, l := range layouts {
+		check(c.CreateTopic(s.ctx, l.topic, [][]int32{l.replicas}))
+		s.awaitISR(c, l.topic, l.isr...)
+	}
+	client := newClient(c)
+	defer client.Close()
+	write := func(l layout) float64 {
+		start := time.Now()
+		check(client.ProduceSync(s.ctx, &kgo.Record{Topic: l.topic, Value: make([]byte, 1000)}).FirstErr())
+		return float64(time.Since(start).Microseconds()) / 1000
+	}
+	round := func(link string, rtt time.Duration, layouts []layout) {
+		for _, i := range rand.Perm(len(layouts)) {
+			l, writes := layouts[i], blockWrites
+			if l.waitsForFarBroker() {
+				writes = 1
+			}
+			// The far broker needs two round trips to finish with the previous topic.
+			for start := time.Now(); time.Since(start) < max(2*rtt, 10*time.Millisecond); {
+				write(l)
+			}
+			for range writes {
+				s.add(write(l), link, l.name)
+			}
+		}
+	}
+	for i := range 10000 { // warms up the JVMs
+		write(layouts[i%len(layouts)])
+	}
+	check(c.IsolateCPU(farBroker))
+	for range latencyRounds {
+		for _, rtt := range roundTrips {
+			check(c.SetLatency(rtt / 2))
+			round(rtt.String(), rtt, layouts)
+		}
+	}
+	for _, l := range layouts {
+		s.awaitISR(c, l.topic, l.isr...)
+		s.await(c, "the observer has replicated "+l.topic, func() bool {
+			return l.baseline == "" || logSize(c, farBroker, l.topic) == logSize(c, 1, l.topic)
+		})
+	}
+	check(c.Node(farBroker).Kill())
+	for range latencyRounds {
+		round(observerKilled, 0, slices.DeleteFunc(slices.Clone(layouts), layout.waitsForFarBroker))
+	}
+}
+
+func evaluateLatency(d Data) Report {
+	r := Report{header: table.Row{"link", "layout", "writes", "mean (ms)", "p50", "p99", "relative to no observer"}}
+	r.chart = chart{unit: "p50 (ms)", value: func(link, name string) float64 {
+		return quantile(0.5, d.samples(link, name))
+	}}
+	r.chart.label = func(ms float64) string { return fmt.Sprintf("%.3g", ms) }
+	for _, l := range layouts {
+		r.chart.series = append(r.chart.series, l.name)
+	}
+	for _, rtt := range roundTrips {
+		r.chart.groups = append(r.chart.groups, rtt.String())
+		r.invariant(!slices.ContainsFunc(layouts, func(l layout) bool {
+			p50 := r.chart.value(rtt.String(), l.name)
+			return math.IsNaN(p50) || l.waitsForFarBroker() != (p50 >= float64(rtt.Milliseconds()))
+		}), "at %s, the median write waits for a round trip only if the far broker is in the ISR", rtt)
+	}
+	r.chart.groups = append(r.chart.groups, observerKilled)
+	for _, link := range r.chart.groups {
+		for _, l := range layouts {
+			ms, relative := d.samples(link, l.name), ""
+			if l.baseline != "" {
+				ratio, err := paired.Compare(blockMeans(ms), blockMeans(d.samples(link, l.baseline)))
+				relative = ratio.String()
+				r.target(err == nil && ratio.High <= latencyMargin,
+					"%s, %s: the upper confidence bound must not exceed %v", link, l.name, latencyMargin)
+			}
+			if len(ms) > 0 {
+				r.row(link, l.name, len(ms), decimals(2, stat.Mean(ms, nil)), decimals(2, quantile(0.5, ms)),
+					decimals(2, quantile(0.99, ms)), relative)
+			}
+		}
+	}
+	return r
+}
+
+func blockMeans(samples []float64) (means []float64) {
+	for block := range slices.Chunk(samples, blockWrites) {
+		means = append(means, stat.Mean(block, nil))
+	}
+	return means
+}

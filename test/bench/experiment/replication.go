@@ -1,0 +1,99 @@
+package experiment
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/localkafka"
+)
+
+const (
+	backlogMB         = 600
+	backlogPartitions = 4
+	catchUpLimit      = 20 * time.Second
+)
+
+var replication = Experiment{
+	Name: "replication", Title: "Replication to an observer 100 ms away",
+	run: runReplication, evaluate: evaluateReplication,
+	method: fmt.Sprintf(`An observer catches up on %d MB in %d partitions of one leader, over a lossless link with a
+round-trip time of 100 ms. The rate is the growth of its log from the first append to the last, within %s. Each row is
+one run on a new cluster, and adds its settings to those above it, on all brokers. The link is simulated in user space,
+so the highest rates may be bound by CPU.`, backlogMB, backlogPartitions, catchUpLimit),
+}
+
+var tunings = []struct {
+	name     string
+	settings map[string]string
+}{
+	{"Kafka's defaults", nil},
+	{"TCP autotuning", map[string]string{"socket.send.buffer.bytes": "-1", "replica.socket.receive.buffer.bytes": "-1"}},
+	{"larger fetches", map[string]string{"replica.fetch.max.bytes": "8388608"}},
+	{"four fetchers", map[string]string{"num.replica.fetchers": "4"}},
+}
+
+// runReplication records MB per second by tuning.
+func runReplication(s *session) {
+	const observer = 2
+	for _, name := range []string{"tcp_rmem", "tcp_wmem"} {
+		s.Texts[name] = strings.Join(strings.Fields(string(must(os.ReadFile("/proc/sys/net/ipv4/"+name)))), " ")
+	}
+	settings := map[string]string{"min.insync.replicas": "1"}
+	for _, t := range tunings {
+		maps.Copy(settings, t.settings)
+		s.Texts[t.name] = strings.Join(properties(t.settings), " ")
+		c := s.start(localkafka.Spec{Brokers: 2, Voters: 1, Linked: observer, Properties: settings}, "observer.broker.ids=2")
+		check(c.CreateTopic(s.ctx, ledger, slices.Repeat([][]int32{{1, observer}}, backlogPartitions)))
+		check(c.Node(observer).Stop(s.ctx))
+		s.writeBacklog(c)
+		check(c.SetLatency(50 * time.Millisecond))
+		check(c.Node(observer).Start())
+
+		size := func() int64 { return logSize(c, observer, ledger) }
+		s.await(c, "the observer fetches", func() bool { return size() > 0 })
+		firstSize, first := size(), time.Now()
+		lastSize, last := firstSize, first
+		s.await(c, "the observer catches up", func() bool {
+			if now := size(); now > lastSize {
+				lastSize, last = now, time.Now()
+			}
+			return lastSize >= backlogMB*1e6 || time.Since(first) > catchUpLimit
+		})
+		s.add(float64(lastSize-firstSize)/1e6/max(last.Sub(first), time.Millisecond).Seconds(), t.name)
+		check(errors.Join(c.Close(), c.Remove()))
+	}
+}
+
+func (s *session) writeBacklog(c *localkafka.Cluster) {
+	client := newClient(c)
+	defer client.Close()
+	var records []*kgo.Record
+	value := make([]byte, 100_000)
+	for i := range backlogMB * 1_000_000 / len(value) {
+		records = append(records, &kgo.Record{Topic: ledger, Partition: int32(i % backlogPartitions), Value: value})
+	}
+	check(client.ProduceSync(s.ctx, records...).FirstErr())
+}
+
+func evaluateReplication(d Data) Report {
+	r := Report{header: table.Row{"tuning", "added settings", "MB/s"}}
+	r.chart = chart{unit: "MB/s", series: []string{""}, value: func(name, _ string) float64 { return d.value(name) }}
+	progressed := true
+	for _, t := range tunings {
+		r.chart.groups = append(r.chart.groups, t.name)
+		r.row(t.name, d.Texts[t.name], decimals(1, d.value(t.name)))
+		progressed = progressed && d.value(t.name) > 0
+	}
+	r.invariant(progressed, "the observer replicates with each tuning")
+	r.notes = []string{fmt.Sprintf("The host's limits for autotuning: `net.ipv4.tcp_rmem=%s`, `net.ipv4.tcp_wmem=%s`",
+		d.Texts["tcp_rmem"], d.Texts["tcp_wmem"])}
+	return r
+}

@@ -1,0 +1,198 @@
+package experiment
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/robustness/lab"
+)
+
+// waitTimeout bounds every wait.
+const waitTimeout = 3 * time.Minute
+
+// Environment is what an experiment runs with.
+type Environment struct {
+	Conditions
+	// Classpath has the patched broker's jars, and ToolClasspath also those of Connect and MirrorMaker 2.
+	Classpath, ToolClasspath []string
+	JavaBinary               string
+	Log                      *slog.Logger
+}
+
+// NewEnvironment resolves the jars and the JDK of a target. It fails if the runner has no bundle for it.
+func NewEnvironment(ctx context.Context, r *lab.Runner, t release.Target) (Environment, error) {
+	jars, jarsErr := r.FindJars(ctx, t, release.KRaft)
+	digests, digestsErr := jars.Digests()
+	tools, toolsErr := r.Upstream.Artifacts(ctx, t.Release, release.ExtraClasspath)
+	jdk, jdkErr := r.FindJDK(t)
+	env := Environment{
+		Conditions: Conditions{
+			Release: t.Release.String(), Date: time.Now().UTC().Format(time.DateOnly), Machine: lab.DescribeHost(),
+			Java: "JDK " + jdk.Version, Jars: digests,
+		},
+		Classpath: jars.Patched, ToolClasspath: jars.Stock, JavaBinary: jdk.Tool("java"), Log: r.Log,
+	}
+	for _, jar := range tools {
+		env.ToolClasspath = append(env.ToolClasspath, jar.Path)
+	}
+	return env, cmp.Or(jarsErr, digestsErr, toolsErr, jdkErr)
+}
+
+// session is a running experiment. Like testing.T.Fatal, its methods abort the run on error.
+type session struct {
+	Data
+	env      Environment
+	ctx      context.Context
+	dir      string
+	clusters []*localkafka.Cluster
+	jvmFlags []string // shared by the clusters
+}
+
+type abort struct{ err error }
+
+func check(err error) {
+	if err != nil {
+		panic(abort{err})
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+// Run carries out the experiment. On error, it keeps the nodes' files and names their directory.
+func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error) {
+	s := &session{Data: Data{env.Conditions, map[string][]float64{}, map[string]string{}}, env: env, ctx: ctx}
+	s.Method = e.method
+	if s.dir, err = os.MkdirTemp("", "observer-patch-experiment-"); err != nil {
+		return Data{}, err
+	}
+	defer func() {
+		for _, c := range s.clusters {
+			err = errors.Join(err, c.Close())
+		}
+		switch r := recover().(type) {
+		case nil:
+			err = errors.Join(err, os.RemoveAll(s.dir))
+		case abort:
+			err = fmt.Errorf("%s: %w; see %s", e.Name, r.err, s.dir)
+		default:
+			panic(r)
+		}
+	}()
+	e.run(s)
+	return s.Data, nil
+}
+
+// start starts a KRaft cluster with the given cluster defaults, each key=value.
+func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cluster {
+	if spec.Linked != 0 {
+		check(localkafka.CanLink())
+	}
+	spec.Mode, spec.Classpath, spec.Java = release.KRaft, s.env.Classpath, s.env.JavaBinary
+	if s.jvmFlags == nil {
+		s.jvmFlags = must(localkafka.ArchiveClasses(s.ctx, spec, filepath.Join(s.dir, "archive")))
+	}
+	spec.JVMFlags = s.jvmFlags
+	c := must(localkafka.Start(s.ctx, spec, filepath.Join(s.dir, strconv.Itoa(len(s.clusters))), s.env.Log))
+	s.clusters = append(s.clusters, c)
+	for _, pair := range defaults {
+		name, value, _ := strings.Cut(pair, "=")
+		check(c.Configure(s.ctx, map[string]*string{name: &value}))
+	}
+	check(c.AwaitConvergence(s.ctx))
+	return c
+}
+
+// startTwoSites starts brokers 1 and 2 in the rack east, and observers 3 and 4 in west, with automatic promotion.
+func (s *session) startTwoSites(settings map[string]string, topic string) *localkafka.Cluster {
+	c := s.start(localkafka.Spec{
+		Brokers: 4, Controllers: 1, Properties: settings, Racks: map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
+	}, "observer.racks=west", "observer.count=2", "observer.promotion=under-min-isr")
+	check(c.CreateTopic(s.ctx, topic, [][]int32{{1, 2, 3, 4}}))
+	s.awaitISR(c, topic, 1, 2)
+	return c
+}
+
+// awaitISR waits until the topic's only partition has this ISR, given in ascending order, and returns its leader.
+func (s *session) awaitISR(c *localkafka.Cluster, topic string, isr ...int32) (leader int32) {
+	var last atomic.Int32
+	check(c.AwaitPartitions(s.ctx, topic, 1, fmt.Sprint("ISR ", isr), func(p localkafka.Partition) bool {
+		last.Store(p.Leader)
+		return p.Leader >= 0 && slices.Equal(p.ISR, isr)
+	}))
+	return last.Load()
+}
+
+func (s *session) await(c *localkafka.Cluster, what string, cond func() bool) {
+	check(c.Await(s.ctx, waitTimeout, what, func(context.Context) error {
+		if !cond() {
+			return errors.New("not yet")
+		}
+		return nil
+	}))
+}
+
+func (s *session) writeFile(name, text string) string {
+	path := filepath.Join(s.dir, name)
+	check(os.WriteFile(path, []byte(text), 0o644))
+	return path
+}
+
+// consume passes the values of the topic's only partition to more, until that returns false.
+func (s *session) consume(c *localkafka.Cluster, topic string, level kgo.IsolationLevel, more func(value string) bool) {
+	client := newClient(c, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(s.ctx, waitTimeout)
+	defer cancel()
+	for {
+		fetches := client.PollFetches(ctx)
+		check(fetches.Err())
+		for r := range fetches.RecordsAll() {
+			if !more(string(r.Value)) {
+				return
+			}
+		}
+	}
+}
+
+// newClient returns an idempotent producer with acks=all that neither lingers nor compresses.
+func newClient(c *localkafka.Cluster, opts ...kgo.Opt) *kgo.Client {
+	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addrs()...), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))...))
+}
+
+// segments returns the paths of a broker's log segments of the topic, by partition and offset.
+func segments(c *localkafka.Cluster, broker int32, topic string) []string {
+	return must(filepath.Glob(filepath.Join(c.Node(broker).DataDir(), topic+"-*", "*.log")))
+}
+
+// logSize returns the size of those segments in bytes.
+func logSize(c *localkafka.Cluster, broker int32, topic string) (size int64) {
+	for _, path := range segments(c, broker, topic) {
+		size += must(os.Stat(path)).Size()
+	}
+	return size
+}
+
+func readLog(c *localkafka.Cluster, broker int32, topic string) (log []byte) {
+	for _, path := range segments(c, broker, topic) {
+		log = append(log, must(os.ReadFile(path))...)
+	}
+	return log
+}

@@ -1,0 +1,73 @@
+package labcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/test/bench/experiment"
+	"observer-patch/test/robustness/lab"
+)
+
+type experimentOptions struct {
+	version, dist, out string
+	redraw             bool
+}
+
+// newExperiment returns the experiment command.
+func newExperiment(env *cmdutil.Env) *cobra.Command {
+	var o experimentOptions
+	cmd := &cobra.Command{
+		Use:   "experiment NAME",
+		Short: "Measure observers on a real cluster, and plot the result",
+		Long: `Run an experiment, and write its data, page and plot to OUT/NAME. The exit code is 1 if an invariant is
+violated; a missed speed target is only reported. Experiments with network delay need root.
+`,
+		Example: "  observer-lab experiment latency --version 4.1.0",
+		Args:    cmdutil.ExactlyOneArg("the name of an experiment"),
+		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), env, args[0]) },
+	}
+	for _, e := range experiment.All {
+		cmd.Long += fmt.Sprintf("\n  %-14s%s", e.Name, e.Title)
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.version, "version", "4.1.0", "Kafka release")
+	f.StringVar(&o.dist, "dist", "dist", "directory with bundles")
+	f.StringVar(&o.out, "out", filepath.Join("dist", "experiments"), "directory for the results")
+	f.BoolVar(&o.redraw, "redraw", false, "only regenerate the page and the plot from the stored data")
+	return cmd
+}
+
+func (o *experimentOptions) run(ctx context.Context, env *cmdutil.Env, name string) error {
+	e, err := experiment.Find(name)
+	if err != nil {
+		return err
+	}
+	data, err := o.measure(ctx, env, e)
+	if err != nil {
+		return err
+	}
+	report, err := e.Store(o.out, data)
+	fmt.Fprint(env.Out, report.Markdown())
+	return errors.Join(err, report.Err())
+}
+
+func (o *experimentOptions) measure(ctx context.Context, env *cmdutil.Env, e experiment.Experiment) (experiment.Data, error) {
+	if o.redraw {
+		return e.Load(o.out)
+	}
+	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{o.version}})
+	if err != nil {
+		return experiment.Data{}, err
+	}
+	runner := &lab.Runner{Upstream: p.Upstream, Dist: o.dist, Log: env.Log}
+	environment, err := experiment.NewEnvironment(ctx, runner, targets[0])
+	if err != nil {
+		return experiment.Data{}, err
+	}
+	return e.Run(ctx, environment)
+}

@@ -1,0 +1,213 @@
+// Package labcmd implements the commands of observer-lab.
+package labcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/framework/history"
+	"observer-patch/test/robustness/evidence"
+	"observer-patch/test/robustness/lab"
+	"observer-patch/test/robustness/scenario"
+)
+
+// Run runs observer-lab with args and returns its exit code. It prints errors to env.Err.
+func Run(ctx context.Context, env *cli.Env, args []string) int {
+	return cli.Execute(ctx, env, Commands, args)
+}
+
+// Commands returns the command tree of observer-lab.
+func Commands(env *cli.Env) *cobra.Command {
+	return cli.NewProgram(env, "observer-lab", "Inject faults into patched Kafka clusters and record the evidence",
+		newRun(env),
+		newList(env),
+		newRecheck(env),
+		newReport(),
+		newEvents(env),
+		newExperiment(env),
+	)
+}
+
+// scenarioRow is one line of the output of list.
+type scenarioRow struct {
+	ID     string `json:"id"`
+	Title  string `json:"title"`
+	Expect string `json:"expect"`
+}
+
+// newList returns the list command.
+func newList(env *cmdutil.Env) *cobra.Command {
+	var format cmdutil.Format
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List the scenarios of the fault matrix",
+		Example: "  observer-lab list -o json",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			var rows []scenarioRow
+			for _, s := range scenario.All() {
+				rows = append(rows, scenarioRow{ID: s.ID, Title: s.Title, Expect: s.Expect})
+			}
+			return cmdutil.PrintRows(env.Out, format, rows, table.Row{"id", "scenario", "expected"},
+				func(r scenarioRow) table.Row {
+					return table.Row{r.ID, r.Title, r.Expect}
+				})
+		},
+	}
+	format.AddFlag(cmd)
+	return cmd
+}
+
+type runOptions struct {
+	sel          cmdutil.TargetFlags
+	runner       lab.Runner
+	format       cmdutil.Format
+	all, offline bool
+}
+
+// newRun returns the run command.
+func newRun(env *cmdutil.Env) *cobra.Command {
+	var o runOptions
+	cmd := &cobra.Command{
+		Use:   "run [SCENARIO...] --version V",
+		Short: "Run scenarios on real clusters and store the evidence",
+		Long: `Run fault scenarios on local clusters with the jars of a bundle, and store the events, outcome and summary
+in OUT, with a page per release. The exit code is 1 if a run fails, or is inconclusive because its fault
+did not occur.`,
+		Example: "  observer-lab run S17 S18 --version 4.1.0",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			rows, err := o.run(cmd.Context(), env, args)
+			if len(rows) > 0 {
+				err = errors.Join(err, cmdutil.PrintRows(env.Out, o.format, rows, table.Row{
+					"leg", "scenario", "verdict", "took", "why",
+				}, func(r lab.Summary) table.Row {
+					if r.Resumed {
+						return table.Row{r.Leg, r.Scenario, r.Verdict, "stored", r.Reason}
+					}
+					return table.Row{r.Leg, r.Scenario, r.Verdict, r.Took.Round(time.Second), r.Reason}
+				}))
+			}
+			return err
+		},
+	}
+	f := cmd.Flags()
+	o.sel.AddFlags(f)
+	o.format.AddFlag(cmd)
+	f.BoolVar(&o.all, "all", false, "run every scenario")
+	f.BoolVar(&o.runner.Keep, "keep", false, "keep the files of the clusters even if everything passed")
+	f.BoolVar(&o.runner.Resume, "resume", false, "skip runs that have passed or failed with the same jars and settings")
+	f.BoolVar(&o.offline, "offline", false, "use only what is in the cache and the local Maven repository")
+	f.Uint64Var(&o.runner.Seed, "seed", 0, "seed of random faults (S16); default: a new one, recorded with the run")
+	f.IntVar(&o.runner.Seeds, "seeds", 1, "number of runs with random faults (S16), with consecutive seeds")
+	f.IntVar(&o.runner.Seconds, "seconds", 60, "how long random faults continue (S16)")
+	f.StringVar(&o.runner.Dist, "dist", "dist", "directory with bundles")
+	f.StringVar(&o.runner.Out, "out", filepath.Join("dist", "lab"), "directory for evidence")
+	f.StringVar(&o.runner.JDKHome, "jdk", "",
+		"directory of the JDK that runs the nodes; default: the one that 'build' finds")
+	return cmd
+}
+
+func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([]lab.Summary, error) {
+	if runtime.GOOS != "linux" {
+		return nil, errkind.Refused.Errorf("the lab needs Linux, this is %s", runtime.GOOS)
+	}
+	if o.all == (len(ids) > 0) {
+		return nil, errkind.Invalid.Errorf("name scenarios, or use --all; 'observer-lab list' shows them")
+	}
+	scenarios := scenario.All()
+	if !o.all {
+		scenarios = nil
+		for _, id := range ids {
+			s, err := scenario.Find(id)
+			if err != nil {
+				return nil, errkind.Invalid.Wrap(err)
+			}
+			scenarios = append(scenarios, s)
+		}
+	}
+	p, targets, err := (&cmdutil.SourceFlags{Offline: o.offline}).Open(env, &o.sel)
+	if err != nil {
+		return nil, err
+	}
+	o.runner.Upstream, o.runner.Version, o.runner.Log = p.Upstream, env.Version, env.Log
+	o.runner.NextScala = o.sel.Scala
+	return o.runner.RunAll(ctx, targets, scenarios)
+}
+
+// newRecheck returns the recheck command.
+func newRecheck(env *cmdutil.Env) *cobra.Command {
+	var format cmdutil.Format
+	var rewrite bool
+	cmd := &cobra.Command{
+		Use:   "recheck DIR",
+		Short: "Recompute every verdict from the stored events",
+		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The exit
+code is 1 if they differ, or if a run of the current patch generation used other jars than those in
+outputs.lock. The generated pages are compared, too.`,
+		Example: "  observer-lab recheck evidence",
+		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			outputs, err := bundle.ReadOutputs(env.Data)
+			if err != nil {
+				return err
+			}
+			rows, err := lab.Recheck(args[0], outputs, rewrite)
+			if len(rows) == 0 {
+				return err
+			}
+			header := table.Row{"leg", "scenario", "stored", "now", "same in every detail", "jars"}
+			return errors.Join(err, cmdutil.PrintRows(env.Out, format, rows, header, func(r lab.RecheckResult) table.Row {
+				return table.Row{r.Leg, r.Scenario, r.Stored, r.Now, r.Same, r.Jars}
+			}))
+		},
+	}
+	format.AddFlag(cmd)
+	cmd.Flags().BoolVar(&rewrite, "rewrite", false,
+		"store the computed outcomes: for events that were recorded before a rule was corrected")
+	return cmd
+}
+
+// newReport returns the report command.
+func newReport() *cobra.Command {
+	return &cobra.Command{
+		Use:     "report DIR",
+		Short:   "Write the index and release pages of the runs in DIR",
+		Example: "  observer-lab report evidence",
+		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE:    func(_ *cobra.Command, args []string) error { return evidence.WritePages(args[0]) },
+	}
+}
+
+// newEvents returns the events command.
+func newEvents(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "events FILE",
+		Short:   "Print the history of a run as JSON Lines",
+		Example: "  observer-lab events evidence/4.1.0-kraft/S17.events.zst",
+		Args:    cmdutil.ExactlyOneArg("the file with a run's events"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			h, err := history.Load(args[0])
+			if err != nil {
+				return err
+			}
+			out := json.NewEncoder(env.Out)
+			for _, e := range h {
+				if err := out.Encode(e); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+}

@@ -1,0 +1,155 @@
+package fakekafka
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+type configLayer struct {
+	source kmsg.ConfigSource
+	values map[string]string
+}
+
+// configLayers returns the sources of a resource's configuration by precedence, its own dynamic one first. Only a
+// broker itself serves its configuration.
+func (c *Cluster) configLayers(to route, kind kmsg.ConfigResourceType, name string) ([]configLayer, *kerr.Error) {
+	defaults := configLayer{kmsg.ConfigSourceDynamicDefaultBrokerConfig, c.defaults}
+	if kind == kmsg.ConfigResourceTypeTopic {
+		t := c.topic(name)
+		if t == nil {
+			return nil, kerr.UnknownTopicOrPartition
+		}
+		return []configLayer{
+			{kmsg.ConfigSourceDynamicTopicConfig, t.configs}, defaults, {kmsg.ConfigSourceDefaultConfig, topicDefaults},
+		}, nil
+	}
+	if name == "" {
+		return []configLayer{defaults}, nil
+	}
+	id, _ := strconv.Atoi(name)
+	if !to.sharded && int32(id) != to.broker {
+		return nil, kerr.InvalidRequest
+	}
+	if !c.isBroker(int32(id)) || !c.broker(int32(id)).serving {
+		return nil, kerr.BrokerNotAvailable
+	}
+	return []configLayer{
+		{kmsg.ConfigSourceDynamicBrokerConfig, c.broker(int32(id)).configs},
+		defaults, {kmsg.ConfigSourceStaticBrokerConfig, brokerDefaults},
+	}, nil
+}
+
+func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeConfigsResponse()
+	for _, r := range req.Resources {
+		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
+		out := kmsg.DescribeConfigsResponseResource{
+			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code(err),
+		}
+		keys := r.ConfigNames
+		if len(keys) == 0 {
+			for _, layer := range layers {
+				keys = slices.AppendSeq(keys, maps.Keys(layer.values))
+			}
+			slices.Sort(keys)
+			keys = slices.Compact(keys)
+		}
+		for _, key := range keys {
+			if _, ok := topicDefaults[key]; !ok && r.ResourceType == kmsg.ConfigResourceTypeTopic {
+				continue
+			}
+			for _, layer := range layers {
+				if value, ok := layer.values[key]; ok {
+					out.Configs = append(out.Configs,
+						kmsg.DescribeConfigsResponseResourceConfig{Name: key, Value: new(value), Source: layer.source})
+					break
+				}
+			}
+		}
+		resp.Resources = append(resp.Resources, out)
+	}
+	return resp
+}
+
+func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
+	for _, r := range req.Resources {
+		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
+		if err == nil {
+			err = alterResource(maps.Clone(layers[0].values), r)
+		}
+		if err == nil && !req.ValidateOnly {
+			err = alterResource(layers[0].values, r)
+		}
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code(err),
+		})
+	}
+	c.applyConfigs()
+	return resp
+}
+
+// alterResource is ConfigurationControlManager.incrementalAlterConfigResource. On error, values is partly changed.
+func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsRequestResource) *kerr.Error {
+	seen := map[string]bool{}
+	for _, op := range r.Configs {
+		if seen[op.Name] || op.Value == nil && op.Op != kmsg.IncrementalAlterConfigOpDelete {
+			return kerr.InvalidRequest
+		}
+		seen[op.Name] = true
+		switch op.Op {
+		case kmsg.IncrementalAlterConfigOpDelete:
+			delete(values, op.Name)
+			continue
+		case kmsg.IncrementalAlterConfigOpSet:
+			values[op.Name] = *op.Value
+		default:
+			if !slices.Contains([]string{leaderReplicas, followerReplicas, cleanupKey}, op.Name) {
+				return kerr.InvalidConfig
+			}
+			items := splitList(values[op.Name])
+			for _, item := range splitList(*op.Value) {
+				if i := slices.Index(items, item); i < 0 && op.Op == kmsg.IncrementalAlterConfigOpAppend {
+					items = append(items, item)
+				} else if i >= 0 && op.Op == kmsg.IncrementalAlterConfigOpSubtract {
+					items = slices.Delete(items, i, i+1)
+				}
+			}
+			values[op.Name] = strings.Join(items, ",")
+		}
+		if !validConfig(r, op.Name, values[op.Name]) {
+			return kerr.InvalidConfig
+		}
+	}
+	return nil
+}
+
+// The grammars of ObserverConfig and ThrottledReplicaListValidator.
+var (
+	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\w.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
+		`racks=[^\[\]]*|count=\d{1,4}|promotion=(none|under-min-isr|under-replicated))$`)
+	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)
+)
+
+// maxConfigValue is the length of the longest string in a metadata record.
+const maxConfigValue = 1<<15 - 1
+
+func validConfig(r kmsg.IncrementalAlterConfigsRequestResource, key, value string) bool {
+	switch _, known := topicDefaults[key]; {
+	case len(value) > maxConfigValue:
+		return false
+	case key == leaderReplicas || key == followerReplicas:
+		return throttledReplicas.MatchString(value)
+	case r.ResourceType == kmsg.ConfigResourceTypeTopic:
+		return known
+	case strings.HasPrefix(key, "observer."):
+		return r.ResourceName == "" && observerSetting.MatchString(key+"="+value)
+	}
+	return true
+}

@@ -1,0 +1,192 @@
+package fakekafka
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Special replica ids and timestamps of ListOffsets and Fetch.
+const (
+	debuggingReplica   = -2
+	futureLocalReplica = -3
+
+	latestTimestamp        = -1
+	earliestTimestamp      = -2
+	maxTimestamp           = -3
+	earliestLocalTimestamp = -4
+)
+
+// localLog is Partition.getLocalLog.
+func (c *Cluster) localLog(to route, p *partition, currentEpoch int32, leaderOnly bool) (*log, *kerr.Error) {
+	if p == nil {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	if to.sharded {
+		if to.broker = p.Leader; !c.online(p, p.Leader) {
+			return nil, kerr.LeaderNotAvailable
+		}
+	}
+	switch {
+	case !slices.Contains(p.Replicas, to.broker):
+		return nil, kerr.NotLeaderForPartition
+	case c.dirFailed(p, to.broker):
+		return nil, kerr.KafkaStorageError
+	case currentEpoch != none && currentEpoch < p.LeaderEpoch:
+		return nil, kerr.FencedLeaderEpoch
+	case currentEpoch > p.LeaderEpoch:
+		return nil, kerr.UnknownLeaderEpoch
+	case leaderOnly && to.broker != p.Leader:
+		return nil, kerr.NotLeaderForPartition
+	}
+	return p.logs[to.broker], nil
+}
+
+func (c *Cluster) listOffsets(to route, req *kmsg.ListOffsetsRequest) kmsg.Response {
+	resp := kmsg.NewPtrListOffsetsResponse()
+	for _, t := range req.Topics {
+		results := make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
+		for i, q := range t.Partitions {
+			p, out := c.partition(t.Topic, q.Partition), &results[i]
+			l, err := c.localLog(to, p, q.CurrentLeaderEpoch, req.ReplicaID != debuggingReplica)
+			out.Partition, out.ErrorCode = q.Partition, code(err)
+			out.Offset, out.Timestamp, out.LeaderEpoch = none, none, none
+			switch {
+			case err != nil:
+			case q.Timestamp == latestTimestamp && req.ReplicaID == none:
+				out.Offset, out.LeaderEpoch = l.highWatermark, p.LeaderEpoch
+			case q.Timestamp == latestTimestamp:
+				out.Offset, out.LeaderEpoch = l.end, p.LeaderEpoch
+			case q.Timestamp == earliestTimestamp || q.Timestamp == earliestLocalTimestamp:
+				if out.Offset = l.start; len(l.epochs) > 0 && l.epochs[0].start <= l.start {
+					out.LeaderEpoch = l.epochs[0].epoch
+				}
+			default:
+				if b := l.searchTimestamp(q.Timestamp); b != nil {
+					out.Offset, out.Timestamp, out.LeaderEpoch = b.base, b.timestamp, b.epoch
+				}
+			}
+		}
+		resp.Topics = append(resp.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	return resp
+}
+
+// searchTimestamp returns the first batch that reaches a timestamp, or nil.
+func (l *log) searchTimestamp(timestamp int64) *batch {
+	if timestamp == maxTimestamp && len(l.batches) > 0 {
+		return slices.MaxFunc(l.batches, func(a, b *batch) int { return cmp.Compare(a.timestamp, b.timestamp) })
+	}
+	if i := slices.IndexFunc(l.batches, func(b *batch) bool { return b.timestamp >= timestamp }); i >= 0 {
+		return l.batches[i]
+	}
+	return nil
+}
+
+func (c *Cluster) offsetForLeaderEpoch(to route, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	for _, t := range req.Topics {
+		results := make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
+		for i, q := range t.Partitions {
+			l, err := c.localLog(to, c.partition(t.Topic, q.Partition), q.CurrentLeaderEpoch, true)
+			out := &results[i]
+			out.Partition, out.ErrorCode, out.LeaderEpoch, out.EndOffset = q.Partition, code(err), none, none
+			if err == nil {
+				out.LeaderEpoch, out.EndOffset = l.epochEnd(q.LeaderEpoch)
+			}
+		}
+		resp.Topics = append(resp.Topics, kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	return resp
+}
+
+// fetch never waits, and has neither sessions nor read_committed isolation.
+func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
+	resp := kmsg.NewPtrFetchResponse()
+	toLogEnd := req.ReplicaID == futureLocalReplica || req.ReplicaState.ID == futureLocalReplica
+	sent := 0
+	for _, t := range req.Topics {
+		name := c.topicName(t.Topic, t.TopicID)
+		results := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
+		for i, q := range t.Partitions {
+			out := &results[i]
+			out.Default()
+			l, err := c.localLog(route{broker: broker}, c.partition(name, q.Partition), q.CurrentLeaderEpoch, false)
+			if err == nil {
+				err = l.validateFetch(q, out)
+			}
+			if out.Partition, out.ErrorCode, out.HighWatermark = q.Partition, code(err), none; err != nil {
+				continue
+			}
+			out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.highWatermark, l.highWatermark, l.start
+			if out.DivergingEpoch.Epoch == none {
+				limit := min(int(q.PartitionMaxBytes), int(req.MaxBytes)-sent)
+				out.RecordBatches = l.read(q.FetchOffset, limit, toLogEnd, sent == 0)
+				sent += len(out.RecordBatches)
+			}
+		}
+		resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: results})
+	}
+	return resp
+}
+
+// validateFetch has the checks of Partition.readRecords, and sets the diverging epoch.
+func (l *log) validateFetch(q kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) *kerr.Error {
+	switch epoch, end := l.epochEnd(q.LastFetchedEpoch); {
+	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:
+		return kerr.OffsetOutOfRange
+	case q.LastFetchedEpoch != none && (epoch < q.LastFetchedEpoch || end < q.FetchOffset):
+		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = epoch, end
+	case q.FetchOffset > l.end:
+		return kerr.OffsetOutOfRange
+	}
+	return nil
+}
+
+// read returns up to limit bytes, which can end within a batch. A first batch above the limit is returned whole if
+// atLeastOne is set, and omitted otherwise (KIP-74).
+func (l *log) read(offset int64, limit int, toLogEnd, atLeastOne bool) (data []byte) {
+	for i, b := range l.from(offset) {
+		if i == 0 && atLeastOne {
+			limit = max(limit, len(b.raw))
+		}
+		if len(data) >= limit || i == 0 && len(b.raw) > limit || !toLogEnd && b.end > l.highWatermark {
+			break
+		}
+		data = append(data, b.raw[:min(len(b.raw), limit-len(data))]...)
+	}
+	return data
+}
+
+// diskBytes is the capacity of a log directory.
+const diskBytes = 1 << 40
+
+func (c *Cluster) describeLogDirs(broker int32, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	requested := map[string][]int32{}
+	for _, t := range req.Topics {
+		requested[t.Topic] = t.Partitions
+	}
+	for i := range c.spec.LogDirs {
+		dir := kmsg.DescribeLogDirsResponseDir{Dir: fmt.Sprint("/data/", i), TotalBytes: diskBytes, UsableBytes: diskBytes}
+		if slices.Contains(c.broker(broker).failedDirs, i) {
+			dir.ErrorCode, dir.TotalBytes, dir.UsableBytes = kerr.KafkaStorageError.Code, none, none
+		}
+		resp.Dirs = append(resp.Dirs, dir)
+	}
+	for p := range c.partitions() {
+		l, dir, name := p.logs[broker], &resp.Dirs[c.dirOf(p)], p.topic.name
+		if l == nil || dir.ErrorCode != 0 || req.Topics != nil && !slices.Contains(requested[name], p.index) {
+			continue
+		}
+		if len(dir.Topics) == 0 || dir.Topics[len(dir.Topics)-1].Topic != name {
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: name})
+		}
+		t := &dir.Topics[len(dir.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: p.index, Size: l.size()})
+	}
+	return resp
+}

@@ -1,0 +1,255 @@
+// Package fakekafka is a protocol-level model of a patched KRaft cluster. It follows docs/patch.md and the upstream classes
+// that its comments name, and shares no logic with the commands that are tested against it.
+//
+//	c := sim.New(sim.Spec{Racks: []string{"a", "b", "c", "d"}})
+//	c.SetDefault("observer.broker.ids", "4")
+//	c.CreateTopic("orders", 3, 1, 2, 3, 4)
+//	c.Write("orders", 100)
+//	c.Kill(1, 2, 3)
+//	c.LoseTail(40, 1, 2, 3)
+//	c.Start(1, 2, 3) // the truncation guard stops broker 4
+//	client := kafka.NewClient(c)
+//
+// The model is deterministic and has no background activity: when a method or request returns, sessions have expired,
+// metadata has propagated and followers have caught up, unless they are paused or throttled. Only throttles and
+// timestamps read the clock, so it works with testing/synctest. Methods panic on an unknown node, topic or partition.
+package fakekafka
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"observer-patch/test/framework/segment"
+)
+
+// none is the leader of an offline partition, and the undefined epoch or offset.
+const none = -1
+
+// Spec describes the nodes of a cluster.
+type Spec struct {
+	// Racks has one entry per broker, starting with broker 1. An empty entry means no rack.
+	Racks []string
+	// Controllers are the voters; the id of a broker makes it a combined node. The default is 101, 102 and 103.
+	Controllers []int32
+	// Release is the major and minor version, from "3.6" to the default, "4.1".
+	Release string
+	// ELR enables eligible leader replicas (KIP-966).
+	ELR bool
+	// LogDirs is the number of log directories per broker, by default 1. Partition n is in directory n % LogDirs.
+	LogDirs int
+	// ObserverFile is the content of observer.ids on every node.
+	ObserverFile []int32
+}
+
+// Cluster is a simulated cluster. It implements kafka.Transport and is safe for concurrent use.
+type Cluster struct {
+	mu       sync.Mutex
+	spec     Spec
+	versions *kversion.Versions
+	nodes    map[int32]*node
+	brokers  []*node  // by id
+	topics   []*topic // by name
+	topicIDs map[[16]byte]*topic
+	defaults map[string]string
+
+	hook        Hook
+	requests    int
+	written     int
+	producers   int64
+	throttledAt time.Time // when a replica last had to wait for its quota; zero if none does
+}
+
+// node is a broker, a controller or both.
+type node struct {
+	id      int32
+	rack    string
+	port    int32
+	configs map[string]string
+
+	running    bool
+	serving    bool // the running process has registered, which needs a quorum
+	fenced     bool
+	crashed    bool // the last shutdown was unclean
+	paused     bool
+	stoppedAt  time.Time
+	failedDirs []int
+	quotas     map[string]time.Time // by rate key and value: the time up to which the quota is spent
+}
+
+type topic struct {
+	name       string
+	id         [16]byte
+	configs    map[string]string
+	partitions []*partition
+	settings
+}
+
+// Partition is the metadata of a partition. Leader and LastKnownLeader are -1 if there is none.
+type Partition struct {
+	Replicas, Adding, Removing []int32
+	ISR, ELR                   []int32
+	Leader, LeaderEpoch        int32
+	LastKnownLeader            int32
+}
+
+// partition adds the logs. The slices of its metadata are replaced, never modified.
+type partition struct {
+	Partition
+	topic *topic
+	index int32
+	logs  []*log // by broker id; nil where the broker has none
+}
+
+// New returns a running cluster without topics. The static min.insync.replicas is 2.
+func New(spec Spec) *Cluster {
+	spec.Release, spec.LogDirs = cmp.Or(spec.Release, "4.1"), cmp.Or(spec.LogDirs, 1)
+	if spec.Controllers == nil {
+		spec.Controllers = []int32{101, 102, 103}
+	}
+	c := &Cluster{
+		spec: spec, versions: releases()[spec.Release],
+		nodes: map[int32]*node{}, topicIDs: map[[16]byte]*topic{}, defaults: map[string]string{},
+	}
+	for _, id := range spec.Controllers {
+		c.nodes[id] = &node{id: id, running: true}
+	}
+	for i, rack := range spec.Racks {
+		b := &node{
+			id: int32(i + 1), rack: rack, port: int32(9092 + i), running: true, serving: true,
+			configs: map[string]string{}, quotas: map[string]time.Time{},
+		}
+		c.nodes[b.id], c.brokers = b, append(c.brokers, b)
+	}
+	return c
+}
+
+// CreateTopic creates a topic whose partitions all have the given replicas.
+func (c *Cluster) CreateTopic(name string, partitions int, replicas ...int32) {
+	c.CreateAssigned(name, slices.Repeat([][]int32{replicas}, partitions)...)
+}
+
+// CreateAssigned creates a topic with one partition per assignment. Each needs an unfenced replica.
+func (c *Cluster) CreateAssigned(name string, assignments ...[]int32) {
+	defer c.lock()()
+	t := &topic{name: name, configs: map[string]string{}}
+	binary.BigEndian.PutUint64(t.id[:], uint64(len(c.topics)+1))
+	at, _ := c.searchTopic(name)
+	c.topics, c.topicIDs[t.id] = slices.Insert(c.topics, at, t), t
+	c.resolveSettings(t)
+	for i, replicas := range assignments {
+		isr := t.excludeListed(filter(replicas, func(id int32) bool { return !c.broker(id).fenced }))
+		p := &partition{
+			Partition: Partition{Replicas: slices.Clone(replicas), ISR: isr, Leader: isr[0], LastKnownLeader: none},
+			topic:     t, index: int32(i), logs: make([]*log, len(c.brokers)+1),
+		}
+		t.partitions = append(t.partitions, p)
+		c.replicate(p)
+	}
+}
+
+// Produce writes one batch with acks=all. The error is a [kerr.Error].
+func (c *Cluster) Produce(topic string, partition int32, records ...segment.Record) error {
+	defer c.lock()()
+	return c.write(c.partition(topic, partition), records...)
+}
+
+// Write produces n single-record batches with unique keys and values to each partition of a topic, and returns the
+// records that were acknowledged.
+func (c *Cluster) Write(topic string, n int) (acknowledged []segment.Record) {
+	defer c.lock()()
+	for _, p := range c.topic(topic).partitions {
+		for range n {
+			c.written++
+			r := segment.Record{Key: fmt.Sprint("key-", c.written), Value: fmt.Sprint("value-", c.written)}
+			if c.write(p, r) == nil {
+				acknowledged = append(acknowledged, r)
+			}
+		}
+	}
+	return acknowledged
+}
+
+// Partition returns the controller's state of a partition. The slices must not be modified.
+func (c *Cluster) Partition(topic string, partition int32) Partition {
+	defer c.lock()()
+	return c.partition(topic, partition).Partition
+}
+
+// Records returns what a broker has on disk for a partition, whether or not it is running.
+func (c *Cluster) Records(topic string, partition, broker int32) []segment.Record {
+	defer c.lock()()
+	l := c.partition(topic, partition).logs[broker]
+	if l == nil {
+		return nil
+	}
+	records := make([]segment.Record, 0, len(l.batches))
+	for _, b := range l.batches {
+		records = append(records, b.records...)
+	}
+	return records
+}
+
+// lock acquires the mutex, lets throttled replicas use the time that has passed, and returns the unlock function.
+func (c *Cluster) lock() (unlock func()) {
+	c.mu.Lock()
+	if !c.throttledAt.IsZero() && time.Now().After(c.throttledAt) {
+		c.replicateAll()
+	}
+	return c.mu.Unlock
+}
+
+func (c *Cluster) broker(id int32) *node { return c.brokers[id-1] }
+
+func (c *Cluster) isBroker(id int32) bool { return id >= 1 && int(id) <= len(c.brokers) }
+
+func (c *Cluster) searchTopic(name string) (int, bool) {
+	return slices.BinarySearchFunc(c.topics, name, func(t *topic, name string) int { return cmp.Compare(t.name, name) })
+}
+
+// topic returns nil for an unknown topic.
+func (c *Cluster) topic(name string) *topic {
+	if i, ok := c.searchTopic(name); ok {
+		return c.topics[i]
+	}
+	return nil
+}
+
+// partition returns nil for an unknown partition.
+func (c *Cluster) partition(topic string, index int32) *partition {
+	if t := c.topic(topic); t != nil && index >= 0 && int(index) < len(t.partitions) {
+		return t.partitions[index]
+	}
+	return nil
+}
+
+func (c *Cluster) partitions() iter.Seq[*partition] {
+	return func(yield func(*partition) bool) {
+		for _, t := range c.topics {
+			for _, p := range t.partitions {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func filter(ids []int32, keep func(int32) bool) (kept []int32) {
+	for _, id := range ids {
+		if keep(id) {
+			kept = append(kept, id)
+		}
+	}
+	return kept
+}
+
+func without(ids []int32, removed ...int32) []int32 {
+	return filter(ids, func(id int32) bool { return !slices.Contains(removed, id) })
+}

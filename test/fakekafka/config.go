@@ -1,0 +1,129 @@
+package fakekafka
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	minISRKey  = "min.insync.replicas"
+	uncleanKey = "unclean.leader.election.enable"
+	cleanupKey = "cleanup.policy"
+)
+
+// topicDefaults has every topic configuration that the model accepts.
+var topicDefaults = map[string]string{
+	minISRKey: "2", uncleanKey: "false", cleanupKey: "delete", leaderReplicas: "", followerReplicas: "",
+	"retention.bytes": "-1",
+	"retention.ms":    "604800000", "delete.retention.ms": "86400000", "max.message.bytes": "1048588",
+	"message.timestamp.type": "CreateTime", "remote.storage.enable": "false",
+}
+
+var brokerDefaults = map[string]string{
+	minISRKey: "2", uncleanKey: "false", "replica.lag.time.max.ms": "30000", "default.replication.factor": "3",
+	"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3",
+}
+
+// SetDefault sets a cluster default, such as observer.broker.ids.
+func (c *Cluster) SetDefault(key, value string) {
+	defer c.lock()()
+	c.defaults[key] = value
+	c.applyConfigs()
+}
+
+// SetBrokerConfig sets a dynamic configuration of one broker.
+func (c *Cluster) SetBrokerConfig(broker int32, key, value string) {
+	defer c.lock()()
+	c.broker(broker).configs[key] = value
+	c.applyConfigs()
+}
+
+// SetTopicConfig sets a topic configuration.
+func (c *Cluster) SetTopicConfig(topic, key, value string) {
+	defer c.lock()()
+	c.topic(topic).configs[key] = value
+	c.applyConfigs()
+}
+
+// Defaults returns a copy of the cluster defaults.
+func (c *Cluster) Defaults() map[string]string {
+	defer c.lock()()
+	return maps.Clone(c.defaults)
+}
+
+// BrokerConfigs returns a copy of the dynamic configuration of one broker.
+func (c *Cluster) BrokerConfigs(broker int32) map[string]string {
+	defer c.lock()()
+	return maps.Clone(c.broker(broker).configs)
+}
+
+// TopicConfigs returns a copy of the overrides of a topic.
+func (c *Cluster) TopicConfigs(topic string) map[string]string {
+	defer c.lock()()
+	return maps.Clone(c.topic(topic).configs)
+}
+
+// settings is the effective configuration of a topic.
+type settings struct {
+	listed           []int32
+	configured       bool // there is an observer list, possibly empty
+	promotion        string
+	minISR           int
+	unclean, compact bool
+}
+
+func (c *Cluster) applyConfigs() {
+	for _, t := range c.topics {
+		before := t.minISR
+		if c.resolveSettings(t); t.minISR != before {
+			for _, p := range t.partitions {
+				p.ELR, p.LastKnownLeader = nil, none // ClearElrRecord
+			}
+		}
+	}
+	c.replicateAll()
+}
+
+// resolveSettings follows the constructor of ObserverReplicas.
+func (c *Cluster) resolveSettings(t *topic) {
+	value := func(key string) string { return cmp.Or(t.configs[key], c.defaults[key], topicDefaults[key]) }
+	t.minISR, _ = strconv.Atoi(value(minISRKey))
+	t.unclean, t.compact = value(uncleanKey) == "true", strings.Contains(value(cleanupKey), "compact")
+
+	override := "observer.topic." + t.name + "."
+	t.promotion = cmp.Or(c.defaults[override+"promotion"], c.defaults["observer.promotion"])
+	t.listed, t.configured = c.spec.ObserverFile, c.spec.ObserverFile != nil
+	for _, scope := range []string{"observer.", override} {
+		ids, hasIDs := c.defaults[scope+"broker.ids"]
+		racks, hasRacks := c.defaults[scope+"racks"]
+		if !hasIDs && !hasRacks {
+			continue
+		}
+		t.listed, t.configured = nil, true
+		for _, b := range c.brokers {
+			if slices.Contains(splitList(ids), strconv.Itoa(int(b.id))) || slices.Contains(splitList(racks), b.rack) {
+				t.listed = append(t.listed, b.id)
+			}
+		}
+	}
+}
+
+// excludeListed is ObserverReplicas.exclude: the replicas that are not listed, or all if there are none.
+func (s *settings) excludeListed(replicas []int32) []int32 {
+	if others := without(replicas, s.listed...); len(others) > 0 {
+		return others
+	}
+	return replicas
+}
+
+func splitList(value string) (items []string) {
+	for item := range strings.SplitSeq(value, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}

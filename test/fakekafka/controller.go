@@ -1,0 +1,236 @@
+package fakekafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func (c *Cluster) hasQuorum() bool {
+	running := 0
+	for _, id := range c.spec.Controllers {
+		if c.nodes[id].running {
+			running++
+		}
+	}
+	return 2*running > len(c.spec.Controllers)
+}
+
+// reconcile expires sessions and registers started brokers. Without a quorum the metadata is frozen.
+func (c *Cluster) reconcile() {
+	if c.hasQuorum() {
+		for _, b := range c.brokers {
+			if !b.serving && !b.fenced {
+				c.fence(b)
+			}
+		}
+		for _, b := range c.brokers {
+			if b.running && !b.serving {
+				c.register(b)
+			}
+		}
+	}
+	c.replicateAll()
+}
+
+func (c *Cluster) fence(b *node) {
+	b.fenced = true
+	for p := range c.partitions() {
+		c.removeFromISR(p, b.id)
+	}
+}
+
+func (c *Cluster) removeFromISR(p *partition, broker int32) {
+	if slices.Contains(p.ISR, broker) {
+		c.alterISR(p, without(p.ISR, broker))
+	}
+}
+
+// register is ReplicationControlManager.handleBrokerShutdown, followed by handleBrokerUnfenced.
+func (c *Cluster) register(b *node) {
+	b.serving, b.fenced = true, false
+	for p := range c.partitions() {
+		if l := p.logs[b.id]; l != nil {
+			l.stoppedIn, l.caughtUp = none, false
+			l.truncate(l.end) // LogLoader drops the epochs without records
+		}
+		if b.crashed {
+			p.ELR = without(p.ELR, b.id)
+		}
+		if p.Leader == none {
+			c.alterISR(p, p.ISR)
+		}
+	}
+}
+
+// election is PartitionChangeBuilder.Election.
+type election int
+
+const (
+	onlineElection election = iota
+	preferredElection
+	uncleanElection
+)
+
+func (t *topic) defaultElection() election {
+	if t.unclean {
+		return uncleanElection
+	}
+	return onlineElection
+}
+
+func (c *Cluster) alterISR(p *partition, isr []int32) {
+	next := p.Partition
+	next.ISR = isr
+	c.commit(p, next, p.topic.defaultElection())
+}
+
+// commit is PartitionChangeBuilder.build.
+func (c *Cluster) commit(p *partition, next Partition, kind election) {
+	minISR := min(p.topic.minISR, len(p.topic.partitions[0].Replicas)) // getTopicEffectiveMinIsr
+	c.completeReassignment(p.topic, &next, minISR)
+	next.ELR = nil
+	if c.spec.ELR && len(next.ISR) < minISR {
+		next.ELR = filter(without(slices.Concat(p.ELR, p.ISR), next.ISR...), func(id int32) bool {
+			return slices.Contains(next.Replicas, id) || !p.topic.configured // rule 19
+		})
+	}
+	leader, unclean := c.chooseLeader(p, next, kind)
+	switch next.Leader = leader; {
+	case unclean:
+		next.ISR, next.ELR = []int32{leader}, nil
+	case slices.Contains(next.ELR, leader):
+		next.ISR, next.ELR = []int32{leader}, without(next.ELR, leader)
+	case len(next.ISR) == 0 && !c.spec.ELR:
+		next.ISR = p.ISR
+	}
+	if leader != none {
+		next.LastKnownLeader = none
+	} else if len(next.ISR) == 0 && len(p.ISR) > 0 {
+		next.LastKnownLeader = p.Leader
+	}
+	if leader != p.Leader || len(without(p.Replicas, next.Replicas...)) > 0 {
+		next.LeaderEpoch++
+	}
+	p.Partition = next
+}
+
+// completeReassignment is PartitionReassignmentReplicas.maybeCompleteReassignment, with rule 4.
+func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
+	if !next.reassigning() {
+		return
+	}
+	replicas, isr := without(next.Replicas, next.Removing...), without(next.ISR, next.Removing...)
+	awaited := replicas
+	if c.spec.Release < "3.8" {
+		awaited = next.Adding
+	} else if full := without(replicas, t.listed...); len(full) >= minISR {
+		awaited = append(full, without(next.Adding, next.Removing...)...)
+	}
+	if len(isr) > 0 && len(without(awaited, isr...)) == 0 {
+		next.Replicas, next.ISR, next.Adding, next.Removing = replicas, isr, nil, nil
+	}
+}
+
+func (p *Partition) reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// chooseLeader is PartitionChangeBuilder.electLeader, with rules 7 to 9.
+func (c *Cluster) chooseLeader(p *partition, next Partition, kind election) (leader int32, unclean bool) {
+	acceptable := func(id int32) bool { return c.acceptable(p, id) }
+	members := next.ISR
+	if len(members) == 0 {
+		members = next.ELR
+	}
+	valid := p.topic.excludeListed(filter(next.Replicas, func(id int32) bool {
+		return slices.Contains(members, id) && acceptable(id)
+	}))
+	full := p.topic.excludeListed(next.Replicas)
+	switch {
+	case kind == preferredElection && slices.Contains(valid, full[0]):
+		return full[0], false
+	case slices.Contains(valid, p.Leader):
+		return p.Leader, false
+	case len(valid) > 0:
+		return valid[0], false
+	case len(members) == 0 && slices.Contains(next.Replicas, p.LastKnownLeader) && acceptable(p.LastKnownLeader):
+		return p.LastKnownLeader, true
+	case kind == uncleanElection && slices.ContainsFunc(full, acceptable):
+		return filter(full, acceptable)[0], true
+	}
+	return none, false
+}
+
+// acceptable is LeaderAcceptor: the controller considers the replica online.
+func (c *Cluster) acceptable(p *partition, broker int32) bool {
+	return !c.broker(broker).fenced && !c.dirFailed(p, broker)
+}
+
+// elect is ReplicationControlManager.electLeader.
+func (c *Cluster) elect(p *partition, kind election) *kerr.Error {
+	if p == nil {
+		return kerr.UnknownTopicOrPartition
+	}
+	before := p.Leader
+	if kind == uncleanElection && before != none || before == p.topic.excludeListed(p.Replicas)[0] {
+		return kerr.ElectionNotNeeded
+	}
+	c.commit(p, p.Partition, kind)
+	defer c.replicate(p)
+	switch {
+	case p.Leader != before:
+		return nil
+	case kind == preferredElection:
+		return kerr.PreferredLeaderNotAvailable
+	}
+	return kerr.EligibleLeadersNotAvailable
+}
+
+// Reassign submits a reassignment as kafka-reassign-partitions does; without replicas, it cancels one. The error is a
+// [kerr.Error].
+func (c *Cluster) Reassign(topic string, partition int32, replicas ...int32) error {
+	defer c.lock()()
+	return kerr.ErrorForCode(code(c.reassign(c.partition(topic, partition), replicas)))
+}
+
+// reassign is ReplicationControlManager.changePartitionReassignment. Like upstream, it keeps the adding or removing
+// replicas of an ongoing reassignment if the new one has none.
+func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
+	switch distinct := slices.Compact(slices.Sorted(slices.Values(target))); {
+	case p == nil:
+		return kerr.UnknownTopicOrPartition
+	case target == nil:
+		return c.cancelReassignment(p)
+	case len(target) == 0 || len(filter(distinct, c.isBroker)) != len(target):
+		return kerr.InvalidReplicaAssignment
+	}
+	next := p.Partition
+	removing := slices.Sorted(slices.Values(without(p.Replicas, target...)))
+	if next.Replicas = slices.Concat(target, removing); len(removing) > 0 {
+		next.Removing = removing
+	}
+	if adding := without(target, p.Replicas...); len(adding) > 0 {
+		next.Adding = slices.Sorted(slices.Values(adding))
+	}
+	c.commit(p, next, onlineElection)
+	c.replicate(p)
+	return nil
+}
+
+// cancelReassignment is ReplicationControlManager.cancelPartitionReassignment.
+func (c *Cluster) cancelReassignment(p *partition) *kerr.Error {
+	if !p.reassigning() {
+		return kerr.NoReassignmentInProgress
+	}
+	next := p.Partition
+	next.Replicas, next.ISR = without(p.Replicas, p.Adding...), without(p.ISR, p.Adding...)
+	next.Adding, next.Removing = nil, nil
+	if len(next.ISR) == 0 {
+		if !p.topic.unclean {
+			return kerr.InvalidReplicaAssignment
+		}
+		next.ISR = p.topic.excludeListed(next.Replicas)[:1]
+	}
+	c.commit(p, next, p.topic.defaultElection())
+	c.replicate(p)
+	return nil
+}

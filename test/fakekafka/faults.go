@@ -1,0 +1,133 @@
+package fakekafka
+
+import (
+	"slices"
+	"time"
+)
+
+// Stop shuts nodes down cleanly, one after another.
+func (c *Cluster) Stop(ids ...int32) {
+	defer c.lock()()
+	for _, id := range ids {
+		if n := c.nodes[id]; n.serving && c.hasQuorum() {
+			c.fence(n) // a controlled shutdown precedes that of the node's own controller
+		}
+		c.nodes[id].halt(false)
+		c.reconcile()
+	}
+}
+
+// Kill crashes nodes simultaneously. Their sessions expire in the given order, and their logs stay intact.
+func (c *Cluster) Kill(ids ...int32) {
+	defer c.lock()()
+	for _, id := range ids {
+		c.nodes[id].halt(true)
+	}
+	for _, id := range ids {
+		if c.isBroker(id) && c.hasQuorum() {
+			c.fence(c.broker(id))
+		}
+	}
+	c.reconcile()
+}
+
+func (n *node) halt(crashed bool) {
+	if n.running {
+		n.running, n.serving, n.crashed, n.stoppedAt = false, false, crashed, time.Now()
+	}
+}
+
+// Start starts stopped nodes in the given order, with working fetchers and log directories. A broker serves requests
+// only once there is a quorum to register with.
+func (c *Cluster) Start(ids ...int32) {
+	defer c.lock()()
+	for _, id := range ids {
+		if n := c.nodes[id]; !n.running {
+			n.running, n.paused, n.failedDirs = true, false, nil
+			c.reconcile()
+		}
+	}
+}
+
+// Pause stops the fetchers of brokers until [Cluster.Resume] or a restart. The brokers keep serving requests.
+func (c *Cluster) Pause(brokers ...int32) { c.setPaused(brokers, true) }
+
+// Resume undoes [Cluster.Pause].
+func (c *Cluster) Resume(brokers ...int32) { c.setPaused(brokers, false) }
+
+func (c *Cluster) setPaused(brokers []int32, paused bool) {
+	defer c.lock()()
+	for _, id := range brokers {
+		c.broker(id).paused = paused
+	}
+	c.replicateAll()
+}
+
+// LoseTail removes the last n offsets from every log of stopped brokers, as a power loss does.
+func (c *Cluster) LoseTail(n int64, brokers ...int32) {
+	defer c.lock()()
+	for p := range c.partitions() {
+		for _, id := range brokers {
+			if l := p.logs[id]; l != nil {
+				l.truncate(max(l.start, l.end-n))
+			}
+		}
+	}
+}
+
+// Truncate cuts one log of a stopped broker back to an offset, if the broker has that log.
+func (c *Cluster) Truncate(topic string, partition, broker int32, offset int64) {
+	defer c.lock()()
+	if l := c.partition(topic, partition).logs[broker]; l != nil {
+		l.truncate(max(l.start, offset))
+	}
+}
+
+// ReplaceDisk deletes all logs of stopped brokers.
+func (c *Cluster) ReplaceDisk(brokers ...int32) {
+	defer c.lock()()
+	for _, id := range brokers {
+		c.broker(id).crashed = true // the clean shutdown marker is gone as well
+		for p := range c.partitions() {
+			p.logs[id] = nil
+		}
+	}
+}
+
+// FailLogDir takes a log directory, counted from 0, offline until the broker restarts (KIP-858).
+func (c *Cluster) FailLogDir(broker int32, dir int) {
+	defer c.lock()()
+	b := c.broker(broker)
+	b.failedDirs = append(b.failedDirs, dir)
+	for p := range c.partitions() {
+		if c.dirFailed(p, broker) && c.hasQuorum() {
+			c.removeFromISR(p, broker)
+		}
+	}
+	c.replicateAll()
+}
+
+func (c *Cluster) dirOf(p *partition) int { return int(p.index) % c.spec.LogDirs }
+
+func (c *Cluster) dirFailed(p *partition, broker int32) bool {
+	return slices.Contains(c.broker(broker).failedDirs, c.dirOf(p))
+}
+
+// Expire deletes all committed records of a topic on its online replicas, as retention does.
+func (c *Cluster) Expire(topic string) {
+	c.eachOnlineLog(topic, func(l *log) { l.advanceStart(l.highWatermark) })
+}
+
+// Compact runs the log cleaner on the online replicas of a topic. It removes only whole batches.
+func (c *Cluster) Compact(topic string) { c.eachOnlineLog(topic, (*log).compact) }
+
+func (c *Cluster) eachOnlineLog(topic string, change func(*log)) {
+	defer c.lock()()
+	for _, p := range c.topic(topic).partitions {
+		for _, id := range p.Replicas {
+			if c.online(p, id) {
+				change(p.logs[id])
+			}
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package fakekafka
+
+import (
+	"slices"
+	"sort"
+
+	"observer-patch/test/framework/segment"
+)
+
+// batch is immutable, and shared between replicas.
+type batch struct {
+	base, end int64 // end is exclusive
+	epoch     int32
+	timestamp int64
+	producer  int64
+	sequence  int32
+	records   []segment.Record
+	raw       []byte
+}
+
+type epochEntry struct {
+	epoch int32
+	start int64
+}
+
+// log is one replica: UnifiedLog, its LeaderEpochFileCache, and the state of its fetcher.
+type log struct {
+	batches                   []*batch
+	epochs                    []epochEntry
+	start, end, highWatermark int64
+
+	stoppedIn int32 // the leader epoch in which the truncation guard stopped the fetcher, or none
+	caughtUp  bool  // the last fetch reached the leader's log end
+}
+
+func (l *log) append(b *batch) {
+	l.assignEpoch(b.epoch, b.base)
+	l.batches, l.end = append(l.batches, b), b.end
+}
+
+// from returns the batches that end after offset.
+func (l *log) from(offset int64) []*batch {
+	return l.batches[sort.Search(len(l.batches), func(i int) bool { return l.batches[i].end > offset }):]
+}
+
+func (l *log) latestEpoch() int32 {
+	if len(l.epochs) == 0 {
+		return none
+	}
+	return l.epochs[len(l.epochs)-1].epoch
+}
+
+// assignEpoch is LeaderEpochFileCache.assign. An epoch without records is replaced by the next one.
+func (l *log) assignEpoch(epoch int32, start int64) {
+	if l.latestEpoch() != epoch {
+		l.epochs = slices.DeleteFunc(l.epochs, func(e epochEntry) bool { return e.epoch >= epoch || e.start >= start })
+		l.epochs = append(l.epochs, epochEntry{epoch, start})
+	}
+}
+
+// epochEnd is LeaderEpochFileCache.endOffsetFor: the largest epoch up to the requested one, and where it ends.
+func (l *log) epochEnd(requested int32) (epoch int32, end int64) {
+	higher := slices.IndexFunc(l.epochs, func(e epochEntry) bool { return e.epoch > requested })
+	switch {
+	case requested != none && requested == l.latestEpoch():
+		return requested, l.end
+	case requested == none || higher < 0:
+		return none, none
+	case higher == 0:
+		return requested, l.epochs[0].start
+	}
+	return l.epochs[higher-1].epoch, l.epochs[higher].start
+}
+
+// truncate removes the batches that end after offset.
+func (l *log) truncate(offset int64) {
+	if tail := l.from(offset); len(tail) > 0 {
+		offset = min(offset, tail[0].base)
+		l.batches = l.batches[:len(l.batches)-len(tail)]
+	}
+	l.start, l.end, l.highWatermark = min(l.start, offset), min(l.end, offset), min(l.highWatermark, offset)
+	l.epochs = slices.DeleteFunc(l.epochs, func(e epochEntry) bool { return e.start >= l.end })
+}
+
+// advanceStart deletes the records below offset.
+func (l *log) advanceStart(offset int64) {
+	if offset <= l.start {
+		return
+	}
+	l.start, l.batches = offset, l.from(offset)
+	for len(l.epochs) > 1 && l.epochs[1].start <= offset {
+		l.epochs = l.epochs[1:]
+	}
+	if len(l.epochs) > 0 {
+		l.epochs[0].start = max(l.epochs[0].start, offset)
+	}
+}
+
+// compact removes the batches whose keys all recur in later committed batches.
+func (l *log) compact() {
+	latest := map[string]int64{}
+	for _, b := range l.batches[:len(l.batches)-len(l.from(l.highWatermark))] {
+		for _, r := range b.records {
+			latest[r.Key] = b.base
+		}
+	}
+	l.batches = slices.DeleteFunc(l.batches, func(b *batch) bool {
+		return len(b.records) > 0 &&
+			!slices.ContainsFunc(b.records, func(r segment.Record) bool { return latest[r.Key] <= b.base })
+	})
+}
+
+func (l *log) size() (bytes int64) {
+	for _, b := range l.batches {
+		bytes += int64(len(b.raw))
+	}
+	return bytes
+}

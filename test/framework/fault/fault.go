@@ -1,0 +1,221 @@
+// Package fault implements process, disk, network and configuration faults for lab clusters.
+package fault
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/segment"
+)
+
+// Fault is a failure that can be injected and healed.
+type Fault struct {
+	// Name is recorded in the history, e.g. "kill -9".
+	Name string
+	// Nodes lists the target node IDs.
+	Nodes []int32
+	// inject and heal are called concurrently, once per target.
+	inject, heal func(context.Context, *localkafka.Cluster, *localkafka.Node) error
+}
+
+// Inject applies the fault. It fails if a target is stopped or paused.
+func (f Fault) Inject(ctx context.Context, c *localkafka.Cluster) error {
+	for _, id := range f.Nodes {
+		if n := c.Node(id); n == nil || !n.Responsive() {
+			return fmt.Errorf("%s: node %d is not running", f.Name, id)
+		}
+	}
+	return f.each(ctx, c, f.inject)
+}
+
+// Heal reverts the fault and waits for restarted nodes to become ready.
+func (f Fault) Heal(ctx context.Context, c *localkafka.Cluster) error { return f.each(ctx, c, f.heal) }
+
+func (f Fault) each(
+	ctx context.Context, c *localkafka.Cluster, do func(context.Context, *localkafka.Cluster, *localkafka.Node) error,
+) error {
+	var g errgroup.Group
+	for _, id := range f.Nodes {
+		g.Go(func() error { return do(ctx, c, c.Node(id)) })
+	}
+	return g.Wait()
+}
+
+func kill(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Kill() }
+
+func restart(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
+	return c.Restart(ctx, n.ID)
+}
+
+// Kill sends SIGKILL. Healing restarts the nodes with their data intact.
+func Kill(nodes ...int32) Fault {
+	return Fault{Name: "kill -9", Nodes: nodes, inject: kill, heal: restart}
+}
+
+// Stop performs a controlled shutdown. It falls back to SIGKILL after 30 seconds, because the last broker cannot
+// hand off leadership.
+func Stop(nodes ...int32) Fault {
+	return Fault{Name: "stop", Nodes: nodes, heal: restart,
+		inject: func(ctx context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+			ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+			defer cancel()
+			if err := n.Stop(ctx); err != nil {
+				return n.Kill()
+			}
+			return nil
+		}}
+}
+
+// Pause sends SIGSTOP, which resembles a long GC pause.
+func Pause(nodes ...int32) Fault {
+	return Fault{Name: "pause", Nodes: nodes,
+		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Pause() },
+		heal:   func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Resume() }}
+}
+
+// PowerLoss kills brokers and discards their unflushed data.
+func PowerLoss(nodes ...int32) Fault {
+	return Fault{Name: "power loss", Nodes: nodes, heal: restart,
+		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+			return errors.Join(n.Kill(), truncateLogs(n.DataDir()))
+		}}
+}
+
+// truncateLogs truncates every partition in data to its recovery point, or to 0 if it has none.
+func truncateLogs(data string) error {
+	text, err := os.ReadFile(filepath.Join(data, "recovery-point-offset-checkpoint"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // missing: no log was flushed yet
+		return fmt.Errorf("recovery points: %w", err)
+	}
+	points := map[string]int64{}
+	for line := range strings.Lines(string(text)) {
+		var topic string
+		var partition, offset int64
+		if n, _ := fmt.Sscan(line, &topic, &partition, &offset); n == 3 {
+			points[fmt.Sprintf("%s-%d", topic, partition)] = offset
+		}
+	}
+	dirs, err := filepath.Glob(filepath.Join(data, "*-*", "partition.metadata"))
+	if err != nil {
+		return fmt.Errorf("partitions: %w", err)
+	}
+	for _, file := range dirs {
+		dir := filepath.Dir(file)
+		if strings.HasPrefix(filepath.Base(dir), "__cluster_metadata") {
+			continue // flushed with every write
+		}
+		if err := segment.Truncate(dir, points[filepath.Base(dir)]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReplaceDisk kills brokers and wipes their log directories.
+func ReplaceDisk(nodes ...int32) Fault {
+	return Fault{Name: "disk replaced", Nodes: nodes, heal: restart,
+		inject: func(_ context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
+			return errors.Join(n.Kill(), c.ReplaceDisk(n.ID))
+		}}
+}
+
+// FailLogDir replaces a broker's log directory with a regular file, so that its next checkpoint fails with an I/O error
+// (KIP-112, KIP-858). Healing restarts the broker with the directory restored.
+func FailLogDir(node int32, dir string) Fault {
+	moved := dir + ".failed"
+	return Fault{Name: "log directory failure", Nodes: []int32{node},
+		inject: func(context.Context, *localkafka.Cluster, *localkafka.Node) error {
+			return errors.Join(os.Rename(dir, moved), os.WriteFile(dir, nil, 0o644))
+		},
+		heal: func(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
+			if err := errors.Join(n.Kill(), os.Remove(dir), os.Rename(moved, dir)); err != nil {
+				return err
+			}
+			return restart(ctx, c, n)
+		}}
+}
+
+// Partition drops all packets to and from node, which must be localkafka.Spec.Linked.
+func Partition(node int32) Fault {
+	return Fault{Name: "cut link", Nodes: []int32{node},
+		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+			return c.SetPartitioned(true)
+		},
+		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+			return c.SetPartitioned(false)
+		}}
+}
+
+// LimitBandwidth limits the bandwidth toward the linked node, in bits per second.
+func LimitBandwidth(node int32, bits int) Fault {
+	return Fault{Name: "slow link", Nodes: []int32{node},
+		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(bits) },
+		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(0) }}
+}
+
+// AddLatency delays packets to and from the linked node by oneWay.
+func AddLatency(node int32, oneWay time.Duration) Fault {
+	return Fault{Name: "distance", Nodes: []int32{node},
+		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(oneWay) },
+		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(0) }}
+}
+
+// CorruptFile corrupts the nodes' observer ids files. kind is one of [Corruptions]. Healing writes good to the files.
+func CorruptFile(kind string, good string, nodes ...int32) Fault {
+	return Fault{Name: "text file: " + kind, Nodes: nodes,
+		inject: func(ctx context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+			return corruptors[kind](ctx, n.IDsPath(), []byte(good))
+		},
+		heal: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+			return rewrite(n.IDsPath(), []byte(good))
+		}}
+}
+
+// Corruptions lists the kinds that [CorruptFile] accepts.
+var Corruptions = []string{"too large", "garbage", "deleted", "a directory", "rewritten in place"}
+
+var corruptors = map[string]func(ctx context.Context, path string, good []byte) error{
+	"too large": func(_ context.Context, path string, _ []byte) error {
+		return os.WriteFile(path, bytes.Repeat([]byte("1\n"), 1<<20), 0o644)
+	},
+	"garbage": func(_ context.Context, path string, _ []byte) error {
+		return os.WriteFile(path, []byte("\x00\xff{not an id}\n"), 0o644)
+	},
+	"deleted": func(_ context.Context, path string, _ []byte) error { return os.Remove(path) },
+	"a directory": func(_ context.Context, path string, _ []byte) error {
+		return errors.Join(os.Remove(path), os.Mkdir(path, 0o755))
+	},
+	// Exposes readers to empty and partial content.
+	"rewritten in place": func(ctx context.Context, path string, good []byte) error {
+		tick := time.NewTicker(5 * time.Millisecond)
+		defer tick.Stop()
+		for range 1000 {
+			if err := os.WriteFile(path, good, 0o644); err != nil {
+				return err
+			}
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-tick.C:
+			}
+		}
+		return nil
+	},
+}
+
+// rewrite replaces the file or directory at path with text.
+func rewrite(path string, text []byte) error {
+	if err := os.RemoveAll(path); err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o644)
+}

@@ -1,0 +1,73 @@
+// Package tier assigns a test to one of the three tiers. A test that calls nothing here is in 'make quick', so it
+// must be fast and need neither Java nor a network.
+package tier
+
+import (
+	"errors"
+	"os"
+	"testing"
+)
+
+// Attribute is the key under which 'go test -json' reports why a test did not run. Its values follow.
+const Attribute = "skipped"
+
+// Reasons not to run a test.
+const (
+	// NotQuick: the test is left to 'make test'.
+	NotQuick = "not-quick"
+	// OnlyInAll: the test is left to 'make test-all'.
+	OnlyInAll = "only-in-all"
+	// Unsupported: the test belongs to this tier, but the machine lacks something.
+	Unsupported = "unsupported"
+)
+
+// Full leaves the test out of 'make quick': it needs Java, Maven or a real cluster, or takes seconds.
+func Full(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		skip(t, NotQuick, "runs in 'make test'")
+	}
+}
+
+// Long leaves the test to 'make test-all'.
+func Long(t testing.TB) {
+	t.Helper()
+	if !All() {
+		skip(t, OnlyInAll, "runs in 'make test-all', or with TIER=all")
+	}
+}
+
+// All reports whether the long suites are selected, by TIER=all in the environment. A test that samples its inputs
+// can take more of them then.
+func All() bool {
+	return os.Getenv("TIER") == "all" && !testing.Short()
+}
+
+// Requires skips the test if missing, which names what the machine lacks, is not nil. With CI=true the test fails
+// instead, because there a skip would go unnoticed.
+func Requires(t testing.TB, missing error) {
+	t.Helper()
+	if missing == nil {
+		return
+	}
+	if os.Getenv("CI") == "true" {
+		t.Fatalf("CI must run this test: %v", missing)
+	}
+	skip(t, Unsupported, missing.Error())
+}
+
+// Root is [Requires] for a test that must run as root.
+func Root(t testing.TB) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		Requires(t, errNotRoot)
+	}
+}
+
+var errNotRoot = errors.New("needs root")
+
+func skip(t testing.TB, reason, message string) {
+	t.Helper()
+	t.Attr(Attribute, reason)
+	t.Skip(message)
+}

@@ -1,0 +1,153 @@
+package traffic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/test/framework/history"
+)
+
+// A transaction writes perTransaction records to each partition. One in abortEvery is aborted.
+const (
+	perTransaction = 20
+	abortEvery     = 3
+)
+
+// Transactions is a running transactional producer.
+type Transactions struct {
+	opt    Options
+	rec    *history.Recorder
+	client *kgo.Client
+	stop   context.CancelFunc
+	done   chan struct{}
+	err    error
+}
+
+// StartTransactions starts a producer that commits two transactions and aborts the third, until
+// Stop. Every record's outcome is that of its transaction.
+func StartTransactions(ctx context.Context, addrs []string, opt Options, rec *history.Recorder) (*Transactions, error) {
+	t, err := newTransactions(addrs, opt, rec)
+	if err != nil {
+		return nil, err
+	}
+	ctx, t.stop = context.WithCancel(ctx)
+	go t.run(ctx)
+	return t, nil
+}
+
+// LeaveOpen writes a transaction without ending it, simulating a crashed client.
+func LeaveOpen(ctx context.Context, addrs []string, opt Options, rec *history.Recorder) error {
+	t, err := newTransactions(addrs, opt, rec)
+	if err != nil {
+		return err
+	}
+	defer t.client.Close()
+	ops, err := t.write(ctx, 0)
+	for _, op := range ops {
+		op.Outcome = history.Aborted // by the next producer with the same id
+		rec.Record(history.Event{Op: &op})
+	}
+	return err
+}
+
+func newTransactions(addrs []string, opt Options, rec *history.Recorder) (*Transactions, error) {
+	client, err := kgo.NewClient(append(producerOpts(addrs, opt), kgo.TransactionalID(opt.ID),
+		kgo.TransactionTimeout(opt.Timeout))...)
+	if err != nil {
+		return nil, fmt.Errorf("transactional producer %s: %w", opt.Name, err)
+	}
+	return &Transactions{opt: opt, rec: rec, client: client, done: make(chan struct{})}, nil
+}
+
+// Stop finishes the current transaction and returns the error that stopped the producer early, if any.
+func (t *Transactions) Stop() error {
+	t.stop()
+	<-t.done
+	t.client.Close()
+	return t.err
+}
+
+func (t *Transactions) run(ctx context.Context) {
+	defer close(t.done)
+	for n := 0; ctx.Err() == nil; n++ {
+		// Stopping the producer must not leave a transaction open.
+		if t.err = t.runTransaction(context.WithoutCancel(ctx), n); t.err != nil {
+			return
+		}
+	}
+}
+
+// runTransaction writes transaction n and commits or aborts it.
+func (t *Transactions) runTransaction(ctx context.Context, n int) error {
+	ops, failed := t.write(ctx, n)
+	how := kgo.TryCommit
+	if failed != nil || n%abortEvery == abortEvery-1 {
+		how = kgo.TryAbort
+	}
+	err := t.client.EndTransaction(ctx, how)
+	end := t.rec.Now()
+	for _, op := range ops {
+		op.End, op.Outcome = end, transactionOutcome(op.Outcome, how, err)
+		if err != nil && op.Err == "" {
+			op.Err = err.Error()
+		}
+		t.rec.Record(history.Event{Op: &op})
+	}
+	return err
+}
+
+// write begins a transaction and produces its records.
+func (t *Transactions) write(ctx context.Context, n int) (ops []history.Op, failed error) {
+	if err := t.client.BeginTransaction(); err != nil {
+		return nil, fmt.Errorf("begin transaction: %w", err)
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for i := range perTransaction {
+		for k := range t.opt.Partitions {
+			seq := int64(n*perTransaction + i)
+			began := t.rec.Now()
+			wg.Add(1)
+			t.client.Produce(ctx, &kgo.Record{Topic: t.opt.Topic, Partition: k, Value: encode(t.opt.Name, seq, t.opt.Size)},
+				func(r *kgo.Record, err error) {
+					defer wg.Done()
+					mu.Lock()
+					defer mu.Unlock()
+					op := history.Op{
+						Producer:  t.opt.Name,
+						Topic:     t.opt.Topic,
+						Partition: k,
+						Seq:       seq,
+						Start:     began,
+						End:       t.rec.Now(),
+						Offset:    r.Offset,
+						Outcome:   outcome(err),
+					}
+					if err != nil {
+						op.Err, op.Offset = err.Error(), -1
+						failed = errors.Join(failed, err)
+					}
+					ops = append(ops, op)
+				})
+		}
+	}
+	wg.Wait()
+	return ops, failed
+}
+
+// transactionOutcome combines a record's produce outcome with the result of EndTransaction.
+func transactionOutcome(outcome string, how kgo.TransactionEndTry, err error) string {
+	switch {
+	case outcome == history.Failed:
+		return history.Failed
+	case err != nil:
+		return history.Unknown
+	case how == kgo.TryAbort:
+		return history.Aborted // whether or not the record itself arrived
+	}
+	return outcome
+}

@@ -1,0 +1,76 @@
+//go:build bench
+
+package patchtest_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
+)
+
+// jmh pins JMH and the dependency that Kafka's class path lacks.
+var jmh = []release.LockedArtifact{
+	pinned("org.openjdk.jmh", "jmh-core", "1.37",
+		"dc0eaf2bbf0036a70b60798c785d6e03a9daf06b68b8edb0f1ba9eb3421baeb3", 552986),
+	pinned("org.openjdk.jmh", "jmh-generator-annprocess", "1.37",
+		"6a5604b5b804e0daca1145df1077609321687734a8b49387e49f10557c186c77", 30881),
+	pinned("org.apache.commons", "commons-math3", "3.6.1",
+		"1e56d7b058d28b65abd256b8458e3885b674c1d588fa43cd7d1cbb9c7ef2b308", 2213560),
+}
+
+func pinned(group, artifact, version, sha256 string, size int64) release.LockedArtifact {
+	return release.LockedArtifact{
+		Coordinates: release.Coordinates{Group: group, Artifact: artifact, Version: version, Extension: "jar"},
+		Digest:      release.Digest{SHA256: sha256, Size: size},
+	}
+}
+
+// Prints a Markdown table. Fails if a check is too slow, or slows down with the number of overrides.
+func TestObserverCheckSpeed(t *testing.T) {
+	const maxNanos, maxGrowth = 50.0, 2.0 // the factor allows for noise between JVMs
+	h := newCoreHarness(t.Context(), t, brokerRelease)
+	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
+		h.classPath = append(h.classPath, a.Path)
+	}
+	classes, report := t.TempDir(), filepath.Join(h.dir, "jmh.json")
+	h.classPath = append(h.classPath, classes)
+	run := func(tool string, args ...string) {
+		args = append([]string{"-cp", h.path()}, args...)
+		out, err := exec.CommandContext(t.Context(), h.jdk.Tool(tool), args...).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
+	run("javac", "-processor", "org.openjdk.jmh.generators.BenchmarkProcessor", "-d", classes,
+		"testdata/java/bench/ObserverCheck.java")
+	run("java", "org.openjdk.jmh.Main", "-foe", "true", "-rf", "json", "-rff", report)
+
+	var results []struct {
+		Benchmark     string
+		Params        struct{ Overrides string }
+		PrimaryMetric struct{ Score, ScoreError float64 }
+	}
+	text, err := os.ReadFile(report)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &results))
+	require.Len(t, results, 6)
+	fmt.Printf("| Partition method (JMH) | topics with an override | time; the bound is %.0f ns |\n", maxNanos)
+	fmt.Println("| --- | --- | --- |")
+	baseline := map[string]float64{}
+	for _, r := range results {
+		name, nanos := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck."), r.PrimaryMetric.Score
+		fmt.Printf("| %s | %s | %.1f ± %.1f ns |\n", name, r.Params.Overrides, nanos, r.PrimaryMetric.ScoreError)
+		if r.Params.Overrides == "0" {
+			baseline[name] = nanos
+		}
+		assert.LessOrEqual(t, nanos, min(maxNanos, maxGrowth*baseline[name]), "%s, %s overrides", name, r.Params.Overrides)
+	}
+}

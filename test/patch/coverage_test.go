@@ -1,0 +1,86 @@
+package patchtest_test
+
+import (
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/test/framework/maventest"
+)
+
+// A builder without the topic's observers could elect one. This fails when a release adds a call site.
+func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
+	for version := range maventest.Lock(t).Releases {
+		t.Run(version, func(t *testing.T) {
+			plan, sources := planOf(t.Context(), t, version)
+			sites := 0
+			require.NoError(t, fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
+				if ext := path.Ext(name); err != nil || ext != ".java" && ext != ".scala" {
+					return err
+				}
+				text, err := fs.ReadFile(sources, name)
+				for _, f := range plan.Tree.Files {
+					if f.Path == name {
+						text = f.After
+					}
+				}
+				for _, rest := range strings.Split(string(text), "new PartitionChangeBuilder(")[1:] {
+					sites++
+					setup, _, _ := strings.Cut(rest, "build()")
+					assert.Contains(t, setup, ".setObservers(", name)
+				}
+				return err
+			}))
+			require.Positive(t, sites)
+		})
+	}
+}
+
+// upstreamTests maps each patched file to a pattern for the simple names of upstream's test classes in its module,
+// without the suffix "Test". 'make upstream-tests' runs them.
+var upstreamTests = map[string]string{
+	"ConfigurationControlManager.java":   `ConfigurationControlManager`,
+	"MetadataLoader.java":                `MetadataLoader`,
+	"PartitionChangeBuilder.java":        `PartitionChangeBuilder`,
+	"PartitionReassignmentReplicas.java": `PartitionReassignmentReplicas`,
+	"ReplicationControlManager.java": `(Replication|Cluster)ControlManager|PartitionReassignment\w+|` +
+		`StripedReplicaPlacer|(Partition|Topic)Assignment`,
+
+	"AdminZkClient.scala":         `AdminZkClient|AdminRackAware`,
+	"DynamicBrokerConfig.scala":   `DynamicBrokerConfig`,
+	"KafkaConfig.scala":           `Kafka|KafkaConfig`, // kafka.KafkaTest became kafka.KafkaConfigTest
+	"KafkaController.scala":       `KafkaController|ControllerIntegration|ReplicaStateMachine`,
+	"Partition.scala":             `Partition(Lock|With\w+)?|Replica|AssignmentState|IsrExpiration|AlterPartition\w*`,
+	"PartitionStateMachine.scala": `PartitionStateMachine|PartitionLeaderElectionAlgorithms`,
+	"ReplicaFetcherThread.scala":  `ReplicaFetch\w*`,
+	"ReplicaManager.scala":        `ReplicaManager\w*|ReplicaAlterLogDirsThread`,
+	"ZkAdminManager.scala":        `ZkAdminManager|CreateTopicsRequest`,
+}
+
+func TestEveryPatchedFileHasUpstreamTests(t *testing.T) {
+	catalog, err := anchor.ReadCatalog(observerpatch.Data())
+	require.NoError(t, err)
+	patchedFiles := func(versions []string) []string {
+		var names []string
+		for _, version := range versions {
+			for _, f := range catalog.For(targetOf(t, version)) {
+				if f.New == nil {
+					names = append(names, path.Base(f.Path))
+				}
+			}
+		}
+		slices.Sort(names)
+		return slices.Compact(names)
+	}
+	mapped := slices.Sorted(maps.Keys(upstreamTests))
+	assert.Equal(t, mapped, patchedFiles(slices.Collect(maps.Keys(maventest.Lock(t).Releases))), "update upstreamTests")
+	assert.Equal(t, mapped, patchedFiles(withTestJars), "each file must be patched in a release with test jars")
+}

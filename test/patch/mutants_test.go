@@ -1,0 +1,173 @@
+package patchtest_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/test/framework/maventest"
+)
+
+// mutant is a defect in one hook. By default, the hook is omitted.
+type mutant struct {
+	hook string
+	// test is the Java test that must fail, as Class#method.
+	test string
+	// from is replaced with to, in a hook without which the patch does not compile.
+	from, to string
+}
+
+// mutants lists the mutants of each release. 'make mutation' runs them.
+var mutants = map[string][]mutant{
+	zooKeeperRelease: {
+		{hook: "zk-config", test: "ZooKeeperTest#clusterDefaultsSelectTheObservers"},
+		{hook: "zk-config-check", test: "ZooKeeperTest#invalidConfigsAreRejected"},
+		{hook: "zk-handover", test: "ZooKeeperTest#anObserverHandsOverLeadership"},
+		{hook: "zk-initial-isr", test: "ZooKeeperTest#theInitialIsrExcludesObservers"},
+		{
+			hook: "zk-leader", test: "ZooKeeperTest#cleanElectionsRankObserversLast",
+			from: `replicas.sortBy(ObserverReplicas.of("").contains)`, to: "replicas",
+		},
+		{hook: "zk-leader-preferred", test: "ZooKeeperTest#theFirstFullReplicaIsPreferred"},
+		{hook: "zk-leader-unclean", test: "ZooKeeperTest#uncleanElectionsSkipObservers"},
+		{hook: "zk-notify", test: "ZooKeeperTest#observersLearnOfNewPartitions"},
+		{hook: "zk-placement", test: "ZooKeeperTest#placementAvoidsObserverBrokers"},
+		{hook: "zk-reassignment", test: "ZooKeeperTest#reassignmentsWaitOnlyForAddedObservers"},
+		{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"},
+	},
+	brokerRelease: {
+		{hook: "read-replica", test: "PartitionTest#consumersMayFetchFromACaughtUpObserver"},
+		{hook: "throttle", test: "PartitionTest#onlyALaggingObserverIsThrottled"},
+		{
+			hook: "gauges", test: "PartitionTest#gaugesReportTheObservers",
+			from: "partition.isCaughtUpObserver(id)", to: "partition.isObserver(id)",
+		},
+		{hook: "truncation-guard", test: "PartitionTest#anObserverSavesAndKeepsCommittedRecords"},
+		{
+			hook: "salvage", test: "PartitionTest#aFormerObserverSavesCommittedRecordsAndTruncates",
+			from: "replaceWithCopy(file, segment)", to: "()",
+		},
+		{
+			hook: "lag", test: "PartitionTest#lagIsMeasuredInRecordsAndTime",
+			from: "epochStartMs = currentTimeMs", to: "epochStartMs = 0L",
+		},
+		{
+			hook: "isr", test: "PartitionTest#aReplicaThatIsAddedIsNoObserverYet",
+			from: "original.map(_.toInt)", to: "target.map(_.toInt)",
+		},
+		{hook: "isr-eviction", test: "PartitionTest#observersLeaveTheIsrWhenTheOthersAreEnough"},
+		{hook: "isr-prompt-eviction", test: "PartitionTest#aSurplusObserverLeavesAtItsNextFetch"},
+		{hook: "config-type", test: "NodeTest#observerConfigsHaveAType"},
+		{hook: "config-static", test: "NodeTest#staticObserverConfigsCauseAWarning"},
+		{hook: "config-check", test: "ControllerTest#invalidConfigsAreRejected"},
+		{hook: "config", test: "NodeTest#theObserversAreKnownBeforeThePartitions"},
+		{
+			hook: "controller-config", test: "OverrideTest#fencing",
+			from: "this.observers = observers", to: "this.observers = ObserverReplicas.NONE",
+		},
+		{hook: "leader-preferred", test: "ControllerTest#theFirstFullReplicaIsPreferred"},
+		{hook: "leader", test: "ElectionTest#everyElectionFollowsTheRules"},
+		{hook: "leader-unclean", test: "ElectionTest#everyElectionFollowsTheRules"},
+		{hook: "initial-isr", test: "ControllerTest#newPartitionsStartWithoutObserversInTheirIsr"},
+		{hook: "elr-assignment", test: "ReassignmentTest#whoLeavesTheAssignmentIsNoLongerEligible"},
+		{hook: "reassignment-cancel", test: "OverrideTest#uncleanCancellation"},
+		{hook: "placement", test: "PlacementTest#observersComeLast"},
+		{hook: "isr-admission", test: "PartitionTest#anObserverStaysOutOfTheIsr"},
+		{hook: "isr-handover", test: "PartitionTest#anObserverThatLeadsAsksForAnotherLeader"},
+		{hook: "hw-wait", test: "PartitionTest#theHighWatermarkDoesNotWaitForAnObserver"},
+		{hook: "under-replicated", test: "PartitionTest#aCaughtUpObserverIsNotMissing"},
+		{hook: "delete-records", test: "PartitionTest#deletingRecordsDoesNotWaitForAnObserver"},
+	},
+	"4.3.1": {{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"}},
+}
+
+// apply returns the files of plan with the defect, in the same order. It leaves plan unchanged.
+func (m mutant) apply(t *testing.T, plan *patch.Plan) []patch.File {
+	t.Helper()
+	matches, changes := map[string][]anchor.Match{}, 0
+	for _, match := range plan.Matches {
+		if match.Hook == m.hook && strings.Contains(match.Body, m.from) {
+			changes++
+			if m.from == "" {
+				continue
+			}
+			match.Body = strings.ReplaceAll(match.Body, m.from, m.to)
+		}
+		matches[match.Path] = append(matches[match.Path], match)
+	}
+	require.Positive(t, changes, "mutant %+v changes nothing in %s", m, plan.Target)
+	files := slices.Clone(plan.Tree.Files)
+	for i, f := range files {
+		if f.Before != nil {
+			var err error
+			files[i].After, files[i].Edits, err = patch.Apply(f.Before, matches[f.Path])
+			require.NoError(t, err)
+		}
+	}
+	return files
+}
+
+// cells returns the first cells of the mutant's row in evidence/mutation.md.
+func (m mutant) cells(version string) string {
+	change := "omitted"
+	if m.from != "" {
+		change = fmt.Sprintf("`%s` → `%s`", m.from, m.to)
+	}
+	return fmt.Sprintf("%s | %s | %s | `%s`", m.hook, version, change, m.test)
+}
+
+func TestStoredRunKilledEveryMutant(t *testing.T) {
+	page, err := os.ReadFile("../../evidence/mutation.md")
+	require.NoError(t, err)
+	var want, rows []string
+	for version, list := range mutants {
+		for _, m := range list {
+			want = append(want, m.cells(version)+" | killed")
+		}
+	}
+	for _, row := range regexp.MustCompile(`(?m)^\| (.*) \| \d{4}-\d\d-\d\d \|$`).FindAllSubmatch(page, -1) {
+		rows = append(rows, string(row[1]))
+	}
+	assert.ElementsMatch(t, want, rows, "run 'make mutation'")
+	assert.Contains(t, string(page), fmt.Sprintf("**%d of %[1]d mutants killed**, 0 not run.", len(want)))
+}
+
+func TestEveryHookHasAMutant(t *testing.T) {
+	catalog, err := anchor.ReadCatalog(observerpatch.Data())
+	require.NoError(t, err)
+	uncovered := map[string]bool{}
+	for version := range maventest.Lock(t).Releases {
+		for _, f := range catalog.For(targetOf(t, version)) {
+			for _, hook := range f.Hooks {
+				if hook.Place.Op != anchor.Import {
+					uncovered[hook.ID] = true
+				}
+			}
+		}
+	}
+	for version, list := range mutants {
+		plan, _ := planOf(t.Context(), t, version)
+		for _, m := range list {
+			m.apply(t, plan)
+			class, method, _ := strings.Cut(m.test, "#")
+			files, _ := filepath.Glob("testdata/java/*/org/apache/kafka/controller/" + class + ".java")
+			require.Len(t, files, 1, m.test)
+			text, err := os.ReadFile(files[0])
+			require.NoError(t, err)
+			assert.Equal(t, 1, strings.Count(string(text), "void "+method+"()"), "no test %s", m.test)
+			delete(uncovered, m.hook)
+		}
+	}
+	assert.Empty(t, slices.Sorted(maps.Keys(uncovered)), "add a mutant for each hook, then run 'make mutation'")
+}

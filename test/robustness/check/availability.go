@@ -1,0 +1,177 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"observer-patch/test/framework/history"
+)
+
+// maxOutageFactor bounds an outage that spans several faults, as a multiple of the limit for one.
+const maxOutageFactor = 3
+
+// WritesResume checks that every write outage ends. After each attempted write, its partition must acknowledge that
+// record or a later one within limit milliseconds. Injecting or healing a fault restarts the clock, up to a total
+// of three times the limit.
+func WritesResume(h history.History, limit float64) Finding {
+	t := violations{rule: fmt.Sprintf("every write outage ends within %.0f s of the last fault or repair", limit/1000)}
+	var steps []float64
+	for _, e := range h {
+		if e.Fault != nil {
+			steps = append(steps, e.At)
+		}
+	}
+	ops := slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome == history.Aborted })
+	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Start, b.Start) })
+	nextAck, longest := map[partition]float64{}, 0.0
+	for _, op := range slices.Backward(ops) {
+		p := partition{op.Topic, op.Partition}
+		end, ok := nextAck[p]
+		if op.Outcome == history.Acked && (!ok || op.End < end) {
+			end, nextAck[p] = op.End, op.End
+		} else if !ok {
+			t.add("%v: nothing sent since %.0f ms was acknowledged", p, op.Start)
+			continue
+		}
+		from, wait := op.Start, 0.0
+		for i, _ := slices.BinarySearch(steps, from); i < len(steps) && steps[i] < end; i++ {
+			from, wait = steps[i], max(wait, steps[i]-from)
+		}
+		if wait = max(wait, end-from); wait > limit || end-op.Start > maxOutageFactor*limit {
+			t.add("%v: no acknowledgment from %.0f to %.0f ms", p, op.Start, end)
+		}
+		longest = max(longest, wait)
+	}
+	return t.finding("at most %.1f s", longest/1000).Exercised(len(ops) > 0)
+}
+
+// propagationDelay is how many milliseconds after a node's recovery its failover may still appear in a view.
+const propagationDelay = 2000
+
+// FalseFailover is the rule that NoFalseFailover checks.
+const FalseFailover = "no false failover: a fault explains every leader change and fencing"
+
+// SessionExpired marks a fencing from a controller's log. The value is its time in the history, and the text has the
+// IDs of the broker and the controller in ExpiryFormat.
+const (
+	SessionExpired = "session-expired"
+	ExpiryFormat   = "broker %d, controller %d"
+)
+
+// NoFalseFailover checks that a broker is fenced, or loses the leadership of a partition of topic, only during a fault
+// of its own. One of observers may also hand leadership back to a regular replica. A failover that is undone between
+// two views is detected only by a [SessionExpired] mark, or if it moved a leader while no replica had a fault.
+// A pause of less than tolerated milliseconds explains nothing, because the broker's session must survive it.
+func NoFalseFailover(h history.History, topic string, observers []int32, tolerated float64) Finding {
+	t := violations{rule: FalseFailover}
+	down := downtimes(h, tolerated)
+	var previous *history.View
+	leaders := map[int32]history.Sample{}
+	compared, fencings, changes := 0, 0, 0
+	for _, e := range h {
+		if e.View == nil {
+			continue
+		}
+		if previous != nil {
+			compared++
+			for _, id := range Without(previous.Brokers, e.View.Brokers) {
+				if fencings++; !down.explains(id, previous.From, e.At) {
+					t.add("broker %d was fenced at %.0f ms", id, e.At)
+				}
+			}
+		}
+		previous = e.View
+		for _, s := range e.Samples(topic) {
+			last, seen := leaders[s.ID]
+			if seen && s.Epoch < last.Epoch {
+				continue
+			}
+			leaders[s.ID] = s
+			if !seen || last.Leader < 0 || last.Leader == s.Leader && s.Epoch < last.Epoch+2 {
+				continue
+			}
+			handback := slices.Contains(observers, last.Leader) && s.Leader >= 0 && !slices.Contains(observers, s.Leader)
+			suspects := []int32{last.Leader}
+			if last.Leader == s.Leader { // away and back, unless ISR shrinks bumped the epoch, as in ZooKeeper mode
+				suspects = s.Replicas
+			}
+			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return down.explains(id, last.From, s.At) })
+			if changes++; !handback && !faulty {
+				t.add("%s-%d: leader %d in epoch %d after %d in epoch %d, at %.0f ms",
+					s.Topic, s.ID, s.Leader, s.Epoch, last.Leader, last.Epoch, s.At)
+			}
+		}
+	}
+	expiries := h.Marks(SessionExpired)
+	for _, e := range expiries {
+		at := float64(e.Mark.Value)
+		var broker, controller int32
+		_, err := fmt.Sscanf(e.Mark.Text, ExpiryFormat, &broker, &controller)
+		// A controller that resumes after losing its leadership expires every session, but cannot commit that.
+		if err != nil || !down.explains(broker, at, at) && !down.explains(controller, at, at) {
+			t.add("a session expired at %.0f ms: %s", at, e.Mark.Text)
+		}
+	}
+	return t.finding("%d leader changes, %d fencings, %d logged session expiries", changes, fencings, len(expiries)).
+		Exercised(compared > 0)
+}
+
+// FalseElection is the rule that NoFalseElection checks.
+const FalseElection = "no false election: the active controller changes only during a fault of its own"
+
+// NoFalseElection checks the leader of the KRaft quorum. It sees only the views, so it misses an election that the
+// same controller wins again.
+func NoFalseElection(h history.History) Finding {
+	t := violations{rule: FalseElection}
+	down := downtimes(h, 0)
+	var previous *history.View
+	compared, changes := 0, 0
+	for _, e := range h {
+		if e.View == nil || e.View.Controller < 0 {
+			continue
+		}
+		if previous != nil {
+			if compared++; e.View.Controller != previous.Controller {
+				if changes++; !down.explains(previous.Controller, previous.From, e.At) {
+					t.add("controller %d replaced %d at %.0f ms", e.View.Controller, previous.Controller, e.At)
+				}
+			}
+		}
+		previous = e.View
+	}
+	return t.finding("%d controller changes", changes).Exercised(compared > 0)
+}
+
+type interval struct{ from, to float64 }
+
+// nodeFaults holds the intervals in which each node had a fault.
+type nodeFaults map[int32][]interval
+
+// explains reports whether a fault of node accounts for a change that happened between from and to.
+func (f nodeFaults) explains(node int32, from, to float64) bool {
+	return slices.ContainsFunc(f[node], func(d interval) bool { return d.from <= to && from <= d.to+propagationDelay })
+}
+
+// downtimes returns, by node, the intervals from the start of a fault's injection to the end of its healing. It
+// omits pauses of less than tolerated milliseconds.
+func downtimes(h history.History, tolerated float64) nodeFaults {
+	out := nodeFaults{}
+	for _, e := range h {
+		if e.Fault == nil {
+			continue
+		}
+		for _, id := range e.Fault.Targets {
+			if e.Fault.Phase == history.Inject {
+				out[id] = append(out[id], interval{e.Fault.Began, math.Inf(1)})
+			} else if n := len(out[id]); n > 0 {
+				out[id][n-1].to = e.At
+				if e.Fault.Name == "pause" && e.At-out[id][n-1].from < tolerated {
+					out[id] = out[id][:n-1]
+				}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,300 @@
+//go:build cluster
+
+package drill_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/segment"
+	"observer-patch/test/robustness/drill"
+)
+
+// realCluster implements drill.Cluster on broker processes.
+type realCluster struct {
+	t       *testing.T
+	cluster *localkafka.Cluster
+	voters  []int32
+	// partitions is the metadata as of the last call of Settle.
+	partitions map[drill.Partition]fakekafka.Partition
+}
+
+// failedSuffix marks a log directory that was moved away from under its broker.
+const failedSuffix = ".failed"
+
+func (r *realCluster) await(what string, condition func(context.Context) error) {
+	require.NoError(r.t, r.cluster.Await(r.t.Context(), 2*time.Minute, what, condition))
+}
+
+// request sends an idempotent request until the broker responds: connections do not survive restarts.
+func (r *realCluster) request(broker int32, req kmsg.Request) (resp kmsg.Response) {
+	r.await(kmsg.NameForKey(req.Key())+" is answered", func(ctx context.Context) (err error) {
+		resp, err = r.cluster.RequestBroker(ctx, broker, req)
+		return err
+	})
+	return resp
+}
+
+func (r *realCluster) anyBroker() int32 { return r.cluster.LiveBrokers()[0] }
+
+func (r *realCluster) CreateAssigned(topic string, assignments ...[]int32) {
+	require.NoError(r.t, r.cluster.CreateTopic(r.t.Context(), topic, assignments))
+	r.Settle()
+}
+
+func (r *realCluster) Reassign(topic string, partition int32, replicas ...int32) error {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic:      topic,
+		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: replicas}},
+	}}
+	resp := r.request(r.anyBroker(), req).(*kmsg.AlterPartitionAssignmentsResponse)
+	r.Settle()
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// resource is a configuration resource, and the brokers that serve it.
+type resource struct {
+	kind    kmsg.ConfigResourceType
+	name    string
+	source  kmsg.ConfigSource
+	brokers []int32
+}
+
+func (r *realCluster) defaults() resource {
+	source := kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	return resource{kmsg.ConfigResourceTypeBroker, "", source, r.cluster.LiveBrokers()}
+}
+
+func (r *realCluster) topic(name string) resource {
+	return resource{kmsg.ConfigResourceTypeTopic, name, kmsg.ConfigSourceDynamicTopicConfig, r.cluster.LiveBrokers()}
+}
+
+func brokerResource(id int32) resource {
+	return resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), kmsg.ConfigSourceDynamicBrokerConfig, []int32{id}}
+}
+
+func (r *realCluster) SetDefault(key, value string) { r.configure(r.defaults(), key, &value) }
+func (r *realCluster) SetTopicConfig(topic, key, value string) {
+	r.configure(r.topic(topic), key, &value)
+}
+
+func (r *realCluster) SetBrokerConfig(id int32, key, value string) {
+	r.configure(brokerResource(id), key, &value)
+}
+
+func (r *realCluster) Defaults() map[string]string { return r.describe(r.anyBroker(), r.defaults()) }
+
+func (r *realCluster) TopicConfigs(topic string) map[string]string {
+	return r.describe(r.anyBroker(), r.topic(topic))
+}
+
+// configure sets a key, or deletes it if value is nil, and waits for the brokers.
+func (r *realCluster) configure(of resource, key string, value *string) {
+	op := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
+	if value == nil {
+		op.Op, value = kmsg.IncrementalAlterConfigOpDelete, new("")
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: of.kind, ResourceName: of.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{op}},
+	}}
+	resp := r.request(of.brokers[0], req).(*kmsg.IncrementalAlterConfigsResponse)
+	require.NoError(r.t, kerr.ErrorForCode(resp.Resources[0].ErrorCode), key)
+	r.await(key+" is applied", func(context.Context) error {
+		for _, id := range of.brokers {
+			if got := r.describe(id, of)[key]; got != *value {
+				return fmt.Errorf("broker %d has %q", id, got)
+			}
+		}
+		return nil
+	})
+}
+
+func (r *realCluster) describe(broker int32, of resource) map[string]string {
+	req := &kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: of.kind, ResourceName: of.name}},
+	}
+	values := map[string]string{}
+	for _, entry := range r.request(broker, req).(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
+		if entry.Value != nil && entry.Source == of.source {
+			values[entry.Name] = *entry.Value
+		}
+	}
+	return values
+}
+
+func (r *realCluster) Expire(topic string)  { r.clean(topic, "retention.ms", "1") }
+func (r *realCluster) Compact(topic string) { r.clean(topic, "min.cleanable.dirty.ratio", "0.01") }
+
+// clean applies a setting until every replica of the topic's first partition has deleted records.
+func (r *realCluster) clean(topic, key, value string) {
+	p := r.Partition(topic, 0)
+	before := len(r.Records(topic, 0, p.Leader))
+	r.configure(r.topic(topic), key, &value)
+	r.await(topic+" is cleaned", func(context.Context) error {
+		for _, id := range p.Replicas {
+			if len(r.Records(topic, 0, id)) == before {
+				return fmt.Errorf("broker %d has all %d records", id, before)
+			}
+		}
+		return nil
+	})
+	r.configure(r.topic(topic), key, nil)
+}
+
+func (r *realCluster) Start(ids ...int32) {
+	for _, id := range ids {
+		r.repairLogDirs(id)
+		require.NoError(r.t, r.cluster.Node(id).Start())
+	}
+}
+
+// Stop kills the nodes if a controlled shutdown would lack the quorum to finish.
+func (r *realCluster) Stop(ids ...int32) {
+	if !r.hasQuorum(ids...) {
+		r.Kill(ids...)
+		return
+	}
+	require.NoError(r.t, fault.Stop(ids...).Inject(r.t.Context(), r.cluster))
+}
+
+func (r *realCluster) Kill(ids ...int32) {
+	require.NoError(r.t, fault.Kill(ids...).Inject(r.t.Context(), r.cluster))
+}
+
+func (r *realCluster) Suspend(broker int32) (resume func()) {
+	require.NoError(r.t, r.cluster.Node(broker).Pause())
+	return func() { require.NoError(r.t, r.cluster.Node(broker).Resume()) }
+}
+
+func (r *realCluster) Truncate(topic string, partition, broker int32, offset int64) {
+	for _, dir := range r.cluster.Node(broker).LogDirs() {
+		require.NoError(r.t, segment.Truncate(filepath.Join(dir, fmt.Sprint(topic, "-", partition)), offset))
+	}
+}
+
+func (r *realCluster) ReplaceDisk(ids ...int32) {
+	for _, id := range ids {
+		r.repairLogDirs(id)
+		require.NoError(r.t, r.cluster.ReplaceDisk(id))
+	}
+}
+
+// FailLogDir replaces the directory with a file, which fails the broker's next checkpoint in it.
+func (r *realCluster) FailLogDir(broker int32, index int) {
+	dir := r.cluster.Node(broker).LogDirs()[index]
+	require.NoError(r.t, errors.Join(os.Rename(dir, dir+failedSuffix), os.WriteFile(dir, nil, 0o644)))
+	r.await("the log directory is offline", func(context.Context) error {
+		for _, d := range r.request(broker, kmsg.NewPtrDescribeLogDirsRequest()).(*kmsg.DescribeLogDirsResponse).Dirs {
+			if d.ErrorCode == kerr.KafkaStorageError.Code {
+				return nil
+			}
+		}
+		return errors.New("all are online")
+	})
+}
+
+func (r *realCluster) repairLogDirs(id int32) {
+	for _, dir := range r.cluster.Node(id).LogDirs() {
+		if _, err := os.Stat(dir + failedSuffix); err == nil {
+			require.NoError(r.t, errors.Join(os.Remove(dir), os.Rename(dir+failedSuffix, dir)))
+		}
+	}
+}
+
+func (r *realCluster) Partition(topic string, partition int32) fakekafka.Partition {
+	return r.partitions[drill.Partition{Topic: topic, Index: partition}]
+}
+
+// Records reads the segments in the partition's directory. Saved records and deleted replicas lie elsewhere.
+func (r *realCluster) Records(topic string, partition, broker int32) (records []segment.Record) {
+	for _, dir := range r.cluster.Node(broker).LogDirs() {
+		for _, dir := range []string{dir, dir + failedSuffix} {
+			files, err := filepath.Glob(filepath.Join(dir, fmt.Sprint(topic, "-", partition), "*.log"))
+			require.NoError(r.t, err)
+			for _, file := range files {
+				data, err := os.ReadFile(file)
+				if errors.Is(err, fs.ErrNotExist) {
+					continue // the broker has just deleted it
+				}
+				require.NoError(r.t, err)
+				decoded, err := segment.Decode(data)
+				require.NoError(r.t, err, file)
+				records = append(records, decoded...)
+			}
+		}
+	}
+	return records
+}
+
+// ProduceAll backdates the records, as if the operator arrived some minutes later.
+func (r *realCluster) ProduceAll(records map[drill.Partition]segment.Record) (acknowledged []drill.Partition) {
+	byLeader := map[int32]map[string][]kmsg.ProduceRequestTopicPartition{}
+	for p, record := range records {
+		leader := r.partitions[p].Leader
+		if !slices.Contains(r.cluster.LiveBrokers(), leader) {
+			continue
+		}
+		if byLeader[leader] == nil {
+			byLeader[leader] = map[string][]kmsg.ProduceRequestTopicPartition{}
+		}
+		byLeader[leader][p.Topic] = append(byLeader[leader][p.Topic], kmsg.ProduceRequestTopicPartition{
+			Partition: p.Index, Records: segment.Encode(time.Now().Add(-5*time.Minute), record),
+		})
+	}
+	timeout := 20 * time.Second
+	if !r.hasQuorum() {
+		timeout = 500 * time.Millisecond // the ISRs cannot shrink, so waiting does not help
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for leader, topics := range byLeader {
+		client, err := kgo.NewClient(kgo.SeedBrokers(r.cluster.Node(leader).Addr()), kgo.ProduceRequestTimeout(timeout),
+			kgo.MaxVersions(kversion.V3_6_0())) // responses have topic names
+		require.NoError(r.t, err)
+		req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(timeout.Milliseconds())}
+		for topic, partitions := range topics {
+			req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: topic, Partitions: partitions})
+		}
+		wg.Go(func() {
+			defer client.Close()
+			resp, err := req.RequestWith(r.t.Context(), client.SeedBrokers()[0])
+			if err != nil {
+				return // not acknowledged
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == 0 {
+						acknowledged = append(acknowledged, drill.Partition{Topic: t.Topic, Index: p.Partition})
+					}
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return acknowledged
+}
+
+func (r *realCluster) Interrupt(point int, cancel func()) (disarm func()) {
+	timer := time.AfterFunc(time.Duration(point+1)*60*time.Millisecond, cancel)
+	return func() { timer.Stop() }
+}

@@ -1,0 +1,176 @@
+// Package drill tests the advice of status and elect. A seed determines a cluster and an incident; an operator then
+// does what the commands print, and checks compare the outcome with the replicas' logs. See docs/internals/drills.md.
+package drill
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+// Runner runs observer-patch against the drill's cluster, and answers every prompt with yes. It returns the combined
+// output and the exit code.
+type Runner func(ctx context.Context, args []string) (output string, exitCode int)
+
+// Run performs the drill of a seed on a cluster that has its [Layout] and no topics. Commands write their exports to
+// the current directory, which must be empty.
+func Run(ctx context.Context, seed uint64, cluster Cluster, run Runner) Result {
+	d := newDrill(seed, cluster, run)
+	d.setUp()
+	err := d.causeIncident()
+	if err == nil {
+		d.findSurvivors()
+		err = d.operate(ctx)
+	}
+	return Result{Err: err, Events: d.events, Transcript: d.transcript.String()}
+}
+
+// recordSets has record values, which are unique, by partition.
+type recordSets map[Partition][]string
+
+type drill struct {
+	seed    uint64
+	layout  fakekafka.Spec
+	random  *rand.Rand
+	cluster Cluster
+	run     Runner
+
+	observers []int32
+	// active are the partitions that producers write to.
+	partitions, active []Partition
+	foreignThrottles   map[string]string
+	// stranded brokers are down, and cannot be started.
+	down, stranded []int32
+	// damaged is set once a replica has lost records from its disk.
+	damaged   bool
+	unsettled bool
+	// traffic is set while producers write between the operator's steps.
+	traffic bool
+	// listing is the output of elect whose advice is being followed.
+	listing string
+	// followed is the previous advice of status, unless the operator followed only a part of it.
+	followed []procedure
+
+	written int
+	ends    map[Partition]int64
+	// survivors are the acknowledged records that the recovery must keep.
+	acknowledged, survivors recordSets
+
+	events     []Event
+	transcript strings.Builder
+}
+
+func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
+	return &drill{
+		seed: seed, layout: Layout(seed), random: rand.New(rand.NewPCG(seed, 1)), cluster: cluster, run: run,
+		foreignThrottles: map[string]string{}, ends: map[Partition]int64{},
+		acknowledged: recordSets{}, survivors: recordSets{},
+	}
+}
+
+func (d *drill) logf(format string, args ...any) {
+	d.transcript.WriteString(time.Now().Format("15:04:05.0 "))
+	fmt.Fprintf(&d.transcript, format+"\n", args...)
+}
+
+func (d *drill) note(kind, name string) { d.events = append(d.events, Event{kind, name}) }
+
+// vary selects, and notes, a variation in one of n cases.
+func (d *drill) vary(n int, kind, name string) bool {
+	selected := d.random.IntN(n) == 0
+	if selected {
+		d.note(kind, name)
+	}
+	return selected
+}
+
+func pick[T any](d *drill, choices ...T) T { return choices[d.random.IntN(len(choices))] }
+
+func (d *drill) shuffled(ids []int32) []int32 {
+	ids = slices.Clone(ids)
+	d.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	return ids
+}
+
+func (d *drill) settle() {
+	if d.unsettled {
+		d.cluster.Settle()
+		d.unsettled = false
+	}
+}
+
+func (d *drill) running(ids []int32) []int32 { return without(ids, d.down) }
+
+func (d *drill) hasQuorum() bool {
+	return 2*len(d.running(d.layout.Controllers)) > len(d.layout.Controllers)
+}
+
+func (d *drill) stop(ids ...int32) { d.takeDown("stop", d.cluster.Stop, ids) }
+func (d *drill) kill(ids ...int32) { d.takeDown("kill -9", d.cluster.Kill, ids) }
+
+func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
+	d.settle()
+	ids = d.running(ids)
+	d.logf("# %s %v", how, ids)
+	apply(ids...)
+	d.down, d.unsettled = append(d.down, ids...), true
+}
+
+func (d *drill) start(ids ...int32) {
+	if ids = without(ids, d.running(ids)); len(ids) > 0 {
+		d.logf("# start %v", ids)
+		d.cluster.Start(ids...)
+		d.down, d.unsettled = without(d.down, ids), true
+	}
+}
+
+func (d *drill) wipe(ids ...int32) {
+	d.logf("# replace the disks of %v", ids)
+	d.cluster.ReplaceDisk(ids...)
+	d.damaged = true
+}
+
+// write produces n records to each partition, and returns the partitions that acknowledged their last one.
+func (d *drill) write(partitions []Partition, n int) (writable []Partition) {
+	for range n {
+		writable = d.produce(partitions, "", "")
+	}
+	d.unsettled = true
+	return writable
+}
+
+// produce writes one record to each partition. Without a key, each gets a unique one.
+func (d *drill) produce(partitions []Partition, key, padding string) (writable []Partition) {
+	d.settle()
+	records := make(map[Partition]segment.Record, len(partitions))
+	for _, p := range partitions {
+		d.written++
+		id := strconv.Itoa(d.written)
+		records[p] = segment.Record{Key: cmp.Or(key, id), Value: id + padding}
+	}
+	writable = d.cluster.ProduceAll(records)
+	for _, p := range writable {
+		d.ends[p]++
+		d.acknowledged[p] = append(d.acknowledged[p], records[p].Value)
+		d.survivors[p] = append(d.survivors[p], records[p].Value)
+	}
+	return writable
+}
+
+func comparePartitions(a, b Partition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+}
+
+func without[T comparable](all, removed []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return slices.Contains(removed, v) })
+}
+
+func overlap(a, b []int32) bool { return len(without(a, b)) < len(a) }

@@ -1,0 +1,91 @@
+package drill_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/robustness/drill"
+)
+
+var (
+	firstSeed  = flag.Uint64("seed", 0, "first seed")
+	count      = flag.Uint64("drills", 500, "number of consecutive seeds")
+	transcript = flag.Bool("transcript", false, "also print the transcripts of successful drills")
+)
+
+func TestModel(t *testing.T) {
+	eachSeed(t, func(seed uint64) (result drill.Result) {
+		synctest.Test(t, func(t *testing.T) {
+			c := fakekafka.New(drill.Layout(seed))
+			result = drill.Run(t.Context(), seed, drill.Model{Cluster: c, Delay: 10 * time.Second}, inProcess(c, ""))
+		})
+		return result
+	})
+}
+
+// eachSeed runs the selected drills in an empty directory each, and prints the summary.
+func eachSeed(t *testing.T, run func(seed uint64) drill.Result) {
+	t.Chdir(t.TempDir())
+	summary, reported, failed := drill.Summary{}, map[uint64]drill.Result{}, 0
+	for seed := *firstSeed; seed < *firstSeed+*count; seed++ {
+		result := run(seed)
+		summary.Add(result)
+		if result.Err != nil {
+			failed++
+			fmt.Printf("seed %d: %v\n", seed, result.Err)
+		}
+		if *transcript || result.Err != nil && failed == 1 {
+			reported[seed] = result // later, because synctest.Test stops a test that has failed
+		}
+		exports, err := os.ReadDir(".")
+		require.NoError(t, err)
+		for _, export := range exports {
+			require.NoError(t, os.RemoveAll(export.Name()))
+		}
+	}
+	for seed, result := range reported {
+		report(t, seed, result)
+	}
+	fmt.Printf("%s%d drills from seed %d, %d failed\n", summary, *count, *firstSeed, failed)
+}
+
+func report(t *testing.T, seed uint64, result drill.Result) {
+	if result.Err != nil || *transcript {
+		t.Logf("seed %d (%s)\n%s", seed, result.Scenario(), result.Transcript)
+	}
+	if result.Err != nil {
+		t.Errorf("seed %d: %v", seed, result.Err)
+	}
+}
+
+const answers = "yes\nyes\nyes\n"
+
+// inProcess runs the commands of this checkout, through a transport or against bootstrap servers.
+func inProcess(transport kafka.Transport, bootstrap string) drill.Runner {
+	return func(ctx context.Context, args []string) (string, int) {
+		var out strings.Builder
+		env := &cli.Env{Transport: transport, In: iotest.OneByteReader(strings.NewReader(answers)), Out: &out, Err: &out}
+		code := cli.Run(ctx, env, withBootstrap(args, bootstrap))
+		return strings.ReplaceAll(out.String(), "Type yes: ", "Type yes: yes\n"), code
+	}
+}
+
+func withBootstrap(args []string, bootstrap string) []string {
+	if bootstrap == "" || slices.Contains(args, "--bootstrap-server") {
+		return args
+	}
+	return append(slices.Clone(args), "--bootstrap-server", bootstrap)
+}

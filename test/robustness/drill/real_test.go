@@ -1,0 +1,150 @@
+//go:build cluster
+
+package drill_test
+
+import (
+	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/robustness/drill"
+	"observer-patch/test/robustness/lab"
+)
+
+var (
+	bundle  = flag.String("bundle", "", "bundle of the release")
+	version = flag.String("release", "4.1.0", "KRaft release, 3.8 or later")
+)
+
+// properties shorten every wait that a drill depends on.
+var properties = map[string]string{
+	"broker.session.timeout.ms":                     "2000",
+	"broker.heartbeat.interval.ms":                  "200",
+	"replica.fetch.backoff.ms":                      "50",
+	"replica.fetch.wait.max.ms":                     "50",
+	"replica.high.watermark.checkpoint.interval.ms": "50",
+	"log.flush.offset.checkpoint.interval.ms":       "500",
+	"log.initial.task.delay.ms":                     "100",
+	"log.retention.check.interval.ms":               "300",
+	"log.segment.delete.delay.ms":                   "1000",
+	"log.cleaner.backoff.ms":                        "200",
+	"log.cleaner.min.cleanable.ratio":               "1", // only on request
+	"log.index.size.max.bytes":                      "4096",
+	"metadata.log.max.snapshot.interval.ms":         "20000",
+	// A throttled follower gets one small fetch, and no second one during the drill.
+	"replica.fetch.max.bytes":      "4096",
+	"replication.quota.window.num": "600",
+}
+
+// TestRealBrokers prints one line per seed. Seeds with the same layout share a cluster, unless one of them fails.
+func TestRealBrokers(t *testing.T) {
+	base := baseSpec(t)
+	summary := drill.Summary{}
+	var shared *realCluster
+	discard := func(keepFiles bool) {
+		if shared != nil {
+			require.NoError(t, shared.cluster.Close())
+			if !keepFiles {
+				require.NoError(t, shared.cluster.Remove())
+			}
+			shared = nil
+		}
+	}
+	defer discard(false)
+	for seed := *firstSeed; seed < *firstSeed+*count; seed++ {
+		layout, began := drill.Layout(seed), time.Now()
+		if shared != nil && (!slices.Equal(shared.voters, layout.Controllers) ||
+			shared.cluster.Spec.LogDirs != layout.LogDirs) {
+			discard(false)
+		}
+		var result drill.Result
+		verdict := "ok"
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if shared == nil {
+				shared = startCluster(t, base, layout)
+			}
+			shared.t = t
+			t.Chdir(t.TempDir())
+			result = drill.Run(t.Context(), seed, shared, inProcess(nil, strings.Join(shared.cluster.Addrs(), ",")))
+			if report(t, seed, result); t.Failed() {
+				t.Fatal("logs and data are in", shared.cluster.Dir)
+			}
+			shared.reset()
+		}) {
+			verdict = "FAILED"
+			discard(true)
+		}
+		summary.Add(result)
+		fmt.Printf("seed %d: %s in %.0f s (%s)\n", seed, verdict, time.Since(began).Seconds(), result.Scenario())
+	}
+	fmt.Print(summary)
+}
+
+// baseSpec returns the patched class path with a class data archive.
+func baseSpec(t *testing.T) localkafka.Spec {
+	var stock []string
+	for _, a := range maventest.Resolve(t.Context(), t, *version, "lab/2.13", nil) {
+		stock = append(stock, a.Path)
+	}
+	patched, err := lab.Overlay(stock, *bundle)
+	require.NoError(t, err)
+	spec := localkafka.Spec{Mode: release.KRaft, Classpath: patched, Java: "java", Properties: properties}
+	spec.JVMFlags, err = localkafka.ArchiveClasses(t.Context(), spec, t.TempDir())
+	require.NoError(t, err)
+	return spec
+}
+
+func startCluster(t *testing.T, spec localkafka.Spec, layout fakekafka.Spec) *realCluster {
+	spec.Brokers, spec.LogDirs = len(layout.Racks), layout.LogDirs
+	if layout.Controllers[0] == localkafka.FirstController {
+		spec.Controllers = len(layout.Controllers)
+	} else {
+		spec.Voters = len(layout.Controllers)
+	}
+	dir, err := os.MkdirTemp("", "observer-patch-drill-")
+	require.NoError(t, err)
+	c, err := localkafka.Start(t.Context(), spec, dir, slog.New(slog.DiscardHandler))
+	require.NoError(t, err, "logs are in %s", dir)
+	return &realCluster{cluster: c, voters: layout.Controllers}
+}
+
+// reset removes what a successful drill leaves behind.
+func (r *realCluster) reset() {
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	for p := range r.partitions {
+		if p.Index == 0 {
+			req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &p.Topic})
+		}
+	}
+	r.request(r.anyBroker(), req)
+	for key := range r.Defaults() {
+		if strings.HasPrefix(key, "observer.") {
+			r.configure(r.defaults(), key, nil)
+		}
+	}
+	for _, id := range r.cluster.BrokerIDs() {
+		n := r.cluster.Node(id)
+		if failed, _ := filepath.Glob(filepath.Join(n.Dir, "*"+failedSuffix)); len(failed) > 0 || !n.Running() {
+			require.NoError(r.t, n.Kill()) // it had no affected replica, so status had no reason to mention it
+			r.Start(id)
+		}
+		for key := range r.describe(id, brokerResource(id)) {
+			r.configure(brokerResource(id), key, nil)
+		}
+	}
+	r.Settle()
+	require.Empty(r.t, r.partitions)
+}

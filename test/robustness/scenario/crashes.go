@@ -1,0 +1,259 @@
+package scenario
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/traffic"
+	"observer-patch/test/robustness/check"
+)
+
+// ledByObserver reports whether the observer is the leader.
+func ledByObserver(s history.Sample) bool { return s.Leader == Observer }
+
+// crashScenarios covers broker, controller and zone failures.
+func crashScenarios() []Scenario {
+	return []Scenario{
+		crashScenario("S1", "kill -9 of a leader", 1),
+		crashScenario("S2", "kill -9 of a follower", 3),
+		crashScenario("S3", "kill -9 of the observer", Observer),
+		{
+			ID: "S4", Title: "kill -9 of all but the observer, which is behind",
+			Expect: "no automatic election; after a comparison and an explicit election the observer leads, " +
+				"and at most its lag is lost",
+			ExpectedViolations: []string{check.HighWatermark},
+			Run: func(l *Lab) {
+				load := l.StartLoad()
+				l.StarveObserver()
+				l.Await("the observer is 200 records behind", func(p history.Partition) bool { return p.HW-p.LEO[Observer] >= 200 })
+				all := l.Inject(fault.Kill(1, 2, 3))
+				load.Abandon()
+				l.AwaitLeader(-1)
+				l.Rec.Mark("leaderless", 0, "")
+				l.Hold(5 * time.Second)
+				l.recordLossBound()
+				l.SetObservers()
+				l.Elect(kadm.ElectLiveReplica, Observer)
+				l.Heal(all)
+				l.Throttle(0)
+				l.AwaitFullISR()
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(Observer)
+				l.Write("after")
+			},
+			Check: func(h history.History, p Plan, o *Outcome) {
+				o.expect(check.EpochWatermarks(h, p.Topic))
+				lag := int64(0)
+				for _, e := range h.Marks(check.LossBound) {
+					lag += e.Mark.Value
+				}
+				o.require("the observer was behind", lag >= 300, "%d records", lag)
+				printed, _ := h.Mark(check.LossBound)
+				checkLeaderless(h, p, o, printed.At)
+				o.measureUntil("from the operator's decision until the observer leads", h, p, printed.At, ledByObserver)
+			},
+		},
+		controllerFailoverScenario("S8", "kill -9 of the active controller", 3),
+		controllerFailoverScenario("S8-combined", "the same when every node is a broker and a controller", 0),
+		{
+			ID: "S14", Title: "cut the observer's zone for 12 s, and slow its link down",
+			Expect: "producers do not notice; the observer catches up, and serves the consumers of its zone",
+			Setup:  func(p *Plan) { p.Linked = Observer },
+			Run: func(l *Lab) {
+				load := l.StartLoad()
+				for _, f := range []fault.Fault{fault.Partition(Observer), fault.LimitBandwidth(Observer, 200_000)} {
+					l.Inject(f)
+					l.Hold(12 * time.Second) // exceeds replica.lag.time.max.ms and the session timeout
+					l.Heal(f)
+					l.AwaitCaughtUp(Observer)
+				}
+				load.Stop()
+				l.AwaitCaughtUp(Observer)
+				for _, p := range l.View() {
+					l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.ReadOptions{
+						End: p.HW, Committed: true, Rack: localkafka.Rack(Observer), Timeout: waitTimeout,
+					}, l.Rec))
+				}
+			},
+			Check: func(h history.History, p Plan, o *Outcome) {
+				checkNoImpact(h, p, o)
+				o.Findings = append(o.Findings, check.FollowerFetch(h, localkafka.Rack(Observer), Observer))
+			},
+		},
+		{
+			ID: "S19", Title: "two zones lost, with and without the controller quorum",
+			Expect: "with a quorum the observer joins the last in-sync replica, and writes continue; " +
+				"without one nobody is elected and nothing is acknowledged until it is back",
+			Setup: func(p *Plan) { p.Controllers, p.Promote = 3, true },
+			Run: func(l *Lab) {
+				l.StartLoad()
+				zones := l.Inject(fault.Kill(1, 2))
+				l.AwaitISRWithout(1, 2)
+				l.AwaitWrites()
+				l.Heal(zones)
+				l.AwaitISRWithout(Observer)
+				majority := l.Plan.controllers()
+				majority = majority[:(len(majority)+1)/2]
+				l.Inject(fault.Kill(append(majority, 1, 2)...))
+				l.Rec.Mark("without-majority", 0, "")
+				l.Hold(15 * time.Second)
+				l.Rec.Mark("majority-returns", 0, "")
+				l.Heal(fault.Kill(majority...))
+				l.AwaitISRWithout(1, 2)
+				l.AwaitWrites()
+				l.Heal(zones)
+				l.AwaitISRWithout(Observer)
+			},
+			Check: func(h history.History, p Plan, o *Outcome) {
+				from, _ := h.Mark("without-majority")
+				to, ok := h.Mark("majority-returns")
+				o.require("the quorum was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
+				done, sent := 0, 0
+				for _, op := range h.Ops() {
+					if op.Start > from.At && op.Start < to.At {
+						if sent++; op.Outcome == history.Acked && op.End < to.At {
+							done++
+						}
+					}
+				}
+				o.expect(check.NewFinding("nothing is acknowledged without a quorum", done == 0, "%d of %d records", done, sent).
+					Exercised(sent > 0))
+				epochs := map[int32]int32{}
+				elected, all := countSamples(h, p, from.At, to.At, func(s history.Sample) bool {
+					last, seen := epochs[s.ID]
+					epochs[s.ID] = s.Epoch
+					return seen && s.Epoch != last
+				})
+				o.expect(check.NewFinding("nobody is elected without a quorum", elected == 0,
+					"%d new epochs in %d samples", elected, all).Exercised(all > len(epochs)))
+				o.measureUntil("from the return of the quorum until another broker leads", h, p, to.At,
+					func(s history.Sample) bool { return s.Leader >= 3 })
+			},
+		},
+	}
+}
+
+// crashScenario kills and restarts one broker.
+func crashScenario(id, title string, broker int32) Scenario {
+	expect := "as upstream: another in-sync replica leads, never the observer"
+	if broker == Observer {
+		expect = "nothing changes for producers"
+	}
+	return Scenario{ID: id, Title: title, Expect: expect,
+		// Broker 1 leads everything.
+		Setup: func(p *Plan) { p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 3, 2, 4}} },
+		Run: func(l *Lab) {
+			l.StartLoad()
+			killed := l.Inject(fault.Kill(broker))
+			if broker == Observer {
+				l.Hold(12 * time.Second) // exceeds the session timeout
+			} else {
+				l.AwaitISRWithout(broker, Observer)
+			}
+			l.AwaitWrites()
+			l.Heal(killed)
+			l.AwaitISRWithout(Observer)
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			led, all := countSamples(h, p, 0, 0, ledByObserver)
+			o.assert("the observer is never elected", led == 0 && all > 0, "%d of %d samples", led, all)
+			if broker == Observer {
+				checkNoImpact(h, p, o)
+			}
+		},
+	}
+}
+
+// checkLeaderless checks that no leader is elected between the mark "leaderless" and the operator's decision.
+func checkLeaderless(h history.History, p Plan, o *Outcome, decided float64) {
+	none, _ := h.Mark("leaderless")
+	led, all := countSamples(h, p, none.At, decided, func(s history.Sample) bool { return s.Leader >= 0 })
+	o.assert("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
+}
+
+// noImpactLimit is the longest pause of writes, in milliseconds, that is attributed to the machine and not to a fault.
+const noImpactLimit = 3000
+
+// checkNoPause checks that writes continue from each fault to the end of the run, which includes the repair.
+func checkNoPause(h history.History, p Plan, o *Outcome) {
+	for _, f := range h.Faults("", history.Inject) {
+		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, math.Inf(1)),
+			noImpactLimit)
+	}
+}
+
+// checkNoImpact checks that an observer fault affects neither the ISR nor producers.
+func checkNoImpact(h history.History, p Plan, o *Outcome) {
+	checkNoPause(h, p, o)
+	same, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
+		return len(s.ISR) == len(s.Replicas)-1 && s.Leader == s.Replicas[0]
+	})
+	o.assert("ISR and leaders stay", all > 0 && same == all, "in %d of %d samples", same, all)
+}
+
+// recordLossBound records, per partition, the maximum loss from an unclean election of the observer.
+func (l *Lab) recordLossBound() {
+	committed := map[int32]int64{}
+	for _, op := range acked(l.Rec.History()) {
+		committed[op.Partition] = max(committed[op.Partition], op.Offset+1)
+	}
+	for _, p := range l.View() {
+		l.Rec.Record(history.Event{
+			Mark: &history.Mark{Name: check.LossBound, Partition: p.ID, Value: max(0, committed[p.ID]-p.LEO[Observer])},
+		})
+	}
+}
+
+// controllerFailoverScenario kills the active controller twice. Zero controllers selects combined nodes.
+func controllerFailoverScenario(id, title string, controllers int) Scenario {
+	return Scenario{
+		ID: id, Title: title,
+		Expect: "the next controller knows the observers at once: new topics start without them",
+		Setup:  func(p *Plan) { p.Controllers = controllers },
+		SkipReason: func(p Plan) string {
+			if p.Mode == release.ZK && controllers == 0 {
+				return "every ZooKeeper broker can be the controller"
+			}
+			return ""
+		},
+		Run: func(l *Lab) {
+			l.StartLoad()
+			for _, topic := range []string{"s8-first", "s8-second"} {
+				old := l.AwaitController(-1)
+				killed := l.Inject(fault.Kill(old))
+				l.AwaitController(old)
+				l.must(l.Cluster.Await(l.ctx, waitTimeout, "a topic is created", func(context.Context) error {
+					return l.CreateTopic(topic, [][]int32{{4, 1, 2, 3}, {1, 2, 3, 4}})
+				}))
+				l.SampleTopic(topic)
+				l.Heal(killed)
+				l.AwaitISRWithout(Observer)
+			}
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			for _, topic := range []string{"s8-first", "s8-second"} {
+				seen, with := 0, 0
+				for _, s := range h.Samples(topic) {
+					seen++
+					if s.InISR(Observer) || s.Leader == Observer {
+						with++
+					}
+				}
+				o.assert("a topic starts without the observer right after the failover: "+topic, seen >= 2 && with == 0,
+					"%d new partitions, %d with the observer in the ISR", seen, with)
+			}
+			for _, k := range h.Faults("", history.Inject) {
+				o.measureUntil("until another controller is active", h, p, k.At, func(s history.Sample) bool {
+					return s.Controller >= 0 && s.Controller != k.Fault.Targets[0]
+				})
+			}
+		},
+	}
+}

@@ -1,0 +1,62 @@
+package scenario
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+)
+
+// logDirScenario fails one of two log directories (JBOD) while its broker keeps running.
+func logDirScenario() Scenario {
+	return Scenario{
+		ID: "S25", Title: "a log directory fails on the observer, then on the leader",
+		Expect: "the observer's failure does not affect producers; after the leader's, the other in-sync replica leads " +
+			"and the observer is promoted automatically",
+		Setup: func(p *Plan) { p.LogDirs, p.Promote, p.Assignment = 2, true, [][]int32{{1, 2, Observer}} },
+		SkipReason: func(p Plan) string {
+			if p.Mode == release.ZK || strings.HasPrefix(p.Release, "3.6.") {
+				return "the lab configures several log directories only in KRaft mode, which supports them from 3.7 on"
+			}
+			return ""
+		},
+		Run: func(l *Lab) {
+			fail := func(broker int32) fault.Fault {
+				dir, err := l.Cluster.Node(broker).PartitionDir(l.Plan.Topic, 0)
+				l.must(err)
+				f := l.Inject(fault.FailLogDir(broker, filepath.Dir(dir)))
+				l.awaitLogLine("Stopping serving logs in dir " + filepath.Dir(dir))
+				l.Await("the replica is offline", func(p history.Partition) bool { return p.LEO[broker] == 0 })
+				return f
+			}
+			l.StartLoad()
+			l.Heal(fail(Observer))
+			l.AwaitCaughtUp(Observer)
+			leader := fail(1)
+			l.AwaitISRWithout(1)
+			l.AwaitWrites()
+			l.Heal(leader)
+			l.AwaitISRWithout(Observer)
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			healed, offline := h.Faults("", history.Heal), 0
+			for i, f := range h.Faults("", history.Inject)[:len(healed)] {
+				broker := f.Fault.Targets[0]
+				n, _ := countSamples(h, p, f.At, healed[i].Fault.Began, func(s history.Sample) bool {
+					return slices.Contains(s.Brokers, broker) && s.LEO[broker] == 0
+				})
+				offline += min(n, 1)
+				if broker == Observer {
+					o.measure("longest pause of writes after: failure of the observer's log directory",
+						longestOutage(h, p.Topic, f.Fault.Began, healed[i].At), noImpactLimit)
+				}
+			}
+			o.require("replicas were offline on live brokers", offline == 2, "on %d brokers", offline)
+			o.measureFailover(h, p, failoverLimit)
+			o.checkHealthyWrites(h, p)
+		},
+	}
+}

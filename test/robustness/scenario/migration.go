@@ -1,0 +1,78 @@
+package scenario
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+)
+
+// migrationScenario follows the procedure of KIP-866.
+func migrationScenario() Scenario {
+	const dualWrite, finalized = "dual-write", "finalized"
+	return Scenario{
+		ID: "S24", Title: "migrate from ZooKeeper to KRaft under load",
+		Expect: "no record is lost; the observer stays out of the ISR, and can be promoted and demoted " +
+			"during dual-write and after ZooKeeper is shut down",
+		Setup: func(p *Plan) { p.Migrate = true },
+		SkipReason: func(p Plan) string {
+			if p.Release == "3.9.2" && p.Mode == release.ZK {
+				return ""
+			}
+			return "it begins with 3.9.2 in ZooKeeper mode"
+		},
+		Timeout: 15 * time.Minute,
+		Run: func(l *Lab) {
+			roll := func(phase localkafka.MigrationPhase, nodes ...int32) {
+				for _, id := range nodes {
+					l.must(l.Cluster.SetMigrationPhase(id, phase))
+				}
+				l.RollingRestart("", nodes...)
+			}
+			promoteAndDemote := func(mark string) {
+				l.Rec.Mark(mark, 0, "")
+				l.SetObservers()
+				l.AwaitFullISR()
+				l.SetObservers(Observer)
+				l.AwaitISRWithout(Observer)
+				l.AwaitWrites()
+				l.Rec.Mark(mark, 0, "")
+			}
+			l.StartLoad()
+			l.must(l.Cluster.StartMigration(l.ctx))
+			roll(localkafka.Migrating, l.Cluster.BrokerIDs()...)
+			l.awaitLogLine("to DUAL_WRITE state")
+			promoteAndDemote(dualWrite)
+			roll(localkafka.Migrated, append(l.Cluster.BrokerIDs(), localkafka.FirstController)...)
+			l.Inject(fault.Kill(localkafka.ZooKeeperID))
+			promoteAndDemote(finalized)
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			restarts := len(h.Marks("restarted"))
+			o.require("every node was restarted in KRaft mode", restarts == 2*p.Brokers+1, "%d restarts", restarts)
+			for _, phase := range []string{dualWrite, finalized} {
+				in := 0
+				if marks := h.Marks(phase); len(marks) == 2 {
+					in, _ = countSamples(h, p, marks[0].At, marks[1].At, func(s history.Sample) bool { return s.InISR(Observer) })
+				}
+				o.assert("promotion works in migration phase: "+phase, in > 0, "in the ISR in %d samples", in)
+			}
+			o.measureLongestOutage(h, p)
+		},
+	}
+}
+
+// awaitLogLine waits until some node has logged text.
+func (l *Lab) awaitLogLine(text string) {
+	l.must(l.Cluster.Await(l.ctx, waitTimeout, fmt.Sprintf("a node logs %q", text), func(context.Context) error {
+		if l.CountLogLines(text) == 0 {
+			return errors.New("no such line")
+		}
+		return nil
+	}))
+}

@@ -1,0 +1,198 @@
+package scenario
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"observer-patch/test/framework/history"
+	"observer-patch/test/robustness/check"
+)
+
+// measureLongestOutage records the longest write outage under continuous load, even if it spans several faults.
+func (o *Outcome) measureLongestOutage(h history.History, p Plan) {
+	first, _ := ackSpan(h)
+	o.measure(LongestOutage, longestOutage(h, p.Topic, first, math.Inf(1)), 0)
+}
+
+// checkHealthyWrites bounds the pauses of a continuous load while all faults are healed. No ISR need shrink for them.
+func (o *Outcome) checkHealthyWrites(h history.History, p Plan) {
+	since, _ := ackSpan(h)
+	ends, active, longest := outageEnds(h, p.Topic), 0, 0.0
+	for _, e := range h {
+		switch {
+		case e.Fault == nil:
+		case e.Fault.Phase == history.Heal:
+			active, since = active-len(e.Fault.Targets), e.At
+		default:
+			if active == 0 {
+				longest = max(longest, longestGap(ends, since, e.Fault.Began))
+			}
+			active += len(e.Fault.Targets)
+		}
+	}
+	if active == 0 {
+		longest = max(longest, longestGap(ends, since, math.Inf(1)))
+	}
+	o.measure("longest pause of writes without an active fault", longest, noImpactLimit)
+}
+
+// measureOutages records, per fault and target set, the longest write outage before the next fault.
+func (o *Outcome) measureOutages(h history.History, p Plan) {
+	var names []string
+	longest := map[string]float64{}
+	injected, ends := h.Faults("", history.Inject), outageEnds(h, p.Topic)
+	for i, f := range injected {
+		end := math.Inf(1)
+		if i+1 < len(injected) {
+			end = injected[i+1].Fault.Began
+		}
+		name := fmt.Sprintf("%s %v", f.Fault.Name, f.Fault.Targets)
+		if _, seen := longest[name]; !seen {
+			names = append(names, name)
+		}
+		longest[name] = max(longest[name], longestGap(ends, f.Fault.Began, end))
+	}
+	for _, name := range names {
+		o.measure("longest time without an acknowledged record after: "+name, longest[name], 0)
+	}
+}
+
+func acked(h history.History) []history.Op {
+	return slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome != history.Acked })
+}
+
+// ackTimes returns the sorted acknowledgement times by partition.
+func ackTimes(h history.History, topic string) map[int32][]float64 {
+	out := map[int32][]float64{}
+	for _, op := range acked(h) {
+		if op.Topic == topic {
+			out[op.Partition] = append(out[op.Partition], op.End)
+		}
+	}
+	for _, times := range out {
+		slices.Sort(times)
+	}
+	return out
+}
+
+// longestOutage returns the longest gap between acknowledgements in any partition within [from, to]. Time after the
+// producers have stopped is ignored.
+func longestOutage(h history.History, topic string, from, to float64) float64 {
+	return longestGap(outageEnds(h, topic), from, to)
+}
+
+// outageEnds is ackTimes, plus the completion of each partition's last write, even if that failed.
+func outageEnds(h history.History, topic string) map[int32][]float64 {
+	ends, last := ackTimes(h, topic), map[int32]float64{}
+	for _, op := range h.Ops() {
+		if op.Topic == topic {
+			last[op.Partition] = max(last[op.Partition], op.End)
+		}
+	}
+	for id, end := range last {
+		ends[id] = append(ends[id], end)
+	}
+	return ends
+}
+
+func longestGap(ends map[int32][]float64, from, to float64) float64 {
+	longest := 0.0
+	for _, times := range ends {
+		last := from
+		for _, t := range times {
+			if t >= from {
+				longest = max(longest, min(t, to)-last)
+				last = t
+			}
+			if t >= to {
+				break
+			}
+		}
+	}
+	return longest
+}
+
+// measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
+// timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Shrinks that leave too few
+// live replicas are left to [check.WritesResume]. An outage that never ends lasts until the last sample or write.
+// Results overestimate by up to one sampling interval.
+func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
+	times, acks := []float64{}, ackTimes(h, p.Topic)
+	end := 0.0
+	for _, e := range h {
+		if e.View != nil || e.Op != nil {
+			end = e.At
+		}
+	}
+	previous, waiting := map[int32]history.Sample{}, map[int32]float64{}
+	for _, s := range h.Samples(p.Topic) {
+		last, seen := previous[s.ID]
+		previous[s.ID] = s
+		if from, ok := waiting[s.ID]; ok && s.Leader >= 0 && len(s.ISR) >= p.MinISR {
+			times = append(times, s.At-from)
+			delete(waiting, s.ID)
+		}
+		live := 0
+		for _, b := range s.Brokers {
+			if _, ok := s.LEO[b]; ok {
+				live++
+			}
+		}
+		if !seen || len(check.Without(last.ISR, s.ISR)) == 0 || live < p.MinISR {
+			continue
+		}
+		i, _ := slices.BinarySearch(acks[s.ID], s.From)
+		switch {
+		case i == len(acks[s.ID]):
+			times = append(times, end-last.At)
+		case pausedBetween(h, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
+			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
+		default:
+			times = append(times, acks[s.ID][i]-last.At)
+		}
+	}
+	for _, from := range waiting {
+		times = append(times, end-from)
+	}
+	o.require("the ISR shrank under load", len(times) > 0, "%d times", len(times))
+	if len(times) > 0 {
+		slices.Sort(times)
+		o.measure(LongestRecovery, times[len(times)-1], bound)
+		o.measure("until writes resumed after the ISR shrank, median", times[len(times)/2], 0)
+	}
+}
+
+// pausedBetween reports whether any broker was paused within [from, to].
+func pausedBetween(h history.History, from, to float64) bool {
+	since := map[int32]float64{}
+	for _, e := range h {
+		if e.Fault == nil || e.Fault.Name != "pause" {
+			continue
+		}
+		for _, id := range e.Fault.Targets {
+			if e.Fault.Phase == history.Inject {
+				since[id] = e.Fault.Began
+			} else if since[id] < to && e.At > from {
+				return true
+			} else {
+				delete(since, id)
+			}
+		}
+	}
+	for _, began := range since {
+		if began < to {
+			return true
+		}
+	}
+	return false
+}
+
+// ackSpan returns the times of the first and the last acknowledgment, or zeros.
+func ackSpan(h history.History) (first, last float64) {
+	if ops := acked(h); len(ops) > 0 {
+		return ops[0].End, ops[len(ops)-1].End
+	}
+	return 0, 0
+}

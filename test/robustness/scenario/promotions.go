@@ -1,0 +1,88 @@
+package scenario
+
+import (
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+)
+
+// promotionScenarios covers manual and automatic promotion.
+func promotionScenarios() []Scenario {
+	const other = "s21-other"
+	return []Scenario{{
+		ID: "S21", Title: "promote the observer of one topic only",
+		Expect: "it joins the ISR of this topic and of no other",
+		SkipReason: func(p Plan) string {
+			if p.Mode == release.ZK {
+				return "overrides per topic require KRaft"
+			}
+			return ""
+		},
+		Setup: func(p *Plan) { p.Assignment = [][]int32{{1, 4, 2, 3}, {2, 3, 1, 4}} }, // broker 4 comes after leader 1
+		Run: func(l *Lab) {
+			l.StartLoad()
+			l.must(l.CreateTopic(other, l.Plan.Assignment))
+			l.SampleTopic(other)
+			l.sampler.Watch(other)
+			l.Rec.Mark("promote", 0, "")
+			l.ExemptTopic(true)
+			l.AwaitFullISR()
+			leader := l.Inject(fault.Stop(1))
+			l.AwaitLeader(2, 3, Observer)
+			l.Heal(leader)
+			l.AwaitFullISR()
+			l.ExemptTopic(false)
+			l.AwaitISRWithout(Observer)
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			from, _ := h.Mark("promote")
+			o.measureUntil("from the change until the observer is in the ISR", h, p, from.At, func(s history.Sample) bool {
+				return s.InISR(Observer)
+			})
+			led, _ := countSamples(h, p, 0, 0, ledByObserver)
+			o.assert("the controller elects the promoted replica like any other", led > 0, "%d samples", led)
+			p.Topic = other
+			in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) })
+			o.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
+		},
+	}, {
+		ID: "S17", Title: "automatic promotion: kill the in-sync replicas in turn, then restart them",
+		Expect: "writes resume within 2 s after the ISR shrank; the observer becomes leader and hands leadership back",
+		Setup:  func(p *Plan) { p.Promote = true },
+		Run: func(l *Lab) {
+			l.StartLoad()
+			third := l.Inject(fault.Kill(3))
+			l.AwaitISRWithout(3, Observer)
+			l.AwaitWrites()
+			second := l.Inject(fault.Kill(2))
+			l.AwaitISRWithout(2, 3) // the observer has joined
+			l.AwaitWrites()
+			l.Heal(second)
+			l.AwaitISRWithout(3, Observer) // and has left
+			first := l.Inject(fault.Kill(1))
+			l.AwaitISRWithout(1, 3)
+			l.AwaitWrites()
+			l.Inject(second)
+			l.AwaitLeader(Observer) // below min ISR, so writes block
+			l.Heal(second)
+			l.AwaitISRWithout(1, 3)
+			l.Heal(first)
+			l.AwaitISRWithout(3, Observer)
+			l.Heal(third)
+			l.AwaitISRWithout(Observer)
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			led, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader == Observer })
+			o.require("the observer led for a while", led > 0, "%d samples", led)
+			o.measureFailover(h, p, failoverLimit)
+			o.checkHealthyWrites(h, p)
+			heals := h.Faults("", history.Heal)
+			o.require("every broker was restarted", len(heals) == 4, "%d restarts", len(heals))
+			if len(heals) == 4 {
+				o.measureUntil("from the return of the second broker until the observer has handed over and left the ISR", h,
+					p, heals[2].At,
+					func(s history.Sample) bool { return s.Leader >= 0 && s.Leader != Observer && !s.InISR(Observer) })
+			}
+		},
+	}}
+}

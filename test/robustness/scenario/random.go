@@ -1,0 +1,188 @@
+package scenario
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+	"observer-patch/test/robustness/check"
+)
+
+// Soak is the ID of the scenario with random faults. Its runs differ by Plan.Seed.
+const Soak = "S16"
+
+// cycleMark begins a random cycle and names its kind.
+const cycleMark = "cycle"
+
+// sessionTimeout is that of [localkafka.FailoverProfile]. The soak also applies it to ZooKeeper sessions.
+const sessionTimeout = localkafka.FailoverSessionTimeout
+
+// cycles holds the fault and recovery cycles by name. Brokers 3 and 4 are observers, so losing 1 or 2 forces a
+// promotion. Each cycle restores the initial state.
+var cycles = map[string]func(l *Lab, r *rand.Rand){
+	"lose a full member": func(l *Lab, r *rand.Rand) {
+		lost := l.Inject(randomOutage(r, 1+r.Int32N(2)))
+		l.Hold(time.Duration(r.IntN(8000)) * time.Millisecond)
+		l.Heal(lost)
+	},
+	"lose both full members, one after the other": func(l *Lab, r *rand.Rand) {
+		a, b := int32(1), int32(2)
+		if r.IntN(2) == 0 {
+			a, b = b, a
+		}
+		first := l.Inject(randomOutage(r, a))
+		l.Await("an observer has joined", func(p history.Partition) bool {
+			return !slices.Contains(p.ISR, a) && len(p.ISR) == 2
+		})
+		l.AwaitWrites()
+		second := l.Inject(randomOutage(r, b))
+		l.Await("an observer leads", func(p history.Partition) bool { return p.Leader > 2 })
+		l.Heal(first)
+		l.Heal(second)
+	},
+	"lose an observer while it is needed": func(l *Lab, r *rand.Rand) {
+		member := l.Inject(randomOutage(r, 1+r.Int32N(2)))
+		observer := l.Inject(randomOutage(r, 3+r.Int32N(2)))
+		l.Hold(time.Duration(r.IntN(8000)) * time.Millisecond)
+		l.Heal(observer)
+		l.Heal(member)
+	},
+	"lose an observer": func(l *Lab, r *rand.Rand) {
+		observer := l.Inject(randomOutage(r, 3+r.Int32N(2)))
+		l.Hold(time.Duration(r.IntN(5000)) * time.Millisecond)
+		l.Heal(observer)
+	},
+	"lose the controller": func(l *Lab, r *rand.Rand) {
+		if l.Plan.Mode == release.ZK {
+			l.Heal(l.Inject(fault.Kill(localkafka.ZooKeeperID)))
+			return
+		}
+		active := l.AwaitController(-1)
+		lost := l.Inject(randomOutage(r, active))
+		l.AwaitController(active)
+		l.Hold(sessionTimeout + time.Second) // a broker that does not find the successor is fenced by then
+		l.Heal(lost)
+	},
+	"change the list": func(l *Lab, r *rand.Rand) {
+		l.SetObservers(3 + r.Int32N(2))
+		l.Hold(time.Duration(r.IntN(3000)) * time.Millisecond)
+		l.SetObservers(3, 4)
+	},
+}
+
+// randomOutage returns a kill, pause or controlled shutdown of node.
+func randomOutage(r *rand.Rand, node int32) fault.Fault {
+	return []func(...int32) fault.Fault{fault.Kill, fault.Pause, fault.Stop}[r.IntN(3)](node)
+}
+
+// randomScenarios runs cycles drawn from Plan.Seed for Plan.Seconds.
+func randomScenarios() []Scenario {
+	return []Scenario{{
+		ID: Soak, Title: "random faults against automatic promotion, from a seed",
+		Expect: "no record is lost, no observer joins without need or stays too long, none flaps, " +
+			"there is no false failover, and within 2 s after the ISR shrank, writes resume or, " +
+			"while a broker is frozen, the ISR is sufficient again",
+		Setup: func(p *Plan) {
+			p.Promote, p.Observers = true, []int32{3, 4}
+			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
+			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
+			if p.Mode == release.KRaft {
+				p.Controllers = 3
+				maps.Copy(p.Settings, localkafka.FailoverProfile())
+			} else {
+				p.Settings["zookeeper.session.timeout.ms"] = fmt.Sprint(sessionTimeout.Milliseconds())
+			}
+		},
+		Run: func(l *Lab) {
+			l.Produce("load", 20, 0) // a light load allows more cycles
+			l.AwaitWrites()
+			l.AwaitISRWithout(3, 4)
+			defer l.recordExpiries(time.Now(), l.Rec.Now()) // also if the run is aborted
+			r := rand.New(rand.NewPCG(l.Plan.Seed, 16))
+			kinds := slices.Sorted(maps.Keys(cycles))
+			for end := l.Rec.Now() + float64(l.Plan.Seconds)*1000; l.Rec.Now() < end; {
+				kind := kinds[r.IntN(len(kinds))]
+				l.Log.Info("cycle", "kind", kind)
+				l.Rec.Mark(cycleMark, 0, kind)
+				cycles[kind](l, r)
+				l.AwaitISRWithout(3, 4)
+				l.AwaitWrites()
+			}
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			kinds := map[string]int{}
+			for _, e := range h.Marks(cycleMark) {
+				kinds[e.Mark.Text]++
+			}
+			o.Cycles = len(h.Marks(cycleMark))
+			o.require("there were several cycles", o.Cycles >= 3, "seed %d, %d cycles: %v", p.Seed, o.Cycles, kinds)
+			in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return slices.ContainsFunc(p.Observers, s.InISR) })
+			flapped := flaps(h, p)
+			o.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
+				"%d flaps %v", len(flapped), flapped).Exercised(in > 0))
+			o.checkFalseFailovers(h, p)
+			o.measureFailover(h, p, failoverLimit)
+			o.checkHealthyWrites(h, p)
+			o.measureLongestOutage(h, p)
+			if began, ok := h.Mark(cycleMark); ok {
+				_, last := ackSpan(h)
+				o.measure(SoakDuration, max(0, last-began.At), 0)
+			}
+		},
+	}}
+}
+
+// recordExpiries copies the session expiries since began from the controllers' logs. beganAt is that time in the
+// history.
+func (l *Lab) recordExpiries(began time.Time, beganAt float64) {
+	fencings, err := l.Cluster.Fencings(began)
+	l.must(err)
+	for _, f := range fencings {
+		l.Rec.Mark(check.SessionExpired, int64(beganAt)+f.At.Sub(began).Milliseconds(),
+			fmt.Sprintf(check.ExpiryFormat, f.Broker, f.Controller))
+	}
+}
+
+// checkFalseFailovers requires logged session expiries in KRaft mode. The soak's own faults cause some, so their
+// absence means that the log format has changed. A broker must survive a pause of half its session timeout.
+func (o *Outcome) checkFalseFailovers(h history.History, p Plan) {
+	_, logged := h.Mark(check.SessionExpired)
+	o.expect(check.NoFalseFailover(h, p.Topic, p.Observers, float64(sessionTimeout.Milliseconds())/2).
+		Exercised(logged || p.Mode == release.ZK))
+	if p.Mode == release.KRaft { // with ZooKeeper, a view has only the controller that one broker last heard of
+		o.expect(check.NoFalseElection(h))
+	}
+}
+
+// flaps reports observers that joined an ISR more often than the cycle had faults and config changes.
+func flaps(h history.History, p Plan) []string {
+	var out []string
+	var causes int
+	joined, in := map[string]int{}, map[string]bool{}
+	for _, e := range h {
+		switch {
+		case e.Mark != nil && e.Mark.Name == cycleMark:
+			causes, joined = 0, map[string]int{}
+		case e.Fault != nil && e.Fault.Phase == history.Inject, e.Config != nil:
+			causes++
+		}
+		for _, s := range e.Samples(p.Topic) {
+			for _, id := range p.Observers {
+				place := fmt.Sprintf("%d in partition %d", id, s.ID)
+				if s.InISR(id) && !in[place] {
+					if joined[place]++; joined[place] > max(causes, 1) {
+						out = append(out, fmt.Sprintf("%s at %.0f ms", place, s.At))
+					}
+				}
+				in[place] = s.InISR(id)
+			}
+		}
+	}
+	return out
+}

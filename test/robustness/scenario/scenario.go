@@ -1,0 +1,160 @@
+// Package scenario defines the fault matrix: the steps of each scenario and the checks on its history.
+//
+// Mark and fault names are stored in the histories in evidence/. Renaming them invalidates those runs. Every rule
+// needs a bad history in rules_test.go.
+package scenario
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/history"
+)
+
+// Scenario is one row of the fault matrix.
+type Scenario struct {
+	ID, Title string
+	// Expect summarizes the expected behavior.
+	Expect string
+	// Setup, if set, adjusts the default plan.
+	Setup func(p *Plan)
+	// SkipReason, if set, returns why the scenario does not apply to a plan, or "" if it does.
+	SkipReason func(p Plan) string
+	// ExpectedViolations lists common invariants whose violation is only noted.
+	ExpectedViolations []string
+	// Timeout bounds the run. Zero means ten minutes.
+	Timeout time.Duration
+	Run     func(l *Lab)
+	// Check, if set, adds scenario-specific findings. It must depend only on h and p.
+	Check func(h history.History, p Plan, o *Outcome)
+}
+
+// Observer is the observer's broker ID in the default plan, where brokers 1 to 3 are regular replicas.
+const Observer = int32(4)
+
+// MinISR is the default min.insync.replicas.
+const MinISR = 2
+
+// Plan holds the parameters of a run, and is stored with its history.
+type Plan struct {
+	Scenario string       `json:"scenario"`
+	Release  string       `json:"release"`
+	Mode     release.Mode `json:"mode"`
+	// Topic has one partition per entry of Assignment, each a list of broker ids.
+	Topic      string    `json:"topic"`
+	Assignment [][]int32 `json:"assignment"`
+	MinISR     int       `json:"min_isr"`
+	// TopicConfig lists extra topic configs as name=value.
+	TopicConfig []string `json:"topic_config,omitempty"`
+	// Observers lists the initial observers. Promote enables automatic promotion.
+	Observers []int32 `json:"observers"`
+	Promote   bool    `json:"promote,omitempty"`
+	// TextFile configures observers through the ids file instead of dynamic configs.
+	TextFile    bool `json:"text_file,omitempty"`
+	Brokers     int  `json:"brokers"`
+	Controllers int  `json:"controllers"`
+	// LogDirs is the number of log directories per broker, or 0 for one that also holds the metadata log.
+	LogDirs int `json:"log_dirs,omitempty"`
+	// Migrate prepares a KRaft controller for a ZooKeeper cluster.
+	Migrate bool `json:"migrate,omitempty"`
+	// Linked is the broker subject to network faults, or 0.
+	Linked int32 `json:"linked,omitempty"`
+	// Stock lists the nodes that start unpatched.
+	Stock []int32 `json:"stock_nodes,omitempty"`
+	// Next is the release that nodes are upgraded to.
+	Next string `json:"next,omitempty"`
+	// Seed and Seconds parameterize the random scenario.
+	Seed    uint64 `json:"seed,omitempty"`
+	Seconds int    `json:"seconds,omitempty"`
+	// Settings holds the server properties that affect failover behavior and timing.
+	Settings map[string]string `json:"settings"`
+	Date     string            `json:"date"`
+	// Machine and Java describe the test environment.
+	Machine string `json:"machine"`
+	Java    string `json:"java"`
+	// Commit is the revision of the lab binary.
+	Commit string `json:"commit"`
+	// Jars maps patched jar names to their SHA-256.
+	Jars map[string]string `json:"jars"`
+	// Generation is that of the patch in Jars.
+	Generation int `json:"generation,omitempty"`
+}
+
+// Class path names for [Lab.RollingRestart]: the unpatched release, and the patched jars of Plan.Next.
+const (
+	Stock = "stock"
+	Next  = "next"
+)
+
+// NewPlan returns the scenario's plan for a release. The caller fills in the environment and jar digests.
+func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
+	p := Plan{Scenario: s.ID, Release: version, Mode: mode, Topic: strings.ToLower(s.ID), MinISR: MinISR,
+		Assignment: [][]int32{{1, 2, 3, 4}, {2, 3, 1, 4}, {3, 1, 2, 4}}, Observers: []int32{Observer},
+		Brokers: 4, Controllers: 1, Settings: localkafka.Settings()}
+	if s.Setup != nil {
+		s.Setup(&p)
+	}
+	if mode == release.ZK {
+		p.Controllers = 0
+	}
+	if p.Promote {
+		// A follower backs off after fetching from a new leader too early, and again after truncating. The default of
+		// 1 s can thus delay a promotion by 2 s.
+		p.Settings["replica.fetch.backoff.ms"] = "200"
+	}
+	return p
+}
+
+// controllers returns the IDs of the dedicated controllers, or of the ZooKeeper server.
+func (p Plan) controllers() []int32 {
+	if p.Mode == release.ZK {
+		return []int32{localkafka.ZooKeeperID}
+	}
+	return ids(localkafka.FirstController, p.Controllers)
+}
+
+// nodes returns all controllers and brokers, controllers first.
+func (p Plan) nodes() []int32 {
+	return append(ids(localkafka.FirstController, p.Controllers), ids(1, p.Brokers)...)
+}
+
+// ids returns n consecutive IDs starting at first.
+func ids(first int32, n int) []int32 {
+	var out []int32
+	for i := range n {
+		out = append(out, first+int32(i))
+	}
+	return out
+}
+
+// All returns every scenario, ordered by number.
+func All() []Scenario {
+	all := slices.Concat(crashScenarios(), changeScenarios(), promotionScenarios(), dataLossScenarios(),
+		upgradeScenarios(), randomScenarios(), regionScenarios(),
+		[]Scenario{twoSitesScenario(), migrationScenario(), logDirScenario(), scaleScenario()})
+	slices.SortStableFunc(all, func(a, b Scenario) int { return a.row() - b.row() })
+	return all
+}
+
+// row returns the number in the id: 18 for S18-disk.
+func (s Scenario) row() int {
+	var n int
+	_, _ = fmt.Sscanf(s.ID, "S%d", &n) // every id has one
+	return n
+}
+
+// Find looks up a scenario by case-insensitive ID. The error lists the valid IDs.
+func Find(id string) (Scenario, error) {
+	var known []string
+	for _, s := range All() {
+		if strings.EqualFold(s.ID, id) {
+			return s, nil
+		}
+		known = append(known, s.ID)
+	}
+	return Scenario{}, fmt.Errorf("unknown scenario %q: expected one of %s", id, strings.Join(known, ", "))
+}

@@ -1,0 +1,78 @@
+package scenario
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+)
+
+// twoSitesScenario has brokers 1 and 2 in the east, 3 and 4 in the west, and a controller in each and in a third site.
+func twoSitesScenario() Scenario {
+	east, west := []int32{1, 2}, []int32{3, 4}
+	return Scenario{
+		ID: "S23", Title: "two sites and a tiebreaker controller: switch over under load, lose the standby site, " +
+			"then lose the active site while the observers are caught up",
+		Expect: "no record is lost; losing the standby site does not affect producers; " +
+			"after losing the active site there is no leader until an operator elects one",
+		Setup: func(p *Plan) {
+			p.Controllers, p.Observers, p.Assignment = 3, west, [][]int32{{1, 2, 3, 4}, {1, 2, 4, 3}}
+		},
+		SkipReason: func(p Plan) string {
+			if p.Mode == release.ZK {
+				return "the lab has only one ZooKeeper server"
+			}
+			return ""
+		},
+		Run: func(l *Lab) {
+			load := l.StartLoad()
+			l.Rec.Mark("switchover", 0, "")
+			l.SetObservers()
+			l.AwaitFullISR()
+			l.SetObservers(east...)
+			l.AwaitISRWithout(east...)
+			l.AwaitWrites()
+
+			standby := l.Inject(fault.Kill(1, 2, localkafka.FirstController))
+			l.must(l.Cluster.AwaitConvergence(l.ctx)) // both brokers are fenced
+			l.Heal(standby)
+			load.Stop()
+			for _, id := range east {
+				l.AwaitCaughtUp(id)
+			}
+
+			active := l.Inject(fault.Kill(3, 4, localkafka.FirstController+1))
+			l.AwaitLeader(-1)
+			l.Rec.Mark("leaderless", 0, "")
+			l.Hold(3 * time.Second)
+			l.Rec.Mark(recovery, 0, "")
+			l.SetObservers(west...)
+			l.Elect(kadm.ElectLiveReplica, 1)
+			l.AwaitISRWithout(west...)
+			l.Write("after")
+			l.Heal(active)
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			activeIn := func(site []int32) func(history.Sample) bool {
+				return func(s history.Sample) bool { return s.Leader >= 0 && slices.Equal(sorted(s.ISR), site) }
+			}
+			began, _ := h.Mark("switchover")
+			o.measureUntil("from the switchover until the ISR is the other site", h, p, began.At, activeIn(west))
+			lost, healed := h.Faults("", history.Inject), h.Faults("", history.Heal)
+			ok := len(lost) == 2 && len(healed) == 2
+			o.require("each site was lost and restored", ok, "")
+			if ok {
+				o.measure("longest pause of writes after: loss of the standby site",
+					longestOutage(h, p.Topic, lost[0].Fault.Began, healed[0].At), noImpactLimit)
+			}
+			decided, _ := h.Mark(recovery)
+			checkLeaderless(h, p, o, decided.At)
+			o.measureUntil("from the operator's decision until the ISR is the surviving site", h, p, decided.At, activeIn(east))
+		},
+	}
+}

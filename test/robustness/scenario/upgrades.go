@@ -1,0 +1,109 @@
+package scenario
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/history"
+	"observer-patch/test/robustness/check"
+)
+
+// upgradeScenarios covers rolling upgrades and mixed clusters.
+func upgradeScenarios() []Scenario {
+	return []Scenario{
+		{
+			ID: "S13", Title: "rolling upgrade from stock jars to the patched ones, and back, the list set from the start",
+			Expect: "no record is lost, and writes continue; the observer leaves the ISR when the leaders are " +
+				"patched",
+			Setup:              func(p *Plan) { p.Stock = p.nodes() },
+			ExpectedViolations: []string{check.OutOfISR}, Timeout: 15 * time.Minute,
+			Run: func(l *Lab) {
+				l.StartLoad()
+				l.RollingRestart("", l.Plan.nodes()...)
+				l.AwaitISRWithout(Observer)
+				l.Rec.Mark("patched", 0, "")
+				l.RollingRestart(Stock, l.Plan.nodes()...)
+			},
+			Check: func(h history.History, p Plan, o *Outcome) {
+				checkRestarts(h, p, o)
+				patched, ok := h.Mark("patched")
+				inISR := map[int32]bool{}
+				for _, s := range h.Samples(p.Topic) {
+					if s.At <= patched.At {
+						inISR[s.ID] = s.InISR(Observer)
+					}
+				}
+				o.assert("the observer has left the ISR when all nodes are patched",
+					ok && len(inISR) == len(p.Assignment) && !slices.Contains(slices.Collect(maps.Values(inISR)), true),
+					"in the ISR, by partition: %v", inISR)
+			},
+		},
+		{
+			ID: "S13-upgrade", Title: "rolling upgrade from 3.9.2 to 4.1.0, both patched, and back",
+			Expect: "no record is lost, and the observer stays out of the ISR",
+			Setup:  func(p *Plan) { p.Next = "4.1.0" },
+			SkipReason: func(p Plan) string {
+				if p.Release == "3.9.2" && p.Mode == release.KRaft {
+					return ""
+				}
+				return "it begins with 3.9.2 in KRaft mode"
+			},
+			Timeout: 15 * time.Minute,
+			Run: func(l *Lab) {
+				l.StartLoad()
+				l.RollingRestart(Next, l.Plan.nodes()...)
+				l.RollingRestart("", l.Plan.nodes()...)
+			},
+			Check: checkRestarts,
+		},
+		mixedScenario("S15", "stock brokers, patched controllers", func(p *Plan) {
+			p.Stock = ids(1, p.Brokers)
+		}),
+		mixedScenario("S15-controllers", "patched brokers, stock controllers", func(p *Plan) {
+			p.Stock = p.controllers()
+		}),
+	}
+}
+
+func checkRestarts(h history.History, p Plan, o *Outcome) {
+	restarts := h.Marks("restarted")
+	o.require("every node was restarted twice", len(restarts) == 2*len(p.nodes()), "%d restarts", len(restarts))
+	if len(restarts) > 0 {
+		o.measureLongestOutage(h, p)
+	}
+}
+
+// mixedScenario patches only the brokers or only the controllers. ISR violations are noted, not failed.
+func mixedScenario(id, title string, setup func(p *Plan)) Scenario {
+	return Scenario{
+		ID: id, Title: title, Setup: setup, ExpectedViolations: []string{check.OutOfISR},
+		Expect: "no record is lost and writes continue; the rules of observers hold in part, as the notes say",
+		SkipReason: func(p Plan) string {
+			if p.Mode == release.KRaft {
+				return ""
+			}
+			return "with ZooKeeper the brokers are the controllers"
+		},
+		Run: func(l *Lab) {
+			l.StartLoad()
+			l.Hold(10 * time.Second)
+			killed := l.Inject(fault.Kill(1))
+			l.Await("broker 1 is no longer the leader", func(p history.Partition) bool {
+				return p.Leader != 1 && !slices.Contains(p.ISR, 1)
+			})
+			l.AwaitWrites()
+			l.Heal(killed)
+			l.Await("broker 1 is back", func(p history.Partition) bool { return slices.Contains(p.ISR, 1) })
+		},
+		Check: func(h history.History, p Plan, o *Outcome) {
+			in, all := countSamples(h, p, 10000, 0, func(s history.Sample) bool { return s.InISR(Observer) })
+			led, _ := countSamples(h, p, 10000, 0, ledByObserver)
+			o.Notes = append(o.Notes, fmt.Sprintf(
+				"after 10 s the observer is in the ISR in %d and leads in %d of %d samples", in, led, all))
+		},
+	}
+}
