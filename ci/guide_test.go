@@ -97,7 +97,9 @@ func TestGuideAirGap(t *testing.T) {
 	if out, err := runIn(t, "", nil, append(isolate, "true")...); err != nil {
 		t.Skipf("NOT TESTED: cannot create a network namespace: %v: %s", err, out)
 	}
-	connected, isolated, bin := t.TempDir(), t.TempDir(), t.TempDir()
+	connected := t.TempDir()
+	isolated := t.TempDir()
+	bin := t.TempDir()
 	out, err := runIn(t, connected, nil, "sh", "-ec", pack)
 	require.NoError(t, err, out)
 	require.NoError(t, os.Rename(filepath.Join(connected, "kit.tar"), filepath.Join(isolated, "kit.tar")))

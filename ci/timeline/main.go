@@ -95,7 +95,8 @@ func acknowledged(h history.History) (writes []span, end float64) {
 		if len(writes) == 0 || at > end+500 {
 			writes = append(writes, span{"writes", at, at})
 		}
-		writes[len(writes)-1].to, end = at, at
+		writes[len(writes)-1].to = at
+		end = at
 	}
 	return writes, end
 }
@@ -121,7 +122,8 @@ func spans(h history.History, broker int32, end float64) []span {
 	}
 	for _, e := range h {
 		if e.Fault != nil && slices.Contains(e.Fault.Targets, broker) {
-			if down = e.Fault.Phase == history.Inject; down {
+			down = e.Fault.Phase == history.Inject
+			if down {
 				add(e.At, "down")
 			}
 		}

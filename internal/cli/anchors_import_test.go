@@ -52,7 +52,9 @@ func TestImportRoundTrip(t *testing.T) {
 	for _, c := range []struct{ release, mode string }{{"4.1.0", "kraft"}, {"3.7.1", "both"}} {
 		t.Run(c.release, func(t *testing.T) {
 			dir := t.TempDir()
-			data, first, second := filepath.Join(dir, "data"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
+			data := filepath.Join(dir, "data")
+			first := filepath.Join(dir, "first")
+			second := filepath.Join(dir, "second")
 			require.NoError(t, os.CopyFS(data, observerpatch.Data()))
 			mustRun(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", first)
 			tree := filepath.Join(first, "source")
@@ -84,7 +86,8 @@ func TestImportRoundTrip(t *testing.T) {
 			assert.Contains(t, out, "patches/metadata/ObserverReplicas.java")
 			require.NoError(t, os.Remove(filepath.Join(tree, "notes.txt")))
 			mustRun(t, "--data", data, "apply", "--no-build", "--source", "maven", c.release, "--mode", c.mode, "--out", second)
-			want, got := contents(t, tree), contents(t, filepath.Join(second, "source"))
+			want := contents(t, tree)
+			got := contents(t, filepath.Join(second, "source"))
 			require.Len(t, got, len(want))
 			for name := range want {
 				require.Equal(t, want[name], got[name], name)
@@ -97,7 +100,8 @@ func TestImportRoundTrip(t *testing.T) {
 // What hooks cannot express is refused with its line, and nothing is written.
 func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	dir := t.TempDir()
-	data, patched := filepath.Join(dir, "data"), filepath.Join(dir, "patched")
+	data := filepath.Join(dir, "data")
+	patched := filepath.Join(dir, "patched")
 	require.NoError(t, os.CopyFS(data, observerpatch.Data()))
 	mustRun(t, "--data", data, "apply", "--no-build", "--source", "maven", "4.1.0", "--out", patched)
 	before := contents(t, data)

@@ -25,7 +25,8 @@ var (
 
 // TestApplyFromGit runs the whole pipeline with real Gradle, on a repository made from Maven's sources.
 func TestApplyFromGit(t *testing.T) {
-	version, out := *testRelease, cmp.Or(*jarsDir, t.TempDir())
+	version := *testRelease
+	out := cmp.Or(*jarsDir, t.TempDir())
 	repo := unpatched(t, version)
 	commit := repository(t, repo, version)
 	data := dataWithoutCommits(t)

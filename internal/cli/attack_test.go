@@ -39,7 +39,9 @@ func runProcess(t *testing.T, args ...string) (int, string) {
 // signed checksums on the first read and forged ones on the second.
 func TestSignatureRejectsSwappedChecksums(t *testing.T) {
 	dir := t.TempDir()
-	home, dist, key := filepath.Join(dir, "kafka"), filepath.Join(dir, "dist"), filepath.Join(dir, "key")
+	home := filepath.Join(dir, "kafka")
+	dist := filepath.Join(dir, "dist")
+	key := filepath.Join(dir, "key")
 	require.NoError(t, hosttest.MakeHome(home))
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	sums := filepath.Join(dist, bundle.SumsFile)
@@ -90,7 +92,8 @@ func TestSignatureRejectsSwappedChecksums(t *testing.T) {
 // Unset shell variables must not disable signature verification.
 func TestInstallRejectsEmptySigner(t *testing.T) {
 	dir := t.TempDir()
-	home, dist := filepath.Join(dir, "kafka"), filepath.Join(dir, "dist")
+	home := filepath.Join(dir, "kafka")
+	dist := filepath.Join(dir, "dist")
 	require.NoError(t, hosttest.MakeHome(home))
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	for _, command := range [][]string{
@@ -131,7 +134,8 @@ func newAttackFixture(t *testing.T) *attackFixture {
 		dist:    filepath.Join(dir, "dist"),
 		outside: filepath.Join(dir, "outside"),
 	}
-	x.libs, x.secret = filepath.Join(x.home, "libs"), filepath.Join(x.outside, "secret")
+	x.libs = filepath.Join(x.home, "libs")
+	x.secret = filepath.Join(x.outside, "secret")
 	require.NoError(t, hosttest.MakeHome(x.home))
 	require.NoError(t, hosttest.MakeBundle(x.dist, "1", "full", true))
 	// Another Kafka home, of root, and a secret.
@@ -349,7 +353,8 @@ func TestInstallSymlinkRace(t *testing.T) {
 	attacker := exec.CommandContext(t.Context(), copied, x.home, hosttest.Core, x.secret)
 	attacker.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}}
 	var found bytes.Buffer
-	attacker.Stdout, attacker.Stderr = &found, &found
+	attacker.Stdout = &found
+	attacker.Stderr = &found
 	in, err := attacker.StdinPipe()
 	require.NoError(t, err)
 	started, ready, err := os.Pipe()
@@ -369,7 +374,9 @@ func TestInstallSymlinkRace(t *testing.T) {
 
 // swapJar is the attacker's process. It takes HOME JAR SECRET, and exits when standard input closes.
 func swapJar() {
-	home, jar, secret := os.Args[1], os.Args[2], os.Args[3]
+	home := os.Args[1]
+	jar := os.Args[2]
+	secret := os.Args[3]
 	directories := []string{
 		filepath.Join(home, ".observer-patch", "originals"), filepath.Join(home, "libs", ".observer-patch"),
 	}
@@ -390,7 +397,8 @@ func swapJar() {
 			if _, err := os.Stat(directory); err != nil {
 				continue
 			}
-			if path := filepath.Join(home, "libs", jar); !exchanged {
+			path := filepath.Join(home, "libs", jar)
+			if !exchanged {
 				exchanged = os.Remove(path) == nil && os.Symlink(secret, path) == nil
 				fmt.Println("exchanged")
 			}

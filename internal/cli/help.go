@@ -33,7 +33,8 @@ func wrapExamples(lines string) string {
 			if i < 0 {
 				break
 			}
-			out, line = append(out, line[:i]+" \\"), "      "+line[i+1:]
+			out = append(out, line[:i]+" \\")
+			line = "      " + line[i+1:]
 		}
 		out = append(out, line)
 	}

@@ -39,7 +39,8 @@ func TestProofRejectsHostileSources(t *testing.T) {
 // The owner of a Kafka home controls its path, which root may paste from a suggested command.
 func TestHomePathIsShellQuoted(t *testing.T) {
 	dir := t.TempDir()
-	home, dist := filepath.Join(dir, "kafka\x1b[2J$(id)"), filepath.Join(dir, "dist")
+	home := filepath.Join(dir, "kafka\x1b[2J$(id)")
+	dist := filepath.Join(dir, "dist")
 	require.NoError(t, hosttest.MakeHome(home))
 	require.NoError(t, hosttest.MakeBundle(dist, "1", "full", true))
 	out := mustRun(t, "install", dist, "--kafka-home", home, "--while-running")

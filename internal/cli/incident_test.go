@@ -49,7 +49,8 @@ func TestUnhealthyObserverFailsBothGates(t *testing.T) {
 func TestBusyClusterPassesBothGates(t *testing.T) {
 	onEachCluster(t, twoObservers, func(c *incident) {
 		c.Intercept(func(n int, _ int32, _ kmsg.Request) error {
-			if c.Write("orders", 1); n%3 == 0 {
+			c.Write("orders", 1)
+			if n%3 == 0 {
 				c.Expire("orders")
 			}
 			return nil

@@ -159,7 +159,8 @@ func TestSwitchover(t *testing.T) {
 	for topics, paymentsISR := range map[string][]int32{"orders": {1, 2}, "--all": {3, 4}} {
 		for n, crashed := int32(1), true; crashed; n++ {
 			withTwoSites(t, func(c console) {
-				there, back := "switchover --to west "+topics, "switchover --to east "+topics
+				there := "switchover --to west " + topics
+				back := "switchover --to east " + topics
 				c.runReadOnly(0, there+" --dry-run", "rack west -> rack east")
 				crashed = c.crash(there, n)
 				assert.Len(t, c.Write("orders", 1), 1, "writes continue")

@@ -98,8 +98,10 @@ func TestLagReportsProblems(t *testing.T) {
 	c.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-		rt, rp := kmsg.NewListOffsetsResponseTopic(), kmsg.NewListOffsetsResponseTopicPartition()
-		rt.Topic, rp.Offset = "orders", 100
+		rt := kmsg.NewListOffsetsResponseTopic()
+		rp := kmsg.NewListOffsetsResponseTopicPartition()
+		rt.Topic = "orders"
+		rp.Offset = 100
 		if c.CurrentNode() == leader {
 			rp.Offset = 50
 		}
@@ -145,8 +147,10 @@ func TestPromoteUnknownAvailability(t *testing.T) {
 	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
-		resp, r := req.ResponseKind().(*kmsg.DescribeConfigsResponse), kmsg.NewDescribeConfigsResponseResource()
-		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		r := kmsg.NewDescribeConfigsResponseResource()
+		r.ResourceType = asked.ResourceType
+		r.ResourceName = asked.ResourceName
 		r.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		resp.Resources = append(resp.Resources, r)
 		return resp, nil, asked.ResourceType == kmsg.ConfigResourceTypeTopic
@@ -186,13 +190,16 @@ func TestStockBrokersHaveNoObservers(t *testing.T) {
 		})
 		c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
-			asked, name := req.(*kmsg.DescribeConfigsRequest).Resources[0], set.Load()
+			asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+			name := set.Load()
 			if asked.ResourceType != kmsg.ConfigResourceTypeBroker || name == nil {
 				return nil, nil, false
 			}
 			resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-			r, entry := kmsg.NewDescribeConfigsResponseResource(), kmsg.NewDescribeConfigsResponseResourceConfig()
-			r.ResourceType, entry.Name = asked.ResourceType, *name
+			r := kmsg.NewDescribeConfigsResponseResource()
+			entry := kmsg.NewDescribeConfigsResponseResourceConfig()
+			r.ResourceType = asked.ResourceType
+			entry.Name = *name
 			r.Configs = append(r.Configs, entry)
 			resp.Resources = append(resp.Resources, r)
 			return resp, nil, true

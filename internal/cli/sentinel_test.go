@@ -77,7 +77,8 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 
 // Real builds of the Java hooks alone. The lock says that the same diff gave other jars.
 func TestSentinelOutputsLockMismatch(t *testing.T) {
-	dir, out := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	out := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, observerpatch.Data()))
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "patches", "core")))
 	anchors, err := filepath.Glob(filepath.Join(dir, "anchors", "*.yaml"))

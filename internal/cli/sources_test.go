@@ -81,7 +81,8 @@ func TestSourceOriginsAgree(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			cache := t.TempDir()
 			t.Setenv("OBSERVER_PATCH_CACHE", cache)
-			work, data := t.TempDir(), dataWithoutCommits(t)
+			work := t.TempDir()
+			data := dataWithoutCommits(t)
 			in := func(name string) string { return filepath.Join(work, name) }
 			full := []string{"--version", version}
 			upstream := unpatched(t, version)
@@ -121,7 +122,8 @@ func assertAppliesCleanly(t *testing.T, upstream string, diff []byte) {
 	t.Helper()
 	for _, tool := range [][]string{{"git", "apply", "--check", "--verbose"}, {"patch", "-p1", "--dry-run", "--fuzz=0"}} {
 		cmd := exec.CommandContext(t.Context(), tool[0], tool[1:]...)
-		cmd.Dir, cmd.Stdin = upstream, bytes.NewReader(diff)
+		cmd.Dir = upstream
+		cmd.Stdin = bytes.NewReader(diff)
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%v: %s", tool, out)
 		assert.NotContains(t, string(out), "offset")

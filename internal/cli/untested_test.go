@@ -42,8 +42,10 @@ func dataWithout(t *testing.T, version string) string {
 // A release that is not in versions.yaml yet is built with an extra patch that overlaps ours. Verification must
 // reproduce every file under a different umask, time zone, locale and home directory.
 func TestUntestedReleaseIsReproducible(t *testing.T) {
-	data, dir := dataWithout(t, "4.3.0"), t.TempDir()
-	file, out := filepath.Join(dir, "fix.diff"), filepath.Join(dir, "my dist")
+	data := dataWithout(t, "4.3.0")
+	dir := t.TempDir()
+	file := filepath.Join(dir, "fix.diff")
+	out := filepath.Join(dir, "my dist")
 	require.NoError(t, os.WriteFile(file, append(
 		insertionDiff(t, "4.3.0", "core/src/main/scala/kafka/cluster/Partition.scala", "  def logStartOffset: Long = {\n",
 			"    require(Seq(1, 2).forall(n => n > 0))\n"),
@@ -124,7 +126,8 @@ func checkOwners(t *testing.T, bundle string) {
 	require.NoError(t, err)
 	var v proof.Verdict
 	require.NoError(t, json.Unmarshal(page, &v))
-	theirs, ours := map[string]bool{}, 0
+	theirs := map[string]bool{}
+	ours := 0
 	for _, m := range v.Modules {
 		for _, method := range m.Methods {
 			if !slices.Contains(method.Owners, "fix.diff#1") {

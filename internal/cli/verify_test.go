@@ -32,7 +32,8 @@ func (f forger) replace(name string, change func([]byte) []byte) {
 	require.False(f.t, bytes.Equal(before, after), "%s was not changed", name)
 	require.NoError(f.t, os.WriteFile(path, after, 0o644))
 	for _, other := range []string{"provenance.intoto.json", "SHA256SUMS"} {
-		old, sum := fmt.Sprintf("%x", sha256.Sum256(before)), fmt.Sprintf("%x", sha256.Sum256(after))
+		old := fmt.Sprintf("%x", sha256.Sum256(before))
+		sum := fmt.Sprintf("%x", sha256.Sum256(after))
 		text, err := os.ReadFile(filepath.Join(f.dir, other))
 		require.NoError(f.t, err)
 		if other != name && bytes.Contains(text, []byte(old)) {

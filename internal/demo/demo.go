@@ -45,7 +45,9 @@ func Run(ctx context.Context, opt Options) (err error) {
 	// The demo waits for the observer to join and leave the ISR. How long that takes depends on the machine's load.
 	run := scenario.Scenario{ID: "demo", Run: s.run, ExpectedViolations: []string{check.OutOfISR}}
 	p := run.NewPlan(opt.Release, opt.Mode)
-	p.Topic, p.Assignment, p.Promote = "orders", [][]int32{{1, 2, 3, 4}}, true
+	p.Topic = "orders"
+	p.Assignment = [][]int32{{1, 2, 3, 4}}
+	p.Promote = true
 	p.Settings["replica.lag.time.max.ms"] = "4000" // demotion takes up to half of this
 	p.Settings["broker.session.timeout.ms"] = "3000"
 	p.Settings["broker.heartbeat.interval.ms"] = "500"

@@ -163,16 +163,20 @@ func (c *Cluster) Configure(ctx context.Context, values map[string]*string) erro
 // settings are name=value.
 func Topic(name string, assignment [][]int32, settings ...string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
+	t.Topic = name
+	t.NumPartitions = -1
+	t.ReplicationFactor = -1
 	for i, replicas := range assignment {
 		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = int32(i), replicas
+		a.Partition = int32(i)
+		a.Replicas = replicas
 		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
 	}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = key, kmsg.StringPtr(value)
+		c.Name = key
+		c.Value = kmsg.StringPtr(value)
 		t.Configs = append(t.Configs, c)
 	}
 	return t

@@ -22,7 +22,8 @@ func fakeCluster(t *testing.T, options ...kfake.Opt) (*Cluster, *kfake.Cluster) 
 	for id, addr := range fake.ListenAddrs() {
 		port := int(netip.MustParseAddrPort(addr).Port())
 		n := &Node{ID: int32(id), role: roleBroker, host: "127.0.0.1", Port: port, cmd: new(exec.Cmd)}
-		c.Nodes, c.byID[n.ID] = append(c.Nodes, n), n
+		c.Nodes = append(c.Nodes, n)
+		c.byID[n.ID] = n
 	}
 	t.Cleanup(func() {
 		c.Nodes = nil // they have no process to kill

@@ -105,7 +105,9 @@ func (c *Cluster) prepareNodes() (err error) {
 	}
 	for _, node := range c.Spec.nodes() {
 		node.Dir = filepath.Join(c.Dir, fmt.Sprintf("node-%d", node.ID))
-		node.java, node.spawner, node.host = c.Spec.Java, c.spawner, "127.0.0.1"
+		node.java = c.Spec.Java
+		node.spawner = c.spawner
+		node.host = "127.0.0.1"
 		node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])
 		if c.link != nil {
 			c.link.attach(node, node.ID == c.Spec.Linked)

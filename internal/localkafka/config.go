@@ -76,7 +76,8 @@ func (c *Cluster) securityProperties(n *Node) map[string]string {
 		return p
 	}
 	p["inter.broker.listener.name"] = "PLAINTEXT"
-	p["sasl.enabled.mechanisms"], p["sasl.mechanism.inter.broker.protocol"] = "PLAIN", "PLAIN"
+	p["sasl.enabled.mechanisms"] = "PLAIN"
+	p["sasl.mechanism.inter.broker.protocol"] = "PLAIN"
 	login := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q",
 		Admin, c.Spec.Users[Admin])
 	for _, user := range slices.Sorted(maps.Keys(c.Spec.Users)) {

@@ -18,7 +18,8 @@ func (c *Cluster) StartClient(logPath string, classpath []string, args ...string
 	}
 	defer log.Close() // the child has its own descriptor
 	cmd := exec.Command(c.Spec.Java, slices.Concat(jvmFlags(), runtimeFlags(c.Nodes[0].Dir, classpath), args)...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := c.spawner.start(cmd); err != nil {
 		return nil, fmt.Errorf("start a client: %w", err)
 	}

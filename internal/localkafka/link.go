@@ -118,7 +118,8 @@ func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
 func (l *link) attach(n *Node, behind bool) {
 	n.host = l.nearAddr
 	if behind {
-		n.host, n.prefix = l.farAddr, l.execPrefix()
+		n.host = l.farAddr
+		n.prefix = l.execPrefix()
 	}
 }
 

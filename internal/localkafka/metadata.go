@@ -107,7 +107,8 @@ func (c *Cluster) brokerState(ctx context.Context, broker int32, live []int32) (
 	if err != nil {
 		return nil, err
 	}
-	if slices.Sort(known); !slices.Equal(known, live) {
+	slices.Sort(known)
+	if !slices.Equal(known, live) {
 		return nil, fmt.Errorf("live brokers are %v, expected %v", known, live)
 	}
 	m, err := c.metadata(ctx, broker)
@@ -169,7 +170,9 @@ func (c *Cluster) checkReplica(ctx context.Context, broker int32, topic string, 
 		return nil
 	}
 	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.CurrentLeaderEpoch, part.Timestamp = p.Partition, p.LeaderEpoch, -1
+	part.Partition = p.Partition
+	part.CurrentLeaderEpoch = p.LeaderEpoch
+	part.Timestamp = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -2 // ListOffsetsRequest.DEBUGGING_REPLICA_ID: followers respond, too
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}

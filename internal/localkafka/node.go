@@ -103,12 +103,17 @@ func (n *Node) Start() error {
 	line := append(append(slices.Clone(n.prefix), n.java), n.arguments()...)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = n.Dir
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = append(os.Environ(), "KAFKA_OBSERVER_IDS_FILE="+n.IDsPath())
 	if err := n.spawner.start(cmd); err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
-	n.cmd, n.exited, n.paused, n.since, n.logFrom = cmd, make(chan struct{}), false, time.Now(), info.Size()
+	n.cmd = cmd
+	n.exited = make(chan struct{})
+	n.paused = false
+	n.since = time.Now()
+	n.logFrom = info.Size()
 	go func(exited chan struct{}) {
 		_ = cmd.Wait() // nodes are killed on purpose
 		close(exited)
@@ -210,7 +215,8 @@ func (n *Node) setPaused(sig syscall.Signal, paused bool) error {
 	_, err := n.signal(sig)
 	if err == nil {
 		n.mu.Lock()
-		n.paused, n.since = paused, time.Now()
+		n.paused = paused
+		n.since = time.Now()
 		n.mu.Unlock()
 	}
 	return err

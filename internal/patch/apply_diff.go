@@ -131,7 +131,8 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	text = sectionStart.ReplaceAll(mailFooter.ReplaceAll(text, nil), []byte("\x00$1"))
 	sections := bytes.Split(text, []byte{0})
 	for _, section := range sections {
-		header, binary := gitHeader.FindSubmatch(section), string(binaryHunk.Find(section))
+		header := gitHeader.FindSubmatch(section)
+		binary := string(binaryHunk.Find(section))
 		switch {
 		case binary != "" && header != nil: // refused by checkFile, unless it is a test resource
 			files = append(files,
@@ -177,7 +178,9 @@ func parseSection(text []byte) ([]*diff.FileDiff, error) {
 func validateHunk(h *diff.Hunk) error {
 	o, n := sides(h)
 	for len(o) > int(h.OrigLines) && len(n) > int(h.NewLines) && bytes.HasSuffix(h.Body, []byte("\n\n")) {
-		h.Body, o, n = h.Body[:len(h.Body)-1], o[:len(o)-1], n[:len(n)-1]
+		h.Body = h.Body[:len(h.Body)-1]
+		o = o[:len(o)-1]
+		n = n[:len(n)-1]
 	}
 	if len(o) != int(h.OrigLines) || len(n) != int(h.NewLines) {
 		return fmt.Errorf("hunk %s has %d old and %d new lines", hunkHeader(h), len(o), len(n))
@@ -242,7 +245,9 @@ func checkFile(fsys fs.FS, d *diff.FileDiff, from, to string) error {
 func treePath(name string, bare bool) (string, error) {
 	first, rest, ok := strings.Cut(name, "/")
 	if bare {
-		first, rest, ok = "", name, true
+		first = ""
+		rest = name
+		ok = true
 	}
 	switch {
 	case path.IsAbs(name) || strings.ContainsAny(name, "\\:"):

@@ -71,7 +71,8 @@ func TestApplyDiffReportsReadError(t *testing.T) {
 }
 
 func TestApplyDiffRefusesEscapingSymlink(t *testing.T) {
-	outside, tree := t.TempDir(), t.TempDir()
+	outside := t.TempDir()
+	tree := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "G.scala"), []byte("g\n"), 0o644))
 	require.NoError(t, os.Symlink(outside, filepath.Join(tree, "b")))
 	_, err := patch.ApplyDiff(os.DirFS(tree), []byte("--- a/b/G.scala\n+++ b/b/G.scala\n"+change))

@@ -66,7 +66,8 @@ func randomCase(r *rand.Rand) (src []byte, hooks []anchor.Hook) {
 				continue
 			}
 			replaced[i] = true
-			p.Op, p.Fragment = anchor.Replace, fmt.Sprintf("mid%d_", i)
+			p.Op = anchor.Replace
+			p.Fragment = fmt.Sprintf("mid%d_", i)
 			body = []string{"(UPSTREAM || two)", "UPSTREAM", "f(\n  UPSTREAM,\n\n  g\n)", "a\nUPSTREAM\nb", "other"}[r.IntN(5)]
 		}
 		p.Body = body
@@ -113,7 +114,8 @@ func TestDiffRoundTrip(t *testing.T) {
 func run(t *testing.T, dir, stdin string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
+	cmd.Dir = dir
+	cmd.Stdin = strings.NewReader(stdin)
 	// git must not find a repository above.
 	cmd.Env = append(os.Environ(), "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir))
 	out, err := cmd.CombinedOutput()

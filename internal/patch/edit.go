@@ -43,7 +43,8 @@ func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 		}
 	}
 	sort.SliceStable(inserts, func(i, j int) bool {
-		a, b := inserts[i], inserts[j]
+		a := inserts[i]
+		b := inserts[j]
 		if a.gap != b.gap {
 			return a.gap < b.gap
 		}
@@ -95,7 +96,8 @@ func (w *writer) insert(gap int, l anchor.Match, atEnd bool) {
 	if atEnd && w.bare {
 		last := len(w.out) - 1
 		if len(w.edits) == 0 || w.edits[len(w.edits)-1].OldLines.First+w.edits[len(w.edits)-1].OldLines.Count <= gap {
-			e.OldLines, e.NewLines.First = Lines{gap, 1}, last+1
+			e.OldLines = Lines{gap, 1}
+			e.NewLines.First = last + 1
 		}
 		w.out[last] += w.eol
 	}

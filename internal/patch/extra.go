@@ -53,7 +53,8 @@ func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, extra ...Extra
 		}
 	}
 	sortFiles(p.Tree.Files)
-	p.ExtraPatches, p.Skipped = extra, skipped
+	p.ExtraPatches = extra
+	p.Skipped = skipped
 	return p, nil
 }
 
@@ -89,21 +90,25 @@ func (e Edit) distance(line int) int {
 // error.
 func compose(first, second File) (File, error) {
 	out := File{Path: first.Path, Before: first.Before, After: second.After}
-	a, b := slices.Clone(first.Edits), second.Edits
+	a := slices.Clone(first.Edits)
+	b := second.Edits
 	after := anchor.SplitLines(second.After)
-	grownA, grownB := 0, 0 // lines that the edits so far have added
+	grownA := 0
+	grownB := 0 // lines that the edits so far have added
 	for len(a) > 0 || len(b) > 0 {
 		switch {
 		case len(a) == 0 || len(b) > 0 && b[0].OldLines.end() <= a[0].NewLines.start():
 			e := b[0]
 			e.OldLines.First -= grownA
 			grownB += e.NewLines.Count - e.OldLines.Count
-			out.Edits, b = append(out.Edits, e), b[1:]
+			out.Edits = append(out.Edits, e)
+			b = b[1:]
 		case len(b) == 0 || a[0].NewLines.end() <= b[0].OldLines.start():
 			e := a[0]
 			e.NewLines.First += grownB
 			grownA += e.NewLines.Count - e.OldLines.Count
-			out.Edits, a = append(out.Edits, e), a[1:]
+			out.Edits = append(out.Edits, e)
+			a = a[1:]
 		case b[0].OldLines.Count == 0 && strings.HasPrefix(after[b[0].NewLines.start()], "import "):
 			// Our import may split a block of imports that the extra patch adds.
 			rest := a[0]

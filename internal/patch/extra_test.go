@@ -218,7 +218,8 @@ func diffOf(t *testing.T, path, old, updated string) []byte {
 
 // On random files, the two patches either compose exactly or the error names the conflicting hunk.
 func TestExtraPatchComposesWithRandomHooks(t *testing.T) {
-	together, apart := 0, 0
+	together := 0
+	apart := 0
 	for seed := range uint64(600) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		src, hooks := randomCase(r)

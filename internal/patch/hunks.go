@@ -154,7 +154,8 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 		return errorf("its lines end with CRLF, those of the file with LF; convert the patch with dos2unix")
 	}
 	var offsets, applied []string
-	best, score := 0, 0
+	best := 0
+	score := 0
 	for at := 0; at < len(lines); at++ {
 		if matchAt(lines, before, at) {
 			offsets = append(offsets, fmt.Sprint(at+1))
@@ -169,7 +170,8 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 			}
 		}
 		if s > score {
-			best, score = at, s
+			best = at
+			score = s
 		}
 	}
 	switch {

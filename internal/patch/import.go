@@ -100,7 +100,8 @@ func checkSame(name string, want, updated []string) error {
 
 // importHooks returns the hunk file of f, updated with the code that follows each marker comment in text.
 func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
-	original, updated := sections(f.After), sections(text)
+	original := sections(f.After)
+	updated := sections(text)
 	edits := slices.DeleteFunc(slices.Clone(f.Edits), func(e Edit) bool { return e.HunkPos == "" }) // imports
 	var out File
 	line := 1
@@ -108,7 +109,8 @@ func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
 		if i >= len(original) || i >= len(updated) || i > 0 && updated[i][0] != original[i][0] {
 			return File{}, fmt.Errorf("%s:%d: a comment of this patch was added, removed or changed here or above", f.Path, line)
 		}
-		if line += len(updated[i]); i == 0 {
+		line += len(updated[i])
+		if i == 0 {
 			continue
 		}
 		e := edits[i-1]

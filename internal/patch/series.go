@@ -98,8 +98,10 @@ func changesOnly(d *diff.FileDiff, pattern *regexp.Regexp) bool {
 // squash combines two successive changes of a file. Edits that touch become one, which the later change owns.
 func squash(first, second File) File {
 	out := File{Path: first.Path, Before: first.Before, After: second.After}
-	a, b := first.Edits, second.Edits
-	grownA, grownB := 0, 0 // lines that the edits so far have added
+	a := first.Edits
+	b := second.Edits
+	grownA := 0
+	grownB := 0 // lines that the edits so far have added
 	for len(a)+len(b) > 0 {
 		start := math.MaxInt // start and end are indexes into the text between the two changes
 		if len(a) > 0 {
@@ -108,20 +110,26 @@ func squash(first, second File) File {
 		if len(b) > 0 {
 			start = min(start, b[0].OldLines.start())
 		}
-		e, end := Edit{OldLines: Lines{First: start - grownA + 1}, NewLines: Lines{First: start + grownB + 1}}, start
+		e := Edit{OldLines: Lines{First: start - grownA + 1}, NewLines: Lines{First: start + grownB + 1}}
+		end := start
 		for touches := true; touches; {
 			switch {
 			case len(a) > 0 && a[0].NewLines.start() <= end:
 				grownA += a[0].NewLines.Count - a[0].OldLines.Count
-				e.Owner, end, a = cmp.Or(e.Owner, a[0].Owner), max(end, a[0].NewLines.end()), a[1:]
+				e.Owner = cmp.Or(e.Owner, a[0].Owner)
+				end = max(end, a[0].NewLines.end())
+				a = a[1:]
 			case len(b) > 0 && b[0].OldLines.start() <= end:
 				grownB += b[0].NewLines.Count - b[0].OldLines.Count
-				e.Owner, end, b = b[0].Owner, max(end, b[0].OldLines.end()), b[1:]
+				e.Owner = b[0].Owner
+				end = max(end, b[0].OldLines.end())
+				b = b[1:]
 			default:
 				touches = false
 			}
 		}
-		e.OldLines.Count, e.NewLines.Count = end-grownA-e.OldLines.start(), end+grownB-e.NewLines.start()
+		e.OldLines.Count = end - grownA - e.OldLines.start()
+		e.NewLines.Count = end + grownB - e.NewLines.start()
 		if e.OldLines.Count+e.NewLines.Count > 0 {
 			out.Edits = append(out.Edits, e)
 		}

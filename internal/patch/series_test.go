@@ -22,7 +22,8 @@ import (
 func git(t *testing.T, dir, stdin string, args ...string) string {
 	args = append([]string{"-c", "user.name=T", "-c", "user.email=t@t"}, args...)
 	cmd := exec.CommandContext(t.Context(), "git", args...)
-	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
+	cmd.Dir = dir
+	cmd.Stdin = strings.NewReader(stdin)
 	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s\n%s", out, stdin)
@@ -44,7 +45,8 @@ func sourcesIn(t *testing.T, dir string) fstest.MapFS {
 // git is the oracle: its mails give its tree, and it accepts the squashed diff.
 func TestRandomSeriesAgreesWithGit(t *testing.T) {
 	for seed := range uint64(15) {
-		r, dir := rand.New(rand.NewPCG(seed, 1)), t.TempDir()
+		r := rand.New(rand.NewPCG(seed, 1))
+		dir := t.TempDir()
 		git(t, dir, "", "init", "-q")
 		files := map[string][]string{}
 		fresh := func(n int) (lines []string) {
@@ -56,14 +58,16 @@ func TestRandomSeriesAgreesWithGit(t *testing.T) {
 		var base fstest.MapFS
 		for commit := range 6 {
 			for range 6 {
-				name, other := fmt.Sprint(r.IntN(4), ".java"), fmt.Sprint(r.IntN(6), ".java")
+				name := fmt.Sprint(r.IntN(4), ".java")
+				other := fmt.Sprint(r.IntN(6), ".java")
 				switch lines, at := files[name], r.IntN(len(files[name])+1); {
 				case lines == nil:
 					files[name] = fresh(20)
 				case r.IntN(10) == 0:
 					files[name] = nil
 				case r.IntN(4) == 0 && files[other] == nil:
-					files[name], files[other] = nil, lines
+					files[name] = nil
+					files[other] = lines
 				default:
 					files[name] = slices.Replace(lines, at, min(at+r.IntN(4), len(lines)), fresh(r.IntN(4))...)
 				}
@@ -83,7 +87,8 @@ func TestRandomSeriesAgreesWithGit(t *testing.T) {
 		mails := git(t, dir, "", "format-patch", "--stdout", "-5", []string{"--no-signature", "-M"}[seed%2])
 		tree, err := patch.ApplyDiff(base, []byte(mails))
 		require.NoError(t, err, mails)
-		want, written := sourcesIn(t, dir), t.TempDir()
+		want := sourcesIn(t, dir)
+		written := t.TempDir()
 		require.NoError(t, tree.Write(t.Context(), base, written))
 		require.Equal(t, want, sourcesIn(t, written), "seed %d", seed)
 

@@ -38,7 +38,8 @@ func (t Tree) Write(ctx context.Context, fsys fs.FS, dir string) error {
 			return err
 		}
 		text, ours := changed[name]
-		if delete(changed, name); !ours {
+		delete(changed, name)
+		if !ours {
 			if text, err = fs.ReadFile(fsys, name); err != nil {
 				return err
 			}

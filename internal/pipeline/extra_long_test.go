@@ -37,7 +37,8 @@ func (f *fix) files() (paths []string) {
 
 // buildAndVerify writes the bundle of b, and reproduces it as the verify command does.
 func (f *fix) buildAndVerify(b *pipeline.Build) {
-	t, dir := f.t, filepath.Join(f.t.TempDir(), "bundle")
+	t := f.t
+	dir := filepath.Join(f.t.TempDir(), "bundle")
 	require.NoError(t, b.WriteBundle(t.Context(), dir, ""))
 	t.Logf("built %d files into %d jars; level %s", len(b.Tree.Files), len(b.Jars), b.Verdict.DescribeLevel())
 	claimed, err := bundle.Open(dir)

@@ -36,7 +36,8 @@ func newFix(t *testing.T, version, scala string) *fix {
 	if testing.Short() {
 		t.Skip("compiles Kafka")
 	}
-	data, log := observerpatch.Data(), slog.New(slog.DiscardHandler)
+	data := observerpatch.Data()
+	log := slog.New(slog.DiscardHandler)
 	client, err := upstream.New(data, upstream.Options{Policy: upstream.OnlyMaven, Log: log})
 	require.NoError(t, err)
 	catalog, err := anchor.ReadCatalog(data)
@@ -57,7 +58,8 @@ func (f *fix) read(path string) []byte {
 
 // replace replaces the first match of a regular expression in a file.
 func (f *fix) replace(path, pattern, template string) {
-	old, re := f.read(path), regexp.MustCompile(pattern)
+	old := f.read(path)
+	re := regexp.MustCompile(pattern)
 	at := re.FindSubmatchIndex(old)
 	require.NotNil(f.t, at, "%s has no match for %s", path, pattern)
 	now := slices.Concat(old[:at[0]], re.Expand(nil, []byte(template), old, at), old[at[1]:])

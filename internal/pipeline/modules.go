@@ -51,7 +51,8 @@ func unpinnedError(r release.Release, m release.Module) error {
 	reason := "its jar, its sources or a dependency was unavailable from Maven when the release was locked"
 	command := "lock --data . --version " + r.String()
 	if r.Status == release.Untested {
-		reason, command = "the release is untested", "sentinel discover --data . --add --steps build,proof"
+		reason = "the release is untested"
+		command = "sentinel discover --data . --add --steps build,proof"
 	}
 	return errkind.Refused.Errorf("the patch changes %s, but versions.lock does not pin %s for Kafka %s: %s\n"+
 		"To pin it, run 'observer-patch %s' in a clone of observer-patch, then 'make build'.\n"+

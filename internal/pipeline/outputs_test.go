@@ -20,7 +20,8 @@ func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs the sources of every release")
 	}
-	data, log := observerpatch.Data(), slog.New(slog.DiscardHandler)
+	data := observerpatch.Data()
+	log := slog.New(slog.DiscardHandler)
 	client, err := upstream.New(data, upstream.Options{Policy: upstream.OnlyMaven, Log: log})
 	require.NoError(t, err)
 	catalog, err := anchor.ReadCatalog(data)

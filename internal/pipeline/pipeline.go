@@ -110,8 +110,12 @@ type Build struct {
 // Start returns a build on which no stage has run. The caller closes it.
 func (p *Pipeline) Start(target release.Target) *Build {
 	b := &Build{config: p}
-	b.Target, b.Tool, b.Log = target, p.Tool, p.Log
-	b.ExtraPatches, b.CustomPatch, b.SkipUnpatched = p.ExtraPatches, p.CustomPatch != nil, p.SkipProof
+	b.Target = target
+	b.Tool = p.Tool
+	b.Log = p.Log
+	b.ExtraPatches = p.ExtraPatches
+	b.CustomPatch = p.CustomPatch != nil
+	b.SkipUnpatched = p.SkipProof
 	b.ExtraNames = p.ExtraPatches.Names()
 	return b
 }
@@ -141,7 +145,8 @@ func (b *Build) Name() string {
 // ForEach calls fn with a new build of each target, in order, and joins the errors. A target that fails does not
 // stop the others, unless its sources cannot be fetched.
 func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn func(*Build) error) error {
-	first, last := targets[0].Release.String(), targets[len(targets)-1].Release.String()
+	first := targets[0].Release.String()
+	last := targets[len(targets)-1].Release.String()
 	if p.Upstream.Dir != "" && first != last {
 		return errkind.Invalid.Errorf("--dir is the tree of one release, but --version selects those from %s to %s",
 			first, last)

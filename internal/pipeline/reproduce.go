@@ -31,8 +31,10 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	}
 
 	config := *p
-	config.SkipProof, config.CacheUnpatched = false, false
-	config.Tool, config.JDK.Recorded = claimed.Statement.Tool(), definition.Internal.JDK.Version
+	config.SkipProof = false
+	config.CacheUnpatched = false
+	config.Tool = claimed.Statement.Tool()
+	config.JDK.Recorded = definition.Internal.JDK.Version
 	config.ExtraPatches = slices.Clone(p.ExtraPatches)
 	for i, declared := range external.With { // the files may have been renamed since
 		config.ExtraPatches[i].Name = declared.Name
@@ -51,8 +53,10 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 // checkPatches requires that the user named exactly the patches that the bundle declares.
 func (p *Pipeline) checkPatches(claimed *bundle.Bundle) error {
 	declared := claimed.Statement.Predicate.BuildDefinition.External
-	extra, custom := declared.With, declared.Patch != ""
-	dir, diffFile := claimed.Dir, filepath.Join(claimed.Dir, bundle.DiffFile)
+	extra := declared.With
+	custom := declared.Patch != ""
+	dir := claimed.Dir
+	diffFile := filepath.Join(claimed.Dir, bundle.DiffFile)
 	switch {
 	case p.CustomPatch != nil && !custom:
 		return fmt.Errorf("%s declares no custom patch; omit --only-patch", dir)
@@ -102,7 +106,8 @@ func (b *Build) reproduce(ctx context.Context, claimed *bundle.Bundle) error {
 // adoptOrigin lets a bundle that was built from git be verified with Maven's sources, and the reverse, provided
 // that the origin it declares is the locked one.
 func (b *Build) adoptOrigin(claimed bundle.Statement) error {
-	client, r := b.config.Upstream, b.Target.Release
+	client := b.config.Upstream
+	r := b.Target.Release
 	b.Commit = claimed.Predicate.BuildDefinition.Internal.Commit
 	if locked := client.LockedCommit(r); b.Commit != "" && !strings.HasPrefix(b.Commit, locked) {
 		return errkind.Integrity.Errorf("%s names commit %s, but tag %s is locked at %s",

@@ -27,7 +27,8 @@ import (
 )
 
 func (b *Build) fetchSources(ctx context.Context) (err error) {
-	if r := b.Target.Release; b.Source == nil {
+	r := b.Target.Release
+	if b.Source == nil {
 		if b.Source, err = b.config.Sources(ctx, r); err != nil {
 			return err
 		}
@@ -36,7 +37,9 @@ func (b *Build) fetchSources(ctx context.Context) (err error) {
 				"release", r.String(), "with the hooks of", b.config.Upstream.Matrix.Before(r.Version).String())
 		}
 	}
-	b.Upstream, b.Sources, b.Commit = b.Source.FS, b.Source.Jars, b.Source.Commit
+	b.Upstream = b.Source.FS
+	b.Sources = b.Source.Jars
+	b.Commit = b.Source.Commit
 	return nil
 }
 
@@ -94,7 +97,8 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	}
 	b.Scala = pins.Scalac[b.Target.Scala]
 	want := b.config.JDK
-	want.Oldest, want.Scalac = pins.Javac, b.Scala
+	want.Oldest = pins.Javac
+	want.Scalac = b.Scala
 	if len(b.ExtraPatches) > 0 {
 		want.Preferred = b.Target.Release.UpstreamJDK()
 	}
@@ -115,7 +119,8 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 }
 
 func (b *Build) resolveLibraries(ctx context.Context) (err error) {
-	client, t := b.config.Upstream, b.Target
+	client := b.config.Upstream
+	t := b.Target
 	if b.Classpath, err = client.Artifacts(ctx, t.Release, "classpath/"+t.Scala); err != nil {
 		return err
 	}
@@ -135,7 +140,8 @@ func (b *Build) resolveLibraries(ctx context.Context) (err error) {
 // checkDirectory makes sure that only locked sources reach the jars when the user names a directory. The proof is
 // not enough: a source file can be crafted to compile to the release's classes until a hunk is inserted.
 func (b *Build) checkDirectory(ctx context.Context) error {
-	client, r := b.config.Upstream, b.Target.Release
+	client := b.config.Upstream
+	r := b.Target.Release
 	if client.Dir == "" || r.Status == release.Untested {
 		return nil
 	}
@@ -150,7 +156,9 @@ func (b *Build) checkDirectory(ctx context.Context) error {
 				filepath.Join(client.Dir, f.Path), r)
 		}
 	}
-	b.Upstream, b.Sources, b.Commit = locked.FS, locked.Jars, locked.Commit
+	b.Upstream = locked.FS
+	b.Sources = locked.Jars
+	b.Commit = locked.Commit
 	b.Order, err = compile.ModuleOrder(locked.FS)
 	return err
 }
@@ -177,13 +185,15 @@ func (b *Build) compile(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
 	}
-	b.direct, b.Unconfined = results[0], results[0].Unconfined
+	b.direct = results[0]
+	b.Unconfined = results[0].Unconfined
 	b.InliningUnchecked = b.direct.InliningUnchecked && b.gradleOptions == nil
 	if len(b.Unconfined) > 0 {
 		b.Log.Warn("this system cannot fully sandbox the compilers", "retained", strings.Join(b.Unconfined, ", "))
 	}
 	if b.gradleOptions != nil {
-		b.whole, b.Gradle = results[1], results[1].Gradle
+		b.whole = results[1]
+		b.Gradle = results[1].Gradle
 	}
 	if b.jarDir, err = os.MkdirTemp("", "observer-patch-jars-"); err != nil {
 		return err
@@ -201,7 +211,8 @@ func compileAll(ctx context.Context, compilers []compile.Compiler, in compile.In
 		group.Go(func() (err error) {
 			results[i], err = compiler.Compile(ctx, in)
 			if _, ok := errors.AsType[*gradle.BuildError](err); ok {
-				gradleErr, err = err, nil
+				gradleErr = err
+				err = nil
 			}
 			return err
 		})
@@ -218,7 +229,8 @@ func compileInTurn(ctx context.Context, compilers []compile.Compiler, in compile
 		if err != nil {
 			return nil, err
 		}
-		results, in.Tree = append(results, result), treeOf(result)
+		results = append(results, result)
+		in.Tree = treeOf(result)
 	}
 	return results, nil
 }
@@ -243,7 +255,8 @@ func (b *Build) verify(context.Context) (err error) {
 }
 
 func (b *Build) prove() (err error) {
-	modules, jars := b.direct.Modules, b.JarPaths()
+	modules := b.direct.Modules
+	jars := b.JarPaths()
 	if !b.config.SkipProof {
 		if err := proof.CheckLinkage(modules, slices.Concat(b.Classpath, b.ExtraClasspath)); err != nil {
 			return err
@@ -263,7 +276,8 @@ func (b *Build) prove() (err error) {
 
 // checkLevel accepts the weaker level of the proof only for pinned sources, and records what the full one needs.
 func (b *Build) checkLevel() error {
-	classes, r := b.Verdict.Unreproduced(), b.Target.Release
+	classes := b.Verdict.Unreproduced()
+	r := b.Target.Release
 	if len(classes) == 0 {
 		return nil
 	}

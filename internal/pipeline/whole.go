@@ -22,11 +22,13 @@ func (b *Build) VerifyWholeModules(ctx context.Context) (classes int, err error)
 		return 0, err
 	}
 	patched := b.Inputs
-	patched.Classpath, patched.ExtraClasspath = slices.Clone(b.Classpath), slices.Clone(b.ExtraClasspath)
+	patched.Classpath = slices.Clone(b.Classpath)
+	patched.ExtraClasspath = slices.Clone(b.ExtraClasspath)
 	for _, jar := range b.Jars {
 		for _, list := range [][]maven.Artifact{patched.Classpath, patched.ExtraClasspath} {
 			if i := slices.Index(list, b.Jar(jar.Module)); i >= 0 {
-				list[i].Path, list[i].SHA256 = jar.Path, jar.SHA256
+				list[i].Path = jar.Path
+				list[i].SHA256 = jar.SHA256
 			}
 		}
 	}

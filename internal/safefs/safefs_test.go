@@ -13,7 +13,8 @@ import (
 )
 
 func TestReadsOnlyRegularFilesBelowRoot(t *testing.T) {
-	outside, dir := filepath.Join(t.TempDir(), "secret"), t.TempDir()
+	outside := filepath.Join(t.TempDir(), "secret")
+	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(outside, []byte("secret"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "file"), []byte("text"), 0o600))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "directory"), 0o700))

@@ -94,7 +94,8 @@ func (n Candidate) isPrerelease() bool {
 // Evaluate derives Verdict and Status from Targets and Drifts. Drift on a branch counts the same as in a release.
 func (n *Candidate) Evaluate() {
 	n.Status = Passed
-	built, proven := false, false
+	built := false
+	proven := false
 	var failure string
 	for _, t := range n.Targets {
 		n.Status = worse(n.Status, t.Status())

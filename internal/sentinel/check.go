@@ -92,7 +92,8 @@ func (c *Checker) run(r *Result, s Step, do func() (detail string, err error)) b
 	var skip *skipError
 	switch {
 	case errors.As(err, &skip):
-		out.Status, out.Detail = Skipped, skip.reason
+		out.Status = Skipped
+		out.Detail = skip.reason
 	case err != nil:
 		out.Detail = err.Error()
 	}
@@ -124,8 +125,10 @@ func (c *Checker) checkTarget(ctx context.Context, t release.Target, tree *sourc
 	if b.Verdict != nil {
 		r.Level = b.Verdict.Level.String()
 	}
-	if r.Diff = b.PatchDigest; b.Files != nil {
-		r.Jars, r.JDK = b.Locked().Jars, b.JDK.Major
+	r.Diff = b.PatchDigest
+	if b.Files != nil {
+		r.Jars = b.Locked().Jars
+		r.JDK = b.JDK.Major
 	}
 }
 

@@ -37,14 +37,16 @@ func (d *Discoverer) Try(ctx context.Context, n *Candidate) error {
 		}
 		changes, err := d.Changes(ctx, rel)
 		if err != nil {
-			n.Status, n.Verdict = Failed, "not tried: "+firstLine(err.Error())
+			n.Status = Failed
+			n.Verdict = "not tried: " + firstLine(err.Error())
 			return ctx.Err()
 		}
 		n.Changes = &changes
 	}
 	tree, err := d.New(ctx, n)
 	if err != nil {
-		n.Status, n.Verdict = Failed, "not tried: "+firstLine(err.Error())
+		n.Status = Failed
+		n.Verdict = "not tried: " + firstLine(err.Error())
 		if n.Published {
 			n.Verdict += "; 'observer-patch check " + n.Version + "' says why, and how to get them"
 		}

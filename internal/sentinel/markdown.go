@@ -134,7 +134,8 @@ func (r Report) findings() []finding {
 	add := func(of, text string) {
 		i := slices.IndexFunc(out, func(f finding) bool { return f.text == text })
 		if i < 0 {
-			i, out = len(out), append(out, finding{text: text})
+			i = len(out)
+			out = append(out, finding{text: text})
 		}
 		if !slices.Contains(out[i].targets, of) {
 			out[i].targets = append(out[i].targets, of)

@@ -49,7 +49,8 @@ func ParseSteps(names []string) ([]Step, error) {
 		selected[s] = true
 		switch s {
 		case Build, Proof, Outputs, Whole:
-			selected[Generate], selected[Build] = true, true
+			selected[Generate] = true
+			selected[Build] = true
 		}
 	}
 	return slices.DeleteFunc(allSteps(), func(s Step) bool { return !selected[s] }), nil

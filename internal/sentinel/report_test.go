@@ -43,7 +43,9 @@ func sample() sentinel.Report {
 		step(sentinel.Generate, sentinel.Passed, 0, ""), step(sentinel.Build, sentinel.Passed, 9.5, ""),
 		step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft is not in outputs.lock"))
-	passed.Diff, passed.Level, passed.Jars = strings.Repeat("a", 64), "compiler differences", map[string]string{
+	passed.Diff = strings.Repeat("a", 64)
+	passed.Level = "compiler differences"
+	passed.Jars = map[string]string{
 		"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64),
 	}
 	drifted := func(name string) sentinel.Result {

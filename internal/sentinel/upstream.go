@@ -41,9 +41,11 @@ func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Ca
 	for _, ref := range refs {
 		n := Candidate{Name: ref}
 		if commit, ok := list.Branches[ref]; ok {
-			n.Branch, n.Commit = ref, commit
+			n.Branch = ref
+			n.Commit = commit
 		} else if commit, ok := list.Tags[ref]; ok {
-			n.Tag, n.Commit = ref, commit
+			n.Tag = ref
+			n.Commit = commit
 		} else {
 			return nil, errkind.Invalid.Errorf("--ref %q: %s has %d branches and %d tags, none of that name",
 				ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags))

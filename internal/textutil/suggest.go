@@ -12,10 +12,12 @@ const maxDistance = 2
 
 // Nearest returns the known word that differs the least from word, and whether one is close.
 func Nearest(word string, known []string) (string, bool) {
-	best, distance := "", maxDistance+1
+	best := ""
+	distance := maxDistance + 1
 	for _, k := range known {
 		if d := levenshtein.ComputeDistance(word, k); d < distance && 3*d <= 2*len(word) {
-			best, distance = k, d
+			best = k
+			distance = d
 		}
 	}
 	return best, distance <= maxDistance

@@ -59,7 +59,8 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*so
 		if !ok || c.Policy == OnlyGit || isFinal(err) {
 			return tree, err
 		}
-		if gitErr = err; c.unreachable.Swap(unreachable) == nil && c.OnFallback != nil {
+		gitErr = err
+		if c.unreachable.Swap(unreachable) == nil && c.OnFallback != nil {
 			c.OnFallback(unreachable)
 		}
 	}
@@ -159,7 +160,9 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 		return nil, err
 	}
 	earlier := c.unreachable.Load()
-	ref.URL, ref.Cache, ref.Progress = c.Repository(), resolver.Cache.Root(), c.GitProgress
+	ref.URL = c.Repository()
+	ref.Cache = resolver.Cache.Root()
+	ref.Progress = c.GitProgress
 	ref.Offline = c.Offline || earlier != nil
 	tree, err := source.Git(ctx, ref)
 	if _, uncached := errors.AsType[*source.UnreachableError](err); uncached && earlier != nil {

@@ -37,7 +37,8 @@ func (c *Client) UpdateLock(ctx context.Context, dir string, releases []release.
 	if err != nil {
 		return nil, err
 	}
-	text, files := c.Lock.Format(), len(c.Lock.Digests)
+	text := c.Lock.Format()
+	files := len(c.Lock.Digests)
 	update := &LockUpdate{Path: path, Files: files, Added: files - before, Changed: !bytes.Equal(old, text)}
 	if update.Changed {
 		if err := renameio.WriteFile(path, text, 0o644); err != nil {

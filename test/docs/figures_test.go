@@ -41,7 +41,8 @@ func storedRun(t *testing.T, text string) (path, run string) {
 // assertCurrent requires that text has digests of jars or patches, all of them locked. command regenerates text.
 func assertCurrent(t *testing.T, text, command string) {
 	t.Helper()
-	digests, lock := sha256Digest.FindAllString(text, -1), readText(t, "outputs.lock")
+	digests := sha256Digest.FindAllString(text, -1)
+	lock := readText(t, "outputs.lock")
 	assert.NotEmpty(t, digests, "the stored run does not say what it tested; run %s", command)
 	for _, digest := range digests {
 		locked := strings.Contains(lock, digest)
@@ -80,7 +81,8 @@ func (c cell) read(t *testing.T, page string) string {
 	firstRow := func(prefix string) []string {
 		return strings.Split(regexp.MustCompile(`(?m)^`+regexp.QuoteMeta(prefix)+`.*`).FindString(page), "|")
 	}
-	column, row := slices.Index(firstRow("|"), " "+c.column+" "), firstRow("| "+c.row+" |")
+	column := slices.Index(firstRow("|"), " "+c.column+" ")
+	row := firstRow("| " + c.row + " |")
 	require.True(t, 0 < column && column < len(row), "no cell %v", c)
 	return strings.TrimSpace(row[column])
 }
@@ -123,7 +125,8 @@ func assertQuotesSoak(t *testing.T, text string) {
 	total := func(column string) []string {
 		return number.FindAllString(cell{"4.1.0-kraft", column}.read(t, soak), -1)
 	}
-	passed, runs := total("runs passed")[0], total("runs passed")[1]
+	passed := total("runs passed")[0]
+	runs := total("runs passed")[1]
 	want := []string{
 		total("minutes")[0], total("cycles")[0], total("false failovers")[0], total("longest outage")[0], runs, passed,
 	}

@@ -20,7 +20,8 @@ func TestAlertsHaveRunbooksAndUnitTests(t *testing.T) {
 	}
 	const installed = "/usr/share/doc/observer-patch/docs"
 	require.Contains(t, read(".goreleaser.yaml"), "{src: docs, dst: "+installed+"}")
-	page, unitTests := read("docs/monitoring.md"), read("monitoring/alerts_test.yaml")
+	page := read("docs/monitoring.md")
+	unitTests := read("monitoring/alerts_test.yaml")
 	files, err := filepath.Glob("monitoring/alerts-*.yaml")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)

@@ -112,7 +112,8 @@ func TestDocumentedCommandsExist(t *testing.T) {
 }
 
 func TestDocumentedMakeTargetsExist(t *testing.T) {
-	makefile, checked := readText(t, "Makefile"), 0
+	makefile := readText(t, "Makefile")
+	checked := 0
 	invocation := regexp.MustCompile("(?m)(?:^|`)make ([a-z0-9-]+)(?:`|$| +[A-Z#])")
 	for _, p := range pages(t) {
 		for _, m := range invocation.FindAllStringSubmatch(p.text, -1) {

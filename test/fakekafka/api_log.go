@@ -26,7 +26,8 @@ func (c *Cluster) localLog(to route, p *partition, currentEpoch int32, leaderOnl
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	if to.sharded {
-		if to.broker = p.Leader; !c.online(p, p.Leader) {
+		to.broker = p.Leader
+		if !c.online(p, p.Leader) {
 			return nil, kerr.LeaderNotAvailable
 		}
 	}
@@ -50,23 +51,32 @@ func (c *Cluster) listOffsets(to route, req *kmsg.ListOffsetsRequest) kmsg.Respo
 	for _, t := range req.Topics {
 		results := make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		for i, q := range t.Partitions {
-			p, out := c.partition(t.Topic, q.Partition), &results[i]
+			p := c.partition(t.Topic, q.Partition)
+			out := &results[i]
 			l, err := c.localLog(to, p, q.CurrentLeaderEpoch, req.ReplicaID != debuggingReplica)
-			out.Partition, out.ErrorCode = q.Partition, code(err)
-			out.Offset, out.Timestamp, out.LeaderEpoch = none, none, none
+			out.Partition = q.Partition
+			out.ErrorCode = code(err)
+			out.Offset = none
+			out.Timestamp = none
+			out.LeaderEpoch = none
 			switch {
 			case err != nil:
 			case q.Timestamp == latestTimestamp && req.ReplicaID == none:
-				out.Offset, out.LeaderEpoch = l.highWatermark, p.LeaderEpoch
+				out.Offset = l.highWatermark
+				out.LeaderEpoch = p.LeaderEpoch
 			case q.Timestamp == latestTimestamp:
-				out.Offset, out.LeaderEpoch = l.end, p.LeaderEpoch
+				out.Offset = l.end
+				out.LeaderEpoch = p.LeaderEpoch
 			case q.Timestamp == earliestTimestamp || q.Timestamp == earliestLocalTimestamp:
-				if out.Offset = l.start; len(l.epochs) > 0 && l.epochs[0].start <= l.start {
+				out.Offset = l.start
+				if len(l.epochs) > 0 && l.epochs[0].start <= l.start {
 					out.LeaderEpoch = l.epochs[0].epoch
 				}
 			default:
 				if b := l.searchTimestamp(q.Timestamp); b != nil {
-					out.Offset, out.Timestamp, out.LeaderEpoch = b.base, b.timestamp, b.epoch
+					out.Offset = b.base
+					out.Timestamp = b.timestamp
+					out.LeaderEpoch = b.epoch
 				}
 			}
 		}
@@ -93,7 +103,10 @@ func (c *Cluster) offsetForLeaderEpoch(to route, req *kmsg.OffsetForLeaderEpochR
 		for i, q := range t.Partitions {
 			l, err := c.localLog(to, c.partition(t.Topic, q.Partition), q.CurrentLeaderEpoch, true)
 			out := &results[i]
-			out.Partition, out.ErrorCode, out.LeaderEpoch, out.EndOffset = q.Partition, code(err), none, none
+			out.Partition = q.Partition
+			out.ErrorCode = code(err)
+			out.LeaderEpoch = none
+			out.EndOffset = none
 			if err == nil {
 				out.LeaderEpoch, out.EndOffset = l.epochEnd(q.LeaderEpoch)
 			}
@@ -118,10 +131,15 @@ func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 			if err == nil {
 				err = l.validateFetch(q, out)
 			}
-			if out.Partition, out.ErrorCode, out.HighWatermark = q.Partition, code(err), none; err != nil {
+			out.Partition = q.Partition
+			out.ErrorCode = code(err)
+			out.HighWatermark = none
+			if err != nil {
 				continue
 			}
-			out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.highWatermark, l.highWatermark, l.start
+			out.HighWatermark = l.highWatermark
+			out.LastStableOffset = l.highWatermark
+			out.LogStartOffset = l.start
 			if out.DivergingEpoch.Epoch == none {
 				limit := min(int(q.PartitionMaxBytes), int(req.MaxBytes)-sent)
 				out.RecordBatches = l.read(q.FetchOffset, limit, toLogEnd, sent == 0)
@@ -139,7 +157,8 @@ func (l *log) validateFetch(q kmsg.FetchRequestTopicPartition, out *kmsg.FetchRe
 	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:
 		return kerr.OffsetOutOfRange
 	case q.LastFetchedEpoch != none && (epoch < q.LastFetchedEpoch || end < q.FetchOffset):
-		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = epoch, end
+		out.DivergingEpoch.Epoch = epoch
+		out.DivergingEpoch.EndOffset = end
 	case q.FetchOffset > l.end:
 		return kerr.OffsetOutOfRange
 	}
@@ -173,12 +192,16 @@ func (c *Cluster) describeLogDirs(broker int32, req *kmsg.DescribeLogDirsRequest
 	for i := range c.spec.LogDirs {
 		dir := kmsg.DescribeLogDirsResponseDir{Dir: fmt.Sprint("/data/", i), TotalBytes: diskBytes, UsableBytes: diskBytes}
 		if slices.Contains(c.broker(broker).failedDirs, i) {
-			dir.ErrorCode, dir.TotalBytes, dir.UsableBytes = kerr.KafkaStorageError.Code, none, none
+			dir.ErrorCode = kerr.KafkaStorageError.Code
+			dir.TotalBytes = none
+			dir.UsableBytes = none
 		}
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	for p := range c.partitions() {
-		l, dir, name := p.logs[broker], &resp.Dirs[c.dirOf(p)], p.topic.name
+		l := p.logs[broker]
+		dir := &resp.Dirs[c.dirOf(p)]
+		name := p.topic.name
 		if l == nil || dir.ErrorCode != 0 || req.Topics != nil && !slices.Contains(requested[name], p.index) {
 			continue
 		}

@@ -52,7 +52,8 @@ func (n *node) nullableRack() *string {
 
 func (c *Cluster) metadata(to route, req *kmsg.MetadataRequest) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.ClusterID, resp.ControllerID = new(clusterID), to.broker
+	resp.ClusterID = new(clusterID)
+	resp.ControllerID = to.broker
 	for _, b := range c.brokers {
 		if !b.fenced {
 			resp.Brokers = append(resp.Brokers,
@@ -109,7 +110,8 @@ func (c *Cluster) offlineReplicas(p *partition) []int32 {
 
 func (c *Cluster) describeCluster(to route, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
-	resp.ClusterID, resp.ControllerID = clusterID, to.broker
+	resp.ClusterID = clusterID
+	resp.ControllerID = to.broker
 	for _, b := range c.brokers {
 		if !b.fenced || req.IncludeFencedBrokers && c.spec.Release >= "4.0" {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
@@ -138,7 +140,8 @@ func (c *Cluster) describeTopicPartitions(req *kmsg.DescribeTopicPartitionsReque
 		resp.Topics = append(resp.Topics, kmsg.DescribeTopicPartitionsResponseTopic{Topic: new(t.name), TopicID: t.id})
 		out := &resp.Topics[len(resp.Topics)-1]
 		for _, p := range partitions {
-			if remaining--; remaining < 0 {
+			remaining--
+			if remaining < 0 {
 				resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: t.name, Partition: p.index}
 				return resp
 			}

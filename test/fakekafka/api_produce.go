@@ -20,7 +20,8 @@ func (c *Cluster) produce(broker int32, req *kmsg.ProduceRequest) kmsg.Response 
 	for _, t := range req.Topics {
 		results := make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
 		for i, q := range t.Partitions {
-			p, out := c.partition(c.topicName(t.Topic, t.TopicID), q.Partition), &results[i]
+			p := c.partition(c.topicName(t.Topic, t.TopicID), q.Partition)
+			out := &results[i]
 			out.Default()
 			_, err := c.localLog(route{broker: broker}, p, none, true)
 			if records, corrupt := segment.Decode(q.Records); corrupt != nil {
@@ -28,7 +29,8 @@ func (c *Cluster) produce(broker int32, req *kmsg.ProduceRequest) kmsg.Response 
 			} else if err == nil {
 				out.BaseOffset, err = c.appendAsLeader(p, slices.Clone(q.Records), records, req.Acks == -1)
 			}
-			out.Partition, out.ErrorCode = q.Partition, code(err)
+			out.Partition = q.Partition
+			out.ErrorCode = code(err)
 		}
 		resp.Topics = append(resp.Topics, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: results})
 	}
@@ -88,7 +90,8 @@ func (l *log) findDuplicate(header *kmsg.RecordBatch) (*batch, *kerr.Error) {
 			continue
 		}
 		count := int32(b.end - b.base)
-		if seen++; seen == 1 && b.sequence+count == header.FirstSequence {
+		seen++
+		if seen == 1 && b.sequence+count == header.FirstSequence {
 			return nil, nil
 		}
 		if seen <= retainedBatches && b.sequence == header.FirstSequence && count == header.NumRecords {

@@ -109,7 +109,8 @@ type partition struct {
 
 // New returns a running cluster without topics. The static min.insync.replicas is 2.
 func New(spec Spec) *Cluster {
-	spec.Release, spec.LogDirs = cmp.Or(spec.Release, "4.1"), cmp.Or(spec.LogDirs, 1)
+	spec.Release = cmp.Or(spec.Release, "4.1")
+	spec.LogDirs = cmp.Or(spec.LogDirs, 1)
 	if spec.Controllers == nil {
 		spec.Controllers = []int32{101, 102, 103}
 	}
@@ -125,7 +126,8 @@ func New(spec Spec) *Cluster {
 			id: int32(i + 1), rack: rack, port: int32(9092 + i), running: true, serving: true,
 			configs: map[string]string{}, quotas: map[string]time.Time{},
 		}
-		c.nodes[b.id], c.brokers = b, append(c.brokers, b)
+		c.nodes[b.id] = b
+		c.brokers = append(c.brokers, b)
 	}
 	return c
 }
@@ -141,7 +143,8 @@ func (c *Cluster) CreateAssigned(name string, assignments ...[]int32) {
 	t := &topic{name: name, configs: map[string]string{}}
 	binary.BigEndian.PutUint64(t.id[:], uint64(len(c.topics)+1))
 	at, _ := c.searchTopic(name)
-	c.topics, c.topicIDs[t.id] = slices.Insert(c.topics, at, t), t
+	c.topics = slices.Insert(c.topics, at, t)
+	c.topicIDs[t.id] = t
 	c.resolveSettings(t)
 	for i, replicas := range assignments {
 		isr := t.excludeListed(filter(replicas, func(id int32) bool { return !c.broker(id).fenced }))

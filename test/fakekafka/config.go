@@ -78,9 +78,11 @@ type settings struct {
 func (c *Cluster) applyConfigs() {
 	for _, t := range c.topics {
 		before := t.minISR
-		if c.resolveSettings(t); t.minISR != before {
+		c.resolveSettings(t)
+		if t.minISR != before {
 			for _, p := range t.partitions {
-				p.ELR, p.LastKnownLeader = nil, none // ClearElrRecord
+				p.ELR = nil
+				p.LastKnownLeader = none // ClearElrRecord
 			}
 		}
 	}
@@ -95,14 +97,16 @@ func (c *Cluster) resolveSettings(t *topic) {
 
 	override := "observer.topic." + t.name + "."
 	t.promotion = cmp.Or(c.defaults[override+"promotion"], c.defaults["observer.promotion"])
-	t.listed, t.configured = c.spec.ObserverFile, c.spec.ObserverFile != nil
+	t.listed = c.spec.ObserverFile
+	t.configured = c.spec.ObserverFile != nil
 	for _, scope := range []string{"observer.", override} {
 		ids, hasIDs := c.defaults[scope+"broker.ids"]
 		racks, hasRacks := c.defaults[scope+"racks"]
 		if !hasIDs && !hasRacks {
 			continue
 		}
-		t.listed, t.configured = nil, true
+		t.listed = nil
+		t.configured = true
 		for _, b := range c.brokers {
 			if slices.Contains(splitList(ids), strconv.Itoa(int(b.id))) || slices.Contains(splitList(racks), b.rack) {
 				t.listed = append(t.listed, b.id)
@@ -121,7 +125,8 @@ func (s *settings) excludeListed(replicas []int32) []int32 {
 
 func splitList(value string) (items []string) {
 	for item := range strings.SplitSeq(value, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

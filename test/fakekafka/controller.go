@@ -48,10 +48,12 @@ func (c *Cluster) removeFromISR(p *partition, broker int32) {
 
 // register is ReplicationControlManager.handleBrokerShutdown, followed by handleBrokerUnfenced.
 func (c *Cluster) register(b *node) {
-	b.serving, b.fenced = true, false
+	b.serving = true
+	b.fenced = false
 	for p := range c.partitions() {
 		if l := p.logs[b.id]; l != nil {
-			l.stoppedIn, l.caughtUp = none, false
+			l.stoppedIn = none
+			l.caughtUp = false
 			l.truncate(l.end) // LogLoader drops the epochs without records
 		}
 		if b.crashed {
@@ -98,9 +100,11 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 	leader, unclean := c.chooseLeader(p, next, kind)
 	switch next.Leader = leader; {
 	case unclean:
-		next.ISR, next.ELR = []int32{leader}, nil
+		next.ISR = []int32{leader}
+		next.ELR = nil
 	case slices.Contains(next.ELR, leader):
-		next.ISR, next.ELR = []int32{leader}, without(next.ELR, leader)
+		next.ISR = []int32{leader}
+		next.ELR = without(next.ELR, leader)
 	case len(next.ISR) == 0 && !c.spec.ELR:
 		next.ISR = p.ISR
 	}
@@ -120,7 +124,8 @@ func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
 	if !next.reassigning() {
 		return
 	}
-	replicas, isr := without(next.Replicas, next.Removing...), without(next.ISR, next.Removing...)
+	replicas := without(next.Replicas, next.Removing...)
+	isr := without(next.ISR, next.Removing...)
 	awaited := replicas
 	if c.spec.Release < "3.8" {
 		awaited = next.Adding
@@ -128,7 +133,10 @@ func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
 		awaited = append(full, without(next.Adding, next.Removing...)...)
 	}
 	if len(isr) > 0 && len(without(awaited, isr...)) == 0 {
-		next.Replicas, next.ISR, next.Adding, next.Removing = replicas, isr, nil, nil
+		next.Replicas = replicas
+		next.ISR = isr
+		next.Adding = nil
+		next.Removing = nil
 	}
 }
 
@@ -205,7 +213,8 @@ func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
 	}
 	next := p.Partition
 	removing := slices.Sorted(slices.Values(without(p.Replicas, target...)))
-	if next.Replicas = slices.Concat(target, removing); len(removing) > 0 {
+	next.Replicas = slices.Concat(target, removing)
+	if len(removing) > 0 {
 		next.Removing = removing
 	}
 	if adding := without(target, p.Replicas...); len(adding) > 0 {
@@ -222,8 +231,10 @@ func (c *Cluster) cancelReassignment(p *partition) *kerr.Error {
 		return kerr.NoReassignmentInProgress
 	}
 	next := p.Partition
-	next.Replicas, next.ISR = without(p.Replicas, p.Adding...), without(p.ISR, p.Adding...)
-	next.Adding, next.Removing = nil, nil
+	next.Replicas = without(p.Replicas, p.Adding...)
+	next.ISR = without(p.ISR, p.Adding...)
+	next.Adding = nil
+	next.Removing = nil
 	if len(next.ISR) == 0 {
 		if !p.topic.unclean {
 			return kerr.InvalidReplicaAssignment

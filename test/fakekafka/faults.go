@@ -33,7 +33,10 @@ func (c *Cluster) Kill(ids ...int32) {
 
 func (n *node) halt(crashed bool) {
 	if n.running {
-		n.running, n.serving, n.crashed, n.stoppedAt = false, false, crashed, time.Now()
+		n.running = false
+		n.serving = false
+		n.crashed = crashed
+		n.stoppedAt = time.Now()
 	}
 }
 
@@ -43,7 +46,9 @@ func (c *Cluster) Start(ids ...int32) {
 	defer c.lock()()
 	for _, id := range ids {
 		if n := c.nodes[id]; !n.running {
-			n.running, n.paused, n.failedDirs = true, false, nil
+			n.running = true
+			n.paused = false
+			n.failedDirs = nil
 			c.reconcile()
 		}
 	}

@@ -35,7 +35,8 @@ type log struct {
 
 func (l *log) append(b *batch) {
 	l.assignEpoch(b.epoch, b.base)
-	l.batches, l.end = append(l.batches, b), b.end
+	l.batches = append(l.batches, b)
+	l.end = b.end
 }
 
 // from returns the batches that end after offset.
@@ -78,7 +79,9 @@ func (l *log) truncate(offset int64) {
 		offset = min(offset, tail[0].base)
 		l.batches = l.batches[:len(l.batches)-len(tail)]
 	}
-	l.start, l.end, l.highWatermark = min(l.start, offset), min(l.end, offset), min(l.highWatermark, offset)
+	l.start = min(l.start, offset)
+	l.end = min(l.end, offset)
+	l.highWatermark = min(l.highWatermark, offset)
 	l.epochs = slices.DeleteFunc(l.epochs, func(e epochEntry) bool { return e.start >= l.end })
 }
 
@@ -87,7 +90,8 @@ func (l *log) advanceStart(offset int64) {
 	if offset <= l.start {
 		return
 	}
-	l.start, l.batches = offset, l.from(offset)
+	l.batches = l.from(offset)
+	l.start = offset
 	for len(l.epochs) > 1 && l.epochs[1].start <= offset {
 		l.epochs = l.epochs[1:]
 	}

@@ -59,9 +59,12 @@ func (c *Cluster) applyAssignment(p *partition) {
 
 // roles returns the observers (rule 3), and the ISR size below which they join (rule 5).
 func (p *partition) roles() (observers []int32, promoteBelow int) {
-	t, original, target := p.topic, 0, 0
+	t := p.topic
+	original := 0
+	target := 0
 	for _, id := range p.Replicas {
-		listed, adding := slices.Contains(t.listed, id), slices.Contains(p.Adding, id)
+		listed := slices.Contains(t.listed, id)
+		adding := slices.Contains(p.Adding, id)
 		if listed && !adding {
 			observers = append(observers, id)
 		}
@@ -119,7 +122,8 @@ func (c *Cluster) advanceHighWatermark(p *partition) {
 		leader.highWatermark = leader.end
 	}
 	for _, id := range p.Replicas {
-		if l := p.logs[id]; c.fetching(p, id) {
+		l := p.logs[id]
+		if c.fetching(p, id) {
 			l.highWatermark = min(l.end, leader.highWatermark)
 			l.advanceStart(min(leader.start, l.highWatermark))
 		}
@@ -135,7 +139,8 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	if !c.fetching(p, broker) {
 		return false
 	}
-	l, leader := p.logs[broker], p.logs[p.Leader]
+	l := p.logs[broker]
+	leader := p.logs[p.Leader]
 	for {
 		if l.end < leader.start {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}

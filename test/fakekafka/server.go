@@ -87,7 +87,8 @@ func readRequest(in io.Reader) (req kmsg.Request, correlation int32, err error) 
 	if _, err := io.ReadFull(in, r.Src); err != nil {
 		return nil, 0, err
 	}
-	if req = kmsg.RequestForKey(r.Int16()); req == nil {
+	req = kmsg.RequestForKey(r.Int16())
+	if req == nil {
 		return nil, 0, kerr.InvalidRequest
 	}
 	req.SetVersion(r.Int16())

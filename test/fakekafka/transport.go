@@ -21,7 +21,8 @@ type Hook func(n int, broker int32, req kmsg.Request) error
 // Intercept replaces the hook, and restarts its count. Nil removes it.
 func (c *Cluster) Intercept(hook Hook) {
 	defer c.lock()()
-	c.hook, c.requests = hook, 0
+	c.hook = hook
+	c.requests = 0
 }
 
 // Mutates reports whether a request changes metadata or records.
@@ -59,7 +60,8 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 	c := r.cluster
 	c.mu.Lock()
 	c.requests++
-	hook, n := c.hook, c.requests
+	hook := c.hook
+	n := c.requests
 	c.mu.Unlock()
 	if hook != nil {
 		if err := hook(n, r.broker, req); err != nil {

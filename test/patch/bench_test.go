@@ -42,7 +42,8 @@ func TestObserverCheckSpeed(t *testing.T) {
 	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
 		h.classPath = append(h.classPath, a.Path)
 	}
-	classes, report := t.TempDir(), filepath.Join(h.dir, "jmh.json")
+	classes := t.TempDir()
+	report := filepath.Join(h.dir, "jmh.json")
 	h.classPath = append(h.classPath, classes)
 	run := func(tool string, args ...string) {
 		args = append([]string{"-cp", h.path()}, args...)
@@ -66,7 +67,8 @@ func TestObserverCheckSpeed(t *testing.T) {
 	fmt.Println("| --- | --- | --- |")
 	baseline := map[string]float64{}
 	for _, r := range results {
-		name, nanos := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck."), r.PrimaryMetric.Score
+		name := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck.")
+		nanos := r.PrimaryMetric.Score
 		fmt.Printf("| %s | %s | %.1f ± %.1f ns |\n", name, r.Params.Overrides, nanos, r.PrimaryMetric.ScoreError)
 		if r.Params.Overrides == "0" {
 			baseline[name] = nanos

@@ -185,7 +185,8 @@ func (h *harness) launch(
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "KAFKA_OBSERVER_IDS_FILE=" + ids}
 	cmd.Env = append(cmd.Env, h.env...)
 	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err = cmd.Run()
 	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: tests failed
 		require.NoError(t, err, "%s: JUnit did not come to its end: %s", h.version, out.String())

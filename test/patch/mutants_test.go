@@ -95,7 +95,8 @@ var mutants = map[string][]mutant{
 // apply returns the files of plan with the defect, in the same order. It leaves plan unchanged.
 func (m mutant) apply(t *testing.T, plan *patch.Plan) []patch.File {
 	t.Helper()
-	matches, changes := map[string][]anchor.Match{}, 0
+	matches := map[string][]anchor.Match{}
+	changes := 0
 	for _, match := range plan.Matches {
 		if match.Hook == m.hook && strings.Contains(match.Body, m.from) {
 			changes++

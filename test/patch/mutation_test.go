@@ -204,7 +204,8 @@ func (r mutationResults) writePage(t *testing.T) {
 		return
 	}
 	var rows []string
-	hooks, outcomes := map[string]bool{}, map[string]int{}
+	hooks := map[string]bool{}
+	outcomes := map[string]int{}
 	for version, list := range mutants {
 		for _, m := range list {
 			cells := r.load(version, m)

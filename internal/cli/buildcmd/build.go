@@ -88,7 +88,9 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if err != nil {
 		return err
 	}
-	p.JDK, p.SkipProof, p.CacheUnpatched = o.compiler.JDKRequirement, o.noProof, true
+	p.JDK = o.compiler.JDKRequirement
+	p.SkipProof = o.noProof
+	p.CacheUnpatched = true
 	if o.lockTo == "" {
 		if p.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
 			return err
@@ -167,7 +169,8 @@ func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths o
 	}
 	for stage := pipeline.Source; stage <= last; stage++ {
 		err := b.Run(ctx, stage)
-		if screen.progress.Clear(); err != nil {
+		screen.progress.Clear()
+		if err != nil {
 			return err
 		}
 		screen.printStage(b, stage)

@@ -57,7 +57,8 @@ func (a *approval) approveWith(
 	var records int64
 	for _, l := range losses {
 		if l.Exportable() && guard.export != nil {
-			exportable, records = append(exportable, l), records+l.Until-l.From
+			exportable = append(exportable, l)
+			records = records + l.Until - l.From
 		} else if l.Evidence != plan.Offline {
 			refused = append(refused, l)
 		}

@@ -88,7 +88,8 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 		topics = append(topics, observed...)
 	}
 	slices.Sort(topics)
-	if topics = slices.Compact(topics); len(topics) > 0 {
+	topics = slices.Compact(topics)
+	if len(topics) > 0 {
 		if err := operate.CheckTopics(s, topics); err != nil {
 			return err
 		}
@@ -110,7 +111,8 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 	}
 	var lines []string
 	for _, topic := range shown {
-		policy, subject := s.Observers.Of(topic).Promotion, "automatic promotion"
+		policy := s.Observers.Of(topic).Promotion
+		subject := "automatic promotion"
 		if topic != kafka.ClusterDefault {
 			subject += " of " + topic
 		}

@@ -152,7 +152,8 @@ func (r *recovery) resume(ctx context.Context) (resumed bool, err error) {
 	}
 	fmt.Fprintf(r.env.Out, "An earlier run was interrupted. The lists and assignments in %s are restored first.\n",
 		r.rollbackFile)
-	if r.dir = rollback.ExportDir; r.dryRun {
+	r.dir = rollback.ExportDir
+	if r.dryRun {
 		fmt.Fprintln(r.env.Out, dryRunNotice)
 		return false, nil
 	}

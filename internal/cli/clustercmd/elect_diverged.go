@@ -80,7 +80,8 @@ func (r *recovery) adviseOnDiverged(diverged []operate.DivergedReplica) error {
 
 func (r *recovery) adviseOnKeepingOffsets(diverged []operate.DivergedReplica) {
 	const impossible = "\nTheir original offsets cannot be restored: that takes an outage of %s, %s.\n"
-	stop, observers := operate.CompetingBrokers(r.s, diverged), observersOf(diverged)
+	stop := operate.CompetingBrokers(r.s, diverged)
+	observers := observersOf(diverged)
 	switch brokers := textutil.Brokers(stop); {
 	case !health.QuorumSurvives(r.s, stop):
 		fmt.Fprintf(r.env.Out, impossible, brokers, "which the controller quorum may not survive")
@@ -132,7 +133,8 @@ func (r *recovery) rebuild(ctx context.Context, diverged []operate.DivergedRepli
 		return err
 	}
 	fmt.Fprintln(r.env.Out)
-	copies, progress := operate.PlanRebuild(r.s, diverged), &cmdutil.Progress{Out: r.env.Err}
+	copies := operate.PlanRebuild(r.s, diverged)
+	progress := &cmdutil.Progress{Out: r.env.Err}
 	defer progress.Clear()
 	mover := operate.Mover{
 		Client: r.client, Before: r.s, Topics: copies.Topics, Rate: r.throttle * humanize.MByte,

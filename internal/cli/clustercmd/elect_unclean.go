@@ -62,7 +62,9 @@ func electionRow(e operate.Election) table.Row {
 	if e.Leader == kafka.None {
 		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Offline), e.Problem}
 	}
-	best, others, last := e.Logs[0], []string{}, ""
+	best := e.Logs[0]
+	others := []string{}
+	last := ""
 	for _, l := range e.Logs[1:] {
 		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.V))
 	}
@@ -105,7 +107,8 @@ func (r *recovery) adviseOnBlocked(blocked []operate.Election) {
 		return
 	}
 	// One of these brokers may have the best log of another partition, which must not be elected while it is stopped.
-	stop, words := blocked[i].Stop, []string{"elect"}
+	stop := blocked[i].Stop
+	words := []string{"elect"}
 	for _, e := range blocked {
 		if slices.Equal(e.Stop, stop) {
 			words = append(words, e.String())
@@ -119,7 +122,8 @@ func (r *recovery) adviseOnBlocked(blocked []operate.Election) {
 
 // through returns connection flags that keep working when only the given broker is left.
 func (r *recovery) through(broker int32) *connection {
-	c, b := r.connection, r.s.Broker(broker)
+	c := r.connection
+	b := r.s.Broker(broker)
 	if len(c.settings.Bootstrap) > 0 {
 		c.settings.Bootstrap = []string{net.JoinHostPort(b.Host, fmt.Sprint(b.Port))}
 	}

@@ -57,12 +57,16 @@ func runLag(
 	}
 	header := table.Row{"partition", "broker", "role", "log end", "behind", "time", "condition"}
 	return cmdutil.PrintRows(env.Out, format, rows, header, func(r status.ReplicaLag) table.Row {
-		end, behind, delay, condition := "?", "?", "?", string(r.Condition)
+		end := "?"
+		behind := "?"
+		delay := "?"
+		condition := string(r.Condition)
 		if r.LogEnd.Known {
 			end = fmt.Sprint(r.LogEnd.V)
 		}
 		if r.Behind.Known {
-			behind, delay = fmt.Sprint(r.Behind.V), status.FormatDelay(r.BehindMs.V)
+			behind = fmt.Sprint(r.Behind.V)
+			delay = status.FormatDelay(r.BehindMs.V)
 		}
 		if r.Problem != "" {
 			condition += ": " + r.Problem

@@ -60,7 +60,8 @@ Requires the ACLs of 'observer-patch status', or read permission on the log dire
 			if o.bothSides && len(o.logDirs) > 0 {
 				return errkind.Invalid.Errorf("--both-sides and --log-dir exclude each other")
 			}
-			if o.dir = cmp.Or(o.dir, newExportDir()); dryRun {
+			o.dir = cmp.Or(o.dir, newExportDir())
+			if dryRun {
 				o.dir = ""
 				defer fmt.Fprintln(env.Out, dryRunNotice)
 			}

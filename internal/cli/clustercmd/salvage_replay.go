@@ -151,7 +151,8 @@ func (o *replayOptions) report(env *cmdutil.Env, results []salvage.Result) error
 	})
 	var total int64
 	for _, r := range results {
-		if total += r.Replayed; r.Err != nil && err == nil {
+		total += r.Replayed
+		if r.Err != nil && err == nil {
 			err = fmt.Errorf("%s: %w", r.Origin, r.Err)
 		}
 	}

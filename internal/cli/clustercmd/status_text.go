@@ -80,12 +80,14 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{
 		"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now",
 	}, func(b status.Broker) table.Row {
-		state, then := "running", formatImpact(b.Stops, b.Leaderless)
+		state := "running"
+		then := formatImpact(b.Stops, b.Leaderless)
 		if b.Stops+b.Leaderless == 0 && b.AtMinISR > 0 {
 			then = "writes fail on " + textutil.Count(b.AtMinISR, "partition") + " until an observer joins"
 		}
 		if !b.Alive {
-			state, then = "offline", ""
+			state = "offline"
+			then = ""
 		}
 		if b.Observer {
 			state += ", observer"

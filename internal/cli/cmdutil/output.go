@@ -55,7 +55,8 @@ func PrintRows[T any](w io.Writer, f Format, rows []T, header table.Row, row fun
 	}
 	style := table.StyleDefault
 	style.Options = table.OptionsNoBordersAndSeparators
-	style.Box.PaddingLeft, style.Box.PaddingRight = "", "  "
+	style.Box.PaddingLeft = ""
+	style.Box.PaddingRight = "  "
 	style.Format.Header = 0
 	t := table.NewWriter()
 	t.SetStyle(style)

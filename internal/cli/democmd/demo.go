@@ -49,7 +49,8 @@ func runDemo(ctx context.Context, env *cmdutil.Env, version, events string) erro
 		return err
 	}
 	runner := lab.Runner{Upstream: p.Upstream, Dist: "dist"}
-	t, mode := targets[0], targets[0].Mode
+	t := targets[0]
+	mode := targets[0].Mode
 	if mode == release.Both {
 		mode = release.KRaft
 	}

@@ -35,7 +35,8 @@ func (h *homeFlags) addFlags(cmd *cobra.Command) {
 }
 
 func (h *homeFlags) validate(env *cmdutil.Env) error {
-	h.Proc, h.Log = procDir, env.Log
+	h.Proc = procDir
+	h.Log = env.Log
 	if h.home == "" {
 		return errkind.Invalid.Errorf("--kafka-home is missing; expected the directory with bin, config and libs")
 	}

@@ -77,7 +77,8 @@ func (o *tarballOptions) run(ctx context.Context, env *cmdutil.Env, dir string) 
 	if done, err := o.format.EncodeJSON(env.Out, r); done {
 		return err
 	}
-	base, arm64 := "SHA-512 not checked: pass upstream's .sha512 file as --sha512", "not checked"
+	base := "SHA-512 not checked: pass upstream's .sha512 file as --sha512"
+	arm64 := "not checked"
 	if r.BaseVerified {
 		base = "SHA-512 verified"
 	}

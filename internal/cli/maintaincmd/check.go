@@ -55,7 +55,8 @@ most similar lines, and exit with code 3.`,
 			checkErr := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
 				err := b.Run(cmd.Context(), pipeline.Check)
 				if b.Plan != nil {
-					rows, plans = append(rows, anchorRows(b.Plan)...), append(plans, b.Plan)
+					rows = append(rows, anchorRows(b.Plan)...)
+					plans = append(plans, b.Plan)
 				}
 				return err
 			})

@@ -109,9 +109,11 @@ func (s *sentinelOptions) runMatrix(
 	}
 	r := sentinel.NewReport(env.Version, steps)
 	r.Shard = shard
-	progress, n := cmdutil.Progress{Out: env.Err}, 0
+	progress := cmdutil.Progress{Out: env.Err}
+	n := 0
 	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
-		if n++; slices.Contains(steps, sentinel.Build) { // the others take seconds
+		n++
+		if slices.Contains(steps, sentinel.Build) { // the others take seconds
 			progress.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
 		}
 	})

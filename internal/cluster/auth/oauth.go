@@ -120,7 +120,8 @@ func cacheTokens(source tokenSource) tokenSource {
 		}
 		var claims jwt.RegisteredClaims
 		if _, _, err := jwt.NewParser().ParseUnverified(fresh, &claims); err == nil && claims.ExpiresAt != nil {
-			token, expiry = fresh, claims.ExpiresAt.Time
+			token = fresh
+			expiry = claims.ExpiresAt.Time
 			refresh = expiry.Add(-time.Until(expiry) / 5)
 		}
 		return fresh, nil

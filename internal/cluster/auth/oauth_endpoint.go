@@ -132,7 +132,8 @@ func (e *tokenEndpoint) request(ctx context.Context) (token string, retriable bo
 		retriable = status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
 		return "", retriable, fmt.Errorf("HTTP %d (%s); check the URL, the credentials and the scope", status, reason)
 	}
-	if token = cmp.Or(trim(body.AccessToken), trim(body.IDToken)); token == "" {
+	token = cmp.Or(trim(body.AccessToken), trim(body.IDToken))
+	if token == "" {
 		return "", false, errors.New("expected a JSON response with an access_token; check " + endpointKey)
 	}
 	return token, false, nil

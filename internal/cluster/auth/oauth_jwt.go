@@ -52,8 +52,10 @@ func unsecuredTokens(login Properties) (tokenSource, error) {
 }
 
 func withLifetime(template jwt.MapClaims, lifetime time.Duration) jwt.MapClaims {
-	claims, now := maps.Clone(template), time.Now()
-	claims["iat"], claims["exp"] = now.Unix(), now.Add(lifetime).Unix()
+	claims := maps.Clone(template)
+	now := time.Now()
+	claims["iat"] = now.Unix()
+	claims["exp"] = now.Add(lifetime).Unix()
 	return claims
 }
 
@@ -87,7 +89,8 @@ func assertions(p Properties) (tokenSource, error) {
 			return nil, p.errorf(prefix+"template.file", "expected JSON with the objects header and payload")
 		}
 	}
-	template.Header["alg"], template.Header["typ"] = algorithm, "JWT"
+	template.Header["alg"] = algorithm
+	template.Header["typ"] = "JWT"
 	return func(context.Context) (string, error) {
 		text, err := p.readFile(prefix + "private.key.file")
 		if err != nil {

@@ -63,7 +63,8 @@ func (p Properties) list(key string) []string { return splitCommas(p.Get(key)) }
 
 func splitCommas(text string) (items []string) {
 	for item := range strings.SplitSeq(text, ",") {
-		if item = trim(item); item != "" {
+		item = trim(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

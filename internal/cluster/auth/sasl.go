@@ -43,7 +43,8 @@ func saslMechanism(p Properties, warn func(string)) (sasl.Mechanism, error) {
 	case name == "OAUTHBEARER":
 		return newOAuthBearer(p, login, warn)
 	}
-	username, password := login.values["username"], login.values["password"] // not trimmed
+	username := login.values["username"]
+	password := login.values["password"] // not trimmed
 	credentials := scram.Auth{User: username, Pass: password, IsToken: login.isTrue("tokenauth")}
 	switch {
 	case username == "" || password == "":
@@ -59,7 +60,8 @@ func saslMechanism(p Properties, warn func(string)) (sasl.Mechanism, error) {
 // loginOptions returns the options of the mechanism's login module, from sasl.jaas.config or else the JAAS file.
 func loginOptions(p Properties, mechanism string) (Properties, error) {
 	const fileKey = "java.security.auth.login.config"
-	source, modules := "sasl.jaas.config", make([]javaconf.LoginModule, 1)
+	source := "sasl.jaas.config"
+	modules := make([]javaconf.LoginModule, 1)
 	var err error
 	switch system := systemProperties(); {
 	case p.has(source):
@@ -101,9 +103,11 @@ func readJAASFile(path string) ([]javaconf.LoginModule, error) {
 	if modules == nil {
 		return nil, errors.New("no section KafkaClient")
 	}
-	system, defaults := systemProperties(), map[string]string{"/": "/", "file.separator": "/"}
+	system := systemProperties()
+	defaults := map[string]string{"/": "/", "file.separator": "/"}
 	if account, err := user.Current(); err == nil {
-		defaults["user.home"], defaults["user.name"] = account.HomeDir, account.Username
+		defaults["user.home"] = account.HomeDir
+		defaults["user.name"] = account.Username
 	}
 	expand := func(reference string) string {
 		name := reference[len("${") : len(reference)-1]

@@ -59,7 +59,9 @@ func loadKeyPairs(p Properties) ([]tls.Certificate, error) {
 func loadStore(
 	p Properties, prefix, inline string, parsePEM func(string) (*keystore.Store, error),
 ) (*keystore.Store, error) {
-	kind, location, password := prefix+".type", prefix+".location", prefix+".password"
+	kind := prefix + ".type"
+	location := prefix + ".location"
+	password := prefix + ".password"
 	isPEM := p.Get(kind) == "PEM"
 	switch {
 	case p.has(inline) && p.has(location):

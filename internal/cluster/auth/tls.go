@@ -96,7 +96,8 @@ func protocolConfig(p Properties) (*tls.Config, error) {
 		return nil, p.errorf("ssl.enabled.protocols",
 			"expected TLSv1.2 or TLSv1.3, consistent with ssl.protocol and ssl.cipher.suites")
 	}
-	config.MinVersion, config.MaxVersion = slices.Min(versions), slices.Max(versions)
+	config.MinVersion = slices.Min(versions)
+	config.MaxVersion = slices.Max(versions)
 	return config, nil
 }
 

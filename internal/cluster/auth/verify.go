@@ -22,7 +22,8 @@ type verifier struct {
 }
 
 func (v verifier) verify(state tls.ConnectionState, host string) error {
-	leaf, intermediates := state.PeerCertificates[0], x509.NewCertPool()
+	leaf := state.PeerCertificates[0]
+	intermediates := x509.NewCertPool()
 	for _, cert := range state.PeerCertificates[1:] {
 		intermediates.AddCert(cert)
 	}

@@ -19,7 +19,8 @@ func TestMatchesHost(t *testing.T) {
 }
 
 func TestVerifyHostname(t *testing.T) {
-	public, private := verifier{}, verifier{roots: x509.NewCertPool()}
+	public := verifier{}
+	private := verifier{roots: x509.NewCertPool()}
 	for _, tc := range []struct {
 		verifier
 		name, host string

@@ -75,7 +75,8 @@ func stateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event, 
 	if p.Leader == kafka.None && len(p.ELR)+len(p.LastLeader) > 0 && slices.ContainsFunc(last, offline) {
 		return Leaderless
 	}
-	inSync, observers := 0, 0
+	inSync := 0
+	observers := 0
 	for _, b := range p.Replicas {
 		promoted := slices.Contains(e.Promoted, b) && s.Listed(t.Name, b)
 		switch {
@@ -198,7 +199,8 @@ func ImpactOf(s *kafka.Snapshot, e Event) Impact {
 	var i Impact
 	withoutQuorum := e.withoutQuorum(s)
 	for t, p := range s.Partitions() {
-		now, then := StateNow(t, p), stateAfter(s, t, p, e, withoutQuorum)
+		now := StateNow(t, p)
+		then := stateAfter(s, t, p, e, withoutQuorum)
 		switch {
 		case now == then:
 			continue

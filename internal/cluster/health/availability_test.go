@@ -86,10 +86,12 @@ func TestStateAfter(t *testing.T) {
 
 // randomSnapshot generates an arbitrary valid cluster state.
 func randomSnapshot(t *testing.T, r *rand.Rand) *kafka.Snapshot {
-	text, alive := "", map[int]bool{}
+	text := ""
+	alive := map[int]bool{}
 	for b := 1; b <= 5; b++ {
 		text += fmt.Sprintf("broker %d %c", b, 'a'+rune(r.IntN(3)))
-		if alive[b] = r.IntN(3) > 0; !alive[b] {
+		alive[b] = r.IntN(3) > 0
+		if !alive[b] {
 			text += " dead"
 		}
 		if r.IntN(3) == 0 {

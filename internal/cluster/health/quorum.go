@@ -39,7 +39,8 @@ func (z ControllerZones) In(s *kafka.Snapshot, zone string) []int32 {
 // LosesQuorum reports whether a zone outage breaks the quorum. That is unknown with ZooKeeper, and if it depends on a
 // controller whose zone is unknown.
 func (z ControllerZones) LosesQuorum(s *kafka.Snapshot, zone string) kafka.Value[bool] {
-	best, worst := QuorumSurvives(s, z.In(s, zone)), QuorumSurvives(s, append(z.In(s, zone), z.In(s, "")...))
+	best := QuorumSurvives(s, z.In(s, zone))
+	worst := QuorumSurvives(s, append(z.In(s, zone), z.In(s, "")...))
 	if s.Quorum == nil || best != worst {
 		return kafka.Value[bool]{}
 	}
@@ -58,7 +59,8 @@ func (z ControllerZones) Tolerance(s *kafka.Snapshot) (least, most int) {
 	sizes := slices.Sorted(maps.Values(voters))
 	tolerated := func(sizes []int, spare int) (zones int) {
 		for _, size := range slices.Backward(sizes) {
-			if spare -= size; spare >= 0 {
+			spare -= size
+			if spare >= 0 {
 				zones++
 			}
 		}

@@ -55,7 +55,9 @@ const (
 
 // Of classifies the partition's replica on a broker. The snapshot must come from [kafka.Client.Inspect].
 func Of(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) Replica {
-	b, l, leader := s.Broker(broker), p.Log(broker), p.Log(p.Leader)
+	b := s.Broker(broker)
+	l := p.Log(broker)
+	leader := p.Log(p.Leader)
 	switch {
 	case !b.Alive:
 		return Replica{Condition: Offline, Cause: "the broker is offline"}

@@ -51,7 +51,8 @@ func (f *failures) add(subject any, code int16, message *string, acl string) {
 		if message != nil && *message != "" {
 			text += " (" + *message + ")"
 		}
-		f.texts, f.causes = append(f.texts, text), append(f.causes, err)
+		f.texts = append(f.texts, text)
+		f.causes = append(f.causes, err)
 	}
 }
 
@@ -152,9 +153,11 @@ func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) erro
 			return fmt.Errorf("change the configuration: %w", err)
 		}
 		for _, r := range resp.Resources {
-			subject, acl := "broker "+cmp.Or(r.ResourceName, "defaults"), "ALTER_CONFIGS on the cluster"
+			subject := "broker " + cmp.Or(r.ResourceName, "defaults")
+			acl := "ALTER_CONFIGS on the cluster"
 			if r.ResourceType == kmsg.ConfigResourceTypeTopic {
-				subject, acl = "topic "+r.ResourceName, "ALTER_CONFIGS on the topics"
+				subject = "topic " + r.ResourceName
+				acl = "ALTER_CONFIGS on the topics"
 			}
 			failed.add(subject, r.ErrorCode, r.ErrorMessage, acl)
 		}

@@ -93,7 +93,8 @@ func SaveContext(path, name string, context Context) error {
 	if c.Contexts == nil {
 		c.Contexts = map[string]Context{}
 	}
-	c.Contexts[name], c.Current = context, name
+	c.Contexts[name] = context
+	c.Current = name
 	text, err := yaml.Marshal(c)
 	if err != nil {
 		return err
@@ -136,7 +137,8 @@ func Resolve(flags Settings) (Settings, error) {
 			name, path, strings.Join(slices.Sorted(maps.Keys(c.Contexts)), ", "), create)
 	}
 	s := flags
-	s.Context, s.Assumed = name, named == "" && len(c.Contexts) > 1
+	s.Context = name
+	s.Assumed = named == "" && len(c.Contexts) > 1
 	if len(s.Bootstrap) == 0 {
 		s.Bootstrap = splitList(context.Bootstrap)
 	}
@@ -184,9 +186,11 @@ var listenerName = regexp.MustCompile(`^[\w%.-]*://`)
 
 // parseAddress converts [LISTENER://]HOST:PORT to HOST:PORT. The brackets of an IPv6 address are optional.
 func parseAddress(server string) (string, error) {
-	host, port := listenerName.ReplaceAllString(server, ""), ""
+	host := listenerName.ReplaceAllString(server, "")
+	port := ""
 	if i := strings.LastIndex(host, ":"); i >= 0 {
-		host, port = strings.Trim(host[:i], "[]"), host[i+1:]
+		port = host[i+1:]
+		host = strings.Trim(host[:i], "[]")
 	}
 	if strings.ContainsAny(server, "@=") || auth.Redact(server) != server {
 		return "", errors.New("bootstrap server: expected HOST:PORT, without credentials or a trailing backslash")

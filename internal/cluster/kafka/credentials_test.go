@@ -44,13 +44,18 @@ func readFile(t *testing.T, path string) string {
 // directory. It returns the names of the server certificates, each of which gets a listener.
 func issueCertificates(t *testing.T) (servers []string) {
 	type cert = x509.Certificate
-	certs, keys, chains := map[string]*cert{}, map[string]*rsa.PrivateKey{}, map[string]string{}
+	certs := map[string]*cert{}
+	keys := map[string]*rsa.PrivateKey{}
+	chains := map[string]string{}
 	issue := func(name, issuer string, c *cert) {
 		key, err := rsa.GenerateKey(rand.Reader, 2048)
 		require.NoError(t, err)
-		c.Subject.CommonName, c.BasicConstraintsValid = cmp.Or(c.Subject.CommonName, name), true
-		c.NotBefore, c.NotAfter = time.Now().AddDate(0, 0, -2), cmp.Or(c.NotAfter, time.Now().AddDate(0, 0, 2))
-		certs[name], keys[name] = c, key
+		c.Subject.CommonName = cmp.Or(c.Subject.CommonName, name)
+		c.BasicConstraintsValid = true
+		c.NotBefore = time.Now().AddDate(0, 0, -2)
+		c.NotAfter = cmp.Or(c.NotAfter, time.Now().AddDate(0, 0, 2))
+		certs[name] = c
+		keys[name] = key
 		der, err := x509.CreateCertificate(rand.Reader, c, certs[issuer], key.Public(), keys[issuer])
 		require.NoError(t, err)
 		chains[name] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) + chains[issuer]
@@ -72,7 +77,8 @@ func issueCertificates(t *testing.T) (servers []string) {
 		}
 		return subject
 	}
-	localhost, loopback := []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1)}
+	localhost := []string{"localhost"}
+	loopback := []net.IP{net.IPv4(127, 0, 0, 1)}
 	issue("ca", "ca", &cert{IsCA: true})
 	issue("other", "other", &cert{IsCA: true})
 	issue("intermediate", "ca", &cert{IsCA: true})
@@ -96,7 +102,8 @@ func issueCertificates(t *testing.T) (servers []string) {
 	extension := func(id int, critical bool, der string) []pkix.Extension {
 		return []pkix.Extension{{Id: []int{2, 5, 29, id}, Critical: critical, Value: []byte(der)}}
 	}
-	noUsage, noPurpose := extension(15, false, "\x03\x02\x07\x00"), extension(37, false, "\x30\x00")
+	noUsage := extension(15, false, "\x03\x02\x07\x00")
+	noPurpose := extension(37, false, "\x30\x00")
 	criticalCRL := extension(31, true, "\x30\x10\x30\x0e\xa0\x0c\xa0\x0a\x86\x08http://a")
 	onlyOrganizationX := extension(30, false,
 		"\x30\x14\xa0\x12\x30\x10\xa4\x0e\x30\x0c\x31\x0a\x30\x08\x06\x03\x55\x04\x0a\x13\x01X")
@@ -162,7 +169,8 @@ func startTokenEndpoints(t *testing.T) (plain, secure string) {
 		}
 		fmt.Fprintf(w, `{%q: %q}`, cmp.Or(r.URL.Path[1:], "access_token"), token)
 	})
-	httpServer, httpsServer := httptest.NewServer(handler), httptest.NewUnstartedServer(handler)
+	httpServer := httptest.NewServer(handler)
+	httpsServer := httptest.NewUnstartedServer(handler)
 	httpsServer.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	httpsServer.Config.ErrorLog = log.New(io.Discard, "", 0)
 	httpsServer.StartTLS()

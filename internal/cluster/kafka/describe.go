@@ -304,7 +304,9 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 		for _, p := range t.Partitions {
 			if q := s.Partition(t.Topic, p.Partition); q != nil && len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				// The metadata of a broker may be older than the reassignment.
-				q.Replicas, q.Adding, q.Removing = p.Replicas, p.AddingReplicas, p.RemovingReplicas
+				q.Replicas = p.Replicas
+				q.Adding = p.AddingReplicas
+				q.Removing = p.RemovingReplicas
 			}
 		}
 	}
@@ -334,7 +336,8 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for i := start; i < min(start+configBatch, len(s.Topics)); i++ {
 			r := kmsg.NewDescribeConfigsRequestResource()
-			r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, s.Topics[i].Name
+			r.ResourceType = kmsg.ConfigResourceTypeTopic
+			r.ResourceName = s.Topics[i].Name
 			r.ConfigNames = []string{
 				minISR, cleanupPolicy, retentionMs, retentionBytes, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas,
 			}
@@ -404,7 +407,8 @@ func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
 			}
 			for _, p := range t.Partitions {
 				if q := s.Partition(*t.Topic, p.Partition); q != nil && p.ErrorCode == 0 {
-					q.ELR, q.LastLeader = p.EligibleLeaderReplicas, p.LastKnownELR
+					q.ELR = p.EligibleLeaderReplicas
+					q.LastLeader = p.LastKnownELR
 				}
 			}
 		}
@@ -417,7 +421,8 @@ func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
 			return fmt.Errorf("the response cursor does not advance past %s-%d", at.Topic, at.Partition)
 		}
 		cursor := kmsg.NewDescribeTopicPartitionsRequestCursor()
-		cursor.Topic, cursor.Partition = next.Topic, next.Partition
+		cursor.Topic = next.Topic
+		cursor.Partition = next.Partition
 		req.Cursor = &cursor
 	}
 }

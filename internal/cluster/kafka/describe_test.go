@@ -17,7 +17,10 @@ func TestSnapshotPrefersControllerAssignment(t *testing.T) {
 		topic := kmsg.NewListPartitionReassignmentsResponseTopic()
 		topic.Topic = "t"
 		p := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		p.Partition, p.Replicas, p.AddingReplicas, p.RemovingReplicas = 1, []int32{0, 4, 3}, []int32{4}, []int32{3}
+		p.Partition = 1
+		p.Replicas = []int32{0, 4, 3}
+		p.AddingReplicas = []int32{4}
+		p.RemovingReplicas = []int32{3}
 		topic.Partitions = append(topic.Partitions, p)
 		resp.Topics = append(resp.Topics, topic)
 		return resp, nil, true
@@ -39,7 +42,8 @@ func TestSnapshotRejectsIllegalTopicName(t *testing.T) {
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
 		topic := kmsg.NewMetadataResponseTopic()
 		topic.Topic = kmsg.StringPtr("orders;reboot")
-		resp.Brokers, resp.Topics = append(resp.Brokers, kmsg.NewMetadataResponseBroker()), append(resp.Topics, topic)
+		resp.Brokers = append(resp.Brokers, kmsg.NewMetadataResponseBroker())
+		resp.Topics = append(resp.Topics, topic)
 		return resp, nil, true
 	})
 	_, err := c.Snapshot(t.Context())
@@ -55,8 +59,10 @@ func TestSnapshotRetriesEmptyMetadata(t *testing.T) {
 			fake.KeepControl()
 			return nil, nil, false
 		}
-		resp, topic := req.ResponseKind().(*kmsg.MetadataResponse), kmsg.NewMetadataResponseTopic()
-		topic.Topic, topic.ErrorCode = asked[0].Topic, kerr.UnknownTopicOrPartition.Code
+		resp := req.ResponseKind().(*kmsg.MetadataResponse)
+		topic := kmsg.NewMetadataResponseTopic()
+		topic.Topic = asked[0].Topic
+		topic.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		resp.Topics = append(resp.Topics, topic)
 		return resp, nil, true
 	})

@@ -21,7 +21,8 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	in.readHistories(ctx, s.replicas(func(r replica) bool { return suspect[r.partition] || r.partition.Leader == None }))
 	for _, r := range followers {
 		leader := r.leader()
-		if r.Common = r.CommonEnd(*leader.Log); r.Common.Known {
+		r.Common = r.CommonEnd(*leader.Log)
+		if r.Common.Known {
 			r.Diverged = r.Common.V < r.End.V && !r.Empty()
 			r.Stalled = r.Stalled || r.Common.V < r.End.V
 		} else if r.Problem != errChanged.Error() && leader.Problem != errChanged.Error() {
@@ -106,7 +107,8 @@ func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) 
 			case middle(r) > r.partition.LeaderEpoch:
 				in.fail(r, errChanged, readTopics)
 			default:
-				searches[r.Log].low, r.Epochs = middle(r)+1, append(r.Epochs[:0], e.V)
+				searches[r.Log].low = middle(r) + 1
+				r.Epochs = append(r.Epochs[:0], e.V)
 			}
 		})
 	}
@@ -142,7 +144,8 @@ func (in *inspection) readEarlierEpochs(ctx context.Context, replicas []replica)
 			case e.V.End >= r.End.V: // the later epoch has no records
 				r.Epochs[0].Epoch = e.V.Epoch
 			case e.V.End == r.Epochs[0].End: // both are echoes: compaction has left a gap at the start of the log
-				r.Epochs, *complete[r.Log] = r.Epochs[1:], true
+				r.Epochs = r.Epochs[1:]
+				*complete[r.Log] = true
 			default:
 				r.Epochs = slices.Insert(r.Epochs, 0, e.V)
 			}

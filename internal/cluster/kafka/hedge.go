@@ -84,7 +84,8 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 				return a.r, nil
 			}
 			first = cmp.Or(first, a.err)
-			if failed++; failed < started {
+			failed++
+			if failed < started {
 				continue
 			}
 			if started == hedgeAttempts || !isRetriable(a.err) {

@@ -61,7 +61,8 @@ func TestSnapshotPrefersSlowSuccess(t *testing.T) {
 	asked := 0
 	fake.ControlKey(describe.Key(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
-		if asked++; asked == 1 {
+		asked++
+		if asked == 1 {
 			fake.SleepControl(func() { <-kafkaErr })
 			return nil, nil, false
 		}

@@ -163,7 +163,8 @@ func (in *inspection) fail(r replica, err error, acl string) {
 // followers are sampled only once more.
 func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 	differs := func(r replica) bool { return r.comparable() && r.End != r.leader().End }
-	pending, began := s.replicas(differs), time.Now()
+	pending := s.replicas(differs)
+	began := time.Now()
 	for _, r := range pending {
 		r.Stalled = !r.trusted
 	}
@@ -172,9 +173,11 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 		in.readOffsets(ctx, pending, latestOffset, func(r replica, offset int64) {
 			target := r.leader().End.V
 			if offset != r.End.V {
-				r.End.V, r.Stalled = min(offset, target), false
+				r.End.V = min(offset, target)
+				r.Stalled = false
 			}
-			if r.Trail = max(r.Trail, target-r.End.V); r.Trail > 0 {
+			r.Trail = max(r.Trail, target-r.End.V)
+			if r.Trail > 0 {
 				r.Delay = time.Since(began)
 			}
 		})
@@ -199,7 +202,8 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 		return max(0, time.Now().Add(clockSkew).UnixMilli()-r.topic.retentionMs)
 	}
 	in.listOffsets(ctx, startsLater, itsLeader, retainedSince, func(r replica, offset, _ int64, err error) {
-		if r.Incomplete = err == nil && offset >= 0 && offset < r.Start.V; err != nil {
+		r.Incomplete = err == nil && offset >= 0 && offset < r.Start.V
+		if err != nil {
 			in.fail(r, err, describeTopics)
 		}
 	})

@@ -34,7 +34,8 @@ var logCreated = time.Date(1999, 12, 31, 23, 0, 0, 0, time.UTC).UnixMilli()
 func (l *stubLog) endOffsetFor(epoch int32) (e EpochEnd, found bool) {
 	e = EpochEnd{epoch, int64(l.start)}
 	for offset := max(0, min(l.start, len(l.epochs)-1)); offset < len(l.epochs); offset++ {
-		if found = l.epochs[offset] >= epoch; l.epochs[offset] <= epoch {
+		found = l.epochs[offset] >= epoch
+		if l.epochs[offset] <= epoch {
 			e = EpochEnd{l.epochs[offset], int64(offset + 1)}
 		}
 	}
@@ -81,7 +82,9 @@ func (l *stubLog) Request(_ context.Context, req kmsg.Request) (kmsg.Response, e
 	for _, p := range req.(*kmsg.FetchRequest).Topics[0].Partitions {
 		r := kmsg.FetchResponseTopicPartition{Partition: p.Partition, ErrorCode: l.fetchErr}
 		e, found := l.endOffsetFor(p.LastFetchedEpoch)
-		if r.DivergingEpoch.Epoch, r.DivergingEpoch.EndOffset = e.Epoch, e.End; !found && l.fetchErr == 0 {
+		r.DivergingEpoch.Epoch = e.Epoch
+		r.DivergingEpoch.EndOffset = e.End
+		if !found && l.fetchErr == 0 {
 			r.ErrorCode = kerr.OffsetOutOfRange.Code
 		}
 		topic.Partitions = append(topic.Partitions, r)
@@ -115,15 +118,18 @@ func readStubs(t *testing.T, partitions, leader, epoch int32, logs ...*stubLog) 
 func randomLogs(r *rand.Rand) (logs []*stubLog, leader, epoch int32) {
 	logs = []*stubLog{{}, {}, {}}
 	for range 1 + r.IntN(8) {
-		leader, epoch = r.Int32N(3), epoch+1+r.Int32N(3)
+		leader = r.Int32N(3)
+		epoch = epoch + 1 + r.Int32N(3)
 		l := logs[leader]
 		if r.IntN(4) == 0 {
 			l.epochs = l.epochs[:r.IntN(len(l.epochs)+1)]
 		}
-		l.led, l.epochs = epoch, slices.Concat(l.epochs, slices.Repeat([]int32{epoch}, r.IntN(4)))
+		l.led = epoch
+		l.epochs = slices.Concat(l.epochs, slices.Repeat([]int32{epoch}, r.IntN(4)))
 		for _, follower := range logs {
 			if follower != l && r.IntN(2) == 0 {
-				follower.led, follower.epochs = 0, l.epochs[:max(0, len(l.epochs)-r.IntN(3))]
+				follower.led = 0
+				follower.epochs = l.epochs[:max(0, len(l.epochs)-r.IntN(3))]
 			}
 		}
 	}

@@ -108,7 +108,8 @@ func (c *Client) listOffsets(ctx context.Context, replicas []replica, to target,
 ) {
 	inBatches(replicas, to, func(broker int32, batch []replica) error {
 		req := kmsg.NewPtrListOffsetsRequest()
-		req.ReplicaID, req.TimeoutMillis = debuggingReplica, int32(CatchUpWindow.Milliseconds())
+		req.ReplicaID = debuggingReplica
+		req.TimeoutMillis = int32(CatchUpWindow.Milliseconds())
 		for t, run := range byTopic(batch) {
 			partitions := make([]kmsg.ListOffsetsRequestTopicPartition, len(run))
 			for i, r := range run {
@@ -176,15 +177,18 @@ func (c *Client) fetchBeyondEnd(
 	ctx context.Context, broker int32, batch []replica, epoch func(replica) int32,
 ) (map[PartitionID]*kmsg.FetchResponseTopicPartition, error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.ReplicaState.ID = futureLocalReplica, futureLocalReplica // up to version 14, and from 15 on
+	req.ReplicaID = futureLocalReplica
+	req.ReplicaState.ID = futureLocalReplica // up to version 14, and from 15 on
 	names := map[[16]byte]string{}
 	for t, run := range byTopic(batch) {
 		partitions := make([]kmsg.FetchRequestTopicPartition, len(run))
 		for i, r := range run {
 			p := &partitions[i]
 			p.Default()
-			p.Partition, p.CurrentLeaderEpoch = r.partition.ID, r.partition.currentEpoch(broker)
-			p.FetchOffset, p.LastFetchedEpoch = math.MaxInt64, epoch(r)
+			p.Partition = r.partition.ID
+			p.CurrentLeaderEpoch = r.partition.currentEpoch(broker)
+			p.LastFetchedEpoch = epoch(r)
+			p.FetchOffset = math.MaxInt64
 		}
 		names[t.ID] = t.Name
 		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: t.Name, TopicID: t.ID, Partitions: partitions})

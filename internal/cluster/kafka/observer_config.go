@@ -141,7 +141,8 @@ func (s *ObserverSettings) set(setting Setting, value string) {
 func splitTrimmed(list string) []string {
 	var out []string
 	for word := range strings.SplitSeq(list, ",") {
-		if word = strings.TrimFunc(word, func(r rune) bool { return r <= ' ' }); word != "" {
+		word = strings.TrimFunc(word, func(r rune) bool { return r <= ' ' })
+		if word != "" {
 			out = append(out, word)
 		}
 	}
@@ -200,11 +201,13 @@ func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Kno
 // Of returns the effective settings of a topic. If their list is unknown, brokers fall back to an observer.ids file
 // that clients cannot see.
 func (o *Observers) Of(topic string) ObserverSettings {
-	s, defaults := o.settings[topic], o.settings[ClusterDefault]
+	s := o.settings[topic]
+	defaults := o.settings[ClusterDefault]
 	if !s.List.Known {
 		s.List = defaults.List
 	}
-	s.Promotion, s.Count = cmp.Or(s.Promotion, defaults.Promotion, Manual), cmp.Or(s.Count, defaults.Count)
+	s.Promotion = cmp.Or(s.Promotion, defaults.Promotion, Manual)
+	s.Count = cmp.Or(s.Count, defaults.Count)
 	return s
 }
 
@@ -217,7 +220,8 @@ func (o *Observers) Overrides() []string {
 func (o *Observers) Union() ObserverList {
 	var all ObserverList
 	for _, s := range o.settings {
-		all.IDs, all.Racks = append(all.IDs, s.List.V.IDs...), append(all.Racks, s.List.V.Racks...)
+		all.IDs = append(all.IDs, s.List.V.IDs...)
+		all.Racks = append(all.Racks, s.List.V.Racks...)
 	}
 	return NewObserverList(all.IDs, all.Racks)
 }
@@ -227,8 +231,10 @@ type ConfigUpdates map[string]*string
 
 // ListUpdates returns the updates that store list for the topic.
 func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
-	updates, own := ConfigUpdates{}, o.Own(topic).List
-	ids, racks := list.joinIDs(","), strings.Join(list.Racks, ",")
+	updates := ConfigUpdates{}
+	own := o.Own(topic).List
+	ids := list.joinIDs(",")
+	racks := strings.Join(list.Racks, ",")
 	if !slices.Equal(own.V.IDs, list.IDs) || !own.Known && racks == "" {
 		updates[SettingIDs.Key(topic)] = &ids
 	}

@@ -71,10 +71,13 @@ collect:
 	if len(got) == 0 {
 		return first
 	}
-	votes, most := map[string]int{}, map[string]string(nil)
+	votes := map[string]int{}
+	most := map[string]string(nil)
 	for _, a := range got {
-		if key := fmt.Sprint(a.config); !a.hidden {
-			if votes[key]++; votes[key] > votes[fmt.Sprint(most)] {
+		key := fmt.Sprint(a.config)
+		if !a.hidden {
+			votes[key]++
+			if votes[key] > votes[fmt.Sprint(most)] {
 				most = a.config
 			}
 		}

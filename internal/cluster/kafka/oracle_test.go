@@ -83,7 +83,8 @@ func (o oracle) ask(t *testing.T, request ...string) (map[string]string, error) 
 func (o oracle) compareParser(t *testing.T, kind, valid string, parse func(string) (map[string]string, error)) {
 	fragments := append(strings.Split(" \t\f\v\r\n\\=:#!;\"'/*-._$07anu{é\u0085\u00a0€", ""),
 		"\r\n", "\\\n", "\\\r\n", `\\`, `\u00e9`, `\u`, `\101`, `\477`, "/*", "*/", "//", "/* c */", " k=v ", "😀")
-	random, accepted := rand.New(rand.NewPCG(*parserSeed, 0)), 0
+	random := rand.New(rand.NewPCG(*parserSeed, 0))
+	accepted := 0
 	for range *parserInputs {
 		parts := strings.Split(valid, "|")
 		for range random.IntN(12) {

@@ -51,7 +51,9 @@ func background(t *testing.T, env []string, name string, args ...string) string 
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
 	cmd := exec.Command(name, args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), log, log
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stdout = log
+	cmd.Stderr = log
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
@@ -69,7 +71,8 @@ func background(t *testing.T, env []string, name string, args ...string) string 
 // returns its directory and environment.
 func kdc(t *testing.T) (string, []string) {
 	t.Helper()
-	dir, port := t.TempDir(), freePort(t)
+	dir := t.TempDir()
+	port := freePort(t)
 	write := func(name, text string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -168,7 +171,8 @@ func newLoginFixture(t *testing.T) *loginFixture {
 	require.NoError(t, err)
 	token := resp.(*kmsg.CreateDelegationTokenResponse)
 	require.Zero(t, token.ErrorCode)
-	f.TokenID, f.TokenHMAC = token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC)
+	f.TokenID = token.TokenID
+	f.TokenHMAC = base64.StdEncoding.EncodeToString(token.HMAC)
 	f.awaitLogin(t, `{{template "delegation" .}}`)
 	return f
 }
@@ -230,7 +234,8 @@ func TestSecurityProtocols(t *testing.T) {
 		"token file":   {"token", `{{template "oauth" .}};` + "\nsasl.oauthbearer.token.endpoint.url=file:token"},
 	} {
 		t.Run("rotation of the "+name, func(t *testing.T) {
-			client, valid := f.client(t, c.properties), readFile(t, c.file)
+			client := f.client(t, c.properties)
+			valid := readFile(t, c.file)
 			writeFile(t, c.file, valid[:20])
 			_, err := client.Snapshot(t.Context())
 			require.Error(t, err)

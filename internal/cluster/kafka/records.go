@@ -20,9 +20,13 @@ func (c *Client) LogRange(ctx context.Context, broker int32, id PartitionID) (st
 	r := replica{&Log{Broker: broker}, &Topic{Name: id.Topic}, &Partition{ID: id.Partition, Leader: None}}
 	lookUp := func(timestamp int64, result *int64) {
 		c.listOffsets(ctx, []replica{r}, itself, func(replica) int64 { return timestamp },
-			func(_ replica, offset, _ int64, failure error) { *result, err = offset, failure })
+			func(_ replica, offset, _ int64, failure error) {
+				*result = offset
+				err = failure
+			})
 	}
-	if lookUp(earliestOffset, &start); err == nil {
+	lookUp(earliestOffset, &start)
+	if err == nil {
 		lookUp(latestOffset, &end)
 	}
 	return start, end, err
@@ -35,9 +39,14 @@ func (c *Client) LogRange(ctx context.Context, broker int32, id PartitionID) (st
 func (c *Client) FetchLog(
 	ctx context.Context, broker int32, t *Topic, partition int32, offset int64,
 ) (batches []byte, highWatermark int64, err error) {
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.ReplicaID, req.ReplicaState.ID, req.MaxBytes = futureLocalReplica, futureLocalReplica, fetchBytes
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	p := kmsg.NewFetchRequestTopicPartition()
+	req.ReplicaID = futureLocalReplica
+	req.ReplicaState.ID = futureLocalReplica
+	req.MaxBytes = fetchBytes
+	p.Partition = partition
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	for {
 		resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
@@ -60,7 +69,8 @@ func (c *Client) FetchLog(
 // It needs WRITE on the topic.
 func (c *Client) Produce(ctx context.Context, leader int32, t *Topic, partition int32, batch []byte) (int64, error) {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, produceTimeoutMs
+	req.Acks = -1
+	req.TimeoutMillis = produceTimeoutMs
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}

@@ -64,7 +64,8 @@ func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
 	for _, t := range s.Topics {
-		before, after := s.Observers.Of(t.Name).List.V, c.After.Of(t.Name).List.V
+		before := s.Observers.Of(t.Name).List.V
+		after := c.After.Of(t.Name).List.V
 		requested := slices.ContainsFunc(scopes, func(scope string) bool { return governs(s, scope, t.Name) })
 		for _, b := range s.Brokers {
 			switch {
@@ -209,7 +210,8 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 		}
 		if now.Observers.Reflects(c.Updates) {
 			var left int
-			if left, topics = Pending(now, c); left == 0 {
+			left, topics = Pending(now, c)
+			if left == 0 {
 				return nil
 			}
 			progress(left)

@@ -28,7 +28,8 @@ func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snap
 			topics = append(topics, t.Name)
 		}
 	}
-	if topics = slices.Compact(topics); len(topics) == 0 {
+	topics = slices.Compact(topics)
+	if len(topics) == 0 {
 		return s, nil
 	}
 	wait, cancel := context.WithTimeout(ctx, propagationTimeout)

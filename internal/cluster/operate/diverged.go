@@ -37,7 +37,8 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 			case r.Condition == health.Diverged:
 				diverged = append(diverged, DivergedReplica{id, p.Log(b), p.Log(p.Leader)})
 			case r.Condition == health.Unknown && !slices.Contains(p.ISR, b):
-				unknown, cause = append(unknown, fmt.Sprintf("%s on broker %d", id, b)), r.Cause
+				unknown = append(unknown, fmt.Sprintf("%s on broker %d", id, b))
+				cause = r.Cause
 			}
 		}
 	}
@@ -82,7 +83,8 @@ func remainingWhere(
 ) []int32 {
 	var out []int32
 	for _, a := range removals(s, diverged) {
-		t, p := s.Topic(a.Topic), s.Partition(a.Topic, a.Partition)
+		t := s.Topic(a.Topic)
+		p := s.Partition(a.Topic, a.Partition)
 		out = append(out, filter(a.Replicas, func(b int32) bool { return f(t, p, b) })...)
 	}
 	slices.Sort(out)

@@ -44,7 +44,9 @@ func PlanElections(s *kafka.Snapshot) []Election {
 
 func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	e := Election{Replicas: p.Replicas}
-	e.Topic, e.Partition, e.Leader = t.Name, p.ID, kafka.None
+	e.Topic = t.Name
+	e.Partition = p.ID
+	e.Leader = kafka.None
 	for _, b := range p.Replicas {
 		switch l := p.Log(b); {
 		case health.Of(s, t, p, b).Condition == health.Offline:
@@ -60,7 +62,8 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		return e
 	}
 	rankLogs(s, t, p, e.Logs)
-	best, online := e.Logs[0].Broker, without(p.Replicas, e.Offline)
+	best := e.Logs[0].Broker
+	online := without(p.Replicas, e.Offline)
 	ahead := online[:slices.Index(online, best)]
 	e.Stop = filter(online, func(b int32) bool {
 		favored := slices.Contains(plan.Favored(p), b) && !slices.Contains(plan.Favored(p), best)
@@ -74,7 +77,8 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 		e.Replicas = append([]int32{best}, without(p.Replicas, []int32{best})...)
 	}
 	wiped := count(online, func(b int32) bool { return p.Log(b).End.V == 0 && e.Logs[0].End.V > 0 })
-	e.Leader, e.Safe = best, t.MinISR.Known && len(e.Offline)+wiped < health.MinISR(t, p)
+	e.Leader = best
+	e.Safe = t.MinISR.Known && len(e.Offline)+wiped < health.MinISR(t, p)
 	return e
 }
 

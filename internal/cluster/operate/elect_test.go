@@ -178,7 +178,9 @@ func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 			if h.leader >= 0 {
 				continue
 			}
-			brokers, replicas, ends := "", "", ""
+			brokers := ""
+			replicas := ""
+			ends := ""
 			for i, alive := range h.alive {
 				replicas += fmt.Sprintf("%d,", i)
 				if !alive {

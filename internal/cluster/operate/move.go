@@ -122,7 +122,8 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error)
 	}
 	sizes := m.Client.LogSizes(ctx, s)
 	for _, move := range all {
-		t, p := s.Topic(move.Topic), s.Partition(move.Topic, move.Partition)
+		t := s.Topic(move.Topic)
+		p := s.Partition(move.Topic, move.Partition)
 		if p == nil {
 			continue
 		}
@@ -152,7 +153,8 @@ func (m *Mover) checkOvertaken(s *kafka.Snapshot, moves []Move) error {
 // Next returns the assignments to submit now, and the progress without byte counts. It skips deleted partitions.
 func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Progress) {
 	for _, m := range moves {
-		t, p := s.Topic(m.Topic), s.Partition(m.Topic, m.Partition)
+		t := s.Topic(m.Topic)
+		p := s.Partition(m.Topic, m.Partition)
 		if p == nil || hasAssignment(p, m.To) && len(lagging(s, t, p, m.Copies)) == 0 {
 			continue
 		}

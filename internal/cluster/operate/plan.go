@@ -120,8 +120,10 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
 // of its other brokers, which fails while any broker's rack is unknown.
 func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
-	before, unknown := s.Observers.Of(topic).List.V, s.BrokersWhere(kafka.Broker.RackUnknown)
-	ids, racks := slices.Clone(before.IDs), []string(nil)
+	before := s.Observers.Of(topic).List.V
+	unknown := s.BrokersWhere(kafka.Broker.RackUnknown)
+	ids := slices.Clone(before.IDs)
+	racks := []string(nil)
 	for _, rack := range without(before.Racks, r.Racks) {
 		members := s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
 		switch named := filter(members, func(b int32) bool { return slices.Contains(r.Brokers, b) }); {

@@ -40,7 +40,8 @@ func planCommand(t *testing.T, s *kafka.Snapshot, line string) (operate.Change, 
 	f.BoolVar(&r.DefaultOnly, "default-only", false, "")
 	f.BoolVar(&r.IgnoreFile, "ignore-file", false, "")
 	f.String("only", "", "")
-	invalid, wholeRack := f.Bool("invalid", false, ""), f.Bool("whole-rack", false, "")
+	invalid := f.Bool("invalid", false, "")
+	wholeRack := f.Bool("whole-rack", false, "")
 	require.NoError(t, f.Parse(strings.Fields(strings.TrimPrefix(line, "observer-patch"))))
 	for _, word := range f.Args()[1:] {
 		id, err := strconv.Atoi(word)
@@ -106,7 +107,8 @@ func TestPlannedUpdates(t *testing.T) {
 		require.NoError(t, err, c)
 		var got []string
 		for key, value := range change.Updates {
-			if key = strings.TrimPrefix(key, "observer."); value == nil {
+			key = strings.TrimPrefix(key, "observer.")
+			if value == nil {
 				got = append(got, "-"+key)
 			} else {
 				got = append(got, key+"="+*value)
@@ -145,7 +147,8 @@ func TestPlanRefusals(t *testing.T) {
 // In any configuration, a command changes exactly the requested roles, and its undo restores them. That includes
 // offline broker 6, whose rack the planner may not know.
 func TestChangesAreExactAndReversible(t *testing.T) {
-	truth, changed := kafkatest.Snapshot(t, sites+"broker 6 c"), 0
+	truth := kafkatest.Snapshot(t, sites+"broker 6 c")
+	changed := 0
 	for seed := range uint64(3_000) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		pick := func(options ...string) string { return options[random.IntN(len(options))] }
@@ -153,7 +156,8 @@ func TestChangesAreExactAndReversible(t *testing.T) {
 		for _, scope := range []string{" ", " topic.x.", " topic.y."} {
 			text += pick("", scope+"racks="+pick("", "c")) + pick("", scope+"broker.ids="+pick("", "2", "4", "2,4,5"))
 		}
-		s, verb := kafkatest.Snapshot(t, text), pick("promote", "demote")
+		s := kafkatest.Snapshot(t, text)
+		verb := pick("promote", "demote")
 		r := operate.Request{
 			Brokers: [][]int32{nil, {2}, {4}, {2, 5}}[random.IntN(4)],
 			Racks:   strings.Fields(pick("", "c")), Topics: strings.Fields(pick("", "x", "x y")),

@@ -84,7 +84,8 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 			if err != nil {
 				return Protection{}, refuse("topic %s: %s, or with --observer or --rack", t.Name, err)
 			}
-			changed, resumed := !slices.Equal(to, target(p)), len(p.Adding) > 0 && len(p.Removing) == 0
+			changed := !slices.Equal(to, target(p))
+			resumed := len(p.Adding) > 0 && len(p.Removing) == 0
 			if changed && len(p.Removing) > 0 {
 				return Protection{}, refuse("%s is being reassigned to %v; wait until that is complete",
 					health.Name(t, p), target(p))
@@ -94,7 +95,8 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 			}
 		}
 		out.Topics = append(out.Topics, t.Name)
-		out.FullReplicas, out.Observers = max(out.FullReplicas, full), max(out.Observers, observers)
+		out.FullReplicas = max(out.FullReplicas, full)
+		out.Observers = max(out.Observers, observers)
 	}
 	if len(fragile) > 0 {
 		out.Change.note("Too few brokers for a full replica beyond min.insync.replicas: a restart interrupts writes to %s.",

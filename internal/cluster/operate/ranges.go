@@ -26,7 +26,8 @@ func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]salvage.
 			from := max(d.Observer.Common.V, l.Start.V)
 			return salvage.Range{PartitionID: d.PartitionID, Broker: l.Broker, From: from, Until: l.End.V}
 		}
-		if ranges = append(ranges, side(d.Observer)); bothSides {
+		ranges = append(ranges, side(d.Observer))
+		if bothSides {
 			ranges = append(ranges, side(d.Leader))
 		}
 	}

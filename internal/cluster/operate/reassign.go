@@ -71,7 +71,8 @@ func PlanReassignment(s *kafka.Snapshot, f *placement.File) (Reassignment, error
 	var reordered []string
 	for i, a := range assignments {
 		if to := brokerPool(s, a.Topic, nil).ObserversLast(a.Replicas); !slices.Equal(to, a.Replicas) {
-			assignments[i].Replicas, reordered = to, append(reordered, a.String())
+			assignments[i].Replicas = to
+			reordered = append(reordered, a.String())
 		}
 	}
 	if len(reordered) > 0 {
@@ -180,7 +181,8 @@ func brokerPool(s *kafka.Snapshot, topic string, load map[int32]int) placement.P
 func PausedWrites(s *kafka.Snapshot, moves []Move) []string {
 	var paused []string
 	for _, m := range moves {
-		t, p := s.Topic(m.Topic), s.Partition(m.Topic, m.Partition)
+		t := s.Topic(m.Topic)
+		p := s.Partition(m.Topic, m.Partition)
 		during := *p
 		during.Replicas = slices.Concat(p.Replicas, without(m.To, p.Replicas))
 		if health.StateNow(t, p) == health.Writable && health.StateNow(t, &during) != health.Writable {
@@ -196,7 +198,8 @@ func Moves(s *kafka.Snapshot, assignments []placement.Assignment) ([]Move, error
 	var out []Move
 	var refused []string
 	for _, a := range assignments {
-		t, p := s.Topic(a.Topic), s.Partition(a.Topic, a.Partition)
+		t := s.Topic(a.Topic)
+		p := s.Partition(a.Topic, a.Partition)
 		if p == nil {
 			return nil, refuse("there is no partition %s", a)
 		}
@@ -245,7 +248,9 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 		}
 	}
 	after := *p
-	after.Replicas, after.Adding, after.Removing = to, nil, nil
+	after.Replicas = to
+	after.Adding = nil
+	after.Removing = nil
 	full := func(b int32) bool { return !s.Observer(t, &after, b) }
 	allJoin := health.AlwaysJoin(s, t, &after)
 	// A diverged observer can be rebuilt only once lost brokers are replaced. Kafka does not wait for it meanwhile.
@@ -288,13 +293,16 @@ func lagging(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, replicas []i
 // may be an observer.
 func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) []int32 {
 	after := *p
-	after.Replicas, after.Adding, after.Removing = to, nil, nil
+	after.Replicas = to
+	after.Adding = nil
+	after.Removing = nil
 	fromFile := !s.Observers.Of(t.Name).List.Known
 	if !slices.ContainsFunc(lagging(s, t, p, to), func(b int32) bool { return fromFile || s.Observer(t, &after, b) }) {
 		return to
 	}
 	// If writes will depend on the observers, an extra full replica would push them out of the ISR in the meantime.
-	out, retainFull := slices.Clone(to), !health.AlwaysJoin(s, t, &after)
+	out := slices.Clone(to)
+	retainFull := !health.AlwaysJoin(s, t, &after)
 	for _, b := range target(p) {
 		// An offline replica would block the reassignment.
 		if !slices.Contains(to, b) && s.Broker(b).Alive && (retainFull && caughtUp(s, t, p, b) || s.Observer(t, p, b)) {

@@ -225,7 +225,8 @@ func (m *model) reassign(to []int32) {
 	for _, b := range without(to, m.replicas) {
 		m.end[b] = 0
 	}
-	m.adding, m.removing = without(to, present), without(m.replicas, to)
+	m.adding = without(to, present)
+	m.removing = without(m.replicas, to)
 	m.replicas = append(slices.Clone(to), m.removing...)
 	m.complete()
 }
@@ -249,7 +250,10 @@ func (m *model) complete() {
 		}
 	}
 	if len(inSync) > 0 && len(m.adding)+len(m.removing) > 0 {
-		m.replicas, m.adding, m.removing, m.isr = to, nil, nil, inSync
+		m.replicas = to
+		m.adding = nil
+		m.removing = nil
+		m.isr = inSync
 		if !slices.Contains(m.isr, m.leader) {
 			m.leader = m.isr[0]
 			for b := range m.end { // nobody keeps what was not committed
@@ -289,7 +293,8 @@ func TestRandomMovesTerminateSafely(t *testing.T) {
 	for range 400 {
 		m := &model{random: random, end: map[int32]int{}, dead: map[int32]bool{}, allInSync: random.IntN(2) == 0}
 		pick := func() []int32 {
-			full, observers := []int32{1, 2, 3, 6}, []int32{4, 5}
+			full := []int32{1, 2, 3, 6}
+			observers := []int32{4, 5}
 			random.Shuffle(len(full), func(i, j int) { full[i], full[j] = full[j], full[i] })
 			random.Shuffle(len(observers), func(i, j int) { observers[i], observers[j] = observers[j], observers[i] })
 			return append(full[:1+random.IntN(4)], observers[:random.IntN(3)]...)
@@ -320,7 +325,8 @@ func TestRandomMovesTerminateSafely(t *testing.T) {
 				break
 			}
 			complete := func(b int32) bool { return observer(b) && !m.dead[b] && m.end[b] == m.end[m.leader] }
-			had, inSync := slices.ContainsFunc(m.replicas, complete), len(m.isr)
+			had := slices.ContainsFunc(m.replicas, complete)
+			inSync := len(m.isr)
 			if next := replicasOf(req); next != nil {
 				m.reassign(next)
 				history = append(history, fmt.Sprintf("%v: %v adding %v removing %v isr %v dead %v",

@@ -86,7 +86,8 @@ func (r *Rollback) Finish(ctx context.Context, client *kafka.Client, path string
 		}
 		// The snapshot may predate the plan, so the first round also submits the values that appear unchanged.
 		p := r.remaining(s, !submitted)
-		if submitted = true; len(p.Config)+len(p.Assignments) == 0 {
+		submitted = true
+		if len(p.Config)+len(p.Assignments) == 0 {
 			return "", nil
 		}
 		return "the original observer lists and assignments", plan.Apply(ctx, client, p, nil)

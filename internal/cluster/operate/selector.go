@@ -27,7 +27,8 @@ func (sel Selector) Matches(topic, partition string) bool {
 func (sel Selector) Validate(s *kafka.Snapshot) error {
 	known := map[string]bool{}
 	for t, p := range s.Partitions() {
-		known[t.Name], known[health.Name(t, p)] = true, true
+		known[t.Name] = true
+		known[health.Name(t, p)] = true
 	}
 	for _, name := range sel {
 		if !known[name] {

@@ -81,7 +81,8 @@ func (sw *Switchover) inSite(broker int32) bool { return slices.Contains(sw.site
 
 // blocker returns the reason why the partition cannot switch over, or "".
 func (sw *Switchover) blocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) string {
-	replicas, needed := filter(p.Replicas, sw.inSite), max(1, int(t.MinISR.V))
+	replicas := filter(p.Replicas, sw.inSite)
+	needed := max(1, int(t.MinISR.V))
 	switch {
 	case p.Leader == kafka.None:
 		return "it has no leader; 'observer-patch status' shows the next steps"
@@ -125,14 +126,16 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		outside.Racks = nil
 	}
 	outside.IDs = s.BrokersWhere(func(b kafka.Broker) bool { return !sw.inSite(b.ID) && !outside.Contains(b) })
-	lists, fallback := sw.topics, s.Observers.Of(kafka.ClusterDefault).List
+	lists := sw.topics
+	fallback := s.Observers.Of(kafka.ClusterDefault).List
 	if len(sel.Named) == 0 {
 		lists = append([]string{kafka.ClusterDefault}, filter(lists, func(t string) bool { return !inherits(s, t) })...)
 		fallback = kafka.Known(outside)
 	}
 	inherit := fallback.Known && slices.Equal(s.BrokersWhere(fallback.V.Contains), s.BrokersWhere(outside.Contains))
 
-	sw.Promote.Config, sw.Demote.Config = kafka.ConfigUpdates{}, kafka.ConfigUpdates{}
+	sw.Promote.Config = kafka.ConfigUpdates{}
+	sw.Demote.Config = kafka.ConfigUpdates{}
 	for _, topic := range lists {
 		before := s.Observers.Of(topic).List
 		joined := kafka.ObserverList{IDs: without(before.V.IDs, sw.site), Racks: without(before.V.Racks, racks)}
@@ -156,7 +159,8 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 // pinSkipped keeps a change of the cluster default away from the topics that are not selected, and hence not checked.
 // They get the old default as their own list, and inherit again once the default returns to it.
 func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
-	before, after := s.Observers.Of(kafka.ClusterDefault).List, sw.Change.After.Of(kafka.ClusterDefault).List
+	before := s.Observers.Of(kafka.ClusterDefault).List
+	after := sw.Change.After.Of(kafka.ClusterDefault).List
 	if before.V.Equal(after.V) {
 		return nil
 	}
@@ -179,7 +183,8 @@ func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
 
 // inherit makes the second step delete the topic's own list.
 func (sw *Switchover) inherit(topic string) {
-	sw.Demote.Config[kafka.SettingIDs.Key(topic)], sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil, nil
+	sw.Demote.Config[kafka.SettingIDs.Key(topic)] = nil
+	sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil
 }
 
 // Run carries out both steps, and returns once the site alone forms every ISR. progress receives what it is waiting

@@ -113,7 +113,8 @@ func receives(moves []Move, broker int32) bool {
 func setConfig(kind kmsg.ConfigResourceType, resource, key, value string) kafka.ConfigChange {
 	op := kafka.ConfigOp{Op: kmsg.IncrementalAlterConfigOpDelete, Name: key}
 	if value != "" {
-		op.Op, op.Value = kmsg.IncrementalAlterConfigOpSet, &value
+		op.Op = kmsg.IncrementalAlterConfigOpSet
+		op.Value = &value
 	}
 	return kafka.ConfigChange{ResourceType: kind, ResourceName: resource, Configs: []kafka.ConfigOp{op}}
 }

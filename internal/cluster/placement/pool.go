@@ -103,7 +103,8 @@ func (p Pool) best(current []int32, chosen []Broker, rack string, observer bool)
 	if len(free) == 0 {
 		return Broker{}, false
 	}
-	sameRole, anyRole := map[string]int{}, map[string]int{}
+	sameRole := map[string]int{}
+	anyRole := map[string]int{}
 	for _, b := range chosen {
 		anyRole[b.Rack]++
 		if b.Observer == observer {

@@ -27,7 +27,8 @@ type change struct {
 // changes iterates over all partitions of s, including those that the plan does not name.
 func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 	after := s.Observers.With(plan.Config)
-	assignments, elected := map[kafka.PartitionID][]int32{}, map[kafka.PartitionID]kafka.Value[int32]{}
+	assignments := map[kafka.PartitionID][]int32{}
+	elected := map[kafka.PartitionID]kafka.Value[int32]{}
 	for _, a := range plan.Assignments {
 		assignments[a.PartitionID] = a.Replicas
 	}

@@ -79,7 +79,8 @@ func (c change) loss(broker int32) (Loss, bool) {
 	default:
 		return l, false
 	}
-	replica, log := health.Of(c.s, c.t, c.p, broker), c.p.Log(broker)
+	replica := health.Of(c.s, c.t, c.p, broker)
+	log := c.p.Log(broker)
 	var from kafka.Value[int64]
 	switch {
 	case c.keepsLeaderLog() && (replica.Condition.Redundant() || c.inSync(broker)):
@@ -92,15 +93,19 @@ func (c change) loss(broker int32) (Loss, bool) {
 	case elects:
 		from = log.CommonEnd(c.p.Log(c.elected.V))
 	case !c.keepsLeaderLog():
-		l.Evidence, from = Leaderless, kafka.Value[int64]{Known: log.End.Known}
+		l.Evidence = Leaderless
+		from = kafka.Value[int64]{Known: log.End.Known}
 	case replica.Condition == health.Diverged:
 		from = log.Common
 	}
 	if !from.Known {
-		l.Evidence, l.Problem = Unreadable, cmp.Or(log.Problem, replica.Cause)
+		l.Evidence = Unreadable
+		l.Problem = cmp.Or(log.Problem, replica.Cause)
 		return l, true
 	}
-	l.From, l.Until, l.Epoch = max(from.V, log.Start.V), log.End.V, log.LastEpoch.V
+	l.From = max(from.V, log.Start.V)
+	l.Until = log.End.V
+	l.Epoch = log.LastEpoch.V
 	return l, l.From < l.Until
 }
 
@@ -121,7 +126,8 @@ func exceeding(losses, accepted []Loss) []Loss {
 // Describe summarizes losses in one sentence for each combination of evidence, effect and online broker.
 func Describe(losses []Loss) []string {
 	var kinds []Loss
-	names, brokers := map[Loss][]string{}, map[Loss][]int32{}
+	names := map[Loss][]string{}
+	brokers := map[Loss][]int32{}
 	for _, l := range losses {
 		kind := Loss{Effect: l.Effect, Evidence: l.Evidence, Problem: l.Problem}
 		if l.Evidence != Offline {
@@ -130,12 +136,14 @@ func Describe(losses []Loss) []string {
 		if names[kind] == nil {
 			kinds = append(kinds, kind)
 		}
-		names[kind], brokers[kind] = append(names[kind], l.String()), append(brokers[kind], l.Broker)
+		names[kind] = append(names[kind], l.String())
+		brokers[kind] = append(brokers[kind], l.Broker)
 	}
 	sentences := make([]string, len(kinds))
 	for i, kind := range kinds {
 		slices.Sort(brokers[kind])
-		who, what := textutil.Brokers(slices.Compact(brokers[kind])), textutil.JoinFirst(slices.Compact(names[kind]))
+		who := textutil.Brokers(slices.Compact(brokers[kind]))
+		what := textutil.JoinFirst(slices.Compact(names[kind]))
 		sentences[i] = map[Evidence]string{
 			Diverged:   who + " has records of " + what + " that the leader lacks",
 			Leaderless: who + " has records of " + what + " that no remaining leader is known to have",

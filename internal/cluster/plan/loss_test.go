@@ -98,9 +98,11 @@ func survivors(c *fakekafka.Cluster) (records []segment.Record) {
 // The oracle is a twin cluster without the plan: each record that only the twin retains must be in a reported loss.
 func TestLossesCoverRandomPlans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		destroyed, harmless := 0, 0
+		destroyed := 0
+		harmless := 0
 		for seed := range uint64(400) {
-			random, c := rand.New(rand.NewPCG(seed, 1)), damagedCluster(seed)
+			random := rand.New(rand.NewPCG(seed, 1))
+			c := damagedCluster(seed)
 			client := kafka.NewClient(c)
 			s, err := client.Inspect(t.Context())
 			require.NoError(t, err)

@@ -50,7 +50,8 @@ func (b Batch) Count() int64 {
 
 // Seal serializes a batch whose records are already encoded, and computes its magic, length and CRC.
 func Seal(h kmsg.RecordBatch) Batch {
-	h.Magic, h.Length = 2, int32(headerSize-prefixSize+len(h.Records))
+	h.Magic = 2
+	h.Length = int32(headerSize - prefixSize + len(h.Records))
 	raw := h.AppendTo(nil)
 	h.CRC = int32(crc32.Checksum(raw[attributesAt:], castagnoli))
 	binary.BigEndian.PutUint32(raw[crcAt:], uint32(h.CRC))

@@ -57,8 +57,11 @@ func (b Batch) Records() ([]Record, error) {
 // Encode returns a batch of one or more records at consecutive offsets, created at their Timestamp. The base offset,
 // leader epoch, producer and attributes, including the codec, come from h.
 func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
-	h.NumRecords, h.LastOffsetDelta, h.Records = int32(len(records)), int32(len(records)-1), nil
-	h.FirstTimestamp, h.MaxTimestamp = records[0].Timestamp, records[0].Timestamp
+	h.NumRecords = int32(len(records))
+	h.LastOffsetDelta = int32(len(records) - 1)
+	h.Records = nil
+	h.FirstTimestamp = records[0].Timestamp
+	h.MaxTimestamp = records[0].Timestamp
 	for i, r := range records {
 		h.MaxTimestamp = max(h.MaxTimestamp, r.Timestamp)
 		body := (&kmsg.Record{
@@ -73,7 +76,8 @@ func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
 	}
 	if compressor != nil {
 		var used kgo.CompressionCodecType
-		if h.Records, used = compressor.Compress(new(bytes.Buffer), h.Records); int16(used) != h.Attributes&codecMask {
+		h.Records, used = compressor.Compress(new(bytes.Buffer), h.Records)
+		if int16(used) != h.Attributes&codecMask {
 			return Batch{}, fmt.Errorf("compression with codec %d failed", h.Attributes&codecMask)
 		}
 	}
@@ -84,7 +88,11 @@ func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
 // with the timestamps that consumers saw.
 func (b Batch) Detach() (Batch, error) {
 	h := b.Header
-	h.FirstOffset, h.PartitionLeaderEpoch, h.ProducerID, h.ProducerEpoch, h.FirstSequence = 0, -1, -1, -1, -1
+	h.FirstOffset = 0
+	h.PartitionLeaderEpoch = -1
+	h.ProducerID = -1
+	h.ProducerEpoch = -1
+	h.FirstSequence = -1
 	h.Attributes &= codecMask
 	if h.NumRecords == h.LastOffsetDelta+1 && !b.Is(LogAppendTime) {
 		return Seal(h), nil // recompressing might exceed max.message.bytes

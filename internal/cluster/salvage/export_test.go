@@ -40,7 +40,8 @@ func TestExportIsPrivateAndAtomic(t *testing.T) {
 }
 
 func TestSavedFiles(t *testing.T) {
-	f, dir := newFixture(t, strings.Repeat("a.b-1", 40), "", "", ""), t.TempDir()
+	f := newFixture(t, strings.Repeat("a.b-1", 40), "", "", "")
+	dir := t.TempDir()
 	log := script(t, "a 1b 1c 1+ d e f")
 	for offset, batch := range log {
 		binary.BigEndian.PutUint64(batch, uint64(offset))
@@ -103,7 +104,8 @@ func BenchmarkExport(b *testing.B) {
 		b.Run(fmt.Sprint(mebibytes, "MiB"), func(b *testing.B) {
 			log := &endlessLog{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"a"}})}
 			log.CreateTopic("orders", 1, 1)
-			client, dir := kafka.NewClient(log), b.TempDir()
+			client := kafka.NewClient(log)
+			dir := b.TempDir()
 			s, err := client.Snapshot(b.Context())
 			require.NoError(b, err)
 			ranges := []salvage.Range{{PartitionID: kafka.PartitionID{Topic: "orders"}, Broker: 1, Until: mebibytes}}

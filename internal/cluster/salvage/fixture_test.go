@@ -24,9 +24,11 @@ func script(t testing.TB, words string) (batches [][]byte) {
 		h := kmsg.RecordBatch{ProducerID: -1, FirstSequence: -1}
 		r := recordbatch.Record{Timestamp: 1000, Key: []byte("key"), Value: []byte(word)}
 		if len(word) == 2 {
-			h.ProducerID, h.Attributes = int64(word[0]), recordbatch.Transactional
+			h.ProducerID = int64(word[0])
+			h.Attributes = recordbatch.Transactional
 			if marker := strings.IndexByte("-+", word[1]); marker >= 0 {
-				h.Attributes, r.Key = h.Attributes|recordbatch.Control, []byte{0, 0, 0, byte(marker)}
+				h.Attributes = h.Attributes | recordbatch.Control
+				r.Key = []byte{0, 0, 0, byte(marker)}
 			} else {
 				h.FirstSequence = sequences[word[0]]
 				sequences[word[0]]++

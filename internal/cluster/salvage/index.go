@@ -53,7 +53,8 @@ func (x *index) add(batches stream) error {
 			return err
 		}
 		if e := x.originalOf(b, records); e != nil {
-			x.byID[id], e.stream = e, len(x.streams)
+			x.byID[id] = e
+			e.stream = len(x.streams)
 			return nil
 		}
 		e := &entry{transaction: t, stream: len(x.streams), epoch: b.Header.PartitionLeaderEpoch}

@@ -62,7 +62,8 @@ func (e Export) Replay(
 ) ([]Result, error) {
 	var jobs []*partitionReplay
 	for _, segments := range e.partitions() {
-		origin, first := segments[0].Origin, e.Segments[0]
+		origin := segments[0].Origin
+		first := e.Segments[0]
 		if o.ToTopic != "" && origin.TopicID != first.TopicID && origin.Topic != first.Topic {
 			return nil, errkind.Invalid.Errorf("--to-topic takes one topic, but the export has %s and %s; name one of them",
 				first.Topic, origin.Topic)
@@ -103,7 +104,8 @@ func (e Export) Replay(
 // Target returns the topic that receives the records of a partition, or an [errkind.Refused] error.
 func (o ReplayOptions) Target(s *kafka.Snapshot, origin Origin) (*kafka.Topic, error) {
 	refuse := errkind.Refused.Errorf
-	name, original := cmp.Or(o.ToTopic, origin.Topic), origin.Find(s)
+	name := cmp.Or(o.ToTopic, origin.Topic)
+	original := origin.Find(s)
 	if o.ToTopic == "" && original != nil {
 		name = original.Name
 	}

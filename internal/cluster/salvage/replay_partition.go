@@ -29,7 +29,8 @@ func (r *partitionReplay) run(ctx context.Context) error {
 	if err := r.openLeaders(ctx); err != nil {
 		return err
 	}
-	x, from := newIndex(), r.target.end
+	x := newIndex()
+	from := r.target.end
 	for _, s := range r.segments {
 		batches, first, err := r.withBeginnings(ctx, s)
 		if err != nil {
@@ -122,7 +123,8 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 	r.epochs = map[int32]struct{ from, until int64 }{}
 	err := r.target.read(ctx, from, r.target.end)(func(b recordbatch.Batch) error {
 		offsets, seen := r.epochs[b.Header.PartitionLeaderEpoch]
-		if offsets.until = b.LastOffset + 1; !seen {
+		offsets.until = b.LastOffset + 1
+		if !seen {
 			offsets.from = b.BaseOffset
 		}
 		r.epochs[b.Header.PartitionLeaderEpoch] = offsets
@@ -145,7 +147,8 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 				e.transaction.revoked = true
 			}
 		} else if e := x.claim(c.content); e != nil {
-			e.present, e.at = c.transaction.outcome != Undecided && c.at.offset < r.target.highWatermark, c.at
+			e.present = c.transaction.outcome != Undecided && c.at.offset < r.target.highWatermark
+			e.at = c.at
 			e.transaction.blocked = e.transaction.blocked || !e.present
 		}
 	}

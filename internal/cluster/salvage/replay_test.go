@@ -34,7 +34,8 @@ func TestReplay(t *testing.T) {
 		"beginning far back":   {"1a" + strings.Repeat(" x", 1100), "1+", "1-", "1a", result{Replayed: 1, Spanning: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, from := newFixture(t, "orders", c.common, c.lost, c.later), len(strings.Fields(c.common))
+			f := newFixture(t, "orders", c.common, c.lost, c.later)
+			from := len(strings.Fields(c.common))
 			until := from + len(strings.Fields(c.lost))
 			f.requireReplay("", f.export(from, until), salvage.ReplayOptions{DryRun: true})
 			got, result := f.replay(f.export(from, until), defaults)

@@ -53,7 +53,8 @@ func (r *replica) read(ctx context.Context, from, until int64) stream {
 				if b.LastOffset < next {
 					return nil
 				}
-				if next = b.LastOffset + 1; b.BaseOffset >= until {
+				next = b.LastOffset + 1
+				if b.BaseOffset >= until {
 					return errStop
 				}
 				return visit(b)

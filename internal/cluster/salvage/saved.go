@@ -66,7 +66,8 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 		return nil, err
 	}
 	var files []SavedFile
-	intact, recognized := map[string]bool{}, cluster != ""
+	intact := map[string]bool{}
+	recognized := cluster != ""
 	for _, entry := range entries {
 		parts := savedName.FindStringSubmatch(entry.Name())
 		if parts == nil {
@@ -82,12 +83,14 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 		if !selected(f.Origin) {
 			continue
 		}
-		if f.Leftover = intact[strings.TrimSuffix(f.Path, ".tmp")]; !f.Leftover {
+		f.Leftover = intact[strings.TrimSuffix(f.Path, ".tmp")]
+		if !f.Leftover {
 			if f.Damage, err = f.read(ctx, func(b recordbatch.Batch) error { f.Records += b.Count(); return nil }); err != nil {
 				return nil, err
 			}
 		}
-		intact[f.Path], files = f.Damage == "", append(files, f)
+		intact[f.Path] = f.Damage == ""
+		files = append(files, f)
 	}
 	if !recognized {
 		return nil, errkind.Invalid.Errorf("%s has neither saved files nor %s; expected an entry of the broker's log.dirs",

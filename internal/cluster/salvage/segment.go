@@ -126,9 +126,12 @@ func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
 	out := bufio.NewWriter(io.MultiWriter(f, sum))
 	err = batches(func(b recordbatch.Batch) error {
 		if s.Bytes == 0 {
-			s.From, s.Epoch = b.BaseOffset, b.Header.PartitionLeaderEpoch
+			s.From = b.BaseOffset
+			s.Epoch = b.Header.PartitionLeaderEpoch
 		}
-		s.Until, s.Records, s.Bytes = b.LastOffset+1, s.Records+b.Count(), s.Bytes+int64(len(b.Raw))
+		s.Until = b.LastOffset + 1
+		s.Records = s.Records + b.Count()
+		s.Bytes = s.Bytes + int64(len(b.Raw))
 		_, err := out.Write(b.Raw)
 		return err
 	})

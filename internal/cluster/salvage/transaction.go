@@ -52,7 +52,8 @@ func (open transactions) track(b recordbatch.Batch) (*transaction, error) {
 	if err := key.ReadFrom(records[0].Key); err != nil {
 		return nil, fmt.Errorf("%w: marker at offset %d: %w", recordbatch.ErrCorrupt, b.BaseOffset, err)
 	}
-	if t.outcome = Aborted; key.Type == kmsg.ControlRecordKeyTypeCommit {
+	t.outcome = Aborted
+	if key.Type == kmsg.ControlRecordKeyTypeCommit {
 		t.outcome = Committed
 	}
 	return t, nil
@@ -60,7 +61,8 @@ func (open transactions) track(b recordbatch.Batch) (*transaction, error) {
 
 // continuingProducers returns the producers whose first transaction in a segment may have begun before it.
 func continuingProducers(segment stream) (map[int64]bool, error) {
-	seen, continuing := map[int64]bool{}, map[int64]bool{}
+	seen := map[int64]bool{}
+	continuing := map[int64]bool{}
 	return continuing, segment(func(b recordbatch.Batch) error {
 		if producer := b.Header.ProducerID; b.Is(recordbatch.Transactional) && !seen[producer] {
 			seen[producer] = true
@@ -76,7 +78,8 @@ func continuingProducers(segment stream) (map[int64]bool, error) {
 // growing windows, until it has seen a marker or the first sequence number of each producer.
 func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]bool) (map[int64]int64, error) {
 	for window := int64(1024); len(producers) > 0; window *= 8 {
-		first, bounded := map[int64]int64{}, map[int64]bool{}
+		first := map[int64]int64{}
+		bounded := map[int64]bool{}
 		err := r.read(ctx, offset-window, offset)(func(b recordbatch.Batch) error {
 			producer := b.Header.ProducerID
 			switch _, open := first[producer]; {
@@ -85,7 +88,8 @@ func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]
 				delete(first, producer)
 				bounded[producer] = true
 			case b.Header.FirstSequence == 0:
-				first[producer], bounded[producer] = b.BaseOffset, true
+				first[producer] = b.BaseOffset
+				bounded[producer] = true
 			case !open:
 				first[producer] = b.BaseOffset
 			}

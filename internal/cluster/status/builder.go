@@ -72,7 +72,8 @@ func newBuilder(s *kafka.Snapshot, o Options) *builder {
 		}
 	}
 	all, failing, unknown := health.CountUnwritable(s)
-	rb.Partitions, rb.Writable = all, all-failing-unknown
+	rb.Partitions = all
+	rb.Writable = all - failing - unknown
 	listed := s.Observers.Union()
 	for id, b := range rb.byID {
 		b.Observer = b.listed > 0 || b.Replicas == 0 && listed.Contains(s.Broker(id))
@@ -130,7 +131,8 @@ func (rb *builder) missingFromISR(t *kafka.Topic, p *kafka.Partition, id int32) 
 }
 
 func (rb *builder) countReplica(t *kafka.Topic, p *kafka.Partition, b *Broker) {
-	r, observer := health.Of(rb.s, t, p, b.ID), rb.s.Observer(t, p, b.ID)
+	r := health.Of(rb.s, t, p, b.ID)
+	observer := rb.s.Observer(t, p, b.ID)
 	b.Replicas++
 	b.Conditions[r.Condition]++
 	if rb.s.Listed(t.Name, b.ID) {
@@ -165,10 +167,12 @@ func (rb *builder) addFault(t *kafka.Topic, p *kafka.Partition, kind faultKind, 
 	}
 	i := slices.IndexFunc(rb.faults, func(f *fault) bool { return f.faultKind == kind })
 	if i < 0 {
-		i, rb.faults = len(rb.faults), append(rb.faults, &fault{faultKind: kind})
+		i = len(rb.faults)
+		rb.faults = append(rb.faults, &fault{faultKind: kind})
 	}
 	f := rb.faults[i]
-	f.topics, f.partitions = insert(f.topics, t.Name), append(f.partitions, health.Name(t, p))
+	f.topics = insert(f.topics, t.Name)
+	f.partitions = append(f.partitions, health.Name(t, p))
 	f.records += lag
 	if l := p.Log(kind.broker); l.Diverged && l.Common.Known {
 		f.records += l.End.V - max(l.Common.V, l.Start.V)
@@ -191,7 +195,8 @@ func (rb *builder) predictOutages() {
 	for id, b := range rb.byID {
 		if b.Alive {
 			impact := health.ImpactOf(rb.s, health.Event{Lost: []int32{id}})
-			b.Stops, b.Leaderless = impact.Stops, impact.Leaderless
+			b.Stops = impact.Stops
+			b.Leaderless = impact.Leaderless
 		}
 	}
 	controllers := rb.options.ControllerZones

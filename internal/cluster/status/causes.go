@@ -25,7 +25,8 @@ func (rb *builder) addCauses() {
 	helped := 0
 	for _, b := range rb.Brokers {
 		if b.Alive && b.backfilling > 0 {
-			helping, helped = append(helping, b.ID), helped+b.backfilling
+			helping = append(helping, b.ID)
+			helped = helped + b.backfilling
 		}
 	}
 	if len(helping) > 0 {
@@ -91,7 +92,10 @@ func (rb *builder) addBrokerCauses() {
 
 // String describes the fault in one sentence.
 func (f *fault) String() string {
-	role, names, records, cause := "Broker", textutil.JoinFirst(f.partitions), "records", f.cause
+	role := "Broker"
+	names := textutil.JoinFirst(f.partitions)
+	records := "records"
+	cause := f.cause
 	if f.observer {
 		role = "Observer"
 	}

@@ -33,7 +33,8 @@ func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 // them.
 func (rb *builder) checkConfig() (fixes []Action) {
 	o := &rb.s.Observers
-	listed, unknown := o.Union(), rb.s.BrokersWhere(kafka.Broker.RackUnknown)
+	listed := o.Union()
+	unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown)
 	for _, id := range listed.IDs {
 		if !slices.ContainsFunc(rb.Brokers, func(b Broker) bool { return b.ID == id }) {
 			rb.addCause("Broker %d is listed as an observer, but is not in the cluster.", id)

@@ -45,7 +45,8 @@ func (rb *builder) countProtection(t *kafka.Topic, p *kafka.Partition) {
 	unknown := rb.s.Observers.Unknown
 	for _, id := range p.Replicas {
 		if !rb.s.Observers.Unknown && health.PresumedObserver(rb.s, t, p, id) {
-			unknown, rb.fromFile = true, insert(rb.fromFile, id)
+			unknown = true
+			rb.fromFile = insert(rb.fromFile, id)
 		}
 	}
 	switch protection, total := health.ProtectionOf(rb.s, t, p), &rb.Protection; {

@@ -203,14 +203,16 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.E
 		units = append(units, []int32{b})
 	}
 	gain := func(i health.Impact) int { return i.Resumes + i.Led }
-	chosen, impact := slices.Clone(brokers), health.ImpactOf(s, event(brokers))
+	chosen := slices.Clone(brokers)
+	impact := health.ImpactOf(s, event(brokers))
 	if gain(impact) == 0 {
 		return nil, impact
 	}
 	for _, unit := range slices.Backward(units) { // by elimination, because some help only in combination
 		fewer := slices.DeleteFunc(slices.Clone(chosen), func(b int32) bool { return slices.Contains(unit, b) })
 		if i := health.ImpactOf(s, event(fewer)); gain(i) == gain(impact) {
-			chosen, impact = fewer, i
+			chosen = fewer
+			impact = i
 		}
 	}
 	slices.Sort(chosen)

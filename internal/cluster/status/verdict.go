@@ -26,22 +26,30 @@ func (r *Report) Availability() string {
 func (rb *builder) setVerdict() {
 	switch failure, degradation := rb.failure(), rb.degradation(); {
 	case failure != "":
-		rb.Verdict, rb.Headline = Failing, failure
+		rb.Verdict = Failing
+		rb.Headline = failure
 	case rb.unresponsive > 0:
-		rb.Verdict, rb.Headline = Degraded, fmt.Sprintf("WRITES MAY FAIL   %s %s for an unresponsive broker",
+		rb.Verdict = Degraded
+		rb.Headline = fmt.Sprintf("WRITES MAY FAIL   %s %s for an unresponsive broker",
 			partitions(rb.unresponsive), plural(rb.unresponsive, "waits", "wait"))
 	case degradation != "" && rb.Writable == rb.Partitions:
-		rb.Verdict, rb.Headline = Degraded, "DEGRADED   writes work, but "+degradation
+		rb.Verdict = Degraded
+		rb.Headline = "DEGRADED   writes work, but " + degradation
 	case degradation != "":
-		rb.Verdict, rb.Headline = Degraded, "DEGRADED   "+degradation
+		rb.Verdict = Degraded
+		rb.Headline = "DEGRADED   " + degradation
 	case len(rb.Unknown) > 0 || rb.Protection.Impaired > 0:
-		rb.Verdict, rb.Headline = Unknown, "NO FAILURE FOUND   but not everything could be read"
+		rb.Verdict = Unknown
+		rb.Headline = "NO FAILURE FOUND   but not everything could be read"
 	case rb.Partitions == 0:
-		rb.Verdict, rb.Headline = Unknown, "NO PARTITIONS   there are no topics, or this user may not describe them"
+		rb.Verdict = Unknown
+		rb.Headline = "NO PARTITIONS   there are no topics, or this user may not describe them"
 	case rb.Protection.Protected == 0:
-		rb.Verdict, rb.Headline = OK, "HEALTHY   writes work; all topics are intentionally unprotected"
+		rb.Verdict = OK
+		rb.Headline = "HEALTHY   writes work; all topics are intentionally unprotected"
 	default:
-		rb.Verdict, rb.Headline = OK, "HEALTHY   writes work, and all observers are caught up"
+		rb.Verdict = OK
+		rb.Headline = "HEALTHY   writes work, and all observers are caught up"
 	}
 }
 

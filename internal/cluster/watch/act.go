@@ -98,7 +98,8 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	})
 	next := w.journal.state
 	if isRejection(err) && next.Pending != nil {
-		next.Pending, a.Reason = nil, err.Error()
+		next.Pending = nil
+		a.Reason = err.Error()
 		return errors.Join(err, w.commit(next, event{eventFailed, a}))
 	}
 	if err != nil {

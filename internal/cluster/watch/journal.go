@@ -37,7 +37,8 @@ type Journal struct {
 // ReadJournal returns a read-only copy of the journal in dir, which is empty if there is none. A corrupt state file is
 // an [errkind.Refused] error.
 func ReadJournal(dir string) (*Journal, error) {
-	j, path := &Journal{dir: dir}, filepath.Join(dir, stateFile)
+	j := &Journal{dir: dir}
+	path := filepath.Join(dir, stateFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return j, nil
@@ -68,7 +69,8 @@ func OpenJournal(dir, auditLog string) (*Journal, error) {
 	}
 	j, err := ReadJournal(dir)
 	if err == nil {
-		j.lock, j.auditLog = lock, cmp.Or(auditLog, filepath.Join(dir, auditFile))
+		j.lock = lock
+		j.auditLog = cmp.Or(auditLog, filepath.Join(dir, auditFile))
 		err = errkind.Refused.Wrap(j.commit(j.state, []event{{name: "started"}}))
 	}
 	if err != nil {
@@ -94,7 +96,8 @@ func (j *Journal) commit(next state, events []event) (err error) {
 			err = j.save(next)
 		}
 	}
-	if j.failed = err != nil; err == nil {
+	j.failed = err != nil
+	if err == nil {
 		j.state = next
 	}
 	return err
@@ -114,7 +117,8 @@ func (j *Journal) audit(cluster string, events []event) error {
 		lines.WriteByte('\n')
 	}
 	for _, e := range events {
-		if log := NewLogger(&lines); e.Verb == "" {
+		log := NewLogger(&lines)
+		if e.Verb == "" {
 			log.Info(e.name)
 		} else {
 			log.Warn(e.name, append(e.attrs(), "cluster", cluster)...)

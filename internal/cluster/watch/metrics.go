@@ -118,14 +118,17 @@ func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Repor
 	m.scans.WithLabelValues("success").Inc()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.cluster, m.succeeded, m.duration = all, time.Now(), time.Since(start)
+	m.cluster = all
+	m.succeeded = time.Now()
+	m.duration = time.Since(start)
 }
 
 func (m *Metrics) recordFailure(start time.Time) {
 	m.scans.WithLabelValues("failure").Inc()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.cluster, m.duration = nil, time.Since(start)
+	m.cluster = nil
+	m.duration = time.Since(start)
 }
 
 func (m *Metrics) recordAction(v verb, err error) {

@@ -22,7 +22,8 @@ func decide(p policy) (*action, error) {
 	a, err := p.nextPromotion()
 	if a == nil {
 		demotion, demotionErr := p.nextDemotion()
-		a, err = demotion, cmp.Or(err, demotionErr)
+		a = demotion
+		err = cmp.Or(err, demotionErr)
 	}
 	if a == nil {
 		return nil, err
@@ -71,7 +72,8 @@ func inIncident(s *kafka.Snapshot, broker int32) bool {
 		if !slices.Contains(p.Replicas, broker) || health.PromotesItself(s, t, p) {
 			continue
 		}
-		others, inSync := 0, 0
+		others := 0
+		inSync := 0
 		for _, b := range p.Replicas {
 			if b != broker && !health.Established(s, t, p, b) {
 				others++
@@ -133,7 +135,8 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	var inheriting, overriding []string
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		err, inherits := checkTopic(s, t, broker), !s.Observers.Own(t.Name).List.Known
+		err := checkTopic(s, t, broker)
+		inherits := !s.Observers.Own(t.Name).List.Known
 		if inherits {
 			defaultObjection = cmp.Or(defaultObjection, err)
 		}
@@ -149,7 +152,8 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	}
 	var requests []operate.Request
 	if len(inheriting) > 0 && defaultObjection == nil {
-		requests, inheriting = append(requests, operate.Request{DefaultOnly: true}), nil
+		requests = append(requests, operate.Request{DefaultOnly: true})
+		inheriting = nil
 	}
 	if named := slices.Concat(overriding, inheriting); len(named) > 0 && !s.Observers.ZooKeeper {
 		requests = append(requests, operate.Request{Topics: named})

@@ -63,14 +63,17 @@ type state struct {
 }
 
 func (st state) begin(a action, now time.Time) state {
-	st.Pending, st.PendingSince = &a, now
+	st.Pending = &a
+	st.PendingSince = now
 	return st
 }
 
 // complete records that the pending action took effect.
 func (st state) complete(now time.Time) (state, event) {
 	a := *st.Pending
-	st.Pending, st.PendingSince, st.Promotions = nil, time.Time{}, slices.Clone(st.Promotions)
+	st.Pending = nil
+	st.PendingSince = time.Time{}
+	st.Promotions = slices.Clone(st.Promotions)
 	if a.Verb == promote {
 		st.Promotions = append(st.Promotions, a)
 	} else {
@@ -89,7 +92,8 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		return st, nil, fmt.Errorf("the state directory belongs to cluster %s, but this is %s; use one per cluster",
 			st.Cluster, s.ClusterID)
 	}
-	st.Cluster, st.Racks = s.ClusterID, map[int32]string{}
+	st.Cluster = s.ClusterID
+	st.Racks = map[int32]string{}
 	for _, b := range s.Brokers {
 		st.Racks[b.ID] = b.Rack
 	}
@@ -106,7 +110,8 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		return st, nil, nil
 	default:
 		a := *st.Pending
-		st.Pending, a.Reason = nil, "the configuration does not reflect the request"
+		st.Pending = nil
+		a.Reason = "the configuration does not reflect the request"
 		events = append(events, event{eventFailed, a})
 		if !s.Observers.Reflects(a.Previous) { // somebody else has changed the list
 			st.Overridden = append(slices.Clip(st.Overridden), a.Broker)

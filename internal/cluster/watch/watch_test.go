@@ -347,7 +347,8 @@ func playHistory(f *fixture, r *rand.Rand) {
 		}
 	}
 	settle()
-	before, down := f.Defaults(), map[int32]bool{}
+	before := f.Defaults()
+	down := map[int32]bool{}
 	for range 5 {
 		if b := 1 + r.Int32N(2); down[b] {
 			f.Start(b)

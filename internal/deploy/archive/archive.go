@@ -149,7 +149,8 @@ func (d *distribution) patch(s Spec) (*Result, error) {
 // findCopies maps each file that is one of the stock jars to that jar's name. This includes link targets and copies
 // outside the class path, which may come from Maven and thus be packaged differently.
 func (d *distribution) findCopies(jars []host.Jar, libs map[string]string) (map[string]string, error) {
-	copies, byContent := map[string]string{}, map[string][]string{}
+	copies := map[string]string{}
+	byContent := map[string][]string{}
 	for name, file := range d.files {
 		if i := slices.IndexFunc(jars, func(j host.Jar) bool { return j.Before == file.sha256 }); i >= 0 {
 			copies[name] = jars[i].Name
@@ -265,7 +266,8 @@ func (d *distribution) addDocuments(dir string, template tar.Header, libs map[st
 	documents := maps.Clone(b.Files)
 	documents[bundle.SBOMFile] = sbom
 	directory := template
-	directory.Typeflag, directory.Mode = tar.TypeDir, 0o755
+	directory.Typeflag = tar.TypeDir
+	directory.Mode = 0o755
 	d.put(dir, &directory)
 	for _, name := range slices.Sorted(maps.Keys(documents)) {
 		if isJar(name) || name == bundle.SumsFile || name == bundle.SignatureFile {

@@ -94,8 +94,10 @@ func requireRejected(t *testing.T, base []byte, kind errkind.Kind, message strin
 }
 
 func TestBuildReplacesEveryCopy(t *testing.T) {
-	repackaged, different := hosttest.Release()[hosttest.Core], hosttest.Release()[hosttest.Core]
-	repackaged["kafka/"], different["plugin.properties"] = "", "x"
+	repackaged := hosttest.Release()[hosttest.Core]
+	different := hosttest.Release()[hosttest.Core]
+	repackaged["kafka/"] = ""
+	different["plugin.properties"] = "x"
 	s := newSpec(t, compress(t, stockTar(t,
 		jarFile(t, "k/maven.jar", repackaged), jarFile(t, "k/different.jar", different),
 		jarFile(t, "k/libs/plugin/copy.jar", hosttest.Release()[hosttest.Core]),

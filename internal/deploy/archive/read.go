@@ -108,7 +108,8 @@ func (d *distribution) readEntries(compressed io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if headers += consumed; headers > maxHeaderBytes || h.Size > maxBytes-content {
+		headers += consumed
+		if headers > maxHeaderBytes || h.Size > maxBytes-content {
 			return refusef("it has more than %d GiB of files or %d MiB of headers", maxBytes>>30, maxHeaderBytes>>20)
 		}
 		content += max(h.Size, 0)

@@ -22,7 +22,8 @@ func TestInstallRefusesTamperedBundle(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture(t)
 			before := s.snapshot()
-			path, sums := filepath.Join(s.dist, name), filepath.Join(s.dist, bundle.SumsFile)
+			path := filepath.Join(s.dist, name)
+			sums := filepath.Join(s.dist, bundle.SumsFile)
 			old, err := os.ReadFile(path)
 			require.NoError(t, err)
 			changed := append(old, "more"...)

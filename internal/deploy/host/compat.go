@@ -53,7 +53,8 @@ func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
 	}
 	for i := range d.jars {
 		j, err := h.planJar(d, &d.jars[i], log)
-		jars, problems = append(jars, j), append(problems, err)
+		jars = append(jars, j)
+		problems = append(problems, err)
 	}
 	return jars, errors.Join(problems...)
 }

@@ -48,7 +48,8 @@ func childMain() int {
 	o := host.Options{Proc: noProcesses, Log: log}
 	steps := 0
 	o.Step = func(what string) error {
-		if steps++; steps == kill {
+		steps++
+		if steps == kill {
 			return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 		}
 		return nil
@@ -190,7 +191,8 @@ func TestCrashAtRandomTimes(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for _, action := range []string{"install", "rollback"} {
 		var takes time.Duration
-		kills, open := 0, 0
+		kills := 0
+		open := 0
 		for try := 0; kills < 60 || open == 0; try++ {
 			require.Less(t, try, 600, "of %d kills in a work of %v, %d met it with the journal open", kills, takes, open)
 			if action == "rollback" {

@@ -135,7 +135,8 @@ func (r *Report) checkModules(h *Home) {
 		}
 		allRead = false
 	}
-	core, metadata := h.filesWith(coreClass), h.filesWith(metadataClass)
+	core := h.filesWith(coreClass)
+	metadata := h.filesWith(metadataClass)
 	type module struct {
 		name  string
 		files []libFile
@@ -165,9 +166,11 @@ func (r *Report) checkModules(h *Home) {
 		return slices.ContainsFunc(list, func(f libFile) bool { return f.patch != nil })
 	}
 	if r.Patched && len(core) > 0 && len(metadata) > 0 && patched(core) != patched(metadata) {
-		yes, no := core, metadata
+		yes := core
+		no := metadata
 		if patched(metadata) {
-			yes, no = metadata, core
+			yes = metadata
+			no = core
 		}
 		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
 			"%s is patched and %s is not; the jars of a bundle belong together", fileNames(yes), fileNames(no))

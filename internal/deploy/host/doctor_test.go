@@ -187,7 +187,8 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 		"kafka_2.13-4.1.0-SNAPSHOT.jar": hosttest.Core, "core.jar": hosttest.Core,
 		"kafka-clients-4.1.0-SNAPSHOT.jar": hosttest.Clients, "kafka-clients-4.1.9.jar": hosttest.Clients,
 	} {
-		s, contents := newFixture(t), hosttest.Release()[original]
+		s := newFixture(t)
+		contents := hosttest.Release()[original]
 		require.NoError(t, os.Remove(s.lib(original)))
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
 		assert.Empty(t, codes(s.diagnose()), "%s is only repackaged", name)
@@ -225,7 +226,8 @@ func TestJarOfAnotherBundle(t *testing.T) {
 func TestDoctorReportsStockJarOfAnotherRelease(t *testing.T) {
 	const older = "kafka-metadata-4.0.0.jar"
 	for _, name := range []string{older, "metadata.jar"} {
-		s, contents := newFixture(t), hosttest.Release()[hosttest.Metadata]
+		s := newFixture(t)
+		contents := hosttest.Release()[hosttest.Metadata]
 		contents["Older.class"] = "x"
 		require.NoError(t, os.Remove(s.lib(hosttest.Metadata)))
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))

@@ -25,7 +25,8 @@ func TestFullDisk(t *testing.T) {
 	before := s.snapshot()
 	filler := filepath.Join(dir, "filler")
 	leave := func(bytes int64) { mounttest.Fill(t, dir, filler, bytes) }
-	full, works := 0, 0
+	full := 0
+	works := 0
 	for left := int64(0); works == 0; left += 24 << 10 {
 		leave(left)
 		err := s.install()
@@ -137,11 +138,13 @@ func TestConcurrentInstalls(t *testing.T) {
 	s := newFixture(t)
 	o := s.options()
 	var wg sync.WaitGroup
-	actions, errs := make([]string, 4), make([]error, 4)
+	actions := make([]string, 4)
+	errs := make([]error, 4)
 	for i := range actions {
 		wg.Go(func() {
 			rows, err := runInstall(t.Context(), s.home, s.dist, o)
-			if errs[i] = err; err == nil {
+			errs[i] = err
+			if err == nil {
 				actions[i] = rows[0].Action
 			}
 		})

@@ -115,13 +115,15 @@ const maxDirectoryEntries = 200_000
 // directoryClasses returns the class files below dir, following links. bin/kafka-run-class.sh adds each subdirectory of
 // libs to the class path, where a JVM loads class files from it but ignores jars.
 func directoryClasses(dir string) (map[string]bool, error) {
-	classes, count := map[string]bool{}, 0
+	classes := map[string]bool{}
+	count := 0
 	for queue := []string{""}; len(queue) > 0; queue = queue[1:] {
 		entries, err := os.ReadDir(filepath.Join(dir, queue[0]))
 		if err != nil {
 			return nil, err
 		}
-		if count += len(entries); count > maxDirectoryEntries {
+		count += len(entries)
+		if count > maxDirectoryEntries {
 			return nil, fmt.Errorf("it has more than %d entries", maxDirectoryEntries)
 		}
 		for _, e := range entries {
@@ -146,7 +148,8 @@ func (h *Home) read(f *libFile) error {
 		f.classes = map[string]bool{}
 		names := j.Names()
 		for _, name := range names {
-			if name = multiReleasePrefix.ReplaceAllString(name, ""); isClass(name) {
+			name = multiReleasePrefix.ReplaceAllString(name, "")
+			if isClass(name) {
 				f.classes[name] = true
 			}
 		}

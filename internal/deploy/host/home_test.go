@@ -222,7 +222,8 @@ func TestInstallRefusals(t *testing.T) {
 		return func(s *fixture) {
 			entries := hosttest.Release()[jar]
 			for name, text := range c {
-				if entries[name] = text; text == "" {
+				entries[name] = text
+				if text == "" {
 					delete(entries, name)
 				}
 			}

@@ -31,7 +31,8 @@ func DropPrivileges(name string) error {
 		u, err = user.LookupId(name)
 	}
 	if _, number := strconv.ParseUint(name, 10, 31); err != nil && number == nil {
-		u, err = &user.User{Uid: name, Gid: name}, nil // container users often have no passwd entry
+		u = &user.User{Uid: name, Gid: name}
+		err = nil // container users often have no passwd entry
 	}
 	if err != nil {
 		return errkind.Invalid.Errorf("no such user: %s", name)

@@ -12,7 +12,8 @@ import (
 
 // An unprivileged process can make its cmdline and environ appear terabytes long.
 func TestHugeProcessCommandLine(t *testing.T) {
-	home, proc := t.TempDir(), t.TempDir()
+	home := t.TempDir()
+	proc := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(home, "libs"), 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(proc, "1234567"), 0o755))
 	for name, text := range map[string]string{

@@ -218,7 +218,8 @@ func copyFiles(from, to string) error {
 			return err
 		}
 		n, err := io.Copy(out, io.LimitReader(in, remaining+1))
-		if remaining -= n; err == nil && remaining < 0 {
+		remaining -= n
+		if err == nil && remaining < 0 {
 			err = refusef("it has more than %d GB", int64(maxBaseBytes)>>30)
 		}
 		return errors.Join(err, out.Close())
@@ -280,7 +281,8 @@ func extractArchive(file, dir string) error {
 			continue
 		}
 		// Only sparse files can exceed the size of the archive.
-		if remaining -= h.Size; remaining < 0 {
+		remaining -= h.Size
+		if remaining < 0 {
 			return refusef("the archive unpacks to more than its own size")
 		}
 		if err := root.MkdirAll(filepath.Dir(filepath.Clean(h.Name)), 0o755); err != nil {

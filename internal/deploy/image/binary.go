@@ -39,7 +39,8 @@ func (s Spec) addBinary(ctx context.Context, top layerBuilder, m *PlatformImage)
 	}
 	name := top.base.Resolve(binaryPath)
 	top.add(name, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: binaryModTime}, content)
-	m.Binary, m.BinarySHA256 = "/"+name, fmt.Sprintf("%x", sha256.Sum256(content))
+	m.Binary = "/" + name
+	m.BinarySHA256 = fmt.Sprintf("%x", sha256.Sum256(content))
 	return nil
 }
 

@@ -28,7 +28,9 @@ func CrossCompile(ctx context.Context, binary, platform string, progress io.Writ
 	}
 	fmt.Fprintf(progress, "Compiling observer-patch for %s; the first time takes a few minutes\n", platform)
 	cmd := exec.CommandContext(ctx, "make", "-s", "-f", "Makefile", "binary-"+path.Base(platform))
-	cmd.Dir, cmd.Stdout, cmd.Stderr = root, progress, progress
+	cmd.Dir = root
+	cmd.Stdout = progress
+	cmd.Stderr = progress
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s in %s: %w; --no-binary builds the image without observer-patch", cmd, root, err)
 	}

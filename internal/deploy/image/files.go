@@ -86,7 +86,8 @@ func cacheLayers(ctx context.Context, i v1.Image, dir string) (v1.Image, error) 
 		return nil, err
 	}
 	repacked := cachedImage{Image: i}
-	content, headers := int64(maxBaseBytes), maxHeaderBytes
+	content := int64(maxBaseBytes)
+	headers := maxHeaderBytes
 	check := func(text io.Reader) error {
 		for r := tar.NewReader(text); ; {
 			h, err := r.Next()
@@ -100,7 +101,8 @@ func cacheLayers(ctx context.Context, i v1.Image, dir string) (v1.Image, error) 
 			for key, value := range h.PAXRecords {
 				headers -= len(key) + len(value)
 			}
-			if content -= h.Size; content < 0 || headers < 0 {
+			content -= h.Size
+			if content < 0 || headers < 0 {
 				return refusef("they have more than %d GB, or names and attributes of more than %d MB",
 					int64(maxBaseBytes)>>30, maxHeaderBytes>>20)
 			}

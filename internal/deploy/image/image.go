@@ -140,7 +140,8 @@ func (s Spec) buildPlatform(
 		return err
 	}
 	m.Digest = digest.String()
-	r.Images, r.images = append(r.Images, m), append(r.images, img)
+	r.Images = append(r.Images, m)
+	r.images = append(r.images, img)
 	return nil
 }
 

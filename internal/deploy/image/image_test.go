@@ -95,7 +95,8 @@ func newBaseImage(t *testing.T, platform string, files []file) v1.Image {
 			ModTime:  time.Unix(1700000000, 0),
 		}
 		if f.link != "" {
-			h.Typeflag, h.Linkname = tar.TypeSymlink, f.link
+			h.Typeflag = tar.TypeSymlink
+			h.Linkname = f.link
 		} else if strings.HasSuffix(f.name, "/") {
 			h.Typeflag = tar.TypeDir
 		}
@@ -165,7 +166,8 @@ func flatten(t *testing.T, i v1.Image) map[string]*tar.Header {
 // writeAndExtract writes r to an archive, extracts it, and returns the directory.
 func writeAndExtract(t *testing.T, r *image.Result) string {
 	t.Helper()
-	file, dir := filepath.Join(t.TempDir(), "image.tar"), t.TempDir()
+	file := filepath.Join(t.TempDir(), "image.tar")
+	dir := t.TempDir()
 	require.NoError(t, r.Write(file, "localhost/kafka:x"))
 	out, err := exec.Command("tar", "-xf", file, "-C", dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -219,7 +221,8 @@ func jar(t *testing.T, files []file, name string) *file {
 }
 
 func TestBuildChangesOnlyJars(t *testing.T) {
-	changed, b := newBundle(t), baseOf(t, "opt/kafka/libs")
+	changed := newBundle(t)
+	b := baseOf(t, "opt/kafka/libs")
 	r, err := makeImage(t, b, changed)
 	require.NoError(t, err)
 	requireValid(t, r)
@@ -227,7 +230,8 @@ func TestBuildChangesOnlyJars(t *testing.T) {
 		platform, err := image.Platform(i)
 		require.NoError(t, err)
 		require.Equal(t, both[n], platform)
-		before, after := flatten(t, b.Images[n]), flatten(t, i)
+		before := flatten(t, b.Images[n])
+		after := flatten(t, i)
 		require.Equal(t, slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
 		for file, h := range after {
 			want := before[file].PAXRecords["sha256"]
@@ -300,7 +304,8 @@ func TestBuildLabels(t *testing.T) {
 }
 
 func TestBuildReproducible(t *testing.T) {
-	changed, b := newBundle(t), baseOf(t, "opt/kafka/libs")
+	changed := newBundle(t)
+	b := baseOf(t, "opt/kafka/libs")
 	var found [2][]byte
 	for n := range found {
 		r, err := makeImage(t, b, changed)
@@ -556,7 +561,8 @@ func TestBuildAddsBinary(t *testing.T) {
 }
 
 func TestOpenSources(t *testing.T) {
-	b, dir := baseOf(t, "opt/kafka/libs"), t.TempDir()
+	b := baseOf(t, "opt/kafka/libs")
+	dir := t.TempDir()
 	index := v1.ImageIndex(empty.Index)
 	for _, i := range b.Images {
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: i})
@@ -594,7 +600,8 @@ func TestOpenSources(t *testing.T) {
 
 // 'docker save' lists all platforms but includes only those pulled.
 func TestOpenSkipsUnsavedPlatforms(t *testing.T) {
-	b, dir := baseOf(t, "opt/kafka/libs"), t.TempDir()
+	b := baseOf(t, "opt/kafka/libs")
+	dir := t.TempDir()
 	p, err := layout.Write(dir, empty.Index)
 	require.NoError(t, err)
 	for _, i := range b.Images {

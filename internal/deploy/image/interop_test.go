@@ -104,7 +104,8 @@ func startDistribution(t *testing.T, user, password string) string {
 	port, release, err := localkafka.ReservePort()
 	require.NoError(t, err)
 	t.Cleanup(release)
-	dir, address := t.TempDir(), fmt.Sprint("127.0.0.1:", port)
+	dir := t.TempDir()
+	address := fmt.Sprint("127.0.0.1:", port)
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
 	require.NoError(t, err)
 	require.NoError(t, os.CopyFS(dir, fstest.MapFS{

@@ -80,7 +80,8 @@ func (e layerBuilder) write(file string) (v1.Layer, error) {
 
 func (e entry) write(t *tar.Writer) error {
 	h := *e.header
-	h.Format, h.Size = tar.FormatPAX, int64(len(e.content))
+	h.Format = tar.FormatPAX
+	h.Size = int64(len(e.content))
 	if err := t.WriteHeader(&h); err != nil {
 		return err
 	}

@@ -51,7 +51,8 @@ func extractLibs(
 		if len(copies[h.Name]) == 0 {
 			return nil
 		}
-		if remaining -= h.Size * int64(len(copies[h.Name])); remaining < 0 {
+		remaining -= h.Size * int64(len(copies[h.Name]))
+		if remaining < 0 {
 			return refusef("the directory with Kafka's jars has more than %d GB of files", maxExtractedBytes>>30)
 		}
 		return writeCopies(content, copies[h.Name])

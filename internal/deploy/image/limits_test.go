@@ -38,7 +38,8 @@ func withDeadline(t *testing.T, f func() error) error {
 
 // These headers compress well but are huge once expanded.
 func TestBaseResourceLimits(t *testing.T) {
-	changed, good := newBundle(t), baseOf(t, "opt/kafka/libs").Images[0]
+	changed := newBundle(t)
+	good := baseOf(t, "opt/kafka/libs").Images[0]
 	const hole = "4611686018427387904"
 	for what, headers := range map[string][]tar.Header{
 		"4 EB sparse file": {
@@ -101,7 +102,8 @@ func writeLayout(t *testing.T, index string, blobs ...string) string {
 }
 
 func TestOpenDeduplicatesNestedIndexes(t *testing.T) {
-	index, blobs := `{"schemaVersion":2,"manifests":[]}`, []string(nil)
+	index := `{"schemaVersion":2,"manifests":[]}`
+	blobs := []string(nil)
 	for range 40 {
 		blobs = append(blobs, index)
 		hash, size, err := v1.SHA256(strings.NewReader(index))

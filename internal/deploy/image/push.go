@@ -34,7 +34,8 @@ func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *e
 }
 
 func (r *Result) push(ctx context.Context, to name.Reference, registry Registry, key *ecdsa.PrivateKey) error {
-	repo, options := to.Context(), registry.options(ctx)
+	repo := to.Context()
+	options := registry.options(ctx)
 	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{registry.transport()}))
 	for _, i := range slices.Concat(r.images, r.attachments) { // subjects precede their referrers
 		digest, err := i.Digest()
@@ -92,7 +93,8 @@ func (r *Result) pushReferrers(subject name.Digest, options []remote.Option) err
 		}
 		present := slices.ContainsFunc(all, func(e v1.Descriptor) bool { return e.Digest == d.Digest })
 		if m.Subject.Digest.String() == subject.DigestStr() && !present {
-			d.ArtifactType, d.Annotations = string(m.Config.MediaType), m.Annotations
+			d.ArtifactType = string(m.Config.MediaType)
+			d.Annotations = m.Annotations
 			all = append(all, *d)
 		}
 	}

@@ -114,7 +114,8 @@ func (s Spec) provenance(subject v1.Hash, m PlatformImage) ([]byte, error) {
 	if s.Base.Name != "" {
 		name += ": " + s.Base.Name
 	}
-	d.BuildType, d.External.Platform = imageBuildType, m.Platform
+	d.BuildType = imageBuildType
+	d.External.Platform = m.Platform
 	d.ResolvedDependencies = append([]bundle.Resource{
 		{Name: name, Digest: map[string]string{base.Algorithm: base.Hex}},
 	}, p.Subject...)

@@ -29,7 +29,9 @@ func replaceCDSArchives(top layerBuilder, m *PlatformImage, stale []string, conf
 			continue
 		}
 		h := *top.base[name]
-		h.Typeflag, h.Linkname, h.Mode = tar.TypeSymlink, "/"+target, 0o777
+		h.Typeflag = tar.TypeSymlink
+		h.Linkname = "/" + target
+		h.Mode = 0o777
 		top.add(name, h, nil)
 	}
 }

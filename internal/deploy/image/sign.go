@@ -79,8 +79,9 @@ func sign(
 	tag := to.Context().Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
 	signatures, err := remote.Image(tag, options...)
 	if missing := (&transport.Error{}); errors.As(err, &missing) && missing.StatusCode == http.StatusNotFound {
-		signatures, err = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
-			types.OCIConfigJSON), nil
+		signatures = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
+			types.OCIConfigJSON)
+		err = nil
 	}
 	if err != nil {
 		return err

@@ -77,7 +77,8 @@ func TestCosignCompatibility(t *testing.T) {
 	host := startRegistry(t, true)
 	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
-	first, second := newKey(t, "ecdsa", ""), newKey(t, "ecdsa", "")
+	first := newKey(t, "ecdsa", "")
+	second := newKey(t, "ecdsa", "")
 	for _, file := range []string{first, second, first} { // one signature per key
 		key, err := image.ReadKey(file)
 		require.NoError(t, err)

@@ -35,7 +35,8 @@ func (t Tree) Files(dir string) (map[string]string, error) {
 			if !ok {
 				break
 			}
-			relative, source := path.Join(queue[n].relative, rest), t.Resolve(name)
+			relative := path.Join(queue[n].relative, rest)
+			source := t.Resolve(name)
 			if h := t[source]; h != nil && h.Typeflag == tar.TypeReg {
 				files[relative] = source
 			} else if t[name].Typeflag == tar.TypeSymlink {

@@ -16,11 +16,16 @@ type alignment struct {
 func align(a, b *code, pair func(x, y string) bool) *alignment {
 	l := &alignment{a: a, b: b, idioms: make(map[string]int), failA: -1, failB: -1,
 		labelA: make([]int32, len(a.instructions)+1), labelB: make([]int32, len(b.instructions)+1)}
-	targetsA, targetsB := a.branchTargets(), b.branchTargets()
-	i, j, label := 0, 0, int32(0)
+	targetsA := a.branchTargets()
+	targetsB := b.branchTargets()
+	i := 0
+	j := 0
+	label := int32(0)
 	for i < len(a.instructions) && j < len(b.instructions) {
-		x, y := &a.instructions[i], &b.instructions[j]
-		l.labelA[i], l.labelB[j] = label, label
+		x := &a.instructions[i]
+		y := &b.instructions[j]
+		l.labelA[i] = label
+		l.labelB[j] = label
 		idiom, same := match(x, y, pair)
 		switch {
 		case same:
@@ -38,14 +43,19 @@ func align(a, b *code, pair func(x, y string) bool) *alignment {
 			j++
 			continue
 		default:
-			l.failA, l.failB = i, j
+			l.failA = i
+			l.failB = j
 			return l
 		}
-		i, j, label = i+1, j+1, label+1
+		i = i + 1
+		j = j + 1
+		label = label + 1
 	}
-	l.labelA[len(a.instructions)], l.labelB[len(b.instructions)] = label, label
+	l.labelA[len(a.instructions)] = label
+	l.labelB[len(b.instructions)] = label
 	if i < len(a.instructions) || j < len(b.instructions) {
-		l.failA, l.failB = i, j
+		l.failA = i
+		l.failB = j
 		return l
 	}
 	l.checkJumps()
@@ -63,10 +73,12 @@ func (l *alignment) checkJumps() {
 			continue // a cast that only b has
 		}
 		i := paired[l.labelB[j]]
-		x, y := l.a.instructions[i].jumps, l.b.instructions[j].jumps
+		x := l.a.instructions[i].jumps
+		y := l.b.instructions[j].jumps
 		same := slices.EqualFunc(x, y, func(s, t int) bool { return l.labelA[s] == l.labelB[t] })
 		if !same {
-			l.failA, l.failB = i, j
+			l.failA = i
+			l.failB = j
 			return
 		}
 	}

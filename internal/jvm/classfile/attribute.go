@@ -140,7 +140,8 @@ func (t *attrPrinter) scala(name string) {
 		t.printf(" %x", t.take(len(t.b)))
 		return
 	}
-	version, flags := t.u1(), t.u1()
+	version := t.u1()
+	flags := t.u1()
 	t.printf(" version %d flags %d", version, flags)
 	if version != 1 {
 		t.fail("version %d, expected 1", version)

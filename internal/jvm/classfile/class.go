@@ -43,10 +43,12 @@ func parse(data []byte) (*class, error) {
 	if r.u4() != 0xcafebabe {
 		return nil, errors.New("not a class file: it does not begin with CAFEBABE")
 	}
-	minor, major := r.u2(), r.u2()
+	minor := r.u2()
+	major := r.u2()
 	c := &class{version: fmt.Sprintf("%d.%d", major, minor), pool: readPool(r)}
 	c.access = r.u2()
-	this, super := r.u2(), r.u2()
+	this := r.u2()
+	super := r.u2()
 	interfaces := make([]int, 0, 4)
 	for range r.u2() {
 		interfaces = append(interfaces, r.u2())
@@ -99,7 +101,8 @@ func (c *class) readMembers(r *reader) ([]*member, [][]attribute) {
 		if r.err != nil {
 			break
 		}
-		members, raw = append(members, m), append(raw, attributes)
+		members = append(members, m)
+		raw = append(raw, attributes)
 	}
 	return members, raw
 }

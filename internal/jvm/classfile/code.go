@@ -135,7 +135,8 @@ func (in *instruction) read(r *reader, p *pool) error {
 	case op >= opIload && op <= opAload, op >= opIstore && op <= opAstore, op == opRet:
 		in.a = int32(r.u1())
 	case op == opIinc:
-		in.a, in.b = int32(r.u1()), int32(int8(r.u1()))
+		in.a = int32(r.u1())
+		in.b = int32(int8(r.u1()))
 	case op >= opIfeq && op <= opJsr, op == opIfnull, op == opIfnonnull:
 		in.jumps = []int{in.pc + int(int16(r.u2()))}
 	case op == opGotoW, op == opJsrW:

@@ -62,7 +62,8 @@ func (c *comparison) run() {
 	}
 	c.fields()
 	c.mergeValues()
-	methodsA, methodsB := byKey(c.a.methods), byKey(c.b.methods)
+	methodsA := byKey(c.a.methods)
+	methodsB := byKey(c.b.methods)
 	for _, m := range c.a.methods {
 		if c.a.pool.synthetic[m.key()] {
 			continue
@@ -94,9 +95,15 @@ func (c *comparison) mergeValues() {
 	if (initA == nil) == (initB == nil) {
 		return
 	}
-	k, init, key, other := c.a, initA, keyA, c.b
+	k := c.a
+	init := initA
+	key := keyA
+	other := c.b
 	if initB != nil {
-		k, init, key, other = c.b, initB, keyB, c.a
+		k = c.b
+		init = initB
+		key = keyB
+		other = c.a
 	}
 	if _, both := byKey(other.methods)[key]; both {
 		return
@@ -143,7 +150,8 @@ func (c *comparison) pair(x, y string) bool {
 	if !sameStem(keyName(x), keyName(y)) || x[len(keyName(x)):] != y[len(keyName(y)):] {
 		return false
 	}
-	c.pairs[x], c.reverse[y] = y, x
+	c.pairs[x] = y
+	c.reverse[y] = x
 	c.queue = append(c.queue, x)
 	if x != y {
 		c.result.Idioms[idiomLambdaName]++
@@ -159,7 +167,8 @@ func keyName(key string) string {
 
 // sameStem compares names without their numbers; lambda$null$ stands for any lambda.
 func sameStem(x, y string) bool {
-	x, y = strings.TrimRight(x, "0123456789"), strings.TrimRight(y, "0123456789")
+	x = strings.TrimRight(x, "0123456789")
+	y = strings.TrimRight(y, "0123456789")
 	return x == y || strings.HasPrefix(x, "lambda$") && strings.HasPrefix(y, "lambda$") &&
 		(x == "lambda$null$" || y == "lambda$null$")
 }
@@ -174,9 +183,11 @@ func byKey(members []*member) map[string]*member {
 
 func (c *comparison) method(x, y *member) {
 	name := "method " + x.name + x.desc
-	a, b := x.outline(), y.outline()
+	a := x.outline()
+	b := y.outline()
 	if slices.ContainsFunc(a, hasUnnamedParameters) != slices.ContainsFunc(b, hasUnnamedParameters) {
-		a, b = slices.DeleteFunc(a, hasUnnamedParameters), slices.DeleteFunc(b, hasUnnamedParameters)
+		a = slices.DeleteFunc(a, hasUnnamedParameters)
+		b = slices.DeleteFunc(b, hasUnnamedParameters)
 		c.result.Idioms[idiomParameters]++
 	}
 	if !slices.Equal(a, b) {
@@ -189,19 +200,22 @@ func (c *comparison) method(x, y *member) {
 		}
 		return
 	}
-	l, numbers := align(x.code, y.code, c.pair), false
+	l := align(x.code, y.code, c.pair)
+	numbers := false
 	if !l.matches() {
 		r := align(x.code.renumbered(x.parameterSlots()), y.code.renumbered(y.parameterSlots()), c.pair)
 		if !r.matches() {
 			c.show(name, l.diff())
 			return
 		}
-		l, numbers = r, true
+		l = r
+		numbers = true
 	}
 	attrsA, debugA, errA := l.describe(x.code, l.labelA)
 	attrsB, debugB, errB := l.describe(y.code, l.labelB)
 	if numbers {
-		attrsA, attrsB = withoutLocals(x.code, attrsA), withoutLocals(y.code, attrsB)
+		attrsA = withoutLocals(x.code, attrsA)
+		attrsB = withoutLocals(y.code, attrsB)
 		c.result.Idioms[idiomLocals]++
 	}
 	if errA != nil || errB != nil || !c.sameMetadata(attrsA, attrsB) {
@@ -239,7 +253,8 @@ func (c *comparison) sameMetadata(a, b []string) bool {
 // countTypeDiffs counts the class names in which two resolved StackMapTables differ; false when
 // they differ in anything else.
 func countTypeDiffs(x, y string) (int, bool) {
-	a, b := strings.Split(x, " "), strings.Split(y, " ")
+	a := strings.Split(x, " ")
+	b := strings.Split(y, " ")
 	if len(a) != len(b) {
 		return 0, false
 	}

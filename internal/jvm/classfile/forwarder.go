@@ -9,7 +9,8 @@ func (m *member) forwardsTo() string {
 		return ""
 	}
 	last := len(m.code.instructions) - 1
-	call, end := m.code.instructions[last-1], m.code.instructions[last]
+	call := m.code.instructions[last-1]
+	end := m.code.instructions[last]
 	if call.op != opInvokestatic || call.ref == nil || end.op < opIreturn || end.op > opReturn {
 		return ""
 	}
@@ -19,7 +20,8 @@ func (m *member) forwardsTo() string {
 		if !ok || v != variable || op < opIload || op > opAload {
 			return ""
 		}
-		if variable++; op == opIload+1 || op == opIload+3 { // a long or a double takes two
+		variable++
+		if op == opIload+1 || op == opIload+3 { // a long or a double takes two
 			variable++
 		}
 	}

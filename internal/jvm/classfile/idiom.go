@@ -41,7 +41,8 @@ const valuesMethod = "$values"
 func (c *class) enumValues() (*member, string) {
 	methods := byKey(c.methods)
 	key := valuesMethod + "()[L" + c.this + ";"
-	values, init := methods[key], methods["<clinit>()V"]
+	values := methods[key]
+	init := methods["<clinit>()V"]
 	if values == nil || init == nil || values.code == nil || init.code == nil || c.super != "java/lang/Enum" ||
 		values.access != 0x100a || len(values.attrs) > 0 || len(values.code.handlers) > 0 || values.code.locals > 0 {
 		return nil, ""
@@ -63,7 +64,8 @@ func (c *class) enumValues() (*member, string) {
 	body = body[:len(body)-1]
 	merged := *old
 	merged.stack = max(old.stack, values.code.stack)
-	merged.metadata, merged.debug = nil, nil // instruction indexes have changed
+	merged.metadata = nil
+	merged.debug = nil // instruction indexes have changed
 	merged.instructions = slices.Concat(old.instructions[:at], body, old.instructions[at+1:])
 	grown := len(body) - 1
 	merged.index = slices.Clone(old.index)

@@ -47,16 +47,21 @@ func classesOf(t testing.TB, version string, artifacts ...string) map[string][]b
 // Compares the offset, mnemonic and operand of every instruction with javap, for a tenth of the metadata module.
 // CLASSFILE_JAVAP=all covers core, metadata and clients of two releases.
 func TestDisassemblyMatchesJavap(t *testing.T) {
-	step, versions, artifacts := 10, []string{"4.1.0"}, []string{"kafka-metadata"}
+	step := 10
+	versions := []string{"4.1.0"}
+	artifacts := []string{"kafka-metadata"}
 	if os.Getenv("CLASSFILE_JAVAP") == "all" {
-		step, versions, artifacts = 1, []string{"3.7.1", "4.1.0"}, []string{"kafka_2.13", "kafka-metadata", "kafka-clients"}
+		step = 1
+		versions = []string{"3.7.1", "4.1.0"}
+		artifacts = []string{"kafka_2.13", "kafka-metadata", "kafka-clients"}
 	}
 	for _, version := range versions {
 		dir := t.TempDir()
 		var files, want []string
 		n := 0
 		for name, class := range classesOf(t, version, artifacts...) {
-			if n++; n%step != 0 {
+			n++
+			if n%step != 0 {
 				continue
 			}
 			file := filepath.Join(dir, fmt.Sprintf("%d.class", n))
@@ -158,7 +163,8 @@ func javapLines(c *class) []string {
 		pc := func(i int) int { return k.instructions[i].pc }
 		for i := range k.instructions {
 			in := k.instructions[i]
-			mnemonic, operand := names[in.op], ""
+			mnemonic := names[in.op]
+			operand := ""
 			if in.wide {
 				mnemonic += "_w"
 			}

@@ -40,7 +40,9 @@ func (k *code) renumbered(parameters int32) *code {
 				}
 				variable = numbers[variable]
 			}
-			in.op, in.a, in.wide = op, variable, false
+			in.op = op
+			in.a = variable
+			in.wide = false
 		}
 		out.instructions[i] = in
 	}

@@ -10,7 +10,8 @@ import (
 func TestCompareRenumberedLocals(t *testing.T) {
 	with := func(body string) variant {
 		v := original()
-		v.head, v.body = "static long m(long l, int x, String s)", body
+		v.head = "static long m(long l, int x, String s)"
+		v.body = body
 		return v
 	}
 	const use = "p = x; if (p > 3) { q = 5; } else { q = p; } w = l; p++; q += 2000; return p - q + w;"
@@ -46,7 +47,8 @@ func TestParametersAreNotRenumbered(t *testing.T) {
 		"return a - b;", "return b - a;", "int c = a; a = b; b = c; return a - b;", "int c = b; b = a; a = c; return b - a;",
 	} {
 		v := original()
-		v.head, v.body = "int m(int a, int b)", body
+		v.head = "int m(int a, int b)"
+		v.body = body
 		variants = append(variants, v)
 	}
 	classes := compileAll(t, variants)

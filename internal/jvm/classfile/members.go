@@ -17,7 +17,8 @@ func (c *class) header() []string {
 }
 
 func (c *comparison) fields() {
-	fieldsA, fieldsB := byKey(c.a.fields), byKey(c.b.fields)
+	fieldsA := byKey(c.a.fields)
+	fieldsB := byKey(c.b.fields)
 	for _, f := range c.a.fields {
 		if other, ok := fieldsB[f.key()]; !ok {
 			c.recordDiff("field "+f.name, f.outline(), nil)

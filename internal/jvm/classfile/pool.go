@@ -84,9 +84,11 @@ func readPool(r *reader) *pool {
 		case tagClass, tagString, tagMethodType:
 			c.a = r.u2()
 		case tagField, tagMethod, tagInterface, tagNameAndType, tagDynamic, tagInvokeDynamic:
-			c.a, c.b = r.u2(), r.u2()
+			c.a = r.u2()
+			c.b = r.u2()
 		case tagHandle:
-			c.a, c.b = r.u1(), r.u2()
+			c.a = r.u1()
+			c.b = r.u2()
 		default:
 			r.fail("constant %d has unknown tag %d", i, c.tag)
 		}

@@ -57,7 +57,8 @@ func diffLines(a, b []string) []string {
 
 // diff returns a disassembly diff that starts just before the first mismatch.
 func (l *alignment) diff() []string {
-	names, before := mnemonics(), min(3, l.failA, l.failB)
+	names := mnemonics()
+	before := min(3, l.failA, l.failB)
 	side := func(k *code, from int) []string {
 		var lines []string
 		for _, in := range k.instructions[from:] {

@@ -81,7 +81,8 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 	}
 	records := make([]record, 0, count)
 	seen := make(map[string]bool, count)
-	at, uncompressed := int64(0), int64(0)
+	at := int64(0)
+	uncompressed := int64(0)
 	for i := range count {
 		var rec record
 		if rec, directory, err = readCentral(directory); err != nil {
@@ -100,7 +101,8 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 			return nil, fmt.Errorf("entry %q: %w", rec.name, err)
 		}
 		at = rec.end
-		if uncompressed += rec.uncompressedSize(); uncompressed > maxUncompressed {
+		uncompressed += rec.uncompressedSize()
+		if uncompressed > maxUncompressed {
 			return nil, fmt.Errorf("its entries have more than %d bytes when unpacked", int64(maxUncompressed))
 		}
 		records = append(records, rec)
@@ -216,7 +218,8 @@ func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 		return differs
 	}
 	extra := make([]byte, binary.LittleEndian.Uint16(h[28:]))
-	r.start, r.data = start, start+int64(len(h)+len(extra))
+	r.start = start
+	r.data = start + int64(len(h)+len(extra))
 	r.end = r.data + r.compressedSize()
 	sizes := string(r.central[16:28]) // checksum and both sizes
 	descriptor := r.flags()&flagDescriptor != 0

@@ -62,7 +62,8 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 		return b
 	}
 	offset := max(0, size-endSize-0xffff)
-	tail, signature := read(offset, size-offset), le.AppendUint32(nil, endSignature)
+	tail := read(offset, size-offset)
+	signature := le.AppendUint32(nil, endSignature)
 	at := bytes.LastIndex(tail, signature)
 	if at < 0 || len(tail)-at < endSize {
 		return false
@@ -73,7 +74,9 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 		return false
 	}
 	offset += int64(at)
-	count, length, start := int64(le.Uint16(end[10:])), int64(le.Uint32(end[12:])), int64(le.Uint32(end[16:]))
+	count := int64(le.Uint16(end[10:]))
+	length := int64(le.Uint32(end[12:]))
+	start := int64(le.Uint32(end[16:]))
 	if locator := read(offset-locatorSize, locatorSize); le.Uint32(locator) == locatorSignature {
 		const end64Size, end64Signature = 56, 0x06064b50 // APPNOTE 4.3.14
 		offset = int64(le.Uint64(locator[8:]))

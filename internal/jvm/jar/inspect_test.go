@@ -25,7 +25,8 @@ func TestInspectThirdPartyJars(t *testing.T) {
 		require.NoError(t, errors.Join(z.SetComment(comment), z.Close()))
 		return out.String()
 	}
-	a, b := zip.FileHeader{Name: "A.class"}, zip.FileHeader{Name: "B.class"}
+	a := zip.FileHeader{Name: "A.class"}
+	b := zip.FileHeader{Name: "B.class"}
 	for name, c := range map[string]struct {
 		content string
 		valid   bool

@@ -63,7 +63,8 @@ func readWithGo(path string) (string, error) {
 // Regression test: the comment hides a second central directory. A trailing byte makes it visible only to lenient
 // parsers, such as the JVM's.
 func TestOpenRefusesHiddenDirectory(t *testing.T) {
-	genuine, evil := read(t, makeJar(t, false, content{"A.class", "genuine"})), read(t,
+	genuine := read(t, makeJar(t, false, content{"A.class", "genuine"}))
+	evil := read(t,
 		makeJar(t, false, content{"A.class", "evil"}))
 	evil = append(evil, 0)
 	binary.LittleEndian.PutUint16(genuine[len(genuine)-2:], uint16(len(evil)))
@@ -86,7 +87,8 @@ func TestReaderAgreesWithJVM(t *testing.T) {
 		paths[i] = filepath.Join(dir, fmt.Sprint(i))
 		require.NoError(t, os.WriteFile(paths[i], randomArchive(t, random), 0o600))
 	}
-	accepted, stricter := 0, 0
+	accepted := 0
+	stricter := 0
 	for i, jvm := range readWithJVM(t, paths) {
 		ours, err := readWithGo(paths[i])
 		if err != nil {
@@ -154,9 +156,12 @@ func randomJar(t *testing.T, random *rand.Rand) []byte {
 			compressed, h.Method, _ = compress([]byte(text))
 		}
 		if strings.HasSuffix(h.Name, "/") {
-			compressed, h.Method = nil, methodStore
+			compressed = nil
+			h.Method = methodStore
 		}
-		h.CompressedSize64, h.UncompressedSize64, h.CRC32 = uint64(len(compressed)), uint64(len(text)), crc(text)
+		h.CompressedSize64 = uint64(len(compressed))
+		h.UncompressedSize64 = uint64(len(text))
+		h.CRC32 = crc(text)
 		f, err := w.CreateRaw(h)
 		require.NoError(t, err)
 		_, err = f.Write(compressed)

@@ -20,8 +20,9 @@ func WithoutBuild(manifest []byte) []byte {
 	skipped := false
 	for line := range bytes.Lines(manifest) {
 		// A leading space marks a continuation line.
-		if skipped = buildAttribute.Match(line) || skipped && bytes.HasPrefix(line, []byte(" ")) &&
-			!bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r")); !skipped {
+		skipped = buildAttribute.Match(line) || skipped && bytes.HasPrefix(line, []byte(" ")) &&
+			!bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r"))
+		if !skipped {
 			out = append(out, line...)
 		}
 	}

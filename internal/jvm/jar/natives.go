@@ -201,7 +201,8 @@ func (n Native) ARM64() bool {
 // such as "2.26", and pages of up to 64 KiB. Jars without Linux libraries pass. It assumes one library per jar and
 // platform, as in Kafka's dependencies.
 func CheckARM64(natives []Native, glibc string) error {
-	linux, found := 0, false
+	linux := 0
+	found := false
 	var problems []error
 	for _, n := range natives {
 		if n.Linux() {

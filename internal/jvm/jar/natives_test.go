@@ -95,11 +95,15 @@ func TestCheckARM64(t *testing.T) {
 		{"aarch64 is missing", []Native{amd64}, "none of them for aarch64"},
 		{
 			"only Android has aarch64", append([]Native{amd64}, with(func(n *Native) {
-				n.Path, n.Libc = "Linux/android-aarch64/libx.so", "android"
+				n.Path = "Linux/android-aarch64/libx.so"
+				n.Libc = "android"
 			})...), "none of them for aarch64",
 		},
 		{
-			"only musl has aarch64", with(func(n *Native) { n.Path, n.Libc = "librocksdbjni-linux-aarch64-musl.so", "musl" }),
+			"only musl has aarch64", with(func(n *Native) {
+				n.Path = "librocksdbjni-linux-aarch64-musl.so"
+				n.Libc = "musl"
+			}),
 			"none of them for aarch64",
 		},
 		{"4 KiB pages", with(func(n *Native) { n.Align = 0x1000 }), "aligned to 0x1000"},
@@ -107,7 +111,11 @@ func TestCheckARM64(t *testing.T) {
 		{"2.9 is older than 2.26", with(func(n *Native) { n.Glibc = "2.9" }), ""},
 		{"another machine below aarch64", with(func(n *Native) { n.Machine = "EM_X86_64" }), "expected a 64-bit EM_AARCH64"},
 		{
-			"no ELF below aarch64", with(func(n *Native) { n.Format, n.Machine, n.Bits = "pe", "", 0 }),
+			"no ELF below aarch64", with(func(n *Native) {
+				n.Format = "pe"
+				n.Machine = ""
+				n.Bits = 0
+			}),
 			"expected a 64-bit EM_AARCH64",
 		},
 	} {

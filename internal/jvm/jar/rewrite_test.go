@@ -25,7 +25,8 @@ func makeJar(t testing.TB, raw bool, entries ...content) string {
 		header := &zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: time.Date(2024, 5, 6, 7, 8, 10, 0, time.UTC)}
 		if raw {
 			header.Method = zip.Store
-			header.CompressedSize64, header.UncompressedSize64 = uint64(len(e.text)), uint64(len(e.text))
+			header.CompressedSize64 = uint64(len(e.text))
+			header.UncompressedSize64 = uint64(len(e.text))
 			header.CRC32 = crc(e.text)
 			f, err := w.CreateRaw(header)
 			require.NoError(t, err)

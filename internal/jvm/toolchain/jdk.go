@@ -194,7 +194,8 @@ func installedJDKs(home string, patterns []string) (jdks []JDK, found string, er
 			seen = append(seen, err.Error())
 			continue
 		}
-		jdks, seen = append(jdks, jdk), append(seen, jdk.String())
+		jdks = append(jdks, jdk)
+		seen = append(seen, jdk.String())
 	}
 	return jdks, cmp.Or(strings.Join(seen, ", "), "no JDK"), nil
 }

@@ -124,7 +124,8 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	if err := ctx.Err(); err != nil {
 		return Result{}, fmt.Errorf("%s was not started: %w", filepath.Base(c.Path), err)
 	}
-	limited, cancel := ctx, context.CancelFunc(func() {})
+	limited := ctx
+	cancel := context.CancelFunc(func() {})
 	if c.Timeout > 0 {
 		limited, cancel = context.WithTimeout(ctx, c.Timeout)
 	}
@@ -133,11 +134,17 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 	if keep == 0 {
 		keep = 1 << 20
 	}
-	stdout, stderr := &tailBuffer{max: keep, line: c.Line}, &tailBuffer{max: keep}
+	stdout := &tailBuffer{max: keep, line: c.Line}
+	stderr := &tailBuffer{max: keep}
 	cmd := exec.CommandContext(limited, c.Path, c.Args...)
-	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Dir, c.Env, c.Stdin, stdout, stderr
+	cmd.Dir = c.Dir
+	cmd.Env = c.Env
+	cmd.Stdin = c.Stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	if c.Log != nil {
-		cmd.Stdout, cmd.Stderr = io.MultiWriter(stdout, c.Log), io.MultiWriter(stderr, c.Log)
+		cmd.Stdout = io.MultiWriter(stdout, c.Log)
+		cmd.Stderr = io.MultiWriter(stderr, c.Log)
 	}
 	cmd.SysProcAttr = Attributes(c.Writable != "")
 	cmd.SysProcAttr.Credential = user

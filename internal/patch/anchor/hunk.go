@@ -48,7 +48,8 @@ func parseHunks(file string, lines []string) ([]hunk, error) {
 			return nil, fmt.Errorf("%s:%d: region %s is defined twice; add a /PART suffix", file, i+1, h.name)
 		}
 		h.body = strings.TrimSuffix(strings.Join(lines[h.first+1:h.last], ""), "\n")
-		hunks, i = append(hunks, h), h.last
+		hunks = append(hunks, h)
+		i = h.last
 	}
 	return hunks, nil
 }
@@ -92,6 +93,7 @@ func NewClassPath(file string, text []byte) (string, error) {
 	if clause == nil {
 		return "", fmt.Errorf("%s: no file in anchors/ refers to it, and a new class needs a package clause", file)
 	}
-	language, dir := strings.TrimPrefix(path.Ext(file), "."), strings.ReplaceAll(string(clause[1]), ".", "/")
+	language := strings.TrimPrefix(path.Ext(file), ".")
+	dir := strings.ReplaceAll(string(clause[1]), ".", "/")
 	return path.Join(parts[1], "src/main", language, dir, parts[2]), nil
 }

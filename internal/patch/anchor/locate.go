@@ -65,20 +65,23 @@ func (x sourceFile) locate(h Hook, p Place) (Match, *Mismatch) {
 	if p.Op == Import {
 		return x.locateImport(h, p)
 	}
-	lo, hi := 0, len(x.lines)
+	lo := 0
+	hi := len(x.lines)
 	for _, header := range p.In {
 		at := x.matches(header, lo, hi)
 		if len(at) != 1 {
 			return Match{}, x.diagnose(h, p, header, at, lo, hi, "")
 		}
 		last := at[0] + len(header) - 1
-		lo, hi = last+1, x.scopeEnd(at[0], last+1, hi)
+		lo = last + 1
+		hi = x.scopeEnd(at[0], last+1, hi)
 	}
 	at := x.matches(p.Anchor, lo, hi)
 	if len(at) != 1 {
 		return Match{}, x.diagnose(h, p, p.Anchor, at, lo, hi, p.Body)
 	}
-	first, last := at[0], at[0]+len(p.Anchor)-1
+	first := at[0]
+	last := at[0] + len(p.Anchor) - 1
 	if there := x.findAdjacent(p, first, last, p.Body); there >= 0 {
 		return Match{}, &Mismatch{
 			Hook:   h.ID,
@@ -114,7 +117,9 @@ func (x sourceFile) locate(h Hook, p Place) (Match, *Mismatch) {
 			return Match{}, x.diagnoseFragment(h, p, where, first)
 		}
 		n := where[0]
-		out.Start, out.End, out.Indent = n+1, n+1, x.indent(n)
+		out.Start = n + 1
+		out.End = n + 1
+		out.Indent = x.indent(n)
 		out.Column = strings.Index(x.lines[n], p.Fragment)
 	default:
 		out.Indent = x.indent(first)
@@ -126,7 +131,8 @@ func (x sourceFile) locate(h Hook, p Place) (Match, *Mismatch) {
 // all imports if there are none.
 func (x sourceFile) locateImport(h Hook, p Place) (Match, *Mismatch) {
 	organization := regexp.MustCompile(`^import \w+(\.\w+)?`).FindString(p.Body)
-	at, op := -1, After
+	at := -1
+	op := After
 	for i, l := range x.trimmed {
 		switch {
 		case strings.TrimSuffix(l, ";") == strings.TrimSuffix(p.Body, ";"):
@@ -135,11 +141,14 @@ func (x sourceFile) locateImport(h Hook, p Place) (Match, *Mismatch) {
 			}
 		case !strings.HasPrefix(x.lines[i], "import ") || strings.HasPrefix(l, "import static "):
 		case strings.HasPrefix(l, organization) && l < p.Body:
-			at, op = i, After
+			at = i
+			op = After
 		case strings.HasPrefix(l, organization) && (at < 0 || !strings.HasPrefix(x.trimmed[at], organization)):
-			at, op = i, Before
+			at = i
+			op = Before
 		case at < 0 || !strings.HasPrefix(x.trimmed[at], organization):
-			at, op = i, After
+			at = i
+			op = After
 		}
 	}
 	if at < 0 {

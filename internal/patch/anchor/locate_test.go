@@ -196,7 +196,9 @@ func FuzzLocate(f *testing.F) {
 			Body:     "x" + anchor.Placeholder,
 		}
 		q := p
-		q.In, q.Op, q.Anchor = nil, anchor.After, anchor.Lines{line}
+		q.In = nil
+		q.Op = anchor.After
+		q.Anchor = anchor.Lines{line}
 		found, mismatches := anchor.Locate("f", []byte(src), []anchor.Hook{
 			{ID: "a", Place: p}, {ID: "b", Place: q},
 		}, farmTarget)

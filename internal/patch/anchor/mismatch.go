@@ -100,23 +100,28 @@ func (m Mismatch) String() string {
 func (x sourceFile) diagnose(h Hook, p Place, wanted Lines, at []int, lo, hi int, body string) *Mismatch {
 	m := &Mismatch{Hook: h.ID, Path: x.path, Wanted: wanted.String(), Count: len(at), Pos: h.Pos}
 	if len(at) > 1 {
-		m.Cause, m.Lines = Duplicated, lineNumbers(at)
+		m.Cause = Duplicated
+		m.Lines = lineNumbers(at)
 		return m
 	}
 	if at := x.findBody(body); at >= 0 && p.Op != Replace {
-		m.Cause, m.Lines = Present, []int{at + 1}
+		m.Cause = Present
+		m.Lines = []int{at + 1}
 		return m
 	}
 	if at := x.findReplaced(p, body, lo, hi); at >= 0 {
-		m.Cause, m.Lines = Present, []int{at + 1}
+		m.Cause = Present
+		m.Lines = []int{at + 1}
 		return m
 	}
 	if at := x.findApart(wanted, lo, hi); at != nil {
-		m.Cause, m.Lines = Moved, lineNumbers(at)
+		m.Cause = Moved
+		m.Lines = lineNumbers(at)
 		return m
 	}
 	if elsewhere := x.matches(wanted, 0, len(x.lines)); len(elsewhere) > 0 {
-		m.Cause, m.Lines = Moved, lineNumbers(elsewhere)
+		m.Cause = Moved
+		m.Lines = lineNumbers(elsewhere)
 		return m
 	}
 	m.Candidates = x.nearest(wanted, lo, hi)
@@ -138,10 +143,12 @@ func (x sourceFile) findAdjacent(p Place, first, last int, body string) int {
 	if len(want) == 0 {
 		return -1
 	}
-	from, to := max(0, first-2*len(want)-2), first
+	from := max(0, first-2*len(want)-2)
+	to := first
 	switch p.Op {
 	case After:
-		from, to = last+1, min(len(x.lines), last+2*len(want)+3)
+		from = last + 1
+		to = min(len(x.lines), last+2*len(want)+3)
 	case Replace:
 		return x.findReplaced(p, body, first, last+1)
 	}
@@ -240,7 +247,8 @@ func (x sourceFile) findApart(wanted Lines, lo, hi int) []int {
 func (x sourceFile) diagnoseFragment(h Hook, p Place, where []int, first int) *Mismatch {
 	m := &Mismatch{Hook: h.ID, Path: x.path, Wanted: p.Fragment, Count: len(where), Cause: Renamed, Pos: h.Pos}
 	if len(where) > 1 {
-		m.Cause, m.Lines = Duplicated, lineNumbers(where)
+		m.Cause = Duplicated
+		m.Lines = lineNumbers(where)
 		return m
 	}
 	for i, a := range p.Anchor {
@@ -306,7 +314,9 @@ func withoutModifiers(line string) string { return modifiers.ReplaceAllString(li
 // similarityOf returns the higher of the similarities with and without modifiers.
 func similarityOf(anchor, line string) float64 {
 	plain := similarity(anchor, line)
-	if a, l := withoutModifiers(anchor), withoutModifiers(line); len(a) < len(anchor) || len(l) < len(line) {
+	a := withoutModifiers(anchor)
+	l := withoutModifiers(line)
+	if len(a) < len(anchor) || len(l) < len(line) {
 		return max(plain, similarity(a, l))
 	}
 	return plain
@@ -314,7 +324,8 @@ func similarityOf(anchor, line string) float64 {
 
 // similarity compares an anchor with the beginning of a line.
 func similarity(anchor, line string) float64 {
-	a, b := []rune(anchor), []rune(line)
+	a := []rune(anchor)
+	b := []rune(line)
 	a = a[:min(len(a), 200)]
 	b = b[:min(len(b), len(a))]
 	if len(a) == 0 || len(b)*3 < len(a) {

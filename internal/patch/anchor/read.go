@@ -132,7 +132,8 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 			return err
 		}
 		upstreamPath, err := NewClassPath(name, text)
-		c.files[upstreamPath], r.errs = text, append(r.errs, err)
+		c.files[upstreamPath] = text
+		r.errs = append(r.errs, err)
 		return nil
 	})
 	r.errs = append(r.errs, err)
@@ -184,7 +185,8 @@ func (r *reader) document(name string, d document) []Hook {
 	var out []Hook
 	if d.Import != "" {
 		h := all
-		h.ID, h.Place = "import", Place{Op: Import, Anchor: Lines{"import "}, Body: "import " + d.Import}
+		h.ID = "import"
+		h.Place = Place{Op: Import, Anchor: Lines{"import "}, Body: "import " + d.Import}
 		if path.Ext(d.File) == ".java" {
 			h.Place.Body += ";"
 		}
@@ -207,7 +209,8 @@ func (r *reader) document(name string, d document) []Hook {
 
 func (r *reader) hook(h *Hook, e anchorEntry, code hunk) {
 	h.ID, _, _ = strings.Cut(code.name, "/")
-	h.Hunk, h.Why = code.name, code.why
+	h.Hunk = code.name
+	h.Why = code.why
 	if e.Releases != "" {
 		h.Releases = r.releases(h.Pos, e.Releases)
 	}
@@ -225,13 +228,15 @@ func (r *reader) hook(h *Hook, e anchorEntry, code hunk) {
 	}{{Before, "before", e.Before}, {After, "after", e.After}, {Replace, "at", e.At}} {
 		if op.lines != nil {
 			ops++
-			h.Place.Op, h.Place.Anchor = op.Op, r.lines(h.Pos, op.name, op.lines)
+			h.Place.Op = op.Op
+			h.Place.Anchor = r.lines(h.Pos, op.name, op.lines)
 		}
 	}
 	if ops != 1 {
 		r.errorf(h.Pos, "hunk %s: found %d of before:, after: and at:, expected exactly one", e.Hunk, ops)
 	}
-	h.Place.Fragment, h.Place.Body = e.Replace, code.body
+	h.Place.Fragment = e.Replace
+	h.Place.Body = code.body
 	if (h.Place.Op == Replace) != (strings.TrimSpace(e.Replace) != "") || strings.ContainsAny(e.Replace, "\r\n") {
 		r.errorf(h.Pos, "hunk %s: replace: %q: expected a part of the line that at: names, and nothing without at:",
 			e.Hunk, e.Replace)

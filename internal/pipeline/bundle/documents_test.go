@@ -169,7 +169,8 @@ func TestProvenanceRoundTrip(t *testing.T) {
 	}, s.Predicate.BuildDefinition.External)
 	assert.Len(t, s.Subject, 2)
 	assert.Len(t, s.Predicate.BuildDefinition.ResolvedDependencies, 2)
-	c.SkipUnpatched, c.CustomPatch = true, true
+	c.SkipUnpatched = true
+	c.CustomPatch = true
 	text, err = c.provenance()
 	require.NoError(t, err)
 	s, err = readProvenance(text)

@@ -39,7 +39,10 @@ func TestWriteSurvivesKill(t *testing.T) {
 	out := filepath.Join(parent, "x")
 	takes, err := time.ParseDuration(output(t, fx.child(t, out, "one", 0)))
 	require.NoError(t, err)
-	now, kills, inside, replaced := "one", 0, 0, 0
+	now := "one"
+	kills := 0
+	inside := 0
+	replaced := 0
 	for try := 0; kills < 60 || inside == 0; try++ {
 		require.Less(t, try, 600, "seed %d: the kills come too late, a build takes %v", seed, takes)
 		next := texts[(try+1)%2]
@@ -59,7 +62,8 @@ func TestWriteSurvivesKill(t *testing.T) {
 		switch found := readBundle(t, out); {
 		case assert.ObjectsAreEqual(want[now], found):
 		case assert.ObjectsAreEqual(want[next], found):
-			now, replaced = next, replaced+1
+			now = next
+			replaced = replaced + 1
 		default:
 			t.Fatalf("seed %d, kill %d: neither the old bundle nor the new: %v", seed, kills, names(t, out))
 		}
@@ -88,7 +92,8 @@ func TestWriteOnFullDisk(t *testing.T) {
 	dir := mounttest.Tmpfs(t, "4m")
 	fx := newFixture(t, t.TempDir())
 	parent := filepath.Join(dir, "dist")
-	out, filler := filepath.Join(parent, "x"), filepath.Join(dir, "filler")
+	out := filepath.Join(parent, "x")
+	filler := filepath.Join(dir, "filler")
 	err := writeBundle(t.Context(), fx.spec("one"), out)
 	require.NoError(t, err)
 	before := readBundle(t, out)

@@ -58,7 +58,8 @@ var licenses = map[string]string{
 
 // reviewedLicense returns the SPDX expression for an artifact, or "" if it is not listed.
 func reviewedLicense(a maven.Coordinates) string {
-	id, best := a.Group+":"+a.Artifact, ""
+	id := a.Group + ":" + a.Artifact
+	best := ""
 	for prefix := range licenses {
 		if strings.HasPrefix(id, prefix) && len(prefix) > len(best) {
 			best = prefix

@@ -37,7 +37,8 @@ func copyWithout(t *testing.T, from, to, words string) int {
 	defer in.Close() // read only
 	f, err := os.Create(to)
 	require.NoError(t, err)
-	out, n := zip.NewWriter(f), 0
+	out := zip.NewWriter(f)
+	n := 0
 	for _, e := range in.File {
 		if strings.HasSuffix(e.Name, "/") {
 			continue

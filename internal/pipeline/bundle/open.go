@@ -55,7 +55,8 @@ func readDirectory(dir string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, remaining := map[string][]byte{}, int64(maxSize)
+	files := map[string][]byte{}
+	remaining := int64(maxSize)
 	for _, e := range entries {
 		if !e.Type().IsRegular() {
 			return nil, errkind.Integrity.Errorf("%s: expected a regular file; a bundle has nothing else",
@@ -69,7 +70,8 @@ func readDirectory(dir string) (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		files[e.Name()], remaining = content, remaining-int64(len(content))
+		files[e.Name()] = content
+		remaining = remaining - int64(len(content))
 	}
 	return files, nil
 }

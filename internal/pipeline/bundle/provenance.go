@@ -152,7 +152,8 @@ func readProvenance(data []byte) (Statement, error) {
 	words := map[string]string{"the version of the builder": s.Tool(), "the version of the jdk": d.Internal.JDK.Version}
 	words["the commit"] = d.Internal.Commit
 	if g := d.Internal.Gradle; g != nil {
-		words["the version of Gradle"], words["the Gradle build"] = g.Version, g.Build
+		words["the version of Gradle"] = g.Version
+		words["the Gradle build"] = g.Build
 	}
 	for i, extra := range d.External.With {
 		words[fmt.Sprint("the name of extra patch ", i+1)] = extra.Name

@@ -76,7 +76,9 @@ func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir str
 	if err != nil {
 		return Jar{}, err
 	}
-	j.Replaced, j.Added, j.Removed = report.Replaced, report.Added, report.Removed
+	j.Replaced = report.Replaced
+	j.Added = report.Added
+	j.Removed = report.Removed
 	content, err := os.ReadFile(j.Path)
 	j.SHA256 = digest(content)
 	return j, err

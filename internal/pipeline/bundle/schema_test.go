@@ -98,7 +98,8 @@ func schemaErrors(t *testing.T, schema *gojsonschema.Schema, text []byte) []stri
 
 // Each document is validated against its schema, or by the tool that consumes it. Corrupted copies must fail.
 func TestDocumentsMatchSchemas(t *testing.T) {
-	parts, provenance := cycloneDX(t), statements(t)
+	parts := cycloneDX(t)
+	provenance := statements(t)
 	fx := newFixture(t, t.TempDir())
 	keys := t.TempDir()
 	key := filepath.Join(keys, "key")
@@ -157,7 +158,9 @@ func run(t *testing.T, dir string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	var out bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
+	cmd.Dir = dir
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	require.NoError(t, cmd.Run(), "%s", &out)
 	return out.String()
 }

@@ -14,7 +14,9 @@ import (
 )
 
 func TestCheckSignature(t *testing.T) {
-	ctx, keys, dir := context.Background(), t.TempDir(), t.TempDir()
+	ctx := context.Background()
+	keys := t.TempDir()
+	dir := t.TempDir()
 	allowed := ""
 	for _, who := range []string{"alice", "bob"} {
 		_, err := toolchain.Run(ctx, toolchain.Command{

@@ -14,7 +14,9 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 		if !ok {
 			return errkind.Integrity.Errorf("%s names %q, which is not a file of the bundle", ProvenanceFile, r.Name)
 		}
-		if want, sum := r.Digest["sha256"], digest(content); sum != want {
+		want := r.Digest["sha256"]
+		sum := digest(content)
+		if sum != want {
 			return errkind.Integrity.Errorf("%s: expected SHA-256 %s as in %s, found %s", r.Name, want, ProvenanceFile, sum)
 		}
 	}
@@ -23,9 +25,11 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 		return errkind.Integrity.Errorf("%s is missing", DiffFile)
 	}
 	d := s.Predicate.BuildDefinition
-	want, found := d.External.Patch, digest(text)
+	want := d.External.Patch
+	found := digest(text)
 	if want == "" {
-		want, found = d.Internal.HooksSHA256, digest(withoutHeader(text))
+		want = d.Internal.HooksSHA256
+		found = digest(withoutHeader(text))
 	}
 	if want != found {
 		return errkind.Integrity.Errorf("%s does not match %s: expected SHA-256 %s, found %s",

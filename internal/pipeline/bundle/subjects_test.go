@@ -35,7 +35,8 @@ func writeWithSums(t *testing.T, c Contents, files map[string]string) string {
 func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 	const body = "diff --git a/A b/A\n+a\n"
 	c := contents()
-	c.Diff, c.PatchDigest = []byte("header\n\n"+body), digest([]byte(body))
+	c.Diff = []byte("header\n\n" + body)
+	c.PatchDigest = digest([]byte(body))
 	_, err := Open(writeWithSums(t, c, nil))
 	require.NoError(t, err)
 

@@ -16,9 +16,12 @@ import (
 // compilers' privileges, and whether the proof ran. None of them affects the jars.
 func (c *Contents) AdoptMachine(claimed Statement) {
 	d := claimed.Predicate.BuildDefinition
-	c.JDK.Version, c.JDK.Vendor = d.Internal.JDK.Version, d.Internal.JDK.Vendor
-	c.Gradle, c.Unconfined = d.Internal.Gradle, d.Internal.Unconfined
-	if c.SkipUnpatched = d.External.Proof == "skipped"; c.SkipUnpatched {
+	c.JDK.Version = d.Internal.JDK.Version
+	c.JDK.Vendor = d.Internal.JDK.Vendor
+	c.Gradle = d.Internal.Gradle
+	c.Unconfined = d.Internal.Unconfined
+	c.SkipUnpatched = d.External.Proof == "skipped"
+	if c.SkipUnpatched {
 		c.Verdict = nil
 		return
 	}
@@ -58,7 +61,8 @@ func Compare(want, have map[string][]byte) error {
 
 // firstDifference describes the first line in which two texts differ.
 func firstDifference(want, found []byte) string {
-	a, b := strings.Split(string(want), "\n"), strings.Split(string(found), "\n")
+	a := strings.Split(string(want), "\n")
+	b := strings.Split(string(found), "\n")
 	i := 0
 	for i < min(len(a), len(b))-1 && a[i] == b[i] {
 		i++

@@ -72,7 +72,8 @@ func TestAdoptMachine(t *testing.T) {
 	c.Verdict = &proof.Verdict{Toolchain: []compile.Toolchain{{Javac: "javac 17.0.99"}}}
 	var claimed Statement
 	d := &claimed.Predicate.BuildDefinition
-	d.External.Proof, d.Internal.JDK.Version = "proven", "17.0.1"
+	d.External.Proof = "proven"
+	d.Internal.JDK.Version = "17.0.1"
 	c.AdoptMachine(claimed)
 	assert.Equal(t, "javac 17.0.1", c.Verdict.Toolchain[0].Javac)
 	d.External.Proof = "skipped"

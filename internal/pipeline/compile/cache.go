@@ -51,7 +51,8 @@ func readCached(path string) (out Output, ok bool) {
 	if err != nil || len(data) < sha256.Size {
 		return Output{}, false
 	}
-	sum, rest := data[:sha256.Size], data[sha256.Size:]
+	sum := data[:sha256.Size]
+	rest := data[sha256.Size:]
 	if found := sha256.Sum256(rest); !bytes.Equal(found[:], sum) {
 		return Output{}, false
 	}

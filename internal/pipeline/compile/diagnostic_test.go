@@ -106,7 +106,8 @@ func TestNewDiagnostics(t *testing.T) {
 			var owners []string
 			var lines []int
 			for _, n := range newDiagnostics(m) {
-				owners, lines = append(owners, n.Owner), append(lines, n.BodyLine)
+				owners = append(owners, n.Owner)
+				lines = append(lines, n.BodyLine)
 			}
 			assert.Equal(t, c.owners, owners)
 			assert.Equal(t, c.lines, lines)

@@ -206,7 +206,9 @@ func (in Inputs) unit(m *Module, withPatch bool, precompiled map[string][]byte) 
 	}
 	u.Options = in.Options(m.Name)
 	if !scala {
-		u.Options.Scalac, u.Options.Scala, u.Options.ScalaFlags = nil, "", nil
+		u.Options.Scalac = nil
+		u.Options.Scala = ""
+		u.Options.ScalaFlags = nil
 	} else if u.Signatures, err = signatureSources(in.Upstream, m.Name, u.Files); err != nil {
 		return u, err
 	}
@@ -258,9 +260,11 @@ func OwnEntries(names []string, outputs ...*Output) []string {
 // "kafka/cluster/Partition$$anonfun$1.class".
 func Outermost(entry string) string {
 	name := strings.TrimSuffix(entry, ".class")
-	dir, base := "", name
+	dir := ""
+	base := name
 	if i := strings.LastIndexByte(name, '/'); i >= 0 {
-		dir, base = name[:i+1], name[i+1:]
+		dir = name[:i+1]
+		base = name[i+1:]
 	}
 	if i := strings.IndexByte(base[min(1, len(base)):], '$'); i >= 0 {
 		base = base[:i+1]

@@ -63,7 +63,8 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 	var added []HunkDiagnostic
 	for _, inHunk := range []bool{false, true} { // among duplicates, blame those within hunks
 		for _, d := range m.Patched.Diagnostics {
-			n, k := attribute(fileAt(m.Files, d.Path), d), key{d.Path, d.Severity, d.Message}
+			n := attribute(fileAt(m.Files, d.Path), d)
+			k := key{d.Path, d.Severity, d.Message}
 			switch {
 			case (n.Owner != "") != inHunk, !inHunk && m.Unpatched == nil:
 			case m.Extra[d.Path] != nil && n.Hint == "": // our lint options are not binding for an extra patch
@@ -91,7 +92,8 @@ func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 	n := HunkDiagnostic{Diagnostic: d}
 	for _, e := range f.Edits {
 		if e.NewLines.First <= d.Line && d.Line < e.NewLines.First+e.NewLines.Count {
-			n.Owner, n.Hint = e.Owner, e.HunkPos
+			n.Owner = e.Owner
+			n.Hint = e.HunkPos
 			n.BodyLine = d.Line - e.NewLines.First
 			if f.Before == nil {
 				n.BodyLine++ // a new file has no marker comment

@@ -102,7 +102,8 @@ func (b *extraBuild) addDependents(m *Module, sources []Source) (added bool) {
 		if m.Extra[s.Path] != nil || !m.Whole && (isScala(s.Path) || !b.impact.usedBy(s)) {
 			continue
 		}
-		m.Extra[s.Path], added = b.ExtraNames, true
+		m.Extra[s.Path] = b.ExtraNames
+		added = true
 		if fileAt(m.Files, s.Path).Path == "" {
 			m.Files = append(m.Files, s.unchanged())
 		}

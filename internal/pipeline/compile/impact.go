@@ -40,7 +40,8 @@ func impactOf(m *Module) (impact, error) {
 		return i, err
 	}
 	for _, entry := range changed {
-		before, after := m.Unpatched.Classes[entry], m.Patched.Classes[entry]
+		before := m.Unpatched.Classes[entry]
+		after := m.Patched.Classes[entry]
 		if m.Extra[m.SourceOf(entry, before).Path] == nil && m.Extra[m.SourceOf(entry, after).Path] == nil {
 			continue
 		}

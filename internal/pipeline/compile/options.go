@@ -43,7 +43,8 @@ func optionsFor(module string, r release.Release, scala string, scalac []maven.A
 	if module != "core" {
 		return o
 	}
-	o.Scalac, o.Scala = scalac, version
+	o.Scalac = scalac
+	o.Scala = version
 	o.ScalaFlags = append(o.ScalaFlags, scalaCommon...)
 	o.ScalaFlags = append(o.ScalaFlags, "-opt-inline-from:kafka.**", "-release", fmt.Sprint(r.ClassRelease))
 	if strings.HasPrefix(scala, "2.12") {

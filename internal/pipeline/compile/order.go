@@ -11,7 +11,8 @@ import (
 // import from. It is derived from the sources because upstream reverses dependencies between releases: storage
 // depends on metadata in 4.1 and 4.2 only. Independent modules keep the order of [release.Modules].
 func ModuleOrder(fsys fs.FS) ([]string, error) {
-	moduleOf, imports := map[string]string{}, map[string][]string{}
+	moduleOf := map[string]string{}
+	imports := map[string][]string{}
 	for _, module := range moduleDirs {
 		sources, err := moduleSources(fsys, module)
 		if err != nil {

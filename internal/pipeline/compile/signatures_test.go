@@ -98,7 +98,10 @@ func TestHideSources(t *testing.T) {
 	assert.Equal(t, before, after, "the release's jar stays as it is")
 
 	for name, change := range map[string]func(*Unit){
-		"no Java sources":                  func(u *Unit) { u.Files, u.Signatures = u.Files[:1], nil },
+		"no Java sources": func(u *Unit) {
+			u.Files = u.Files[:1]
+			u.Signatures = nil
+		},
 		"the jar is not on the class path": func(u *Unit) { u.ModuleJar.Path = "elsewhere.jar" },
 	} {
 		c := compilation{unit: unit(), dir: t.TempDir()}

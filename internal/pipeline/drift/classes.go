@@ -137,7 +137,8 @@ func methodsOf(jarPath, file string) (out map[string]methods, err error) {
 				name = method.Enclosing
 			}
 			m := out[name]
-			m.digests, m.lines = append(m.digests, method.Digest), append(m.lines, method.Lines...)
+			m.digests = append(m.digests, method.Digest)
+			m.lines = append(m.lines, method.Lines...)
 			out[name] = m
 		}
 	}

@@ -60,7 +60,8 @@ func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	if len(mismatches) > 0 || len(found) == 0 {
 		return c
 	}
-	c.place, c.oldLine = place, found[0].Start
+	c.place = place
+	c.oldLine = found[0].Start
 	if found[0].Op == anchor.After {
 		c.oldLine = found[0].End
 	}
@@ -108,7 +109,8 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	}
 	if header && renamed {
 		line := strings.TrimSpace(c.new[c.newSpan.first-1])
-		m.Cause, m.Candidates = anchor.Renamed, []anchor.Candidate{
+		m.Cause = anchor.Renamed
+		m.Candidates = []anchor.Candidate{
 			{
 				Line:       c.newSpan.first,
 				Similarity: similarity(c.oldSpan.of(c.old), c.newSpan.of(c.new)),
@@ -117,7 +119,8 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 		}
 		return m
 	}
-	m.Cause, m.Candidates = anchor.Deleted, c.addedLines(wanted, header)
+	m.Cause = anchor.Deleted
+	m.Candidates = c.addedLines(wanted, header)
 	if len(m.Candidates) > 0 && m.Candidates[0].Similarity >= renameThreshold {
 		m.Cause = anchor.Renamed
 	}
@@ -131,7 +134,9 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 	if header || where.first < 1 || c.oldSpan.first == c.oldLine {
 		where = span{1, len(c.new)}
 	}
-	lines, had, has := trimLines(c.new), countLines(c.old), countLines(c.new)
+	lines := trimLines(c.new)
+	had := countLines(c.old)
+	has := countLines(c.new)
 	return wanted.Nearest(lines, where.first-1, min(where.last, len(lines)), func(at int) bool {
 		isNew := func(l string) bool { return has[l] > had[l] }
 		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) &&

@@ -32,18 +32,22 @@ func (c *Change) findMember() (renamed bool) {
 	for _, s := range members(c.old, indentOf(c.old[c.oldSpan.first-1])) {
 		headers[nameOf(c.old[s.first-1])] = true
 	}
-	best, score := span{}, -1.0
-	successor, bestScore := span{}, 0.5
+	best := span{}
+	score := -1.0
+	successor := span{}
+	bestScore := 0.5
 	for _, s := range members(c.new, indentOf(c.old[c.oldSpan.first-1])) {
 		here := nameOf(c.new[s.first-1])
 		switch {
 		case here == name:
 			if l := similarity(before, s.of(c.new)); l > score {
-				best, score = s, l
+				best = s
+				score = l
 			}
 		case here != "" && !headers[here]:
 			if l := similarity(before, s.of(c.new)); l >= bestScore {
-				successor, bestScore = s, l
+				successor = s
+				bestScore = l
 			}
 		}
 	}

@@ -169,7 +169,8 @@ var mutations = []mutation{
 		if s.header < 0 {
 			return false
 		}
-		at, n := s.anchorLine(), len(s.place.Anchor)
+		at := s.anchorLine()
+		n := len(s.place.Anchor)
 		cut := slices.Clone(s.lines[at : at+n])
 		in := indentation(s.lines[s.header].text)
 		wrapped := []tracked{{text: in + "// a method that upstream made of it\n"}, {text: in + "zz() {\n"}}
@@ -362,7 +363,8 @@ func TestUpstreamMutations(t *testing.T) {
 	for _, version := range mutated {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			tree, target := maventest.Sources(t, version), maventest.Target(t, version)
+			tree := maventest.Sources(t, version)
+			target := maventest.Target(t, version)
 			all := subjects(t, tree, target)
 			require.NotEmpty(t, all)
 			byPath := map[string]anchor.FileHooks{}

@@ -49,7 +49,8 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 	if err := os.Mkdir(filepath.Join(dir, "libs"), 0o755); err != nil {
 		return err
 	}
-	names, libraries := in.Modules(), in.Classpath
+	names := in.Modules()
+	libraries := in.Classpath
 	if len(names) > 0 {
 		libraries = in.ClasspathOf(names[len(names)-1]) // includes those of the modules before it
 	}
@@ -83,7 +84,8 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 
 func describeModules(in compile.Inputs) []module {
 	names := in.Modules()
-	modules, projects := make([]module, len(names)), projectPaths(names)
+	modules := make([]module, len(names))
+	projects := projectPaths(names)
 	for i, name := range names {
 		options := in.Options(name)
 		m := module{
@@ -95,7 +97,9 @@ func describeModules(in compile.Inputs) []module {
 			JavacOptions: options.JavaFlags,
 		}
 		if len(options.Scalac) > 0 {
-			m.Scalac, m.ScalacOptions, m.JVMOptions = libPaths(options.Scalac), options.ScalaFlags, compile.JVMFlags()
+			m.Scalac = libPaths(options.Scalac)
+			m.ScalacOptions = options.ScalaFlags
+			m.JVMOptions = compile.JVMFlags()
 			// With the module's own bytecode on the class path, scalac inlines more than in upstream's build.
 			m.Classpath = slices.DeleteFunc(m.Classpath, func(jar string) bool { return jar == m.Jar })
 		}

@@ -12,7 +12,8 @@ func strayLines(f patch.File) []string {
 	if f.Before == nil {
 		return nil
 	}
-	before, after := strings.SplitAfter(string(f.Before), "\n"), strings.SplitAfter(string(f.After), "\n")
+	before := strings.SplitAfter(string(f.Before), "\n")
+	after := strings.SplitAfter(string(f.After), "\n")
 	at := [2]int{1, 1}
 	same := func(upTo int) []string {
 		for ; at[0] < upTo; at[0], at[1] = at[0]+1, at[1]+1 {

@@ -42,7 +42,8 @@ func TestCompareGradle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			built := maps.Clone(released)
-			if built[tc.entry] = tc.class; tc.class == nil {
+			built[tc.entry] = tc.class
+			if tc.class == nil {
 				delete(built, tc.entry)
 			}
 			direct := module(map[string][]byte{patched: released[patched]})
@@ -60,7 +61,8 @@ func TestCompareGradle(t *testing.T) {
 
 			const path = "core/src/main/scala/kafka/cluster/Partition.scala"
 			direct = module(direct[0].Patched.Classes)
-			direct[0].Files, direct[0].Extra = []patch.File{{Path: path}}, map[string][]string{path: {"fix.diff"}}
+			direct[0].Files = []patch.File{{Path: path}}
+			direct[0].Extra = map[string][]string{path: {"fix.diff"}}
 			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})
 			assert.Equal(t, strings.HasPrefix(name, "debug information"), err == nil, "with an extra patch: %v", err)
 		})

@@ -124,7 +124,8 @@ func (l *linker) compare(before, after []byte) error {
 			still = false // callers need recompiling
 		}
 		if !still {
-			l.removed[old.Name+" "+member], l.removed[member] = true, true
+			l.removed[old.Name+" "+member] = true
+			l.removed[member] = true
 		}
 	}
 	return nil

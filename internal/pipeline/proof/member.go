@@ -42,7 +42,8 @@ func editScopes(f patch.File, after bool) []editScope {
 		}
 		r := editScope{owner: e.Owner, replaces: e.OldLines.Count > 0, edit: span{at.First, at.First + at.Count - 1}}
 		if f.Before == nil {
-			r.member, r.method = r.edit, true
+			r.member = r.edit
+			r.method = true
 		} else {
 			r.member, r.method = memberAt(lines, r.edit)
 		}

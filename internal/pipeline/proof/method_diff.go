@@ -17,7 +17,8 @@ type methodDiff struct {
 // diffMethods returns the methods that differ. It pairs them by name and descriptor, except for synthetic methods,
 // whose numbering is unstable and which are paired by digest.
 func diffMethods(before, after *classBuild) []methodDiff {
-	old, used := map[string]classfile.Method{}, map[string]bool{}
+	old := map[string]classfile.Method{}
+	used := map[string]bool{}
 	var pool []string // keys of generated methods
 	if before != nil {
 		for _, m := range before.outline.Methods {

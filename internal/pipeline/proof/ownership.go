@@ -70,7 +70,8 @@ func readBuild(m compile.Module, entry string, class []byte, after bool) (*class
 		return nil, err
 	}
 	f := m.SourceOf(entry, class)
-	s.scopes, s.extra = editScopes(f, after), m.Extra[f.Path]
+	s.scopes = editScopes(f, after)
+	s.extra = m.Extra[f.Path]
 	if f.Before == nil && len(f.Edits) == 1 {
 		s.newFile = f.Edits[0].Owner
 	}
@@ -81,7 +82,8 @@ func readBuild(m compile.Module, entry string, class []byte, after bool) (*class
 func (o *ownership) attributeClass(m compile.Module, entry string, before, after *classBuild) error {
 	var changes []Method
 	owners := map[string]bool{}
-	methods, extra := diffMethods(before, after), cmp.Or(after, before).extra
+	methods := diffMethods(before, after)
+	extra := cmp.Or(after, before).extra
 	// Initializers and $deserializeLambda$ come last, because they may inherit the owners of other methods.
 	for round := range 2 {
 		for _, c := range methods {
@@ -158,13 +160,16 @@ func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error)
 // it, and a modified field to a replacing hunk that does. The header (attributes, Scala signature, nested classes)
 // may change only along with an owned change in the same source file.
 func (o *ownership) attributeFields(entry string, before, after *classBuild, owners map[string]bool) {
-	old, now := map[string]string{}, map[string]string{}
+	old := map[string]string{}
+	now := map[string]string{}
 	var scopes []editScope
 	if before != nil {
-		old, scopes = before.outline.Parts, append(scopes, before.scopes...)
+		old = before.outline.Parts
+		scopes = append(scopes, before.scopes...)
 	}
 	if after != nil {
-		now, scopes = after.outline.Parts, append(scopes, after.scopes...)
+		now = after.outline.Parts
+		scopes = append(scopes, after.scopes...)
 	}
 	all := maps.Clone(old)
 	maps.Copy(all, now)
@@ -188,7 +193,8 @@ func (o *ownership) attributeFields(entry string, before, after *classBuild, own
 		if len(list) == 0 {
 			list = slices.Clone(cmp.Or(after, before).extra)
 		}
-		if list = unique(list); len(list) == 0 {
+		list = unique(list)
+		if len(list) == 0 {
 			o.problems = append(o.problems, fmt.Sprintf("%s: %s differs, but no hook accounts for it", entry, part))
 		}
 		for _, owner := range list {

@@ -83,7 +83,8 @@ type fixture struct {
 
 // at returns the bench for a subtest, with a directory of its own.
 func (b fixture) at(t *testing.T) fixture {
-	b.t, b.dir = t, t.TempDir()
+	b.t = t
+	b.dir = t.TempDir()
 	return b
 }
 
@@ -138,7 +139,8 @@ func (b fixture) jar(name string, entries map[string][]byte) string {
 // module builds a module of one patched file (and new ones) against a release made by the
 // same compiler, and its patched jar.
 func (b fixture) module(files ...patch.File) (compile.Module, string) {
-	before, after := map[string]string{}, map[string]string{}
+	before := map[string]string{}
+	after := map[string]string{}
 	for _, f := range files {
 		if f.Before != nil {
 			before[f.Path] = string(f.Before)

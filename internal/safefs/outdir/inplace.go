@@ -88,7 +88,8 @@ func (l *renameLog) moveEntries(src, dst string) error {
 		return err
 	}
 	for _, e := range entries {
-		from, to := filepath.Join(src, e.Name()), filepath.Join(dst, e.Name())
+		from := filepath.Join(src, e.Name())
+		to := filepath.Join(dst, e.Name())
 		if e.IsDir() && (containsWorkingDir(from) || containsWorkingDir(to)) {
 			if err = os.MkdirAll(to, 0o755); err == nil {
 				err = l.moveEntries(from, to)

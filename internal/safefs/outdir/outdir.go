@@ -37,9 +37,11 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	if err != nil {
 		return fmt.Errorf("output %s: %w", dir, err)
 	}
-	parent, publish := filepath.Dir(dir), exchange // parent is that of the temporary directory
+	parent := filepath.Dir(dir)
+	publish := exchange // parent is that of the temporary directory
 	if inPlace {
-		parent, publish = dir, replaceContents
+		parent = dir
+		publish = replaceContents
 	}
 	var tmp string
 	var alive *flock.Flock

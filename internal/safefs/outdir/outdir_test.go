@@ -22,7 +22,8 @@ func write(text string) func(string) error {
 }
 
 func TestWriteIsAtomic(t *testing.T) {
-	ctx, base := context.Background(), t.TempDir()
+	ctx := context.Background()
+	base := t.TempDir()
 	dir := filepath.Join(base, "dist", "x")
 	require.NoError(t, Write(ctx, dir, never, write("one")))
 	require.NoError(t, Write(ctx, dir, always, write("two")))

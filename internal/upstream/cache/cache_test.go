@@ -129,7 +129,8 @@ func TestConcurrentPuts(t *testing.T) {
 	errs := make([]error, 16)
 	for i := range errs {
 		wg.Go(func() {
-			if _, errs[i] = c.Put(k, src); errs[i] == nil {
+			_, errs[i] = c.Put(k, src)
+			if errs[i] == nil {
 				_, errs[i] = c.Get(k)
 			}
 		})

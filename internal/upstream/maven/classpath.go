@@ -124,7 +124,8 @@ func parsePath(path string) (Coordinates, error) {
 		return Coordinates{}, fmt.Errorf("path %q: expected a file that begins with %s-%s", path, c.Artifact, c.Version)
 	}
 	classifier, extension, _ := strings.Cut(rest, ".")
-	c.Classifier, c.Extension = strings.TrimPrefix(classifier, "-"), extension
+	c.Classifier = strings.TrimPrefix(classifier, "-")
+	c.Extension = extension
 	if c.Path() != path {
 		return Coordinates{}, fmt.Errorf("path %q: parsed as %s, whose path is %s", path, c, c.Path())
 	}

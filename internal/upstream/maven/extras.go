@@ -65,7 +65,8 @@ func (r *Resolver) pinExtras(
 	uses := lock.Releases[rel.String()].Uses
 	broker := uses["classpath/2.13"]
 	all := extend(slices.Concat(broker, uses[release.ExtraClasspath]), jars)
-	jars, sources := all[len(broker):], ExtraSourcesOf(rel, all)
+	jars = all[len(broker):]
+	sources := ExtraSourcesOf(rel, all)
 	pinned := slices.Concat(uses[release.ExtraClasspath], uses[release.ExtraSources])
 	added := extend(pinned, slices.Concat(jars, sources))[len(pinned):]
 	if len(added) == 0 {
@@ -74,7 +75,8 @@ func (r *Resolver) pinExtras(
 	if err := r.pinArtifacts(ctx, dir, added, lock); err != nil {
 		return err
 	}
-	uses[release.ExtraClasspath], uses[release.ExtraSources] = jars, sources
+	uses[release.ExtraClasspath] = jars
+	uses[release.ExtraSources] = sources
 	maps.DeleteFunc(uses, func(_ string, list []Coordinates) bool { return len(list) == 0 })
 	return nil
 }

@@ -33,7 +33,8 @@ func TestLockExtrasPinsWhatResolves(t *testing.T) {
 	require.NoError(t, errors.Join(err, w.Close()))
 	require.NoError(t, os.WriteFile(filepath.Join(b.remote, "any.jar"), archive.Bytes(), 0o644))
 	rel := release.Release{Version: semver.MustParse("4.1.0"), Sources: []string{"maven"}}
-	lock, uses := release.NewLock(), map[string][]Coordinates{"classpath/2.13": {ModuleJar(rel, "kafka-clients")}}
+	lock := release.NewLock()
+	uses := map[string][]Coordinates{"classpath/2.13": {ModuleJar(rel, "kafka-clients")}}
 	lock.Releases["4.1.0"] = &release.LockedRelease{Uses: uses}
 
 	t.Setenv("MISSING", "connect-file|kafka-shell-4.1.0-sources")

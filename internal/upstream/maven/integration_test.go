@@ -57,16 +57,19 @@ func TestLockCoversEveryRelease(t *testing.T) {
 			require.NotEmpty(t, entry.Uses[use], v, use)
 		}
 		for _, scala := range r.Scala {
-			compile, lab := entry.Uses["classpath/"+scala], entry.Uses["lab/"+scala]
+			compile := entry.Uses["classpath/"+scala]
+			lab := entry.Uses["lab/"+scala]
 			require.Equal(t, jar(kafka, "kafka_"+scala, v), compile[0])
 			require.Equal(t, jar(kafka, "kafka_"+scala, v), entry.Uses["module/"+scala][0])
 			require.Contains(t, entry.Uses["module/"+scala], jar(kafka, "kafka-metadata", v))
 			require.Equal(t, versionOf(compile, "scala-library"), entry.Scalac[scala], v)
 			require.Equal(t, entry.Scalac[scala], versionOf(entry.Uses["scalac/"+scala], "scala-compiler"), v)
 			require.Contains(t, lab, jar(kafka, "kafka-tools", v))
-			binding, target := "log4j-slf4j-impl", "log4j-core"
+			binding := "log4j-slf4j-impl"
+			target := "log4j-core"
 			if r.Version.Major() == 3 {
-				binding, target = "slf4j-reload4j", "reload4j"
+				binding = "slf4j-reload4j"
+				target = "reload4j"
 			}
 			require.NotEmpty(t, versionOf(lab, binding), v)
 			require.NotEmpty(t, versionOf(compile, target), v)

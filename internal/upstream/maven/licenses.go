@@ -63,7 +63,8 @@ func (r *Resolver) readPOM(ctx context.Context, c Coordinates) (p pom, err error
 		}
 	}
 	decoder := xml.NewDecoder(bytes.NewReader(text))
-	decoder.CharsetReader, decoder.Entity = charset.NewReaderLabel, xml.HTMLEntity // as lenient as Maven
+	decoder.CharsetReader = charset.NewReaderLabel
+	decoder.Entity = xml.HTMLEntity // as lenient as Maven
 	if err := decoder.Decode(&p); err != nil {
 		return p, err
 	}

@@ -29,7 +29,8 @@ func TestLicenses(t *testing.T) {
 		"malformed": {pom: "<licenses>", err: "XML syntax error"},
 		"escape":    {pom: parent("../../.."), err: "invalid path"},
 	}
-	files, repository := fstest.MapFS{}, t.TempDir()
+	files := fstest.MapFS{}
+	repository := t.TempDir()
 	for name, c := range cases {
 		text := `<?xml version="1.0" encoding="ISO-8859-1"?><project>` + c.pom + "</project>"
 		files["g/"+name+"/1/"+name+"-1.pom"] = &fstest.MapFile{Data: []byte(text)}

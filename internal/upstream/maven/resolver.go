@@ -145,7 +145,8 @@ func (r *Resolver) download(
 	files := make([]Coordinates, len(locked))
 	var bytes int64
 	for i, l := range locked {
-		files[i], bytes = l.Coordinates, bytes+l.Size
+		files[i] = l.Coordinates
+		bytes = bytes + l.Size
 	}
 	bar := startProgress(r.Progress, len(files), bytes)
 	copied, err := copyFiles(ctx, dir, files, fresh, bar.line)

@@ -123,7 +123,8 @@ func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, erro
 	if _, err := semver.StrictNewVersion(version); err != nil {
 		return nil, fmt.Errorf("expected a version such as 4.1.0")
 	}
-	commit, prefix := string(e.Commit), string(e.CommitPrefix)
+	commit := string(e.Commit)
+	prefix := string(e.CommitPrefix)
 	if !commitPattern.MatchString(commit) || !prefixPattern.MatchString(prefix) {
 		return nil, fmt.Errorf("commit %q, commit-prefix %q: expected 40 and 7 to 40 hexadecimal digits", commit, prefix)
 	}

@@ -95,7 +95,8 @@ func (r *LockedRelease) classpathPrefix(use string) string {
 	if strings.HasPrefix(use, "classpath/") {
 		return ""
 	}
-	list, best := r.Uses[use], ""
+	list := r.Uses[use]
+	best := ""
 	for _, other := range r.useNames() {
 		head := r.Uses[other]
 		if strings.HasPrefix(other, "classpath/") && len(head) > 1 && len(head) <= len(list) &&

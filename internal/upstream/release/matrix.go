@@ -91,7 +91,8 @@ func AddEntry(text []byte, v *semver.Version, entry string) []byte {
 	for line := range bytes.Lines(text) {
 		if other, found := bytes.CutPrefix(line, []byte("- version: ")); found && entry != "" {
 			if o, err := semver.NewVersion(string(bytes.TrimSpace(other))); err == nil && o.GreaterThan(v) {
-				out, entry = append(out, entry...), ""
+				out = append(out, entry...)
+				entry = ""
 			}
 		}
 		out = append(out, line...)

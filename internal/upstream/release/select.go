@@ -83,7 +83,9 @@ func (m *Matrix) Untested(v *semver.Version) (Release, error) {
 		return Release{}, fmt.Errorf("the patch does not work on Kafka %s; the oldest release is %s", v, m.Releases[0])
 	}
 	r := m.Before(v)
-	r.Version, r.Tag, r.Status = v, v.String(), Untested
+	r.Version = v
+	r.Tag = v.String()
+	r.Status = Untested
 	return r, nil
 }
 

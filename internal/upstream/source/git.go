@@ -47,13 +47,16 @@ type GitSpec struct {
 // mode, is an [*UnreachableError].
 func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	name := sha256.Sum256([]byte(s.URL))
-	ref, what := plumbing.NewTagReferenceName(s.Tag), "tag "+s.Tag
+	ref := plumbing.NewTagReferenceName(s.Tag)
+	what := "tag " + s.Tag
 	key := filepath.Base(s.Tag)
 	if s.Branch != "" {
 		if len(s.Commit) != 40 {
 			return nil, fmt.Errorf("branch %s of %s: expected its full commit id, found %q", s.Branch, Redacted(s.URL), s.Commit)
 		}
-		ref, what, key = plumbing.NewBranchReferenceName(s.Branch), "branch "+s.Branch, s.Commit
+		ref = plumbing.NewBranchReferenceName(s.Branch)
+		what = "branch " + s.Branch
+		key = s.Commit
 	}
 	dir := filepath.Join(s.Cache, "git", hex.EncodeToString(name[:8])+"-"+key)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {

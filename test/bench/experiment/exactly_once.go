@@ -65,7 +65,8 @@ func runExactlyOnce(s *session) {
 
 // compareReplicas records the log and the read_committed view of two brokers, once the last marker has reached both.
 func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, phase string, leader, observer int32) {
-	admin, end := must(c.Admin()), int64(0)
+	admin := must(c.Admin())
+	end := int64(0)
 	s.await(c, "the last transaction has ended", func() bool {
 		stable, stableErr := admin.ListCommittedOffsets(s.ctx, ledger)
 		latest, latestErr := admin.ListEndOffsets(s.ctx, ledger)
@@ -135,7 +136,8 @@ func evaluateExactlyOnce(d Data) Report {
 	same := func(a, b string) bool { return d.Texts[a] != "" && d.Texts[a] == d.Texts[b] }
 	short := func(labels ...string) string { return fmt.Sprintf("`%.12s`", d.Texts[key(labels...)]) }
 	for _, phase := range []string{beforeFailover, afterFailover} {
-		leader, observer := key(phase, "leader"), key(phase, "observer")
+		leader := key(phase, "leader")
+		observer := key(phase, "observer")
 		for _, label := range []string{leader, observer} {
 			r.chart.groups = append(r.chart.groups, label)
 			r.row(label, d.value(label, "batches"), d.value(label, "commit markers"), d.value(label, "abort markers"),

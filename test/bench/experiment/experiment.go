@@ -104,7 +104,8 @@ func (e Experiment) Load(root string) (d Data, err error) {
 
 // Store writes the data, page and plot to the experiment's directory below root, and returns the evaluation.
 func (e Experiment) Store(root string, d Data) (Report, error) {
-	report, dir := e.evaluate(d), filepath.Join(root, e.Name)
+	report := e.evaluate(d)
+	dir := filepath.Join(root, e.Name)
 	text, textErr := json.Marshal(d)
 	encoder, encoderErr := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
 	if err := cmp.Or(textErr, encoderErr, os.MkdirAll(dir, 0o755)); err != nil {

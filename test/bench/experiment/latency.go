@@ -71,7 +71,8 @@ func runLatency(s *session) {
 	}
 	round := func(link string, rtt time.Duration, layouts []layout) {
 		for _, i := range rand.Perm(len(layouts)) {
-			l, writes := layouts[i], blockWrites
+			l := layouts[i]
+			writes := blockWrites
 			if l.waitsForFarBroker() {
 				writes = 1
 			}
@@ -125,7 +126,8 @@ func evaluateLatency(d Data) Report {
 	r.chart.groups = append(r.chart.groups, observerKilled)
 	for _, link := range r.chart.groups {
 		for _, l := range layouts {
-			ms, relative := d.samples(link, l.name), ""
+			ms := d.samples(link, l.name)
+			relative := ""
 			if l.baseline != "" {
 				ratio, err := paired.Compare(blockMeans(ms), blockMeans(d.samples(link, l.baseline)))
 				relative = ratio.String()

@@ -82,7 +82,8 @@ func runMirrorMaker(s *session) {
 
 	// The value of exactly.once.source.support also names the topic and the source, so that the runs share no state.
 	mirror := func(support string, killAfter int, readers map[string]kgo.IsolationLevel) {
-		topic, remote := support, support+"."+support
+		topic := support
+		remote := support + "." + support
 		check(source.CreateTopic(s.ctx, topic, [][]int32{{1, 2, observer}}))
 		check(target.CreateTopic(s.ctx, remote, [][]int32{{1}}))
 		s.produce(source, topic, values...)
@@ -94,7 +95,8 @@ func runMirrorMaker(s *session) {
 		kill := start("-first.log")
 		defer kill()
 		s.consume(target, remote, kgo.ReadUncommitted(), func(string) bool {
-			if killAfter--; killAfter == 0 {
+			killAfter--
+			if killAfter == 0 {
 				kill()
 			}
 			return killAfter > 0

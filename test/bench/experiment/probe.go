@@ -111,7 +111,8 @@ func (p probe) outcomes(outcome string) (values []string, times []int64) {
 	for line := range strings.Lines(string(must(os.ReadFile(p.log)))) {
 		if rest, ok := strings.CutPrefix(line, outcome+" "); ok && strings.HasSuffix(line, "\n") {
 			value, at, _ := strings.Cut(strings.TrimSpace(rest), " ")
-			values, times = append(values, value), append(times, must(strconv.ParseInt(at, 10, 64)))
+			values = append(values, value)
+			times = append(times, must(strconv.ParseInt(at, 10, 64)))
 		}
 	}
 	return values, times
@@ -131,7 +132,8 @@ func (p probe) awaitWrites() {
 // longestGap returns the longest interval from start on that contains none of the ascending times.
 func longestGap(times []int64, start int64) (longest int64) {
 	for _, at := range times {
-		longest, start = max(longest, at-start), max(start, at)
+		longest = max(longest, at-start)
+		start = max(start, at)
 	}
 	return longest
 }

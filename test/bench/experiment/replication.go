@@ -59,11 +59,14 @@ func runReplication(s *session) {
 
 		size := func() int64 { return logSize(c, observer, ledger) }
 		s.await(c, "the observer fetches", func() bool { return size() > 0 })
-		firstSize, first := size(), time.Now()
-		lastSize, last := firstSize, first
+		firstSize := size()
+		first := time.Now()
+		lastSize := firstSize
+		last := first
 		s.await(c, "the observer catches up", func() bool {
 			if now := size(); now > lastSize {
-				lastSize, last = now, time.Now()
+				lastSize = now
+				last = time.Now()
 			}
 			return lastSize >= backlogMB*1e6 || time.Since(first) > catchUpLimit
 		})

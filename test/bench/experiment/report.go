@@ -110,7 +110,10 @@ func plainTicks(from, to float64) []plot.Tick {
 func (c chart) render(title string) ([]byte, error) {
 	const width, height = 700, 300
 	p := plot.New()
-	p.Title.Text, p.Y.Label.Text, p.Legend.Top, p.Legend.Left = title, c.unit, true, true
+	p.Title.Text = title
+	p.Y.Label.Text = c.unit
+	p.Legend.Top = true
+	p.Legend.Left = true
 	p.Y.Tick.Marker = plot.TickerFunc(plainTicks)
 	if c.label == nil {
 		c.label = func(value float64) string { return fmt.Sprint(math.Round(10*value) / 10) }
@@ -129,9 +132,12 @@ func (c chart) render(title string) ([]byte, error) {
 			if err := cmp.Or(barErr, labelErr); err != nil {
 				return nil, err
 			}
-			bar.XMin, bar.Color, bar.LineStyle.Width = float64(x), plotutil.Color(i+2), 0
+			bar.XMin = float64(x)
+			bar.Color = plotutil.Color(i + 2)
+			bar.LineStyle.Width = 0
 			bar.Offset = barWidth * vg.Length(2*i+1-len(c.series)) / 2
-			label.Offset, label.TextStyle[0].XAlign = vg.Point{X: bar.Offset, Y: 3}, draw.XCenter
+			label.Offset = vg.Point{X: bar.Offset, Y: 3}
+			label.TextStyle[0].XAlign = draw.XCenter
 			p.Add(bar, label)
 			if x == 0 && len(c.series) > 1 {
 				p.Legend.Add(series, bar)
@@ -139,7 +145,9 @@ func (c chart) render(title string) ([]byte, error) {
 		}
 	}
 	p.NominalX(c.groups...)
-	p.X.Min, p.X.Max, p.Y.Max = -0.5, float64(len(c.groups))-0.5, 1.3*p.Y.Max // leaves room for the legend
+	p.X.Min = -0.5
+	p.X.Max = float64(len(c.groups)) - 0.5
+	p.Y.Max = 1.3 * p.Y.Max // leaves room for the legend
 	canvas := vgsvg.New(width, height)
 	p.Draw(draw.New(canvas))
 	var svg bytes.Buffer

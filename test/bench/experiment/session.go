@@ -104,7 +104,9 @@ func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cl
 	if spec.Linked != 0 {
 		check(localkafka.CanLink())
 	}
-	spec.Mode, spec.Classpath, spec.Java = release.KRaft, s.env.Classpath, s.env.JavaBinary
+	spec.Mode = release.KRaft
+	spec.Classpath = s.env.Classpath
+	spec.Java = s.env.JavaBinary
 	if s.jvmFlags == nil {
 		s.jvmFlags = must(localkafka.ArchiveClasses(s.ctx, spec, filepath.Join(s.dir, "archive")))
 	}

@@ -32,7 +32,8 @@ func (s *session) readToEnd(c *localkafka.Cluster, topic string, level kgo.Isola
 
 // tally records how many values were expected, found, missing and duplicates.
 func (d Data) tally(expected, found []string, label string) {
-	distinct, missing := map[string]bool{}, 0
+	distinct := map[string]bool{}
+	missing := 0
 	for _, value := range found {
 		distinct[value] = true
 	}

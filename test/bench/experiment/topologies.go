@@ -97,7 +97,8 @@ func fencedKey(lost bool) string {
 func evaluateZoneOutage(d Data) Report {
 	r := Report{header: slices.Concat(
 		table.Row{"settings", "topology", "zones lost"}, rtoHeader, table.Row{"healthy brokers fenced"})}
-	r.chart, r.notes = rtoChart(d), profileNotes(d)
+	r.chart = rtoChart(d)
+	r.notes = profileNotes(d)
 	for _, t := range topologies {
 		r.chart.groups = append(r.chart.groups, t.name)
 	}

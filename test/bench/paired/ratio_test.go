@@ -10,7 +10,8 @@ import (
 func TestCompareConfidenceInterval(t *testing.T) {
 	var speeds, baseline []float64
 	for _, log := range []float64{-2, -1, 0, 1, 2} { // standard deviation 1.5811, standard error 0.7071
-		speeds, baseline = append(speeds, math.Exp(log)), append(baseline, 1)
+		speeds = append(speeds, math.Exp(log))
+		baseline = append(baseline, 1)
 	}
 	r, err := Compare(speeds, baseline)
 	require.NoError(t, err)

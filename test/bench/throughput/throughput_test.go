@@ -58,7 +58,8 @@ func TestProducerThroughput(t *testing.T) {
 	require.NoError(t, err)
 	digests, err := jars.Digests()
 	require.NoError(t, err)
-	without, with := result{name: "no observers"}, result{name: "the cluster has an observer"}
+	without := result{name: "no observers"}
+	with := result{name: "the cluster has an observer"}
 	for n := range *series {
 		ok := t.Run(fmt.Sprintf("series %d", n+1), func(t *testing.T) { // scopes the cluster's lifetime
 			patched := n % len(groups)
@@ -99,7 +100,8 @@ func (r *result) measure(t *testing.T, c *localkafka.Cluster, producers []*kgo.C
 	stop := startProfiler(t, c, slices.Concat(groups...)) // equal overhead for both groups
 	speeds := runInterleaved(t, producers)
 	r.profile.count(stop(groups[patched]), addedLines(t, filepath.Join(*dist, *version+"-kraft", "observer-patch.diff")))
-	r.patched, r.stock = append(r.patched, speeds[patched]), append(r.stock, speeds[1-patched])
+	r.patched = append(r.patched, speeds[patched])
+	r.stock = append(r.stock, speeds[1-patched])
 	t.Logf("%s: patched to stock %.3f; in the patch %v", r.name, speeds[patched]/speeds[1-patched], r.profile)
 }
 

@@ -63,9 +63,12 @@ func clusterDir(t *testing.T) string {
 
 // newFixture starts a cluster on the patched jars, with min.insync.replicas=1.
 func newFixture(t *testing.T, dir string, spec localkafka.Spec) fixture {
-	version, bundle := *version, *bundle
+	version := *version
+	bundle := *bundle
 	if spec.Mode == release.ZK {
-		version, bundle, spec.First = *zkVersion, *zkBundle, 1
+		version = *zkVersion
+		bundle = *zkBundle
+		spec.First = 1
 	} else if spec.Voters == 0 {
 		spec.Controllers = 1
 	}
@@ -75,7 +78,10 @@ func newFixture(t *testing.T, dir string, spec localkafka.Spec) fixture {
 	}
 	patched, err := lab.Overlay(stock, bundle)
 	require.NoError(t, err)
-	spec.Classpath, spec.Jars, spec.Java, spec.JMX = patched, map[string][]string{stockJars: stock}, "java", true
+	spec.Classpath = patched
+	spec.Jars = map[string][]string{stockJars: stock}
+	spec.Java = "java"
+	spec.JMX = true
 	properties := map[string]string{
 		"min.insync.replicas": "1", "replica.high.watermark.checkpoint.interval.ms": "500",
 	}

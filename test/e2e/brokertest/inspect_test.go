@@ -34,7 +34,8 @@ func TestInspect(t *testing.T) {
 	f.create("expired", []int32{1, 2}, "retention.ms=1000")
 	f.write("expired", 5)
 	f.newLedger("idle", 2)
-	diverged, throttled := f.newLedger("diverged", 2), f.newLedger("throttled", 2, kafka.ThrottledReplicas+"=0:2")
+	diverged := f.newLedger("diverged", 2)
+	throttled := f.newLedger("throttled", 2, kafka.ThrottledReplicas+"=0:2")
 	f.powerLoss(kept, diverged)
 
 	f.run("Leaderless", func(f fixture) {

@@ -102,7 +102,8 @@ func testTwoSites(f fixture) {
 	f.set("observer.topic.orders.us.racks", "east")
 	f.create("orders.eu", []int32{1, 2, 3, 4}, "min.insync.replicas=2")
 	f.create("orders.us", []int32{1, 2, 3, 4}, "min.insync.replicas=2")
-	eu, us := f.startTraffic("orders.eu", 10), f.startTraffic("orders.us", 10)
+	eu := f.startTraffic("orders.eu", 10)
+	us := f.startTraffic("orders.us", 10)
 	servedBy := func(isr ...int32) {
 		f.awaitISR("orders.eu", isr...)
 		f.awaitISR("orders.us", 3, 4)

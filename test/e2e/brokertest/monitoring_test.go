@@ -34,7 +34,8 @@ type monitored struct {
 }
 
 func newMonitored(t *testing.T) *monitored {
-	dir, watchAddr := clusterDir(t), reserveAddr(t)
+	dir := clusterDir(t)
+	watchAddr := reserveAddr(t)
 	spec := localkafka.Spec{Mode: release.KRaft, Brokers: 4, Voters: 3, NodeJVMFlags: map[int32][]string{}}
 	targets := []string{"watch:9476", watchAddr}
 	for id := int32(1); id <= 4; id++ {

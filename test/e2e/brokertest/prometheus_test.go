@@ -58,7 +58,9 @@ func startDaemon(t *testing.T, dir, binary string, args ...string) (kill func())
 	require.NoError(t, err)
 	defer log.Close()
 	cmd := exec.Command(binary, args...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, toolchain.Attributes(false)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = toolchain.Attributes(false)
 	require.NoError(t, cmd.Start())
 	kill = sync.OnceFunc(func() {
 		_ = cmd.Process.Kill()

@@ -33,9 +33,15 @@ func TestSavedRecordsSurvive(t *testing.T) {
 		all = append(all, f.newLedger(topic, 2))
 		return all[len(all)-1]
 	}
-	plain, long, recreated := add("plain"), add(strings.Repeat("n", 249)), add("recreated")
-	unlisted, reassigned, expired := add("unlisted"), add("reassigned"), add("expired")
-	higher, lower, passed := add("higher"), add("lower"), add("passed")
+	plain := add("plain")
+	long := add(strings.Repeat("n", 249))
+	recreated := add("recreated")
+	unlisted := add("unlisted")
+	reassigned := add("reassigned")
+	expired := add("expired")
+	higher := add("higher")
+	lower := add("lower")
+	passed := add("passed")
 	f.powerLoss(kept, all...)
 	f.start(1)
 	for _, l := range all {
@@ -135,15 +141,18 @@ func testDumpLog(f fixture, l ledger) {
 
 // TestSavingUnderFaults lets the leader lose records while observer 2 is offline and the disk of observer 3 is full.
 func TestSavingUnderFaults(t *testing.T) {
-	dir, disk := clusterDir(t), mounttest.Tmpfs(t, "32m")
+	dir := clusterDir(t)
+	disk := mounttest.Tmpfs(t, "32m")
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "node-3"), 0o755))
 	require.NoError(t, os.Symlink(disk, filepath.Join(dir, "node-3", "data")))
 	f := newFixture(t, dir, localkafka.Spec{Mode: release.KRaft, Brokers: 3})
 	f.set("observer.broker.ids", "2,3")
-	unlisted, checkpoint := f.newLedger("unlisted", 2), f.newLedger("checkpoint", 2)
-	linking, copying := f.newLedger("linking", 2), f.newLedger("copying", 2)
-	compacted, stale := f.newLedger("compacted", 2, "cleanup.policy=compact"),
-		f.newLedger("stale", 2, "cleanup.policy=compact")
+	unlisted := f.newLedger("unlisted", 2)
+	checkpoint := f.newLedger("checkpoint", 2)
+	linking := f.newLedger("linking", 2)
+	copying := f.newLedger("copying", 2)
+	compacted := f.newLedger("compacted", 2, "cleanup.policy=compact")
+	stale := f.newLedger("stale", 2, "cleanup.policy=compact")
 	// With unclean election, nothing but the failure to save prevents the truncation.
 	full := f.newLedger("full", 3, "unclean.leader.election.enable=true")
 	f.create("healthy", []int32{1, 3})
@@ -235,7 +244,8 @@ func TestSavingAcrossEpochs(t *testing.T) {
 // backUp kills broker 1 and copies its replica. The returned function kills it again and restores the copy.
 func (f fixture) backUp(l ledger) (restore func()) {
 	f.kill(1)
-	replica, backup := f.path(1, l.topic+"-0"), f.TempDir()
+	replica := f.path(1, l.topic+"-0")
+	backup := f.TempDir()
 	require.NoError(f, os.CopyFS(backup, os.DirFS(replica)))
 	return func() {
 		f.kill(1)

@@ -17,7 +17,8 @@ func TestLossOfTwoZones(t *testing.T) {
 	for _, topic := range []string{"payments", "balances", "lines"} {
 		require.NoError(t, f.cluster.CreateTopic(t.Context(), topic, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}))
 	}
-	streams, connect := startStreams(f), startConnect(f)
+	streams := startStreams(f)
+	connect := startConnect(f)
 	streams.awaitProgress(f)
 	connect.awaitProgress(f)
 

@@ -91,7 +91,8 @@ func (s *streamsApp) book(f fixture, r *kgo.Record) {
 	require.True(f, amount > 0 && amount <= s.load.last.Load() && fmt.Sprint(amount%accounts) == account,
 		"account %s changed by %d, which is none of its payments", account, amount)
 	require.False(f, s.booked[amount], "payment %d was booked twice", amount)
-	s.balances[account], s.booked[amount] = balance, true
+	s.balances[account] = balance
+	s.booked[amount] = true
 }
 
 // verify stops the load, and requires that each account has the sum of its payments.

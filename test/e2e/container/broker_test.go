@@ -25,7 +25,8 @@ type broker struct{ name, addr string }
 // start runs the image and waits for the broker, which takes minutes under emulation.
 func start(t *testing.T, image string) broker {
 	t.Helper()
-	client, controller := freePort(t), freePort(t)
+	client := freePort(t)
+	controller := freePort(t)
 	b := broker{name: fmt.Sprintf("observer-patch-test-%d", client), addr: fmt.Sprintf("localhost:%d", client)}
 	began := time.Now()
 	run(t, "podman", "run", "-d", "--timeout=1200", "--pull=never", "--network=host", "--name="+b.name, image,

@@ -30,7 +30,8 @@ var (
 // Runs the documentation's examples verbatim, each against the image layout it describes.
 func TestPatchedImageRuns(t *testing.T) {
 	requireContainers(t)
-	base, registry := kafkaBase(t, *release, runtime.GOARCH), startRegistry(t)
+	base := kafkaBase(t, *release, runtime.GOARCH)
+	registry := startRegistry(t)
 
 	t.Run("upstream's layout", func(t *testing.T) {
 		push(t, base, registry+"/apache/kafka:"+*release)

@@ -61,7 +61,8 @@ func run(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	var out, errs strings.Builder
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	require.NoError(t, cmd.Run(), "%s %s\n%s%s", program, strings.Join(args, " "), out.String(), errs.String())
 	return strings.TrimSpace(out.String())
 }

@@ -85,7 +85,8 @@ func kafkaHome(t *testing.T, version, libs string) (published, classpath []strin
 		require.NoError(t, err)
 		to := filepath.Join(libs, a.Coordinates.File())
 		require.NoError(t, os.WriteFile(to, content, 0o644))
-		published, classpath = append(published, a.Path), append(classpath, to)
+		published = append(published, a.Path)
+		classpath = append(classpath, to)
 	}
 	return published, classpath
 }

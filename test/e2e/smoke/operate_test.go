@@ -230,7 +230,8 @@ func startFixture(t *testing.T, version, bundle string, spec localkafka.Spec) *f
 	}
 	patched, err := lab.Overlay(stock, bundle)
 	require.NoError(t, err)
-	spec.Classpath, spec.Java = patched, "java"
+	spec.Classpath = patched
+	spec.Java = "java"
 	c, err := localkafka.Start(t.Context(), spec, filepath.Join(dir, "cluster"),
 		slog.New(slog.NewTextHandler(t.Output(), nil)))
 	require.NoError(t, err)
@@ -246,7 +247,8 @@ func newFixture(t *testing.T, version string, mode release.Mode, bundle string) 
 	if mode == release.KRaft {
 		spec.Controllers = 1
 	} else {
-		spec.First, spec.Properties = 4, map[string]string{"zookeeper.session.timeout.ms": "9000"}
+		spec.First = 4
+		spec.Properties = map[string]string{"zookeeper.session.timeout.ms": "9000"}
 	}
 	s := startFixture(t, version, bundle, spec)
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "client.properties"), []byte(`security.protocol=SASL_PLAINTEXT
@@ -277,8 +279,10 @@ func (s *fixture) awaitACLs(want int) {
 	s.Helper()
 	require.NoError(s, s.cluster.AwaitEachBroker(s.Context(), "the ACLs apply", func(ctx context.Context, id int32) error {
 		req := kmsg.NewPtrDescribeACLsRequest()
-		req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+		req.ResourceType = kmsg.ACLResourceTypeAny
+		req.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+		req.Operation = kmsg.ACLOperationAny
+		req.PermissionType = kmsg.ACLPermissionTypeAny
 		resp, err := s.cluster.RequestBroker(ctx, id, req)
 		if err != nil {
 			return err
@@ -311,7 +315,8 @@ func (s *fixture) tool(ctx context.Context, out io.Writer, args ...string) int {
 func (s *fixture) run(code int, args ...string) string {
 	s.Helper()
 	s.converge()
-	out, began := &bytes.Buffer{}, time.Now()
+	out := &bytes.Buffer{}
+	began := time.Now()
 	got := s.tool(s.Context(), out, args...)
 	s.Logf("%v, %.1f s:\n%s", args, time.Since(began).Seconds(), out)
 	require.Equal(s, code, got)
@@ -328,7 +333,8 @@ func (s *fixture) awaitStatus(texts ...string) {
 		func(ctx context.Context) error {
 			b := &bytes.Buffer{}
 			s.tool(ctx, b, "status")
-			if out = b.String(); slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
+			out = b.String()
+			if slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) }) {
 				return errors.New(out)
 			}
 			return nil

@@ -39,7 +39,8 @@ func TestKRaft(t *testing.T) {
 
 // runDemo asserts that the demo finds the jars in dist/, completes, and cleans up.
 func runDemo(t *testing.T, jars string) {
-	temp, dir := t.TempDir(), t.TempDir()
+	temp := t.TempDir()
+	dir := t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	require.NoError(t, os.Symlink(jars, filepath.Join(dir, "dist")))
 	t.Chdir(dir)

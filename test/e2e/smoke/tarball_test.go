@@ -20,14 +20,17 @@ import (
 // testTarball patches a distribution assembled from the published jars, extracts it with tar, and starts a cluster
 // from its jars and launcher.
 func testTarball(t *testing.T, version, bundle string) {
-	dir, home, name := t.TempDir(), t.TempDir(), "kafka_2.13-"+version
+	dir := t.TempDir()
+	home := t.TempDir()
+	name := "kafka_2.13-" + version
 	tar := func(args ...string) {
 		out, err := exec.CommandContext(t.Context(), "tar", args...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
 	published, _ := kafkaHome(t, version, filepath.Join(dir, name, "libs"))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, name, "launch"), []byte("#!/bin/sh\nexec java \"$@\"\n"), 0o755))
-	stock, patched := filepath.Join(dir, "stock.tgz"), filepath.Join(dir, "patched.tgz")
+	stock := filepath.Join(dir, "stock.tgz")
+	patched := filepath.Join(dir, "patched.tgz")
 	tar("-czf", stock, "-C", dir, name)
 	mustRun(t, "tarball", bundle, "--base", stock, "--out", patched)
 	tar("-xzf", patched, "-C", home, "--strip-components=1")

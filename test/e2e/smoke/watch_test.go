@@ -68,7 +68,9 @@ func (s *fixture) startWatch(flags ...string) (*exec.Cmd, string) {
 	})
 	args := append([]string{"watch", "--interval", "500ms", "--listen", "127.0.0.1:0"}, flags...)
 	process := exec.CommandContext(s.Context(), self, append(args, s.connectionFlags()...)...)
-	process.Env, process.Stdout, process.Stderr = append(os.Environ(), asTool+"=1"), log, log
+	process.Env = append(os.Environ(), asTool+"=1")
+	process.Stdout = log
+	process.Stderr = log
 	require.NoError(s, process.Start())
 	return process, log.Name()
 }

@@ -117,7 +117,8 @@ func (c *codec) event(e Event) Event {
 		c.now = c.time(colOpAt, &e.At, c.now)
 		e.Op = c.op(*e.Op)
 	case e.View != nil:
-		v, from := *e.View, series{column: colFrom}
+		v := *e.View
+		from := series{column: colFrom}
 		c.last[from] = c.time(colFrom, &v.From, c.last[from])
 		c.now = c.time(colAt, &e.At, max(c.now, c.last[from]))
 		v.Partitions = slices.Clone(v.Partitions)
@@ -148,10 +149,12 @@ func (c *codec) partition(p *Partition) {
 	acked := c.last[series{colOffset, p.Topic, int64(p.ID)}]
 	c.number(colHW, &p.HW, acked)
 	p.LEO = maps.Clone(p.LEO)
-	col, base := colFirstLEO, acked
+	col := colFirstLEO
+	base := acked
 	for _, broker := range slices.Sorted(maps.Keys(p.LEO)) {
 		end := p.LEO[broker]
-		col, base = colLEO, c.number(col, &end, base)
+		base = c.number(col, &end, base)
+		col = colLEO
 		p.LEO[broker] = end
 	}
 }

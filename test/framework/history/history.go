@@ -96,7 +96,8 @@ func (h History) Samples(topic string) []Sample {
 // WhenAllPartitions returns the time by which every partition of topic had satisfied cond at least once since from. It
 // returns false if one never did.
 func (h History) WhenAllPartitions(topic string, from float64, cond func(Sample) bool) (float64, bool) {
-	met, seen := map[int32]float64{}, map[int32]bool{}
+	met := map[int32]float64{}
+	seen := map[int32]bool{}
 	for _, s := range h.Samples(topic) {
 		seen[s.ID] = true
 		if _, ok := met[s.ID]; !ok && s.From >= from && cond(s) {

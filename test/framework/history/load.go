@@ -24,7 +24,8 @@ func Load(path string) (History, error) {
 	}
 	decode := decodeLines
 	if sections, ok := bytes.CutPrefix(data, []byte(archiveMagic)); ok {
-		data, decode = sections, decodeArchive
+		data = sections
+		decode = decodeArchive
 	}
 	h, err := decode(data)
 	if err != nil {

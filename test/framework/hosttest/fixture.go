@@ -136,7 +136,8 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	release, files := Release(), map[string][]byte{
+	release := Release()
+	files := map[string][]byte{
 		bundle.DiffFile: []byte("a diff: " + hooks + "\n"), bundle.NoticeFile: []byte("a notice\n"),
 		bundle.SBOMFile: []byte("{}\n"),
 	}

@@ -149,7 +149,9 @@ func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
 	t.Helper()
 	for end := range strings.FieldsFuncSeq(values["ends"], func(r rune) bool { return r == ',' }) {
 		n := append(ids(t, strings.NewReplacer(":", ",", "/", ",").Replace(end)), 0)
-		broker, offset, epoch := n[0], int64(n[1]), n[2]
+		broker := n[0]
+		offset := int64(n[1])
+		epoch := n[2]
 		p.Logs = append(p.Logs, kafka.Log{
 			Broker: broker, Start: kafka.Known[int64](0), End: kafka.Known(offset), LastEpoch: kafka.Known(epoch),
 			Epochs: []kafka.EpochEnd{{Epoch: epoch, End: offset}}, Stalled: slices.Contains(ids(t, values["stalled"]), broker),
@@ -162,11 +164,13 @@ func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
 	for i := range p.Logs {
 		l := &p.Logs[i]
 		if trail := p.Log(p.Leader).End.V - l.End.V; trail > 0 {
-			l.Trail, l.Delay = trail, delay
+			l.Trail = trail
+			l.Delay = delay
 		}
 		for pair := range slices.Chunk(diverged, 2) {
 			if l.Broker == pair[0] {
-				l.Diverged, l.Common = true, kafka.Known(int64(pair[1]))
+				l.Diverged = true
+				l.Common = kafka.Known(int64(pair[1]))
 			}
 		}
 	}

@@ -13,8 +13,10 @@ import (
 )
 
 func TestSummarizeIgnoresSegmentBoundaries(t *testing.T) {
-	one, two := t.TempDir(), t.TempDir()
-	a, b := batch(0, 10, "first"), batch(10, 2, "second")
+	one := t.TempDir()
+	two := t.TempDir()
+	a := batch(0, 10, "first")
+	b := batch(10, 2, "second")
 	write(t, one, "00000000000000000000.log", append(bytes.Clone(a), b...))
 	write(t, two, "00000000000000000000.log", a)
 	write(t, two, "00000000000000000010.log", b)

@@ -91,7 +91,8 @@ func (t *Transactions) runTransaction(ctx context.Context, n int) error {
 	err := t.client.EndTransaction(ctx, how)
 	end := t.rec.Now()
 	for _, op := range ops {
-		op.End, op.Outcome = end, transactionOutcome(op.Outcome, how, err)
+		op.End = end
+		op.Outcome = transactionOutcome(op.Outcome, how, err)
 		if err != nil && op.Err == "" {
 			op.Err = err.Error()
 		}
@@ -128,7 +129,8 @@ func (t *Transactions) write(ctx context.Context, n int) (ops []history.Op, fail
 						Outcome:   outcome(err),
 					}
 					if err != nil {
-						op.Err, op.Offset = err.Error(), -1
+						op.Err = err.Error()
+						op.Offset = -1
 						failed = errors.Join(failed, err)
 					}
 					ops = append(ops, op)

@@ -25,21 +25,26 @@ func WritesResume(h history.History, limit float64) Finding {
 	}
 	ops := slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome == history.Aborted })
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Start, b.Start) })
-	nextAck, longest := map[partition]float64{}, 0.0
+	nextAck := map[partition]float64{}
+	longest := 0.0
 	for _, op := range slices.Backward(ops) {
 		p := partition{op.Topic, op.Partition}
 		end, ok := nextAck[p]
 		if op.Outcome == history.Acked && (!ok || op.End < end) {
-			end, nextAck[p] = op.End, op.End
+			end = op.End
+			nextAck[p] = op.End
 		} else if !ok {
 			t.add("%v: nothing sent since %.0f ms was acknowledged", p, op.Start)
 			continue
 		}
-		from, wait := op.Start, 0.0
+		from := op.Start
+		wait := 0.0
 		for i, _ := slices.BinarySearch(steps, from); i < len(steps) && steps[i] < end; i++ {
-			from, wait = steps[i], max(wait, steps[i]-from)
+			wait = max(wait, steps[i]-from)
+			from = steps[i]
 		}
-		if wait = max(wait, end-from); wait > limit || end-op.Start > maxOutageFactor*limit {
+		wait = max(wait, end-from)
+		if wait > limit || end-op.Start > maxOutageFactor*limit {
 			t.add("%v: no acknowledgment from %.0f to %.0f ms", p, op.Start, end)
 		}
 		longest = max(longest, wait)
@@ -69,7 +74,9 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 	down := downtimes(h, tolerated)
 	var previous *history.View
 	leaders := map[int32]history.Sample{}
-	compared, fencings, changes := 0, 0, 0
+	compared := 0
+	fencings := 0
+	changes := 0
 	for _, e := range h {
 		if e.View == nil {
 			continue
@@ -77,7 +84,8 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		if previous != nil {
 			compared++
 			for _, id := range Without(previous.Brokers, e.View.Brokers) {
-				if fencings++; !down.explains(id, previous.From, e.At) {
+				fencings++
+				if !down.explains(id, previous.From, e.At) {
 					t.add("broker %d was fenced at %.0f ms", id, e.At)
 				}
 			}
@@ -98,7 +106,8 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 				suspects = s.Replicas
 			}
 			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return down.explains(id, last.From, s.At) })
-			if changes++; !handback && !faulty {
+			changes++
+			if !handback && !faulty {
 				t.add("%s-%d: leader %d in epoch %d after %d in epoch %d, at %.0f ms",
 					s.Topic, s.ID, s.Leader, s.Epoch, last.Leader, last.Epoch, s.At)
 			}
@@ -127,14 +136,17 @@ func NoFalseElection(h history.History) Finding {
 	t := violations{rule: FalseElection}
 	down := downtimes(h, 0)
 	var previous *history.View
-	compared, changes := 0, 0
+	compared := 0
+	changes := 0
 	for _, e := range h {
 		if e.View == nil || e.View.Controller < 0 {
 			continue
 		}
 		if previous != nil {
-			if compared++; e.View.Controller != previous.Controller {
-				if changes++; !down.explains(previous.Controller, previous.From, e.At) {
+			compared++
+			if e.View.Controller != previous.Controller {
+				changes++
+				if !down.explains(previous.Controller, previous.From, e.At) {
 					t.add("controller %d replaced %d at %.0f ms", e.View.Controller, previous.Controller, e.At)
 				}
 			}

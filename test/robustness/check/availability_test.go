@@ -41,7 +41,8 @@ func TestNoFalseFailover(t *testing.T) {
 		return e
 	}
 	status := func(h ...history.Event) Status { return NoFalseFailover(h, topic, []int32{4}, 0).Status }
-	before, after := led(9000, 1, 1, 1, 2), led(9200, 2, 2, 2)
+	before := led(9000, 1, 1, 1, 2)
+	after := led(9200, 2, 2, 2)
 	require.Equal(t, NotExercised, status(before))
 	require.Equal(t, Holds, status(faultAt(1, history.Inject, 1), before, after))
 	require.Equal(t, Violated, status(faultAt(1, history.Inject, 3), before, after), "another broker's fault")
@@ -74,7 +75,9 @@ func TestNoFalseElection(t *testing.T) {
 	active := func(at float64, controller int32) history.Event {
 		return history.Event{At: at, View: &history.View{From: at, Controller: controller}}
 	}
-	before, unknown, after := active(9000, 101), active(9100, -1), active(9200, 102)
+	before := active(9000, 101)
+	unknown := active(9100, -1)
+	after := active(9200, 102)
 	for name, c := range map[string]struct {
 		history history.History
 		want    Status

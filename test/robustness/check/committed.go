@@ -40,7 +40,8 @@ func checkIsolation(h history.History) Finding {
 	if len(committed) != len(uncommitted) {
 		t.add("%d partitions read committed, %d uncommitted", len(committed), len(uncommitted))
 	}
-	outcomes, aborted := unackedOutcomes(h), 0
+	outcomes := unackedOutcomes(h)
+	aborted := 0
 	for _, r := range committed {
 		p := partition{r.Topic, r.Partition}
 		if _, ok := uncommitted[p]; !ok {
@@ -95,7 +96,8 @@ func FollowerFetch(h history.History, rack string, broker int32) Finding {
 	for _, r := range h.Reads(true) {
 		leader[partition{r.Topic, r.Partition}] = r
 	}
-	records, n := int64(0), 0
+	records := int64(0)
+	n := 0
 	for _, r := range h.RackReads() {
 		if r.Rack != rack {
 			continue

@@ -26,11 +26,13 @@ func Observers(h history.History, topic string, minISR int, window float64) Find
 	previous := map[partition]history.Sample{}
 	since := map[replica]float64{} // when the other members reached minISR
 	added := map[replica]bool{}    // replicas that have not joined since a reassignment added them
-	samples, joined := 0, 0
+	samples := 0
+	joined := 0
 	for _, e := range h {
 		switch {
 		case e.Config != nil:
-			config, changed = *e.Config, e.At
+			config = *e.Config
+			changed = e.At
 		case e.Fault != nil:
 			for _, id := range e.Fault.Targets {
 				down[id] = e.Fault.Phase == history.Inject && e.Fault.Stops()

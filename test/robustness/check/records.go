@@ -21,7 +21,8 @@ func Records(h history.History) []Finding {
 }
 
 func checkLoss(h history.History, ops []history.Op, reads []history.Read) Finding {
-	read, offsets := map[partition]bool{}, map[recordID]int64{}
+	read := map[partition]bool{}
+	offsets := map[recordID]int64{}
 	for _, r := range reads {
 		p := partition{r.Topic, r.Partition}
 		read[p] = true
@@ -32,7 +33,8 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 	bounds := lossBounds(h)
 	declared, _ := h.Mark(LossBound)
 	t := violations{rule: "no acknowledged record is lost"}
-	acked, missing := 0, map[partition]int64{}
+	acked := 0
+	missing := map[partition]int64{}
 	for _, op := range ops {
 		if op.Outcome != history.Acked {
 			continue
@@ -45,7 +47,8 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 		case found && offset != op.Offset:
 			t.add("%v: %s %d is at offset %d, acknowledged at %d", p, op.Producer, op.Seq, offset, op.Offset)
 		case !found:
-			if missing[p]++; missing[p] > bounds[p.id] || op.End > declared.At {
+			missing[p]++
+			if missing[p] > bounds[p.id] || op.End > declared.At {
 				t.add("%v: %s %d, acknowledged at offset %d", p, op.Producer, op.Seq, op.Offset)
 			}
 		}
@@ -53,7 +56,8 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 	if acked == 0 {
 		t.add("no record was acknowledged at all")
 	}
-	sum, bound := int64(0), int64(0)
+	sum := int64(0)
+	bound := int64(0)
 	for _, n := range missing {
 		sum += n
 	}
@@ -119,7 +123,8 @@ func checkPhantoms(ops []history.Op, reads []history.Read) Finding {
 	for _, r := range reads {
 		p := partition{r.Topic, r.Partition}
 		for _, e := range expandRuns(r.Runs) {
-			if records++; !sent[recordID{p, e.producer, e.seq}] {
+			records++
+			if !sent[recordID{p, e.producer, e.seq}] {
 				t.add("%v: %s %d was never sent, or was rejected", p, e.producer, e.seq)
 			}
 		}

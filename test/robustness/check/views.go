@@ -57,8 +57,10 @@ func Epochs(h history.History, topic string) Finding {
 		partition
 		via int32
 	}
-	newest, leaders := map[viewpoint]int32{}, map[term]int32{}
-	n, changed := 0, false
+	newest := map[viewpoint]int32{}
+	leaders := map[term]int32{}
+	n := 0
+	changed := false
 	for _, s := range h.Samples(topic) {
 		n++
 		e := viewpoint{partition{s.Topic, s.ID}, s.Via}
@@ -91,7 +93,8 @@ func Replicas(h history.History, topic string) Finding {
 	for _, s := range h.Samples(topic) {
 		want[partition{s.Topic, s.ID}] = s.Replicas
 	}
-	first, got := map[partition]history.ReplicaLog{}, map[partition][]int32{}
+	first := map[partition]history.ReplicaLog{}
+	got := map[partition][]int32{}
 	var bytes, batches int64
 	for _, l := range h.Logs() {
 		if topic != "" && l.Topic != topic {
@@ -99,7 +102,8 @@ func Replicas(h history.History, topic string) Finding {
 		}
 		p := partition{l.Topic, l.Partition}
 		got[p] = append(got[p], l.Broker)
-		bytes, batches = bytes+l.Bytes, batches+l.Batches
+		bytes = bytes + l.Bytes
+		batches = batches + l.Batches
 		if l.Err != "" {
 			t.add("%v on %d: %s", p, l.Broker, l.Err)
 			continue

@@ -14,16 +14,21 @@ type procedure []step
 // parseAdvice returns the alternatives in a command's output. A line that ends with a colon introduces a procedure,
 // whose steps are indented further. Under "one of these", each step is a procedure of its own.
 func parseAdvice(output string) (alternatives []procedure) {
-	heading, headingIndent, first := "", 0, false
+	heading := ""
+	headingIndent := 0
+	first := false
 	for line := range strings.Lines(output) {
 		text := strings.TrimSpace(line)
 		indent := len(line) - len(strings.TrimLeft(line, " "))
 		if indent <= headingIndent || !strings.HasSuffix(heading, ":") {
-			heading, headingIndent, first = text, indent, true
+			heading = text
+			headingIndent = indent
+			first = true
 			continue
 		}
 		if first || strings.Contains(heading, "one of these") {
-			alternatives, first = append(alternatives, nil), false
+			alternatives = append(alternatives, nil)
+			first = false
 		}
 		instruction, forecast, _ := strings.Cut(text, "   ")
 		last := &alternatives[len(alternatives)-1]

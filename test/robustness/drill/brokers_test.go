@@ -110,7 +110,8 @@ func (r *realCluster) TopicConfigs(topic string) map[string]string {
 func (r *realCluster) configure(of resource, key string, value *string) {
 	op := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
 	if value == nil {
-		op.Op, value = kmsg.IncrementalAlterConfigOpDelete, new("")
+		op.Op = kmsg.IncrementalAlterConfigOpDelete
+		value = new("")
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: of.kind, ResourceName: of.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{op}},

@@ -66,8 +66,10 @@ func (d *drill) requireKept(records recordSets) (err error) {
 				return err
 			}
 		}
-		if missing = slices.DeleteFunc(missing, func(value string) bool { return exported[value] }); len(missing) > 0 {
-			affected, lost = append(affected, p), lost+len(missing)
+		missing = slices.DeleteFunc(missing, func(value string) bool { return exported[value] })
+		if len(missing) > 0 {
+			affected = append(affected, p)
+			lost = lost + len(missing)
 		}
 	}
 	if lost > 0 {

@@ -121,14 +121,17 @@ func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
 	ids = d.running(ids)
 	d.logf("# %s %v", how, ids)
 	apply(ids...)
-	d.down, d.unsettled = append(d.down, ids...), true
+	d.down = append(d.down, ids...)
+	d.unsettled = true
 }
 
 func (d *drill) start(ids ...int32) {
-	if ids = without(ids, d.running(ids)); len(ids) > 0 {
+	ids = without(ids, d.running(ids))
+	if len(ids) > 0 {
 		d.logf("# start %v", ids)
 		d.cluster.Start(ids...)
-		d.down, d.unsettled = without(d.down, ids), true
+		d.down = without(d.down, ids)
+		d.unsettled = true
 	}
 }
 

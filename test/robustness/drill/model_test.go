@@ -39,7 +39,9 @@ func TestModel(t *testing.T) {
 // eachSeed runs the selected drills in an empty directory each, and prints the summary.
 func eachSeed(t *testing.T, run func(seed uint64) drill.Result) {
 	t.Chdir(t.TempDir())
-	summary, reported, failed := drill.Summary{}, map[uint64]drill.Result{}, 0
+	summary := drill.Summary{}
+	reported := map[uint64]drill.Result{}
+	failed := 0
 	for seed := *firstSeed; seed < *firstSeed+*count; seed++ {
 		result := run(seed)
 		summary.Add(result)

@@ -34,7 +34,8 @@ type outcome struct {
 func (d *drill) operate(ctx context.Context) error {
 	traffic := d.vary(2, "operator", "producers keep writing")
 	for range maxRounds {
-		d.traffic, d.listing = traffic, ""
+		d.traffic = traffic
+		d.listing = ""
 		output, code := d.command(ctx, "status")
 		if code == 0 {
 			return d.checkHealthy(output)
@@ -80,7 +81,8 @@ func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int)
 		if err != nil {
 			return fmt.Errorf("after %.80q: %w", s.instruction, err)
 		}
-		if printed = ""; s.is("observer-patch elect") {
+		printed = ""
+		if s.is("observer-patch elect") {
 			printed = o.output
 		}
 		if o.code != 0 {
@@ -113,7 +115,8 @@ func (d *drill) nodesOf(s step) []int32 {
 }
 
 func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
-	if d.traffic = d.traffic && !strings.Contains(s.forecast, "stop the producers"); d.traffic {
+	d.traffic = d.traffic && !strings.Contains(s.forecast, "stop the producers")
+	if d.traffic {
 		d.write(d.active, 1)
 	}
 	verify := d.expect(s)

@@ -65,7 +65,8 @@ func TestRealBrokers(t *testing.T) {
 	}
 	defer discard(false)
 	for seed := *firstSeed; seed < *firstSeed+*count; seed++ {
-		layout, began := drill.Layout(seed), time.Now()
+		layout := drill.Layout(seed)
+		began := time.Now()
 		if shared != nil && (!slices.Equal(shared.voters, layout.Controllers) ||
 			shared.cluster.Spec.LogDirs != layout.LogDirs) {
 			discard(false)
@@ -79,7 +80,8 @@ func TestRealBrokers(t *testing.T) {
 			shared.t = t
 			t.Chdir(t.TempDir())
 			result = drill.Run(t.Context(), seed, shared, inProcess(nil, strings.Join(shared.cluster.Addrs(), ",")))
-			if report(t, seed, result); t.Failed() {
+			report(t, seed, result)
+			if t.Failed() {
 				t.Fatal("logs and data are in", shared.cluster.Dir)
 			}
 			shared.reset()
@@ -108,7 +110,8 @@ func baseSpec(t *testing.T) localkafka.Spec {
 }
 
 func startCluster(t *testing.T, spec localkafka.Spec, layout fakekafka.Spec) *realCluster {
-	spec.Brokers, spec.LogDirs = len(layout.Racks), layout.LogDirs
+	spec.Brokers = len(layout.Racks)
+	spec.LogDirs = layout.LogDirs
 	if layout.Controllers[0] == localkafka.FirstController {
 		spec.Controllers = len(layout.Controllers)
 	} else {

@@ -45,7 +45,8 @@ func (r *realCluster) Settle() {
 	r.await("the cluster is at rest", func(ctx context.Context) error {
 		now, err := r.readState(ctx)
 		if err != nil || !reflect.DeepEqual(now, last) {
-			last, since = now, time.Now()
+			last = now
+			since = time.Now()
 			return errors.Join(err, errors.New("it has just changed"))
 		}
 		if !now.replicated() && time.Since(since) < quietPeriod {

@@ -49,9 +49,12 @@ func (d *drill) setUp() {
 
 func (d *drill) configureObservers() {
 	d.observers = []int32{4}
-	ids, racks := "4", "zone-4"
+	ids := "4"
+	racks := "zone-4"
 	if d.vary(3, "cluster", "two observers") {
-		d.observers, ids, racks = []int32{4, 5}, "4,5", "zone-4,zone-5"
+		d.observers = []int32{4, 5}
+		ids = "4,5"
+		racks = "zone-4,zone-5"
 	}
 	if d.vary(4, "cluster", "observers listed by rack") {
 		d.cluster.SetDefault("observer.racks", racks)

@@ -24,7 +24,8 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		}
 		d.start(d.shuffled(without(d.nodesOf(s), d.stranded))...)
 	case s.is("stop broker"), s.is("restart broker"):
-		if d.stop(d.shuffled(d.nodesOf(s))...); !d.hasQuorum() {
+		d.stop(d.shuffled(d.nodesOf(s))...)
+		if !d.hasQuorum() {
 			return outcome{}, fmt.Errorf("%w: it stops a majority of the controllers", ErrBadAdvice)
 		}
 		if s.is("restart") {
@@ -73,7 +74,8 @@ func (d *drill) performCommand(ctx context.Context, args []string) outcome {
 	}
 	d.note("step", name)
 	if args[0] == "elect" && d.vary(5, "operator", "one partition first") {
-		args, d.followed = d.narrow(args), nil
+		args = d.narrow(args)
+		d.followed = nil
 	}
 	if d.random.IntN(4) == 0 {
 		d.settle()
@@ -81,7 +83,8 @@ func (d *drill) performCommand(ctx context.Context, args []string) outcome {
 		defer cancel()
 		disarm := d.cluster.Interrupt(d.random.IntN(1+d.random.IntN(10)), cancel)
 		output, code := d.command(attempt, args...)
-		if disarm(); attempt.Err() == nil {
+		disarm()
+		if attempt.Err() == nil {
 			return outcome{output, code}
 		}
 		d.note("operator", "interrupted and repeated")

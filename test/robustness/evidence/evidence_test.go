@@ -148,7 +148,8 @@ func TestMatrixCellShowsEveryVerdict(t *testing.T) {
 	var leg []Run
 	for i, verdict := range []string{scenario.Pass, scenario.Fail, scenario.Pass} {
 		p := soak.NewPlan("4.1.0", release.KRaft)
-		p.Seed, p.Generation = uint64(i+1), release.Generation
+		p.Seed = uint64(i + 1)
+		p.Generation = release.Generation
 		leg = append(leg, Run{Plan: p, Outcome: scenario.Outcome{Verdict: verdict}})
 	}
 	require.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft) (2 runs), [fail](4.1.0.md#s16-seed2-kraft)", matrixCell(soak, leg))

@@ -245,9 +245,12 @@ func byLeg(runs []Run) map[string][]Run {
 
 // soakTotals returns the cells of a row in the soak table. runs must not be empty.
 func soakTotals(runs []Run) string {
-	seconds, cycles, falseFailovers := 0.0, 0, 0
+	seconds := 0.0
+	cycles := 0
+	falseFailovers := 0
 	for _, r := range runs {
-		seconds, cycles = seconds+r.seconds(scenario.SoakDuration), cycles+r.Outcome.Cycles
+		seconds = seconds + r.seconds(scenario.SoakDuration)
+		cycles = cycles + r.Outcome.Cycles
 		for _, f := range r.Outcome.Findings {
 			if f.Rule == check.FalseFailover || f.Rule == check.FalseElection {
 				falseFailovers += f.Violations

@@ -110,7 +110,8 @@ func describeSetup(p scenario.Plan) string {
 }
 
 func writeRun(b *strings.Builder, s scenario.Scenario, r Run, setup int) {
-	p, o := r.Plan, r.Outcome
+	p := r.Plan
+	o := r.Outcome
 	fmt.Fprintf(b, "\n## %s (%s)\n\nVerdict: **%s**. Scenario: %s. Expected: %s.\n\n",
 		Name(p), p.Mode, r.label(), s.Title, s.Expect)
 	fmt.Fprintf(b, "%s, commit %s. %d brokers, dedicated controllers: %d, observers %v, replicas `%v`. %s, %s. ",

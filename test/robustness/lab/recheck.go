@@ -33,7 +33,8 @@ func Recheck(root string, outputs bundle.Outputs, rewrite bool) ([]RecheckResult
 	if err != nil {
 		return results, err
 	}
-	different, old := 0, 0
+	different := 0
+	old := 0
 	for _, stored := range runs {
 		now, err := evidence.Evaluate(stored.Path)
 		if err != nil {

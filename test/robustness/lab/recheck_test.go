@@ -63,7 +63,8 @@ func TestStoredEvidenceHasNoGaps(t *testing.T) {
 	require.Empty(t, regexp.MustCompile(`.*\| not run \|.*`).FindAllString(pages["README.md"], -1), "run 'make lab'")
 	seeds := map[string]uint64{}
 	for _, r := range runs {
-		if leg := evidence.Leg(r.Plan); r.Plan.Scenario == scenario.Soak {
+		leg := evidence.Leg(r.Plan)
+		if r.Plan.Scenario == scenario.Soak {
 			seeds[leg]++
 			require.Equal(t, int(seeds[leg]), int(r.Plan.Seed), "the soak on %s skips a seed; run 'make soak'", leg)
 		}

@@ -66,7 +66,8 @@ func (r *Runner) RunAll(
 		}
 		for _, mode := range modes {
 			done, err := r.runLeg(ctx, &leg{target: t, mode: mode}, scenarios)
-			if summaries = append(summaries, done...); err != nil {
+			summaries = append(summaries, done...)
+			if err != nil {
 				return summaries, err
 			}
 		}
@@ -118,10 +119,14 @@ func (r *Runner) runLeg(ctx context.Context, l *leg, scenarios []scenario.Scenar
 func (r *Runner) runOne(ctx context.Context, l *leg, s scenario.Scenario, seed uint64) (Summary, error) {
 	start := time.Now()
 	p := s.NewPlan(l.target.Release.String(), l.mode)
-	p.Machine, p.Commit, p.Seed, p.Seconds = DescribeHost(), r.Version, seed, r.Seconds
+	p.Machine = DescribeHost()
+	p.Commit = r.Version
+	p.Seed = seed
+	p.Seconds = r.Seconds
 	sum := Summary{Leg: evidence.Leg(p), Scenario: evidence.Name(p)}
 	if s.SkipReason != nil {
-		if sum.Reason = s.SkipReason(p); sum.Reason != "" {
+		sum.Reason = s.SkipReason(p)
+		if sum.Reason != "" {
 			sum.Verdict = NotApplicable
 			return sum, nil
 		}
@@ -137,7 +142,10 @@ func (r *Runner) runOne(ctx context.Context, l *leg, s scenario.Scenario, seed u
 		}
 		stored, err := evidence.Find(r.Out, p)
 		if err != nil || covers(stored, p) {
-			sum.Verdict, sum.Reason, sum.Path, sum.Resumed = stored.Outcome.Verdict, stored.Outcome.Reason(), stored.Path, true
+			sum.Verdict = stored.Outcome.Verdict
+			sum.Reason = stored.Outcome.Reason()
+			sum.Path = stored.Path
+			sum.Resumed = true
 			return sum, err
 		}
 	}
@@ -145,7 +153,8 @@ func (r *Runner) runOne(ctx context.Context, l *leg, s scenario.Scenario, seed u
 	if err != nil {
 		return sum, err
 	}
-	opt.Java, p.Java = jdk.Tool("java"), "JDK "+jdk.Version
+	opt.Java = jdk.Tool("java")
+	p.Java = "JDK " + jdk.Version
 	if p.Next != "" {
 		next, err := r.Upstream.Matrix.Target(p.Next, string(release.KRaft), r.NextScala)
 		if err != nil {
@@ -163,7 +172,10 @@ func (r *Runner) runOne(ctx context.Context, l *leg, s scenario.Scenario, seed u
 	}
 	opt.JVMFlags = l.jvmFlags
 	run, err := Run(ctx, s, p, opt)
-	sum.Verdict, sum.Reason, sum.Path, sum.Took = run.Outcome.Verdict, run.Outcome.Reason(), run.Path, time.Since(start)
+	sum.Verdict = run.Outcome.Verdict
+	sum.Reason = run.Outcome.Reason()
+	sum.Path = run.Path
+	sum.Took = time.Since(start)
 	return sum, err
 }
 
@@ -178,8 +190,10 @@ func covers(stored evidence.Run, p scenario.Plan) bool {
 
 // FindJars returns the stock and patched class paths of a target. A missing bundle is an [errkind.Invalid] error.
 func (r *Runner) FindJars(ctx context.Context, t release.Target, mode release.Mode) (jars Jars, err error) {
-	own, both := t, t
-	own.Mode, both.Mode = mode, release.Both
+	own := t
+	both := t
+	own.Mode = mode
+	both.Mode = release.Both
 	bundle := filepath.Join(r.Dist, both.String()) // what 'build' makes for 3.x unless a mode is named
 	if _, err := os.Stat(bundle); errors.Is(err, os.ErrNotExist) {
 		bundle = filepath.Join(r.Dist, own.String())

@@ -130,7 +130,9 @@ func listOffsets(
 			req.Topics = append(req.Topics, t)
 		}
 		q := kmsg.NewListOffsetsRequestTopicPartition()
-		q.Partition, q.Timestamp, q.CurrentLeaderEpoch = p.ID, -1, -1
+		q.Partition = p.ID
+		q.Timestamp = -1
+		q.CurrentLeaderEpoch = -1
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, q)
 	}

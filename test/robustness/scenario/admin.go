@@ -89,9 +89,11 @@ func (l *Lab) SetTopicConfig(name, value string) {
 // Throttle limits replication to out-of-sync replicas, in bytes per second per leader (KIP-73).
 // Zero removes the throttle.
 func (l *Lab) Throttle(rate int) {
-	replicas, value := "*", strconv.Itoa(rate)
+	replicas := "*"
+	value := strconv.Itoa(rate)
 	if rate == 0 {
-		replicas, value = "", ""
+		replicas = ""
+		value = ""
 	}
 	l.SetTopicConfig("leader.replication.throttled.replicas", replicas)
 	responses, err := l.admin().AlterBrokerConfigs(l.ctx, []kadm.AlterConfig{

@@ -123,7 +123,8 @@ func changeScenarios() []Scenario {
 			ID: "S9", Title: "reassign: add, move, replace, remove, cancel",
 			Expect: "every reassignment completes, and the ISR always has a full member",
 			Setup: func(p *Plan) {
-				p.Brokers, p.Observers = 5, []int32{Observer, secondObserver}
+				p.Brokers = 5
+				p.Observers = []int32{Observer, secondObserver}
 				p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 2, 4, 5}, {1, 2, 3, 4}, {1, 2, 3, 4}, {1, 2, 3, 4}, {1, 2, 4, 5}}
 			},
 			Run: func(l *Lab) {
@@ -190,7 +191,10 @@ func changeScenarios() []Scenario {
 			ID: "S12", Title: "two observers, one behind a slow link",
 			Expect: "the one that has everything joins; the other one stays out",
 			Setup: func(p *Plan) {
-				p.Brokers, p.Observers, p.Linked, p.Promote = 5, []int32{Observer, secondObserver}, secondObserver, true
+				p.Brokers = 5
+				p.Observers = []int32{Observer, secondObserver}
+				p.Linked = secondObserver
+				p.Promote = true
 				p.Assignment = [][]int32{{1, 2, 4, 5}, {2, 1, 5, 4}}
 			},
 			Run: func(l *Lab) {
@@ -222,7 +226,9 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 		ID: id, Title: title,
 		Expect: "only members of the ISR are elected, so nothing is lost that a broker has committed alone",
 		Setup: func(p *Plan) {
-			p.MinISR, p.Assignment, p.Observers = minISR, [][]int32{replicas, replicas}, nil
+			p.MinISR = minISR
+			p.Assignment = [][]int32{replicas, replicas}
+			p.Observers = nil
 		},
 		Run: func(l *Lab) {
 			l.StartLoad()

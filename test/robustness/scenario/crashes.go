@@ -91,7 +91,10 @@ func crashScenarios() []Scenario {
 			ID: "S19", Title: "two zones lost, with and without the controller quorum",
 			Expect: "with a quorum the observer joins the last in-sync replica, and writes continue; " +
 				"without one nobody is elected and nothing is acknowledged until it is back",
-			Setup: func(p *Plan) { p.Controllers, p.Promote = 3, true },
+			Setup: func(p *Plan) {
+				p.Controllers = 3
+				p.Promote = true
+			},
 			Run: func(l *Lab) {
 				l.StartLoad()
 				zones := l.Inject(fault.Kill(1, 2))
@@ -115,10 +118,12 @@ func crashScenarios() []Scenario {
 				from, _ := h.Mark("without-majority")
 				to, ok := h.Mark("majority-returns")
 				o.require("the quorum was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
-				done, sent := 0, 0
+				done := 0
+				sent := 0
 				for _, op := range h.Ops() {
 					if op.Start > from.At && op.Start < to.At {
-						if sent++; op.Outcome == history.Acked && op.End < to.At {
+						sent++
+						if op.Outcome == history.Acked && op.End < to.At {
 							done++
 						}
 					}
@@ -239,7 +244,8 @@ func controllerFailoverScenario(id, title string, controllers int) Scenario {
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
 			for _, topic := range []string{"s8-first", "s8-second"} {
-				seen, with := 0, 0
+				seen := 0
+				with := 0
 				for _, s := range h.Samples(topic) {
 					seen++
 					if s.InISR(Observer) || s.Leader == Observer {

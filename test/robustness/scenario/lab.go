@@ -93,7 +93,8 @@ func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *local
 func (l *Lab) SetObservers(observers ...int32) {
 	c := history.Config{Observers: append([]int32{}, observers...), Promote: l.Plan.Promote, Began: l.Rec.Now()}
 	l.Log.Info("list", "observers", observers, "promote", c.Promote)
-	list, promotion := strings.Trim(strings.ReplaceAll(fmt.Sprint(observers), " ", ","), "[]"), "none"
+	list := strings.Trim(strings.ReplaceAll(fmt.Sprint(observers), " ", ","), "[]")
+	promotion := "none"
 	if c.Promote {
 		promotion = "under-min-isr"
 	}
@@ -106,7 +107,8 @@ func (l *Lab) ExemptTopic(exempt bool) {
 	c := history.Config{Observers: l.Plan.Observers, Promote: l.Plan.Promote, Began: l.Rec.Now()}
 	var list *string
 	if exempt {
-		c.Observers, list = []int32{}, new(string)
+		c.Observers = []int32{}
+		list = new(string)
 	}
 	l.Log.Info("override", "topic", l.Plan.Topic, "observers", c.Observers)
 	l.must(l.Cluster.Configure(l.ctx, map[string]*string{"observer.topic." + l.Plan.Topic + ".broker.ids": list}))

@@ -16,7 +16,11 @@ func logDirScenario() Scenario {
 		ID: "S25", Title: "a log directory fails on the observer, then on the leader",
 		Expect: "the observer's failure does not affect producers; after the leader's, the other in-sync replica leads " +
 			"and the observer is promoted automatically",
-		Setup: func(p *Plan) { p.LogDirs, p.Promote, p.Assignment = 2, true, [][]int32{{1, 2, Observer}} },
+		Setup: func(p *Plan) {
+			p.LogDirs = 2
+			p.Promote = true
+			p.Assignment = [][]int32{{1, 2, Observer}}
+		},
 		SkipReason: func(p Plan) string {
 			if p.Mode == release.ZK || strings.HasPrefix(p.Release, "3.6.") {
 				return "the lab configures several log directories only in KRaft mode, which supports them from 3.7 on"
@@ -42,7 +46,8 @@ func logDirScenario() Scenario {
 			l.AwaitISRWithout(Observer)
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
-			healed, offline := h.Faults("", history.Heal), 0
+			healed := h.Faults("", history.Heal)
+			offline := 0
 			for i, f := range h.Faults("", history.Inject)[:len(healed)] {
 				broker := f.Fault.Targets[0]
 				n, _ := countSamples(h, p, f.At, healed[i].Fault.Began, func(s history.Sample) bool {

@@ -19,12 +19,15 @@ func (o *Outcome) measureLongestOutage(h history.History, p Plan) {
 // checkHealthyWrites bounds the pauses of a continuous load while all faults are healed. No ISR need shrink for them.
 func (o *Outcome) checkHealthyWrites(h history.History, p Plan) {
 	since, _ := ackSpan(h)
-	ends, active, longest := outageEnds(h, p.Topic), 0, 0.0
+	ends := outageEnds(h, p.Topic)
+	active := 0
+	longest := 0.0
 	for _, e := range h {
 		switch {
 		case e.Fault == nil:
 		case e.Fault.Phase == history.Heal:
-			active, since = active-len(e.Fault.Targets), e.At
+			active = active - len(e.Fault.Targets)
+			since = e.At
 		default:
 			if active == 0 {
 				longest = max(longest, longestGap(ends, since, e.Fault.Began))
@@ -42,7 +45,8 @@ func (o *Outcome) checkHealthyWrites(h history.History, p Plan) {
 func (o *Outcome) measureOutages(h history.History, p Plan) {
 	var names []string
 	longest := map[string]float64{}
-	injected, ends := h.Faults("", history.Inject), outageEnds(h, p.Topic)
+	injected := h.Faults("", history.Inject)
+	ends := outageEnds(h, p.Topic)
 	for i, f := range injected {
 		end := math.Inf(1)
 		if i+1 < len(injected) {
@@ -85,7 +89,8 @@ func longestOutage(h history.History, topic string, from, to float64) float64 {
 
 // outageEnds is ackTimes, plus the completion of each partition's last write, even if that failed.
 func outageEnds(h history.History, topic string) map[int32][]float64 {
-	ends, last := ackTimes(h, topic), map[int32]float64{}
+	ends := ackTimes(h, topic)
+	last := map[int32]float64{}
 	for _, op := range h.Ops() {
 		if op.Topic == topic {
 			last[op.Partition] = max(last[op.Partition], op.End)
@@ -119,14 +124,16 @@ func longestGap(ends map[int32][]float64, from, to float64) float64 {
 // live replicas are left to [check.WritesResume]. An outage that never ends lasts until the last sample or write.
 // Results overestimate by up to one sampling interval.
 func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
-	times, acks := []float64{}, ackTimes(h, p.Topic)
+	times := []float64{}
+	acks := ackTimes(h, p.Topic)
 	end := 0.0
 	for _, e := range h {
 		if e.View != nil || e.Op != nil {
 			end = e.At
 		}
 	}
-	previous, waiting := map[int32]history.Sample{}, map[int32]float64{}
+	previous := map[int32]history.Sample{}
+	waiting := map[int32]float64{}
 	for _, s := range h.Samples(p.Topic) {
 		last, seen := previous[s.ID]
 		previous[s.ID] = s

@@ -74,7 +74,8 @@ func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
 		}
 		o.Findings = append(o.Findings, f)
 	}
-	n, written := len(acked(h)), len(ackTimes(h, p.Topic))
+	n := len(acked(h))
+	written := len(ackTimes(h, p.Topic))
 	o.require("there was enough traffic", n >= 300 && written == len(p.Assignment),
 		"%d records acknowledged in %d of %d partitions", n, written, len(p.Assignment))
 	o.requireSamples(h, p)

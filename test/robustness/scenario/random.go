@@ -32,7 +32,8 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		l.Heal(lost)
 	},
 	"lose both full members, one after the other": func(l *Lab, r *rand.Rand) {
-		a, b := int32(1), int32(2)
+		a := int32(1)
+		b := int32(2)
 		if r.IntN(2) == 0 {
 			a, b = b, a
 		}
@@ -89,7 +90,8 @@ func randomScenarios() []Scenario {
 			"there is no false failover, and within 2 s after the ISR shrank, writes resume or, " +
 			"while a broker is frozen, the ISR is sufficient again",
 		Setup: func(p *Plan) {
-			p.Promote, p.Observers = true, []int32{3, 4}
+			p.Promote = true
+			p.Observers = []int32{3, 4}
 			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
 			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
 			if p.Mode == release.KRaft {
@@ -164,11 +166,13 @@ func (o *Outcome) checkFalseFailovers(h history.History, p Plan) {
 func flaps(h history.History, p Plan) []string {
 	var out []string
 	var causes int
-	joined, in := map[string]int{}, map[string]bool{}
+	joined := map[string]int{}
+	in := map[string]bool{}
 	for _, e := range h {
 		switch {
 		case e.Mark != nil && e.Mark.Name == cycleMark:
-			causes, joined = 0, map[string]int{}
+			causes = 0
+			joined = map[string]int{}
 		case e.Fault != nil && e.Fault.Phase == history.Inject, e.Config != nil:
 			causes++
 		}
@@ -176,7 +180,8 @@ func flaps(h history.History, p Plan) []string {
 			for _, id := range p.Observers {
 				place := fmt.Sprintf("%d in partition %d", id, s.ID)
 				if s.InISR(id) && !in[place] {
-					if joined[place]++; joined[place] > max(causes, 1) {
+					joined[place]++
+					if joined[place] > max(causes, 1) {
 						out = append(out, fmt.Sprintf("%s at %.0f ms", place, s.At))
 					}
 				}

@@ -45,7 +45,8 @@ func regionScenarios() []Scenario {
 			l.Heal(distant)
 		},
 		Check: func(h history.History, p Plan, o *Outcome) {
-			near, far := medianAck(h, observer), medianAck(h, fullMember)
+			near := medianAck(h, observer)
+			far := medianAck(h, fullMember)
 			roundTrip := 2 * float64(oneWay.Milliseconds())
 			o.require("acks=all waits for a distant full member", far >= roundTrip && !math.IsInf(far, 1),
 				"p50 latency: %.0f ms", far)
@@ -57,7 +58,8 @@ func regionScenarios() []Scenario {
 			"continue in the region of the observers",
 		Expect: "the group resumes where it had committed, the open transaction is aborted, new ones are committed",
 		Setup: func(p *Plan) {
-			p.Brokers, p.Observers = 5, []int32{Observer, secondObserver}
+			p.Brokers = 5
+			p.Observers = []int32{Observer, secondObserver}
 			p.Assignment = [][]int32{{1, 2, 3, 4, 5}, {2, 3, 1, 5, 4}}
 			maps.Copy(p.Settings, map[string]string{
 				"offsets.topic.replication.factor": "5", "transaction.state.log.replication.factor": "5",

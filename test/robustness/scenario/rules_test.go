@@ -28,7 +28,9 @@ var corruptions = map[string]corruption{
 	"no record is in a log twice":    reads(func(r *history.Read) { r.Runs = append(r.Runs, r.Runs[0]) }),
 	"a producer's records keep": reads(func(r *history.Read) {
 		first := r.Runs[0]
-		first.N, r.Runs[0].Seq, r.Runs[0].N = 1, 1, first.N-1
+		r.Runs[0].N = first.N - 1
+		r.Runs[0].Seq = 1
+		first.N = 1
 		r.Runs = append(r.Runs, first)
 	}),
 	"every record in a log was sent": reads(func(r *history.Read) { r.Runs[0].Producer = "phantom" }),
@@ -48,7 +50,9 @@ var corruptions = map[string]corruption{
 	"every partition was sampled": samplingStops(0),
 	"finite time": events(func(e history.Event) {
 		if e.View != nil {
-			e.View.Controller, e.View.Partitions[0].Leader, e.View.Partitions[0].ISR = -1, -1, nil
+			e.View.Controller = -1
+			e.View.Partitions[0].Leader = -1
+			e.View.Partitions[0].ISR = nil
 		}
 	}),
 
@@ -156,7 +160,8 @@ func TestEveryRuleRejectsABadHistory(t *testing.T) {
 			if tested[f.Rule] {
 				continue
 			}
-			if tested[f.Rule] = f.Holds(); f.Holds() {
+			tested[f.Rule] = f.Holds()
+			if f.Holds() {
 				t.Run(f.Rule, func(t *testing.T) { testRule(t, run, f.Rule) })
 			}
 		}

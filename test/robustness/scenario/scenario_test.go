@@ -57,7 +57,8 @@ func TestLongestOutage(t *testing.T) {
 
 func TestMeasureFailover(t *testing.T) {
 	p := Plan{Topic: "t", MinISR: 2}
-	all, two := []int32{1, 2, 3, 4}, []int32{1, 4}
+	all := []int32{1, 2, 3, 4}
+	two := []int32{1, 4}
 	verdict := func(h history.History) string {
 		var o Outcome
 		o.measureFailover(h, p, 2000)
@@ -97,7 +98,8 @@ func TestFlaps(t *testing.T) {
 	p := Plan{Topic: "t", Observers: []int32{4}}
 	cycle := history.Event{Mark: &history.Mark{Name: cycleMark}}
 	lost := history.Event{Fault: &history.Fault{Phase: history.Inject}}
-	in, out := isr(1, nil, 1, 4), isr(1, nil, 1)
+	in := isr(1, nil, 1, 4)
+	out := isr(1, nil, 1)
 	require.Empty(t, flaps(history.History{cycle, lost, out, in, out, cycle, lost, in, out}, p))
 	require.Empty(t, flaps(history.History{cycle, lost, out, in, out, lost, in}, p), "two losses")
 	require.Len(t, flaps(history.History{cycle, lost, out, in, out, in}, p), 1)

@@ -14,14 +14,17 @@ import (
 
 // twoSitesScenario has brokers 1 and 2 in the east, 3 and 4 in the west, and a controller in each and in a third site.
 func twoSitesScenario() Scenario {
-	east, west := []int32{1, 2}, []int32{3, 4}
+	east := []int32{1, 2}
+	west := []int32{3, 4}
 	return Scenario{
 		ID: "S23", Title: "two sites and a tiebreaker controller: switch over under load, lose the standby site, " +
 			"then lose the active site while the observers are caught up",
 		Expect: "no record is lost; losing the standby site does not affect producers; " +
 			"after losing the active site there is no leader until an operator elects one",
 		Setup: func(p *Plan) {
-			p.Controllers, p.Observers, p.Assignment = 3, west, [][]int32{{1, 2, 3, 4}, {1, 2, 4, 3}}
+			p.Controllers = 3
+			p.Observers = west
+			p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 2, 4, 3}}
 		},
 		SkipReason: func(p Plan) string {
 			if p.Mode == release.ZK {
@@ -63,7 +66,8 @@ func twoSitesScenario() Scenario {
 			}
 			began, _ := h.Mark("switchover")
 			o.measureUntil("from the switchover until the ISR is the other site", h, p, began.At, activeIn(west))
-			lost, healed := h.Faults("", history.Inject), h.Faults("", history.Heal)
+			lost := h.Faults("", history.Inject)
+			healed := h.Faults("", history.Heal)
 			ok := len(lost) == 2 && len(healed) == 2
 			o.require("each site was lost and restored", ok, "")
 			if ok {

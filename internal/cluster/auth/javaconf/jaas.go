@@ -76,7 +76,9 @@ type tokens []token
 func tokenize(syntax *regexp.Regexp, text string) tokens {
 	var s tokens
 	for _, match := range syntax.FindAllStringSubmatch(text, -1) {
-		ignored, symbol, value := match[1], match[2], strings.Join(match[3:], "")
+		ignored := match[1]
+		symbol := match[2]
+		value := strings.Join(match[3:], "")
 		if ignored == "" {
 			s = append(s, token{symbol + jaasEscape.ReplaceAllStringFunc(value, unescapeJAAS), symbol == ""})
 		}
@@ -97,7 +99,8 @@ func unescapeJAAS(escape string) string {
 // next consumes a token. At the end of the input it returns the zero token.
 func (s *tokens) next() (t token) {
 	if len(*s) > 0 {
-		t, *s = (*s)[0], (*s)[1:]
+		t = (*s)[0]
+		*s = (*s)[1:]
 	}
 	return t
 }
@@ -112,14 +115,17 @@ func (s *tokens) accept(symbol string) bool {
 }
 
 func (s *tokens) module() (LoginModule, bool) {
-	class, flag := s.next(), strings.ToLower(s.next().text)
+	class := s.next()
+	flag := strings.ToLower(s.next().text)
 	if !class.isString || class.text == "" ||
 		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, flag) {
 		return LoginModule{}, false
 	}
 	module := LoginModule{Class: class.text, Options: map[string]string{}}
 	for !s.accept(";") {
-		name, assigned, value := s.next(), s.accept("="), s.next()
+		name := s.next()
+		assigned := s.accept("=")
+		value := s.next()
 		if !assigned || !value.isString {
 			return LoginModule{}, false
 		}

@@ -36,7 +36,8 @@ func ParseProperties(text string) (map[string]string, error) {
 		if !keyOK || !valueOK {
 			return nil, fmt.Errorf(`line %d: malformed \uXXXX escape; write a literal backslash as \\`, i+1)
 		}
-		values[key], logical = value, ""
+		values[key] = value
+		logical = ""
 	}
 	delete(values, "")
 	return values, nil

@@ -25,11 +25,13 @@ type jksReader struct {
 
 // parseJKS requires that data is longer than the magic number and the digest.
 func parseJKS(data []byte, password *string) (*Store, error) {
-	body, digest := data[:len(data)-sha1.Size], data[len(data)-sha1.Size:]
+	body := data[:len(data)-sha1.Size]
+	digest := data[len(data)-sha1.Size:]
 	if password != nil && !bytes.Equal(digest, jksDigest(*password, append([]byte("Mighty Aphrodite"), body...))) {
 		return nil, errPassword
 	}
-	r, store := jksReader{String: body[len(jksMagic):]}, &Store{}
+	r := jksReader{String: body[len(jksMagic):]}
+	store := &Store{}
 	var entries uint32
 	if !r.ReadUint32(&r.version) || r.version != 1 && r.version != 2 || !r.ReadUint32(&entries) {
 		return nil, errFormat
@@ -96,7 +98,8 @@ func decryptJKSKey(der []byte, password string) (crypto.PrivateKey, error) {
 		return nil, errors.New("JCEKS keys are not supported; convert the store with 'keytool -importkeystore'")
 	}
 	end := len(info.Data) - sha1.Size
-	pad, key := info.Data[:sha1.Size], slices.Clone(info.Data[sha1.Size:end])
+	pad := info.Data[:sha1.Size]
+	key := slices.Clone(info.Data[sha1.Size:end])
 	for block := range slices.Chunk(key, sha1.Size) {
 		pad = jksDigest(password, pad)
 		subtle.XORBytes(block, block, pad)

@@ -116,7 +116,8 @@ func selfSigned(t testing.TB) (ed25519.PrivateKey, []byte) {
 func encodeJKS(t testing.TB, key ed25519.PrivateKey, der []byte, password string) []byte {
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
 	require.NoError(t, err)
-	file, cert := jks.New(), jks.Certificate{Type: "X.509", Content: der}
+	file := jks.New()
+	cert := jks.Certificate{Type: "X.509", Content: der}
 	entry := jks.PrivateKeyEntry{PrivateKey: pkcs8, CertificateChain: []jks.Certificate{cert}}
 	require.NoError(t, file.SetPrivateKeyEntry("key", entry, []byte(password)))
 	require.NoError(t, file.SetTrustedCertificateEntry("ca", jks.TrustedCertificateEntry{Certificate: cert}))

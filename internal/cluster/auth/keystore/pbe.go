@@ -149,7 +149,8 @@ func pkcs12KDF(newHash func() hash.Hash, purpose byte, password string, params p
 		for block := range slices.Chunk(input, v) {
 			for i, carry := v-1, 1; i >= 0; i-- {
 				sum := carry + int(block[i]) + int(digest[i%len(digest)])
-				block[i], carry = byte(sum), sum>>8
+				block[i] = byte(sum)
+				carry = sum >> 8
 			}
 		}
 	}

@@ -140,7 +140,9 @@ func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([
 	if err != nil {
 		return nil, err
 	}
-	o.runner.Upstream, o.runner.Version, o.runner.Log = p.Upstream, env.Version, env.Log
+	o.runner.Upstream = p.Upstream
+	o.runner.Version = env.Version
+	o.runner.Log = env.Log
 	o.runner.NextScala = o.sel.Scala
 	return o.runner.RunAll(ctx, targets, scenarios)
 }
