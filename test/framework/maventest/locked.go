@@ -28,16 +28,30 @@ func Lock(t testing.TB) *release.Lock {
 	return lock
 }
 
-// Target returns a release's target in its first mode and with its first Scala version.
-func Target(t testing.TB, version string) release.Target {
+// Matrix returns the repository's versions.yaml.
+func Matrix(t testing.TB) *release.Matrix {
 	t.Helper()
 	text, err := fs.ReadFile(observerpatch.Data(), "versions.yaml")
 	require.NoError(t, err)
 	matrix, err := release.ReadMatrix(text, "versions.yaml")
 	require.NoError(t, err)
-	target, err := matrix.Target(version, "", "")
+	return matrix
+}
+
+// Target returns a release's target in its first mode and with its first Scala version.
+func Target(t testing.TB, version string) release.Target {
+	t.Helper()
+	target, err := Matrix(t).Target(version, "", "")
 	require.NoError(t, err)
 	return target
+}
+
+// AllTargets returns every release in every mode and with every Scala version.
+func AllTargets(t testing.TB) []release.Target {
+	t.Helper()
+	targets, err := Matrix(t).Targets([]string{"all"}, "all", "all")
+	require.NoError(t, err)
+	return targets
 }
 
 // Sources returns the source tree in a release's sources jars.

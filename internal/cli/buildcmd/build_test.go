@@ -1,0 +1,231 @@
+package buildcmd_test
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/proof"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/framework/clitest"
+)
+
+const partitionFile = "core/src/main/scala/kafka/cluster/Partition.scala"
+
+// insertIntoPartition adds a line to a method that our patch leaves alone, in a file that it changes.
+func insertIntoPartition(line string) clitest.Insertion {
+	return clitest.Insertion{File: partitionFile, After: "  def logStartOffset: Long = {\n", Text: line + "\n"}
+}
+
+func TestBuildInterrupted(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	result := clitest.RunContext(ctx, "build", "4.1.0", "--out", t.TempDir())
+	assert.Equal(t, exit.Failed, result.Code)
+	assert.Equal(t, "No bundle was written.\nobserver-patch: interrupted\n", result.Stderr)
+}
+
+// Unpatched, this tree compiles to the release's classes, because a branch guarded by an empty string constant is
+// eliminated. The hunk lands inside that constant and activates the branch.
+func TestBuildRejectsHostileSources(t *testing.T) {
+	t.Parallel()
+	tree := clitest.Unpatched(t, "4.1.0")
+	file := filepath.Join(tree, "metadata/src/main/java/org/apache/kafka/controller/PartitionChangeBuilder.java")
+	const trap = ` if ("""` + "\n" + `""" != "") System.exit(1);`
+	clitest.ReplaceInFile(t, file, `(?m)^    private boolean isValidNewLeader\(int replica\) \{$`, "$0"+trap)
+
+	result := clitest.Run(t, "build", "4.1.0", "--dir", tree, "--out", t.TempDir())
+	assert.Equal(t, exit.Proof, result.Code, result.Stdout)
+	assert.Contains(t, result.Stderr, file+" differs from the locked sources of Kafka 4.1.0")
+}
+
+func TestExtraPatchFailureWritesNothing(t *testing.T) {
+	t.Parallel()
+	good := insertIntoPartition("    require(true)").Diff(t, "4.1.0")
+	tests := []struct {
+		name       string
+		diff       string
+		wantCode   int
+		wantStderr []string
+	}{
+		{
+			name:       "a patch for another release",
+			diff:       strings.Replace(good, "  def logStartOffset: Long = {", "  def logStart: Long = {", 1),
+			wantCode:   exit.Drift,
+			wantStderr: []string{partitionFile, "hunk 1", "does not apply"},
+		},
+		{
+			name:       "a binary file",
+			diff:       "diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n",
+			wantCode:   exit.Refused,
+			wantStderr: []string{"binary hunk"},
+		},
+		{
+			name:       "the list of libraries",
+			diff:       "--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n",
+			wantCode:   exit.Refused,
+			wantStderr: []string{"gradle/dependencies.gradle", "replace its jar"},
+		},
+		{
+			name:       "not a diff",
+			diff:       "hello\n",
+			wantCode:   exit.Failed,
+			wantStderr: []string{"fix.diff", "unified diff"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			fix := clitest.TempFile(t, "fix.diff", test.diff)
+			out := filepath.Join(t.TempDir(), "out")
+			for _, command := range []string{"build", "apply", "generate"} {
+				result := clitest.Run(t, command, "4.1.0", "--source", "maven", "--with-patch", fix, "--out", out)
+				assert.Equal(t, test.wantCode, result.Code, result.Stderr)
+				for _, want := range test.wantStderr {
+					assert.Contains(t, result.Stderr, want)
+				}
+				assert.NoDirExists(t, out)
+			}
+		})
+	}
+}
+
+// A release that is not in versions.yaml yet is built with an extra patch that overlaps ours. Verification must
+// reproduce every file under a different umask, time zone, locale and home directory.
+func TestUntestedReleaseIsReproducible(t *testing.T) {
+	const version = "4.3.0"
+	scalaEdit := insertIntoPartition("    require(Seq(1, 2).forall(n => n > 0))")
+	javaEdit := clitest.Insertion{
+		File:  "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
+		After: "    public void replay(ClientQuotaRecord record) {\n",
+		Text:  "        Runnable nothing = () -> { };\n        nothing.run();\n",
+	}
+	fix := clitest.TempFile(t, "fix.diff", scalaEdit.Diff(t, version)+javaEdit.Diff(t, version))
+	data := dataWithout(t, version)
+	out := filepath.Join(t.TempDir(), "my dist")
+	dir := filepath.Join(out, "4.3.0-kraft-with-fix")
+
+	built := t.Run("build", func(t *testing.T) {
+		useUnusualEnvironment(t)
+		result := clitest.Run(t, "build", version, "--data", data, "--with-patch", fix, "--out", out)
+		require.Equal(t, exit.Done, result.Code, result.Stderr)
+		assert.Contains(t, result.Stderr, "the patch is untested on this release")
+		assert.Contains(t, result.Stdout, "! untested")
+		assert.Contains(t, result.Stdout, "only the patch and fix.diff differ from the release")
+		assert.Contains(t, result.Stdout, "install '"+dir+"' --kafka-home", "the command can be copied into a shell")
+	})
+	require.True(t, built)
+	assertBundleFiles(t, dir)
+	assertMethodOwners(t, dir)
+	assert.Contains(t, clitest.ReadFile(t, dir, bundle.NoticeFile), "the extra patch fix.diff, SHA-256 ")
+	assert.Contains(t, clitest.ReadFile(t, dir, bundle.ProvenanceFile), `"name": "fix.diff"`)
+
+	t.Run("verify needs the extra patch", func(t *testing.T) {
+		result := clitest.Run(t, "verify", dir, "--data", data)
+		assert.Equal(t, exit.Proof, result.Code)
+		assert.Contains(t, result.Stderr, "has an extra patch, fix.diff")
+	})
+	t.Run("verify accepts it under another name", func(t *testing.T) {
+		renamed := clitest.TempFile(t, "renamed.diff", clitest.ReadFile(t, fix))
+		stdout := clitest.MustRun(t, "verify", dir, "--data", data, "--with-patch", renamed)
+		assert.Contains(t, stdout, "every file is the same")
+		assert.Contains(t, stdout,
+			"this tool's patch and the patch in "+renamed+", if its sources and libraries are genuine")
+	})
+	t.Run("the checksum alone detects a modified jar", func(t *testing.T) {
+		require.NoError(t, os.Truncate(filepath.Join(dir, "kafka_2.13-4.3.0.jar"), 1000))
+		result := clitest.Run(t, "verify", dir)
+		assert.Equal(t, exit.Proof, result.Code)
+		assert.Contains(t, result.Stderr, "kafka_2.13-4.3.0.jar: expected SHA-256")
+	})
+}
+
+// dataWithout returns a directory with the tool's data as it was before a release.
+func dataWithout(t *testing.T, version string) string {
+	t.Helper()
+	dir := clitest.Data(t)
+	quoted := regexp.QuoteMeta(version)
+	clitest.ReplaceInFile(t, filepath.Join(dir, "versions.yaml"), `(?m)^- version: `+quoted+`\n(  .*\n)*`, "")
+	clitest.ReplaceInFile(t, filepath.Join(dir, "versions.lock"), `(?m)^  `+quoted+`:\n(    .*\n)*`, "")
+	return dir
+}
+
+// useUnusualEnvironment changes what must not affect a build, until the test ends.
+func useUnusualEnvironment(t *testing.T) {
+	t.Helper()
+	// The cache must not move with HOME.
+	cacheDir, err := cache.Dir()
+	require.NoError(t, err)
+	t.Setenv(cache.Variable, cacheDir)
+	// mvn ignores HOME, so it must still take the lock of the repository that other tests download into.
+	t.Setenv("MAVEN_OPTS", os.Getenv("MAVEN_OPTS")+" -Dmaven.repo.local="+maven.LocalRepositories()[0])
+
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("TZ", "Asia/Kathmandu")
+	t.Setenv("LC_ALL", "tr_TR.UTF-8")
+	umask := syscall.Umask(0o077)
+	t.Cleanup(func() { syscall.Umask(umask) })
+}
+
+// assertBundleFiles checks the bundle's file list and permissions, and that nothing of ours is named "Apache Kafka".
+func assertBundleFiles(t *testing.T, dir string) {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	withUpstreamText := []string{"LICENSE", bundle.NoticeFile, bundle.DiffFile}
+	var names []string
+	for _, entry := range entries {
+		name := entry.Name()
+		names = append(names, name)
+		info, err := entry.Info()
+		require.NoError(t, err)
+		assert.Equal(t, os.FileMode(0o644), info.Mode().Perm(), name)
+		if filepath.Ext(name) != ".jar" && !slices.Contains(withUpstreamText, name) {
+			text := strings.ReplaceAll(clitest.ReadFile(t, dir, name), "for Apache Kafka", "")
+			assert.NotContains(t, text, "Apache Kafka", name)
+		}
+	}
+	assert.Equal(t, []string{
+		"CHANGES.md", "LICENSE", "NOTICE", "PROOF.md", "SHA256SUMS", "kafka-metadata-4.3.0.jar", "kafka_2.13-4.3.0.jar",
+		"natives.json", "observer-patch.diff", "proof.json", "provenance.intoto.json", "sbom.cdx.json",
+	}, names)
+}
+
+// assertMethodOwners checks that the proof assigns every changed method either to the fix or to our patch.
+func assertMethodOwners(t *testing.T, dir string) {
+	t.Helper()
+	var verdict proof.Verdict
+	require.NoError(t, json.Unmarshal([]byte(clitest.ReadFile(t, dir, bundle.ProofFile)), &verdict))
+	const fixHunk = "fix.diff#1"
+	var ofFix []string
+	ofOurPatch := 0
+	for _, module := range verdict.Modules {
+		for _, method := range module.Methods {
+			switch {
+			case !slices.Contains(method.Owners, fixHunk):
+				ofOurPatch++
+			case method.Name == "$deserializeLambda$":
+				// It lists all lambdas of a class, so it may have several owners.
+			default:
+				require.Equal(t, []string{fixHunk}, method.Owners, "%s %s", method.Entry, method.Name)
+				stem, _, _ := strings.Cut(method.Name, "$")
+				ofFix = append(ofFix, filepath.Base(method.Entry)+" "+stem)
+			}
+		}
+	}
+	assert.Contains(t, ofFix, "Partition.class logStartOffset")
+	assert.Contains(t, ofFix, "ClientQuotaControlManager.class replay")
+	assert.Contains(t, ofFix, "ClientQuotaControlManager.class lambda", "the lambda belongs to the method around it")
+	assert.Greater(t, ofOurPatch, 20)
+}

@@ -1,0 +1,53 @@
+package deploycmd_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/hosttest"
+)
+
+// The attacker's broker names a root-only file as its observer file.
+func TestDoctorDoesNotLeakRootFiles(t *testing.T) {
+	h := newHostileHome(t)
+	for _, jar := range []string{hosttest.Core, hosttest.Metadata} {
+		h.plantFile("libs/"+jar, clitest.ReadFile(t, h.bundle, jar), 0o644)
+	}
+	h.handOver(h.home)
+	// The shell has a broker's command line, and lives until its input ends.
+	classPath := filepath.Join(h.libs, hosttest.Core)
+	broker := exec.CommandContext(t.Context(), "sh", "-c", "read x", "-cp", classPath, "kafka.Kafka")
+	broker.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + h.secret}
+	broker.SysProcAttr = asAttacker
+	input, err := broker.StdinPipe()
+	require.NoError(t, err)
+	require.NoError(t, broker.Start())
+
+	output := clitest.RunProcess(t, "doctor", "--kafka-home", h.home).Output()
+	assert.NotContains(t, output, password)
+	assert.Contains(t, output, h.secret, "doctor asked the broker")
+	require.NoError(t, input.Close())
+	_ = broker.Wait() // read ends with an error at the end of its input
+}
+
+// Root asks whether the broker's user can read what the broker needs.
+func TestDoctorAsBrokerUser(t *testing.T) {
+	h := newHostileHome(t)
+	require.NoError(t, os.Chmod(filepath.Join(h.libs, hosttest.Core), 0o600))
+	data := t.TempDir()
+	require.NoError(t, writeFixtureLock(data))
+
+	result := clitest.RunProcess(t, "doctor", h.home, "--data", data)
+	assert.Equal(t, exit.Done, result.Code, "root can read it: %s", result.Output())
+	result = clitest.RunProcess(t, "doctor", h.home, "--as-user", strconv.Itoa(attackerID))
+	assert.Equal(t, exit.Failed, result.Code)
+	assert.Contains(t, result.Output(), "error unreadable-jar: user 65534 cannot read "+hosttest.Core)
+}

@@ -1,0 +1,98 @@
+package deploycmd_test
+
+import (
+	"archive/tar"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/hosttest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m, clitest.Programs{"attacker": swapJar}) }
+
+func TestScripts(t *testing.T) {
+	clitest.Scripts(t, clitest.ScriptCommands{"kafka-home": kafkaHome, "kafka-base": kafkaBase})
+}
+
+// kafkaHome makes a small Kafka home and a bundle that fits it:
+//
+//	kafka-home HOME BUNDLE
+//
+// It sets HOME_DIR to the home's path, and HOOKS and SHORT_HOOKS to the digest of the bundle's hooks. The directory
+// stock, for --data, declares the home's jars to be the published ones.
+func kafkaHome(ts *testscript.TestScript, negated bool, args []string) {
+	if negated || len(args) != 2 {
+		ts.Fatalf("usage: kafka-home HOME BUNDLE")
+	}
+	home := ts.MkAbs(args[0])
+	ts.Check(hosttest.MakeHome(home))
+	ts.Check(hosttest.MakeBundle(ts.MkAbs(args[1]), "1", "full", true))
+	ts.Check(writeFixtureLock(ts.MkAbs("stock")))
+
+	resolved, err := filepath.EvalSymlinks(home)
+	ts.Check(err)
+	ts.Setenv("HOME_DIR", resolved)
+	hooks := digest("full")
+	ts.Setenv("HOOKS", hooks)
+	ts.Setenv("SHORT_HOOKS", hooks[:12])
+}
+
+// kafkaBase writes what 'docker save' makes of an image with the release that kafka-home's bundle is for:
+//
+//	kafka-base FILE
+func kafkaBase(ts *testscript.TestScript, negated bool, args []string) {
+	if negated || len(args) != 1 {
+		ts.Fatalf("usage: kafka-base FILE")
+	}
+	root := ts.MkAbs(args[0] + ".root")
+	ts.Check(hosttest.MakeHome(filepath.Join(root, "opt", "kafka")))
+	packed, err := os.Create(root + ".tar")
+	ts.Check(err)
+	writer := tar.NewWriter(packed)
+	ts.Check(writer.AddFS(os.DirFS(root)))
+	ts.Check(writer.Close())
+	ts.Check(packed.Close())
+
+	layer, err := tarball.LayerFromFile(packed.Name())
+	ts.Check(err)
+	config := &v1.ConfigFile{OS: "linux", Architecture: "arm64", RootFS: v1.RootFS{Type: "layers"}}
+	image, err := mutate.ConfigFile(empty.Image, config)
+	ts.Check(err)
+	image, err = mutate.AppendLayers(image, layer)
+	ts.Check(err)
+	ts.Check(tarball.WriteToFile(ts.MkAbs(args[0]), name.MustParseReference("kafka:4.1.0"), image))
+}
+
+// writeFixtureLock writes a versions.lock to dir that declares the jars of [hosttest.Release] to be the published ones.
+func writeFixtureLock(dir string) error {
+	stock, err := hosttest.Stock(dir)
+	if err != nil {
+		return err
+	}
+	lock := release.NewLock()
+	for file, classes := range stock {
+		jar := release.Coordinates{
+			Group:     "org.apache.kafka",
+			Artifact:  strings.TrimSuffix(file, "-4.1.0.jar"),
+			Version:   "4.1.0",
+			Extension: "jar",
+		}
+		lock.Digests[jar] = release.Digest{SHA256: classes, Classes: classes}
+	}
+	return os.WriteFile(filepath.Join(dir, "versions.lock"), lock.Format(), 0o644)
+}
+
+func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }

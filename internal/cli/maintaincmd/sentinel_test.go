@@ -1,0 +1,95 @@
+package maintaincmd_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/sentinel"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
+)
+
+func readReport(t *testing.T, dir string) sentinel.Report {
+	t.Helper()
+	var report sentinel.Report
+	require.NoError(t, json.Unmarshal([]byte(clitest.ReadFile(t, dir, "report.json")), &report))
+	return report
+}
+
+// The whole matrix through check and generate; each shard has its part of it.
+func TestSentinelFullMatrix(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	out := t.TempDir()
+	clitest.MustRun(t, "sentinel", "--steps", "check,generate", "--out", out)
+	whole := readReport(t, out)
+	assert.Equal(t, sentinel.Passed, whole.Worst)
+	assert.Len(t, whole.Targets, len(maventest.AllTargets(t)))
+	for _, target := range whole.Targets {
+		assert.Len(t, target.Diff, 64, target.Target)
+	}
+
+	// The second of five shards has the targets 1, 6, 11 and so on, with the same digests.
+	out = t.TempDir()
+	clitest.MustRun(t, "sentinel", "--steps", "generate", "--shard", "2/5", "--out", out)
+	shard := readReport(t, out)
+	assert.Len(t, shard.Targets, (len(whole.Targets)+3)/5)
+	for i, target := range shard.Targets {
+		assert.Equal(t, whole.Targets[5*i+1].Diff, target.Diff, target.Target)
+	}
+}
+
+// The lock says that the same diff gave other jars.
+func TestSentinelOutputsLockMismatch(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	data := dataWithJavaHooks(t)
+	out := t.TempDir()
+	lockFile := filepath.Join(data, "outputs.lock")
+	clitest.MustRun(t, "build", "4.1.0", "--data", data, "--out", out, "--update-outputs-lock", lockFile)
+	lock, err := bundle.ReadOutputs(os.DirFS(data))
+	require.NoError(t, err)
+	// The results of other JDKs are still those of the whole patch, which changes two jars.
+	built, found := lo.Find(lock.Targets["4.1.0-kraft"], func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
+	require.True(t, found)
+	for name := range built.Jars {
+		built.Jars[name] = strings.Repeat("0", 64)
+	}
+	require.NoError(t, lock.Write(lockFile))
+
+	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.1.0", "--out", out)
+	assert.Equal(t, exit.Proof, result.Code, result.Stderr)
+	target := readReport(t, out).Targets[0]
+	assert.NotEmpty(t, target.Level)
+	proof, ok := target.Step(sentinel.Proof)
+	require.True(t, ok)
+	assert.Equal(t, sentinel.Passed, proof.Status)
+	outputs, ok := target.Step(sentinel.Outputs)
+	require.True(t, ok)
+	assert.Equal(t, sentinel.Unproven, outputs.Status)
+	assert.Contains(t, outputs.Detail, "the same diff produced jars that differ")
+}
+
+// dataWithJavaHooks returns the tool's data without the Scala hooks, which take most of a build's time.
+func dataWithJavaHooks(t *testing.T) string {
+	t.Helper()
+	data := clitest.Data(t)
+	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches", "core")))
+	anchors := filepath.Join(data, "anchors")
+	for name, text := range clitest.Contents(t, anchors) {
+		if strings.Contains(text, ".scala\n") {
+			require.NoError(t, os.Remove(filepath.Join(anchors, name)))
+		}
+	}
+	return data
+}

@@ -1,0 +1,81 @@
+package cli_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/test/framework/clitest"
+)
+
+func TestOutputWriteError(t *testing.T) {
+	for _, format := range []string{"table", "json"} {
+		t.Run(format, func(t *testing.T) {
+			var stderr strings.Builder
+			code := cli.Run(t.Context(), clitest.Env(clitest.FullDisk{}, &stderr), []string{"versions", "-o", format})
+			assert.Equal(t, exit.Failed, code)
+			assert.Contains(t, stderr.String(), "no space left on device")
+		})
+	}
+}
+
+func TestEmptyValuesAreUsageErrors(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // a command that wrongly accepts the value must not start working
+
+	flagTypes := map[string]bool{}
+	for _, cmd := range withDescendants(cli.Commands(&cli.Env{})) {
+		path := strings.Fields(cmd.CommandPath())[1:]
+		requireRejected := func(culprit string, args ...string) {
+			args = slices.Concat(path, args)
+			result := clitest.RunContext(ctx, args...)
+			require.Equal(t, exit.Usage, result.Code, "%q: %s", args, result.Stderr)
+			require.Contains(t, result.Stderr, culprit+" is empty", "%q", args)
+		}
+		for _, blank := range []string{"", " \t"} {
+			requireRejected("argument 1", blank)
+			requireRejected("argument 2", "x", "--", blank)
+			checkFlag := func(flag *pflag.Flag) {
+				flagTypes[flag.Value.Type()] = true
+				name := "--" + flag.Name
+				requireRejected(name, name+"="+blank)
+				if flag.NoOptDefVal != "" {
+					return // it does not consume the next argument
+				}
+				requireRejected(name, name, blank, name, "x")
+				if flag.Shorthand != "" {
+					requireRejected(name, "-"+flag.Shorthand, blank)
+				}
+				if strings.HasSuffix(flag.Value.Type(), "Slice") {
+					requireRejected(name+` "x,"`, name, "x,")
+				}
+			}
+			cmd.LocalFlags().VisitAll(checkFlag)
+			cmd.InheritedFlags().VisitAll(checkFlag)
+		}
+	}
+	for _, flagType := range []string{"string", "stringArray", "stringSlice", "func", "bool"} {
+		require.Contains(t, flagTypes, flagType)
+	}
+}
+
+func withDescendants(cmd *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{cmd}
+	for _, child := range cmd.Commands() {
+		all = append(all, withDescendants(child)...)
+	}
+	return all
+}
+
+func TestEmptyWordIsCompleted(t *testing.T) {
+	require.Contains(t, clitest.MustRun(t, cobra.ShellCompRequestCmd, ""), "promote")
+}

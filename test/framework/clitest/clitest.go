@@ -1,0 +1,87 @@
+// Package clitest runs observer-patch for the tests of its commands: in the test's process, as a subprocess, and from
+// testscripts. It also makes the directories that the commands read. Its functions fail the test on error.
+package clitest
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/exit"
+)
+
+const (
+	program = "observer-patch"
+	version = "test"
+)
+
+// Result is what a command returned and printed.
+type Result struct {
+	// Code is one of the codes of package exit.
+	Code   int
+	Stdout string
+	Stderr string
+}
+
+// Output returns both streams, standard output first.
+func (r Result) Output() string { return r.Stdout + r.Stderr }
+
+// Env returns the environment of a command that has the embedded data and prints to the given streams.
+func Env(stdout, stderr io.Writer) *cli.Env {
+	return &cli.Env{Out: stdout, Err: stderr, Data: observerpatch.Data(), Version: version}
+}
+
+// Run runs a command in the test's process.
+func Run(t testing.TB, args ...string) Result {
+	return RunContext(t.Context(), args...)
+}
+
+// RunContext is like [Run]. The end of ctx interrupts the command.
+func RunContext(ctx context.Context, args ...string) Result {
+	var stdout, stderr strings.Builder
+	code := cli.Run(ctx, Env(&stdout, &stderr), args)
+	return Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
+}
+
+// MustRun is like [Run], but requires exit code 0. It returns the standard output.
+func MustRun(t testing.TB, args ...string) string {
+	t.Helper()
+	result := Run(t, args...)
+	require.Equal(t, exit.Done, result.Code, "%v: %s", args, result.Stderr)
+	return result.Stdout
+}
+
+// Command returns observer-patch as a subprocess that has not been started. The package's TestMain must call [Main].
+func Command(t testing.TB, args ...string) *exec.Cmd {
+	t.Helper()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	cmd := exec.CommandContext(t.Context(), self, args...)
+	cmd.Args[0] = program // Main chooses the program by this name
+	return cmd
+}
+
+// RunProcess runs [Command] to its end. It is for commands that change their process, for example its user.
+func RunProcess(t testing.TB, args ...string) Result {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	cmd := Command(t, args...)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	err := cmd.Run()
+	require.NotNil(t, cmd.ProcessState, "%v did not start: %v", args, err)
+	return Result{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
+}
+
+// FullDisk is a stream on which every write fails with ENOSPC.
+type FullDisk struct{}
+
+func (FullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }

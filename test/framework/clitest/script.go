@@ -1,0 +1,64 @@
+package clitest
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"os/exec"
+	"strconv"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"observer-patch/internal/cli"
+)
+
+// Programs are main functions by the name under which a script or a test starts them.
+type Programs map[string]func()
+
+// ScriptCommands are the commands that a package adds to its testscripts, by name.
+type ScriptCommands map[string]func(ts *testscript.TestScript, negated bool, args []string)
+
+// Main is the TestMain of a package that calls [Scripts], [Command] or [RunProcess]. It puts the test binary on PATH
+// as observer-patch, and under the name of each of more, which may be nil.
+func Main(m *testing.M, more Programs) {
+	programs := Programs{
+		program: func() { os.Exit(cli.Main(cli.Run, version)) },
+	}
+	maps.Copy(programs, more)
+	testscript.Main(m, programs)
+}
+
+// Scripts runs the testscripts in testdata/script, in parallel. Besides more, which may be nil, they have the command
+//
+//	code N PROGRAM [ARG]...
+//
+// which is like exec, but requires the exit code N.
+func Scripts(t *testing.T, more ScriptCommands) {
+	commands := ScriptCommands{"code": requireExitCode}
+	maps.Copy(commands, more)
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata/script",
+		RequireExplicitExec: true,
+		Cmds:                commands,
+	})
+}
+
+func requireExitCode(ts *testscript.TestScript, negated bool, args []string) {
+	if negated || len(args) < 2 {
+		ts.Fatalf("usage: code N PROGRAM [ARG]...")
+	}
+	want, err := strconv.Atoi(args[0])
+	ts.Check(err)
+
+	got := 0
+	err = ts.Exec(args[1], args[2:]...)
+	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
+		got = exited.ExitCode()
+	} else {
+		ts.Check(err)
+	}
+	if got != want {
+		ts.Fatalf("exit code %d, expected %d\n%s", got, want, ts.ReadFile("stderr"))
+	}
+}
