@@ -114,12 +114,12 @@ groups:
       # A single controller is not meant to be fault-tolerant.
       - alert: KafkaQuorumAtRisk
         expr: |
-          min by (cluster) (observer_patch_quorum_zone_tolerance) == 0
+          min by (cluster) (observer_patch_quorum_rack_tolerance) == 0
           and on (cluster) observer_patch_quorum_voters{state="online"} > 1
         for: 15m
         labels: {severity: warning, source: watch}
         annotations:
-          summary: One zone outage can break the controller quorum
+          summary: One rack outage can break the controller quorum
           description: "Observers could not be promoted after that outage."
           runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaquorumatrisk
 

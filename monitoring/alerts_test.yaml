@@ -246,9 +246,9 @@ tests:
         values: 1x40
       - series: observer_patch_quorum_voters{cluster="b", state="offline"}
         values: 0x40
-      - series: observer_patch_quorum_zone_tolerance{cluster="a"}
+      - series: observer_patch_quorum_rack_tolerance{cluster="a"}
         values: 0x40
-      - series: observer_patch_quorum_zone_tolerance{cluster="b"}
+      - series: observer_patch_quorum_rack_tolerance{cluster="b"}
         values: 0x40
     promql_expr_test:
       - expr: *firing

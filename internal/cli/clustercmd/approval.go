@@ -13,7 +13,7 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -34,8 +34,8 @@ const dryRunNotice = "dry run: nothing was changed"
 // replica, and asks before it endangers an offline one. It returns the losses that the operator accepts. The command
 // must stop unless proceed is set.
 func (a *approval) approve(
-	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p plan.Plan,
-) (accepted []plan.Loss, proceed bool, err error) {
+	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p safety.Plan,
+) (accepted []safety.Loss, proceed bool, err error) {
 	return a.approveWith(ctx, env, s, p, safeguard{})
 }
 
@@ -43,35 +43,35 @@ func (a *approval) approve(
 type safeguard struct {
 	// question, if set, is asked even if the plan has no losses.
 	question string
-	// fate says what export does with the records. Without export, such a plan is refused.
-	fate   string
-	export func(context.Context, []plan.Loss) error
+	// exportNotice says what export does with the records. Without export, such a plan is refused.
+	exportNotice string
+	export       func(context.Context, []safety.Loss) error
 }
 
 // approveWith is like approve, but accepts the loss of readable records once they are exported.
 func (a *approval) approveWith(
-	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p plan.Plan, guard safeguard,
-) (accepted []plan.Loss, proceed bool, err error) {
-	losses := plan.Losses(s, p)
-	var exportable, refused []plan.Loss
+	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p safety.Plan, guard safeguard,
+) (accepted []safety.Loss, proceed bool, err error) {
+	losses := safety.Losses(s, p)
+	var exportable, refused []safety.Loss
 	var records int64
 	for _, l := range losses {
 		if l.Exportable() && guard.export != nil {
 			exportable = append(exportable, l)
 			records = records + l.Until - l.From
-		} else if l.Evidence != plan.Offline {
+		} else if l.Reason != safety.Offline {
 			refused = append(refused, l)
 		}
 	}
-	if err := plan.Refuse(refused); err != nil {
+	if err := safety.Refuse(refused); err != nil {
 		fmt.Fprintln(env.Out, "refused: this plan was not applied")
 		return nil, false, err
 	}
-	for _, sentence := range plan.Describe(losses) {
+	for _, sentence := range safety.Describe(losses) {
 		fmt.Fprintln(env.Out, sentence)
 	}
 	if len(exportable) > 0 {
-		fmt.Fprintf(env.Out, "Up to %s of live replicas will be %s.\n", textutil.Count(records, "record"), guard.fate)
+		fmt.Fprintf(env.Out, "Up to %s of live replicas will be %s.\n", textutil.Count(records, "record"), guard.exportNotice)
 	}
 	if a.dryRun {
 		fmt.Fprintln(env.Out, dryRunNotice)

@@ -14,7 +14,7 @@ import (
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -146,8 +146,8 @@ func (o *autoOptions) setPolicy(
 	if !proceed {
 		return nil, err
 	}
-	if err := plan.Apply(ctx, client, p, accepted); err != nil {
+	if err := safety.Apply(ctx, client, p, accepted); err != nil {
 		return nil, err
 	}
-	return plan.AwaitConfig(ctx, client, p.Config)
+	return safety.AwaitConfig(ctx, client, p.Config)
 }

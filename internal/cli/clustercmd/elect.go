@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/errkind"
 )
@@ -165,11 +165,11 @@ func (r *recovery) resume(ctx context.Context) (resumed bool, err error) {
 }
 
 // execute approves and applies a plan, and rolls back its lists and assignments once await returns or anything fails.
-func (r *recovery) execute(ctx context.Context, p plan.Plan, question string, await func() error) (done bool, _ error) {
+func (r *recovery) execute(ctx context.Context, p safety.Plan, question string, await func() error) (done bool, _ error) {
 	guard := safeguard{question, "exported to " + r.dir + " first", r.export}
 	if r.skipExport {
-		guard.fate = "protected only by the brokers' saved files (--skip-export)"
-		guard.export = func(context.Context, []plan.Loss) error { return nil }
+		guard.exportNotice = "protected only by the brokers' saved files (--skip-export)"
+		guard.export = func(context.Context, []safety.Loss) error { return nil }
 	}
 	accepted, proceed, err := r.approveWith(ctx, r.env, r.s, p, guard)
 	if !proceed {
@@ -182,7 +182,7 @@ func (r *recovery) execute(ctx context.Context, p plan.Plan, question string, aw
 	if err := rollback.Save(r.rollbackFile); err != nil {
 		return false, fmt.Errorf("nothing was changed: %w; name a writable directory with --export-dir", err)
 	}
-	if err = plan.Apply(ctx, r.client, p, accepted); err == nil {
+	if err = safety.Apply(ctx, r.client, p, accepted); err == nil {
 		err = await()
 	}
 	err = errors.Join(err, rollback.Finish(context.WithoutCancel(ctx), r.client, r.rollbackFile))
@@ -191,11 +191,11 @@ func (r *recovery) execute(ctx context.Context, p plan.Plan, question string, aw
 
 // export saves the endangered records. A replica that only loses its guard during an election normally keeps them, so
 // they go to a subdirectory that a replay of r.dir does not read.
-func (r *recovery) export(ctx context.Context, losses []plan.Loss) error {
+func (r *recovery) export(ctx context.Context, losses []safety.Loss) error {
 	ranges := map[string][]salvage.Range{}
 	for _, l := range losses {
 		dir := r.dir
-		if l.Effect == plan.Unguarded {
+		if l.Effect == safety.Unguarded {
 			dir = filepath.Join(dir, "precaution")
 		}
 		ranges[dir] = append(ranges[dir],

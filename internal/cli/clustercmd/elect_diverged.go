@@ -26,7 +26,7 @@ func divergedRow(d operate.DivergedReplica) table.Row {
 		if !d.Observer.Common.Known {
 			return "some records"
 		}
-		return textutil.Count(l.End.V-max(d.Observer.Common.V, l.Start.V), "record")
+		return textutil.Count(l.End.Value-max(d.Observer.Common.Value, l.Start.Value), "record")
 	}
 	return table.Row{d, d.Observer.Broker, only(d.Observer), d.Leader.Broker, only(d.Leader)}
 }
@@ -94,7 +94,7 @@ func (r *recovery) adviseOnKeepingOffsets(diverged []operate.DivergedReplica) {
 				"stop the producers first, until after the replay",
 			},
 			nextStep{"stop " + brokers, ""},
-			nextStep{r.through(observers[0]).command(commandLine("elect", "--exported", r.dir)), "elects the observers"},
+			nextStep{r.connectionVia(observers[0]).command(commandLine("elect", "--exported", r.dir)), "elects the observers"},
 			nextStep{"start " + brokers, ""},
 			replayStep(&r.connection, r.dir))
 	}

@@ -66,7 +66,7 @@ func electionRow(e operate.Election) table.Row {
 	others := []string{}
 	last := ""
 	for _, l := range e.Logs[1:] {
-		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.V))
+		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.Value))
 	}
 	if !best.LastTime.IsZero() {
 		last = best.LastTime.UTC().Format(time.DateTime)
@@ -75,7 +75,7 @@ func electionRow(e operate.Election) table.Row {
 	if e.Safe {
 		loss = "none with acks=all, unless a live replica lost its tail"
 	}
-	return table.Row{e, e.Leader, best.End.V, last, strings.Join(others, ", "), cmdutil.Join(e.Offline), loss}
+	return table.Row{e, e.Leader, best.End.Value, last, strings.Join(others, ", "), cmdutil.Join(e.Offline), loss}
 }
 
 func offlineReplicas(elections []operate.Election) []int32 {
@@ -116,12 +116,12 @@ func (r *recovery) adviseOnBlocked(blocked []operate.Election) {
 	}
 	printSteps(r.env, "Do this:",
 		nextStep{"stop " + textutil.Brokers(stop), ""},
-		nextStep{r.through(blocked[i].Logs[0].Broker).command(commandLine(words...)), "elects the best log"},
+		nextStep{r.connectionVia(blocked[i].Logs[0].Broker).command(commandLine(words...)), "elects the best log"},
 		nextStep{"start " + textutil.Brokers(stop), ""})
 }
 
-// through returns connection flags that keep working when only the given broker is left.
-func (r *recovery) through(broker int32) *connection {
+// connectionVia returns connection flags that keep working when only the given broker is left.
+func (r *recovery) connectionVia(broker int32) *connection {
 	c := r.connection
 	b := r.s.Broker(broker)
 	if len(c.settings.Bootstrap) > 0 {

@@ -62,11 +62,11 @@ func runLag(
 		delay := "?"
 		condition := string(r.Condition)
 		if r.LogEnd.Known {
-			end = fmt.Sprint(r.LogEnd.V)
+			end = fmt.Sprint(r.LogEnd.Value)
 		}
 		if r.Behind.Known {
-			behind = fmt.Sprint(r.Behind.V)
-			delay = status.FormatDelay(r.BehindMs.V)
+			behind = fmt.Sprint(r.Behind.Value)
+			delay = status.FormatDelay(r.BehindMs.Value)
 		}
 		if r.Problem != "" {
 			condition += ": " + r.Problem

@@ -16,7 +16,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -120,13 +120,13 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, planChan
 		return err
 	}
 	printChange(env, s, c)
-	p := plan.Plan{Config: c.Updates}
+	p := safety.Plan{Config: c.Updates}
 	accepted, proceed, err := o.approve(ctx, env, s, p)
 	if !proceed {
 		return err
 	}
 	start := time.Now()
-	if err := plan.Apply(ctx, client, p, accepted); err != nil {
+	if err := safety.Apply(ctx, client, p, accepted); err != nil {
 		return err
 	}
 	defer printUndo(env, o, s, c)

@@ -47,7 +47,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	f := cmd.Flags()
 	o.addFlags(f)
 	selectTopics(cmd, &o.request.Topics)
-	f.IntVar(&o.request.Count.V, "count", 0, "observers per partition (default: observer.count, or 1)")
+	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: observer.count, or 1)")
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
 	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
@@ -73,8 +73,8 @@ func selectTopics(cmd *cobra.Command, sel *operate.TopicSelection) {
 
 func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error {
 	unprotect := o.request.Count == kafka.Known(0)
-	if o.request.Count.V < 0 || unprotect && len(o.request.Topics.Named) == 0 {
-		return errkind.Invalid.Errorf("--count %d: expected 1 or more, or 0 for named topics", o.request.Count.V)
+	if o.request.Count.Value < 0 || unprotect && len(o.request.Topics.Named) == 0 {
+		return errkind.Invalid.Errorf("--count %d: expected 1 or more, or 0 for named topics", o.request.Count.Value)
 	}
 	if err := checkThrottle(o.throttle); err != nil {
 		return err

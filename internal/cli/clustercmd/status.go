@@ -22,7 +22,7 @@ type statusOptions struct {
 	connection
 	format                        cmdutil.Format
 	verbose                       bool
-	ignoreTopics, controllerZones []string
+	ignoreTopics, controllerRacks []string
 	restart                       kafka.Value[int32]
 }
 
@@ -32,9 +32,9 @@ func NewStatus(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show availability, protection, observer lag and quorum",
-		Long: `Report whether writes work, which topics observers protect, how far the observers lag, and which zone
+		Long: `Report whether writes work, which topics observers protect, how far the observers lag, and which rack
 outages the controller quorum survives; then the cause of any failure, recovery steps and operations to avoid. With
--v, also show the impact of losing each broker and zone. The command is read-only.
+-v, also show the impact of losing each broker and rack. The command is read-only.
 
 The exit code is 0 if all nodes and replicas are healthy and every partition has an observer, and 1 otherwise. Risks of
 the topology are only warnings. To leave a topic unprotected, run 'observer-patch protect TOPIC --count 0', or pass
@@ -46,7 +46,7 @@ min.insync.replicas, the quorum holds, and all other nodes have caught up.
 Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics to compare leader
 epochs. No records are transferred.`,
 		Example: `  observer-patch status --bootstrap-server kafka-1:9092
-  observer-patch status --controller-zone 101=a,102=b,103=c -o json
+  observer-patch status --controller-rack 101=a,102=b,103=c -o json
   observer-patch status --can-restart 2`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -56,17 +56,17 @@ epochs. No records are transferred.`,
 	}
 	f := cmd.Flags()
 	o.connection.addFlags(f)
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, zones and unhealthy partitions")
-	f.Int32Var(&o.restart.V, "can-restart", 0, "only check whether the broker or controller with this `ID` can restart")
-	addTopologyFlags(f, &o.ignoreTopics, &o.controllerZones)
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, racks and unhealthy partitions")
+	f.Int32Var(&o.restart.Value, "can-restart", 0, "only check whether the broker or controller with this `ID` can restart")
+	addTopologyFlags(f, &o.ignoreTopics, &o.controllerRacks)
 	o.format.AddFlag(cmd)
 	return cmd
 }
 
 // addTopologyFlags registers the flags for [status.Options].
-func addTopologyFlags(f *pflag.FlagSet, ignoreTopics, controllerZones *[]string) {
+func addTopologyFlags(f *pflag.FlagSet, ignoreTopics, controllerRacks *[]string) {
 	f.StringSliceVar(ignoreTopics, "ignore-topic", nil, "a `TOPIC` that needs no observer; repeatable")
-	f.StringSliceVar(controllerZones, "controller-zone", nil, "`ID=ZONE` of a dedicated controller; repeatable")
+	f.StringSliceVar(controllerRacks, "controller-rack", nil, "`ID=RACK` of a dedicated controller; repeatable")
 }
 
 func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
@@ -79,14 +79,14 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 	if err != nil {
 		return err
 	}
-	zones, err := parseControllerZones(s.Quorum, o.controllerZones)
+	racks, err := parseControllerRacks(s.Quorum, o.controllerRacks)
 	if err != nil {
 		return err
 	}
 	if o.restart.Known {
 		return checkRestart(env.Out, o, s)
 	}
-	r := status.NewReport(s, status.Options{IgnoreTopics: o.ignoreTopics, ControllerZones: zones})
+	r := status.NewReport(s, status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks})
 	if err := printStatus(env.Out, o, r); err != nil {
 		return err
 	}
@@ -108,26 +108,26 @@ func printStatus(w io.Writer, o *statusOptions, r *status.Report) error {
 	return WriteStatus(w, r, o.verbose)
 }
 
-// parseControllerZones parses ID=ZONE pairs. If the quorum is known, each ID must be one of its voters.
-func parseControllerZones(quorum *kafka.Quorum, pairs []string) (health.ControllerZones, error) {
-	zones := health.ControllerZones{}
+// parseControllerRacks parses ID=RACK pairs. If the quorum is known, each ID must be one of its voters.
+func parseControllerRacks(quorum *kafka.Quorum, pairs []string) (health.ControllerRacks, error) {
+	racks := health.ControllerRacks{}
 	for _, pair := range pairs {
-		digits, zone, _ := strings.Cut(pair, "=")
+		digits, rack, _ := strings.Cut(pair, "=")
 		id, err := strconv.ParseInt(digits, 10, 32)
-		if err != nil || zone == "" {
-			return nil, errkind.Invalid.Errorf("--controller-zone %q: expected ID=ZONE, such as 101=a", pair)
+		if err != nil || rack == "" {
+			return nil, errkind.Invalid.Errorf("--controller-rack %q: expected ID=RACK, such as 101=a", pair)
 		}
 		if quorum != nil && !slices.ContainsFunc(quorum.Voters, func(v kafka.Voter) bool { return v.ID == int32(id) }) {
-			return nil, errkind.Invalid.Errorf("--controller-zone %q: node %d is not a controller; those online are %s",
+			return nil, errkind.Invalid.Errorf("--controller-rack %q: node %d is not a controller; those online are %s",
 				pair, id, textutil.JoinIDs(quorum.Alive()))
 		}
-		zones[int32(id)] = zone
+		racks[int32(id)] = rack
 	}
-	return zones, nil
+	return racks, nil
 }
 
 func checkRestart(w io.Writer, o *statusOptions, s *kafka.Snapshot) error {
-	check, err := status.CanRestart(s, o.restart.V)
+	check, err := status.CanRestart(s, o.restart.Value)
 	if err != nil {
 		return err
 	}

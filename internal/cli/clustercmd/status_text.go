@@ -16,7 +16,7 @@ import (
 
 var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
 
-// WriteStatus renders the report as text. If verbose is set, it adds tables of brokers, zones and unhealthy partitions.
+// WriteStatus renders the report as text. If verbose is set, it adds tables of brokers, racks and unhealthy partitions.
 func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
@@ -66,7 +66,7 @@ func formatSettings(o status.ObserverSettings) string {
 	}
 	text := fmt.Sprintf("observers: %s   promotion: %s", list, o.Promotion)
 	if o.Count.Known {
-		text += fmt.Sprintf("   count: %d", o.Count.V)
+		text += fmt.Sprintf("   count: %d", o.Count.Value)
 	}
 	return text
 }
@@ -78,7 +78,7 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	}
 	fmt.Fprintln(w)
 	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{
-		"broker", "zone", "state", "replicas", "in sync", "leads", "if it restarts now",
+		"broker", "rack", "state", "replicas", "in sync", "leads", "if it restarts now",
 	}, func(b status.Broker) table.Row {
 		state := "running"
 		then := formatImpact(b.Stops, b.Leaderless)
@@ -92,21 +92,21 @@ func writeDetails(w io.Writer, r *status.Report) error {
 		if b.Observer {
 			state += ", observer"
 		}
-		return table.Row{b.ID, b.Zone, state, b.Replicas, b.InSync, b.Leads, then}
+		return table.Row{b.ID, b.Rack, state, b.Replicas, b.InSync, b.Leads, then}
 	}); err != nil {
 		return err
 	}
-	if len(r.Zones) > 0 {
+	if len(r.Racks) > 0 {
 		fmt.Fprintln(w)
-		if err := cmdutil.PrintRows(w, "table", r.Zones, table.Row{"zone", "brokers", "if it is lost"},
-			func(z status.ZoneImpact) table.Row {
+		if err := cmdutil.PrintRows(w, "table", r.Racks, table.Row{"rack", "brokers", "if it is lost"},
+			func(z status.RackImpact) table.Row {
 				text := formatImpact(z.Stops, z.Leaderless)
-				if z.LosesQuorum.V {
+				if z.LosesQuorum.Value {
 					text += "; the controller quorum is lost"
 				} else if !z.LosesQuorum.Known {
 					text += ", if the quorum survives (unknown)"
 				}
-				return table.Row{z.Zone, cmdutil.Join(z.Brokers), text}
+				return table.Row{z.Rack, cmdutil.Join(z.Brokers), text}
 			}); err != nil {
 			return err
 		}

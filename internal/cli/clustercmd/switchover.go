@@ -29,11 +29,11 @@ func NewSwitchover(env *cmdutil.Env) *cobra.Command {
 	var o switchoverOptions
 	cmd := &cobra.Command{
 		Use:   "switchover --to RACK (--all | TOPIC...)",
-		Short: "Move leadership to the other site without data loss",
-		Long: `Make the replicas in the given racks the in-sync replicas, and all others observers. The site first joins the
-ISRs, so every election is clean, and producers only retry. The same command with the other site switches back.
+		Short: "Move leadership to other racks without data loss",
+		Long: `Make the replicas in the given racks the in-sync replicas, and all others observers. They first join the
+ISRs, so every election is clean, and producers only retry. The same command with the other racks switches back.
 
-Every partition needs min.insync.replicas replicas on the site, all of them caught up. If controllers are
+Every partition needs min.insync.replicas replicas in these racks, all of them caught up. If controllers are
 offline, the quorum must survive one more failure. A second run finishes an interrupted switchover.
 
 --all also changes the cluster default, which new topics follow. Named topics require KRaft.
@@ -46,14 +46,14 @@ Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch
 	o.connection.addFlags(cmd.Flags())
 	o.approval.addFlags(cmd.Flags())
 	selectTopics(cmd, &o.topics)
-	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the target site")
+	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the brokers that take over")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
 	return cmd
 }
 
 func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) error {
 	if len(o.racks) == 0 {
-		return errkind.Invalid.Errorf("which site? Name its racks with --to; 'observer-patch status -v' lists them")
+		return errkind.Invalid.Errorf("which racks? Name them with --to; 'observer-patch status -v' lists them")
 	}
 	start := time.Now()
 	client, s, err := o.connectToChange(ctx, env)
@@ -65,13 +65,13 @@ func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) 
 	if err != nil {
 		return err
 	}
-	site := textutil.JoinAnd(o.racks)
+	target := textutil.JoinAnd(o.racks)
 	printEdits(env, s, sw.Change)
 	fmt.Fprintf(env.Out, "leadership moves on %d of %s; all their replicas in %s are caught up\n",
-		sw.Moving, textutil.Count(sw.Partitions, "partition"), site)
+		sw.Moving, textutil.Count(sw.Partitions, "partition"), target)
 	if !sw.SiteHasQuorum {
 		fmt.Fprintf(env.Out, "The quorum does not move, and is not known to survive in %s alone. "+
-			"Check that before you shut down the other site.\n", site)
+			"Check that before you shut down the other racks.\n", target)
 	}
 	accepted, proceed, err := o.approve(ctx, env, s, sw.Promote)
 	if !proceed {
@@ -86,10 +86,10 @@ func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) 
 		err = fmt.Errorf("timed out waiting for ISR changes after %s", o.timeout)
 	}
 	if err != nil {
-		return resumable(err, "Both sites may be in the ISRs; run the same command again to finish the switchover")
+		return resumable(err, "Both the old and the new racks may be in the ISRs; run the same command again to finish the switchover")
 	}
 	fmt.Fprintf(env.Out, "%s led from %s after %.1f s\n",
-		textutil.Count(sw.Partitions, "partition"), site, time.Since(start).Seconds())
+		textutil.Count(sw.Partitions, "partition"), target, time.Since(start).Seconds())
 	if len(sw.From) > 0 {
 		fmt.Fprintf(env.Out, "undo: %s\n", o.commandTo(sw.From))
 	}

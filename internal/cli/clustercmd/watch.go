@@ -22,7 +22,7 @@ type watchOptions struct {
 	watch.Options
 	promote, dryRun            bool
 	listen, stateDir, auditLog string
-	controllerZones            []string
+	controllerRacks            []string
 }
 
 // NewWatch returns the watch command.
@@ -51,7 +51,7 @@ Requires the ACLs of 'observer-patch status' and, for --promote, ALTER_CONFIGS o
 	f.DurationVar(&o.Interval, "interval", 5*time.Second, "pause between scans")
 	f.DurationVar(&o.Timeout, "timeout", 30*time.Second, "how long a scan or an action may take")
 	f.BoolVar(&o.PartitionMetrics, "partition-metrics", false, "also export series for each partition")
-	addTopologyFlags(f, &o.Status.IgnoreTopics, &o.controllerZones)
+	addTopologyFlags(f, &o.Status.IgnoreTopics, &o.controllerRacks)
 	f.BoolVar(&o.promote, "promote", false, "promote and demote observers; requires --state-dir")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote would do")
 	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time between two actions on the same broker")
@@ -85,7 +85,7 @@ func (o *watchOptions) openJournal() (*watch.Journal, error) {
 }
 
 func runWatch(ctx context.Context, env *cmdutil.Env, o *watchOptions) (err error) {
-	if o.Status.ControllerZones, err = parseControllerZones(nil, o.controllerZones); err != nil {
+	if o.Status.ControllerRacks, err = parseControllerRacks(nil, o.controllerRacks); err != nil {
 		return err
 	}
 	connect, err := o.connector(env)

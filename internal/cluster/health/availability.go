@@ -117,7 +117,7 @@ func Established(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32)
 
 // roleUnknown reports whether the broker's role in the topic depends on a rack that is unknown.
 func roleUnknown(s *kafka.Snapshot, t *kafka.Topic, b int32) bool {
-	return !s.Listed(t.Name, b) && s.Observers.Of(t.Name).List.V.MayContain(s.Broker(b))
+	return !s.Listed(t.Name, b) && s.Observers.Of(t.Name).List.Value.MayContain(s.Broker(b))
 }
 
 // promoteBelow returns the ISR size below which observers join once the given brokers are promoted; see
@@ -181,9 +181,9 @@ func StateNow(t *kafka.Topic, p *kafka.Partition) State {
 // MinISR returns the effective min.insync.replicas. From Kafka 3.7 on, the replication factor caps it.
 func MinISR(t *kafka.Topic, p *kafka.Partition) int {
 	if t.StrictMinISR {
-		return max(1, int(t.MinISR.V))
+		return max(1, int(t.MinISR.Value))
 	}
-	return max(1, min(int(t.MinISR.V), len(p.Replicas)))
+	return max(1, min(int(t.MinISR.Value), len(p.Replicas)))
 }
 
 // Impact counts the partitions whose state an event changes.

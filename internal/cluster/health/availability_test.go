@@ -15,7 +15,7 @@ import (
 	"observer-patch/test/framework/kafkatest"
 )
 
-const zones = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
+const racks = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 
 func TestStateAfter(t *testing.T) {
 	lost := func(b ...int32) health.Event { return health.Event{Lost: b} }
@@ -27,28 +27,28 @@ func TestStateAfter(t *testing.T) {
 		event              health.Event
 		want               health.State
 	}{
-		"one zone of three":                  {zones, "isr=1,2,3", lost(1), health.Writable},
-		"the observer's zone":                {zones, "isr=1,2,3", lost(4), health.Writable},
-		"two zones of three":                 {zones, "isr=1,2,3", lost(1, 2), health.BelowMinISR},
-		"two zones with automatic promotion": {zones + "auto-promotion", "isr=1,2,3", lost(1, 2), health.Writable},
+		"one rack of three":                  {racks, "isr=1,2,3", lost(1), health.Writable},
+		"the observer's rack":                {racks, "isr=1,2,3", lost(4), health.Writable},
+		"two racks of three":                 {racks, "isr=1,2,3", lost(1, 2), health.BelowMinISR},
+		"two racks with automatic promotion": {racks + "auto-promotion", "isr=1,2,3", lost(1, 2), health.Writable},
 		"under-replicated": {
-			zones + "config topic.orders.promotion=under-replicated", "isr=1,2,3", lost(1, 2), health.Writable,
+			racks + "config topic.orders.promotion=under-replicated", "isr=1,2,3", lost(1, 2), health.Writable,
 		},
 		"the topic opts out": {
-			zones + "auto-promotion\nconfig topic.orders.promotion=none", "isr=1,2,3", lost(1, 2), health.BelowMinISR,
+			racks + "auto-promotion\nconfig topic.orders.promotion=none", "isr=1,2,3", lost(1, 2), health.BelowMinISR,
 		},
 		"too few full replicas": {twoDead + "config racks=b,c", "replicas=1,2,3 isr=1", started(2), health.Writable},
 		"an unknown rack may be listed": {
 			"broker 1 a\nbroker 2 ? dead\nconfig racks=d", "isr=1", started(2), health.BelowMinISR,
 		},
-		"all in-sync zones": {
-			zones + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), health.Leaderless,
+		"all in-sync racks": {
+			racks + "auto-promotion", "isr=1,2,3", lost(1, 2, 3), health.Leaderless,
 		},
 		"an observer that has stopped replicating": {
-			zones + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), health.BelowMinISR,
+			racks + "auto-promotion", "isr=1,2,3 ends=3:5,4:9 diverged=4:3", lost(1, 2), health.BelowMinISR,
 		},
-		"a lagging observer":     {zones + "auto-promotion", "isr=1,2,3 ends=1:9,4:8", lost(1, 2), health.BelowMinISR},
-		"an unread observer":     {zones + "auto-promotion", "isr=1,2,3 ends=1:9", lost(1, 2), health.BelowMinISR},
+		"a lagging observer":     {racks + "auto-promotion", "isr=1,2,3 ends=1:9,4:8", lost(1, 2), health.BelowMinISR},
+		"an unread observer":     {racks + "auto-promotion", "isr=1,2,3 ends=1:9", lost(1, 2), health.BelowMinISR},
 		"a failed log directory": {twoDead, "isr=1 offline=4", promoted(4), health.BelowMinISR},
 		"a lagging observer catches up": {
 			twoDead, "isr=1 ends=1:9,4:8", health.Event{Promoted: []int32{4}, CatchUp: true}, health.Writable,
@@ -57,10 +57,10 @@ func TestStateAfter(t *testing.T) {
 			twoDead, "isr=1 ends=1:9,4:8 stalled=4", health.Event{Promoted: []int32{4}, CatchUp: true}, health.BelowMinISR,
 		},
 		"no promotion without a quorum": {
-			zones + "auto-promotion\ncontrollers 1 2 3", "isr=1,2,3", lost(2, 3), health.BelowMinISR,
+			racks + "auto-promotion\ncontrollers 1 2 3", "isr=1,2,3", lost(2, 3), health.BelowMinISR,
 		},
-		"no election without a quorum":               {zones + "controllers 1", "isr=1,2,3", lost(1), health.Leaderless},
-		"Kafka 3.6 does not cap min.insync.replicas": {zones, "min=9 strict=true", lost(), health.BelowMinISR},
+		"no election without a quorum":               {racks + "controllers 1", "isr=1,2,3", lost(1), health.Leaderless},
+		"Kafka 3.6 does not cap min.insync.replicas": {racks, "min=9 strict=true", lost(), health.BelowMinISR},
 		"the last leader":                            {twoDead, "isr=1", lost(1), health.Leaderless},
 		"one that was in sync comes back":            {twoDead, "isr=1", started(2), health.Writable},
 		"min.insync.replicas 3 needs both":           {twoDead, "min=3 isr=1", started(2), health.BelowMinISR},
@@ -74,8 +74,8 @@ func TestStateAfter(t *testing.T) {
 		"without the last leader": {
 			twoDead, "isr= elr=2 last=3 leader=none", started(2), health.Leaderless,
 		},
-		"min.insync.replicas above the replication": {zones, "min=9 isr=1,2,3,4", lost(), health.Writable},
-		"a broker without a replica":                {zones, "isr=1,2,3", lost(9), health.Writable},
+		"min.insync.replicas above the replication": {racks, "min=9 isr=1,2,3,4", lost(), health.Writable},
+		"a broker without a replica":                {racks, "isr=1,2,3", lost(9), health.Writable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, c.cluster+"\norders-0 replicas=1,2,3,4 ends=1:9,4:9 "+c.partition)
@@ -183,7 +183,7 @@ func TestRulesOnRandomClusters(t *testing.T) {
 			first := slices.IndexFunc(e.Replicas, func(b int32) bool { return s.Broker(b).Alive })
 			require.Equal(t, e.Leader, e.Replicas[first], "seed %d: the controller takes the first live replica", seed)
 			for _, l := range p.Logs {
-				require.False(t, l.LastEpoch.V > best.LastEpoch.V || l.LastEpoch.V == best.LastEpoch.V && l.End.V > best.End.V,
+				require.False(t, l.LastEpoch.Value > best.LastEpoch.Value || l.LastEpoch.Value == best.LastEpoch.Value && l.End.Value > best.End.Value,
 					"seed %d: %d has a better log", seed, l.Broker)
 			}
 		}

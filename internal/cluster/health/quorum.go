@@ -20,36 +20,36 @@ func QuorumSurvives(s *kafka.Snapshot, lost []int32) bool {
 // SpareVoters returns how many more voters can fail.
 func SpareVoters(q *kafka.Quorum) int { return len(q.Alive()) - (len(q.Voters)/2 + 1) }
 
-// ControllerZones maps node IDs to zones. Kafka reports a rack only for controllers that are also brokers.
-type ControllerZones map[int32]string
+// ControllerRacks maps node IDs to racks. Kafka reports a rack only for controllers that are also brokers.
+type ControllerRacks map[int32]string
 
-// Of returns the zone of a controller, or "" if it is unknown.
-func (z ControllerZones) Of(s *kafka.Snapshot, id int32) string {
+// Of returns the rack of a controller, or "" if it is unknown.
+func (z ControllerRacks) Of(s *kafka.Snapshot, id int32) string {
 	return cmp.Or(z[id], s.Broker(id).Rack)
 }
 
-// In returns the voters that are known to be in the zone.
-func (z ControllerZones) In(s *kafka.Snapshot, zone string) []int32 {
+// In returns the voters that are known to be in the rack.
+func (z ControllerRacks) In(s *kafka.Snapshot, rack string) []int32 {
 	if s.Quorum == nil {
 		return nil
 	}
-	return slices.DeleteFunc(s.Quorum.Alive(), func(id int32) bool { return z.Of(s, id) != zone })
+	return slices.DeleteFunc(s.Quorum.Alive(), func(id int32) bool { return z.Of(s, id) != rack })
 }
 
-// LosesQuorum reports whether a zone outage breaks the quorum. That is unknown with ZooKeeper, and if it depends on a
-// controller whose zone is unknown.
-func (z ControllerZones) LosesQuorum(s *kafka.Snapshot, zone string) kafka.Value[bool] {
-	best := QuorumSurvives(s, z.In(s, zone))
-	worst := QuorumSurvives(s, append(z.In(s, zone), z.In(s, "")...))
+// LosesQuorum reports whether a rack outage breaks the quorum. That is unknown with ZooKeeper, and if it depends on a
+// controller whose rack is unknown.
+func (z ControllerRacks) LosesQuorum(s *kafka.Snapshot, rack string) kafka.Value[bool] {
+	best := QuorumSurvives(s, z.In(s, rack))
+	worst := QuorumSurvives(s, append(z.In(s, rack), z.In(s, "")...))
 	if s.Quorum == nil || best != worst {
 		return kafka.Value[bool]{}
 	}
 	return kafka.Known(!best)
 }
 
-// Tolerance returns how many zones, whichever they are, the quorum can lose. The bounds differ if that depends on
-// controllers whose zone is unknown. The snapshot must have a quorum.
-func (z ControllerZones) Tolerance(s *kafka.Snapshot) (least, most int) {
+// Tolerance returns how many racks, whichever they are, the quorum can lose. The bounds differ if that depends on
+// controllers whose rack is unknown. The snapshot must have a quorum.
+func (z ControllerRacks) Tolerance(s *kafka.Snapshot) (least, most int) {
 	voters := map[string]int{}
 	for _, id := range s.Quorum.Alive() {
 		voters[z.Of(s, id)]++
@@ -57,16 +57,16 @@ func (z ControllerZones) Tolerance(s *kafka.Snapshot) (least, most int) {
 	unknown := voters[""]
 	delete(voters, "")
 	sizes := slices.Sorted(maps.Values(voters))
-	tolerated := func(sizes []int, spare int) (zones int) {
+	tolerated := func(sizes []int, spare int) (racks int) {
 		for _, size := range slices.Backward(sizes) {
 			spare -= size
 			if spare >= 0 {
-				zones++
+				racks++
 			}
 		}
-		return zones
+		return racks
 	}
-	// At worst the unknown ones are all in the largest zone; at best each has its own.
+	// At worst the unknown ones are all in the largest rack; at best each has its own.
 	spare := SpareVoters(s.Quorum)
 	return tolerated(sizes, spare-unknown), tolerated(append(slices.Repeat([]int{1}, unknown), sizes...), spare)
 }

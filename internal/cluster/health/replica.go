@@ -70,19 +70,19 @@ func Of(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) Rep
 	case l.Diverged:
 		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
 	case slices.Contains(p.ISR, broker):
-		lag := kafka.Value[int64]{V: l.Trail, Known: l.End.Known && leader.End.Known}
+		lag := kafka.Value[int64]{Value: l.Trail, Known: l.End.Known && leader.End.Known}
 		return Replica{Condition: InSync, Lag: lag, Delay: l.Delay}
 	case !l.End.Known || l.Problem != "":
 		return Replica{Condition: Unknown, Cause: l.Problem}
 	case !leader.End.Known || leader.Problem != "":
 		return Replica{Condition: Unknown, Cause: "the leader's log is unknown: " + leader.Problem}
 	case l.Incomplete:
-		lag := l.Start.V - leader.Start.V + leader.End.V - l.End.V
+		lag := l.Start.Value - leader.Start.Value + leader.End.Value - l.End.Value
 		return Replica{Condition: Lagging, Lag: kafka.Known(lag), Delay: l.Delay, Cause: CauseIncomplete}
 	case l.End == leader.End && !l.Stalled:
 		return Replica{Condition: CaughtUp, Lag: kafka.Known(l.Trail), Delay: l.Delay}
 	}
-	r := Replica{Condition: Lagging, Lag: kafka.Known(max(0, leader.End.V-l.End.V)), Delay: l.Delay}
+	r := Replica{Condition: Lagging, Lag: kafka.Known(max(0, leader.End.Value-l.End.Value)), Delay: l.Delay}
 	if l.Stalled {
 		r.Condition = Stalled
 	}

@@ -23,7 +23,7 @@ func TestOf(t *testing.T) {
 		"ends=4:0":                          {Condition: health.Unknown, Cause: "the leader's log is unknown: not read"},
 		"ends=4:9 leader=none":              {Condition: health.Unknown, Cause: "no leader"},
 	} {
-		s := kafkatest.Snapshot(t, zones+"orders-0 replicas=1,4 isr=1 "+partition)
+		s := kafkatest.Snapshot(t, racks+"orders-0 replicas=1,4 isr=1 "+partition)
 		got := health.Of(s, s.Topic("orders"), s.Partition("orders", 0), 4)
 		assert.Equal(t, want, health.Replica{Condition: got.Condition, Cause: got.Cause}, partition)
 	}

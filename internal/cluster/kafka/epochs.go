@@ -23,10 +23,10 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 		leader := r.leader()
 		r.Common = r.CommonEnd(*leader.Log)
 		if r.Common.Known {
-			r.Diverged = r.Common.V < r.End.V && !r.Empty()
-			r.Stalled = r.Stalled || r.Common.V < r.End.V
+			r.Diverged = r.Common.Value < r.End.Value && !r.Empty()
+			r.Stalled = r.Stalled || r.Common.Value < r.End.Value
 		} else if r.Problem != errChanged.Error() && leader.Problem != errChanged.Error() {
-			r.Diverged = r.End.V > leader.End.V // evident even without READ
+			r.Diverged = r.End.Value > leader.End.Value // evident even without READ
 		}
 	}
 }
@@ -36,27 +36,27 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica) {
 	candidates := make(map[*Log]*EpochEnd, len(followers))
 	for _, r := range followers {
-		candidates[r.Log] = &EpochEnd{r.partition.LeaderEpoch, r.leader().End.V}
-		if r.End.V == 0 {
+		candidates[r.Log] = &EpochEnd{r.partition.LeaderEpoch, r.leader().End.Value}
+		if r.End.Value == 0 {
 			r.Common = r.End
 		}
 	}
 	epoch := func(r replica) int32 { return candidates[r.Log].Epoch }
 	settled := func(r replica) bool {
-		return r.Common.Known || r.Problem != "" || epoch(r) < 0 || candidates[r.Log].End < r.End.V
+		return r.Common.Known || r.Problem != "" || epoch(r) < 0 || candidates[r.Log].End < r.End.Value
 	}
 	for pending := slices.Clone(followers); len(pending) > 0; {
 		pending = slices.DeleteFunc(pending, settled)
 		in.probeEpochs(ctx, pending, itself, epoch, func(r replica, own Value[EpochEnd]) {
-			if own.Known && own.V.Epoch == epoch(r) && own.V.End >= r.End.V {
+			if own.Known && own.Value.Epoch == epoch(r) && own.Value.End >= r.End.Value {
 				r.Common = r.End
 			}
 			candidates[r.Log].Epoch--
 		})
 		pending = slices.DeleteFunc(pending, settled)
 		in.probeEpochs(ctx, pending, itsLeader, epoch, func(r replica, previous Value[EpochEnd]) {
-			*candidates[r.Log] = previous.V
-			if r.End.V <= previous.V.End && previous.V.End <= r.leader().Start.V { // the leader has expired all of it
+			*candidates[r.Log] = previous.Value
+			if r.End.Value <= previous.Value.End && previous.Value.End <= r.leader().Start.Value { // the leader has expired all of it
 				r.Common = r.End
 			}
 		})
@@ -82,8 +82,8 @@ func (in *inspection) readHistories(ctx context.Context, replicas []replica) {
 	// An expired log may remember only an epoch in which it led without writing. That must not outrank a longer log.
 	for _, r := range replicas {
 		for _, other := range r.partition.Logs {
-			if r.Empty() && other.LastEpoch.Known && other.End.V > r.End.V {
-				r.LastEpoch.V = min(r.LastEpoch.V, other.LastEpoch.V)
+			if r.Empty() && other.LastEpoch.Known && other.End.Value > r.End.Value {
+				r.LastEpoch.Value = min(r.LastEpoch.Value, other.LastEpoch.Value)
 			}
 		}
 	}
@@ -97,7 +97,10 @@ func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) 
 		searches[r.Log] = &bounds{0, min(r.partition.LeaderEpoch, math.MaxInt32-2) + 1}
 	}
 	middle := func(r replica) int32 { b := searches[r.Log]; return b.low + (b.high-b.low)/2 }
-	settled := func(r replica) bool { b := searches[r.Log]; return r.End.V == 0 || r.Problem != "" || b.low > b.high }
+	settled := func(r replica) bool {
+		b := searches[r.Log]
+		return r.End.Value == 0 || r.Problem != "" || b.low > b.high
+	}
 	for pending := slices.Clone(replicas); len(pending) > 0; {
 		pending = slices.DeleteFunc(pending, settled)
 		in.probeEpochs(ctx, pending, itself, middle, func(r replica, e Value[EpochEnd]) {
@@ -108,7 +111,7 @@ func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) 
 				in.fail(r, errChanged, readTopics)
 			default:
 				searches[r.Log].low = middle(r) + 1
-				r.Epochs = append(r.Epochs[:0], e.V)
+				r.Epochs = append(r.Epochs[:0], e.Value)
 			}
 		})
 	}
@@ -116,10 +119,10 @@ func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) 
 		if r.Problem != "" || len(r.Epochs) == 0 {
 			continue
 		}
-		if end := r.Epochs[0].End; end < r.End.V || end > r.End.V && r.Stalled {
+		if end := r.Epochs[0].End; end < r.End.Value || end > r.End.Value && r.Stalled {
 			in.fail(r, errChanged, readTopics)
 		}
-		r.Epochs[0].End = r.End.V
+		r.Epochs[0].End = r.End.Value
 	}
 }
 
@@ -139,15 +142,15 @@ func (in *inspection) readEarlierEpochs(ctx context.Context, replicas []replica)
 			switch {
 			case !e.Known:
 				in.fail(r, errChanged, readTopics)
-			case e.V.End <= r.Start.V:
+			case e.Value.End <= r.Start.Value:
 				*complete[r.Log] = true
-			case e.V.End >= r.End.V: // the later epoch has no records
-				r.Epochs[0].Epoch = e.V.Epoch
-			case e.V.End == r.Epochs[0].End: // both are echoes: compaction has left a gap at the start of the log
+			case e.Value.End >= r.End.Value: // the later epoch has no records
+				r.Epochs[0].Epoch = e.Value.Epoch
+			case e.Value.End == r.Epochs[0].End: // both are echoes: compaction has left a gap at the start of the log
 				r.Epochs = r.Epochs[1:]
 				*complete[r.Log] = true
 			default:
-				r.Epochs = slices.Insert(r.Epochs, 0, e.V)
+				r.Epochs = slices.Insert(r.Epochs, 0, e.Value)
 			}
 		})
 	}

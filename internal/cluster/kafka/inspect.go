@@ -171,12 +171,12 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 	for wait := firstPause; ; wait *= 2 {
 		last := time.Since(began) >= CatchUpWindow
 		in.readOffsets(ctx, pending, latestOffset, func(r replica, offset int64) {
-			target := r.leader().End.V
-			if offset != r.End.V {
-				r.End.V = min(offset, target)
+			target := r.leader().End.Value
+			if offset != r.End.Value {
+				r.End.Value = min(offset, target)
 				r.Stalled = false
 			}
-			r.Trail = max(r.Trail, target-r.End.V)
+			r.Trail = max(r.Trail, target-r.End.Value)
 			if r.Trail > 0 {
 				r.Delay = time.Since(began)
 			}
@@ -193,7 +193,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 // if the skipped records are too young for that, and the topic has no size limit.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	startsLater := s.replicas(func(r replica) bool {
-		return r.comparable() && !r.trusted && r.Start.V > r.leader().Start.V && r.topic.retentionBytes < 0
+		return r.comparable() && !r.trusted && r.Start.Value > r.leader().Start.Value && r.topic.retentionBytes < 0
 	})
 	retainedSince := func(r replica) int64 {
 		if r.topic.retentionMs < 0 {
@@ -202,7 +202,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 		return max(0, time.Now().Add(clockSkew).UnixMilli()-r.topic.retentionMs)
 	}
 	in.listOffsets(ctx, startsLater, itsLeader, retainedSince, func(r replica, offset, _ int64, err error) {
-		r.Incomplete = err == nil && offset >= 0 && offset < r.Start.V
+		r.Incomplete = err == nil && offset >= 0 && offset < r.Start.Value
 		if err != nil {
 			in.fail(r, err, describeTopics)
 		}
@@ -214,7 +214,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 // only displayed, and a failure to read them is not a problem of the log.
 func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
 	behind := func(r replica) bool {
-		return r.comparable() && !r.trusted && !r.Diverged && r.End.V < r.leader().End.V
+		return r.comparable() && !r.trusted && !r.Diverged && r.End.Value < r.leader().End.Value
 	}
 	in.listOffsets(ctx, s.replicas(func(r replica) bool { return !r.Empty() && (r.LastEpoch.Known || behind(r)) }), itself,
 		func(replica) int64 { return maxTimestamp },
@@ -226,7 +226,7 @@ func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
 	in.listOffsets(ctx, s.replicas(behind), itsLeader,
 		func(r replica) int64 { return max(0, r.LastTime.UnixMilli()+1) },
 		func(r replica, offset, timestamp int64, err error) {
-			if err == nil && timestamp > 0 && offset >= r.End.V {
+			if err == nil && timestamp > 0 && offset >= r.End.Value {
 				r.Delay = max(r.Delay, time.Since(time.UnixMilli(timestamp)))
 			}
 		})

@@ -159,8 +159,8 @@ func TestDivergenceOfRandomLogs(t *testing.T) {
 			// The bounds are equal unless the logs diverge at an offset that one of them has expired.
 			check := func(common Value[int64], b *stubLog) {
 				require.True(t, common.Known, "seed %d", seed)
-				require.GreaterOrEqual(t, common.V, firstDifference(a, b, 0), "seed %d", seed)
-				require.LessOrEqual(t, common.V, firstDifference(a, b, max(a.start, b.start)), "seed %d", seed)
+				require.GreaterOrEqual(t, common.Value, firstDifference(a, b, 0), "seed %d", seed)
+				require.LessOrEqual(t, common.Value, firstDifference(a, b, max(a.start, b.start)), "seed %d", seed)
 			}
 			own := leaderless[0].Logs[id]
 			for other, b := range logs {
@@ -171,7 +171,7 @@ func TestDivergenceOfRandomLogs(t *testing.T) {
 			}
 			if l := led[0].Logs[id]; l.Broker != leader {
 				check(l.Common, logs[leader])
-				require.Equal(t, max(l.Common.V, int64(a.start)) < int64(len(a.epochs)), l.Diverged, "seed %d", seed)
+				require.Equal(t, max(l.Common.Value, int64(a.start)) < int64(len(a.epochs)), l.Diverged, "seed %d", seed)
 				if l.Diverged {
 					diverged++
 				}

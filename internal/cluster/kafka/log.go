@@ -64,7 +64,7 @@ func (p *Partition) Log(broker int32) Log {
 }
 
 // Empty reports whether the log is known to hold no records.
-func (l Log) Empty() bool { return l.End.Known && l.End.V <= l.Start.V }
+func (l Log) Empty() bool { return l.End.Known && l.End.Value <= l.Start.Value }
 
 // CommonEnd returns the offset from which two logs differ, or the end of the shorter one if it is a prefix of the other
 // (KIP-279). Offsets that one log has expired count as common, unless the remaining epochs rule that out. The result
@@ -74,7 +74,7 @@ func (l Log) CommonEnd(other Log) Value[int64] {
 		return Value[int64]{}
 	}
 	if len(l.Epochs) == 0 || len(other.Epochs) == 0 {
-		return Known(min(l.End.V, other.End.V))
+		return Known(min(l.End.Value, other.End.Value))
 	}
 	for _, e := range slices.Backward(l.Epochs) {
 		if i, shared := other.findEpoch(e.Epoch); shared {
@@ -96,5 +96,5 @@ func (l Log) endBefore(epoch int32) int64 {
 	if i, _ := l.findEpoch(epoch); i > 0 {
 		return l.Epochs[i-1].End
 	}
-	return l.Start.V
+	return l.Start.Value
 }

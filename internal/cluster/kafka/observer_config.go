@@ -126,9 +126,9 @@ func (s *ObserverSettings) set(setting Setting, value string) {
 			id, _ := strconv.ParseInt(word, 10, 32)
 			ids = append(ids, int32(id))
 		}
-		s.List = Known(NewObserverList(ids, s.List.V.Racks))
+		s.List = Known(NewObserverList(ids, s.List.Value.Racks))
 	case SettingRacks:
-		s.List = Known(NewObserverList(s.List.V.IDs, splitTrimmed(value)))
+		s.List = Known(NewObserverList(s.List.Value.IDs, splitTrimmed(value)))
 	case SettingCount:
 		n, _ := strconv.Atoi(value)
 		s.Count = Known(n)
@@ -220,8 +220,8 @@ func (o *Observers) Overrides() []string {
 func (o *Observers) Union() ObserverList {
 	var all ObserverList
 	for _, s := range o.settings {
-		all.IDs = append(all.IDs, s.List.V.IDs...)
-		all.Racks = append(all.Racks, s.List.V.Racks...)
+		all.IDs = append(all.IDs, s.List.Value.IDs...)
+		all.Racks = append(all.Racks, s.List.Value.Racks...)
 	}
 	return NewObserverList(all.IDs, all.Racks)
 }
@@ -235,10 +235,10 @@ func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
 	own := o.Own(topic).List
 	ids := list.joinIDs(",")
 	racks := strings.Join(list.Racks, ",")
-	if !slices.Equal(own.V.IDs, list.IDs) || !own.Known && racks == "" {
+	if !slices.Equal(own.Value.IDs, list.IDs) || !own.Known && racks == "" {
 		updates[SettingIDs.Key(topic)] = &ids
 	}
-	if !slices.Equal(own.V.Racks, list.Racks) {
+	if !slices.Equal(own.Value.Racks, list.Racks) {
 		updates[SettingRacks.Key(topic)] = &racks
 	}
 	return updates

@@ -32,7 +32,7 @@ func TestObserverResolution(t *testing.T) {
 			o := ParseObservers(c.Configs, c.ZooKeeper)
 			settings := o.Of(c.Topic)
 			for id, rack := range c.Racks {
-				assert.Equal(t, slices.Contains(c.Observers, id), settings.List.V.Contains(Broker{ID: id, Rack: rack}), id)
+				assert.Equal(t, slices.Contains(c.Observers, id), settings.List.Value.Contains(Broker{ID: id, Rack: rack}), id)
 			}
 			assert.Equal(t, c.Promotion, settings.Promotion)
 			assert.Equal(t, Value[int]{max(c.Count, 0), c.Count >= 0}, settings.Count)

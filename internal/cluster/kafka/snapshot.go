@@ -11,19 +11,25 @@ import (
 
 // Value is an optional value. The zero Value is unknown, and encodes as JSON null.
 type Value[T any] struct {
-	V     T
+	Value T
 	Known bool
 }
 
 // Known returns a known value.
-func Known[T any](v T) Value[T] { return Value[T]{V: v, Known: true} }
+func Known[T any](v T) Value[T] { return Value[T]{Value: v, Known: true} }
 
 // MarshalJSON encodes the value, or null.
 func (v Value[T]) MarshalJSON() ([]byte, error) {
 	if !v.Known {
 		return []byte("null"), nil
 	}
-	return json.Marshal(v.V)
+	return json.Marshal(v.Value)
+}
+
+// UnmarshalJSON is the inverse of [Value.MarshalJSON].
+func (v *Value[T]) UnmarshalJSON(text []byte) error {
+	*v = Value[T]{Known: string(text) != "null"}
+	return json.Unmarshal(text, &v.Value)
 }
 
 // None is the leader ID of a leaderless partition.
@@ -88,13 +94,13 @@ const voterTimeout = 5 * time.Second
 func (q *Quorum) Alive() []int32 {
 	var newest time.Time
 	for _, v := range q.Voters {
-		if v.Fetched.Known && v.Fetched.V.After(newest) {
-			newest = v.Fetched.V
+		if v.Fetched.Known && v.Fetched.Value.After(newest) {
+			newest = v.Fetched.Value
 		}
 	}
 	var out []int32
 	for _, v := range q.Voters {
-		if v.ID == q.Leader || v.Fetched.Known && newest.Sub(v.Fetched.V) <= voterTimeout {
+		if v.ID == q.Leader || v.Fetched.Known && newest.Sub(v.Fetched.Value) <= voterTimeout {
 			out = append(out, v.ID)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -64,8 +64,8 @@ func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
 	for _, t := range s.Topics {
-		before := s.Observers.Of(t.Name).List.V
-		after := c.After.Of(t.Name).List.V
+		before := s.Observers.Of(t.Name).List.Value
+		after := c.After.Of(t.Name).List.Value
 		requested := slices.ContainsFunc(scopes, func(scope string) bool { return governs(s, scope, t.Name) })
 		for _, b := range s.Brokers {
 			switch {
@@ -225,10 +225,10 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 }
 
 // PlanPolicy plans to set the promotion policy of the topics, or the cluster default.
-func PlanPolicy(topics []string, policy kafka.Policy) plan.Plan {
+func PlanPolicy(topics []string, policy kafka.Policy) safety.Plan {
 	updates := kafka.ConfigUpdates{}
 	for _, topic := range scopes(topics) {
 		updates[kafka.SettingPromotion.Key(topic)] = new(string(policy))
 	}
-	return plan.Plan{Config: updates}
+	return safety.Plan{Config: updates}
 }

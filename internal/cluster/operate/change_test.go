@@ -8,15 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/kafkatest"
 )
 
 func TestPlanPromotionRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ cluster, refusal string }{
-		"writes fail":  {zones + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5", ""},
-		"it is behind": {zones + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10", ""},
+		"writes fail":  {racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5", ""},
+		"it is behind": {racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10", ""},
 		"it is dead": {
 			"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1", "broker 4 is not running",
 		},
@@ -24,20 +24,20 @@ func TestPlanPromotionRefusals(t *testing.T) {
 		"it is not registered":    {"broker 1 a\nlisted 4\norders-0 replicas=1", ""},
 		"there is no such broker": {"broker 1 a\nbroker 2 b", "there is no broker 4; the cluster has 1 and 2"},
 		"nobody tells the list": {
-			zones + "missing observers: REQUEST_TIMED_OUT",
+			racks + "missing observers: REQUEST_TIMED_OUT",
 			"the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT",
 		},
 		"a leader has lost records": {
-			zones + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
+			racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
 			"has records of orders-0 that the leader lacks",
 		},
-		"nobody leads one partition": {zones + "orders-1 replicas=1,2,3,4 isr=2 leader=none ends=4:5",
+		"nobody leads one partition": {racks + "orders-1 replicas=1,2,3,4 isr=2 leader=none ends=4:5",
 			"has records of orders-1 that no remaining leader is known to have"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, c.cluster)
 			change, err := operate.PlanPromotion(s, operate.Request{Brokers: []int32{4}})
-			err = cmp.Or(err, plan.Refuse(plan.Losses(s, plan.Plan{Config: change.Updates})))
+			err = cmp.Or(err, safety.Refuse(safety.Losses(s, safety.Plan{Config: change.Updates})))
 			if c.refusal != "" {
 				require.Equal(t, errkind.Refused, errkind.Of(err))
 				assert.Contains(t, err.Error(), c.refusal)
@@ -88,7 +88,7 @@ func TestDemotionCost(t *testing.T) {
 }
 
 func TestPendingOfflineBroker(t *testing.T) {
-	change, err := operate.PlanPromotion(kafkatest.Snapshot(t, zones+"orders-0 replicas=1,2,3,4 isr=1"),
+	change, err := operate.PlanPromotion(kafkatest.Snapshot(t, racks+"orders-0 replicas=1,2,3,4 isr=1"),
 		operate.Request{Brokers: []int32{4}})
 	require.NoError(t, err)
 	left, _ := operate.Pending(kafkatest.Snapshot(t, "broker 1 a\nbroker 4 d dead\norders-0 replicas=1,4 isr=1"), change)
@@ -101,24 +101,24 @@ func TestUncovered(t *testing.T) {
 		cluster string
 		want    []string
 	}{
-		"none": {zones + fine, nil},
+		"none": {racks + fine, nil},
 		"nobody observes": {
 			"broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2", []string{
 				"It does not help topics that have partitions without an observer: orders",
 			},
 		},
 		"no observer": {
-			zones + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3", []string{
+			racks + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3", []string{
 				"It does not help topics that have partitions without an observer: __consumer_offsets",
 			},
 		},
 		"one is enough": {
-			zones + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{
+			racks + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{
 				"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs",
 			},
 		},
-		"under-replicated": {zones + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1", nil},
-		"nobody knows":     {zones + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
+		"under-replicated": {racks + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1", nil},
+		"nobody knows":     {racks + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
 	} {
 		assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, "auto-promotion\n"+c.cluster), nil), name)
 	}

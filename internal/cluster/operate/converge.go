@@ -8,7 +8,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 )
 
 // propagationTimeout is how long SnapshotAfterChange waits for the brokers to agree.
@@ -68,7 +68,7 @@ func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Bro
 func awaitAgreement(
 	ctx context.Context, client *kafka.Client, topics []string, done func(kafka.PartitionID, *kafka.Partition) bool,
 ) error {
-	return plan.Await(ctx, func() (string, error) {
+	return safety.Await(ctx, func() (string, error) {
 		s, err := client.Snapshot(ctx, topics...)
 		if err != nil {
 			return "", err

@@ -11,7 +11,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
@@ -105,18 +105,18 @@ func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
 
 // PlanDiscard plans to delete diverged replicas by removing them from the assignments. A [Rollback] adds them again.
 // It returns an [errkind.Refused] error if Kafka would leave the removal pending.
-func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (plan.Plan, error) {
+func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, error) {
 	const meanwhile = "Meanwhile, 'observer-patch salvage export' and 'salvage replay' recover the records"
 	for _, d := range diverged {
 		if isReassigning(s.Partition(d.Topic, d.Partition)) {
-			return plan.Plan{}, refuse("%s is being reassigned; wait for that, or cancel it. %s", d, meanwhile)
+			return safety.Plan{}, refuse("%s is being reassigned; wait for that, or cancel it. %s", d, meanwhile)
 		}
 	}
 	if blocking := BlockingBrokers(s, diverged); len(blocking) > 0 {
-		return plan.Plan{}, refuse("Kafka rebuilds a replica only while the full replicas are in sync; "+
+		return safety.Plan{}, refuse("Kafka rebuilds a replica only while the full replicas are in sync; "+
 			"start or replace %s, and wait for the ISRs. %s", textutil.Brokers(blocking), meanwhile)
 	}
-	return plan.Plan{Assignments: removals(s, diverged)}, nil
+	return safety.Plan{Assignments: removals(s, diverged)}, nil
 }
 
 // PlanRebuild returns the moves with which a [Rollback] of [PlanDiscard] adds the replicas again.
@@ -134,7 +134,7 @@ func PlanRebuild(s *kafka.Snapshot, diverged []DivergedReplica) Reassignment {
 // AwaitDeleted waits until the brokers no longer host the replicas. A broker that sees a replica removed and added in
 // one metadata update would keep its log.
 func AwaitDeleted(ctx context.Context, client *kafka.Client, diverged []DivergedReplica) error {
-	return plan.Await(ctx, func() (string, error) {
+	return safety.Await(ctx, func() (string, error) {
 		for ; len(diverged) > 0; diverged = diverged[1:] {
 			d := diverged[0]
 			_, _, err := client.LogRange(ctx, d.Observer.Broker, d.PartitionID)

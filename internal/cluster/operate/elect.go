@@ -9,14 +9,14 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
 // Election is a planned unclean leader election for one partition.
 type Election struct {
 	// Leader is the live replica with the best log, or [kafka.None] with the reason in Problem.
-	plan.Election
+	safety.Election
 	Problem string
 	// Stop lists the brokers that Kafka would elect instead of the best log, whatever this tool requests.
 	Stop []int32
@@ -66,7 +66,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	online := without(p.Replicas, e.Offline)
 	ahead := online[:slices.Index(online, best)]
 	e.Stop = filter(online, func(b int32) bool {
-		favored := slices.Contains(plan.Favored(p), b) && !slices.Contains(plan.Favored(p), best)
+		favored := slices.Contains(safety.Favored(p), b) && !slices.Contains(safety.Favored(p), best)
 		return favored || isReassigning(p) && slices.Contains(ahead, b) // a new order would replace the reassignment
 	})
 	if len(e.Stop) > 0 {
@@ -76,7 +76,7 @@ func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
 	if len(ahead) > 0 {
 		e.Replicas = append([]int32{best}, without(p.Replicas, []int32{best})...)
 	}
-	wiped := count(online, func(b int32) bool { return p.Log(b).End.V == 0 && e.Logs[0].End.V > 0 })
+	wiped := count(online, func(b int32) bool { return p.Log(b).End.Value == 0 && e.Logs[0].End.Value > 0 })
 	e.Leader = best
 	e.Safe = t.MinISR.Known && len(e.Offline)+wiped < health.MinISR(t, p)
 	return e
@@ -88,7 +88,7 @@ func isReassigning(p *kafka.Partition) bool { return len(p.Adding)+len(p.Removin
 func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafka.Log) {
 	rank := func(l kafka.Log) int {
 		switch {
-		case slices.Contains(plan.Favored(p), l.Broker):
+		case slices.Contains(safety.Favored(p), l.Broker):
 			return 0
 		case s.Listed(t.Name, l.Broker):
 			return 2
@@ -96,7 +96,7 @@ func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafk
 		return 1
 	}
 	slices.SortStableFunc(logs, func(a, b kafka.Log) int {
-		return cmp.Or(cmp.Compare(b.LastEpoch.V, a.LastEpoch.V), cmp.Compare(b.End.V, a.End.V), rank(a)-rank(b))
+		return cmp.Or(cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value), cmp.Compare(b.End.Value, a.End.Value), rank(a)-rank(b))
 	})
 }
 
@@ -105,8 +105,8 @@ func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafk
 // Where no list is stored, an empty one supersedes the observer.ids file, which may name the winner.
 //
 // It unlists a winner's whole rack with wholeRack, and when an offline broker's unknown rack prevents splitting it.
-func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.Plan, error) {
-	var p plan.Plan
+func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (safety.Plan, error) {
+	var p safety.Plan
 	if err := CheckTopics(s, nil); err != nil {
 		return p, err
 	}
@@ -127,7 +127,7 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.
 		}
 		r := requests[scope]
 		r.Brokers = append(r.Brokers, e.Leader)
-		if rack := s.Broker(e.Leader).Rack; wholeRack && slices.Contains(s.Observers.Of(scope).List.V.Racks, rack) {
+		if rack := s.Broker(e.Leader).Rack; wholeRack && slices.Contains(s.Observers.Of(scope).List.Value.Racks, rack) {
 			r.Racks = append(r.Racks, rack)
 		}
 		requests[scope] = r
@@ -143,8 +143,8 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (plan.
 }
 
 // AwaitLeaders waits until the elections of p have taken effect. It fails if a planned leader did not win.
-func AwaitLeaders(ctx context.Context, client *kafka.Client, p plan.Plan) error {
-	return plan.Await(ctx, func() (string, error) {
+func AwaitLeaders(ctx context.Context, client *kafka.Client, p safety.Plan) error {
+	return safety.Await(ctx, func() (string, error) {
 		s, err := client.Snapshot(ctx)
 		if err != nil {
 			return "", err

@@ -10,7 +10,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 )
 
 // waveSize is the number of partitions that move at once. It keeps a topic's list of throttled replicas below Kafka's
@@ -37,7 +37,7 @@ type Mover struct {
 	// Rate is in bytes per second per receiving broker; 0 is unlimited.
 	Rate int64
 	// Accepted are the losses that the operator has confirmed.
-	Accepted []plan.Loss
+	Accepted []safety.Loss
 	Progress func(Progress)
 }
 
@@ -46,10 +46,10 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 	if len(updates) == 0 {
 		return nil
 	}
-	if err := plan.Apply(ctx, m.Client, plan.Plan{Config: updates}, m.Accepted); err != nil {
+	if err := safety.Apply(ctx, m.Client, safety.Plan{Config: updates}, m.Accepted); err != nil {
 		return err
 	}
-	s, err := plan.AwaitConfig(ctx, m.Client, updates)
+	s, err := safety.AwaitConfig(ctx, m.Client, updates)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error)
 	}
 	next, progress := Next(s, wave)
 	if len(next) > 0 {
-		if err := plan.Apply(ctx, m.Client, plan.Plan{Assignments: next}, m.Accepted); err != nil {
+		if err := safety.Apply(ctx, m.Client, safety.Plan{Assignments: next}, m.Accepted); err != nil {
 			return progress, err
 		}
 	}
@@ -175,7 +175,7 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 
 // Cancel carries out the result of [PlanCancel], and removes our throttle.
 func (m *Mover) Cancel(ctx context.Context, r Reassignment) error {
-	if err := plan.Apply(ctx, m.Client, r.Plan(), m.Accepted); err != nil {
+	if err := safety.Apply(ctx, m.Client, r.Plan(), m.Accepted); err != nil {
 		return err
 	}
 	return m.finish(ctx, r.Moves)

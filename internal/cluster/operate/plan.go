@@ -73,7 +73,7 @@ func inherits(s *kafka.Snapshot, topic string) bool {
 func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string {
 	return filter(s.Observers.Overrides(), func(topic string) bool {
 		own := s.Observers.Own(topic).List
-		return own.Known && f(own.V)
+		return own.Known && f(own.Value)
 	})
 }
 
@@ -120,7 +120,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
 // of its other brokers, which fails while any broker's rack is unknown.
 func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
-	before := s.Observers.Of(topic).List.V
+	before := s.Observers.Of(topic).List.Value
 	unknown := s.BrokersWhere(kafka.Broker.RackUnknown)
 	ids := slices.Clone(before.IDs)
 	racks := []string(nil)
@@ -173,7 +173,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	}
 	c.resolve(s, scopes(r.Topics), r)
 	for _, e := range c.Edits {
-		if !c.After.Of(e.Topic).List.V.Equal(e.After) {
+		if !c.After.Of(e.Topic).List.Value.Equal(e.After) {
 			return Change{}, refuse("%q cannot be stored: rack names must not have commas, brackets or outer blanks; "+
 				"name the brokers by id", e.After)
 		}
@@ -192,20 +192,20 @@ func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 				textutil.Brokers(ids))
 		}
 	}
-	newRacks := without(r.Racks, before.V.Racks)
-	ids := slices.Concat(before.V.IDs, filter(r.Brokers, func(b int32) bool { return !before.V.Contains(s.Broker(b)) }))
+	newRacks := without(r.Racks, before.Value.Racks)
+	ids := slices.Concat(before.Value.IDs, filter(r.Brokers, func(b int32) bool { return !before.Value.Contains(s.Broker(b)) }))
 	ids = slices.DeleteFunc(ids, func(b int32) bool { return slices.Contains(newRacks, s.Broker(b).Rack) })
-	after := kafka.NewObserverList(ids, slices.Concat(before.V.Racks, newRacks))
+	after := kafka.NewObserverList(ids, slices.Concat(before.Value.Racks, newRacks))
 	if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Alive && !after.Contains(b) }) {
 		return refuse("no other broker is running that is not an observer")
 	}
-	undo := Request{Brokers: without(after.IDs, before.V.IDs), Racks: newRacks}
+	undo := Request{Brokers: without(after.IDs, before.Value.IDs), Racks: newRacks}
 	undo.DefaultOnly = topic == kafka.ClusterDefault && len(overridesWhere(s, func(l kafka.ObserverList) bool {
 		return len(l.IDs)+len(l.Racks) > 0
 	})) > 0
 	c.store(s, topic, after)
 	c.addUndo(s, topic, "promote", undo)
-	c.addUndo(s, topic, "demote", Request{Brokers: filter(before.V.IDs, func(b int32) bool {
+	c.addUndo(s, topic, "demote", Request{Brokers: filter(before.Value.IDs, func(b int32) bool {
 		return !slices.Contains(after.IDs, b) || len(newRacks) > 0 && s.Broker(b).RackUnknown()
 	})})
 	return nil
@@ -214,8 +214,8 @@ func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
 // store records a new list for the topic. A topic whose effective list does not change keeps inheriting.
 func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList) {
 	before := s.Observers.Of(topic).List
-	c.Edits = append(c.Edits, Edit{topic, before.V, list})
-	if before.Known && before.V.Equal(list) {
+	c.Edits = append(c.Edits, Edit{topic, before.Value, list})
+	if before.Known && before.Value.Equal(list) {
 		return
 	}
 	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
@@ -271,7 +271,7 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 	}
 	c.resolve(s, nil, Request{})
 	for _, topic := range topics {
-		c.Edits = append(c.Edits, Edit{topic, s.Observers.Of(topic).List.V, c.After.Of(topic).List.V})
+		c.Edits = append(c.Edits, Edit{topic, s.Observers.Of(topic).List.Value, c.After.Of(topic).List.Value})
 		if s.Observers.Of(topic).List.Known && !c.After.Of(topic).List.Known {
 			c.note(fileApplies)
 		}

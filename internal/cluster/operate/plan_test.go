@@ -15,7 +15,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/kafkatest"
 )
@@ -138,7 +138,7 @@ func TestPlanRefusals(t *testing.T) {
 	} {
 		s := kafkatest.Snapshot(t, sites+"config "+c.config)
 		change, err := planCommand(t, s, c.command)
-		err = cmp.Or(err, plan.Refuse(plan.Losses(s, plan.Plan{Config: change.Updates})))
+		err = cmp.Or(err, safety.Refuse(safety.Losses(s, safety.Plan{Config: change.Updates})))
 		require.ErrorContains(t, err, c.refusal, c)
 		assert.Equal(t, errkind.Refused, errkind.Of(err), c)
 	}
@@ -179,12 +179,12 @@ func TestChangesAreExactAndReversible(t *testing.T) {
 			addressed := slices.Contains(r.Topics, topic) ||
 				len(r.Topics) == 0 && (verb == "promote" || !s.Observers.Own(topic).List.Known)
 			for _, b := range truth.Brokers {
-				want := s.Observers.Of(topic).List.V.Contains(b)
+				want := s.Observers.Of(topic).List.Value.Contains(b)
 				require.Equal(t, want, truth.Listed(topic, b.ID), "after undo, %s on %d: %s", topic, b.ID, at)
 				if addressed && (slices.Contains(r.Brokers, b.ID) || slices.Contains(r.Racks, b.Rack)) {
 					want = verb == "demote"
 				}
-				require.Equal(t, want, change.After.Of(topic).List.V.Contains(b), "%s on %d: %s", topic, b.ID, at)
+				require.Equal(t, want, change.After.Of(topic).List.Value.Contains(b), "%s on %d: %s", topic, b.ID, at)
 			}
 		}
 	}

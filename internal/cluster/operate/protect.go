@@ -73,9 +73,9 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	var fragile []string
 	for _, t := range topics {
 		pool := brokerPool(&after, t.Name, load)
-		observers := max(1, cmp.Or(r.Count, after.Observers.Of(t.Name).Count).V)
-		full := min(int(t.MinISR.V)+1, pool.FullBrokers())
-		if full <= int(t.MinISR.V) {
+		observers := max(1, cmp.Or(r.Count, after.Observers.Of(t.Name).Count).Value)
+		full := min(int(t.MinISR.Value)+1, pool.FullBrokers())
+		if full <= int(t.MinISR.Value) {
 			fragile = append(fragile, t.Name)
 		}
 		for i := range t.Partitions {

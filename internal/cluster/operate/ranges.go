@@ -23,8 +23,8 @@ func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]salvage.
 			continue
 		}
 		side := func(l kafka.Log) salvage.Range {
-			from := max(d.Observer.Common.V, l.Start.V)
-			return salvage.Range{PartitionID: d.PartitionID, Broker: l.Broker, From: from, Until: l.End.V}
+			from := max(d.Observer.Common.Value, l.Start.Value)
+			return salvage.Range{PartitionID: d.PartitionID, Broker: l.Broker, From: from, Until: l.End.Value}
 		}
 		ranges = append(ranges, side(d.Observer))
 		if bothSides {

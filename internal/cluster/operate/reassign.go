@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/placement"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -45,8 +45,8 @@ func newReassignment(s *kafka.Snapshot) Reassignment {
 }
 
 // Plan returns the end result of the reassignment, for the safety check.
-func (r *Reassignment) Plan() plan.Plan {
-	p := plan.Plan{Config: r.Config}
+func (r *Reassignment) Plan() safety.Plan {
+	p := safety.Plan{Config: r.Config}
 	for _, m := range r.Moves {
 		a := kafka.Assignment{PartitionID: m.PartitionID}
 		if !r.cancel {
@@ -265,7 +265,7 @@ func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int
 	}
 	if n := count(to, full); n < health.MinISR(t, &after) && !health.AlwaysJoin(s, t, p) {
 		return fmt.Sprintf("only %d of its replicas would not be observers, and min.insync.replicas is %d, "+
-			"so acks=all would always wait for the observers", n, t.MinISR.V)
+			"so acks=all would always wait for the observers", n, t.MinISR.Value)
 	}
 	// Kafka waits until new replicas are in sync, but not for those that the partition already has.
 	inSync := count(to, func(b int32) bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 )
 
 // Rollback reverts the observer lists and assignments that a plan changes only to elect or rebuild replicas. Kafka does
@@ -31,7 +31,7 @@ type detour[K, V any] struct {
 }
 
 // NewRollback returns the rollback of p to the state in s.
-func NewRollback(s *kafka.Snapshot, p plan.Plan, exportDir string) *Rollback {
+func NewRollback(s *kafka.Snapshot, p safety.Plan, exportDir string) *Rollback {
 	r := &Rollback{ExportDir: exportDir}
 	for key, value := range p.Config {
 		d := detour[string, *string]{Key: key, Temporary: value}
@@ -76,7 +76,7 @@ func (r *Rollback) Save(path string) error {
 // deletes the saved file. It skips values that somebody else has changed since.
 func (r *Rollback) Finish(ctx context.Context, client *kafka.Client, path string) error {
 	submitted := false
-	err := plan.Await(ctx, func() (string, error) {
+	err := safety.Await(ctx, func() (string, error) {
 		s, err := client.Snapshot(ctx)
 		if err != nil {
 			return "", err
@@ -90,7 +90,7 @@ func (r *Rollback) Finish(ctx context.Context, client *kafka.Client, path string
 		if len(p.Config)+len(p.Assignments) == 0 {
 			return "", nil
 		}
-		return "the original observer lists and assignments", plan.Apply(ctx, client, p, nil)
+		return "the original observer lists and assignments", safety.Apply(ctx, client, p, nil)
 	})
 	if err != nil {
 		return fmt.Errorf("roll back the temporary changes in %s: %w; run the same command again to finish", path, err)
@@ -98,8 +98,8 @@ func (r *Rollback) Finish(ctx context.Context, client *kafka.Client, path string
 	return os.Remove(path)
 }
 
-func (r *Rollback) remaining(s *kafka.Snapshot, includeUnchanged bool) plan.Plan {
-	p := plan.Plan{Config: kafka.ConfigUpdates{}}
+func (r *Rollback) remaining(s *kafka.Snapshot, includeUnchanged bool) safety.Plan {
+	p := safety.Plan{Config: kafka.ConfigUpdates{}}
 	for _, d := range r.Config {
 		current, stored := s.Observers.Configs[d.Key]
 		is := func(value *string) bool { return stored == (value != nil) && (!stored || current == *value) }

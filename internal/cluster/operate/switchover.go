@@ -10,16 +10,16 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
-// Switchover is a planned move of leadership to another site. The site's replicas first join the ISRs, and only then do
+// Switchover is a planned move of leadership to another site, which is a set of racks. The site's replicas first join the ISRs, and only then do
 // all others become observers, so every election is clean. Both steps follow from the site alone, which lets a repeated
 // command finish an interrupted one.
 type Switchover struct {
 	// Promote and Demote are the two steps.
-	Promote, Demote plan.Plan
+	Promote, Demote safety.Plan
 	// Change has the observer lists before the first step and after the second.
 	Change Change
 	// Partitions counts the selected partitions, and Moving those that are led from outside the site.
@@ -44,7 +44,7 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 		return Switchover{}, err
 	}
 	if unknown := s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 {
-		return Switchover{}, refuse("the site of offline %s is unknown; start it first", textutil.Brokers(unknown))
+		return Switchover{}, refuse("the rack of offline %s is unknown; start it first", textutil.Brokers(unknown))
 	}
 	sw := Switchover{site: s.BrokersWhere(Request{Racks: racks}.selects)}
 	var blocked []string
@@ -82,14 +82,14 @@ func (sw *Switchover) inSite(broker int32) bool { return slices.Contains(sw.site
 // blocker returns the reason why the partition cannot switch over, or "".
 func (sw *Switchover) blocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) string {
 	replicas := filter(p.Replicas, sw.inSite)
-	needed := max(1, int(t.MinISR.V))
+	needed := max(1, int(t.MinISR.Value))
 	switch {
 	case p.Leader == kafka.None:
 		return "it has no leader; 'observer-patch status' shows the next steps"
 	case len(p.Adding)+len(p.Removing) > 0:
 		return "it is being reassigned; wait until that is complete"
 	case len(replicas) < min(needed, len(p.Replicas)):
-		return fmt.Sprintf("the site has %s, and min.insync.replicas is %d; add more with "+
+		return fmt.Sprintf("the target racks have %s, and min.insync.replicas is %d; add more with "+
 			"'observer-patch protect %s --count %[2]d'", textutil.Count(len(replicas), "replica"), needed, t.Name)
 	}
 	for _, b := range replicas {
@@ -132,14 +132,14 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		lists = append([]string{kafka.ClusterDefault}, filter(lists, func(t string) bool { return !inherits(s, t) })...)
 		fallback = kafka.Known(outside)
 	}
-	inherit := fallback.Known && slices.Equal(s.BrokersWhere(fallback.V.Contains), s.BrokersWhere(outside.Contains))
+	inherit := fallback.Known && slices.Equal(s.BrokersWhere(fallback.Value.Contains), s.BrokersWhere(outside.Contains))
 
 	sw.Promote.Config = kafka.ConfigUpdates{}
 	sw.Demote.Config = kafka.ConfigUpdates{}
 	for _, topic := range lists {
 		before := s.Observers.Of(topic).List
-		joined := kafka.ObserverList{IDs: without(before.V.IDs, sw.site), Racks: without(before.V.Racks, racks)}
-		if !before.Known || !joined.Equal(before.V) {
+		joined := kafka.ObserverList{IDs: without(before.Value.IDs, sw.site), Racks: without(before.Value.Racks, racks)}
+		if !before.Known || !joined.Equal(before.Value) {
 			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(topic, joined))
 		}
 	}
@@ -148,10 +148,10 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		after := outside
 		if !inherit || topic == kafka.ClusterDefault {
 			maps.Copy(sw.Demote.Config, between.ListUpdates(topic, outside))
-		} else if after = fallback.V; between.Own(topic).List.Known {
+		} else if after = fallback.Value; between.Own(topic).List.Known {
 			sw.inherit(topic)
 		}
-		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: s.Observers.Of(topic).List.V, After: after})
+		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: s.Observers.Of(topic).List.Value, After: after})
 	}
 	sw.Change.After = between.With(sw.Demote.Config)
 }
@@ -161,7 +161,7 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
 	before := s.Observers.Of(kafka.ClusterDefault).List
 	after := sw.Change.After.Of(kafka.ClusterDefault).List
-	if before.V.Equal(after.V) {
+	if before.Value.Equal(after.Value) {
 		return nil
 	}
 	spansSites := func(p kafka.Partition) bool { n := count(p.Replicas, sw.inSite); return 0 < n && n < len(p.Replicas) }
@@ -169,12 +169,12 @@ func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
 		switch _, selected := slices.BinarySearch(sw.topics, t.Name); {
 		case selected || !slices.ContainsFunc(t.Partitions, spansSites):
 		case s.Observers.ZooKeeper:
-			return refuse("%s cannot be ignored: it has replicas on both sites, and with ZooKeeper all topics share one "+
-				"observer list. Include it, or move it to one site with 'observer-patch reassign'", t.Name)
+			return refuse("%s cannot be ignored: it has replicas inside and outside the target racks, and with ZooKeeper all topics share one "+
+				"observer list. Include it, or move it to one side with 'observer-patch reassign'", t.Name)
 		case inherits(s, t.Name):
-			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(t.Name, before.V))
-			sw.Change.note("%s stays where it is, and gets its own observer list: %s.", t.Name, before.V)
-		case s.Observers.Own(t.Name).List.V.Equal(after.V):
+			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(t.Name, before.Value))
+			sw.Change.note("%s stays where it is, and gets its own observer list: %s.", t.Name, before.Value)
+		case s.Observers.Own(t.Name).List.Value.Equal(after.Value):
 			sw.inherit(t.Name)
 		}
 	}
@@ -190,19 +190,19 @@ func (sw *Switchover) inherit(topic string) {
 // Run carries out both steps, and returns once the site alone forms every ISR. progress receives what it is waiting
 // for. If ctx ends first, writes continue, possibly with both sites in the ISRs.
 func (sw *Switchover) Run(
-	ctx context.Context, client *kafka.Client, accepted []plan.Loss, progress func(string),
+	ctx context.Context, client *kafka.Client, accepted []safety.Loss, progress func(string),
 ) error {
 	joined := func(p *kafka.Partition) bool { return len(without(filter(p.Replicas, sw.inSite), p.ISR)) == 0 }
 	alone := func(p *kafka.Partition) bool { return sw.inSite(p.Leader) && len(without(p.ISR, sw.site)) == 0 }
 	for _, step := range []struct {
-		plan plan.Plan
+		plan safety.Plan
 		done func(*kafka.Partition) bool
 		goal string
 	}{
-		{sw.Promote, joined, "the site to join the ISRs"},
+		{sw.Promote, joined, "the target racks to join the ISRs"},
 		{sw.Demote, alone, "the other replicas to leave the ISRs"},
 	} {
-		if err := plan.Apply(ctx, client, step.plan, accepted); err != nil {
+		if err := safety.Apply(ctx, client, step.plan, accepted); err != nil {
 			return err
 		}
 		for {

@@ -25,7 +25,7 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 			return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.Observer(t, &p, id) })
 		}):
 			none = append(none, t.Name)
-		case settings.Promotion == kafka.UnderMinISR && t.MinISR.Known && t.MinISR.V <= 1:
+		case settings.Promotion == kafka.UnderMinISR && t.MinISR.Known && t.MinISR.Value <= 1:
 			alone = append(alone, t.Name)
 		}
 	}

@@ -50,17 +50,17 @@ type fault struct {
 
 func newBuilder(s *kafka.Snapshot, o Options) *builder {
 	rb := &builder{s: s, options: o, byID: map[int32]*Broker{}, Report: &Report{
-		Cluster: s.ClusterID, Unknown: append([]string{}, s.Missing...), Quorum: NewQuorum(s, o.ControllerZones),
+		Cluster: s.ClusterID, Unknown: append([]string{}, s.Missing...), Quorum: NewQuorum(s, o.ControllerRacks),
 		Observers: settingsOf(s, kafka.ClusterDefault), Brokers: make([]Broker, len(s.Brokers)),
 		// Empty lists encode as [], not as null.
-		Cause: []string{}, Do: []Action{}, DoNot: []string{}, Risks: []string{}, Zones: []ZoneImpact{},
+		Cause: []string{}, Do: []Action{}, DoNot: []string{}, Risks: []string{}, Racks: []RackImpact{},
 		Trouble: []Partition{}, Overrides: []ObserverSettings{}, Protection: Protection{UnprotectedTopics: []string{}},
 	}}
 	for _, topic := range s.Observers.Overrides() {
 		rb.Overrides = append(rb.Overrides, settingsOf(s, topic))
 	}
 	for i, b := range s.Brokers {
-		rb.Brokers[i] = Broker{ID: b.ID, Zone: b.Rack, Alive: b.Alive, Conditions: map[health.Condition]int{}}
+		rb.Brokers[i] = Broker{ID: b.ID, Rack: b.Rack, Alive: b.Alive, Conditions: map[health.Condition]int{}}
 		rb.byID[b.ID] = &rb.Brokers[i]
 	}
 	for t, p := range s.Partitions() {
@@ -151,11 +151,11 @@ func (rb *builder) countReplica(t *kafka.Topic, p *kafka.Partition, b *Broker) {
 		}
 	}
 	if observer && !r.Condition.Healthy() && r.Lag.Known {
-		b.Behind += r.Lag.V
+		b.Behind += r.Lag.Value
 		b.Lagging++
 	}
 	if !r.Condition.Healthy() || rb.missingFromISR(t, p, b.ID) {
-		rb.addFault(t, p, faultKind{b.ID, observer, slices.Contains(p.Adding, b.ID), r.Condition, r.Cause}, r.Lag.V)
+		rb.addFault(t, p, faultKind{b.ID, observer, slices.Contains(p.Adding, b.ID), r.Condition, r.Cause}, r.Lag.Value)
 	}
 }
 
@@ -175,7 +175,7 @@ func (rb *builder) addFault(t *kafka.Topic, p *kafka.Partition, kind faultKind, 
 	f.partitions = append(f.partitions, health.Name(t, p))
 	f.records += lag
 	if l := p.Log(kind.broker); l.Diverged && l.Common.Known {
-		f.records += l.End.V - max(l.Common.V, l.Start.V)
+		f.records += l.End.Value - max(l.Common.Value, l.Start.Value)
 	}
 }
 
@@ -190,7 +190,7 @@ func (rb *builder) faulty(match func(*fault) bool) []int32 {
 	return ids
 }
 
-// predictOutages computes the impact of losing each broker and each zone.
+// predictOutages computes the impact of losing each broker and each rack.
 func (rb *builder) predictOutages() {
 	for id, b := range rb.byID {
 		if b.Alive {
@@ -199,13 +199,13 @@ func (rb *builder) predictOutages() {
 			b.Leaderless = impact.Leaderless
 		}
 	}
-	controllers := rb.options.ControllerZones
-	for _, zone := range rb.s.Racks() {
-		if brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == zone }); len(brokers) > 0 {
-			impact := health.ImpactOf(rb.s, health.Event{Lost: slices.Concat(brokers, controllers.In(rb.s, zone))})
-			rb.Zones = append(rb.Zones, ZoneImpact{
-				Zone: zone, Brokers: brokers, Stops: impact.Stops, Leaderless: impact.Leaderless,
-				LosesQuorum: controllers.LosesQuorum(rb.s, zone),
+	controllers := rb.options.ControllerRacks
+	for _, rack := range rb.s.Racks() {
+		if brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack }); len(brokers) > 0 {
+			impact := health.ImpactOf(rb.s, health.Event{Lost: slices.Concat(brokers, controllers.In(rb.s, rack))})
+			rb.Racks = append(rb.Racks, RackImpact{
+				Rack: rack, Brokers: brokers, Stops: impact.Stops, Leaderless: impact.Leaderless,
+				LosesQuorum: controllers.LosesQuorum(rb.s, rack),
 			})
 		}
 	}

@@ -51,8 +51,8 @@ func (rb *builder) addOfflineNodes() {
 	for _, b := range rb.Brokers {
 		if !b.Alive {
 			name := fmt.Sprintf("%s %d", roleName[b.Observer && b.listed == b.Replicas], b.ID)
-			if b.Zone != "" {
-				name += fmt.Sprintf(" (zone %s)", b.Zone)
+			if b.Rack != "" {
+				name += fmt.Sprintf(" (rack %s)", b.Rack)
 			}
 			offline = append(offline, name)
 		}

@@ -25,7 +25,7 @@ func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 	o := s.Observers.Of(topic)
 	return ObserverSettings{
 		Topic: topic, Set: o.List.Known, Promotion: o.Promotion, Count: o.Count,
-		Brokers: append([]int32{}, o.List.V.IDs...), Racks: append([]string{}, o.List.V.Racks...),
+		Brokers: append([]int32{}, o.List.Value.IDs...), Racks: append([]string{}, o.List.Value.Racks...),
 	}
 }
 

@@ -38,13 +38,13 @@ func Lag(s *kafka.Snapshot, selector operate.Selector) []ReplicaLag {
 			continue
 		}
 		for _, l := range p.Logs {
-			if leader := p.Log(p.Leader).End; leader.Known && l.End.V > leader.V { // even in the ISR, until it truncates
+			if leader := p.Log(p.Leader).End; leader.Known && l.End.Value > leader.Value { // even in the ISR, until it truncates
 				l.Problem = "has records that the leader lost"
 			}
 			if r := health.Of(s, t, p, l.Broker); len(selector) > 0 || !r.Condition.Healthy() || l.Problem != "" {
 				lags = append(lags, ReplicaLag{
 					Partition: name, Broker: l.Broker, Role: role(s, t, p, l.Broker), LogEnd: l.End, Behind: r.Lag,
-					BehindMs:  kafka.Value[int64]{V: r.Delay.Milliseconds(), Known: r.Lag.Known},
+					BehindMs:  kafka.Value[int64]{Value: r.Delay.Milliseconds(), Known: r.Lag.Known},
 					Condition: r.Condition, Problem: cmp.Or(r.Cause, l.Problem),
 				})
 			}
@@ -82,15 +82,15 @@ func (l *ObserverLag) add(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition)
 		if s.Observer(t, p, id) || health.PresumedObserver(s, t, p, id) {
 			observed = true
 			r := health.Of(s, t, p, id)
-			if r.Lag.Known && !health.OnlyInSync(p, id) && (!best.Lag.Known || r.Lag.V < best.Lag.V) {
+			if r.Lag.Known && !health.OnlyInSync(p, id) && (!best.Lag.Known || r.Lag.Value < best.Lag.Value) {
 				best = r
 			}
 		}
 	}
 	if best.Lag.Known {
 		l.Measured++
-		l.MaxRecords = kafka.Known(max(l.MaxRecords.V, best.Lag.V))
-		l.MaxMs = kafka.Known(max(l.MaxMs.V, best.Delay.Milliseconds()))
+		l.MaxRecords = kafka.Known(max(l.MaxRecords.Value, best.Lag.Value))
+		l.MaxMs = kafka.Known(max(l.MaxMs.Value, best.Delay.Milliseconds()))
 	} else if observed {
 		l.Unknown++
 	}
@@ -98,7 +98,7 @@ func (l *ObserverLag) add(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition)
 
 // String summarizes the lag in one line.
 func (l ObserverLag) String() string {
-	measured := fmt.Sprintf("at most %s, %s", textutil.Count(l.MaxRecords.V, "record"), FormatDelay(l.MaxMs.V))
+	measured := fmt.Sprintf("at most %s, %s", textutil.Count(l.MaxRecords.Value, "record"), FormatDelay(l.MaxMs.Value))
 	switch {
 	case l.Measured+l.Unknown == 0:
 		return "no observers"

@@ -102,7 +102,7 @@ func (rb *builder) addProtection() {
 
 // listsBroker reports whether the topic's observer list may name a broker of the cluster.
 func (rb *builder) listsBroker(topic string) bool {
-	return slices.ContainsFunc(rb.s.Brokers, rb.s.Observers.Of(topic).List.V.MayContain)
+	return slices.ContainsFunc(rb.s.Brokers, rb.s.Observers.Of(topic).List.Value.MayContain)
 }
 
 // canAddSpare reports whether a broker is available for a partition that has no spare full replica.
@@ -122,7 +122,7 @@ func (rb *builder) canAddSpare() bool {
 // suggestObservers fills the empty observer list of the topics. They never had one, or a promotion was not undone.
 // A broker that is needed as a full replica is demoted with the protect command line, which also replaces it.
 func (rb *builder) suggestObservers(topics []string, protect string) {
-	defaults := rb.s.Observers.Of(kafka.ClusterDefault).List.V
+	defaults := rb.s.Observers.Of(kafka.ClusterDefault).List.Value
 	if rb.listsBroker(kafka.ClusterDefault) {
 		rb.addAction(operate.Request{Brokers: defaults.IDs, Racks: defaults.Racks, Topics: topics}.Command("demote"),
 			"lists the cluster's observers again, as after a failover")

@@ -22,23 +22,23 @@ const (
 	QuorumZooKeeper QuorumState = "zookeeper" // Kafka does not describe the ensemble
 )
 
-// Quorum describes the KRaft controllers, and the zone outages that they survive.
+// Quorum describes the KRaft controllers, and the rack outages that they survive.
 type Quorum struct {
 	State       QuorumState  `json:"state"`
 	Controllers []Controller `json:"controllers"`
-	// SurvivesZones is how many zones can be lost, whichever they are. It is unknown if it depends on an unknown zone.
-	SurvivesZones kafka.Value[int] `json:"survivesZones"`
+	// SurvivesRacks is how many racks can be lost, whichever they are. It is unknown if it depends on an unknown rack.
+	SurvivesRacks kafka.Value[int] `json:"survivesRacks"`
 }
 
-// Controller is a voter of the quorum. Zone is empty if it is unknown.
+// Controller is a voter of the quorum. Rack is empty if it is unknown.
 type Controller struct {
 	ID    int32  `json:"id"`
-	Zone  string `json:"zone"`
+	Rack  string `json:"rack"`
 	Alive bool   `json:"alive"`
 }
 
-// NewQuorum evaluates the quorum of a snapshot. The zones may be nil.
-func NewQuorum(s *kafka.Snapshot, zones health.ControllerZones) Quorum {
+// NewQuorum evaluates the quorum of a snapshot. The racks may be nil.
+func NewQuorum(s *kafka.Snapshot, racks health.ControllerRacks) Quorum {
 	q := Quorum{State: QuorumUnknown, Controllers: []Controller{}}
 	switch {
 	case s.NoController:
@@ -46,10 +46,10 @@ func NewQuorum(s *kafka.Snapshot, zones health.ControllerZones) Quorum {
 	case s.Quorum != nil:
 		q.State = QuorumAvailable
 		for _, v := range s.Quorum.Voters {
-			q.Controllers = append(q.Controllers, Controller{v.ID, zones.Of(s, v.ID), slices.Contains(s.Quorum.Alive(), v.ID)})
+			q.Controllers = append(q.Controllers, Controller{v.ID, racks.Of(s, v.ID), slices.Contains(s.Quorum.Alive(), v.ID)})
 		}
-		if least, most := zones.Tolerance(s); least == most {
-			q.SurvivesZones = kafka.Known(least)
+		if least, most := racks.Tolerance(s); least == most {
+			q.SurvivesRacks = kafka.Known(least)
 		}
 	case s.Observers.ZooKeeper:
 		q.State = QuorumZooKeeper
@@ -79,48 +79,48 @@ func (q Quorum) String() string {
 	case QuorumZooKeeper:
 		return "ZooKeeper: not checked"
 	}
-	var zones []string
+	var racks []string
 	for _, c := range q.Controllers {
 		if c.Alive {
-			zones = append(zones, cmp.Or(c.Zone, "?"))
+			racks = append(racks, cmp.Or(c.Rack, "?"))
 		}
 	}
 	text := textutil.Count(len(q.Controllers), "controller")
-	if len(zones) < len(q.Controllers) {
-		text = fmt.Sprintf("%d of %s online", len(zones), text)
+	if len(racks) < len(q.Controllers) {
+		text = fmt.Sprintf("%d of %s online", len(racks), text)
 	}
-	if slices.ContainsFunc(zones, func(zone string) bool { return zone != "?" }) {
-		text += plural(len(zones), " in zone ", " in zones ") + strings.Join(zones, ", ")
+	if slices.ContainsFunc(racks, func(rack string) bool { return rack != "?" }) {
+		text += plural(len(racks), " in rack ", " in racks ") + strings.Join(racks, ", ")
 	} else {
-		text += plural(len(zones), " in an unknown zone", " in unknown zones")
+		text += plural(len(racks), " in an unknown rack", " in unknown racks")
 	}
-	switch n := q.SurvivesZones; {
+	switch n := q.SurvivesRacks; {
 	case !n.Known:
-		return text + ": unknown whether it survives a lost zone"
-	case n.V == 0:
-		return text + ": one lost zone can break it"
-	case n.V == 1:
-		return text + ": survives one lost zone, not two"
+		return text + ": unknown whether it survives a lost rack"
+	case n.Value == 0:
+		return text + ": one lost rack can break it"
+	case n.Value == 1:
+		return text + ": survives one lost rack, not two"
 	default:
-		return fmt.Sprintf("%s: survives %d lost zones, not %d", text, n.V, n.V+1)
+		return fmt.Sprintf("%s: survives %d lost racks, not %d", text, n.Value, n.Value+1)
 	}
 }
 
-// FailoverRisk explains how the quorum limits failover to observers. It is empty if the quorum survives two lost zones.
+// FailoverRisk explains how the quorum limits failover to observers. It is empty if the quorum survives two lost racks.
 func (q Quorum) FailoverRisk() string {
 	const needs = "Failover needs the controller quorum"
-	unplaced := q.where(func(c Controller) bool { return c.Alive && c.Zone == "" })
-	switch n := q.SurvivesZones; {
+	unplaced := q.where(func(c Controller) bool { return c.Alive && c.Rack == "" })
+	switch n := q.SurvivesRacks; {
 	case q.State == QuorumZooKeeper:
-		return "Failover needs a majority of the ZooKeeper ensemble, whose zones are not checked."
+		return "Failover needs a majority of the ZooKeeper ensemble, whose racks are not checked."
 	case q.State != QuorumAvailable:
 		return needs + ", which could not be read."
 	case !n.Known:
-		return fmt.Sprintf("%s, whose zones are unknown: pass each to status, as --controller-zone %d=ZONE.",
+		return fmt.Sprintf("%s, whose racks are unknown: pass each to status, as --controller-rack %d=RACK.",
 			needs, unplaced[0])
-	case n.V < 2:
+	case n.Value < 2:
 		return fmt.Sprintf("%s, which %s can break; see 'observer-patch help controllers'.",
-			needs, plural(n.V+1, "one lost zone", "two lost zones"))
+			needs, plural(n.Value+1, "one lost rack", "two lost racks"))
 	}
 	return ""
 }

@@ -186,20 +186,20 @@ func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) (promote 
 	return slices.Sorted(slices.Values(slices.Concat(promote, lagging))), strings.Join(effects, "; ")
 }
 
-// maxUnits is the number of brokers above which advice groups them by zone.
+// maxUnits is the number of brokers above which advice groups them by rack.
 const maxUnits = 8
 
 // minimalSet returns a minimal subset of brokers whose event recovers as many partitions as that of all of them.
 func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.Event) ([]int32, health.Impact) {
 	var units [][]int32
-	zones := map[string]int{}
+	racks := map[string]int{}
 	for _, b := range brokers {
-		zone := s.Broker(b).Rack
-		if i, known := zones[zone]; known && len(brokers) > maxUnits {
+		rack := s.Broker(b).Rack
+		if i, known := racks[rack]; known && len(brokers) > maxUnits {
 			units[i] = append(units[i], b)
 			continue
 		}
-		zones[zone] = len(units)
+		racks[rack] = len(units)
 		units = append(units, []int32{b})
 	}
 	gain := func(i health.Impact) int { return i.Resumes + i.Led }

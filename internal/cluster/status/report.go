@@ -44,7 +44,7 @@ type Report struct {
 	// Unknown describes what could not be read, and why.
 	Unknown   []string         `json:"unknown"`
 	Brokers   []Broker         `json:"brokers"`
-	Zones     []ZoneImpact     `json:"zones"`
+	Racks     []RackImpact     `json:"racks"`
 	Observers ObserverSettings `json:"observers"`
 	// Overrides has the effective settings of each topic that overrides any.
 	Overrides []ObserverSettings `json:"overrides"`
@@ -61,7 +61,7 @@ type Action struct {
 // Broker is the state of a broker and the predicted impact of restarting it.
 type Broker struct {
 	ID    int32  `json:"id"`
-	Zone  string `json:"zone"`
+	Rack  string `json:"rack"`
 	Alive bool   `json:"alive"`
 	// Observer reports whether the broker is listed for a topic that it hosts or, if it hosts none, for any.
 	Observer bool `json:"observer"`
@@ -87,9 +87,9 @@ type Broker struct {
 	listed int
 }
 
-// ZoneImpact is the predicted impact of a zone outage. Stops counts the partitions that would stop accepting writes.
-type ZoneImpact struct {
-	Zone    string  `json:"zone"`
+// RackImpact is the predicted impact of a rack outage. Stops counts the partitions that would stop accepting writes.
+type RackImpact struct {
+	Rack    string  `json:"rack"`
 	Brokers []int32 `json:"brokers"`
 	Stops   int     `json:"stops"`
 	// Leaderless counts the partitions that would lose their leader.
@@ -111,7 +111,7 @@ type Partition struct {
 type Options struct {
 	// IgnoreTopics are intentionally unprotected. Their availability and their replicas still count.
 	IgnoreTopics    []string
-	ControllerZones health.ControllerZones
+	ControllerRacks health.ControllerRacks
 }
 
 // NewReport evaluates a snapshot from [kafka.Client.Inspect].

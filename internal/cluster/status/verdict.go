@@ -14,10 +14,10 @@ func (r *Report) Availability() string {
 	if unknown := r.Partitions - r.Writable - r.BelowMinISR - r.Leaderless; unknown > 0 {
 		text += "; " + number(unknown) + " may not"
 	}
-	unsafe := func(z ZoneImpact) bool { return z.Stops > 0 || z.LosesQuorum != kafka.Known(false) }
-	if r.Verdict == OK && len(r.Zones) > 1 && !slices.ContainsFunc(r.Zones, unsafe) &&
-		!slices.ContainsFunc(r.Brokers, func(b Broker) bool { return b.Zone == "" }) {
-		text += ", also after the loss of any one zone"
+	unsafe := func(z RackImpact) bool { return z.Stops > 0 || z.LosesQuorum != kafka.Known(false) }
+	if r.Verdict == OK && len(r.Racks) > 1 && !slices.ContainsFunc(r.Racks, unsafe) &&
+		!slices.ContainsFunc(r.Brokers, func(b Broker) bool { return b.Rack == "" }) {
+		text += ", also after the loss of any one rack"
 	}
 	return text
 }

@@ -13,13 +13,13 @@ import (
 
 // addRisks lists the weaknesses that a future failure would expose.
 func (rb *builder) addRisks() {
-	for _, z := range rb.Zones {
+	for _, z := range rb.Racks {
 		switch {
-		case len(rb.Zones) == 1 || rb.UnderReplicated > 0: // obvious, or temporary
-		case z.LosesQuorum.V:
-			rb.addRisk("The loss of zone %s would break the controller quorum.", z.Zone)
+		case len(rb.Racks) == 1 || rb.UnderReplicated > 0: // obvious, or temporary
+		case z.LosesQuorum.Value:
+			rb.addRisk("The loss of rack %s would break the controller quorum.", z.Rack)
 		case z.Stops > 0:
-			rb.addRisk("The loss of zone %s would stop writes on %s.", z.Zone, partitions(z.Stops))
+			rb.addRisk("The loss of rack %s would stop writes on %s.", z.Rack, partitions(z.Stops))
 		}
 	}
 	if risk := rb.Quorum.FailoverRisk(); risk != "" && rb.Quorum.State == QuorumAvailable && rb.ObserverLag.Measured > 0 {

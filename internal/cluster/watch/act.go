@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 )
 
 // recheckDelay separates the two checks that precede a demotion.
@@ -81,7 +81,7 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
 	defer cancel()
-	err := plan.ApplyIf(ctx, w.client, plan.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
+	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
 		again, _ := decide(w.policy(second))
 		if again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete
@@ -108,7 +108,7 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 	if err := w.commit(next.complete(time.Now())); err != nil {
 		return err
 	}
-	_, err = plan.AwaitConfig(ctx, w.client, a.Updates)
+	_, err = safety.AwaitConfig(ctx, w.client, a.Updates)
 	return err
 }
 

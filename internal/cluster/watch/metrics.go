@@ -46,7 +46,7 @@ var (
 	quorumAvailable = gauge("quorum_available", "Whether there is an active KRaft controller.")
 	quorumVoters    = gauge("quorum_voters", "KRaft controllers.", "state")
 	spareVoters     = gauge("quorum_spare_voters", "Further controllers that can fail without loss of the quorum.")
-	zoneTolerance   = gauge("quorum_zone_tolerance", "Zones, whichever they are, that the quorum can lose.")
+	rackTolerance   = gauge("quorum_rack_tolerance", "Racks, whichever they are, that the quorum can lose.")
 
 	partitionWritable = gauge("partition_writable", "Whether the partition accepts writes with acks=all.",
 		"topic", "partition")
@@ -185,8 +185,8 @@ func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
 	all.count(protection, r.Protection.Exempt, "exempt")
 	all.count(protection, r.Protection.Unknown, "unknown")
 	if lag := r.ObserverLag; lag.Measured > 0 {
-		all.add(lagRecords, float64(lag.MaxRecords.V))
-		all.add(lagSeconds, float64(lag.MaxMs.V)/1000)
+		all.add(lagRecords, float64(lag.MaxRecords.Value))
+		all.add(lagSeconds, float64(lag.MaxMs.Value)/1000)
 	}
 }
 
@@ -200,8 +200,8 @@ func (all *series) addQuorum(s *kafka.Snapshot, q status.Quorum) {
 		all.count(quorumVoters, len(s.Quorum.Voters)-online, "offline")
 		all.count(spareVoters, health.SpareVoters(s.Quorum))
 	}
-	if q.SurvivesZones.Known {
-		all.count(zoneTolerance, q.SurvivesZones.V)
+	if q.SurvivesRacks.Known {
+		all.count(rackTolerance, q.SurvivesRacks.Value)
 	}
 }
 
@@ -234,7 +234,7 @@ func (all *series) addPartitions(s *kafka.Snapshot) {
 		}
 		for _, b := range p.Replicas {
 			if lag := health.Of(s, t, p, b).Lag; lag.Known && s.Observer(t, p, b) {
-				all.add(partitionLag, float64(lag.V), t.Name, label(p.ID), label(b))
+				all.add(partitionLag, float64(lag.Value), t.Name, label(p.ID), label(b))
 			}
 		}
 	}

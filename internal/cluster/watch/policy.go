@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
@@ -195,7 +195,7 @@ func newPromotion(s *kafka.Snapshot, broker int32, requests []operate.Request) (
 			maps.Copy(a.Updates, c.After.StoredList(e.Topic))
 		}
 	}
-	return a, plan.Refuse(plan.Losses(s, plan.Plan{Config: a.Updates}))
+	return a, safety.Refuse(safety.Losses(s, safety.Plan{Config: a.Updates}))
 }
 
 func (pol policy) checkBroker(b int32) error {
@@ -215,7 +215,7 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 			continue
 		}
 		err := cmp.Or(pol.checkBroker(promotion.Broker), checkUnlisted(pol.s, promotion.Previous),
-			plan.Refuse(plan.Losses(pol.s, plan.Plan{Config: promotion.Previous})))
+			safety.Refuse(safety.Losses(pol.s, safety.Plan{Config: promotion.Previous})))
 		if err == nil {
 			return &action{
 				Verb: demote, Broker: promotion.Broker, Reason: "enough full replicas are in sync",

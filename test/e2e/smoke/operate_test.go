@@ -58,7 +58,7 @@ func testOperations(t *testing.T, version string, mode release.Mode, bundle stri
 
 	// One of two full replicas is lost: writes stop until the observer is promoted.
 	s.kill(2)
-	offline := "offline: broker 2 (zone zone-2)."
+	offline := "offline: broker 2 (rack zone-2)."
 	if mode == release.ZK { // ZooKeeper mode does not report the racks of offline brokers
 		offline = "offline: broker 2."
 	}

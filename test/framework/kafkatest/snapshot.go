@@ -163,7 +163,7 @@ func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
 	diverged := ids(t, strings.ReplaceAll(values["diverged"], ":", ","))
 	for i := range p.Logs {
 		l := &p.Logs[i]
-		if trail := p.Log(p.Leader).End.V - l.End.V; trail > 0 {
+		if trail := p.Log(p.Leader).End.Value - l.End.Value; trail > 0 {
 			l.Trail = trail
 			l.Delay = delay
 		}

@@ -1,4 +1,4 @@
-package plan_test
+package safety_test
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/plan"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/kafkatest"
@@ -20,20 +20,20 @@ import (
 
 var orders = kafka.PartitionID{Topic: "orders"}
 
-func assign(replicas ...int32) plan.Plan {
-	return plan.Plan{Assignments: []kafka.Assignment{{PartitionID: orders, Replicas: replicas}}}
+func assign(replicas ...int32) safety.Plan {
+	return safety.Plan{Assignments: []kafka.Assignment{{PartitionID: orders, Replicas: replicas}}}
 }
 
-func list(ids string) plan.Plan {
-	return plan.Plan{Config: kafka.ConfigUpdates{"observer.broker.ids": &ids}}
+func list(ids string) safety.Plan {
+	return safety.Plan{Config: kafka.ConfigUpdates{"observer.broker.ids": &ids}}
 }
 
 func TestLosses(t *testing.T) {
 	const diverged = "ends=1:7,4:9 diverged=4:5"
-	elect := plan.Plan{Unclean: []plan.Election{{PartitionID: orders, Leader: 1}}}
+	elect := safety.Plan{Unclean: []safety.Election{{PartitionID: orders, Leader: 1}}}
 	for name, c := range map[string]struct {
 		partition string
-		plan      plan.Plan
+		plan      safety.Plan
 		want      string
 	}{
 		"remove a lagging replica":        {"ends=1:7,4:3", assign(1, 2), ""},
@@ -58,9 +58,9 @@ func TestLosses(t *testing.T) {
 		s := kafkatest.Snapshot(t,
 			"broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "+c.partition)
 		got := ""
-		for _, l := range plan.Losses(s, c.plan) {
-			evidence := []string{"diverged", "leaderless", "unreadable", "offline"}[l.Evidence]
-			got += fmt.Sprintf("%d %s %d-%d", l.Broker, evidence, l.From, l.Until)
+		for _, l := range safety.Losses(s, c.plan) {
+			reason := []string{"diverged", "leaderless", "unreadable", "offline"}[l.Reason]
+			got += fmt.Sprintf("%d %s %d-%d", l.Broker, reason, l.From, l.Until)
 		}
 		assert.Equal(t, c.want, got, name)
 	}
@@ -108,7 +108,7 @@ func TestLossesCoverRandomPlans(t *testing.T) {
 			require.NoError(t, err)
 			p := list([]string{"", "3", "4", "3,4", "1,2,3,4"}[random.IntN(5)])
 			p.Assignments = assign([][]int32{{1, 2}, {1, 2, 3}, {2, 4}, {3, 4}, {4, 3, 2, 1}}[random.IntN(5)]...).Assignments
-			losses := plan.Losses(s, p)
+			losses := safety.Losses(s, p)
 			var reported []segment.Record
 			for _, l := range losses {
 				reported = append(reported, c.Records("orders", 0, l.Broker)[l.From:]...)
@@ -116,9 +116,9 @@ func TestLossesCoverRandomPlans(t *testing.T) {
 			if len(losses) == 0 {
 				harmless++
 			} else {
-				require.Equal(t, errkind.Refused, errkind.Of(plan.Apply(t.Context(), client, p, losses[1:])), "seed %d", seed)
+				require.Equal(t, errkind.Refused, errkind.Of(safety.Apply(t.Context(), client, p, losses[1:])), "seed %d", seed)
 			}
-			require.NoError(t, plan.Apply(t.Context(), client, p, losses), "seed %d", seed)
+			require.NoError(t, safety.Apply(t.Context(), client, p, losses), "seed %d", seed)
 			left := survivors(c)
 			for _, record := range survivors(damagedCluster(seed)) {
 				if !slices.Contains(left, record) {

@@ -1,4 +1,4 @@
-package plan
+package safety
 
 import (
 	"cmp"
@@ -20,13 +20,13 @@ const (
 	Unguarded Effect = "lift its truncation guard"
 )
 
-// Evidence is why a replica may hold the last copy of a record.
-type Evidence int
+// Reason is why a replica may hold the last copy of a record.
+type Reason int
 
-// The kinds of evidence. Only the first two can be exported.
+// The reasons. Only the first two can be exported.
 const (
 	// Diverged replicas have records that the present or planned leader does not.
-	Diverged Evidence = iota
+	Diverged Reason = iota
 	// Leaderless replicas have records, and no leader remains to compare them with.
 	Leaderless
 	// Unreadable replicas are online, but could not be compared.
@@ -38,9 +38,9 @@ const (
 // Loss is a replica that a plan deletes or truncates, and that may hold the last copy of a record.
 type Loss struct {
 	kafka.PartitionID
-	Broker   int32
-	Effect   Effect
-	Evidence Evidence
+	Broker int32
+	Effect Effect
+	Reason Reason
 	// [From, Until) are the offsets at risk, and Epoch is the log's last leader epoch, if the loss is exportable.
 	From, Until int64
 	Epoch       int32
@@ -49,7 +49,7 @@ type Loss struct {
 }
 
 // Exportable reports whether the records at risk can be read from the broker.
-func (l Loss) Exportable() bool { return l.Evidence == Diverged || l.Evidence == Leaderless }
+func (l Loss) Exportable() bool { return l.Reason == Diverged || l.Reason == Leaderless }
 
 // Losses returns the losses that p causes, on all partitions of s, which must come from [kafka.Client.Inspect].
 func Losses(s *kafka.Snapshot, p Plan) []Loss {
@@ -70,7 +70,7 @@ func (c change) loss(broker int32) (Loss, bool) {
 	switch {
 	case c.deletes(broker):
 		l.Effect = Deleted
-	case elects && broker == c.elected.V:
+	case elects && broker == c.elected.Value:
 		return l, false
 	case elects:
 		l.Effect = Truncated
@@ -86,26 +86,26 @@ func (c change) loss(broker int32) (Loss, bool) {
 	case c.keepsLeaderLog() && (replica.Condition.Redundant() || c.inSync(broker)):
 		return l, false
 	case replica.Condition == health.Offline:
-		l.Evidence = Offline
+		l.Reason = Offline
 		return l, true
 	case log.Empty():
 		return l, false
 	case elects:
-		from = log.CommonEnd(c.p.Log(c.elected.V))
+		from = log.CommonEnd(c.p.Log(c.elected.Value))
 	case !c.keepsLeaderLog():
-		l.Evidence = Leaderless
+		l.Reason = Leaderless
 		from = kafka.Value[int64]{Known: log.End.Known}
 	case replica.Condition == health.Diverged:
 		from = log.Common
 	}
 	if !from.Known {
-		l.Evidence = Unreadable
+		l.Reason = Unreadable
 		l.Problem = cmp.Or(log.Problem, replica.Cause)
 		return l, true
 	}
-	l.From = max(from.V, log.Start.V)
-	l.Until = log.End.V
-	l.Epoch = log.LastEpoch.V
+	l.From = max(from.Value, log.Start.Value)
+	l.Until = log.End.Value
+	l.Epoch = log.LastEpoch.Value
 	return l, l.From < l.Until
 }
 
@@ -117,20 +117,20 @@ func exceeding(losses, accepted []Loss) []Loss {
 	}
 	return slices.DeleteFunc(losses, func(l Loss) bool {
 		return slices.ContainsFunc(byPartition[l.PartitionID], func(a Loss) bool {
-			return a.Broker == l.Broker && a.Evidence == l.Evidence && a.Epoch == l.Epoch &&
+			return a.Broker == l.Broker && a.Reason == l.Reason && a.Epoch == l.Epoch &&
 				a.From <= l.From && l.Until <= a.Until
 		})
 	})
 }
 
-// Describe summarizes losses in one sentence for each combination of evidence, effect and online broker.
+// Describe summarizes losses in one sentence for each combination of reason, effect and online broker.
 func Describe(losses []Loss) []string {
 	var kinds []Loss
 	names := map[Loss][]string{}
 	brokers := map[Loss][]int32{}
 	for _, l := range losses {
-		kind := Loss{Effect: l.Effect, Evidence: l.Evidence, Problem: l.Problem}
-		if l.Evidence != Offline {
+		kind := Loss{Effect: l.Effect, Reason: l.Reason, Problem: l.Problem}
+		if l.Reason != Offline {
 			kind.Broker = l.Broker
 		}
 		if names[kind] == nil {
@@ -144,12 +144,12 @@ func Describe(losses []Loss) []string {
 		slices.Sort(brokers[kind])
 		who := textutil.Brokers(slices.Compact(brokers[kind]))
 		what := textutil.JoinFirst(slices.Compact(names[kind]))
-		sentences[i] = map[Evidence]string{
+		sentences[i] = map[Reason]string{
 			Diverged:   who + " has records of " + what + " that the leader lacks",
 			Leaderless: who + " has records of " + what + " that no remaining leader is known to have",
 			Unreadable: who + " has a log of " + what + " that cannot be compared (" + kind.Problem + ")",
 			Offline:    "an offline replica of " + what + " on " + who + " may hold the last copy of records",
-		}[kind.Evidence] + ", and this would " + string(kind.Effect)
+		}[kind.Reason] + ", and this would " + string(kind.Effect)
 	}
 	return sentences
 }
@@ -160,7 +160,7 @@ func Refuse(losses []Loss) error {
 		return nil
 	}
 	next := "'observer-patch status' shows the next steps"
-	if losses[0].Evidence == Diverged {
+	if losses[0].Reason == Diverged {
 		next = "'observer-patch elect' shows how to keep these records"
 	}
 	return errkind.Refused.Errorf("%s; %s", Describe(losses)[0], next)

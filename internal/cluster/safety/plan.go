@@ -1,6 +1,6 @@
-// Package plan is the only way in which commands change observers, assignments and leaders. [Losses] computes which
+// Package safety is the only way in which commands change observers, assignments and leaders. [Losses] computes which
 // logs a plan deletes or truncates, and [Apply] refuses a plan that may destroy the last copy of a record.
-package plan
+package safety
 
 import (
 	"context"
@@ -108,9 +108,9 @@ func (p Plan) scope() (topics []string, harmless bool) {
 
 func checkWinners(s *kafka.Snapshot, p Plan) error {
 	for c := range changes(s, p) {
-		if winner := c.winner(); c.elected.Known && winner != c.elected.V {
+		if winner := c.winner(); c.elected.Known && winner != c.elected.Value {
 			return errkind.Refused.Errorf("broker %d would not become the leader of %s; run the command again",
-				c.elected.V, c.id)
+				c.elected.Value, c.id)
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package plan
+package safety
 
 import (
 	"iter"
@@ -61,7 +61,7 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 }
 
 func (c change) deletes(broker int32) bool  { return !slices.Contains(c.replicas, broker) }
-func (c change) unlisted(broker int32) bool { return !c.after.V.Contains(c.s.Broker(broker)) }
+func (c change) unlisted(broker int32) bool { return !c.after.Value.Contains(c.s.Broker(broker)) }
 
 func (c change) online(broker int32) bool {
 	return health.Of(c.s, c.t, c.p, broker).Condition != health.Offline
@@ -79,8 +79,8 @@ func (c change) unguards(broker int32) bool {
 	case !c.before.Known: // the first list supersedes an observer.ids file, which clients cannot read
 		return full && c.after.Known && b.Alive
 	default:
-		return full && b.RackUnknown() && slices.ContainsFunc(c.before.V.Racks, func(rack string) bool {
-			return !slices.Contains(c.after.V.Racks, rack)
+		return full && b.RackUnknown() && slices.ContainsFunc(c.before.Value.Racks, func(rack string) bool {
+			return !slices.Contains(c.after.Value.Racks, rack)
 		})
 	}
 }
