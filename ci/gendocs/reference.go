@@ -17,7 +17,7 @@ const referenceHeader = `# CLI reference
 | 1 | failure, or a health check found a problem |
 | 2 | invalid usage |
 | 3 | the patch does not apply |
-| 4 | verification of a proof, digest or signature failed |
+| 4 | an integrity check failed: a proof, digest or signature does not hold |
 | 5 | refused as unsafe |
 `
 

@@ -39,7 +39,7 @@ func Run(ctx context.Context, env *Env, args []string) int {
 // Execute is like [Run], for any command tree.
 func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, args []string) int {
 	own := *env
-	own.Out = cmdutil.SanitizingWriter{Writer: env.Out, Allowed: "\n\t"}
+	own.Out = textutil.SanitizingWriter{Writer: env.Out, Allowed: "\n\t"}
 	env = &own
 	root := commands(env)
 	root.SetArgs(args)

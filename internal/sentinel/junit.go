@@ -44,7 +44,7 @@ type junitMessage struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit renders the report as JUnit XML, with one suite per target and one case per step. [Drifted] and [Unproven]
+// JUnit renders the report as JUnit XML, with one suite per target and one case per step. [Drifted] and [IntegrityFailed]
 // map to failures, and [Failed] to errors.
 func (r Report) JUnit() ([]byte, error) {
 	all := junitSuites{junitCounts: junitCounts{Name: "observer-patch sentinel"}}

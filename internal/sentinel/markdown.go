@@ -169,7 +169,7 @@ func headline(worst Status) string {
 	switch worst {
 	case Drifted:
 		return "upstream drift detected"
-	case Unproven:
+	case IntegrityFailed:
 		return "a proof or digest check failed"
 	case Failed:
 		return "a step failed"

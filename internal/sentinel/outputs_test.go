@@ -20,8 +20,8 @@ func TestCheckerOutputs(t *testing.T) {
 		want        Status
 	}{
 		"the same":             {"4.1.0-kraft", result(1, "d", "j"), Passed},
-		"other jars":           {"4.1.0-kraft", result(1, "d", "k"), Unproven},
-		"another diff":         {"4.1.0-kraft", result(1, "e", "k"), Unproven},
+		"other jars":           {"4.1.0-kraft", result(1, "d", "k"), IntegrityFailed},
+		"another diff":         {"4.1.0-kraft", result(1, "e", "k"), IntegrityFailed},
 		"not locked":           {"4.1.1-kraft", result(1, "d", "j"), Skipped},
 		"locked by an old one": {"4.1.0-kraft", result(2, "d", "j"), Skipped},
 	} {
@@ -30,6 +30,6 @@ func TestCheckerOutputs(t *testing.T) {
 		assert.Equal(t, x.want, r.Steps[0].Status, name)
 
 		strict := Checker{Outputs: c.Outputs, RequireLocked: true}
-		assert.Equal(t, x.want != Passed, statusOf(strict.checkOutputs(x.checkTarget, x.got)) == Unproven, name)
+		assert.Equal(t, x.want != Passed, statusOf(strict.checkOutputs(x.checkTarget, x.got)) == IntegrityFailed, name)
 	}
 }

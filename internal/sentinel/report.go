@@ -66,8 +66,8 @@ const (
 	Skipped Status = "skipped"
 	// Drifted means that the patch does not apply ([errkind.Drift]).
 	Drifted Status = "drift"
-	// Unproven means that a proof or digest check failed ([errkind.Integrity]).
-	Unproven Status = "proof"
+	// IntegrityFailed means that a proof or digest check failed ([errkind.Integrity]).
+	IntegrityFailed Status = "integrity"
 	// Failed covers all other errors.
 	Failed Status = "failed"
 )
@@ -80,7 +80,7 @@ func statusOf(err error) Status {
 	case errkind.Drift:
 		return Drifted
 	case errkind.Integrity:
-		return Unproven
+		return IntegrityFailed
 	}
 	return Failed
 }
@@ -132,7 +132,7 @@ func (r Result) Step(s Step) (StepResult, bool) {
 
 // worse returns the more severe of two statuses.
 func worse(a, b Status) Status {
-	order := []Status{Skipped, Passed, Failed, Drifted, Unproven}
+	order := []Status{Skipped, Passed, Failed, Drifted, IntegrityFailed}
 	if slices.Index(order, b) > slices.Index(order, a) {
 		return b
 	}
@@ -185,7 +185,7 @@ func (r Report) Err() error {
 	}{
 		{
 			Drifted, "the patch does not apply to %d",
-		}, {Unproven, "%d failed a proof or digest check"}, {Failed, "%d could not be tried or built"},
+		}, {IntegrityFailed, "%d failed a proof or digest check"}, {Failed, "%d could not be tried or built"},
 	} {
 		if n := counts[kind.status]; n > 0 {
 			failed = append(failed, fmt.Sprintf(kind.text, n))
@@ -193,7 +193,7 @@ func (r Report) Err() error {
 	}
 	err := fmt.Errorf("of %d targets, %s", len(r.Targets)+len(r.Candidates), strings.Join(failed, ", "))
 	switch r.Worst {
-	case Unproven:
+	case IntegrityFailed:
 		return errkind.Integrity.Wrap(err)
 	case Drifted:
 		return errkind.Drift.Wrap(err)

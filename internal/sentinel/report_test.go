@@ -60,7 +60,7 @@ func sample() sentinel.Report {
 	}
 	unproven := target("4.3.0-kraft", "4.3.0", step(sentinel.Source, sentinel.Passed, 0, ""),
 		step(sentinel.Check, sentinel.Passed, 0, ""), step(sentinel.Generate, sentinel.Passed, 0, ""),
-		step(sentinel.Build, sentinel.Passed, 8, ""), step(sentinel.Proof, sentinel.Unproven, 1, "class a.B differs"),
+		step(sentinel.Build, sentinel.Passed, 8, ""), step(sentinel.Proof, sentinel.IntegrityFailed, 1, "class a.B differs"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: proof"))
 	failed := target("4.3.1-kraft", "4.3.1", step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"),
 		step(sentinel.Check, sentinel.Skipped, 0, "not reached: source"),
@@ -158,7 +158,7 @@ func TestReportErrKind(t *testing.T) {
 		{[]sentinel.Status{sentinel.Passed, sentinel.Skipped}, errkind.None},
 		{[]sentinel.Status{sentinel.Passed, sentinel.Failed}, errkind.Other},
 		{[]sentinel.Status{sentinel.Failed, sentinel.Drifted}, errkind.Drift},
-		{[]sentinel.Status{sentinel.Drifted, sentinel.Unproven, sentinel.Failed}, errkind.Integrity},
+		{[]sentinel.Status{sentinel.Drifted, sentinel.IntegrityFailed, sentinel.Failed}, errkind.Integrity},
 	} {
 		var r sentinel.Report
 		for _, s := range c.statuses {

@@ -132,7 +132,7 @@ func TestApplyFailures(t *testing.T) {
 				file.write(file.getText('ISO-8859-1').replace('good', 'evil'), 'ISO-8859-1')
 			}`,
 			classBody:  `String s = "good";`,
-			wantCode:   exit.Proof,
+			wantCode:   exit.Integrity,
 			wantStderr: `small/Small.class differs`,
 		},
 		{
@@ -146,7 +146,7 @@ func TestApplyFailures(t *testing.T) {
 		{
 			name:       "nothing is compiled",
 			wrapper:    recentGradle + "true",
-			wantCode:   exit.Proof,
+			wantCode:   exit.Integrity,
 			wantStderr: `Small.class is missing`,
 		},
 		{
@@ -291,7 +291,7 @@ func TestApplyMavenFallback(t *testing.T) {
 		{
 			name:       "a moved tag is not hidden",
 			args:       []string{"4.1.0", "--git-url", moved},
-			wantCode:   exit.Proof,
+			wantCode:   exit.Integrity,
 			wantStderr: "the tag was moved",
 		},
 		{

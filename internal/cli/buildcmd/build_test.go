@@ -47,7 +47,7 @@ func TestBuildRejectsHostileSources(t *testing.T) {
 	clitest.ReplaceInFile(t, file, `(?m)^    private boolean isValidNewLeader\(int replica\) \{$`, "$0"+trap)
 
 	result := clitest.Run(t, "build", "4.1.0", "--dir", tree, "--out", t.TempDir())
-	assert.Equal(t, exit.Proof, result.Code, result.Stdout)
+	assert.Equal(t, exit.Integrity, result.Code, result.Stdout)
 	assert.Contains(t, result.Stderr, file+" differs from the locked sources of Kafka 4.1.0")
 }
 
@@ -133,7 +133,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 
 	t.Run("verify needs the extra patch", func(t *testing.T) {
 		result := clitest.Run(t, "verify", dir, "--data", data)
-		assert.Equal(t, exit.Proof, result.Code)
+		assert.Equal(t, exit.Integrity, result.Code)
 		assert.Contains(t, result.Stderr, "has an extra patch, fix.diff")
 	})
 	t.Run("verify accepts it under another name", func(t *testing.T) {
@@ -146,7 +146,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	t.Run("the checksum alone detects a modified jar", func(t *testing.T) {
 		require.NoError(t, os.Truncate(filepath.Join(dir, "kafka_2.13-4.3.0.jar"), 1000))
 		result := clitest.Run(t, "verify", dir)
-		assert.Equal(t, exit.Proof, result.Code)
+		assert.Equal(t, exit.Integrity, result.Code)
 		assert.Contains(t, result.Stderr, "kafka_2.13-4.3.0.jar: expected SHA-256")
 	})
 }

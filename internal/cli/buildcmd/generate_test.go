@@ -58,7 +58,7 @@ func testSourceOriginsAgree(t *testing.T, version string) {
 	data := clitest.DataWithoutCommits(t)
 
 	result := clitest.Run(t, "generate", version, "--git-url", url, "--out", t.TempDir())
-	assert.Equal(t, exit.Proof, result.Code, "the commit is not the locked one")
+	assert.Equal(t, exit.Integrity, result.Code, "the commit is not the locked one")
 	assert.Contains(t, result.Stderr, "expected ")
 
 	generate := func(flags ...string) string {

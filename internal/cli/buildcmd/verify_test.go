@@ -28,7 +28,7 @@ func TestVerifySanitizesEscapes(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "\x1b[2Jproven"), nil, 0o644))
 
 	result := clitest.Run(t, "verify", dir)
-	assert.Equal(t, exit.Proof, result.Code)
+	assert.Equal(t, exit.Integrity, result.Code)
 	assert.Contains(t, result.Stderr, "[2Jproven is not expected")
 	assert.NotContains(t, result.Output(), "\x1b")
 }
@@ -106,7 +106,7 @@ func TestVerifyRejectsForgedBundle(t *testing.T) {
 			}
 
 			result := clitest.Run(t, append([]string{"verify", dir}, test.args...)...)
-			assert.Equal(t, exit.Proof, result.Code, result.Stderr)
+			assert.Equal(t, exit.Integrity, result.Code, result.Stderr)
 			assert.Contains(t, result.Stderr, test.wantStderr)
 		})
 	}

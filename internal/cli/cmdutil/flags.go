@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
 )
@@ -132,14 +133,14 @@ func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
 	opts := upstream.Options{
 		Policy: s.Policy, Dir: s.Dir, GitURL: s.GitURL, Offline: s.Offline, MavenProgress: env.Err, Log: env.Log,
 		OnFallback: func(reason error) {
-			fmt.Fprintf(env.Err, "git is unreachable (%s); using Maven's sources\n", Sanitize(reason.Error()))
+			fmt.Fprintf(env.Err, "git is unreachable (%s); using Maven's sources\n", textutil.Sanitize(reason.Error()))
 		},
 	}
 	if s.GitURL != "" && s.Policy == upstream.PreferMaven {
 		opts.Policy = upstream.OnlyGit
 	}
-	if isTerminal(env.Err) { // git's counter rewrites its line, which would clutter a log
-		opts.GitProgress = SanitizingWriter{Writer: env.Err, Allowed: "\r\n\t"}
+	if textutil.IsTerminal(env.Err) { // git's counter rewrites its line, which would clutter a log
+		opts.GitProgress = textutil.SanitizingWriter{Writer: env.Err, Allowed: "\r\n\t"}
 	}
 	return upstream.New(env.Data, opts)
 }

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
-	"unicode"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
+
+	"observer-patch/internal/textutil"
 )
 
 // Format is the value of -o: table or json.
@@ -74,65 +73,11 @@ func PrintRows[T any](w io.Writer, f Format, rows []T, header table.Row, row fun
 	return nil
 }
 
-// Sanitize replaces control characters other than newline and tab with U+FFFD. This prevents terminal escape injection
-// through file names, topics, racks and jar contents.
-func Sanitize(text string) string { return replaceControls(text, "\n\t") }
-
-func replaceControls(text, allowed string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && !strings.ContainsRune(allowed, r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
-}
-
-// SanitizingWriter replaces control characters with U+FFFD before writing them.
-type SanitizingWriter struct {
-	io.Writer
-	// Allowed lists the control characters to keep.
-	Allowed string
-}
-
-// Write implements [io.Writer].
-func (p SanitizingWriter) Write(text []byte) (int, error) {
-	if _, err := io.WriteString(p.Writer, replaceControls(string(text), p.Allowed)); err != nil {
-		return 0, err
-	}
-	return len(text), nil
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
+// Sanitize is [textutil.Sanitize].
+func Sanitize(text string) string { return textutil.Sanitize(text) }
 
 // Join formats values as a space-separated list.
 func Join[T any](values []T) string { return strings.Trim(fmt.Sprint(values), "[]") }
 
-// Progress is a status line. It is rewritten in place on a terminal; elsewhere each change is a new line.
-type Progress struct {
-	Out  io.Writer
-	last string
-}
-
-// Show replaces the line with the sanitized text.
-func (p *Progress) Show(text string) {
-	text = Sanitize(text)
-	switch {
-	case text == p.last:
-	case isTerminal(p.Out):
-		fmt.Fprintf(p.Out, "\r\x1b[K%s", text)
-	default:
-		fmt.Fprintln(p.Out, text)
-	}
-	p.last = text
-}
-
-// Clear removes the line.
-func (p *Progress) Clear() {
-	if p.last != "" && isTerminal(p.Out) {
-		fmt.Fprint(p.Out, "\r\x1b[K")
-	}
-	p.last = ""
-}
+// Progress is [textutil.Progress].
+type Progress = textutil.Progress

@@ -77,7 +77,7 @@ func TestInstallRejectsSwappedChecksums(t *testing.T) {
 	require.NoError(t, writer.Start())
 
 	result = clitest.RunProcess(t, install...)
-	assert.Equal(t, exit.Proof, result.Code, result.Output())
+	assert.Equal(t, exit.Integrity, result.Code, result.Output())
 	assert.Contains(t, result.Stderr, "SHA256SUMS: expected a regular file")
 	require.NoError(t, writer.Process.Kill())
 	_ = writer.Wait() // it was killed

@@ -3,14 +3,14 @@ package exit
 
 import "observer-patch/internal/errkind"
 
-// The exit codes of every command.
+// The exit codes of every command. From Drift on, each is named after its [errkind.Kind].
 const (
-	Done    = 0
-	Failed  = 1
-	Usage   = 2
-	Drift   = 3 // an anchor does not match exactly once
-	Proof   = 4 // a proof failed or a digest differs
-	Refused = 5 // a safety check rejected the operation
+	Done      = 0
+	Failed    = 1
+	Usage     = 2
+	Drift     = 3 // an anchor does not match exactly once
+	Integrity = 4 // a proof, digest or signature does not hold
+	Refused   = 5 // a safety check rejected the operation
 )
 
 // Code returns the exit code for the result of a command.
@@ -23,7 +23,7 @@ func Code(err error) int {
 	case errkind.Drift:
 		return Drift
 	case errkind.Integrity:
-		return Proof
+		return Integrity
 	case errkind.Refused:
 		return Refused
 	default:

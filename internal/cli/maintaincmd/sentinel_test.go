@@ -68,7 +68,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	require.NoError(t, lock.Write(lockFile))
 
 	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.1.0", "--out", out)
-	assert.Equal(t, exit.Proof, result.Code, result.Stderr)
+	assert.Equal(t, exit.Integrity, result.Code, result.Stderr)
 	target := readReport(t, out).Targets[0]
 	assert.NotEmpty(t, target.Level)
 	proof, ok := target.Step(sentinel.Proof)
@@ -76,7 +76,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	assert.Equal(t, sentinel.Passed, proof.Status)
 	outputs, ok := target.Step(sentinel.Outputs)
 	require.True(t, ok)
-	assert.Equal(t, sentinel.Unproven, outputs.Status)
+	assert.Equal(t, sentinel.IntegrityFailed, outputs.Status)
 	assert.Contains(t, outputs.Detail, "the same diff produced jars that differ")
 }
 

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/charmap"
-
 	"observer-patch/internal/cluster/auth/javaconf"
 )
 
@@ -28,8 +26,7 @@ func Load(path string) (Properties, error) {
 		return Properties{}, err
 	}
 	var p Properties
-	data, _ = charmap.ISO8859_1.NewDecoder().Bytes(data) // every byte is valid
-	written, err := javaconf.ParseProperties(string(data))
+	written, err := javaconf.ReadProperties(data)
 	if err == nil {
 		p, err = resolveVariables(written)
 	}

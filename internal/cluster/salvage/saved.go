@@ -12,8 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
-
+	"observer-patch/internal/cluster/auth/javaconf"
 	"observer-patch/internal/cluster/recordbatch"
 	"observer-patch/internal/errkind"
 )
@@ -109,12 +108,15 @@ func readClusterID(dir string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	meta, err := loader.LoadReader(io.LimitReader(f, 1<<20))
+	data, err := io.ReadAll(io.LimitReader(f, 1<<20))
+	if err != nil {
+		return "", err
+	}
+	meta, err := javaconf.ReadProperties(data)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", f.Name(), err)
 	}
-	return meta.Map()["cluster.id"], nil
+	return meta["cluster.id"], nil
 }
 
 // read visits the saved batches up to the first damage, which it describes.

@@ -23,7 +23,7 @@ import (
 )
 
 // Title is the org.opencontainers.image.title of every built image.
-const Title = "observer-patch for upstream Kafka"
+const Title = "observer-patch for Apache Kafka"
 
 // Spec holds the inputs of [Build].
 type Spec struct {

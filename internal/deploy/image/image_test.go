@@ -282,7 +282,7 @@ func TestBuildLabels(t *testing.T) {
 	c, err := i.ConfigFile()
 	require.NoError(t, err)
 	labels := c.Config.Labels
-	require.Equal(t, "observer-patch for upstream Kafka", labels["org.opencontainers.image.title"])
+	require.Equal(t, "observer-patch for Apache Kafka", labels["org.opencontainers.image.title"])
 	require.Equal(t, "4.1.0", labels["org.opencontainers.image.version"])
 	require.Equal(t, r.Images[1].Base, labels["org.opencontainers.image.base.digest"])
 	require.Equal(t, "2023-11-14T22:13:20Z", labels["org.opencontainers.image.created"])

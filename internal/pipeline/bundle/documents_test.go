@@ -74,7 +74,7 @@ func TestNoticeListsModifications(t *testing.T) {
 	assert.True(t, bytes.HasPrefix(text, c.Notice))
 	for _, want := range []string{
 		"MODIFIED", "modified core/src/main/scala/A.scala", "added core/src/main/scala/B.scala",
-		"observer-patch for upstream Kafka",
+		"observer-patch for Apache Kafka",
 	} {
 		assert.Contains(t, string(text), want)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // attribution is this project's attribution in NOTICE.
-const attribution = "observer-patch for upstream Kafka\n"
+const attribution = "observer-patch for Apache Kafka\n"
 
 // notice renders NOTICE: upstream's text, the list of modified files (Apache License 2.0, sections 4b and 4d), and
 // our attribution.
@@ -81,6 +81,7 @@ func (c Contents) changes() []byte {
 // properties returns META-INF/observer-patch.properties for a jar.
 func (c Contents) properties() []byte {
 	var b strings.Builder
+	// Rewording this line changes the bytes of every jar, and so every digest in outputs.lock.
 	b.WriteString("# observer-patch for upstream Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n")
 	if c.CustomPatch {
 		fmt.Fprintf(&b, "patch=foreign\n")

@@ -52,7 +52,7 @@
     <testcase name="generate" classname="4.3.0-kraft" time="0.000"></testcase>
     <testcase name="build" classname="4.3.0-kraft" time="8.000"></testcase>
     <testcase name="proof" classname="4.3.0-kraft" time="1.000">
-      <failure message="class a.B differs" type="proof">class a.B differs</failure>
+      <failure message="class a.B differs" type="integrity">class a.B differs</failure>
     </testcase>
     <testcase name="outputs" classname="4.3.0-kraft" time="0.000">
       <skipped message="not reached: proof"></skipped>

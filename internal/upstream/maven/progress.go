@@ -1,48 +1,44 @@
 package maven
 
 import (
+	"context"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
-	"golang.org/x/term"
+
+	"observer-patch/internal/textutil"
 )
 
-// progress reports the start and end of a download and, on a terminal, a running count.
-type progress struct {
-	out            io.Writer // may be nil
-	terminal       bool
-	fetched, files int
+// copyWithProgress is like copyFiles, and reports to r.Progress. size is the total in bytes, or 0 if it is not known.
+func (r *Resolver) copyWithProgress(
+	ctx context.Context, dir string, files []Coordinates, size int64, fresh bool,
+) ([]string, error) {
+	count := textutil.Count(len(files), "file")
+	if size > 0 {
+		r.progressf("fetching %s (%s) with mvn", count, humanize.Bytes(uint64(size)))
+	} else {
+		r.progressf("fetching %s with mvn", count)
+	}
+
+	progress := textutil.Progress{Out: r.Progress}
+	fetched := 0
+	paths, err := copyFiles(ctx, dir, files, fresh, func(line string) {
+		// The dependency plugin prints "Copying a.jar to b" for each file. In a log, the count would be clutter.
+		if strings.Contains(line, "Copying ") && textutil.IsTerminal(r.Progress) {
+			fetched++
+			progress.Show(fmt.Sprintf("%d of %d files", fetched, len(files)))
+		}
+	})
+	progress.Clear()
+	if err == nil {
+		r.progressf("fetched %s", count)
+	}
+	return paths, err
 }
 
-func startProgress(out io.Writer, files int, bytes int64) *progress {
-	size := ""
-	if bytes > 0 {
-		size = " (" + humanize.Bytes(uint64(bytes)) + ")"
-	}
-	if out != nil {
-		fmt.Fprintf(out, "fetching %s%s with mvn\n", english.Plural(files, "file", ""), size)
-	}
-	f, ok := out.(*os.File)
-	return &progress{out: out, terminal: ok && term.IsTerminal(int(f.Fd())), files: files}
-}
-
-// line counts the dependency plugin's "Copying a.jar to b" lines.
-func (p *progress) line(text string) {
-	if p.terminal && strings.Contains(text, "Copying ") {
-		p.fetched++
-		fmt.Fprintf(p.out, "\r%d of %d files", p.fetched, p.files)
-	}
-}
-
-func (p *progress) end(done bool) {
-	if p.terminal {
-		fmt.Fprint(p.out, "\r\x1b[K")
-	}
-	if p.out != nil && done {
-		fmt.Fprintf(p.out, "fetched %s\n", english.Plural(p.files, "file", ""))
+func (r *Resolver) progressf(format string, args ...any) {
+	if r.Progress != nil {
+		fmt.Fprintf(r.Progress, format+"\n", args...)
 	}
 }

@@ -121,17 +121,9 @@ func (r *Resolver) classpaths(
 	return out, nil
 }
 
-func (r *Resolver) progressf(format string, args ...any) {
-	if r.Progress != nil {
-		fmt.Fprintf(r.Progress, format+"\n", args...)
-	}
-}
-
 // pinArtifacts downloads files, adds their digests to lock and caches them.
 func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
-	bar := startProgress(r.Progress, len(files), 0)
-	paths, err := copyFiles(ctx, filepath.Join(dir, "copy"), files, false, bar.line)
-	bar.end(err == nil)
+	paths, err := r.copyWithProgress(ctx, filepath.Join(dir, "copy"), files, 0, false)
 	if err != nil {
 		return fmt.Errorf("fetch %d files: %w", len(files), err)
 	}

@@ -146,11 +146,9 @@ func (r *Resolver) download(
 	var bytes int64
 	for i, l := range locked {
 		files[i] = l.Coordinates
-		bytes = bytes + l.Size
+		bytes += l.Size
 	}
-	bar := startProgress(r.Progress, len(files), bytes)
-	copied, err := copyFiles(ctx, dir, files, fresh, bar.line)
-	bar.end(err == nil)
+	copied, err := r.copyWithProgress(ctx, dir, files, bytes, fresh)
 	if err != nil {
 		return nil, nil, fmt.Errorf("fetch %d files, beginning with %s: %w", len(files), files[0], err)
 	}

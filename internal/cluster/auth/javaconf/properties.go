@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+
+	"golang.org/x/text/encoding/charmap"
 )
 
 var (
@@ -15,6 +17,13 @@ var (
 	propertyEntry  = regexp.MustCompile(`^((?:[^\\=: \t\f]|\\.)*)[ \t\f]*[=:]?[ \t\f]*(.*)$`)
 	propertyEscape = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
 )
+
+// ReadProperties is like [ParseProperties], for the bytes of a file. Like Properties.load(InputStream), which Kafka
+// uses, it decodes them as ISO 8859-1.
+func ReadProperties(data []byte) (map[string]string, error) {
+	text, _ := charmap.ISO8859_1.NewDecoder().Bytes(data) // every byte is valid
+	return ParseProperties(string(text))
+}
 
 // ParseProperties parses decoded text as java.util.Properties.load does, except that it drops an entry with an empty
 // key. The only error is a malformed \u escape.

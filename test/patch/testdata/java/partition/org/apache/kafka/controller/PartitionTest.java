@@ -2,7 +2,7 @@
  * Copyright the observer-patch authors.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Part of observer-patch for upstream Kafka; not a file of upstream.
+ * Part of observer-patch for Apache Kafka; not a file of upstream.
  */
 package org.apache.kafka.controller;
 
