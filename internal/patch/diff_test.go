@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
 )
 
 var zk = release.Target{
@@ -91,7 +92,7 @@ func fileSystem(src []byte) fstest.MapFS {
 }
 
 func TestDiffRoundTrip(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range tier.Choose[uint64](500, 3000, 30_000) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		src, hooks := randomCase(r)
 		if len(hooks) == 0 {
@@ -124,7 +125,7 @@ func run(t *testing.T, dir, stdin string, name string, args ...string) string {
 }
 
 func TestDiffAppliesWithPatchAndGit(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range tier.Choose[uint64](10, 60, 300) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		src, hooks := randomCase(r)
 		if len(hooks) == 0 {

@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
+	"observer-patch/test/framework/tier"
 )
 
 func git(t *testing.T, dir, stdin string, args ...string) string {
@@ -44,7 +45,7 @@ func sourcesIn(t *testing.T, dir string) fstest.MapFS {
 
 // git is the oracle: its mails give its tree, and it accepts the squashed diff.
 func TestRandomSeriesAgreesWithGit(t *testing.T) {
-	for seed := range uint64(15) {
+	for seed := range tier.Choose[uint64](2, 15, 100) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		dir := t.TempDir()
 		git(t, dir, "", "init", "-q")

@@ -1,5 +1,3 @@
-//go:build extra
-
 package pipeline_test
 
 import (
@@ -8,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -16,13 +15,29 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
+	"observer-patch/test/framework/tier"
 )
 
+// The full rehearsal takes about an hour:
+//
+//	TIER=all go test ./internal/pipeline -run ExtraPatch -timeout 6h -releases 3.7.1,3.9.2,4.1.0 -files 10 -every-file
 var (
-	seed       = flag.Uint64("seed", 1, "seed of the sample of single files")
-	sampleSize = flag.Int("files", 10, "single files per release")
-	releases   = []string{"3.7.1", "3.9.2", "4.1.0"}
+	releases   = flag.String("releases", "4.1.0", "comma-separated releases whose files are patched")
+	seed       = flag.Uint64("seed", 1, "seed of the samples of files")
+	sampleSize = flag.Int("files", 1, "files per release that are patched one at a time")
+	everyFile  = flag.Bool("every-file", false, "patch every file of a release at once, instead of a sample")
 )
+
+// filesAtOnce is the size of the sample that replaces every file.
+const filesAtOnce = 20
+
+// sample returns n of the patchable files, chosen by the seed.
+func (f *fix) sample(n int) []string {
+	files := f.files()
+	random := rand.New(rand.NewPCG(*seed, 0))
+	random.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
+	return files[:n]
+}
 
 // files returns the paths of all sources of the patchable modules.
 func (f *fix) files() (paths []string) {
@@ -48,11 +63,16 @@ func (f *fix) buildAndVerify(b *pipeline.Build) {
 	require.NoError(t, again.Close())
 }
 
-func TestExtraPatchToEveryFile(t *testing.T) {
-	for _, version := range releases {
+func TestExtraPatchToManyFiles(t *testing.T) {
+	tier.Long(t)
+	for version := range strings.SplitSeq(*releases, ",") {
 		t.Run(version, func(t *testing.T) {
 			f := newFix(t, version, "2.13")
-			for _, file := range f.files() {
+			files := f.sample(filesAtOnce)
+			if *everyFile {
+				files = f.files()
+			}
+			for _, file := range files {
 				f.touch(file)
 			}
 			f.buildAndVerify(f.start())
@@ -61,13 +81,12 @@ func TestExtraPatchToEveryFile(t *testing.T) {
 }
 
 func TestExtraPatchToSingleFiles(t *testing.T) {
-	random := rand.New(rand.NewPCG(*seed, 0))
-	for _, version := range releases {
-		files := newFix(t, version, "2.13").files()
-		for _, i := range random.Perm(len(files))[:*sampleSize] {
-			t.Run(version+"/"+path.Base(files[i]), func(t *testing.T) {
+	tier.Long(t)
+	for version := range strings.SplitSeq(*releases, ",") {
+		for _, file := range newFix(t, version, "2.13").sample(*sampleSize) {
+			t.Run(version+"/"+path.Base(file), func(t *testing.T) {
 				f := newFix(t, version, "2.13")
-				f.touch(files[i])
+				f.touch(file)
 				f.buildAndVerify(f.start())
 			})
 		}
@@ -75,6 +94,7 @@ func TestExtraPatchToSingleFiles(t *testing.T) {
 }
 
 func TestExtraPatchWithGradle(t *testing.T) {
+	tier.Long(t)
 	f := javaFix(t)
 	b := f.start()
 	b.UseGradle(gradle.Options{LogFile: filepath.Join(t.TempDir(), "gradle.log")})
@@ -83,6 +103,7 @@ func TestExtraPatchWithGradle(t *testing.T) {
 }
 
 func TestExtraPatchToScalaSources(t *testing.T) {
+	tier.Long(t)
 	const root = "core/src/main/scala/kafka/"
 	f := newFix(t, "3.7.0", "2.12")
 	f.touch(root + "server/KafkaServer.scala")
@@ -95,6 +116,7 @@ func TestExtraPatchToScalaSources(t *testing.T) {
 }
 
 func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {
+	tier.Long(t)
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace("clients"+javaRoot+"common/internals/Topic.java", `TRANSACTION_STATE_TOPIC_NAME = "`, "${0}_")
 	b := f.start()
@@ -103,6 +125,7 @@ func TestExtraPatchToConstantThatScalaInlines(t *testing.T) {
 }
 
 func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
+	tier.Long(t)
 	f := newFix(t, "4.1.0", "2.13")
 	f.remove("connect/runtime" + javaRoot + "connect/util/SinkUtils.java")
 	f.touch("connect/runtime" + javaRoot + "connect/runtime/Worker.java")
@@ -110,6 +133,7 @@ func TestExtraPatchMustNotDeleteUsedClass(t *testing.T) {
 }
 
 func TestExtraPatchToScalaFields(t *testing.T) {
+	tier.Long(t)
 	const root = "core/src/main/scala/kafka/server/"
 	f := newFix(t, "4.1.0", "2.13")
 	f.replace(root+"ControllerApis.scala", `val (registrationsPublisher:)`, "${1}")

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
 )
 
 // fix is an extra patch that is generated from the release's sources, so that the repository has none of their text.
@@ -33,9 +34,7 @@ type fix struct {
 
 func newFix(t *testing.T, version, scala string) *fix {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("compiles Kafka")
-	}
+	tier.Full(t)
 	data := observerpatch.Data()
 	log := slog.New(slog.DiscardHandler)
 	client, err := upstream.New(data, upstream.Options{Policy: upstream.OnlyMaven, Log: log})

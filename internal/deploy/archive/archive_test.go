@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/tier"
 )
 
 type entry struct {
@@ -123,6 +124,7 @@ func TestBuildReplacesEveryCopy(t *testing.T) {
 }
 
 func TestBuildRefusesEntries(t *testing.T) {
+	tier.Full(t)
 	const leaves = "leaves the archive"
 	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
 	for name, c := range map[string]struct {

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/deploy/host"
 	"observer-patch/test/framework/hosttest"
 	"observer-patch/test/framework/mounttest"
+	"observer-patch/test/framework/tier"
 )
 
 // Environment variables that control the child process.
@@ -139,6 +140,7 @@ func (s *fixture) requireRecovery(action string, before map[string]string) {
 }
 
 func TestCrashBeforeEachStep(t *testing.T) {
+	tier.Full(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	for _, action := range []string{"install", "rollback"} {
@@ -163,6 +165,7 @@ func TestCrashBeforeEachStep(t *testing.T) {
 
 // Recovery must itself be crash-safe.
 func TestCrashDuringRecovery(t *testing.T) {
+	tier.Full(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	// After the first jar's rename.
@@ -181,9 +184,10 @@ func TestCrashDuringRecovery(t *testing.T) {
 	require.NoError(t, s.rollback())
 }
 
-// Crashes at 60 or more random times, to also hit the middle of a step. The time range adapts to the machine: a
+// Crashes at random times, to also hit the middle of a step. The time range adapts to the machine: a
 // completed run recalibrates it, and each kill widens it.
 func TestCrashAtRandomTimes(t *testing.T) {
+	tier.Full(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	seed := uint64(time.Now().UnixNano())
@@ -193,7 +197,7 @@ func TestCrashAtRandomTimes(t *testing.T) {
 		var takes time.Duration
 		kills := 0
 		open := 0
-		for try := 0; kills < 60 || open == 0; try++ {
+		for try := 0; kills < tier.Choose(0, 15, 60) || open == 0; try++ {
 			require.Less(t, try, 600, "of %d kills in a work of %v, %d met it with the journal open", kills, takes, open)
 			if action == "rollback" {
 				require.NoError(t, s.install())

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/host"
+	"observer-patch/test/framework/tier"
 )
 
 // Matches a thread's credentials in procfs: UIDs, GIDs, supplementary groups and capabilities.
@@ -47,9 +48,8 @@ func printCredentials() int {
 }
 
 func TestPrivilegeDropCoversAllThreads(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("NOT TESTED: needs to run as root")
-	}
+	tier.Full(t)
+	tier.Root(t)
 	s := newFixture(t)
 	require.NoError(t, os.Chown(s.home, nobody, nobody))
 	out, err := s.command("credentials", 0, 0).CombinedOutput()

@@ -39,6 +39,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/tier"
 )
 
 var both = []string{"linux/amd64", "linux/arm64"}
@@ -528,6 +529,7 @@ func TestBuildRemovesStaleCDSArchives(t *testing.T) {
 }
 
 func TestBuildAddsBinary(t *testing.T) {
+	tier.Full(t)
 	binary := func(name, arch string) string {
 		file := filepath.Join(t.TempDir(), name)
 		main := filepath.Join(t.TempDir(), "main.go")
@@ -650,6 +652,7 @@ func TestUnauthorizedHint(t *testing.T) {
 }
 
 func TestPushRoundTrip(t *testing.T) {
+	tier.Full(t)
 	for _, referrers := range []bool{true, false} {
 		host := startRegistry(t, referrers)
 		r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/test/framework/tier"
 )
 
 // withDeadline fails the test if f hangs.
@@ -38,6 +39,7 @@ func withDeadline(t *testing.T, f func() error) error {
 
 // These headers compress well but are huge once expanded.
 func TestBaseResourceLimits(t *testing.T) {
+	tier.Full(t)
 	changed := newBundle(t)
 	good := baseOf(t, "opt/kafka/libs").Images[0]
 	const hole = "4611686018427387904"

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/test/framework/tier"
 )
 
 // withImmutableTags returns the address of a proxy for a registry that rejects the second write of a tag.
@@ -41,6 +42,7 @@ func withImmutableTags(t *testing.T, registry string) string {
 }
 
 func TestPushWithImmutableTags(t *testing.T) {
+	tier.Full(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	r, err := makeImage(t, baseOf(t, "libs"), newBundle(t))

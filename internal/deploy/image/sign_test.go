@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/test/framework/tier"
 )
 
 // newKey generates a key and returns its path.
@@ -74,6 +75,7 @@ func content(t *testing.T, i v1.Image, digest v1.Hash) []byte {
 }
 
 func TestCosignCompatibility(t *testing.T) {
+	tier.Full(t)
 	host := startRegistry(t, true)
 	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)

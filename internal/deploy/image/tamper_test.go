@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/tier"
 )
 
 // hookedImage is an image that calls a function when its layers are read.
@@ -112,6 +113,7 @@ func (b bombImage) Layers() ([]v1.Layer, error) {
 
 // A decompression bomb must not fill the disk.
 func TestBuildRefusesDecompressionBomb(t *testing.T) {
+	tier.Full(t)
 	layer := bomb{static.NewLayer(nil, types.OCILayer), "opt/kafka/libs/zeros.jar", 2<<30 + 512}
 	base := bombImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer}
 	_, err := image.Build(t.Context(), image.Spec{

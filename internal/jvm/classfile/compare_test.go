@@ -6,10 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 // source is a class template. Its verbs take an annotation, a field, a method signature and a method body.
@@ -61,6 +64,7 @@ class Compile {
 // compileAll returns class T of every variant.
 func compileAll(t testing.TB, variants []variant) [][]byte {
 	t.Helper()
+	tier.Full(t)
 	dir := t.TempDir()
 	program := filepath.Join(dir, "Compile.java")
 	require.NoError(t, os.WriteFile(program, []byte(compiler), 0o600))
@@ -164,15 +168,7 @@ func swapNames(t *testing.T, class []byte, x, y string) []byte {
 }
 
 func replace(old, text string) func(*variant) {
-	return func(v *variant) {
-		body := []byte(v.body)
-		for i := 0; i+len(old) <= len(body); i++ {
-			if string(body[i:i+len(old)]) == old {
-				v.body = v.body[:i] + text + v.body[i+len(old):]
-				return
-			}
-		}
-	}
+	return func(v *variant) { v.body = strings.Replace(v.body, old, text, 1) }
 }
 
 func TestCompareDebugAttributes(t *testing.T) {

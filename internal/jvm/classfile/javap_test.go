@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // classesOf unpacks the classes of a release's own jars, by artifact.
@@ -45,12 +46,12 @@ func classesOf(t testing.TB, version string, artifacts ...string) map[string][]b
 }
 
 // Compares the offset, mnemonic and operand of every instruction with javap, for a tenth of the metadata module.
-// CLASSFILE_JAVAP=all covers core, metadata and clients of two releases.
+// 'make test-all' covers core, metadata and clients of two releases.
 func TestDisassemblyMatchesJavap(t *testing.T) {
 	step := 10
 	versions := []string{"4.1.0"}
 	artifacts := []string{"kafka-metadata"}
-	if os.Getenv("CLASSFILE_JAVAP") == "all" {
+	if tier.All() {
 		step = 1
 		versions = []string{"3.7.1", "4.1.0"}
 		artifacts = []string{"kafka_2.13", "kafka-metadata", "kafka-clients"}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 func crc(s string) uint32 { return crc32.ChecksumIEEE([]byte(s)) }
@@ -105,6 +107,7 @@ func TestReadDetectsSizeMismatch(t *testing.T) {
 
 // Regression test: decompressing such an entry allocated four times its size.
 func TestOpenRefusesOversizedEntry(t *testing.T) {
+	tier.Full(t)
 	_, err := Open(makeJar(t, false, content{"a", strings.Repeat("x", maxEntry+1)}))
 	assert.ErrorContains(t, err, "at most 67108864 are accepted")
 

@@ -18,6 +18,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 // readWithJVM returns the entries that a JVM reads from each archive, by random access and as a stream.
@@ -63,6 +65,7 @@ func readWithGo(path string) (string, error) {
 // Regression test: the comment hides a second central directory. A trailing byte makes it visible only to lenient
 // parsers, such as the JVM's.
 func TestOpenRefusesHiddenDirectory(t *testing.T) {
+	tier.Full(t)
 	genuine := read(t, makeJar(t, false, content{"A.class", "genuine"}))
 	evil := read(t,
 		makeJar(t, false, content{"A.class", "evil"}))
@@ -78,7 +81,8 @@ func TestOpenRefusesHiddenDirectory(t *testing.T) {
 
 // Differential test: a JVM must read the same entries from every archive that we accept.
 func TestReaderAgreesWithJVM(t *testing.T) {
-	const archives = 12_000
+	tier.Full(t)
+	archives := tier.Choose(0, 2_000, 12_000)
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))
 	dir := t.TempDir()

@@ -2,27 +2,26 @@ package jar_test
 
 import (
 	"archive/zip"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
-
-var updateNatives = flag.Bool("update-natives", false,
-	"write the table of docs/internals/natives.md instead of comparing it")
 
 // carrier is a jar with native libraries, and the releases that depend on it.
 type carrier struct {
@@ -32,69 +31,73 @@ type carrier struct {
 }
 
 func TestReleaseNativesSupportARM64(t *testing.T) {
+	requireARM64(t, carriersOf(t, "4.1.0"))
+}
+
+// It downloads the libraries of every release, and keeps the table in the documentation up to date.
+func TestEveryReleaseNativesSupportARM64(t *testing.T) {
+	tier.Long(t)
+	versions := slices.SortedFunc(maps.Keys(maventest.Lock(t).Releases), func(a, b string) int {
+		return semver.MustParse(a).Compare(semver.MustParse(b))
+	})
+	carriers := carriersOf(t, versions...)
+	requireARM64(t, carriers)
+
+	table := "| jar | releases | Linux on aarch64 | C library | highest GLIBC | LOAD alignment | for Linux in all " +
+		"| not for Linux |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n"
+	for _, file := range slices.Sorted(maps.Keys(carriers)) {
+		table += row(file, carriers[file])
+	}
+	const page = "../../../docs/internals/natives.md"
+	text, err := os.ReadFile(page)
+	require.NoError(t, err)
+	block := regexp.MustCompile(`(?s)(<!-- natives -->\n).*(<!-- end of natives -->)`).FindSubmatchIndex(text)
+	require.NotNil(t, block, "%s has no block for the table", page)
+	golden.Assert(t, page, string(text[:block[3]])+table+string(text[block[4]:]))
+}
+
+// carriersOf returns the jars with native libraries on the class paths of some releases, by file name. The lock has
+// one digest for each name.
+func carriersOf(t *testing.T, versions ...string) map[string]*carrier {
+	t.Helper()
 	lock := maventest.Lock(t)
-	seen := map[string]*carrier{} // by file name; the lock has one digest for each
-	var versions []string
-	for v := range lock.Releases {
-		versions = append(versions, v)
-	}
-	slices.SortFunc(versions, func(a, b string) int { return semver.MustParse(a).Compare(semver.MustParse(b)) })
-	require.NotEmpty(t, versions)
-	for _, v := range versions {
-		closures := 0
-		for _, scala := range []string{"2.12", "2.13"} {
-			if _, err := lock.Artifacts(v, "classpath/"+scala); err != nil {
-				continue // 4.x has no Scala 2.12
-			}
-			closures++
-			for _, a := range maventest.Resolve(t.Context(), t, v, "classpath/"+scala, func(c maven.Coordinates) bool {
-				return seen[c.File()] == nil || !slices.Contains(seen[c.File()].releases, v)
-			}) {
-				c := seen[a.Coordinates.File()]
-				if c == nil {
-					c = inspect(t, a.Path)
-					seen[a.Coordinates.File()] = c
+	jars := map[string]*carrier{}
+	for _, version := range versions {
+		isNew := func(c maven.Coordinates) bool {
+			known := jars[c.File()]
+			return known == nil || !slices.Contains(known.releases, version)
+		}
+		for scala := range lock.Releases[version].Scalac {
+			for _, artifact := range maventest.Resolve(t.Context(), t, version, "classpath/"+scala, isNew) {
+				file := artifact.Coordinates.File()
+				if jars[file] == nil {
+					jars[file] = inspect(t, artifact.Path)
 				}
-				c.releases = append(c.releases, v)
+				jars[file].releases = append(jars[file].releases, version)
 			}
 		}
-		require.Positive(t, closures, v)
+	}
+	maps.DeleteFunc(jars, func(_ string, c *carrier) bool { return len(c.natives) == 0 })
+
+	for _, version := range versions {
 		for _, codec := range []string{"lz4-java-", "snappy-java-", "zstd-jni-"} {
-			n := 0
-			for file, c := range seen {
-				if strings.HasPrefix(file, codec) && slices.Contains(c.releases, v) && len(c.natives) > 0 {
-					n++
-				}
-			}
-			require.Equal(t, 1, n, "%s has one %s", v, codec)
+			found := lo.PickBy(jars, func(file string, c *carrier) bool {
+				return strings.HasPrefix(file, codec) && slices.Contains(c.releases, version)
+			})
+			require.Len(t, found, 1, "%s has one %s", version, codec)
 		}
 	}
-	var table strings.Builder
-	table.WriteString("| jar | releases | Linux on aarch64 | C library | highest GLIBC | LOAD alignment | for Linux " +
-		"in all | not for Linux |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n")
-	for _, file := range slices.Sorted(maps.Keys(seen)) {
-		c := seen[file]
-		if len(c.natives) == 0 {
-			continue
-		}
+	return jars
+}
+
+func requireARM64(t *testing.T, carriers map[string]*carrier) {
+	t.Helper()
+	require.NotEmpty(t, carriers)
+	for file, c := range carriers {
 		require.NoError(t, jar.CheckARM64(c.natives, "2.26"), file)
 		others := slices.DeleteFunc(slices.Clone(c.natives), jar.Native.ARM64)
 		require.Error(t, jar.CheckARM64(others, "2.26"), "%s without its aarch64 library", file)
-		table.WriteString(row(file, c))
 	}
-	page := filepath.Join("..", "..", "..", "docs", "internals", "natives.md")
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	const begin, end = "<!-- natives -->\n", "<!-- end of natives -->"
-	head, rest, ok := strings.Cut(string(text), begin)
-	require.True(t, ok, "%s has no %q", page, begin)
-	have, tail, ok := strings.Cut(rest, end)
-	require.True(t, ok, "%s has no %q", page, end)
-	if *updateNatives {
-		require.NoError(t, os.WriteFile(page, []byte(head+begin+table.String()+end+tail), 0o644))
-		return
-	}
-	require.Equal(t, table.String(), have, "go test ./internal/jvm/jar -run Natives -update-natives writes it")
 }
 
 // inspect finds the libraries by their names, and makes sure that none hides under another name.

@@ -3,15 +3,14 @@ package jar_test
 import (
 	"bytes"
 	"os"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // closure returns the paths of a release's class path by file name.
@@ -25,18 +24,12 @@ func closure(t testing.TB, version string) map[string]string {
 }
 
 func TestRewritePreservesReleaseJars(t *testing.T) {
-	var core time.Duration
-	for file, path := range closure(t, "3.7.1") {
+	for file, path := range closure(t, tier.Choose("", "4.1.0", "3.7.1")) {
 		var out bytes.Buffer
-		start := time.Now()
 		_, err := jar.Rewrite(&out, path, jar.Changes{})
 		require.NoError(t, err, file)
-		if strings.HasPrefix(file, "kafka_2.13-3.7.1.jar") {
-			core = time.Since(start)
-		}
 		before, err := os.ReadFile(path)
 		require.NoError(t, err)
 		assert.True(t, bytes.Equal(before, out.Bytes()), file)
 	}
-	t.Logf("core jar rewritten in %s", core)
 }

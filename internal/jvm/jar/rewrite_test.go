@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 type content struct{ name, text string }
@@ -120,6 +122,7 @@ func TestRewrite(t *testing.T) {
 }
 
 func TestJDKReadsRewrittenJar(t *testing.T) {
+	tier.Full(t)
 	src := makeJar(t, false, content{"a/One.txt", "one"}, content{"a/Two.txt", "two"})
 	dst := filepath.Join(t.TempDir(), "out.jar")
 	_, err := RewriteFile(dst, src, Changes{

@@ -1,6 +1,7 @@
 package toolchain
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"observer-patch/test/framework/tier"
 )
 
 // A command with access to /dev/tty could inject input into the user's shell. The test re-executes itself in a
@@ -34,8 +37,9 @@ func TestSandboxHasNoTerminal(t *testing.T) {
 }
 
 func TestSandboxLeavesNoProcess(t *testing.T) {
+	tier.Full(t)
 	if !capable(1 << unix.CAP_SYS_ADMIN) {
-		t.Skip("requires CAP_SYS_ADMIN for a PID namespace")
+		tier.Requires(t, errors.New("needs CAP_SYS_ADMIN for a PID namespace"))
 	}
 	dir := confinedDirectory(t)
 	// The process leaves its group and session, and unsets the marker variable. It holds a file lock until it exits.

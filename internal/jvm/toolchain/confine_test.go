@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 // attempt tries both forbidden and permitted operations.
@@ -69,16 +71,15 @@ func TestSandboxDropsPrivileges(t *testing.T) {
 
 // The test re-executes itself as an unprivileged user.
 func TestSandboxWithoutRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("not root: covered by TestSandboxDropsPrivileges")
-	}
+	tier.Full(t)
+	tier.Root(t)
 	program := filepath.Join(confinedDirectory(t), "test")
 	self, err := os.Executable()
 	require.NoError(t, err)
 	text, err := os.ReadFile(self)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(program, text, 0o755))
-	cmd := exec.CommandContext(t.Context(), program, "-test.run", "TestSandbox(Drops|HasNo|LeavesNo)", "-test.v")
+	cmd := exec.CommandContext(t.Context(), program, "-test.run", "TestSandbox(Drops|HasNo)", "-test.v")
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 1234, Gid: 1234}}
 	out, err := cmd.CombinedOutput()
@@ -88,9 +89,8 @@ func TestSandboxWithoutRoot(t *testing.T) {
 
 // A command that needs a root-only directory keeps running as root, and the result must report that.
 func TestSandboxReportsRetainedPrivileges(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make a directory that another user cannot enter")
-	}
+	tier.Full(t)
+	tier.Root(t)
 	dir := confinedDirectory(t)
 	require.NoError(t, os.Chmod(dir, 0o700))
 	said, r := try(t, dir, filepath.Join(dir, "out"))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 // daemon returns a shell command that starts a daemon in a new session with the redirections in keep, and continues
@@ -26,6 +28,8 @@ while [ ! -f "$1" ]; do sleep 0.01; done; `+then, pids)
 const apart = "</dev/null >/dev/null 2>&1"
 
 func TestRunKillsDaemon(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
 	for name, c := range map[string]struct {
 		keep, then string
 		cancel     bool
@@ -37,6 +41,7 @@ func TestRunKillsDaemon(t *testing.T) {
 		"canceled, with outputs in use ": {"", "while :; do sleep 1; done", true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			command, pids := daemon(t, c.keep, c.then)
 			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()

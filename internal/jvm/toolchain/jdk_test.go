@@ -5,9 +5,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"observer-patch/internal/errkind"
-
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/tier"
 )
 
 // fakeJDK makes a directory that looks like a JDK of that version.
@@ -104,6 +105,7 @@ func TestFindJDKUnsupportedHome(t *testing.T) {
 }
 
 func TestFindJDKOnHost(t *testing.T) {
+	tier.Full(t)
 	jdk, err := FindJDK(JDKRequirement{Scalac: "2.13.11"})
 	require.NoError(t, err)
 	require.True(t, jdk.Supported)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 func sh(script string, args ...string) Command {
@@ -94,6 +96,8 @@ func running(pid int) bool {
 }
 
 func TestCancelKillsProcessGroup(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
 	for _, stubborn := range []bool{false, true} {
 		t.Run(fmt.Sprintf("stubborn=%v", stubborn), func(t *testing.T) {
 			c, pids := family(t, stubborn)
@@ -134,7 +138,7 @@ func TestMain(m *testing.M) {
 
 func TestCommandDiesWithParent(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("Pdeathsig is Linux-only")
+		tier.Requires(t, errors.New("needs Linux, for Pdeathsig"))
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)

@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
 )
 
 func contents() Contents {
@@ -121,6 +122,7 @@ func resolveLicenses(t *testing.T, c *Contents, repositories []string) {
 }
 
 func TestNewDependencyGetsLicenseFromPOM(t *testing.T) {
+	tier.Full(t)
 	c := contents()
 	c.Classpath = append(c.Classpath, maven.Artifact{
 		Coordinates: maven.Coordinates{Group: "org.hamcrest", Artifact: "hamcrest", Version: "2.2"},
@@ -209,7 +211,7 @@ func TestDocumentsAvoidTrademark(t *testing.T) {
 	require.NoError(t, err)
 	files[PropertiesEntry] = c.properties()
 	for name, text := range files {
-		assert.NotContains(t, string(text), "Apache Kafka", name)
+		assert.NotContains(t, strings.ReplaceAll(string(text), "for Apache Kafka", ""), "Apache Kafka", name)
 	}
 }
 

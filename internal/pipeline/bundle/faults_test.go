@@ -16,11 +16,13 @@ import (
 
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/test/framework/mounttest"
+	"observer-patch/test/framework/tier"
 )
 
-// Builds of two different bundles into one directory are killed at 60 random times. One complete bundle must
+// Builds of two different bundles into one directory are killed at random times. One complete bundle must
 // remain, and the next build must remove the temporary files.
 func TestWriteSurvivesKill(t *testing.T) {
+	tier.Full(t)
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))
 	fx := newFixture(t, t.TempDir())
@@ -43,7 +45,7 @@ func TestWriteSurvivesKill(t *testing.T) {
 	kills := 0
 	inside := 0
 	replaced := 0
-	for try := 0; kills < 60 || inside == 0; try++ {
+	for try := 0; kills < tier.Choose(0, 15, 60) || inside == 0; try++ {
 		require.Less(t, try, 600, "seed %d: the kills come too late, a build takes %v", seed, takes)
 		next := texts[(try+1)%2]
 		text, err := fx.child(t, out, next, 1+time.Duration(random.Int64N(int64(takes)))).Output()
@@ -63,7 +65,7 @@ func TestWriteSurvivesKill(t *testing.T) {
 		case assert.ObjectsAreEqual(want[now], found):
 		case assert.ObjectsAreEqual(want[next], found):
 			now = next
-			replaced = replaced + 1
+			replaced++
 		default:
 			t.Fatalf("seed %d, kill %d: neither the old bundle nor the new: %v", seed, kills, names(t, out))
 		}
@@ -184,6 +186,7 @@ func TestWritePermissionDenied(t *testing.T) {
 
 // Eight processes must not remove each other's temporary directories, and must leave one complete bundle.
 func TestConcurrentWrites(t *testing.T) {
+	tier.Full(t)
 	fx := newFixture(t, t.TempDir())
 	parent := t.TempDir()
 	out := filepath.Join(parent, "x")
@@ -208,9 +211,8 @@ func TestConcurrentWrites(t *testing.T) {
 
 // Only root can access the JDK, so the compilers cannot run as another user.
 func TestRetainedPrivilegesAreRecorded(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root")
-	}
+	tier.Full(t)
+	tier.Root(t)
 	fx := newFixture(t, t.TempDir())
 	require.NoError(t, os.Chmod(fx.dir, 0o700))
 	out := filepath.Join(t.TempDir(), "x")

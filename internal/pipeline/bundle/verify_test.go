@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/proof"
+	"observer-patch/test/framework/tier"
 )
 
 // buildBundle builds a bundle and returns it with its inputs.
@@ -34,6 +35,7 @@ func TestBundleIsReproducible(t *testing.T) {
 
 // An attacker can regenerate checksums and signatures, so this test does not rely on them.
 func TestCompareDetectsForgedFiles(t *testing.T) {
+	tier.Full(t)
 	s, b := buildBundle(t)
 	require.Len(t, b.Files, 10)
 	genuine := b.Files

@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // tracked is a source line with its original line number, or 0 if the mutation added it.
@@ -354,13 +355,15 @@ func headerOf(s *subject) (header, end int) {
 	return header, end
 }
 
-var mutated = []string{"3.6.2", "3.9.2", "4.3.1"}
-
-// Applies every mutation to every anchor of these releases. The sources come from the published jars.
+// Applies every mutation to every anchor of a release. The sources come from the published jars.
 func TestUpstreamMutations(t *testing.T) {
 	require.GreaterOrEqual(t, len(mutations), 20)
 	hooks := catalog(t)
-	for _, version := range mutated {
+	versions := []string{"4.3.1"}
+	if tier.All() {
+		versions = append(versions, "3.6.2", "3.9.2")
+	}
+	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			tree := maventest.Sources(t, version)

@@ -10,6 +10,7 @@ import (
 
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/test/framework/tier"
 )
 
 // runScript runs a shell script in place of Gradle, and requires that its workspace can be removed.
@@ -26,6 +27,7 @@ func runScript(t *testing.T, logFile, script string) error {
 }
 
 func TestWrapperAbortsOnUnreachableHost(t *testing.T) {
+	tier.Full(t)
 	err := runScript(t, filepath.Join(t.TempDir(), "log"),
 		"echo 'curl: (6) Could not resolve host: example.invalid' >&2; exec sleep 20")
 	require.ErrorContains(t, err, "example.invalid")
@@ -34,15 +36,12 @@ func TestWrapperAbortsOnUnreachableHost(t *testing.T) {
 }
 
 func TestLogOnFullDisk(t *testing.T) {
-	if _, err := os.Stat("/dev/full"); err != nil {
-		t.Skip("this system has no /dev/full")
-	}
+	_, err := os.Stat("/dev/full")
+	tier.Requires(t, err)
 	require.ErrorIs(t, runScript(t, "/dev/full", "exec yes"), syscall.ENOSPC)
 }
 
+// Permissions do not restrict root, so only another user can see this test fail.
 func TestCloseRemovesReadOnlyDirectories(t *testing.T) {
-	if os.Geteuid() == 0 {
-		t.Skip("permissions do not restrict root")
-	}
 	require.NoError(t, runScript(t, os.DevNull, "mkdir -p a/b/c && chmod 500 a/b && chmod 0 a"))
 }

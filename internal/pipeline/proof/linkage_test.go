@@ -28,7 +28,7 @@ func TestCheckLinkage(t *testing.T) {
 	released := shared.compile("", before)
 	classpath := []maven.Artifact{{Path: shared.jar("release.jar", released.Classes)}}
 	classpath[0].Coordinates.Group = "org.apache.kafka"
-	for name, c := range map[string]struct{ after, requireAbstract string }{
+	for name, c := range map[string]struct{ after, want string }{
 		"a wider parameter": {
 			"package a; public class A extends Base { public int size = 1; public int twice(long x) { return (int) x; " +
 				"} static class Inner { } }", "a/Caller uses a/A twice (I)I",
@@ -91,11 +91,11 @@ func TestCheckLinkage(t *testing.T) {
 				m.Removed = []string{"a/A$Inner.class"}
 			}
 			err := CheckLinkage([]compile.Module{m}, classpath)
-			if c.requireAbstract == "" {
+			if c.want == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.requireAbstract)
+			require.ErrorContains(t, err, c.want)
 			assert.Equal(t, errkind.Drift, errkind.Of(err))
 		})
 	}

@@ -1,18 +1,14 @@
 package proof
 
 import (
-	"flag"
-	"os"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/test/framework/golden"
 )
-
-var update = flag.Bool("update", false, "write testdata/page.golden instead of comparing it")
 
 // sampleVerdict returns a verdict that exercises every section of the page.
 func sampleVerdict() *Verdict {
@@ -54,14 +50,7 @@ func sampleVerdict() *Verdict {
 }
 
 func TestPageGolden(t *testing.T) {
-	const golden = "testdata/page.golden"
 	page, err := sampleVerdict().Page("1.0-made-up")
 	require.NoError(t, err)
-	if *update {
-		require.NoError(t, os.WriteFile(golden, page, 0o644))
-	}
-	want, err := os.ReadFile(golden)
-	require.NoError(t, err)
-	assert.Equal(t, string(want), string(page),
-		"go test ./internal/pipeline/proof -run Page -update writes it again; read it before you commit it")
+	golden.Assert(t, "testdata/page.golden", string(page))
 }

@@ -191,7 +191,7 @@ func TestProveAttributesMethods(t *testing.T) {
 	shared := newFixture(t)
 	for _, c := range []struct {
 		name, at, text  string
-		requireAbstract map[string]string // method -> change
+		want map[string]string // method -> change
 	}{
 		{
 			"statement in a nested class", "boolean test(", "            if (id == 9) { return false; }\n",
@@ -227,7 +227,7 @@ func TestProveAttributesMethods(t *testing.T) {
 				got[method.Entry+" "+method.Name] = method.Change
 				assert.Equal(t, []string{"hook"}, method.Owners, method.Name)
 			}
-			assert.Equal(t, c.requireAbstract, got)
+			assert.Equal(t, c.want, got)
 			for _, r := range v.Modules[0].Entries.Replaced {
 				assert.Contains(t, m.Unpatched.Classes, r.Entry, "only classes of the file are replaced")
 			}
@@ -261,7 +261,7 @@ func TestProveDetectsTampering(t *testing.T) {
 	for _, c := range []struct {
 		name            string
 		make            func(b fixture) (compile.Module, string)
-		requireAbstract string
+		want string
 	}{
 		{"a text that was edited outside the hooks", func(b fixture) (compile.Module, string) {
 			f := hook(b.t)
@@ -324,7 +324,7 @@ func TestProveDetectsTampering(t *testing.T) {
 			b := shared.at(t)
 			m, path := c.make(b)
 			_, err := b.prove(m, path)
-			require.ErrorContains(t, err, c.requireAbstract)
+			require.ErrorContains(t, err, c.want)
 			assert.Equal(t, errkind.Integrity, errkind.Of(err))
 		})
 	}

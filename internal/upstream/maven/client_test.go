@@ -7,10 +7,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 // A .mvn directory above the cache could load a Java agent. This one only makes the JVM write a log.
 func TestMvnIgnoresAncestorConfig(t *testing.T) {
+	tier.Full(t)
 	above := t.TempDir()
 	log := filepath.Join(above, "the-options-were-taken")
 	require.NoError(t, os.Mkdir(filepath.Join(above, ".mvn"), 0o755))

@@ -12,9 +12,11 @@ import (
 
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
 )
 
 func TestResolveWithRealMvn(t *testing.T) {
+	tier.Full(t)
 	text, err := os.ReadFile("../../../versions.lock")
 	require.NoError(t, err)
 	lock, err := release.ReadLock(text, "versions.lock")

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
 )
 
 // fakeMvn serves dependency:copy from the directory $REMOTE according to $MODE, and logs its arguments to
@@ -43,26 +44,26 @@ done
 `
 
 type fixture struct {
-	t         *testing.T
-	resolver  *Resolver
-	remote    string
-	findLocal string
-	progress  *bytes.Buffer
-	log       *bytes.Buffer
+	t        *testing.T
+	resolver *Resolver
+	remote   string
+	local    string
+	progress *bytes.Buffer
+	log      *bytes.Buffer
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	root := t.TempDir()
 	b := &fixture{
-		t:         t,
-		remote:    filepath.Join(root, "remote"),
-		findLocal: filepath.Join(root, "local"),
-		progress:  &bytes.Buffer{},
-		log:       &bytes.Buffer{},
+		t:        t,
+		remote:   filepath.Join(root, "remote"),
+		local:    filepath.Join(root, "local"),
+		progress: &bytes.Buffer{},
+		log:      &bytes.Buffer{},
 	}
 	bin := filepath.Join(root, "bin")
-	for _, d := range []string{b.remote, b.findLocal, bin} {
+	for _, d := range []string{b.remote, b.local, bin} {
 		require.NoError(t, os.Mkdir(d, 0o755))
 	}
 	t.Setenv("MAVEN_ARGS", "-Dmaven.repo.local="+t.TempDir()) // do not wait for the real downloads of other tests
@@ -74,7 +75,7 @@ func newFixture(t *testing.T) *fixture {
 	require.NoError(t, err)
 	b.resolver = &Resolver{
 		Cache:        c,
-		Repositories: []string{b.findLocal},
+		Repositories: []string{b.local},
 		Progress:     b.progress,
 		Log:          slog.New(slog.NewTextHandler(b.log, nil)),
 	}
@@ -94,7 +95,7 @@ func (b *fixture) publish(artifact, content string) release.LockedArtifact {
 
 func (b *fixture) install(l release.LockedArtifact, content string) {
 	b.t.Helper()
-	path := filepath.Join(b.findLocal, l.Coordinates.Path())
+	path := filepath.Join(b.local, l.Coordinates.Path())
 	require.NoError(b.t, os.MkdirAll(filepath.Dir(path), 0o755))
 	require.NoError(b.t, os.WriteFile(path, []byte(content), 0o644))
 }
@@ -265,7 +266,7 @@ func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 				errs[i] = err
 				return
 			}
-			r := &Resolver{Cache: c, Repositories: []string{b.findLocal}}
+			r := &Resolver{Cache: c, Repositories: []string{b.local}}
 			_, errs[i] = r.Resolve(context.Background(), l)
 		})
 	}
@@ -277,6 +278,7 @@ func TestConcurrentResolvesDownloadOnce(t *testing.T) {
 }
 
 func TestMvnWaitsForRepositoryLock(t *testing.T) {
+	tier.Full(t)
 	b := newFixture(t)
 	locked := []release.LockedArtifact{b.publish("one", "first")}
 	unlock, err := lockRepository(t.Context())

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"observer-patch/test/framework/tier"
 )
 
 // insideEnv is set in the environment of the re-executed test binary.
@@ -48,12 +50,14 @@ func Main(m *testing.M) int {
 	return 0
 }
 
-// Tmpfs mounts a tmpfs of a size such as "4m" for the duration of the test, and returns the mount point. It fails
-// the test unless it runs as root under [Main].
+// Tmpfs mounts a tmpfs of a size such as "4m" for the duration of the test, and returns the mount point. The test
+// needs root, so it is left out of 'make quick', and it must run under [Main].
 func Tmpfs(t testing.TB, size string) string {
 	t.Helper()
+	tier.Full(t)
+	tier.Root(t)
 	if os.Getenv(insideEnv) == "" {
-		t.Fatal("this test mounts a file system: run as root, with mounttest.Main in TestMain")
+		t.Fatal("this test mounts a file system: call mounttest.Main in TestMain")
 	}
 	dir := t.TempDir()
 	if err := unix.Mount("observer-patch-test", dir, "tmpfs", 0, "size="+size); err != nil {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"observer-patch/test/framework/tier"
 )
 
 // waits makes the test binary mount a tmpfs, print its path and wait to be killed.
@@ -16,6 +18,8 @@ const waits = "MOUNTTEST_WAITS"
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
 
 func TestKilledTestLeavesNoMount(t *testing.T) {
+	tier.Full(t)
+	tier.Root(t)
 	file := os.Getenv(waits)
 	if file != "" {
 		dir := Tmpfs(t, "1m")

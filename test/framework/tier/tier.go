@@ -43,6 +43,18 @@ func All() bool {
 	return os.Getenv("TIER") == "all" && !testing.Short()
 }
 
+// Choose returns the value for the tier that is running, for example the number of random inputs.
+func Choose[T any](quick, full, all T) T {
+	switch {
+	case testing.Short():
+		return quick
+	case All():
+		return all
+	default:
+		return full
+	}
+}
+
 // Requires skips the test if missing, which names what the machine lacks, is not nil. With CI=true the test fails
 // instead, because there a skip would go unnoticed.
 func Requires(t testing.TB, missing error) {
