@@ -39,7 +39,7 @@ jobs:
           PART: ${{ matrix.part }}
         run: |
           make build GO_COMMAND=go
-          bin/observer-patch sentinel --whole --require-locked --shard "$PART/6" --out report
+          bin/observer-patch sentinel --whole --shard "$PART/6" --out report
       - name: Summary
         if: always()
         run: if [ -f report/report.md ]; then cat report/report.md >> "$GITHUB_STEP_SUMMARY"; fi

@@ -4,8 +4,9 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"gotest.tools/v3/assert"
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/patch/anchor"
@@ -13,13 +14,19 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
 )
 
-// A build compares its jars with outputs.lock only if the diff is the locked one, so a stale lock checks nothing.
-func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs the sources of every release")
-	}
+// lockFixture has outputs.lock, and a pipeline with the repository's patch.
+type lockFixture struct {
+	pipeline pipeline.Pipeline
+	targets  []release.Target
+	outputs  bundle.Outputs
+	// current has the entries that are not stale.
+	current bundle.Outputs
+}
+
+func newLockFixture(t *testing.T) lockFixture {
 	data := observerpatch.Data()
 	log := slog.New(slog.DiscardHandler)
 	client, err := upstream.New(data, upstream.Options{Policy: upstream.OnlyMaven, Log: log})
@@ -28,15 +35,38 @@ func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
 	require.NoError(t, err)
 	outputs, err := bundle.ReadOutputs(data)
 	require.NoError(t, err)
-	require.NotEmpty(t, outputs.Targets)
 	targets, err := client.Matrix.Targets([]string{release.All}, release.All, release.All)
 	require.NoError(t, err)
+	return lockFixture{
+		pipeline: pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log},
+		targets:  targets,
+		outputs:  outputs,
+		current:  outputs.ForCatalog(catalog.Digest()),
+	}
+}
 
-	p := pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log}
-	require.NoError(t, p.ForEach(t.Context(), targets, func(b *pipeline.Build) error {
+func TestOutputsLockHasEveryTarget(t *testing.T) {
+	f := newLockFixture(t)
+	for _, target := range f.targets {
+		assert.NotEmpty(t, f.outputs.Targets[target.String()], "outputs.lock lacks %s; run 'make relock'", target)
+	}
+	// The other targets may be stale until a release.
+	for _, target := range []string{"4.1.0-kraft", "3.9.2-both"} {
+		assert.NotEmpty(t, f.current.Targets[target], "the patch has changed since %s was locked; run 'make update'", target)
+	}
+}
+
+// Evidence counts as fresh if it matches an entry that is not stale, so such an entry must have the right diff.
+func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
+	tier.Full(t)
+	f := newLockFixture(t)
+	targets := lo.Filter(f.targets, func(target release.Target, _ int) bool {
+		return len(f.current.Targets[target.String()]) > 0
+	})
+	require.NotEmpty(t, targets, "run 'make update'")
+	require.NoError(t, f.pipeline.ForEach(t.Context(), targets, func(b *pipeline.Build) error {
 		err := b.Run(t.Context(), pipeline.Apply)
-		assert.Check(t, len(outputs.Targets[b.Name()]) > 0, "outputs.lock lacks %s", b.Name())
-		for _, locked := range outputs.Targets[b.Name()] {
+		for _, locked := range f.current.Targets[b.Name()] {
 			assert.Equal(t, locked.Diff, b.PatchDigest, "%s on JDK %d: run 'make relock'", b.Name(), locked.JDK)
 		}
 		return err

@@ -71,6 +71,7 @@ func (b *Build) applyHunks(context.Context) (err error) {
 		}
 	} else {
 		b.Tree = b.Plan.Tree
+		b.CatalogDigest = b.config.Catalog.Digest()
 		if b.Diff, err = b.Tree.DiffFile(b.Target, b.Tool); err != nil {
 			return err
 		}

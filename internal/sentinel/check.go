@@ -25,7 +25,8 @@ type Checker struct {
 	Steps    []Step
 	// Open returns a release's sources, checked against the lock.
 	Open SourceFunc
-	// RequireLocked makes the Outputs step fail for a target that it would otherwise skip.
+	// RequireLocked makes the Outputs step fail for a target that it would otherwise skip: one that
+	// outputs.lock lacks, or has only for an earlier patch.
 	RequireLocked bool
 }
 
@@ -166,12 +167,15 @@ func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 	switch {
 	case !ok:
 		return c.unlocked(fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK))
-	case want.Generation != got.Generation:
-		return c.unlocked(
-			fmt.Sprintf("%s has generation %d, this is %d", bundle.OutputsFile, want.Generation, got.Generation))
-	case want.Diff != got.Diff:
-		return errkind.Integrity.Errorf("%s: %s has the diff %s, found %s: the hooks or upstream's files changed since "+
-			"it was locked; 'make relock' locks it again", target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
+	case want.SamePatch(got):
+		// The jars can be compared, even if hunks for other targets have changed.
+	case want.Catalog != got.Catalog || want.Generation != got.Generation:
+		return c.unlocked(fmt.Sprintf("%s is stale in %s: the patch has changed since it was locked",
+			target, bundle.OutputsFile))
+	default:
+		return errkind.Integrity.Errorf("%s: %s has the diff %s, but the same patches/ and anchors/ now yield %s; "+
+			"find out whether upstream's files or this tool changed, then run 'make relock'",
+			target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}
 	_, err := c.Outputs.Check(target, got)
 	return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
+	"github.com/jedib0t/go-pretty/v6/table"
 )
 
 // cell returns a step's cell in the summary table.
@@ -104,22 +105,45 @@ func (r Report) Markdown() []byte {
 			n.markdown(&b)
 		}
 	}
+	if names := r.notCompared(); len(names) > 0 {
+		fmt.Fprintf(&b, "\n## Not compared with outputs.lock\n\nThe lock has no jars for this patch and JDK: %s. "+
+			"That is normal between releases; `make relock` adds them.\n", strings.Join(names, ", "))
+	}
 	if len(r.Targets) > 0 {
-		b.WriteString("\n## Targets\n\n| target |")
-		for _, s := range r.Steps {
-			fmt.Fprintf(&b, " %s |", s)
-		}
-		b.WriteString("\n| --- |" + strings.Repeat(" --- |", len(r.Steps)) + "\n")
-		for _, t := range r.Targets {
-			fmt.Fprintf(&b, "| %s |", t.Target)
-			for _, s := range r.Steps {
-				fmt.Fprintf(&b, " %s |", cell(t, s))
-			}
-			b.WriteString("\n")
-		}
+		fmt.Fprintf(&b, "\n## Targets\n\n%s\n", r.targetTable())
 		b.WriteString("\n'–' is a step that did not run: report.json explains why.\n")
 	}
 	return []byte(b.String())
+}
+
+// notCompared returns the targets that passed, but whose jars outputs.lock could not confirm.
+func (r Report) notCompared() []string {
+	var names []string
+	for _, t := range r.Targets {
+		compared, selected := t.Step(Outputs)
+		if selected && compared.Status == Skipped && t.Status() == Passed {
+			names = append(names, t.Target)
+		}
+	}
+	return names
+}
+
+// targetTable returns a Markdown table with a row per target and a column per step.
+func (r Report) targetTable() string {
+	w := table.NewWriter()
+	header := table.Row{"target"}
+	for _, s := range r.Steps {
+		header = append(header, s)
+	}
+	w.AppendHeader(header)
+	for _, t := range r.Targets {
+		row := table.Row{t.Target}
+		for _, s := range r.Steps {
+			row = append(row, cell(t, s))
+		}
+		w.AppendRow(row)
+	}
+	return w.RenderMarkdown()
 }
 
 // finding is a problem, in Markdown, with the targets and candidates that it affects.

@@ -9,27 +9,52 @@ import (
 )
 
 func TestCheckerOutputs(t *testing.T) {
-	result := func(generation int, diff, jar string) bundle.LockedOutput {
-		return bundle.LockedOutput{Generation: generation, Diff: diff, Jars: map[string]string{"a.jar": jar}}
-	}
-	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft": {result(1, "d", "j")}}
-	c := Checker{Steps: []Step{Outputs}, Outputs: bundle.Outputs{Targets: locked}}
-	for name, x := range map[string]struct {
-		checkTarget string
-		got         bundle.LockedOutput
-		want        Status
+	locked := bundle.LockedOutput{JDK: 17, Generation: 1, Catalog: "c", Diff: "d", Jars: map[string]string{"a.jar": "j"}}
+	outputs := bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": {locked}}}
+	otherJars := map[string]string{"a.jar": "k"}
+	for _, tc := range []struct {
+		name   string
+		change func(built *bundle.LockedOutput)
+		want   Status
 	}{
-		"the same":             {"4.1.0-kraft", result(1, "d", "j"), Passed},
-		"other jars":           {"4.1.0-kraft", result(1, "d", "k"), IntegrityFailed},
-		"another diff":         {"4.1.0-kraft", result(1, "e", "k"), IntegrityFailed},
-		"not locked":           {"4.1.1-kraft", result(1, "d", "j"), Skipped},
-		"locked by an old one": {"4.1.0-kraft", result(2, "d", "j"), Skipped},
+		{name: "the same", change: func(*bundle.LockedOutput) {}, want: Passed},
+		{name: "other jars", change: func(l *bundle.LockedOutput) { l.Jars = otherJars }, want: Unproven},
+		{name: "another diff from the same hunks", change: func(l *bundle.LockedOutput) { l.Diff = "e" }, want: Unproven},
+		{name: "another JDK", change: func(l *bundle.LockedOutput) { l.JDK = 21 }, want: Skipped},
+		{name: "another generation", change: func(l *bundle.LockedOutput) { l.Generation = 2 }, want: Skipped},
+		{name: "a hunk for other targets changed", change: func(l *bundle.LockedOutput) { l.Catalog = "e" }, want: Passed},
+		{
+			name: "a hunk for other targets changed, and so did the jars",
+			change: func(l *bundle.LockedOutput) {
+				l.Catalog = "e"
+				l.Jars = otherJars
+			},
+			want: Unproven,
+		},
+		{
+			name: "a hunk for this target changed",
+			change: func(l *bundle.LockedOutput) {
+				l.Catalog = "e"
+				l.Diff = "e"
+			},
+			want: Skipped,
+		},
 	} {
-		var r Result
-		c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs(x.checkTarget, x.got) })
-		assert.Equal(t, x.want, r.Steps[0].Status, name)
-
-		strict := Checker{Outputs: c.Outputs, RequireLocked: true}
-		assert.Equal(t, x.want != Passed, statusOf(strict.checkOutputs(x.checkTarget, x.got)) == IntegrityFailed, name)
+		t.Run(tc.name, func(t *testing.T) {
+			built := locked
+			tc.change(&built)
+			status := func(requireLocked bool) Status {
+				c := Checker{Steps: []Step{Outputs}, Outputs: outputs, RequireLocked: requireLocked}
+				var r Result
+				c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs("4.1.0-kraft", built) })
+				return r.Steps[0].Status
+			}
+			assert.Equal(t, tc.want, status(false))
+			if tc.want == Skipped {
+				assert.Equal(t, Unproven, status(true), "with --require-locked")
+			} else {
+				assert.Equal(t, tc.want, status(true), "with --require-locked")
+			}
+		})
 	}
 }

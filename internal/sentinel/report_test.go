@@ -1,9 +1,6 @@
 package sentinel_test
 
 import (
-	"flag"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,9 +12,8 @@ import (
 	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/golden"
 )
-
-var update = flag.Bool("update", false, "write the goldens instead of comparing them")
 
 // sample returns a report with every status, a mismatch shared by two targets, and candidates.
 func sample() sentinel.Report {
@@ -124,29 +120,17 @@ func sample() sentinel.Report {
 	return r
 }
 
-func golden(t *testing.T, name string, got []byte) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *update {
-		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile(path, got, 0o644))
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	assert.Equal(t, string(want), string(got))
-}
-
 func TestReportGolden(t *testing.T) {
 	r := sample()
-	for name, form := range map[string]func() ([]byte, error){"report.json": r.JSON, "junit.xml": r.JUnit,
-		"report.md": func() ([]byte, error) {
-			return r.Markdown(), nil
-		}, "console.txt": func() ([]byte, error) { return []byte(r.Text()), nil },
-	} {
-		text, err := form()
-		require.NoError(t, err)
-		golden(t, name, text)
-	}
+	json, err := r.JSON()
+	require.NoError(t, err)
+	junit, err := r.JUnit()
+	require.NoError(t, err)
+
+	golden.Assert(t, "testdata/report.json", string(json))
+	golden.Assert(t, "testdata/junit.xml", string(junit))
+	golden.Assert(t, "testdata/report.md", string(r.Markdown()))
+	golden.Assert(t, "testdata/console.txt", r.Text())
 }
 
 func TestReportErrKind(t *testing.T) {

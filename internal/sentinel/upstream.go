@@ -11,6 +11,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
@@ -85,7 +86,8 @@ func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*sour
 
 // AddReleases adds the proven candidates to versions.yaml, versions.lock and outputs.lock in dir. Each file is
 // replaced atomically.
-func AddReleases(ctx context.Context, client *upstream.Client, dir string, candidates []Candidate) error {
+func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidates []Candidate) error {
+	client := p.Upstream
 	resolver, err := client.Maven()
 	if err != nil {
 		return err
@@ -115,8 +117,13 @@ func AddReleases(ctx context.Context, client *upstream.Client, dir string, candi
 		}
 		text = release.AddEntry(text, rel.Version, n.Entry)
 		for _, t := range n.Targets {
-			result := bundle.LockedOutput{JDK: t.JDK, Generation: release.Generation, Diff: t.Diff, Jars: t.Jars}
-			outputs.Put(t.Target, result)
+			outputs.Put(t.Target, bundle.LockedOutput{
+				JDK:        t.JDK,
+				Generation: release.Generation,
+				Catalog:    p.Catalog.Digest(),
+				Diff:       t.Diff,
+				Jars:       t.Jars,
+			})
 		}
 		added = append(added, n.Version)
 	}

@@ -75,7 +75,7 @@ else failed.`,
 	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
 	f.BoolVar(&whole, "whole", false,
 		"also compile whole modules and compare class by class (takes minutes for each target)")
-	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for the JDK in use")
+	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")
 	s.src.AddFlags(f)
 	s.addFlags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
 	cmd.AddCommand(newDiscoverCommand(env))

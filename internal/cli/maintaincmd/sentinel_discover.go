@@ -69,7 +69,7 @@ func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		env.Log.Info("upstream has nothing that versions.yaml does not have")
 	}
 	if d.add {
-		if err := sentinel.AddReleases(ctx, p.Upstream, env.DataDir, r.Candidates); err != nil {
+		if err := sentinel.AddReleases(ctx, p, env.DataDir, r.Candidates); err != nil {
 			return err
 		}
 	}

@@ -125,8 +125,9 @@ type FileHooks struct {
 
 // Catalog holds the hooks and new classes of all releases. It is immutable.
 type Catalog struct {
-	hooks map[string][]Hook
-	files map[string][]byte
+	hooks  map[string][]Hook
+	files  map[string][]byte
+	digest string
 }
 
 // For returns the hooks of a target, sorted by path; the hooks of a file keep their order.

@@ -137,7 +137,11 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		return nil
 	})
 	r.errs = append(r.errs, err)
-	return c, errors.Join(r.errs...)
+	if err := errors.Join(r.errs...); err != nil {
+		return c, err
+	}
+	c.digest, err = digestFiles(fsys)
+	return c, err
 }
 
 func isSource(name string) bool { return path.Ext(name) == ".java" || path.Ext(name) == ".scala" }

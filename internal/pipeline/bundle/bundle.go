@@ -63,6 +63,8 @@ type Contents struct {
 	// Diff is the content of DiffFile, and PatchDigest the result of [patch.Tree.Digest].
 	Diff        []byte
 	PatchDigest string
+	// CatalogDigest identifies patches/ and anchors/; see [LockedOutput].
+	CatalogDigest string
 
 	Jars []Jar
 	// Notice and License are upstream's own texts, from the release's core jar.

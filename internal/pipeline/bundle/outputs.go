@@ -28,13 +28,17 @@ type LockedOutput struct {
 	// JDK is the major version, e.g. 17.
 	JDK        int `yaml:"jdk"`
 	Generation int `yaml:"generation"`
+	// Catalog is the digest of the patches/ and anchors/ that were built. It tells, without upstream's sources, whether
+	// the entry is stale: one for an earlier patch.
+	Catalog string `yaml:"catalog"`
 	// Diff is the SHA-256 of the diff without its header, which names the tool.
 	Diff string `yaml:"diff"`
 	// Jars maps the file name of each patched jar to its SHA-256.
 	Jars map[string]string `yaml:"jars"`
 }
 
-const outputsHeader = `# Results by target and JDK: SHA-256 of the diff (without header) and of each changed jar.
+const outputsHeader = `# Results by target and JDK: SHA-256 of patches/ and anchors/ (catalog), of the diff (without
+# header) and of each changed jar. An entry for another catalog is stale; only a release needs none to be.
 # Written by "observer-patch build --update-outputs-lock". A build fails if the same diff and JDK give other jars.
 `
 
@@ -68,8 +72,13 @@ func (o Outputs) Write(path string) error {
 
 // Locked returns the build's entry for outputs.lock.
 func (c Contents) Locked() LockedOutput {
-	l := LockedOutput{JDK: c.JDK.Major, Generation: release.Generation, Diff: c.PatchDigest,
-		Jars: map[string]string{}}
+	l := LockedOutput{
+		JDK:        c.JDK.Major,
+		Generation: release.Generation,
+		Catalog:    c.CatalogDigest,
+		Diff:       c.PatchDigest,
+		Jars:       map[string]string{},
+	}
 	for _, j := range c.Jars {
 		l.Jars[j.Name] = j.SHA256
 	}
@@ -86,10 +95,36 @@ func (o Outputs) Get(target string, jdk int) (LockedOutput, bool) {
 	return LockedOutput{}, false
 }
 
-// Put locks a result, replacing that of the same target and JDK. o must come from ReadOutputs.
+// SamePatch reports whether two results of one target have the same input, so that one JDK yields the same jars. Their
+// catalogs may differ, in hunks for other targets.
+func (l LockedOutput) SamePatch(other LockedOutput) bool {
+	return l.Generation == other.Generation && l.Diff == other.Diff
+}
+
+// ForCatalog returns the entries that are not stale, given the digest of the present patches/ and anchors/.
+func (o Outputs) ForCatalog(digest string) Outputs {
+	current := Outputs{Targets: map[string][]LockedOutput{}}
+	for target, results := range o.Targets {
+		for _, l := range results {
+			if l.Catalog == digest && l.Generation == release.Generation {
+				current.Targets[target] = append(current.Targets[target], l)
+			}
+		}
+	}
+	return current
+}
+
+// Put locks a result, replacing that of the same target and JDK. The target's results for other JDKs become current
+// if they are for the same patch, and are dropped if not, so that one JDK can remove every stale entry. o must come
+// from ReadOutputs.
 func (o Outputs) Put(target string, result LockedOutput) {
-	all := slices.DeleteFunc(o.Targets[target], func(l LockedOutput) bool { return l.JDK == result.JDK })
-	all = append(all, result)
+	all := []LockedOutput{result}
+	for _, other := range o.Targets[target] {
+		if other.JDK != result.JDK && other.SamePatch(result) {
+			other.Catalog = result.Catalog
+			all = append(all, other)
+		}
+	}
 	slices.SortFunc(all, func(a, b LockedOutput) int { return a.JDK - b.JDK })
 	o.Targets[target] = all
 }
@@ -98,7 +133,7 @@ func (o Outputs) Put(target string, result LockedOutput) {
 // none. Different jars are an [errkind.Integrity] error.
 func (o Outputs) Check(target string, got LockedOutput) (compared bool, err error) {
 	want, ok := o.Get(target, got.JDK)
-	if !ok || want.Generation != got.Generation || want.Diff != got.Diff {
+	if !ok || !want.SamePatch(got) {
 		return false, nil
 	}
 	if problems := diffSums(want.Jars, got.Jars); len(problems) > 0 {

@@ -1,0 +1,33 @@
+package anchor
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"path"
+)
+
+// Digest returns the hex SHA-256 over the files that the catalog was read from. It identifies the patch without
+// upstream's sources: for a given release, the same digest means the same diff. The reverse does not hold.
+func (c *Catalog) Digest() string { return c.digest }
+
+func digestFiles(fsys fs.FS) (string, error) {
+	sum := sha256.New()
+	for _, root := range []string{"anchors", "patches"} {
+		err := fs.WalkDir(fsys, root, func(name string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			if !isSource(name) && path.Ext(name) != ".yaml" {
+				return nil // such as patches/README.md
+			}
+			text, err := fs.ReadFile(fsys, name)
+			fmt.Fprintf(sum, "%x  %s\n", sha256.Sum256(text), name)
+			return err
+		})
+		if err != nil {
+			return "", err
+		}
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil)), nil
+}

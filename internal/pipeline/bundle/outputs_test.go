@@ -1,0 +1,47 @@
+package bundle
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/upstream/release"
+)
+
+func TestPutLeavesNoStaleResultOfAnotherJDK(t *testing.T) {
+	result := func(jdk int, catalog, diff string) LockedOutput {
+		return LockedOutput{JDK: jdk, Generation: release.Generation, Catalog: catalog, Diff: diff}
+	}
+	for _, tc := range []struct {
+		name string
+		put  LockedOutput
+		want []LockedOutput
+	}{
+		{
+			name: "the change did not affect the target",
+			put:  result(17, "new", "d"),
+			want: []LockedOutput{result(17, "new", "d"), result(21, "new", "d")},
+		},
+		{
+			name: "the target has another diff",
+			put:  result(17, "new", "e"),
+			want: []LockedOutput{result(17, "new", "e")},
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			o := Outputs{Targets: map[string][]LockedOutput{"t": {result(17, "old", "d"), result(21, "old", "d")}}}
+			o.Put("t", tc.put)
+			assert.Equal(t, tc.want, o.Targets["t"])
+		})
+	}
+}
+
+func TestForCatalogOmitsStaleEntries(t *testing.T) {
+	current := LockedOutput{Generation: release.Generation, Catalog: "new"}
+	o := Outputs{Targets: map[string][]LockedOutput{
+		"current":        {current},
+		"old hunks":      {{Generation: release.Generation, Catalog: "old"}},
+		"old generation": {{Generation: release.Generation - 1, Catalog: "new"}},
+	}}
+	assert.Equal(t, map[string][]LockedOutput{"current": {current}}, o.ForCatalog("new").Targets)
+}
