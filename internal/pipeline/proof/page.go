@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jedib0t/go-pretty/v6/table"
+
 	"observer-patch/internal/jvm/classfile"
 )
 
@@ -74,22 +76,33 @@ func (m Module) page(b *strings.Builder) {
 		}
 		b.WriteString("\n")
 	}
-	fmt.Fprintf(b, "\nEntries with the release's own content: %d (SHA-256 over them %s).\n\n"+
-		"| entry | what | changes |\n| --- | --- | --- |\n", m.Entries.Identical, m.Entries.Digest)
-	for _, l := range []struct {
-		kind string
-		list []Change
-	}{{"replaced", m.Entries.Replaced}, {"added", m.Entries.Added}, {"removed", m.Entries.Removed}} {
-		for _, c := range l.list {
-			fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Entry, l.kind, strings.Join(c.Owners, ", "))
+	fmt.Fprintf(b, "\nEntries with the release's own content: %d (SHA-256 over them %s).\n\n%s\n",
+		m.Entries.Identical, m.Entries.Digest, m.entryTable())
+	if len(m.Methods) > 0 {
+		fmt.Fprintf(b, "\n%s\n", m.methodTable())
+	}
+}
+
+func (m Module) entryTable() string {
+	w := table.NewWriter()
+	w.AppendHeader(table.Row{"entry", "what", "changes"})
+	add := func(what string, changes []Change) {
+		for _, c := range changes {
+			w.AppendRow(table.Row{"`" + c.Entry + "`", what, strings.Join(c.Owners, ", ")})
 		}
 	}
-	if len(m.Methods) == 0 {
-		return
-	}
-	b.WriteString("\n| class | method | what | changes |\n| --- | --- | --- | --- |\n")
+	add("replaced", m.Entries.Replaced)
+	add("added", m.Entries.Added)
+	add("removed", m.Entries.Removed)
+	return w.RenderMarkdown()
+}
+
+func (m Module) methodTable() string {
+	w := table.NewWriter()
+	w.AppendHeader(table.Row{"class", "method", "what", "changes"})
 	for _, c := range m.Methods {
-		fmt.Fprintf(b, "| `%s` | `%s%s` | %s | %s |\n", strings.TrimSuffix(c.Entry, ".class"), c.Name, c.Desc, c.Change,
-			strings.Join(c.Owners, ", "))
+		class := strings.TrimSuffix(c.Entry, ".class")
+		w.AppendRow(table.Row{"`" + class + "`", "`" + c.Name + c.Desc + "`", c.Change, strings.Join(c.Owners, ", ")})
 	}
+	return w.RenderMarkdown()
 }
