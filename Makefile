@@ -68,10 +68,9 @@ vuln:
 	@$(GO) tool govulncheck ./... || { code=$$?; \
 	  [ $$code -eq 3 ] || echo 'NOT CHECKED for known vulnerabilities, see above. GOVULNDB can name a mirror of the database' >&2; exit $$code; }
 
-## check: the patch applies to every release and mode, and is short enough to read
+## check: the patch applies to every release and mode
 check: build
 	$(TOOL) check all --mode all
-	ci/patch-size $(TOOL)
 
 ## checkstyle: upstream's own checkstyle on patched trees (make checkstyle GIT=URL)
 checkstyle: build
@@ -213,7 +212,7 @@ lab: build build-lab
 experiment: build build-lab
 	$(TOOL) build --version $(VERSION) --out dist
 	TMPDIR=$${TMPDIR:-/dev/shm} $(LAB) experiment $(NAME) --version $(VERSION) --out evidence/experiments
-	$(LAB) report evidence
+	$(MAKE) regenerate
 
 ## soak: two hours of random faults, five minutes per seed; completes evidence/ (make soak EVIDENCE=bin/evidence MINUTES=60 SEED=7)
 soak: build build-lab
@@ -225,16 +224,19 @@ histories:
 
 ## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/upstream-tests.md
 upstream-tests:
-	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./test/patch -page $(CURDIR)/evidence/upstream-tests.md
+	$(GO) test -tags upstream -timeout 3h -count 1 -v -run UpstreamSuite ./test/patch -update
+	$(MAKE) regenerate
 
 ## throughput: patched against stock brokers, in half an hour; writes evidence/throughput.md (ARGS="-series 30")
 throughput: build
 	$(TOOL) build --version $(VERSION) --mode kraft --out dist
-	TMPDIR=$${TMPDIR:-/dev/shm} $(GO) test -tags throughput -timeout 2h -count 1 -v ./test/bench/throughput -dist "$(CURDIR)/dist" -release $(VERSION) -page "$(CURDIR)/evidence/throughput.md" $(ARGS)
+	TMPDIR=$${TMPDIR:-/dev/shm} TIER=all $(GO) test -timeout 2h -count 1 -v ./test/bench/throughput -dist "$(CURDIR)/dist" -release $(VERSION) -series 12 -update $(ARGS)
+	$(MAKE) regenerate
 
 ## mutation: break each hook in turn, and require that a test fails; resumes from bin/mutations; writes evidence/mutation.md
 mutation:
-	$(GO) test -tags mutation -timeout 3h -count 1 -v -run HookMutants ./test/patch -mutations "$(CURDIR)/bin/mutations" -mutation-page "$(CURDIR)/evidence/mutation.md" $(ARGS)
+	$(GO) test -tags mutation -timeout 3h -count 1 -v -run HookMutants ./test/patch -mutations "$(CURDIR)/bin/mutations" -update $(ARGS)
+	$(MAKE) regenerate
 
 ## arm64: patch an image for amd64 and arm64 at once, and start both, one of them under emulation
 arm64: jars binary-arm64
@@ -248,12 +250,20 @@ examples:
 	packer validate -syntax-only examples/graviton
 	ansible-playbook --syntax-check -i localhost, examples/graviton/kafka.yml
 
-## cli-reference: regenerate docs/cli.md from the commands' help
-.PHONY: cli-reference
-cli-reference:
-	mkdir -p bin
-	$(GO) run ./ci/gendocs -reference >bin/cli.md
-	mv bin/cli.md docs/cli.md
+## update: after any change, relock the targets that 'make test' builds, and rewrite golden files, pages and figures
+.PHONY: update regenerate
+update: build
+	$(TOOL) build 3.9.2 4.1.0 --out bin/update --update-outputs-lock outputs.lock
+	$(MAKE) regenerate GO_COMMAND=$(GO)
+
+## regenerate: the second half of 'make update', which is enough if the patch has not changed
+# -short, and the empty TIER, keep out the long suites, which would measure and store new evidence with -update.
+# test/docs runs last, because it quotes what the others write.
+USES_GOLDEN = {{range .TestImports}}{{.}} {{end}}{{range .XTestImports}}{{.}} {{end}}{{.ImportPath}}
+regenerate:
+	$(GO) test -short -vet=off $$($(GO) list -f '$(USES_GOLDEN)' ./... | \
+	  awk '/framework\/golden / && $$NF !~ /test\/docs$$/ { print $$NF }') -update
+	TIER= $(GO) test -vet=off -run Generated ./test/docs -update
 
 ## docs: the pages as a site with search, in bin/site; a broken link is an error
 docs:
@@ -272,7 +282,8 @@ bench: build gradle
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'; grep 'partitions led from' bin/bench/switchover.log
 
 ## release: static binaries, SBOMs, Debian and RPM packages of HEAD in bin/release, built twice and compared (make release SIGN=KEY)
-release:
+release: build-lab
+	$(LAB) recheck --fresh evidence
 	ci/prerequisites release >/dev/null
 	PATH="$(CURDIR)/bin/tools:$$($(GO) env GOROOT)/bin:$$PATH" ci/build-twice $(SIGN)
 

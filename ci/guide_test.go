@@ -18,6 +18,7 @@ import (
 
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/evidence"
 	"observer-patch/test/framework/maventest"
 )
 
@@ -111,6 +112,11 @@ func TestGuideAirGap(t *testing.T) {
 	env := append(newUserEnv(t.TempDir()), "PATH="+bin, "JAVA_HOME="+maventest.JDK(t).Home)
 	out, err = runIn(t, isolated, env, append(isolate, "/bin/sh", "-ec", build)...)
 	require.NoError(t, err, out)
-	assert.NotContains(t, out, "unlocked", "the jars are those of outputs.lock")
+	// outputs.lock may have the present patch only for another JDK.
+	current, err := evidence.ReadCurrent(os.DirFS(".."))
+	require.NoError(t, err)
+	if current.Locks("4.1.0-kraft", maventest.JDK(t).Major) {
+		assert.NotContains(t, out, "unlocked", "the jars are those of outputs.lock")
+	}
 	assert.FileExists(t, filepath.Join(isolated, "dist", "4.1.0-kraft", "kafka_2.13-4.1.0.jar"))
 }

@@ -1,5 +1,4 @@
 // Command gendocs writes the man pages and shell completions to a directory. Pages are dated SOURCE_DATE_EPOCH.
-// With -reference, it prints docs/cli.md instead.
 package main
 
 import (
@@ -9,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
 	observerpatch "observer-patch"
@@ -18,12 +16,8 @@ import (
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: gendocs DIR | gendocs -reference")
+		fmt.Fprintln(os.Stderr, "usage: gendocs DIR")
 		os.Exit(2)
-	}
-	if os.Args[1] == "-reference" {
-		fmt.Print(reference())
-		return
 	}
 	if err := writeDocs(os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "gendocs:", err)
@@ -31,13 +25,9 @@ func main() {
 	}
 }
 
-func newRoot() *cobra.Command {
-	return cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
-}
-
 // writeDocs writes a manual page for every command, and the shell completions.
 func writeDocs(dir string) error {
-	root := newRoot()
+	root := cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
 	root.DisableAutoGenTag = true
 	man := filepath.Join(dir, "man")
 	return errors.Join(

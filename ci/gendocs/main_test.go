@@ -12,19 +12,20 @@ import (
 func TestWriteDocs(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, writeDocs(dir))
-	for name, text := range map[string]string{
-		"man/observer-patch.1": "observer-patch-build(1)", "man/observer-patch-build.1": "--out",
-		"observer-patch.bash": "__complete", "_observer-patch": "__complete", "observer-patch.fish": "__complete",
+	for _, tc := range []struct {
+		name string
+		want string
+	}{
+		{name: "man/observer-patch.1", want: "observer-patch-build(1)"},
+		{name: "man/observer-patch-build.1", want: "--out"},
+		{name: "observer-patch.bash", want: "__complete"},
+		{name: "_observer-patch", want: "__complete"},
+		{name: "observer-patch.fish", want: "__complete"},
 	} {
-		page, err := os.ReadFile(filepath.Join(dir, name))
-		require.NoError(t, err)
-		require.Contains(t, strings.ReplaceAll(string(page), `\-`, "-"), text, name)
+		t.Run(tc.name, func(t *testing.T) {
+			page, err := os.ReadFile(filepath.Join(dir, tc.name))
+			require.NoError(t, err)
+			require.Contains(t, strings.ReplaceAll(string(page), `\-`, "-"), tc.want)
+		})
 	}
-}
-
-func TestReferenceIsCurrent(t *testing.T) {
-	page, err := os.ReadFile("../../docs/cli.md")
-	require.NoError(t, err)
-	require.Contains(t, reference(), "### salvage replay\n")
-	require.Equal(t, reference(), string(page), "docs/cli.md is stale; run 'make cli-reference'")
 }

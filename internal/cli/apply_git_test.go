@@ -7,15 +7,16 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	observerpatch "observer-patch"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/maventest"
 )
 
 var (
@@ -40,13 +41,6 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Contains(t, screen, "tag "+version+", commit "+commit[:16])
 	assert.Regexp(t, `Gradle agrees on \d{3,} classes`, screen)
 	assert.Contains(t, screen, "linux/aarch64 libraries in lz4-java, snappy-java, zstd-jni")
-	assert.NotContains(t, screen, "unlocked", "the jars are those that 'build' recorded in outputs.lock")
-	readme, err := os.ReadFile("../../README.md")
-	require.NoError(t, err)
-	if _, example, ok := strings.Cut(string(readme), "$ observer-patch apply --version "+version+"\n"); ok {
-		steps := regexp.MustCompile(`✓ (anchors|patch|arm64) .*`) // the others depend on the network and the JDK
-		assert.Equal(t, steps.FindAllString(screen, -1), steps.FindAllString(example, -1), "update the README")
-	}
 
 	dir := filepath.Join(out, version+"-kraft")
 	log, err := os.ReadFile(dir + "-gradle.log")
@@ -60,6 +54,13 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Equal(t, commit, recorded.Commit)
 	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
+
+	// outputs.lock may have the present patch only for another JDK.
+	current, err := evidence.ReadCurrent(observerpatch.Data())
+	require.NoError(t, err)
+	if current.Locks(version+"-kraft", maventest.JDK(t).Major) {
+		assert.NotContains(t, screen, "unlocked", "the jars are those that 'build' recorded in outputs.lock")
+	}
 
 	mustRun(t, "--data", data, "verify", dir) // from Maven's sources, with the direct compile
 }

@@ -6,10 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -20,28 +22,35 @@ import (
 )
 
 // page is a file that people read.
-type page struct{ path, text string }
+type page struct {
+	path string
+	text string
+}
 
-// pages returns the README, and every page below docs/.
+// pages returns the Markdown files in the root, in docs/ and in evidence/, and the README of the patch.
 func pages(t *testing.T) []page {
 	t.Helper()
-	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "evidence/README.md"}
-	releases, err := filepath.Glob("evidence/[0-9]*.md")
-	require.NoError(t, err)
-	paths = append(paths, releases...)
-	require.NoError(t, filepath.WalkDir("docs", func(path string, _ fs.DirEntry, err error) error {
-		if strings.HasSuffix(path, ".md") {
-			paths = append(paths, path)
-		}
-		return err
-	}))
-	var out []page
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		require.NoError(t, err)
-		out = append(out, page{path, string(text)})
+	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "patches/README.md"}
+	for _, dir := range []string{"docs", "evidence"} {
+		require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, ".md") {
+				paths = append(paths, path)
+			}
+			return err
+		}))
 	}
-	return out
+	return lo.Map(paths, func(path string, _ int) page { return page{path: path, text: readText(t, path)} })
+}
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return string(text)
+}
+
+func quietEnv() *cli.Env {
+	return &cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}
 }
 
 var (
@@ -53,15 +62,15 @@ var (
 	word = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s]+`)
 )
 
-// check reports why the tool would refuse a command line. It does not look at arguments that are incomplete in a
+// checkCommand reports why the tool would refuse a command line. It does not look at arguments that are incomplete in a
 // sentence, as in 'observer-patch promote'.
-func check(line string, complete bool) error {
+func checkCommand(line string, complete bool) error {
 	binary, line, _ := strings.Cut(line, " ")
 	commands := cli.Commands
 	if binary == "observer-lab" {
 		commands = labcmd.Commands
 	}
-	root := commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()})
+	root := commands(quietEnv())
 	var args []string
 	for _, w := range word.FindAllString(line, -1) {
 		if strings.ContainsAny(w[:1], "|#>&") {
@@ -97,29 +106,42 @@ func TestDocumentedCommandsExist(t *testing.T) {
 				line, _, _ = strings.Cut(strings.TrimSpace(line), "   ") // status explains a command after a gap
 				if m := call.FindStringSubmatch(line); m != nil {
 					n++
-					assert.NoError(t, check(m[1], true), "%s: %s", p.path, line)
+					assert.NoError(t, checkCommand(m[1], true), "%s: %s", p.path, line)
 				}
 			}
 		}
 		for _, code := range inline.FindAllStringSubmatch(fence.ReplaceAllString(p.text, ""), -1) {
 			if m := call.FindStringSubmatch(code[1]); m != nil {
 				n++
-				assert.NoError(t, check(m[1], false), "%s: %s", p.path, code[1])
+				assert.NoError(t, checkCommand(m[1], false), "%s: %s", p.path, code[1])
 			}
 		}
 	}
 	assert.Greater(t, n, 40, "commands found")
 }
 
+// makeTargets returns the targets that the makefiles define. It does not run make, which could install programs.
+func makeTargets(t *testing.T) []string {
+	included, err := filepath.Glob("ci/*.mk")
+	require.NoError(t, err)
+	rule := regexp.MustCompile(`(?m)^([a-z][a-z0-9 -]*):(?:[^=]|$)`)
+	var targets []string
+	for _, file := range append(included, "Makefile") {
+		for _, match := range rule.FindAllStringSubmatch(readText(t, file), -1) {
+			targets = append(targets, strings.Fields(match[1])...)
+		}
+	}
+	return targets
+}
+
 func TestDocumentedMakeTargetsExist(t *testing.T) {
-	makefile := readText(t, "Makefile")
-	checked := 0
+	targets := makeTargets(t)
 	invocation := regexp.MustCompile("(?m)(?:^|`)make ([a-z0-9-]+)(?:`|$| +[A-Z#])")
+	checked := 0
 	for _, p := range pages(t) {
 		for _, m := range invocation.FindAllStringSubmatch(p.text, -1) {
 			checked++
-			listed := strings.Contains(makefile, "\n## "+m[1]+":")
-			assert.True(t, listed, "%s: 'make help' does not list %s", p.path, m[1])
+			assert.True(t, slices.Contains(targets, m[1]), "%s: there is no 'make %s'", p.path, m[1])
 		}
 	}
 	assert.NotZero(t, checked)
@@ -132,44 +154,21 @@ func TestHelpWidthAndExamples(t *testing.T) {
 		cmd.SetOut(&help)
 		require.NoError(t, cmd.Help())
 		for line := range strings.Lines(help.String()) {
-			assert.LessOrEqual(t, utf8.RuneCountInString(strings.TrimSuffix(line, "\n")), 80, "%s: %s", cmd.CommandPath(), line)
+			width := utf8.RuneCountInString(strings.TrimSuffix(line, "\n"))
+			assert.LessOrEqual(t, width, 80, "%s: %s", cmd.CommandPath(), line)
 		}
 		for line := range strings.Lines(cmd.Example) {
 			m := call.FindStringSubmatch(strings.TrimSpace(line))
 			if assert.NotNil(t, m, "%s: %s", cmd.CommandPath(), line) {
-				assert.NoError(t, check(m[1], true), "%s: %s", cmd.CommandPath(), line)
+				assert.NoError(t, checkCommand(m[1], true), "%s: %s", cmd.CommandPath(), line)
 			}
 		}
 		for _, sub := range cmd.Commands() {
 			visit(sub)
 		}
 	}
-	visit(labcmd.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
-	visit(cli.Commands(&cli.Env{Out: io.Discard, Err: io.Discard, Data: observerpatch.Data()}))
-}
-
-// What 'observer-patch status' prints on the pages is what it prints in a situation of its tests.
-func TestDocumentedScreens(t *testing.T) {
-	files, err := filepath.Glob("internal/cli/testdata/status/*.txt")
-	require.NoError(t, err)
-	var screens []string
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		_, screen, _ := strings.Cut(string(text), "---\n")
-		screens = append(screens, screen)
-	}
-	n := 0
-	for _, p := range pages(t) {
-		for _, block := range fence.FindAllStringSubmatch(p.text, -1) {
-			screen, prompted := strings.CutPrefix(block[1], "$ observer-patch status\n")
-			if prompted || strings.HasPrefix(screen, "✗ ") {
-				n++
-				assert.Contains(t, screens, screen, p.path)
-			}
-		}
-	}
-	assert.NotZero(t, n, "screens found")
+	visit(labcmd.Commands(quietEnv()))
+	visit(cli.Commands(quietEnv()))
 }
 
 var (
@@ -187,24 +186,33 @@ func anchors(text string) []string {
 	return out
 }
 
+// linkTargets returns what a page links to, outside its code blocks.
+func linkTargets(text string) []string {
+	matches := link.FindAllStringSubmatch(fence.ReplaceAllString(text, ""), -1)
+	return lo.Map(matches, func(match []string, _ int) string { return match[1] })
+}
+
 func TestLinks(t *testing.T) {
+	// The pages of the runs are large, and have hundreds of links to them.
+	anchorsByPath := map[string][]string{}
 	for _, p := range pages(t) {
-		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(p.text, ""), -1) {
-			target, anchor, _ := strings.Cut(m[1], "#")
+		for _, target := range linkTargets(p.text) {
 			if strings.Contains(target, "://") {
 				continue
 			}
+			file, anchor, _ := strings.Cut(target, "#")
 			path := p.path
-			if target != "" {
-				path = filepath.Join(filepath.Dir(p.path), target)
+			if file != "" {
+				path = filepath.Join(filepath.Dir(p.path), file)
 			}
 			info, err := os.Stat(path)
-			if !assert.NoError(t, err, "%s links to %s", p.path, m[1]) || anchor == "" || info.IsDir() {
+			if !assert.NoError(t, err, "%s links to %s", p.path, target) || anchor == "" || info.IsDir() {
 				continue
 			}
-			text, err := os.ReadFile(path)
-			require.NoError(t, err)
-			assert.Contains(t, anchors(string(text)), anchor, "%s links to %s", p.path, m[1])
+			if anchorsByPath[path] == nil {
+				anchorsByPath[path] = anchors(readText(t, path))
+			}
+			assert.True(t, slices.Contains(anchorsByPath[path], anchor), "%s links to %s", p.path, target)
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/test/evidence"
 	"observer-patch/test/framework/maventest"
 )
 
@@ -113,12 +114,15 @@ func planOf(ctx context.Context, t *testing.T, version string) (*patch.Plan, fs.
 	return plan, sources.FS
 }
 
-// describePatch returns the item that identifies a tested patch in a report.
-func describePatch(t *testing.T, version string, plan *patch.Plan) string {
+// evidenceDir is where the long suites store their results when they run with -update.
+const evidenceDir = "../../evidence"
+
+// testedPatch identifies the patch of a plan in a stored result.
+func testedPatch(t *testing.T, version string, plan *patch.Plan) evidence.Patch {
 	t.Helper()
 	digest, err := plan.Tree.Digest()
 	require.NoError(t, err)
-	return "- " + version + ": SHA-256 `" + digest + "`\n"
+	return evidence.Patch{Release: version, Diff: digest}
 }
 
 func (h *harness) javac(ctx context.Context, t *testing.T, into string, files []string, options ...string) {

@@ -1,21 +1,23 @@
 package patchtest_test
 
 import (
-	"fmt"
+	"cmp"
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
 )
 
@@ -119,29 +121,35 @@ func (m mutant) apply(t *testing.T, plan *patch.Plan) []patch.File {
 	return files
 }
 
-// cells returns the first cells of the mutant's row in evidence/mutation.md.
-func (m mutant) cells(version string) string {
-	change := "omitted"
-	if m.from != "" {
-		change = fmt.Sprintf("`%s` → `%s`", m.from, m.to)
-	}
-	return fmt.Sprintf("%s | %s | %s | `%s`", m.hook, version, change, m.test)
+// on returns the mutant as a stored result names it.
+func (m mutant) on(version string) evidence.Mutant {
+	return evidence.Mutant{Hook: m.hook, Release: version, From: m.from, To: m.to, Test: m.test}
 }
 
-func TestStoredRunKilledEveryMutant(t *testing.T) {
-	page, err := os.ReadFile("../../evidence/mutation.md")
-	require.NoError(t, err)
-	var want, rows []string
+// everyMutant returns a result for each mutant, by hook and release: the one in known, or else that it has not run.
+func everyMutant(known []evidence.MutantResult) []evidence.MutantResult {
+	var results []evidence.MutantResult
 	for version, list := range mutants {
 		for _, m := range list {
-			want = append(want, m.cells(version)+" | killed")
+			notRun := evidence.MutantResult{Mutant: m.on(version), Outcome: evidence.NotRun}
+			same := func(r evidence.MutantResult) bool { return r.Mutant == notRun.Mutant }
+			results = append(results, lo.FindOrElse(known, notRun, same))
 		}
 	}
-	for _, row := range regexp.MustCompile(`(?m)^\| (.*) \| \d{4}-\d\d-\d\d \|$`).FindAllSubmatch(page, -1) {
-		rows = append(rows, string(row[1]))
-	}
-	assert.ElementsMatch(t, want, rows, "run 'make mutation'")
-	assert.Contains(t, string(page), fmt.Sprintf("**%d of %[1]d mutants killed**, 0 not run.", len(want)))
+	slices.SortStableFunc(results, func(a, b evidence.MutantResult) int {
+		return cmp.Or(cmp.Compare(a.Hook, b.Hook), cmp.Compare(a.Release, b.Release))
+	})
+	return results
+}
+
+// 'make update' adds a new mutant to the stored result as not run, which the pages show and a release refuses.
+func TestStoredResultListsEveryMutant(t *testing.T) {
+	var stored evidence.Mutation
+	require.NoError(t, evidence.LoadSuite(evidenceDir, &stored))
+	stored.Results = everyMutant(stored.Results)
+	text, err := evidence.MarshalSuite(stored)
+	require.NoError(t, err)
+	golden.Assert(t, evidence.SuitePath(evidenceDir, stored), string(text))
 }
 
 func TestEveryHookHasAMutant(t *testing.T) {
@@ -170,5 +178,5 @@ func TestEveryHookHasAMutant(t *testing.T) {
 			delete(uncovered, m.hook)
 		}
 	}
-	assert.Empty(t, slices.Sorted(maps.Keys(uncovered)), "add a mutant for each hook, then run 'make mutation'")
+	assert.Empty(t, slices.Sorted(maps.Keys(uncovered)), "add a mutant for each hook, then run 'make update'")
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -15,34 +16,25 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/golden"
 )
 
-var (
-	mutationDir  = flag.String("mutations", "", "directory of results to resume from; empty: run every mutant")
-	mutationPage = flag.String("mutation-page", "", "Markdown file to generate from the results")
-)
+var mutationDir = flag.String("mutations", "", "directory of results to resume from; empty: run every mutant")
 
-const (
-	killed   = "killed"
-	survived = "**survived**"
-	invalid  = "**invalid**"
-	notRun   = "not run"
-)
-
-// TestHookMutants runs the mutants that have not yet been killed with the current patch and tests.
+// TestHookMutants runs the mutants that have not yet been killed with the current patch and tests. With -update, the
+// result is stored in evidence/.
 func TestHookMutants(t *testing.T) {
 	results := openMutationResults(t)
-	results.writePage(t)
+	results.store(t)
 	for _, version := range slices.Sorted(maps.Keys(mutants)) {
-		pending := slices.DeleteFunc(slices.Clone(mutants[version]), func(m mutant) bool {
-			return strings.HasPrefix(results.load(version, m), killed)
-		})
+		pending := lo.Reject(mutants[version], func(m mutant, _ int) bool { return results.killed(m.on(version)) })
 		t.Logf("%s: %d of %d mutants to run", version, len(pending), len(mutants[version]))
 		if len(pending) == 0 {
 			continue
@@ -51,10 +43,10 @@ func TestHookMutants(t *testing.T) {
 			runner := newMutantRunner(t, version, pending)
 			for _, m := range pending {
 				t.Run(m.hook, func(t *testing.T) {
-					outcome := invalid
-					defer func() { results.save(t, version, m, outcome) }()
+					outcome := evidence.Invalid // unless run returns
+					defer func() { results.record(t, m.on(version), outcome) }()
 					outcome = runner.run(t, m)
-					require.Equal(t, killed, outcome, m.test)
+					require.Equal(t, evidence.Killed, outcome, m.test)
 				})
 			}
 		})
@@ -117,7 +109,7 @@ func (r *mutantRunner) compile(t *testing.T, files []patch.File) map[string][]by
 }
 
 // run returns killed or survived. It stops the test if the mutant fails in any way other than an assertion.
-func (r *mutantRunner) run(t *testing.T, m mutant) string {
+func (r *mutantRunner) run(t *testing.T, m mutant) evidence.MutantOutcome {
 	var changed []patch.File
 	for i, f := range m.apply(t, r.plan) {
 		if !bytes.Equal(f.After, r.plan.Tree.Files[i].After) {
@@ -128,28 +120,24 @@ func (r *mutantRunner) run(t *testing.T, m mutant) string {
 	h.prependClasses(t, r.compile(t, changed))
 	report, passed := h.junit(t.Context(), t, m.test)
 	if passed {
-		return survived
+		return evidence.Survived
 	}
 	require.NotRegexp(t, `java\.lang\.(NoSuch\w+|NoClassDefFound|AbstractMethod|IllegalAccess|Verify)Error`, report)
 	_, assertion, found := strings.Cut(report, "=> org.opentest4j.AssertionFailedError: ")
 	require.True(t, found, "no assertion failed: %s", report)
 	t.Log(strings.SplitN(assertion, "\n", 2)[0])
-	return killed
+	return evidence.Killed
 }
 
-// mutationResults stores the outcome of each mutant that has run.
+// mutationResults has the outcome of each mutant.
 type mutationResults struct {
-	dir     string // has a file per mutant, with the last cells of its table row
-	patches string // a Markdown list of the digests of the tested patches
+	evidence.Mutation
+	// dir keeps a copy, from which an interrupted run resumes.
+	dir string
 }
 
 // openMutationResults selects a subdirectory by a digest of the patch and the tests, so that no stale result counts.
-func openMutationResults(t *testing.T) mutationResults {
-	var patches string
-	for _, version := range slices.Sorted(maps.Keys(mutants)) {
-		plan, _ := planOf(t.Context(), t, version)
-		patches += describePatch(t, version, plan)
-	}
+func openMutationResults(t *testing.T) *mutationResults {
 	digest := sha256.New()
 	for _, root := range []string{"../../anchors", "../../patches", "testdata/java"} {
 		require.NoError(t, filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
@@ -161,62 +149,36 @@ func openMutationResults(t *testing.T) mutationResults {
 			return err
 		}))
 	}
-	dir := filepath.Join(cmp.Or(*mutationDir, t.TempDir()), fmt.Sprintf("%.8x", digest.Sum(nil)))
-	require.NoError(t, os.MkdirAll(dir, 0o755))
-	return mutationResults{dir, patches}
-}
+	r := &mutationResults{dir: filepath.Join(cmp.Or(*mutationDir, t.TempDir()), fmt.Sprintf("%.8x", digest.Sum(nil)))}
 
-func (r mutationResults) path(version string, m mutant) string {
-	return filepath.Join(r.dir, fmt.Sprintf("%s-%s-%.4x", version, m.hook, sha256.Sum256(fmt.Append(nil, m))))
-}
-
-func (r mutationResults) load(version string, m mutant) string {
-	if cells, _ := os.ReadFile(r.path(version, m)); len(cells) > 0 {
-		return string(cells)
+	var earlier evidence.Mutation
+	if err := evidence.LoadSuite(r.dir, &earlier); !errors.Is(err, fs.ErrNotExist) {
+		require.NoError(t, err)
 	}
-	return notRun + " |"
+	r.Results = everyMutant(earlier.Results)
+	for _, version := range slices.Sorted(maps.Keys(mutants)) {
+		plan, _ := planOf(t.Context(), t, version)
+		r.Patches = append(r.Patches, testedPatch(t, version, plan))
+	}
+	return r
 }
 
-func (r mutationResults) save(t *testing.T, version string, m mutant, outcome string) {
-	cells := outcome + " | " + time.Now().UTC().Format(time.DateOnly)
-	require.NoError(t, os.WriteFile(r.path(version, m), []byte(cells), 0o644))
-	r.writePage(t)
+// of returns the result of one of the mutants.
+func (r *mutationResults) of(m evidence.Mutant) *evidence.MutantResult {
+	i := slices.IndexFunc(r.Results, func(result evidence.MutantResult) bool { return result.Mutant == m })
+	return &r.Results[i]
 }
 
-const mutationPageFormat = "# Mutation testing\n\nGenerated by `make mutation`, which resumes an interrupted run." + `
+func (r *mutationResults) killed(m evidence.Mutant) bool { return r.of(m).Outcome == evidence.Killed }
 
-**%d of %d mutants killed**, %d not run. Each of the patch's %d hooks has a mutant; a unit test enforces that.
+func (r *mutationResults) record(t *testing.T, m evidence.Mutant, outcome evidence.MutantOutcome) {
+	*r.of(m) = evidence.MutantResult{Mutant: m, Outcome: outcome, Date: evidence.Today()}
+	r.store(t)
+}
 
-A mutant omits one hook. If other hooks need it to compile, the mutant changes one of its expressions instead. It is
-killed if its test passes with the unmodified patch and fails an assertion with the mutant. Compile and linkage errors
-do not count. The tests run in process, without a cluster. The result shows that every hook is tested, not that every
-branch is.
-
-| hook | release | mutation | test | result | date (UTC) |
-| --- | --- | --- | --- | --- | --- |
-%s
-The unmodified patches, as in outputs.lock:
-
-%s`
-
-func (r mutationResults) writePage(t *testing.T) {
-	if *mutationPage == "" {
-		return
+func (r *mutationResults) store(t *testing.T) {
+	require.NoError(t, evidence.StoreSuite(r.dir, r.Mutation))
+	if golden.Updating() {
+		require.NoError(t, evidence.StoreSuite(evidenceDir, r.Mutation))
 	}
-	var rows []string
-	hooks := map[string]bool{}
-	outcomes := map[string]int{}
-	for version, list := range mutants {
-		for _, m := range list {
-			cells := r.load(version, m)
-			outcome, _, _ := strings.Cut(cells, " |")
-			outcomes[outcome]++
-			hooks[m.hook] = true
-			rows = append(rows, fmt.Sprintf("| %s | %s |\n", m.cells(version), cells))
-		}
-	}
-	slices.Sort(rows)
-	text := fmt.Appendf(nil, mutationPageFormat,
-		outcomes[killed], len(rows), outcomes[notRun], len(hooks), strings.Join(rows, ""), r.patches)
-	require.NoError(t, os.WriteFile(*mutationPage, text, 0o644))
 }

@@ -3,11 +3,8 @@
 package patchtest_test
 
 import (
-	"cmp"
 	"context"
 	"encoding/xml"
-	"flag"
-	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -17,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -24,75 +22,46 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
 )
 
-var page = flag.String("page", "", "write the results to this file, in Markdown")
-
-const pageFormat = `# Upstream's own tests
-
-Written by %s on %s. Upstream's tests of every file that the patch changes run on patched jars
-without observers. A class with a failure also runs on stock jars, where each of its tests must have the same outcome.
-The releases share most of their tests, so the rows do not add up to a number of distinct tests.
-
-| release | module | classes | tests | passed on patched jars | the patch breaks none |
-| --- | --- | --- | --- | --- | --- |
-%s
-%s
-The patches, as in outputs.lock:
-
-%s`
-
-// outcome is the result of one test: passed, failed, aborted (by an assumption) or skipped (disabled).
-type outcome struct{ class, test, result string }
-
-// Without observers, the patch breaks none of upstream's tests.
+// Without observers, the patch breaks none of upstream's tests. With -update, the result is stored in evidence/.
 func TestUpstreamSuite(t *testing.T) {
-	var rows, others, patches strings.Builder
+	record := evidence.UpstreamTests{Date: evidence.Today()}
 	modules := []string{"metadata", "core"}
 	for _, version := range withTestJars {
 		t.Run(version, func(t *testing.T) {
 			stock, in, plan := compileInputs(t.Context(), t, version)
 			patched := withPatchedJars(t, *stock, in)
-			patches.WriteString(describePatch(t, version, plan))
+			record.Patches = append(record.Patches, testedPatch(t, version, plan))
 			for _, module := range modules {
 				t.Run(module, func(t *testing.T) {
 					classes := testClasses(t, plan, version, module)
 					outcomes := runUpstream(t, patched, classes)
-					passed := 0
-					for _, o := range outcomes {
-						if o.result == "passed" {
-							passed++
-						} else {
-							fmt.Fprintf(&others, "- %s %s %s %s\n", version, o.class, o.test, o.result)
-						}
-					}
-					t.Logf("%d of %d tests passed in %v", passed, len(outcomes), classes)
+					notPassed := lo.Reject(outcomes, func(o outcome, _ int) bool { return o.Result == "passed" })
+					t.Logf("%d of %d tests passed in %v", len(outcomes)-len(notPassed), len(outcomes), classes)
 					compareWithStock(t, *stock, classes, outcomes)
-					verdict := "yes"
-					if t.Failed() {
-						verdict = "NO"
-					}
-					fmt.Fprintf(&rows, "| %s | %s | %d | %d | %d | %s |\n",
-						version, module, len(classes), len(outcomes), passed, verdict)
+					record.Modules = append(record.Modules, evidence.UpstreamModule{
+						Release:   version,
+						Module:    module,
+						Classes:   len(classes),
+						Tests:     len(outcomes),
+						NotPassed: notPassed,
+						Broken:    t.Failed(),
+					})
 				})
 			}
 		})
 	}
-	if *page != "" {
-		summary := ""
-		if t.Failed() || strings.Count(rows.String(), "\n") < len(withTestJars)*len(modules) {
-			summary = "**The run failed, or covers only some releases or modules.**\n\n"
-		}
-		if others.Len() > 0 {
-			summary += "These did not pass:\n\n" + others.String()
-		}
-		summary = cmp.Or(summary, "Every test passed.\n")
-		today := time.Now().UTC().Format(time.DateOnly)
-		text := fmt.Sprintf(pageFormat, "`make upstream-tests`", today, &rows, summary, &patches)
-		require.NoError(t, os.WriteFile(*page, []byte(text), 0o644))
+	record.Complete = !t.Failed() && len(record.Modules) == len(withTestJars)*len(modules)
+	if golden.Updating() {
+		require.NoError(t, evidence.StoreSuite(evidenceDir, record))
 	}
 }
+
+type outcome = evidence.UpstreamOutcome
 
 // compareWithStock requires a passing test in each class, and the same outcomes on stock jars where one failed or
 // was aborted.
@@ -102,9 +71,9 @@ func compareWithStock(t *testing.T, stock harness, classes []string, patched []o
 		var own []outcome
 		results := map[string]bool{}
 		for _, o := range patched {
-			if outer, _, _ := strings.Cut(o.class, "$"); outer == class {
+			if outer, _, _ := strings.Cut(o.Class, "$"); outer == class {
 				own = append(own, o)
-				results[o.result] = true
+				results[o.Result] = true
 			}
 		}
 		assert.True(t, results["passed"], "no test of %s passed", class)
@@ -208,7 +177,7 @@ func readReports(t *testing.T, dir string) (outcomes []outcome) {
 			case c.Skipped != nil:
 				result = "skipped"
 			}
-			outcomes = append(outcomes, outcome{c.Class, c.Name, result})
+			outcomes = append(outcomes, outcome{Class: c.Class, Test: c.Name, Result: result})
 		}
 	}
 	return outcomes

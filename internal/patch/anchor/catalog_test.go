@@ -1,11 +1,6 @@
 package anchor_test
 
 import (
-	"io/fs"
-	"os"
-	"path"
-	"regexp"
-	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -180,31 +175,4 @@ func FuzzReadCatalog(f *testing.F) {
 			anchor.Locate(file.Path, []byte(text), file.Hooks, tg)
 		}
 	})
-}
-
-func TestEveryHookIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/patch.md")
-	require.NoError(t, err)
-	c, err := anchor.ReadCatalog(os.DirFS("../../.."))
-	require.NoError(t, err)
-	for _, f := range c.For(target("4.3.1", release.KRaft)) {
-		name := strings.TrimSuffix(path.Base(f.Path), path.Ext(f.Path))
-		assert.True(t, strings.Contains(string(page), name), name)
-		for _, h := range f.Hooks {
-			assert.True(t, h.Place.Op == anchor.Import || strings.Contains(string(page), h.ID), h.ID)
-		}
-	}
-}
-
-func TestPatchesReadmeListsEveryFile(t *testing.T) {
-	patches := os.DirFS("../../../patches")
-	readme, err := fs.ReadFile(patches, "README.md")
-	require.NoError(t, err)
-	files, err := fs.Glob(patches, "*/*")
-	require.NoError(t, err)
-	var listed []string
-	for _, link := range regexp.MustCompile(`(?m)^\| \[\w+\]\((.*?)\)`).FindAllSubmatch(readme, -1) {
-		listed = append(listed, string(link[1]))
-	}
-	assert.ElementsMatch(t, files, listed)
 }

@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"observer-patch/internal/cluster/recordbatch"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/traffic"
 )
 
@@ -21,8 +20,10 @@ const (
 )
 
 var exactlyOnce = Experiment{
-	Name: "exactly-once", Title: "Transactions on a leader and an observer",
-	run: runExactlyOnce, evaluate: evaluateExactlyOnce,
+	Name:     "exactly-once",
+	Title:    "Transactions on a leader and an observer",
+	run:      runExactlyOnce,
+	evaluate: evaluateExactlyOnce,
 	method: `The topic and the transaction log have two full replicas and two observers, with automatic promotion. A
 producer commits two transactions and aborts the third, repeatedly. For the failover, both full replicas get kill -9 in
 turn while it runs, so that one former observer leads and the other follows. The log digest covers all bytes of the
@@ -54,11 +55,16 @@ func runExactlyOnce(s *session) {
 	}
 
 	transact("first")
-	s.compareReplicas(c, rec, beforeFailover, s.awaitISR(c, ledger, 1, 2), 4)
+	leader := s.awaitISR(c, ledger, 1, 2)
+	s.compareReplicas(c, rec, beforeFailover, leader, 4)
 	original := readLog(c, 1, ledger)
 	transact("second", 1, 2)
-	leader := s.awaitISR(c, ledger, 3, 4)
-	s.compareReplicas(c, rec, afterFailover, leader, map[int32]int32{3: 4, 4: 3}[leader])
+	leader = s.awaitISR(c, ledger, 3, 4)
+	follower := int32(3)
+	if leader == 3 {
+		follower = 4
+	}
+	s.compareReplicas(c, rec, afterFailover, leader, follower)
 	log := readLog(c, leader, ledger)
 	s.Texts["prefix"] = digest(log[:min(len(log), len(original))])
 }
@@ -70,9 +76,12 @@ func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, 
 	s.await(c, "the last transaction has ended", func() bool {
 		stable, stableErr := admin.ListCommittedOffsets(s.ctx, ledger)
 		latest, latestErr := admin.ListEndOffsets(s.ctx, ledger)
+		if cmp.Or(stableErr, latestErr, latest.Error()) != nil {
+			return false
+		}
 		end = latest[ledger][0].Offset
-		return cmp.Or(stableErr, latestErr, latest.Error()) == nil && stable[ledger][0].Offset == end &&
-			logSize(c, observer, ledger) >= logSize(c, leader, ledger)
+		noOpenTransaction := stable[ledger][0].Offset == end
+		return noOpenTransaction && logSize(c, observer, ledger) >= logSize(c, leader, ledger)
 	})
 	for role, broker := range map[string]int32{"leader": leader, "observer": observer} {
 		label := key(phase, role)
@@ -126,12 +135,13 @@ func (d Data) describeView(view history.Read, ops []history.Op, label string) {
 func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 func evaluateExactlyOnce(d Data) Report {
-	r := Report{header: table.Row{
-		"replica", "batches", "commits", "aborts", "log digest", "visible records", "view digest",
-	}}
+	r := Report{
+		Table: report.NewTable("replica", "batches", "commits", "aborts", "log digest", "visible records", "view digest"),
+	}
 	r.chart = chart{
-		unit: "count", series: []string{"batches", "commit markers", "abort markers"},
-		value: func(label, count string) float64 { return d.value(label, count) },
+		unit:   "count",
+		series: []string{"batches", "commit markers", "abort markers"},
+		value:  func(label, count string) float64 { return d.value(label, count) },
 	}
 	same := func(a, b string) bool { return d.Texts[a] != "" && d.Texts[a] == d.Texts[b] }
 	short := func(labels ...string) string { return fmt.Sprintf("`%.12s`", d.Texts[key(labels...)]) }
@@ -140,7 +150,7 @@ func evaluateExactlyOnce(d Data) Report {
 		observer := key(phase, "observer")
 		for _, label := range []string{leader, observer} {
 			r.chart.groups = append(r.chart.groups, label)
-			r.row(label, d.value(label, "batches"), d.value(label, "commit markers"), d.value(label, "abort markers"),
+			r.Table.Row(label, d.value(label, "batches"), d.value(label, "commit markers"), d.value(label, "abort markers"),
 				short(label, "log"), d.value(label, "found"), short(label, "view"))
 		}
 		aborted := d.value(observer, "aborted", "expected")

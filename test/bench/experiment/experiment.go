@@ -3,9 +3,7 @@
 package experiment
 
 import (
-	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -15,7 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/safefs/outdir"
+	"observer-patch/test/evidence"
 )
 
 // The files in an experiment's directory.
@@ -27,9 +25,14 @@ const (
 
 // Experiment is one measurement and its evaluation.
 type Experiment struct {
-	Name, Title string
+	// Name is the argument of the command, and the name of the directory.
+	Name  string
+	Title string
 	// method describes the setup in Markdown. A run copies it to its [Conditions].
-	method   string
+	method string
+	// settings has the configurations under test, which the documentation recommends. A run copies them to its Texts,
+	// and is stale once they differ.
+	settings map[string]string
 	run      func(*session)
 	evaluate func(Data) Report
 }
@@ -68,6 +71,8 @@ type Data struct {
 	Texts   map[string]string    `json:"texts"`
 }
 
+func (c Conditions) patch() evidence.Patch { return evidence.Patch{Release: c.Release, Jars: c.Jars} }
+
 func key(labels ...string) string { return strings.Join(labels, "/") }
 
 func (d Data) add(value float64, labels ...string) {
@@ -84,7 +89,7 @@ func (d Data) value(labels ...string) float64 {
 	return math.NaN()
 }
 
-// Load reads the experiment's data below root.
+// Load reads the experiment's data below root. The error wraps [os.ErrNotExist] if there is none.
 func (e Experiment) Load(root string) (d Data, err error) {
 	file, err := os.Open(filepath.Join(root, e.Name, DataFile))
 	if err != nil {
@@ -102,22 +107,27 @@ func (e Experiment) Load(root string) (d Data, err error) {
 	return d, nil
 }
 
-// Store writes the data, page and plot to the experiment's directory below root, and returns the evaluation.
-func (e Experiment) Store(root string, d Data) (Report, error) {
-	report := e.evaluate(d)
-	dir := filepath.Join(root, e.Name)
-	text, textErr := json.Marshal(d)
-	encoder, encoderErr := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
-	if err := cmp.Or(textErr, encoderErr, os.MkdirAll(dir, 0o755)); err != nil {
-		return report, err
-	}
-	if err := outdir.WriteFile(filepath.Join(dir, DataFile), encoder.EncodeAll(text, nil)); err != nil {
-		return report, err
-	}
-	svg, err := report.chart.render(e.Title)
+// Store writes the data, page and plot to the experiment's directory below root.
+func (r Result) Store(root string) error {
+	dir := filepath.Join(root, r.Name)
+	text, err := json.Marshal(r.Data)
 	if err != nil {
-		return report, err
+		return err
 	}
-	return report, errors.Join(outdir.WriteFile(filepath.Join(dir, PlotFile), svg),
-		outdir.WriteFile(filepath.Join(dir, PageFile), []byte(e.page(d))))
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	if err != nil {
+		return err
+	}
+	// The data comes first, so that a defect in the plot does not cost the measurement.
+	if err := evidence.WriteFile(filepath.Join(dir, DataFile), encoder.EncodeAll(text, nil)); err != nil {
+		return err
+	}
+	svg, err := r.Plot()
+	if err != nil {
+		return err
+	}
+	if err := evidence.WriteFile(filepath.Join(dir, PlotFile), svg); err != nil {
+		return err
+	}
+	return evidence.WriteFile(filepath.Join(dir, PageFile), []byte(r.Page()))
 }

@@ -1,98 +1,116 @@
 package experiment
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/floats"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/tier"
 )
 
 const stored = "../../../evidence/experiments"
 
 func eachStored(t *testing.T, test func(*testing.T, Experiment, Data)) {
 	for _, e := range All {
+		d, err := e.Load(stored)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // only a release needs every experiment to have run
+		}
 		t.Run(e.Name, func(t *testing.T) {
-			d, err := e.Load(stored)
 			require.NoError(t, err)
 			test(t, e, d)
 		})
 	}
 }
 
-func TestStoredPagesFollowFromTheirData(t *testing.T) {
-	outputs, err := bundle.ReadOutputs(observerpatch.Data())
-	require.NoError(t, err)
+func TestStoredRunsKeepTheInvariants(t *testing.T) {
 	eachStored(t, func(t *testing.T, e Experiment, d Data) {
-		redrawn := t.TempDir()
-		report, err := e.Store(redrawn, d)
-		require.NoError(t, err)
-		assert.NoError(t, report.Err())
-		page, err := os.ReadFile(filepath.Join(stored, e.Name, PageFile))
-		require.NoError(t, err)
-		assert.Equal(t, e.page(d), string(page), "regenerate it with 'observer-lab experiment --redraw'")
-		wantText, wantCoordinates := readPlot(t, redrawn, e)
-		text, coordinates := readPlot(t, stored, e)
-		require.Equal(t, wantText, text, "regenerate it with 'observer-lab experiment --redraw'")
-		assert.InDeltaSlice(t, wantCoordinates, coordinates, 0.1)
-		locked := slices.Concat(outputs.Targets[d.Release+"-kraft"], outputs.Targets[d.Release+"-both"])
-		assert.True(t, slices.ContainsFunc(locked, func(o bundle.LockedOutput) bool { return maps.Equal(o.Jars, d.Jars) }),
-			"the run used other jars than those in outputs.lock; run 'make experiment NAME=%s'", e.Name)
+		assert.NoError(t, e.evaluate(d).Err())
 	})
 }
 
-func TestEveryStoredPageHasAnExperiment(t *testing.T) {
-	entries, err := os.ReadDir(stored)
-	require.NoError(t, err)
-	for _, entry := range entries {
-		known := slices.ContainsFunc(All, func(e Experiment) bool { return e.Name == entry.Name() })
-		assert.True(t, known, "no experiment generates %s; delete it", entry.Name())
-	}
-}
-
-func TestPageDescribesTheMethodOfItsRun(t *testing.T) {
+func TestStoredPlotsFollowFromTheirData(t *testing.T) {
 	eachStored(t, func(t *testing.T, e Experiment, d Data) {
-		d.Method = "An earlier method."
-		assert.Contains(t, e.page(d), "## Conditions\n\n"+d.Method+"\n\n")
+		path := filepath.Join(stored, e.Name, PlotFile)
+		redrawn, err := e.Evaluate(d, evidence.Current{}).Plot()
+		require.NoError(t, err)
+		svg, err := os.ReadFile(path)
+		require.NoError(t, err)
+
+		wantText, wantCoordinates := splitPlot(t, redrawn)
+		text, coordinates := splitPlot(t, svg)
+		if text != wantText || !floats.EqualFunc(coordinates, wantCoordinates, roundsAlike) {
+			golden.Assert(t, path, string(redrawn))
+		}
 	})
 }
 
-// readPlot separates the numbers in a plot's tags, whose rounding may differ between architectures, from the rest.
-func readPlot(t *testing.T, root string, e Experiment) (text string, coordinates []float64) {
-	svg, err := os.ReadFile(filepath.Join(root, e.Name, PlotFile))
-	require.NoError(t, err)
-	number := regexp.MustCompile(`-?\d+(\.\d+)?(e-\d+)?`)
-	text = regexp.MustCompile(`<[^>]+>`).ReplaceAllStringFunc(string(svg), func(tag string) string {
-		for _, digits := range number.FindAllString(tag, -1) {
+func roundsAlike(a, b float64) bool { return math.Abs(a-b) <= 0.1 }
+
+var (
+	svgTag    = regexp.MustCompile(`<[^>]+>`)
+	svgNumber = regexp.MustCompile(`-?\d+(\.\d+)?(e-\d+)?`)
+)
+
+// splitPlot separates the numbers in a plot's tags, whose rounding may differ between architectures, from the rest.
+func splitPlot(t *testing.T, svg []byte) (text string, coordinates []float64) {
+	text = svgTag.ReplaceAllStringFunc(string(svg), func(tag string) string {
+		for _, digits := range svgNumber.FindAllString(tag, -1) {
 			value, err := strconv.ParseFloat(digits, 64)
 			require.NoError(t, err)
 			coordinates = append(coordinates, value)
 		}
-		return number.ReplaceAllString(tag, "0")
+		return svgNumber.ReplaceAllString(tag, "0")
 	})
 	return text, coordinates
 }
 
-// The guides recommend the stored profile, and the soak runs the one in the code.
-func TestStoredRunsUsedTheCurrentProfile(t *testing.T) {
-	for _, e := range []Experiment{failover, zoneOutage} {
-		d, err := e.Load(stored)
-		require.NoError(t, err)
-		for _, p := range profiles {
-			for role, settings := range map[string]map[string]string{"broker": p.broker, "producer": p.producer} {
-				assert.Equal(t, strings.Join(properties(settings), " "), d.Texts[key(p.name, role)],
-					"run 'make experiment NAME=%s'", e.Name)
-			}
-		}
+func TestStoreRoundTrip(t *testing.T) {
+	d, err := failover.Load(stored)
+	require.NoError(t, err)
+	root := t.TempDir()
+	require.NoError(t, failover.Evaluate(d, evidence.Current{}).Store(root))
+
+	loaded, err := failover.Load(root)
+	require.NoError(t, err)
+	assert.Equal(t, d, loaded)
+	assert.FileExists(t, filepath.Join(root, failover.Name, PageFile))
+	assert.FileExists(t, filepath.Join(root, failover.Name, PlotFile))
+}
+
+func TestPageDescribesTheMethodOfItsRun(t *testing.T) {
+	d := Data{Conditions: Conditions{Method: "An earlier method."}}
+	assert.Contains(t, failover.Evaluate(d, evidence.Current{}).Page(), "## Conditions\n\n"+d.Method+"\n\n")
+}
+
+// The guides recommend the settings in the code, beside the figures of the stored run.
+func TestRunWithOtherSettingsIsStale(t *testing.T) {
+	jars := map[string]string{"kafka.jar": "aa"}
+	current := evidence.Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"t": {{Jars: jars}}}}}
+	for _, e := range []Experiment{failover, zoneOutage, replication} {
+		t.Run(e.Name, func(t *testing.T) {
+			require.NotEmpty(t, e.settings)
+			d := Data{Conditions: Conditions{Jars: jars}, Texts: maps.Clone(e.settings)}
+			assert.Equal(t, evidence.Fresh, e.Evaluate(d, current).Staleness)
+			assert.Equal(t, evidence.PatchChanged, e.Evaluate(d, evidence.Current{}).Staleness)
+
+			clear(d.Texts)
+			assert.Equal(t, evidence.SettingsChanged, e.Evaluate(d, current).Staleness)
+		})
 	}
 }
 
@@ -108,6 +126,7 @@ func TestNoClaimHoldsWithoutData(t *testing.T) {
 
 // Each claim must fail for some corruption of a single series or digest.
 func TestEveryClaimRejectsBadData(t *testing.T) {
+	tier.Full(t)
 	eachStored(t, func(t *testing.T, e Experiment, d Data) {
 		rejected := map[int]bool{}
 		evaluate := func() {

@@ -1,21 +1,30 @@
 package experiment
 
 import (
-	"github.com/jedib0t/go-pretty/v6/table"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/test/framework/report"
 )
 
 const (
 	ledger         = "ledger"
 	failoverTrials = 3
 	rtoTarget      = 5.0 // seconds
+	defaults       = "Kafka's defaults"
 	recommended    = "recommended profile"
 )
 
 var failover = Experiment{
-	Name: "failover", Title: "RTO and RPO as a producer sees them", run: runFailover, evaluate: evaluateFailover,
+	Name:     "failover",
+	Title:    "RTO and RPO as a producer sees them",
+	settings: profileTexts(),
+	run:      runFailover,
+	evaluate: evaluateFailover,
 	method: `One partition has two full replicas at one site and two observers at the other, with min.insync.replicas=2
 and observer.promotion=under-min-isr, so the loss of either full replica needs a promotion. There is no network delay,
 and the controller stays up. A frozen leader gets SIGSTOP. A rolling restart covers all four brokers, and a switchover
@@ -27,20 +36,20 @@ var faults = []struct {
 	name string
 	play func(p probe, leader int32)
 }{
-	{"kill -9", func(p probe, leader int32) {
+	{name: "kill -9", play: func(p probe, leader int32) {
 		check(p.c.Node(leader).Kill())
 		p.awaitWrites()
 		check(p.c.Restart(p.ctx, leader))
 	}},
-	{"frozen leader", func(p probe, leader int32) { p.freeze(leader) }},
-	{"rolling restart", func(p probe, _ int32) {
+	{name: "frozen leader", play: func(p probe, leader int32) { p.freeze(leader) }},
+	{name: "rolling restart", play: func(p probe, _ int32) {
 		for _, id := range p.c.BrokerIDs() {
 			check(p.c.Node(id).Stop(p.ctx))
 			check(p.c.Restart(p.ctx, id))
 			p.awaitISR(p.c, ledger, 1, 2)
 		}
 	}},
-	{"switchover", func(p probe, _ int32) {
+	{name: "switchover", play: func(p probe, _ int32) {
 		client := must(kafka.Connect(kafka.Settings{Bootstrap: p.c.Addrs()}, func(string) {}))
 		defer client.Close()
 		for _, site := range []string{"west", "east"} {
@@ -74,16 +83,27 @@ func runProfile(s *session, p profile) {
 }
 
 func evaluateFailover(d Data) Report {
-	r := Report{header: append(table.Row{"settings", "fault"}, rtoHeader...), chart: rtoChart(d), notes: profileNotes(d)}
+	r := Report{
+		Table: report.NewTable(slices.Concat([]string{"settings", "fault"}, rtoColumns)...),
+		chart: rtoChart(d),
+		notes: profileNotes(d),
+	}
 	for _, f := range faults {
 		r.chart.groups = append(r.chart.groups, f.name)
-		r.target(r.chart.value(f.name, recommended) <= rtoTarget, "%s: at most %v s with the profile", f.name, rtoTarget)
+		longest := r.chart.value(f.name, recommended)
+		r.target(longest <= rtoTarget, "%s: at most %v s with the profile; measured: %s s",
+			f.name, rtoTarget, formatRTO(longest))
 	}
+	var labels []string
 	for _, p := range profiles {
 		for _, f := range faults {
-			r.row(append(table.Row{p.name, f.name}, rtoCells(d.samples(p.name, f.name))...)...)
+			r.Table.Row(slices.Concat([]any{p.name, f.name}, rtoCells(d.samples(p.name, f.name)))...)
 		}
 		r.requireZeroRPO(d, p.name)
+		labels = append(labels, p.name)
 	}
+	met := lo.CountBy(r.Targets, func(c Claim) bool { return c.Holds })
+	r.Conclusion = fmt.Sprintf("With the profile, every trial met the target of %v s for %d of the %d faults. %s",
+		rtoTarget, met, len(faults), d.describeRPO(labels...))
 	return r
 }

@@ -7,12 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"gonum.org/v1/gonum/stat"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
+	"observer-patch/test/framework/report"
 )
 
 const (
@@ -23,8 +24,19 @@ const (
 	observerKilled = "observer killed"
 )
 
+// Names of the layouts that are compared.
+const (
+	twoNear         = "2 near"
+	threeNear       = "3 near"
+	twoNearObserver = "2 near + observer"
+	stretched       = "2 near + far broker in the ISR"
+)
+
 var latency = Experiment{
-	Name: "latency", Title: "Latency of acks=all", run: runLatency, evaluate: evaluateLatency,
+	Name:     "latency",
+	Title:    "Latency of acks=all",
+	run:      runLatency,
+	evaluate: evaluateLatency,
 	method: fmt.Sprintf(`Brokers 1 to 3 have no delay between them. Broker 4 is behind a link with the given round-trip
 time. Each layout is a topic of one partition, led by broker 1. One idempotent producer writes 1 kB records, one at a
 time. Each of %d rounds visits every round-trip time and, in random order, every layout, for %d writes (one with the
@@ -35,8 +47,10 @@ approximate a separate host. The producer and the simulated link may use any CPU
 }
 
 type layout struct {
-	name, topic   string
-	replicas, isr []int32
+	name     string
+	topic    string
+	replicas []int32
+	isr      []int32
 	// baseline names the layout with the same ISR and no observer.
 	baseline string
 }
@@ -45,11 +59,17 @@ func (l layout) waitsForFarBroker() bool { return slices.Contains(l.isr, farBrok
 
 var (
 	layouts = []layout{
-		{"2 near", "two", []int32{1, 2}, []int32{1, 2}, ""},
-		{"2 near + observer", "two.one", []int32{1, 2, 4}, []int32{1, 2}, "2 near"},
-		{"3 near", "three", []int32{1, 2, 3}, []int32{1, 2, 3}, ""},
-		{"3 near + observer", "three.one", []int32{1, 2, 3, 4}, []int32{1, 2, 3}, "3 near"},
-		{"2 near + far broker in the ISR", "stretched", []int32{1, 2, 4}, []int32{1, 2, 4}, ""},
+		{name: twoNear, topic: "two", replicas: []int32{1, 2}, isr: []int32{1, 2}},
+		{name: twoNearObserver, topic: "two.one", replicas: []int32{1, 2, 4}, isr: []int32{1, 2}, baseline: twoNear},
+		{name: threeNear, topic: "three", replicas: []int32{1, 2, 3}, isr: []int32{1, 2, 3}},
+		{
+			name:     "3 near + observer",
+			topic:    "three.one",
+			replicas: []int32{1, 2, 3, 4},
+			isr:      []int32{1, 2, 3},
+			baseline: threeNear,
+		},
+		{name: stretched, topic: "stretched", replicas: []int32{1, 2, 4}, isr: []int32{1, 2, 4}},
 	}
 	roundTrips = []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 150 * time.Millisecond}
 )
@@ -108,39 +128,64 @@ func runLatency(s *session) {
 }
 
 func evaluateLatency(d Data) Report {
-	r := Report{header: table.Row{"link", "layout", "writes", "mean (ms)", "p50", "p99", "relative to no observer"}}
-	r.chart = chart{unit: "p50 (ms)", value: func(link, name string) float64 {
-		return quantile(0.5, d.samples(link, name))
-	}}
-	r.chart.label = func(ms float64) string { return fmt.Sprintf("%.3g", ms) }
+	median := func(link, name string) float64 { return quantile(0.5, d.samples(link, name)) }
+	r := Report{
+		Table: report.NewTable("link", "layout", "writes", "mean (ms)", "p50", "p99", "relative to no observer"),
+		chart: chart{unit: "p50 (ms)", value: median, label: func(ms float64) string { return fmt.Sprintf("%.3g", ms) }},
+	}
 	for _, l := range layouts {
 		r.chart.series = append(r.chart.series, l.name)
 	}
 	for _, rtt := range roundTrips {
 		r.chart.groups = append(r.chart.groups, rtt.String())
-		r.invariant(!slices.ContainsFunc(layouts, func(l layout) bool {
-			p50 := r.chart.value(rtt.String(), l.name)
-			return math.IsNaN(p50) || l.waitsForFarBroker() != (p50 >= float64(rtt.Milliseconds()))
-		}), "at %s, the median write waits for a round trip only if the far broker is in the ISR", rtt)
+		asExpected := lo.EveryBy(layouts, func(l layout) bool {
+			p50 := median(rtt.String(), l.name)
+			waits := p50 >= float64(rtt.Milliseconds())
+			return !math.IsNaN(p50) && waits == l.waitsForFarBroker()
+		})
+		r.invariant(asExpected, "at %s, the median write waits for a round trip only if the far broker is in the ISR", rtt)
 	}
 	r.chart.groups = append(r.chart.groups, observerKilled)
+
+	var ratios []paired.Ratio
 	for _, link := range r.chart.groups {
 		for _, l := range layouts {
 			ms := d.samples(link, l.name)
 			relative := ""
 			if l.baseline != "" {
 				ratio, err := paired.Compare(blockMeans(ms), blockMeans(d.samples(link, l.baseline)))
+				ratios = append(ratios, ratio)
 				relative = ratio.String()
 				r.target(err == nil && ratio.High <= latencyMargin,
-					"%s, %s: the upper confidence bound must not exceed %v", link, l.name, latencyMargin)
+					"%s, %s: at most %v times the mean latency without an observer, at the upper confidence bound; measured: %s",
+					link, l.name, latencyMargin, ratio)
 			}
 			if len(ms) > 0 {
-				r.row(link, l.name, len(ms), decimals(2, stat.Mean(ms, nil)), decimals(2, quantile(0.5, ms)),
-					decimals(2, quantile(0.99, ms)), relative)
+				mean := decimals(2, stat.Mean(ms, nil))
+				p50 := decimals(2, quantile(0.5, ms))
+				p99 := decimals(2, quantile(0.99, ms))
+				r.Table.Row(link, l.name, len(ms), mean, p50, p99, relative)
 			}
 		}
 	}
+	r.Conclusion = latencyConclusion(ratios)
+
+	rtt := roundTrips[1]
+	r.Headline = fmt.Sprintf("With two nearby replicas, p50 of `acks=all` is %.2f ms. A third at a round trip of %d ms "+
+		"makes it %.2f ms as an observer, and %.2f ms in the ISR (one 1 kB write in flight).",
+		median(rtt.String(), twoNear), rtt.Milliseconds(), median(rtt.String(), twoNearObserver),
+		median(rtt.String(), stretched))
 	return r
+}
+
+func latencyConclusion(ratios []paired.Ratio) string {
+	met := lo.CountBy(ratios, func(r paired.Ratio) bool { return r.High <= latencyMargin })
+	missed := lo.CountBy(ratios, func(r paired.Ratio) bool { return r.Low > latencyMargin })
+	worst := lo.MaxBy(ratios, func(a, b paired.Ratio) bool { return a.Mean > b.Mean })
+	return fmt.Sprintf("**The target of at most %.0f %% overhead is met in %d of %d comparisons**, by the whole "+
+		"confidence interval. It is clearly missed in %d, and %d intervals are too wide to decide. "+
+		"The largest overhead is %.0f %%.",
+		100*(latencyMargin-1), met, len(ratios), missed, len(ratios)-met-missed, 100*(worst.Mean-1))
 }
 
 func blockMeans(samples []float64) (means []float64) {

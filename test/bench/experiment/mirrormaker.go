@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/segment"
 )
 
@@ -22,8 +22,10 @@ const (
 )
 
 var mirrorMaker = Experiment{
-	Name: "mirrormaker", Title: "An observer and MirrorMaker 2 after kill -9",
-	run: runMirrorMaker, evaluate: evaluateMirrorMaker,
+	Name:     "mirrormaker",
+	Title:    "An observer and MirrorMaker 2 after kill -9",
+	run:      runMirrorMaker,
+	evaluate: evaluateMirrorMaker,
 	method: `An idempotent producer writes distinct records to one partition with two full replicas and an observer. Each
 replicator gets kill -9 once, and is restarted. The observer is killed between the two halves of the writes, and its
 segment files are counted.
@@ -116,14 +118,18 @@ func runMirrorMaker(s *session) {
 }
 
 func evaluateMirrorMaker(d Data) Report {
-	r := Report{header: table.Row{"replicator", "produced", "replicated when killed", "found", "duplicates", "missing"}}
+	r := Report{
+		Table: report.NewTable("replicator", "produced", "replicated when killed", "found", "duplicates", "missing"),
+	}
 	r.chart = chart{
-		unit: "records", groups: []string{viaObserver, viaMirror, viaCommitted, viaUncommitted},
-		series: []string{"expected", "found"}, value: func(via, count string) float64 { return d.value(via, count) },
+		unit:   "records",
+		groups: []string{viaObserver, viaMirror, viaCommitted, viaUncommitted},
+		series: []string{"expected", "found"},
+		value:  func(via, count string) float64 { return d.value(via, count) },
 	}
 	killed := true
 	for _, via := range r.chart.groups {
-		r.row(via, d.value(via, "expected"), d.value(via, "killed"), d.value(via, "found"), d.value(via, "duplicates"),
+		r.Table.Row(via, d.value(via, "expected"), d.value(via, "killed"), d.value(via, "found"), d.value(via, "duplicates"),
 			d.value(via, "missing"))
 		killed = killed && d.value(via, "killed") > 0
 	}

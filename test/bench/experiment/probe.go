@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
@@ -25,18 +25,39 @@ records that a consumer does not find at the end.`
 var probeSource string
 
 type profile struct {
-	name             string
-	broker, producer map[string]string
+	name string
+	// broker also applies to the controllers.
+	broker   map[string]string
+	producer map[string]string
 }
 
-var profiles = []profile{
-	{name: "Kafka's defaults"},
-	{recommended, localkafka.FailoverProfile(), map[string]string{
+var recommendedProfile = profile{
+	name:   recommended,
+	broker: localkafka.FailoverProfile(),
+	producer: map[string]string{
 		"request.timeout.ms": "1000",
 		// The client opens a connection for metadata only while no other is pending. It needs a pause between its
 		// attempts on an unresponsive leader that is longer than the retry backoff.
-		"retry.backoff.max.ms": "100", "reconnect.backoff.ms": "200", "reconnect.backoff.max.ms": "200",
-	}},
+		"retry.backoff.max.ms":     "100",
+		"reconnect.backoff.ms":     "200",
+		"reconnect.backoff.max.ms": "200",
+	},
+}
+
+var profiles = []profile{{name: defaults}, recommendedProfile}
+
+// FailoverProperties returns the recommended failover profile, as key=value.
+func FailoverProperties() (broker, producer []string) {
+	return properties(recommendedProfile.broker), properties(recommendedProfile.producer)
+}
+
+func profileTexts() map[string]string {
+	texts := map[string]string{}
+	for _, p := range profiles {
+		texts[key(p.name, "broker")] = strings.Join(properties(p.broker), " ")
+		texts[key(p.name, "producer")] = strings.Join(properties(p.producer), " ")
+	}
+	return texts
 }
 
 func (p profile) serverProperties() map[string]string {
@@ -56,12 +77,12 @@ type probe struct {
 
 // startProbe starts the producer, which the caller must stop. A cluster's successive probes share one log.
 func (s *session) startProbe(c *localkafka.Cluster, p profile, isr ...int32) probe {
-	s.Texts[key(p.name, "broker")] = strings.Join(properties(p.broker), " ")
-	s.Texts[key(p.name, "producer")] = strings.Join(properties(p.producer), " ")
 	config := append(properties(p.producer), "bootstrap.servers="+strings.Join(c.Addrs(), ","))
+	configFile := s.writeFile("probe.properties", strings.Join(config, "\n"))
+	sourceFile := s.writeFile("Probe.java", probeSource)
 	log := filepath.Join(c.Dir, "probe.log")
-	return probe{s, c, isr, log, must(c.StartClient(log, s.env.Classpath, s.writeFile("Probe.java", probeSource),
-		s.writeFile("probe.properties", strings.Join(config, "\n")), ledger))}
+	stop := must(c.StartClient(log, s.env.Classpath, sourceFile, configFile, ledger))
+	return probe{session: s, c: c, isr: isr, log: log, stop: stop}
 }
 
 // measureRTO records the longest outage, in seconds, while play injects a fault and repairs it.
@@ -108,7 +129,9 @@ func (p probe) freeze(nodes ...int32) {
 
 // outcomes returns the values that the probe has reported with an outcome, and when.
 func (p probe) outcomes(outcome string) (values []string, times []int64) {
-	for line := range strings.Lines(string(must(os.ReadFile(p.log)))) {
+	log := string(must(os.ReadFile(p.log)))
+	for line := range strings.Lines(log) {
+		// The last line is incomplete while the probe is writing it.
 		if rest, ok := strings.CutPrefix(line, outcome+" "); ok && strings.HasSuffix(line, "\n") {
 			value, at, _ := strings.Cut(strings.TrimSpace(rest), " ")
 			values = append(values, value)
@@ -138,7 +161,7 @@ func longestGap(times []int64, start int64) (longest int64) {
 	return longest
 }
 
-var rtoHeader = table.Row{"trials", "shortest RTO (s)", "median", "longest"}
+var rtoColumns = []string{"trials", "shortest RTO (s)", "median", "longest"}
 
 func formatRTO(seconds float64) string {
 	if seconds >= freezeLimit.Seconds() {
@@ -147,8 +170,8 @@ func formatRTO(seconds float64) string {
 	return decimals(1, seconds)
 }
 
-func rtoCells(rto []float64) table.Row {
-	return table.Row{len(rto), formatRTO(quantile(0, rto)), formatRTO(quantile(0.5, rto)), formatRTO(quantile(1, rto))}
+func rtoCells(rto []float64) []any {
+	return []any{len(rto), formatRTO(quantile(0, rto)), formatRTO(quantile(0.5, rto)), formatRTO(quantile(1, rto))}
 }
 
 // rtoChart has a series per profile. The caller adds the groups.
@@ -167,6 +190,15 @@ func (r *Report) requireZeroRPO(d Data, labels ...string) {
 	r.invariant(d.exact(label) && d.value(label, "errors") == 0,
 		"%s: RPO 0; each of %v acknowledged records is in the log exactly once, and no write failed",
 		strings.Join(labels, ", "), d.value(label, "expected"))
+}
+
+// describeRPO returns a sentence with the totals of the given tallies.
+func (d Data) describeRPO(labels ...string) string {
+	total := func(count string) float64 {
+		return lo.SumBy(labels, func(label string) float64 { return d.value(label, count) })
+	}
+	return fmt.Sprintf("Of %.0f acknowledged records, %.0f were lost and %.0f duplicated.",
+		total("expected"), total("missing"), total("duplicates"))
 }
 
 func profileNotes(d Data) []string {

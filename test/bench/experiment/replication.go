@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/report"
 )
 
 const (
@@ -22,8 +22,11 @@ const (
 )
 
 var replication = Experiment{
-	Name: "replication", Title: "Replication to an observer 100 ms away",
-	run: runReplication, evaluate: evaluateReplication,
+	Name:     "replication",
+	Title:    "Replication to an observer 100 ms away",
+	settings: tuningTexts(),
+	run:      runReplication,
+	evaluate: evaluateReplication,
 	method: fmt.Sprintf(`An observer catches up on %d MB in %d partitions of one leader, over a lossless link with a
 round-trip time of 100 ms. The rate is the growth of its log from the first append to the last, within %s. Each row is
 one run on a new cluster, and adds its settings to those above it, on all brokers. The link is simulated in user space,
@@ -34,22 +37,42 @@ var tunings = []struct {
 	name     string
 	settings map[string]string
 }{
-	{"Kafka's defaults", nil},
-	{"TCP autotuning", map[string]string{"socket.send.buffer.bytes": "-1", "replica.socket.receive.buffer.bytes": "-1"}},
-	{"larger fetches", map[string]string{"replica.fetch.max.bytes": "8388608"}},
-	{"four fetchers", map[string]string{"num.replica.fetchers": "4"}},
+	{name: defaults},
+	{
+		name:     "TCP autotuning",
+		settings: map[string]string{"socket.send.buffer.bytes": "-1", "replica.socket.receive.buffer.bytes": "-1"},
+	},
+	{name: "larger fetches", settings: map[string]string{"replica.fetch.max.bytes": "8388608"}},
+	{name: "four fetchers", settings: map[string]string{"num.replica.fetchers": "4"}},
+}
+
+func tuningTexts() map[string]string {
+	texts := map[string]string{}
+	for _, t := range tunings {
+		texts[t.name] = strings.Join(properties(t.settings), " ")
+	}
+	return texts
+}
+
+// ReplicationProperties returns the broker settings for a distant observer, as key=value.
+func ReplicationProperties() []string {
+	var all []string
+	for _, t := range tunings {
+		all = append(all, properties(t.settings)...)
+	}
+	return all
 }
 
 // runReplication records MB per second by tuning.
 func runReplication(s *session) {
 	const observer = 2
 	for _, name := range []string{"tcp_rmem", "tcp_wmem"} {
-		s.Texts[name] = strings.Join(strings.Fields(string(must(os.ReadFile("/proc/sys/net/ipv4/"+name)))), " ")
+		limits := string(must(os.ReadFile("/proc/sys/net/ipv4/" + name)))
+		s.Texts[name] = strings.Join(strings.Fields(limits), " ")
 	}
 	settings := map[string]string{"min.insync.replicas": "1"}
 	for _, t := range tunings {
 		maps.Copy(settings, t.settings)
-		s.Texts[t.name] = strings.Join(properties(t.settings), " ")
 		c := s.start(localkafka.Spec{Brokers: 2, Voters: 1, Linked: observer, Properties: settings}, "observer.broker.ids=2")
 		check(c.CreateTopic(s.ctx, ledger, slices.Repeat([][]int32{{1, observer}}, backlogPartitions)))
 		check(c.Node(observer).Stop(s.ctx))
@@ -70,7 +93,9 @@ func runReplication(s *session) {
 			}
 			return lastSize >= backlogMB*1e6 || time.Since(first) > catchUpLimit
 		})
-		s.add(float64(lastSize-firstSize)/1e6/max(last.Sub(first), time.Millisecond).Seconds(), t.name)
+		megabytes := float64(lastSize-firstSize) / 1e6
+		elapsed := max(last.Sub(first), time.Millisecond)
+		s.add(megabytes/elapsed.Seconds(), t.name)
 		check(errors.Join(c.Close(), c.Remove()))
 	}
 }
@@ -87,12 +112,12 @@ func (s *session) writeBacklog(c *localkafka.Cluster) {
 }
 
 func evaluateReplication(d Data) Report {
-	r := Report{header: table.Row{"tuning", "added settings", "MB/s"}}
+	r := Report{Table: report.NewTable("tuning", "added settings", "MB/s")}
 	r.chart = chart{unit: "MB/s", series: []string{""}, value: func(name, _ string) float64 { return d.value(name) }}
 	progressed := true
 	for _, t := range tunings {
 		r.chart.groups = append(r.chart.groups, t.name)
-		r.row(t.name, d.Texts[t.name], decimals(1, d.value(t.name)))
+		r.Table.Row(t.name, d.Texts[t.name], decimals(1, d.value(t.name)))
 		progressed = progressed && d.value(t.name) > 0
 	}
 	r.invariant(progressed, "the observer replicates with each tuning")

@@ -1,8 +1,6 @@
 package experiment
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,24 +8,26 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"gonum.org/v1/gonum/stat"
-	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/plotter"
-	"gonum.org/v1/plot/plotutil"
-	"gonum.org/v1/plot/vg"
-	"gonum.org/v1/plot/vg/draw"
-	"gonum.org/v1/plot/vg/vgsvg"
+
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/report"
 )
 
 // Report is the evaluation of an experiment's data.
 type Report struct {
-	// Invariants must hold on any machine. Targets are goals for speed, which depend on the machine.
-	Invariants, Targets []Claim
-	header              table.Row
-	rows                []table.Row
-	notes               []string
-	chart               chart
+	Table *report.Table
+	// Invariants must hold on any machine.
+	Invariants []Claim
+	// Targets are goals for speed, which depend on the machine.
+	Targets []Claim
+	// Headline has the main figures and their conditions, for the README. Only some experiments have one.
+	Headline string
+	// Conclusion sums up the table, for the guides. Only some experiments have one.
+	Conclusion string
+
+	notes []string
+	chart chart
 }
 
 // Claim is a statement, and whether the data supports it.
@@ -37,123 +37,87 @@ type Claim struct {
 }
 
 // Err returns an error that lists the violated invariants, or nil.
-func (r Report) Err() (err error) {
+func (r Report) Err() error {
+	var errs []error
 	for _, c := range r.Invariants {
 		if !c.Holds {
-			err = errors.Join(err, errors.New("violated: "+c.Text))
+			errs = append(errs, errors.New("violated: "+c.Text))
 		}
 	}
-	return err
+	return errors.Join(errs...)
 }
 
 func (r *Report) invariant(holds bool, format string, args ...any) {
-	r.Invariants = append(r.Invariants, Claim{fmt.Sprintf(format, args...), holds})
+	r.Invariants = append(r.Invariants, Claim{Text: fmt.Sprintf(format, args...), Holds: holds})
 }
 
 func (r *Report) target(met bool, format string, args ...any) {
-	r.Targets = append(r.Targets, Claim{fmt.Sprintf(format, args...), met})
+	r.Targets = append(r.Targets, Claim{Text: fmt.Sprintf(format, args...), Holds: met})
 }
 
-func (r *Report) row(cells ...any) { r.rows = append(r.rows, cells) }
-
-// Markdown returns the table of results and the claims.
-func (r Report) Markdown() string {
-	t := table.NewWriter()
-	t.AppendHeader(r.header)
-	t.AppendRows(r.rows)
-	text := t.RenderMarkdown() + "\n\n"
-	for _, c := range r.Invariants {
-		text += map[bool]string{true: "- Holds: ", false: "- **Violated:** "}[c.Holds] + c.Text + ".\n"
-	}
-	for _, c := range r.Targets {
-		text += map[bool]string{true: "- Target met: ", false: "- **Target not met:** "}[c.Holds] + c.Text + ".\n"
-	}
-	for _, note := range r.notes {
-		text += "- " + note + "\n"
-	}
-	return text
+// Problems returns a sentence of Markdown for each claim that does not hold.
+func (r Report) Problems() []string {
+	return slices.Concat(
+		sentences("**Violated:**", r.Invariants, false),
+		sentences("**Target not met:**", r.Targets, false),
+	)
 }
 
-func (e Experiment) page(d Data) string {
-	text := fmt.Sprintf("# %s\n\n![%[1]s](%s)\n\n%s\n## Conditions\n\n%s\n\n",
-		e.Title, PlotFile, e.evaluate(d).Markdown(), d.Method)
-	text += fmt.Sprintf("Kafka %s (KRaft) on %s, %s. All nodes and clients share one machine (%s), and run with small "+
-		"heaps and the C1 compiler only.\n\n", d.Release, d.Java, d.Date, d.Machine)
-	for _, name := range slices.Sorted(maps.Keys(d.Jars)) {
-		text += fmt.Sprintf("- `%s`, SHA-256 `%s`\n", name, d.Jars[name])
-	}
-	return text + fmt.Sprintf("\nGenerated from [the data](%s). Reproduce with `make experiment NAME=%s VERSION=%s`.\n",
-		DataFile, e.Name, d.Release)
+func (r Report) successes() []string {
+	return slices.Concat(sentences("Holds:", r.Invariants, true), sentences("Target met:", r.Targets, true))
 }
 
-// chart is a grouped bar chart. A value of NaN omits its bar.
-type chart struct {
-	unit           string
-	groups, series []string
-	value          func(group, series string) float64
-	// label formats the value above a bar. The default rounds to one decimal.
-	label func(float64) string
-}
-
-// plainTicks labels the default ticks without trailing zeros.
-func plainTicks(from, to float64) []plot.Tick {
-	ticks := plot.DefaultTicks{}.Ticks(from, to)
-	for i, tick := range ticks {
-		if !tick.IsMinor() {
-			ticks[i].Label = fmt.Sprintf("%.6g", tick.Value)
+func sentences(prefix string, claims []Claim, holds bool) []string {
+	var out []string
+	for _, c := range claims {
+		if c.Holds == holds {
+			out = append(out, prefix+" "+c.Text+".")
 		}
 	}
-	return ticks
+	return out
 }
 
-// render returns the chart as SVG.
-func (c chart) render(title string) ([]byte, error) {
-	const width, height = 700, 300
-	p := plot.New()
-	p.Title.Text = title
-	p.Y.Label.Text = c.unit
-	p.Legend.Top = true
-	p.Legend.Left = true
-	p.Y.Tick.Marker = plot.TickerFunc(plainTicks)
-	if c.label == nil {
-		c.label = func(value float64) string { return fmt.Sprint(math.Round(10*value) / 10) }
-	}
-	barWidth := vg.Length(0.7 * width / float64(len(c.groups)*len(c.series)))
-	for i, series := range c.series {
-		for x, group := range c.groups {
-			value := c.value(group, series)
-			if math.IsNaN(value) {
-				continue
-			}
-			bar, barErr := plotter.NewBarChart(plotter.Values{value}, barWidth)
-			label, labelErr := plotter.NewLabels(plotter.XYLabels{
-				XYs: plotter.XYs{{X: float64(x), Y: value}}, Labels: []string{c.label(value)},
-			})
-			if err := cmp.Or(barErr, labelErr); err != nil {
-				return nil, err
-			}
-			bar.XMin = float64(x)
-			bar.Color = plotutil.Color(i + 2)
-			bar.LineStyle.Width = 0
-			bar.Offset = barWidth * vg.Length(2*i+1-len(c.series)) / 2
-			label.Offset = vg.Point{X: bar.Offset, Y: 3}
-			label.TextStyle[0].XAlign = draw.XCenter
-			p.Add(bar, label)
-			if x == 0 && len(c.series) > 1 {
-				p.Legend.Add(series, bar)
-			}
+// Result is the data of one run with its evaluation.
+type Result struct {
+	Experiment
+	Data      Data
+	Report    Report
+	Staleness evidence.Staleness
+}
+
+// Evaluate derives the report from the data, and compares the run with the present patch and settings.
+func (e Experiment) Evaluate(d Data, current evidence.Current) Result {
+	r := Result{Experiment: e, Data: d, Report: e.evaluate(d), Staleness: current.Staleness(d.patch())}
+	for name, settings := range e.settings {
+		if r.Staleness == evidence.Fresh && d.Texts[name] != settings {
+			r.Staleness = evidence.SettingsChanged
 		}
 	}
-	p.NominalX(c.groups...)
-	p.X.Min = -0.5
-	p.X.Max = float64(len(c.groups)) - 0.5
-	p.Y.Max = 1.3 * p.Y.Max // leaves room for the legend
-	canvas := vgsvg.New(width, height)
-	p.Draw(draw.New(canvas))
-	var svg bytes.Buffer
-	_, err := canvas.WriteTo(&svg)
-	return svg.Bytes(), err
+	return r
 }
+
+// Page renders the experiment's page as Markdown.
+func (r Result) Page() string {
+	var page report.Page
+	page.Heading(1, "%s", r.Title)
+	page.Text(r.Staleness.Notice())
+	page.Text("!" + report.Link(r.Title, PlotFile))
+	page.Table(r.Report.Table)
+	page.List(slices.Concat(r.Report.Problems(), r.Report.successes(), r.Report.notes)...)
+
+	d := r.Data
+	page.Heading(2, "Conditions")
+	page.Text(d.Method)
+	page.Textf("Kafka %s (KRaft) on %s, %s. All nodes and clients share one machine (%s), and run with small "+
+		"heaps and the C1 compiler only.", d.Release, d.Java, d.Date, d.Machine)
+	page.List(d.patch().Describe()...)
+	page.Textf("Generated from %s. Reproduce with `make experiment NAME=%s VERSION=%s`.",
+		report.Link("the data", DataFile), r.Name, d.Release)
+	return page.String()
+}
+
+// Plot renders the experiment's chart as SVG.
+func (r Result) Plot() ([]byte, error) { return r.Report.chart.render(r.Title) }
 
 // quantile returns the empirical quantile, or NaN without samples.
 func quantile(p float64, samples []float64) float64 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -77,8 +78,10 @@ func must[T any](value T, err error) T {
 
 // Run carries out the experiment. On error, it keeps the nodes' files and names their directory.
 func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error) {
-	s := &session{Data: Data{env.Conditions, map[string][]float64{}, map[string]string{}}, env: env, ctx: ctx}
-	s.Method = e.method
+	data := Data{Conditions: env.Conditions, Samples: map[string][]float64{}, Texts: map[string]string{}}
+	data.Method = e.method
+	maps.Copy(data.Texts, e.settings)
+	s := &session{Data: data, env: env, ctx: ctx}
 	if s.dir, err = os.MkdirTemp("", "observer-patch-experiment-"); err != nil {
 		return Data{}, err
 	}

@@ -1,16 +1,20 @@
 package experiment
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/report"
 )
 
 var zoneOutage = Experiment{
-	Name: "topologies", Title: "RTO and RPO of a zone outage", run: runZoneOutage, evaluate: evaluateZoneOutage,
+	Name:     "topologies",
+	Title:    "RTO and RPO of a zone outage",
+	settings: profileTexts(),
+	run:      runZoneOutage,
+	evaluate: evaluateZoneOutage,
 	method: `Each topology loses as many zones as it tolerates, including those of the partition leader and the active
 controller. Their brokers and controllers get SIGSTOP, so that, as in a power outage, no connection is reset. Unlike in
 a power outage, the kernel still accepts new connections. If writes have not resumed after a minute, the zones are
@@ -21,18 +25,19 @@ There is one partition, with min.insync.replicas=2 and observer.promotion=under-
 
 // topology is a layout of docs/topologies.md that survives the loss of the leader's zone.
 type topology struct {
-	name                 string
-	brokers, controllers int
-	observers            string
+	name        string
+	brokers     int
+	controllers int
+	observers   string
 	// zones lists the brokers of each zone that has a full replica, which comes first.
 	zones [][]int32
 }
 
 var topologies = []topology{
-	{"3+1, five controllers", 4, 5, "4", [][]int32{{1}, {2}, {3}}},
-	{"3+1, three controllers", 4, 3, "4", [][]int32{{1}, {2}, {3}}},
-	{"2+1", 3, 3, "3", [][]int32{{1}, {2}}},
-	{"2+2, stretched", 4, 3, "3,4", [][]int32{{1, 3}, {2, 4}}},
+	{name: "3+1, five controllers", brokers: 4, controllers: 5, observers: "4", zones: [][]int32{{1}, {2}, {3}}},
+	{name: "3+1, three controllers", brokers: 4, controllers: 3, observers: "4", zones: [][]int32{{1}, {2}, {3}}},
+	{name: "2+1", brokers: 3, controllers: 3, observers: "3", zones: [][]int32{{1}, {2}}},
+	{name: "2+2, stretched", brokers: 4, controllers: 3, observers: "3,4", zones: [][]int32{{1, 3}, {2, 4}}},
 }
 
 // tolerated returns how many zones the quorum can lose, with one controller in each.
@@ -95,23 +100,36 @@ func fencedKey(lost bool) string {
 }
 
 func evaluateZoneOutage(d Data) Report {
-	r := Report{header: slices.Concat(
-		table.Row{"settings", "topology", "zones lost"}, rtoHeader, table.Row{"healthy brokers fenced"})}
-	r.chart = rtoChart(d)
-	r.notes = profileNotes(d)
+	columns := slices.Concat([]string{"settings", "topology", "zones lost"}, rtoColumns, []string{"healthy brokers fenced"})
+	r := Report{Table: report.NewTable(columns...), chart: rtoChart(d), notes: profileNotes(d)}
 	for _, t := range topologies {
 		r.chart.groups = append(r.chart.groups, t.name)
 	}
+	var labels []string
 	for _, p := range profiles {
 		for _, t := range topologies {
 			var fenced any = "unknown" // unless the logs show at least the expected fencings
 			if len(d.samples(p.name, t.name, fencedKey(true))) > 0 {
 				fenced = len(d.samples(p.name, t.name, fencedKey(false)))
 			}
-			r.row(slices.Concat(
-				table.Row{p.name, t.name, t.tolerated()}, rtoCells(d.samples(p.name, t.name)), table.Row{fenced})...)
+			rto := rtoCells(d.samples(p.name, t.name))
+			r.Table.Row(slices.Concat([]any{p.name, t.name, t.tolerated()}, rto, []any{fenced})...)
 			r.requireZeroRPO(d, p.name, t.name)
+			labels = append(labels, key(p.name, t.name))
 		}
 	}
+	r.Conclusion = d.describeRPO(labels...)
+	r.Headline = zoneOutageHeadline(d)
 	return r
+}
+
+// zoneOutageHeadline quotes the recommended topology, which the README pictures.
+func zoneOutageHeadline(d Data) string {
+	t := topologies[0]
+	tuned := d.samples(recommended, t.name)
+	untuned := d.samples(defaults, t.name)
+	lost := d.value(recommended, t.name, "missing") + d.value(defaults, t.name, "missing")
+	return fmt.Sprintf("When %d zones of the pictured layout freeze, writes resume after %s s with tuned timeouts "+
+		"and %s s with Kafka's defaults; %.0f acknowledged records were lost (worst of %d trials, one partition, no delay).",
+		t.tolerated(), formatRTO(quantile(1, tuned)), formatRTO(quantile(1, untuned)), lost, len(tuned))
 }

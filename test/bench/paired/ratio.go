@@ -11,8 +11,11 @@ import (
 
 // Ratio is a measurement relative to a baseline.
 type Ratio struct {
-	// Mean is the geometric mean over all pairs. Low and High are its 95% confidence interval.
-	Mean, Low, High float64
+	// Mean is the geometric mean over all pairs.
+	Mean float64 `json:"mean"`
+	// Low and High are its 95% confidence interval.
+	Low  float64 `json:"low"`
+	High float64 `json:"high"`
 }
 
 // Compare returns the paired ratio of samples to baseline. It requires at least two pairs.
@@ -30,8 +33,8 @@ func Compare(samples, baseline []float64) (Ratio, error) {
 	}
 	mean, deviation := stat.MeanStdDev(logs, nil)
 	student := distuv.StudentsT{Sigma: 1, Nu: float64(len(logs) - 1)}
-	off := student.Quantile(0.975) * stat.StdErr(deviation, float64(len(logs)))
-	return Ratio{Mean: math.Exp(mean), Low: math.Exp(mean - off), High: math.Exp(mean + off)}, nil
+	margin := student.Quantile(0.975) * stat.StdErr(deviation, float64(len(logs)))
+	return Ratio{Mean: math.Exp(mean), Low: math.Exp(mean - margin), High: math.Exp(mean + margin)}, nil
 }
 
 // String returns the mean with its bounds.

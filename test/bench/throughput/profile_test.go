@@ -1,5 +1,3 @@
-//go:build throughput
-
 package throughput
 
 import (

@@ -18,7 +18,7 @@ import (
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/cmd/observer-lab/labcmd"
 	"observer-patch/test/robustness/check"
-	"observer-patch/test/robustness/evidence"
+	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 )
 

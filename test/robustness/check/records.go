@@ -6,6 +6,9 @@ import (
 	"observer-patch/test/framework/history"
 )
 
+// NoLoss is the rule that acknowledged records can be read at the end.
+const NoLoss = "no acknowledged record is lost"
+
 // LossBound is the mark that declares, before an unclean election, how many acknowledged records a partition may
 // lose. It does not cover records acknowledged later.
 const LossBound = "loss-bound"
@@ -32,7 +35,7 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 	}
 	bounds := lossBounds(h)
 	declared, _ := h.Mark(LossBound)
-	t := violations{rule: "no acknowledged record is lost"}
+	t := violations{rule: NoLoss}
 	acked := 0
 	missing := map[partition]int64{}
 	for _, op := range ops {

@@ -20,7 +20,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/robustness/evidence"
+	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -93,7 +93,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	if err != nil {
 		return run, err
 	}
-	opt.Log.Info("scenario", "id", s.ID, "leg", evidence.Leg(p), "title", s.Title)
+	opt.Log.Info("scenario", "id", s.ID, "target", evidence.Target(p), "title", s.Title)
 	s.Execute(ctx, p, c, rec, opt.Log)
 	if err := errors.Join(ctx.Err(), rec.Close()); err != nil {
 		return run, err
@@ -106,7 +106,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	} else if err := errors.Join(c.Close(), c.Remove()); err != nil {
 		return run, err
 	}
-	return run, evidence.WritePages(opt.Out)
+	return run, nil
 }
 
 // Digests returns the hex SHA-256 of each patched jar by file name.

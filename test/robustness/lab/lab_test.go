@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"observer-patch/test/robustness/evidence"
+	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 
 	"github.com/stretchr/testify/require"

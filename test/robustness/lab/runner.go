@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/robustness/evidence"
+	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -42,9 +42,9 @@ type Runner struct {
 // NotApplicable is the verdict of a scenario that does not apply to a release or mode.
 const NotApplicable = "not applicable"
 
-// Summary is the outcome of one scenario on one leg (RELEASE-MODE). Path is the file with its history.
+// Summary is the outcome of one scenario on one target (RELEASE-MODE). Path is the file with its history.
 type Summary struct {
-	Leg      string        `json:"leg"`
+	Target   string        `json:"target"`
 	Scenario string        `json:"scenario"`
 	Verdict  string        `json:"verdict"`
 	Reason   string        `json:"reason,omitempty"`
@@ -65,7 +65,7 @@ func (r *Runner) RunAll(
 			modes = []release.Mode{release.ZK, release.KRaft}
 		}
 		for _, mode := range modes {
-			done, err := r.runLeg(ctx, &leg{target: t, mode: mode}, scenarios)
+			done, err := r.runColumn(ctx, &column{target: t, mode: mode}, scenarios)
 			summaries = append(summaries, done...)
 			if err != nil {
 				return summaries, err
@@ -84,15 +84,15 @@ func (r *Runner) RunAll(
 	return summaries, nil
 }
 
-// leg is a column of the fault matrix. Its runs share a class data archive, which the first one creates in dir.
-type leg struct {
+// column is one target of the fault matrix, in one mode. Its runs share a class data archive, which the first one creates in dir.
+type column struct {
 	target   release.Target
 	mode     release.Mode
 	dir      string
 	jvmFlags []string
 }
 
-func (r *Runner) runLeg(ctx context.Context, l *leg, scenarios []scenario.Scenario) (summaries []Summary, err error) {
+func (r *Runner) runColumn(ctx context.Context, l *column, scenarios []scenario.Scenario) (summaries []Summary, err error) {
 	if l.dir, err = os.MkdirTemp("", "observer-patch-archive-"); err != nil {
 		return nil, fmt.Errorf("directory for a class data archive: %w", err)
 	}
@@ -108,7 +108,7 @@ func (r *Runner) runLeg(ctx context.Context, l *leg, scenarios []scenario.Scenar
 			if err != nil {
 				return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, l.target.Release, l.mode, err)
 			}
-			r.Log.Info("verdict", "leg", sum.Leg, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
+			r.Log.Info("verdict", "target", sum.Target, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
 				sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
 			summaries = append(summaries, sum)
 		}
@@ -116,14 +116,14 @@ func (r *Runner) runLeg(ctx context.Context, l *leg, scenarios []scenario.Scenar
 	return summaries, nil
 }
 
-func (r *Runner) runOne(ctx context.Context, l *leg, s scenario.Scenario, seed uint64) (Summary, error) {
+func (r *Runner) runOne(ctx context.Context, l *column, s scenario.Scenario, seed uint64) (Summary, error) {
 	start := time.Now()
 	p := s.NewPlan(l.target.Release.String(), l.mode)
 	p.Machine = DescribeHost()
 	p.Commit = r.Version
 	p.Seed = seed
 	p.Seconds = r.Seconds
-	sum := Summary{Leg: evidence.Leg(p), Scenario: evidence.Name(p)}
+	sum := Summary{Target: evidence.Target(p), Scenario: evidence.Name(p)}
 	if s.SkipReason != nil {
 		sum.Reason = s.SkipReason(p)
 		if sum.Reason != "" {

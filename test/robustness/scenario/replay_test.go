@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
-	"observer-patch/test/robustness/evidence"
 	"observer-patch/test/robustness/scenario"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
-	"observer-patch/test/robustness/evidence"
 	"observer-patch/test/robustness/scenario"
 )
 

@@ -10,12 +10,15 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/test/bench/experiment"
+	"observer-patch/test/evidence"
 	"observer-patch/test/robustness/lab"
 )
 
 type experimentOptions struct {
-	version, dist, out string
-	redraw             bool
+	version string
+	dist    string
+	out     string
+	redraw  bool
 }
 
 // newExperiment returns the experiment command.
@@ -51,12 +54,19 @@ func (o *experimentOptions) run(ctx context.Context, env *cmdutil.Env, name stri
 	if err != nil {
 		return err
 	}
-	report, err := e.Store(o.out, data)
-	fmt.Fprint(env.Out, report.Markdown())
-	return errors.Join(err, report.Err())
+	current, err := evidence.ReadCurrent(env.Data)
+	if err != nil {
+		return err
+	}
+	result := e.Evaluate(data, current)
+	err = result.Store(o.out)
+	fmt.Fprint(env.Out, result.Page())
+	return errors.Join(err, result.Report.Err())
 }
 
-func (o *experimentOptions) measure(ctx context.Context, env *cmdutil.Env, e experiment.Experiment) (experiment.Data, error) {
+func (o *experimentOptions) measure(
+	ctx context.Context, env *cmdutil.Env, e experiment.Experiment,
+) (experiment.Data, error) {
 	if o.redraw {
 		return e.Load(o.out)
 	}

@@ -3,10 +3,10 @@ package labcmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -15,9 +15,6 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/test/framework/history"
-	"observer-patch/test/robustness/evidence"
 	"observer-patch/test/robustness/lab"
 	"observer-patch/test/robustness/scenario"
 )
@@ -33,7 +30,7 @@ func Commands(env *cli.Env) *cobra.Command {
 		newRun(env),
 		newList(env),
 		newRecheck(env),
-		newReport(),
+		newReport(env),
 		newEvents(env),
 		newExperiment(env),
 	)
@@ -70,10 +67,11 @@ func newList(env *cmdutil.Env) *cobra.Command {
 }
 
 type runOptions struct {
-	sel          cmdutil.TargetFlags
-	runner       lab.Runner
-	format       cmdutil.Format
-	all, offline bool
+	sel     cmdutil.TargetFlags
+	runner  lab.Runner
+	format  cmdutil.Format
+	all     bool
+	offline bool
 }
 
 // newRun returns the run command.
@@ -87,18 +85,13 @@ in OUT, with a page per release. The exit code is 1 if a run fails, or is inconc
 did not occur.`,
 		Example: "  observer-lab run S17 S18 --version 4.1.0",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			rows, err := o.run(cmd.Context(), env, args)
-			if len(rows) > 0 {
-				err = errors.Join(err, cmdutil.PrintRows(env.Out, o.format, rows, table.Row{
-					"leg", "scenario", "verdict", "took", "why",
-				}, func(r lab.Summary) table.Row {
-					if r.Resumed {
-						return table.Row{r.Leg, r.Scenario, r.Verdict, "stored", r.Reason}
-					}
-					return table.Row{r.Leg, r.Scenario, r.Verdict, r.Took.Round(time.Second), r.Reason}
-				}))
+			summaries, err := o.run(cmd.Context(), env, args)
+			// The runs before an error or an interruption are stored, too.
+			stored := slices.ContainsFunc(summaries, func(s lab.Summary) bool { return s.Path != "" })
+			if stored {
+				err = errors.Join(err, writePages(env, o.runner.Out))
 			}
-			return err
+			return errors.Join(err, o.print(env, summaries))
 		},
 	}
 	f := cmd.Flags()
@@ -116,6 +109,20 @@ did not occur.`,
 	f.StringVar(&o.runner.JDKHome, "jdk", "",
 		"directory of the JDK that runs the nodes; default: the one that 'build' finds")
 	return cmd
+}
+
+func (o *runOptions) print(env *cmdutil.Env, summaries []lab.Summary) error {
+	if len(summaries) == 0 {
+		return nil
+	}
+	header := table.Row{"target", "scenario", "verdict", "took", "why"}
+	return cmdutil.PrintRows(env.Out, o.format, summaries, header, func(s lab.Summary) table.Row {
+		took := s.Took.Round(time.Second).String()
+		if s.Resumed {
+			took = "stored"
+		}
+		return table.Row{s.Target, s.Scenario, s.Verdict, took, s.Reason}
+	})
 }
 
 func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([]lab.Summary, error) {
@@ -145,71 +152,4 @@ func (o *runOptions) run(ctx context.Context, env *cmdutil.Env, ids []string) ([
 	o.runner.Log = env.Log
 	o.runner.NextScala = o.sel.Scala
 	return o.runner.RunAll(ctx, targets, scenarios)
-}
-
-// newRecheck returns the recheck command.
-func newRecheck(env *cmdutil.Env) *cobra.Command {
-	var format cmdutil.Format
-	var rewrite bool
-	cmd := &cobra.Command{
-		Use:   "recheck DIR",
-		Short: "Recompute every verdict from the stored events",
-		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The exit
-code is 1 if they differ, or if a run of the current patch generation used other jars than those in
-outputs.lock. The generated pages are compared, too.`,
-		Example: "  observer-lab recheck evidence",
-		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			outputs, err := bundle.ReadOutputs(env.Data)
-			if err != nil {
-				return err
-			}
-			rows, err := lab.Recheck(args[0], outputs, rewrite)
-			if len(rows) == 0 {
-				return err
-			}
-			header := table.Row{"leg", "scenario", "stored", "now", "same in every detail", "jars"}
-			return errors.Join(err, cmdutil.PrintRows(env.Out, format, rows, header, func(r lab.RecheckResult) table.Row {
-				return table.Row{r.Leg, r.Scenario, r.Stored, r.Now, r.Same, r.Jars}
-			}))
-		},
-	}
-	format.AddFlag(cmd)
-	cmd.Flags().BoolVar(&rewrite, "rewrite", false,
-		"store the computed outcomes: for events that were recorded before a rule was corrected")
-	return cmd
-}
-
-// newReport returns the report command.
-func newReport() *cobra.Command {
-	return &cobra.Command{
-		Use:     "report DIR",
-		Short:   "Write the index and release pages of the runs in DIR",
-		Example: "  observer-lab report evidence",
-		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
-		RunE:    func(_ *cobra.Command, args []string) error { return evidence.WritePages(args[0]) },
-	}
-}
-
-// newEvents returns the events command.
-func newEvents(env *cmdutil.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:     "events FILE",
-		Short:   "Print the history of a run as JSON Lines",
-		Example: "  observer-lab events evidence/4.1.0-kraft/S17.events.zst",
-		Args:    cmdutil.ExactlyOneArg("the file with a run's events"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			h, err := history.Load(args[0])
-			if err != nil {
-				return err
-			}
-			out := json.NewEncoder(env.Out)
-			for _, e := range h {
-				if err := out.Encode(e); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
-	}
 }

@@ -1,10 +1,3 @@
-// Package evidence stores the histories and outcomes of lab runs, so that anyone can recheck them, and renders them
-// as pages. Below a root directory:
-//
-//	README.md                      the index
-//	RELEASE.md                     a section for each run
-//	RELEASE-MODE/NAME.events.zst   the history of a run; see [history.History.Archive]
-//	RELEASE-MODE/results.json.zst  plans and outcomes, by NAME
 package evidence
 
 import (
@@ -29,13 +22,12 @@ import (
 const (
 	eventsSuffix = ".events.zst"
 	resultsFile  = "results.json.zst"
-	indexFile    = "README.md"
 )
 
 // planMark is the first event of a run. Embedding the plan makes the history self-contained.
 const planMark = "plan"
 
-// Run is a stored run.
+// Run is a stored run of a scenario.
 type Run struct {
 	// Path is the file with the run's history.
 	Path    string           `json:"-"`
@@ -43,10 +35,10 @@ type Run struct {
 	Outcome scenario.Outcome `json:"outcome"`
 }
 
-// Leg returns the plan's column in the test matrix, e.g. "4.1.0-kraft".
-func Leg(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
+// Target returns the plan's column in the fault matrix, e.g. "4.1.0-kraft".
+func Target(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
 
-// Name identifies a run within its leg, e.g. "S17" or "S16-seed7". A run replaces the stored one of the same name.
+// Name identifies a run within its target, e.g. "S17" or "S16-seed7". A run replaces the stored one of the same name.
 func Name(p scenario.Plan) string {
 	if p.Scenario == scenario.Soak {
 		return fmt.Sprintf("%s-seed%d", p.Scenario, p.Seed)
@@ -54,9 +46,13 @@ func Name(p scenario.Plan) string {
 	return p.Scenario
 }
 
-func eventsPath(root string, p scenario.Plan) string {
-	return filepath.Join(root, Leg(p), Name(p)+eventsSuffix)
+// EventsPath returns the file in which the history of a run of p belongs.
+func EventsPath(root string, p scenario.Plan) string {
+	return filepath.Join(root, Target(p), Name(p)+eventsSuffix)
 }
+
+// Patch returns the patch that the run tested.
+func (r Run) Patch() Patch { return Patch{Release: r.Plan.Release, Jars: r.Plan.Jars} }
 
 // Record starts the history of a run in the scratch file path.
 func Record(path string, p scenario.Plan) (*history.Recorder, error) {
@@ -83,8 +79,8 @@ func readPlan(h history.History) (p scenario.Plan, err error) {
 	return p, nil
 }
 
-// Store archives a history begun by [Record] below root, evaluates the archive and stores the outcome. A leg must have
-// only one writer at a time.
+// Store archives a history begun by [Record] below root, evaluates the archive and stores the outcome. A target must
+// have only one writer at a time.
 func Store(root string, h history.History) (Run, error) {
 	p, err := readPlan(h)
 	if err != nil {
@@ -94,10 +90,11 @@ func Store(root string, h history.History) (Run, error) {
 	if err != nil {
 		return Run{}, err
 	}
-	path := eventsPath(root, p)
-	if err := writeFile(path, data); err != nil {
+	path := EventsPath(root, p)
+	if err := WriteFile(path, data); err != nil {
 		return Run{}, err
 	}
+	// The archive is evaluated, not h, because that is what every later recheck reads.
 	r, err := Evaluate(path)
 	if err != nil {
 		return r, err
@@ -105,8 +102,13 @@ func Store(root string, h history.History) (Run, error) {
 	return r, r.Write()
 }
 
-func writeFile(path string, data []byte) error {
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), renameio.WriteFile(path, data, 0o644)); err != nil {
+// WriteFile atomically writes a file, and creates its directory.
+func WriteFile(path string, data []byte) error {
+	err := os.MkdirAll(filepath.Dir(path), 0o755)
+	if err == nil {
+		err = renameio.WriteFile(path, data, 0o644)
+	}
+	if err != nil {
 		return fmt.Errorf("write evidence: %w", err)
 	}
 	return nil
@@ -131,59 +133,85 @@ func Evaluate(path string) (Run, error) {
 	return r, nil
 }
 
-// Write atomically replaces the run's entry in the results of its leg.
+// Write atomically replaces the run's entry in the results of its target.
 func (r Run) Write() error {
-	dir := filepath.Dir(r.Path)
-	runs, err := loadLeg(dir)
+	return editResults(filepath.Dir(r.Path), func(runs map[string]Run) { runs[Name(r.Plan)] = r })
+}
+
+func editResults(dir string, edit func(map[string]Run)) error {
+	runs, err := readResults(dir)
 	if err != nil {
 		return err
 	}
-	runs[Name(r.Plan)] = r
+	edit(runs)
 	data, err := json.Marshal(runs)
 	if err != nil {
 		return fmt.Errorf("outcome: %w", err)
 	}
-	return writeFile(filepath.Join(dir, resultsFile), zstd.EncodeTo(nil, data))
+	return WriteFile(filepath.Join(dir, resultsFile), zstd.EncodeTo(nil, data))
 }
 
-// loadLeg returns a run for each history in dir, by name. One without a stored result has only its Path.
-func loadLeg(dir string) (map[string]Run, error) {
-	var results map[string]Run
+// readResults returns the plans and outcomes in a target's directory, by name.
+func readResults(dir string) (map[string]Run, error) {
+	runs := map[string]Run{}
 	path := filepath.Join(dir, resultsFile)
 	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return runs, nil
+	}
 	if err == nil {
 		data, err = zstd.DecodeTo(nil, data)
 	}
 	if err == nil {
-		err = json.Unmarshal(data, &results)
+		err = json.Unmarshal(data, &runs)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	return runs, nil
+}
+
+// loadTarget returns a run for each result and each history in dir, by name.
+func loadTarget(dir string) (map[string]Run, error) {
+	runs, err := readResults(dir)
+	if err != nil {
+		return nil, err
+	}
 	files, err := fs.Glob(os.DirFS(dir), "*"+eventsSuffix)
-	runs := map[string]Run{}
+	if err != nil {
+		return nil, err
+	}
+	names := slices.Collect(maps.Keys(runs))
 	for _, file := range files {
-		name := strings.TrimSuffix(file, eventsSuffix)
-		r := results[name]
-		r.Path = filepath.Join(dir, file)
+		names = append(names, strings.TrimSuffix(file, eventsSuffix))
+	}
+	for _, name := range names {
+		r := runs[name]
+		r.Path = filepath.Join(dir, name+eventsSuffix)
 		runs[name] = r
 	}
-	return runs, err
+	return runs, nil
+}
+
+// Deleted reports whether the run has a stored outcome, but no history.
+func (r Run) Deleted() bool {
+	_, err := os.Stat(r.Path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // Find returns the stored run that a run of p would replace, or the zero Run.
 func Find(root string, p scenario.Plan) (Run, error) {
-	runs, err := loadLeg(filepath.Join(root, Leg(p)))
-	return runs[Name(p)], err
+	runs, err := loadTarget(filepath.Join(root, Target(p)))
+	if r := runs[Name(p)]; !r.Deleted() {
+		return r, err
+	}
+	return Run{}, err
 }
 
-// Load returns the runs under root, sorted by leg, scenario and seed. A result counts only if its history is stored.
-// Load fails if there are no runs.
+// Load returns the runs under root, sorted by target, scenario and seed. A history without a stored outcome yields a
+// run that has only its Path, and an outcome without a history one that is [Run.Deleted].
 func Load(root string) ([]Run, error) {
 	entries, err := os.ReadDir(root)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s does not exist", root)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("look for runs: %w", err)
 	}
@@ -192,19 +220,19 @@ func Load(root string) ([]Run, error) {
 		if !entry.IsDir() {
 			continue
 		}
-		leg, err := loadLeg(filepath.Join(root, entry.Name()))
+		target, err := loadTarget(filepath.Join(root, entry.Name()))
 		if err != nil {
 			return nil, err
 		}
-		runs = append(runs, slices.SortedFunc(maps.Values(leg), compareRuns)...)
-	}
-	if len(runs) == 0 {
-		return nil, fmt.Errorf("no run below %s: expected RELEASE-MODE/*%s", root, eventsSuffix)
+		runs = append(runs, slices.SortedFunc(maps.Values(target), compareRuns)...)
 	}
 	return runs, nil
 }
 
 func compareRuns(a, b Run) int {
 	return cmp.Or(
-		cmp.Compare(a.Plan.Scenario, b.Plan.Scenario), cmp.Compare(a.Plan.Seed, b.Plan.Seed), cmp.Compare(a.Path, b.Path))
+		cmp.Compare(a.Plan.Scenario, b.Plan.Scenario),
+		cmp.Compare(a.Plan.Seed, b.Plan.Seed),
+		cmp.Compare(a.Path, b.Path),
+	)
 }

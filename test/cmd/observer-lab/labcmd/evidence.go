@@ -1,0 +1,172 @@
+package labcmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/evidence"
+	"observer-patch/test/evidence/inventory"
+	"observer-patch/test/framework/history"
+)
+
+func loadInventory(env *cmdutil.Env, dir string) (*inventory.Inventory, error) {
+	current, err := evidence.ReadCurrent(env.Data)
+	if err != nil {
+		return nil, err
+	}
+	return inventory.Load(dir, current)
+}
+
+func writePages(env *cmdutil.Env, dir string) error {
+	inv, err := loadInventory(env, dir)
+	if err != nil {
+		return err
+	}
+	return inv.WritePages()
+}
+
+type recheckOptions struct {
+	format  cmdutil.Format
+	rewrite bool
+	fresh   bool
+}
+
+// newRecheck returns the recheck command.
+func newRecheck(env *cmdutil.Env) *cobra.Command {
+	var o recheckOptions
+	cmd := &cobra.Command{
+		Use:   "recheck DIR",
+		Short: "Recompute every verdict from the stored events",
+		Long: `Recompute the outcome of every run under DIR from its events, and compare it with the stored one. The
+generated pages are compared, too. The exit code is 1 if they differ.
+
+A result of an earlier patch is stale, which is an error only with --fresh. That is the check for a release: it
+lists what to repeat unless every result, and every target in outputs.lock, is there and describes the current patch.`,
+		Example: `  observer-lab recheck evidence
+  observer-lab recheck --fresh evidence`,
+		Args: cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE: func(_ *cobra.Command, args []string) error { return o.run(env, args[0]) },
+	}
+	o.format.AddFlag(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&o.fresh, "fresh", false, "also fail if a result or outputs.lock is stale or incomplete")
+	f.BoolVar(&o.rewrite, "rewrite", false,
+		"store the computed outcomes and pages: after correcting a rule, or deleting a stale run")
+	return cmd
+}
+
+func (o *recheckOptions) run(env *cmdutil.Env, dir string) error {
+	checked, differences, err := evidence.Recheck(dir, o.rewrite)
+	if err != nil {
+		return err
+	}
+	if len(differences) > 0 {
+		if err := o.printDifferences(env, differences); err != nil {
+			return err
+		}
+		if !o.rewrite {
+			return fmt.Errorf("%d of %d stored outcomes do not match their events; if a rule has changed, add --rewrite",
+				len(differences), checked)
+		}
+	}
+
+	inv, err := loadInventory(env, dir)
+	if err != nil {
+		return err
+	}
+	if o.rewrite {
+		err = inv.WritePages()
+	} else {
+		err = inv.CheckPages()
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Err, "The outcomes of %d runs follow from their events, and the pages from the results.\n", checked)
+
+	if !o.fresh {
+		return nil
+	}
+	return o.requireFresh(env, inv)
+}
+
+func (o *recheckOptions) printDifferences(env *cmdutil.Env, differences []evidence.Difference) error {
+	header := table.Row{"outcome differs", "stored", "now"}
+	return cmdutil.PrintRows(env.Out, o.format, differences, header, func(d evidence.Difference) table.Row {
+		return table.Row{d.Path, cmp.Or(d.Stored, "none"), cmp.Or(d.Now, "deleted")}
+	})
+}
+
+func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory) error {
+	targets, err := allTargets(env.Data)
+	if err != nil {
+		return err
+	}
+	tasks := inv.ReleaseTasks(targets)
+	if len(tasks) == 0 {
+		fmt.Fprintf(env.Err, "Every result, and outputs.lock for all %d targets, describes the current patch.\n", len(targets))
+		return nil
+	}
+	header := table.Row{"repeat", "because", "with"}
+	printErr := cmdutil.PrintRows(env.Out, o.format, tasks, header, func(t inventory.Task) table.Row {
+		return table.Row{t.What, t.Why, t.Command}
+	})
+	return errors.Join(printErr,
+		errors.New("a release needs fresh evidence; run the listed commands in that order, then 'make update'"))
+}
+
+// allTargets returns every release of versions.yaml, in each of its modes and Scala versions.
+func allTargets(data fs.FS) ([]release.Target, error) {
+	const name = "versions.yaml"
+	text, err := fs.ReadFile(data, name)
+	if err != nil {
+		return nil, err
+	}
+	matrix, err := release.ReadMatrix(text, name)
+	if err != nil {
+		return nil, err
+	}
+	return matrix.Targets([]string{release.All}, release.All, release.All)
+}
+
+// newReport returns the report command.
+func newReport(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "report DIR",
+		Short:   "Write the pages of the results in DIR",
+		Example: "  observer-lab report evidence",
+		Args:    cmdutil.ExactlyOneArg("the directory with runs"),
+		RunE:    func(_ *cobra.Command, args []string) error { return writePages(env, args[0]) },
+	}
+}
+
+// newEvents returns the events command.
+func newEvents(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "events FILE",
+		Short:   "Print the history of a run as JSON Lines",
+		Example: "  observer-lab events evidence/4.1.0-kraft/S17.events.zst",
+		Args:    cmdutil.ExactlyOneArg("the file with a run's events"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			h, err := history.Load(args[0])
+			if err != nil {
+				return err
+			}
+			out := json.NewEncoder(env.Out)
+			for _, e := range h {
+				if err := out.Encode(e); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+}

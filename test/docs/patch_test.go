@@ -1,0 +1,126 @@
+package docs_test
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/cli"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/report"
+	"observer-patch/test/framework/tier"
+)
+
+// The releases that the pages use as examples.
+const (
+	kraftRelease     = "4.1.0"
+	zooKeeperRelease = "3.9.2"
+)
+
+func readMatrix(t *testing.T) *release.Matrix {
+	matrix, err := release.ReadMatrix([]byte(readText(t, "versions.yaml")), "versions.yaml")
+	require.NoError(t, err)
+	return matrix
+}
+
+func readCatalog(t *testing.T) *anchor.Catalog {
+	catalog, err := anchor.ReadCatalog(observerpatch.Data())
+	require.NoError(t, err)
+	return catalog
+}
+
+func releaseRange(t *testing.T) string {
+	releases := readMatrix(t).Releases
+	return fmt.Sprintf("%s to %s", releases[0], releases[len(releases)-1])
+}
+
+// releaseTable has a row for each set of releases with the same modes and Scala versions.
+func releaseTable(t *testing.T) string {
+	table := report.NewTable("releases", "controllers (`--mode`)", "Scala (`--scala`)")
+	alike := func(r release.Release) string { return fmt.Sprint(r.Modes, r.Scala) }
+	for _, group := range lo.PartitionBy(readMatrix(t).Releases, alike) {
+		versions := lo.Map(group, func(r release.Release, _ int) string { return r.String() })
+		table.Row(strings.Join(versions, ", "), choices(group[0].Modes), choices(group[0].Scala))
+	}
+	return table.String()
+}
+
+// choices lists the values of a flag, whose default is the first.
+func choices[T ~string](values []T) string {
+	items := lo.Map(values, func(value T, _ int) string { return "`" + string(value) + "`" })
+	if len(items) > 1 {
+		items[0] += " (default)"
+	}
+	return strings.Join(items, ", ")
+}
+
+// hookTable lists the hooks of each upstream file, over all releases.
+func hookTable(t *testing.T) string {
+	targets, err := readMatrix(t).Targets([]string{release.All}, release.All, release.All)
+	require.NoError(t, err)
+	catalog := readCatalog(t)
+	byClass := map[string][]string{}
+	for _, target := range targets {
+		for _, file := range catalog.For(target) {
+			class := strings.TrimSuffix(path.Base(file.Path), path.Ext(file.Path))
+			for _, hook := range file.Hooks {
+				if hook.Place.Op != anchor.Import {
+					byClass[class] = append(byClass[class], hook.ID)
+				}
+			}
+		}
+	}
+	table := report.NewTable("upstream file", "hooks")
+	for _, class := range slices.Sorted(maps.Keys(byClass)) {
+		hooks := lo.Uniq(byClass[class])
+		slices.Sort(hooks)
+		table.Row("`"+class+"`", strings.Join(hooks, ", "))
+	}
+	return table.String()
+}
+
+func patchSize(t *testing.T) string {
+	addedLines := func(version string) int {
+		plan, err := patch.NewPlan(maventest.Sources(t, version), readCatalog(t), maventest.Target(t, version))
+		require.NoError(t, err)
+		require.NoError(t, plan.Err())
+		return plan.Tree.Summary().Inserted
+	}
+	return fmt.Sprintf("%d lines to Kafka %s, and %d to %s with ZooKeeper",
+		addedLines(kraftRelease), kraftRelease, addedLines(zooKeeperRelease), zooKeeperRelease)
+}
+
+// applyOutput is the screen of 'apply'. The stages that depend on the patch run now. Gradle would take too long, so
+// the rest is a recording, from which the count of classes is cut.
+func applyOutput(t *testing.T) string {
+	tier.Full(t)
+	var screen, errs bytes.Buffer
+	env := &cli.Env{Out: &screen, Err: &errs, Data: observerpatch.Data()}
+	args := []string{"apply", "--version", kraftRelease, "--source", "maven", "--dry-run", "--out", t.TempDir()}
+	require.Zero(t, cli.Execute(t.Context(), env, cli.Commands, args), errs.String())
+
+	stages, _, _ := strings.Cut(screen.String(), "\n\n") // what follows says that nothing was written
+	recording := readText(t, "test/docs/testdata/apply-gradle.txt")
+	return report.Code("", "$ observer-patch apply --version "+kraftRelease+"\n"+stages+"\n"+recording)
+}
+
+func TestPatchesReadmeLinksEveryFile(t *testing.T) {
+	files, err := fs.Glob(os.DirFS("patches"), "*/*")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	assert.Subset(t, linkTargets(readText(t, "patches/README.md")), files)
+}

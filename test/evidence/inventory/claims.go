@@ -1,0 +1,118 @@
+package inventory
+
+import (
+	"fmt"
+
+	"observer-patch/test/framework/report"
+	"observer-patch/test/robustness/check"
+	"observer-patch/test/robustness/scenario"
+)
+
+// claim ties a guarantee to the scenario that demonstrates it.
+type claim struct {
+	// text must not say more than the scenario's rules check.
+	text     string
+	scenario string
+	// figure is the name of the measurement to quote, or the beginning of the rule whose detail to quote.
+	figure string
+}
+
+var claims = []claim{
+	{
+		text:     "`acks=all` does not wait for an observer 100 ms away, but would for a full member",
+		scenario: "S22",
+		figure:   "acks=all does not wait",
+	},
+	{
+		text: "A power loss in all in-sync zones does not destroy the observer's copy, " +
+			"and the runbook brings every record back if nobody has written since",
+		scenario: "S18",
+		figure:   check.NoLoss,
+	},
+	{
+		text:     "Neither does the replaced disk of the last in-sync broker",
+		scenario: "S18-disk",
+		figure:   check.NoLoss,
+	},
+	{
+		text: "After kill -9 in a cluster with few partitions, automatic promotion restores writes within 2 s of the ISR " +
+			"shrink; failure detection comes on top",
+		scenario: "S17",
+		figure:   scenario.LongestRecovery,
+	},
+	{
+		text:     "With 3,000 partitions it also restores writes; no time limit is checked",
+		scenario: "S26",
+		figure:   scenario.LongestRecovery,
+	},
+	{
+		text:     "Writes continue while the observer's zone is cut off (longest pause)",
+		scenario: "S14",
+		figure:   "longest pause of writes after: cut link",
+	},
+	{
+		text:     "An observer that is 30,000 records behind joins the ISR only after it has caught up",
+		scenario: "S5",
+		figure:   "it is in the ISR only with everything",
+	},
+	{
+		text:     "Reassignments with observers complete, and the ISR always has a full member",
+		scenario: "S9",
+		figure:   "the ISR always has a full member",
+	},
+	{
+		text:     "A rolling upgrade from stock jars and back loses nothing",
+		scenario: "S13",
+		figure:   check.NoLoss,
+	},
+	{
+		text: "After the loss of a region whose records had been replicated, " +
+			"transactions continue in the region of the observers",
+		scenario: "S20",
+		figure:   "transactions with the same id",
+	},
+	{
+		text:     "Consumer groups resume there at their committed offsets",
+		scenario: "S20",
+		figure:   "the group resumes",
+	},
+}
+
+const claimsIntroduction = `Each row quotes a run that did not pass if there is one, otherwise the slowest if the figure
+is in seconds, otherwise that of the newest release.`
+
+// claimsTable has a row for each claim whose scenario has run. It fails if a run that passed lacks the figure.
+func claimsTable(runs Runs) (*report.Table, error) {
+	table := report.NewTable("claim", "figure", "run", "runs passed", "date")
+	for _, c := range claims {
+		own := runs.OfScenario(c.scenario)
+		if len(own) == 0 {
+			continue
+		}
+		worst := c.worst(own)
+		figure := worst.figure(c.figure)
+		if !worst.passed() {
+			figure = "**not shown: " + worst.Outcome.Verdict + "**"
+		}
+		if figure == "" {
+			return nil, fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", worst.Path, c.figure, c.text)
+		}
+		day := fmt.Sprintf("%.10s", worst.Plan.Date)
+		table.Row(c.text, figure+worst.Staleness.Label(), worst.title(), own.tally(), day)
+	}
+	return table, nil
+}
+
+// worst selects a run as claimsIntroduction says. runs must not be empty, and end with the newest release.
+func (c claim) worst(runs Runs) Run {
+	worst := runs[0]
+	for _, r := range runs {
+		if !r.passed() {
+			return r
+		}
+		if r.Duration(c.figure) >= worst.Duration(c.figure) {
+			worst = r
+		}
+	}
+	return worst
+}

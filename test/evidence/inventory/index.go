@@ -1,0 +1,155 @@
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/samber/lo"
+
+	"observer-patch/test/bench/experiment"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/report"
+	"observer-patch/test/robustness/scenario"
+)
+
+const introduction = `Results of experiments and fault injection on real clusters, with all nodes on one machine. Each
+run records a history of writes, metadata samples and faults, and its verdict is computed from that history alone. The
+fault runs use newly started JVMs that share the CPUs, so their latencies are higher than those of the experiments.
+
+Each result names the patch that it measured. It is **stale** if the patch, or the settings under test, have changed
+since. Stale results stay here, labeled as such; a release has none.`
+
+const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs that
+did not pass. Brokers and KRaft controllers are killed, frozen and stopped; ZooKeeper is only killed. KRaft runs use the
+recommended failover profile.
+
+- **False failovers** counts the fencings, leader changes and KRaft controller changes that no fault of that node
+  explains. They are sampled; in KRaft mode, fencings are also read from the controllers' logs. A broker's pause of less
+  than half a session timeout is no fault.
+- An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
+  faults and the timeouts of the lab's producer, which does not use the recommended client settings.
+- **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient
+  ISR. It excludes failure detection.`
+
+const legend = `A rule **holds**, is **violated**, or is **not exercised** if the run lacks the situation that it is
+about. A run **fails** if a rule is violated. It is **inconclusive** if a precondition was not met or a rule specific to
+its scenario was not exercised. Every rule is tested with a corrupted history that it must reject.`
+
+const commands = `make lab EVIDENCE=bin/evidence    # the fault matrix
+make soak EVIDENCE=bin/evidence   # random faults
+observer-lab run S17 --version 4.1.0
+observer-lab events evidence/4.1.0-kraft/S17.events.zst
+observer-lab recheck evidence           # recompute every verdict and page, as make test does
+observer-lab recheck --fresh evidence   # also list what a release must repeat`
+
+const resuming = "Both `make` targets skip the runs that the directory already holds for the current jars, so they " +
+	"resume after an interruption. Without `EVIDENCE`, they repeat what is stale or missing here. Afterwards, " +
+	"`make update` regenerates these pages and the figures in the documentation."
+
+// renderIndex renders the index page. Every figure on it is computed from the stored results.
+func (inv *Inventory) renderIndex() (string, error) {
+	var page report.Page
+	page.Heading(1, "Evidence")
+	page.Text(introduction)
+	page.Table(inv.overview())
+
+	page.Heading(2, "Missed targets and failed runs") // the README links here
+	problems := inv.problems()
+	if len(problems) == 0 {
+		page.Text("None.")
+	}
+	page.List(problems...)
+
+	if len(inv.Experiments) > 0 {
+		page.Heading(2, "Experiments")
+	}
+	for _, r := range inv.Experiments {
+		page.Text(experimentLink(r))
+		page.Text("!" + report.Link(r.Title, experimentFile(r, experiment.PlotFile)))
+	}
+
+	guarantees, err := claimsTable(inv.Runs)
+	if err != nil {
+		return "", err
+	}
+	page.Heading(2, "Guarantees")
+	page.Text(claimsIntroduction)
+	page.Table(guarantees)
+
+	page.Heading(2, "Soak")
+	page.Text(soakIntroduction)
+	page.Table(soakTable(inv.Runs.OfScenario(scenario.Soak)))
+
+	page.Heading(2, "Fault matrix")
+	page.Table(matrix(inv.Runs))
+	page.Text(legend)
+
+	page.Heading(2, "Reproducing the results")
+	page.Text(report.Code("sh", commands))
+	page.Text(resuming)
+	return page.String(), nil
+}
+
+func experimentLink(r experiment.Result) string {
+	return report.Link(r.Title, experimentFile(r, experiment.PageFile)) + r.Staleness.Label()
+}
+
+// overview lists every result, and whether it is stale.
+func (inv *Inventory) overview() *report.Table {
+	state := func(s evidence.Staleness) string {
+		if s == evidence.Fresh {
+			return "current"
+		}
+		return "**stale**: " + string(s)
+	}
+	table := report.NewTable("result", "state")
+	for _, r := range inv.Experiments {
+		table.Row(report.Link(r.Title, experimentFile(r, experiment.PageFile)), state(r.Staleness))
+	}
+	for _, s := range inv.Suites {
+		table.Row(report.Link(s.Title(), s.page()), state(s.Staleness))
+	}
+	for _, target := range inv.Runs.targets() {
+		runs := inv.Runs.OfTarget(target)
+		link := report.Link("Fault injection on "+target, runs[0].Plan.Release+".md")
+		table.Row(link+", runs passed: "+runs.tally(), state(runs.Staleness()))
+	}
+	return table
+}
+
+// problems lists every claim of an experiment that does not hold, and everything else that did not pass.
+func (inv *Inventory) problems() []string {
+	var items []string
+	for _, r := range inv.Experiments {
+		for _, problem := range r.Report.Problems() {
+			items = append(items, fmt.Sprintf("%s. %s", experimentLink(r), problem))
+		}
+	}
+	for _, s := range inv.Suites {
+		for _, problem := range s.Problems() {
+			items = append(items, fmt.Sprintf("%s%s: %s.", report.Link(s.Title(), s.page()), s.Staleness.Label(), problem))
+		}
+	}
+	for _, r := range inv.Runs {
+		if !r.passed() {
+			items = append(items, fmt.Sprintf("%s. **Verdict: %s.** %s.", r.title(), r.verdict(), r.Outcome.Reason()))
+		}
+	}
+	return items
+}
+
+// soakTable totals the soak runs of each target. Stale runs have a row of their own, so that no total mixes them with
+// fresh ones.
+func soakTable(soak Runs) *report.Table {
+	table := report.NewTable(
+		"target", "runs passed", "minutes", "cycles", "false failovers", "longest outage", "longest recovery")
+	for _, runs := range lo.PartitionBy(soak, func(r Run) string { return r.target() + r.Staleness.Label() }) {
+		longest := func(name string) string {
+			r := runs.Longest(name)
+			return r.link(cmp.Or(r.figure(name), "not measured"))
+		}
+		table.Row(runs[0].target(), runs.tally(), runs.Minutes(), runs.Cycles(), runs.FalseFailovers(),
+			longest(scenario.LongestOutage), longest(scenario.LongestRecovery))
+	}
+	return table
+}

@@ -1,0 +1,232 @@
+package inventory
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/history"
+	"observer-patch/test/robustness/scenario"
+)
+
+const storedEvidence = "../../../evidence"
+
+var someJars = map[string]string{"kafka.jar": "aa"}
+
+func newPlan(t *testing.T, id string) scenario.Plan {
+	t.Helper()
+	s, err := scenario.Find(id)
+	require.NoError(t, err)
+	p := s.NewPlan("4.1.0", release.KRaft)
+	p.Jars = someJars
+	return p
+}
+
+// storeRun stores a run in which nothing happens, and which therefore fails.
+func storeRun(t *testing.T, root string, p scenario.Plan) evidence.Run {
+	t.Helper()
+	rec, err := evidence.Record(filepath.Join(t.TempDir(), "events"), p)
+	require.NoError(t, err)
+	require.NoError(t, rec.Close())
+	r, err := evidence.Store(root, rec.History())
+	require.NoError(t, err)
+	return r
+}
+
+// locking returns a lock for which exactly the given patches are current.
+func locking(patches ...evidence.Patch) evidence.Current {
+	locked := lo.Map(patches, func(p evidence.Patch, _ int) bundle.LockedOutput {
+		return bundle.LockedOutput{JDK: releaseJDK, Diff: p.Diff, Jars: p.Jars}
+	})
+	return evidence.Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": locked}}}
+}
+
+func renderIndex(t *testing.T, runs ...Run) string {
+	t.Helper()
+	page, err := (&Inventory{Runs: runs}).renderIndex()
+	require.NoError(t, err)
+	return page
+}
+
+func TestStalenessOfARun(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		change func(*scenario.Plan)
+		want   evidence.Staleness
+	}{
+		{name: "the locked jars", change: func(*scenario.Plan) {}, want: evidence.Fresh},
+		{
+			name:   "other jars",
+			change: func(p *scenario.Plan) { p.Jars = map[string]string{"kafka.jar": "bb"} },
+			want:   evidence.PatchChanged,
+		},
+		{
+			name:   "another failover profile",
+			change: func(p *scenario.Plan) { p.Settings["broker.session.timeout.ms"] = "1" },
+			want:   evidence.SettingsChanged,
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			root := t.TempDir()
+			p := newPlan(t, scenario.Soak)
+			tc.change(&p)
+			storeRun(t, root, p)
+			inv, err := Load(root, locking(evidence.Patch{Jars: someJars}))
+			require.NoError(t, err)
+			assert.Equal(t, tc.want, inv.Runs[0].Staleness)
+		})
+	}
+}
+
+func TestTamperingIsDetected(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		tamper func(root string, r evidence.Run) error
+		want   string
+	}{
+		{
+			name: "a copied run",
+			tamper: func(root string, r evidence.Run) error {
+				return os.CopyFS(filepath.Join(root, "copy"), os.DirFS(filepath.Dir(r.Path)))
+			},
+			want: "belongs in",
+		},
+		{
+			name:   "a deleted history",
+			tamper: func(_ string, r evidence.Run) error { return os.Remove(r.Path) },
+			want:   "S17.events.zst was deleted",
+		},
+		{
+			name:   "a deleted target",
+			tamper: func(_ string, r evidence.Run) error { return os.RemoveAll(filepath.Dir(r.Path)) },
+			want:   "4.1.0.md has no stored result",
+		},
+		{
+			name: "an edited page",
+			tamper: func(root string, _ evidence.Run) error {
+				return os.WriteFile(filepath.Join(root, "4.1.0.md"), []byte("pass"), 0o644)
+			},
+			want: "4.1.0.md does not match",
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			root := t.TempDir()
+			run := storeRun(t, root, newPlan(t, "S17"))
+			inv, err := Load(root, evidence.Current{})
+			require.NoError(t, err)
+			require.NoError(t, inv.WritePages())
+			require.NoError(t, inv.CheckPages())
+
+			require.NoError(t, tc.tamper(root, run))
+			inv, err = Load(root, evidence.Current{})
+			if err == nil {
+				err = inv.CheckPages()
+			}
+			assert.ErrorContains(t, err, tc.want)
+		})
+	}
+}
+
+func TestClaimsQuoteTheWorstRun(t *testing.T) {
+	recovery := func(verdict string, ms float64) Run {
+		return Run{Run: evidence.Run{Plan: newPlan(t, "S17"), Outcome: scenario.Outcome{
+			Verdict:      verdict,
+			Measurements: []scenario.Measurement{{Name: scenario.LongestRecovery, MS: ms}},
+		}}}
+	}
+	good := recovery(scenario.Pass, 1234)
+	slow := recovery(scenario.Pass, 1900)
+	failed := recovery(scenario.Fail, 100)
+	stale := slow
+	stale.Staleness = evidence.PatchChanged
+	for _, tc := range []struct {
+		name string
+		runs Runs
+		want string
+	}{
+		{name: "the only one", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft) | 1 of 1 |"},
+		{name: "the slowest", runs: Runs{good, slow, good}, want: "| 1.9 s |"},
+		{name: "one that failed", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
+		{name: "a stale one, with its label", runs: Runs{stale, good}, want: "| 1.9 s (stale) |"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			assert.Contains(t, renderIndex(t, tc.runs...), tc.want)
+		})
+	}
+}
+
+func TestClaimsNameScenarios(t *testing.T) {
+	for _, c := range claims {
+		_, err := scenario.Find(c.scenario)
+		require.NoError(t, err, c.text)
+	}
+}
+
+func TestNoFiguresWithoutResults(t *testing.T) {
+	page := renderIndex(t)
+	for _, s := range scenario.All() {
+		page = strings.ReplaceAll(page, s.Title, "") // titles state parameters
+	}
+	require.NotRegexp(t, `\s\d[\d.,]* [a-z%]`, page)
+}
+
+func TestIndexExplainsFailedRuns(t *testing.T) {
+	failed := Run{Run: storeRun(t, t.TempDir(), newPlan(t, "S17"))}
+	assert.Contains(t, renderIndex(t, failed), "(4.1.0.md#s17-kraft). **Verdict: fail.** "+failed.Outcome.Reason())
+}
+
+// The run ends early, with a false failover and an outage that spans a fault and never ends.
+func TestSoakTotalsComeFromTheHistory(t *testing.T) {
+	soak, err := scenario.Find(scenario.Soak)
+	require.NoError(t, err)
+	p := newPlan(t, scenario.Soak)
+	p.Seconds = 7200
+	outcome := soak.Evaluate(history.History{
+		{Mark: &history.Mark{Name: "cycle"}},
+		{At: 100, View: &history.View{Brokers: []int32{1, 2}}},
+		{At: 200, View: &history.View{Brokers: []int32{1}}},
+		{At: 90_000, Op: &history.Op{Topic: p.Topic, End: 90_000}},
+		{At: 95_000, Fault: &history.Fault{Phase: history.Inject, Began: 95_000, Targets: []int32{1}}},
+		{At: 99_000, Op: &history.Op{Topic: p.Topic, End: 99_000, Outcome: history.Unknown}},
+	}, p)
+	fresh := Run{Run: evidence.Run{Plan: p, Outcome: outcome}}
+	stale := Run{Run: fresh.Run, Staleness: evidence.PatchChanged}
+
+	table := soakTable(Runs{fresh, stale, fresh}).String()
+	assert.Contains(t, table, "| 0 of 2 | 3 | 2 | 2 | "+fresh.link("9.0 s")+" | "+fresh.link("not measured")+" |")
+	assert.Contains(t, table, "| 0 of 1 (1 stale) | 1 | 1 | 1 |")
+}
+
+func TestMatrixCellShowsEveryVerdict(t *testing.T) {
+	soak, err := scenario.Find(scenario.Soak)
+	require.NoError(t, err)
+	var runs Runs
+	for i, verdict := range []string{scenario.Pass, scenario.Fail, scenario.Pass, scenario.Pass} {
+		p := newPlan(t, scenario.Soak)
+		p.Seed = uint64(i + 1)
+		runs = append(runs, Run{Run: evidence.Run{Plan: p, Outcome: scenario.Outcome{Verdict: verdict}}})
+	}
+	runs[3].Staleness = evidence.PatchChanged
+	assert.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft) (2 runs), [fail](4.1.0.md#s16-seed2-kraft), "+
+		"[pass (stale)](4.1.0.md#s16-seed4-kraft)", matrixCell(soak, runs))
+}
+
+// Against an empty lock, everything in the repository is stale, whatever its real state.
+func TestEveryStalePageSaysSo(t *testing.T) {
+	inv, err := Load(storedEvidence, evidence.Current{})
+	require.NoError(t, err)
+	pages, err := inv.Pages()
+	require.NoError(t, err)
+	require.Greater(t, len(pages), len(inv.Experiments)+len(inv.Suites))
+	for name, page := range pages {
+		assert.True(t, strings.Contains(page, string(evidence.PatchChanged)), "%s has no label", name)
+	}
+}

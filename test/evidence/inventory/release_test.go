@@ -1,0 +1,108 @@
+package inventory
+
+import (
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/bench/experiment"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/robustness/scenario"
+)
+
+// completeInventory returns made-up results that suffice for a release of 4.1.0-kraft.
+func completeInventory(t *testing.T) *Inventory {
+	inv := &Inventory{
+		Current: locking(evidence.Patch{Jars: someJars}),
+		Suites: []Suite{
+			{Suite: evidence.Mutation{}},
+			{Suite: evidence.Throughput{}},
+			{Suite: evidence.UpstreamTests{Complete: true}},
+		},
+	}
+	for _, s := range scenario.All() {
+		inv.Runs = append(inv.Runs, Run{Run: evidence.Run{Plan: newPlan(t, s.ID)}})
+	}
+	for _, e := range experiment.All {
+		inv.Experiments = append(inv.Experiments, experiment.Result{Experiment: e})
+	}
+	return inv
+}
+
+func TestReleaseTasks(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		change func(*Inventory)
+		want   []string
+	}{
+		{name: "everything is fresh", change: func(*Inventory) {}},
+		{
+			name:   "a failed run is published, not repeated",
+			change: func(inv *Inventory) { inv.Runs[0].Outcome.Verdict = scenario.Fail },
+		},
+		{
+			name:   "a target is locked only for another JDK",
+			change: func(inv *Inventory) { inv.Current.Outputs.Targets["4.1.0-kraft"][0].JDK = 21 },
+			want:   []string{"make relock"},
+		},
+		{
+			name:   "a stale run",
+			change: func(inv *Inventory) { inv.Runs[0].Staleness = evidence.PatchChanged },
+			want:   []string{"make lab"},
+		},
+		{
+			name:   "a scenario that has not run",
+			change: func(inv *Inventory) { inv.Runs = inv.Runs[1:] },
+			want:   []string{"make lab"},
+		},
+		{
+			name:   "no runs",
+			change: func(inv *Inventory) { inv.Runs = nil },
+			want:   []string{"make lab"},
+		},
+		{
+			name: "a stale seed of the soak",
+			change: func(inv *Inventory) {
+				soak := inv.Runs.OfScenario(scenario.Soak)[0]
+				soak.Plan.Seed = 2
+				soak.Staleness = evidence.SettingsChanged
+				inv.Runs = append(inv.Runs, soak)
+			},
+			want: []string{"make soak VERSION=4.1.0"},
+		},
+		{
+			name: "a missing and a stale experiment",
+			change: func(inv *Inventory) {
+				inv.Experiments = inv.Experiments[1:]
+				inv.Experiments[0].Staleness = evidence.PatchChanged
+			},
+			want: []string{"make experiment NAME=" + experiment.All[0].Name, "make experiment NAME=" + experiment.All[1].Name},
+		},
+		{
+			name: "a missing and a stale suite",
+			change: func(inv *Inventory) {
+				inv.Suites = inv.Suites[1:]
+				inv.Suites[0].Staleness = evidence.PatchChanged
+			},
+			want: []string{"make mutation", "make throughput"},
+		},
+		{
+			name: "a mutant that has not run, and a part of upstream's tests",
+			change: func(inv *Inventory) {
+				inv.Suites[0].Suite = evidence.Mutation{Results: []evidence.MutantResult{{Outcome: evidence.NotRun}}}
+				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: false}
+			},
+			want: []string{"make mutation", "make upstream-tests"},
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inv := completeInventory(t)
+			tc.change(inv)
+			tasks := inv.ReleaseTasks([]release.Target{maventest.Target(t, "4.1.0")})
+			assert.ElementsMatch(t, tc.want, lo.Map(tasks, func(task Task, _ int) string { return task.Command }))
+		})
+	}
+}

@@ -1,0 +1,143 @@
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/report"
+	"observer-patch/test/robustness/check"
+	"observer-patch/test/robustness/scenario"
+)
+
+// Run is a stored run of a scenario.
+type Run struct {
+	evidence.Run
+	Staleness evidence.Staleness
+}
+
+func (r Run) target() string { return evidence.Target(r.Plan) }
+
+func (r Run) passed() bool { return r.Outcome.Verdict == scenario.Pass }
+
+func (r Run) stale() bool { return r.Staleness != evidence.Fresh }
+
+// verdict returns the verdict with its label.
+func (r Run) verdict() string { return r.Outcome.Verdict + r.Staleness.Label() }
+
+// link returns a link from the root to the run's section, e.g. "4.1.0.md#s17-kraft".
+func (r Run) link(text string) string {
+	section := strings.ToLower(evidence.Name(r.Plan)) + "-" + string(r.Plan.Mode)
+	return report.Link(text, r.Plan.Release+".md#"+section)
+}
+
+// title returns a link that names the run.
+func (r Run) title() string { return r.link(evidence.Name(r.Plan) + " on " + r.target()) }
+
+// Duration returns the named measurement, or 0.
+func (r Run) Duration(name string) time.Duration {
+	for _, m := range r.Outcome.Measurements {
+		if m.Name == name {
+			return time.Duration(m.MS * float64(time.Millisecond))
+		}
+	}
+	return 0
+}
+
+// findings returns the rules and the preconditions.
+func (r Run) findings() []check.Finding {
+	return slices.Concat(r.Outcome.Findings, r.Outcome.Preconditions)
+}
+
+// figure returns the named measurement, or the detail of the first finding whose rule begins with name, or "".
+func (r Run) figure(name string) string {
+	if d := r.Duration(name); d > 0 {
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	}
+	for _, f := range r.findings() {
+		if strings.HasPrefix(f.Rule, name) {
+			return f.Detail
+		}
+	}
+	return ""
+}
+
+// Runs is a list of runs.
+type Runs []Run
+
+// OfScenario returns the runs of the scenario with this ID.
+func (runs Runs) OfScenario(id string) Runs {
+	return lo.Filter(runs, func(r Run, _ int) bool { return r.Plan.Scenario == id })
+}
+
+// OfTarget returns the runs of a target, such as "4.1.0-kraft".
+func (runs Runs) OfTarget(target string) Runs {
+	return lo.Filter(runs, func(r Run, _ int) bool { return r.target() == target })
+}
+
+func (runs Runs) targets() []string {
+	return slices.Sorted(maps.Keys(lo.GroupBy(runs, Run.target)))
+}
+
+// Passed counts the runs that passed.
+func (runs Runs) Passed() int { return lo.CountBy(runs, Run.passed) }
+
+// Staleness returns that of the first stale run, so a total over the runs is fresh only if all of them are.
+func (runs Runs) Staleness() evidence.Staleness {
+	stale, _ := lo.Find(runs, Run.stale)
+	return stale.Staleness
+}
+
+// tally returns e.g. "4 of 5 (2 stale)".
+func (runs Runs) tally() string {
+	text := fmt.Sprintf("%d of %d", runs.Passed(), len(runs))
+	if stale := lo.CountBy(runs, Run.stale); stale > 0 {
+		text += fmt.Sprintf(" (%d stale)", stale)
+	}
+	return text
+}
+
+// Minutes returns the whole minutes for which soak runs injected faults.
+func (runs Runs) Minutes() int {
+	total := lo.SumBy(runs, func(r Run) time.Duration { return r.Duration(scenario.SoakDuration) })
+	return int(total.Minutes())
+}
+
+// Cycles returns the number of fault cycles in soak runs.
+func (runs Runs) Cycles() int { return lo.SumBy(runs, func(r Run) int { return r.Outcome.Cycles }) }
+
+// Violations counts the violations of the given rules of package check.
+func (runs Runs) Violations(rules ...string) int {
+	total := 0
+	for _, r := range runs {
+		for _, f := range r.Outcome.Findings {
+			if slices.Contains(rules, f.Rule) {
+				total += f.Violations
+			}
+		}
+	}
+	return total
+}
+
+// FalseFailovers counts the fencings and the changes of a leader or controller that no fault explains.
+func (runs Runs) FalseFailovers() int {
+	return runs.Violations(check.FalseFailover, check.FalseElection)
+}
+
+// Longest returns the run in which the named measurement is the longest. runs must not be empty.
+func (runs Runs) Longest(name string) Run {
+	return slices.MaxFunc(runs, func(a, b Run) int { return cmp.Compare(a.Duration(name), b.Duration(name)) })
+}
+
+// lacks reports whether the scenario applies to the target of runs, but is not among them. runs must not be empty.
+func (runs Runs) lacks(s scenario.Scenario) bool {
+	p := runs[0].Plan
+	applies := s.SkipReason == nil || s.SkipReason(s.NewPlan(p.Release, p.Mode)) == ""
+	return applies && len(runs.OfScenario(s.ID)) == 0
+}

@@ -1,0 +1,94 @@
+package evidence
+
+import (
+	"fmt"
+
+	"github.com/samber/lo"
+
+	"observer-patch/test/framework/report"
+)
+
+// Mutation is the result of breaking each hook of the patch in turn.
+type Mutation struct {
+	// Patches are the unmodified ones.
+	Patches []Patch        `json:"patches"`
+	Results []MutantResult `json:"results"`
+}
+
+// Mutant is a defect in one hook, and the test that must detect it.
+type Mutant struct {
+	Hook    string `json:"hook"`
+	Release string `json:"release"`
+	// From is replaced with To. If From is empty, the hook is omitted.
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+	// Test is a Java test, as Class#method.
+	Test string `json:"test"`
+}
+
+// MutantOutcome is what became of a mutant.
+type MutantOutcome string
+
+// The values of [MutantOutcome].
+const (
+	Killed   MutantOutcome = "killed"
+	Survived MutantOutcome = "survived"
+	// Invalid means that the mutant failed in another way than by an assertion.
+	Invalid MutantOutcome = "invalid"
+	NotRun  MutantOutcome = "not run"
+)
+
+// MutantResult is the outcome of one mutant.
+type MutantResult struct {
+	Mutant
+	Outcome MutantOutcome `json:"outcome"`
+	// Date is empty if the mutant has not run.
+	Date string `json:"date,omitempty"`
+}
+
+// Name implements [Suite].
+func (Mutation) Name() string { return "mutation" }
+
+// Title implements [Suite].
+func (Mutation) Title() string { return "Mutation testing" }
+
+// Measured implements [Suite].
+func (m Mutation) Measured() []Patch { return m.Patches }
+
+// Problems implements [Suite].
+func (m Mutation) Problems() []string {
+	var problems []string
+	for _, r := range m.Results {
+		if r.Outcome != Killed {
+			problems = append(problems, fmt.Sprintf("the mutant of `%s` on %s: %s", r.Hook, r.Release, r.Outcome))
+		}
+	}
+	return problems
+}
+
+const mutationMethod = `A mutant omits one hook. If other hooks need it to compile, the mutant changes one of its
+expressions instead. It is killed if its test passes with the unmodified patch and fails an assertion with the mutant.
+Compile and linkage errors do not count. The tests run in process, without a cluster. The result shows that every hook
+is tested, not that every branch is.`
+
+func (m Mutation) describe(page *report.Page) {
+	outcomes := lo.CountValuesBy(m.Results, func(r MutantResult) MutantOutcome { return r.Outcome })
+	hooks := lo.UniqBy(m.Results, func(r MutantResult) string { return r.Hook })
+	page.Textf("**%d of %d mutants killed**, %d not run. Each of the patch's %d hooks has a mutant; a test enforces that.",
+		outcomes[Killed], len(m.Results), outcomes[NotRun], len(hooks))
+	page.Text(mutationMethod)
+
+	table := report.NewTable("hook", "release", "mutation", "test", "result", "date (UTC)")
+	for _, r := range m.Results {
+		change := "omitted"
+		if r.From != "" {
+			change = fmt.Sprintf("`%s` → `%s`", r.From, r.To)
+		}
+		outcome := string(r.Outcome)
+		if r.Outcome != Killed {
+			outcome = "**" + outcome + "**"
+		}
+		table.Row(r.Hook, r.Release, change, "`"+r.Test+"`", outcome, r.Date)
+	}
+	page.Table(table)
+}

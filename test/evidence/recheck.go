@@ -1,0 +1,59 @@
+package evidence
+
+import (
+	"fmt"
+	"path/filepath"
+	"reflect"
+)
+
+// Recheck recomputes the outcome of every run under root from its history. It returns the number of runs, and a
+// description of each one whose stored outcome differs or whose history was deleted. With rewrite, it also stores the
+// recomputed outcomes, and forgets the deleted runs. It fails if there are no runs, or a history is corrupt.
+func Recheck(root string, rewrite bool) (checked int, differences []Difference, err error) {
+	runs, err := Load(root)
+	if err != nil {
+		return 0, nil, err
+	}
+	if len(runs) == 0 {
+		return 0, nil, fmt.Errorf("no run below %s: expected RELEASE-MODE/*%s", root, eventsSuffix)
+	}
+	for _, stored := range runs {
+		now := Run{}
+		repair := stored.forget
+		if !stored.Deleted() {
+			if now, err = Evaluate(stored.Path); err != nil {
+				return 0, nil, err
+			}
+			repair = now.Write
+		}
+		if reflect.DeepEqual(stored, now) {
+			continue
+		}
+		differences = append(differences, Difference{
+			Path:   stored.Path,
+			Stored: stored.Outcome.Verdict,
+			Now:    now.Outcome.Verdict,
+		})
+		if rewrite {
+			if err := repair(); err != nil {
+				return 0, nil, err
+			}
+		}
+	}
+	return len(runs), differences, nil
+}
+
+// Difference is a run whose stored outcome does not follow from its history. The verdicts may be equal, if only a
+// detail differs.
+type Difference struct {
+	Path string `json:"path"`
+	// Stored is the stored verdict, or empty if there is none.
+	Stored string `json:"stored"`
+	// Now is the recomputed verdict, or empty if the history was deleted.
+	Now string `json:"now"`
+}
+
+// forget removes the run's entry from the results of its target.
+func (r Run) forget() error {
+	return editResults(filepath.Dir(r.Path), func(runs map[string]Run) { delete(runs, Name(r.Plan)) })
+}
