@@ -18,8 +18,8 @@ func TestCheckerOutputs(t *testing.T) {
 		want   Status
 	}{
 		{name: "the same", change: func(*bundle.LockedOutput) {}, want: Passed},
-		{name: "other jars", change: func(l *bundle.LockedOutput) { l.Jars = otherJars }, want: Unproven},
-		{name: "another diff from the same hunks", change: func(l *bundle.LockedOutput) { l.Diff = "e" }, want: Unproven},
+		{name: "other jars", change: func(l *bundle.LockedOutput) { l.Jars = otherJars }, want: IntegrityFailed},
+		{name: "another diff from the same hunks", change: func(l *bundle.LockedOutput) { l.Diff = "e" }, want: IntegrityFailed},
 		{name: "another JDK", change: func(l *bundle.LockedOutput) { l.JDK = 21 }, want: Skipped},
 		{name: "another generation", change: func(l *bundle.LockedOutput) { l.Generation = 2 }, want: Skipped},
 		{name: "a hunk for other targets changed", change: func(l *bundle.LockedOutput) { l.Catalog = "e" }, want: Passed},
@@ -29,7 +29,7 @@ func TestCheckerOutputs(t *testing.T) {
 				l.Catalog = "e"
 				l.Jars = otherJars
 			},
-			want: Unproven,
+			want: IntegrityFailed,
 		},
 		{
 			name: "a hunk for this target changed",
@@ -51,7 +51,7 @@ func TestCheckerOutputs(t *testing.T) {
 			}
 			assert.Equal(t, tc.want, status(false))
 			if tc.want == Skipped {
-				assert.Equal(t, Unproven, status(true), "with --require-locked")
+				assert.Equal(t, IntegrityFailed, status(true), "with --require-locked")
 			} else {
 				assert.Equal(t, tc.want, status(true), "with --require-locked")
 			}

@@ -124,7 +124,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 func makeTargets(t *testing.T) []string {
 	included, err := filepath.Glob("ci/*.mk")
 	require.NoError(t, err)
-	rule := regexp.MustCompile(`(?m)^([a-z][a-z0-9 -]*):(?:[^=]|$)`)
+	rule := regexp.MustCompile(`(?m)^([a-z][a-z0-9 %-]*):(?:[^=]|$)`)
 	var targets []string
 	for _, file := range append(included, "Makefile") {
 		for _, match := range rule.FindAllStringSubmatch(readText(t, file), -1) {
@@ -141,7 +141,11 @@ func TestDocumentedMakeTargetsExist(t *testing.T) {
 	for _, p := range pages(t) {
 		for _, m := range invocation.FindAllStringSubmatch(p.text, -1) {
 			checked++
-			assert.True(t, slices.Contains(targets, m[1]), "%s: there is no 'make %s'", p.path, m[1])
+			defined := slices.ContainsFunc(targets, func(target string) bool {
+				prefix, isPattern := strings.CutSuffix(target, "%")
+				return m[1] == target || isPattern && strings.HasPrefix(m[1], prefix)
+			})
+			assert.True(t, defined, "%s: there is no 'make %s'", p.path, m[1])
 		}
 	}
 	assert.NotZero(t, checked)

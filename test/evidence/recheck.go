@@ -6,8 +6,8 @@ import (
 	"reflect"
 )
 
-// Recheck recomputes the outcome of every run under root from its history. It returns the number of runs, and a
-// description of each one whose stored outcome differs or whose history was deleted. With rewrite, it also stores the
+// Recheck recomputes the outcome of every run under root from its history. It returns the number of histories, and
+// a description of each one whose stored outcome differs or whose history was deleted. With rewrite, it also stores the
 // recomputed outcomes, and forgets the deleted runs. It fails if there are no runs, or a history is corrupt.
 func Recheck(root string, rewrite bool) (checked int, differences []Difference, err error) {
 	runs, err := Load(root)
@@ -25,6 +25,7 @@ func Recheck(root string, rewrite bool) (checked int, differences []Difference, 
 				return 0, nil, err
 			}
 			repair = now.Write
+			checked++
 		}
 		if reflect.DeepEqual(stored, now) {
 			continue
@@ -40,7 +41,7 @@ func Recheck(root string, rewrite bool) (checked int, differences []Difference, 
 			}
 		}
 	}
-	return len(runs), differences, nil
+	return checked, differences, nil
 }
 
 // Difference is a run whose stored outcome does not follow from its history. The verdicts may be equal, if only a

@@ -212,6 +212,9 @@ func Find(root string, p scenario.Plan) (Run, error) {
 // run that has only its Path, and an outcome without a history one that is [Run.Deleted].
 func Load(root string) ([]Run, error) {
 	entries, err := os.ReadDir(root)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s does not exist", root)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("look for runs: %w", err)
 	}

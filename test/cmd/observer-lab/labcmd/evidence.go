@@ -73,8 +73,8 @@ func (o *recheckOptions) run(env *cmdutil.Env, dir string) error {
 			return err
 		}
 		if !o.rewrite {
-			return fmt.Errorf("%d of %d stored outcomes do not match their events; if a rule has changed, add --rewrite",
-				len(differences), checked)
+			return fmt.Errorf("%d stored outcomes do not match their events; if a rule has changed, add --rewrite",
+				len(differences))
 		}
 	}
 
