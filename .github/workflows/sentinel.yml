@@ -120,7 +120,7 @@ jobs:
           bin/observer-patch sentinel discover --data . --add --steps build,proof --out report/releases
       - name: Update the table of native libraries
         if: ${{ !cancelled() }}
-        run: git diff --quiet versions.lock || go test ./internal/jvm/jar -run ReleaseNatives -update-natives
+        run: git diff --quiet versions.lock || TIER=all go test ./internal/jvm/jar -run ReleaseNatives -update
       - name: A pull request with the releases that work
         if: ${{ !cancelled() }}
         env:
