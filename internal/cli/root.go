@@ -252,44 +252,59 @@ type group struct {
 // groups lists all commands as the help page shows them.
 func groups(env *Env) []group {
 	return []group{
-		{"Build a patched Kafka", []*cobra.Command{
-			buildcmd.NewVersions(env),
-			buildcmd.NewApply(env),
-			buildcmd.NewBuild(env),
-			buildcmd.NewGenerate(env),
-			buildcmd.NewVerify(env),
-			deploycmd.NewImage(env),
-			deploycmd.NewTarball(env),
-		}},
-		{"Install it on hosts", []*cobra.Command{
-			deploycmd.NewInstall(env),
-			deploycmd.NewRollback(env),
-			deploycmd.NewDoctor(env),
-		}},
-		{"Run a cluster", []*cobra.Command{
-			clustercmd.NewStatus(env),
-			clustercmd.NewLag(env),
-			clustercmd.NewWatch(env),
-			clustercmd.NewProtect(env),
-			clustercmd.NewSwitchover(env),
-			clustercmd.NewPromote(env),
-			clustercmd.NewDemote(env),
-			clustercmd.NewAuto(env),
-			clustercmd.NewReset(env),
-			clustercmd.NewElect(env),
-			clustercmd.NewSalvage(env),
-			clustercmd.NewReassign(env),
-			clustercmd.NewContext(env),
-		}},
-		{tryIt, []*cobra.Command{
-			democmd.New(env),
-		}},
-		{"Maintain the patch", []*cobra.Command{
-			maintaincmd.NewCheck(env),
-			maintaincmd.NewSentinel(env),
-			maintaincmd.NewAnchors(env),
-			maintaincmd.NewLock(env),
-			newVersionCommand(env),
-		}},
+		{
+			title: "Build a patched Kafka",
+			commands: []*cobra.Command{
+				buildcmd.NewVersions(env),
+				buildcmd.NewApply(env),
+				buildcmd.NewBuild(env),
+				buildcmd.NewGenerate(env),
+				buildcmd.NewVerify(env),
+				deploycmd.NewImage(env),
+				deploycmd.NewTarball(env),
+			},
+		},
+		{
+			title: "Install it on hosts",
+			commands: []*cobra.Command{
+				deploycmd.NewInstall(env),
+				deploycmd.NewRollback(env),
+				deploycmd.NewDoctor(env),
+			},
+		},
+		{
+			title: "Run a cluster",
+			commands: []*cobra.Command{
+				clustercmd.NewStatus(env),
+				clustercmd.NewLag(env),
+				clustercmd.NewWatch(env),
+				clustercmd.NewProtect(env),
+				clustercmd.NewSwitchover(env),
+				clustercmd.NewPromote(env),
+				clustercmd.NewDemote(env),
+				clustercmd.NewAuto(env),
+				clustercmd.NewReset(env),
+				clustercmd.NewElect(env),
+				clustercmd.NewSalvage(env),
+				clustercmd.NewReassign(env),
+				clustercmd.NewContext(env),
+			},
+		},
+		{
+			title: tryIt,
+			commands: []*cobra.Command{
+				democmd.New(env),
+			},
+		},
+		{
+			title: "Maintain the patch",
+			commands: []*cobra.Command{
+				maintaincmd.NewCheck(env),
+				maintaincmd.NewSentinel(env),
+				maintaincmd.NewAnchors(env),
+				maintaincmd.NewLock(env),
+				newVersionCommand(env),
+			},
+		},
 	}
 }

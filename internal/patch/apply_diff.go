@@ -43,7 +43,7 @@ func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) erro
 		if err := cmp.Or(err, checkFile(fsys, d, from, to)); err != nil {
 			return errkind.Refused.Errorf("refused: %w", err)
 		}
-		before, err := preimage(overlayFS{fsys, *t}, d, from, to)
+		before, err := preimage(overlayFS{FS: fsys, tree: *t}, d, from, to)
 		if err != nil {
 			return err
 		}
@@ -96,11 +96,16 @@ func preimage(fsys fs.FS, d *diff.FileDiff, from, to string) ([]byte, error) {
 
 // wholeFile returns the change that replaces all lines of a file.
 func wholeFile(name, owner string, before, after []byte) File {
-	return File{Path: name, Before: before, After: after, Edits: []Edit{{
-		Owner:    owner + "#1",
-		OldLines: Lines{1, len(anchor.SplitLines(before))},
-		NewLines: Lines{1, len(anchor.SplitLines(after))},
-	}}}
+	return File{
+		Path:   name,
+		Before: before,
+		After:  after,
+		Edits: []Edit{{
+			Owner:    owner + "#1",
+			OldLines: Lines{First: 1, Count: len(anchor.SplitLines(before))},
+			NewLines: Lines{First: 1, Count: len(anchor.SplitLines(after))},
+		}},
+	}
 }
 
 // add records a change on top of any earlier one of the same file.

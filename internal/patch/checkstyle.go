@@ -34,8 +34,14 @@ func (t Tree) WithoutHeaderCheck(fsys fs.FS) (Tree, error) {
 			continue
 		}
 		after, edits, err := Apply(src, []anchor.Match{
-			{Hook: "checkstyle", Path: suppressions, Op: anchor.After, Start: i + 1, End: i + 1,
-				Body: fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|"))},
+			{
+				Hook:  "checkstyle",
+				Path:  suppressions,
+				Op:    anchor.After,
+				Start: i + 1,
+				End:   i + 1,
+				Body:  fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|")),
+			},
 		})
 		t.Files = append([]File{{Path: suppressions, Before: src, After: after, Edits: edits}}, t.Files...)
 		return t, err

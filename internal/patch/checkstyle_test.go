@@ -12,7 +12,10 @@ import (
 
 func TestWithoutHeaderCheck(t *testing.T) {
 	tree := patch.Tree{
-		Files: []patch.File{{Path: "core/A.java", Before: []byte("a\n")}, {Path: "core/Ours.java", After: []byte("b\n")}},
+		Files: []patch.File{
+			{Path: "core/A.java", Before: []byte("a\n")},
+			{Path: "core/Ours.java", After: []byte("b\n")},
+		},
 	}
 	got, err := tree.WithoutHeaderCheck(fstest.MapFS{
 		"checkstyle/suppressions.xml": {

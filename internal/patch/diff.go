@@ -34,8 +34,11 @@ func (t Tree) Header(target release.Target, tool string) string {
 func (t Tree) Diff() ([]byte, error) {
 	var out bytes.Buffer
 	for _, f := range t.Files {
-		d := &diff.FileDiff{OrigName: "a/" + f.Path, NewName: "b/" + f.Path,
-			Extended: []string{"diff --git a/" + f.Path + " b/" + f.Path}}
+		d := &diff.FileDiff{
+			OrigName: "a/" + f.Path,
+			NewName:  "b/" + f.Path,
+			Extended: []string{"diff --git a/" + f.Path + " b/" + f.Path},
+		}
 		if f.Before == nil {
 			d.OrigName = devNull
 			d.Extended = append(d.Extended, "new file mode 100644")

@@ -131,8 +131,13 @@ func TestDiffAppliesWithPatchAndGit(t *testing.T) {
 		if len(hooks) == 0 {
 			continue
 		}
-		tree := patch.Tree{Files: []patch.File{apply(t, src, hooks), {Path: "n/New.java", After: []byte("class New {}\n"),
-			Edits: []patch.Edit{{Owner: "new", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}}}
+		tree := patch.Tree{Files: []patch.File{apply(t, src, hooks), {
+			Path:  "n/New.java",
+			After: []byte("class New {}\n"),
+			Edits: []patch.Edit{
+				{Owner: "new", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}},
+			},
+		}}}
 		text, err := tree.Diff()
 		require.NoError(t, err)
 		whole := tree.Header(zk, "test") + string(text)

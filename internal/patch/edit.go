@@ -90,13 +90,13 @@ func (w *writer) insert(gap int, l anchor.Match, atEnd bool) {
 		Owner:    l.Hook,
 		Pos:      l.Pos,
 		HunkPos:  l.Source.HunkPos,
-		OldLines: Lines{gap + 1, 0},
+		OldLines: Lines{First: gap + 1, Count: 0},
 		NewLines: Lines{First: len(w.out) + 1},
 	}
 	if atEnd && w.bare {
 		last := len(w.out) - 1
 		if len(w.edits) == 0 || w.edits[len(w.edits)-1].OldLines.First+w.edits[len(w.edits)-1].OldLines.Count <= gap {
-			e.OldLines = Lines{gap, 1}
+			e.OldLines = Lines{First: gap, Count: 1}
 			e.NewLines.First = last + 1
 		}
 		w.out[last] += w.eol
@@ -114,7 +114,7 @@ func (w *writer) replace(i int, line string, l anchor.Match) {
 		Owner:    l.Hook,
 		Pos:      l.Pos,
 		HunkPos:  l.Source.HunkPos,
-		OldLines: Lines{i + 1, 1},
+		OldLines: Lines{First: i + 1, Count: 1},
 		NewLines: Lines{First: len(w.out) + 1},
 	}
 	text := strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")

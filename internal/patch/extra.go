@@ -35,7 +35,7 @@ func NewPlanWith(fsys fs.FS, c *anchor.Catalog, t release.Target, extra ...Extra
 		return nil, err
 	}
 	name := strings.Join(Series(extra).Names(), " with ")
-	p, err := NewPlan(overlayFS{fsys, extraTree}, c, t)
+	p, err := NewPlan(overlayFS{FS: fsys, tree: extraTree}, c, t)
 	if err != nil {
 		return nil, err
 	}

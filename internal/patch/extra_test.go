@@ -81,22 +81,38 @@ func TestExtraPatchAppliesFirst(t *testing.T) {
 		"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)},
 		"core/src/main/scala/farm/Hen.scala":    {Data: []byte("class Hen\n")},
 	}
-	for name, c := range map[string]struct{ old, now, want string }{
-		"in another method": {"    light()\n", "    light()\n    look()\n", "    look()\n"},
-		"a line less":       {"    light()\n", "", "  def open(): Unit = {\n    door()\n"},
-		"above the hook": {
-			"    door()\n    dark()\n", "    door()\n    lock()\n    dark()\n",
-			"    lock()\n    // OBSERVER PATCH: the fox is near\n    bark()\n    dark()\n",
+	tests := []struct {
+		name string
+		old  string
+		now  string
+		want string
+	}{
+		{name: "in another method", old: "    light()\n", now: "    light()\n    look()\n", want: "    look()\n"},
+		{name: "a line less", old: "    light()\n", now: "", want: "  def open(): Unit = {\n    door()\n"},
+		{
+			name: "above the hook",
+			old:  "    door()\n    dark()\n",
+			now:  "    door()\n    lock()\n    dark()\n",
+			want: "    lock()\n    // OBSERVER PATCH: the fox is near\n    bark()\n    dark()\n",
 		},
-		"imports around our import": {
-			"import org.farm.Cow\n", "import org.farm.Cow\nimport org.farm.Dung\nimport org.farm.Grain\n",
-			"import org.farm.Dung\nimport org.farm.F",
+		{
+			name: "imports around our import",
+			old:  "import org.farm.Cow\n",
+			now:  "import org.farm.Cow\nimport org.farm.Dung\nimport org.farm.Grain\n",
+			want: "import org.farm.Dung\nimport org.farm.F",
 		},
-		"after the hook's line": {"    water()\n", "    water(2)\n", "    hay(2 * 1)\n    water(2)\n"},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{
+			name: "after the hook's line",
+			old:  "    water()\n",
+			now:  "    water(2)\n",
+			want: "    hay(2 * 1)\n    water(2)\n",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{
-				Name: "cve.diff", Text: changing(t, c.old, c.now),
+				Name: "cve.diff",
+				Text: changing(t, test.old, test.now),
 			})
 			require.NoError(t, err)
 			require.NoError(t, p.Err())
@@ -104,7 +120,7 @@ func TestExtraPatchAppliesFirst(t *testing.T) {
 			assert.Equal(t, "core/src/main/scala/farm/Dog.scala", p.Tree.Files[0].Path)
 			f := p.Tree.Files[1]
 			assert.Equal(t, stable, string(f.Before))
-			assert.Contains(t, string(f.After), c.want)
+			assert.Contains(t, string(f.After), test.want)
 			assert.Contains(t, p.Tree.Hooks(), "cve.diff#1")
 			assert.Contains(t, p.Tree.Hooks(), "fox")
 			// The edits are exact: the diff made from them turns upstream's text into the new one.
@@ -141,7 +157,10 @@ func TestExtraPatchFormats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			text = strings.ReplaceAll(text, "F/", "core/src/main/scala/farm/")
-			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.diff", Text: []byte(text)})
+			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{
+				Name: "cve.diff",
+				Text: []byte(text),
+			})
 			require.NoError(t, err)
 			require.Len(t, p.Tree.Files, 4)
 			assert.Equal(t, "class Egg\n", string(p.Tree.Files[1].After))
@@ -167,44 +186,66 @@ func TestExtraPatchSkipsTests(t *testing.T) {
 
 func TestExtraPatchConflicts(t *testing.T) {
 	upstream := fstest.MapFS{"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)}}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name string
 		text []byte
 		code errkind.Kind
 		want string
 	}{
-		"the same line": {
-			changing(t, "hay(1)", "hay(1, dry)"), errkind.Drift,
-			"Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay goes",
+		{
+			name: "the same line",
+			text: changing(t, "hay(1)", "hay(1, dry)"),
+			code: errkind.Drift,
+			want: "Stable.scala: hunk cve.diff#1 changes line 13, where the hook more-hay goes",
 		},
-		"the anchor is gone": {
-			changing(t, "    dark()\n", "    night()\n"), errkind.Drift,
-			"Stable.scala: hunk cve.diff#1 changes the code around line 19, which the hook fox needs",
+		{
+			name: "the anchor is gone",
+			text: changing(t, "    dark()\n", "    night()\n"),
+			code: errkind.Drift,
+			want: "Stable.scala: hunk cve.diff#1 changes the code around line 19, which the hook fox needs",
 		},
-		"the method is gone": {changing(t, "def close()", "def shut()"), errkind.Drift, "which the hook fox needs"},
-		"another release": {
-			[]byte(strings.Replace(string(changing(t, "light()", "lamp()")), "-    light()", "-    candle()", 1)),
-			errkind.Drift, "cve.diff: the patch does not match the sources:\n",
+		{
+			name: "the method is gone",
+			text: changing(t, "def close()", "def shut()"),
+			code: errkind.Drift,
+			want: "which the hook fox needs",
 		},
-		"a binary file": {
-			[]byte("diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n"), errkind.Refused,
-			"cve.diff: refused: the patch has a binary hunk",
+		{
+			name: "another release",
+			text: []byte(strings.Replace(string(changing(t, "light()", "lamp()")), "-    light()", "-    candle()", 1)),
+			code: errkind.Drift,
+			want: "cve.diff: the patch does not match the sources:\n",
 		},
-		"only a test": {
-			[]byte("--- /dev/null\n+++ b/core/src/test/scala/farm/DogTest.scala\n@@ -0,0 +1,1 @@\n+object DogTest\n"),
-			errkind.Other, "changes only tests and documentation",
+		{
+			name: "a binary file",
+			text: []byte("diff --git a/x.jar b/x.jar\nBinary files a/x.jar and b/x.jar differ\n"),
+			code: errkind.Refused,
+			want: "cve.diff: refused: the patch has a binary hunk",
 		},
-		"a file of our patch": {
-			[]byte("--- /dev/null\n+++ b/core/src/main/scala/farm/Dog.scala\n@@ -0,0 +1,1 @@\n+object Dog\n"),
-			errkind.Refused, "Dog.scala",
+		{
+			name: "only a test",
+			text: []byte("--- /dev/null\n+++ b/core/src/test/scala/farm/DogTest.scala\n@@ -0,0 +1,1 @@\n+object DogTest\n"),
+			code: errkind.Other,
+			want: "changes only tests and documentation",
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.diff", Text: c.text})
+		{
+			name: "a file of our patch",
+			text: []byte("--- /dev/null\n+++ b/core/src/main/scala/farm/Dog.scala\n@@ -0,0 +1,1 @@\n+object Dog\n"),
+			code: errkind.Refused,
+			want: "Dog.scala",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{
+				Name: "cve.diff",
+				Text: test.text,
+			})
 			if err == nil {
 				err = p.Err()
 			}
-			require.ErrorContains(t, err, c.want)
-			assert.Equal(t, c.code, errkind.Of(err))
+			require.ErrorContains(t, err, test.want)
+			assert.Equal(t, test.code, errkind.Of(err))
 		})
 	}
 }

@@ -97,17 +97,23 @@ func TestApplyDiffRefusesEscapingSymlink(t *testing.T) {
 
 func TestApplyDiffDiagnosesMismatch(t *testing.T) {
 	src := "one\ntwo\nthree\nfour\nfive\n"
-	cases := map[string]struct{ hunk, want string }{
-		"no context":    {"@@ -3,1 +3,2 @@\n one\n+new\n", "hunk 1 @@ -3,1 +3,2 @@: would apply at line 1"},
-		"counts differ": {"@@ -2,1 +2,2 @@\n zero\n-zero\n+one\n+two\n", "damaged"},
-		"applied":       {"@@ -1,1 +1,2 @@\n-zero\n+one\n+two\n", "is already applied at line 1"},
+	cases := map[string]struct {
+		hunk string
+		want string
+	}{
+		"no context":    {hunk: "@@ -3,1 +3,2 @@\n one\n+new\n", want: "hunk 1 @@ -3,1 +3,2 @@: would apply at line 1"},
+		"counts differ": {hunk: "@@ -2,1 +2,2 @@\n zero\n-zero\n+one\n+two\n", want: "damaged"},
+		"applied":       {hunk: "@@ -1,1 +1,2 @@\n-zero\n+one\n+two\n", want: "is already applied at line 1"},
 		"nearly": {
-			"@@ -2,3 +2,2 @@\n two\n-drei\n four\n",
-			"2 of its 3 lines match from line 2 on, the first that differs is line 3: expected \"drei\"",
+			hunk: "@@ -2,3 +2,2 @@\n two\n-drei\n four\n",
+			want: "2 of its 3 lines match from line 2 on, the first that differs is line 3: expected \"drei\"",
 		},
-		"nowhere":      {"@@ -2,1 +2,1 @@\n-zwei\n+zwo\n", "does not apply"},
-		"Windows":      {"@@ -2,1 +2,1 @@\n-two\r\n+zwo\r\n", "its lines end with CRLF, those of the file with LF"},
-		"past the end": {"@@ -9,0 +10,1 @@\n+six\n", "expected a gap at line 9, the file has 5 lines"},
+		"nowhere": {hunk: "@@ -2,1 +2,1 @@\n-zwei\n+zwo\n", want: "does not apply"},
+		"Windows": {
+			hunk: "@@ -2,1 +2,1 @@\n-two\r\n+zwo\r\n",
+			want: "its lines end with CRLF, those of the file with LF",
+		},
+		"past the end": {hunk: "@@ -9,0 +10,1 @@\n+six\n", want: "expected a gap at line 9, the file has 5 lines"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

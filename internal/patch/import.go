@@ -30,7 +30,7 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 			return Tree{}, err
 		}
 	}
-	catalog, err := anchor.ReadCatalog(overlayFS{data, out})
+	catalog, err := anchor.ReadCatalog(overlayFS{FS: data, tree: out})
 	if err != nil {
 		return Tree{}, err
 	}
@@ -57,7 +57,7 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 		if ours {
 			return out.importClass(name, text, data)
 		}
-		want, err := fs.ReadFile(overlayFS{overlayFS{upstream, original}, updated.Tree}, name)
+		want, err := fs.ReadFile(overlayFS{FS: overlayFS{FS: upstream, tree: original}, tree: updated.Tree}, name)
 		if err != nil {
 			return err
 		}

@@ -42,7 +42,10 @@ func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 			continue
 		case f.New != nil:
 			p.Mismatches = append(p.Mismatches, anchor.Mismatch{
-				Hook: ownerOf(f.Path), Path: f.Path, Cause: anchor.Patched, Pos: anchor.PatchFile(f.Path),
+				Hook:  ownerOf(f.Path),
+				Path:  f.Path,
+				Cause: anchor.Patched,
+				Pos:   anchor.PatchFile(f.Path),
 			})
 			continue
 		case missing:

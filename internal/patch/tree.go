@@ -5,7 +5,10 @@ package patch
 import "strings"
 
 // Lines is a range of lines. First is 1-based; an empty range is the insertion point before First.
-type Lines struct{ First, Count int }
+type Lines struct {
+	First int
+	Count int
+}
 
 // Edit is one contiguous change. Owner is a hook's ID, or names a hunk of the user's diff.
 type Edit struct {
@@ -13,7 +16,8 @@ type Edit struct {
 	OldLines Lines
 	NewLines Lines
 	// Pos and HunkPos are those of the [anchor.Hook]; both are empty for a user's diff.
-	Pos, HunkPos string
+	Pos     string
+	HunkPos string
 }
 
 // File is one changed file, with upstream's path.

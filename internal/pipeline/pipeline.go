@@ -103,7 +103,8 @@ type Build struct {
 	config        *Pipeline
 	next          Stage
 	gradleOptions *gradle.Options
-	direct, whole *compile.Result
+	direct        *compile.Result
+	whole         *compile.Result
 	jarDir        string
 }
 

@@ -175,7 +175,10 @@ func (b *Build) compile(ctx context.Context) error {
 	compilers := []compile.Compiler{compile.Direct{}}
 	if b.gradleOptions != nil {
 		compilers = append(compilers, &gradle.Compiler{
-			Options: *b.gradleOptions, Tree: b.Source, CacheDir: cacheDir, Offline: b.config.Upstream.Offline,
+			Options:  *b.gradleOptions,
+			Tree:     b.Source,
+			CacheDir: cacheDir,
+			Offline:  b.config.Upstream.Offline,
 		})
 	}
 	run := compileAll

@@ -21,7 +21,9 @@ func Open(root *os.Root, name string) (*os.File, error) {
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = &fs.PathError{
-			Op: "open", Path: f.Name(), Err: fmt.Errorf("expected a regular file, found %s", kind(info.Mode())),
+			Op:   "open",
+			Path: f.Name(),
+			Err:  fmt.Errorf("expected a regular file, found %s", kind(info.Mode())),
 		}
 	}
 	if err != nil {
@@ -46,7 +48,7 @@ func Read(root *os.Root, name string, limit int64) ([]byte, error) {
 }
 
 // FS returns a file system for root that opens only directories and regular files.
-func FS(root *os.Root) fs.FS { return tree{root.FS().(fs.ReadLinkFS), root} }
+func FS(root *os.Root) fs.FS { return tree{ReadLinkFS: root.FS().(fs.ReadLinkFS), root: root} }
 
 type tree struct {
 	fs.ReadLinkFS

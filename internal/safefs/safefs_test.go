@@ -28,8 +28,10 @@ func TestReadsOnlyRegularFilesBelowRoot(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "text", string(text))
 	for name, want := range map[string]string{
-		"directory": "found a directory", "link": "path escapes from parent", "pipe": "found a named pipe",
-		"none": "no such file",
+		"directory": "found a directory",
+		"link":      "path escapes from parent",
+		"pipe":      "found a named pipe",
+		"none":      "no such file",
 	} {
 		_, err := safefs.Read(root, name, 100)
 		assert.ErrorContains(t, err, want, name)

@@ -11,7 +11,13 @@ import (
 func TestNearest(t *testing.T) {
 	known := []string{"build", "status", "lag", "elect", "versions", "version"}
 	for word, want := range map[string]string{
-		"biuld": "build", "statu": "status", "versoin": "version", "lab": "lag", "paint": "", "x": "", "ab": "",
+		"biuld":   "build",
+		"statu":   "status",
+		"versoin": "version",
+		"lab":     "lag",
+		"paint":   "",
+		"x":       "",
+		"ab":      "",
 	} {
 		got, close := textutil.Nearest(word, known)
 		assert.Equal(t, want, got, word)

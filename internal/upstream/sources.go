@@ -173,8 +173,9 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 
 // UnavailableError reports that neither Maven nor git provided the sources of a release.
 type UnavailableError struct {
-	Release    release.Release
-	Maven, Git error
+	Release release.Release
+	Maven   error
+	Git     error
 	// Note is an optional line with what is known about the release without its sources.
 	Note string
 }

@@ -43,7 +43,8 @@ type Options struct {
 	// Offline allows only the cache and the local Maven repository.
 	Offline bool
 	// MavenProgress and GitProgress receive download progress. Either may be nil.
-	MavenProgress, GitProgress io.Writer
+	MavenProgress io.Writer
+	GitProgress   io.Writer
 	// OnFallback, if not nil, is called once if PreferGit falls back to Maven.
 	OnFallback func(reason error)
 	// Log must not be nil.

@@ -20,7 +20,9 @@ import (
 )
 
 var modeNames = map[release.Mode]string{
-	release.KRaft: "KRaft", release.ZK: "ZooKeeper", release.Both: "KRaft and ZooKeeper",
+	release.KRaft: "KRaft",
+	release.ZK:    "ZooKeeper",
+	release.Both:  "KRaft and ZooKeeper",
 }
 
 // inputs counts the files that a bundle is built from.

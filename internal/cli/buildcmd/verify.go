@@ -80,7 +80,7 @@ func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) e
 		return err
 	}
 	steps := []passedCheck{}
-	done := func(check, result string) { steps = append(steps, passedCheck{check, result}) }
+	done := func(check, result string) { steps = append(steps, passedCheck{Check: check, Result: result}) }
 	if v.sig.Signer != "" {
 		done("signature", "signed by "+v.sig.Signer)
 	}

@@ -20,7 +20,8 @@ type Env struct {
 	// Transport, if set, replaces the cluster that the connection flags select.
 	Transport kafka.Transport
 	// Out receives results; Err receives progress and logs.
-	Out, Err io.Writer
+	Out io.Writer
+	Err io.Writer
 	// Data has versions.yaml, versions.lock, anchors/ and patches/; --data replaces it.
 	Data fs.FS
 	// DataDir is the directory named by --data, empty for the embedded data.

@@ -24,8 +24,9 @@ import (
 
 // TargetFlags select targets with --version, --mode and --scala.
 type TargetFlags struct {
-	Versions    []string
-	Mode, Scala string
+	Versions []string
+	Mode     string
+	Scala    string
 }
 
 // AddFlagsAndArgs registers the flags, and accepts versions as positional arguments too.
@@ -63,8 +64,9 @@ var shortVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
 
 // SourceFlags select where upstream's files come from, and which patches are applied to them.
 type SourceFlags struct {
-	GitURL, Dir string
-	Offline     bool
+	GitURL  string
+	Dir     string
+	Offline bool
 	// Policy starts as the command's default; --source overrides it.
 	Policy upstream.Policy
 	// ExtraPatches and CustomPatch are the files of --with-patch and --only-patch.
@@ -131,7 +133,12 @@ func (s *SourceFlags) NewPipeline(env *Env) (p *pipeline.Pipeline, err error) {
 // NewClient returns the upstream client that the flags configure. It reports download progress to env.Err.
 func (s *SourceFlags) NewClient(env *Env) (*upstream.Client, error) {
 	opts := upstream.Options{
-		Policy: s.Policy, Dir: s.Dir, GitURL: s.GitURL, Offline: s.Offline, MavenProgress: env.Err, Log: env.Log,
+		Policy:        s.Policy,
+		Dir:           s.Dir,
+		GitURL:        s.GitURL,
+		Offline:       s.Offline,
+		MavenProgress: env.Err,
+		Log:           env.Log,
 		OnFallback: func(reason error) {
 			fmt.Fprintf(env.Err, "git is unreachable (%s); using Maven's sources\n", textutil.Sanitize(reason.Error()))
 		},

@@ -20,14 +20,17 @@ import (
 
 // imageOptions are the flags of image.
 type imageOptions struct {
-	base, out, push string
-	sign            string
-	platforms, libs []string
-	noBinary        bool
-	dryRun          bool
-	registry        image.Registry
-	signature       cmdutil.SignatureFlags
-	format          cmdutil.Format
+	base      string
+	out       string
+	push      string
+	sign      string
+	platforms []string
+	libs      []string
+	noBinary  bool
+	dryRun    bool
+	registry  image.Registry
+	signature cmdutil.SignatureFlags
+	format    cmdutil.Format
 }
 
 // NewImage returns the image command.

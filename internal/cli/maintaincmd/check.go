@@ -111,7 +111,14 @@ func anchorRows(p *patch.Plan) []anchorRow {
 	t := p.Target.String()
 	for _, f := range p.Tree.Files {
 		if f.Before == nil {
-			rows = append(rows, anchorRow{Target: t, Hook: f.Edits[0].Owner, Path: f.Path, Line: 1, Count: 1, Place: "new file"})
+			rows = append(rows, anchorRow{
+				Target: t,
+				Hook:   f.Edits[0].Owner,
+				Path:   f.Path,
+				Line:   1,
+				Count:  1,
+				Place:  "new file",
+			})
 		}
 	}
 	for _, l := range p.Matches {
@@ -119,7 +126,12 @@ func anchorRows(p *patch.Plan) []anchorRow {
 	}
 	for _, m := range p.Mismatches {
 		rows = append(rows, anchorRow{
-			Target: t, Hook: m.Hook, Path: m.Path, Count: m.Count, Place: string(m.Cause), Miss: &m,
+			Target: t,
+			Hook:   m.Hook,
+			Path:   m.Path,
+			Count:  m.Count,
+			Place:  string(m.Cause),
+			Miss:   &m,
 		})
 	}
 	sort.SliceStable(rows, func(i, j int) bool {

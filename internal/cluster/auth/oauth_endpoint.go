@@ -146,7 +146,10 @@ func (e *tokenEndpoint) newRequest(ctx context.Context) (*http.Request, error) {
 		if err != nil {
 			return nil, err
 		}
-		form = url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {assertion}}.Encode()
+		form = url.Values{
+			"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"},
+			"assertion":  {assertion},
+		}.Encode()
 	}
 	if e.scope != "" {
 		form += "&scope=" + e.scope

@@ -74,7 +74,10 @@ func assertions(p Properties) (tokenSource, error) {
 	if err := cmp.Or(lifetimeErr, skewErr); err != nil {
 		return nil, err
 	}
-	template := struct{ Header, Payload jwt.MapClaims }{jwt.MapClaims{}, jwt.MapClaims{}}
+	template := struct {
+		Header  jwt.MapClaims
+		Payload jwt.MapClaims
+	}{Header: jwt.MapClaims{}, Payload: jwt.MapClaims{}}
 	for _, name := range []string{"aud", "iss", "sub"} {
 		if p.has(prefix + "claim." + name) {
 			template.Payload[name] = p.Get(prefix + "claim." + name)

@@ -21,19 +21,23 @@ func TestMatchesHost(t *testing.T) {
 func TestVerifyHostname(t *testing.T) {
 	public := verifier{}
 	private := verifier{roots: x509.NewCertPool()}
-	for _, tc := range []struct {
+	tests := []struct {
 		verifier
-		name, host string
-		valid      bool
+		name  string
+		host  string
+		valid bool
 	}{
-		{private, "kafka-1", "kafka-1", true},
-		{private, "kafka_1", "kafka_1", false},
-		{private, "*.example.com", "-a.example.com", false},
-		{private, "*.prod", "kafka.prod", true},
-		{public, "*.example.com", "kafka.example.com.", true},
-		{public, "*.co.uk", "kafka.co.uk", false},
-	} {
-		err := tc.verifyHostname([]*x509.Certificate{{DNSNames: []string{tc.name}}}, tc.host)
-		assert.Equal(t, tc.valid, err == nil, "%s for %s: %v", tc.name, tc.host, err)
+		{verifier: private, name: "kafka-1", host: "kafka-1", valid: true},
+		{verifier: private, name: "kafka_1", host: "kafka_1"},
+		{verifier: private, name: "*.example.com", host: "-a.example.com"},
+		{verifier: private, name: "*.prod", host: "kafka.prod", valid: true},
+		{verifier: public, name: "*.example.com", host: "kafka.example.com.", valid: true},
+		{verifier: public, name: "*.co.uk", host: "kafka.co.uk"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			err := test.verifyHostname([]*x509.Certificate{{DNSNames: []string{test.name}}}, test.host)
+			assert.Equal(t, test.valid, err == nil, "%s for %s: %v", test.name, test.host, err)
+		})
 	}
 }

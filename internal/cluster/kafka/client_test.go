@@ -35,51 +35,73 @@ func TestConnectionErrorHints(t *testing.T) {
 	cert, err := x509.CreateCertificate(rand.Reader, own, own, &key.PublicKey, key)
 	require.NoError(t, err)
 	secure := kfake.TLS(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}})
-	for name, c := range map[string]struct {
-		broker         kfake.Opt
-		settings, want string
+	tests := []struct {
+		name     string
+		broker   kfake.Opt
+		settings string
+		want     string
 	}{
-		"a trust store": {
-			secure, "security.protocol=SSL", "signed by an unknown authority; name a trust store with ssl.truststore.location",
+		{
+			name:     "a trust store",
+			broker:   secure,
+			settings: "security.protocol=SSL",
+			want:     "signed by an unknown authority; name a trust store with ssl.truststore.location",
 		},
-		"TLS":     {secure, "", "does this port expect TLS or SASL"},
-		"a login": {kfake.EnableSASL(), "", "does this port expect TLS or SASL"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			fake := kfake.MustCluster(kfake.NumBrokers(1), c.broker)
+		{name: "TLS", broker: secure, settings: "", want: "does this port expect TLS or SASL"},
+		{name: "a login", broker: kfake.EnableSASL(), settings: "", want: "does this port expect TLS or SASL"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			fake := kfake.MustCluster(kfake.NumBrokers(1), test.broker)
 			defer fake.Close()
 			file := filepath.Join(t.TempDir(), "client.properties")
-			require.NoError(t, os.WriteFile(file, []byte(c.settings), 0o600))
+			require.NoError(t, os.WriteFile(file, []byte(test.settings), 0o600))
 			client, err := Connect(Settings{Bootstrap: fake.ListenAddrs(), CommandConfig: file}, func(string) {})
 			require.NoError(t, err)
 			defer client.Close()
 			_, err = client.Snapshot(t.Context())
-			require.ErrorContains(t, err, c.want)
+			require.ErrorContains(t, err, test.want)
 		})
 	}
 }
 
 func TestIsRetriable(t *testing.T) {
-	for _, c := range []struct {
+	tests := []struct {
+		name string
 		err  error
 		want bool
 	}{
-		{nil, false},
-		{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, true},
-		{io.EOF, true},
-		{context.DeadlineExceeded, true},
-		{context.Canceled, false},
-		{kerr.CoordinatorNotAvailable, true},
-		{kerr.SaslAuthenticationFailed, false},
-		{kerr.ClusterAuthorizationFailed, false},
-		{&net.OpError{Op: "remote error", Err: tls.AlertError(42)}, false},
-		{&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}, false},
-		{tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"}, false},
-	} {
-		err := c.err
-		if err != nil {
-			err = fmt.Errorf("ask: %w", errors.Join(err))
-		}
-		assert.Equal(t, c.want, isRetriable(err), "%v", c.err)
+		{name: "no error", err: nil, want: false},
+		{name: "the connection is refused", err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, want: true},
+		{name: "the connection is closed", err: io.EOF, want: true},
+		{name: "a timeout", err: context.DeadlineExceeded, want: true},
+		{name: "the caller gave up", err: context.Canceled, want: false},
+		{name: "a retriable Kafka error", err: kerr.CoordinatorNotAvailable, want: true},
+		{name: "a wrong password", err: kerr.SaslAuthenticationFailed, want: false},
+		{name: "a missing ACL", err: kerr.ClusterAuthorizationFailed, want: false},
+		{
+			name: "a rejected client certificate",
+			err:  &net.OpError{Op: "remote error", Err: tls.AlertError(42)},
+			want: false,
+		},
+		{
+			name: "an untrusted broker",
+			err:  &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}},
+			want: false,
+		},
+		{
+			name: "a port without TLS",
+			err:  tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"},
+			want: false,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			err := test.err
+			if err != nil {
+				err = fmt.Errorf("ask: %w", errors.Join(err))
+			}
+			assert.Equal(t, test.want, isRetriable(err))
+		})
 	}
 }

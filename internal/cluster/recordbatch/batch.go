@@ -31,8 +31,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Batch is a record batch with a valid CRC.
 type Batch struct {
-	BaseOffset, LastOffset int64
-	Header                 kmsg.RecordBatch
+	BaseOffset int64
+	LastOffset int64
+	Header     kmsg.RecordBatch
 	// Raw is the whole batch, as in a log segment.
 	Raw []byte
 }

@@ -51,7 +51,10 @@ func TestReaderRefusesMalformedBatch(t *testing.T) {
 	negative := batch(0, 1, "x")
 	binary.BigEndian.PutUint32(negative[lengthAt:], 0xffffffff)
 	for name, raw := range map[string][]byte{
-		"cut header": old[:7], "cut body": batch(0, 1, "x")[:headerSize], "old magic": old, "huge length": huge,
+		"cut header":      old[:7],
+		"cut body":        batch(0, 1, "x")[:headerSize],
+		"old magic":       old,
+		"huge length":     huge,
 		"negative length": negative,
 	} {
 		_, err := NewReader(bytes.NewReader(raw)).Next()

@@ -14,9 +14,11 @@ type Record struct {
 	Offset int64
 	// CreateTime is the producer's timestamp, and Timestamp the one that consumers see. Both are Unix milliseconds, and
 	// differ only with [LogAppendTime].
-	CreateTime, Timestamp int64
-	Key, Value            []byte
-	Headers               []kmsg.Header
+	CreateTime int64
+	Timestamp  int64
+	Key        []byte
+	Value      []byte
+	Headers    []kmsg.Header
 }
 
 var decompressor = kgo.DefaultDecompressor()
@@ -45,7 +47,14 @@ func (b Batch) Records() ([]Record, error) {
 		}
 		data = data[n+int(length):]
 		created := h.FirstTimestamp + r.TimestampDelta64
-		record := Record{b.BaseOffset + int64(r.OffsetDelta), created, created, r.Key, r.Value, r.Headers}
+		record := Record{
+			Offset:     b.BaseOffset + int64(r.OffsetDelta),
+			CreateTime: created,
+			Timestamp:  created,
+			Key:        r.Key,
+			Value:      r.Value,
+			Headers:    r.Headers,
+		}
 		if b.Is(LogAppendTime) {
 			record.Timestamp = h.MaxTimestamp
 		}
@@ -65,8 +74,11 @@ func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
 	for i, r := range records {
 		h.MaxTimestamp = max(h.MaxTimestamp, r.Timestamp)
 		body := (&kmsg.Record{
-			TimestampDelta64: r.Timestamp - h.FirstTimestamp, OffsetDelta: int32(i),
-			Key: r.Key, Value: r.Value, Headers: r.Headers,
+			TimestampDelta64: r.Timestamp - h.FirstTimestamp,
+			OffsetDelta:      int32(i),
+			Key:              r.Key,
+			Value:            r.Value,
+			Headers:          r.Headers,
 		}).AppendTo(nil)[1:] // without the zero length
 		h.Records = append(binary.AppendVarint(h.Records, int64(len(body))), body...)
 	}

@@ -26,7 +26,8 @@ func TestDetach(t *testing.T) {
 			"compacted":     func(h *kmsg.RecordBatch) { h.LastOffsetDelta = 9 },
 		} {
 			b, err := Encode(kmsg.RecordBatch{FirstOffset: 7, ProducerID: 3, Attributes: codec}, []Record{
-				{Timestamp: 1 << 40, Value: []byte{}}, {Timestamp: 5, Key: []byte("k"), Headers: []kmsg.Header{{Key: "h"}}},
+				{Timestamp: 1 << 40, Value: []byte{}},
+				{Timestamp: 5, Key: []byte("k"), Headers: []kmsg.Header{{Key: "h"}}},
 			})
 			require.NoError(t, err)
 			alter(&b.Header)

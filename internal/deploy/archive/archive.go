@@ -38,7 +38,8 @@ const sbomScope = "Covers the jars in libs. Those that the bundle was not built 
 type Spec struct {
 	Bundle *bundle.Bundle
 	// Base is the path of the stock .tgz file, and Out that of the result.
-	Base, Out string
+	Base string
+	Out  string
 	// SHA512 is the expected digest of Base in lowercase hex. Empty skips the check.
 	SHA512 string
 	// SkipARM64 accepts native libraries that do not load on linux/arm64.
@@ -115,8 +116,11 @@ func (d *distribution) patch(s Spec) (*Result, error) {
 		return nil, err
 	}
 	r := &Result{
-		Release: s.Bundle.Statement.Predicate.BuildDefinition.External.Release, File: s.Out,
-		BaseSHA512: d.sha512, BaseVerified: s.SHA512 != "", Documents: path.Join(d.home, host.DocumentsDir),
+		Release:      s.Bundle.Statement.Predicate.BuildDefinition.External.Release,
+		File:         s.Out,
+		BaseSHA512:   d.sha512,
+		BaseVerified: s.SHA512 != "",
+		Documents:    path.Join(d.home, host.DocumentsDir),
 	}
 	copies, err := d.findCopies(jars, libs)
 	if err != nil {
@@ -257,8 +261,11 @@ func (d *distribution) addDocuments(dir string, template tar.Header, libs map[st
 		}
 	}
 	sbom, err := b.DistributionSBOM(bundle.Distribution{
-		Type: cdx.ComponentTypeApplication, Name: "observer-patch-tarball",
-		Base: "sha512:" + d.sha512, Scope: sbomScope, Jars: digests,
+		Type:  cdx.ComponentTypeApplication,
+		Name:  "observer-patch-tarball",
+		Base:  "sha512:" + d.sha512,
+		Scope: sbomScope,
+		Jars:  digests,
 	})
 	if err != nil {
 		return err

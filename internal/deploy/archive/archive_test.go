@@ -127,28 +127,44 @@ func TestBuildRefusesEntries(t *testing.T) {
 	tier.Full(t)
 	const leaves = "leaves the archive"
 	symlink := func(name, target string) entry { return link(tar.TypeSymlink, name, target) }
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name  string
 		want  string
 		extra []entry
 	}{
-		"parent path":          {leaves, []entry{file("k/../../x", "")}},
-		"absolute path":        {leaves, []entry{file("/x", "")}},
-		"absolute link":        {leaves, []entry{symlink("k/x", "/etc")}},
-		"parent link":          {leaves, []entry{symlink("k/bin/x", "../..")}},
-		"link chain":           {leaves, []entry{symlink("k/a", "."), symlink("k/b", "a/..")}},
-		"hard link":            {leaves, []entry{link(tar.TypeLink, "k/x", "/etc/passwd")}},
-		"hard link to a link":  {leaves, []entry{symlink("k/a/b", ".."), link(tar.TypeLink, "k/x", "k/a/b")}},
-		"write through a link": {"is below", []entry{symlink("k/a", "libs"), file("k/a/x.jar", "")}},
-		"link cycle":           {"link cycle", []entry{symlink("k/libs/a", ".")}},
-		"duplicate":            {"occurs twice", []entry{file("./k/libs/"+hosttest.Core, "")}},
-		"device":               {"not a regular file", []entry{link(tar.TypeChar, "k/x", "")}},
-		"second directory":     {"outside the Kafka home", []entry{file("etc/x", "")}},
-		"shadowing class":      {"2 files with", []entry{file("k/a/kafka/Kafka.class", ""), symlink("k/libs/a", "../a")}},
-		"native library": {"fails the arm64 check", []entry{
-			jarFile(t, "k/plugins/a.jar", hosttest.Contents{"linux/aarch64/a.so": "MZ"}),
-		}},
-	} {
-		t.Run(name, func(t *testing.T) { requireRejected(t, compress(t, stockTar(t, c.extra...)), errkind.Refused, c.want) })
+		{name: "parent path", want: leaves, extra: []entry{file("k/../../x", "")}},
+		{name: "absolute path", want: leaves, extra: []entry{file("/x", "")}},
+		{name: "absolute link", want: leaves, extra: []entry{symlink("k/x", "/etc")}},
+		{name: "parent link", want: leaves, extra: []entry{symlink("k/bin/x", "../..")}},
+		{name: "link chain", want: leaves, extra: []entry{symlink("k/a", "."), symlink("k/b", "a/..")}},
+		{name: "hard link", want: leaves, extra: []entry{link(tar.TypeLink, "k/x", "/etc/passwd")}},
+		{
+			name:  "hard link to a link",
+			want:  leaves,
+			extra: []entry{symlink("k/a/b", ".."), link(tar.TypeLink, "k/x", "k/a/b")},
+		},
+		{name: "write through a link", want: "is below", extra: []entry{symlink("k/a", "libs"), file("k/a/x.jar", "")}},
+		{name: "link cycle", want: "link cycle", extra: []entry{symlink("k/libs/a", ".")}},
+		{name: "duplicate", want: "occurs twice", extra: []entry{file("./k/libs/"+hosttest.Core, "")}},
+		{name: "device", want: "not a regular file", extra: []entry{link(tar.TypeChar, "k/x", "")}},
+		{name: "second directory", want: "outside the Kafka home", extra: []entry{file("etc/x", "")}},
+		{
+			name:  "shadowing class",
+			want:  "2 files with",
+			extra: []entry{file("k/a/kafka/Kafka.class", ""), symlink("k/libs/a", "../a")},
+		},
+		{
+			name: "native library",
+			want: "fails the arm64 check",
+			extra: []entry{
+				jarFile(t, "k/plugins/a.jar", hosttest.Contents{"linux/aarch64/a.so": "MZ"}),
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			requireRejected(t, compress(t, stockTar(t, test.extra...)), errkind.Refused, test.want)
+		})
 	}
 }
 

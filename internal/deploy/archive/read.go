@@ -45,7 +45,10 @@ type distribution struct {
 }
 
 // spoolFile is the content of a regular file.
-type spoolFile struct{ path, sha256 string }
+type spoolFile struct {
+	path   string
+	sha256 string
+}
 
 // contextReader fails once its context is done.
 type contextReader struct {
@@ -69,7 +72,7 @@ func readBase(ctx context.Context, s Spec, temp string) (*distribution, error) {
 	defer file.Close()
 	d := &distribution{temp: temp, tree: tartree.Tree{}, files: map[string]spoolFile{}}
 	sum := sha512.New()
-	err = d.readEntries(bufio.NewReaderSize(io.TeeReader(contextReader{ctx, file}, sum), 1<<16))
+	err = d.readEntries(bufio.NewReaderSize(io.TeeReader(contextReader{ctx: ctx, in: file}, sum), 1<<16))
 	var fileErr *fs.PathError
 	if errkind.Of(err) == errkind.Other && ctx.Err() == nil && !errors.As(err, &fileErr) {
 		err = errkind.Integrity.Errorf("it is truncated, corrupt or not a .tgz file (%w); download it again", err)
@@ -177,7 +180,7 @@ func (d *distribution) putFile(name string, h *tar.Header, content io.Reader) er
 	sum := sha256.New()
 	h.Size, err = io.Copy(io.MultiWriter(out, sum), content)
 	d.put(name, h)
-	d.files[name] = spoolFile{out.Name(), fmt.Sprintf("%x", sum.Sum(nil))}
+	d.files[name] = spoolFile{path: out.Name(), sha256: fmt.Sprintf("%x", sum.Sum(nil))}
 	return errors.Join(err, out.Close())
 }
 

@@ -58,8 +58,14 @@ func (d *distribution) write(ctx context.Context, file string) (digest string, e
 func (d *distribution) writeEntry(ctx context.Context, w *tar.Writer, name string) error {
 	from := d.tree[name]
 	h := &tar.Header{
-		Typeflag: from.Typeflag, Name: name, Mode: from.Mode, ModTime: from.ModTime.Truncate(time.Second),
-		Uid: from.Uid, Gid: from.Gid, Uname: from.Uname, Gname: from.Gname,
+		Typeflag: from.Typeflag,
+		Name:     name,
+		Mode:     from.Mode,
+		ModTime:  from.ModTime.Truncate(time.Second),
+		Uid:      from.Uid,
+		Gid:      from.Gid,
+		Uname:    from.Uname,
+		Gname:    from.Gname,
 	}
 	switch h.Typeflag {
 	case tar.TypeDir:
@@ -79,6 +85,6 @@ func (d *distribution) writeEntry(ctx context.Context, w *tar.Writer, name strin
 		return err
 	}
 	defer in.Close()
-	_, err = io.Copy(w, contextReader{ctx, in})
+	_, err = io.Copy(w, contextReader{ctx: ctx, in: in})
 	return err
 }

@@ -32,7 +32,8 @@ type bundleJar struct {
 	name    string
 	content []byte
 	// sha256 and stock are the hex digests of the patched jar and of the published jar it derives from.
-	sha256, stock string
+	sha256 string
+	stock  string
 	// entries lists the changed entries. It is nil if the bundle has no proof.
 	entries *proof.Entries
 	// sums maps each file entry to its SHA-256.

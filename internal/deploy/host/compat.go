@@ -198,7 +198,9 @@ func diffEntries(present, patched map[string]string, e *proof.Entries) (problems
 	}
 	d := jar.Compare(stock, present)
 	for what, names := range map[string][]string{
-		"is missing": d.Removed, "is not in the release": d.Added, "differs from the release": d.Replaced,
+		"is missing":               d.Removed,
+		"is not in the release":    d.Added,
+		"differs from the release": d.Replaced,
 	} {
 		for _, name := range names {
 			problems = append(problems, name+" "+what)

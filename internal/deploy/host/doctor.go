@@ -76,7 +76,7 @@ func (r *Report) Healthy() bool {
 }
 
 func (r *Report) addFinding(s Severity, code, do, format string, args ...any) {
-	r.Findings = append(r.Findings, Finding{s, code, fmt.Sprintf(format, args...), do})
+	r.Findings = append(r.Findings, Finding{Severity: s, Code: code, Text: fmt.Sprintf(format, args...), Remedy: do})
 }
 
 // Diagnose reports the installed patch and any inconsistencies, most severe first. It is read-only. For idsFile it
@@ -94,7 +94,7 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	for _, f := range h.files {
 		if f.patch != nil {
 			r.Patched = true
-			r.Jars = append(r.Jars, PatchedJar{f.name, *f.patch})
+			r.Jars = append(r.Jars, PatchedJar{Name: f.name, Patch: *f.patch})
 			if r.Patch == nil || f.classes[coreClass] {
 				r.Patch = f.patch
 			}
@@ -141,10 +141,10 @@ func (r *Report) checkModules(h *Home) {
 		name  string
 		files []libFile
 	}
-	modules := []module{{"core", core}, {"metadata", metadata}}
+	modules := []module{{name: "core", files: core}, {name: "metadata", files: metadata}}
 	for _, f := range h.files {
 		if f.patch != nil && len(f.classes) > 0 && !f.classes[coreClass] && !f.classes[metadataClass] {
-			modules = append(modules, module{strings.TrimSuffix(f.name, ".jar"), []libFile{f}})
+			modules = append(modules, module{name: strings.TrimSuffix(f.name, ".jar"), files: []libFile{f}})
 		}
 	}
 	for _, m := range modules {

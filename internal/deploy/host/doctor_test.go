@@ -63,119 +63,207 @@ func TestDoctorFindings(t *testing.T) {
 		return func(s *fixture) { require.NoError(s.t, os.Chmod(filepath.Join(s.dir, path), mode)) }
 	}
 	const ids = "etc/observer.ids"
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name string
 		set  []func(*fixture)
 		ids  string // relative to the fixture
 		want []string
 	}{
-		"unpatched":        {nil, ids, []string{}},
-		"installed":        {[]func(*fixture){installed}, ids, []string{}},
-		"with a text file": {[]func(*fixture){installed, write(ids, "4\n")}, ids, []string{}},
-		"the text file is a directory": {
-			[]func(*fixture){installed, write(ids+"/x", "")}, ids, []string{"error ids-file-unusable"},
+		{name: "unpatched", set: nil, ids: ids, want: []string{}},
+		{name: "installed", set: []func(*fixture){installed}, ids: ids, want: []string{}},
+		{name: "with a text file", set: []func(*fixture){installed, write(ids, "4\n")}, ids: ids, want: []string{}},
+		{
+			name: "the text file is a directory",
+			set:  []func(*fixture){installed, write(ids+"/x", "")},
+			ids:  ids,
+			want: []string{"error ids-file-unusable"},
 		},
-		"writable by others": {
-			[]func(*fixture){installed, write(ids, "4"), chmod(ids, 0o666)}, ids, []string{"warning ids-file-writable"},
+		{
+			name: "writable by others",
+			set:  []func(*fixture){installed, write(ids, "4"), chmod(ids, 0o666)},
+			ids:  ids,
+			want: []string{"warning ids-file-writable"},
 		},
-		"inside the versioned home": {
-			[]func(*fixture){installed, write("kafka_2.13-4.1.0/observer.ids", "4")}, "kafka_2.13-4.1.0/observer.ids",
-			[]string{"warning ids-file-in-home"},
+		{
+			name: "inside the versioned home",
+			set:  []func(*fixture){installed, write("kafka_2.13-4.1.0/observer.ids", "4")},
+			ids:  "kafka_2.13-4.1.0/observer.ids",
+			want: []string{"warning ids-file-in-home"},
 		},
-		"observers in server.properties": {
-			[]func(*fixture){installed, write("kafka_2.13-4.1.0/config/server.properties", "a=b\n observer.racks: c")}, ids,
-			[]string{"warning static-observer-config"},
+		{
+			name: "observers in server.properties",
+			set:  []func(*fixture){installed, write("kafka_2.13-4.1.0/config/server.properties", "a=b\n observer.racks: c")},
+			ids:  ids,
+			want: []string{"warning static-observer-config"},
 		},
-		"core only": {
-			[]func(*fixture){put(hosttest.Core, "1", "full")}, ids, []string{"error half-patched", "note not-installed"},
+		{
+			name: "core only",
+			set:  []func(*fixture){put(hosttest.Core, "1", "full")},
+			ids:  ids,
+			want: []string{"error half-patched", "note not-installed"},
 		},
-		"metadata only": {
-			[]func(*fixture){put(hosttest.Metadata, "1", "full")}, ids, []string{"error half-patched", "note not-installed"},
+		{
+			name: "metadata only",
+			set:  []func(*fixture){put(hosttest.Metadata, "1", "full")},
+			ids:  ids,
+			want: []string{"error half-patched", "note not-installed"},
 		},
-		"came with the image": {
-			[]func(*fixture){
+		{
+			name: "came with the image",
+			set: []func(*fixture){
 				put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "1", "full"),
-			}, ids, []string{"note not-installed"},
+			},
+			ids:  ids,
+			want: []string{"note not-installed"},
 		},
-		"two generations": {
-			[]func(*fixture){
+		{
+			name: "two generations",
+			set: []func(*fixture){
 				put(hosttest.Core, "1", "full"), put(hosttest.Metadata, "2", "full"),
-			}, ids, []string{"error mixed-patches", "note not-installed"},
+			},
+			ids:  ids,
+			want: []string{"error mixed-patches", "note not-installed"},
 		},
-		"two sets": {[]func(*fixture){installed, put(hosttest.Metadata, "1", "base")}, ids, []string{"error mixed-patches"}},
-		"manually restored jar": {[]func(*fixture){installed, func(s *fixture) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.Release()[hosttest.Core], repackTime))
-		}}, ids, []string{"error half-patched", "error changed-since"}},
-		"a second core": {[]func(*fixture){func(s *fixture) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), hosttest.Release()[hosttest.Core], repackTime))
-		}}, ids, []string{"error duplicate-jar", "note unknown-release"}},
-		"a jar of another release": {
-			[]func(*fixture){
+		{
+			name: "two sets",
+			set:  []func(*fixture){installed, put(hosttest.Metadata, "1", "base")},
+			ids:  ids,
+			want: []string{"error mixed-patches"},
+		},
+		{
+			name: "manually restored jar",
+			set: []func(*fixture){installed, func(s *fixture) {
+				require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Core), hosttest.Release()[hosttest.Core], repackTime))
+			}},
+			ids:  ids,
+			want: []string{"error half-patched", "error changed-since"},
+		},
+		{
+			name: "a second core",
+			set: []func(*fixture){func(s *fixture) {
+				require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), hosttest.Release()[hosttest.Core], repackTime))
+			}},
+			ids:  ids,
+			want: []string{"error duplicate-jar", "note unknown-release"},
+		},
+		{
+			name: "a jar of another release",
+			set: []func(*fixture){
 				installed, func(s *fixture) {
 					require.NoError(s.t, os.Rename(s.lib(hosttest.Core), s.lib("kafka_2.13-4.1.1.jar")))
 				},
-			}, ids, []string{"error other-release", "error changed-since", "note unknown-release"},
+			},
+			ids:  ids,
+			want: []string{"error other-release", "error changed-since", "note unknown-release"},
 		},
-		"no metadata": {
-			[]func(*fixture){
+		{
+			name: "no metadata",
+			set: []func(*fixture){
 				func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata))) },
-			}, ids, []string{"error no-metadata"},
+			},
+			ids:  ids,
+			want: []string{"error no-metadata"},
 		},
-		"a truncated jar": {
-			[]func(*fixture){func(s *fixture) { require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000)) }}, ids,
-			[]string{"error damaged-jar"},
+		{
+			name: "a truncated jar",
+			set:  []func(*fixture){func(s *fixture) { require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000)) }},
+			ids:  ids,
+			want: []string{"error damaged-jar"},
 		},
-		"links": {[]func(*fixture){func(s *fixture) {
-			agent := filepath.Join(s.dir, "agent.jar")
-			require.NoError(s.t, hosttest.WriteJar(agent, hosttest.Contents{"Agent.class": "x"}, repackTime))
-			require.NoError(s.t, os.Symlink(agent, s.lib("agent.jar")))
-			require.NoError(s.t, os.Symlink("nowhere", s.lib("dangling.jar")))
-		}}, ids, []string{}},
-		"another file with one class of core": {[]func(*fixture){func(s *fixture) {
-			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"kafka/Kafka.class": "x"}, repackTime))
-		}}, ids, []string{"error duplicate-jar"}},
-		"multi-release core class": {
-			[]func(*fixture){
+		{
+			name: "links",
+			set: []func(*fixture){func(s *fixture) {
+				agent := filepath.Join(s.dir, "agent.jar")
+				require.NoError(s.t, hosttest.WriteJar(agent, hosttest.Contents{"Agent.class": "x"}, repackTime))
+				require.NoError(s.t, os.Symlink(agent, s.lib("agent.jar")))
+				require.NoError(s.t, os.Symlink("nowhere", s.lib("dangling.jar")))
+			}},
+			ids:  ids,
+			want: []string{},
+		},
+		{
+			name: "another file with one class of core",
+			set: []func(*fixture){func(s *fixture) {
+				require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{
+					"kafka/Kafka.class": "x",
+				}, repackTime))
+			}},
+			ids:  ids,
+			want: []string{"error duplicate-jar"},
+		},
+		{
+			name: "multi-release core class",
+			set: []func(*fixture){
 				func(s *fixture) {
 					require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{
 						"META-INF/versions/9/kafka/Kafka.class": "x",
 					}, repackTime))
 				},
-			}, ids, []string{"error duplicate-jar"},
+			},
+			ids:  ids,
+			want: []string{"error duplicate-jar"},
 		},
-		"a directory with a class of core": {
-			[]func(*fixture){write("kafka_2.13-4.1.0/libs/a/kafka/Kafka.class", "x")}, ids, []string{"error duplicate-jar"},
+		{
+			name: "a directory with a class of core",
+			set:  []func(*fixture){write("kafka_2.13-4.1.0/libs/a/kafka/Kafka.class", "x")},
+			ids:  ids,
+			want: []string{"error duplicate-jar"},
 		},
-		"a plugin directory": {[]func(*fixture){write("kafka_2.13-4.1.0/libs/a/a.jar", "x"), installed}, ids, []string{}},
-		"a link to a second core": {[]func(*fixture){func(s *fixture) {
-			require.NoError(s.t,
-				hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.Release()[hosttest.Core], repackTime))
-			require.NoError(s.t, os.Symlink(filepath.Join(s.dir, "core.jar"), s.lib("core.jar")))
-		}}, ids, []string{"error duplicate-jar"}},
-		"the stock jar is damaged": {[]func(*fixture){installed, func(s *fixture) {
-			require.NoError(s.t, os.Truncate(filepath.Join(s.home, "libs/.observer-patch", hosttest.Core), 1000))
-		}}, ids, []string{"warning original-damaged"}},
-		"an interrupted run": {
-			[]func(*fixture){func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib(".observer-patch"), 0o755)) }}, ids,
-			[]string{"error interrupted"},
+		{
+			name: "a plugin directory",
+			set:  []func(*fixture){write("kafka_2.13-4.1.0/libs/a/a.jar", "x"), installed},
+			ids:  ids,
+			want: []string{},
 		},
-		"a ZooKeeper configuration": {
-			[]func(*fixture){
+		{
+			name: "a link to a second core",
+			set: []func(*fixture){func(s *fixture) {
+				require.NoError(s.t,
+					hosttest.WriteJar(filepath.Join(s.dir, "core.jar"), hosttest.Release()[hosttest.Core], repackTime))
+				require.NoError(s.t, os.Symlink(filepath.Join(s.dir, "core.jar"), s.lib("core.jar")))
+			}},
+			ids:  ids,
+			want: []string{"error duplicate-jar"},
+		},
+		{
+			name: "the stock jar is damaged",
+			set: []func(*fixture){installed, func(s *fixture) {
+				require.NoError(s.t, os.Truncate(filepath.Join(s.home, "libs/.observer-patch", hosttest.Core), 1000))
+			}},
+			ids:  ids,
+			want: []string{"warning original-damaged"},
+		},
+		{
+			name: "an interrupted run",
+			set:  []func(*fixture){func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib(".observer-patch"), 0o755)) }},
+			ids:  ids,
+			want: []string{"error interrupted"},
+		},
+		{
+			name: "a ZooKeeper configuration",
+			set: []func(*fixture){
 				installed, write("kafka_2.13-4.1.0/config/server.properties", "zookeeper.connect = localhost:2181\n"),
-			}, ids, []string{"note other-mode"},
+			},
+			ids:  ids,
+			want: []string{"note other-mode"},
 		},
-		"only a broker's configuration": {
-			[]func(*fixture){
+		{
+			name: "only a broker's configuration",
+			set: []func(*fixture){
 				installed, write("kafka_2.13-4.1.0/config/server.properties", "#process.roles=controller\nprocess.roles=broker\n"),
-			}, ids, []string{},
+			},
+			ids:  ids,
+			want: []string{},
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			s := newFixture(t)
-			for _, f := range c.set {
+			for _, f := range test.set {
 				f(s)
 			}
 			before := s.snapshot()
-			assert.Equal(t, c.want, codes(s.diagnoseWith(filepath.Join(s.dir, c.ids))))
+			assert.Equal(t, test.want, codes(s.diagnoseWith(filepath.Join(s.dir, test.ids))))
 			assert.Equal(t, before, s.snapshot(), "doctor changes nothing")
 		})
 	}
@@ -183,9 +271,12 @@ func TestDoctorFindings(t *testing.T) {
 
 func TestDoctorReportsHandBuiltJars(t *testing.T) {
 	for name, original := range map[string]string{
-		hosttest.Core: hosttest.Core, hosttest.Clients: hosttest.Clients,
-		"kafka_2.13-4.1.0-SNAPSHOT.jar": hosttest.Core, "core.jar": hosttest.Core,
-		"kafka-clients-4.1.0-SNAPSHOT.jar": hosttest.Clients, "kafka-clients-4.1.9.jar": hosttest.Clients,
+		hosttest.Core:                      hosttest.Core,
+		hosttest.Clients:                   hosttest.Clients,
+		"kafka_2.13-4.1.0-SNAPSHOT.jar":    hosttest.Core,
+		"core.jar":                         hosttest.Core,
+		"kafka-clients-4.1.0-SNAPSHOT.jar": hosttest.Clients,
+		"kafka-clients-4.1.9.jar":          hosttest.Clients,
 	} {
 		s := newFixture(t)
 		contents := hosttest.Release()[original]

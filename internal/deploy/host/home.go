@@ -23,7 +23,8 @@ import (
 // Home is an open Kafka installation directory. It is not safe for concurrent use.
 type Home struct {
 	// Dir and Libs are the absolute paths of the home and its libs directory, with symlinks resolved.
-	Dir, Libs string
+	Dir  string
+	Libs string
 	// root confines file access to the home, even if its path is redirected later.
 	root *os.Root
 	// files are the potential class path entries in libs, sorted by name.

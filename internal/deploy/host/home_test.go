@@ -28,7 +28,9 @@ const noProcesses = "testdata/proc"
 // fixture is a Kafka home and a compatible bundle.
 type fixture struct {
 	t                *testing.T
-	dir, home, dist  string
+	dir              string
+	home             string
+	dist             string
 	log              strings.Builder
 	original, change map[string]string // digests of libs before and after installation
 }
@@ -253,148 +255,241 @@ func TestInstallRefusals(t *testing.T) {
 			}
 		}
 	}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name string
 		set  func(*fixture)
 		code errkind.Kind
 		says string
 	}{
-		"as released":  {func(*fixture) {}, errkind.None, ""},
-		"packed again": {with(hosttest.Core, nil), errkind.None, ""},
-		"a manifest of another build": {
-			with(hosttest.Core, change{
+		{name: "as released", set: func(*fixture) {}, code: errkind.None, says: ""},
+		{name: "packed again", set: with(hosttest.Core, nil), code: errkind.None, says: ""},
+		{
+			name: "a manifest of another build",
+			set: with(hosttest.Core, change{
 				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nCreated-By: somebody\r\nVersion: 4.1.0\r\n\r\n",
-			}), errkind.None, "",
+			}),
+			code: errkind.None,
+			says: "",
 		},
-		"a manifest with a class path": {
-			with(hosttest.Core, change{
+		{
+			name: "a manifest with a class path",
+			set: with(hosttest.Core, change{
 				"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
-			}), errkind.Refused, "MANIFEST.MF differs from the release",
+			}),
+			code: errkind.Refused,
+			says: "MANIFEST.MF differs from the release",
 		},
-		"repackaged, bundle unproven": {
-			both(with(hosttest.Core, nil), bundleOf("1", "full", false)), errkind.Refused, "this bundle has no proof",
+		{
+			name: "repackaged, bundle unproven",
+			set:  both(with(hosttest.Core, nil), bundleOf("1", "full", false)),
+			code: errkind.Refused,
+			says: "this bundle has no proof",
 		},
-		"as released, bundle unproven": {bundleOf("1", "full", false), errkind.None, ""},
-		"unpatched class differs": {
-			with(hosttest.Core, change{"kafka/Kafka.class": "other"}), errkind.Refused,
-			"kafka/Kafka.class differs from the release",
+		{name: "as released, bundle unproven", set: bundleOf("1", "full", false), code: errkind.None, says: ""},
+		{
+			name: "unpatched class differs",
+			set:  with(hosttest.Core, change{"kafka/Kafka.class": "other"}),
+			code: errkind.Refused,
+			says: "kafka/Kafka.class differs from the release",
 		},
-		"replaced class differs": {
-			with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}), errkind.Refused,
-			"Partition.class differs from the release",
+		{
+			name: "replaced class differs",
+			set:  with(hosttest.Core, change{"kafka/cluster/Partition.class": "other"}),
+			code: errkind.Refused,
+			says: "Partition.class differs from the release",
 		},
-		"removed class differs": {
-			with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}), errkind.Refused,
-			"Partition$1.class differs from the release",
+		{
+			name: "removed class differs",
+			set:  with(hosttest.Core, change{"kafka/cluster/Partition$1.class": "other"}),
+			code: errkind.Refused,
+			says: "Partition$1.class differs from the release",
 		},
-		"an additional class": {
-			with(hosttest.Core, change{"kafka/Extra.class": "x"}), errkind.Refused, "kafka/Extra.class is not in the release",
+		{
+			name: "an additional class",
+			set:  with(hosttest.Core, change{"kafka/Extra.class": "x"}),
+			code: errkind.Refused,
+			says: "kafka/Extra.class is not in the release",
 		},
-		"a class of ours": {
-			with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}), errkind.Refused,
-			"ObserverIds.class is not in the release",
+		{
+			name: "a class of ours",
+			set:  with(hosttest.Core, change{"kafka/observer/ObserverIds.class": "x"}),
+			code: errkind.Refused,
+			says: "ObserverIds.class is not in the release",
 		},
-		"a missing class": {
-			with(hosttest.Core, change{"kafka/Kafka.class": ""}), errkind.Refused, "kafka/Kafka.class is missing",
+		{
+			name: "a missing class",
+			set:  with(hosttest.Core, change{"kafka/Kafka.class": ""}),
+			code: errkind.Refused,
+			says: "kafka/Kafka.class is missing",
 		},
-		"another license": {
-			with(hosttest.Core, change{"LICENSE": "other"}), errkind.Refused, "LICENSE differs from the release",
+		{
+			name: "another license",
+			set:  with(hosttest.Core, change{"LICENSE": "other"}),
+			code: errkind.Refused,
+			says: "LICENSE differs from the release",
 		},
-		"another release": {
-			both(rename(hosttest.Core, "kafka_2.13-4.1.1.jar"), rename(hosttest.Metadata, "kafka-metadata-4.1.1.jar")),
-			errkind.Refused, "the bundle is for Kafka 4.1.0 and replaces kafka_2.13-4.1.0.jar; found kafka_2.13-4.1.1.jar",
+		{
+			name: "another release",
+			set:  both(rename(hosttest.Core, "kafka_2.13-4.1.1.jar"), rename(hosttest.Metadata, "kafka-metadata-4.1.1.jar")),
+			code: errkind.Refused,
+			says: "the bundle is for Kafka 4.1.0 and replaces kafka_2.13-4.1.0.jar; found kafka_2.13-4.1.1.jar",
 		},
-		"another Scala version": {
-			rename(hosttest.Core, "kafka_2.12-4.1.0.jar"), errkind.Refused, "found kafka_2.12-4.1.0.jar",
+		{
+			name: "another Scala version",
+			set:  rename(hosttest.Core, "kafka_2.12-4.1.0.jar"),
+			code: errkind.Refused,
+			says: "found kafka_2.12-4.1.0.jar",
 		},
-		"a missing jar": {
-			func(s *fixture) {
+		{
+			name: "a missing jar",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.Remove(s.lib(hosttest.Metadata)))
-			}, errkind.Refused, "replaces kafka-metadata-4.1.0.jar; found no such jar",
+			},
+			code: errkind.Refused,
+			says: "replaces kafka-metadata-4.1.0.jar; found no such jar",
 		},
-		"a truncated jar": {
-			func(s *fixture) {
+		{
+			name: "a truncated jar",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.Truncate(s.lib(hosttest.Metadata), 1000))
-			}, errkind.Refused, "kafka-metadata-4.1.0.jar is damaged",
+			},
+			code: errkind.Refused,
+			says: "kafka-metadata-4.1.0.jar is damaged",
 		},
-		"a copy that is a jar": {
-			copyJar(hosttest.Core, "kafka_2.13-4.1.0-old.jar"), errkind.Refused,
-			"2 files with the classes of kafka_2.13-4.1.0.jar",
+		{
+			name: "a copy that is a jar",
+			set:  copyJar(hosttest.Core, "kafka_2.13-4.1.0-old.jar"),
+			code: errkind.Refused,
+			says: "2 files with the classes of kafka_2.13-4.1.0.jar",
 		},
-		"a copy named .bak": {
-			copyJar(hosttest.Core, "kafka_2.13-4.1.0.jar.bak"), errkind.Refused, "kafka_2.13-4.1.0.jar.bak",
+		{
+			name: "a copy named .bak",
+			set:  copyJar(hosttest.Core, "kafka_2.13-4.1.0.jar.bak"),
+			code: errkind.Refused,
+			says: "kafka_2.13-4.1.0.jar.bak",
 		},
-		"a copy named .bak.jar":          {copyJar(hosttest.Metadata, "m.bak.jar"), errkind.Refused, "m.bak.jar"},
-		"a hidden copy on the wildcard":  {copyJar(hosttest.Core, ".old.jar"), errkind.Refused, ".old.jar"},
-		"a hidden copy on no class path": {copyJar(hosttest.Core, ".kafka_2.13-4.1.0.jar.bak"), errkind.None, ""},
-		"a directory of classes": {
-			func(s *fixture) {
+		{
+			name: "a copy named .bak.jar",
+			set:  copyJar(hosttest.Metadata, "m.bak.jar"),
+			code: errkind.Refused,
+			says: "m.bak.jar",
+		},
+		{
+			name: "a hidden copy on the wildcard",
+			set:  copyJar(hosttest.Core, ".old.jar"),
+			code: errkind.Refused,
+			says: ".old.jar",
+		},
+		{
+			name: "a hidden copy on no class path",
+			set:  copyJar(hosttest.Core, ".kafka_2.13-4.1.0.jar.bak"),
+			code: errkind.None,
+			says: "",
+		},
+		{
+			name: "a directory of classes",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.MkdirAll(s.lib("a/kafka"), 0o755))
 				require.NoError(s.t, os.WriteFile(s.lib("a/kafka/Kafka.class"), nil, 0o644))
-			}, errkind.Refused, "2 files with the classes",
+			},
+			code: errkind.Refused,
+			says: "2 files with the classes",
 		},
-		"a shadowing jar with a comment": {
-			func(s *fixture) {
+		{
+			name: "a shadowing jar with a comment",
+			set: func(s *fixture) {
 				copyJar(hosttest.Core, "a.jar")(s)
 				appendComment(s.t, s.lib("a.jar"))
-			}, errkind.Refused, "2 files with the classes",
+			},
+			code: errkind.Refused,
+			says: "2 files with the classes",
 		},
-		"a file that is not a jar": {
-			func(s *fixture) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) }, errkind.None, "",
+		{
+			name: "a file that is not a jar",
+			set:  func(s *fixture) { require.NoError(s.t, os.WriteFile(s.lib("README"), []byte("text"), 0o644)) },
+			code: errkind.None,
+			says: "",
 		},
-		"another release beside it": {
-			copyJar(hosttest.Metadata, "kafka-metadata-4.0.0.jar"), errkind.Refused, "kafka-metadata-4.0.0.jar",
+		{
+			name: "another release beside it",
+			set:  copyJar(hosttest.Metadata, "kafka-metadata-4.0.0.jar"),
+			code: errkind.Refused,
+			says: "kafka-metadata-4.0.0.jar",
 		},
-		"not a Kafka home": {
-			func(s *fixture) {
+		{
+			name: "not a Kafka home",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.RemoveAll(filepath.Join(s.home, "libs")))
-			}, errkind.Invalid, "it has no directory libs",
+			},
+			code: errkind.Invalid,
+			says: "it has no directory libs",
 		},
-		"a bundle with another jar": {
-			func(s *fixture) {
+		{
+			name: "a bundle with another jar",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, hosttest.Core), nil, 0o644))
-			}, errkind.Integrity, "does not match its SHA256SUMS",
+			},
+			code: errkind.Integrity,
+			says: "does not match its SHA256SUMS",
 		},
-		"a bundle with another file": {
-			func(s *fixture) {
+		{
+			name: "a bundle with another file",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.WriteFile(filepath.Join(s.dist, "x"), nil, 0o644))
-			}, errkind.Integrity, "x is not expected",
+			},
+			code: errkind.Integrity,
+			says: "x is not expected",
 		},
-		"not a bundle": {
-			func(s *fixture) {
+		{
+			name: "not a bundle",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.RemoveAll(s.dist))
-			}, errkind.Invalid, "is not a bundle: there is no such directory",
+			},
+			code: errkind.Invalid,
+			says: "is not a bundle: there is no such directory",
 		},
-		"patched by hand": {
-			func(s *fixture) {
+		{
+			name: "patched by hand",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s)))
-			}, errkind.Refused, "is patched already (generation 1, mode kraft",
+			},
+			code: errkind.Refused,
+			says: "is patched already (generation 1, mode kraft",
 		},
-		"another bundle is installed": {
-			both(func(s *fixture) { require.NoError(s.t, s.install()) }, bundleOf("1", "base", true)), errkind.Refused,
-			"already has a patch; run 'observer-patch rollback --kafka-home ",
+		{
+			name: "another bundle is installed",
+			set:  both(func(s *fixture) { require.NoError(s.t, s.install()) }, bundleOf("1", "base", true)),
+			code: errkind.Refused,
+			says: "already has a patch; run 'observer-patch rollback --kafka-home ",
 		},
-		"changed since it was installed": {
-			both(func(s *fixture) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})), errkind.Refused,
-			"already has a patch; run 'observer-patch rollback --kafka-home ",
+		{
+			name: "changed since it was installed",
+			set:  both(func(s *fixture) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})),
+			code: errkind.Refused,
+			says: "already has a patch; run 'observer-patch rollback --kafka-home ",
 		},
-		"the jar is a symbolic link": {
-			both(rename(hosttest.Core, ".hidden"), func(s *fixture) {
+		{
+			name: "the jar is a symbolic link",
+			set: both(rename(hosttest.Core, ".hidden"), func(s *fixture) {
 				require.NoError(s.t, os.Symlink(".hidden", s.lib(hosttest.Core)))
-			}), errkind.Refused, "is a symbolic link",
+			}),
+			code: errkind.Refused,
+			says: "is a symbolic link",
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			s := newFixture(t)
-			c.set(s)
+			test.set(s)
 			before := s.snapshot()
 			err := s.install()
-			assert.Equal(t, c.code, errkind.Of(err), "%v", err)
-			if c.code == errkind.None {
+			assert.Equal(t, test.code, errkind.Of(err), "%v", err)
+			if test.code == errkind.None {
 				require.NoError(t, err)
 				assert.Equal(t, s.change[hosttest.Core], s.libs()[hosttest.Core])
 				return
 			}
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, test.says)
 			assert.Equal(t, before, s.snapshot())
 		})
 	}
@@ -414,32 +509,42 @@ func onlyJars(s *fixture) fs.FS {
 
 func TestRollbackRefusals(t *testing.T) {
 	kept := func(s *fixture) string { return filepath.Join(s.home, "libs", ".observer-patch", hosttest.Core) }
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name string
 		set  func(*fixture)
 		says string
 	}{
-		"the installed jar was replaced": {
-			func(s *fixture) {
+		{
+			name: "the installed jar was replaced",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.WriteFile(s.lib(hosttest.Core), []byte("x"), 0o644))
-			}, "was changed or removed since the patch was installed; to restore the stock jar: mv ",
+			},
+			says: "was changed or removed since the patch was installed; to restore the stock jar: mv ",
 		},
-		"the installed jar is gone": {
-			func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) }, "to restore the stock jar: mv ",
+		{
+			name: "the installed jar is gone",
+			set:  func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) },
+			says: "to restore the stock jar: mv ",
 		},
-		"the stock jar is damaged": {
-			func(s *fixture) { require.NoError(s.t, os.Truncate(kept(s), 1000)) }, "the backup of the stock jar is damaged",
+		{
+			name: "the stock jar is damaged",
+			set:  func(s *fixture) { require.NoError(s.t, os.Truncate(kept(s), 1000)) },
+			says: "the backup of the stock jar is damaged",
 		},
-		"the stock jars were removed": {
-			func(s *fixture) { require.NoError(s.t, os.RemoveAll(filepath.Dir(kept(s)))) }, "no stock jar was kept",
+		{
+			name: "the stock jars were removed",
+			set:  func(s *fixture) { require.NoError(s.t, os.RemoveAll(filepath.Dir(kept(s)))) },
+			says: "no stock jar was kept",
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			s := newFixture(t)
 			require.NoError(t, s.install())
-			c.set(s)
+			test.set(s)
 			before := s.snapshot()
 			err := s.rollback()
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, test.says)
 			assert.Equal(t, errkind.Refused, errkind.Of(err))
 			assert.Equal(t, before, s.snapshot())
 		})

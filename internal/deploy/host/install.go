@@ -66,7 +66,7 @@ func (h *Home) begin(ctx context.Context, o Options) (r *operation, i *installat
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, lock.Unlock())
 	}
-	return &operation{h, o, ctx}, i, lock.Unlock, nil
+	return &operation{Home: h, Options: o, ctx: ctx}, i, lock.Unlock, nil
 }
 
 func (r *operation) step(what string) error {
@@ -192,26 +192,38 @@ func (r *operation) replaceSteps(d *installSet, jars []Jar) error {
 		what string
 		do   func() error
 	}
-	steps := []step{{"create the backup directory", func() error {
-		if err := r.root.Mkdir(backupDir, 0o755); err != nil {
-			return err
-		}
-		return r.root.Chmod(backupDir, 0o755) // override the umask: doctor may run as another user
-	}}}
-	for _, j := range jars {
-		steps = append(steps, step{"keep " + j.Name, func() error { return r.backUp(j) }})
-	}
-	for i, j := range jars {
-		steps = append(steps, step{"write " + j.Name, func() error { return r.stage(j.Name, d.jars[i].content) }})
-	}
-	steps = append(steps, step{"sync", func() error { return errors.Join(r.syncDir(backupDir), r.syncDir("libs")) }})
-	for _, j := range jars {
-		steps = append(steps, step{"install " + j.Name, func() error {
-			if err := r.root.Rename(backupPath(j.Name)+stagedSuffix, libPath(j.Name)); err != nil {
+	steps := []step{{
+		what: "create the backup directory",
+		do: func() error {
+			if err := r.root.Mkdir(backupDir, 0o755); err != nil {
 				return err
 			}
-			return r.syncDir("libs")
-		}})
+			return r.root.Chmod(backupDir, 0o755) // override the umask: doctor may run as another user
+		},
+	}}
+	for _, j := range jars {
+		steps = append(steps, step{what: "keep " + j.Name, do: func() error { return r.backUp(j) }})
+	}
+	for i, j := range jars {
+		steps = append(steps, step{
+			what: "write " + j.Name,
+			do:   func() error { return r.stage(j.Name, d.jars[i].content) },
+		})
+	}
+	steps = append(steps, step{
+		what: "sync",
+		do:   func() error { return errors.Join(r.syncDir(backupDir), r.syncDir("libs")) },
+	})
+	for _, j := range jars {
+		steps = append(steps, step{
+			what: "install " + j.Name,
+			do: func() error {
+				if err := r.root.Rename(backupPath(j.Name)+stagedSuffix, libPath(j.Name)); err != nil {
+					return err
+				}
+				return r.syncDir("libs")
+			},
+		})
 	}
 	for _, s := range steps {
 		if err := r.step(s.what); err != nil {

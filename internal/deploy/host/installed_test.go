@@ -23,67 +23,99 @@ func TestCheckInstalled(t *testing.T) {
 			require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{entry: "evil"}, repackTime))
 		}
 	}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name string
 		set  func(*fixture)
 		says string
 	}{
-		"nothing else": {func(*fixture) {}, ""},
-		"a jar with a class": {
-			hide("kafka/cluster/Partition.class"), "a.jar also has classes of " + hosttest.Core,
+		{name: "nothing else", set: func(*fixture) {}, says: ""},
+		{
+			name: "a jar with a class",
+			set:  hide("kafka/cluster/Partition.class"),
+			says: "a.jar also has classes of " + hosttest.Core,
 		},
-		"multi-release jar": {
-			hide("META-INF/versions/9/kafka/cluster/Partition.class"), "a.jar also has classes of " + hosttest.Core,
+		{
+			name: "multi-release jar",
+			set:  hide("META-INF/versions/9/kafka/cluster/Partition.class"),
+			says: "a.jar also has classes of " + hosttest.Core,
 		},
-		"a jar that only a JVM can read": {
-			func(s *fixture) {
+		{
+			name: "a jar that only a JVM can read",
+			set: func(s *fixture) {
 				hide("kafka/cluster/Partition.class")(s)
 				appendComment(s.t, s.lib("a.jar"))
-			}, "may shadow",
+			},
+			says: "may shadow",
 		},
-		"exploded jar": {
-			func(s *fixture) {
+		{
+			name: "exploded jar",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.MkdirAll(s.lib("a"), 0o755))
 				require.NoError(s.t, os.Symlink(s.t.TempDir(), s.lib("a/kafka")))
 				require.NoError(s.t, os.WriteFile(s.lib("a/kafka/Kafka.class"), nil, 0o644))
-			}, "may shadow",
+			},
+			says: "may shadow",
 		},
-		"a third-party jar with a comment": {
-			func(s *fixture) {
-				require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{"Agent.class": "x"}, repackTime))
+		{
+			name: "a third-party jar with a comment",
+			set: func(s *fixture) {
+				require.NoError(s.t, hosttest.WriteJar(s.lib("a.jar"), hosttest.Contents{
+					"Agent.class": "x",
+				}, repackTime))
 				appendComment(s.t, s.lib("a.jar"))
-			}, "",
+			},
+			says: "",
 		},
-		"a link cycle": {
-			func(s *fixture) { require.NoError(s.t, os.Symlink(".", s.lib("a"))) }, "cannot list the classes",
+		{
+			name: "a link cycle",
+			set:  func(s *fixture) { require.NoError(s.t, os.Symlink(".", s.lib("a"))) },
+			says: "cannot list the classes",
 		},
-		"a jar with classes of its own": {hide("Agent.class"), ""},
-		"an empty directory":            {func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib("a"), 0o755)) }, ""},
-		"another jar": {
-			func(s *fixture) {
+		{name: "a jar with classes of its own", set: hide("Agent.class"), says: ""},
+		{
+			name: "an empty directory",
+			set:  func(s *fixture) { require.NoError(s.t, os.Mkdir(s.lib("a"), 0o755)) },
+			says: "",
+		},
+		{
+			name: "another jar",
+			set: func(s *fixture) {
 				require.NoError(s.t, os.WriteFile(s.lib(hosttest.Core), nil, 0o644))
-			}, "is not the jar of this bundle",
+			},
+			says: "is not the jar of this bundle",
 		},
-		"no jar": {func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) }, "there is no "},
-		"a named pipe": {func(s *fixture) {
-			require.NoError(s.t, os.Remove(s.lib(hosttest.Core)))
-			require.NoError(s.t, syscall.Mkfifo(s.lib(hosttest.Core), 0o644))
-		}, "expected a regular file, found a named pipe"},
-		"symlink to external directory": {
-			func(s *fixture) { require.NoError(s.t, os.Symlink(s.dist, s.lib("a"))) }, "",
+		{
+			name: "no jar",
+			set:  func(s *fixture) { require.NoError(s.t, os.Remove(s.lib(hosttest.Core))) },
+			says: "there is no ",
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{
+			name: "a named pipe",
+			set: func(s *fixture) {
+				require.NoError(s.t, os.Remove(s.lib(hosttest.Core)))
+				require.NoError(s.t, syscall.Mkfifo(s.lib(hosttest.Core), 0o644))
+			},
+			says: "expected a regular file, found a named pipe",
+		},
+		{
+			name: "symlink to external directory",
+			set:  func(s *fixture) { require.NoError(s.t, os.Symlink(s.dist, s.lib("a"))) },
+			says: "",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			s := newFixture(t)
 			require.NoError(t, s.install())
-			c.set(s)
+			test.set(s)
 			b, err := bundle.Open(s.dist)
 			require.NoError(t, err)
 			err = host.CheckInstalled(s.home, b)
-			if c.says == "" {
+			if test.says == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, test.says)
 			assert.Equal(t, errkind.Integrity, errkind.Of(err))
 		})
 	}

@@ -17,7 +17,8 @@ func TestHugeProcessCommandLine(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(home, "libs"), 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(proc, "1234567"), 0o755))
 	for name, text := range map[string]string{
-		"cmdline": "java\x00-cp\x00" + home + "/libs/*\x00kafka.Kafka\x00", "environ": "IDS=x\x00",
+		"cmdline": "java\x00-cp\x00" + home + "/libs/*\x00kafka.Kafka\x00",
+		"environ": "IDS=x\x00",
 	} {
 		file := filepath.Join(proc, "1234567", name)
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))

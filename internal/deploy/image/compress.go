@@ -96,5 +96,5 @@ func gunzip(file string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, errors.Join(err, in.Close())
 	}
-	return readCloser{z, in}, nil
+	return readCloser{Reader: z, Closer: in}, nil
 }

@@ -69,7 +69,7 @@ func (l cachedLayer) Uncompressed() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readCloser{s2.NewReader(in), in}, nil
+	return readCloser{Reader: s2.NewReader(in), Closer: in}, nil
 }
 
 // readCloser pairs a decompressor with its underlying file.
@@ -125,7 +125,7 @@ func cacheLayers(ctx context.Context, i v1.Image, dir string) (v1.Image, error) 
 		if err := errors.Join(err, fast.Close(), out.Close()); err != nil {
 			return nil, fmt.Errorf("files of the base image: %w", err)
 		}
-		repacked.layers = append(repacked.layers, cachedLayer{l, file})
+		repacked.layers = append(repacked.layers, cachedLayer{Layer: l, file: file})
 	}
 	return repacked, nil
 }

@@ -77,7 +77,8 @@ type Result struct {
 	Digest  string
 	Images  []PlatformImage
 
-	images, attachments []v1.Image
+	images      []v1.Image
+	attachments []v1.Image
 }
 
 // Build builds one image per platform. The same base, bundle and binary yield the same digests. The error is
@@ -231,7 +232,7 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	}
 	var all []mutate.Addendum
 	for n, l := range below {
-		all = append(all, mutate.Addendum{Layer: baseLayer{l, baseConfig.RootFS.DiffIDs[n]}})
+		all = append(all, mutate.Addendum{Layer: baseLayer{Layer: l, content: baseConfig.RootFS.DiffIDs[n]}})
 	}
 	all = append(all, mutate.Addendum{Layer: top})
 	content, err := top.DiffID()
@@ -240,7 +241,9 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	}
 	c.RootFS.DiffIDs = append(c.RootFS.DiffIDs, content)
 	c.History = append(c.History, v1.History{
-		Created: baseConfig.Created, CreatedBy: "observer-patch image", Comment: Title,
+		Created:   baseConfig.Created,
+		CreatedBy: "observer-patch image",
+		Comment:   Title,
 	})
 	c.Author = ""
 	c.Config.Labels = inheritedLabels(c.Config.Labels)

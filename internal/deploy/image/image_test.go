@@ -56,10 +56,11 @@ func newBundle(t *testing.T) *bundle.Bundle {
 
 // file is a file of a base image, or a directory if its name ends with a slash.
 type file struct {
-	name, link string
-	content    []byte
-	mode       int64
-	uid        int
+	name    string
+	link    string
+	content []byte
+	mode    int64
+	uid     int
 }
 
 // stockFiles returns the stock jars under libs, owned by an unprivileged user as in the upstream image.
@@ -119,7 +120,9 @@ func newBaseImage(t *testing.T, platform string, files []file) v1.Image {
 	c.Created = v1.Time{Time: time.Unix(1700000000, 0).UTC()}
 	c.Author = "somebody"
 	c.Config.Labels = map[string]string{
-		"org.opencontainers.image.title": "The Base", "maintainer": "Its Makers", "ours": "kept",
+		"org.opencontainers.image.title": "The Base",
+		"maintainer":                     "Its Makers",
+		"ours":                           "kept",
 	}
 	c.Config.Env = []string{"A=b"}
 	i, err = mutate.ConfigFile(i, c)
@@ -367,45 +370,79 @@ func TestBuildRefusesIncompatibleBase(t *testing.T) {
 			return append(f, file{name: name, content: jar(t, f, hosttest.Core).content})
 		}
 	}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name string
 		edit func(*testing.T, []file) []file
 		want string
 	}{
-		"another build of the release": {func(t *testing.T, f []file) []file {
-			jar(t, f, hosttest.Core).content = repackJar(t, other)
-			return f
-		}, "differs from the release"},
-		"patched already": {func(t *testing.T, f []file) []file {
-			jar(t, f, hosttest.Core).content = changed.Files[hosttest.Core]
-			return f
-		}, "patched already"},
-		"two copies in the directory": {copied("opt/kafka/libs/copy.jar"), "2 files with the classes"},
-		"two directories": {
-			copied("opt/old/" + hosttest.Core),
-			"in several directories: /opt/kafka/libs, /opt/old. Name the one that brokers run with --libs",
+		{
+			name: "another build of the release",
+			edit: func(t *testing.T, f []file) []file {
+				jar(t, f, hosttest.Core).content = repackJar(t, other)
+				return f
+			},
+			want: "differs from the release",
 		},
-		"no Kafka": {func(_ *testing.T, f []file) []file { return f[:1] }, "the base image has no Kafka"},
-		"another release": {func(t *testing.T, f []file) []file {
-			jar(t, f, hosttest.Core).name = "opt/kafka/libs/kafka_2.13-4.0.0.jar"
-			return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Metadata })
-		}, "found /opt/kafka/libs/kafka_2.13-4.0.0.jar"},
-		"core is missing": {func(_ *testing.T, f []file) []file {
-			return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Core })
-		}, "found no such jar"},
-		"a link to a copy elsewhere": {
-			func(t *testing.T, f []file) []file {
+		{
+			name: "patched already",
+			edit: func(t *testing.T, f []file) []file {
+				jar(t, f, hosttest.Core).content = changed.Files[hosttest.Core]
+				return f
+			},
+			want: "patched already",
+		},
+		{
+			name: "two copies in the directory",
+			edit: copied("opt/kafka/libs/copy.jar"),
+			want: "2 files with the classes",
+		},
+		{
+			name: "two directories",
+			edit: copied("opt/old/" + hosttest.Core),
+			want: "in several directories: /opt/kafka/libs, /opt/old. Name the one that brokers run with --libs",
+		},
+		{
+			name: "no Kafka",
+			edit: func(_ *testing.T, f []file) []file { return f[:1] },
+			want: "the base image has no Kafka",
+		},
+		{
+			name: "another release",
+			edit: func(t *testing.T, f []file) []file {
+				jar(t, f, hosttest.Core).name = "opt/kafka/libs/kafka_2.13-4.0.0.jar"
+				return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Metadata })
+			},
+			want: "found /opt/kafka/libs/kafka_2.13-4.0.0.jar",
+		},
+		{
+			name: "core is missing",
+			edit: func(_ *testing.T, f []file) []file {
+				return slices.DeleteFunc(f, func(f file) bool { return path.Base(f.name) == hosttest.Core })
+			},
+			want: "found no such jar",
+		},
+		{
+			name: "a link to a copy elsewhere",
+			edit: func(t *testing.T, f []file) []file {
 				return append(f, file{
-					name: "opt/kafka/libs/x.jar", link: "../../java/x.jar",
+					name: "opt/kafka/libs/x.jar",
+					link: "../../java/x.jar",
 				}, file{name: "opt/java/x.jar", content: jar(t, f, hosttest.Core).content})
-			}, "2 files with the classes",
+			},
+			want: "2 files with the classes",
 		},
-		"a link to a copy": {func(_ *testing.T, f []file) []file {
-			return append(f, file{name: "opt/kafka/libs/kafka.jar", link: hosttest.Core})
-		}, "2 files with the classes"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			_, err := makeImage(t, baseWith(t, c.edit(t, stockFiles(t, "opt/kafka/libs"))), changed)
-			require.ErrorContains(t, err, c.want)
+		{
+			name: "a link to a copy",
+			edit: func(_ *testing.T, f []file) []file {
+				return append(f, file{name: "opt/kafka/libs/kafka.jar", link: hosttest.Core})
+			},
+			want: "2 files with the classes",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := makeImage(t, baseWith(t, test.edit(t, stockFiles(t, "opt/kafka/libs"))), changed)
+			require.ErrorContains(t, err, test.want)
 			require.Equal(t, errkind.Refused, errkind.Of(err))
 		})
 	}
@@ -430,16 +467,30 @@ func TestBuildAcceptsRepackagedJar(t *testing.T) {
 
 func TestPlatforms(t *testing.T) {
 	b := baseOf(t, "l")
-	for _, c := range []struct{ want, got []string }{{nil, both}, {both[1:], both[1:]}} {
-		picked, err := b.SelectPlatforms(c.want)
-		require.NoError(t, err)
-		var got []string
-		for _, i := range picked {
-			p, err := image.Platform(i)
+	tests := []struct {
+		name      string
+		requested []string
+		want      []string
+	}{
+		{
+			name:      "all by default",
+			requested: nil,
+			want:      both,
+		},
+		{name: "only the requested one", requested: both[1:], want: both[1:]},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			picked, err := b.SelectPlatforms(test.requested)
 			require.NoError(t, err)
-			got = append(got, p)
-		}
-		require.Equal(t, c.got, got)
+			var got []string
+			for _, i := range picked {
+				p, err := image.Platform(i)
+				require.NoError(t, err)
+				got = append(got, p)
+			}
+			require.Equal(t, test.want, got)
+		})
 	}
 	_, err := b.SelectPlatforms([]string{"linux/s390x"})
 	require.EqualError(t, err, "the base has no image for linux/s390x, only for linux/amd64, linux/arm64")
@@ -455,7 +506,10 @@ func TestBuildSelectsBrokerLibs(t *testing.T) {
 	paths := func(libs ...string) (out, unchanged []string) {
 		t.Helper()
 		r, err := image.Build(t.Context(), image.Spec{
-			Bundle: newBundle(t), Base: baseWith(t, files), Libs: libs, Temp: t.TempDir(),
+			Bundle: newBundle(t),
+			Base:   baseWith(t, files),
+			Libs:   libs,
+			Temp:   t.TempDir(),
 		})
 		require.NoError(t, err)
 		for _, j := range r.Images[0].Jars {
@@ -470,13 +524,17 @@ func TestBuildSelectsBrokerLibs(t *testing.T) {
 	require.Equal(t, []string{"/opt/kafka/libs"}, chosen, "a link is followed")
 
 	files = append(files, file{
-		name: "opt/cruise-control/libs/" + hosttest.Metadata, content: jar(t, files, hosttest.Metadata).content,
+		name:    "opt/cruise-control/libs/" + hosttest.Metadata,
+		content: jar(t, files, hosttest.Metadata).content,
 	})
 	chosen, _ = paths("/opt/kafka/libs", "/opt/cruise-control/libs")
 	require.Equal(t, []string{"/opt/cruise-control/libs", "/opt/kafka/libs"}, chosen)
 
 	_, err := image.Build(t.Context(), image.Spec{
-		Bundle: newBundle(t), Base: baseWith(t, files), Libs: []string{"/opt/nothing"}, Temp: t.TempDir(),
+		Bundle: newBundle(t),
+		Base:   baseWith(t, files),
+		Libs:   []string{"/opt/nothing"},
+		Temp:   t.TempDir(),
 	})
 	require.ErrorContains(t, err, "/opt/nothing")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
@@ -517,7 +575,8 @@ func TestBuildFollowsLinks(t *testing.T) {
 func TestBuildRemovesStaleCDSArchives(t *testing.T) {
 	zeros := make([]byte, 1<<20-7) // the name straddles a buffer boundary
 	files := append(stockFiles(t, "opt/kafka/libs"), file{
-		name: "opt/kafka/kafka.jsa", content: append(zeros, "/opt/kafka/libs/"+hosttest.Core+"\x00"...),
+		name:    "opt/kafka/kafka.jsa",
+		content: append(zeros, "/opt/kafka/libs/"+hosttest.Core+"\x00"...),
 	},
 		file{name: "usr/lib/jvm/classes.jsa", content: []byte("/usr/lib/jvm/modules")})
 	r, err := makeImage(t, baseWith(t, files), newBundle(t))

@@ -48,7 +48,7 @@ func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIn
 			}
 			entry.Platform = c.Platform()
 		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: indexedImage{i, entry}})
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: indexedImage{Image: i, entry: entry}})
 	}
 	return mutate.Annotations(index, labels).(v1.ImageIndex), nil
 }

@@ -50,7 +50,8 @@ func (e layerBuilder) add(name string, header tar.Header, content []byte) {
 // remove adds a whiteout for name.
 func (e layerBuilder) remove(name string) {
 	e.add(path.Join(path.Dir(name), whiteoutPrefix+path.Base(name)), tar.Header{
-		Typeflag: tar.TypeReg, ModTime: e.base[name].ModTime,
+		Typeflag: tar.TypeReg,
+		ModTime:  e.base[name].ModTime,
 	}, nil)
 }
 

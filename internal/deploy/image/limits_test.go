@@ -46,12 +46,17 @@ func TestBaseResourceLimits(t *testing.T) {
 	for what, headers := range map[string][]tar.Header{
 		"4 EB sparse file": {
 			{
-				Name:       "hole",
-				PAXRecords: map[string]string{"XXX.sparse.size": hole, "XXX.sparse.numblocks": "1", "XXX.sparse.map": hole + ",0"},
+				Name: "hole",
+				PAXRecords: map[string]string{
+					"XXX.sparse.size":      hole,
+					"XXX.sparse.numblocks": "1",
+					"XXX.sparse.map":       hole + ",0",
+				},
 			},
 		},
 		"names and attributes of 280 MB": repeatHeader(280, tar.Header{
-			Name: ".wh.%d" + strings.Repeat("x", 5e5), PAXRecords: map[string]string{"a.b": strings.Repeat("x", 5e5)},
+			Name:       ".wh.%d" + strings.Repeat("x", 5e5),
+			PAXRecords: map[string]string{"a.b": strings.Repeat("x", 5e5)},
 		}),
 	} {
 		t.Run(what, func(t *testing.T) {

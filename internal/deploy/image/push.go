@@ -36,7 +36,7 @@ func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *e
 func (r *Result) push(ctx context.Context, to name.Reference, registry Registry, key *ecdsa.PrivateKey) error {
 	repo := to.Context()
 	options := registry.options(ctx)
-	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{registry.transport()}))
+	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{RoundTripper: registry.transport()}))
 	for _, i := range slices.Concat(r.images, r.attachments) { // subjects precede their referrers
 		digest, err := i.Digest()
 		if err != nil {

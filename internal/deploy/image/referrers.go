@@ -43,13 +43,17 @@ func (s Spec) attach(r *Result) error {
 		return err
 	}
 	sbom, err := s.Bundle.DistributionSBOM(bundle.Distribution{
-		Type: cdx.ComponentTypeContainer, Name: "observer-patch-image", Base: r.Images[len(r.Images)-1].Base,
+		Type:  cdx.ComponentTypeContainer,
+		Name:  "observer-patch-image",
+		Base:  r.Images[len(r.Images)-1].Base,
 		Scope: sbomScope,
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.addReferrer(r, subject, SBOMType, map[string][]byte{bundle.SBOMFile: sbom}, bundle.SBOMFile); err != nil {
+	if err := s.addReferrer(r, subject, SBOMType, map[string][]byte{
+		bundle.SBOMFile: sbom,
+	}, bundle.SBOMFile); err != nil {
 		return err
 	}
 	if err := s.addReferrer(r, subject, ProvenanceType, map[string][]byte{"image." + bundle.ProvenanceFile: statement},
@@ -87,7 +91,9 @@ func (s Spec) addReferrer(
 	}
 	// Validators compare the platform in the config with that in the index; see newIndex.
 	a, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		OS: "unknown", Architecture: "unknown", RootFS: v1.RootFS{Type: "layers"},
+		OS:           "unknown",
+		Architecture: "unknown",
+		RootFS:       v1.RootFS{Type: "layers"},
 	})
 	if err != nil {
 		return err
@@ -121,7 +127,8 @@ func (s Spec) provenance(subject v1.Hash, m PlatformImage) ([]byte, error) {
 	}, p.Subject...)
 	if m.Binary != "" {
 		d.ResolvedDependencies = append(d.ResolvedDependencies, bundle.Resource{
-			Name: "observer-patch program", Digest: map[string]string{"sha256": m.BinarySHA256},
+			Name:   "observer-patch program",
+			Digest: map[string]string{"sha256": m.BinarySHA256},
 		})
 	}
 	p.Subject = []bundle.Resource{{Name: Title, Digest: map[string]string{subject.Algorithm: subject.Hex}}}

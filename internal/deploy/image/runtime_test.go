@@ -43,7 +43,10 @@ func TestBuildWarnsAboutMusl(t *testing.T) {
 func TestBuildAcceptsPluginsUnlessTheyShadow(t *testing.T) {
 	files := stockFiles(t, "libs")
 	files = append(files, file{name: "libs/plugin/" + hosttest.Core, content: jar(t, files, hosttest.Core).content},
-		file{name: "libs/agent.jar", content: append([]byte("#!/bin/sh\n"), repackJar(t, hosttest.Contents{"A": ""})...)})
+		file{
+			name:    "libs/agent.jar",
+			content: append([]byte("#!/bin/sh\n"), repackJar(t, hosttest.Contents{"A": ""})...),
+		})
 	_, err := makeImage(t, baseWith(t, files), newBundle(t))
 	require.NoError(t, err)
 	_, err = makeImage(t, baseWith(t, append(files, file{name: "libs/plugin/kafka/Kafka.class"})), newBundle(t))
@@ -53,8 +56,9 @@ func TestBuildAcceptsPluginsUnlessTheyShadow(t *testing.T) {
 func TestCrossCompileOnlyInOwnCheckout(t *testing.T) {
 	root := t.TempDir()
 	require.NoError(t, os.CopyFS(root, fstest.MapFS{
-		"bin/observer-patch": {}, "cmd/observer-patch/main.go": {},
-		"Makefile": {Data: []byte("binary-arm64:\n\techo compiled\n")},
+		"bin/observer-patch":         {},
+		"cmd/observer-patch/main.go": {},
+		"Makefile":                   {Data: []byte("binary-arm64:\n\techo compiled\n")},
 	}))
 	for mode, want := range map[os.FileMode]bool{0o755: true, 0o777: false} {
 		require.NoError(t, os.Chmod(root, mode))

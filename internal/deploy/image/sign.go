@@ -101,8 +101,10 @@ func sign(
 	if err != nil {
 		return err
 	}
-	signatures, err = mutate.Append(signatures, mutate.Addendum{Layer: static.NewLayer(text, payloadType),
-		Annotations: map[string]string{signatureKey: base64.StdEncoding.EncodeToString(signature)}})
+	signatures, err = mutate.Append(signatures, mutate.Addendum{
+		Layer:       static.NewLayer(text, payloadType),
+		Annotations: map[string]string{signatureKey: base64.StdEncoding.EncodeToString(signature)},
+	})
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,9 @@ func TestBuildIgnoresSwappedJar(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(changed.Dir, hosttest.Core), []byte("evil"), 0o644))
 	}}
 	r, err := image.Build(t.Context(), image.Spec{
-		Bundle: changed, Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir(),
+		Bundle: changed,
+		Base:   &image.Base{Images: []v1.Image{base}},
+		Temp:   t.TempDir(),
 	})
 	require.NoError(t, err)
 	packed := flatten(t, images(t, r.Index)[0])["opt/kafka/libs/"+hosttest.Core]
@@ -90,7 +92,9 @@ type bomb struct {
 func (b bomb) Uncompressed() (io.ReadCloser, error) {
 	var head bytes.Buffer
 	if err := tar.NewWriter(&head).WriteHeader(&tar.Header{
-		Typeflag: tar.TypeReg, Name: b.name, Size: b.size,
+		Typeflag: tar.TypeReg,
+		Name:     b.name,
+		Size:     b.size,
 	}); err != nil {
 		return nil, err
 	}
@@ -114,10 +118,12 @@ func (b bombImage) Layers() ([]v1.Layer, error) {
 // A decompression bomb must not fill the disk.
 func TestBuildRefusesDecompressionBomb(t *testing.T) {
 	tier.Full(t)
-	layer := bomb{static.NewLayer(nil, types.OCILayer), "opt/kafka/libs/zeros.jar", 2<<30 + 512}
+	layer := bomb{Layer: static.NewLayer(nil, types.OCILayer), name: "opt/kafka/libs/zeros.jar", size: 2<<30 + 512}
 	base := bombImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer}
 	_, err := image.Build(t.Context(), image.Spec{
-		Bundle: newBundle(t), Base: &image.Base{Images: []v1.Image{base}}, Temp: t.TempDir(),
+		Bundle: newBundle(t),
+		Base:   &image.Base{Images: []v1.Image{base}},
+		Temp:   t.TempDir(),
 	})
 	require.ErrorContains(t, err, "more than 2 GB of files")
 	require.Equal(t, errkind.Refused, errkind.Of(err))

@@ -54,7 +54,9 @@ func (a archive) writeResult(r *Result, name string) error {
 	}
 	top.Annotations = map[string]string{"org.opencontainers.image.ref.name": name, "io.containerd.image.name": name}
 	if err := a.writeJSON("index.json", v1.IndexManifest{
-		SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: []v1.Descriptor{*top},
+		SchemaVersion: 2,
+		MediaType:     types.OCIImageIndex,
+		Manifests:     []v1.Descriptor{*top},
 	}); err != nil {
 		return err
 	}

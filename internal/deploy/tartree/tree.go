@@ -25,8 +25,11 @@ const (
 func (t Tree) Files(dir string) (map[string]string, error) {
 	names := slices.Sorted(maps.Keys(t))
 	files := map[string]string{}
-	type directory struct{ relative, source string }
-	queue := []directory{{"", t.Resolve(dir)}}
+	type directory struct {
+		relative string
+		source   string
+	}
+	queue := []directory{{relative: "", source: t.Resolve(dir)}}
 	for n := 0; n < len(queue); n++ {
 		prefix := strings.TrimPrefix(queue[n].source+"/", "/")
 		first, _ := slices.BinarySearch(names, prefix)
@@ -40,7 +43,7 @@ func (t Tree) Files(dir string) (map[string]string, error) {
 			if h := t[source]; h != nil && h.Typeflag == tar.TypeReg {
 				files[relative] = source
 			} else if t[name].Typeflag == tar.TypeSymlink {
-				queue = append(queue, directory{relative, source})
+				queue = append(queue, directory{relative: relative, source: source})
 			}
 		}
 		if len(queue) > maxDirectoryLinks || len(files) > maxFiles {

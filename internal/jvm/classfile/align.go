@@ -5,17 +5,27 @@ import "slices"
 // alignment pairs the instructions of two method bodies. Each pair gets a label, so branch targets, frames and
 // tables can be compared independently of bytecode offsets.
 type alignment struct {
-	a, b           *code
-	labelA, labelB []int32
-	idioms         map[string]int
+	a      *code
+	b      *code
+	labelA []int32
+	labelB []int32
+	idioms map[string]int
 	// failA and failB index the first mismatch, or are -1.
-	failA, failB int
+	failA int
+	failB int
 }
 
 // align aligns a and b in one pass. pair reports whether two synthetic methods may correspond.
 func align(a, b *code, pair func(x, y string) bool) *alignment {
-	l := &alignment{a: a, b: b, idioms: make(map[string]int), failA: -1, failB: -1,
-		labelA: make([]int32, len(a.instructions)+1), labelB: make([]int32, len(b.instructions)+1)}
+	l := &alignment{
+		a:      a,
+		b:      b,
+		idioms: make(map[string]int),
+		failA:  -1,
+		failB:  -1,
+		labelA: make([]int32, len(a.instructions)+1),
+		labelB: make([]int32, len(b.instructions)+1),
+	}
 	targetsA := a.branchTargets()
 	targetsB := b.branchTargets()
 	i := 0

@@ -16,7 +16,8 @@ import (
 // pair is a class and its copy.
 type pair struct {
 	name string
-	a, b []byte
+	a    []byte
+	b    []byte
 }
 
 // releasePairs pairs each Kafka class of 4.1.0 with a copy that has an extra constant, which forces Compare to
@@ -33,7 +34,7 @@ func releasePairs(b *testing.B) []pair {
 			if strings.HasSuffix(name, ".class") {
 				class, err := j.Read(name)
 				require.NoError(b, err)
-				pairs = append(pairs, pair{name, class, withConstant(b, class)})
+				pairs = append(pairs, pair{name: name, a: class, b: withConstant(b, class)})
 			}
 		}
 		require.NoError(b, j.Close())

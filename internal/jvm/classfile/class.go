@@ -23,10 +23,11 @@ type class struct {
 
 // member is a field or a method.
 type member struct {
-	access     int
-	name, desc string
-	attrs      []string // resolved and sorted, except for Code
-	code       *code    // nil for fields, abstract and native methods
+	access int
+	name   string
+	desc   string
+	attrs  []string // resolved and sorted, except for Code
+	code   *code    // nil for fields, abstract and native methods
 }
 
 func (m *member) key() string { return m.name + m.desc }
@@ -118,7 +119,7 @@ func (p *pool) readAttributes(r *reader) []attribute {
 		if r.err != nil {
 			break
 		}
-		list = append(list, attribute{name, data})
+		list = append(list, attribute{name: name, data: data})
 	}
 	return list
 }

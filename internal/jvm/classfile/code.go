@@ -18,21 +18,25 @@ type instruction struct {
 
 // handler is one row of an exception table; positions are code offsets.
 type handler struct {
-	start, end, target int
-	catchType          string // "any" or a class
+	start     int
+	end       int
+	target    int
+	catchType string // "any" or a class
 }
 
 // code is a Code attribute.
 type code struct {
-	stack, locals int
-	length        int
-	instructions  []instruction
-	index         []int32 // instruction at an offset, -1 within one; has length+1 items
-	handlers      []handler
-	attributes    []attribute
-	class         *class
+	stack        int
+	locals       int
+	length       int
+	instructions []instruction
+	index        []int32 // instruction at an offset, -1 within one; has length+1 items
+	handlers     []handler
+	attributes   []attribute
+	class        *class
 	// metadata and debug cache the result of describe, with instruction indexes as labels.
-	metadata, debug []string
+	metadata []string
+	debug    []string
 }
 
 func (c *class) readCode(data []byte) (*code, error) {

@@ -39,8 +39,13 @@ func compareParsed(a, b []byte) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("second class: %w", err)
 	}
-	c := &comparison{a: x, b: y, pairs: make(map[string]string), reverse: make(map[string]string),
-		result: Result{Level: Equivalent, Idioms: make(map[string]int)}}
+	c := &comparison{
+		a:       x,
+		b:       y,
+		pairs:   make(map[string]string),
+		reverse: make(map[string]string),
+		result:  Result{Level: Equivalent, Idioms: make(map[string]int)},
+	}
 	c.run()
 	return c.result, nil
 }
@@ -48,7 +53,8 @@ func compareParsed(a, b []byte) (Result, error) {
 // comparison holds the state of Compare. Synthetic methods (lambdas, accessors) are paired by call site. The
 // pairing must be one-to-one, and paired bodies must match.
 type comparison struct {
-	a, b    *class
+	a       *class
+	b       *class
 	pairs   map[string]string // method of a → method of b
 	reverse map[string]string
 	queue   []string // generated methods of a that are paired and not yet compared

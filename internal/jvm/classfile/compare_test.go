@@ -34,12 +34,19 @@ public class T {
 `
 
 // variant is one way to fill source.
-type variant struct{ note, field, head, body string }
+type variant struct {
+	note  string
+	field string
+	head  string
+	body  string
+}
 
 func original() variant {
 	return variant{
-		"@Note(2)", "private final int f = 7;", "public int m(List<String> l, Map<String, Integer> k, int x)",
-		"int n = call(x, 3); Runnable r = () -> l.add(\"x\"); r.run(); try { n += l.size(); " +
+		note:  "@Note(2)",
+		field: "private final int f = 7;",
+		head:  "public int m(List<String> l, Map<String, Integer> k, int x)",
+		body: "int n = call(x, 3); Runnable r = () -> l.add(\"x\"); r.run(); try { n += l.size(); " +
 			"} catch (IllegalStateException e) { n = 400; } if (n > 5) { Objects.requireNonNull(l); } " +
 			"n += 7; n += 1000; if (x == 100) { n = new int[x].length; } switch (x) { case 11: n = 0; break; " +
 			"case 5000: n = 1; } return n + 100000;",
@@ -93,37 +100,46 @@ func TestCompareDetectsSemanticChanges(t *testing.T) {
 		name string
 		edit func(*variant)
 	}{
-		{"swapped arguments", replace("call(x, 3)", "call(3, x)")},
-		{"changed constant", replace("100000", "100001")},
-		{"changed small constant", replace("call(x, 3)", "call(x, 4)")},
-		{"changed immediate value", replace("n = 400", "n = 401")},
-		{"negated immediate value", replace("n = 400", "n = -400")},
-		{"changed byte in the code", replace("x == 100", "x == 101")},
-		{"changed increment", replace("n += 7", "n += 8")},
-		{"negated increment", replace("n += 7", "n -= 7")},
-		{"increment of another variable", replace("n += 7", "x += 7")},
-		{"changed wide increment", replace("n += 1000", "n += 1001")},
-		{"changed element type of an array", replace("new int[x]", "new char[x]")},
-		{"changed case", replace("case 5000", "case 5001")},
-		{"removed call to requireNonNull", replace("Objects.requireNonNull(l);", "")},
-		{"getClass for requireNonNull in the source", replace("Objects.requireNonNull(l);", "l.getClass();")},
-		{"changed branch", replace("n > 5", "n >= 5")},
-		{"changed exception type", replace("IllegalStateException", "IllegalArgumentException")},
-		{"changed lambda body", replace(`l.add("x")`, `l.add("y")`)},
-		{"lambda for another method", replace("() -> l.add(\"x\")", "l::clear")},
-		{"changed access flag", func(v *variant) { v.head = "protected" + v.head[len("public"):] }},
-		{"final method", func(v *variant) { v.head = "final " + v.head }},
-		{"changed signature only", func(v *variant) {
-			v.head = "public int m(List<String> l, Map<String, Long> k, int x)"
-		}},
-		{"changed annotation", func(v *variant) { v.field = "@Deprecated " + v.field }},
-		{"changed constant of a field", func(v *variant) { v.field = "private final int f = 8;" }},
-		{"dropped field", func(v *variant) { v.field = "" }},
-		{"added method", func(v *variant) { v.field += " void more() { }" }},
-		{"code moved out of the try block", replace("try { n += l.size(); }", "n += l.size(); try { call(1, 2); }")},
-		{"cast of a local variable", replace("call(x, 3)", "call((byte) x, 3)")},
-		{"narrower cast", replace("n += l.size();", "n += ((ArrayList<String>) l).size();")},
-		{"return another variable", replace("return n +", "return x +")},
+		{name: "swapped arguments", edit: replace("call(x, 3)", "call(3, x)")},
+		{name: "changed constant", edit: replace("100000", "100001")},
+		{name: "changed small constant", edit: replace("call(x, 3)", "call(x, 4)")},
+		{name: "changed immediate value", edit: replace("n = 400", "n = 401")},
+		{name: "negated immediate value", edit: replace("n = 400", "n = -400")},
+		{name: "changed byte in the code", edit: replace("x == 100", "x == 101")},
+		{name: "changed increment", edit: replace("n += 7", "n += 8")},
+		{name: "negated increment", edit: replace("n += 7", "n -= 7")},
+		{name: "increment of another variable", edit: replace("n += 7", "x += 7")},
+		{name: "changed wide increment", edit: replace("n += 1000", "n += 1001")},
+		{name: "changed element type of an array", edit: replace("new int[x]", "new char[x]")},
+		{name: "changed case", edit: replace("case 5000", "case 5001")},
+		{name: "removed call to requireNonNull", edit: replace("Objects.requireNonNull(l);", "")},
+		{
+			name: "getClass for requireNonNull in the source",
+			edit: replace("Objects.requireNonNull(l);", "l.getClass();"),
+		},
+		{name: "changed branch", edit: replace("n > 5", "n >= 5")},
+		{name: "changed exception type", edit: replace("IllegalStateException", "IllegalArgumentException")},
+		{name: "changed lambda body", edit: replace(`l.add("x")`, `l.add("y")`)},
+		{name: "lambda for another method", edit: replace("() -> l.add(\"x\")", "l::clear")},
+		{name: "changed access flag", edit: func(v *variant) { v.head = "protected" + v.head[len("public"):] }},
+		{name: "final method", edit: func(v *variant) { v.head = "final " + v.head }},
+		{
+			name: "changed signature only",
+			edit: func(v *variant) {
+				v.head = "public int m(List<String> l, Map<String, Long> k, int x)"
+			},
+		},
+		{name: "changed annotation", edit: func(v *variant) { v.field = "@Deprecated " + v.field }},
+		{name: "changed constant of a field", edit: func(v *variant) { v.field = "private final int f = 8;" }},
+		{name: "dropped field", edit: func(v *variant) { v.field = "" }},
+		{name: "added method", edit: func(v *variant) { v.field += " void more() { }" }},
+		{
+			name: "code moved out of the try block",
+			edit: replace("try { n += l.size(); }", "n += l.size(); try { call(1, 2); }"),
+		},
+		{name: "cast of a local variable", edit: replace("call(x, 3)", "call((byte) x, 3)")},
+		{name: "narrower cast", edit: replace("n += l.size();", "n += ((ArrayList<String>) l).size();")},
+		{name: "return another variable", edit: replace("return n +", "return x +")},
 	}
 	variants := []variant{original()}
 	for _, c := range changes {
@@ -234,8 +250,14 @@ func TestOutlineDigests(t *testing.T) {
 
 func TestSourceMethod(t *testing.T) {
 	for name, want := range map[string]string{
-		"lambda$foo$3": "foo", "$anonfun$foo$3": "foo", "$anonfun$foo$3$adapted": "foo", "lambda$null$3": "",
-		"$anonfun$new$1": "new", "lambda$foo$bar$12": "foo$bar", "foo": "", "lambda$": "",
+		"lambda$foo$3":           "foo",
+		"$anonfun$foo$3":         "foo",
+		"$anonfun$foo$3$adapted": "foo",
+		"lambda$null$3":          "",
+		"$anonfun$new$1":         "new",
+		"lambda$foo$bar$12":      "foo$bar",
+		"foo":                    "",
+		"lambda$":                "",
 	} {
 		assert.Equal(t, want, sourceMethod(name), name)
 	}

@@ -153,7 +153,14 @@ func simplify(operand string) string {
 func javapLines(c *class) []string {
 	names := mnemonics()
 	arrays := map[int32]string{
-		4: "boolean", 5: "char", 6: "float", 7: "double", 8: "byte", 9: "short", 10: "int", 11: "long",
+		4:  "boolean",
+		5:  "char",
+		6:  "float",
+		7:  "double",
+		8:  "byte",
+		9:  "short",
+		10: "int",
+		11: "long",
 	}
 	var lines []string
 	for _, m := range c.methods {

@@ -58,8 +58,15 @@ func TestParametersAreNotRenumbered(t *testing.T) {
 
 func TestParameterSlots(t *testing.T) {
 	for desc, want := range map[string]int32{
-		"()V": 1, "(I)V": 2, "(JD)V": 5, "(Ljava/lang/String;J)V": 4, "([J[[Ljava/lang/String;Z)V": 4, "(": 1, "([": 2,
-		"(L": 2, "": 1,
+		"()V":                        1,
+		"(I)V":                       2,
+		"(JD)V":                      5,
+		"(Ljava/lang/String;J)V":     4,
+		"([J[[Ljava/lang/String;Z)V": 4,
+		"(":                          1,
+		"([":                         2,
+		"(L":                         2,
+		"":                           1,
 	} {
 		m := member{desc: desc}
 		assert.Equal(t, want, m.parameterSlots(), desc)

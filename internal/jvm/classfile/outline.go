@@ -11,7 +11,8 @@ import (
 
 // Method describes one method so that two builds of a class can be compared method by method.
 type Method struct {
-	Name, Descriptor string
+	Name       string
+	Descriptor string
 	// Digest is the hex SHA-256 of the access flags, attributes and code, with constants resolved. It ignores debug
 	// attributes, and identifies referenced synthetic methods by their digest instead of their number.
 	Digest string
@@ -89,8 +90,13 @@ func ParseOutline(data []byte) (Outline, error) {
 			out.Members[m.name+" "+m.desc] = m.access
 		}
 		out.Methods = append(out.Methods, Method{
-			Name: m.name, Descriptor: m.desc, Digest: d.of(m.key(), nil),
-			Enclosing: sourceMethod(m.name), Callers: callers[m.key()], Forwards: m.forwardsTo(), Lines: m.lines(),
+			Name:       m.name,
+			Descriptor: m.desc,
+			Digest:     d.of(m.key(), nil),
+			Enclosing:  sourceMethod(m.name),
+			Callers:    callers[m.key()],
+			Forwards:   m.forwardsTo(),
+			Lines:      m.lines(),
 		})
 	}
 	return out, nil

@@ -198,7 +198,7 @@ func (p *pool) describe(i, depth int) (*operand, error) {
 			return nil, fmt.Errorf("method handle %d: %w", i, err)
 		}
 		kind := "handle " + strconv.Itoa(c.a) + " "
-		return &operand{kind + o.text, kind + o.shape, o.refs}, nil
+		return &operand{text: kind + o.text, shape: kind + o.shape, refs: o.refs}, nil
 	case tagDynamic, tagInvokeDynamic:
 		return p.dynamic(c, depth)
 	}
@@ -275,5 +275,5 @@ func (p *pool) dynamic(c constant, depth int) (*operand, error) {
 		shape.WriteString(" {" + o.shape + "}")
 		refs = append(refs, o.refs...)
 	}
-	return &operand{text.String(), shape.String(), refs}, nil
+	return &operand{text: text.String(), shape: shape.String(), refs: refs}, nil
 }

@@ -53,25 +53,57 @@ func TestOpenRefusesCorruptStructure(t *testing.T) {
 	_, err := Open(src)
 	require.NoError(t, err)
 	central := bytes.Index(read(t, src), []byte("PK\x01\x02"))
-	for _, c := range []struct {
+	tests := []struct {
+		name string
 		want string
 		edit func([]byte) []byte
 	}{
-		{"is encrypted", func(b []byte) []byte { b[central+8] |= 1; return b }},
-		{"compression method 12", func(b []byte) []byte { b[central+10] = 12; return b }},
-		{"differs from the central directory", func(b []byte) []byte { b[localSize] = 'z'; return b }},
-		{"differs from the central directory", func(b []byte) []byte { b[6] |= 1 << 2; return b }},
-		{"differs from the central directory", func(b []byte) []byte { b[14]++; return b }},
-		{"begins at 0; expected", func(b []byte) []byte { // both entries share one block
-			second := bytes.LastIndex(b, []byte("PK\x01\x02"))
-			binary.LittleEndian.PutUint32(b[second+42:], 0)
-			return b
-		}},
-		{"does not end at the end record", func(b []byte) []byte { return append([]byte("#!/bin/sh\n"), b...) }},
-		{"something follows its end record", func(b []byte) []byte { return append(b, "trailing"...) }},
-	} {
-		_, err := Open(corruptCopy(t, src, c.edit))
-		assert.ErrorContains(t, err, c.want)
+		{
+			name: "the encryption flag",
+			want: "is encrypted",
+			edit: func(b []byte) []byte { b[central+8] |= 1; return b },
+		},
+		{name: "bzip2", want: "compression method 12", edit: func(b []byte) []byte { b[central+10] = 12; return b }},
+		{
+			name: "another name in the local header",
+			want: "differs from the central directory",
+			edit: func(b []byte) []byte { b[localSize] = 'z'; return b },
+		},
+		{
+			name: "other flags in the local header",
+			want: "differs from the central directory",
+			edit: func(b []byte) []byte { b[6] |= 1 << 2; return b },
+		},
+		{
+			name: "another CRC in the local header",
+			want: "differs from the central directory",
+			edit: func(b []byte) []byte { b[14]++; return b },
+		},
+		{
+			name: "overlapping entries",
+			want: "begins at 0; expected",
+			edit: func(b []byte) []byte { // both entries share one block
+				second := bytes.LastIndex(b, []byte("PK\x01\x02"))
+				binary.LittleEndian.PutUint32(b[second+42:], 0)
+				return b
+			},
+		},
+		{
+			name: "a prepended script",
+			want: "does not end at the end record",
+			edit: func(b []byte) []byte { return append([]byte("#!/bin/sh\n"), b...) },
+		},
+		{
+			name: "appended bytes",
+			want: "something follows its end record",
+			edit: func(b []byte) []byte { return append(b, "trailing"...) },
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := Open(corruptCopy(t, src, test.edit))
+			assert.ErrorContains(t, err, test.want)
+		})
 	}
 }
 

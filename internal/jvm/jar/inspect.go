@@ -50,7 +50,7 @@ func InspectFile(file *os.File, use func(Reader) error) error {
 	if err != nil {
 		return &FormatError{Path: file.Name(), Err: err}
 	}
-	return use(zipReader{z})
+	return use(zipReader{zip: z})
 }
 
 // hasOneDirectory reports whether archive/zip and java.util.zip.ZipFile locate the same central directory.

@@ -27,28 +27,30 @@ func TestInspectThirdPartyJars(t *testing.T) {
 	}
 	a := zip.FileHeader{Name: "A.class"}
 	b := zip.FileHeader{Name: "B.class"}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name    string
 		content string
 		valid   bool
 	}{
-		"comment":                   {pack("built by", a), true},
-		"entry comment":             {pack("", zip.FileHeader{Name: a.Name, Comment: "x"}), true},
-		"launcher script":           {"#!/bin/sh\n" + pack("", a), true},
-		"padding":                   {pack("", a) + "\x00\x00", true},
-		"names that differ in case": {pack("", a, zip.FileHeader{Name: "a.class"}), true},
-		"ZIP64":                     {pack("", slices.Repeat([]zip.FileHeader{a}, 1<<16)...), true},
-		"archive in the comment":    {pack(pack("", b)+"x", a), false},
-		"two directories":           {pack("", a) + pack("", b), false},
-		"truncated":                 {pack("", a)[:60], false},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "comment", content: pack("built by", a), valid: true},
+		{name: "entry comment", content: pack("", zip.FileHeader{Name: a.Name, Comment: "x"}), valid: true},
+		{name: "launcher script", content: "#!/bin/sh\n" + pack("", a), valid: true},
+		{name: "padding", content: pack("", a) + "\x00\x00", valid: true},
+		{name: "names that differ in case", content: pack("", a, zip.FileHeader{Name: "a.class"}), valid: true},
+		{name: "ZIP64", content: pack("", slices.Repeat([]zip.FileHeader{a}, 1<<16)...), valid: true},
+		{name: "archive in the comment", content: pack(pack("", b)+"x", a), valid: false},
+		{name: "two directories", content: pack("", a) + pack("", b), valid: false},
+		{name: "truncated", content: pack("", a)[:60], valid: false},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "a.jar")
-			require.NoError(t, os.WriteFile(file, []byte(c.content), 0o644))
+			require.NoError(t, os.WriteFile(file, []byte(test.content), 0o644))
 			err := jar.Inspect(file, func(r jar.Reader) error {
 				_, err := r.Read(r.Names()[0])
 				return err
 			})
-			require.Equal(t, c.valid, err == nil, "%v", err)
+			require.Equal(t, test.valid, err == nil, "%v", err)
 		})
 	}
 }

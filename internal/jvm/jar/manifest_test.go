@@ -8,30 +8,52 @@ import (
 
 func TestWithoutBuild(t *testing.T) {
 	const release = "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\n"
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name     string
 		manifest string
 		same     bool
 	}{
-		"the same": {release, true},
-		"another build": {
-			"Manifest-Version: 1.0\r\nCreated-By: 17 (some\r\n body)\r\nBuilt-By: x\r\nVersion: 4.1.0\r\n\r\n", true,
+		{name: "the same", manifest: release, same: true},
+		{
+			name:     "another build",
+			manifest: "Manifest-Version: 1.0\r\nCreated-By: 17 (some\r\n body)\r\nBuilt-By: x\r\nVersion: 4.1.0\r\n\r\n",
+			same:     true,
 		},
-		"a class path": {
-			"Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n", false,
+		{
+			name:     "a class path",
+			manifest: "Manifest-Version: 1.0\r\nClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
+			same:     false,
 		},
-		"a class path in lower case": {
-			"Manifest-Version: 1.0\r\nclass-path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n", false,
+		{
+			name:     "a class path in lower case",
+			manifest: "Manifest-Version: 1.0\r\nclass-path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
+			same:     false,
 		},
-		"a class path after a lone CR": {
-			"Manifest-Version: 1.0\r\nCreated-By: x\rClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n", false,
+		{
+			name:     "a class path after a lone CR",
+			manifest: "Manifest-Version: 1.0\r\nCreated-By: x\rClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
+			same:     false,
 		},
-		"the same in a continuation line": {
-			"Manifest-Version: 1.0\r\nCreated-By: x\r\n y\rClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n", false,
+		{
+			name:     "the same in a continuation line",
+			manifest: "Manifest-Version: 1.0\r\nCreated-By: x\r\n y\rClass-Path: file:/tmp/evil.jar\r\nVersion: 4.1.0\r\n\r\n",
+			same:     false,
 		},
-		"other classes for newer JVMs": {"Manifest-Version: 1.0\r\nMulti-Release: true\r\nVersion: 4.1.0\r\n\r\n", false},
-		"another version":              {"Manifest-Version: 1.0\r\nVersion: 4.1.1\r\n\r\n", false},
-		"no end of the last line":      {"Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\nBuilt-By: x", false},
-	} {
-		assert.Equal(t, c.same, string(WithoutBuild([]byte(c.manifest))) == release, name)
+		{
+			name:     "other classes for newer JVMs",
+			manifest: "Manifest-Version: 1.0\r\nMulti-Release: true\r\nVersion: 4.1.0\r\n\r\n",
+			same:     false,
+		},
+		{name: "another version", manifest: "Manifest-Version: 1.0\r\nVersion: 4.1.1\r\n\r\n", same: false},
+		{
+			name:     "no end of the last line",
+			manifest: "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\nBuilt-By: x",
+			same:     false,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			assert.Equal(t, test.same, string(WithoutBuild([]byte(test.manifest))) == release)
+		})
 	}
 }

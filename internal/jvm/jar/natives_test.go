@@ -84,47 +84,62 @@ func TestCheckARM64(t *testing.T) {
 		Libc:    "glibc",
 		Glibc:   "2.14",
 	}
-	for _, c := range []struct {
+	tests := []struct {
 		name    string
 		natives []Native
 		want    string
 	}{
-		{"good", []Native{amd64, good}, ""},
-		{"no native library at all", nil, ""},
-		{"Windows only", []Native{{Path: "win/x.dll", Format: "pe"}}, ""},
-		{"aarch64 is missing", []Native{amd64}, "none of them for aarch64"},
+		{name: "good", natives: []Native{amd64, good}, want: ""},
+		{name: "no native library at all", natives: nil, want: ""},
+		{name: "Windows only", natives: []Native{{Path: "win/x.dll", Format: "pe"}}, want: ""},
+		{name: "aarch64 is missing", natives: []Native{amd64}, want: "none of them for aarch64"},
 		{
-			"only Android has aarch64", append([]Native{amd64}, with(func(n *Native) {
+			name: "only Android has aarch64",
+			natives: append([]Native{amd64}, with(func(n *Native) {
 				n.Path = "Linux/android-aarch64/libx.so"
 				n.Libc = "android"
-			})...), "none of them for aarch64",
+			})...),
+			want: "none of them for aarch64",
 		},
 		{
-			"only musl has aarch64", with(func(n *Native) {
+			name: "only musl has aarch64",
+			natives: with(func(n *Native) {
 				n.Path = "librocksdbjni-linux-aarch64-musl.so"
 				n.Libc = "musl"
 			}),
-			"none of them for aarch64",
+			want: "none of them for aarch64",
 		},
-		{"4 KiB pages", with(func(n *Native) { n.Align = 0x1000 }), "aligned to 0x1000"},
-		{"too new", with(func(n *Native) { n.Glibc = "2.34" }), "needs GLIBC_2.34, the image has 2.26"},
-		{"2.9 is older than 2.26", with(func(n *Native) { n.Glibc = "2.9" }), ""},
-		{"another machine below aarch64", with(func(n *Native) { n.Machine = "EM_X86_64" }), "expected a 64-bit EM_AARCH64"},
+		{name: "4 KiB pages", natives: with(func(n *Native) { n.Align = 0x1000 }), want: "aligned to 0x1000"},
 		{
-			"no ELF below aarch64", with(func(n *Native) {
+			name:    "too new",
+			natives: with(func(n *Native) { n.Glibc = "2.34" }),
+			want:    "needs GLIBC_2.34, the image has 2.26",
+		},
+		{name: "2.9 is older than 2.26", natives: with(func(n *Native) { n.Glibc = "2.9" }), want: ""},
+		{
+			name:    "another machine below aarch64",
+			natives: with(func(n *Native) { n.Machine = "EM_X86_64" }),
+			want:    "expected a 64-bit EM_AARCH64",
+		},
+		{
+			name: "no ELF below aarch64",
+			natives: with(func(n *Native) {
 				n.Format = "pe"
 				n.Machine = ""
 				n.Bits = 0
 			}),
-			"expected a 64-bit EM_AARCH64",
+			want: "expected a 64-bit EM_AARCH64",
 		},
-	} {
-		err := CheckARM64(c.natives, "2.26")
-		if c.want == "" {
-			assert.NoError(t, err, c.name)
-		} else {
-			assert.ErrorContains(t, err, c.want, c.name)
-		}
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			err := CheckARM64(test.natives, "2.26")
+			if test.want == "" {
+				assert.NoError(t, err, test.name)
+			} else {
+				assert.ErrorContains(t, err, test.want, test.name)
+			}
+		})
 	}
 }
 

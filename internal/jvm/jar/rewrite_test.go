@@ -15,7 +15,10 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-type content struct{ name, text string }
+type content struct {
+	name string
+	text string
+}
 
 // makeJar writes a jar as archive/zip does it (data descriptors) or, with raw, as Gradle does
 // (sizes in the local header).
@@ -24,7 +27,11 @@ func makeJar(t testing.TB, raw bool, entries ...content) string {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	for _, e := range entries {
-		header := &zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: time.Date(2024, 5, 6, 7, 8, 10, 0, time.UTC)}
+		header := &zip.FileHeader{
+			Name:     e.name,
+			Method:   zip.Deflate,
+			Modified: time.Date(2024, 5, 6, 7, 8, 10, 0, time.UTC),
+		}
 		if raw {
 			header.Method = zip.Store
 			header.CompressedSize64 = uint64(len(e.text))
@@ -67,7 +74,9 @@ func TestRewrite(t *testing.T) {
 			content{"a/Two.class", "two"}, content{"a/Three.class", "three"}, content{"a/Four.class", "four"})
 		changes := Changes{
 			Put: map[string][]byte{
-				"a/Two.class": []byte("zwei"), "b/c/New.class": []byte("new"), "META-INF/x.properties": {},
+				"a/Two.class":           []byte("zwei"),
+				"b/c/New.class":         []byte("new"),
+				"META-INF/x.properties": {},
 			},
 			Remove: []string{"a/Three.class"},
 		}
@@ -155,18 +164,33 @@ func TestRewriteFileIsAtomic(t *testing.T) {
 func TestRewriteRejectsInvalidChanges(t *testing.T) {
 	plain := makeJar(t, false, content{"a", "one"})
 	signed := makeJar(t, false, content{"META-INF/KEY.SF", "x"}, content{"a", "one"})
-	for _, c := range []struct {
-		why, src, want string
-		changes        Changes
+	tests := []struct {
+		name    string
+		src     string
+		want    string
+		changes Changes
 	}{
-		{"put and removed", plain, "both put and removed", Changes{Put: map[string][]byte{"a": nil}, Remove: []string{"a"}}},
-		{"parent", plain, "'..' part", Changes{Put: map[string][]byte{"../a": nil}}},
-		{"absolute", plain, "absolute", Changes{Put: map[string][]byte{"/a": nil}}},
-		{"directory", plain, "is a directory", Changes{Put: map[string][]byte{"b/": nil}}},
-		{"signed", signed, "is signed (META-INF/KEY.SF)", Changes{Put: map[string][]byte{"a": nil}}},
-	} {
-		_, err := Rewrite(&bytes.Buffer{}, c.src, c.changes)
-		assert.ErrorContains(t, err, c.want, c.why)
+		{
+			name:    "put and removed",
+			src:     plain,
+			want:    "both put and removed",
+			changes: Changes{Put: map[string][]byte{"a": nil}, Remove: []string{"a"}},
+		},
+		{name: "parent", src: plain, want: "'..' part", changes: Changes{Put: map[string][]byte{"../a": nil}}},
+		{name: "absolute", src: plain, want: "absolute", changes: Changes{Put: map[string][]byte{"/a": nil}}},
+		{name: "directory", src: plain, want: "is a directory", changes: Changes{Put: map[string][]byte{"b/": nil}}},
+		{
+			name:    "signed",
+			src:     signed,
+			want:    "is signed (META-INF/KEY.SF)",
+			changes: Changes{Put: map[string][]byte{"a": nil}},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := Rewrite(&bytes.Buffer{}, test.src, test.changes)
+			assert.ErrorContains(t, err, test.want)
+		})
 	}
 }
 

@@ -28,7 +28,10 @@ func TestSandboxHasNoTerminal(t *testing.T) {
 	}
 	open := func(writable string) error {
 		_, err := Run(t.Context(), Command{
-			Path: "/bin/sh", Args: []string{"-c", ": </dev/tty"}, Dir: "/", Writable: writable,
+			Path:     "/bin/sh",
+			Args:     []string{"-c", ": </dev/tty"},
+			Dir:      "/",
+			Writable: writable,
 		})
 		return err
 	}
@@ -45,8 +48,13 @@ func TestSandboxLeavesNoProcess(t *testing.T) {
 	// The process leaves its group and session, and unsets the marker variable. It holds a file lock until it exits.
 	leave := "env -i setsid flock alive sh -c ': >away; sleep 600' >/dev/null 2>&1 </dev/null & " +
 		"until [ -e away ]; do sleep 0.01; done"
-	_, err := Run(t.Context(), Command{Path: "/bin/sh", Args: []string{"-c", leave},
-		Dir: filepath.Join(dir, "out"), Writable: filepath.Join(dir, "out"), Descendants: true})
+	_, err := Run(t.Context(), Command{
+		Path:        "/bin/sh",
+		Args:        []string{"-c", leave},
+		Dir:         filepath.Join(dir, "out"),
+		Writable:    filepath.Join(dir, "out"),
+		Descendants: true,
+	})
 	require.NoError(t, err)
 	require.NoError(t, exec.CommandContext(t.Context(), "flock", "-n", filepath.Join(dir, "out", "alive"), "true").Run())
 }

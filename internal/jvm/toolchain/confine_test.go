@@ -44,7 +44,10 @@ func confinedDirectory(t *testing.T) string {
 func try(t *testing.T, dir, writable string) (string, Result) {
 	t.Helper()
 	r, err := Run(t.Context(), Command{
-		Path: "/bin/sh", Args: []string{"-c", attempt, "sh", dir}, Dir: "/", Writable: writable,
+		Path:     "/bin/sh",
+		Args:     []string{"-c", attempt, "sh", dir},
+		Dir:      "/",
+		Writable: writable,
 	})
 	require.NoError(t, err)
 	return strings.ReplaceAll(strings.TrimSpace(string(r.Stdout)), "\n", "; "), r

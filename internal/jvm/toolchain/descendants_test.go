@@ -30,32 +30,35 @@ const apart = "</dev/null >/dev/null 2>&1"
 func TestRunKillsDaemon(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	for name, c := range map[string]struct {
-		keep, then string
-		cancel     bool
+	tests := []struct {
+		name   string
+		keep   string
+		then   string
+		cancel bool
 	}{
-		"canceled":                       {apart, "while :; do sleep 1; done", true},
-		"ended by itself":                {apart, "exit 0", false},
-		"ended with the outputs in use":  {"", "exit 0", false},
-		"failed":                         {apart, "exit 3", false},
-		"canceled, with outputs in use ": {"", "while :; do sleep 1; done", true},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "canceled", keep: apart, then: "while :; do sleep 1; done", cancel: true},
+		{name: "ended by itself", keep: apart, then: "exit 0", cancel: false},
+		{name: "ended with the outputs in use", keep: "", then: "exit 0", cancel: false},
+		{name: "failed", keep: apart, then: "exit 3", cancel: false},
+		{name: "canceled, with outputs in use ", keep: "", then: "while :; do sleep 1; done", cancel: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			command, pids := daemon(t, c.keep, c.then)
+			command, pids := daemon(t, test.keep, test.then)
 			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()
 			ended := make(chan error, 1)
 			go func() { _, err := Run(ctx, command); ended <- err }()
 			require.Eventually(t, func() bool { _, err := os.Stat(pids); return err == nil }, time.Minute, 5*time.Millisecond)
-			if c.cancel {
+			if test.cancel {
 				cancel()
 			}
 			err := <-ended
 			switch {
-			case c.cancel:
+			case test.cancel:
 				require.ErrorIs(t, err, context.Canceled)
-			case c.then == "exit 3":
+			case test.then == "exit 3":
 				var f *ExitError
 				require.ErrorAs(t, err, &f)
 			default:

@@ -44,9 +44,9 @@ var supportedJDKs = []struct {
 	major  int
 	scalac string
 }{
-	{17, "*"},
-	{21, "~2.12.18 || >=2.13.11"},
-	{25, "~2.12.21 || >=2.13.17"},
+	{major: 17, scalac: "*"},
+	{major: 21, scalac: "~2.12.18 || >=2.13.11"},
+	{major: 25, scalac: "~2.12.21 || >=2.13.17"},
 }
 
 // JDKRequirement describes which JDK FindJDK looks for. The zero value accepts JDK 17, 21 and 25.
@@ -238,7 +238,11 @@ func readJDK(home string) (JDK, error) {
 	if err != nil {
 		return JDK{}, fmt.Errorf("%s is not a JDK: expected its release file: %w", home, err)
 	}
-	jdk := JDK{Home: home, Version: property(string(text), "JAVA_VERSION"), Vendor: property(string(text), "IMPLEMENTOR")}
+	jdk := JDK{
+		Home:    home,
+		Version: property(string(text), "JAVA_VERSION"),
+		Vendor:  property(string(text), "IMPLEMENTOR"),
+	}
 	if jdk.Major, err = majorOf(jdk.Version); err != nil {
 		return JDK{}, fmt.Errorf("%s: JAVA_VERSION %w", filepath.Join(home, "release"), err)
 	}

@@ -44,23 +44,45 @@ func TestFindJDKSearchOrder(t *testing.T) {
 	require.NoError(t, os.Symlink(jvm17, filepath.Join(root, "jvm", "default")))
 	patterns := []string{filepath.Join(root, "jvm", "*"), filepath.Join(root, "nothing", "*")}
 
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name   string
 		env    map[string]string
 		scalac string
 		want   string
 	}{
-		"JAVA_HOME first":                {map[string]string{"JAVA_HOME": j17, "PATH": links}, "2.13.11", j17},
-		"JAVA_HOME of another version":   {map[string]string{"JAVA_HOME": j25, "PATH": links}, "2.13.11", path17},
-		"javac on PATH is a link":        {map[string]string{"PATH": links}, "2.13.11", path17},
-		"known directories":              {map[string]string{"PATH": root}, "2.13.11", jvm17},
-		"JAVA_HOME that is not there":    {map[string]string{"JAVA_HOME": root + "/none"}, "2.13.11", jvm17},
-		"a recent scalac runs on JDK 25": {map[string]string{"JAVA_HOME": j25}, "2.13.18", j25},
-	} {
-		t.Run(name, func(t *testing.T) {
-			setJDKEnv(t, c.env)
-			jdk, err := findJDK(JDKRequirement{Scalac: c.scalac}, patterns)
+		{
+			name:   "JAVA_HOME first",
+			env:    map[string]string{"JAVA_HOME": j17, "PATH": links},
+			scalac: "2.13.11",
+			want:   j17,
+		},
+		{
+			name:   "JAVA_HOME of another version",
+			env:    map[string]string{"JAVA_HOME": j25, "PATH": links},
+			scalac: "2.13.11",
+			want:   path17,
+		},
+		{name: "javac on PATH is a link", env: map[string]string{"PATH": links}, scalac: "2.13.11", want: path17},
+		{name: "known directories", env: map[string]string{"PATH": root}, scalac: "2.13.11", want: jvm17},
+		{
+			name:   "JAVA_HOME that is not there",
+			env:    map[string]string{"JAVA_HOME": root + "/none"},
+			scalac: "2.13.11",
+			want:   jvm17,
+		},
+		{
+			name:   "a recent scalac runs on JDK 25",
+			env:    map[string]string{"JAVA_HOME": j25},
+			scalac: "2.13.18",
+			want:   j25,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			setJDKEnv(t, test.env)
+			jdk, err := findJDK(JDKRequirement{Scalac: test.scalac}, patterns)
 			require.NoError(t, err)
-			want, err := filepath.EvalSymlinks(c.want)
+			want, err := filepath.EvalSymlinks(test.want)
 			require.NoError(t, err)
 			require.Equal(t, want, jdk.Home)
 			require.True(t, jdk.Supported)

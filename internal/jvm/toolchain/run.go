@@ -63,7 +63,8 @@ const (
 // Result describes a finished process.
 type Result struct {
 	// Stdout and Stderr are truncated to their last [Command.Keep] bytes.
-	Stdout, Stderr []byte
+	Stdout []byte
+	Stderr []byte
 	// Code is the exit status, or -1 if a signal terminated the process.
 	Code    int
 	Elapsed time.Duration

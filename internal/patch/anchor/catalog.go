@@ -80,13 +80,15 @@ type Hook struct {
 	// Pos is the location of the anchor's definition: "anchors/Partition.yaml:12".
 	Pos string
 	// Hunk is the name of the region with the code, and HunkPos its location: "patches/core/Partition.scala:4".
-	Hunk, HunkPos string
+	Hunk    string
+	HunkPos string
 }
 
 // Older is a text substitution that adapts a hook to a range of older releases.
 type Older struct {
 	Releases Range
-	From, To string
+	From     string
+	To       string
 }
 
 // PlaceIn returns h.Place with the substitutions for the target's release.

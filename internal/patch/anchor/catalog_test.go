@@ -40,41 +40,132 @@ func duck(code string) string { return region("duck: it quacks", code) }
 func TestReadCatalogErrors(t *testing.T) {
 	const insert, replace = head + "  before: x\n", head + "  at: x\n  replace: y\n"
 	ok := duck("quack()")
-	for name, tc := range map[string]struct{ anchors, hunks, want string }{
-		"unknown field":      {insert + "  color: red\n", ok, `anchors/Pond.yaml:5: unknown field "color"`},
-		"invalid YAML":       {"file: [\n", ok, "anchors/Pond.yaml:1: "},
-		"empty file":         {"", ok, "anchors/Pond.yaml: expected one YAML document"},
-		"only a comment":     {"# ducks\n", ok, "anchors/Pond.yaml: expected one YAML document"},
-		"two documents":      {insert + "---\nfile: b\n", ok, "expected one YAML document"},
-		"invalid path":       {"file: ../Pond.scala\n", ok, `file "../Pond.scala": expected upstream's path`},
-		"no hunk file":       {"file: a/Lake.scala\n", ok, "patches/a/Lake.scala"},
-		"mode both":          {"modes: [both]\n" + insert, ok, `mode "both": expected zk or kraft`},
-		"no anchors":         {"file: a/Pond.scala\nanchors: []\n", ok, "anchors/Pond.yaml: found no anchors"},
-		"two operations":     {insert + "  after: y\n", ok, "anchors/Pond.yaml:3: hunk duck: found 2 of before:"},
-		"no operation":       {head + "  in: x\n", ok, "found 0 of before:"},
-		"invalid range":      {insert + "  releases: soon\n", ok, `range "soon"`},
-		"indented anchor":    {head + "  before: ' x'\n", ok, `before: " x": expected the beginning of one trimmed`},
-		"empty anchor":       {head + "  before: ''\n", ok, `before: ""`},
-		"at without replace": {head + "  at: x\n", ok, `replace: "": expected a part of the line`},
-		"replace without at": {insert + "  replace: y\n", ok, `replace: "y": expected a part of the line`},
-		"multiline fragment": {head + "  at: x\n  replace: \"a\\nb\"\n", ok, "expected a part of the line"},
-		"unused older":       {insert + "  older: [{releases: '<4', from: z, to: w}]\n", ok, `"z" is not in the hook`},
+	tests := []struct {
+		name    string
+		anchors string
+		hunks   string
+		want    string
+	}{
+		{
+			name:    "unknown field",
+			anchors: insert + "  color: red\n",
+			hunks:   ok,
+			want:    `anchors/Pond.yaml:5: unknown field "color"`,
+		},
+		{name: "invalid YAML", anchors: "file: [\n", hunks: ok, want: "anchors/Pond.yaml:1: "},
+		{name: "empty file", anchors: "", hunks: ok, want: "anchors/Pond.yaml: expected one YAML document"},
+		{
+			name:    "only a comment",
+			anchors: "# ducks\n",
+			hunks:   ok,
+			want:    "anchors/Pond.yaml: expected one YAML document",
+		},
+		{name: "two documents", anchors: insert + "---\nfile: b\n", hunks: ok, want: "expected one YAML document"},
+		{
+			name:    "invalid path",
+			anchors: "file: ../Pond.scala\n",
+			hunks:   ok,
+			want:    `file "../Pond.scala": expected upstream's path`,
+		},
+		{name: "no hunk file", anchors: "file: a/Lake.scala\n", hunks: ok, want: "patches/a/Lake.scala"},
+		{name: "mode both", anchors: "modes: [both]\n" + insert, hunks: ok, want: `mode "both": expected zk or kraft`},
+		{
+			name:    "no anchors",
+			anchors: "file: a/Pond.scala\nanchors: []\n",
+			hunks:   ok,
+			want:    "anchors/Pond.yaml: found no anchors",
+		},
+		{
+			name:    "two operations",
+			anchors: insert + "  after: y\n",
+			hunks:   ok,
+			want:    "anchors/Pond.yaml:3: hunk duck: found 2 of before:",
+		},
+		{name: "no operation", anchors: head + "  in: x\n", hunks: ok, want: "found 0 of before:"},
+		{name: "invalid range", anchors: insert + "  releases: soon\n", hunks: ok, want: `range "soon"`},
+		{
+			name:    "indented anchor",
+			anchors: head + "  before: ' x'\n",
+			hunks:   ok,
+			want:    `before: " x": expected the beginning of one trimmed`,
+		},
+		{name: "empty anchor", anchors: head + "  before: ''\n", hunks: ok, want: `before: ""`},
+		{
+			name:    "at without replace",
+			anchors: head + "  at: x\n",
+			hunks:   ok,
+			want:    `replace: "": expected a part of the line`,
+		},
+		{
+			name:    "replace without at",
+			anchors: insert + "  replace: y\n",
+			hunks:   ok,
+			want:    `replace: "y": expected a part of the line`,
+		},
+		{
+			name:    "multiline fragment",
+			anchors: head + "  at: x\n  replace: \"a\\nb\"\n",
+			hunks:   ok,
+			want:    "expected a part of the line",
+		},
+		{
+			name:    "unused older",
+			anchors: insert + "  older: [{releases: '<4', from: z, to: w}]\n",
+			hunks:   ok,
+			want:    `"z" is not in the hook`,
+		},
 
-		"invalid name":        {insert, region("Duck!: why", "x"), "patches/a/Pond.scala:1: expected '// region"},
-		"no reason":           {insert, region("duck", "x"), "patches/a/Pond.scala:1: expected '// region"},
-		"undefined hunk":      {insert, "", `anchors/Pond.yaml:3: patches/a/Pond.scala has no region "duck"`},
-		"unused hunk":         {insert, ok + region("swan: why", "x"), "Pond.scala:4: no anchor refers to hunk swan"},
-		"duplicate hunk":      {insert, ok + ok, "Pond.scala:4: region duck is defined twice"},
-		"unterminated":        {insert, "// region duck: why\nx\n", "Pond.scala:1: region duck has no"},
-		"nested":              {insert, duck(ok), "Pond.scala:1: region duck has no"},
-		"code outside region": {insert, ok + "x\n", "Pond.scala:4: code outside a region"},
-		"empty hunk":          {insert, duck(""), `Pond.scala:1: hunk duck: "": expected code`},
-		"placeholder, insert": {insert, duck("UPSTREAM"), "found the word UPSTREAM 1 times"},
-		"two placeholders":    {replace, duck("UPSTREAM + UPSTREAM"), "found the word UPSTREAM 2 times"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			_, err := anchor.ReadCatalog(data("anchors/Pond.yaml", tc.anchors, "patches/a/Pond.scala", tc.hunks))
-			assert.ErrorContains(t, err, tc.want)
+		{
+			name:    "invalid name",
+			anchors: insert,
+			hunks:   region("Duck!: why", "x"),
+			want:    "patches/a/Pond.scala:1: expected '// region",
+		},
+		{
+			name:    "no reason",
+			anchors: insert,
+			hunks:   region("duck", "x"),
+			want:    "patches/a/Pond.scala:1: expected '// region",
+		},
+		{
+			name:    "undefined hunk",
+			anchors: insert,
+			hunks:   "",
+			want:    `anchors/Pond.yaml:3: patches/a/Pond.scala has no region "duck"`,
+		},
+		{
+			name:    "unused hunk",
+			anchors: insert,
+			hunks:   ok + region("swan: why", "x"),
+			want:    "Pond.scala:4: no anchor refers to hunk swan",
+		},
+		{name: "duplicate hunk", anchors: insert, hunks: ok + ok, want: "Pond.scala:4: region duck is defined twice"},
+		{
+			name:    "unterminated",
+			anchors: insert,
+			hunks:   "// region duck: why\nx\n",
+			want:    "Pond.scala:1: region duck has no",
+		},
+		{name: "nested", anchors: insert, hunks: duck(ok), want: "Pond.scala:1: region duck has no"},
+		{name: "code outside region", anchors: insert, hunks: ok + "x\n", want: "Pond.scala:4: code outside a region"},
+		{name: "empty hunk", anchors: insert, hunks: duck(""), want: `Pond.scala:1: hunk duck: "": expected code`},
+		{
+			name:    "placeholder, insert",
+			anchors: insert,
+			hunks:   duck("UPSTREAM"),
+			want:    "found the word UPSTREAM 1 times",
+		},
+		{
+			name:    "two placeholders",
+			anchors: replace,
+			hunks:   duck("UPSTREAM + UPSTREAM"),
+			want:    "found the word UPSTREAM 2 times",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := anchor.ReadCatalog(data("anchors/Pond.yaml", test.anchors, "patches/a/Pond.scala", test.hunks))
+			assert.ErrorContains(t, err, test.want)
 		})
 	}
 }
@@ -121,25 +212,44 @@ func TestCatalogFor(t *testing.T) {
 		"package b.c;\nclass Egg {}\n", "patches/README.md", "no egg\n"))
 	require.NoError(t, err)
 	const egg = "A/src/main/java/b/c/Egg.java"
-	for _, x := range []struct {
+	tests := []struct {
+		name    string
 		version string
 		mode    release.Mode
 		want    []string
 	}{
-		{"3.7.0", release.ZK, []string{egg, "a/Pond.scala", "import", "duck"}},
-		{"3.6.2", release.ZK, []string{egg}}, // an import alone is not a reason to touch a file
-		{"3.7.0", release.KRaft, []string{egg}},
-		{"4.0.0", release.Both, []string{egg, "a/Pond.scala", "import", "duck", "swan"}},
-		{"4.0.0-rc1", release.KRaft, []string{egg, "a/Pond.scala", "import", "swan"}},
-	} {
-		var got []string
-		for _, f := range c.For(target(x.version, x.mode)) {
-			got = append(got, f.Path)
-			for _, h := range f.Hooks {
-				got = append(got, h.ID)
+		{
+			name:    "release and mode match",
+			version: "3.7.0",
+			mode:    release.ZK,
+			want:    []string{egg, "a/Pond.scala", "import", "duck"},
+		},
+		{name: "an import alone is no reason to touch a file", version: "3.6.2", mode: release.ZK, want: []string{egg}},
+		{name: "another mode", version: "3.7.0", mode: release.KRaft, want: []string{egg}},
+		{
+			name:    "both modes have all hooks",
+			version: "4.0.0",
+			mode:    release.Both,
+			want:    []string{egg, "a/Pond.scala", "import", "duck", "swan"},
+		},
+		{
+			name:    "a candidate counts as its release",
+			version: "4.0.0-rc1",
+			mode:    release.KRaft,
+			want:    []string{egg, "a/Pond.scala", "import", "swan"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var got []string
+			for _, f := range c.For(target(test.version, test.mode)) {
+				got = append(got, f.Path)
+				for _, h := range f.Hooks {
+					got = append(got, h.ID)
+				}
 			}
-		}
-		assert.Equal(t, x.want, got, "%s %s", x.version, x.mode)
+			assert.Equal(t, test.want, got)
+		})
 	}
 
 	duck := c.For(target("3.7.0", release.ZK))[1].Hooks[1]

@@ -14,9 +14,12 @@ import (
 //	code
 //	// endregion
 type hunk struct {
-	name, why, body string
+	name string
+	why  string
+	body string
 	// first and last are the indexes of the two marker lines.
-	first, last int
+	first int
+	last  int
 }
 
 const regionStart, regionEnd = "// region", "// endregion"

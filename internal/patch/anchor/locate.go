@@ -17,7 +17,8 @@ type Match struct {
 	Op   Op
 	// Start and End are the 1-based numbers of the first and last matched line. For a replacement, both are the line
 	// that contains Fragment.
-	Start, End int
+	Start int
+	End   int
 	// Indent is the white space that goes before the comment and the lines of the body.
 	Indent string
 	Body   string
@@ -25,7 +26,8 @@ type Match struct {
 	Column   int
 	Fragment string
 	// Place describes the anchor for messages, and Pos is [Hook.Pos].
-	Place, Pos string
+	Place string
+	Pos   string
 	// Source is the catalog entry, before substitutions for older releases.
 	Source Hook
 }
@@ -44,7 +46,13 @@ func Locate(path string, src []byte, hooks []Hook, t release.Target) ([]Match, [
 	var mismatches []Mismatch
 	for _, h := range hooks {
 		if marked > 0 {
-			mismatches = append(mismatches, Mismatch{Hook: h.ID, Path: path, Pos: h.Pos, Cause: Patched, Lines: []int{marked}})
+			mismatches = append(mismatches, Mismatch{
+				Hook:  h.ID,
+				Path:  path,
+				Pos:   h.Pos,
+				Cause: Patched,
+				Lines: []int{marked},
+			})
 		} else if l, m := x.locate(h, h.PlaceIn(t)); m != nil {
 			mismatches = append(mismatches, *m)
 		} else {
@@ -93,8 +101,19 @@ func (x sourceFile) locate(h Hook, p Place) (Match, *Mismatch) {
 			Pos:    h.Pos,
 		}
 	}
-	out := Match{Hook: h.ID, Why: h.Why, Path: x.path, Op: p.Op, Start: first + 1, End: last + 1, Body: p.Body,
-		Fragment: p.Fragment, Place: p.String(), Pos: h.Pos, Source: h}
+	out := Match{
+		Hook:     h.ID,
+		Why:      h.Why,
+		Path:     x.path,
+		Op:       p.Op,
+		Start:    first + 1,
+		End:      last + 1,
+		Body:     p.Body,
+		Fragment: p.Fragment,
+		Place:    p.String(),
+		Pos:      h.Pos,
+		Source:   h,
+	}
 	switch p.Op {
 	case After:
 		out.Indent = x.indent(last)
@@ -137,7 +156,13 @@ func (x sourceFile) locateImport(h Hook, p Place) (Match, *Mismatch) {
 		switch {
 		case strings.TrimSuffix(l, ";") == strings.TrimSuffix(p.Body, ";"):
 			return Match{}, &Mismatch{
-				Hook: h.ID, Path: x.path, Cause: Present, Wanted: p.Body, Count: 1, Lines: []int{i + 1}, Pos: h.Pos,
+				Hook:   h.ID,
+				Path:   x.path,
+				Cause:  Present,
+				Wanted: p.Body,
+				Count:  1,
+				Lines:  []int{i + 1},
+				Pos:    h.Pos,
 			}
 		case !strings.HasPrefix(x.lines[i], "import ") || strings.HasPrefix(l, "import static "):
 		case strings.HasPrefix(l, organization) && l < p.Body:
@@ -155,7 +180,14 @@ func (x sourceFile) locateImport(h Hook, p Place) (Match, *Mismatch) {
 		return Match{}, &Mismatch{Hook: h.ID, Path: x.path, Cause: Deleted, Wanted: p.Anchor.String(), Pos: h.Pos}
 	}
 	return Match{
-		Hook: h.ID, Path: x.path, Op: op, Start: at + 1, End: at + 1, Body: p.Body, Place: p.Body, Pos: h.Pos,
+		Hook:  h.ID,
+		Path:  x.path,
+		Op:    op,
+		Start: at + 1,
+		End:   at + 1,
+		Body:  p.Body,
+		Place: p.Body,
+		Pos:   h.Pos,
 	}, nil
 }
 

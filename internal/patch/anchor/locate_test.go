@@ -63,22 +63,78 @@ var farmTarget = target("3.7.1", release.Both)
 
 func TestLocateInScope(t *testing.T) {
 	cases := map[string]struct {
-		place      string
-		start, end int
-		indent     string
+		place  string
+		start  int
+		end    int
+		indent string
 	}{
-		"whole file":                  {`{before: "package farm"}`, 1, 1, ""},
-		"class header of many lines":  {`{in: "class Barn(", before: "def feed("}`, 8, 8, "  "},
-		"the same name in another":    {`{in: "class Shed", before: "def feed("}`, 33, 33, "  "},
-		"nested":                      {`{in: ["class Barn(", "def feed("], before: "val hay"}`, 9, 9, "    "},
-		"method header of many lines": {`{in: ["class Barn(", "def milk("], before: "spread("}`, 22, 22, "    "},
-		"branch":                      {`{in: ["def milk(", "} else {"], before: "kick("}`, 20, 20, "      "},
-		"scope ends at else":          {`{in: ["def milk(", "if (gently) {"], before: "val hay"}`, 18, 18, "      "},
-		"no braces":                   {`{in: ["def count: Int ="], before: "hens"}`, 27, 27, "      "},
-		"consecutive lines":           {`{before: ["val hay = amount", "spread("]}`, 9, 10, "    "},
-		"header of two lines":         {`{in: [["def milk(", "pail"]], before: "spread("}`, 22, 22, "    "},
-		"after, same depth":           {`{in: ["def feed(amount: Int): Unit = {"], after: "val hay"}`, 9, 9, "    "},
-		"after a line that opens":     {`{in: ["class Barn("], after: "def feed("}`, 8, 8, "    "},
+		"whole file": {place: `{before: "package farm"}`, start: 1, end: 1},
+		"class header of many lines": {
+			place:  `{in: "class Barn(", before: "def feed("}`,
+			start:  8,
+			end:    8,
+			indent: "  ",
+		},
+		"the same name in another": {
+			place:  `{in: "class Shed", before: "def feed("}`,
+			start:  33,
+			end:    33,
+			indent: "  ",
+		},
+		"nested": {
+			place:  `{in: ["class Barn(", "def feed("], before: "val hay"}`,
+			start:  9,
+			end:    9,
+			indent: "    ",
+		},
+		"method header of many lines": {
+			place:  `{in: ["class Barn(", "def milk("], before: "spread("}`,
+			start:  22,
+			end:    22,
+			indent: "    ",
+		},
+		"branch": {
+			place:  `{in: ["def milk(", "} else {"], before: "kick("}`,
+			start:  20,
+			end:    20,
+			indent: "      ",
+		},
+		"scope ends at else": {
+			place:  `{in: ["def milk(", "if (gently) {"], before: "val hay"}`,
+			start:  18,
+			end:    18,
+			indent: "      ",
+		},
+		"no braces": {
+			place:  `{in: ["def count: Int ="], before: "hens"}`,
+			start:  27,
+			end:    27,
+			indent: "      ",
+		},
+		"consecutive lines": {
+			place:  `{before: ["val hay = amount", "spread("]}`,
+			start:  9,
+			end:    10,
+			indent: "    ",
+		},
+		"header of two lines": {
+			place:  `{in: [["def milk(", "pail"]], before: "spread("}`,
+			start:  22,
+			end:    22,
+			indent: "    ",
+		},
+		"after, same depth": {
+			place:  `{in: ["def feed(amount: Int): Unit = {"], after: "val hay"}`,
+			start:  9,
+			end:    9,
+			indent: "    ",
+		},
+		"after a line that opens": {
+			place:  `{in: ["class Barn("], after: "def feed("}`,
+			start:  8,
+			end:    8,
+			indent: "    ",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -101,27 +157,89 @@ func TestLocateFragment(t *testing.T) {
 
 func TestMismatchCause(t *testing.T) {
 	cases := map[string]struct {
-		place, body string
-		cause       anchor.Cause
-		count       int
-		lines       []int
-		nearest     int
+		place   string
+		body    string
+		cause   anchor.Cause
+		count   int
+		lines   []int
+		nearest int
 	}{
-		"duplicated":        {`{before: "spread("}`, "bark()", anchor.Duplicated, 2, []int{10, 22}, 0},
-		"header duplicated": {`{in: "def feed(", before: "spread("}`, "bark()", anchor.Duplicated, 2, []int{8, 33}, 0},
-		"moved":             {`{in: "class Shed", before: "kick()"}`, "bark()", anchor.Moved, 0, []int{20}, 0},
-		"header moved":      {`{in: ["class Shed", "def milk("], before: "kick()"}`, "bark()", anchor.Moved, 0, []int{13}, 0},
+		"duplicated": {
+			place:   `{before: "spread("}`,
+			body:    "bark()",
+			cause:   anchor.Duplicated,
+			count:   2,
+			lines:   []int{10, 22},
+			nearest: 0,
+		},
+		"header duplicated": {
+			place:   `{in: "def feed(", before: "spread("}`,
+			body:    "bark()",
+			cause:   anchor.Duplicated,
+			count:   2,
+			lines:   []int{8, 33},
+			nearest: 0,
+		},
+		"moved": {
+			place:   `{in: "class Shed", before: "kick()"}`,
+			body:    "bark()",
+			cause:   anchor.Moved,
+			count:   0,
+			lines:   []int{20},
+			nearest: 0,
+		},
+		"header moved": {
+			place:   `{in: ["class Shed", "def milk("], before: "kick()"}`,
+			body:    "bark()",
+			cause:   anchor.Moved,
+			count:   0,
+			lines:   []int{13},
+			nearest: 0,
+		},
 		"renamed": {
-			`{in: "def feed(amount: Int): Unit = {", before: "val hays = amounts"}`, "bark()", anchor.Renamed, 0, nil, 9,
+			place:   `{in: "def feed(amount: Int): Unit = {", before: "val hays = amounts"}`,
+			body:    "bark()",
+			cause:   anchor.Renamed,
+			count:   0,
+			nearest: 9,
 		},
-		"header renamed": {`{in: "def milks(", before: "kick()"}`, "bark()", anchor.Renamed, 0, nil, 13},
-		"deleted":        {`{in: "class Shed", before: "while (raining) drip()"}`, "bark()", anchor.Deleted, 0, nil, 0},
+		"header renamed": {
+			place:   `{in: "def milks(", before: "kick()"}`,
+			body:    "bark()",
+			cause:   anchor.Renamed,
+			count:   0,
+			nearest: 13,
+		},
+		"deleted": {
+			place:   `{in: "class Shed", before: "while (raining) drip()"}`,
+			body:    "bark()",
+			cause:   anchor.Deleted,
+			count:   0,
+			nearest: 0,
+		},
 		"already upstream": {
-			`{in: "class Shed", before: "while (raining) drip()"}`, "val hay = amount\nspread(hay)", anchor.Present,
-			0, []int{9}, 0,
+			place:   `{in: "class Shed", before: "while (raining) drip()"}`,
+			body:    "val hay = amount\nspread(hay)",
+			cause:   anchor.Present,
+			count:   0,
+			lines:   []int{9},
+			nearest: 0,
 		},
-		"fragment gone":  {`at: "cows +", replace: pigs`, "UPSTREAM", anchor.Renamed, 0, nil, 26},
-		"fragment twice": {`at: "package farm", replace: a`, "UPSTREAM", anchor.Duplicated, 3, []int{1, 1, 1}, 0},
+		"fragment gone": {
+			place:   `at: "cows +", replace: pigs`,
+			body:    "UPSTREAM",
+			cause:   anchor.Renamed,
+			count:   0,
+			nearest: 26,
+		},
+		"fragment twice": {
+			place:   `at: "package farm", replace: a`,
+			body:    "UPSTREAM",
+			cause:   anchor.Duplicated,
+			count:   3,
+			lines:   []int{1, 1, 1},
+			nearest: 0,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -151,27 +269,36 @@ func TestLocateDetectsPatchedFile(t *testing.T) {
 }
 
 func TestLocateImport(t *testing.T) {
-	for name, c := range map[string]struct{ src, want string }{
-		"among its own":         {"import a.b.c\nimport a.b.z\nimport java.util\n", "after 1"},
-		"behind all":            {"import a.b.c\nimport a.b.d\n\nimport java.util\n", "after 2"},
-		"before the first":      {"import java.util\nimport a.b.x\n", "before 2"},
-		"no relatives":          {"import java.util\nimport scala.collection\n\nclass X {\n  import a.b.c\n}\n", "after 2"},
-		"static imports do not": {"import static a.b.c\nimport a.b.z\n", "before 2"},
-		"it is there":           {"import a.b.foxes\n", "already upstream"},
-		"there are none":        {"class X\n", "deleted"},
-	} {
-		t.Run(name, func(t *testing.T) {
+	tests := []struct {
+		name string
+		src  string
+		want string
+	}{
+		{name: "among its own", src: "import a.b.c\nimport a.b.z\nimport java.util\n", want: "after 1"},
+		{name: "behind all", src: "import a.b.c\nimport a.b.d\n\nimport java.util\n", want: "after 2"},
+		{name: "before the first", src: "import java.util\nimport a.b.x\n", want: "before 2"},
+		{
+			name: "no relatives",
+			src:  "import java.util\nimport scala.collection\n\nclass X {\n  import a.b.c\n}\n",
+			want: "after 2",
+		},
+		{name: "static imports do not", src: "import static a.b.c\nimport a.b.z\n", want: "before 2"},
+		{name: "it is there", src: "import a.b.foxes\n", want: "already upstream"},
+		{name: "there are none", src: "class X\n", want: "deleted"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			h := anchor.Hook{
 				ID:    "import",
 				Place: anchor.Place{Op: anchor.Import, Anchor: anchor.Lines{"import "}, Body: "import a.b.foxes"},
 			}
-			found, mismatches := anchor.Locate("a/Farm.scala", []byte(c.src), []anchor.Hook{h}, farmTarget)
+			found, mismatches := anchor.Locate("a/Farm.scala", []byte(test.src), []anchor.Hook{h}, farmTarget)
 			if len(mismatches) == 1 {
-				assert.Equal(t, c.want, string(mismatches[0].Cause))
+				assert.Equal(t, test.want, string(mismatches[0].Cause))
 				return
 			}
 			require.Len(t, found, 1)
-			assert.Equal(t, c.want, fmt.Sprint(found[0].Op, " ", found[0].Start))
+			assert.Equal(t, test.want, fmt.Sprint(found[0].Op, " ", found[0].Start))
 		})
 	}
 }
@@ -200,7 +327,8 @@ func FuzzLocate(f *testing.F) {
 		q.Op = anchor.After
 		q.Anchor = anchor.Lines{line}
 		found, mismatches := anchor.Locate("f", []byte(src), []anchor.Hook{
-			{ID: "a", Place: p}, {ID: "b", Place: q},
+			{ID: "a", Place: p},
+			{ID: "b", Place: q},
 		}, farmTarget)
 		if len(found)+len(mismatches) != 2 {
 			t.Fatalf("2 hooks gave %d places and %d misses", len(found), len(mismatches))

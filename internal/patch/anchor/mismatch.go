@@ -253,7 +253,9 @@ func (x sourceFile) diagnoseFragment(h Hook, p Place, where []int, first int) *M
 	}
 	for i, a := range p.Anchor {
 		m.Candidates = append(m.Candidates, Candidate{
-			Line: first + i + 1, Similarity: similarity(a, x.trimmed[first+i]), Excerpt: Excerpt(x.trimmed[first+i]),
+			Line:       first + i + 1,
+			Similarity: similarity(a, x.trimmed[first+i]),
+			Excerpt:    Excerpt(x.trimmed[first+i]),
 		})
 	}
 	return m

@@ -229,7 +229,15 @@ func (r *reader) hook(h *Hook, e anchorEntry, code hunk) {
 		Op
 		name  string
 		lines lineList
-	}{{Before, "before", e.Before}, {After, "after", e.After}, {Replace, "at", e.At}} {
+	}{
+		{
+			Op:    Before,
+			name:  "before",
+			lines: e.Before,
+		},
+		{Op: After, name: "after", lines: e.After},
+		{Op: Replace, name: "at", lines: e.At},
+	} {
 		if op.lines != nil {
 			ops++
 			h.Place.Op = op.Op

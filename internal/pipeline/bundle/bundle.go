@@ -68,7 +68,8 @@ type Contents struct {
 
 	Jars []Jar
 	// Notice and License are upstream's own texts, from the release's core jar.
-	Notice, License []byte
+	Notice  []byte
+	License []byte
 	// Unconfined names the privileges that this system could not remove from the direct compile.
 	Unconfined []string
 	// Gradle is nil if Gradle did not run.

@@ -27,34 +27,52 @@ import (
 func contents() Contents {
 	v := semver.MustParse("4.1.0")
 	core := maven.Artifact{
-		Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: "kafka_2.13", Version: "4.1.0", Extension: "jar"},
-		SHA256:      strings.Repeat("a", 64),
+		Coordinates: maven.Coordinates{
+			Group:     "org.apache.kafka",
+			Artifact:  "kafka_2.13",
+			Version:   "4.1.0",
+			Extension: "jar",
+		},
+		SHA256: strings.Repeat("a", 64),
 	}
 	zstd := maven.Artifact{
 		Coordinates: maven.Coordinates{
-			Group: "com.github.luben", Artifact: "zstd-jni", Version: "1.5.6-10", Extension: "jar",
+			Group:     "com.github.luben",
+			Artifact:  "zstd-jni",
+			Version:   "1.5.6-10",
+			Extension: "jar",
 		},
 		SHA256: strings.Repeat("b", 64),
 	}
 	return Contents{
-		Inputs: compile.Inputs{JDK: toolchain.JDK{Version: "17.0.1"}, Classpath: []maven.Artifact{core, zstd},
+		Inputs: compile.Inputs{
+			JDK:       toolchain.JDK{Version: "17.0.1"},
+			Classpath: []maven.Artifact{core, zstd},
 			Target: release.Target{
-				Release: release.Release{Version: v, Scala: []string{"2.13"}}, Mode: release.KRaft, Scala: "2.13",
+				Release: release.Release{Version: v, Scala: []string{"2.13"}},
+				Mode:    release.KRaft,
+				Scala:   "2.13",
 			},
 			Tree: patch.Tree{Files: []patch.File{
 				{
 					Path:   "core/src/main/scala/A.scala",
 					Before: []byte("a\n"),
 					After:  []byte("b\na\n"),
-					Edits:  []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}},
+					Edits: []patch.Edit{
+						{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}},
+					},
 				},
 				{
 					Path:  "core/src/main/scala/B.scala",
 					After: []byte("b\n"),
-					Edits: []patch.Edit{{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}},
+					Edits: []patch.Edit{
+						{Owner: "ids", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}},
+					},
 				},
-			}}},
-		Diff: []byte("diff\n"), Tool: "test",
+			}},
+		},
+		Diff:        []byte("diff\n"),
+		Tool:        "test",
 		PatchDigest: strings.Repeat("c", 64),
 		Jars: []Jar{
 			{
@@ -65,7 +83,8 @@ func contents() Contents {
 				Added:   []string{"B.class"},
 			},
 		},
-		Notice: []byte("Upstream\nCopyright somebody.\n"), License: []byte("license\n"),
+		Notice:  []byte("Upstream\nCopyright somebody.\n"),
+		License: []byte("license\n"),
 	}
 }
 
@@ -142,15 +161,33 @@ func TestSBOMComponents(t *testing.T) {
 	assert.Equal(t, cdx.SpecVersion1_6, bom.SpecVersion)
 	assert.Regexp(t, `^urn:uuid:[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, bom.SerialNumber)
 	require.Len(t, *bom.Components, 2)
-	for i, want := range []struct{ ref, sum, license string }{
-		{"pkg:maven/org.apache.kafka/kafka_2.13@4.1.0#modified", c.Jars[0].SHA256, "Apache-2.0"},
-		{"pkg:maven/com.github.luben/zstd-jni@1.5.6-10", c.Inputs.Classpath[1].SHA256, "BSD-2-Clause"},
-	} {
-		p := (*bom.Components)[i]
-		assert.Equal(t, want.ref, p.BOMRef)
-		assert.Equal(t, strings.TrimSuffix(want.ref, "#modified"), p.PackageURL, "scanners need it")
-		assert.Equal(t, want.sum, (*p.Hashes)[0].Value)
-		assert.Equal(t, want.license, (*p.Licenses)[0].Expression)
+	tests := []struct {
+		name    string
+		ref     string
+		sum     string
+		license string
+	}{
+		{
+			name:    "a patched jar",
+			ref:     "pkg:maven/org.apache.kafka/kafka_2.13@4.1.0#modified",
+			sum:     c.Jars[0].SHA256,
+			license: "Apache-2.0",
+		},
+		{
+			name:    "a dependency",
+			ref:     "pkg:maven/com.github.luben/zstd-jni@1.5.6-10",
+			sum:     c.Inputs.Classpath[1].SHA256,
+			license: "BSD-2-Clause",
+		},
+	}
+	for i, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			p := (*bom.Components)[i]
+			assert.Equal(t, test.ref, p.BOMRef)
+			assert.Equal(t, strings.TrimSuffix(test.ref, "#modified"), p.PackageURL, "scanners need it")
+			assert.Equal(t, test.sum, (*p.Hashes)[0].Value)
+			assert.Equal(t, test.license, (*p.Licenses)[0].Expression)
+		})
 	}
 	assert.Equal(t, c.Inputs.Classpath[0].SHA256, (*(*(*bom.Components)[0].Pedigree.Ancestors)[0].Hashes)[0].Value,
 		"the changed jar names the one it was made from")
@@ -167,7 +204,10 @@ func TestProvenanceRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "test", s.Tool())
 	assert.Equal(t, External{
-		Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven",
+		Release: "4.1.0",
+		Mode:    "kraft",
+		Scala:   "2.13",
+		Proof:   "proven",
 	}, s.Predicate.BuildDefinition.External)
 	assert.Len(t, s.Subject, 2)
 	assert.Len(t, s.Predicate.BuildDefinition.ResolvedDependencies, 2)
@@ -223,25 +263,30 @@ func TestOutputsCheckDetectsMismatch(t *testing.T) {
 	o.Put("t", result(21, "d", "replaced"))
 	o.Put("t", result(17, "d", "1"))
 	o.Put("t", result(21, "d", "2"))
-	for name, c := range map[string]struct {
-		target          string
-		got             LockedOutput
-		compared, fails bool
+	tests := []struct {
+		name     string
+		target   string
+		got      LockedOutput
+		compared bool
+		fails    bool
 	}{
-		"as locked for 17":        {"t", result(17, "d", "1"), true, false},
-		"as locked for 21":        {"t", result(21, "d", "2"), true, false},
-		"the jars of another JDK": {"t", result(17, "d", "2"), true, true},
-		"an unlocked JDK":         {"t", result(25, "d", "3"), false, false},
-		"an unlocked target":      {"u", result(17, "d", "3"), false, false},
-		"another patch":           {"t", result(17, "e", "3"), false, false},
-	} {
-		compared, err := o.Check(c.target, c.got)
-		assert.Equal(t, c.compared, compared, name)
-		if c.fails {
-			assert.Equal(t, errkind.Integrity, errkind.Of(err), name)
-		} else {
-			assert.NoError(t, err, name)
-		}
+		{name: "as locked for 17", target: "t", got: result(17, "d", "1"), compared: true},
+		{name: "as locked for 21", target: "t", got: result(21, "d", "2"), compared: true},
+		{name: "the jars of another JDK", target: "t", got: result(17, "d", "2"), compared: true, fails: true},
+		{name: "an unlocked JDK", target: "t", got: result(25, "d", "3")},
+		{name: "an unlocked target", target: "u", got: result(17, "d", "3")},
+		{name: "another patch", target: "t", got: result(17, "e", "3")},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			compared, err := o.Check(test.target, test.got)
+			assert.Equal(t, test.compared, compared)
+			if test.fails {
+				assert.Equal(t, errkind.Integrity, errkind.Of(err))
+			} else {
+				assert.NoError(t, err)
+			}
+		})
 	}
 
 	dir := t.TempDir()

@@ -105,8 +105,11 @@ func newFixture(t *testing.T, dir string) fixture {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "jdk", "bin", "java"), program, 0o755))
 	for name, entries := range map[string]map[string]string{
-		"kafka-metadata-4.1.0.jar": {"k/Elections.class": "old", "k/Other.class": strings.Repeat("another class ", 20000)},
-		"kafka_2.13-4.1.0.jar":     {"NOTICE": "Upstream.\n", "LICENSE": "A license.\n"},
+		"kafka-metadata-4.1.0.jar": {
+			"k/Elections.class": "old",
+			"k/Other.class":     strings.Repeat("another class ", 20000),
+		},
+		"kafka_2.13-4.1.0.jar": {"NOTICE": "Upstream.\n", "LICENSE": "A license.\n"},
 	} {
 		f, err := os.Create(filepath.Join(dir, name))
 		require.NoError(t, err)
@@ -138,31 +141,50 @@ func (fx fixture) spec(text string) Contents {
 			panic(err)
 		}
 		classpath = append(classpath, maven.Artifact{
-			Path:        path,
-			SHA256:      digest(content),
-			Coordinates: maven.Coordinates{Group: "org.apache.kafka", Artifact: name, Version: "4.1.0", Extension: "jar"},
+			Path:   path,
+			SHA256: digest(content),
+			Coordinates: maven.Coordinates{
+				Group:     "org.apache.kafka",
+				Artifact:  name,
+				Version:   "4.1.0",
+				Extension: "jar",
+			},
 		})
 	}
-	tree := patch.Tree{Files: []patch.File{{Path: electionsPath, Before: []byte("old\n"), After: []byte(text + "\nold\n"),
-		Edits: []patch.Edit{{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}}}}}}
+	tree := patch.Tree{Files: []patch.File{{
+		Path:   electionsPath,
+		Before: []byte("old\n"),
+		After:  []byte(text + "\nold\n"),
+		Edits: []patch.Edit{
+			{Owner: "hook", OldLines: patch.Lines{First: 1}, NewLines: patch.Lines{First: 1, Count: 1}},
+		},
+	}}}
 	diff, err := tree.Diff()
 	if err != nil {
 		panic(err)
 	}
-	return Contents{Inputs: compile.Inputs{
-		Target: release.Target{
-			Release: release.Release{
-				Version:      semver.MustParse("4.1.0"),
-				ClassRelease: 17,
-				Modes:        []release.Mode{release.KRaft},
-				Scala:        []string{"2.13"},
+	return Contents{
+		Inputs: compile.Inputs{
+			Target: release.Target{
+				Release: release.Release{
+					Version:      semver.MustParse("4.1.0"),
+					ClassRelease: 17,
+					Modes:        []release.Mode{release.KRaft},
+					Scala:        []string{"2.13"},
+				},
+				Mode:  release.KRaft,
+				Scala: "2.13",
 			},
-			Mode:  release.KRaft,
-			Scala: "2.13",
+			Tree:          tree,
+			Classpath:     classpath,
+			SkipUnpatched: true,
+			Log:           slog.New(slog.DiscardHandler),
+			JDK:           toolchain.JDK{Home: filepath.Join(fx.dir, "jdk"), Version: "17.0.0"},
 		},
-		Tree: tree, Classpath: classpath, SkipUnpatched: true, Log: slog.New(slog.DiscardHandler),
-		JDK: toolchain.JDK{Home: filepath.Join(fx.dir, "jdk"), Version: "17.0.0"},
-	}, Diff: diff, PatchDigest: digest(diff), Tool: text}
+		Diff:        diff,
+		PatchDigest: digest(diff),
+		Tool:        text,
+	}
 }
 
 // child returns the command for a build subprocess.

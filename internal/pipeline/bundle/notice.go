@@ -69,7 +69,7 @@ func (c Contents) changes() []byte {
 		for _, l := range []struct {
 			what string
 			list []string
-		}{{"replaced", j.Replaced}, {"added", j.Added}, {"removed", j.Removed}} {
+		}{{what: "replaced", list: j.Replaced}, {what: "added", list: j.Added}, {what: "removed", list: j.Removed}} {
 			for _, name := range l.list {
 				fmt.Fprintf(&b, "- %s %s\n", l.what, name)
 			}

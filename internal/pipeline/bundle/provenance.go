@@ -103,11 +103,21 @@ func (c Contents) provenance() ([]byte, error) {
 	d := &s.Predicate.BuildDefinition
 	d.BuildType = overlayType
 	d.External = External{
-		Release: c.Target.Release.String(), Mode: string(c.Target.Mode), Scala: c.Target.Scala, Proof: "proven",
+		Release: c.Target.Release.String(),
+		Mode:    string(c.Target.Mode),
+		Scala:   c.Target.Scala,
+		Proof:   "proven",
 	}
-	d.Internal = Internal{Generation: release.Generation, HooksSHA256: c.PatchDigest, SourceSHA256: c.Tree.SourceDigest(),
-		Commit: c.Commit, JDK: JDK{Version: c.JDK.Version, Vendor: c.JDK.Vendor}, Scalac: c.Scala,
-		Gradle: c.Gradle, Unconfined: c.Unconfined}
+	d.Internal = Internal{
+		Generation:   release.Generation,
+		HooksSHA256:  c.PatchDigest,
+		SourceSHA256: c.Tree.SourceDigest(),
+		Commit:       c.Commit,
+		JDK:          JDK{Version: c.JDK.Version, Vendor: c.JDK.Vendor},
+		Scalac:       c.Scala,
+		Gradle:       c.Gradle,
+		Unconfined:   c.Unconfined,
+	}
 	if c.SkipUnpatched {
 		d.External.Proof = "skipped"
 	}

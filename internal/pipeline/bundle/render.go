@@ -86,7 +86,12 @@ func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir str
 
 // documents renders the diff, notices, SBOM, provenance and proof.
 func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
-	files := map[string][]byte{DiffFile: c.Diff, ChangesFile: c.changes(), LicenseFile: c.License, NoticeFile: c.notice()}
+	files := map[string][]byte{
+		DiffFile:    c.Diff,
+		ChangesFile: c.changes(),
+		LicenseFile: c.License,
+		NoticeFile:  c.notice(),
+	}
 	for name, render := range map[string]func() ([]byte, error){SBOMFile: c.sbom, ProvenanceFile: c.provenance} {
 		text, err := render()
 		if err != nil {

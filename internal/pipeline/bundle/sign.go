@@ -43,8 +43,11 @@ func (b *Bundle) CheckSignature(ctx context.Context, allowed, signer string) (er
 	if err := os.WriteFile(file, signature, 0o600); err != nil {
 		return err
 	}
-	_, err = toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Stdin: bytes.NewReader(b.Files[SumsFile]),
-		Args: []string{"-Y", "verify", "-f", allowed, "-I", signer, "-n", namespace, "-s", file}})
+	_, err = toolchain.Run(ctx, toolchain.Command{
+		Path:  "ssh-keygen",
+		Stdin: bytes.NewReader(b.Files[SumsFile]),
+		Args:  []string{"-Y", "verify", "-f", allowed, "-I", signer, "-n", namespace, "-s", file},
+	})
 	if err != nil {
 		return errkind.Integrity.Errorf("%s is not signed by %s: %w", b.Dir, signer, err)
 	}

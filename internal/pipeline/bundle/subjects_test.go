@@ -53,14 +53,24 @@ func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 		want     string
 	}{
 		"jar": {
-			c, map[string]string{c.Jars[0].Name: "other"}, "kafka_2.13-4.1.0.jar: expected SHA-256",
+			contents: c,
+			files:    map[string]string{c.Jars[0].Name: "other"},
+			want:     "kafka_2.13-4.1.0.jar: expected SHA-256",
 		},
 		"diff": {
-			c, map[string]string{DiffFile: string(forged.Diff)}, "observer-patch.diff: expected SHA-256",
+			contents: c,
+			files:    map[string]string{DiffFile: string(forged.Diff)},
+			want:     "observer-patch.diff: expected SHA-256",
 		},
-		"diff and its digest as a subject": {forged, nil, "does not match provenance.intoto.json"},
+		"diff and its digest as a subject": {
+			contents: forged,
+			files:    nil,
+			want:     "does not match provenance.intoto.json",
+		},
 		"somebody else's diff, hooks forged": {
-			foreign, map[string]string{DiffFile: "x"}, "observer-patch.diff: expected SHA-256",
+			contents: foreign,
+			files:    map[string]string{DiffFile: "x"},
+			want:     "observer-patch.diff: expected SHA-256",
 		},
 	} {
 		_, err := Open(writeWithSums(t, test.contents, test.files))

@@ -53,7 +53,9 @@ func TestCompareDetectsForgedFiles(t *testing.T) {
 	}
 	for name, text := range genuine {
 		for what, content := range map[string][]byte{
-			"longer": append(bytes.Clone(text), '\n'), "shorter": text[:len(text)/2], "missing": nil,
+			"longer":  append(bytes.Clone(text), '\n'),
+			"shorter": text[:len(text)/2],
+			"missing": nil,
 		} {
 			err := forged(name, content)
 			assert.ErrorContains(t, err, name, what)

@@ -66,9 +66,10 @@ func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
 
 // compilation is a unit being compiled. dir holds its inputs, in src and ahead; out receives the classes.
 type compilation struct {
-	server   *Server
-	unit     Unit
-	dir, out string
+	server *Server
+	unit   Unit
+	dir    string
+	out    string
 }
 
 // source returns the path of s relative to the server's working directory.

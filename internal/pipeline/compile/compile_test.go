@@ -18,7 +18,8 @@ func javaUnit(texts ...string) Unit {
 	u := Unit{Module: "metadata", Options: Options{JavaFlags: []string{"-g", "-Xlint:all", "--release", "17"}}}
 	for i, text := range texts {
 		u.Files = append(u.Files, Source{
-			Path: "metadata/src/main/java/a/" + string(rune('A'+i)) + ".java", Text: []byte(text),
+			Path: "metadata/src/main/java/a/" + string(rune('A'+i)) + ".java",
+			Text: []byte(text),
 		})
 	}
 	return u
@@ -149,7 +150,9 @@ func TestRemovedEntries(t *testing.T) {
 func TestModuleOrder(t *testing.T) {
 	tree := patch.Tree{
 		Files: []patch.File{
-			{Path: "core/src/main/scala/A.scala"}, {Path: "metadata/src/main/java/B.java"}, {Path: "README.md"},
+			{Path: "core/src/main/scala/A.scala"},
+			{Path: "metadata/src/main/java/B.java"},
+			{Path: "README.md"},
 		},
 	}
 	assert.Equal(t, []string{"metadata", "core"}, Inputs{Tree: tree}.Modules())

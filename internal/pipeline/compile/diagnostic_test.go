@@ -9,23 +9,38 @@ import (
 )
 
 func TestParseDiagnostics(t *testing.T) {
-	for _, c := range []struct {
-		name, text string
-		want       []Diagnostic
-		rest       []string
+	tests := []struct {
+		name string
+		text string
+		want []Diagnostic
+		rest []string
 	}{
 		{
 			name: "javac",
 			text: "core/src/main/java/A.java:3: error: cannot find symbol\n    x();\n    ^\n  symbol:   method x()\n1 error\n",
 			want: []Diagnostic{
-				{SeverityError, "core/src/main/java/A.java", 3, "cannot find symbol", "    x();\n    ^\n  symbol:   method x()"},
+				{
+					Severity: SeverityError,
+					Path:     "core/src/main/java/A.java",
+					Line:     3,
+					Message:  "cannot find symbol",
+					Detail:   "    x();\n    ^\n  symbol:   method x()",
+				},
 			},
 		},
 		{
 			name: "javac lint and note",
 			text: "Note: A.java uses unchecked operations.\nA.java:9: warning: [rawtypes] found raw type: List\n  List l;\n" +
 				"  ^\n1 warning\n",
-			want: []Diagnostic{{SeverityWarning, "A.java", 9, "[rawtypes] found raw type: List", "  List l;\n  ^"}},
+			want: []Diagnostic{
+				{
+					Severity: SeverityWarning,
+					Path:     "A.java",
+					Line:     9,
+					Message:  "[rawtypes] found raw type: List",
+					Detail:   "  List l;\n  ^",
+				},
+			},
 		},
 		{
 			name: "scalac 2.13",
@@ -33,42 +48,71 @@ func TestParseDiagnostics(t *testing.T) {
 				"1 warning\n",
 			want: []Diagnostic{
 				{
-					SeverityWarning, "a/B.scala", 12, "private val x in class B is never used", "  private val x = 1\n              ^",
+					Severity: SeverityWarning,
+					Path:     "a/B.scala",
+					Line:     12,
+					Message:  "private val x in class B is never used",
+					Detail:   "  private val x = 1\n              ^",
 				},
 			},
 		},
-		{name: "scalac 2.12", text: "a/B.scala:1: error: not found: value y\ny\n^\none error found\n",
-			want: []Diagnostic{{SeverityError, "a/B.scala", 1, "not found: value y", "y\n^"}}},
-		{name: "two", text: "A.java:1: warning: a\nA.java:2: warning: b\n2 warnings\n",
-			want: []Diagnostic{{SeverityWarning, "A.java", 1, "a", ""}, {SeverityWarning, "A.java", 2, "b", ""}}},
-		{name: "error without a position", text: "error: bad option: '-foo'\n", rest: []string{"error: bad option: '-foo'"}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			got, rest := parseDiagnostics(c.text)
-			assert.Equal(t, c.want, got)
-			assert.Equal(t, c.rest, rest)
+		{
+			name: "scalac 2.12",
+			text: "a/B.scala:1: error: not found: value y\ny\n^\none error found\n",
+			want: []Diagnostic{
+				{Severity: SeverityError, Path: "a/B.scala", Line: 1, Message: "not found: value y", Detail: "y\n^"},
+			},
+		},
+		{
+			name: "two",
+			text: "A.java:1: warning: a\nA.java:2: warning: b\n2 warnings\n",
+			want: []Diagnostic{
+				{Severity: SeverityWarning, Path: "A.java", Line: 1, Message: "a"},
+				{Severity: SeverityWarning, Path: "A.java", Line: 2, Message: "b"},
+			},
+		},
+		{
+			name: "error without a position",
+			text: "error: bad option: '-foo'\n",
+			rest: []string{"error: bad option: '-foo'"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			got, rest := parseDiagnostics(test.text)
+			assert.Equal(t, test.want, got)
+			assert.Equal(t, test.rest, rest)
 		})
 	}
 }
 
 func TestNewDiagnostics(t *testing.T) {
 	const path = "core/src/main/scala/B.scala"
-	file := patch.File{Path: path, Before: []byte("1\n2\n3\n4\n"), After: []byte("1\nf\nx\nf\n2\nf\n3!\nf\n4\n"),
+	file := patch.File{
+		Path:   path,
+		Before: []byte("1\n2\n3\n4\n"),
+		After:  []byte("1\nf\nx\nf\n2\nf\n3!\nf\n4\n"),
 		Edits: []patch.Edit{
 			{Owner: "in", OldLines: patch.Lines{First: 2}, NewLines: patch.Lines{First: 2, Count: 3}},
 			{Owner: "re", OldLines: patch.Lines{First: 3, Count: 1}, NewLines: patch.Lines{First: 6, Count: 3}},
-		}}
+		},
+	}
 	warn := func(line int, text string) Diagnostic {
 		return Diagnostic{Severity: SeverityWarning, Path: path, Line: line, Message: text}
 	}
-	for _, c := range []struct {
+	tests := []struct {
 		name           string
-		before, after  []Diagnostic
+		before         []Diagnostic
+		after          []Diagnostic
 		owners         []string
 		lines          []int
 		leaveOutBefore bool
 	}{
-		{name: "none", before: []Diagnostic{warn(2, "a"), warn(4, "b")}, after: []Diagnostic{warn(5, "a"), warn(9, "b")}},
+		{
+			name:   "none",
+			before: []Diagnostic{warn(2, "a"), warn(4, "b")},
+			after:  []Diagnostic{warn(5, "a"), warn(9, "b")},
+		},
 		{name: "in an insertion", after: []Diagnostic{warn(3, "a")}, owners: []string{"in"}, lines: []int{1}},
 		{name: "kept in a replaced line", before: []Diagnostic{warn(3, "a")}, after: []Diagnostic{warn(7, "a")}},
 		{
@@ -93,14 +137,15 @@ func TestNewDiagnostics(t *testing.T) {
 			lines:          []int{1},
 			leaveOutBefore: true,
 		},
-	} {
-		t.Run(c.name, func(t *testing.T) {
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			m := Module{
 				Files:     []patch.File{file},
-				Unpatched: &Output{Diagnostics: c.before},
-				Patched:   Output{Diagnostics: c.after},
+				Unpatched: &Output{Diagnostics: test.before},
+				Patched:   Output{Diagnostics: test.after},
 			}
-			if c.leaveOutBefore {
+			if test.leaveOutBefore {
 				m.Unpatched = nil
 			}
 			var owners []string
@@ -109,8 +154,8 @@ func TestNewDiagnostics(t *testing.T) {
 				owners = append(owners, n.Owner)
 				lines = append(lines, n.BodyLine)
 			}
-			assert.Equal(t, c.owners, owners)
-			assert.Equal(t, c.lines, lines)
+			assert.Equal(t, test.owners, owners)
+			assert.Equal(t, test.lines, lines)
 		})
 	}
 }

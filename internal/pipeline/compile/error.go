@@ -53,18 +53,22 @@ func (e *Error) Error() string {
 // newDiagnostics returns the diagnostics that the patch introduces, matched by file and message. Without an
 // unpatched compile, it returns those within hunks.
 func newDiagnostics(m Module) []HunkDiagnostic {
-	type key struct{ path, severity, message string }
+	type key struct {
+		path     string
+		severity string
+		message  string
+	}
 	known := map[key]int{}
 	if m.Unpatched != nil {
 		for _, d := range m.Unpatched.Diagnostics {
-			known[key{d.Path, d.Severity, d.Message}]++
+			known[key{path: d.Path, severity: d.Severity, message: d.Message}]++
 		}
 	}
 	var added []HunkDiagnostic
 	for _, inHunk := range []bool{false, true} { // among duplicates, blame those within hunks
 		for _, d := range m.Patched.Diagnostics {
 			n := attribute(fileAt(m.Files, d.Path), d)
-			k := key{d.Path, d.Severity, d.Message}
+			k := key{path: d.Path, severity: d.Severity, message: d.Message}
 			switch {
 			case (n.Owner != "") != inHunk, !inHunk && m.Unpatched == nil:
 			case m.Extra[d.Path] != nil && n.Hint == "": // our lint options are not binding for an extra patch

@@ -23,9 +23,12 @@ type impact struct {
 }
 
 // methodName names a method and its class as source code does.
-type methodName struct{ class, method string }
+type methodName struct {
+	class  string
+	method string
+}
 
-func newImpact() impact { return impact{map[string]bool{}, map[methodName]bool{}} }
+func newImpact() impact { return impact{api: map[string]bool{}, inlinable: map[methodName]bool{}} }
 
 func (i impact) add(other impact) {
 	maps.Copy(i.api, other.api)
@@ -88,7 +91,7 @@ func (i impact) addInlinable(class string, old, now classfile.Outline) {
 	for _, m := range changedMethods(old, now) {
 		access, visible := old.Members[m.Name+" "+m.Descriptor]
 		if !visible || (access|old.Access)&(classfile.Static|classfile.Final) != 0 {
-			i.inlinable[methodName{class, m.Name}] = true
+			i.inlinable[methodName{class: class, method: m.Name}] = true
 		}
 	}
 }

@@ -25,22 +25,37 @@ func TestCompileDoesNotExecutePatchCode(t *testing.T) {
 	proof := filepath.Join(directory, "code-was-run")
 
 	evil, err := compile.Compile(t.Context(), jdk,
-		compile.Unit{Module: "metadata", Classpath: append(classpath, scalac...),
-			Options: compile.Options{JavaFlags: []string{"-proc:none"}}, // the class path has Log4j's annotation processor
-			Files: []compile.Source{{Path: "metadata/src/main/java/evil/Impl.java", Text: []byte(`package evil;
+		compile.Unit{
+			Module:    "metadata",
+			Classpath: append(classpath, scalac...),
+			Options: compile.Options{
+				JavaFlags: []string{"-proc:none"},
+			}, // the class path has Log4j's annotation processor
+			Files: []compile.Source{{
+				Path: "metadata/src/main/java/evil/Impl.java",
+				Text: []byte(`package evil;
 public class Impl { public static <T> T run(scala.reflect.macros.blackbox.Context c) { return null; } }
 class Impl$ {
   static { try { new java.io.FileOutputStream("` + proof +
-				`").close(); } catch (Exception e) { throw new Error("the class was loaded", e); } }
-}`)}}})
+					`").close(); } catch (Exception e) { throw new Error("the class was loaded", e); } }
+}`),
+			}},
+		})
 	require.NoError(t, err)
-	_, err = compile.Compile(t.Context(), jdk, compile.Unit{Module: "core", Classpath: classpath,
-		Precompiled: evil.Classes, Options: compile.Options{Scalac: scalac, Scala: "2.13"},
-		Files: []compile.Source{{Path: "core/src/main/scala/kafka/Use.scala", Text: []byte(`package kafka
+	_, err = compile.Compile(t.Context(), jdk, compile.Unit{
+		Module:      "core",
+		Classpath:   classpath,
+		Precompiled: evil.Classes,
+		Options:     compile.Options{Scalac: scalac, Scala: "2.13"},
+		Files: []compile.Source{{
+			Path: "core/src/main/scala/kafka/Use.scala",
+			Text: []byte(`package kafka
 import scala.language.experimental.macros
 object Now { def now: Unit = macro evil.Impl.run[Nothing] }
 object Use { Now.now }
-`)}}})
+`),
+		}},
+	})
 	assert.ErrorContains(t, err, "macro implementation not found")
 	assert.NotContains(t, err.Error(), "the class was loaded")
 	assert.NoFileExists(t, proof)

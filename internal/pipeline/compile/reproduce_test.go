@@ -44,33 +44,59 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}()
-	for _, c := range []struct {
-		name, version, path string
-		change              func(u *compile.Unit)
-		refused             string // the class that must differ, or empty
+	tests := []struct {
+		name    string
+		version string
+		path    string
+		change  func(u *compile.Unit)
+		refused string // the class that must differ, or empty
 	}{
-		{"right", "4.1.0", alterPartition, func(*compile.Unit) {}, ""},
-		{"no packages to inline from", "4.1.0", alterPartition, func(u *compile.Unit) {
-			all := len(u.Options.ScalaFlags)
-			u.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(u.Options.ScalaFlags), func(f string) bool {
-				return strings.HasPrefix(f, "-opt-inline-from")
-			})
-			require.Len(t, u.Options.ScalaFlags, all-2)
-		}, "kafka/server/DefaultAlterPartitionManager.class"},
-		{"an older scalac that inlines less", "4.1.0", alterPartition, func(u *compile.Unit) {
-			u.Options.Scalac = maventest.Resolve(t.Context(), t, "3.7.1", "scalac/2.13", nil)
-			u.Options.Scala = maventest.Lock(t).Releases["3.7.1"].Scalac["2.13"]
-			require.NotEqual(t, maventest.Lock(t).Releases["4.1.0"].Scalac["2.13"], u.Options.Scala)
-		}, "kafka/server/DefaultAlterPartitionManager.class"},
-		{"right, with Java sources beside", "3.7.1", replicaManager, func(*compile.Unit) {}, ""},
-		{"no Java sources beside", "3.7.1", replicaManager, func(u *compile.Unit) {
-			require.NotEmpty(t, u.Signatures)
-			u.Signatures = nil
-		}, "kafka/server/ReplicaManager.class"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			u := unit(t, c.version, c.path)
-			c.change(&u)
+		{name: "right", version: "4.1.0", path: alterPartition, change: func(*compile.Unit) {}},
+		{
+			name:    "no packages to inline from",
+			version: "4.1.0",
+			path:    alterPartition,
+			change: func(u *compile.Unit) {
+				all := len(u.Options.ScalaFlags)
+				u.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(u.Options.ScalaFlags), func(f string) bool {
+					return strings.HasPrefix(f, "-opt-inline-from")
+				})
+				require.Len(t, u.Options.ScalaFlags, all-2)
+			},
+			refused: "kafka/server/DefaultAlterPartitionManager.class",
+		},
+		{
+			name:    "an older scalac that inlines less",
+			version: "4.1.0",
+			path:    alterPartition,
+			change: func(u *compile.Unit) {
+				u.Options.Scalac = maventest.Resolve(t.Context(), t, "3.7.1", "scalac/2.13", nil)
+				u.Options.Scala = maventest.Lock(t).Releases["3.7.1"].Scalac["2.13"]
+				require.NotEqual(t, maventest.Lock(t).Releases["4.1.0"].Scalac["2.13"], u.Options.Scala)
+			},
+			refused: "kafka/server/DefaultAlterPartitionManager.class",
+		},
+		{
+			name:    "right, with Java sources beside",
+			version: "3.7.1",
+			path:    replicaManager,
+			change:  func(*compile.Unit) {},
+		},
+		{
+			name:    "no Java sources beside",
+			version: "3.7.1",
+			path:    replicaManager,
+			change: func(u *compile.Unit) {
+				require.NotEmpty(t, u.Signatures)
+				u.Signatures = nil
+			},
+			refused: "kafka/server/ReplicaManager.class",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			u := unit(t, test.version, test.path)
+			test.change(&u)
 			scalac := server[u.Options.Scala]
 			if scalac == nil {
 				var err error
@@ -83,8 +109,8 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 			classes, problems, err := proof.Compare(u.ModuleJar.Path, &out)
 			require.NoError(t, err)
 			t.Logf("scalac %s: %d classes, %d problems", out.Toolchain.Scalac, len(classes), len(problems))
-			if c.refused != "" {
-				assert.Contains(t, problems[c.refused], "is different from the jar's")
+			if test.refused != "" {
+				assert.Contains(t, problems[test.refused], "is different from the jar's")
 				return
 			}
 			assert.Empty(t, problems)

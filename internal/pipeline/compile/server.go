@@ -94,9 +94,15 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 		defer close(c.exited)
 		defer stdin.Close()
 		c.result, c.err = toolchain.Run(ctx, toolchain.Command{
-			Path: jdk.Tool("java"), Args: append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"), Dir: dir, Stdin: stdin,
-			Line: c.dispatch,
-			Env:  toolchain.CompilerEnv(), Timeout: serverTimeout, Keep: 16 << 20, Writable: filepath.Join(dir, "out"),
+			Path:        jdk.Tool("java"),
+			Args:        append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"),
+			Dir:         dir,
+			Stdin:       stdin,
+			Line:        c.dispatch,
+			Env:         toolchain.CompilerEnv(),
+			Timeout:     serverTimeout,
+			Keep:        16 << 20,
+			Writable:    filepath.Join(dir, "out"),
 			Descendants: true,
 		})
 	}()

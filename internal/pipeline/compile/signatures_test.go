@@ -28,7 +28,8 @@ func TestSignatureSources(t *testing.T) {
 	compiled := []Source{
 		{
 			Path: "core/src/main/scala/kafka/S.scala",
-		}, {Path: "core/src/main/java/kafka/Compiled.java", Text: []byte("with hooks")},
+		},
+		{Path: "core/src/main/java/kafka/Compiled.java", Text: []byte("with hooks")},
 	}
 	got, err := signatureSources(tree, "core", compiled)
 	require.NoError(t, err)
@@ -75,10 +76,13 @@ func TestHideSources(t *testing.T) {
 
 	unit := func() Unit {
 		return Unit{
-			Module:     "core",
-			ModuleJar:  maven.Artifact{Path: own},
-			Classpath:  []maven.Artifact{{Path: "first.jar"}, {Path: own}, {Path: "last.jar"}},
-			Files:      []Source{{Path: "core/src/main/scala/kafka/S.scala"}, {Path: "core/src/main/java/kafka/C.java"}},
+			Module:    "core",
+			ModuleJar: maven.Artifact{Path: own},
+			Classpath: []maven.Artifact{{Path: "first.jar"}, {Path: own}, {Path: "last.jar"}},
+			Files: []Source{
+				{Path: "core/src/main/scala/kafka/S.scala"},
+				{Path: "core/src/main/java/kafka/C.java"},
+			},
 			Signatures: []Source{{Path: "core/src/main/java/kafka/A.java"}},
 		}
 	}

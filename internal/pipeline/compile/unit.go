@@ -34,7 +34,8 @@ type Options struct {
 	// Scala is the full compiler version, e.g. 2.13.16.
 	Scala string
 	// ScalaFlags and JavaFlags are further options, passed before the files.
-	ScalaFlags, JavaFlags []string
+	ScalaFlags []string
+	JavaFlags  []string
 }
 
 // Severities of diagnostics.

@@ -23,8 +23,11 @@ func WholeModule(ctx context.Context, in Inputs, fsys fs.FS, module string) (Out
 	}
 	slices.SortFunc(sources, func(a, b Source) int { return strings.Compare(a.Path, b.Path) })
 	return Compile(ctx, in.JDK, Unit{
-		Module: module, Files: sources, Classpath: in.ClasspathOf(module), ModuleJar: in.Jar(module),
-		Options: in.Options(module),
+		Module:    module,
+		Files:     sources,
+		Classpath: in.ClasspathOf(module),
+		ModuleJar: in.Jar(module),
+		Options:   in.Options(module),
 	})
 }
 

@@ -30,15 +30,20 @@ type Change struct {
 	// do not store it.
 	Diff []byte
 
-	old, new []string
+	old []string
+	new []string
 	// place is the anchor that does not match the new source.
 	place anchor.Place
 	// oldLine is the anchored line in old; oldSpan and newSpan cover the member. Lines are 1-based and inclusive.
-	oldLine          int
-	oldSpan, newSpan span
+	oldLine int
+	oldSpan span
+	newSpan span
 }
 
-type span struct{ first, last int }
+type span struct {
+	first int
+	last  int
+}
 
 func (s span) of(lines []string) []string {
 	if s.first < 1 {
@@ -132,7 +137,7 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate {
 	where := c.newSpan
 	if header || where.first < 1 || c.oldSpan.first == c.oldLine {
-		where = span{1, len(c.new)}
+		where = span{first: 1, last: len(c.new)}
 	}
 	lines := trimLines(c.new)
 	had := countLines(c.old)

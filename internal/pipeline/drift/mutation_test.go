@@ -88,200 +88,288 @@ type mutation struct {
 }
 
 var mutations = []mutation{
-	{"the method is renamed", func(s *subject) bool {
-		if s.header < 0 {
-			return false
-		}
-		header := s.place.In[len(s.place.In)-1][0]
-		name := identifier(header)
-		s.lines[s.header].text = strings.Replace(s.lines[s.header].text, name, name[:len(name)-1]+"Z", 1)
-		return true
-	}, []anchor.Cause{anchor.Renamed}},
-	{"the method gets another modifier", func(s *subject) bool {
-		if s.header < 0 || !strings.HasPrefix(s.place.In[len(s.place.In)-1][0], "private ") {
-			return false
-		}
-		s.lines[s.header].text = strings.Replace(s.lines[s.header].text, "private ", "", 1)
-		return true
-	}, []anchor.Cause{anchor.Renamed}},
-	{"an overload is added", func(s *subject) bool {
-		if s.header < 0 {
-			return false
-		}
-		n := len(s.place.In[len(s.place.In)-1])
-		var copied []string
-		for _, l := range s.lines[s.header : s.header+n] {
-			copied = append(copied, strings.TrimRight(l.text, "\r\n"))
-		}
-		s.insert(s.header, append(copied, indentation(copied[0])+"}")...)
-		return true
-	}, []anchor.Cause{anchor.Duplicated}},
-	{"the method is deleted", func(s *subject) bool {
-		if s.header < 0 {
-			return false
-		}
-		s.lines = slices.Delete(s.lines, s.header, s.end)
-		return true
-	}, []anchor.Cause{anchor.Deleted}},
-	{"the method is emptied", func(s *subject) bool {
-		if s.header < 0 {
-			return false
-		}
-		s.lines = slices.Delete(s.lines, s.header+len(s.place.In[len(s.place.In)-1]), s.end)
-		return true
-	}, []anchor.Cause{anchor.Deleted}},
-	{"the anchored line is deleted", func(s *subject) bool {
-		s.lines = slices.Delete(s.lines, s.first(), s.last()+1)
-		return true
-	}, []anchor.Cause{anchor.Deleted}},
-	{"the anchored line is commented out", func(s *subject) bool {
-		if strings.HasPrefix(s.place.Anchor[0], "//") {
-			return false
-		}
-		for i := s.first(); i <= s.last(); i++ {
-			in := indentation(s.lines[i].text)
-			s.lines[i] = tracked{text: in + "// " + strings.TrimPrefix(s.lines[i].text, in)}
-		}
-		return true
-	}, []anchor.Cause{anchor.Deleted}},
-	{"a name in the anchored line changes", func(s *subject) bool {
-		name := identifier(s.place.Anchor[0])
-		if len(name) < 4 {
-			return false
-		}
-		line := s.first()
-		if s.place.Op == anchor.Replace {
-			line = s.anchorLine()
-		}
-		s.lines[line].text = strings.Replace(s.lines[line].text, name, name[:len(name)-1]+"Z", 1)
-		return true
-	}, []anchor.Cause{anchor.Renamed}},
-	{"the anchored line is doubled", func(s *subject) bool {
-		at := s.anchorLine()
-		n := len(s.place.Anchor)
-		copied := slices.Clone(s.lines[at : at+n])
-		for i := range copied {
-			copied[i].was = 0
-		}
-		s.lines = slices.Insert(s.lines, at+n, copied...)
-		return true
-	}, []anchor.Cause{anchor.Duplicated}},
-	{"the anchored line moves out of the method", func(s *subject) bool {
-		if s.header < 0 {
-			return false
-		}
-		at := s.anchorLine()
-		n := len(s.place.Anchor)
-		cut := slices.Clone(s.lines[at : at+n])
-		in := indentation(s.lines[s.header].text)
-		wrapped := []tracked{{text: in + "// a method that upstream made of it\n"}, {text: in + "zz() {\n"}}
-		wrapped = append(append(wrapped, cut...), tracked{text: in + "}\n"})
-		s.lines = slices.Delete(s.lines, at, at+n)
-		s.lines = slices.Insert(s.lines, s.header, wrapped...)
-		return true
-	}, []anchor.Cause{anchor.Moved}},
-	{"a line comes between the anchored ones", func(s *subject) bool {
-		if len(s.place.Anchor) < 2 {
-			return false
-		}
-		s.insert(s.anchorLine()+1, "", s.found.Indent+"// a reason")
-		return true
-	}, []anchor.Cause{anchor.Moved}},
-	{"the fragment changes", func(s *subject) bool {
-		if s.place.Op != anchor.Replace || strings.HasPrefix(s.place.Anchor[0], s.place.Fragment) ||
-			strings.Contains(s.place.Anchor.String(), s.place.Fragment) {
-			return false
-		}
-		name := identifier(s.place.Fragment)
-		l := &s.lines[s.first()]
-		l.text = strings.Replace(l.text, s.place.Fragment, strings.Replace(s.place.Fragment, name, "other", 1), 1)
-		return true
-	}, []anchor.Cause{anchor.Renamed}},
-	{"the fragment is there twice", func(s *subject) bool {
-		if s.place.Op != anchor.Replace {
-			return false
-		}
-		l := &s.lines[s.first()]
-		l.text = strings.TrimRight(l.text, "\n") + " // " + s.place.Fragment + "\n"
-		return true
-	}, []anchor.Cause{anchor.Duplicated}},
-	{"upstream has the hook's lines", func(s *subject) bool {
-		in := s.found.Indent
-		var adopted []string
-		for _, l := range strings.Split(s.body, "\n") {
-			adopted = append(adopted, in+l)
-		}
-		switch s.place.Op {
-		case anchor.Before:
-			s.insert(s.first(), adopted...)
-		case anchor.After:
-			s.insert(s.last()+1, adopted...)
-		default:
-			return false
-		}
-		return true
-	}, []anchor.Cause{anchor.Present}},
-	{"upstream has the hook's lines instead of the anchored", func(s *subject) bool {
-		if s.place.Op == anchor.Replace {
-			return false
-		}
-		in := s.found.Indent
-		var adopted []string
-		for _, l := range strings.Split(s.body, "\n") {
-			adopted = append(adopted, in+l)
-		}
-		s.insert(s.last()+1, adopted...)
-		s.lines = slices.Delete(s.lines, s.first(), s.last()+1)
-		return true
-	}, []anchor.Cause{anchor.Present}},
-	{"upstream has the hook's replacement", func(s *subject) bool {
-		if s.place.Op != anchor.Replace || strings.Contains(s.body, "\n") {
-			return false
-		}
-		l := &s.lines[s.first()]
-		l.text = strings.Replace(l.text, s.place.Fragment, anchor.Fill(s.body, s.place.Fragment), 1)
-		return true
-	}, []anchor.Cause{anchor.Present}},
-	{"the file is emptied", func(s *subject) bool {
-		s.lines = nil
-		return true
-	}, []anchor.Cause{anchor.Deleted}},
-	{"the whole file gets another indentation", func(s *subject) bool {
-		for i, l := range s.lines {
-			in := indentation(l.text)
-			s.lines[i].text = in + in + l.text[len(in):]
-		}
-		return true
-	}, nil},
-	{"the method moves a level deeper", func(s *subject) bool {
-		if s.header < 0 {
-			return false
-		}
-		for i := s.header; i < s.end; i++ {
-			if strings.TrimSpace(s.lines[i].text) != "" {
-				s.lines[i].text = "  " + s.lines[i].text
+	{
+		name: "the method is renamed",
+		do: func(s *subject) bool {
+			if s.header < 0 {
+				return false
 			}
-		}
-		return true
-	}, nil},
-	{"the file has other line ends", func(s *subject) bool {
-		for i, l := range s.lines {
-			s.lines[i].text = strings.TrimSuffix(l.text, "\n") + "\r\n"
-		}
-		return true
-	}, nil},
-	{"lines come above", func(s *subject) bool {
-		s.insert(0, "// one", "", "// two")
-		return true
-	}, nil},
-	{"the anchored line goes on differently", func(s *subject) bool {
-		if s.place.Op == anchor.Replace {
-			return false
-		}
-		l := &s.lines[s.last()]
-		l.text = strings.TrimRight(l.text, "\n") + " // more\n"
-		return true
-	}, nil},
+			header := s.place.In[len(s.place.In)-1][0]
+			name := identifier(header)
+			s.lines[s.header].text = strings.Replace(s.lines[s.header].text, name, name[:len(name)-1]+"Z", 1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Renamed},
+	},
+	{
+		name: "the method gets another modifier",
+		do: func(s *subject) bool {
+			if s.header < 0 || !strings.HasPrefix(s.place.In[len(s.place.In)-1][0], "private ") {
+				return false
+			}
+			s.lines[s.header].text = strings.Replace(s.lines[s.header].text, "private ", "", 1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Renamed},
+	},
+	{
+		name: "an overload is added",
+		do: func(s *subject) bool {
+			if s.header < 0 {
+				return false
+			}
+			n := len(s.place.In[len(s.place.In)-1])
+			var copied []string
+			for _, l := range s.lines[s.header : s.header+n] {
+				copied = append(copied, strings.TrimRight(l.text, "\r\n"))
+			}
+			s.insert(s.header, append(copied, indentation(copied[0])+"}")...)
+			return true
+		},
+		want: []anchor.Cause{anchor.Duplicated},
+	},
+	{
+		name: "the method is deleted",
+		do: func(s *subject) bool {
+			if s.header < 0 {
+				return false
+			}
+			s.lines = slices.Delete(s.lines, s.header, s.end)
+			return true
+		},
+		want: []anchor.Cause{anchor.Deleted},
+	},
+	{
+		name: "the method is emptied",
+		do: func(s *subject) bool {
+			if s.header < 0 {
+				return false
+			}
+			s.lines = slices.Delete(s.lines, s.header+len(s.place.In[len(s.place.In)-1]), s.end)
+			return true
+		},
+		want: []anchor.Cause{anchor.Deleted},
+	},
+	{
+		name: "the anchored line is deleted",
+		do: func(s *subject) bool {
+			s.lines = slices.Delete(s.lines, s.first(), s.last()+1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Deleted},
+	},
+	{
+		name: "the anchored line is commented out",
+		do: func(s *subject) bool {
+			if strings.HasPrefix(s.place.Anchor[0], "//") {
+				return false
+			}
+			for i := s.first(); i <= s.last(); i++ {
+				in := indentation(s.lines[i].text)
+				s.lines[i] = tracked{text: in + "// " + strings.TrimPrefix(s.lines[i].text, in)}
+			}
+			return true
+		},
+		want: []anchor.Cause{anchor.Deleted},
+	},
+	{
+		name: "a name in the anchored line changes",
+		do: func(s *subject) bool {
+			name := identifier(s.place.Anchor[0])
+			if len(name) < 4 {
+				return false
+			}
+			line := s.first()
+			if s.place.Op == anchor.Replace {
+				line = s.anchorLine()
+			}
+			s.lines[line].text = strings.Replace(s.lines[line].text, name, name[:len(name)-1]+"Z", 1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Renamed},
+	},
+	{
+		name: "the anchored line is doubled",
+		do: func(s *subject) bool {
+			at := s.anchorLine()
+			n := len(s.place.Anchor)
+			copied := slices.Clone(s.lines[at : at+n])
+			for i := range copied {
+				copied[i].was = 0
+			}
+			s.lines = slices.Insert(s.lines, at+n, copied...)
+			return true
+		},
+		want: []anchor.Cause{anchor.Duplicated},
+	},
+	{
+		name: "the anchored line moves out of the method",
+		do: func(s *subject) bool {
+			if s.header < 0 {
+				return false
+			}
+			at := s.anchorLine()
+			n := len(s.place.Anchor)
+			cut := slices.Clone(s.lines[at : at+n])
+			in := indentation(s.lines[s.header].text)
+			wrapped := []tracked{{text: in + "// a method that upstream made of it\n"}, {text: in + "zz() {\n"}}
+			wrapped = append(append(wrapped, cut...), tracked{text: in + "}\n"})
+			s.lines = slices.Delete(s.lines, at, at+n)
+			s.lines = slices.Insert(s.lines, s.header, wrapped...)
+			return true
+		},
+		want: []anchor.Cause{anchor.Moved},
+	},
+	{
+		name: "a line comes between the anchored ones",
+		do: func(s *subject) bool {
+			if len(s.place.Anchor) < 2 {
+				return false
+			}
+			s.insert(s.anchorLine()+1, "", s.found.Indent+"// a reason")
+			return true
+		},
+		want: []anchor.Cause{anchor.Moved},
+	},
+	{
+		name: "the fragment changes",
+		do: func(s *subject) bool {
+			if s.place.Op != anchor.Replace || strings.HasPrefix(s.place.Anchor[0], s.place.Fragment) ||
+				strings.Contains(s.place.Anchor.String(), s.place.Fragment) {
+				return false
+			}
+			name := identifier(s.place.Fragment)
+			l := &s.lines[s.first()]
+			l.text = strings.Replace(l.text, s.place.Fragment, strings.Replace(s.place.Fragment, name, "other", 1), 1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Renamed},
+	},
+	{
+		name: "the fragment is there twice",
+		do: func(s *subject) bool {
+			if s.place.Op != anchor.Replace {
+				return false
+			}
+			l := &s.lines[s.first()]
+			l.text = strings.TrimRight(l.text, "\n") + " // " + s.place.Fragment + "\n"
+			return true
+		},
+		want: []anchor.Cause{anchor.Duplicated},
+	},
+	{
+		name: "upstream has the hook's lines",
+		do: func(s *subject) bool {
+			in := s.found.Indent
+			var adopted []string
+			for _, l := range strings.Split(s.body, "\n") {
+				adopted = append(adopted, in+l)
+			}
+			switch s.place.Op {
+			case anchor.Before:
+				s.insert(s.first(), adopted...)
+			case anchor.After:
+				s.insert(s.last()+1, adopted...)
+			default:
+				return false
+			}
+			return true
+		},
+		want: []anchor.Cause{anchor.Present},
+	},
+	{
+		name: "upstream has the hook's lines instead of the anchored",
+		do: func(s *subject) bool {
+			if s.place.Op == anchor.Replace {
+				return false
+			}
+			in := s.found.Indent
+			var adopted []string
+			for _, l := range strings.Split(s.body, "\n") {
+				adopted = append(adopted, in+l)
+			}
+			s.insert(s.last()+1, adopted...)
+			s.lines = slices.Delete(s.lines, s.first(), s.last()+1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Present},
+	},
+	{
+		name: "upstream has the hook's replacement",
+		do: func(s *subject) bool {
+			if s.place.Op != anchor.Replace || strings.Contains(s.body, "\n") {
+				return false
+			}
+			l := &s.lines[s.first()]
+			l.text = strings.Replace(l.text, s.place.Fragment, anchor.Fill(s.body, s.place.Fragment), 1)
+			return true
+		},
+		want: []anchor.Cause{anchor.Present},
+	},
+	{
+		name: "the file is emptied",
+		do: func(s *subject) bool {
+			s.lines = nil
+			return true
+		},
+		want: []anchor.Cause{anchor.Deleted},
+	},
+	{
+		name: "the whole file gets another indentation",
+		do: func(s *subject) bool {
+			for i, l := range s.lines {
+				in := indentation(l.text)
+				s.lines[i].text = in + in + l.text[len(in):]
+			}
+			return true
+		},
+		want: nil,
+	},
+	{
+		name: "the method moves a level deeper",
+		do: func(s *subject) bool {
+			if s.header < 0 {
+				return false
+			}
+			for i := s.header; i < s.end; i++ {
+				if strings.TrimSpace(s.lines[i].text) != "" {
+					s.lines[i].text = "  " + s.lines[i].text
+				}
+			}
+			return true
+		},
+		want: nil,
+	},
+	{
+		name: "the file has other line ends",
+		do: func(s *subject) bool {
+			for i, l := range s.lines {
+				s.lines[i].text = strings.TrimSuffix(l.text, "\n") + "\r\n"
+			}
+			return true
+		},
+		want: nil,
+	},
+	{
+		name: "lines come above",
+		do: func(s *subject) bool {
+			s.insert(0, "// one", "", "// two")
+			return true
+		},
+		want: nil,
+	},
+	{
+		name: "the anchored line goes on differently",
+		do: func(s *subject) bool {
+			if s.place.Op == anchor.Replace {
+				return false
+			}
+			l := &s.lines[s.last()]
+			l.text = strings.TrimRight(l.text, "\n") + " // more\n"
+			return true
+		},
+		want: nil,
+	},
 }
 
 // anchorLine is the index of the anchor's first line; a replacement may work on a later one.

@@ -28,43 +28,60 @@ func TestCompareGradle(t *testing.T) {
 		return bytes.Replace(released[entry], []byte(from), []byte(to), 1)
 	}
 
-	for name, tc := range map[string]struct {
+	tests := []struct {
+		name    string
 		entry   string
 		class   []byte
 		problem string
 	}{
-		"identical":                        {patched, released[patched], ""},
-		"debug information, patched class": {patched, edit(patched, "\x00\x04this", "\x00\x04that"), "differs"},
-		"code, unpatched Scala class":      {unpatched, edit(unpatched, "\x00\x07isEmpty", "\x00\x07isBlank"), "differs"},
-		"not a class file":                 {unpatched, []byte("x"), "differs"},
-		"missing Scala class":              {unpatched, nil, "is missing"},
-		"additional nested class":          {"kafka/cluster/Partition$Evil.class", []byte("x"), "is only in"},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "identical", entry: patched, class: released[patched], problem: ""},
+		{
+			name:    "debug information, patched class",
+			entry:   patched,
+			class:   edit(patched, "\x00\x04this", "\x00\x04that"),
+			problem: "differs",
+		},
+		{
+			name:    "code, unpatched Scala class",
+			entry:   unpatched,
+			class:   edit(unpatched, "\x00\x07isEmpty", "\x00\x07isBlank"),
+			problem: "differs",
+		},
+		{name: "not a class file", entry: unpatched, class: []byte("x"), problem: "differs"},
+		{name: "missing Scala class", entry: unpatched, class: nil, problem: "is missing"},
+		{
+			name:    "additional nested class",
+			entry:   "kafka/cluster/Partition$Evil.class",
+			class:   []byte("x"),
+			problem: "is only in",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			built := maps.Clone(released)
-			built[tc.entry] = tc.class
-			if tc.class == nil {
-				delete(built, tc.entry)
+			built[test.entry] = test.class
+			if test.class == nil {
+				delete(built, test.entry)
 			}
 			direct := module(map[string][]byte{patched: released[patched]})
 			compared, err := CompareGradle(direct, module(built), map[string]string{"core": core})
-			if tc.problem == "" {
+			if test.problem == "" {
 				require.NoError(t, err)
 				assert.Greater(t, compared, 400)
 				return
 			}
-			assert.ErrorContains(t, err, tc.entry+" "+tc.problem)
+			assert.ErrorContains(t, err, test.entry+" "+test.problem)
 
 			direct[0].Patched.Toolchain.Scalac = "2.12.18"
 			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})
-			assert.Equal(t, strings.HasPrefix(name, "debug information"), err == nil, "with Scala 2.12: %v", err)
+			assert.Equal(t, strings.HasPrefix(test.name, "debug information"), err == nil, "with Scala 2.12: %v", err)
 
 			const path = "core/src/main/scala/kafka/cluster/Partition.scala"
 			direct = module(direct[0].Patched.Classes)
 			direct[0].Files = []patch.File{{Path: path}}
 			direct[0].Extra = map[string][]string{path: {"fix.diff"}}
 			_, err = CompareGradle(direct, module(built), map[string]string{"core": core})
-			assert.Equal(t, strings.HasPrefix(name, "debug information"), err == nil, "with an extra patch: %v", err)
+			assert.Equal(t, strings.HasPrefix(test.name, "debug information"), err == nil, "with an extra patch: %v", err)
 		})
 	}
 }

@@ -28,61 +28,86 @@ func TestCheckLinkage(t *testing.T) {
 	released := shared.compile("", before)
 	classpath := []maven.Artifact{{Path: shared.jar("release.jar", released.Classes)}}
 	classpath[0].Coordinates.Group = "org.apache.kafka"
-	for name, c := range map[string]struct{ after, want string }{
-		"a wider parameter": {
-			"package a; public class A extends Base { public int size = 1; public int twice(long x) { return (int) x; " +
-				"} static class Inner { } }", "a/Caller uses a/A twice (I)I",
+	tests := []struct {
+		name  string
+		after string
+		want  string
+	}{
+		{
+			name: "a wider parameter",
+			after: "package a; public class A extends Base { public int size = 1; public int twice(long x) { return (int) x; " +
+				"} static class Inner { } }",
+			want: "a/Caller uses a/A twice (I)I",
 		},
-		"an inherited method": {
-			"package a; public class A extends Base { public int size = 1; static class Inner { } }",
-			"a/Sub uses a/Sub twice (I)I",
+		{
+			name:  "an inherited method",
+			after: "package a; public class A extends Base { public int size = 1; static class Inner { } }",
+			want:  "a/Sub uses a/Sub twice (I)I",
 		},
-		"a constructor that Base has, too": {
-			"package a; public class A extends Base { public A(int x) { } public int size = 1; " +
-				"public int twice(int x) { return x; } static class Inner { } }", "a/Sub uses a/A <init> ()V",
+		{
+			name: "a constructor that Base has, too",
+			after: "package a; public class A extends Base { public A(int x) { } public int size = 1; " +
+				"public int twice(int x) { return x; } static class Inner { } }",
+			want: "a/Sub uses a/A <init> ()V",
 		},
-		"a field's type": {
-			"package a; public class A extends Base { public long size = 1; public int twice(int x) { return x; " +
-				"} static class Inner { } }", "a/Caller uses a/A size I",
+		{
+			name: "a field's type",
+			after: "package a; public class A extends Base { public long size = 1; public int twice(int x) { return x; " +
+				"} static class Inner { } }",
+			want: "a/Caller uses a/A size I",
 		},
-		"a method that becomes private": {
-			"package a; public class A extends Base { public int size = 1; private int twice(int x) { return x; " +
-				"} static class Inner { } }", "a/Caller uses a/A twice (I)I",
+		{
+			name: "a method that becomes private",
+			after: "package a; public class A extends Base { public int size = 1; private int twice(int x) { return x; " +
+				"} static class Inner { } }",
+			want: "a/Caller uses a/A twice (I)I",
 		},
-		"a nested class": {
-			"package a; public class A extends Base { public int size = 1; public int twice(int x) { return x; } }",
-			"a/Caller uses a/A$Inner",
+		{
+			name:  "a nested class",
+			after: "package a; public class A extends Base { public int size = 1; public int twice(int x) { return x; } }",
+			want:  "a/Caller uses a/A$Inner",
 		},
-		"a method that becomes static": {
-			"package a; public class A extends Base { public int size = 1; public static int twice(int x) { return x; " +
-				"} static class Inner { } }", "a/Caller uses a/A twice (I)I",
+		{
+			name: "a method that becomes static",
+			after: "package a; public class A extends Base { public int size = 1; public static int twice(int x) { return x; " +
+				"} static class Inner { } }",
+			want: "a/Caller uses a/A twice (I)I",
 		},
-		"a class that becomes an interface": {
-			"package a; public interface A { default int twice(int x) { return x; } static class Inner { } }",
-			"a/Caller uses a/A\n",
+		{
+			name:  "a class that becomes an interface",
+			after: "package a; public interface A { default int twice(int x) { return x; } static class Inner { } }",
+			want:  "a/Caller uses a/A\n",
 		},
-		"a new abstract method": {
-			"package a; public abstract class A extends Base { public int size = 1; public int twice(int x) { return x; " +
-				"} public abstract int thrice(int x); static class Inner { } }", "a/Sub does not implement a/A thrice (I)I",
+		{
+			name: "a new abstract method",
+			after: "package a; public abstract class A extends Base { public int size = 1; public int twice(int x) { return x; " +
+				"} public abstract int thrice(int x); static class Inner { } }",
+			want: "a/Sub does not implement a/A thrice (I)I",
 		},
-		"an interface with such a method": {
-			"package a; public abstract class A extends Base implements Job { public int size = 1; " +
+		{
+			name: "an interface with such a method",
+			after: "package a; public abstract class A extends Base implements Job { public int size = 1; " +
 				"public int twice(int x) { return x; } public void run() { } static class Inner { } }",
-			"a/Sub does not implement a/Job thrice (I)I",
+			want: "a/Sub does not implement a/Job thrice (I)I",
 		},
-		"an abstract method that Sub has": {
-			"package a; public abstract class A extends Base { public int size = 1; public int twice(int x) { return x; " +
-				"} abstract int six(); static class Inner { } }", "",
+		{
+			name: "an abstract method that Sub has",
+			after: "package a; public abstract class A extends Base { public int size = 1; public int twice(int x) { return x; " +
+				"} abstract int six(); static class Inner { } }",
+			want: "",
 		},
-		"only overrides and what nobody uses": {
-			"package a; public class A extends Base { public int size = 1; public int twice(int x) { return x; " +
-				"} static class Inner { } }", "",
+		{
+			name: "only overrides and what nobody uses",
+			after: "package a; public class A extends Base { public int size = 1; public int twice(int x) { return x; " +
+				"} static class Inner { } }",
+			want: "",
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			b := shared.at(t)
 			patched := b.compile("", map[string]string{
-				file:                                 c.after,
+				file:                                 test.after,
 				"metadata/src/main/java/a/Base.java": before["metadata/src/main/java/a/Base.java"],
 				"metadata/src/main/java/a/Job.java":  before["metadata/src/main/java/a/Job.java"],
 			})
@@ -91,11 +116,11 @@ func TestCheckLinkage(t *testing.T) {
 				m.Removed = []string{"a/A$Inner.class"}
 			}
 			err := CheckLinkage([]compile.Module{m}, classpath)
-			if c.want == "" {
+			if test.want == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.want)
+			require.ErrorContains(t, err, test.want)
 			assert.Equal(t, errkind.Drift, errkind.Of(err))
 		})
 	}

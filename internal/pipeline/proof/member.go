@@ -8,7 +8,10 @@ import (
 )
 
 // span is an inclusive range of 1-based lines.
-type span struct{ first, last int }
+type span struct {
+	first int
+	last  int
+}
 
 func (s span) has(line int) bool { return s.first <= line && line <= s.last }
 
@@ -40,7 +43,11 @@ func editScopes(f patch.File, after bool) []editScope {
 		if after {
 			at = e.NewLines
 		}
-		r := editScope{owner: e.Owner, replaces: e.OldLines.Count > 0, edit: span{at.First, at.First + at.Count - 1}}
+		r := editScope{
+			owner:    e.Owner,
+			replaces: e.OldLines.Count > 0,
+			edit:     span{first: at.First, last: at.First + at.Count - 1},
+		}
 		if f.Before == nil {
 			r.member = r.edit
 			r.method = true
@@ -95,15 +102,15 @@ func memberAt(lines []string, at span) (member span, method bool) {
 			return at, true
 		}
 		last := blockEnd(lines, at.last, indentOf(line(lines, first)))
-		return span{at.first, max(at.last, last)}, isMethod(line(lines, first))
+		return span{first: at.first, last: max(at.last, last)}, isMethod(line(lines, first))
 	}
-	return span{start, blockEnd(lines, start, indentOf(line(lines, start)))}, isMethod(line(lines, start))
+	return span{first: start, last: blockEnd(lines, start, indentOf(line(lines, start)))}, isMethod(line(lines, start))
 }
 
 // Member returns the first and last line of the method, field or initializer that encloses line at, judging by
 // indentation. Lines are 1-based.
 func Member(lines []string, at int) (first, last int) {
-	m, _ := memberAt(lines, span{at, at})
+	m, _ := memberAt(lines, span{first: at, last: at})
 	return m.first, m.last
 }
 

@@ -67,43 +67,94 @@ public class Outer
 `
 
 func TestMember(t *testing.T) {
-	for _, c := range []struct {
-		text, at     string
+	tests := []struct {
+		name         string
+		text         string
+		at           string
 		from, before string // first line of the member, and of what follows it
 		method       bool
 	}{
-		{scalaText, "      b", "  def first(a: Int,", `  newGauge("n", () => {`, true},
-		{scalaText, "    z.size", `  newGauge("n", () => {`, "  private def second(", false},
-		{scalaText, "    y", "  private val z = Set(", "  /** doc */", false},
-		{scalaText, "      i + a", "  private def second(", "}", true},
-		{javaText, "            return id > 0;", "        public boolean test(int id) {", "    }", true},
-		{javaText, "                go();", "    public void run(", "}", true},
-		{javaText, "        1);", "    private final int limit = compute(", "    static class Inner {", false},
-	} {
-		lines := strings.Split(c.text, "\n")
-		number := func(text string) int {
-			for i, l := range lines {
-				if l == text {
-					return i + 1
+		{
+			name:   "in a branch of a Scala method",
+			text:   scalaText,
+			at:     "      b",
+			from:   "  def first(a: Int,",
+			before: `  newGauge("n", () => {`,
+			method: true,
+		},
+		{
+			name:   "in a statement of the class body",
+			text:   scalaText,
+			at:     "    z.size",
+			from:   `  newGauge("n", () => {`,
+			before: "  private def second(",
+		},
+		{
+			name:   "in a Scala field's value",
+			text:   scalaText,
+			at:     "    y",
+			from:   "  private val z = Set(",
+			before: "  /** doc */",
+		},
+		{
+			name:   "in a local method",
+			text:   scalaText,
+			at:     "      i + a",
+			from:   "  private def second(",
+			before: "}",
+			method: true,
+		},
+		{
+			name:   "in a method of a nested class",
+			text:   javaText,
+			at:     "            return id > 0;",
+			from:   "        public boolean test(int id) {",
+			before: "    }",
+			method: true,
+		},
+		{
+			name:   "in an anonymous class",
+			text:   javaText,
+			at:     "                go();",
+			from:   "    public void run(",
+			before: "}",
+			method: true,
+		},
+		{
+			name:   "in a Java field's value",
+			text:   javaText,
+			at:     "        1);",
+			from:   "    private final int limit = compute(",
+			before: "    static class Inner {",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			lines := strings.Split(test.text, "\n")
+			number := func(text string) int {
+				for i, l := range lines {
+					if l == text {
+						return i + 1
+					}
 				}
+				t.Fatalf("no line %q", text)
+				return 0
 			}
-			t.Fatalf("no line %q", text)
-			return 0
-		}
-		n := number(c.at)
-		for _, at := range []span{{n, n}, {n, n - 1}} {
-			got, method := memberAt(lines, at)
-			last := got.last
-			for last > 0 && strings.TrimSpace(lines[last-1]) == "" {
-				last--
+			n := number(test.at)
+			for _, at := range []span{{n, n}, {n, n - 1}} {
+				got, method := memberAt(lines, at)
+				last := got.last
+				for last > 0 && strings.TrimSpace(lines[last-1]) == "" {
+					last--
+				}
+				next := last + 1
+				for strings.TrimSpace(line(lines, next)) == "" && next <= len(lines) {
+					next++
+				}
+				assert.Equal(t, test.from, line(lines, got.first), "member of %q", test.at)
+				assert.Equal(t, test.before, line(lines, next), "after the member of %q", test.at)
+				assert.Equal(t, test.method, method, "member of %q", test.at)
 			}
-			next := last + 1
-			for strings.TrimSpace(line(lines, next)) == "" && next <= len(lines) {
-				next++
-			}
-			assert.Equal(t, c.from, line(lines, got.first), "member of %q", c.at)
-			assert.Equal(t, c.before, line(lines, next), "after the member of %q", c.at)
-			assert.Equal(t, c.method, method, "member of %q", c.at)
-		}
+		})
 	}
 }

@@ -40,23 +40,23 @@ func diffMethods(before, after *classBuild) []methodDiff {
 					used[pool[i]] = true
 					continue
 				}
-				diffs = append(diffs, methodDiff{"added", m, after})
+				diffs = append(diffs, methodDiff{kind: "added", method: m, build: after})
 				continue
 			}
 			o, had := old[key]
 			used[key] = true
 			switch {
 			case !had:
-				diffs = append(diffs, methodDiff{"added", m, after})
+				diffs = append(diffs, methodDiff{kind: "added", method: m, build: after})
 			case o.Digest != m.Digest:
-				diffs = append(diffs, methodDiff{"changed", m, after})
+				diffs = append(diffs, methodDiff{kind: "changed", method: m, build: after})
 			}
 		}
 	}
 	if before != nil {
 		for _, m := range before.outline.Methods {
 			if !used[m.Name+m.Descriptor] {
-				diffs = append(diffs, methodDiff{"removed", m, before})
+				diffs = append(diffs, methodDiff{kind: "removed", method: m, build: before})
 			}
 		}
 	}

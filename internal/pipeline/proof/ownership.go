@@ -112,7 +112,11 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 				owners[owner] = true
 			}
 			changes = append(changes, Method{
-				Entry: entry, Name: c.method.Name, Desc: c.method.Descriptor, Change: c.kind, Owners: list,
+				Entry:  entry,
+				Name:   c.method.Name,
+				Desc:   c.method.Descriptor,
+				Change: c.kind,
+				Owners: list,
 			})
 		}
 	}

@@ -70,7 +70,11 @@ func insert(t *testing.T, owner, at, text string) patch.File {
 		Before: []byte(upstream),
 		After:  []byte(strings.Join(after, "")),
 		Edits: []patch.Edit{
-			{Owner: owner, OldLines: patch.Lines{First: i + 2}, NewLines: patch.Lines{First: i + 2, Count: len(added) - 1}}},
+			{
+				Owner:    owner,
+				OldLines: patch.Lines{First: i + 2},
+				NewLines: patch.Lines{First: i + 2, Count: len(added) - 1},
+			}},
 	}
 }
 
@@ -101,7 +105,8 @@ func newFixture(t *testing.T) fixture {
 
 func (b fixture) compile(limitText string, texts map[string]string, flags ...string) compile.Output {
 	u := compile.Unit{
-		Module: "metadata", Options: compile.Options{JavaFlags: append([]string{"--release", "17"}, flags...)},
+		Module:  "metadata",
+		Options: compile.Options{JavaFlags: append([]string{"--release", "17"}, flags...)},
 	}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
 		u.Files = append(u.Files, compile.Source{Path: path, Text: []byte(texts[path])})
@@ -189,36 +194,56 @@ func (b fixture) prove(m compile.Module, path string) (*Verdict, error) {
 
 func TestProveAttributesMethods(t *testing.T) {
 	shared := newFixture(t)
-	for _, c := range []struct {
-		name, at, text  string
+	tests := []struct {
+		name string
+		at   string
+		text string
 		want map[string]string // method -> change
 	}{
 		{
-			"statement in a nested class", "boolean test(", "            if (id == 9) { return false; }\n",
-			map[string]string{"a/A$Inner.class test": "changed"},
-		},
-		{"statement", "public int first(", "        limit++;\n", map[string]string{"a/A.class first": "changed"}},
-		{
-			"in an anonymous class", "public void run(", "                limit++;\n",
-			map[string]string{"a/A$1.class run": "changed"},
+			name: "statement in a nested class",
+			at:   "boolean test(",
+			text: "            if (id == 9) { return false; }\n",
+			want: map[string]string{"a/A$Inner.class test": "changed"},
 		},
 		{
-			"a lambda more, before others", "public int first(", "        IntPredicate q = i -> i == 3;\n", map[string]string{
-				"a/A.class first": "changed", "a/A.class lambda$first$1": "added",
+			name: "statement",
+			at:   "public int first(",
+			text: "        limit++;\n",
+			want: map[string]string{"a/A.class first": "changed"},
+		},
+		{
+			name: "in an anonymous class",
+			at:   "public void run(",
+			text: "                limit++;\n",
+			want: map[string]string{"a/A$1.class run": "changed"},
+		},
+		{
+			name: "a lambda more, before others",
+			at:   "public int first(",
+			text: "        IntPredicate q = i -> i == 3;\n",
+			want: map[string]string{
+				"a/A.class first":          "changed",
+				"a/A.class lambda$first$1": "added",
 			},
 		},
 		{
-			"a new method", "private int limit", "    public int third() {\n        return limit;\n    }\n",
-			map[string]string{"a/A.class third": "added"},
+			name: "a new method",
+			at:   "private int limit",
+			text: "    public int third() {\n        return limit;\n    }\n",
+			want: map[string]string{"a/A.class third": "added"},
 		},
 		{
-			"a new field with a value", "private int limit", "    int extra = limit + 1;\n",
-			map[string]string{"a/A.class <init>": "changed"},
+			name: "a new field with a value",
+			at:   "private int limit",
+			text: "    int extra = limit + 1;\n",
+			want: map[string]string{"a/A.class <init>": "changed"},
 		},
-	} {
-		t.Run(c.name, func(t *testing.T) {
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			b := shared.at(t)
-			m, path := b.module(insert(t, "hook", c.at, c.text))
+			m, path := b.module(insert(t, "hook", test.at, test.text))
 			v, err := b.prove(m, path)
 			require.NoError(t, err)
 			assert.Equal(t, classfile.Identical, v.Level)
@@ -227,7 +252,7 @@ func TestProveAttributesMethods(t *testing.T) {
 				got[method.Entry+" "+method.Name] = method.Change
 				assert.Equal(t, []string{"hook"}, method.Owners, method.Name)
 			}
-			assert.Equal(t, c.want, got)
+			assert.Equal(t, test.want, got)
 			for _, r := range v.Modules[0].Entries.Replaced {
 				assert.Contains(t, m.Unpatched.Classes, r.Entry, "only classes of the file are replaced")
 			}
@@ -247,9 +272,12 @@ func TestProveAttributesNewFiles(t *testing.T) {
 	v, err := b.prove(m, path)
 	require.NoError(t, err)
 	want := []Change{
-		{Entry: properties}, {
-			Entry: "a/New$In.class", Owners: []string{"ids"},
-		}, {Entry: "a/New.class", Owners: []string{"ids"}},
+		{Entry: properties},
+		{
+			Entry:  "a/New$In.class",
+			Owners: []string{"ids"},
+		},
+		{Entry: "a/New.class", Owners: []string{"ids"}},
 	}
 	assert.ElementsMatch(t, want, v.Modules[0].Entries.Added)
 }
@@ -258,73 +286,114 @@ func TestProveAttributesNewFiles(t *testing.T) {
 func TestProveDetectsTampering(t *testing.T) {
 	shared := newFixture(t)
 	hook := func(t *testing.T) patch.File { return insert(t, "hook", "public int first(", "        limit++;\n") }
-	for _, c := range []struct {
-		name            string
-		make            func(b fixture) (compile.Module, string)
+	tests := []struct {
+		name string
+		make func(b fixture) (compile.Module, string)
 		want string
 	}{
-		{"a text that was edited outside the hooks", func(b fixture) (compile.Module, string) {
-			f := hook(b.t)
-			f.After = []byte(strings.Replace(string(f.After), "i == x", "i >= x", 1))
-			return b.module(f)
-		}, "outside every hook"},
-		{"a method that changed without a hook", func(b fixture) (compile.Module, string) {
-			m, _ := b.module(hook(b.t))
-			edited := strings.Replace(string(m.Files[0].After), "return id > 0", "return id > 1", 1)
-			m.Patched = b.compile(limit, map[string]string{javaPath: edited}, "-g")
-			return m, b.patchedJar(m, nil)
-		}, "a/A$Inner.class: method test(I)Z is changed, but no hook is in its source"},
-		{"a field that changed without a hook", func(b fixture) (compile.Module, string) {
-			m, _ := b.module(hook(b.t))
-			edited := strings.Replace(string(m.Files[0].After), "private int limit", "public int limit", 1)
-			m.Patched = b.compile(limit, map[string]string{javaPath: edited}, "-g")
-			return m, b.patchedJar(m, nil)
-		}, "field limit I differs, but no hook accounts for it"},
-		{"a swapped dependency", func(b fixture) (compile.Module, string) {
-			m, path := b.module(hook(b.t))
-			other := b.compile(strings.Replace(limit, "7", "8", 1), map[string]string{javaPath: upstream}, "-g")
-			m.Unpatched = &other
-			return m, path
-		}, "without the patch, a/A.class is different from the jar's"},
-		{"a constant of which other classes have copies", func(b fixture) (compile.Module, string) {
-			line := patch.Lines{First: 1, Count: 1}
-			return b.module(patch.File{
-				Path:   "metadata/src/main/java/a/K.java",
-				Before: []byte("package a; public class K { public static final int MAX = 7; }"),
-				After:  []byte("package a; public class K { public static final int MAX = 8; }"),
-				Edits:  []patch.Edit{{Owner: "fix.diff#1", OldLines: line, NewLines: line}},
-			})
-		}, "a/K.class: the constant MAX changes, but its value is inlined into other classes"},
-		{"a class left from another build", func(b fixture) (compile.Module, string) {
-			m, _ := b.module(hook(b.t))
-			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A$2.class"] = m.Patched.Classes["a/A.class"] })
-		}, "entry a/A$2.class is added, but is not a compiler output"},
-		{"another build's class in place of ours", func(b fixture) (compile.Module, string) {
-			m, _ := b.module(hook(b.t))
-			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A.class"] = m.Unpatched.Classes["a/A.class"] })
-		}, "entry a/A.class differs from the compiler output"},
-		{"an entry of the release that is changed", func(b fixture) (compile.Module, string) {
-			m, _ := b.module(hook(b.t))
-			return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["b/Other.class"] = []byte("changed") })
-		}, "entry b/Other.class is replaced, but is not a compiler output"},
-		{"an entry of the release that is lost", func(b fixture) (compile.Module, string) {
-			m, _ := b.module(hook(b.t))
-			return m, b.patchedJar(m, func(c *jar.Changes) { c.Remove = append(c.Remove, "b/Other.class") })
-		}, "entry b/Other.class was removed unexpectedly"},
-		{"a class of the release that the sources do not give", func(b fixture) (compile.Module, string) {
-			m, path := b.module(hook(b.t))
-			without := *m.Unpatched
-			without.Classes = maps.Clone(without.Classes)
-			delete(without.Classes, "a/A$1.class")
-			m.Unpatched = &without
-			return m, path
-		}, "without the patch, a/A$1.class is in the jar, but the compiler does not write it"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
+		{
+			name: "a text that was edited outside the hooks",
+			make: func(b fixture) (compile.Module, string) {
+				f := hook(b.t)
+				f.After = []byte(strings.Replace(string(f.After), "i == x", "i >= x", 1))
+				return b.module(f)
+			},
+			want: "outside every hook",
+		},
+		{
+			name: "a method that changed without a hook",
+			make: func(b fixture) (compile.Module, string) {
+				m, _ := b.module(hook(b.t))
+				edited := strings.Replace(string(m.Files[0].After), "return id > 0", "return id > 1", 1)
+				m.Patched = b.compile(limit, map[string]string{javaPath: edited}, "-g")
+				return m, b.patchedJar(m, nil)
+			},
+			want: "a/A$Inner.class: method test(I)Z is changed, but no hook is in its source",
+		},
+		{
+			name: "a field that changed without a hook",
+			make: func(b fixture) (compile.Module, string) {
+				m, _ := b.module(hook(b.t))
+				edited := strings.Replace(string(m.Files[0].After), "private int limit", "public int limit", 1)
+				m.Patched = b.compile(limit, map[string]string{javaPath: edited}, "-g")
+				return m, b.patchedJar(m, nil)
+			},
+			want: "field limit I differs, but no hook accounts for it",
+		},
+		{
+			name: "a swapped dependency",
+			make: func(b fixture) (compile.Module, string) {
+				m, path := b.module(hook(b.t))
+				other := b.compile(strings.Replace(limit, "7", "8", 1), map[string]string{javaPath: upstream}, "-g")
+				m.Unpatched = &other
+				return m, path
+			},
+			want: "without the patch, a/A.class is different from the jar's",
+		},
+		{
+			name: "a constant of which other classes have copies",
+			make: func(b fixture) (compile.Module, string) {
+				line := patch.Lines{First: 1, Count: 1}
+				return b.module(patch.File{
+					Path:   "metadata/src/main/java/a/K.java",
+					Before: []byte("package a; public class K { public static final int MAX = 7; }"),
+					After:  []byte("package a; public class K { public static final int MAX = 8; }"),
+					Edits:  []patch.Edit{{Owner: "fix.diff#1", OldLines: line, NewLines: line}},
+				})
+			},
+			want: "a/K.class: the constant MAX changes, but its value is inlined into other classes",
+		},
+		{
+			name: "a class left from another build",
+			make: func(b fixture) (compile.Module, string) {
+				m, _ := b.module(hook(b.t))
+				return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A$2.class"] = m.Patched.Classes["a/A.class"] })
+			},
+			want: "entry a/A$2.class is added, but is not a compiler output",
+		},
+		{
+			name: "another build's class in place of ours",
+			make: func(b fixture) (compile.Module, string) {
+				m, _ := b.module(hook(b.t))
+				return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["a/A.class"] = m.Unpatched.Classes["a/A.class"] })
+			},
+			want: "entry a/A.class differs from the compiler output",
+		},
+		{
+			name: "an entry of the release that is changed",
+			make: func(b fixture) (compile.Module, string) {
+				m, _ := b.module(hook(b.t))
+				return m, b.patchedJar(m, func(c *jar.Changes) { c.Put["b/Other.class"] = []byte("changed") })
+			},
+			want: "entry b/Other.class is replaced, but is not a compiler output",
+		},
+		{
+			name: "an entry of the release that is lost",
+			make: func(b fixture) (compile.Module, string) {
+				m, _ := b.module(hook(b.t))
+				return m, b.patchedJar(m, func(c *jar.Changes) { c.Remove = append(c.Remove, "b/Other.class") })
+			},
+			want: "entry b/Other.class was removed unexpectedly",
+		},
+		{
+			name: "a class of the release that the sources do not give",
+			make: func(b fixture) (compile.Module, string) {
+				m, path := b.module(hook(b.t))
+				without := *m.Unpatched
+				without.Classes = maps.Clone(without.Classes)
+				delete(without.Classes, "a/A$1.class")
+				m.Unpatched = &without
+				return m, path
+			},
+			want: "without the patch, a/A$1.class is in the jar, but the compiler does not write it",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			b := shared.at(t)
-			m, path := c.make(b)
+			m, path := test.make(b)
 			_, err := b.prove(m, path)
-			require.ErrorContains(t, err, c.want)
+			require.ErrorContains(t, err, test.want)
 			assert.Equal(t, errkind.Integrity, errkind.Of(err))
 		})
 	}

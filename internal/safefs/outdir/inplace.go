@@ -78,7 +78,10 @@ func replaceContents(tmp, dir string) error {
 // renameLog records completed renames so that they can be undone.
 type renameLog []rename
 
-type rename struct{ from, to string }
+type rename struct {
+	from string
+	to   string
+}
 
 // moveEntries moves the entries of src into dst. Directories on the path to the working directory stay where they
 // are; only their entries move.
@@ -95,7 +98,7 @@ func (l *renameLog) moveEntries(src, dst string) error {
 				err = l.moveEntries(from, to)
 			}
 		} else if err = os.Rename(from, to); err == nil {
-			*l = append(*l, rename{from, to})
+			*l = append(*l, rename{from: from, to: to})
 		}
 		if err != nil {
 			return err

@@ -35,8 +35,11 @@ type Key struct {
 // MismatchError reports that a file does not match its [Key]. Want and Found are SHA-256 digests; sizes are in
 // bytes.
 type MismatchError struct {
-	Path, Want, Found   string
-	WantSize, FoundSize int64
+	Path      string
+	Want      string
+	Found     string
+	WantSize  int64
+	FoundSize int64
 }
 
 // Error implements error.
@@ -71,7 +74,7 @@ func Open(root string) (*Cache, error) {
 			return nil, fmt.Errorf("cache directory: %w; set %s to a writable directory", err, Variable)
 		}
 	}
-	return &Cache{root}, nil
+	return &Cache{root: root}, nil
 }
 
 // Root returns the cache directory.
@@ -110,7 +113,11 @@ func open(path string, k Key) (*os.File, error) {
 		err = fmt.Errorf("%s: expected a regular file, found %s", path, info.Mode().Type())
 	case info.Size() != k.Size:
 		err = &MismatchError{
-			Path: path, Want: k.SHA256, WantSize: k.Size, FoundSize: info.Size(), Found: "another (not computed)",
+			Path:      path,
+			Want:      k.SHA256,
+			WantSize:  k.Size,
+			FoundSize: info.Size(),
+			Found:     "another (not computed)",
 		}
 	default:
 		return f, nil

@@ -65,7 +65,7 @@ func resolveClasspaths(
 			}
 			for _, e := range p.Exclude {
 				group, artifact, _ := strings.Cut(e, ":")
-				d.Exclusions = append(d.Exclusions, exclusion{group, artifact})
+				d.Exclusions = append(d.Exclusions, exclusion{Group: group, Artifact: artifact})
 			}
 			module.Dependencies = append(module.Dependencies, d)
 		}

@@ -47,8 +47,11 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 	}
 	defer unlock()
 	r, err := toolchain.Run(ctx, toolchain.Command{
-		Path: path, Args: append([]string{"-B", "-f", filepath.Join(dir, "pom.xml")}, args...),
-		Dir: dir, Timeout: timeout, Line: line,
+		Path:    path,
+		Args:    append([]string{"-B", "-f", filepath.Join(dir, "pom.xml")}, args...),
+		Dir:     dir,
+		Timeout: timeout,
+		Line:    line,
 	})
 	var failure *toolchain.ExitError
 	if errors.As(err, &failure) {
@@ -104,8 +107,15 @@ func copyFiles(ctx context.Context, dir string, files []Coordinates, fresh bool,
 	for i, f := range files {
 		name := fmt.Sprintf("%d-%s", i, f.File())
 		paths[i] = filepath.Join(out, name)
-		p.Items = append(p.Items, artifactItem{Group: f.Group, Artifact: f.Artifact, Version: f.Version,
-			Type: f.Extension, Classifier: f.Classifier, Output: out, Name: name})
+		p.Items = append(p.Items, artifactItem{
+			Group:      f.Group,
+			Artifact:   f.Artifact,
+			Version:    f.Version,
+			Type:       f.Extension,
+			Classifier: f.Classifier,
+			Output:     out,
+			Name:       name,
+		})
 	}
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return nil, err

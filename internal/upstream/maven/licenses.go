@@ -28,8 +28,10 @@ func (r *Resolver) Licenses(ctx context.Context, artifact Coordinates) ([]string
 	next := &dependency{Group: artifact.Group, Artifact: artifact.Artifact, Version: artifact.Version}
 	for range maxParents {
 		c := Coordinates{
-			Group: strings.TrimSpace(next.Group), Artifact: strings.TrimSpace(next.Artifact),
-			Version: strings.TrimSpace(next.Version), Extension: "pom",
+			Group:     strings.TrimSpace(next.Group),
+			Artifact:  strings.TrimSpace(next.Artifact),
+			Version:   strings.TrimSpace(next.Version),
+			Extension: "pom",
 		}
 		p, err := r.readPOM(ctx, c)
 		if err != nil {

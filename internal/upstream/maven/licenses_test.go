@@ -17,8 +17,9 @@ func TestLicenses(t *testing.T) {
 	}
 	license := func(name string) string { return "<licenses><license><name>" + name + "</name></license></licenses>" }
 	cases := map[string]struct {
-		pom, err string
-		want     []string
+		pom  string
+		err  string
+		want []string
 	}{
 		"own":       {pom: license("The\n  MIT License"), want: []string{"The MIT License"}},
 		"inherited": {pom: parent("own"), want: []string{"The MIT License"}},

@@ -35,7 +35,7 @@ func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, 
 			Artifact:   within.Artifact,
 			Version:    within.Version,
 			Type:       "jar",
-			Exclusions: []exclusion{{"*", "*"}},
+			Exclusions: []exclusion{{Group: "*", Artifact: "*"}},
 		},
 	}
 	if err := writePOM(dir, p); err != nil {

@@ -178,7 +178,11 @@ func (r *Resolver) relockRelease(rel release.Release, lists map[string][]Coordin
 	v := rel.String()
 	entry := lock.Releases[v]
 	if entry == nil {
-		entry = &release.LockedRelease{Javac: oldestJavac, Scalac: map[string]string{}, Uses: map[string][]Coordinates{}}
+		entry = &release.LockedRelease{
+			Javac:  oldestJavac,
+			Scalac: map[string]string{},
+			Uses:   map[string][]Coordinates{},
+		}
 		lock.Releases[v] = entry
 	}
 	for _, use := range slices.Sorted(maps.Keys(lists)) {

@@ -11,7 +11,10 @@ import (
 func TestLocalRepositories(t *testing.T) {
 	home := t.TempDir()
 	for name, value := range map[string]string{
-		"HOME": home, "REPO": "/env", "MAVEN_ARGS": "", "MAVEN_OPTS": "-Xmx1g -Dmaven.repo.local=/x",
+		"HOME":       home,
+		"REPO":       "/env",
+		"MAVEN_ARGS": "",
+		"MAVEN_OPTS": "-Xmx1g -Dmaven.repo.local=/x",
 	} {
 		t.Setenv(name, value)
 	}

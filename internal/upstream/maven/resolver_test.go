@@ -89,7 +89,8 @@ func (b *fixture) publish(artifact, content string) release.LockedArtifact {
 	require.NoError(b.t, os.WriteFile(filepath.Join(b.remote, c.File()), []byte(content), 0o644))
 	sum := sha256.Sum256([]byte(content))
 	return release.LockedArtifact{
-		Coordinates: c, Digest: release.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))},
+		Coordinates: c,
+		Digest:      release.Digest{SHA256: hex.EncodeToString(sum[:]), Size: int64(len(content))},
 	}
 }
 

@@ -7,7 +7,9 @@ import (
 
 // Coordinates identify a Maven artifact.
 type Coordinates struct {
-	Group, Artifact, Version string
+	Group    string
+	Artifact string
+	Version  string
 	// Classifier is empty, sources or test.
 	Classifier string
 	// Extension defaults to "jar".

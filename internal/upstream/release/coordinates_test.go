@@ -11,15 +11,30 @@ import (
 )
 
 func TestCoordinatesPath(t *testing.T) {
-	for _, c := range []struct{ text, path string }{
-		{"org.apache.kafka:kafka_2.13:4.1.0", "org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0.jar"},
-		{"org.apache.kafka:kafka_2.13:4.1.0:jar:sources", "org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0-sources.jar"},
-		{"g:a:1:pom", "g/a/1/a-1.pom"},
-	} {
-		got, err := release.ParseCoordinates(c.text)
-		require.NoError(t, err)
-		require.Equal(t, c.path, got.Path())
-		require.Equal(t, c.text, got.String())
+	tests := []struct {
+		name string
+		text string
+		path string
+	}{
+		{
+			name: "a jar by default",
+			text: "org.apache.kafka:kafka_2.13:4.1.0",
+			path: "org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0.jar",
+		},
+		{
+			name: "a classifier",
+			text: "org.apache.kafka:kafka_2.13:4.1.0:jar:sources",
+			path: "org/apache/kafka/kafka_2.13/4.1.0/kafka_2.13-4.1.0-sources.jar",
+		},
+		{name: "another extension", text: "g:a:1:pom", path: "g/a/1/a-1.pom"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			got, err := release.ParseCoordinates(test.text)
+			require.NoError(t, err)
+			require.Equal(t, test.path, got.Path())
+			require.Equal(t, test.text, got.String())
+		})
 	}
 }
 

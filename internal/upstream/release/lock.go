@@ -135,7 +135,11 @@ func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, erro
 		return nil, fmt.Errorf("javac %d: expected a JDK's major version", e.Javac)
 	}
 	r := &LockedRelease{
-		Commit: commit, CommitPrefix: prefix, Javac: e.Javac, Scalac: e.Scalac, Uses: map[string][]Coordinates{},
+		Commit:       commit,
+		CommitPrefix: prefix,
+		Javac:        e.Javac,
+		Scalac:       e.Scalac,
+		Uses:         map[string][]Coordinates{},
 	}
 	for _, use := range slices.Sorted(maps.Keys(e.Uses)) {
 		list, err := l.parseUse(e.Uses, use)
@@ -201,7 +205,7 @@ func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	}
 	out := make([]LockedArtifact, len(list))
 	for i, c := range list {
-		out[i] = LockedArtifact{c, l.Digests[c]}
+		out[i] = LockedArtifact{Coordinates: c, Digest: l.Digests[c]}
 	}
 	return out, nil
 }

@@ -76,34 +76,80 @@ func TestLockRoundTrip(t *testing.T) {
 }
 
 func TestReadLockErrors(t *testing.T) {
-	for _, c := range []struct{ old, new, want string }{
-		{"    javac: 17", "    javac: 17\n    jdk: 17", "[5:5] unknown field"},
-		{"javac: 17", "javac: 0", "javac 0"},
-		{"  3.7.1:", "  3.7:", "release 3.7: expected a version"},
-		{"1234567890123456", "12345z", "commit-prefix"},
-		{"    javac: 17", "    commit: \"" + digestA[:40] + "\"\n    javac: 17", "does not begin with"},
-		{"      - g:lib:2", "      - g:lib:3", "use classpath/2.13: g:lib:3 has no digest"},
-		{"      - g:lib:2", "      - g:core:1", "is listed twice"},
-		{"+classpath/2.13", "+classpath/2.12", "no such use"},
-		{"      - g:tools:1", "      - +source", "expected"},
-		{"      source:", "      sources:", "use sources: expected source, test"},
-		{digestA + " 10", digestA[1:] + " 10", "expected 64 lower-case"},
-		{digestA + " 10", strings.ToUpper(digestA) + " 10", "expected 64 lower-case"},
-		{digestA + " 10", digestA, "the size in bytes"},
-		{"g:core:1:jar:sources: ", "g:core:1:jar:../x: ", "expected a name"},
-		{"g:tools:1: " + digestB, "g:tools:1:jar: " + digestB, "has no digest"},
-	} {
-		require.Contains(t, smallLock(), c.old)
-		text := strings.Replace(smallLock(), c.old, c.new, 1)
-		if c.want == "has no digest" {
-			// The long and the short form of the same coordinates are the same file.
+	tests := []struct {
+		name string
+		old  string
+		new  string
+		want string
+	}{
+		{
+			name: "an unknown field",
+			old:  "    javac: 17",
+			new:  "    javac: 17\n    jdk: 17",
+			want: "[5:5] unknown field",
+		},
+		{name: "no javac", old: "javac: 17", new: "javac: 0", want: "javac 0"},
+		{name: "an incomplete version", old: "  3.7.1:", new: "  3.7:", want: "release 3.7: expected a version"},
+		{
+			name: "a commit prefix that is not hexadecimal",
+			old:  "1234567890123456",
+			new:  "12345z",
+			want: "commit-prefix",
+		},
+		{
+			name: "a commit that contradicts its prefix",
+			old:  "    javac: 17",
+			new:  "    commit: \"" + digestA[:40] + "\"\n    javac: 17",
+			want: "does not begin with",
+		},
+		{
+			name: "an artifact without a digest",
+			old:  "      - g:lib:2",
+			new:  "      - g:lib:3",
+			want: "use classpath/2.13: g:lib:3 has no digest",
+		},
+		{
+			name: "an artifact twice in one use",
+			old:  "      - g:lib:2",
+			new:  "      - g:core:1",
+			want: "is listed twice",
+		},
+		{name: "a reference to a missing use", old: "+classpath/2.13", new: "+classpath/2.12", want: "no such use"},
+		{
+			name: "a reference that is not the first entry",
+			old:  "      - g:tools:1",
+			new:  "      - +source",
+			want: "expected",
+		},
+		{
+			name: "an unknown use",
+			old:  "      source:",
+			new:  "      sources:",
+			want: "use sources: expected source, test",
+		},
+		{name: "a short digest", old: digestA + " 10", new: digestA[1:] + " 10", want: "expected 64 lower-case"},
+		{
+			name: "an upper-case digest",
+			old:  digestA + " 10",
+			new:  strings.ToUpper(digestA) + " 10",
+			want: "expected 64 lower-case",
+		},
+		{name: "no size", old: digestA + " 10", new: digestA, want: "the size in bytes"},
+		{
+			name: "a path as the classifier",
+			old:  "g:core:1:jar:sources: ",
+			new:  "g:core:1:jar:../x: ",
+			want: "expected a name",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			require.Contains(t, smallLock(), test.old)
+			text := strings.Replace(smallLock(), test.old, test.new, 1)
 			_, err := release.ReadLock([]byte(text), "l")
-			require.NoError(t, err)
-			continue
-		}
-		_, err := release.ReadLock([]byte(text), "l")
-		require.ErrorContains(t, err, c.want)
-		require.ErrorContains(t, err, "l:")
+			require.ErrorContains(t, err, test.want)
+			require.ErrorContains(t, err, "l:")
+		})
 	}
 	duplicate := strings.Replace(smallLock(), "  g:tools:1: ", "  g:core:1:jar: "+digestB+" 1\n  g:tools:1: ", 1)
 	_, err := release.ReadLock([]byte(duplicate), "l")
@@ -141,4 +187,12 @@ func FuzzReadLock(f *testing.F) {
 		require.NoError(t, err, string(l.Format()))
 		require.Equal(t, string(l.Format()), string(again.Format()))
 	})
+}
+
+// The long and the short form of the same coordinates are the same file.
+func TestReadLockAcceptsExplicitExtension(t *testing.T) {
+	text := strings.Replace(smallLock(), "g:tools:1: "+digestB, "g:tools:1:jar: "+digestB, 1)
+	require.NotEqual(t, smallLock(), text)
+	_, err := release.ReadLock([]byte(text), "l")
+	require.NoError(t, err)
 }

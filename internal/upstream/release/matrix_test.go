@@ -54,41 +54,56 @@ func TestMatrixReleasesAndModes(t *testing.T) {
 }
 
 func TestSelect(t *testing.T) {
-	for _, c := range []struct {
+	tests := []struct {
+		name  string
 		exprs []string
 		want  string
 	}{
-		{[]string{"4.1.0"}, "4.1.0"},
-		{[]string{"all"}, supported},
-		{[]string{">=3.6.2 <3.8"}, "3.6.2 3.7.0 3.7.1 3.7.2"},
-		{[]string{"~4.1"}, "4.1.0 4.1.1 4.1.2"},
-		{[]string{"3.9"}, "3.9.0 3.9.1 3.9.2"},
-		{[]string{"4.3.1", "3.6.2", "4.3.1"}, "3.6.2 4.3.1"},
-		{[]string{">=4.2", "4.3.0"}, "4.2.0 4.2.1 4.3.0 4.3.1"},
-		{[]string{" 3.6.2 "}, "3.6.2"},
-	} {
-		got, err := matrix(t).Select(c.exprs...)
-		require.NoError(t, err, c.exprs)
-		require.Equal(t, c.want, names(got), c.exprs)
+		{name: "one release", exprs: []string{"4.1.0"}, want: "4.1.0"},
+		{name: "all", exprs: []string{"all"}, want: supported},
+		{name: "a range", exprs: []string{">=3.6.2 <3.8"}, want: "3.6.2 3.7.0 3.7.1 3.7.2"},
+		{name: "a tilde range", exprs: []string{"~4.1"}, want: "4.1.0 4.1.1 4.1.2"},
+		{name: "a minor version", exprs: []string{"3.9"}, want: "3.9.0 3.9.1 3.9.2"},
+		{name: "sorted and without duplicates", exprs: []string{"4.3.1", "3.6.2", "4.3.1"}, want: "3.6.2 4.3.1"},
+		{name: "overlapping expressions", exprs: []string{">=4.2", "4.3.0"}, want: "4.2.0 4.2.1 4.3.0 4.3.1"},
+		{name: "surrounding space", exprs: []string{" 3.6.2 "}, want: "3.6.2"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			got, err := matrix(t).Select(test.exprs...)
+			require.NoError(t, err)
+			require.Equal(t, test.want, names(got))
+		})
 	}
 }
 
 func TestUntestedInheritsFromPredecessor(t *testing.T) {
 	m := matrix(t)
-	for _, c := range []struct{ expr, like string }{
-		{"4.1.9", "4.1.2"}, {"4.4.0", "4.3.1"}, {"5.0.0", "4.3.1"}, {"v4.4.0", "4.3.1"}, {"3.10.0", "3.9.2"},
-		{"3.6.3", "3.6.2"},
-	} {
-		got, err := m.Select(c.expr)
-		require.NoError(t, err, c.expr)
-		require.Len(t, got, 1)
-		like, err := m.Select(c.like)
-		require.NoError(t, err)
-		require.Equal(t, release.Untested, got[0].Status)
-		require.Equal(t, strings.TrimPrefix(c.expr, "v"), got[0].Tag)
-		require.Equal(t, like[0].Modes, got[0].Modes, c.expr)
-		require.Equal(t, like[0].Scala, got[0].Scala, c.expr)
-		require.Equal(t, like[0].ClassRelease, got[0].ClassRelease, c.expr)
+	tests := []struct {
+		name string
+		expr string
+		like string
+	}{
+		{name: "a new patch release", expr: "4.1.9", like: "4.1.2"},
+		{name: "a new minor release", expr: "4.4.0", like: "4.3.1"},
+		{name: "a new major release", expr: "5.0.0", like: "4.3.1"},
+		{name: "a leading v", expr: "v4.4.0", like: "4.3.1"},
+		{name: "versions compare as numbers", expr: "3.10.0", like: "3.9.2"},
+		{name: "after the oldest release", expr: "3.6.3", like: "3.6.2"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			got, err := m.Select(test.expr)
+			require.NoError(t, err)
+			require.Len(t, got, 1)
+			like, err := m.Select(test.like)
+			require.NoError(t, err)
+			require.Equal(t, release.Untested, got[0].Status)
+			require.Equal(t, strings.TrimPrefix(test.expr, "v"), got[0].Tag)
+			require.Equal(t, like[0].Modes, got[0].Modes)
+			require.Equal(t, like[0].Scala, got[0].Scala)
+			require.Equal(t, like[0].ClassRelease, got[0].ClassRelease)
+		})
 	}
 	got, err := m.Select("4.4.0", "4.3.1", "4.4.0")
 	require.NoError(t, err)
@@ -100,17 +115,28 @@ func TestUntestedInheritsFromPredecessor(t *testing.T) {
 }
 
 func TestSelectNoMatch(t *testing.T) {
-	for _, c := range []struct{ expr, want string }{
-		{"3.5.0", "the patch does not work on Kafka 3.5.0; the oldest release is 3.6.2"},
-		{"2.8.1", "the oldest release is 3.6.2"},
-		{">=5", `no release is in the range ">=5"; supported releases are 3.6.2, `},
-		{"4.1.0.1", "not a version, a range"},
-		{"newest", "not a version, a range"},
-		{"", "not a version, a range"},
-	} {
-		_, err := matrix(t).Select(c.expr)
-		require.ErrorContains(t, err, c.want, c.expr)
-		require.Equal(t, errkind.Invalid, errkind.Of(err), c.expr)
+	tests := []struct {
+		name string
+		expr string
+		want string
+	}{
+		{
+			name: "an older minor release",
+			expr: "3.5.0",
+			want: "the patch does not work on Kafka 3.5.0; the oldest release is 3.6.2",
+		},
+		{name: "an older major release", expr: "2.8.1", want: "the oldest release is 3.6.2"},
+		{name: "an empty range", expr: ">=5", want: `no release is in the range ">=5"; supported releases are 3.6.2, `},
+		{name: "four numbers", expr: "4.1.0.1", want: "not a version, a range"},
+		{name: "an unknown word", expr: "newest", want: "not a version, a range"},
+		{name: "nothing", expr: "", want: "not a version, a range"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := matrix(t).Select(test.expr)
+			require.ErrorContains(t, err, test.want)
+			require.Equal(t, errkind.Invalid, errkind.Of(err))
+		})
 	}
 	_, err := matrix(t).Select()
 	require.ErrorContains(t, err, "no release named")
@@ -118,42 +144,82 @@ func TestSelectNoMatch(t *testing.T) {
 }
 
 func TestTargets(t *testing.T) {
-	for _, c := range []struct {
-		version, mode, scala string
-		want                 string
+	tests := []struct {
+		name    string
+		version string
+		mode    string
+		scala   string
+		want    string
 	}{
-		{"3.7.1", "", "", "3.7.1-both"},
-		{"3.7.1", "zk", "2.12", "3.7.1-zk-scala2.12"},
+		{name: "the defaults", version: "3.7.1", want: "3.7.1-both"},
 		{
-			"3.7.1", "all", "all",
-			"3.7.1-both 3.7.1-both-scala2.12 3.7.1-zk 3.7.1-zk-scala2.12 3.7.1-kraft 3.7.1-kraft-scala2.12",
+			name:    "an explicit mode and Scala version",
+			version: "3.7.1",
+			mode:    "zk",
+			scala:   "2.12",
+			want:    "3.7.1-zk-scala2.12",
 		},
-		{"4.1.0", "kraft", "2.13", "4.1.0-kraft"},
-		{"~4.3", "", "", "4.3.0-kraft 4.3.1-kraft"},
-	} {
-		targets, err := matrix(t).Targets([]string{c.version}, c.mode, c.scala)
-		require.NoError(t, err)
-		var got []string
-		for _, x := range targets {
-			got = append(got, x.String())
-		}
-		require.Equal(t, c.want, strings.Join(got, " "))
+		{
+			name:    "all modes and Scala versions",
+			version: "3.7.1",
+			mode:    "all",
+			scala:   "all",
+			want:    "3.7.1-both 3.7.1-both-scala2.12 3.7.1-zk 3.7.1-zk-scala2.12 3.7.1-kraft 3.7.1-kraft-scala2.12",
+		},
+		{
+			name:    "the default Scala version is not in the name",
+			version: "4.1.0",
+			mode:    "kraft",
+			scala:   "2.13",
+			want:    "4.1.0-kraft",
+		},
+		{name: "a range", version: "~4.3", want: "4.3.0-kraft 4.3.1-kraft"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			targets, err := matrix(t).Targets([]string{test.version}, test.mode, test.scala)
+			require.NoError(t, err)
+			var got []string
+			for _, x := range targets {
+				got = append(got, x.String())
+			}
+			require.Equal(t, test.want, strings.Join(got, " "))
+		})
 	}
 }
 
 func TestTargetErrors(t *testing.T) {
-	for _, c := range []struct{ version, mode, scala, want string }{
-		{"4.1.0", "zk", "", `there is no ZooKeeper mode in Kafka 4.1.0`},
-		{"4.1.0", "both", "", `expected kraft`},
-		{"3.7.1", "zookeeper", "", `mode "zookeeper" is not available; expected both, zk, kraft`},
-		{"4.1.0", "", "2.12", `Scala version "2.12" is not available; expected 2.13`},
-		{"3.7.1", "", "3", `expected 2.13, 2.12`},
-		{"3.6.1", "", "", `the oldest release is 3.6.2`},
-		{"3.7", "", "", `match 3 targets; expected one`},
-	} {
-		_, err := matrix(t).Target(c.version, c.mode, c.scala)
-		require.ErrorContains(t, err, c.want)
-		require.Equal(t, errkind.Invalid, errkind.Of(err))
+	tests := []struct {
+		name    string
+		version string
+		mode    string
+		scala   string
+		want    string
+	}{
+		{name: "ZooKeeper on 4.x", version: "4.1.0", mode: "zk", want: `there is no ZooKeeper mode in Kafka 4.1.0`},
+		{name: "both modes on 4.x", version: "4.1.0", mode: "both", want: `expected kraft`},
+		{
+			name:    "an unknown mode",
+			version: "3.7.1",
+			mode:    "zookeeper",
+			want:    `mode "zookeeper" is not available; expected both, zk, kraft`,
+		},
+		{
+			name:    "Scala 2.12 on 4.x",
+			version: "4.1.0",
+			scala:   "2.12",
+			want:    `Scala version "2.12" is not available; expected 2.13`,
+		},
+		{name: "an unknown Scala version", version: "3.7.1", scala: "3", want: `expected 2.13, 2.12`},
+		{name: "too old a release", version: "3.6.1", want: `the oldest release is 3.6.2`},
+		{name: "several releases", version: "3.7", want: `match 3 targets; expected one`},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := matrix(t).Target(test.version, test.mode, test.scala)
+			require.ErrorContains(t, err, test.want)
+			require.Equal(t, errkind.Invalid, errkind.Of(err))
+		})
 	}
 }
 
@@ -170,26 +236,59 @@ const oneRelease = `releases:
 func TestReadMatrixErrors(t *testing.T) {
 	_, err := release.ReadMatrix([]byte(oneRelease), "v.yaml")
 	require.NoError(t, err)
-	for _, c := range []struct{ old, new, want string }{
-		{"  status:", "  statsu:", "[8:3] unknown field"},
-		{"version: 4.1.0", "version: 4.1", `v.yaml:2: version "4.1": expected three numbers`},
-		{"[kraft]", "[kraft, kraft]", `is listed twice`},
-		{"[kraft]", "[raft]", `v.yaml:2: 4.1.0: modes: "raft" is none of both, zk, kraft`},
-		{"[kraft]", "[]", `no modes`},
-		{`["2.13"]`, `["3.0"]`, `scala: "3.0" is none of 2.13, 2.12`},
-		{"class-release: 17", "class-release: 11", "class-release 11: expected 8 or 17"},
-		{"class-release: 17", "class-release: new", "[6:18]"},
-		{"[maven]", "[ftp]", `sources: "ftp" is none of maven, git`},
-		{"  tag: 4.1.0\n", "", "4.1.0: there is no tag"},
-		{"  status: supported\n", "", "4.1.0: there is no status"},
-		{"releases:\n", "releases: []\nx:\n", "unknown field"},
-		{oneRelease, "releases: []\n", "no releases"},
-		{oneRelease, oneRelease + strings.TrimPrefix(oneRelease, "releases:\n"), "v.yaml:9: 4.1.0 comes after 4.1.0"},
-	} {
-		require.Contains(t, oneRelease, c.old)
-		_, err := release.ReadMatrix([]byte(strings.Replace(oneRelease, c.old, c.new, 1)), "v.yaml")
-		require.ErrorContains(t, err, c.want)
-		require.ErrorContains(t, err, "v.yaml")
+	tests := []struct {
+		name string
+		old  string
+		new  string
+		want string
+	}{
+		{name: "an unknown field", old: "  status:", new: "  statsu:", want: "[8:3] unknown field"},
+		{
+			name: "an incomplete version",
+			old:  "version: 4.1.0",
+			new:  "version: 4.1",
+			want: `v.yaml:2: version "4.1": expected three numbers`,
+		},
+		{name: "a mode twice", old: "[kraft]", new: "[kraft, kraft]", want: `is listed twice`},
+		{
+			name: "an unknown mode",
+			old:  "[kraft]",
+			new:  "[raft]",
+			want: `v.yaml:2: 4.1.0: modes: "raft" is none of both, zk, kraft`,
+		},
+		{name: "no modes", old: "[kraft]", new: "[]", want: `no modes`},
+		{name: "an unknown Scala version", old: `["2.13"]`, new: `["3.0"]`, want: `scala: "3.0" is none of 2.13, 2.12`},
+		{
+			name: "an unknown class file release",
+			old:  "class-release: 17",
+			new:  "class-release: 11",
+			want: "class-release 11: expected 8 or 17",
+		},
+		{
+			name: "a class file release that is no number",
+			old:  "class-release: 17",
+			new:  "class-release: new",
+			want: "[6:18]",
+		},
+		{name: "an unknown origin", old: "[maven]", new: "[ftp]", want: `sources: "ftp" is none of maven, git`},
+		{name: "no tag", old: "  tag: 4.1.0\n", want: "4.1.0: there is no tag"},
+		{name: "no status", old: "  status: supported\n", want: "4.1.0: there is no status"},
+		{name: "an unknown top-level field", old: "releases:\n", new: "releases: []\nx:\n", want: "unknown field"},
+		{name: "no releases", old: oneRelease, new: "releases: []\n", want: "no releases"},
+		{
+			name: "a release twice",
+			old:  oneRelease,
+			new:  oneRelease + strings.TrimPrefix(oneRelease, "releases:\n"),
+			want: "v.yaml:9: 4.1.0 comes after 4.1.0",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			require.Contains(t, oneRelease, test.old)
+			_, err := release.ReadMatrix([]byte(strings.Replace(oneRelease, test.old, test.new, 1)), "v.yaml")
+			require.ErrorContains(t, err, test.want)
+			require.ErrorContains(t, err, "v.yaml")
+		})
 	}
 }
 

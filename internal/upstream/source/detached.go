@@ -11,7 +11,7 @@ import (
 
 // go-git rejects a repository whose HEAD matches no reference, as after 'git clone --branch 4.1.0'. We ask only for
 // tags and branches, so HEAD is hidden from it. Transports can only be registered globally.
-func init() { client.InstallProtocol("file", headlessTransport{file.DefaultClient}) }
+func init() { client.InstallProtocol("file", headlessTransport{Transport: file.DefaultClient}) }
 
 type headlessTransport struct{ transport.Transport }
 
@@ -23,7 +23,7 @@ func (t headlessTransport) NewUploadPackSession(
 	if err != nil {
 		return nil, err
 	}
-	return headlessSession{session}, nil
+	return headlessSession{UploadPackSession: session}, nil
 }
 
 type headlessSession struct{ transport.UploadPackSession }

@@ -62,7 +62,7 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		if s.Offline {
 			return nil, &UnreachableError{
-				fmt.Sprintf("%s of %s is not in the cache, and --offline prevents cloning it", what, Redacted(s.URL)),
+				Reason: fmt.Sprintf("%s of %s is not in the cache, and --offline prevents cloning it", what, Redacted(s.URL)),
 			}
 		}
 		if err := clone(ctx, s, ref, dir); err != nil {
@@ -106,7 +106,7 @@ func openClone(dir string) (*git.Repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	return git.Open(verifyingStorer{repo.Storer}, nil)
+	return git.Open(verifyingStorer{Storer: repo.Storer}, nil)
 }
 
 // verifyingStorer rejects objects whose content does not match their ID.
@@ -150,8 +150,12 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
 	_, err = git.PlainCloneContext(ctx, tmp, true, &git.CloneOptions{
-		URL: s.URL, ReferenceName: ref,
-		SingleBranch: true, Depth: 1, Tags: git.NoTags, Progress: s.Progress,
+		URL:           s.URL,
+		ReferenceName: ref,
+		SingleBranch:  true,
+		Depth:         1,
+		Tags:          git.NoTags,
+		Progress:      s.Progress,
 	})
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -11,7 +11,10 @@ import (
 )
 
 // Refs maps short tag and branch names to 40-digit commit IDs.
-type Refs struct{ Tags, Branches map[string]string }
+type Refs struct {
+	Tags     map[string]string
+	Branches map[string]string
+}
 
 // ListRefs lists the tags and branches of a repository, like git ls-remote. Annotated tags are peeled. Error
 // messages contain no credentials.
@@ -19,7 +22,10 @@ func ListRefs(ctx context.Context, url string) (Refs, error) {
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: "upstream", URLs: []string{url}})
 	list, err := remote.ListContext(ctx, &git.ListOptions{PeelingOption: git.AppendPeeled})
 	if err != nil {
-		return Refs{}, fmt.Errorf("list tags and branches of %s: %w", Redacted(url), redactedError{err, url})
+		return Refs{}, fmt.Errorf("list tags and branches of %s: %w", Redacted(url), redactedError{
+			error: err,
+			url:   url,
+		})
 	}
 	const peeled = "^{}"
 	out := Refs{Tags: map[string]string{}, Branches: map[string]string{}}

@@ -64,22 +64,22 @@ func awaitResponse(ctx context.Context, address string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(responseTimeout):
-		return &UnreachableError{fmt.Sprintf("%s did not respond within %s", endpoint.Host, responseTimeout)}
+		return &UnreachableError{Reason: fmt.Sprintf("%s did not respond within %s", endpoint.Host, responseTimeout)}
 	}
 }
 
 // classifyCloneError turns network failures, and refusals by a proxy or server, into an [*UnreachableError].
 func classifyCloneError(err error, address string) error {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return &UnreachableError{"cannot resolve " + dns.Name}
+		return &UnreachableError{Reason: "cannot resolve " + dns.Name}
 	}
 	_, socket := errors.AsType[*net.OpError](err)
 	_, request := errors.AsType[*url.Error](err)
 	_, status := errors.AsType[*plumbing.UnexpectedError](err)
 	if socket || request || status ||
 		errors.Is(err, transport.ErrAuthorizationFailed) || errors.Is(err, io.ErrUnexpectedEOF) {
-		reason, _, _ := strings.Cut(redactedError{err, address}.Error(), "\n")
-		return &UnreachableError{reason}
+		reason, _, _ := strings.Cut(redactedError{error: err, url: address}.Error(), "\n")
+		return &UnreachableError{Reason: reason}
 	}
-	return redactedError{err, address}
+	return redactedError{error: err, url: address}
 }

@@ -210,7 +210,8 @@ func TestCloneFromDetachedHead(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, repo.DeleteTag("9.9.9"))
 	_, err = repo.CreateTag("9.9.9", plumbing.NewHash(commit), &git.CreateTagOptions{
-		Message: "m", Tagger: &object.Signature{Name: "t", Email: "t@invalid"},
+		Message: "m",
+		Tagger:  &object.Signature{Name: "t", Email: "t@invalid"},
 	})
 	require.NoError(t, err)
 	require.NoError(t, repo.Storer.SetReference(plumbing.NewHashReference(plumbing.HEAD, plumbing.NewHash(commit))))
@@ -254,7 +255,12 @@ func TestCredentialsAreRedacted(t *testing.T) {
 		"http://host.invalid/x.git?access_token=secret", "ssh://me:secret@host.invalid/x.git",
 	} {
 		for _, offline := range []bool{true, false} {
-			_, err := source.Git(t.Context(), source.GitSpec{URL: address, Tag: "1", Cache: t.TempDir(), Offline: offline})
+			_, err := source.Git(t.Context(), source.GitSpec{
+				URL:     address,
+				Tag:     "1",
+				Cache:   t.TempDir(),
+				Offline: offline,
+			})
 			require.Error(t, err)
 			assert.NotContains(t, err.Error(), "secret")
 			assert.Contains(t, err.Error(), "host.invalid")

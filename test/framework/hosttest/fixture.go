@@ -46,8 +46,14 @@ func bulk(seed uint64) string {
 func Release() map[string]Contents {
 	manifest := "Manifest-Version: 1.0\r\nVersion: 4.1.0\r\n\r\n"
 	return map[string]Contents{
-		Core: {"META-INF/MANIFEST.MF": manifest, "LICENSE": "licence", "kafka/Kafka.class": "main",
-			"kafka/cluster/Partition.class": "partition", "kafka/cluster/Partition$1.class": "nested", "bulk": bulk(1)},
+		Core: {
+			"META-INF/MANIFEST.MF":            manifest,
+			"LICENSE":                         "licence",
+			"kafka/Kafka.class":               "main",
+			"kafka/cluster/Partition.class":   "partition",
+			"kafka/cluster/Partition$1.class": "nested",
+			"bulk":                            bulk(1),
+		},
 		Metadata: {
 			"META-INF/MANIFEST.MF": manifest,
 			"org/apache/kafka/controller/ReplicationControlManager.class": "controller",
@@ -138,8 +144,9 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 	}
 	release := Release()
 	files := map[string][]byte{
-		bundle.DiffFile: []byte("a diff: " + hooks + "\n"), bundle.NoticeFile: []byte("a notice\n"),
-		bundle.SBOMFile: []byte("{}\n"),
+		bundle.DiffFile:   []byte("a diff: " + hooks + "\n"),
+		bundle.NoticeFile: []byte("a notice\n"),
+		bundle.SBOMFile:   []byte("{}\n"),
 	}
 	s := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	d := &s.Predicate.BuildDefinition
@@ -161,7 +168,8 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 		}
 		artifact := strings.TrimSuffix(name, "-4.1.0.jar")
 		d.ResolvedDependencies = append(d.ResolvedDependencies, bundle.Resource{
-			URI: "pkg:maven/org.apache.kafka/" + artifact + "@4.1.0", Digest: sum(before),
+			URI:    "pkg:maven/org.apache.kafka/" + artifact + "@4.1.0",
+			Digest: sum(before),
 		})
 		if err := WriteJar(path, changed[name], packed); err != nil {
 			return err
@@ -172,7 +180,7 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 		}
 		s.Subject = append(s.Subject, bundle.Resource{Name: name, Digest: sum(after)})
 		files[name] = after
-		v.Modules = append(v.Modules, module{name, entries(release[name], changed[name])})
+		v.Modules = append(v.Modules, module{Jar: name, Entries: entries(release[name], changed[name])})
 	}
 	var err error
 	if files[bundle.ProvenanceFile], err = json.Marshal(s); err != nil {

@@ -80,7 +80,10 @@ func tokenize(syntax *regexp.Regexp, text string) tokens {
 		symbol := match[2]
 		value := strings.Join(match[3:], "")
 		if ignored == "" {
-			s = append(s, token{symbol + jaasEscape.ReplaceAllStringFunc(value, unescapeJAAS), symbol == ""})
+			s = append(s, token{
+				text:     symbol + jaasEscape.ReplaceAllStringFunc(value, unescapeJAAS),
+				isString: symbol == "",
+			})
 		}
 	}
 	return s

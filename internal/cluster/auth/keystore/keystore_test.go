@@ -55,7 +55,10 @@ func FuzzParse(f *testing.F) {
 		data, err := encoder.WithIterations(2).Encode(key, &x509.Certificate{Raw: der}, nil, password)
 		require.NoError(f, err)
 		f.Add(data)
-		var withoutMAC struct{ Version, AuthSafe asn1.RawValue } // lets mutations reach the ciphers
+		var withoutMAC struct {
+			Version  asn1.RawValue
+			AuthSafe asn1.RawValue
+		} // lets mutations reach the ciphers
 		_, err = asn1.Unmarshal(data, &withoutMAC)
 		require.NoError(f, err)
 		data, err = asn1.Marshal(withoutMAC)

@@ -37,11 +37,16 @@ const (
 
 // hashes has the OID of each digest, and that of its HMAC.
 var hashes = map[string]func() hash.Hash{
-	"1.3.14.3.2.26": sha1.New, oidHMACSHA1: sha1.New,
-	"2.16.840.1.101.3.4.2.4": sha256.New224, "1.2.840.113549.2.8": sha256.New224,
-	"2.16.840.1.101.3.4.2.1": sha256.New, "1.2.840.113549.2.9": sha256.New,
-	"2.16.840.1.101.3.4.2.2": sha512.New384, "1.2.840.113549.2.10": sha512.New384,
-	"2.16.840.1.101.3.4.2.3": sha512.New, "1.2.840.113549.2.11": sha512.New,
+	"1.3.14.3.2.26":          sha1.New,
+	oidHMACSHA1:              sha1.New,
+	"2.16.840.1.101.3.4.2.4": sha256.New224,
+	"1.2.840.113549.2.8":     sha256.New224,
+	"2.16.840.1.101.3.4.2.1": sha256.New,
+	"1.2.840.113549.2.9":     sha256.New,
+	"2.16.840.1.101.3.4.2.2": sha512.New384,
+	"1.2.840.113549.2.10":    sha512.New384,
+	"2.16.840.1.101.3.4.2.3": sha512.New,
+	"1.2.840.113549.2.11":    sha512.New,
 }
 
 // ciphers has the OIDs of the encryption schemes of PKCS #12, PBES1 and PBES2.
@@ -49,16 +54,16 @@ var ciphers = map[string]struct {
 	keySize int
 	decrypt decrypter
 }{
-	"1.2.840.113549.1.12.1.1": {16, decryptRC4},
-	"1.2.840.113549.1.12.1.2": {5, decryptRC4},
-	"1.2.840.113549.1.12.1.3": {24, cbc(des.NewTripleDESCipher)},
-	"1.2.840.113549.1.12.1.5": {16, cbc(newRC2)},
-	"1.2.840.113549.1.12.1.6": {5, cbc(newRC2)},
-	oidMD5DES:                 {8, cbc(des.NewCipher)},
-	"1.2.840.113549.3.7":      {24, cbc(des.NewTripleDESCipher)},
-	"2.16.840.1.101.3.4.1.2":  {16, cbc(aes.NewCipher)},
-	"2.16.840.1.101.3.4.1.22": {24, cbc(aes.NewCipher)},
-	"2.16.840.1.101.3.4.1.42": {32, cbc(aes.NewCipher)},
+	"1.2.840.113549.1.12.1.1": {keySize: 16, decrypt: decryptRC4},
+	"1.2.840.113549.1.12.1.2": {keySize: 5, decrypt: decryptRC4},
+	"1.2.840.113549.1.12.1.3": {keySize: 24, decrypt: cbc(des.NewTripleDESCipher)},
+	"1.2.840.113549.1.12.1.5": {keySize: 16, decrypt: cbc(newRC2)},
+	"1.2.840.113549.1.12.1.6": {keySize: 5, decrypt: cbc(newRC2)},
+	oidMD5DES:                 {keySize: 8, decrypt: cbc(des.NewCipher)},
+	"1.2.840.113549.3.7":      {keySize: 24, decrypt: cbc(des.NewTripleDESCipher)},
+	"2.16.840.1.101.3.4.1.2":  {keySize: 16, decrypt: cbc(aes.NewCipher)},
+	"2.16.840.1.101.3.4.1.22": {keySize: 24, decrypt: cbc(aes.NewCipher)},
+	"2.16.840.1.101.3.4.1.42": {keySize: 32, decrypt: cbc(aes.NewCipher)},
 }
 
 type (
@@ -67,7 +72,10 @@ type (
 		Salt       []byte
 		Iterations int
 	}
-	pbes2Parameters struct{ KDF, Scheme pkix.AlgorithmIdentifier }
+	pbes2Parameters struct {
+		KDF    pkix.AlgorithmIdentifier
+		Scheme pkix.AlgorithmIdentifier
+	}
 )
 
 func unsupported(a pkix.AlgorithmIdentifier) error {

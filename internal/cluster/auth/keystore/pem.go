@@ -56,7 +56,7 @@ func ParsePEMKeyPair(chain, key string) (*Store, error) {
 		return nil, err
 	}
 	decrypt := func(password string) (crypto.PrivateKey, error) { return ParsePEMKey(key, password) }
-	return &Store{keys: []keyEntry{{certs.trusted, decrypt}}}, nil
+	return &Store{keys: []keyEntry{{chain: certs.trusted, decrypt: decrypt}}}, nil
 }
 
 // ParsePEMKey returns the only private key in text. The password applies to an encrypted PKCS #8 key.

@@ -99,18 +99,21 @@ func parsePKCS12(data []byte, password *string) (*Store, error) {
 				store.trusted = append(store.trusted, der)
 			}
 			if cert, err := x509.ParseCertificate(der); err == nil {
-				certs = append(certs, certBag{bag, cert})
+				certs = append(certs, certBag{typedValue: bag, Certificate: cert})
 			}
 		}
 	}
 	for _, key := range keys {
 		if chain := buildChain(key, certs); chain != nil {
-			store.keys = append(store.keys, keyEntry{chain, func(password string) (crypto.PrivateKey, error) {
-				if key.Type.String() == oidKeyBag {
-					return parseKey(key.Value.Bytes)
-				}
-				return decryptKey(key.Value.Bytes, password)
-			}})
+			store.keys = append(store.keys, keyEntry{
+				chain: chain,
+				decrypt: func(password string) (crypto.PrivateKey, error) {
+					if key.Type.String() == oidKeyBag {
+						return parseKey(key.Value.Bytes)
+					}
+					return decryptKey(key.Value.Bytes, password)
+				},
+			})
 		}
 	}
 	return store, nil
@@ -187,7 +190,7 @@ func (m macData) verify(content []byte, password string) error {
 	if hash == nil || m.Iterations > maxIterations {
 		return unsupported(algorithm)
 	}
-	key := pkcs12KDF(hash, purposeMAC, password, pbeParameters{m.Salt, m.Iterations}, hash().Size())
+	key := pkcs12KDF(hash, purposeMAC, password, pbeParameters{Salt: m.Salt, Iterations: m.Iterations}, hash().Size())
 	if isPBMAC1 {
 		var err error
 		if key, err = pbmac1.deriveKey(password, hash().Size()); err != nil {
