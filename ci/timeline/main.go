@@ -1,48 +1,78 @@
-// Command timeline renders partition 0 of a recorded run as SVG. See 'make timeline'.
+// Command timeline reads the output of 'observer-patch demo --events' on stdin, and draws it as SVG.
 package main
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 
-	"observer-patch/test/framework/history"
+	"observer-patch/internal/demo"
 )
 
 func main() {
-	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: timeline EVENTS")
-		os.Exit(2)
-	}
-	h, err := history.Load(os.Args[1])
+	samples, err := read(os.Stdin)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "timeline:", err)
 		os.Exit(1)
 	}
-	draw(os.Stdout, h)
+	draw(os.Stdout, samples)
+}
+
+// read returns the samples, with times that count from the first.
+func read(in io.Reader) ([]demo.Sample, error) {
+	var samples []demo.Sample
+	for lines := json.NewDecoder(in); lines.More(); {
+		var s demo.Sample
+		if err := lines.Decode(&s); err != nil {
+			return nil, err
+		}
+		samples = append(samples, s)
+	}
+	if len(samples) < 2 {
+		return nil, errors.New("expected the events of a demo on stdin")
+	}
+	first := samples[0].ElapsedMs
+	for i := range samples {
+		samples[i].ElapsedMs -= first
+	}
+	return samples, nil
 }
 
 // Layout in pixels: one row per broker, and one for writes.
 const (
-	left, width = 70, 560
-	top, row    = 50, 34
+	left      = 70
+	width     = 560
+	top       = 50
+	rowHeight = 34
 )
 
-// roles is the legend: CSS class and label.
-var roles = [][2]string{{"leader", "leader"}, {"sync", "in sync"}, {"copying", "outside the ISR"}, {"down", "down"},
-	{"writes", "writes are acknowledged"}}
+// state is what a bar shows. Its value is a CSS class.
+type state string
 
-func draw(w io.Writer, h history.History) {
-	var replicas []int32
-	for _, s := range h.Samples("") {
-		replicas = slices.Sorted(slices.Values(s.Replicas))
-	}
-	writes, end := acknowledged(h)
-	x := func(ms float64) float64 { return left + width*ms/end }
-	bottom := top + row*(len(replicas)+1)
-	fmt.Fprintf(w,
-		`<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %d" role="img" aria-labelledby="t">
+const (
+	leader  state = "leader"
+	inSync  state = "sync"
+	copying state = "copying"
+	down    state = "down"
+	writes  state = "writes"
+	nothing state = ""
+)
+
+var legend = []struct {
+	state state
+	label string
+}{
+	{state: leader, label: "leader"},
+	{state: inSync, label: "in sync"},
+	{state: copying, label: "outside the ISR"},
+	{state: down, label: "down"},
+	{state: writes, label: "writes are acknowledged"},
+}
+
+const header = `<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %d" role="img" aria-labelledby="t">
 <title id="t">Leader, ISR and acknowledged records of one partition</title>
 <style>
   text { font: 13px system-ui, sans-serif; fill: #24292f }
@@ -55,89 +85,75 @@ func draw(w io.Writer, h history.History) {
     .down { fill: #30363d } .writes { fill: #9da7b3 }
   }
 </style>
-`, left+width+12, bottom+24)
+`
+
+func draw(w io.Writer, samples []demo.Sample) {
+	replicas := slices.Sorted(slices.Values(samples[0].Replicas))
+	endMs := samples[len(samples)-1].ElapsedMs
+	x := func(ms int64) float64 { return left + width*float64(ms)/float64(endMs) }
+	bottom := top + rowHeight*(len(replicas)+1)
+	fmt.Fprintf(w, header, left+width+12, bottom+24)
+
 	at := 0
-	for _, r := range roles {
-		fmt.Fprintf(w, `<rect class="%s" x="%d" y="12" width="14" height="14"/><text x="%d" y="24">%s</text>`+"\n", r[0],
-			at, at+20, r[1])
-		at += 44 + 7*len(r[1])
+	for _, entry := range legend {
+		fmt.Fprintf(w, `<rect class="%s" x="%d" y="12" width="14" height="14"/>`, entry.state, at)
+		fmt.Fprintf(w, `<text x="%d" y="24">%s</text>`+"\n", at+20, entry.label)
+		at += 44 + 7*len(entry.label)
 	}
-	rows := map[string][]span{"writes": writes}
-	names := []string{}
-	for _, broker := range replicas {
-		names = append(names, fmt.Sprintf("broker %d", broker))
-		rows[names[len(names)-1]] = spans(h, broker, end)
-	}
-	for i, name := range append(names, "writes") {
-		fmt.Fprintf(w, `<text x="0" y="%d">%s</text>`+"\n", top+i*row+17, name)
-		for _, s := range rows[name] {
-			fmt.Fprintf(w, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="24"/>`+"\n", s.role, x(s.from), top+i*row,
-				x(s.to)-x(s.from))
+
+	y := top
+	row := func(name string, stateAt func(i int) state) {
+		fmt.Fprintf(w, `<text x="0" y="%d">%s</text>`+"\n", y+17, name)
+		for _, b := range bars(samples, stateAt) {
+			fmt.Fprintf(w, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="24"/>`+"\n",
+				b.state, x(b.fromMs), y, x(b.untilMs)-x(b.fromMs))
 		}
+		y += rowHeight
 	}
-	for second := 0; float64(second)*1000 < end-1000; second += 5 {
-		fmt.Fprintf(w, `<text class="note" x="%.1f" y="%d">%d s</text>`+"\n", x(float64(second)*1000), bottom+12, second)
+	for _, broker := range replicas {
+		row(fmt.Sprint("broker ", broker), func(i int) state { return replicaState(samples[i], broker) })
+	}
+	row("writes", func(i int) state {
+		if samples[i+1].Acknowledged > samples[i].Acknowledged {
+			return writes
+		}
+		return nothing
+	})
+
+	for ms := int64(0); ms < endMs-1000; ms += 5000 {
+		fmt.Fprintf(w, `<text class="note" x="%.1f" y="%d">%d s</text>`+"\n", x(ms), bottom+12, ms/1000)
 	}
 	fmt.Fprintln(w, "</svg>")
 }
 
-// acknowledged returns the spans in which partition 0 acknowledged a record at least every 500 ms, and the time of
-// the last acknowledgement.
-func acknowledged(h history.History) (writes []span, end float64) {
-	var times []float64
-	for _, op := range h.Ops() {
-		if op.Partition == 0 && op.Outcome == history.Acked {
-			times = append(times, op.End)
-		}
+func replicaState(s demo.Sample, broker int32) state {
+	switch {
+	case !slices.Contains(s.Running, broker):
+		return down
+	case s.Leader == broker:
+		return leader
+	case slices.Contains(s.ISR, broker):
+		return inSync
+	default:
+		return copying
 	}
-	slices.Sort(times)
-	for _, at := range times {
-		if len(writes) == 0 || at > end+500 {
-			writes = append(writes, span{"writes", at, at})
-		}
-		writes[len(writes)-1].to = at
-		end = at
-	}
-	return writes, end
 }
 
-// span is an interval in which a replica had one role, in milliseconds since the start of the run.
-type span struct {
-	role     string
-	from, to float64
+// bar is an interval with one state.
+type bar struct {
+	state   state
+	fromMs  int64
+	untilMs int64
 }
 
-// spans returns the successive roles of the broker's replica of partition 0.
-func spans(h history.History, broker int32, end float64) []span {
-	var out []span
-	down := false
-	add := func(at float64, role string) {
-		if len(out) > 0 && out[len(out)-1].role == role || at > end {
-			return
+// bars merges the intervals between samples. stateAt returns the state of the interval that begins at a sample.
+func bars(samples []demo.Sample, stateAt func(i int) state) []bar {
+	var merged []bar
+	for i := range len(samples) - 1 {
+		if len(merged) == 0 || merged[len(merged)-1].state != stateAt(i) {
+			merged = append(merged, bar{state: stateAt(i), fromMs: samples[i].ElapsedMs})
 		}
-		if len(out) > 0 {
-			out[len(out)-1].to = at
-		}
-		out = append(out, span{role, at, end})
+		merged[len(merged)-1].untilMs = samples[i+1].ElapsedMs
 	}
-	for _, e := range h {
-		if e.Fault != nil && slices.Contains(e.Fault.Targets, broker) {
-			down = e.Fault.Phase == history.Inject
-			if down {
-				add(e.At, "down")
-			}
-		}
-		for _, s := range e.Samples("") {
-			switch {
-			case s.ID != 0 || down:
-			case s.Leader == broker:
-				add(e.At, "leader")
-			case s.InISR(broker):
-				add(e.At, "sync")
-			default:
-				add(e.At, "copying")
-			}
-		}
-	}
-	return out
+	return slices.DeleteFunc(merged, func(b bar) bool { return b.state == nothing })
 }

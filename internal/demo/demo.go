@@ -1,57 +1,44 @@
-// Package demo narrates an observer failover on a local cluster.
+// Package demo narrates an observer failover on a local cluster, and verifies that it loses no record.
 package demo
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/framework/fault"
-	"observer-patch/test/framework/history"
-	"observer-patch/test/robustness/check"
-	"observer-patch/test/robustness/scenario"
 )
 
 // Options configures [Run].
 type Options struct {
 	Release string
-	Mode    release.Mode
-	// Classpath lists the jars of every node. Java is the path of the java binary.
-	Classpath []string
-	Java      string
-	// Events, if set, is the file to record the history to.
-	Events string
+	// Mode is release.KRaft or release.ZK.
+	Mode  release.Mode
+	Kafka localkafka.Distribution
+	// Events, if not nil, receives a [Sample] ten times a second, as JSON Lines.
+	Events io.Writer
 	// Out receives the narration.
 	Out io.Writer
 }
 
-// rate is the produce rate in records per second.
-const rate = 100
+const (
+	topic    = "orders"
+	observer = 4
+	// patience bounds each wait. It is generous, because the demo also runs on busy machines.
+	patience = 4 * time.Minute
+)
 
-// Run starts a cluster, fails two of its zones, and recovers them. All processes are stopped on return. On failure
+// Run starts a cluster, fails two of its racks, and recovers them. All processes are stopped on return. On failure
 // the cluster's files are kept, and the error names their directory.
 func Run(ctx context.Context, opt Options) (err error) {
-	s := narrator{out: opt.Out, began: time.Now()}
-	// The demo waits for the observer to join and leave the ISR. How long that takes depends on the machine's load.
-	run := scenario.Scenario{ID: "demo", Run: s.run, ExpectedViolations: []string{check.OutOfISR}}
-	p := run.NewPlan(opt.Release, opt.Mode)
-	p.Topic = "orders"
-	p.Assignment = [][]int32{{1, 2, 3, 4}}
-	p.Promote = true
-	p.Settings["replica.lag.time.max.ms"] = "4000" // demotion takes up to half of this
-	p.Settings["broker.session.timeout.ms"] = "3000"
-	p.Settings["broker.heartbeat.interval.ms"] = "500"
-
 	dir, err := os.MkdirTemp("", "observer-patch-demo-")
 	if err != nil {
 		return fmt.Errorf("directory for the cluster: %w", err)
@@ -63,85 +50,172 @@ func Run(ctx context.Context, opt Options) (err error) {
 		}
 		err = errors.Join(ctx.Err(), os.RemoveAll(dir)) // cancellation supersedes the step's error
 	}()
-	s.printf("Starting Kafka %s: a controller and 4 brokers, each in a separate zone.", opt.Release)
-	s.printf("Failure detection is tuned; with Kafka's defaults, failover takes longer.")
-	quiet := slog.New(slog.DiscardHandler)
-	c, err := localkafka.Start(ctx, localkafka.Spec{
-		Mode:        p.Mode,
-		Brokers:     p.Brokers,
-		Controllers: p.Controllers,
-		Properties:  p.Settings,
-		Classpath:   opt.Classpath,
-		Java:        opt.Java,
-	}, filepath.Join(dir, "cluster"), quiet)
+
+	d := &demo{out: opt.Out, began: time.Now()}
+	d.say("Starting Kafka %s: a controller and 4 brokers, each in a separate rack.", opt.Release)
+	d.say("Failure detection is tuned; with Kafka's defaults, failover takes longer.")
+	d.cluster, err = localkafka.Start(ctx, spec(opt), dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.Close()) }()
-	rec, err := history.NewRecorder(cmp.Or(opt.Events, filepath.Join(dir, "events.jsonl.zst")))
+	defer func() { err = errors.Join(err, d.cluster.Close()) }()
+	if err := d.createTopic(ctx); err != nil {
+		return err
+	}
+	d.producer, err = startProducer(ctx, d.cluster)
 	if err != nil {
 		return err
 	}
-	run.Execute(ctx, p, c, rec, quiet)
-	if err := errors.Join(ctx.Err(), rec.Close()); err != nil {
-		return err
+	defer d.producer.close()
+	if opt.Events != nil {
+		stop := d.record(ctx, opt.Events)
+		defer func() { err = errors.Join(err, stop()) }()
 	}
-	if o := run.Evaluate(rec.History(), p); o.Verdict == scenario.Fail {
-		return errors.New(o.Reason())
+
+	for _, step := range []func(context.Context) error{d.observe, d.loseRacks, d.recoverRacks, d.verify} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	s.printf("All %d acknowledged records are on all 4 brokers.", countAcked(rec.History()))
 	return nil
 }
 
-// narrator prints messages prefixed with the elapsed seconds.
-type narrator struct {
-	out   io.Writer
-	began time.Time
+func spec(opt Options) localkafka.Spec {
+	s := localkafka.Spec{
+		Mode:      opt.Mode,
+		Brokers:   4,
+		Classpath: opt.Kafka.Patched,
+		Java:      opt.Kafka.JDK.Tool("java"),
+		Properties: map[string]string{
+			"replica.lag.time.max.ms":      "4000", // demotion takes up to half of this
+			"broker.session.timeout.ms":    "3000",
+			"broker.heartbeat.interval.ms": "500",
+		},
+	}
+	if opt.Mode == release.KRaft {
+		s.Controllers = 1
+	}
+	return s
 }
 
-func (s narrator) printf(format string, args ...any) {
-	fmt.Fprintf(s.out, "%4.0f s  %s\n", time.Since(s.began).Seconds(), fmt.Sprintf(format, args...))
+type demo struct {
+	out      io.Writer
+	began    time.Time
+	cluster  *localkafka.Cluster
+	producer *producer
 }
 
-func (s narrator) run(l *scenario.Lab) {
-	l.Produce("demo", rate, 0)
-	l.AwaitISRWithout(scenario.Observer)
-	l.AwaitWrites()
-	s.printf("Broker 4 is an observer: acks=all does not wait for it.")
-	s.printState(l)
+func (d *demo) createTopic(ctx context.Context) error {
+	err := d.cluster.Configure(ctx, map[string]*string{
+		"observer.broker.ids": new(fmt.Sprint(observer)),
+		"observer.promotion":  new("under-min-isr"),
+	})
+	if err != nil {
+		return err
+	}
+	if err := d.cluster.AwaitConvergence(ctx); err != nil {
+		return err
+	}
+	return d.cluster.CreateTopic(ctx, topic, [][]int32{{1, 2, 3, observer}})
+}
 
-	l.AwaitISRWithout(scenario.Observer) // on a busy machine, broker 3 may have fallen out of sync during the pause
+func (d *demo) observe(ctx context.Context) error {
+	if err := d.awaitWrites(ctx, 1, 2, 3); err != nil {
+		return err
+	}
+	d.say("Broker 4 is an observer: acks=all does not wait for it.")
+	return d.show(ctx)
+}
+
+func (d *demo) loseRacks(ctx context.Context) error {
+	// On a busy machine, broker 3 may have fallen out of sync during the pause. Failover needs it.
+	if err := d.cluster.AwaitISR(ctx, topic, 1, 2, 3); err != nil {
+		return err
+	}
 	killed := time.Now()
-	zones := l.Inject(fault.Kill(1, 2))
-	s.printf("Zones 1 and 2 are lost. 1 replica is in sync, min.insync.replicas is 2.")
-	l.AwaitISRWithout(1, 2)
-	l.AwaitWrites()
-	s.printf("Writes continue after %.1f s: the observer has joined the ISR.", time.Since(killed).Seconds())
-	s.printState(l)
-
-	l.Heal(zones)
-	s.printf("Both zones are back, and catch up.")
-	l.AwaitISRWithout(scenario.Observer)
-	l.AwaitWrites()
-	s.printf("Broker 4 is an observer again.")
-	s.printState(l)
+	if err := errors.Join(d.cluster.Node(1).Kill(), d.cluster.Node(2).Kill()); err != nil {
+		return err
+	}
+	d.say("Racks 1 and 2 are lost. 1 replica is in sync, min.insync.replicas is 2.")
+	if err := d.awaitWrites(ctx, 3, observer); err != nil {
+		return err
+	}
+	d.say("Writes continue after %.1f s: the observer has joined the ISR.", time.Since(killed).Seconds())
+	return d.show(ctx)
 }
 
-// printState prints the partition state and pauses for the reader.
-func (s narrator) printState(l *scenario.Lab) {
-	p := l.View()[0]
-	slices.Sort(p.ISR)
-	fmt.Fprintf(s.out, "        leader: %d   ISR: %s   acknowledged: %d records\n",
-		p.Leader, strings.Trim(fmt.Sprint(p.ISR), "[]"), countAcked(l.Rec.History()))
-	l.Hold(2 * time.Second)
+func (d *demo) recoverRacks(ctx context.Context) error {
+	var restarts errgroup.Group
+	for _, id := range []int32{1, 2} {
+		restarts.Go(func() error { return d.cluster.Restart(ctx, id) })
+	}
+	if err := restarts.Wait(); err != nil {
+		return err
+	}
+	d.say("Both racks are back, and catch up.")
+	if err := d.awaitWrites(ctx, 1, 2, 3); err != nil {
+		return err
+	}
+	d.say("Broker 4 is an observer again.")
+	return d.show(ctx)
 }
 
-func countAcked(h history.History) int {
-	n := 0
-	for _, op := range h.Ops() {
-		if op.Outcome == history.Acked {
-			n++
+func (d *demo) verify(ctx context.Context) error {
+	if err := d.producer.flush(ctx); err != nil {
+		return err
+	}
+	count := d.producer.acknowledged.Load()
+	for _, id := range d.cluster.BrokerIDs() {
+		dir, err := d.cluster.Node(id).PartitionDir(topic, 0)
+		if err != nil {
+			return err
+		}
+		// The observer replicates asynchronously, so its log may be incomplete at first.
+		what := fmt.Sprintf("broker %d has every acknowledged record", id)
+		err = d.cluster.Await(ctx, patience, what, func(context.Context) error { return checkLog(dir, count) })
+		if err != nil {
+			return err
 		}
 	}
-	return n
+	d.say("All %d acknowledged records are on all 4 brokers.", count)
+	return nil
+}
+
+// awaitWrites waits for an ISR, and then for the acknowledgment of a record that is sent afterwards.
+func (d *demo) awaitWrites(ctx context.Context, isr ...int32) error {
+	if err := d.cluster.AwaitISR(ctx, topic, isr...); err != nil {
+		return err
+	}
+	sent := d.producer.sent.Load()
+	return d.cluster.Await(ctx, patience, "writes are acknowledged", func(context.Context) error {
+		if acknowledged := d.producer.acknowledged.Load(); acknowledged <= sent {
+			return errors.Join(fmt.Errorf("%d of %d records", acknowledged, sent+1), d.producer.err())
+		}
+		return nil
+	})
+}
+
+// say prints a message after the elapsed seconds.
+func (d *demo) say(format string, args ...any) {
+	fmt.Fprintf(d.out, "%4.0f s  %s\n", time.Since(d.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// show prints the state of the partition, and pauses for the reader.
+func (d *demo) show(ctx context.Context) error {
+	var s Sample
+	err := d.cluster.Await(ctx, patience, "the observer describes the topic", func(ctx context.Context) (err error) {
+		s, err = d.sample(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	isr := strings.Trim(fmt.Sprint(s.ISR), "[]")
+	fmt.Fprintf(d.out, "        leader: %d   ISR: %s   acknowledged: %d records\n", s.Leader, isr, s.Acknowledged)
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(2 * time.Second):
+		return nil
+	}
 }

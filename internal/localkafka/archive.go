@@ -5,29 +5,37 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 )
 
 const archiveFlag = "-XX:SharedArchiveFile="
 
-// ArchiveClasses runs a short-lived broker in dir, which must be absent or empty, and returns JVM flags that make later
-// nodes start from its class data archive (JEP 350). Only the Mode, Classpath and Java of spec are used. A node with
-// another class path ignores the archive.
-func ArchiveClasses(ctx context.Context, spec Spec, dir string) (flags []string, err error) {
-	archive := filepath.Join(dir, "broker.jsa")
+// ArchiveClasses runs a short-lived broker in dir, which must be absent or empty, and writes its class data archive
+// (JEP 350) to the file archive. Only the Mode, Classpath and Java of spec are used.
+func ArchiveClasses(ctx context.Context, spec Spec, dir, archive string) error {
 	c, err := Start(ctx, Spec{
-		Mode: spec.Mode, Classpath: spec.Classpath, Java: spec.Java, Brokers: 1,
+		Mode:         spec.Mode,
+		Classpath:    spec.Classpath,
+		Java:         spec.Java,
+		Brokers:      1,
 		NodeJVMFlags: map[int32][]string{1: {"-XX:+IgnoreUnrecognizedVMOptions", "-XX:ArchiveClassesAtExit=" + archive}},
 	}, dir, slog.New(slog.DiscardHandler))
-	if err == nil {
-		err = errors.Join(c.CreateTopic(ctx, "warm-up", [][]int32{{1}}), c.Node(1).Stop(ctx), c.Close())
-	}
 	if err != nil {
-		return nil, fmt.Errorf("create a class data archive: %w", err)
+		return fmt.Errorf("create a class data archive: %w", err)
 	}
-	return []string{archiveFlag + archive, "-XX:CompileThresholdScaling=5", "-XX:MetaspaceSize=128m"}, nil
+	// Creating a topic loads the classes of a working broker. The JVM writes the archive only on a clean exit.
+	err = errors.Join(c.CreateTopic(ctx, "warm-up", [][]int32{{1}}), c.Node(1).Stop(ctx), c.Close())
+	if err != nil {
+		return fmt.Errorf("create a class data archive: %w", err)
+	}
+	return nil
+}
+
+// FastStartFlags returns the JVM flags with which nodes start from a class data archive, and compile less at first.
+// A node with another class path ignores the archive.
+func FastStartFlags(archive string) []string {
+	return []string{archiveFlag + archive, "-XX:CompileThresholdScaling=5", "-XX:MetaspaceSize=128m"}
 }
 
 // archiveFlags returns those of the node's JVM flags that select a class data archive.

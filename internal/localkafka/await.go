@@ -8,10 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -104,22 +102,11 @@ func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
 		}
 		return resp.(*kmsg.MetadataResponse).ControllerID, nil
 	}
-	resp, _, err := c.requestAny(ctx, c.forwards, forwardTimeout, kafka.DescribeQuorumRequest())
+	quorum, err := c.DescribeQuorum(ctx)
 	if err != nil {
 		return -1, err
 	}
-	r := resp.(*kmsg.DescribeQuorumResponse)
-	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-		return -1, fmt.Errorf("describe quorum: %w", err)
-	}
-	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return -1, fmt.Errorf("describe quorum: %d topics in the response, expected one with one partition", len(r.Topics))
-	}
-	p := r.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-		return -1, fmt.Errorf("describe quorum: %w", err)
-	}
-	return p.LeaderID, nil
+	return quorum.Leader, nil
 }
 
 // Restart starts a stopped node on its existing data and waits until it is ready. In ZooKeeper mode it first waits
@@ -127,20 +114,7 @@ func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
 func (c *Cluster) Restart(ctx context.Context, id int32) error {
 	n := c.byID[id]
 	if c.Spec.Mode == release.ZK && n.phase != Migrated && len(c.LiveBrokers()) > 0 {
-		err := c.Await(ctx, startTimeout, fmt.Sprintf("the old registration of broker %d is gone", id),
-			func(ctx context.Context) error {
-				for _, other := range c.LiveBrokers() {
-					known, err := c.knownBrokers(ctx, other)
-					if err != nil {
-						return err
-					}
-					if slices.Contains(known, id) {
-						return fmt.Errorf("broker %d still lists it", other)
-					}
-				}
-				return nil
-			})
-		if err != nil {
+		if err := c.awaitDeregistration(ctx, id); err != nil {
 			return err
 		}
 	}
@@ -151,4 +125,21 @@ func (c *Cluster) Restart(ctx context.Context, id int32) error {
 		return c.Await(ctx, startTimeout, fmt.Sprintf("node %d listens", id), n.listening)
 	}
 	return c.AwaitBrokers(ctx, id)
+}
+
+// awaitDeregistration waits until no live broker lists the broker.
+func (c *Cluster) awaitDeregistration(ctx context.Context, id int32) error {
+	what := fmt.Sprintf("the old registration of broker %d is gone", id)
+	return c.Await(ctx, startTimeout, what, func(ctx context.Context) error {
+		for _, other := range c.LiveBrokers() {
+			known, err := c.knownBrokers(ctx, other)
+			if err != nil {
+				return err
+			}
+			if slices.Contains(known, id) {
+				return fmt.Errorf("broker %d still lists it", other)
+			}
+		}
+		return nil
+	})
 }

@@ -21,6 +21,10 @@ type Cluster struct {
 	Spec  Spec
 	Dir   string
 	Nodes []*Node
+	// ID is the cluster ID. In ZooKeeper mode it is empty until a migration starts.
+	ID string
+	// InitialControllers is the argument of --initial-controllers with which a dynamic quorum was formatted.
+	InitialControllers string
 
 	byID    map[int32]*Node
 	ports   *ports
@@ -65,6 +69,7 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 	}
+	// The controller of a migration stays stopped until StartMigration.
 	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.phase == Migrating })
 	slices.SortStableFunc(nodes, func(a, b *Node) int { return startOrder(a, c.Spec.First) - startOrder(b, c.Spec.First) })
 	for _, n := range nodes {
@@ -104,39 +109,46 @@ func (c *Cluster) prepareNodes() (err error) {
 		}
 	}
 	for _, node := range c.Spec.nodes() {
-		node.Dir = filepath.Join(c.Dir, fmt.Sprintf("node-%d", node.ID))
-		node.java = c.Spec.Java
-		node.spawner = c.spawner
-		node.host = "127.0.0.1"
-		node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])
-		if c.link != nil {
-			c.link.attach(node, node.ID == c.Spec.Linked)
-		}
-		if node.classpath, err = c.Spec.classpath(c.Spec.NodeJars[node.ID]); err != nil {
+		if err := c.prepareNode(node); err != nil {
 			return err
-		}
-		if node.Port, err = c.ports.reserve(); err != nil {
-			return err
-		}
-		if node.role == roleCombined {
-			if node.quorumPort, err = c.ports.reserve(); err != nil {
-				return err
-			}
-		}
-		if c.Spec.JMX && node.IsBroker() {
-			if node.JMXPort, err = c.ports.reserve(); err != nil {
-				return err
-			}
 		}
 		c.Nodes = append(c.Nodes, node)
 		c.byID[node.ID] = node
 	}
+	// A node's configuration names the ports of the others.
 	for _, n := range c.Nodes {
 		if err := c.writeFiles(n); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// prepareNode gives a node its directory, command line and ports.
+func (c *Cluster) prepareNode(node *Node) (err error) {
+	node.Dir = filepath.Join(c.Dir, fmt.Sprintf("node-%d", node.ID))
+	node.java = c.Spec.Java
+	node.spawner = c.spawner
+	node.host = "127.0.0.1"
+	node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])
+	if c.link != nil {
+		c.link.attach(node, node.ID == c.Spec.Linked)
+	}
+	if node.classpath, err = c.Spec.classpath(c.Spec.NodeJars[node.ID]); err != nil {
+		return err
+	}
+	if node.Port, err = c.ports.reserve(); err != nil {
+		return err
+	}
+	if node.role == roleCombined {
+		if node.quorumPort, err = c.ports.reserve(); err != nil {
+			return err
+		}
+	}
+	if c.Spec.JMX && node.IsBroker() {
+		node.JMXPort, err = c.ports.reserve()
+	}
+	return err
 }
 
 // startOrder ranks nodes for startup: ZooKeeper and controllers, Spec.First, then the rest.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"observer-patch/internal/upstream/release"
 )
@@ -16,8 +17,11 @@ import (
 func (c *Cluster) properties(n *Node) map[string]string {
 	if n.role == roleZooKeeper {
 		return map[string]string{
-			"dataDir": n.DataDir(), "clientPort": fmt.Sprint(n.Port), "clientPortAddress": n.host,
-			"maxClientCnxns": "0", "admin.enableServer": "false",
+			"dataDir":            n.DataDir(),
+			"clientPort":         fmt.Sprint(n.Port),
+			"clientPortAddress":  n.host,
+			"maxClientCnxns":     "0",
+			"admin.enableServer": "false",
 		}
 	}
 	p := Settings()
@@ -26,7 +30,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	if n.logDirs > 0 {
 		p["metadata.log.dir"] = n.DataDir()
 	}
-	client := "PLAINTEXT://" + n.Addr()
+	client := strings.Join(append([]string{"PLAINTEXT://" + n.Addr()}, c.Spec.Listeners...), ",")
 	if n.IsBroker() {
 		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))
 	}
@@ -40,19 +44,19 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	default:
 		p["node.id"] = fmt.Sprint(n.ID)
 		p["process.roles"] = string(n.role)
-		maps.Copy(p, c.quorumProperties())
+		maps.Copy(p, c.quorumProperties(n))
 		switch n.role {
 		case roleController:
 			p["listeners"] = "CONTROLLER://" + n.Addr()
 		case roleCombined:
-			p["listeners"] = fmt.Sprintf("%s,CONTROLLER://%s:%d", client, n.host, n.quorumPort)
+			p["listeners"] = client + ",CONTROLLER://" + n.QuorumAddr()
 			p["advertised.listeners"] = client
 		default:
 			p["listeners"] = client
 		}
 	}
 	if n.phase == Migrating {
-		maps.Copy(p, c.migrationProperties())
+		maps.Copy(p, c.migrationProperties(n))
 	}
 	maps.Copy(p, c.securityProperties(n))
 	maps.Copy(p, c.Spec.Properties)
@@ -87,29 +91,6 @@ func (c *Cluster) securityProperties(n *Node) map[string]string {
 	return p
 }
 
-// quorumProperties returns the properties that locate the controller quorum.
-func (c *Cluster) quorumProperties() map[string]string {
-	return map[string]string{
-		"controller.listener.names":      "CONTROLLER",
-		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-		"controller.quorum.voters":       c.voters(),
-	}
-}
-
-// voters returns the value of controller.quorum.voters.
-func (c *Cluster) voters() string {
-	var v []string
-	for _, n := range c.Nodes {
-		switch n.role {
-		case roleController:
-			v = append(v, fmt.Sprintf("%d@%s", n.ID, n.Addr()))
-		case roleCombined:
-			v = append(v, fmt.Sprintf("%d@%s:%d", n.ID, n.host, n.quorumPort))
-		}
-	}
-	return strings.Join(v, ",")
-}
-
 const log4j1 = `log4j.rootLogger=INFO, out
 log4j.appender.out=org.apache.log4j.ConsoleAppender
 log4j.appender.out.layout=org.apache.log4j.PatternLayout
@@ -126,6 +107,19 @@ appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=[%d] %p %m (%c)%n
 `
 
+// escape encodes a value for java.util.Properties, which reads files as ISO 8859-1.
+func escape(value string) string {
+	var b strings.Builder
+	for _, unit := range utf16.Encode([]rune(value)) {
+		if unit < ' ' || unit > '~' || unit == '\\' {
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		} else {
+			b.WriteByte(byte(unit))
+		}
+	}
+	return b.String()
+}
+
 // writeFiles creates the node's directory with its server and logging configuration.
 func (c *Cluster) writeFiles(n *Node) error {
 	if err := os.MkdirAll(n.DataDir(), 0o755); err != nil {
@@ -134,10 +128,12 @@ func (c *Cluster) writeFiles(n *Node) error {
 	p := c.properties(n)
 	var b strings.Builder
 	for _, k := range slices.Sorted(maps.Keys(p)) {
-		fmt.Fprintf(&b, "%s=%s\n", k, p[k])
+		fmt.Fprintf(&b, "%s=%s\n", k, escape(p[k]))
 	}
 	for name, text := range map[string]string{
-		"node.properties": b.String(), "log4j.properties": log4j1, "log4j2.properties": log4j2,
+		"node.properties":   b.String(),
+		"log4j.properties":  log4j1,
+		"log4j2.properties": log4j2,
 	} {
 		if err := os.WriteFile(filepath.Join(n.Dir, name), []byte(text), 0o644); err != nil {
 			return fmt.Errorf("files of node %d: %w", n.ID, err)

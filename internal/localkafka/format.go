@@ -17,53 +17,102 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// format formats all KRaft nodes. To save JVM launches, StorageTool formats only the first; the rest get copies with
-// their own node and directory IDs.
+// format formats all KRaft nodes.
 func (c *Cluster) format(ctx context.Context) error {
+	c.ID = uuid()
+	if c.Spec.DynamicQuorum {
+		return c.formatDynamicQuorum(ctx)
+	}
+	// To save JVM launches, StorageTool formats only the first node. The rest get copies with their own IDs.
 	first := c.kafkaNodes()[0]
-	if err := first.formatStorage(ctx, uuid()); err != nil {
+	if err := c.Format(ctx, first.ID); err != nil {
 		return err
 	}
-	meta, err := os.ReadFile(filepath.Join(first.DataDir(), "meta.properties"))
+	formatted, err := readStorage(first.DataDir())
 	if err != nil {
-		return fmt.Errorf("formatted storage: %w", err)
-	}
-	boot, err := os.ReadFile(filepath.Join(first.DataDir(), "bootstrap.checkpoint"))
-	if err != nil {
-		return fmt.Errorf("formatted storage: %w", err)
+		return err
 	}
 	for _, n := range c.kafkaNodes()[1:] {
-		own := nodeID.ReplaceAll(meta, fmt.Appendf(nil, "node.id=%d", n.ID))
-		if bytes.Equal(own, meta) {
-			return fmt.Errorf("formatted storage: no node.id in meta.properties of node %d:\n%s", first.ID, meta)
+		own := formatted
+		own.meta = nodeID.ReplaceAll(formatted.meta, fmt.Appendf(nil, "node.id=%d", n.ID))
+		if bytes.Equal(own.meta, formatted.meta) {
+			return fmt.Errorf("formatted storage: no node.id in meta.properties of node %d:\n%s", first.ID, formatted.meta)
 		}
-		if err := formatDirs(append(n.LogDirs(), n.DataDir()), own, boot); err != nil {
+		if err := own.write(append(n.LogDirs(), n.DataDir())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// formatStorage runs StorageTool on the node.
-func (n *Node) formatStorage(ctx context.Context, clusterID string) error {
-	args := slices.Concat(jvmFlags(), n.archiveFlags(), []string{"-Xmx128m"}, runtimeFlags(n.Dir, n.classpath), []string{
-		"kafka.tools.StorageTool", "format", "--cluster-id=" + clusterID, "--config", filepath.Join(n.Dir, "node.properties"),
-	})
-	cmd := exec.CommandContext(ctx, n.java, args...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("format storage with upstream's StorageTool: %w\n%s", err, out)
+// formatDynamicQuorum runs StorageTool for every node, because it writes the voters into each controller's snapshot.
+func (c *Cluster) formatDynamicQuorum(ctx context.Context) error {
+	var voters []string
+	for _, id := range c.ControllerIDs() {
+		n := c.byID[id]
+		n.DirectoryID = uuid()
+		voters = append(voters, fmt.Sprintf("%d@%s:%s", id, n.QuorumAddr(), n.DirectoryID))
+	}
+	c.InitialControllers = strings.Join(voters, ",")
+	for _, n := range c.Nodes {
+		var args []string
+		if n.IsController() {
+			args = []string{"--initial-controllers", c.InitialControllers}
+		}
+		if err := c.Format(ctx, n.ID, args...); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// formatDirs writes the storage metadata to each directory, with a fresh directory ID.
-func formatDirs(dirs []string, meta, boot []byte) error {
+// Format runs 'kafka-storage.sh format' for a node, with the cluster's ID, Spec.FormatArgs and args.
+func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
+	n := c.byID[id]
+	format := []string{"format", "--cluster-id=" + c.ID, "--config", n.ConfigPath()}
+	_, err := n.RunTool(ctx, "kafka.tools.StorageTool", slices.Concat(format, c.Spec.FormatArgs, args)...)
+	return err
+}
+
+// RunTool runs the main class behind one of Kafka's scripts on the node's class path, and returns its combined
+// output. The error includes that output.
+func (n *Node) RunTool(ctx context.Context, class string, args ...string) (string, error) {
+	jvm := slices.Concat(jvmFlags(), n.archiveFlags(), []string{"-Xmx128m"}, runtimeFlags(n.Dir, n.classpath))
+	out, err := exec.CommandContext(ctx, n.java, slices.Concat(jvm, []string{class}, args)...).CombinedOutput()
+	if err != nil {
+		return string(out), fmt.Errorf("%s %s: %w\n%s", class, strings.Join(args, " "), err, out)
+	}
+	return string(out), nil
+}
+
+// storage is the content of a freshly formatted directory of a static quorum.
+type storage struct {
+	meta      []byte
+	bootstrap []byte
+}
+
+func readStorage(dir string) (storage, error) {
+	meta, err := os.ReadFile(filepath.Join(dir, "meta.properties"))
+	if err != nil {
+		return storage{}, fmt.Errorf("formatted storage: %w", err)
+	}
+	bootstrap, err := os.ReadFile(filepath.Join(dir, "bootstrap.checkpoint"))
+	if err != nil {
+		return storage{}, fmt.Errorf("formatted storage: %w", err)
+	}
+	return storage{meta: meta, bootstrap: bootstrap}, nil
+}
+
+// write formats each directory, with a fresh directory ID.
+func (s storage) write(dirs []string) error {
 	var errs []error
 	for _, dir := range dirs {
-		meta = directoryID.ReplaceAll(meta, []byte("directory.id="+uuid()))
-		errs = append(errs, os.MkdirAll(dir, 0o755),
+		meta := directoryID.ReplaceAll(s.meta, []byte("directory.id="+uuid()))
+		errs = append(errs,
+			os.MkdirAll(dir, 0o755),
 			os.WriteFile(filepath.Join(dir, "meta.properties"), meta, 0o644),
-			os.WriteFile(filepath.Join(dir, "bootstrap.checkpoint"), boot, 0o644))
+			os.WriteFile(filepath.Join(dir, "bootstrap.checkpoint"), s.bootstrap, 0o644),
+		)
 	}
 	return errors.Join(errs...)
 }
@@ -74,12 +123,9 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 	if n.Running() {
 		return fmt.Errorf("replace the disk of node %d: it is running", id)
 	}
-	var files [2][]byte
-	for i, name := range []string{"meta.properties", "bootstrap.checkpoint"} {
-		var err error
-		if files[i], err = os.ReadFile(filepath.Join(n.DataDir(), name)); err != nil && c.Spec.Mode == release.KRaft {
-			return fmt.Errorf("replace the disk of node %d: %w", id, err)
-		}
+	formatted, err := readStorage(n.DataDir())
+	if err != nil && c.Spec.Mode == release.KRaft {
+		return fmt.Errorf("replace the disk of node %d: %w", id, err)
 	}
 	for _, dir := range n.LogDirs() {
 		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
@@ -89,7 +135,7 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 	if c.Spec.Mode == release.ZK {
 		return nil // ZooKeeper brokers format on startup
 	}
-	return formatDirs(n.LogDirs(), files[0], files[1])
+	return formatted.write(n.LogDirs())
 }
 
 var (
@@ -101,9 +147,9 @@ var (
 func uuid() string {
 	for {
 		var b [16]byte
-		_, _ = rand.Read(b[:]) // never fails, see crypto/rand
-		b[6] = b[6]&0x0f | 0x40
-		b[8] = b[8]&0x3f | 0x80
+		_, _ = rand.Read(b[:])  // never fails, see crypto/rand
+		b[6] = b[6]&0x0f | 0x40 // version 4
+		b[8] = b[8]&0x3f | 0x80 // the variant of RFC 4122
 		if s := base64.RawURLEncoding.EncodeToString(b[:]); !strings.HasPrefix(s, "-") {
 			return s
 		}

@@ -46,8 +46,9 @@ func (n *Node) CountLines(from int64, text string) (int, error) {
 
 // Fencing is the expiry of a broker's session, as a KRaft controller logged it.
 type Fencing struct {
-	Controller, Broker int32
-	At                 time.Time
+	Controller int32
+	Broker     int32
+	At         time.Time
 }
 
 var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) `)
@@ -55,7 +56,7 @@ var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) 
 // Fencings returns the session expiries that the controllers have logged after since. A controller that has lost its
 // leadership without noticing also logs expiries, which take no effect.
 func (c *Cluster) Fencings(since time.Time) (fencings []Fencing, err error) {
-	for _, id := range c.ids(func(n *Node) bool { return n.role == roleController || n.role == roleCombined }) {
+	for _, id := range c.ControllerIDs() {
 		log, err := os.ReadFile(c.byID[id].LogPath())
 		if err != nil {
 			return nil, fmt.Errorf("log of node %d: %w", id, err)
@@ -67,7 +68,7 @@ func (c *Cluster) Fencings(since time.Time) (fencings []Fencing, err error) {
 				return nil, fmt.Errorf("log of node %d: %w", id, err)
 			}
 			if at.After(since) {
-				fencings = append(fencings, Fencing{id, int32(broker), at})
+				fencings = append(fencings, Fencing{Controller: id, Broker: int32(broker), At: at})
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package localkafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,21 +37,47 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string, assignment [][]i
 // Partition is a partition in the metadata of one broker.
 type Partition = kmsg.MetadataResponseTopicPartition
 
+// AllPartitions is the count with which [Cluster.AwaitPartitions] accepts any number of partitions but none.
+const AllPartitions = -1
+
+// AwaitISR waits until every live broker reports this ISR, given in ascending order, and a leader from it, for all
+// partitions of the topic.
+func (c *Cluster) AwaitISR(ctx context.Context, topic string, isr ...int32) error {
+	return c.AwaitPartitions(ctx, topic, AllPartitions, fmt.Sprint("ISR ", isr), func(p Partition) bool {
+		return slices.Equal(p.ISR, isr) && slices.Contains(isr, p.Leader)
+	})
+}
+
+// Partitions returns a topic's partitions as one broker knows them, by index and with sorted ISRs. It fails if the
+// broker knows none.
+func (c *Cluster) Partitions(ctx context.Context, broker int32, topic string) ([]Partition, error) {
+	m, err := c.metadata(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.Topics {
+		if *t.Topic == topic && len(t.Partitions) > 0 {
+			slices.SortFunc(t.Partitions, func(a, b Partition) int { return cmp.Compare(a.Partition, b.Partition) })
+			return t.Partitions, nil
+		}
+	}
+	return nil, fmt.Errorf("no topic %s", topic)
+}
+
 // AwaitPartitions waits until every live broker reports count partitions of the topic that all satisfy cond, and
 // serves its own replicas of them. cond sees the ISR sorted by broker id; what describes it in the error.
 func (c *Cluster) AwaitPartitions(
 	ctx context.Context, topic string, count int, what string, cond func(Partition) bool,
 ) error {
 	return c.AwaitEachBroker(ctx, topic+" has "+what, func(ctx context.Context, broker int32) error {
-		m, err := c.metadata(ctx, broker)
+		partitions, err := c.Partitions(ctx, broker, topic)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic })
-		if i < 0 || len(m.Topics[i].Partitions) != count {
-			return fmt.Errorf("no topic %s with %d partitions", topic, count)
+		if count != AllPartitions && len(partitions) != count {
+			return fmt.Errorf("%s has %d partitions, expected %d", topic, len(partitions), count)
 		}
-		for _, p := range m.Topics[i].Partitions {
+		for _, p := range partitions {
 			if !cond(p) {
 				return errors.New(describePartition(topic, p))
 			}

@@ -25,7 +25,8 @@ func (c *Cluster) StartMigration(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.byID[FirstController].formatStorage(ctx, *m.ClusterID); err != nil {
+	c.ID = *m.ClusterID
+	if err := c.Format(ctx, FirstController); err != nil {
 		return err
 	}
 	return c.Restart(ctx, FirstController)
@@ -38,8 +39,8 @@ func (c *Cluster) SetMigrationPhase(id int32, phase MigrationPhase) error {
 }
 
 // migrationProperties returns the additional properties of a node in the phase [Migrating].
-func (c *Cluster) migrationProperties() map[string]string {
-	p := c.quorumProperties()
+func (c *Cluster) migrationProperties(n *Node) map[string]string {
+	p := c.quorumProperties(n)
 	p["zookeeper.metadata.migration.enable"] = "true"
 	p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
 	p["inter.broker.listener.name"] = "PLAINTEXT"

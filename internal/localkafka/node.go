@@ -25,6 +25,8 @@ type Node struct {
 	Port int
 	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
 	JMXPort int
+	// DirectoryID identifies an initial voter of a dynamic quorum. It is empty for other nodes.
+	DirectoryID string
 
 	quorumPort int // combined nodes only
 	host       string
@@ -35,6 +37,8 @@ type Node struct {
 	logDirs    int
 	phase      MigrationPhase
 	spawner    *spawner
+	// controllers are those that the configuration lists; nil means all.
+	controllers []int32
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd
@@ -54,6 +58,9 @@ func (n *Node) Addr() string { return n.host + ":" + strconv.Itoa(n.Port) }
 
 // LogPath returns the file that collects stdout and stderr across restarts.
 func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
+
+// ConfigPath returns the node's server.properties.
+func (n *Node) ConfigPath() string { return filepath.Join(n.Dir, "node.properties") }
 
 // IDsPath returns the path of the node's observer ids file, which initially does not exist.
 func (n *Node) IDsPath() string { return filepath.Join(n.Dir, "observer.ids") }
@@ -100,7 +107,7 @@ func (n *Node) Start() error {
 	if err != nil {
 		return fmt.Errorf("log of node %d: %w", n.ID, err)
 	}
-	line := append(append(slices.Clone(n.prefix), n.java), n.arguments()...)
+	line := slices.Concat(n.prefix, []string{n.java}, n.arguments())
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = n.Dir
 	cmd.Stdout = log
@@ -129,13 +136,18 @@ func (n *Node) arguments() []string {
 	args := slices.Concat(jvmFlags(), n.flags, []string{heap}, runtimeFlags(n.Dir, n.classpath))
 	if n.JMXPort != 0 {
 		const jmx = "-Dcom.sun.management.jmxremote."
-		args = append(args, jmx+"port="+strconv.Itoa(n.JMXPort), jmx+"host=127.0.0.1", jmx+"authenticate=false",
-			jmx+"ssl=false", "-Djava.rmi.server.hostname=127.0.0.1")
+		args = append(args,
+			jmx+"port="+strconv.Itoa(n.JMXPort),
+			jmx+"host=127.0.0.1",
+			jmx+"authenticate=false",
+			jmx+"ssl=false",
+			"-Djava.rmi.server.hostname=127.0.0.1",
+		)
 	}
 	if n.role == roleZooKeeper {
-		return append(args, "org.apache.zookeeper.server.ZooKeeperServerMain", filepath.Join(n.Dir, "node.properties"))
+		return append(args, "org.apache.zookeeper.server.ZooKeeperServerMain", n.ConfigPath())
 	}
-	return append(args, "kafka.Kafka", filepath.Join(n.Dir, "node.properties"))
+	return append(args, "kafka.Kafka", n.ConfigPath())
 }
 
 // runtimeFlags selects the class path, and the logging configuration in a node's directory.
@@ -150,7 +162,11 @@ func runtimeFlags(dir string, classpath []string) []string {
 // jvmFlags minimizes CPU use, since many nodes share one machine.
 func jvmFlags() []string {
 	return []string{
-		"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true",
+		"-XX:+UseSerialGC",
+		"-XX:TieredStopAtLevel=1",
+		"-Xshare:auto",
+		"-XX:-UsePerfData",
+		"-Djava.net.preferIPv4Stack=true",
 	}
 }
 

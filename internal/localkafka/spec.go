@@ -24,6 +24,13 @@ type Spec struct {
 	Migratable bool
 	// Voters, if nonzero, limits combined nodes to the first brokers.
 	Voters int
+	// DynamicQuorum stores the voters in the metadata log (KIP-853), which needs Kafka 3.9 or later.
+	DynamicQuorum bool
+	// FormatArgs are further arguments of 'kafka-storage.sh format', such as --add-scram.
+	FormatArgs []string
+	// Listeners are further listeners of the only broker, as NAME://HOST:PORT. Properties must then set
+	// listener.security.protocol.map.
+	Listeners []string
 	// LogDirs, if nonzero, gives each KRaft broker that many log directories, separate from its metadata log.
 	LogDirs int
 	// JVMFlags are added to the command line of every node.
@@ -70,6 +77,8 @@ func (s Spec) validate() error {
 		return fmt.Errorf("%d brokers: expected 1 to 99", s.Brokers)
 	case len(s.Classpath) == 0 || s.Java == "":
 		return fmt.Errorf("cluster without a class path or a java binary")
+	case len(s.Listeners) > 0 && s.Brokers > 1:
+		return fmt.Errorf("listeners %v for %d brokers: their ports allow only one", s.Listeners, s.Brokers)
 	case s.Mode == release.ZK && s.Controllers != 0:
 		return fmt.Errorf("%d separate controllers: a ZooKeeper cluster has none", s.Controllers)
 	}

@@ -1,5 +1,3 @@
-//go:build bench
-
 package patchtest_test
 
 import (

@@ -2,9 +2,11 @@
 package democmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -15,8 +17,13 @@ import (
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/demo"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/robustness/lab"
+)
+
+const (
+	defaultVersion = "4.1.0"
+	dist           = "dist"
 )
 
 // New returns the demo command.
@@ -24,8 +31,8 @@ func New(env *cmdutil.Env) *cobra.Command {
 	var events string
 	cmd := &cobra.Command{
 		Use:   "demo [VERSION]",
-		Short: "Run a two-zone failover on a local cluster",
-		Long: `Start a local cluster of four patched brokers, take two zones offline, and watch the failover to the
+		Short: "Lose two racks of a local cluster, and watch the failover",
+		Long: `Start a local cluster of four patched brokers, take two racks offline, and watch the failover to the
 observer. Timeouts are shorter than Kafka's defaults. Allow 2 GB of memory.
 The cluster is deleted afterwards, even on Ctrl-C.
 
@@ -36,48 +43,57 @@ The jars are taken from dist/, and built first if they are missing.`,
 			if runtime.GOOS != "linux" {
 				return errkind.Refused.Errorf("the demo needs Linux, this is %s", runtime.GOOS)
 			}
-			return runDemo(cmd.Context(), env, append(args, "4.1.0")[0], events)
+			version := defaultVersion
+			if len(args) > 0 {
+				version = args[0]
+			}
+			return run(cmd.Context(), env, version, events)
 		},
 	}
-	cmd.Flags().StringVar(&events, "events", "", "keep the recorded events in this file (jsonl.zst)")
+	cmd.Flags().StringVar(&events, "events", "", "write the partition's state over time to this file, as JSON Lines")
 	return cmd
 }
 
-func runDemo(ctx context.Context, env *cmdutil.Env, version, events string) error {
-	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{version}})
+func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) error {
+	opt, err := prepare(ctx, env, version)
 	if err != nil {
 		return err
 	}
-	runner := lab.Runner{Upstream: p.Upstream, Dist: "dist"}
-	t := targets[0]
-	mode := targets[0].Mode
-	if mode == release.Both {
-		mode = release.KRaft
+	var events bytes.Buffer
+	if eventsFile != "" {
+		opt.Events = &events
 	}
-	if _, err := os.Stat(filepath.Join(runner.Dist, t.String())); errors.Is(err, os.ErrNotExist) {
-		fmt.Fprintf(env.Out, "Building the jars of Kafka %s first. This takes a minute or two.\n", t.Release)
-		if err := buildcmd.Build(ctx, env, version, runner.Dist); err != nil {
-			return err
-		}
+	err = demo.Run(ctx, opt)
+	if events.Len() > 0 { // also after a failure, which they help to explain
+		err = errors.Join(err, os.WriteFile(eventsFile, events.Bytes(), 0o644))
 	}
-	jars, err := runner.FindJars(ctx, t, mode)
-	if err != nil {
-		return err
-	}
-	jdk, err := runner.FindJDK(t)
-	if err != nil {
-		return err
-	}
-	err = demo.Run(ctx, demo.Options{
-		Release:   t.Release.String(),
-		Mode:      mode,
-		Classpath: jars.Patched,
-		Java:      jdk.Tool("java"),
-		Events:    events,
-		Out:       env.Out,
-	})
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted; the cluster is stopped and deleted")
 	}
 	return err
+}
+
+// prepare finds the jars of a release, after building them if necessary.
+func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Options, error) {
+	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{version}})
+	if err != nil {
+		return demo.Options{}, err
+	}
+	target := targets[0]
+	if _, err := os.Stat(filepath.Join(dist, target.String())); errors.Is(err, fs.ErrNotExist) {
+		fmt.Fprintf(env.Out, "Building the jars of Kafka %s first. This takes a minute or two.\n", target.Release)
+		if err := buildcmd.Build(ctx, env, version, dist); err != nil {
+			return demo.Options{}, err
+		}
+	}
+	if target.Mode == release.Both {
+		target.Mode = release.KRaft
+	}
+	kafka, err := localkafka.FindDistribution(ctx, p.Upstream, target, dist, "")
+	return demo.Options{
+		Release: target.Release.String(),
+		Mode:    target.Mode,
+		Kafka:   kafka,
+		Out:     env.Out,
+	}, err
 }

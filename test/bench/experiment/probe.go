@@ -81,7 +81,7 @@ func (s *session) startProbe(c *localkafka.Cluster, p profile, isr ...int32) pro
 	configFile := s.writeFile("probe.properties", strings.Join(config, "\n"))
 	sourceFile := s.writeFile("Probe.java", probeSource)
 	log := filepath.Join(c.Dir, "probe.log")
-	stop := must(c.StartClient(log, s.env.Classpath, sourceFile, configFile, ledger))
+	stop := must(c.StartClient(log, s.env.Kafka.Patched, sourceFile, configFile, ledger))
 	return probe{session: s, c: c, isr: isr, log: log, stop: stop}
 }
 

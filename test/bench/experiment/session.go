@@ -1,7 +1,6 @@
 package experiment
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +11,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
 	"observer-patch/test/robustness/lab"
 )
 
@@ -28,29 +28,45 @@ const waitTimeout = 3 * time.Minute
 // Environment is what an experiment runs with.
 type Environment struct {
 	Conditions
-	// Classpath has the patched broker's jars, and ToolClasspath also those of Connect and MirrorMaker 2.
-	Classpath, ToolClasspath []string
-	JavaBinary               string
-	Log                      *slog.Logger
+	Kafka localkafka.Distribution
+	// ToolClasspath has the stock jars, with those of Connect and MirrorMaker 2.
+	ToolClasspath []string
+	Log           *slog.Logger
 }
 
-// NewEnvironment resolves the jars and the JDK of a target. It fails if the runner has no bundle for it.
-func NewEnvironment(ctx context.Context, r *lab.Runner, t release.Target) (Environment, error) {
-	jars, jarsErr := r.FindJars(ctx, t, release.KRaft)
-	digests, digestsErr := jars.Digests()
-	tools, toolsErr := r.Upstream.Artifacts(ctx, t.Release, release.ExtraClasspath)
-	jdk, jdkErr := r.FindJDK(t)
+// NewEnvironment resolves the jars and the JDK of a target. It fails if the directory dist has no bundle for it.
+func NewEnvironment(
+	ctx context.Context, client *upstream.Client, t release.Target, dist string, log *slog.Logger,
+) (Environment, error) {
+	t.Mode = release.KRaft
+	kafka, err := localkafka.FindDistribution(ctx, client, t, dist, "")
+	if err != nil {
+		return Environment{}, err
+	}
+	digests, err := lab.Digests(kafka)
+	if err != nil {
+		return Environment{}, err
+	}
+	tools, err := client.Artifacts(ctx, t.Release, release.ExtraClasspath)
+	if err != nil {
+		return Environment{}, err
+	}
 	env := Environment{
 		Conditions: Conditions{
-			Release: t.Release.String(), Date: time.Now().UTC().Format(time.DateOnly), Machine: lab.DescribeHost(),
-			Java: "JDK " + jdk.Version, Jars: digests,
+			Release: t.Release.String(),
+			Date:    time.Now().UTC().Format(time.DateOnly),
+			Machine: lab.DescribeHost(),
+			Java:    "JDK " + kafka.JDK.Version,
+			Jars:    digests,
 		},
-		Classpath: jars.Patched, ToolClasspath: jars.Stock, JavaBinary: jdk.Tool("java"), Log: r.Log,
+		Kafka:         kafka,
+		ToolClasspath: slices.Clone(kafka.Stock),
+		Log:           log,
 	}
 	for _, jar := range tools {
 		env.ToolClasspath = append(env.ToolClasspath, jar.Path)
 	}
-	return env, cmp.Or(jarsErr, digestsErr, toolsErr, jdkErr)
+	return env, nil
 }
 
 // session is a running experiment. Like testing.T.Fatal, its methods abort the run on error.
@@ -60,7 +76,6 @@ type session struct {
 	ctx      context.Context
 	dir      string
 	clusters []*localkafka.Cluster
-	jvmFlags []string // shared by the clusters
 }
 
 type abort struct{ err error }
@@ -104,17 +119,9 @@ func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error
 
 // start starts a KRaft cluster with the given cluster defaults, each key=value.
 func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cluster {
-	if spec.Linked != 0 {
-		check(localkafka.CanLink())
-	}
 	spec.Mode = release.KRaft
-	spec.Classpath = s.env.Classpath
-	spec.Java = s.env.JavaBinary
-	if s.jvmFlags == nil {
-		s.jvmFlags = must(localkafka.ArchiveClasses(s.ctx, spec, filepath.Join(s.dir, "archive")))
-	}
-	spec.JVMFlags = s.jvmFlags
-	c := must(localkafka.Start(s.ctx, spec, filepath.Join(s.dir, strconv.Itoa(len(s.clusters))), s.env.Log))
+	launcher := framework.Launcher{Distribution: s.env.Kafka, ArchiveDir: s.dir}
+	c := must(launcher.Launch(s.ctx, spec, filepath.Join(s.dir, strconv.Itoa(len(s.clusters))), s.env.Log))
 	s.clusters = append(s.clusters, c)
 	for _, pair := range defaults {
 		name, value, _ := strings.Cut(pair, "=")
@@ -136,12 +143,8 @@ func (s *session) startTwoSites(settings map[string]string, topic string) *local
 
 // awaitISR waits until the topic's only partition has this ISR, given in ascending order, and returns its leader.
 func (s *session) awaitISR(c *localkafka.Cluster, topic string, isr ...int32) (leader int32) {
-	var last atomic.Int32
-	check(c.AwaitPartitions(s.ctx, topic, 1, fmt.Sprint("ISR ", isr), func(p localkafka.Partition) bool {
-		last.Store(p.Leader)
-		return p.Leader >= 0 && slices.Equal(p.ISR, isr)
-	}))
-	return last.Load()
+	check(c.AwaitISR(s.ctx, topic, isr...))
+	return must(c.Partitions(s.ctx, isr[0], topic))[0].Leader
 }
 
 func (s *session) await(c *localkafka.Cluster, what string, cond func() bool) {

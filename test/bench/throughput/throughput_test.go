@@ -4,8 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log/slog"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -13,26 +11,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/evidence"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/golden"
-	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/lab"
 )
 
-var (
-	dist    = flag.String("dist", "", "directory with the bundle of the release")
-	version = flag.String("release", "4.1.0", "release")
-	series  = flag.Int("series", 2, "how often the cluster is started; each takes about two minutes")
-)
+var series = flag.Int("series", 2, "how often the cluster is started; each takes about two minutes")
 
 const (
 	rounds = 150
@@ -49,29 +41,21 @@ var groups = [][]int32{{1, 2, 3}, {4, 5, 6}}
 // varies between launches. With -update, the result is stored in evidence/.
 func TestProducerThroughput(t *testing.T) {
 	tier.Long(t)
-	var jars lab.Jars
-	for _, a := range maventest.Resolve(t.Context(), t, *version, "lab/2.13", nil) {
-		jars.Stock = append(jars.Stock, a.Path)
-	}
-	var err error
-	jars.Patched, err = lab.Overlay(jars.Stock, filepath.Join(*dist, *version+"-kraft"))
-	require.NoError(t, err)
-	digests, err := jars.Digests()
+	kafka := framework.Patched(t, framework.Release).Distribution
+	digests, err := lab.Digests(kafka)
 	require.NoError(t, err)
 	without := result{name: "no observers"}
 	with := result{name: "the cluster has an observer"}
 	for n := range *series {
 		ok := t.Run(fmt.Sprintf("series %d", n+1), func(t *testing.T) { // scopes the cluster's lifetime
 			patched := n % len(groups)
-			c := start(t, jars, groups[patched])
+			f := start(t, kafka, groups[patched])
+			c := f.Cluster
 			producers := []*kgo.Client{newProducer(t, c, "measured-0"), newProducer(t, c, "measured-1")}
 			runInterleaved(t, producers) // JIT warm-up
 			without.measure(t, c, producers, patched)
-			id := fmt.Sprint(observer)
-			require.NoError(t, c.Configure(t.Context(), map[string]*string{"observer.broker.ids": &id}))
-			require.NoError(t, c.Await(t.Context(), time.Minute, "the observer leaves the ISR", func(ctx context.Context) error {
-				return checkNotInISR(ctx, c, fmt.Sprintf("other-%d", patched), observer)
-			}))
+			f.Set("observer.broker.ids", fmt.Sprint(observer))
+			f.AwaitISR(fmt.Sprint("other-", patched), groups[patched][:2]...)
 			with.measure(t, c, producers, patched)
 		})
 		require.True(t, ok)
@@ -79,7 +63,7 @@ func TestProducerThroughput(t *testing.T) {
 			continue // variance needs two pairs
 		}
 		record := evidence.Throughput{
-			Patch:    evidence.Patch{Release: *version, Jars: digests},
+			Patch:    evidence.Patch{Release: framework.Release, Jars: digests},
 			Date:     evidence.Today(),
 			CPUs:     runtime.NumCPU(),
 			Restarts: n + 1,
@@ -110,7 +94,7 @@ func (r *result) measure(t *testing.T, c *localkafka.Cluster, producers []*kgo.C
 	stop := startProfiler(t, c, slices.Concat(groups...)) // equal overhead for both groups
 	speeds := runInterleaved(t, producers)
 	printed := stop(groups[patched])
-	countSamples(&r.profile, printed, addedLines(t, filepath.Join(*dist, *version+"-kraft", "observer-patch.diff")))
+	countSamples(&r.profile, printed, addedLines(t, filepath.Join(framework.Bundle(t, framework.Release), "observer-patch.diff")))
 	r.patched = append(r.patched, speeds[patched])
 	r.stock = append(r.stock, speeds[1-patched])
 	t.Logf("%s: patched to stock %.3f; in the patch %v", r.name, speeds[patched]/speeds[1-patched], r.profile)
@@ -135,12 +119,16 @@ func runInterleaved(t *testing.T, producers []*kgo.Client) []float64 {
 }
 
 // start starts a cluster. Each group has a topic of its own, and another one whose last replica is on the observer.
-func start(t *testing.T, jars lab.Jars, patched []int32) *localkafka.Cluster {
-	dir, err := os.MkdirTemp("", "throughput")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
-	spec := localkafka.Spec{Mode: release.KRaft, Brokers: observer, Controllers: 1, Java: "java",
-		Classpath: jars.Patched, Jars: map[string][]string{"stock": jars.Stock}, NodeJars: map[int32]string{},
+func start(t *testing.T, kafka localkafka.Distribution, patched []int32) framework.Fixture {
+	stock := map[int32]string{}
+	for _, id := range lo.Without(slices.Concat(groups...), patched...) {
+		stock[id] = framework.StockJars
+	}
+	f := framework.Start(t, localkafka.Spec{
+		Brokers: observer,
+		// Naming the class path keeps out the class data archive, from which only one group would profit.
+		Classpath: kafka.Patched,
+		NodeJars:  stock,
 		// Logs are on tmpfs, so keep segments small and retention short.
 		Properties: map[string]string{
 			"log.segment.bytes":               "8388608",
@@ -148,49 +136,16 @@ func start(t *testing.T, jars lab.Jars, patched []int32) *localkafka.Cluster {
 			"log.initial.task.delay.ms":       "0",
 			"log.retention.check.interval.ms": "200",
 			"log.segment.delete.delay.ms":     "100",
-		}}
-	var topics []kmsg.CreateTopicsRequestTopic // the same for both groups
+		},
+	})
 	for n, g := range groups {
-		topics = append(topics, localkafka.Topic(fmt.Sprintf("measured-%d", n), [][]int32{
-			{g[0], g[1], g[2]}, {g[1], g[2], g[0]}, {g[2], g[0], g[1]},
-		}),
-			localkafka.Topic(fmt.Sprintf("other-%d", n), [][]int32{{g[0], g[1], observer}}))
-		for _, id := range g {
-			if !slices.Contains(patched, id) {
-				spec.NodeJars[id] = "stock"
-			}
-		}
+		f.CreatePartitions(fmt.Sprint("measured-", n), [][]int32{{g[0], g[1], g[2]}, {g[1], g[2], g[0]}, {g[2], g[0], g[1]}})
+		f.Create(fmt.Sprint("other-", n), []int32{g[0], g[1], observer})
 	}
-	c, err := localkafka.Start(t.Context(), spec, dir, slog.New(slog.DiscardHandler))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = topics
-	resp, err := c.Request(t.Context(), req)
-	require.NoError(t, err)
-	for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
-		require.NoError(t, kerr.ErrorForCode(topic.ErrorCode))
-	}
-	return c
+	return f
 }
 
-// checkNotInISR returns an error while the broker is in the ISR of the topic's partition.
-func checkNotInISR(ctx context.Context, c *localkafka.Cluster, topic string, broker int32) error {
-	adm, err := c.Admin()
-	if err != nil {
-		return err
-	}
-	found, err := adm.ListTopics(ctx, topic)
-	if err != nil {
-		return err
-	}
-	if isr := found[topic].Partitions[0].ISR; len(isr) == 0 || slices.Contains(isr, broker) {
-		return fmt.Errorf("the ISR is %v", isr)
-	}
-	return nil
-}
-
-// newProducer returns a producer for a topic.
+// newProducer returns a client that writes to the topic.
 func newProducer(t *testing.T, c *localkafka.Cluster, topic string) *kgo.Client {
 	producer, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),

@@ -1,5 +1,3 @@
-//go:build cluster
-
 package compatibility
 
 import (
@@ -17,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
 )
 
 // connectWorker is a distributed worker that copies a growing source.txt to sink.txt, through the topic "lines".
@@ -27,15 +25,12 @@ type connectWorker struct {
 	load *load
 }
 
-func startConnect(f fixture) *connectWorker {
-	port, release, err := localkafka.ReservePort()
-	require.NoError(f, err)
-	f.Cleanup(release)
-	source, err := os.Create(f.path("source.txt"))
+func startConnect(f framework.Fixture) *connectWorker {
+	source, err := os.Create(path(f, "source.txt"))
 	require.NoError(f, err)
 	f.Cleanup(func() { require.NoError(f, source.Close()) })
-	w := &connectWorker{url: fmt.Sprint("http://127.0.0.1:", port)}
-	w.load = f.startLoad(func(n int64) {
+	w := &connectWorker{url: "http://" + framework.Loopback(framework.ReservePort(f))}
+	w.load = startLoad(f, func(n int64) {
 		_, err := fmt.Fprintln(source, n)
 		assert.NoError(f, err)
 	})
@@ -44,13 +39,13 @@ func startConnect(f fixture) *connectWorker {
 		"connector.class": "FileStreamSource", "file": source.Name(), "topic": "lines",
 	})
 	w.putConnector(f, "sink", map[string]string{
-		"connector.class": "FileStreamSink", "file": f.path("sink.txt"), "topics": "lines",
+		"connector.class": "FileStreamSink", "file": path(f, "sink.txt"), "topics": "lines",
 	})
 	return w
 }
 
-func (w *connectWorker) start(f fixture, name string) {
-	w.kill = f.startJVM(name, "org.apache.kafka.connect.cli.ConnectDistributed",
+func (w *connectWorker) start(f framework.Fixture, name string) {
+	w.kill = startJVM(f, name, "org.apache.kafka.connect.cli.ConnectDistributed",
 		"group.id=connect", "listeners="+w.url, "plugin.discovery=service_load",
 		"config.storage.topic=connect-configs", "offset.storage.topic=connect-offsets",
 		"status.storage.topic=connect-status", "offset.flush.interval.ms=2000",
@@ -61,7 +56,7 @@ func (w *connectWorker) start(f fixture, name string) {
 }
 
 // restart kills the worker. Its successor has only the internal topics to learn the connectors from.
-func (w *connectWorker) restart(f fixture) {
+func (w *connectWorker) restart(f framework.Fixture) {
 	w.kill()
 	w.start(f, "connect-restarted")
 	w.awaitProgress(f)
@@ -82,39 +77,39 @@ func (w *connectWorker) request(ctx context.Context, t require.TestingT, method,
 }
 
 // putConnector waits until the API accepts the connector. It is unavailable during startup, failover and rebalances.
-func (w *connectWorker) putConnector(f fixture, name string, config map[string]string) {
+func (w *connectWorker) putConnector(f framework.Fixture, name string, config map[string]string) {
 	body, err := json.Marshal(config)
 	require.NoError(f, err)
-	f.await("Connect accepts connector "+name, func(t *assert.CollectT) {
+	f.Await("Connect accepts connector "+name, func(t *assert.CollectT) {
 		w.request(f.Context(), t, http.MethodPut, "/connectors/"+name+"/config", body)
 	})
 }
 
 // addSourceWithNewTopic requires that a new connector can create a topic with four replicas, and write to it.
-func (w *connectWorker) addSourceWithNewTopic(f fixture) {
-	require.NoError(f, os.WriteFile(f.path("late.txt"), []byte("late\n"), 0o600))
+func (w *connectWorker) addSourceWithNewTopic(f framework.Fixture) {
+	require.NoError(f, os.WriteFile(path(f, "late.txt"), []byte("late\n"), 0o600))
 	w.putConnector(f, "late", map[string]string{
-		"connector.class": "FileStreamSource", "file": f.path("late.txt"), "topic": "late",
+		"connector.class": "FileStreamSource", "file": path(f, "late.txt"), "topic": "late",
 		"topic.creation.default.replication.factor": "4", "topic.creation.default.partitions": "1",
 	})
-	ctx, cancel := context.WithTimeout(f.Context(), *timeout)
+	ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
 	defer cancel()
-	fetches := f.client(kgo.ConsumeTopics("late")).PollFetches(ctx)
+	fetches := f.Client(kgo.ConsumeTopics("late")).PollFetches(ctx)
 	require.NoError(f, fetches.Err(), "waiting for the new connector's record")
 	require.Equal(f, "late", string(fetches.Records()[0].Value))
 }
 
 // awaitProgress waits for a future line, and for all earlier ones.
-func (w *connectWorker) awaitProgress(f fixture) {
+func (w *connectWorker) awaitProgress(f framework.Fixture) {
 	f.Helper()
 	w.awaitCopied(f, w.load.last.Load()+1)
 }
 
 // awaitCopied allows duplicates, because the file connectors deliver at least once.
-func (w *connectWorker) awaitCopied(f fixture, last int64) {
+func (w *connectWorker) awaitCopied(f framework.Fixture, last int64) {
 	f.Helper()
-	f.await(fmt.Sprint("Connect has copied lines 1 to ", last), func(t *assert.CollectT) {
-		text, err := os.ReadFile(f.path("sink.txt"))
+	f.Await(fmt.Sprint("Connect has copied lines 1 to ", last), func(t *assert.CollectT) {
+		text, err := os.ReadFile(path(f, "sink.txt"))
 		require.NoError(t, err)
 		copied := map[string]bool{}
 		for line := range strings.Lines(string(text)) {
@@ -127,12 +122,12 @@ func (w *connectWorker) awaitCopied(f fixture, last int64) {
 }
 
 // verify stops the load, and requires that every line arrives and the source commits its final offset.
-func (w *connectWorker) verify(f fixture) {
+func (w *connectWorker) verify(f framework.Fixture) {
 	w.load.stop()
 	w.awaitCopied(f, w.load.last.Load())
-	source, err := os.Stat(f.path("source.txt"))
+	source, err := os.Stat(path(f, "source.txt"))
 	require.NoError(f, err)
-	f.await("Connect has committed the source's offset", func(t *assert.CollectT) {
+	f.Await("Connect has committed the source's offset", func(t *assert.CollectT) {
 		offsets := w.request(f.Context(), t, http.MethodGet, "/connectors/source/offsets", nil)
 		require.Contains(t, string(offsets), fmt.Sprintf(`{"position":%d}`, source.Size()))
 	})

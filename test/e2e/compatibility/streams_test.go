@@ -1,5 +1,3 @@
-//go:build cluster
-
 package compatibility
 
 import (
@@ -12,6 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/test/framework"
 )
 
 // accounts is the number of accounts in testdata/Ledger.java.
@@ -27,13 +27,13 @@ type streamsApp struct {
 	booked   map[int64]bool
 }
 
-func startStreams(f fixture) *streamsApp {
-	producer := f.client(kgo.DefaultProduceTopic("payments"))
+func startStreams(f framework.Fixture) *streamsApp {
+	producer := f.Client(kgo.DefaultProduceTopic("payments"))
 	s := &streamsApp{
-		results:  f.client(kgo.ConsumeTopics("balances"), kgo.FetchIsolationLevel(kgo.ReadCommitted())),
+		results:  f.Client(kgo.ConsumeTopics("balances"), kgo.FetchIsolationLevel(kgo.ReadCommitted())),
 		balances: map[string]int64{}, booked: map[int64]bool{},
 	}
-	s.load = f.startLoad(func(n int64) {
+	s.load = startLoad(f, func(n int64) {
 		// The producer is idempotent and retries indefinitely. A failure shows as a missing payment.
 		producer.Produce(f.Context(), kgo.KeyStringRecord(fmt.Sprint(n), fmt.Sprint(n)), nil)
 	})
@@ -41,20 +41,20 @@ func startStreams(f fixture) *streamsApp {
 	return s
 }
 
-func (s *streamsApp) start(f fixture, name string) {
-	s.kill = f.startJVM(name, "testdata/Ledger.java",
-		"application.id=ledger", "processing.guarantee=exactly_once_v2", "state.dir="+f.path(name),
+func (s *streamsApp) start(f framework.Fixture, name string) {
+	s.kill = startJVM(f, name, "testdata/Ledger.java",
+		"application.id=ledger", "processing.guarantee=exactly_once_v2", "state.dir="+path(f, name),
 		"statestore.cache.max.bytes=0", // one result per payment
 		"session.timeout.ms=15000",     // the group evicts a killed instance sooner
 	)
 }
 
 // restartWithoutState replaces the instance with one that must restore the balances from the changelog.
-func (s *streamsApp) restartWithoutState(f fixture) {
+func (s *streamsApp) restartWithoutState(f framework.Fixture) {
 	s.kill()
 	s.start(f, "streams-restarted")
 	s.awaitProgress(f)
-	log, err := os.ReadFile(f.path("streams-restarted.log"))
+	log, err := os.ReadFile(path(f, "streams-restarted.log"))
 	require.NoError(f, err)
 	for partition := range 3 {
 		restored := regexp.MustCompile(fmt.Sprint(`Ledger restored [1-9]\d* records of \S+-changelog-`, partition))
@@ -63,14 +63,14 @@ func (s *streamsApp) restartWithoutState(f fixture) {
 }
 
 // awaitProgress waits for a future payment to each account, and for all earlier ones.
-func (s *streamsApp) awaitProgress(f fixture) {
+func (s *streamsApp) awaitProgress(f framework.Fixture) {
 	f.Helper()
 	s.awaitBooked(f, s.load.last.Load()+accounts)
 }
 
-func (s *streamsApp) awaitBooked(f fixture, last int64) {
+func (s *streamsApp) awaitBooked(f framework.Fixture, last int64) {
 	f.Helper()
-	ctx, cancel := context.WithTimeout(f.Context(), *timeout)
+	ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
 	defer cancel()
 	for n := int64(1); n <= last; n++ {
 		for !s.booked[n] {
@@ -79,11 +79,11 @@ func (s *streamsApp) awaitBooked(f fixture, last int64) {
 			fetches.EachRecord(func(r *kgo.Record) { s.book(f, r) })
 		}
 	}
-	f.logf("Streams has booked payments 1 to %d", last)
+	f.Logf("Streams has booked payments 1 to %d", last)
 }
 
 // book requires that a result adds exactly one new payment to its account.
-func (s *streamsApp) book(f fixture, r *kgo.Record) {
+func (s *streamsApp) book(f framework.Fixture, r *kgo.Record) {
 	balance, err := strconv.ParseInt(string(r.Value), 10, 64)
 	require.NoError(f, err)
 	account := string(r.Key)
@@ -96,7 +96,7 @@ func (s *streamsApp) book(f fixture, r *kgo.Record) {
 }
 
 // verify stops the load, and requires that each account has the sum of its payments.
-func (s *streamsApp) verify(f fixture) {
+func (s *streamsApp) verify(f framework.Fixture) {
 	s.awaitProgress(f) // duplicates from the restart would precede these results
 	s.load.stop()
 	s.awaitBooked(f, s.load.last.Load())

@@ -1,5 +1,3 @@
-//go:build cluster
-
 package drill_test
 
 import (
@@ -19,15 +17,11 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/fakekafka"
-	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework"
 	"observer-patch/test/robustness/drill"
-	"observer-patch/test/robustness/lab"
 )
 
-var (
-	bundle  = flag.String("bundle", "", "bundle of the release")
-	version = flag.String("release", "4.1.0", "KRaft release, 3.8 or later")
-)
+var realCount = flag.Uint64("real-drills", 3, "number of consecutive seeds on real brokers")
 
 // properties shorten every wait that a drill depends on.
 var properties = map[string]string{
@@ -51,7 +45,7 @@ var properties = map[string]string{
 
 // TestRealBrokers prints one line per seed. Seeds with the same layout share a cluster, unless one of them fails.
 func TestRealBrokers(t *testing.T) {
-	base := baseSpec(t)
+	launcher := framework.Patched(t, framework.Release)
 	summary := drill.Summary{}
 	var shared *realCluster
 	discard := func(keepFiles bool) {
@@ -64,7 +58,7 @@ func TestRealBrokers(t *testing.T) {
 		}
 	}
 	defer discard(false)
-	for seed := *firstSeed; seed < *firstSeed+*count; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+*realCount; seed++ {
 		layout := drill.Layout(seed)
 		began := time.Now()
 		if shared != nil && (!slices.Equal(shared.voters, layout.Controllers) ||
@@ -75,7 +69,7 @@ func TestRealBrokers(t *testing.T) {
 		verdict := "ok"
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			if shared == nil {
-				shared = startCluster(t, base, layout)
+				shared = startCluster(t, launcher, layout)
 			}
 			shared.t = t
 			t.Chdir(t.TempDir())
@@ -95,23 +89,14 @@ func TestRealBrokers(t *testing.T) {
 	fmt.Print(summary)
 }
 
-// baseSpec returns the patched class path with a class data archive.
-func baseSpec(t *testing.T) localkafka.Spec {
-	var stock []string
-	for _, a := range maventest.Resolve(t.Context(), t, *version, "lab/2.13", nil) {
-		stock = append(stock, a.Path)
+// startCluster uses the launcher directly, because the cluster outlives the subtest that starts it.
+func startCluster(t *testing.T, launcher framework.Launcher, layout fakekafka.Spec) *realCluster {
+	spec := localkafka.Spec{
+		Mode:       release.KRaft,
+		Brokers:    len(layout.Racks),
+		LogDirs:    layout.LogDirs,
+		Properties: properties,
 	}
-	patched, err := lab.Overlay(stock, *bundle)
-	require.NoError(t, err)
-	spec := localkafka.Spec{Mode: release.KRaft, Classpath: patched, Java: "java", Properties: properties}
-	spec.JVMFlags, err = localkafka.ArchiveClasses(t.Context(), spec, t.TempDir())
-	require.NoError(t, err)
-	return spec
-}
-
-func startCluster(t *testing.T, spec localkafka.Spec, layout fakekafka.Spec) *realCluster {
-	spec.Brokers = len(layout.Racks)
-	spec.LogDirs = layout.LogDirs
 	if layout.Controllers[0] == localkafka.FirstController {
 		spec.Controllers = len(layout.Controllers)
 	} else {
@@ -119,8 +104,8 @@ func startCluster(t *testing.T, spec localkafka.Spec, layout fakekafka.Spec) *re
 	}
 	dir, err := os.MkdirTemp("", "observer-patch-drill-")
 	require.NoError(t, err)
-	c, err := localkafka.Start(t.Context(), spec, dir, slog.New(slog.DiscardHandler))
-	require.NoError(t, err, "logs are in %s", dir)
+	c, err := launcher.Launch(t.Context(), spec, dir, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
 	return &realCluster{cluster: c, voters: layout.Controllers}
 }
 

@@ -1,5 +1,3 @@
-//go:build cluster
-
 package drill_test
 
 import (

@@ -3,23 +3,20 @@ package lab
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
 
-	"observer-patch/internal/errkind"
-	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
+	"observer-patch/test/framework"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -65,7 +62,8 @@ func (r *Runner) RunAll(
 			modes = []release.Mode{release.ZK, release.KRaft}
 		}
 		for _, mode := range modes {
-			done, err := r.runColumn(ctx, &column{target: t, mode: mode}, scenarios)
+			t.Mode = mode
+			done, err := r.runTarget(ctx, t, scenarios)
 			summaries = append(summaries, done...)
 			if err != nil {
 				return summaries, err
@@ -84,19 +82,24 @@ func (r *Runner) RunAll(
 	return summaries, nil
 }
 
-// column is one target of the fault matrix, in one mode. Its runs share a class data archive, which the first one creates in dir.
-type column struct {
-	target   release.Target
-	mode     release.Mode
-	dir      string
-	jvmFlags []string
-}
-
-func (r *Runner) runColumn(ctx context.Context, l *column, scenarios []scenario.Scenario) (summaries []Summary, err error) {
-	if l.dir, err = os.MkdirTemp("", "observer-patch-archive-"); err != nil {
+// runTarget runs one column of the fault matrix. The target has a single mode.
+func (r *Runner) runTarget(ctx context.Context, t release.Target, scenarios []scenario.Scenario) ([]Summary, error) {
+	distribution, err := localkafka.FindDistribution(ctx, r.Upstream, t, r.Dist, r.JDKHome)
+	if err != nil {
+		return nil, err
+	}
+	archives, err := os.MkdirTemp("", "observer-patch-archive-")
+	if err != nil {
 		return nil, fmt.Errorf("directory for a class data archive: %w", err)
 	}
-	defer os.RemoveAll(l.dir)
+	defer os.RemoveAll(archives)
+	opt := Options{
+		Launcher: framework.Launcher{Distribution: distribution, ArchiveDir: archives},
+		Out:      r.Out,
+		Keep:     r.Keep,
+		Log:      r.Log,
+	}
+	var summaries []Summary
 	firstSeed := cmp.Or(r.Seed, 1+rand.Uint64N(1<<32))
 	for _, s := range scenarios {
 		runs := 1
@@ -104,9 +107,9 @@ func (r *Runner) runColumn(ctx context.Context, l *column, scenarios []scenario.
 			runs = max(r.Seeds, 1)
 		}
 		for i := range uint64(runs) {
-			sum, err := r.runOne(ctx, l, s, firstSeed+i)
+			sum, err := r.runOne(ctx, s, r.plan(s, t, firstSeed+i), opt)
 			if err != nil {
-				return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, l.target.Release, l.mode, err)
+				return summaries, fmt.Errorf("%s on %s %s: %w", s.ID, t.Release, t.Mode, err)
 			}
 			r.Log.Info("verdict", "target", sum.Target, "scenario", sum.Scenario, "verdict", sum.Verdict, "took",
 				sum.Took.Round(time.Second), "resumed", sum.Resumed, "why", sum.Reason)
@@ -116,13 +119,17 @@ func (r *Runner) runColumn(ctx context.Context, l *column, scenarios []scenario.
 	return summaries, nil
 }
 
-func (r *Runner) runOne(ctx context.Context, l *column, s scenario.Scenario, seed uint64) (Summary, error) {
-	start := time.Now()
-	p := s.NewPlan(l.target.Release.String(), l.mode)
+func (r *Runner) plan(s scenario.Scenario, t release.Target, seed uint64) scenario.Plan {
+	p := s.NewPlan(t.Release.String(), t.Mode)
 	p.Machine = DescribeHost()
 	p.Commit = r.Version
 	p.Seed = seed
 	p.Seconds = r.Seconds
+	return p
+}
+
+func (r *Runner) runOne(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options) (Summary, error) {
+	start := time.Now()
 	sum := Summary{Target: evidence.Target(p), Scenario: evidence.Name(p)}
 	if s.SkipReason != nil {
 		sum.Reason = s.SkipReason(p)
@@ -131,13 +138,9 @@ func (r *Runner) runOne(ctx context.Context, l *column, s scenario.Scenario, see
 			return sum, nil
 		}
 	}
-	opt := Options{Out: r.Out, Keep: r.Keep, Log: r.Log}
-	var err error
-	if opt.Jars, err = r.FindJars(ctx, l.target, l.mode); err != nil {
-		return sum, err
-	}
 	if r.Resume {
-		if p.Jars, err = opt.Jars.Digests(); err != nil {
+		var err error
+		if p.Jars, err = Digests(opt.Launcher.Distribution); err != nil {
 			return sum, err
 		}
 		stored, err := evidence.Find(r.Out, p)
@@ -149,28 +152,17 @@ func (r *Runner) runOne(ctx context.Context, l *column, s scenario.Scenario, see
 			return sum, err
 		}
 	}
-	jdk, err := r.FindJDK(l.target)
-	if err != nil {
-		return sum, err
-	}
-	opt.Java = jdk.Tool("java")
-	p.Java = "JDK " + jdk.Version
 	if p.Next != "" {
-		next, err := r.Upstream.Matrix.Target(p.Next, string(release.KRaft), r.NextScala)
+		target, err := r.Upstream.Matrix.Target(p.Next, string(release.KRaft), r.NextScala)
 		if err != nil {
 			return sum, err
 		}
-		if opt.Next, err = r.FindJars(ctx, next, release.KRaft); err != nil {
+		next, err := localkafka.FindDistribution(ctx, r.Upstream, target, r.Dist, r.JDKHome)
+		if err != nil {
 			return sum, err
 		}
+		opt.Next = next.Patched
 	}
-	if l.jvmFlags == nil {
-		spec := localkafka.Spec{Mode: l.mode, Classpath: opt.Jars.Patched, Java: opt.Java}
-		if l.jvmFlags, err = localkafka.ArchiveClasses(ctx, spec, l.dir); err != nil {
-			return sum, err
-		}
-	}
-	opt.JVMFlags = l.jvmFlags
 	run, err := Run(ctx, s, p, opt)
 	sum.Verdict = run.Outcome.Verdict
 	sum.Reason = run.Outcome.Reason()
@@ -185,42 +177,10 @@ func covers(stored evidence.Run, p scenario.Plan) bool {
 		return false
 	}
 	tooShort := p.Scenario == scenario.Soak && stored.Plan.Seconds < p.Seconds
-	return stored.Outcome.Verdict == scenario.Fail || stored.Outcome.Verdict == scenario.Pass && !tooShort
-}
-
-// FindJars returns the stock and patched class paths of a target. A missing bundle is an [errkind.Invalid] error.
-func (r *Runner) FindJars(ctx context.Context, t release.Target, mode release.Mode) (jars Jars, err error) {
-	own := t
-	both := t
-	own.Mode = mode
-	both.Mode = release.Both
-	bundle := filepath.Join(r.Dist, both.String()) // what 'build' makes for 3.x unless a mode is named
-	if _, err := os.Stat(bundle); errors.Is(err, os.ErrNotExist) {
-		bundle = filepath.Join(r.Dist, own.String())
+	if stored.Outcome.Verdict == scenario.Fail {
+		return true
 	}
-	if _, err := os.Stat(bundle); err != nil {
-		return jars, errkind.Invalid.Errorf("no bundle of %s in %s; build it with: observer-patch build --version %s "+
-			"--mode %s --out %s", own, r.Dist, t.Release, mode, r.Dist)
-	}
-	// The jars of the release as it was published, with a logging library, in the locked order.
-	artifacts, err := r.Upstream.Artifacts(ctx, t.Release, "lab/"+t.Scala)
-	if err != nil {
-		return jars, err
-	}
-	for _, a := range artifacts {
-		jars.Stock = append(jars.Stock, a.Path)
-	}
-	jars.Patched, err = Overlay(jars.Stock, bundle)
-	return jars, err
-}
-
-// FindJDK returns the JDK that runs the nodes of a target.
-func (r *Runner) FindJDK(t release.Target) (toolchain.JDK, error) {
-	locked := r.Upstream.Lock.Releases[t.Release.String()]
-	want := toolchain.JDKRequirement{
-		Oldest: locked.Javac, Scalac: locked.Scalac[t.Scala], Home: r.JDKHome, AnyVersion: r.JDKHome != "",
-	}
-	return toolchain.FindJDK(want)
+	return stored.Outcome.Verdict == scenario.Pass && !tooShort
 }
 
 // DescribeHost describes the host, so that recorded timings can be interpreted.

@@ -11,7 +11,6 @@ import (
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
-	"observer-patch/test/robustness/lab"
 )
 
 type experimentOptions struct {
@@ -74,8 +73,7 @@ func (o *experimentOptions) measure(
 	if err != nil {
 		return experiment.Data{}, err
 	}
-	runner := &lab.Runner{Upstream: p.Upstream, Dist: o.dist, Log: env.Log}
-	environment, err := experiment.NewEnvironment(ctx, runner, targets[0])
+	environment, err := experiment.NewEnvironment(ctx, p.Upstream, targets[0], o.dist, env.Log)
 	if err != nil {
 		return experiment.Data{}, err
 	}

@@ -1,0 +1,112 @@
+package localkafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+)
+
+// Distribution is what the nodes of a cluster need: the jars of one release, and a JDK that runs them.
+type Distribution struct {
+	// Stock is the published class path, with Kafka's tools and a logging library.
+	Stock []string
+	// Patched is Stock with the jars of a bundle in place of the published ones.
+	Patched []string
+	JDK     toolchain.JDK
+}
+
+// StockDistribution returns the published jars of a target, downloading those that are not cached. Patched is nil.
+// An empty jdkHome selects the JDK that would build the target.
+func StockDistribution(
+	ctx context.Context, client *upstream.Client, target release.Target, jdkHome string,
+) (Distribution, error) {
+	artifacts, err := client.Artifacts(ctx, target.Release, "lab/"+target.Scala)
+	if err != nil {
+		return Distribution{}, err
+	}
+	var d Distribution
+	for _, a := range artifacts {
+		d.Stock = append(d.Stock, a.Path)
+	}
+	locked := client.Lock.Releases[target.Release.String()]
+	d.JDK, err = toolchain.FindJDK(toolchain.JDKRequirement{
+		Oldest:     locked.Javac,
+		Scalac:     locked.Scalac[target.Scala],
+		Home:       jdkHome,
+		AnyVersion: jdkHome != "",
+	})
+	return d, err
+}
+
+// FindDistribution is like [StockDistribution], and adds the target's bundle from the directory dist. A missing
+// bundle is an [errkind.Invalid] error, and is reported before anything is downloaded.
+func FindDistribution(
+	ctx context.Context, client *upstream.Client, target release.Target, dist, jdkHome string,
+) (Distribution, error) {
+	bundle, err := findBundle(dist, target)
+	if err != nil {
+		return Distribution{}, err
+	}
+	d, err := StockDistribution(ctx, client, target, jdkHome)
+	if err != nil {
+		return Distribution{}, err
+	}
+	d.Patched, err = overlay(d.Stock, bundle)
+	return d, err
+}
+
+// findBundle prefers a bundle for both modes, which is what 'build' makes of a 3.x release by default.
+func findBundle(dist string, target release.Target) (string, error) {
+	both := target
+	both.Mode = release.Both
+	for _, candidate := range []release.Target{both, target} {
+		bundle := filepath.Join(dist, candidate.String())
+		if _, err := os.Stat(bundle); !errors.Is(err, fs.ErrNotExist) {
+			return bundle, err
+		}
+	}
+	return "", errkind.Invalid.Errorf(
+		"no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s",
+		target, dist, target.Release, target.Mode, dist)
+}
+
+// overlay returns stock with the jars in the bundle directory substituted by file name. It fails unless each
+// replaces exactly one entry.
+func overlay(stock []string, bundle string) ([]string, error) {
+	bundle, err := filepath.Abs(bundle) // nodes run in their own working directories
+	if err != nil {
+		return nil, fmt.Errorf("bundle: %w", err)
+	}
+	jars, err := filepath.Glob(filepath.Join(bundle, "*.jar"))
+	if err != nil || len(jars) == 0 {
+		return nil, fmt.Errorf("no jar in %s: expected a bundle that 'observer-patch build' has written", bundle)
+	}
+	patched := slices.Clone(stock)
+	for _, jar := range jars {
+		replaced := 0
+		for i, path := range stock {
+			if filepath.Base(path) == filepath.Base(jar) {
+				patched[i] = jar
+				replaced++
+			}
+		}
+		if replaced != 1 {
+			return nil, fmt.Errorf("%s replaces %d jars of the release, expected 1", filepath.Base(jar), replaced)
+		}
+	}
+	return patched, nil
+}
+
+// PatchedJars returns the paths of the bundle's jars.
+func (d Distribution) PatchedJars() []string {
+	return slices.DeleteFunc(slices.Clone(d.Patched), func(path string) bool { return slices.Contains(d.Stock, path) })
+}

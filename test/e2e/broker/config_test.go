@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"observer-patch/test/framework"
+)
+
+// requireRefused sets a cluster default, and expects an error that gives the reason.
+func requireRefused(f framework.Fixture, key, value, reason string) {
+	f.Helper()
+	assert.ErrorContains(f, f.Cluster.Configure(f.Context(), map[string]*string{key: &value}), reason, key)
+	require.NoError(f, f.Cluster.Configure(f.Context(), map[string]*string{key: nil}), "deleting a key is always allowed")
+}
+
+func testInvalidConfigs(f framework.Fixture) {
+	requireRefused(f, "observer.broker.id", "3", "Unknown key")
+	requireRefused(f, "observer.topics", ".*", "Unknown key")
+	requireRefused(f, "observer.promotion", "always", "Expected none")
+	resp, err := f.Admin.AlterBrokerConfigs(f.Context(),
+		[]kadm.AlterConfig{{Name: "observer.broker.ids", Value: new("3")}}, 1)
+	require.NoError(f, err)
+	require.Contains(f, resp[0].ErrMessage, "--entity-default")
+}
+
+// testStaticConfig requires observer.broker.ids=1 in server.properties, and no cluster default.
+func testStaticConfig(f framework.Fixture) {
+	f.AwaitLogLine(1, "Ignoring observer.* in server.properties")
+	f.Create("static", []int32{2, 1})
+	f.AwaitISR("static", 1, 2)
+}
+
+// testLegacyAlterConfigs uses the request that replaces all cluster defaults. ids is the current list of observers.
+//
+// In KRaft mode, delete no topic before it: setting min.insync.replicas writes a ClearElrRecord, and a restarting
+// 4.1.0 broker fails to replay that record after the creation and deletion of a topic.
+func testLegacyAlterConfigs(f framework.Fixture, ids string) {
+	// With ELR, Kafka itself refuses a request that omits this key.
+	configs := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("1")}}
+	resp, err := f.Admin.AlterBrokerConfigsState(f.Context(), configs)
+	require.NoError(f, err)
+	assert.Contains(f, resp[0].ErrMessage, "would delete, all observer.* configs")
+	assert.Equal(f, &ids, f.Defaults(f, 1)["observer.broker.ids"])
+
+	configs = append(configs, kadm.AlterConfig{Name: "observer.broker.ids", Value: &ids})
+	resp, err = f.Admin.AlterBrokerConfigsState(f.Context(), configs)
+	require.NoError(f, err)
+	require.NoError(f, resp[0].Err)
+}

@@ -1,0 +1,97 @@
+package broker
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+)
+
+func TestObservers(t *testing.T) {
+	// A busy machine must not shrink an ISR or move a leader.
+	f := start(t, localkafka.Spec{Brokers: 3, Properties: map[string]string{
+		"replica.lag.time.max.ms":   "120000",
+		"broker.session.timeout.ms": "18000",
+	}})
+	f.Set("observer.broker.ids", "2,3")
+	f.Subtest("LeaderGauges", testLeaderGauges)
+	f.Subtest("RollingRestartOfObservers", testRollingRestart)
+	f.Subtest("Save", testSave)
+}
+
+// testLeaderGauges requires a cluster without topics, in which brokers 2 and 3 are observers.
+func testLeaderGauges(f framework.Fixture) {
+	f.Create("promoted", []int32{1, 2}, "min.insync.replicas=2")
+	f.Create("observed", []int32{1, 2, 3})
+	f.Write("observed", 3)
+	healthy := framework.Gauges{
+		"ObserverCount":             3,
+		"ObserverInIsrCount":        1,
+		"ObserverCaughtUpCount":     3,
+		"ObserverMaxLagRecords":     0,
+		"ObserverMaxLagMs":          0,
+		"ObserverDivergedCount":     0,
+		"ObserverSavedBytes":        0,
+		"ObserverPatchGeneration":   2,
+		"UnderReplicatedPartitions": 0,
+	}
+	f.AwaitGauges(1, healthy)
+	f.AwaitGauges(3, framework.Gauges{"ObserverCount": 0, "ObserverPatchGeneration": 2})
+
+	stopped := time.Now()
+	f.Stop(3)
+	f.Write("observed", 7)
+	f.AwaitGauges(1, framework.Gauges{
+		"ObserverCount":             3,
+		"ObserverCaughtUpCount":     2,
+		"ObserverMaxLagRecords":     7,
+		"UnderReplicatedPartitions": 1,
+	})
+	f.Await("the lag in milliseconds grows", func(t *assert.CollectT) {
+		lag := f.Gauge(t, 1, "ObserverMaxLagMs")
+		require.Greater(t, lag, int64(1000))
+		require.Less(t, lag, (time.Since(stopped) + time.Minute).Milliseconds())
+	})
+	f.Restart(3)
+	f.AwaitGauges(1, healthy)
+}
+
+// testRollingRestart restarts the observers of a partition that has fewer full replicas than min.insync.replicas.
+func testRollingRestart(f framework.Fixture) {
+	const topic = "minimal"
+	f.Create(topic, []int32{1, 2, 3}, "min.insync.replicas=2")
+	f.AwaitISR(topic, 1, 2, 3)
+	w := f.StartTraffic(topic, 10)
+	for _, observer := range []int32{2, 3} {
+		f.AwaitWrites(w, 10)
+		f.Stop(observer)
+		f.AwaitWrites(w, 10)
+		f.Restart(observer)
+		f.AwaitISR(topic, 1, 2, 3)
+	}
+	f.RequireAcknowledged(topic, w)
+	// The client retries, so only the leader knows whether it rejected a write.
+	rejected, err := f.Cluster.Node(1).CountLines(0, "NotEnoughReplicas")
+	require.NoError(f, err)
+	require.Zero(f, rejected, "rejected writes")
+}
+
+func testSave(f framework.Fixture) {
+	l := f.NewLedger("ledger", 3)
+	f.PowerLoss(framework.Kept, l)
+	f.Restart(1)
+	f.AwaitStopped(l)
+	f.AwaitSaved(l, framework.Kept)
+	var size int64
+	for _, file := range f.Glob(3, "*.saved.log") {
+		info, err := os.Stat(file)
+		require.NoError(f, err)
+		size += info.Size()
+	}
+	f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 1, "ObserverSavedBytes": size})
+}

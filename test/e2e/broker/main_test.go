@@ -1,0 +1,27 @@
+// Package broker tests the broker patch on real clusters, through the Kafka protocol, JMX and the log directories.
+package broker
+
+import (
+	"os"
+	"testing"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/mounttest"
+)
+
+func TestMain(m *testing.M) { os.Exit(mounttest.Main(m)) }
+
+// start starts a cluster with JMX and min.insync.replicas=1.
+func start(t *testing.T, spec localkafka.Spec) framework.Fixture {
+	return startIn(t, framework.ClusterDir(t), spec)
+}
+
+func startIn(t *testing.T, dir string, spec localkafka.Spec) framework.Fixture {
+	spec.JMX = true
+	spec.Properties = framework.LedgerProperties(spec.Properties)
+	return framework.StartIn(t, dir, spec)
+}
+
+// unlist leaves a topic without observers.
+func unlist(f framework.Fixture, topic string) { f.Set("observer.topic."+topic+".broker.ids", "") }

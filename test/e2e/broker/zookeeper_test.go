@@ -1,0 +1,37 @@
+package broker
+
+import (
+	"testing"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+)
+
+func TestZooKeeper(t *testing.T) {
+	f := start(t, localkafka.Spec{Mode: release.ZK, Brokers: 3, Properties: map[string]string{
+		"observer.broker.ids":     "1",
+		"replica.lag.time.max.ms": "36000000", // the periodic ISR check never runs
+	}})
+	f.Subtest("StaticConfig", testStaticConfig)
+	f.Delete("static")
+	f.Set("observer.broker.ids", "2,3")
+	f.Subtest("LeaderGauges", testLeaderGauges)
+	f.Set("observer.broker.ids", "3")
+	f.Subtest("InvalidConfigs", testInvalidConfigs)
+	f.Subtest("KRaftOnlyConfigs", func(f framework.Fixture) {
+		for _, key := range []string{"observer.racks", "observer.count", "observer.topic.orders.broker.ids"} {
+			requireRefused(f, key, "1", "Requires KRaft")
+		}
+	})
+	f.Subtest("LegacyAlterConfigs", func(f framework.Fixture) { testLegacyAlterConfigs(f, "3") })
+	f.Subtest("PreferredElection", testPreferredElection)
+	f.Subtest("AddedObserverLeavesISR", func(f framework.Fixture) {
+		f.Create("added", []int32{1, 2})
+		f.Write("added", 3)
+		f.Reassign("added", 1, 2, 3)
+		f.AwaitLogLine(1, "[Partition added-0 broker=1] Shrinking ISR")
+		f.AwaitISR("added", 1, 2)
+	})
+	f.Subtest("Save", testSave)
+}

@@ -1,0 +1,62 @@
+// Package deploy tests the way from a Kafka tag to a running broker: apply with real Gradle, install and tarball.
+package deploy
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/maventest"
+)
+
+// TestApplyFromGit runs the whole pipeline with real Gradle, on a repository made from Maven's sources.
+func TestApplyFromGit(t *testing.T) {
+	version := framework.Release
+	out := t.TempDir()
+	repo := clitest.Unpatched(t, version)
+	commit := clitest.Repository(t, repo, version)
+	data := clitest.DataWithoutCommits(t)
+	entry := "\n  " + version + ":\n"
+	clitest.ReplaceInFile(t, filepath.Join(data, "versions.lock"), regexp.QuoteMeta(entry), entry+`    commit: "`+commit+"\"\n")
+
+	screen := clitest.MustRun(t, "--data", data, "apply", "--version", version, "--git-url", repo, "--out", out)
+	assert.Contains(t, screen, "tag "+version+", commit "+commit[:16])
+	assert.Regexp(t, `Gradle agrees on \d{3,} classes`, screen)
+	assert.Contains(t, screen, "linux/aarch64 libraries in lz4-java, snappy-java, zstd-jni")
+
+	dir := filepath.Join(out, maventest.Target(t, version).String())
+	log, err := os.ReadFile(dir + "-gradle.log")
+	require.NoError(t, err)
+	assert.Contains(t, string(log), "> Task :core:compileScala\n")
+	assert.FileExists(t, filepath.Join(dir+"-source", "source", "build.gradle"))
+	applied, err := bundle.Open(dir)
+	require.NoError(t, err)
+	assert.Contains(t, string(applied.Files[bundle.NoticeFile]), "MODIFIED")
+	recorded := applied.Statement.Predicate.BuildDefinition.Internal
+	assert.Equal(t, commit, recorded.Commit)
+	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
+	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
+
+	// outputs.lock may have the present patch only for another JDK.
+	current, err := evidence.ReadCurrent(observerpatch.Data())
+	require.NoError(t, err)
+	if current.Locks(filepath.Base(dir), maventest.JDK(t).Major) {
+		assert.NotContains(t, screen, "unlocked", "the jars are those that 'build' recorded in outputs.lock")
+	}
+
+	// The other suites run the jars of 'build', so what they show holds for those of 'apply'.
+	for _, jar := range framework.Patched(t, version).PatchedJars() {
+		assert.True(t, clitest.ReadFile(t, jar) == clitest.ReadFile(t, dir, filepath.Base(jar)), "%s differs", jar)
+	}
+	clitest.MustRun(t, "--data", data, "verify", dir) // from Maven's sources, with the direct compile
+}

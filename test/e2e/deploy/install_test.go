@@ -1,0 +1,88 @@
+package deploy
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+)
+
+// patchedLine is what a patched node logs when it starts.
+const patchedLine = "Applying observer configuration "
+
+// TestInstall runs a broker on the same data before and after installation. The controller stays unpatched: the
+// broker reads the observers from the metadata log.
+func TestInstall(t *testing.T) {
+	bundle := framework.Bundle(t, framework.Release)
+	home := filepath.Join(t.TempDir(), "kafka")
+	libs := filepath.Join(home, "libs")
+	f := framework.Start(t, localkafka.Spec{
+		Brokers:   1,
+		Classpath: framework.CopyStockJars(t, framework.Release, libs),
+		NodeJars:  map[int32]string{localkafka.FirstController: framework.StockJars},
+	})
+	stock := digests(t, libs)
+	f.Set("observer.broker.ids", "")
+	require.Zero(t, f.LogLines(t, 1, patchedLine), "stock jars")
+	require.False(t, doctor(t, home).Patched)
+
+	refused := clitest.Run(t, "install", bundle, "--kafka-home", home)
+	require.Equal(t, exit.Refused, refused.Code, refused.Output())
+	require.Contains(t, refused.Stderr, "runs from")
+	require.Equal(t, stock, digests(t, libs), "nothing was changed below a running broker")
+
+	f.Stop(1)
+	clitest.MustRun(t, "install", bundle, "--kafka-home", home)
+	installed := digests(t, libs)
+	require.NotEqual(t, stock, installed)
+	require.Len(t, installed, len(stock), "no second copy of a jar")
+	f.Restart(1)
+	f.AwaitLogLine(1, patchedLine)
+	require.Equal(t, doctorReport{Patched: true, Installation: "installed"}, doctor(t, home))
+
+	refused = clitest.Run(t, "rollback", "--kafka-home", home)
+	require.Equal(t, exit.Refused, refused.Code, refused.Output())
+	f.Stop(1)
+	clitest.MustRun(t, "rollback", "--kafka-home", home)
+	require.Equal(t, stock, digests(t, libs), "stock jars, byte for byte")
+}
+
+func digests(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	sums := map[string]string{}
+	for _, e := range entries {
+		if e.IsDir() {
+			continue // the backup directory
+		}
+		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
+		require.NoError(t, err)
+		sum := sha256.Sum256(content)
+		sums[e.Name()] = hex.EncodeToString(sum[:])
+	}
+	return sums
+}
+
+// doctorReport is the subset of doctor's JSON output under test.
+type doctorReport struct {
+	Patched      bool
+	Installation string
+}
+
+// doctor requires a healthy home.
+func doctor(t *testing.T, home string) doctorReport {
+	t.Helper()
+	var s doctorReport
+	require.NoError(t, json.Unmarshal([]byte(clitest.MustRun(t, "doctor", home, "-o", "json")), &s))
+	return s
+}

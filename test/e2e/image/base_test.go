@@ -1,0 +1,75 @@
+package image
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework"
+)
+
+// javaPackages lists the Debian packages that a broker and its scripts require.
+const javaPackages = "default-jre-headless,base-files,bash,coreutils,dash,findutils"
+
+// kafkaBase returns the name of a cached image with Java and the stock jars, building it on first use.
+func kafkaBase(t *testing.T, release, arch string) string {
+	t.Helper()
+	sum := sha256.New()
+	fmt.Fprintln(sum, javaPackages)
+	context := os.DirFS("testdata/base")
+	require.NoError(t, fs.WalkDir(context, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(context, name)
+		fmt.Fprintf(sum, "%s %q\n", name, text)
+		return err
+	}))
+	image := fmt.Sprintf("localhost/observer-patch-test/kafka:%s-%s-%x", release, arch, sum.Sum(nil)[:6])
+	if exec.CommandContext(t.Context(), "podman", "image", "exists", image).Run() != nil {
+		buildBase(t, release, arch, image)
+	}
+	return image
+}
+
+// cacheDir returns the directory for cached test artifacts.
+func cacheDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.UserCacheDir()
+	require.NoError(t, err)
+	dir = filepath.Join(dir, "observer-patch-images")
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	return dir
+}
+
+func buildBase(t *testing.T, release, arch, image string) {
+	t.Helper()
+	dir := t.TempDir()
+	var sources string
+	for _, name := range []string{"sources.list", "sources.list.d/debian.sources", "sources.list.d/ubuntu.sources"} {
+		if _, err := os.Stat(filepath.Join("/etc/apt", name)); err == nil {
+			sources = filepath.Join("/etc/apt", name)
+		}
+	}
+	// Extracting runs no maintainer scripts, so foreign architectures need no emulation.
+	java := fmt.Sprintf("localhost/observer-patch-test/java:%s", arch)
+	run(t, "mmdebstrap", "-q", "--variant=extract", "--architectures="+arch, "--include="+javaPackages, "",
+		filepath.Join(dir, "java.tar"), sources)
+	run(t, "podman", "import", "--os=linux", "--arch="+arch, filepath.Join(dir, "java.tar"), java)
+
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "context"), os.DirFS("testdata/base")))
+	framework.CopyStockJars(t, release, filepath.Join(dir, "context", "libs"))
+	emulated := ""
+	if arch != runtime.GOARCH {
+		emulated = "yes"
+	}
+	run(t, "podman", "build", "--network=host", "--platform=linux/"+arch,
+		"--build-arg=JAVA="+java, "--build-arg=EMULATED="+emulated, "-t", image, filepath.Join(dir, "context"))
+}

@@ -1,0 +1,190 @@
+// Package image starts patched images in real containers, and reads them with other people's tools.
+package image
+
+import (
+	"encoding/json"
+	"io"
+	"log"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+// Runs the documentation's examples verbatim, each against the image layout it describes.
+func TestPatchedImageRuns(t *testing.T) {
+	requireContainers(t)
+	base := kafkaBase(t, framework.Release, runtime.GOARCH)
+	registry := startRegistry(t)
+
+	t.Run("upstream's layout", func(t *testing.T) {
+		push(t, base, registry+"/apache/kafka:"+framework.Release)
+		require.Contains(t, runDocExample(t, registry, "image.md", "Try it on your machine"),
+			"Next: podman load -i kafka.tar")
+		const home = "/opt/kafka"
+		isArchive := func(line string) bool { return strings.HasPrefix(line, home+"/kafka.jsa ") }
+		require.True(t, slices.ContainsFunc(files(t, base, home), isArchive), "the base has a class data archive")
+		name := "localhost/kafka-observer:" + framework.Release
+		requirePatched(t, base, name, home)
+		b := start(t, name)
+		b.requireRecompression(t)
+		require.NotContains(t, b.logs(t), "][cds")
+	})
+
+	t.Run("a directory below opt", func(t *testing.T) {
+		home := "/opt/kafka_2.13-" + framework.Release
+		mine := derive(t, base, "localhost/my-kafka:"+framework.Release, "USER root\nRUN mv /opt/kafka "+home+"\nUSER appuser\n")
+		runDocExample(t, registry, "image.md", "An image of your own")
+		requirePatched(t, mine, "localhost/kafka-observer:"+framework.Release, home)
+	})
+
+	// In Strimzi's layout the home is read-only, and Cruise Control ships Kafka jars too.
+	t.Run("Strimzi", func(t *testing.T) {
+		strimzi := derive(t, base, "localhost/observer-patch-test/strimzi", "USER root\nRUN chown root:root /opt/kafka "+
+			"/opt/kafka/libs && mkdir -p /opt/cruise-control/libs && cp /opt/kafka/libs/kafka*.jar "+
+			"/opt/cruise-control/libs\nUSER 1001\n")
+		push(t, strimzi, registry+"/strimzi/kafka:0.48.0-kafka-"+framework.Release)
+		out := runDocExample(t, registry, "kubernetes.md", "Strimzi")
+		require.Contains(t, out, "unchanged  /opt/cruise-control/libs")
+		name := registry + "/strimzi-kafka:" + framework.Release + "-observer"
+		run(t, "podman", "pull", "--tls-verify=false", name)
+		requirePatched(t, strimzi, name, "/opt/kafka")
+	})
+
+	t.Run("Containerfile", func(t *testing.T) {
+		const name = "localhost/observer-patch-test/containerfile"
+		run(t, "podman", "build", "--network=host", "--pull=false",
+			"-f", framework.RepositoryPath(t, "ci/Containerfile"), "--build-arg=BASE="+base, "-t", name, framework.Bundle(t, framework.Release))
+		t.Cleanup(func() { remove(t, name) })
+		requireSameFiles(t, base, name, "/opt/kafka")
+		start(t, name).requireRecompression(t)
+	})
+}
+
+// One of the platforms is emulated.
+func TestTwoPlatformsRun(t *testing.T) {
+	tier.Long(t)
+	requireContainers(t)
+	buildOtherPlatform(t)
+	const list = "localhost/observer-patch-test/list"
+	_ = exec.CommandContext(t.Context(), "podman", "manifest", "rm", list).Run() // left over from an interrupted run
+	run(t, "podman", "manifest", "create", list)
+	defer run(t, "podman", "manifest", "rm", list)
+	bases := map[string]string{"amd64": kafkaBase(t, framework.Release, "amd64"), "arm64": kafkaBase(t, framework.Release, "arm64")}
+	for _, base := range bases {
+		run(t, "podman", "manifest", "add", list, "containers-storage:"+base)
+	}
+	registry := startRegistry(t)
+	run(t, "podman", "manifest", "push", "--all", "--tls-verify=false", list,
+		"docker://"+registry+"/apache/kafka:"+framework.Release)
+	runDocExample(t, registry, "image.md", "Kafka images with observers")
+	for arch, base := range bases {
+		t.Run(arch, func(t *testing.T) {
+			name := registry + "/kafka:" + framework.Release + "-observer"
+			run(t, "podman", "pull", "--tls-verify=false", "--platform=linux/"+arch, name)
+			requirePatched(t, base, name, "/opt/kafka")
+			start(t, name).requireRecompression(t)
+		})
+	}
+}
+
+// buildOtherPlatform puts the tool for the emulated platform where 'image' looks for it: beside its own binary.
+func buildOtherPlatform(t *testing.T) {
+	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
+	framework.Exec(t, "env", "CGO_ENABLED=0", "GOARCH="+other,
+		"go", "build", "-o", framework.Tool(t)+"-linux-"+other, "observer-patch/cmd/observer-patch")
+}
+
+// derive builds an image on top of another.
+func derive(t *testing.T, from, name, lines string) string {
+	t.Helper()
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "Containerfile"), []byte("FROM "+from+"\n"+lines), 0o644))
+	run(t, "podman", "build", "--network=host", "--pull=false", "-t", name, dir)
+	t.Cleanup(func() { remove(t, name) })
+	return name
+}
+
+// requireSameFiles asserts that the image preserves its base's files, owners and modes, except for CDS archives.
+func requireSameFiles(t *testing.T, base, name, home string) {
+	t.Helper()
+	isArchive := func(line string) bool { return strings.Contains(line, ".jsa ") }
+	before := slices.DeleteFunc(files(t, base, home), isArchive)
+	require.Equal(t, before, slices.DeleteFunc(files(t, name, home), isArchive))
+}
+
+// requirePatched verifies a patched image and removes it on cleanup.
+func requirePatched(t *testing.T, base, name, home string) {
+	t.Helper()
+	t.Cleanup(func() { remove(t, name) })
+	requireSameFiles(t, base, name, home)
+	var seen struct{ Patched bool }
+	require.NoError(t, json.Unmarshal(
+		[]byte(run(t, "podman", "run", "--rm", "--pull=never", name, "observer-patch", "doctor", home, "-o", "json")), &seen))
+	require.True(t, seen.Patched)
+}
+
+// startRegistry runs a registry for the test and returns its host:port.
+func startRegistry(t *testing.T) string {
+	t.Helper()
+	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	t.Cleanup(s.Close)
+	return strings.TrimPrefix(s.URL, "http://")
+}
+
+func push(t *testing.T, image, to string) {
+	t.Helper()
+	run(t, "podman", "push", "--tls-verify=false", image, to)
+}
+
+// runDocExample runs the first example of a docs section, substituting registry, release and platform, and returns its
+// output.
+func runDocExample(t *testing.T, registry, page, section string) string {
+	t.Helper()
+	text, err := os.ReadFile(framework.RepositoryPath(t, "docs/"+page))
+	require.NoError(t, err)
+	_, rest, ok := strings.Cut(string(text), "# "+section+"\n")
+	require.True(t, ok, section)
+	_, rest, ok = strings.Cut(rest, "```\n")
+	require.True(t, ok, section)
+	example, _, ok := strings.Cut(rest, "```\n")
+	require.True(t, ok, section)
+
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", framework.Release+"-kraft"), os.DirFS(framework.Bundle(t, framework.Release))))
+	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/",
+		"4.1.0", framework.Release, "linux/amd64", "linux/"+runtime.GOARCH,
+		"observer-patch build", "true") // the test has a bundle
+	cmd := exec.CommandContext(t.Context(), "bash", "-exc",
+		"trap 'podman rm -f --ignore -t=0 kafka' EXIT\n"+here.Replace(example))
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(framework.Tool(t))+":"+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
+}
+
+// files lists the files of a directory of an image with their owners and modes.
+func files(t *testing.T, image, dir string) []string {
+	t.Helper()
+	lines := strings.Split(run(t, "podman", "run", "--rm", "--pull=never", image, "find", dir, "-printf",
+		`%p %u:%g %m\n`), "\n")
+	slices.Sort(lines)
+	return lines
+}
+
+func remove(t *testing.T, image string) {
+	t.Helper()
+	out, err := exec.Command("podman", "rmi", image).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}

@@ -1,0 +1,130 @@
+package image
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-containerregistry/pkg/crane"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/bcrypt"
+
+	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/registrytest"
+	"observer-patch/test/framework/tier"
+)
+
+// TestRegistryInterop pushes a real bundle to CNCF Distribution, which has no referrers API, with authentication and immutable
+// tags. crane, cosign and trivy then read the result.
+func TestRegistryInterop(t *testing.T) {
+	tier.Long(t)
+	b, err := bundle.Open(framework.Bundle(t, framework.Release))
+	require.NoError(t, err)
+	version := b.Statement.Predicate.BuildDefinition.External.Release
+	t.Setenv("PATH", framework.RepositoryPath(t, "bin/tools")+":"+os.Getenv("PATH"))
+	t.Chdir(t.TempDir())
+	t.Setenv("DOCKER_CONFIG", t.TempDir())
+	writeMuslBase(t, "base", version)
+	registry := registrytest.WithImmutableTags(t, startDistribution(t, "ci", "secret"))
+	repo := registry + "/kafka"
+	for _, key := range []string{"key", "other"} {
+		framework.Exec(t, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", key)
+		require.NoError(t, os.WriteFile(key+".pem", []byte(framework.Exec(t, "ssh-keygen", "-e", "-m", "PKCS8", "-f", key)), 0o600))
+	}
+
+	push := []string{"image", b.Dir, "--base", "base", "--push", repo + ":1", "--sign", "key", "--no-binary"}
+	requireFailure(t, "docker login", framework.Tool(t), push...)
+	framework.Exec(t, "crane", "auth", "login", registry, "-u", "ci", "-p", "secret")
+	require.Regexp(t, "lz4-java.* need glibc", framework.Exec(t, framework.Tool(t), push...))
+	framework.Exec(t, framework.Tool(t), push...)
+	require.Contains(t, framework.Exec(t, "crane", "validate", "--remote", repo+":1"), "PASS")
+
+	arm64 := strings.TrimSpace(framework.Exec(t, "crane", "digest", "--platform", "linux/arm64", repo+":1"))
+	for _, ref := range []string{repo + ":1", repo + "@" + arm64} {
+		framework.Exec(t, "cosign", "verify", "--key", "key.pem", "--insecure-ignore-tlog", ref)
+	}
+	requireFailure(t, "no matching sig", "cosign", "verify", "--key", "other.pem", "--insecure-ignore-tlog", repo+":1")
+
+	var referrers v1.IndexManifest
+	text := framework.Exec(t, "crane", "manifest", repo+":"+strings.Replace(arm64, ":", "-", 1))
+	require.NoError(t, json.Unmarshal([]byte(text), &referrers))
+	require.Len(t, referrers.Manifests, 3)
+	require.Equal(t, image.SBOMType, referrers.Manifests[0].ArtifactType)
+	text = framework.Exec(t, "crane", "manifest", repo+"@"+referrers.Manifests[0].Digest.String())
+	sbom, err := v1.ParseManifest(strings.NewReader(text))
+	require.NoError(t, err)
+	text = framework.Exec(t, "crane", "blob", repo+"@"+sbom.Layers[0].Digest.String())
+	require.NoError(t, os.WriteFile("image.cdx.json", []byte(text), 0o600))
+	for _, file := range []string{"image.cdx.json", filepath.Join(b.Dir, bundle.SBOMFile)} {
+		// The license scanner finds the same packages as the vulnerability scanner, and needs no database.
+		report := framework.Exec(t, "trivy", "sbom", "--scanners", "license", "--format", "json", "--cache-dir", "trivy",
+			"--skip-version-check", "--disable-telemetry", file)
+		require.Contains(t, report, `"org.apache.kafka:kafka_2.13"`)
+		require.Contains(t, report, `"org.apache.kafka:kafka-metadata"`)
+	}
+}
+
+// writeMuslBase writes an OCI layout with Kafka's published jars for both platforms.
+func writeMuslBase(t *testing.T, dir, version string) {
+	t.Helper()
+	files := map[string][]byte{"lib/ld-musl-aarch64.so.1": nil}
+	isKafka := func(c maven.Coordinates) bool { return c.Group == "org.apache.kafka" }
+	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", isKafka) {
+		files["opt/kafka/libs/"+a.Coordinates.File()] = []byte(clitest.ReadFile(t, a.Path))
+	}
+	content, err := crane.Image(files)
+	require.NoError(t, err)
+	base, err := layout.Write(dir, empty.Index)
+	require.NoError(t, err)
+	for _, arch := range []string{"amd64", "arm64"} {
+		config, err := content.ConfigFile()
+		require.NoError(t, err)
+		config.OS = "linux"
+		config.Architecture = arch
+		platformImage, err := mutate.ConfigFile(content, config)
+		require.NoError(t, err)
+		require.NoError(t, base.AppendImage(platformImage))
+	}
+}
+
+// startDistribution starts a registry with basic authentication, and returns its address.
+func startDistribution(t *testing.T, user, password string) string {
+	t.Helper()
+	port := framework.ReservePort(t)
+	dir := t.TempDir()
+	address := framework.Loopback(port)
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	require.NoError(t, err)
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+		"htpasswd": {Data: fmt.Appendf(nil, "%s:%s\n", user, hash)},
+		"config.yml": {Data: fmt.Appendf(nil, `version: 0.1
+storage: {filesystem: {rootdirectory: %q}}
+http: {addr: %q}
+auth: {htpasswd: {realm: test, path: %q}}
+`, dir, address, filepath.Join(dir, "htpasswd"))},
+	}))
+	framework.StartDaemon(t, "docker-registry", "serve", filepath.Join(dir, "config.yml"))
+	framework.AwaitPort(t, port)
+	return address
+}
+
+func requireFailure(t *testing.T, message, command string, args ...string) {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), command, args...).CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), message)
+}

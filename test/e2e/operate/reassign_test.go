@@ -1,0 +1,100 @@
+package operate
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/clitest"
+)
+
+// reassign replaces observer 3 with 4, exercising interruption, resumption, undo and cancellation.
+func (o operator) reassign() {
+	placement := o.File("placement.json",
+		`{"version": 2, "replicas": [{"count": 2}], "observers": [{"count": 1, "constraints": {"rack": "zone-4"}}]}`)
+	wrong := o.File("wrong.json", `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,3,4]}]}`)
+	before := filepath.Join(o.Cluster.Dir, "before.json")
+
+	require.Contains(o, o.Command(exit.Refused, "reassign", wrong), "min.insync.replicas is 2")
+	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders", "--dry-run"), "20 MB to copy")
+	o.awaitAssignments([]int32{1, 2, 3}, []int32{2, 1, 3})
+	require.Contains(o, o.interrupt("% of", "reassign", placement, "orders", "--throttle", "1", "--backup", before),
+		"Run the same command again")
+	o.stallMove(4)
+	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders", "--throttle", "0"), "2 partitions moved")
+	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
+	o.interrupt("% of", "reassign", before, "--throttle", "1")
+	o.stallMove(3)
+	require.Regexp(o, `orders-0 +1 2 3 4 +1 2 4`, o.Command(exit.Done, "reassign", "--cancel"),
+		"the old observer stays while the new one copies")
+	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
+	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders"), "every partition is where it should be")
+}
+
+// awaitAssignments waits until the assignments have propagated, no observer is in the ISR, and throttles are removed.
+// A new observer joins the ISR briefly, which completes the reassignment.
+func (o operator) awaitAssignments(assignments ...[]int32) {
+	o.Helper()
+	o.AwaitPartitions("orders", fmt.Sprint("replicas ", assignments, " and ISR [1 2]"), func(p localkafka.Partition) bool {
+		return slices.Equal(p.Replicas, assignments[p.Partition]) && slices.Equal(p.ISR, []int32{1, 2})
+	})
+	o.Await("no throttle is left", func(t *assert.CollectT) {
+		topics, err := o.Admin.DescribeTopicConfigs(o.Context(), "orders")
+		require.NoError(t, err)
+		brokers, err := o.Admin.DescribeBrokerConfigs(o.Context(), o.Cluster.BrokerIDs()...)
+		require.NoError(t, err)
+		for _, resource := range append(topics, brokers...) {
+			for _, entry := range resource.Configs {
+				if strings.Contains(entry.Key, "replication.throttled") && entry.Source != kmsg.ConfigSourceDefaultConfig {
+					require.Empty(t, entry.MaybeValue(), "%s of %s", entry.Key, resource.Name)
+				}
+			}
+		}
+	})
+}
+
+// interrupt runs a command until it has printed the text, and returns its output.
+func (o operator) interrupt(text string, args ...string) string {
+	o.Helper()
+	o.Converge()
+	ctx, stop := context.WithCancel(o.Context())
+	defer stop()
+	out := &watcher{text: text, found: stop}
+	code := cli.Run(ctx, clitest.Env(out, out), append(args, o.Connection...))
+	o.Logf("%v:\n%s", args, out.String())
+	require.NotZero(o, code)
+	return out.String()
+}
+
+// watcher buffers output and calls found once it contains text.
+type watcher struct {
+	bytes.Buffer
+	text  string
+	found func()
+}
+
+func (w *watcher) Write(p []byte) (int, error) {
+	n, err := w.Buffer.Write(p)
+	if strings.Contains(w.String(), w.text) {
+		w.found()
+	}
+	return n, err
+}
+
+// stallMove keeps an interrupted reassignment to the broker from completing before the next command, and waits until
+// every broker knows of it. At the lowest rate that the command accepts, it would complete within seconds.
+func (o operator) stallMove(broker int32) {
+	o.Helper()
+	o.SetOnBrokers("follower.replication.throttled.rate", "01", broker)
+	o.AwaitPartitions("orders", "4 replicas", func(p localkafka.Partition) bool { return len(p.Replicas) == 4 })
+}

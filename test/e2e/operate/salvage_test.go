@@ -1,0 +1,124 @@
+package operate
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
+)
+
+// TestSalvage lets the leader lose all records but one. After the recovery, a read_committed consumer must see exactly
+// what it saw before.
+func TestSalvage(t *testing.T) { testSalvage(startForSalvage(t, release.KRaft)) }
+
+func TestSalvageWithZooKeeper(t *testing.T) {
+	tier.Long(t)
+	testSalvage(startForSalvage(t, release.ZK))
+}
+
+func startForSalvage(t *testing.T, mode release.Mode) framework.Fixture {
+	return framework.Start(t, localkafka.Spec{
+		Mode:    mode,
+		Brokers: 2,
+		Properties: framework.LedgerProperties(map[string]string{
+			"transaction.state.log.replication.factor": "1",
+			"transaction.state.log.min.isr":            "1",
+			"transaction.state.log.num.partitions":     "1",
+		}),
+	})
+}
+
+func testSalvage(f framework.Fixture) {
+	f.Set("observer.broker.ids", "2")
+	f.Create("orders", []int32{1, 2})
+	f.Create("copy", []int32{1}, "message.timestamp.type=LogAppendTime", "compression.type=gzip")
+	writeVariety(f, "orders")
+	want := readCommitted(f, "orders", "before")
+	require.Len(f, want, 14)
+	open := f.Client(kgo.TransactionalID("open"))
+	require.NoError(f, open.BeginTransaction())
+	last, err := open.ProduceSync(f.Context(), &kgo.Record{Topic: "orders", Value: []byte("open")}).First()
+	require.NoError(f, err)
+	f.AwaitCommitted(2, "orders", last.Offset+1)
+
+	f.PowerLoss(1, framework.Ledger{Topic: "orders"})
+	f.AwaitLeader("orders", -1)
+	f.Restart(1)
+	f.AwaitLogLine(2, "error occurred during truncation for orders-0")
+	logDir := "--log-dir=" + f.Path(2, "")
+	fromBroker := filepath.Join(f.TempDir(), "broker")
+	fromFiles := filepath.Join(f.TempDir(), "files")
+	f.Command(exit.Done, "elect", "--discard-diverged=2", "--yes", "--export-dir", fromBroker)
+	clitest.MustRun(f, "salvage", "export", logDir, "--export-dir", fromFiles)
+	require.Regexp(f, `orders-0 +14 +0 +1 +1 +0`, f.Command(exit.Done, "salvage", "replay", fromBroker))
+	require.Contains(f, f.Command(exit.Done, "salvage", "replay", fromFiles), "replayed 0 records")
+	require.Equal(f, want, readCommitted(f, "orders", "after"))
+	f.AwaitLeader("copy", 1)
+	require.Contains(f, f.Command(exit.Done, "salvage", "replay", fromBroker, "--to-topic=copy"), "replayed 14 records")
+	require.Contains(f, f.Command(exit.Done, "salvage", "replay", fromFiles, "--to-topic=copy"), "replayed 0 records")
+	clitest.MustRun(f, "salvage", "delete", logDir, "--export-dir", fromBroker, "--yes")
+	require.Empty(f, f.Glob(2, "*.saved.log"))
+
+	f.AwaitReplicated(2, "orders", 0)
+	f.AwaitISR("orders", 1)
+	f.Kill(1)
+	f.AwaitLeader("orders", -1)
+	configs := f.Defaults(f, 2)
+	f.Command(exit.Done, "elect", "orders", "--yes", "--export-dir", f.TempDir())
+	require.Equal(f, configs, f.Defaults(f, 2))
+	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the rebuilt observer")
+}
+
+// writeVariety writes 14 committed records and an aborted one, with all codecs, headers, and null and empty fields.
+func writeVariety(f framework.Fixture, topic string) {
+	require.NoError(f, f.Produce(f.Client(), topic, "survivor", 1))
+	for i, codec := range []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+	} {
+		// Lingering puts both records into one batch.
+		client := f.Client(kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(10*time.Millisecond))
+		require.NoError(f, client.ProduceSync(f.Context(),
+			&kgo.Record{Topic: topic, Value: bytes.Repeat([]byte{byte(i)}, 500), Timestamp: time.Now().Add(-time.Hour)},
+			&kgo.Record{Topic: topic, Key: []byte{}, Headers: []kgo.RecordHeader{{Key: "h"}, {Key: "h", Value: []byte{1}}}},
+		).FirstErr())
+	}
+	client := f.Client(kgo.TransactionalID("decided"))
+	for i, outcome := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit, kgo.TryCommit} {
+		require.NoError(f, client.BeginTransaction())
+		require.NoError(f, f.Produce(client, topic, fmt.Sprint("transaction-", i), 1))
+		require.NoError(f, client.EndTransaction(f.Context(), outcome))
+	}
+}
+
+// readCommitted appends an end mark, and describes the records that precede it, except for other marks.
+func readCommitted(f framework.Fixture, topic, mark string) (records []string) {
+	ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
+	defer cancel()
+	client := f.Client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer client.Close()
+	require.NoError(f, f.Produce(client, topic, "mark-"+mark, 0))
+	for {
+		fetches := client.PollFetches(ctx)
+		require.NoError(f, fetches.Err())
+		for _, r := range fetches.Records() {
+			if name, isMark := strings.CutPrefix(string(r.Key), "mark-"); !isMark {
+				records = append(records, fmt.Sprintf("%#v %#v %#v %d", r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli()))
+			} else if name == mark {
+				return records
+			}
+		}
+	}
+}

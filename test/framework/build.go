@@ -1,0 +1,180 @@
+package framework
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
+)
+
+// Release is the Kafka release of clusters in KRaft mode. VERSION in the environment selects another one.
+var Release = cmp.Or(os.Getenv("VERSION"), "4.1.0")
+
+// ZooKeeperRelease is the Kafka release of clusters in ZooKeeper mode.
+const ZooKeeperRelease = "3.9.2"
+
+// packageDir is recorded before any test changes the working directory.
+var packageDir, _ = os.Getwd() // without it, findRoot fails
+
+var findRoot = sync.OnceValues(func() (string, error) {
+	for dir := packageDir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir, nil
+		}
+	}
+	return "", fmt.Errorf("%q is not in the repository; run the test with 'go test'", packageDir)
+})
+
+// RepositoryPath returns the absolute path of a file in the repository, such as "docs/image.md".
+func RepositoryPath(t testing.TB, name string) string {
+	t.Helper()
+	root, err := findRoot()
+	require.NoError(t, err)
+	return filepath.Join(root, name)
+}
+
+// Tool returns the path of a static observer-patch binary, built from the working tree.
+func Tool(t testing.TB) string {
+	t.Helper()
+	return filepath.Join(workspace(t), "observer-patch")
+}
+
+// Bundle returns the directory of a release's bundle in its default mode, as [Tool] builds and verifies it.
+func Bundle(t testing.TB, version string) string {
+	t.Helper()
+	name := maventest.Target(t, version).String()
+	bundle := filepath.Join(workspace(t), name)
+	require.NoError(t, createOnce(t.Context(), bundle, func(path string) error {
+		cmd := exec.CommandContext(t.Context(), Tool(t), "build", version, "--out", filepath.Dir(path))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("build %s: %w\n%s", version, err, out)
+		}
+		return nil
+	}))
+	return bundle
+}
+
+// Dist returns a directory that has the release's [Bundle], like the one that 'build --out' writes.
+func Dist(t testing.TB, version string) string {
+	t.Helper()
+	return filepath.Dir(Bundle(t, version))
+}
+
+// Stock returns the published jars of a release. Nothing is built.
+func Stock(t testing.TB, version string) localkafka.Distribution {
+	t.Helper()
+	d, err := localkafka.StockDistribution(t.Context(), upstreamClient(t), maventest.Target(t, version), "")
+	require.NoError(t, err)
+	return d
+}
+
+// CopyStockJars creates the directory libs with the published jars of a release, and returns their paths in the order
+// of the class path.
+func CopyStockJars(t testing.TB, version, libs string) []string {
+	t.Helper()
+	var copies []string
+	for _, jar := range Stock(t, version).Stock {
+		content, err := os.ReadFile(jar)
+		require.NoError(t, err)
+		path := filepath.Join(libs, filepath.Base(jar))
+		require.NoError(t, os.MkdirAll(libs, 0o755))
+		require.NoError(t, os.WriteFile(path, content, 0o644))
+		copies = append(copies, path)
+	}
+	return copies
+}
+
+// Patched returns the launcher for a release's [Bundle].
+func Patched(t testing.TB, version string) Launcher {
+	t.Helper()
+	target := maventest.Target(t, version)
+	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, Dist(t, version), "")
+	require.NoError(t, err)
+	archives := filepath.Join(workspace(t), "archives", version)
+	require.NoError(t, os.MkdirAll(archives, 0o755))
+	return Launcher{Distribution: d, ArchiveDir: archives}
+}
+
+// ReleaseFor returns the release on which clusters of a mode run.
+func ReleaseFor(mode release.Mode) string {
+	if mode == release.ZK {
+		return ZooKeeperRelease
+	}
+	return Release
+}
+
+func upstreamClient(t testing.TB) *upstream.Client {
+	t.Helper()
+	tier.Full(t)
+	client, err := upstream.New(observerpatch.Data(), upstream.Options{Log: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	return client
+}
+
+// workspace returns the directory below bin/test that has the current tool, and whatever was built with it.
+func workspace(t testing.TB) string {
+	t.Helper()
+	tier.Full(t)
+	dir, err := buildTool()
+	require.NoError(t, err)
+	return dir
+}
+
+// buildTool names the workspace after the digest of the binary, which embeds the patch. So all test packages share
+// their bundles, and a bundle never outlives a change to the product.
+var buildTool = sync.OnceValues(func() (dir string, err error) {
+	root, err := findRoot()
+	if err != nil {
+		return "", err
+	}
+	base := filepath.Join(root, "bin", "test")
+	if err := os.MkdirAll(base, 0o755); err != nil {
+		return "", err
+	}
+	err = withLock(context.Background(), filepath.Join(base, "lock"), func() error {
+		binary := filepath.Join(base, "observer-patch")
+		// Without the commit in the binary, a change to a test keeps the digest.
+		build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "./cmd/observer-patch")
+		build.Dir = root
+		build.Env = append(os.Environ(), "CGO_ENABLED=0") // it also runs in containers
+		if out, err := build.CombinedOutput(); err != nil {
+			return fmt.Errorf("build observer-patch: %w\n%s", err, out)
+		}
+		content, err := os.ReadFile(binary)
+		if err != nil {
+			return err
+		}
+		dir = filepath.Join(base, fmt.Sprintf("build-%.6x", sha256.Sum256(content)))
+		return errors.Join(removeOtherBuilds(dir), createOnce(context.Background(), dir, func(path string) error {
+			return errors.Join(os.Mkdir(path, 0o755), os.WriteFile(filepath.Join(path, "observer-patch"), content, 0o755))
+		}))
+	})
+	return dir, err
+})
+
+func removeOtherBuilds(current string) error {
+	builds, err := filepath.Glob(filepath.Join(filepath.Dir(current), "build-*"))
+	for _, build := range builds {
+		if !strings.HasPrefix(build, current) {
+			err = errors.Join(err, os.RemoveAll(build))
+		}
+	}
+	return err
+}

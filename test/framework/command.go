@@ -1,0 +1,126 @@
+package framework
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/clitest"
+)
+
+// Command runs observer-patch against the cluster, requires its exit code, and returns what it printed. The brokers
+// converge before and after, so that the result does not depend on which of them is asked.
+func (f Fixture) Command(code int, args ...string) string {
+	f.Helper()
+	f.Converge()
+	began := time.Now()
+	result := f.TryCommand(args...)
+	f.Logf("$ observer-patch %s (%.1f s)\n%s", strings.Join(args, " "), time.Since(began).Seconds(), result.Output())
+	require.Equal(f, code, result.Code, "exit code")
+	f.Converge()
+	return result.Output()
+}
+
+// TryCommand runs observer-patch against the cluster at once, and accepts any result.
+func (f Fixture) TryCommand(args ...string) clitest.Result {
+	return clitest.RunContext(f.Context(), slices.Concat(args, f.Connection)...)
+}
+
+// CommandJSON runs a command with '-o json', and decodes its output into result. The exit code is ignored, because
+// a report also uses it for its verdict.
+func (f Fixture) CommandJSON(t require.TestingT, result any, args ...string) {
+	out := f.TryCommand(append(args, "-o", "json")...)
+	require.NoError(t, json.Unmarshal([]byte(out.Stdout), result), out.Output())
+}
+
+// Exec runs another program to its end, requires success, and returns its standard output.
+func Exec(t testing.TB, program string, args ...string) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
+	require.NoError(t, err, "%s\n%s%s", cmd, stdout, &stderr)
+	return string(stdout)
+}
+
+// Daemon is a program that runs in the background of a test.
+type Daemon struct {
+	// LogPath is the file with its standard output and standard error.
+	LogPath string
+
+	process *os.Process
+	wait    func() error
+}
+
+// StartDaemon starts a program, and kills it when the test ends. If the test has failed, it shows the end of the log.
+func StartDaemon(t testing.TB, program string, args ...string) *Daemon {
+	t.Helper()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer log.Close() // the child has its own descriptor
+	cmd := exec.Command(program, args...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = toolchain.Attributes(false) // it also ends if the test is killed
+	require.NoError(t, cmd.Start())
+	d := &Daemon{LogPath: log.Name(), process: cmd.Process, wait: sync.OnceValue(cmd.Wait)}
+	t.Cleanup(func() {
+		d.Kill()
+		if t.Failed() {
+			text, _ := os.ReadFile(d.LogPath) // the test has failed anyway
+			t.Logf("%s:\n%s", cmd, text[max(0, len(text)-8000):])
+		}
+	})
+	return d
+}
+
+// Kill sends SIGKILL and waits for the exit. It is idempotent.
+func (d *Daemon) Kill() {
+	_ = d.process.Kill() // it may have exited
+	_ = d.wait()         // reports the signal
+}
+
+// Terminate sends SIGTERM, and returns an error unless the program then exits with code 0.
+func (d *Daemon) Terminate() error {
+	if err := d.process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	return d.wait()
+}
+
+// ReservePort returns a free port of 127.0.0.1, which no other test gets until this one ends.
+func ReservePort(t testing.TB) int {
+	t.Helper()
+	port, release, err := localkafka.ReservePort()
+	require.NoError(t, err)
+	t.Cleanup(release)
+	return port
+}
+
+// Loopback returns the address of a port on 127.0.0.1.
+func Loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
+
+// AwaitPort waits until a port of 127.0.0.1 accepts connections.
+func AwaitPort(t testing.TB, port int) {
+	t.Helper()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		conn, err := net.Dial("tcp", Loopback(port))
+		require.NoError(t, err)
+		require.NoError(t, conn.Close())
+	}, Patience, 100*time.Millisecond)
+}

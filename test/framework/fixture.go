@@ -1,0 +1,175 @@
+package framework
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sync/errgroup"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/tier"
+)
+
+// Patience bounds every wait. It is generous, because it only costs time when a test fails.
+const Patience = 4 * time.Minute
+
+// Fixture is a running cluster, bound to a test that its methods fail. Starting JVMs is most of the cost of a test,
+// so related cases should share one Fixture, as ordered calls of [Fixture.Subtest].
+type Fixture struct {
+	*testing.T
+	Cluster *localkafka.Cluster
+	Admin   *kadm.Client
+	// Connection has the flags with which [Fixture.Command] connects.
+	Connection []string
+
+	jmx *jmxClient
+}
+
+// Start starts a cluster, and stops it when the test ends. The files of a failed test are kept. Beyond the defaults
+// of [Launcher.Launch]:
+//   - the mode is KRaft, and the release is [ReleaseFor] the mode
+//   - a KRaft cluster has one dedicated controller, unless the spec has controllers or voters
+//   - in ZooKeeper mode, broker 1 is the controller
+//
+// Nothing is built for a spec with its own class path.
+func Start(t *testing.T, spec localkafka.Spec) Fixture {
+	t.Helper()
+	return StartIn(t, ClusterDir(t), spec)
+}
+
+// StartIn is like [Start], in a directory from [ClusterDir] that the test has prepared.
+func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
+	t.Helper()
+	if spec.Mode == "" {
+		spec.Mode = release.KRaft
+	}
+	if spec.Mode == release.KRaft && spec.Controllers == 0 && spec.Voters == 0 {
+		spec.Controllers = 1
+	}
+	if spec.Mode == release.ZK && spec.First == 0 {
+		spec.First = 1
+	}
+	launcher := Launcher{Distribution: Stock(t, ReleaseFor(spec.Mode))}
+	if spec.Classpath == nil {
+		launcher = Patched(t, ReleaseFor(spec.Mode))
+	}
+	c, err := launcher.Launch(t.Context(), spec, dir, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
+
+	f := Fixture{T: t, Cluster: c}
+	f.Connection = []string{"--bootstrap-server", f.Bootstrap()}
+	f.Admin, err = c.Admin()
+	require.NoError(t, err)
+	if spec.JMX {
+		f.jmx = f.startJMXClient()
+	}
+	return f
+}
+
+// ClusterDir returns a temporary directory that is kept if the test fails.
+func ClusterDir(t *testing.T) string {
+	t.Helper()
+	tier.Full(t)
+	dir, err := os.MkdirTemp("", "observer-patch-test-")
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("logs and data are in", dir)
+			return
+		}
+		require.NoError(t, os.RemoveAll(dir))
+	})
+	return dir
+}
+
+// Subtest runs a subtest on the same cluster.
+func (f Fixture) Subtest(name string, test func(Fixture)) {
+	f.Run(name, func(t *testing.T) {
+		f.T = t
+		test(f)
+	})
+}
+
+// Await polls check until its assertions hold, for at most [Patience].
+func (f Fixture) Await(what string, check func(t *assert.CollectT)) {
+	f.Helper()
+	require.EventuallyWithT(f, check, Patience, 250*time.Millisecond, what)
+}
+
+// Converge waits until it no longer matters which broker a client asks. After [Fixture.Kill], that includes the
+// expiry of the sessions.
+func (f Fixture) Converge() {
+	f.Helper()
+	require.NoError(f, f.Cluster.AwaitConvergence(f.Context()))
+}
+
+// Bootstrap returns the addresses of all brokers, separated by commas.
+func (f Fixture) Bootstrap() string { return strings.Join(f.Cluster.Addrs(), ",") }
+
+// File writes a file into the cluster's directory, and returns its path.
+func (f Fixture) File(name, text string) string {
+	f.Helper()
+	path := filepath.Join(f.Cluster.Dir, name)
+	require.NoError(f, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+// Stop shuts nodes down cleanly, one after the other.
+func (f Fixture) Stop(ids ...int32) {
+	f.Helper()
+	for _, id := range ids {
+		require.NoError(f, f.Cluster.Node(id).Stop(f.Context()))
+	}
+}
+
+// Kill sends SIGKILL to those of the nodes that are running, and waits for their exit.
+func (f Fixture) Kill(ids ...int32) {
+	f.Helper()
+	for _, id := range ids {
+		require.NoError(f, f.Cluster.Node(id).Kill())
+	}
+}
+
+// Restart starts stopped nodes at the same time, and waits until they are ready.
+func (f Fixture) Restart(ids ...int32) {
+	f.Helper()
+	var restarts errgroup.Group
+	for _, id := range ids {
+		restarts.Go(func() error { return f.Cluster.Restart(f.Context(), id) })
+	}
+	require.NoError(f, restarts.Wait())
+}
+
+// RestartOnStockJars rolls a running broker back to the published jars.
+func (f Fixture) RestartOnStockJars(broker int32) {
+	f.Helper()
+	f.Stop(broker)
+	require.NoError(f, f.Cluster.SetClasspath(broker, StockJars))
+	f.Restart(broker)
+}
+
+// LogLines counts the lines with text that a node's current process has logged.
+func (f Fixture) LogLines(t require.TestingT, id int32, text string) int {
+	node := f.Cluster.Node(id)
+	count, err := node.CountLines(node.LogStart(), text)
+	require.NoError(t, err)
+	return count
+}
+
+// AwaitLogLine waits until a node's current process has logged text.
+func (f Fixture) AwaitLogLine(id int32, text string) {
+	f.Helper()
+	f.Await(fmt.Sprintf("node %d logs %q", id, text), func(t *assert.CollectT) {
+		require.Positive(t, f.LogLines(t, id, text))
+	})
+}

@@ -1,0 +1,99 @@
+// Package framework is the one fixture of all suites that need real Kafka. A test calls [Start], and gets a running
+// cluster on jars that are built once from the working tree. observer-lab, which is not a test, uses the [Launcher]
+// underneath. The subpackages have what tests share apart from clusters.
+package framework
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"observer-patch/internal/localkafka"
+)
+
+// StockJars names the published class path, for Spec.NodeJars and [localkafka.Cluster.SetClasspath].
+const StockJars = "stock"
+
+// Launcher starts clusters from one distribution.
+type Launcher struct {
+	localkafka.Distribution
+	// ArchiveDir is an existing directory for the class data archive of the patched jars, which the first cluster
+	// creates. It halves the CPU time of a node's start. Processes may share the directory.
+	ArchiveDir string
+}
+
+// Launch starts a cluster in dir. Unless spec says otherwise, the nodes run the patched jars on the distribution's
+// JDK. The caller must close the cluster. On error, dir is kept and named.
+func (l Launcher) Launch(
+	ctx context.Context, spec localkafka.Spec, dir string, log *slog.Logger,
+) (*localkafka.Cluster, error) {
+	if spec.Linked != 0 {
+		if err := localkafka.CanLink(); err != nil {
+			return nil, fmt.Errorf("network faults: %w", err)
+		}
+	}
+	if spec.Java == "" {
+		spec.Java = l.JDK.Tool("java")
+	}
+	jars := map[string][]string{StockJars: l.Stock}
+	maps.Copy(jars, spec.Jars)
+	spec.Jars = jars
+	if spec.Classpath == nil {
+		spec.Classpath = l.Patched
+		archive, err := l.classArchive(ctx, spec)
+		if err != nil {
+			return nil, err
+		}
+		spec.JVMFlags = slices.Concat(localkafka.FastStartFlags(archive), spec.JVMFlags)
+	}
+	c, err := localkafka.Start(ctx, spec, dir, log)
+	if err != nil {
+		return nil, fmt.Errorf("%w; the logs are in %s", err, dir)
+	}
+	return c, nil
+}
+
+// classArchive returns the path of the class data archive for the spec's mode.
+func (l Launcher) classArchive(ctx context.Context, spec localkafka.Spec) (string, error) {
+	archive := filepath.Join(l.ArchiveDir, fmt.Sprintf("%s-jdk%s.jsa", spec.Mode, l.JDK.Version))
+	return archive, createOnce(ctx, archive, func(path string) error {
+		return localkafka.ArchiveClasses(ctx, spec, filepath.Join(filepath.Dir(path), "cluster"), path)
+	})
+}
+
+// createOnce calls create unless target exists. create gets a path in a temporary directory, which is renamed on
+// success, so an interrupted test leaves nothing that the next one would trust. Other processes wait for the result.
+func createOnce(ctx context.Context, target string, create func(path string) error) error {
+	return withLock(ctx, target+".lock", func() error {
+		if _, err := os.Stat(target); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		stage := target + ".partial"
+		if err := errors.Join(os.RemoveAll(stage), os.Mkdir(stage, 0o755)); err != nil {
+			return err
+		}
+		staged := filepath.Join(stage, filepath.Base(target))
+		if err := create(staged); err != nil {
+			return err
+		}
+		return errors.Join(os.Rename(staged, target), os.RemoveAll(stage))
+	})
+}
+
+func withLock(ctx context.Context, path string, do func() error) error {
+	lock := flock.New(path)
+	if _, err := lock.TryLockContext(ctx, 100*time.Millisecond); err != nil {
+		return fmt.Errorf("lock %s: %w", path, err)
+	}
+	defer lock.Close()
+	return do()
+}

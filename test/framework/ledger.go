@@ -1,0 +1,183 @@
+package framework
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/test/framework/segment"
+)
+
+// Batches maps the base offset of each record batch to a checksum of its bytes.
+type Batches map[int64]uint32
+
+// From returns the batches at and after offset.
+func (b Batches) From(offset int64) Batches {
+	out := maps.Clone(b)
+	maps.DeleteFunc(out, func(base int64, _ uint32) bool { return base < offset })
+	return out
+}
+
+// ReadBatches returns the union of segment files, which must agree where they overlap.
+func ReadBatches(t require.TestingT, files ...string) Batches {
+	out := Batches{}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for reader := recordbatch.NewReader(bytes.NewReader(data)); ; {
+			batch, err := reader.Next()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			require.NoError(t, err, file)
+			sum := crc32.ChecksumIEEE(batch.Raw)
+			if other, ok := out[batch.BaseOffset]; ok {
+				require.Equal(t, other, sum, "offset %d in %s", batch.BaseOffset, file)
+			}
+			out[batch.BaseOffset] = sum
+		}
+	}
+	return out
+}
+
+// Path returns the path of a file in a broker's log directory.
+func (f Fixture) Path(broker int32, name string) string {
+	return filepath.Join(f.Cluster.Node(broker).DataDir(), name)
+}
+
+// Glob returns the files in a broker's log directory that match a pattern.
+func (f Fixture) Glob(broker int32, pattern string) []string {
+	files, _ := filepath.Glob(f.Path(broker, pattern)) // fails only for a malformed pattern
+	return files
+}
+
+// Replica returns what a broker has on disk of a topic.
+func (f Fixture) Replica(t require.TestingT, broker int32, topic string) Batches {
+	return ReadBatches(t, f.Glob(broker, topic+"-0/*.log")...)
+}
+
+// AwaitReplicated waits until, from an offset on, a broker has the same log as broker 1.
+func (f Fixture) AwaitReplicated(broker int32, topic string, from int64) {
+	f.Helper()
+	f.Await(fmt.Sprintf("broker %d replicates %s", broker, topic), func(t *assert.CollectT) {
+		want := f.Replica(t, 1, topic).From(from)
+		require.NotEmpty(t, want)
+		require.Equal(t, want, f.Replica(t, broker, topic).From(from))
+	})
+}
+
+// HighWatermarks is the file in which a broker checkpoints the high watermarks of a log directory.
+const HighWatermarks = "replication-offset-checkpoint"
+
+// CheckpointLine returns the entry of [HighWatermarks] for a topic's only partition, between its line breaks.
+func CheckpointLine(topic string, offset int64) string {
+	return fmt.Sprintf("\n%s 0 %d\n", topic, offset)
+}
+
+// AwaitCommitted waits until a broker has checkpointed the high watermark.
+func (f Fixture) AwaitCommitted(broker int32, topic string, offset int64) {
+	f.Helper()
+	f.Await("the high watermark is checkpointed", func(t *assert.CollectT) {
+		text, err := os.ReadFile(f.Path(broker, HighWatermarks))
+		require.NoError(t, err)
+		require.Contains(t, string(text), CheckpointLine(topic, offset))
+	})
+}
+
+// A [Ledger] has Written records in five segments. A power loss that leaves Kept of them cuts the second segment.
+const (
+	Written = 45
+	Kept    = 15
+)
+
+// Ledger is a topic whose only full replica is on broker 1, so that it is easy to lose acknowledged records.
+type Ledger struct {
+	Topic    string
+	Observer int32
+	// Suffix follows FROM.UNTIL.EPOCH in the names of its saved files.
+	Suffix       string
+	Acknowledged Batches
+}
+
+// LedgerProperties returns the server properties that a [Ledger] needs, followed by more, which take precedence.
+func LedgerProperties(more map[string]string) map[string]string {
+	properties := map[string]string{
+		"min.insync.replicas":                           "1",
+		"replica.high.watermark.checkpoint.interval.ms": "500",
+	}
+	maps.Copy(properties, more)
+	return properties
+}
+
+// NewLedger creates a ledger, and waits until its observer has all records and knows that they are committed.
+func (f Fixture) NewLedger(topic string, observer int32, settings ...string) Ledger {
+	f.Helper()
+	f.Create(topic, []int32{1, observer}, append(settings, smallSegments)...)
+	l := Ledger{Topic: topic, Observer: observer}
+	f.Await("the topic ID is known", func(t *assert.CollectT) {
+		id := f.Describe(t, 1, topic).TopicID
+		l.Suffix = fmt.Sprintf(".%s.%.120s-0.saved.log", base64.RawURLEncoding.EncodeToString(id[:]), topic)
+	})
+	f.Write(topic, Written)
+	f.AwaitCommitted(observer, topic, Written)
+	l.Acknowledged = f.Replica(f, 1, topic)
+	require.Len(f, l.Acknowledged, Written)
+	return l
+}
+
+// PowerLoss kills broker 1, unless it is down, and discards its records from offset on.
+func (f Fixture) PowerLoss(offset int64, ledgers ...Ledger) {
+	f.Helper()
+	f.Kill(1)
+	for _, l := range ledgers {
+		require.NoError(f, segment.Truncate(f.Path(1, l.Topic+"-0"), offset))
+	}
+}
+
+// SavedFiles returns the paths of the files in which the observer has saved records of a ledger.
+func (f Fixture) SavedFiles(l Ledger) []string { return f.Glob(l.Observer, "*"+l.Suffix) }
+
+// AwaitSaved waits until the saved files hold exactly the acknowledged records from offset on, and each file the
+// offsets in its name.
+func (f Fixture) AwaitSaved(l Ledger, offset int64) {
+	f.Helper()
+	f.Await("the lost records of "+l.Topic+" are saved", func(t *assert.CollectT) {
+		files := f.SavedFiles(l)
+		require.NotEmpty(t, files, "saved files")
+		require.Equal(t, l.Acknowledged.From(offset), ReadBatches(t, files...))
+		for _, file := range files {
+			var from, until int64
+			_, err := fmt.Sscanf(filepath.Base(file), "%d.%d.", &from, &until)
+			require.NoError(t, err)
+			content := ReadBatches(t, file)
+			require.Len(t, content, int(until-from), file)
+			require.Contains(t, content, from, file)
+		}
+		require.Empty(t, f.Glob(l.Observer, "*"+l.Suffix+".tmp"))
+	})
+}
+
+// AwaitStopped waits until the observer's current process has stopped fetching, and requires its log to be intact.
+func (f Fixture) AwaitStopped(l Ledger) {
+	f.Helper()
+	f.AwaitLogLine(l.Observer, "error occurred during truncation for "+l.Topic+"-0")
+	require.Equal(f, l.Acknowledged, f.Replica(f, l.Observer, l.Topic))
+}
+
+// AwaitOverwritten reuses lost offsets, and waits until only the saved files have the records from offset on.
+func (f Fixture) AwaitOverwritten(l Ledger, offset int64) {
+	f.Helper()
+	f.Write(l.Topic, 3)
+	f.AwaitReplicated(l.Observer, l.Topic, 0)
+	f.AwaitSaved(l, offset)
+}

@@ -1,0 +1,81 @@
+// Package robustness_test runs the scenarios of the fault matrix under 'go test', without storing evidence.
+package robustness_test
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/cmd/observer-lab/labcmd"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
+	"observer-patch/test/robustness/check"
+	"observer-patch/test/robustness/lab"
+	"observer-patch/test/robustness/scenario"
+)
+
+// TestLab runs and rechecks one scenario with observer-lab. It shares the machine with other tests, so it ignores
+// the one rule that is a deadline.
+func TestLab(t *testing.T) {
+	dist := framework.Dist(t, framework.Release)
+	out := t.TempDir()
+	env := clitest.Env(t.Output(), t.Output())
+
+	labcmd.Run(t.Context(), env, []string{"run", "S1", "--version", framework.Release, "--dist", dist, "--out", out})
+
+	runs, err := evidence.Load(out)
+	require.NoError(t, err)
+	require.Len(t, runs, 1)
+	run := runs[0]
+	require.NotEmpty(t, run.Plan.Jars, "the cluster ran the jars of the bundle")
+	require.NotEqual(t, scenario.Inconclusive, run.Outcome.Verdict, run.Outcome.Reason())
+	for _, finding := range run.Outcome.Findings {
+		if finding.Rule != check.OutOfISR {
+			require.False(t, finding.Violated(), "%s: %s", finding.Rule, finding.Detail)
+		}
+	}
+	require.Zero(t, labcmd.Run(t.Context(), env, []string{"recheck", out}))
+}
+
+// TestScenarios runs each scenario once, on the first target that it applies to. Their rules include deadlines, so
+// nothing else should run on the machine.
+func TestScenarios(t *testing.T) {
+	tier.Long(t)
+	tier.Root(t)
+	for _, s := range scenario.All() {
+		t.Run(s.ID, func(t *testing.T) {
+			p := firstApplicablePlan(t, s)
+			p.Seed = 1
+			p.Seconds = 60
+			opt := lab.Options{
+				Launcher: framework.Patched(t, p.Release),
+				Out:      t.TempDir(),
+				Log:      slog.New(slog.NewTextHandler(t.Output(), nil)),
+			}
+			if p.Next != "" {
+				opt.Next = framework.Patched(t, p.Next).Patched
+			}
+			run, err := lab.Run(t.Context(), s, p, opt)
+			require.NoError(t, err)
+			require.Equal(t, scenario.Pass, run.Outcome.Verdict, run.Outcome.Reason())
+		})
+	}
+}
+
+func firstApplicablePlan(t *testing.T, s scenario.Scenario) scenario.Plan {
+	for _, p := range []scenario.Plan{
+		s.NewPlan(framework.Release, release.KRaft),
+		s.NewPlan(framework.ZooKeeperRelease, release.ZK),
+		s.NewPlan(framework.ZooKeeperRelease, release.KRaft),
+	} {
+		if s.SkipReason == nil || s.SkipReason(p) == "" {
+			return p
+		}
+	}
+	require.FailNow(t, "the scenario applies to none of the releases that the tests build")
+	return scenario.Plan{}
+}
