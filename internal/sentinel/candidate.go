@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/drift"
@@ -62,8 +63,11 @@ func NewVersions(m *release.Matrix, published []string) []Candidate {
 	var found []*semver.Version
 	for _, text := range published {
 		v, err := semver.StrictNewVersion(text)
-		if err == nil && v.Prerelease() == "" && v.GreaterThan(m.Releases[0].Version) && !slices.ContainsFunc(m.Releases,
-			func(r release.Release) bool { return r.Version.Equal(v) }) {
+		if err != nil || v.Prerelease() != "" {
+			continue
+		}
+		known := slices.ContainsFunc(m.Releases, func(r release.Release) bool { return r.Version.Equal(v) })
+		if !known && v.GreaterThan(m.Releases[0].Version) {
 			found = append(found, v)
 		}
 	}
@@ -75,72 +79,62 @@ func NewVersions(m *release.Matrix, published []string) []Candidate {
 	return out
 }
 
-// Release returns n as an untested release. It fails if n.Version is malformed or older than the matrix.
-func (n Candidate) Release(m *release.Matrix) (release.Release, error) {
-	v, err := semver.StrictNewVersion(n.Version)
+// Release returns c as an untested release. It fails if c.Version is malformed or older than the matrix.
+func (c Candidate) Release(m *release.Matrix) (release.Release, error) {
+	v, err := semver.StrictNewVersion(c.Version)
 	if err != nil {
-		return release.Release{}, fmt.Errorf("version %q of %s: expected three numbers", n.Version, n.Name)
+		return release.Release{}, fmt.Errorf("version %q of %s: expected three numbers", c.Version, c.Name)
 	}
 	r, err := m.Untested(v)
-	r.Tag = cmp.Or(n.Tag, r.Tag)
+	r.Tag = cmp.Or(c.Tag, r.Tag)
 	return r, err
 }
 
-// isPrerelease reports whether n is a tag other than that of its version, such as 4.4.0-rc1.
-func (n Candidate) isPrerelease() bool {
-	return n.Tag != "" && n.Version != "" && strings.TrimPrefix(n.Tag, "v") != n.Version
+// isPrerelease reports whether c is a tag other than that of its version, such as 4.4.0-rc1.
+func (c Candidate) isPrerelease() bool {
+	return c.Tag != "" && c.Version != "" && strings.TrimPrefix(c.Tag, "v") != c.Version
 }
 
 // Evaluate derives Verdict and Status from Targets and Drifts. Drift on a branch counts the same as in a release.
-func (n *Candidate) Evaluate() {
-	n.Status = Passed
-	built := false
-	proven := false
+func (c *Candidate) Evaluate() {
+	c.Status = Passed
 	var failure string
-	for _, t := range n.Targets {
-		n.Status = worse(n.Status, t.Status())
-		if s, ok := t.Step(Build); ok && s.Status == Passed {
-			built = true
-		}
-		if s, ok := t.Step(Proof); ok && s.Status == Passed {
-			proven = true
-		}
-		for _, s := range t.Steps {
-			if failure == "" && s.Status != Passed && s.Status != Skipped {
-				failure = fmt.Sprintf("%s of %s: %s", s.Step, t.Target, firstLine(s.Detail))
-			}
+	for _, t := range c.Targets {
+		c.Status = worse(c.Status, t.Status())
+		if s, found := t.firstFailure(); found && failure == "" {
+			failure = fmt.Sprintf("%s of %s: %s", s.Step, t.Target, firstLine(s.Detail))
 		}
 	}
+	built := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Build) })
+	proven := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Proof) })
 	switch {
-	case len(n.Targets) == 0:
-		n.Status = Failed
-	case len(n.Drifts) > 0:
-		n.Verdict = n.driftVerdict()
-	case n.Status != Passed && n.Status != Skipped:
-		n.Verdict = "needs work: " + failure
+	case len(c.Targets) == 0:
+		c.Status = Failed
+	case len(c.Drifts) > 0:
+		c.Verdict = c.driftVerdict()
+	case c.Status != Passed && c.Status != Skipped:
+		c.Verdict = "needs work: " + failure
 	case built && proven:
-		n.Verdict = "would work as is: every anchor matches once, and it builds and is proven"
+		c.Verdict = "would work as is: every anchor matches once, and it builds and is proven"
 	case built:
-		n.Verdict = "would work as is: every anchor matches once, and it builds; not proven"
+		c.Verdict = "would work as is: every anchor matches once, and it builds; not proven"
 	default:
-		n.Verdict = "would work as is: every anchor matches once; not built"
+		c.Verdict = "would work as is: every anchor matches once; not built"
 	}
 }
 
 // Proven reports whether every target was built and proven.
-func (n Candidate) Proven() bool {
-	return n.Status == Passed && len(n.Targets) > 0 && !slices.ContainsFunc(n.Targets, func(t Result) bool {
-		s, ok := t.Step(Proof)
-		return !ok || s.Status != Passed
-	})
+func (c Candidate) Proven() bool {
+	allProven := lo.EveryBy(c.Targets, func(t Result) bool { return t.passed(Proof) })
+	return c.Status == Passed && len(c.Targets) > 0 && allProven
 }
 
 // driftVerdict distinguishes anchors that only need updating from hooks that need a redesign, because upstream
 // removed or adopted the code.
-func (n *Candidate) driftVerdict() string {
+func (c *Candidate) driftVerdict() string {
 	head := "anchors moved"
 	var list []string
-	for _, d := range n.Drifts {
+	for _, d := range c.Drifts {
 		switch d.Cause {
 		case anchor.Moved, anchor.Renamed, anchor.Duplicated:
 		default:
@@ -152,15 +146,15 @@ func (n *Candidate) driftVerdict() string {
 	return head + ": " + strings.Join(slices.Compact(list), ", ")
 }
 
-func (n Candidate) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", n.Name, escapeText(n.Verdict))
-	if n.Origin != "" {
-		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", escapeText(n.Origin), n.Against)
+func (c Candidate) markdown(b *strings.Builder) {
+	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", c.Name, escapeText(c.Verdict))
+	if c.Origin != "" {
+		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", escapeText(c.Origin), c.Against)
 	}
-	if c := n.Changes; c != nil {
+	if changes := c.Changes; changes != nil {
 		fmt.Fprintf(b, "\nThe jars show that upstream has changed %d of the %d files of the patch since %s.\n",
-			len(c.Files), c.Of, c.Since)
-		for _, f := range c.Files {
+			len(changes.Files), changes.Of, changes.Since)
+		for _, f := range changes.Files {
 			hooks := "no hook is in a changed method"
 			if len(f.Hooks) > 0 {
 				hooks = "**changed around " + strings.Join(f.Hooks, ", ") + "**"
@@ -168,7 +162,7 @@ func (n Candidate) markdown(b *strings.Builder) {
 			fmt.Fprintf(b, "- `%s`: %d methods differ, %s\n", f.Path, len(f.Methods), hooks)
 		}
 	}
-	for _, d := range n.Drifts {
+	for _, d := range c.Drifts {
 		fmt.Fprintf(b, "\n- hook `%s`, `%s`: **%s**", d.Hook, d.Path, d.Cause)
 		if d.Wanted != "" {
 			fmt.Fprintf(b, ", expected once, found %d: `%s`", d.Count, escapeCode(d.Wanted))
@@ -178,17 +172,17 @@ func (n Candidate) markdown(b *strings.Builder) {
 			fmt.Fprintf(b, "  In `%s`: %d lines removed, %d added since %s.\n",
 				escapeCode(d.Member), d.Removed, d.Added, d.LastGood)
 		}
-		for _, c := range d.Candidates {
-			fmt.Fprintf(b, "  Similarity %.0f %%: line %d, `%s`\n", c.Similarity*100, c.Line, escapeCode(c.Excerpt))
+		for _, line := range d.Candidates {
+			fmt.Fprintf(b, "  Similarity %.0f %%: line %d, `%s`\n", line.Similarity*100, line.Line, escapeCode(line.Excerpt))
 		}
 		if len(d.Elsewhere) > 0 {
 			fmt.Fprintf(b, "  Possibly moved to %s.\n", strings.Join(d.Elsewhere, ", "))
 		}
 	}
-	if n.isPrerelease() {
-		fmt.Fprintf(b, "\nThis tag is a candidate for %s, which can be added once it is released.\n", n.Version)
+	if c.isPrerelease() {
+		fmt.Fprintf(b, "\nThis tag is a candidate for %s, which can be added once it is released.\n", c.Version)
 	}
-	if n.Entry != "" {
-		fmt.Fprintf(b, "\nThe entry for versions.yaml, which `sentinel discover --add` writes:\n\n```yaml\n%s```\n", n.Entry)
+	if c.Entry != "" {
+		fmt.Fprintf(b, "\nThe entry for versions.yaml, which `sentinel discover --add` writes:\n\n```yaml\n%s```\n", c.Entry)
 	}
 }

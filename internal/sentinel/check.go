@@ -53,7 +53,11 @@ func (c *Checker) check(
 			return err
 		}
 		r := Result{
-			Target: t.String(), Release: t.Release.String(), Mode: t.Mode, Scala: t.Scala, Steps: []StepResult{opened},
+			Target:  t.String(),
+			Release: t.Release.String(),
+			Mode:    t.Mode,
+			Scala:   t.Scala,
+			Steps:   []StepResult{opened},
 		}
 		if tree != nil {
 			c.checkTarget(ctx, t, tree, &r)
@@ -61,25 +65,16 @@ func (c *Checker) check(
 		if err := ctx.Err(); err != nil {
 			return err // discard the interrupted result
 		}
+		failure, _ := r.firstFailure()
 		for _, s := range c.Steps {
 			if _, reached := r.Step(s); !reached {
-				r.Steps = append(r.Steps, StepResult{Step: s, Status: Skipped, Detail: "not reached: " + r.failedStep()})
+				r.Steps = append(r.Steps, StepResult{Step: s, Status: Skipped, Detail: "not reached: " + string(failure.Step)})
 			}
 		}
 		opened.Seconds = 0 // counted once
 		done(r)
 	}
 	return nil
-}
-
-// failedStep returns the name of the first failed step, or "".
-func (r Result) failedStep() string {
-	for _, s := range r.Steps {
-		if s.Status != Passed && s.Status != Skipped {
-			return string(s.Step)
-		}
-	}
-	return ""
 }
 
 // run executes and records a step, if it is selected, and reports whether to continue.
@@ -100,7 +95,7 @@ func (c *Checker) run(r *Result, s Step, do func() (detail string, err error)) b
 	}
 	out.Seconds = time.Since(begin).Seconds()
 	r.Steps = append(r.Steps, out)
-	return out.Status == Passed || out.Status == Skipped
+	return !out.failed()
 }
 
 // skipError marks a step as skipped.

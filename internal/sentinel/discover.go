@@ -27,74 +27,75 @@ type Discoverer struct {
 	Checker func(Candidate) *Checker
 }
 
-// Try checks n in every mode and Scala version, and records the results and any drift in n. Unavailable sources and
+// Try checks c in every mode and Scala version, and records the results and any drift in c. Unavailable sources and
 // failed steps are reported in the verdict, not as errors.
-func (d *Discoverer) Try(ctx context.Context, n *Candidate) error {
-	if n.Published {
-		rel, err := n.Release(d.Matrix)
+func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
+	if c.Published {
+		rel, err := c.Release(d.Matrix)
 		if err != nil {
 			return err
 		}
 		changes, err := d.Changes(ctx, rel)
 		if err != nil {
-			n.Status = Failed
-			n.Verdict = "not tried: " + firstLine(err.Error())
+			c.Status = Failed
+			c.Verdict = "not tried: " + firstLine(err.Error())
 			return ctx.Err()
 		}
-		n.Changes = &changes
+		c.Changes = &changes
 	}
-	tree, err := d.New(ctx, n)
+	tree, err := d.New(ctx, c)
 	if err != nil {
-		n.Status = Failed
-		n.Verdict = "not tried: " + firstLine(err.Error())
-		if n.Published {
-			n.Verdict += "; 'observer-patch check " + n.Version + "' says why, and how to get them"
+		c.Status = Failed
+		c.Verdict = "not tried: " + firstLine(err.Error())
+		if c.Published {
+			c.Verdict += "; 'observer-patch check " + c.Version + "' says why, and how to get them"
 		}
 		return ctx.Err()
 	}
-	n.Origin = tree.Origin
-	rel, err := n.Release(d.Matrix)
+	c.Origin = tree.Origin
+	rel, err := c.Release(d.Matrix)
 	if err != nil {
 		return err
 	}
 	if len(tree.Jars) == 0 {
 		rel.Sources = []string{"git"}
 	}
-	n.Against = d.Matrix.Before(rel.Version).String()
+	c.Against = d.Matrix.Before(rel.Version).String()
 	one := release.Matrix{Releases: []release.Release{rel}}
 	targets, err := one.Targets([]string{release.All}, release.All, release.All)
 	if err != nil {
 		return err
 	}
 	opened := StepResult{Step: Source, Status: Passed}
-	record := func(r Result) { n.Targets = append(n.Targets, r) }
-	if err := d.Checker(*n).check(ctx, targets, tree, opened, record); err != nil {
+	record := func(r Result) { c.Targets = append(c.Targets, r) }
+	if err := d.Checker(*c).check(ctx, targets, tree, opened, record); err != nil {
 		return err
 	}
-	if err := d.explain(ctx, n, targets, tree.FS); err != nil {
+	if err := d.explain(ctx, c, targets, tree.FS); err != nil {
 		return err
 	}
-	n.Evaluate()
-	if n.Branch == "" && !n.isPrerelease() {
-		n.Entry, err = rel.Entry()
+	c.Evaluate()
+	if c.Branch == "" && !c.isPrerelease() {
+		c.Entry, err = rel.Entry()
 	}
 	return err
 }
 
-// explain adds one entry to n.Drifts per distinct mismatch.
-func (d *Discoverer) explain(ctx context.Context, n *Candidate, targets []release.Target, tree fs.FS) error {
+// explain adds one entry to c.Drifts per distinct mismatch.
+func (d *Discoverer) explain(ctx context.Context, c *Candidate, targets []release.Target, tree fs.FS) error {
 	seen := map[string]bool{}
-	for i, r := range n.Targets {
+	for i, r := range c.Targets {
 		for _, m := range r.Mismatches {
-			if seen[m.Pos+string(m.Cause)] {
+			key := m.Pos + string(m.Cause)
+			if seen[key] {
 				continue
 			}
-			seen[m.Pos+string(m.Cause)] = true
+			seen[key] = true
 			e, err := Explain(ctx, d.Matrix, d.Catalog, d.Known, tree, targets[i], m)
 			if err != nil {
 				return err
 			}
-			n.Drifts = append(n.Drifts, e.Drift())
+			c.Drifts = append(c.Drifts, e.Drift())
 		}
 	}
 	return nil
@@ -130,8 +131,10 @@ func Explain(
 			return out, err
 		}
 		old := release.Target{Release: r, Mode: t.Mode, Scala: t.Scala}
-		if _, has := hookOf(c, old, mismatch); !has || !r.Version.LessThan(t.Release.Version) ||
-			!slices.Contains(r.Modes, t.Mode) || !slices.Contains(r.Scala, t.Scala) {
+		earlier := r.Version.LessThan(t.Release.Version)
+		hasTarget := slices.Contains(r.Modes, t.Mode) && slices.Contains(r.Scala, t.Scala)
+		_, hasHook := hookOf(c, old, mismatch)
+		if !earlier || !hasTarget || !hasHook {
 			continue
 		}
 		src, found, err := sourceOf(ctx, known, old, mismatch.Path, h)

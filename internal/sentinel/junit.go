@@ -44,19 +44,19 @@ type junitMessage struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit renders the report as JUnit XML, with one suite per target and one case per step. [Drifted] and [IntegrityFailed]
-// map to failures, and [Failed] to errors.
+// JUnit renders the report as JUnit XML, with one suite per target and one case per step. [Drifted] and
+// [IntegrityFailed] map to failures, and [Failed] to errors.
 func (r Report) JUnit() ([]byte, error) {
 	all := junitSuites{junitCounts: junitCounts{Name: "observer-patch sentinel"}}
 	for _, t := range r.Targets {
 		all.add(t, t.Target, r.Started)
 	}
-	for _, n := range r.Candidates {
-		for _, t := range n.Targets {
-			all.add(t, n.Name+" "+t.Target, r.Started)
+	for _, c := range r.Candidates {
+		for _, t := range c.Targets {
+			all.add(t, c.Name+" "+t.Target, r.Started)
 		}
-		if len(n.Targets) == 0 {
-			all.add(Result{Steps: []StepResult{{Step: Source, Status: n.Status, Detail: n.Verdict}}}, n.Name, r.Started)
+		if len(c.Targets) == 0 {
+			all.add(Result{Steps: []StepResult{{Step: Source, Status: c.Status, Detail: c.Verdict}}}, c.Name, r.Started)
 		}
 	}
 	text, err := xml.MarshalIndent(all, "", "  ")

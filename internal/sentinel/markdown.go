@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 )
 
 // cell returns a step's cell in the summary table.
@@ -25,11 +26,7 @@ func cell(t Result, s Step) string {
 
 // totalSeconds returns the duration of all steps.
 func (r Result) totalSeconds() float64 {
-	sum := 0.0
-	for _, s := range r.Steps {
-		sum += s.Seconds
-	}
-	return sum
+	return lo.SumBy(r.Steps, func(s StepResult) float64 { return s.Seconds })
 }
 
 // Text renders the report for a terminal, with one line per target or candidate.
@@ -49,8 +46,8 @@ func (r Report) Text() string {
 	for _, t := range r.Targets {
 		line(t.Target, t.Status() == Passed, t.summary(), t.totalSeconds())
 	}
-	for _, n := range r.Candidates {
-		line(n.Name, n.Status == Passed, n.Verdict, 0)
+	for _, c := range r.Candidates {
+		line(c.Name, c.Status == Passed, c.Verdict, 0)
 	}
 	return b.String()
 }
@@ -101,8 +98,8 @@ func (r Report) Markdown() []byte {
 	}
 	if len(r.Candidates) > 0 {
 		b.WriteString("\n## Upstream candidates\n")
-		for _, n := range r.Candidates {
-			n.markdown(&b)
+		for _, c := range r.Candidates {
+			c.markdown(&b)
 		}
 	}
 	if names := r.notCompared(); len(names) > 0 {
@@ -166,10 +163,10 @@ func (r Report) findings() []finding {
 		}
 	}
 	targets := slices.Clone(r.Targets)
-	for _, n := range r.Candidates {
-		targets = append(targets, n.Targets...)
-		if len(n.Targets) == 0 && n.Status != Passed {
-			add(n.Name, escapeText(n.Verdict))
+	for _, c := range r.Candidates {
+		targets = append(targets, c.Targets...)
+		if len(c.Targets) == 0 && c.Status != Passed {
+			add(c.Name, escapeText(c.Verdict))
 		}
 	}
 	for _, t := range targets {
@@ -181,7 +178,8 @@ func (r Report) findings() []finding {
 			add(t.Target, "`"+m.Pos+"` "+escapeText(text))
 		}
 		for _, s := range t.Steps {
-			if s.Status != Passed && s.Status != Skipped && (s.Status != Drifted || len(t.Mismatches) == 0) {
+			listedAbove := s.Status == Drifted && len(t.Mismatches) > 0
+			if s.failed() && !listedAbove {
 				add(t.Target, escapeText(string(s.Step)+": "+firstLine(s.Detail)))
 			}
 		}
@@ -202,10 +200,7 @@ func headline(worst Status) string {
 }
 
 func stepNames(steps []Step) string {
-	names := make([]string, len(steps))
-	for i, s := range steps {
-		names[i] = string(s)
-	}
+	names := lo.Map(steps, func(s Step, _ int) string { return string(s) })
 	return strings.Join(names, ", ")
 }
 

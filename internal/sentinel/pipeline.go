@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/upstream/source"
 )
@@ -31,9 +33,7 @@ func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []st
 		return nil, err
 	}
 	// An unpublished candidate has no jars to compile against.
-	sourceSteps := slices.DeleteFunc(slices.Clone(steps), func(s Step) bool {
-		return s != Source && s != Check && s != Generate
-	})
+	sourceSteps := lo.Without(steps, Build, Proof, Outputs, Whole)
 	d := &Discoverer{
 		Matrix:  p.Upstream.Matrix,
 		Catalog: p.Catalog,

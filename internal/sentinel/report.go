@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/release"
@@ -41,10 +43,10 @@ func allSteps() []Step { return []Step{Source, Check, Generate, Build, Proof, Ou
 // never implied. An unknown name is an [errkind.Invalid] error.
 func ParseSteps(names []string) ([]Step, error) {
 	selected := map[Step]bool{Source: true, Check: true}
-	for _, n := range names {
-		s := Step(n)
+	for _, name := range names {
+		s := Step(name)
 		if !slices.Contains(allSteps(), s) {
-			return nil, errkind.Invalid.Errorf("step %q: expected some of %v", n, allSteps())
+			return nil, errkind.Invalid.Errorf("step %q: expected some of %v", name, allSteps())
 		}
 		selected[s] = true
 		switch s {
@@ -94,6 +96,8 @@ type StepResult struct {
 	Seconds float64 `json:"seconds"`
 }
 
+func (s StepResult) failed() bool { return s.Status != Passed && s.Status != Skipped }
+
 // Result is the result of a target's steps.
 type Result struct {
 	Target  string       `json:"target"`
@@ -123,11 +127,16 @@ func (r Result) Status() Status {
 
 // Step returns the result of s, or false if s was not selected.
 func (r Result) Step(s Step) (StepResult, bool) {
-	i := slices.IndexFunc(r.Steps, func(x StepResult) bool { return x.Step == s })
-	if i < 0 {
-		return StepResult{}, false
-	}
-	return r.Steps[i], true
+	return lo.Find(r.Steps, func(result StepResult) bool { return result.Step == s })
+}
+
+func (r Result) passed(s Step) bool {
+	result, _ := r.Step(s)
+	return result.Status == Passed
+}
+
+func (r Result) firstFailure() (result StepResult, found bool) {
+	return lo.Find(r.Steps, StepResult.failed)
 }
 
 // worse returns the more severe of two statuses.
@@ -163,8 +172,8 @@ func (r *Report) Evaluate() {
 	for _, t := range r.Targets {
 		r.Worst = worse(r.Worst, t.Status())
 	}
-	for _, n := range r.Candidates {
-		r.Worst = worse(r.Worst, n.Status)
+	for _, c := range r.Candidates {
+		r.Worst = worse(r.Worst, c.Status)
 	}
 }
 
@@ -175,22 +184,18 @@ func (r Report) Err() error {
 	for _, t := range r.Targets {
 		counts[t.Status()]++
 	}
-	for _, n := range r.Candidates {
-		counts[n.Status]++
+	for _, c := range r.Candidates {
+		counts[c.Status]++
 	}
 	var failed []string
-	for _, kind := range []struct {
-		status Status
-		text   string
-	}{
-		{
-			Drifted, "the patch does not apply to %d",
-		}, {IntegrityFailed, "%d failed a proof or digest check"}, {Failed, "%d could not be tried or built"},
-	} {
-		if n := counts[kind.status]; n > 0 {
-			failed = append(failed, fmt.Sprintf(kind.text, n))
+	describe := func(status Status, format string) {
+		if counts[status] > 0 {
+			failed = append(failed, fmt.Sprintf(format, counts[status]))
 		}
 	}
+	describe(Drifted, "the patch does not apply to %d")
+	describe(IntegrityFailed, "%d failed a proof or digest check")
+	describe(Failed, "%d could not be tried or built")
 	err := fmt.Errorf("of %d targets, %s", len(r.Targets)+len(r.Candidates), strings.Join(failed, ", "))
 	switch r.Worst {
 	case IntegrityFailed:

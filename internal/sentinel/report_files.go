@@ -26,9 +26,9 @@ func (r *Report) WriteFiles(dir string) error {
 		name   string
 		render func() ([]byte, error)
 	}{
-		{"report.json", r.JSON},
-		{"report.md", func() ([]byte, error) { return r.Markdown(), nil }},
-		{"junit.xml", r.JUnit},
+		{name: "report.json", render: r.JSON},
+		{name: "report.md", render: func() ([]byte, error) { return r.Markdown(), nil }},
+		{name: "junit.xml", render: r.JUnit},
 	}
 	for _, f := range files {
 		text, err := f.render()

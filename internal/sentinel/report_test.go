@@ -34,9 +34,11 @@ func sample() sentinel.Report {
 	target := func(name, version string, list ...sentinel.StepResult) sentinel.Result {
 		return sentinel.Result{Target: name, Release: version, Mode: release.KRaft, Scala: "2.13", Steps: list}
 	}
-	passed := target("4.1.0-kraft", "4.1.0", step(sentinel.Source, sentinel.Passed, 0.25, ""),
+	passed := target("4.1.0-kraft", "4.1.0",
+		step(sentinel.Source, sentinel.Passed, 0.25, ""),
 		step(sentinel.Check, sentinel.Passed, 0.05, "30 places"),
-		step(sentinel.Generate, sentinel.Passed, 0, ""), step(sentinel.Build, sentinel.Passed, 9.5, ""),
+		step(sentinel.Generate, sentinel.Passed, 0, ""),
+		step(sentinel.Build, sentinel.Passed, 9.5, ""),
 		step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft is not in outputs.lock"))
 	passed.Diff = strings.Repeat("a", 64)
@@ -45,7 +47,8 @@ func sample() sentinel.Report {
 		"kafka_2.13-4.1.0.jar": strings.Repeat("b", 64),
 	}
 	drifted := func(name string) sentinel.Result {
-		t := target(name, "4.2.0", step(sentinel.Source, sentinel.Passed, 0.5, ""),
+		t := target(name, "4.2.0",
+			step(sentinel.Source, sentinel.Passed, 0.5, ""),
 			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+mismatch.String()),
 			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"),
 			step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
@@ -54,11 +57,15 @@ func sample() sentinel.Report {
 		t.Mismatches = []anchor.Mismatch{mismatch}
 		return t
 	}
-	unproven := target("4.3.0-kraft", "4.3.0", step(sentinel.Source, sentinel.Passed, 0, ""),
-		step(sentinel.Check, sentinel.Passed, 0, ""), step(sentinel.Generate, sentinel.Passed, 0, ""),
-		step(sentinel.Build, sentinel.Passed, 8, ""), step(sentinel.Proof, sentinel.IntegrityFailed, 1, "class a.B differs"),
+	integrityFailed := target("4.3.0-kraft", "4.3.0",
+		step(sentinel.Source, sentinel.Passed, 0, ""),
+		step(sentinel.Check, sentinel.Passed, 0, ""),
+		step(sentinel.Generate, sentinel.Passed, 0, ""),
+		step(sentinel.Build, sentinel.Passed, 8, ""),
+		step(sentinel.Proof, sentinel.IntegrityFailed, 1, "class a.B differs"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: proof"))
-	failed := target("4.3.1-kraft", "4.3.1", step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"),
+	failed := target("4.3.1-kraft", "4.3.1",
+		step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"),
 		step(sentinel.Check, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Generate, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Build, sentinel.Skipped, 0, "not reached: source"),
@@ -113,7 +120,7 @@ func sample() sentinel.Report {
 		Started:    "2026-01-02T03:04:05Z",
 		Steps:      steps,
 		Shard:      "1/2",
-		Targets:    []sentinel.Result{passed, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), unproven, failed},
+		Targets:    []sentinel.Result{passed, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), integrityFailed, failed},
 		Candidates: []sentinel.Candidate{out, same, next},
 	}
 	r.Evaluate()
@@ -134,22 +141,30 @@ func TestReportGolden(t *testing.T) {
 }
 
 func TestReportErrKind(t *testing.T) {
-	for _, c := range []struct {
-		statuses []sentinel.Status
+	type statuses = []sentinel.Status
+	for _, tc := range []struct {
+		name     string
+		statuses statuses
 		want     errkind.Kind
 	}{
-		{nil, errkind.None},
-		{[]sentinel.Status{sentinel.Passed, sentinel.Skipped}, errkind.None},
-		{[]sentinel.Status{sentinel.Passed, sentinel.Failed}, errkind.Other},
-		{[]sentinel.Status{sentinel.Failed, sentinel.Drifted}, errkind.Drift},
-		{[]sentinel.Status{sentinel.Drifted, sentinel.IntegrityFailed, sentinel.Failed}, errkind.Integrity},
+		{name: "no targets", want: errkind.None},
+		{name: "a skipped step is no failure", statuses: statuses{sentinel.Passed, sentinel.Skipped}, want: errkind.None},
+		{name: "one failure", statuses: statuses{sentinel.Passed, sentinel.Failed}, want: errkind.Other},
+		{name: "drift outranks a failure", statuses: statuses{sentinel.Failed, sentinel.Drifted}, want: errkind.Drift},
+		{
+			name:     "integrity outranks everything",
+			statuses: statuses{sentinel.Drifted, sentinel.IntegrityFailed, sentinel.Failed},
+			want:     errkind.Integrity,
+		},
 	} {
-		var r sentinel.Report
-		for _, s := range c.statuses {
-			r.Targets = append(r.Targets, sentinel.Result{Steps: []sentinel.StepResult{{Step: sentinel.Check, Status: s}}})
-		}
-		r.Evaluate()
-		assert.Equal(t, c.want, errkind.Of(r.Err()), c.statuses)
+		t.Run(tc.name, func(t *testing.T) {
+			var r sentinel.Report
+			for _, s := range tc.statuses {
+				r.Targets = append(r.Targets, sentinel.Result{Steps: []sentinel.StepResult{{Step: sentinel.Check, Status: s}}})
+			}
+			r.Evaluate()
+			assert.Equal(t, tc.want, errkind.Of(r.Err()))
+		})
 	}
 }
 

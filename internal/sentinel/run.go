@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/samber/lo"
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/errkind"
@@ -15,14 +16,8 @@ import (
 // result, never concurrently. The only error is that of ctx.
 func Run(ctx context.Context, c *Checker, targets []release.Target, jobs int, done func(Result)) ([]Result, error) {
 	results := map[string]Result{}
-	var groups [][]release.Target
-	for _, t := range targets {
-		if n := len(groups); n > 0 && groups[n-1][0].Release.Version.Equal(t.Release.Version) {
-			groups[n-1] = append(groups[n-1], t)
-		} else {
-			groups = append(groups, []release.Target{t})
-		}
-	}
+	// The targets of a release share its sources.
+	groups := lo.PartitionBy(targets, func(t release.Target) string { return t.Release.String() })
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(max(1, jobs))
@@ -39,11 +34,7 @@ func Run(ctx context.Context, c *Checker, targets []release.Target, jobs int, do
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	out := make([]Result, 0, len(targets))
-	for _, t := range targets {
-		out = append(out, results[t.String()])
-	}
-	return out, nil
+	return lo.Map(targets, func(t release.Target, _ int) Result { return results[t.String()] }), nil
 }
 
 // Shard returns every n-th target, starting with the i-th (1-based), for a text of the form "i/n". An empty text
@@ -53,8 +44,9 @@ func Shard(targets []release.Target, text string) ([]release.Target, error) {
 		return targets, nil
 	}
 	var index, count int
-	if _, err := fmt.Sscanf(text, "%d/%d", &index, &count); err != nil || fmt.Sprintf("%d/%d", index, count) != text ||
-		index < 1 || index > count {
+	_, err := fmt.Sscanf(text, "%d/%d", &index, &count)
+	wellFormed := err == nil && fmt.Sprintf("%d/%d", index, count) == text // Sscanf ignores what follows
+	if !wellFormed || index < 1 || index > count {
 		return nil, errkind.Invalid.Errorf("--shard %q: expected i/n with 1 ≤ i ≤ n, such as 2/6", text)
 	}
 	var out []release.Target

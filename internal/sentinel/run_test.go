@@ -22,7 +22,6 @@ import (
 
 // farm serves three synthetic releases. The last has drifted, and the second is unavailable while broken is set.
 type farm struct {
-	opened []string
 	broken bool
 }
 
@@ -39,7 +38,6 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 	require.NoError(t, err)
 	return &sentinel.Checker{Pipeline: &pipeline.Pipeline{Catalog: c, Tool: "test"}, Steps: steps,
 		Open: func(_ context.Context, r release.Release) (*source.Tree, error) {
-			f.opened = append(f.opened, r.String())
 			text := "class Barn {\n  feed(1)\n}\n"
 			switch {
 			case r.String() == "4.1.0" && f.broken:
@@ -92,9 +90,10 @@ func TestRunContinuesAfterSourceError(t *testing.T) {
 	results, err := sentinel.Run(t.Context(), f.checker(t, sentinel.Source, sentinel.Check),
 		all(t, matrix("4.0.0", "4.1.0", "4.2.0")), 1, func(sentinel.Result) {})
 	require.NoError(t, err)
-	assert.Equal(t, []sentinel.Status{
-		sentinel.Passed, sentinel.Failed, sentinel.Drifted,
-	}, []sentinel.Status{results[0].Status(), results[1].Status(), results[2].Status()})
+	require.Len(t, results, 3)
+	assert.Equal(t, sentinel.Passed, results[0].Status())
+	assert.Equal(t, sentinel.Failed, results[1].Status())
+	assert.Equal(t, sentinel.Drifted, results[2].Status())
 }
 
 func TestRunSkipsStepsAfterMismatch(t *testing.T) {
@@ -198,7 +197,8 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	d := moved.Drifts[0]
 	assert.Equal(t, "4.1.0", d.LastGood)
 	assert.Equal(t, anchor.Renamed, d.Cause)
-	assert.Equal(t, []int{1, 0}, []int{d.Removed, d.Added}, "the line is a member of its own, and gone")
+	assert.Equal(t, 1, d.Removed, "the line is a member of its own, and gone")
+	assert.Zero(t, d.Added)
 
 	out := try("4.3.0")
 	assert.Equal(t, "not tried: no sources; 'observer-patch check 4.3.0' says why, and how to get them", out.Verdict)

@@ -16,15 +16,26 @@ import (
 
 // junit describes the elements and attributes that Ant's JUnit task and CI systems agree on; there is no formal
 // standard. A testcase has at most one each of skipped, error and failure, in that order.
-var junit = map[string]struct{ required, optional, children []string }{
-	"testsuites": {[]string{"name", "tests", "failures", "errors", "skipped", "time"}, nil, []string{"testsuite"}},
-	"testsuite": {
-		[]string{"name", "tests", "failures", "errors", "skipped", "time", "timestamp"}, nil, []string{"testcase"},
+var junit = map[string]element{
+	"testsuites": {
+		required: []string{"name", "tests", "failures", "errors", "skipped", "time"},
+		children: []string{"testsuite"},
 	},
-	"testcase": {[]string{"name", "classname", "time"}, nil, []string{"skipped", "error", "failure"}},
-	"skipped":  {nil, []string{"message", "type"}, nil},
-	"error":    {[]string{"message", "type"}, nil, nil},
-	"failure":  {[]string{"message", "type"}, nil, nil},
+	"testsuite": {
+		required: []string{"name", "tests", "failures", "errors", "skipped", "time", "timestamp"},
+		children: []string{"testcase"},
+	},
+	"testcase": {required: []string{"name", "classname", "time"}, children: []string{"skipped", "error", "failure"}},
+	"skipped":  {optional: []string{"message", "type"}},
+	"error":    {required: []string{"message", "type"}},
+	"failure":  {required: []string{"message", "type"}},
+}
+
+// element lists the names of an element's attributes and children.
+type element struct {
+	required []string
+	optional []string
+	children []string
 }
 
 // junitErrors returns the schema violations and the number of each element.
@@ -44,8 +55,11 @@ func junitErrors(text []byte) (failure []string, count map[string]int) {
 		case xml.StartElement:
 			name := e.Name.Local
 			rule, known := junit[name]
-			if !known || len(stack) == 0 != (name == "testsuites") ||
-				len(stack) > 0 && !slices.Contains(junit[stack[len(stack)-1]].children, name) {
+			allowed := []string{"testsuites"}
+			if len(stack) > 0 {
+				allowed = junit[stack[len(stack)-1]].children
+			}
+			if !known || !slices.Contains(allowed, name) {
 				failure = append(failure, "element "+name+" in "+strings.Join(stack, "/"))
 			}
 			var have []string
@@ -54,8 +68,8 @@ func junitErrors(text []byte) (failure []string, count map[string]int) {
 				if !slices.Contains(rule.required, a.Name.Local) && !slices.Contains(rule.optional, a.Name.Local) {
 					failure = append(failure, "attribute "+a.Name.Local+" of "+name)
 				}
-				if _, err := strconv.ParseFloat(a.Value, 64); err != nil &&
-					slices.Contains([]string{"tests", "failures", "errors", "time"}, a.Name.Local) {
+				numeric := slices.Contains([]string{"tests", "failures", "errors", "time"}, a.Name.Local)
+				if _, err := strconv.ParseFloat(a.Value, 64); err != nil && numeric {
 					failure = append(failure, a.Name.Local+" of "+name+": "+a.Value)
 				}
 			}
@@ -84,15 +98,30 @@ func TestJUnitSchema(t *testing.T) {
 		Skipped  int `xml:"skipped,attr"`
 	}
 	require.NoError(t, xml.Unmarshal(text, &totals))
-	assert.Equal(t, []int{
-		count["testcase"], count["failure"], count["error"], count["skipped"],
-	}, []int{totals.Tests, totals.Failures, totals.Errors, totals.Skipped})
+	assert.Equal(t, count["testcase"], totals.Tests)
+	assert.Equal(t, count["failure"], totals.Failures)
+	assert.Equal(t, count["error"], totals.Errors)
+	assert.Equal(t, count["skipped"], totals.Skipped)
 	assert.Equal(t, 4, count["failure"], "three times drift, one proof")
 	assert.Equal(t, 2, count["error"])
-	for _, c := range [][2]string{{"<testcase", "<case"}, {` classname="`, ` class="`}, {"<failure", "<fail"}} {
-		bad := strings.Replace(strings.ReplaceAll(string(text), strings.Replace(c[0], "<", "</", 1)+">",
-			strings.Replace(c[1], "<", "</", 1)+">"), c[0], c[1], 1)
-		found, _ := junitErrors([]byte(bad))
-		assert.NotEmpty(t, found, "the schema must reject: %v", c)
+}
+
+func TestJUnitSchemaRejects(t *testing.T) {
+	text, err := sample().JUnit()
+	require.NoError(t, err)
+	for _, tc := range []struct {
+		name string
+		old  string
+		new  string
+	}{
+		{name: "an unknown element", old: "testcase", new: "case"},
+		{name: "an unknown attribute", old: ` classname="`, new: ` class="`},
+		{name: "an element in the wrong place", old: "testsuites", new: "testsuite"},
+		{name: "a time that is no number", old: ` time="`, new: ` time="s`},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			found, _ := junitErrors(bytes.ReplaceAll(text, []byte(tc.old), []byte(tc.new)))
+			assert.NotEmpty(t, found)
+		})
 	}
 }

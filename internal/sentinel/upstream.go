@@ -40,46 +40,46 @@ func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Ca
 	}
 	var out []Candidate
 	for _, ref := range refs {
-		n := Candidate{Name: ref}
+		c := Candidate{Name: ref}
 		if commit, ok := list.Branches[ref]; ok {
-			n.Branch = ref
-			n.Commit = commit
+			c.Branch = ref
+			c.Commit = commit
 		} else if commit, ok := list.Tags[ref]; ok {
-			n.Tag = ref
-			n.Commit = commit
+			c.Tag = ref
+			c.Commit = commit
 		} else {
 			return nil, errkind.Invalid.Errorf("--ref %q: %s has %d branches and %d tags, none of that name",
 				ref, source.Redacted(client.Repository()), len(list.Branches), len(list.Tags))
 		}
-		out = append(out, n)
+		out = append(out, c)
 	}
 	return out, nil
 }
 
-// Sources fetches the candidate's tree, and fills in n.Commit or n.Version from it.
-func (n *Candidate) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
-	if n.Published {
-		rel, err := n.Release(client.Matrix)
+// Sources fetches the candidate's tree, and fills in c.Commit or c.Version from it.
+func (c *Candidate) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
+	if c.Published {
+		rel, err := c.Release(client.Matrix)
 		if err != nil {
 			return nil, err
 		}
 		tree, err := client.Sources(ctx, rel, upstream.HookedModules)
 		if err == nil {
-			n.Commit = cmp.Or(tree.Commit, n.Commit)
+			c.Commit = cmp.Or(tree.Commit, c.Commit)
 		}
 		return tree, err
 	}
-	tree, err := client.Clone(ctx, source.GitSpec{Tag: n.Tag, Branch: n.Branch, Commit: n.Commit})
+	tree, err := client.Clone(ctx, source.GitSpec{Tag: c.Tag, Branch: c.Branch, Commit: c.Commit})
 	if err != nil {
 		return nil, err
 	}
-	if n.Version == "" {
-		if n.Version, err = source.VersionOf(tree.FS); err != nil {
+	if c.Version == "" {
+		if c.Version, err = source.VersionOf(tree.FS); err != nil {
 			return nil, err
 		}
 	}
-	if n.isPrerelease() && !strings.Contains(n.Tag, "-rc") {
-		client.Log.Warn("tag name differs from the version in gradle.properties", "tag", n.Tag, "version", n.Version)
+	if c.isPrerelease() && !strings.Contains(c.Tag, "-rc") {
+		client.Log.Warn("tag name differs from the version in gradle.properties", "tag", c.Tag, "version", c.Version)
 	}
 	return tree, nil
 }
@@ -101,22 +101,22 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 		return err
 	}
 	var added []string
-	for _, n := range candidates {
-		if !n.Proven() {
+	for _, c := range candidates {
+		if !c.Proven() {
 			continue
 		}
-		rel, err := n.Release(client.Matrix)
+		rel, err := c.Release(client.Matrix)
 		if err != nil {
 			return err
 		}
-		if !strings.Contains(n.Entry, "maven") {
+		if !strings.Contains(c.Entry, "maven") {
 			rel.Sources = nil
 		}
 		if err := resolver.Relock(ctx, []release.Release{rel}, client.Lock); err != nil {
 			return err
 		}
-		text = release.AddEntry(text, rel.Version, n.Entry)
-		for _, t := range n.Targets {
+		text = release.AddEntry(text, rel.Version, c.Entry)
+		for _, t := range c.Targets {
 			outputs.Put(t.Target, bundle.LockedOutput{
 				JDK:        t.JDK,
 				Generation: release.Generation,
@@ -125,7 +125,7 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 				Jars:       t.Jars,
 			})
 		}
-		added = append(added, n.Version)
+		added = append(added, c.Version)
 	}
 	if len(added) == 0 {
 		return nil

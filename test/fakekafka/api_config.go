@@ -26,7 +26,9 @@ func (c *Cluster) configLayers(to route, kind kmsg.ConfigResourceType, name stri
 			return nil, kerr.UnknownTopicOrPartition
 		}
 		return []configLayer{
-			{kmsg.ConfigSourceDynamicTopicConfig, t.configs}, defaults, {kmsg.ConfigSourceDefaultConfig, topicDefaults},
+			{kmsg.ConfigSourceDynamicTopicConfig, t.configs},
+			defaults,
+			{kmsg.ConfigSourceDefaultConfig, topicDefaults},
 		}, nil
 	}
 	if name == "" {
@@ -41,7 +43,8 @@ func (c *Cluster) configLayers(to route, kind kmsg.ConfigResourceType, name stri
 	}
 	return []configLayer{
 		{kmsg.ConfigSourceDynamicBrokerConfig, c.broker(int32(id)).configs},
-		defaults, {kmsg.ConfigSourceStaticBrokerConfig, brokerDefaults},
+		defaults,
+		{kmsg.ConfigSourceStaticBrokerConfig, brokerDefaults},
 	}, nil
 }
 
@@ -81,7 +84,7 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, r := range req.Resources {
 		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
-		if err == nil {
+		if err == nil { // on a copy first, so that a rejected change leaves nothing behind
 			err = alterResource(maps.Clone(layers[0].values), r)
 		}
 		if err == nil && !req.ValidateOnly {
@@ -99,7 +102,8 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsRequestResource) *kerr.Error {
 	seen := map[string]bool{}
 	for _, op := range r.Configs {
-		if seen[op.Name] || op.Value == nil && op.Op != kmsg.IncrementalAlterConfigOpDelete {
+		lacksValue := op.Value == nil && op.Op != kmsg.IncrementalAlterConfigOpDelete
+		if seen[op.Name] || lacksValue {
 			return kerr.InvalidRequest
 		}
 		seen[op.Name] = true
@@ -141,7 +145,8 @@ var (
 const maxConfigValue = 1<<15 - 1
 
 func validConfig(r kmsg.IncrementalAlterConfigsRequestResource, key, value string) bool {
-	switch _, known := topicDefaults[key]; {
+	_, known := topicDefaults[key]
+	switch {
 	case len(value) > maxConfigValue:
 		return false
 	case key == leaderReplicas || key == followerReplicas:

@@ -39,8 +39,10 @@ func (c *Cluster) listReassignments(req *kmsg.ListPartitionReassignmentsRequest)
 		for _, p := range t.partitions {
 			if p.reassigning() && (req.Topics == nil || slices.Contains(requested[t.name], p.index)) {
 				out.Partitions = append(out.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
-					Partition: p.index, Replicas: slices.Clone(p.Replicas),
-					AddingReplicas: slices.Clone(p.Adding), RemovingReplicas: slices.Clone(p.Removing),
+					Partition:        p.index,
+					Replicas:         slices.Clone(p.Replicas),
+					AddingReplicas:   slices.Clone(p.Adding),
+					RemovingReplicas: slices.Clone(p.Removing),
 				})
 			}
 		}
@@ -56,8 +58,9 @@ func (c *Cluster) alterReassignments(req *kmsg.AlterPartitionAssignmentsRequest)
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
+			err := c.reassign(c.partition(t.Topic, p.Partition), p.Replicas)
 			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
-				Partition: p.Partition, ErrorCode: code(c.reassign(c.partition(t.Topic, p.Partition), p.Replicas)),
+				Partition: p.Partition, ErrorCode: code(err),
 			})
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -79,8 +82,9 @@ func (c *Cluster) electLeaders(req *kmsg.ElectLeadersRequest) kmsg.Response {
 	for _, t := range req.Topics {
 		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, index := range t.Partitions {
+			err := c.elect(c.partition(t.Topic, index), kind)
 			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{
-				Partition: index, ErrorCode: code(c.elect(c.partition(t.Topic, index), kind)),
+				Partition: index, ErrorCode: code(err),
 			})
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -153,7 +153,8 @@ func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 
 // validateFetch has the checks of Partition.readRecords, and sets the diverging epoch.
 func (l *log) validateFetch(q kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) *kerr.Error {
-	switch epoch, end := l.epochEnd(q.LastFetchedEpoch); {
+	epoch, end := l.epochEnd(q.LastFetchedEpoch)
+	switch {
 	case q.FetchOffset < l.start, q.LastFetchedEpoch != none && epoch == none:
 		return kerr.OffsetOutOfRange
 	case q.LastFetchedEpoch != none && (epoch < q.LastFetchedEpoch || end < q.FetchOffset):
@@ -172,7 +173,9 @@ func (l *log) read(offset int64, limit int, toLogEnd, atLeastOne bool) (data []b
 		if i == 0 && atLeastOne {
 			limit = max(limit, len(b.raw))
 		}
-		if len(data) >= limit || i == 0 && len(b.raw) > limit || !toLogEnd && b.end > l.highWatermark {
+		full := len(data) >= limit || i == 0 && len(b.raw) > limit
+		visible := toLogEnd || b.end <= l.highWatermark
+		if full || !visible {
 			break
 		}
 		data = append(data, b.raw[:min(len(b.raw), limit-len(data))]...)
@@ -202,7 +205,8 @@ func (c *Cluster) describeLogDirs(broker int32, req *kmsg.DescribeLogDirsRequest
 		l := p.logs[broker]
 		dir := &resp.Dirs[c.dirOf(p)]
 		name := p.topic.name
-		if l == nil || dir.ErrorCode != 0 || req.Topics != nil && !slices.Contains(requested[name], p.index) {
+		wanted := req.Topics == nil || slices.Contains(requested[name], p.index)
+		if l == nil || dir.ErrorCode != 0 || !wanted {
 			continue
 		}
 		if len(dir.Topics) == 0 || dir.Topics[len(dir.Topics)-1].Topic != name {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -89,13 +90,19 @@ func (c *Cluster) topicMetadata(name string) kmsg.MetadataResponseTopic {
 		return kmsg.MetadataResponseTopic{Topic: &name, ErrorCode: kerr.UnknownTopicOrPartition.Code}
 	}
 	out := kmsg.MetadataResponseTopic{
-		Topic: &name, TopicID: t.id, Partitions: make([]kmsg.MetadataResponseTopicPartition, len(t.partitions)),
+		Topic:      &name,
+		TopicID:    t.id,
+		Partitions: make([]kmsg.MetadataResponseTopicPartition, len(t.partitions)),
 		IsInternal: slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state"}, name),
 	}
 	for i, p := range t.partitions {
 		out.Partitions[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: p.index, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-			Replicas: slices.Clone(p.Replicas), ISR: slices.Clone(p.ISR), OfflineReplicas: c.offlineReplicas(p),
+			Partition:       p.index,
+			Leader:          p.Leader,
+			LeaderEpoch:     p.LeaderEpoch,
+			Replicas:        slices.Clone(p.Replicas),
+			ISR:             slices.Clone(p.ISR),
+			OfflineReplicas: c.offlineReplicas(p),
 		}
 		if p.Leader == none {
 			out.Partitions[i].ErrorCode = kerr.LeaderNotAvailable.Code
@@ -105,7 +112,7 @@ func (c *Cluster) topicMetadata(name string) kmsg.MetadataResponseTopic {
 }
 
 func (c *Cluster) offlineReplicas(p *partition) []int32 {
-	return filter(p.Replicas, func(id int32) bool { return !c.acceptable(p, id) })
+	return lo.Filter(p.Replicas, func(id int32, _ int) bool { return !c.acceptable(p, id) })
 }
 
 func (c *Cluster) describeCluster(to route, req *kmsg.DescribeClusterRequest) kmsg.Response {
@@ -130,7 +137,9 @@ func (c *Cluster) describeTopicPartitions(req *kmsg.DescribeTopicPartitionsReque
 	}
 	remaining := max(1, min(req.ResponsePartitionLimit, partitionLimit))
 	for _, t := range c.topics {
-		if len(requested) > 0 && !requested[t.name] || req.Cursor != nil && t.name < req.Cursor.Topic {
+		wanted := len(requested) == 0 || requested[t.name]
+		onEarlierPage := req.Cursor != nil && t.name < req.Cursor.Topic
+		if !wanted || onEarlierPage {
 			continue
 		}
 		partitions := t.partitions
@@ -146,9 +155,14 @@ func (c *Cluster) describeTopicPartitions(req *kmsg.DescribeTopicPartitionsReque
 				return resp
 			}
 			out.Partitions = append(out.Partitions, kmsg.DescribeTopicPartitionsResponseTopicPartition{
-				Partition: p.index, LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch,
-				Replicas: slices.Clone(p.Replicas), ISR: slices.Clone(p.ISR), OfflineReplicas: c.offlineReplicas(p),
-				EligibleLeaderReplicas: slices.Clone(p.ELR), LastKnownELR: without([]int32{p.LastKnownLeader}, none),
+				Partition:              p.index,
+				LeaderID:               p.Leader,
+				LeaderEpoch:            p.LeaderEpoch,
+				Replicas:               slices.Clone(p.Replicas),
+				ISR:                    slices.Clone(p.ISR),
+				OfflineReplicas:        c.offlineReplicas(p),
+				EligibleLeaderReplicas: slices.Clone(p.ELR),
+				LastKnownELR:           lo.Without([]int32{p.LastKnownLeader}, none),
 			})
 		}
 	}

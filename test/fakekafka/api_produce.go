@@ -48,8 +48,12 @@ func (c *Cluster) write(p *partition, records ...segment.Record) error {
 // appendAsLeader appends exactly one batch, replicates it and returns its base offset.
 func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Record, all bool) (int64, *kerr.Error) {
 	var header kmsg.RecordBatch
-	if header.ReadFrom(raw) != nil || int(header.Length) != len(raw)-leaderEpochAt || header.FirstOffset != 0 ||
-		header.NumRecords != header.LastOffsetDelta+1 {
+	if header.ReadFrom(raw) != nil {
+		return none, kerr.InvalidRecord
+	}
+	oneBatch := int(header.Length) == len(raw)-leaderEpochAt
+	numberedFromZero := header.FirstOffset == 0 && header.NumRecords == header.LastOffsetDelta+1
+	if !oneBatch || !numberedFromZero {
 		return none, kerr.InvalidRecord
 	}
 	if all && c.underMinISR(p) {
@@ -64,8 +68,14 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 		binary.BigEndian.PutUint64(raw, uint64(l.end))
 		binary.BigEndian.PutUint32(raw[leaderEpochAt:], uint32(p.LeaderEpoch))
 		b = &batch{
-			base: l.end, end: l.end + int64(header.NumRecords), epoch: p.LeaderEpoch, timestamp: header.MaxTimestamp,
-			producer: header.ProducerID, sequence: header.FirstSequence, records: records, raw: raw,
+			base:      l.end,
+			end:       l.end + int64(header.NumRecords),
+			epoch:     p.LeaderEpoch,
+			timestamp: header.MaxTimestamp,
+			producer:  header.ProducerID,
+			sequence:  header.FirstSequence,
+			records:   records,
+			raw:       raw,
 		}
 		l.append(b)
 		c.replicate(p)

@@ -1,7 +1,7 @@
-// Package fakekafka is a protocol-level model of a patched KRaft cluster. It follows docs/patch.md and the upstream classes
-// that its comments name, and shares no logic with the commands that are tested against it.
+// Package fakekafka is a protocol-level model of a patched KRaft cluster. It follows docs/patch.md and the upstream
+// classes that its comments name, and shares no logic with the commands that are tested against it.
 //
-//	c := sim.New(sim.Spec{Racks: []string{"a", "b", "c", "d"}})
+//	c := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b", "c", "d"}})
 //	c.SetDefault("observer.broker.ids", "4")
 //	c.CreateTopic("orders", 3, 1, 2, 3, 4)
 //	c.Write("orders", 100)
@@ -24,6 +24,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"observer-patch/test/framework/segment"
@@ -93,10 +94,14 @@ type topic struct {
 
 // Partition is the metadata of a partition. Leader and LastKnownLeader are -1 if there is none.
 type Partition struct {
-	Replicas, Adding, Removing []int32
-	ISR, ELR                   []int32
-	Leader, LeaderEpoch        int32
-	LastKnownLeader            int32
+	Replicas        []int32
+	Adding          []int32
+	Removing        []int32
+	ISR             []int32
+	ELR             []int32
+	Leader          int32
+	LeaderEpoch     int32
+	LastKnownLeader int32
 }
 
 // partition adds the logs. The slices of its metadata are replaced, never modified.
@@ -115,16 +120,24 @@ func New(spec Spec) *Cluster {
 		spec.Controllers = []int32{101, 102, 103}
 	}
 	c := &Cluster{
-		spec: spec, versions: releases()[spec.Release],
-		nodes: map[int32]*node{}, topicIDs: map[[16]byte]*topic{}, defaults: map[string]string{},
+		spec:     spec,
+		versions: releases()[spec.Release],
+		nodes:    map[int32]*node{},
+		topicIDs: map[[16]byte]*topic{},
+		defaults: map[string]string{},
 	}
 	for _, id := range spec.Controllers {
 		c.nodes[id] = &node{id: id, running: true}
 	}
 	for i, rack := range spec.Racks {
 		b := &node{
-			id: int32(i + 1), rack: rack, port: int32(9092 + i), running: true, serving: true,
-			configs: map[string]string{}, quotas: map[string]time.Time{},
+			id:      int32(i + 1),
+			rack:    rack,
+			port:    int32(9092 + i),
+			running: true,
+			serving: true,
+			configs: map[string]string{},
+			quotas:  map[string]time.Time{},
 		}
 		c.nodes[b.id] = b
 		c.brokers = append(c.brokers, b)
@@ -147,10 +160,13 @@ func (c *Cluster) CreateAssigned(name string, assignments ...[]int32) {
 	c.topicIDs[t.id] = t
 	c.resolveSettings(t)
 	for i, replicas := range assignments {
-		isr := t.excludeListed(filter(replicas, func(id int32) bool { return !c.broker(id).fenced }))
+		unfenced := lo.Filter(replicas, func(id int32, _ int) bool { return !c.broker(id).fenced })
+		isr := t.excludeListed(unfenced)
 		p := &partition{
 			Partition: Partition{Replicas: slices.Clone(replicas), ISR: isr, Leader: isr[0], LastKnownLeader: none},
-			topic:     t, index: int32(i), logs: make([]*log, len(c.brokers)+1),
+			topic:     t,
+			index:     int32(i),
+			logs:      make([]*log, len(c.brokers)+1),
 		}
 		t.partitions = append(t.partitions, p)
 		c.replicate(p)
@@ -242,17 +258,4 @@ func (c *Cluster) partitions() iter.Seq[*partition] {
 			}
 		}
 	}
-}
-
-func filter(ids []int32, keep func(int32) bool) (kept []int32) {
-	for _, id := range ids {
-		if keep(id) {
-			kept = append(kept, id)
-		}
-	}
-	return kept
-}
-
-func without(ids []int32, removed ...int32) []int32 {
-	return filter(ids, func(id int32) bool { return !slices.Contains(removed, id) })
 }

@@ -28,20 +28,27 @@ func newCluster(spec fakekafka.Spec) *fakekafka.Cluster {
 }
 
 func TestPromotionPolicies(t *testing.T) {
-	for policy, want := range map[string][2][]int32{
-		"none":             {{1, 2}, {1}},
-		"under-min-isr":    {{1, 2}, {1, 4}},
-		"under-replicated": {{1, 2, 4}, {1, 4}},
+	for _, tc := range []struct {
+		name           string // of the policy
+		afterOneLoss   []int32
+		afterTwoLosses []int32
+	}{
+		{name: "none", afterOneLoss: []int32{1, 2}, afterTwoLosses: []int32{1}},
+		{name: "under-min-isr", afterOneLoss: []int32{1, 2}, afterTwoLosses: []int32{1, 4}},
+		{name: "under-replicated", afterOneLoss: []int32{1, 2, 4}, afterTwoLosses: []int32{1, 4}},
 	} {
-		c := newCluster(fakekafka.Spec{})
-		c.SetDefault("observer.topic.orders.promotion", policy)
-		c.Kill(3)
-		assert.Equal(t, want[0], c.Partition("orders", 0).ISR, policy)
-		c.Kill(2)
-		assert.Equal(t, want[1], c.Partition("orders", 0).ISR, policy)
-		assert.Len(t, c.Write("orders", 1), len(want[1])-1, policy)
-		c.Start(2, 3)
-		assert.Equal(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR, policy)
+		t.Run(tc.name, func(t *testing.T) {
+			c := newCluster(fakekafka.Spec{})
+			c.SetDefault("observer.topic.orders.promotion", tc.name)
+			c.Kill(3)
+			assert.Equal(t, tc.afterOneLoss, c.Partition("orders", 0).ISR)
+			c.Kill(2)
+			assert.Equal(t, tc.afterTwoLosses, c.Partition("orders", 0).ISR)
+			acknowledged := len(c.Write("orders", 1)) == 1
+			assert.Equal(t, len(tc.afterTwoLosses) >= 2, acknowledged)
+			c.Start(2, 3)
+			assert.Equal(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR)
+		})
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/samber/lo"
 )
 
 const (
@@ -16,15 +18,26 @@ const (
 
 // topicDefaults has every topic configuration that the model accepts.
 var topicDefaults = map[string]string{
-	minISRKey: "2", uncleanKey: "false", cleanupKey: "delete", leaderReplicas: "", followerReplicas: "",
-	"retention.bytes": "-1",
-	"retention.ms":    "604800000", "delete.retention.ms": "86400000", "max.message.bytes": "1048588",
-	"message.timestamp.type": "CreateTime", "remote.storage.enable": "false",
+	minISRKey:                "2",
+	uncleanKey:               "false",
+	cleanupKey:               "delete",
+	leaderReplicas:           "",
+	followerReplicas:         "",
+	"retention.bytes":        "-1",
+	"retention.ms":           "604800000",
+	"delete.retention.ms":    "86400000",
+	"max.message.bytes":      "1048588",
+	"message.timestamp.type": "CreateTime",
+	"remote.storage.enable":  "false",
 }
 
 var brokerDefaults = map[string]string{
-	minISRKey: "2", uncleanKey: "false", "replica.lag.time.max.ms": "30000", "default.replication.factor": "3",
-	"offsets.topic.replication.factor": "3", "transaction.state.log.replication.factor": "3",
+	minISRKey:                                  "2",
+	uncleanKey:                                 "false",
+	"replica.lag.time.max.ms":                  "30000",
+	"default.replication.factor":               "3",
+	"offsets.topic.replication.factor":         "3",
+	"transaction.state.log.replication.factor": "3",
 }
 
 // SetDefault sets a cluster default, such as observer.broker.ids.
@@ -68,11 +81,12 @@ func (c *Cluster) TopicConfigs(topic string) map[string]string {
 
 // settings is the effective configuration of a topic.
 type settings struct {
-	listed           []int32
-	configured       bool // there is an observer list, possibly empty
-	promotion        string
-	minISR           int
-	unclean, compact bool
+	listed     []int32
+	configured bool // there is an observer list, possibly empty
+	promotion  string
+	minISR     int
+	unclean    bool
+	compact    bool
 }
 
 func (c *Cluster) applyConfigs() {
@@ -93,7 +107,8 @@ func (c *Cluster) applyConfigs() {
 func (c *Cluster) resolveSettings(t *topic) {
 	value := func(key string) string { return cmp.Or(t.configs[key], c.defaults[key], topicDefaults[key]) }
 	t.minISR, _ = strconv.Atoi(value(minISRKey))
-	t.unclean, t.compact = value(uncleanKey) == "true", strings.Contains(value(cleanupKey), "compact")
+	t.unclean = value(uncleanKey) == "true"
+	t.compact = strings.Contains(value(cleanupKey), "compact")
 
 	override := "observer.topic." + t.name + "."
 	t.promotion = cmp.Or(c.defaults[override+"promotion"], c.defaults["observer.promotion"])
@@ -117,7 +132,7 @@ func (c *Cluster) resolveSettings(t *topic) {
 
 // excludeListed is ObserverReplicas.exclude: the replicas that are not listed, or all if there are none.
 func (s *settings) excludeListed(replicas []int32) []int32 {
-	if others := without(replicas, s.listed...); len(others) > 0 {
+	if others := lo.Without(replicas, s.listed...); len(others) > 0 {
 		return others
 	}
 	return replicas

@@ -3,16 +3,12 @@ package fakekafka
 import (
 	"slices"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 func (c *Cluster) hasQuorum() bool {
-	running := 0
-	for _, id := range c.spec.Controllers {
-		if c.nodes[id].running {
-			running++
-		}
-	}
+	running := lo.CountBy(c.spec.Controllers, func(id int32) bool { return c.nodes[id].running })
 	return 2*running > len(c.spec.Controllers)
 }
 
@@ -42,7 +38,7 @@ func (c *Cluster) fence(b *node) {
 
 func (c *Cluster) removeFromISR(p *partition, broker int32) {
 	if slices.Contains(p.ISR, broker) {
-		c.alterISR(p, without(p.ISR, broker))
+		c.alterISR(p, lo.Without(p.ISR, broker))
 	}
 }
 
@@ -57,7 +53,7 @@ func (c *Cluster) register(b *node) {
 			l.truncate(l.end) // LogLoader drops the epochs without records
 		}
 		if b.crashed {
-			p.ELR = without(p.ELR, b.id)
+			p.ELR = lo.Without(p.ELR, b.id)
 		}
 		if p.Leader == none {
 			c.alterISR(p, p.ISR)
@@ -93,18 +89,19 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 	c.completeReassignment(p.topic, &next, minISR)
 	next.ELR = nil
 	if c.spec.ELR && len(next.ISR) < minISR {
-		next.ELR = filter(without(slices.Concat(p.ELR, p.ISR), next.ISR...), func(id int32) bool {
+		next.ELR = lo.Filter(lo.Without(slices.Concat(p.ELR, p.ISR), next.ISR...), func(id int32, _ int) bool {
 			return slices.Contains(next.Replicas, id) || !p.topic.configured // rule 19
 		})
 	}
 	leader, unclean := c.chooseLeader(p, next, kind)
-	switch next.Leader = leader; {
+	next.Leader = leader
+	switch {
 	case unclean:
 		next.ISR = []int32{leader}
 		next.ELR = nil
 	case slices.Contains(next.ELR, leader):
 		next.ISR = []int32{leader}
-		next.ELR = without(next.ELR, leader)
+		next.ELR = lo.Without(next.ELR, leader)
 	case len(next.ISR) == 0 && !c.spec.ELR:
 		next.ISR = p.ISR
 	}
@@ -113,7 +110,8 @@ func (c *Cluster) commit(p *partition, next Partition, kind election) {
 	} else if len(next.ISR) == 0 && len(p.ISR) > 0 {
 		next.LastKnownLeader = p.Leader
 	}
-	if leader != p.Leader || len(without(p.Replicas, next.Replicas...)) > 0 {
+	replicaRemoved := !lo.Every(next.Replicas, p.Replicas)
+	if leader != p.Leader || replicaRemoved {
 		next.LeaderEpoch++
 	}
 	p.Partition = next
@@ -124,15 +122,15 @@ func (c *Cluster) completeReassignment(t *topic, next *Partition, minISR int) {
 	if !next.reassigning() {
 		return
 	}
-	replicas := without(next.Replicas, next.Removing...)
-	isr := without(next.ISR, next.Removing...)
+	replicas := lo.Without(next.Replicas, next.Removing...)
+	isr := lo.Without(next.ISR, next.Removing...)
 	awaited := replicas
 	if c.spec.Release < "3.8" {
 		awaited = next.Adding
-	} else if full := without(replicas, t.listed...); len(full) >= minISR {
-		awaited = append(full, without(next.Adding, next.Removing...)...)
+	} else if full := lo.Without(replicas, t.listed...); len(full) >= minISR {
+		awaited = append(full, lo.Without(next.Adding, next.Removing...)...)
 	}
-	if len(isr) > 0 && len(without(awaited, isr...)) == 0 {
+	if len(isr) > 0 && lo.Every(isr, awaited) {
 		next.Replicas = replicas
 		next.ISR = isr
 		next.Adding = nil
@@ -149,7 +147,7 @@ func (c *Cluster) chooseLeader(p *partition, next Partition, kind election) (lea
 	if len(members) == 0 {
 		members = next.ELR
 	}
-	valid := p.topic.excludeListed(filter(next.Replicas, func(id int32) bool {
+	valid := p.topic.excludeListed(lo.Filter(next.Replicas, func(id int32, _ int) bool {
 		return slices.Contains(members, id) && acceptable(id)
 	}))
 	full := p.topic.excludeListed(next.Replicas)
@@ -163,7 +161,7 @@ func (c *Cluster) chooseLeader(p *partition, next Partition, kind election) (lea
 	case len(members) == 0 && slices.Contains(next.Replicas, p.LastKnownLeader) && acceptable(p.LastKnownLeader):
 		return p.LastKnownLeader, true
 	case kind == uncleanElection && slices.ContainsFunc(full, acceptable):
-		return filter(full, acceptable)[0], true
+		return full[slices.IndexFunc(full, acceptable)], true
 	}
 	return none, false
 }
@@ -179,7 +177,8 @@ func (c *Cluster) elect(p *partition, kind election) *kerr.Error {
 		return kerr.UnknownTopicOrPartition
 	}
 	before := p.Leader
-	if kind == uncleanElection && before != none || before == p.topic.excludeListed(p.Replicas)[0] {
+	preferred := p.topic.excludeListed(p.Replicas)[0]
+	if before == preferred || kind == uncleanElection && before != none {
 		return kerr.ElectionNotNeeded
 	}
 	c.commit(p, p.Partition, kind)
@@ -203,21 +202,22 @@ func (c *Cluster) Reassign(topic string, partition int32, replicas ...int32) err
 // reassign is ReplicationControlManager.changePartitionReassignment. Like upstream, it keeps the adding or removing
 // replicas of an ongoing reassignment if the new one has none.
 func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
-	switch distinct := slices.Compact(slices.Sorted(slices.Values(target))); {
+	valid := len(target) > 0 && len(lo.Uniq(target)) == len(target) && lo.EveryBy(target, c.isBroker)
+	switch {
 	case p == nil:
 		return kerr.UnknownTopicOrPartition
 	case target == nil:
 		return c.cancelReassignment(p)
-	case len(target) == 0 || len(filter(distinct, c.isBroker)) != len(target):
+	case !valid:
 		return kerr.InvalidReplicaAssignment
 	}
 	next := p.Partition
-	removing := slices.Sorted(slices.Values(without(p.Replicas, target...)))
+	removing := slices.Sorted(slices.Values(lo.Without(p.Replicas, target...)))
 	next.Replicas = slices.Concat(target, removing)
 	if len(removing) > 0 {
 		next.Removing = removing
 	}
-	if adding := without(target, p.Replicas...); len(adding) > 0 {
+	if adding := lo.Without(target, p.Replicas...); len(adding) > 0 {
 		next.Adding = slices.Sorted(slices.Values(adding))
 	}
 	c.commit(p, next, onlineElection)
@@ -231,8 +231,8 @@ func (c *Cluster) cancelReassignment(p *partition) *kerr.Error {
 		return kerr.NoReassignmentInProgress
 	}
 	next := p.Partition
-	next.Replicas = without(p.Replicas, p.Adding...)
-	next.ISR = without(p.ISR, p.Adding...)
+	next.Replicas = lo.Without(p.Replicas, p.Adding...)
+	next.ISR = lo.Without(p.ISR, p.Adding...)
 	next.Adding = nil
 	next.Removing = nil
 	if len(next.ISR) == 0 {

@@ -9,7 +9,8 @@ import (
 
 // batch is immutable, and shared between replicas.
 type batch struct {
-	base, end int64 // end is exclusive
+	base      int64
+	end       int64 // exclusive
 	epoch     int32
 	timestamp int64
 	producer  int64
@@ -25,9 +26,11 @@ type epochEntry struct {
 
 // log is one replica: UnifiedLog, its LeaderEpochFileCache, and the state of its fetcher.
 type log struct {
-	batches                   []*batch
-	epochs                    []epochEntry
-	start, end, highWatermark int64
+	batches       []*batch
+	epochs        []epochEntry
+	start         int64
+	end           int64
+	highWatermark int64
 
 	stoppedIn int32 // the leader epoch in which the truncation guard stopped the fetcher, or none
 	caughtUp  bool  // the last fetch reached the leader's log end
@@ -41,7 +44,8 @@ func (l *log) append(b *batch) {
 
 // from returns the batches that end after offset.
 func (l *log) from(offset int64) []*batch {
-	return l.batches[sort.Search(len(l.batches), func(i int) bool { return l.batches[i].end > offset }):]
+	first := sort.Search(len(l.batches), func(i int) bool { return l.batches[i].end > offset })
+	return l.batches[first:]
 }
 
 func (l *log) latestEpoch() int32 {
@@ -103,7 +107,8 @@ func (l *log) advanceStart(offset int64) {
 // compact removes the batches whose keys all recur in later committed batches.
 func (l *log) compact() {
 	latest := map[string]int64{}
-	for _, b := range l.batches[:len(l.batches)-len(l.from(l.highWatermark))] {
+	uncommitted := len(l.from(l.highWatermark))
+	for _, b := range l.batches[:len(l.batches)-uncommitted] {
 		for _, r := range b.records {
 			latest[r.Key] = b.base
 		}

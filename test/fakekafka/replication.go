@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/samber/lo"
 )
 
 func (c *Cluster) replicateAll() {
@@ -75,7 +77,8 @@ func (p *partition) roles() (observers []int32, promoteBelow int) {
 			target++
 		}
 	}
-	switch full := min(original, target); {
+	full := min(original, target)
+	switch {
 	case target == 0:
 		return nil, 0
 	case full < t.minISR:
@@ -91,17 +94,18 @@ func (p *partition) roles() (observers []int32, promoteBelow int) {
 // proposeISR returns the leader's next AlterPartition request (rules 4 to 6), or nil.
 func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) []int32 {
 	for _, id := range p.Replicas {
-		if !slices.Contains(p.ISR, id) && c.online(p, id) && p.logs[id].caughtUp &&
-			(!slices.Contains(observers, id) || len(p.ISR) < promoteBelow) {
+		ready := !slices.Contains(p.ISR, id) && c.online(p, id) && p.logs[id].caughtUp
+		admitted := !slices.Contains(observers, id) || len(p.ISR) < promoteBelow
+		if ready && admitted {
 			return append(slices.Clone(p.ISR), id)
 		}
 	}
-	if lagging := filter(p.ISR, p.lags); len(lagging) > 0 {
-		return without(p.ISR, lagging...)
+	if slices.ContainsFunc(p.ISR, p.lags) {
+		return slices.DeleteFunc(slices.Clone(p.ISR), p.lags)
 	}
-	surplus := filter(p.ISR, func(id int32) bool { return slices.Contains(observers, id) })
+	surplus := lo.Filter(p.ISR, func(id int32, _ int) bool { return slices.Contains(observers, id) })
 	if len(surplus) > 0 && len(p.ISR)-len(surplus) >= max(p.topic.minISR, promoteBelow) {
-		return without(p.ISR, without(surplus, p.Leader)...)
+		return lo.Without(p.ISR, lo.Without(surplus, p.Leader)...)
 	}
 	return nil
 }

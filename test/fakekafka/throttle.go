@@ -19,6 +19,13 @@ const (
 // quotaWindow is the span over which Kafka averages a replication rate.
 const quotaWindow = 11 * time.Second
 
+// throttledSide is one end of a fetch, with the keys that configure its throttle.
+type throttledSide struct {
+	broker   *node
+	replicas string
+	rate     string
+}
+
 // spendQuota reports whether a follower that is behind may fetch a batch now, and charges both sides if so. As in
 // Kafka, a fetch is admitted until the quota is exceeded, so the first batch always passes.
 func (c *Cluster) spendQuota(p *partition, follower int32, bytes int) bool {
@@ -26,11 +33,12 @@ func (c *Cluster) spendQuota(p *partition, follower int32, bytes int) bool {
 		return true
 	}
 	now := time.Now()
-	var charges []func()
-	for _, side := range []struct {
-		broker         *node
-		replicas, rate string
-	}{{c.broker(follower), followerReplicas, followerRate}, {c.broker(p.Leader), leaderReplicas, leaderRate}} {
+	sides := []throttledSide{
+		{broker: c.broker(follower), replicas: followerReplicas, rate: followerRate},
+		{broker: c.broker(p.Leader), replicas: leaderReplicas, rate: leaderRate},
+	}
+	var charges []func() // neither side is charged unless both admit the fetch
+	for _, side := range sides {
 		value := cmp.Or(side.broker.configs[side.rate], c.defaults[side.rate])
 		if value == "" || !listsReplica(p.topic.configs[side.replicas], p.index, side.broker.id) {
 			continue

@@ -82,7 +82,8 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return nil, os.ErrDeadlineExceeded
 	}
 	if version, ok := c.versions.LookupMaxKeyVersion(req.Key()); ok {
-		if resp := c.serve(route{c.brokers[i].id, r.broker == AnyBroker}, req); resp != nil {
+		to := route{broker: c.brokers[i].id, sharded: r.broker == AnyBroker}
+		if resp := c.serve(to, req); resp != nil {
 			resp.SetVersion(version)
 			return resp, nil
 		}

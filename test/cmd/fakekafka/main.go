@@ -1,4 +1,4 @@
-// Command fakecluster serves a simulated cluster for ci/bench: non-empty partitions with three full replicas and one
+// Command fakekafka serves a simulated cluster for ci/bench: non-empty partitions with three full replicas and one
 // observer each. It prints the bootstrap servers and exits when stdin is closed.
 package main
 

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/history"
 )
 
@@ -16,7 +18,7 @@ const maxOutageFactor = 3
 // record or a later one within limit milliseconds. Injecting or healing a fault restarts the clock, up to a total
 // of three times the limit.
 func WritesResume(h history.History, limit float64) Finding {
-	t := violations{rule: fmt.Sprintf("every write outage ends within %.0f s of the last fault or repair", limit/1000)}
+	found := violations{rule: fmt.Sprintf("every write outage ends within %.0f s of the last fault or repair", limit/1000)}
 	var steps []float64
 	for _, e := range h {
 		if e.Fault != nil {
@@ -25,6 +27,7 @@ func WritesResume(h history.History, limit float64) Finding {
 	}
 	ops := slices.DeleteFunc(h.Ops(), func(op history.Op) bool { return op.Outcome == history.Aborted })
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Start, b.Start) })
+	// Going backward, this is the earliest acknowledgment of a record that was sent at or after the current one.
 	nextAck := map[partition]float64{}
 	longest := 0.0
 	for _, op := range slices.Backward(ops) {
@@ -34,7 +37,7 @@ func WritesResume(h history.History, limit float64) Finding {
 			end = op.End
 			nextAck[p] = op.End
 		} else if !ok {
-			t.add("%v: nothing sent since %.0f ms was acknowledged", p, op.Start)
+			found.add("%v: nothing sent since %.0f ms was acknowledged", p, op.Start)
 			continue
 		}
 		from := op.Start
@@ -45,11 +48,11 @@ func WritesResume(h history.History, limit float64) Finding {
 		}
 		wait = max(wait, end-from)
 		if wait > limit || end-op.Start > maxOutageFactor*limit {
-			t.add("%v: no acknowledgment from %.0f to %.0f ms", p, op.Start, end)
+			found.add("%v: no acknowledgment from %.0f to %.0f ms", p, op.Start, end)
 		}
 		longest = max(longest, wait)
 	}
-	return t.finding("at most %.1f s", longest/1000).Exercised(len(ops) > 0)
+	return found.finding("at most %.1f s", longest/1000).Exercised(len(ops) > 0)
 }
 
 // propagationDelay is how many milliseconds after a node's recovery its failover may still appear in a view.
@@ -70,7 +73,7 @@ const (
 // two views is detected only by a [SessionExpired] mark, or if it moved a leader while no replica had a fault.
 // A pause of less than tolerated milliseconds explains nothing, because the broker's session must survive it.
 func NoFalseFailover(h history.History, topic string, observers []int32, tolerated float64) Finding {
-	t := violations{rule: FalseFailover}
+	found := violations{rule: FalseFailover}
 	down := downtimes(h, tolerated)
 	var previous *history.View
 	leaders := map[int32]history.Sample{}
@@ -83,21 +86,22 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		}
 		if previous != nil {
 			compared++
-			for _, id := range Without(previous.Brokers, e.View.Brokers) {
+			for _, id := range lo.Without(previous.Brokers, e.View.Brokers...) {
 				fencings++
 				if !down.explains(id, previous.From, e.At) {
-					t.add("broker %d was fenced at %.0f ms", id, e.At)
+					found.add("broker %d was fenced at %.0f ms", id, e.At)
 				}
 			}
 		}
 		previous = e.View
 		for _, s := range e.Samples(topic) {
 			last, seen := leaders[s.ID]
-			if seen && s.Epoch < last.Epoch {
+			if seen && s.Epoch < last.Epoch { // this broker's metadata is behind
 				continue
 			}
 			leaders[s.ID] = s
-			if !seen || last.Leader < 0 || last.Leader == s.Leader && s.Epoch < last.Epoch+2 {
+			stayed := last.Leader == s.Leader && s.Epoch < last.Epoch+2 // away and back takes two epochs
+			if !seen || last.Leader < 0 || stayed {
 				continue
 			}
 			handback := slices.Contains(observers, last.Leader) && s.Leader >= 0 && !slices.Contains(observers, s.Leader)
@@ -108,7 +112,7 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 			faulty := slices.ContainsFunc(suspects, func(id int32) bool { return down.explains(id, last.From, s.At) })
 			changes++
 			if !handback && !faulty {
-				t.add("%s-%d: leader %d in epoch %d after %d in epoch %d, at %.0f ms",
+				found.add("%s-%d: leader %d in epoch %d after %d in epoch %d, at %.0f ms",
 					s.Topic, s.ID, s.Leader, s.Epoch, last.Leader, last.Epoch, s.At)
 			}
 		}
@@ -119,11 +123,12 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		var broker, controller int32
 		_, err := fmt.Sscanf(e.Mark.Text, ExpiryFormat, &broker, &controller)
 		// A controller that resumes after losing its leadership expires every session, but cannot commit that.
-		if err != nil || !down.explains(broker, at, at) && !down.explains(controller, at, at) {
-			t.add("a session expired at %.0f ms: %s", at, e.Mark.Text)
+		explained := down.explains(broker, at, at) || down.explains(controller, at, at)
+		if err != nil || !explained {
+			found.add("a session expired at %.0f ms: %s", at, e.Mark.Text)
 		}
 	}
-	return t.finding("%d leader changes, %d fencings, %d logged session expiries", changes, fencings, len(expiries)).
+	return found.finding("%d leader changes, %d fencings, %d logged session expiries", changes, fencings, len(expiries)).
 		Exercised(compared > 0)
 }
 
@@ -133,7 +138,7 @@ const FalseElection = "no false election: the active controller changes only dur
 // NoFalseElection checks the leader of the KRaft quorum. It sees only the views, so it misses an election that the
 // same controller wins again.
 func NoFalseElection(h history.History) Finding {
-	t := violations{rule: FalseElection}
+	found := violations{rule: FalseElection}
 	down := downtimes(h, 0)
 	var previous *history.View
 	compared := 0
@@ -147,13 +152,13 @@ func NoFalseElection(h history.History) Finding {
 			if e.View.Controller != previous.Controller {
 				changes++
 				if !down.explains(previous.Controller, previous.From, e.At) {
-					t.add("controller %d replaced %d at %.0f ms", e.View.Controller, previous.Controller, e.At)
+					found.add("controller %d replaced %d at %.0f ms", e.View.Controller, previous.Controller, e.At)
 				}
 			}
 		}
 		previous = e.View
 	}
-	return t.finding("%d controller changes", changes).Exercised(compared > 0)
+	return found.finding("%d controller changes", changes).Exercised(compared > 0)
 }
 
 type interval struct{ from, to float64 }
@@ -175,13 +180,15 @@ func downtimes(h history.History, tolerated float64) nodeFaults {
 			continue
 		}
 		for _, id := range e.Fault.Targets {
-			if e.Fault.Phase == history.Inject {
-				out[id] = append(out[id], interval{e.Fault.Began, math.Inf(1)})
-			} else if n := len(out[id]); n > 0 {
-				out[id][n-1].to = e.At
-				if e.Fault.Name == "pause" && e.At-out[id][n-1].from < tolerated {
-					out[id] = out[id][:n-1]
-				}
+			last := len(out[id]) - 1
+			switch {
+			case e.Fault.Phase == history.Inject:
+				out[id] = append(out[id], interval{from: e.Fault.Began, to: math.Inf(1)})
+			case last < 0:
+			case e.Fault.Name == "pause" && e.At-out[id][last].from < tolerated:
+				out[id] = out[id][:last]
+			default:
+				out[id][last].to = e.At
 			}
 		}
 	}

@@ -78,21 +78,38 @@ func TestNoFalseElection(t *testing.T) {
 	before := active(9000, 101)
 	unknown := active(9100, -1)
 	after := active(9200, 102)
-	for name, c := range map[string]struct {
+	for _, tc := range []struct {
+		name    string
 		history history.History
 		want    Status
 	}{
-		"never known twice":       {history.History{before, unknown}, NotExercised},
-		"an unanswered request":   {history.History{before, unknown, active(9200, 101)}, Holds},
-		"its own fault":           {history.History{faultAt(1, history.Inject, 101), before, unknown, after}, Holds},
-		"no fault":                {history.History{before, unknown, after}, Violated},
-		"a fault of another node": {history.History{faultAt(1, history.Inject, 103), before, after}, Violated},
-		"a later fault":           {history.History{before, after, faultAt(9300, history.Inject, 101)}, Violated},
-		"a fault that had ended": {
-			history.History{faultAt(1, history.Inject, 101), faultAt(2, history.Heal, 101), before, after}, Violated,
+		{name: "never known twice", history: history.History{before, unknown}, want: NotExercised},
+		{name: "an unanswered request", history: history.History{before, unknown, active(9200, 101)}, want: Holds},
+		{
+			name:    "its own fault",
+			history: history.History{faultAt(1, history.Inject, 101), before, unknown, after},
+			want:    Holds,
+		},
+		{name: "no fault", history: history.History{before, unknown, after}, want: Violated},
+		{
+			name:    "a fault of another node",
+			history: history.History{faultAt(1, history.Inject, 103), before, after},
+			want:    Violated,
+		},
+		{
+			name:    "a later fault",
+			history: history.History{before, after, faultAt(9300, history.Inject, 101)},
+			want:    Violated,
+		},
+		{
+			name:    "a fault that had ended",
+			history: history.History{faultAt(1, history.Inject, 101), faultAt(2, history.Heal, 101), before, after},
+			want:    Violated,
 		},
 	} {
-		assert.Equal(t, c.want, NoFalseElection(c.history).Status, name)
+		t.Run(tc.name, func(t *testing.T) {
+			assert.Equal(t, tc.want, NoFalseElection(tc.history).Status)
+		})
 	}
 }
 

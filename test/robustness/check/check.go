@@ -64,20 +64,20 @@ type violations struct {
 	first []string
 }
 
-func (t *violations) add(format string, args ...any) {
-	t.total++
-	if len(t.first) < maxExamples {
-		t.first = append(t.first, fmt.Sprintf(format, args...))
+func (v *violations) add(format string, args ...any) {
+	v.total++
+	if len(v.first) < maxExamples {
+		v.first = append(v.first, fmt.Sprintf(format, args...))
 	}
 }
 
 // finding reports the violations, or success with the given detail if there are none.
-func (t *violations) finding(format string, args ...any) Finding {
-	if t.total == 0 {
-		return NewFinding(t.rule, true, format, args...)
+func (v *violations) finding(format string, args ...any) Finding {
+	if v.total == 0 {
+		return NewFinding(v.rule, true, format, args...)
 	}
-	f := NewFinding(t.rule, false, "%d violations: %s", t.total, strings.Join(t.first, "; "))
-	f.Violations = t.total
+	f := NewFinding(v.rule, false, "%d violations: %s", v.total, strings.Join(v.first, "; "))
+	f.Violations = v.total
 	return f
 }
 

@@ -54,51 +54,81 @@ func TestRecords(t *testing.T) {
 		phantom = "every record in a log was sent"
 		same    = "read_committed consumers see the same log without aborted transactions"
 	)
-	cases := map[string]struct {
-		h    history.History
-		want []string
+	for _, tc := range []struct {
+		name    string
+		history history.History
+		want    []string
 	}{
-		"all there":              {append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2))...), nil},
-		"unknown may be there":   {append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 2))...), nil},
-		"unknown may be missing": {append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 1))...), nil},
-		"last one lost": {
-			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...), []string{loses},
+		{name: "all there", history: append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2))...)},
+		{
+			name:    "unknown may be there",
+			history: append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 2))...),
 		},
-		"middle one lost": {
-			append(history.History{acked(0, 0), acked(1, 1), acked(2, 2)}, read(run(0, 0, 1), run(2, 2, 1))...), []string{loses},
+		{
+			name:    "unknown may be missing",
+			history: append(history.History{acked(0, 0), unknown(1)}, read(run(0, 0, 1))...),
 		},
-		"lost within the bound": {
-			append(history.History{acked(0, 0), acked(1, 1), bound(1, 1)}, read(run(0, 0, 1))...), nil,
+		{
+			name:    "last one lost",
+			history: append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...),
+			want:    []string{loses},
 		},
-		"lost beyond the bound": {
-			append(history.History{acked(0, 0), acked(1, 1), acked(2, 2), bound(1, 1)}, read(run(0, 0, 1))...),
-			[]string{bounded},
+		{
+			name:    "middle one lost",
+			history: append(history.History{acked(0, 0), acked(1, 1), acked(2, 2)}, read(run(0, 0, 1), run(2, 2, 1))...),
+			want:    []string{loses},
 		},
-		"lost after the election": {
-			append(history.History{bound(-1, 1), acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...), []string{bounded},
+		{
+			name:    "lost within the bound",
+			history: append(history.History{acked(0, 0), acked(1, 1), bound(1, 1)}, read(run(0, 0, 1))...),
 		},
-		"at another offset": {
-			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1), run(5, 1, 1))...), []string{loses},
+		{
+			name:    "lost beyond the bound",
+			history: append(history.History{acked(0, 0), acked(1, 1), acked(2, 2), bound(1, 1)}, read(run(0, 0, 1))...),
+			want:    []string{bounded},
 		},
-		"nothing acknowledged": {append(history.History{unknown(0)}, read(run(0, 0, 1))...), []string{loses}},
-		"not read":             {history.History{acked(0, 0)}, []string{loses}},
-		"twice": {
-			append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2), run(2, 1, 1))...), []string{twice, order},
+		{
+			name:    "lost after the election",
+			history: append(history.History{bound(-1, 1), acked(0, 0), acked(1, 1)}, read(run(0, 0, 1))...),
+			want:    []string{bounded},
 		},
-		"swapped": {
-			append(history.History{acked(0, 1), acked(1, 0)}, read(run(0, 1, 1), run(1, 0, 1))...), []string{order},
+		{
+			name:    "at another offset",
+			history: append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 1), run(5, 1, 1))...),
+			want:    []string{loses},
 		},
-		"never sent": {
-			append(history.History{acked(0, 0)}, read(run(0, 0, 1), run(1, 1, 1))...), []string{phantom},
+		{
+			name:    "nothing acknowledged",
+			history: append(history.History{unknown(0)}, read(run(0, 0, 1))...),
+			want:    []string{loses},
 		},
-		"read_committed sees another log": {
-			append(history.History{acked(0, 0)}, read(run(0, 0, 1))[0], history.Event{
+		{name: "not read", history: history.History{acked(0, 0)}, want: []string{loses}},
+		{
+			name:    "twice",
+			history: append(history.History{acked(0, 0), acked(1, 1)}, read(run(0, 0, 2), run(2, 1, 1))...),
+			want:    []string{twice, order},
+		},
+		{
+			name:    "swapped",
+			history: append(history.History{acked(0, 1), acked(1, 0)}, read(run(0, 1, 1), run(1, 0, 1))...),
+			want:    []string{order},
+		},
+		{
+			name:    "never sent",
+			history: append(history.History{acked(0, 0)}, read(run(0, 0, 1), run(1, 1, 1))...),
+			want:    []string{phantom},
+		},
+		{
+			name: "read_committed sees another log",
+			history: append(history.History{acked(0, 0)}, read(run(0, 0, 1))[0], history.Event{
 				Read: &history.Read{Topic: topic, Committed: true},
-			}), []string{same},
+			}),
+			want: []string{same},
 		},
-	}
-	for name, c := range cases {
-		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, violatedRules(Records(c.h)...)) })
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			require.Equal(t, tc.want, violatedRules(Records(tc.history)...))
+		})
 	}
 }
 
@@ -162,75 +192,128 @@ func TestObservers(t *testing.T) {
 		e.View.Controller = by
 		return e
 	}
-	for name, c := range map[string]struct {
-		h  history.History
-		ok bool
+	for _, tc := range []struct {
+		name    string
+		history history.History
+		holds   bool
 	}{
-		"stays out":                               {history.History{config(1, false, 4), isr(50, 1, 2), isr(90, 1, 2)}, true},
-		"joins without promotion":                 {history.History{config(1, false, 4), isr(50, 1), isr(90, 1, 4)}, false},
-		"joins when it is needed":                 {history.History{config(1, true, 4), isr(50, 1), isr(90, 1, 4)}, true},
-		"joins in the sample that shows the need": {history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 4)}, true},
-		"joins without need": {
-			history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 2, 4)}, false,
+		{
+			name:    "stays out",
+			history: history.History{config(1, false, 4), isr(50, 1, 2), isr(90, 1, 2)},
+			holds:   true,
 		},
-		"taken off the list": {
-			history.History{config(1, false, 4), isr(50, 1, 2), config(60, false), isr(90, 1, 2, 4)}, true,
+		{
+			name:    "joins without promotion",
+			history: history.History{config(1, false, 4), isr(50, 1), isr(90, 1, 4)},
+			holds:   false,
 		},
-		"leaves in time": {
-			history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(900, 1, 2, 4), isr(1000, 1, 2)}, true,
+		{
+			name:    "joins when it is needed",
+			history: history.History{config(1, true, 4), isr(50, 1), isr(90, 1, 4)},
+			holds:   true,
 		},
-		"stays too long": {
-			history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(1200, 1, 2, 4)}, false,
+		{
+			name:    "joins in the sample that shows the need",
+			history: history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 4)},
+			holds:   true,
 		},
-		"stays while the leader is offline": {
-			history.History{
+		{
+			name:    "joins without need",
+			history: history.History{config(1, true, 4), isr(50, 1, 2), isr(90, 1, 2, 4)},
+			holds:   false,
+		},
+		{
+			name:    "taken off the list",
+			history: history.History{config(1, false, 4), isr(50, 1, 2), config(60, false), isr(90, 1, 2, 4)},
+			holds:   true,
+		},
+		{
+			name:    "leaves in time",
+			history: history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(900, 1, 2, 4), isr(1000, 1, 2)},
+			holds:   true,
+		},
+		{
+			name:    "stays too long",
+			history: history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(1200, 1, 2, 4)},
+			holds:   false,
+		},
+		{
+			name: "stays while the leader is offline",
+			history: history.History{
 				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), isr(1200, 1, 2, 4), led(1300, 2, 2, 4),
-			}, true,
+			},
+			holds: true,
 		},
-		"stays while there is no controller": {
-			history.History{config(1, true, 4), isr(50, 1, 2, 4), controlled(-1, isr(1200, 1, 2, 4)), isr(1300, 1, 2)}, true,
+		{
+			name:    "stays while there is no controller",
+			history: history.History{config(1, true, 4), isr(50, 1, 2, 4), controlled(-1, isr(1200, 1, 2, 4)), isr(1300, 1, 2)},
+			holds:   true,
 		},
-		"stays while the controller is offline": {
-			history.History{
+		{
+			name: "stays while the controller is offline",
+			history: history.History{
 				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 3), controlled(3, isr(1200, 1, 2, 4)),
 				isr(1300, 1, 2),
-			}, true,
+			},
+			holds: true,
 		},
-		"stays after the leader has returned": {
-			history.History{
+		{
+			name: "stays after the leader has returned",
+			history: history.History{
 				config(1, true, 4), isr(50, 1, 2, 4), fault(60, history.Inject, 1), fault(70, history.Heal, 1), isr(80, 1, 2, 4),
 				isr(1200, 1, 2, 4),
-			}, false,
+			},
+			holds: false,
 		},
-		"hands over and then leaves": {
-			history.History{
+		{
+			name: "hands over and then leaves",
+			history: history.History{
 				config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1000, 1, 1, 2, 4), led(1900, 1, 1, 2, 4),
 				isr(2100, 1, 2),
-			}, true,
+			},
+			holds: true,
 		},
-		"leads too long": {
-			history.History{config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1200, 4, 1, 2, 4)}, false,
+		{
+			name:    "leads too long",
+			history: history.History{config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1200, 4, 1, 2, 4)},
+			holds:   false,
 		},
-		"all replicas are on listed brokers": {
-			history.History{config(1, false, 1, 2, 3, 4), isr(50, 1, 2), isr(90, 1, 2, 4)}, false,
+		{
+			name:    "all replicas are on listed brokers",
+			history: history.History{config(1, false, 1, 2, 3, 4), isr(50, 1, 2), isr(90, 1, 2, 4)},
+			holds:   false,
 		},
-		"added by a reassignment": {
-			history.History{config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2)}, true,
+		{
+			name: "added by a reassignment",
+			history: history.History{
+				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2),
+			},
+			holds: true,
 		},
-		"added, and joins again": {
-			history.History{
+		{
+			name: "added, and joins again",
+			history: history.History{
 				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2), added(950, 1, 2, 5),
-			}, false,
+			},
+			holds: false,
 		},
-		"added, and stays too long": {
-			history.History{
+		{
+			name: "added, and stays too long",
+			history: history.History{
 				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(1200, 1, 2, 5),
-			}, false,
+			},
+			holds: false,
 		},
-		"no replica on an observer": {history.History{config(1, false, 9), isr(50, 1, 2)}, false},
-		"nothing listed":            {history.History{isr(50, 1, 2)}, false},
+		{
+			name:    "no replica on an observer",
+			history: history.History{config(1, false, 9), isr(50, 1, 2)},
+			holds:   false,
+		},
+		{name: "nothing listed", history: history.History{isr(50, 1, 2)}, holds: false},
 	} {
-		f := Observers(c.h, topic, 2, 1000)
-		require.Equal(t, c.ok, f.Holds(), "%s: %s", name, f.Detail)
+		t.Run(tc.name, func(t *testing.T) {
+			f := Observers(tc.history, topic, 2, 1000)
+			require.Equal(t, tc.holds, f.Holds(), f.Detail)
+		})
 	}
 }

@@ -14,12 +14,16 @@ type recordID struct {
 	seq      int64
 }
 
+func opID(op history.Op) recordID {
+	return recordID{partition: partition{op.Topic, op.Partition}, producer: op.Producer, seq: op.Seq}
+}
+
 // unackedOutcomes returns the outcome of every unacknowledged record.
 func unackedOutcomes(h history.History) map[recordID]string {
 	out := map[recordID]string{}
 	for _, op := range h.Ops() {
 		if op.Outcome != history.Acked {
-			out[recordID{partition{op.Topic, op.Partition}, op.Producer, op.Seq}] = op.Outcome
+			out[opID(op)] = op.Outcome
 		}
 	}
 	return out
@@ -31,50 +35,51 @@ const Isolation = "read_committed consumers see the same log without aborted tra
 // checkIsolation checks that the read_committed log equals the read_uncommitted log minus aborted records. Records
 // with an unknown outcome may be present or absent.
 func checkIsolation(h history.History) Finding {
-	t := violations{rule: Isolation}
+	found := violations{rule: Isolation}
 	uncommitted := map[partition][]history.Run{}
 	for _, r := range h.Reads(false) {
 		uncommitted[partition{r.Topic, r.Partition}] = r.Runs
 	}
 	committed := h.Reads(true)
 	if len(committed) != len(uncommitted) {
-		t.add("%d partitions read committed, %d uncommitted", len(committed), len(uncommitted))
+		found.add("%d partitions read committed, %d uncommitted", len(committed), len(uncommitted))
 	}
 	outcomes := unackedOutcomes(h)
 	aborted := 0
 	for _, r := range committed {
 		p := partition{r.Topic, r.Partition}
 		if _, ok := uncommitted[p]; !ok {
-			t.add("%v was read with read_committed only", p)
+			found.add("%v was read with read_committed only", p)
 		}
 		seen := expandRuns(r.Runs)
 		for _, e := range expandRuns(uncommitted[p]) {
-			f := outcomes[recordID{p, e.producer, e.seq}]
-			if f == history.Aborted {
+			outcome := outcomes[recordID{p, e.producer, e.seq}]
+			if outcome == history.Aborted {
 				aborted++
 			}
 			if len(seen) > 0 && seen[0] == e {
 				seen = seen[1:]
-				if f == history.Aborted {
-					t.add("%v: %s %d at offset %d was aborted and is read", p, e.producer, e.seq, e.offset)
+				if outcome == history.Aborted {
+					found.add("%v: %s %d at offset %d was aborted and is read", p, e.producer, e.seq, e.offset)
 				}
-			} else if f != history.Aborted && f != history.Unknown {
-				t.add("%v: %s %d at offset %d is not read", p, e.producer, e.seq, e.offset)
+			} else if outcome != history.Aborted && outcome != history.Unknown {
+				found.add("%v: %s %d at offset %d is not read", p, e.producer, e.seq, e.offset)
 			}
 		}
 		if len(seen) > 0 {
-			t.add("%v: %s %d at offset %d is read with read_committed only, or out of order",
+			found.add("%v: %s %d at offset %d is read with read_committed only, or out of order",
 				p, seen[0].producer, seen[0].seq, seen[0].offset)
 		}
 	}
-	return t.finding("%d partitions compared, %d aborted records", len(uncommitted), aborted).
+	return found.finding("%d partitions compared, %d aborted records", len(uncommitted), aborted).
 		Exercised(aborted > 0)
 }
 
 // entry is a record and its offset.
 type entry struct {
-	producer    string
-	seq, offset int64
+	producer string
+	seq      int64
+	offset   int64
 }
 
 // expandRuns decodes run-length encoded records.
@@ -82,7 +87,7 @@ func expandRuns(runs []history.Run) []entry {
 	var out []entry
 	for _, r := range runs {
 		for i := range r.N {
-			out = append(out, entry{r.Producer, r.Seq + i, r.Offset + i})
+			out = append(out, entry{producer: r.Producer, seq: r.Seq + i, offset: r.Offset + i})
 		}
 	}
 	return out
@@ -91,7 +96,7 @@ func expandRuns(runs []history.Run) []entry {
 // FollowerFetch checks that read_committed consumers in rack fetched only from broker (KIP-392), and saw the same
 // records as consumers of the leader.
 func FollowerFetch(h history.History, rack string, broker int32) Finding {
-	t := violations{rule: fmt.Sprintf("the read_committed view of broker %d equals the leader's", broker)}
+	found := violations{rule: fmt.Sprintf("the read_committed view of broker %d equals the leader's", broker)}
 	leader := map[partition]history.Read{}
 	for _, r := range h.Reads(true) {
 		leader[partition{r.Topic, r.Partition}] = r
@@ -105,18 +110,18 @@ func FollowerFetch(h history.History, rack string, broker int32) Finding {
 		n++
 		p := partition{r.Topic, r.Partition}
 		if r.Broker != broker {
-			t.add("%v: served by broker %d (0: by several), wanted %d", p, r.Broker, broker)
+			found.add("%v: served by broker %d (0: by several), wanted %d", p, r.Broker, broker)
 		}
 		l, ok := leader[p]
 		if !ok || l.End != r.End || !slices.Equal(l.Runs, r.Runs) {
-			t.add("%v: %d runs up to %d, the leader's are %d up to %d", p, len(r.Runs), r.End, len(l.Runs), l.End)
+			found.add("%v: %d runs up to %d, the leader's are %d up to %d", p, len(r.Runs), r.End, len(l.Runs), l.End)
 		}
 		for _, run := range r.Runs {
 			records += run.N
 		}
 	}
 	if n != len(leader) || records == 0 {
-		t.add("%d of %d partitions were read in %s, %d records", n, len(leader), rack, records)
+		found.add("%d of %d partitions were read in %s, %d records", n, len(leader), rack, records)
 	}
-	return t.finding("%d partitions, %d records", n, records)
+	return found.finding("%d partitions, %d records", n, records)
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,27 +20,31 @@ func seen(committed bool, runs ...history.Run) history.Event {
 func TestReadCommittedExcludesAborted(t *testing.T) {
 	ops := history.History{acked(0, 0), aborted(1), unknown(2), acked(3, 3)}
 	all := seen(false, run(0, 0, 4))
-	for name, c := range map[string]struct {
+	for _, tc := range []struct {
+		name      string
 		committed history.Event
-		ok        bool
+		holds     bool
 	}{
-		"without the aborted one":    {seen(true, run(0, 0, 1), run(2, 2, 2)), true},
-		"without the unknown one":    {seen(true, run(0, 0, 1), run(3, 3, 1)), true},
-		"the aborted one is read":    {seen(true, run(0, 0, 4)), false},
-		"a committed one is missing": {seen(true, run(0, 0, 1), run(2, 2, 1)), false},
-		"at another offset":          {seen(true, run(0, 0, 1), run(4, 3, 1)), false},
-		"one more than others read":  {seen(true, run(0, 0, 1), run(2, 2, 3)), false},
-		"nothing is read":            {seen(true), false},
-		"out of order":               {seen(true, run(3, 3, 1), run(0, 0, 1)), false},
-		"another partition was read alone": {
-			history.Event{Read: &history.Read{Topic: topic, Partition: 7, Committed: true}}, false,
+		{name: "without the aborted one", committed: seen(true, run(0, 0, 1), run(2, 2, 2)), holds: true},
+		{name: "without the unknown one", committed: seen(true, run(0, 0, 1), run(3, 3, 1)), holds: true},
+		{name: "the aborted one is read", committed: seen(true, run(0, 0, 4)), holds: false},
+		{name: "a committed one is missing", committed: seen(true, run(0, 0, 1), run(2, 2, 1)), holds: false},
+		{name: "at another offset", committed: seen(true, run(0, 0, 1), run(4, 3, 1)), holds: false},
+		{name: "one more than others read", committed: seen(true, run(0, 0, 1), run(2, 2, 3)), holds: false},
+		{name: "nothing is read", committed: seen(true), holds: false},
+		{name: "out of order", committed: seen(true, run(3, 3, 1), run(0, 0, 1)), holds: false},
+		{
+			name:      "another partition was read alone",
+			committed: history.Event{Read: &history.Read{Topic: topic, Partition: 7, Committed: true}},
+			holds:     false,
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.ok, checkIsolation(append(append(history.History{}, ops...), all, c.committed)).Holds())
+		t.Run(tc.name, func(t *testing.T) {
+			h := slices.Concat(ops, history.History{all, tc.committed})
+			require.Equal(t, tc.holds, checkIsolation(h).Holds())
 		})
 	}
-	require.True(t, checkIsolation(append(append(history.History{}, ops...), all)).Violated(), "not read")
+	require.True(t, checkIsolation(append(ops, all)).Violated(), "not read")
 }
 
 func TestFollowerFetch(t *testing.T) {

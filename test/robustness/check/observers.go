@@ -3,6 +3,8 @@ package check
 import (
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/history"
 )
 
@@ -15,82 +17,122 @@ const OutOfISR = "observers are in the ISR only while the others are too few for
 //
 // Partitions with replicas only on observers are exempt. A replica added by a reassignment may join once.
 func Observers(h history.History, topic string, minISR int, window float64) Finding {
-	t := violations{rule: OutOfISR}
-	type replica struct {
-		partition
-		broker int32
+	c := observerChecker{
+		minISR:   minISR,
+		window:   window,
+		found:    violations{rule: OutOfISR},
+		down:     map[int32]bool{},
+		previous: map[partition]history.Sample{},
+		surplus:  map[replica]float64{},
+		added:    map[replica]bool{},
 	}
-	var config history.Config
-	changed := 0.0
-	down := map[int32]bool{}
-	previous := map[partition]history.Sample{}
-	since := map[replica]float64{} // when the other members reached minISR
-	added := map[replica]bool{}    // replicas that have not joined since a reassignment added them
-	samples := 0
-	joined := 0
 	for _, e := range h {
 		switch {
 		case e.Config != nil:
-			config = *e.Config
-			changed = e.At
+			c.config = *e.Config
+			c.configuredAt = e.At
 		case e.Fault != nil:
 			for _, id := range e.Fault.Targets {
-				down[id] = e.Fault.Phase == history.Inject && e.Fault.Stops()
+				c.down[id] = e.Fault.Phase == history.Inject && e.Fault.Stops()
 			}
-		}
-		if e.View == nil || config.Observers == nil {
-			continue
-		}
-		for _, s := range e.Samples(topic) {
-			p := partition{s.Topic, s.ID}
-			last, seen := previous[p]
-			previous[p] = s
-			if len(Without(s.Replicas, config.Observers)) == 0 {
-				continue
-			}
-			if len(Without(s.Replicas, config.Observers)) < len(s.Replicas) {
-				samples++
-			}
-			others := Without(s.ISR, config.Observers)
-			for _, id := range config.Observers {
-				if seen && slices.Contains(Without(s.Replicas, last.Replicas), id) {
-					added[replica{p, id}] = true
-				}
-				if !s.InISR(id) {
-					delete(since, replica{p, id})
-					continue
-				}
-				if seen && !last.InISR(id) && last.From > changed {
-					joined++
-					tooFew := min(len(others), len(Without(last.ISR, config.Observers))) < minISR
-					if !added[replica{p, id}] && (!config.Promote || !tooFew) {
-						t.add("%v: observer %d joined at %.0f ms, ISR %v after %v", p, id, s.At, s.ISR, last.ISR)
-					}
-				}
-				delete(added, replica{p, id})
-				// Shrinking the ISR requires a live leader and controller.
-				if controller := e.View.Controller; len(others) < minISR || s.Leader < 0 || down[s.Leader] || controller < 0 ||
-					down[controller] {
-					delete(since, replica{p, id})
-					continue
-				}
-				if _, ok := since[replica{p, id}]; !ok || s.Leader != last.Leader { // a new leader restarts the window
-					since[replica{p, id}] = max(s.From, changed)
-				}
-				if s.From > since[replica{p, id}]+window {
-					t.add("%v: observer %d is still in the ISR %v at %.0f ms, the others are enough since %.0f ms",
-						p, id, s.ISR, s.At, since[replica{p, id}])
-				}
+		case e.View != nil && c.config.Observers != nil:
+			for _, s := range e.Samples(topic) {
+				c.checkSample(s, e.View.Controller)
 			}
 		}
 	}
-	if samples == 0 {
-		t.add("no partition with an observer was sampled")
+	if c.samples == 0 {
+		c.found.add("no partition with an observer was sampled")
 	}
-	return t.finding("%d samples, observers joined %d times, %.1f s to leave", samples, joined, window/1000)
+	return c.found.finding("%d samples, observers joined %d times, %.1f s to leave", c.samples, c.joined, window/1000)
 }
 
-// Without returns the ids that are not in other.
-func Without(ids, other []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return slices.Contains(other, id) })
+type replica struct {
+	partition
+	broker int32
+}
+
+// observerChecker is the state of [Observers] at one point of the history. Times are in milliseconds.
+type observerChecker struct {
+	minISR int
+	window float64
+
+	config       history.Config
+	configuredAt float64
+	down         map[int32]bool
+	previous     map[partition]history.Sample
+	// surplus has the time since which an observer could have been removed from the ISR.
+	surplus map[replica]float64
+	// added has the replicas that have not joined since a reassignment added them.
+	added map[replica]bool
+
+	found   violations
+	samples int
+	joined  int
+}
+
+// full returns the brokers that are not listed as observers.
+func (c *observerChecker) full(brokers []int32) []int32 {
+	return lo.Without(brokers, c.config.Observers...)
+}
+
+func (c *observerChecker) up(node int32) bool { return node >= 0 && !c.down[node] }
+
+func (c *observerChecker) checkSample(s history.Sample, controller int32) {
+	p := partition{s.Topic, s.ID}
+	last, seen := c.previous[p]
+	c.previous[p] = s
+	fullReplicas := len(c.full(s.Replicas))
+	if fullReplicas == 0 {
+		return
+	}
+	if fullReplicas < len(s.Replicas) {
+		c.samples++
+	}
+
+	// Shrinking the ISR requires a live leader and controller.
+	removable := len(c.full(s.ISR)) >= c.minISR && c.up(s.Leader) && c.up(controller)
+	for _, id := range c.config.Observers {
+		r := replica{partition: p, broker: id}
+		if seen && slices.Contains(s.Replicas, id) && !slices.Contains(last.Replicas, id) {
+			c.added[r] = true
+		}
+		if !s.InISR(id) {
+			delete(c.surplus, r)
+			continue
+		}
+		// If the previous sample is older than the configuration, the broker may have joined as a full replica.
+		if seen && !last.InISR(id) && last.From > c.configuredAt {
+			c.checkJoin(r, last, s)
+		}
+		delete(c.added, r)
+		if removable {
+			c.checkStay(r, last, s)
+		} else {
+			delete(c.surplus, r)
+		}
+	}
+}
+
+// checkJoin checks an observer that is in the ISR of s, but not in that of last.
+func (c *observerChecker) checkJoin(r replica, last, s history.Sample) {
+	c.joined++
+	tooFew := min(len(c.full(s.ISR)), len(c.full(last.ISR))) < c.minISR
+	promoted := c.config.Promote && tooFew
+	if !promoted && !c.added[r] {
+		c.found.add("%v: observer %d joined at %.0f ms, ISR %v after %v", r.partition, r.broker, s.At, s.ISR, last.ISR)
+	}
+}
+
+// checkStay checks an observer that the leader could remove from the ISR of s.
+func (c *observerChecker) checkStay(r replica, last, s history.Sample) {
+	since, known := c.surplus[r]
+	if !known || s.Leader != last.Leader { // a new leader restarts the window
+		since = max(s.From, c.configuredAt)
+		c.surplus[r] = since
+	}
+	if s.From > since+c.window {
+		c.found.add("%v: observer %d is still in the ISR %v at %.0f ms, the others are enough since %.0f ms",
+			r.partition, r.broker, s.ISR, s.At, since)
+	}
 }

@@ -3,6 +3,8 @@ package check
 import (
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/history"
 )
 
@@ -35,7 +37,7 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 	}
 	bounds := lossBounds(h)
 	declared, _ := h.Mark(LossBound)
-	t := violations{rule: NoLoss}
+	found := violations{rule: NoLoss}
 	acked := 0
 	missing := map[partition]int64{}
 	for _, op := range ops {
@@ -44,34 +46,28 @@ func checkLoss(h history.History, ops []history.Op, reads []history.Read) Findin
 		}
 		acked++
 		p := partition{op.Topic, op.Partition}
-		switch offset, found := offsets[recordID{p, op.Producer, op.Seq}]; {
+		offset, present := offsets[opID(op)]
+		switch {
 		case !read[p]:
-			t.add("%v was not read back", p)
-		case found && offset != op.Offset:
-			t.add("%v: %s %d is at offset %d, acknowledged at %d", p, op.Producer, op.Seq, offset, op.Offset)
-		case !found:
+			found.add("%v was not read back", p)
+		case present && offset != op.Offset:
+			found.add("%v: %s %d is at offset %d, acknowledged at %d", p, op.Producer, op.Seq, offset, op.Offset)
+		case !present:
 			missing[p]++
 			if missing[p] > bounds[p.id] || op.End > declared.At {
-				t.add("%v: %s %d, acknowledged at offset %d", p, op.Producer, op.Seq, op.Offset)
+				found.add("%v: %s %d, acknowledged at offset %d", p, op.Producer, op.Seq, op.Offset)
 			}
 		}
 	}
 	if acked == 0 {
-		t.add("no record was acknowledged at all")
+		found.add("no record was acknowledged at all")
 	}
-	sum := int64(0)
-	bound := int64(0)
-	for _, n := range missing {
-		sum += n
-	}
-	for _, n := range bounds {
-		bound += n
-	}
+	lost := lo.Sum(lo.Values(missing))
 	if len(bounds) > 0 {
-		t.rule = "no more acknowledged records are lost than the observer lagged before the election"
-		return t.finding("%d acknowledged, %d lost, lag %d", acked, sum, bound)
+		found.rule = "no more acknowledged records are lost than the observer lagged before the election"
+		return found.finding("%d acknowledged, %d lost, lag %d", acked, lost, lo.Sum(lo.Values(bounds)))
 	}
-	return t.finding("%d acknowledged, %d lost", acked, sum)
+	return found.finding("%d acknowledged, %d lost", acked, lost)
 }
 
 func lossBounds(h history.History) map[int32]int64 {
@@ -83,44 +79,44 @@ func lossBounds(h history.History) map[int32]int64 {
 }
 
 func checkDuplicates(reads []history.Read) Finding {
-	t := violations{rule: "no record is in a log twice"}
+	found := violations{rule: "no record is in a log twice"}
 	records := 0
 	for _, r := range reads {
 		seen := map[recordID]bool{}
 		for _, e := range expandRuns(r.Runs) {
-			n := recordID{partition{r.Topic, r.Partition}, e.producer, e.seq}
-			if seen[n] {
-				t.add("%v: %s %d again at offset %d", n.partition, e.producer, e.seq, e.offset)
+			id := recordID{partition{r.Topic, r.Partition}, e.producer, e.seq}
+			if seen[id] {
+				found.add("%v: %s %d again at offset %d", id.partition, e.producer, e.seq, e.offset)
 			}
-			seen[n] = true
+			seen[id] = true
 			records++
 		}
 	}
-	return t.finding("%d records read", records).Exercised(records > 1)
+	return found.finding("%d records read", records).Exercised(records > 1)
 }
 
 func checkOrder(reads []history.Read) Finding {
-	t := violations{rule: "a producer's records keep their order in every partition"}
+	found := violations{rule: "a producer's records keep their order in every partition"}
 	ordered := false
 	for _, r := range reads {
 		next := map[string]int64{}
 		for _, run := range r.Runs {
 			if run.Seq < next[run.Producer] {
-				t.add("%s-%d: %s %d at offset %d comes after %d", r.Topic, r.Partition, run.Producer, run.Seq, run.Offset,
+				found.add("%s-%d: %s %d at offset %d comes after %d", r.Topic, r.Partition, run.Producer, run.Seq, run.Offset,
 					next[run.Producer]-1)
 			}
 			ordered = ordered || run.N > 1 || next[run.Producer] > 0
 			next[run.Producer] = run.Seq + run.N
 		}
 	}
-	return t.finding("%d partitions read", len(reads)).Exercised(ordered)
+	return found.finding("%d partitions read", len(reads)).Exercised(ordered)
 }
 
 func checkPhantoms(ops []history.Op, reads []history.Read) Finding {
-	t := violations{rule: "every record in a log was sent"}
+	found := violations{rule: "every record in a log was sent"}
 	sent := make(map[recordID]bool, len(ops))
 	for _, op := range ops {
-		sent[recordID{partition{op.Topic, op.Partition}, op.Producer, op.Seq}] = op.Outcome != history.Failed
+		sent[opID(op)] = op.Outcome != history.Failed
 	}
 	records := 0
 	for _, r := range reads {
@@ -128,9 +124,9 @@ func checkPhantoms(ops []history.Op, reads []history.Read) Finding {
 		for _, e := range expandRuns(r.Runs) {
 			records++
 			if !sent[recordID{p, e.producer, e.seq}] {
-				t.add("%v: %s %d was never sent, or was rejected", p, e.producer, e.seq)
+				found.add("%v: %s %d was never sent, or was rejected", p, e.producer, e.seq)
 			}
 		}
 	}
-	return t.finding("%d records sent", len(ops)).Exercised(records > 0)
+	return found.finding("%d records sent", len(ops)).Exercised(records > 0)
 }

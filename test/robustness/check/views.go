@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/history"
 )
 
@@ -29,7 +31,7 @@ type term struct {
 }
 
 func watermarks(h history.History, topic, rule string, epoch func(history.Sample) int32) Finding {
-	t := violations{rule: rule}
+	found := violations{rule: rule}
 	high := map[term]int64{}
 	n := 0
 	for _, s := range h.Samples(topic) {
@@ -39,20 +41,20 @@ func watermarks(h history.History, topic, rule string, epoch func(history.Sample
 		n++
 		k := term{partition{s.Topic, s.ID}, epoch(s)}
 		if s.HW < high[k] {
-			t.add("%v: %d after %d, at %.0f ms", k.partition, s.HW, high[k], s.At)
+			found.add("%v: %d after %d, at %.0f ms", k.partition, s.HW, high[k], s.At)
 		}
 		high[k] = s.HW
 	}
 	if n == 0 {
-		t.add("no watermark was sampled")
+		found.add("no watermark was sampled")
 	}
-	return t.finding("%d samples", n).Exercised(n > len(high))
+	return found.finding("%d samples", n).Exercised(n > len(high))
 }
 
 // Epochs checks that leader epochs are monotonic per broker, and that all brokers agree on each epoch's leader. It is
 // not exercised while all partitions are in their first epoch.
 func Epochs(h history.History, topic string) Finding {
-	t := violations{rule: "leader epochs only grow and have one leader each"}
+	found := violations{rule: "leader epochs only grow and have one leader each"}
 	type viewpoint struct {
 		partition
 		via int32
@@ -65,7 +67,7 @@ func Epochs(h history.History, topic string) Finding {
 		n++
 		e := viewpoint{partition{s.Topic, s.ID}, s.Via}
 		if old, ok := newest[e]; ok && s.Epoch < old {
-			t.add("%v: epoch %d after %d, as broker %d knows it, at %.0f ms", e.partition, s.Epoch, old, s.Via, s.At)
+			found.add("%v: epoch %d after %d, as broker %d knows it, at %.0f ms", e.partition, s.Epoch, old, s.Via, s.At)
 		}
 		changed = changed || s.Epoch > 0
 		newest[e] = s.Epoch
@@ -75,20 +77,20 @@ func Epochs(h history.History, topic string) Finding {
 		}
 		k := term{e.partition, s.Epoch}
 		if old, ok := leaders[k]; ok && old != s.Leader {
-			t.add("%v: epoch %d has leaders %d and %d", e.partition, s.Epoch, old, s.Leader)
+			found.add("%v: epoch %d has leaders %d and %d", e.partition, s.Epoch, old, s.Leader)
 		}
 		leaders[k] = s.Leader
 	}
 	if n == 0 {
-		t.add("nothing was sampled")
+		found.add("nothing was sampled")
 	}
-	return t.finding("%d samples", n).Exercised(changed)
+	return found.finding("%d samples", n).Exercised(changed)
 }
 
 // Replicas checks that the final logs of all replicas are valid and byte-identical. A replica that was not read
 // fails the check.
 func Replicas(h history.History, topic string) Finding {
-	t := violations{rule: "all replicas are byte-identical, every batch's checksum right"}
+	found := violations{rule: "all replicas are byte-identical, every batch's checksum right"}
 	want := map[partition][]int32{}
 	for _, s := range h.Samples(topic) {
 		want[partition{s.Topic, s.ID}] = s.Replicas
@@ -102,10 +104,10 @@ func Replicas(h history.History, topic string) Finding {
 		}
 		p := partition{l.Topic, l.Partition}
 		got[p] = append(got[p], l.Broker)
-		bytes = bytes + l.Bytes
-		batches = batches + l.Batches
+		bytes += l.Bytes
+		batches += l.Batches
 		if l.Err != "" {
-			t.add("%v on %d: %s", p, l.Broker, l.Err)
+			found.add("%v on %d: %s", p, l.Broker, l.Err)
 			continue
 		}
 		f, ok := first[p]
@@ -114,7 +116,7 @@ func Replicas(h history.History, topic string) Finding {
 			continue
 		}
 		if f.SHA256 != l.SHA256 || f.End != l.End || f.Batches != l.Batches {
-			t.add("%v: broker %d has %d batches up to %d, broker %d has %d up to %d, digests %.12s and %.12s",
+			found.add("%v: broker %d has %d batches up to %d, broker %d has %d up to %d, digests %.12s and %.12s",
 				p, f.Broker, f.Batches, f.End, l.Broker, l.Batches, l.End, f.SHA256, l.SHA256)
 		}
 	}
@@ -122,13 +124,13 @@ func Replicas(h history.History, topic string) Finding {
 		return cmp.Or(cmp.Compare(x.topic, y.topic), cmp.Compare(x.id, y.id))
 	})
 	for _, p := range parts {
-		if len(got[p]) != len(want[p]) || len(Without(want[p], got[p])) > 0 {
-			t.add("%v: replicas %v of %v were read", p, got[p], want[p])
+		if len(got[p]) != len(want[p]) || len(lo.Without(want[p], got[p]...)) > 0 {
+			found.add("%v: replicas %v of %v were read", p, got[p], want[p])
 		}
 	}
 	if len(want) == 0 {
-		t.add("no partition was sampled")
+		found.add("no partition was sampled")
 	}
-	return t.finding("%d partitions, %d batches, %d bytes over all replicas", len(want), batches, bytes).
+	return found.finding("%d partitions, %d batches, %d bytes over all replicas", len(want), batches, bytes).
 		Exercised(batches > 0)
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -68,14 +69,7 @@ func Sample(
 	ctx context.Context, c *localkafka.Cluster, now func() float64, last history.View, topics ...string,
 ) (history.View, error) {
 	from := now()
-	hw := map[key]int64{}
-	for _, p := range last.Partitions {
-		if p.Leader >= 0 && slices.Contains(c.LiveBrokers(), p.Leader) {
-			for k, offset := range listOffsets(ctx, c, p.Leader, consumerReplicaID, []history.Partition{p}) {
-				hw[k] = offset
-			}
-		}
-	}
+	watermarks := highWatermarks(ctx, c, last.Partitions)
 	v, err := Metadata(ctx, c, topics...)
 	if err != nil {
 		return v, err
@@ -84,32 +78,53 @@ func Sample(
 	if id, err := c.ActiveController(ctx); err == nil {
 		v.Controller = id
 	}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, b := range c.LiveBrokers() {
-		wg.Go(func() {
-			ends := listOffsets(ctx, c, b, debuggingReplicaID, v.Partitions)
-			mu.Lock()
-			defer mu.Unlock()
-			for i := range v.Partitions {
-				p := &v.Partitions[i]
-				if end, ok := ends[key{p.Topic, p.ID}]; ok && slices.Contains(p.Replicas, b) {
-					if p.LEO == nil {
-						p.LEO = map[int32]int64{}
-					}
-					p.LEO[b] = end
-				}
-			}
-		})
-	}
-	wg.Wait()
+	ends := logEnds(ctx, c, v.Partitions)
 	for i := range v.Partitions {
 		p := &v.Partitions[i]
-		if w, ok := hw[key{p.Topic, p.ID}]; ok {
-			p.HW = w
+		k := key{topic: p.Topic, partition: p.ID}
+		if watermark, ok := watermarks[k]; ok {
+			p.HW = watermark
+		}
+		for _, broker := range p.Replicas {
+			end, ok := ends[broker][k]
+			if !ok {
+				continue
+			}
+			if p.LEO == nil {
+				p.LEO = map[int32]int64{}
+			}
+			p.LEO[broker] = end
 		}
 	}
 	return v, nil
+}
+
+// highWatermarks asks the live leaders of the partitions.
+func highWatermarks(ctx context.Context, c *localkafka.Cluster, partitions []history.Partition) map[key]int64 {
+	watermarks := map[key]int64{}
+	for _, p := range partitions {
+		if p.Leader >= 0 && slices.Contains(c.LiveBrokers(), p.Leader) {
+			maps.Copy(watermarks, listOffsets(ctx, c, p.Leader, consumerReplicaID, []history.Partition{p}))
+		}
+	}
+	return watermarks
+}
+
+// logEnds returns the log end offsets by broker. It asks all live brokers at once.
+func logEnds(ctx context.Context, c *localkafka.Cluster, partitions []history.Partition) map[int32]map[key]int64 {
+	ends := map[int32]map[key]int64{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, broker := range c.LiveBrokers() {
+		wg.Go(func() {
+			offsets := listOffsets(ctx, c, broker, debuggingReplicaID, partitions)
+			mu.Lock()
+			defer mu.Unlock()
+			ends[broker] = offsets
+		})
+	}
+	wg.Wait()
+	return ends
 }
 
 type key struct {
@@ -131,7 +146,7 @@ func listOffsets(
 		}
 		q := kmsg.NewListOffsetsRequestTopicPartition()
 		q.Partition = p.ID
-		q.Timestamp = -1
+		q.Timestamp = -1 // the latest offset
 		q.CurrentLeaderEpoch = -1
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, q)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/test/framework/fault"
@@ -40,7 +41,7 @@ func (l *Lab) Elect(how kadm.ElectLeadersHow, broker int32) {
 	}))
 }
 
-// CreateTopic creates a topic unless it exists, and waits until the brokers serve it; see cluster.Cluster.CreateTopic.
+// CreateTopic creates a topic unless it exists, and waits until the brokers serve it; see package localkafka.
 func (l *Lab) CreateTopic(name string, assignment [][]int32, settings ...string) error {
 	return l.Cluster.CreateTopic(l.ctx, name, assignment, settings...)
 }
@@ -172,9 +173,8 @@ func (l *Lab) RollingRestart(jars string, nodes ...int32) {
 		l.Rec.Mark("restarted", int64(id), jars)
 		l.AwaitController(-1)
 		l.Await("all non-observers are in the ISR", func(p history.Partition) bool {
-			return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(b int32) bool {
-				return b != Observer && !slices.Contains(p.ISR, b)
-			})
+			fullReplicas := lo.Without(p.Replicas, Observer)
+			return p.Leader >= 0 && lo.Every(p.ISR, fullReplicas)
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/test/framework/fault"
@@ -18,7 +19,8 @@ const secondObserver = int32(5)
 func changeScenarios() []Scenario {
 	return []Scenario{
 		{
-			ID: "S5", Title: "promote an observer that is 30,000 records behind",
+			ID:     "S5",
+			Title:  "promote an observer that is 30,000 records behind",
 			Expect: "it joins the ISR after it has caught up; the high watermark never goes back",
 			Run: func(l *Lab) {
 				l.StartLoad()
@@ -32,32 +34,28 @@ func changeScenarios() []Scenario {
 				l.SetObservers(Observer)
 				l.AwaitISRWithout(Observer)
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				begins, _ := h.Mark("catch-up")
+			Check: func(e *Evaluation) {
+				begins, _ := e.History.Mark("catch-up")
 				lag := map[int32]int64{}
-				for _, s := range h.Samples(p.Topic) {
+				for _, s := range e.History.Samples(e.Plan.Topic) {
 					if _, known := s.LEO[Observer]; known && s.At < begins.At && s.HW >= 0 {
 						lag[s.ID] = s.HW - s.LEO[Observer]
 					}
 				}
-				sum := int64(0)
-				for _, n := range lag {
-					sum += n
-				}
-				o.require("it was far behind when it was promoted", sum >= 30000, "%d records", sum)
-				early, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool {
+				sum := lo.Sum(lo.Values(lag))
+				e.require("it was far behind when it was promoted", sum >= 30000, "%d records", sum)
+				early, _ := e.count(func(s history.Sample) bool {
 					return s.HW >= 0 && s.InISR(Observer) && s.LEO[Observer] < s.HW
 				})
-				in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.HW >= 0 && s.InISR(Observer) })
-				o.expect(check.NewFinding("it is in the ISR only with everything that is committed", early == 0,
+				in, _ := e.count(func(s history.Sample) bool { return s.HW >= 0 && s.InISR(Observer) })
+				e.expect(check.NewFinding("it is in the ISR only with everything that is committed", early == 0,
 					"in the ISR in %d samples, lagging in %d", in, early).Exercised(in > 0))
-				o.measureUntil("until it had caught up and joined", h, p, begins.At, func(s history.Sample) bool {
-					return s.InISR(Observer)
-				})
+				e.measureUntil("until it had caught up and joined", begins.At, observerInISR)
 			},
 		},
 		{
-			ID: "S6", Title: "brokers that miss configuration changes, one frozen and one offline",
+			ID:     "S6",
+			Title:  "brokers that miss configuration changes, one frozen and one offline",
 			Expect: "they follow the list as soon as they are back; no proposal is rejected after that",
 			Run: func(l *Lab) {
 				l.StartLoad()
@@ -76,16 +74,17 @@ func changeScenarios() []Scenario {
 				l.Hold(5 * time.Second)
 				l.Rec.Mark("rejected", int64(l.CountLogLines("INELIGIBLE_REPLICA")-before), "")
 			},
-			Check: func(h history.History, _ Plan, o *Outcome) {
-				n, ok := h.Mark("rejected")
-				o.require("the logs were read", ok, "")
+			Check: func(e *Evaluation) {
+				n, ok := e.History.Mark("rejected")
+				e.require("the logs were read", ok, "")
 				if ok {
-					o.assert("no proposal is rejected once all have the list", n.Mark.Value == 0, "%d rejected", n.Mark.Value)
+					e.assert("no proposal is rejected once all have the list", n.Mark.Value == 0, "%d rejected", n.Mark.Value)
 				}
 			},
 		},
 		{
-			ID: "S7", Title: "corrupt the observer ids file on every node",
+			ID:     "S7",
+			Title:  "corrupt the observer ids file on every node",
 			Expect: "the last ids stay, and writes continue",
 			Setup:  func(p *Plan) { p.TextFile = true },
 			Run: func(l *Lab) {
@@ -102,25 +101,22 @@ func changeScenarios() []Scenario {
 				}
 				l.AwaitWrites()
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				lost := 0
-				for _, op := range h.Ops() {
-					if op.Outcome != history.Acked {
-						lost++
-					}
-				}
-				o.expect(check.NewFinding("all writes are acknowledged", lost == 0, "%d are not", lost).Exercised(len(h.Ops()) > 0))
-				checkNoPause(h, p, o)
-				damaged := h.Faults("", history.Inject)
-				o.require("the file was damaged", len(damaged) == len(fault.Corruptions), "in %d ways", len(damaged))
+			Check: func(e *Evaluation) {
+				sent := len(e.History.Ops())
+				lost := sent - len(acked(e.History))
+				e.expect(check.NewFinding("all writes are acknowledged", lost == 0, "%d are not", lost).Exercised(sent > 0))
+				e.checkNoPause()
+				damaged := e.History.Faults("", history.Inject)
+				e.require("the file was damaged", len(damaged) == len(fault.Corruptions), "in %d ways", len(damaged))
 				if len(damaged) > 0 {
-					in, all := countSamples(h, p, damaged[0].Fault.Began, 0, func(s history.Sample) bool { return s.InISR(Observer) })
-					o.assert("the observer stays an observer", in == 0 && all > 0, "in the ISR in %d of %d samples", in, all)
+					in, all := e.countBetween(damaged[0].Fault.Began, 0, observerInISR)
+					e.assert("the observer stays an observer", in == 0 && all > 0, "in the ISR in %d of %d samples", in, all)
 				}
 			},
 		},
 		{
-			ID: "S9", Title: "reassign: add, move, replace, remove, cancel",
+			ID:     "S9",
+			Title:  "reassign: add, move, replace, remove, cancel",
 			Expect: "every reassignment completes, and the ISR always has a full member",
 			Setup: func(p *Plan) {
 				p.Brokers = 5
@@ -137,28 +133,29 @@ func changeScenarios() []Scenario {
 				l.Throttle(0)
 				l.AwaitISRWithout(Observer, secondObserver)
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
+			Check: func(e *Evaluation) {
 				last := map[int32]history.Sample{}
-				for _, s := range h.Samples(p.Topic) {
+				for _, s := range e.History.Samples(e.Plan.Topic) {
 					last[s.ID] = s
 				}
 				for i, name := range []string{
 					"add an observer", "move a replica", "replace an observer", "remove an observer", "remove a replica",
 					"cancel a move",
 				} {
-					want := p.Assignment[i]
+					want := e.Plan.Assignment[i]
 					if to, ok := reassignments[int32(i)]; ok {
 						want = to
 					}
-					o.assert(name+" completes", slices.Equal(sorted(last[int32(i)].Replicas), sorted(want)),
-						"replicas %v, wanted %v", last[int32(i)].Replicas, want)
+					got := last[int32(i)].Replicas
+					e.assert(name+" completes", slices.Equal(sorted(got), sorted(want)), "replicas %v, wanted %v", got, want)
 				}
-				none, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return slices.Min(append(s.ISR, 99)) > 3 })
-				o.assert("the ISR always has a full member", none == 0 && all > 0, "%d samples, %d without one", all, none)
+				none, all := e.count(func(s history.Sample) bool { return len(lo.Without(s.ISR, e.Plan.Observers...)) == 0 })
+				e.assert("the ISR always has a full member", none == 0 && all > 0, "%d samples, %d without one", all, none)
 			},
 		},
 		{
-			ID: "S10", Title: "demote the leader, with and without other in-sync replicas",
+			ID:     "S10",
+			Title:  "demote the leader, with and without other in-sync replicas",
 			Expect: "the partition never goes offline; the leadership moves when somebody else can lead",
 			Setup:  func(p *Plan) { p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 3, 2, 4}} },
 			Run: func(l *Lab) {
@@ -179,16 +176,17 @@ func changeScenarios() []Scenario {
 				l.SetObservers(Observer)
 				l.AwaitISRWithout(Observer)
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				none, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader < 0 })
-				o.assert("there is always a leader", none == 0 && all > 0, "%d of %d samples have none", none, all)
+			Check: func(e *Evaluation) {
+				none, all := e.count(func(s history.Sample) bool { return s.Leader < 0 })
+				e.assert("there is always a leader", none == 0 && all > 0, "%d of %d samples have none", none, all)
 			},
 		},
 		demotionScenario("S11", "demote an ISR member, restart the other one twice, promote it again; "+
 			"min.insync.replicas=1", 1, []int32{1, 4}),
 		demotionScenario("S11-min2", "the same with min.insync.replicas=2", 2, []int32{1, 2, 4}),
 		{
-			ID: "S12", Title: "two observers, one behind a slow link",
+			ID:     "S12",
+			Title:  "two observers, one behind a slow link",
 			Expect: "the one that has everything joins; the other one stays out",
 			Setup: func(p *Plan) {
 				p.Brokers = 5
@@ -208,10 +206,10 @@ func changeScenarios() []Scenario {
 				l.AwaitISRWithout(Observer, secondObserver)
 				l.Heal(slow)
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(secondObserver) })
-				o.assert("the one that is behind never joins", in == 0 && all > 0, "in %d of %d samples", in, all)
-				o.measureFailover(h, p, 0) // unbounded: the slow link also delays clients and samples
+			Check: func(e *Evaluation) {
+				in, all := e.count(func(s history.Sample) bool { return s.InISR(secondObserver) })
+				e.assert("the one that is behind never joins", in == 0 && all > 0, "in %d of %d samples", in, all)
+				e.measureFailover(0) // unbounded: the slow link also delays clients and samples
 			},
 		},
 	}
@@ -223,7 +221,8 @@ var reassignments = map[int32][]int32{0: {1, 2, 3, 4, 5}, 1: {3, 2, 4, 5}, 2: {1
 // demotionScenario demotes a member of a small ISR while another restarts.
 func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 	return Scenario{
-		ID: id, Title: title,
+		ID:     id,
+		Title:  title,
 		Expect: "only members of the ISR are elected, so nothing is lost that a broker has committed alone",
 		Setup: func(p *Plan) {
 			p.MinISR = minISR
@@ -247,18 +246,14 @@ func demotionScenario(id, title string, minISR int, replicas []int32) Scenario {
 			l.AwaitFullISR()
 			l.AwaitWrites()
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
+		Check: func(e *Evaluation) {
 			in := 0
-			if heals := h.Faults("", history.Heal); len(heals) > 0 { // during the second fault, the broker is promoted
-				in, _ = countSamples(h, p, 0, heals[0].At, func(s history.Sample) bool { return s.InISR(Observer) && !s.InISR(1) })
+			if heals := e.History.Faults("", history.Heal); len(heals) > 0 { // during the second fault, the broker is promoted
+				in, _ = e.countBetween(0, heals[0].At, func(s history.Sample) bool { return s.InISR(Observer) && !s.InISR(1) })
 			}
-			o.require("the listed broker was still in the ISR when broker 1 died", in > 0, "%d samples", in)
+			e.require("the listed broker was still in the ISR when broker 1 died", in > 0, "%d samples", in)
 		},
 	}
 }
 
-func sorted(ids []int32) []int32 {
-	out := slices.Clone(ids)
-	slices.Sort(out)
-	return out
-}
+func sorted(ids []int32) []int32 { return slices.Sorted(slices.Values(ids)) }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/internal/localkafka"
@@ -15,9 +16,6 @@ import (
 	"observer-patch/test/robustness/check"
 )
 
-// ledByObserver reports whether the observer is the leader.
-func ledByObserver(s history.Sample) bool { return s.Leader == Observer }
-
 // crashScenarios covers broker, controller and zone failures.
 func crashScenarios() []Scenario {
 	return []Scenario{
@@ -25,7 +23,8 @@ func crashScenarios() []Scenario {
 		crashScenario("S2", "kill -9 of a follower", 3),
 		crashScenario("S3", "kill -9 of the observer", Observer),
 		{
-			ID: "S4", Title: "kill -9 of all but the observer, which is behind",
+			ID:    "S4",
+			Title: "kill -9 of all but the observer, which is behind",
 			Expect: "no automatic election; after a comparison and an explicit election the observer leads, " +
 				"and at most its lag is lost",
 			ExpectedViolations: []string{check.HighWatermark},
@@ -48,22 +47,23 @@ func crashScenarios() []Scenario {
 				l.AwaitISRWithout(Observer)
 				l.Write("after")
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				o.expect(check.EpochWatermarks(h, p.Topic))
+			Check: func(e *Evaluation) {
+				e.expect(check.EpochWatermarks(e.History, e.Plan.Topic))
 				lag := int64(0)
-				for _, e := range h.Marks(check.LossBound) {
-					lag += e.Mark.Value
+				for _, event := range e.History.Marks(check.LossBound) {
+					lag += event.Mark.Value
 				}
-				o.require("the observer was behind", lag >= 300, "%d records", lag)
-				printed, _ := h.Mark(check.LossBound)
-				checkLeaderless(h, p, o, printed.At)
-				o.measureUntil("from the operator's decision until the observer leads", h, p, printed.At, ledByObserver)
+				e.require("the observer was behind", lag >= 300, "%d records", lag)
+				printed, _ := e.History.Mark(check.LossBound)
+				e.checkLeaderless(printed.At)
+				e.measureUntil("from the operator's decision until the observer leads", printed.At, ledByObserver)
 			},
 		},
 		controllerFailoverScenario("S8", "kill -9 of the active controller", 3),
 		controllerFailoverScenario("S8-combined", "the same when every node is a broker and a controller", 0),
 		{
-			ID: "S14", Title: "cut the observer's zone for 12 s, and slow its link down",
+			ID:     "S14",
+			Title:  "cut the observer's zone for 12 s, and slow its link down",
 			Expect: "producers do not notice; the observer catches up, and serves the consumers of its zone",
 			Setup:  func(p *Plan) { p.Linked = Observer },
 			Run: func(l *Lab) {
@@ -82,13 +82,14 @@ func crashScenarios() []Scenario {
 					}, l.Rec))
 				}
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				checkNoImpact(h, p, o)
-				o.Findings = append(o.Findings, check.FollowerFetch(h, localkafka.Rack(Observer), Observer))
+			Check: func(e *Evaluation) {
+				e.checkNoImpact()
+				e.Findings = append(e.Findings, check.FollowerFetch(e.History, localkafka.Rack(Observer), Observer))
 			},
 		},
 		{
-			ID: "S19", Title: "two zones lost, with and without the controller quorum",
+			ID:    "S19",
+			Title: "two zones lost, with and without the controller quorum",
 			Expect: "with a quorum the observer joins the last in-sync replica, and writes continue; " +
 				"without one nobody is elected and nothing is acknowledged until it is back",
 			Setup: func(p *Plan) {
@@ -114,13 +115,13 @@ func crashScenarios() []Scenario {
 				l.Heal(zones)
 				l.AwaitISRWithout(Observer)
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				from, _ := h.Mark("without-majority")
-				to, ok := h.Mark("majority-returns")
-				o.require("the quorum was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
+			Check: func(e *Evaluation) {
+				from, _ := e.History.Mark("without-majority")
+				to, ok := e.History.Mark("majority-returns")
+				e.require("the quorum was lost", ok, "from %.0f to %.0f ms", from.At, to.At)
 				done := 0
 				sent := 0
-				for _, op := range h.Ops() {
+				for _, op := range e.History.Ops() {
 					if op.Start > from.At && op.Start < to.At {
 						sent++
 						if op.Outcome == history.Acked && op.End < to.At {
@@ -128,17 +129,17 @@ func crashScenarios() []Scenario {
 						}
 					}
 				}
-				o.expect(check.NewFinding("nothing is acknowledged without a quorum", done == 0, "%d of %d records", done, sent).
+				e.expect(check.NewFinding("nothing is acknowledged without a quorum", done == 0, "%d of %d records", done, sent).
 					Exercised(sent > 0))
 				epochs := map[int32]int32{}
-				elected, all := countSamples(h, p, from.At, to.At, func(s history.Sample) bool {
+				elected, all := e.countBetween(from.At, to.At, func(s history.Sample) bool {
 					last, seen := epochs[s.ID]
 					epochs[s.ID] = s.Epoch
 					return seen && s.Epoch != last
 				})
-				o.expect(check.NewFinding("nobody is elected without a quorum", elected == 0,
+				e.expect(check.NewFinding("nobody is elected without a quorum", elected == 0,
 					"%d new epochs in %d samples", elected, all).Exercised(all > len(epochs)))
-				o.measureUntil("from the return of the quorum until another broker leads", h, p, to.At,
+				e.measureUntil("from the return of the quorum until another broker leads", to.At,
 					func(s history.Sample) bool { return s.Leader >= 3 })
 			},
 		},
@@ -151,7 +152,10 @@ func crashScenario(id, title string, broker int32) Scenario {
 	if broker == Observer {
 		expect = "nothing changes for producers"
 	}
-	return Scenario{ID: id, Title: title, Expect: expect,
+	return Scenario{
+		ID:     id,
+		Title:  title,
+		Expect: expect,
 		// Broker 1 leads everything.
 		Setup: func(p *Plan) { p.Assignment = [][]int32{{1, 2, 3, 4}, {1, 3, 2, 4}} },
 		Run: func(l *Lab) {
@@ -166,41 +170,41 @@ func crashScenario(id, title string, broker int32) Scenario {
 			l.Heal(killed)
 			l.AwaitISRWithout(Observer)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			led, all := countSamples(h, p, 0, 0, ledByObserver)
-			o.assert("the observer is never elected", led == 0 && all > 0, "%d of %d samples", led, all)
+		Check: func(e *Evaluation) {
+			led, all := e.count(ledByObserver)
+			e.assert("the observer is never elected", led == 0 && all > 0, "%d of %d samples", led, all)
 			if broker == Observer {
-				checkNoImpact(h, p, o)
+				e.checkNoImpact()
 			}
 		},
 	}
 }
 
 // checkLeaderless checks that no leader is elected between the mark "leaderless" and the operator's decision.
-func checkLeaderless(h history.History, p Plan, o *Outcome, decided float64) {
-	none, _ := h.Mark("leaderless")
-	led, all := countSamples(h, p, none.At, decided, func(s history.Sample) bool { return s.Leader >= 0 })
-	o.assert("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
+func (e *Evaluation) checkLeaderless(decided float64) {
+	none, _ := e.History.Mark("leaderless")
+	led, all := e.countBetween(none.At, decided, func(s history.Sample) bool { return s.Leader >= 0 })
+	e.assert("no leader until an operator decides", all > 0 && led == 0, "%d of %d samples have one", led, all)
 }
 
 // noImpactLimit is the longest pause of writes, in milliseconds, that is attributed to the machine and not to a fault.
 const noImpactLimit = 3000
 
 // checkNoPause checks that writes continue from each fault to the end of the run, which includes the repair.
-func checkNoPause(h history.History, p Plan, o *Outcome) {
-	for _, f := range h.Faults("", history.Inject) {
-		o.measure("longest pause of writes after: "+f.Fault.Name, longestOutage(h, p.Topic, f.Fault.Began, math.Inf(1)),
-			noImpactLimit)
+func (e *Evaluation) checkNoPause() {
+	for _, f := range e.History.Faults("", history.Inject) {
+		pause := longestOutage(e.History, e.Plan.Topic, f.Fault.Began, math.Inf(1))
+		e.measure("longest pause of writes after: "+f.Fault.Name, pause, noImpactLimit)
 	}
 }
 
 // checkNoImpact checks that an observer fault affects neither the ISR nor producers.
-func checkNoImpact(h history.History, p Plan, o *Outcome) {
-	checkNoPause(h, p, o)
-	same, all := countSamples(h, p, 0, 0, func(s history.Sample) bool {
+func (e *Evaluation) checkNoImpact() {
+	e.checkNoPause()
+	same, all := e.count(func(s history.Sample) bool {
 		return len(s.ISR) == len(s.Replicas)-1 && s.Leader == s.Replicas[0]
 	})
-	o.assert("ISR and leaders stay", all > 0 && same == all, "in %d of %d samples", same, all)
+	e.assert("ISR and leaders stay", all > 0 && same == all, "in %d of %d samples", same, all)
 }
 
 // recordLossBound records, per partition, the maximum loss from an unclean election of the observer.
@@ -219,7 +223,8 @@ func (l *Lab) recordLossBound() {
 // controllerFailoverScenario kills the active controller twice. Zero controllers selects combined nodes.
 func controllerFailoverScenario(id, title string, controllers int) Scenario {
 	return Scenario{
-		ID: id, Title: title,
+		ID:     id,
+		Title:  title,
 		Expect: "the next controller knows the observers at once: new topics start without them",
 		Setup:  func(p *Plan) { p.Controllers = controllers },
 		SkipReason: func(p Plan) string {
@@ -242,22 +247,17 @@ func controllerFailoverScenario(id, title string, controllers int) Scenario {
 				l.AwaitISRWithout(Observer)
 			}
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
+		Check: func(e *Evaluation) {
 			for _, topic := range []string{"s8-first", "s8-second"} {
-				seen := 0
-				with := 0
-				for _, s := range h.Samples(topic) {
-					seen++
-					if s.InISR(Observer) || s.Leader == Observer {
-						with++
-					}
-				}
-				o.assert("a topic starts without the observer right after the failover: "+topic, seen >= 2 && with == 0,
+				samples := e.History.Samples(topic)
+				seen := len(samples)
+				with := lo.CountBy(samples, func(s history.Sample) bool { return observerInISR(s) || ledByObserver(s) })
+				e.assert("a topic starts without the observer right after the failover: "+topic, seen >= 2 && with == 0,
 					"%d new partitions, %d with the observer in the ISR", seen, with)
 			}
-			for _, k := range h.Faults("", history.Inject) {
-				o.measureUntil("until another controller is active", h, p, k.At, func(s history.Sample) bool {
-					return s.Controller >= 0 && s.Controller != k.Fault.Targets[0]
+			for _, kill := range e.History.Faults("", history.Inject) {
+				e.measureUntil("until another controller is active", kill.At, func(s history.Sample) bool {
+					return s.Controller >= 0 && s.Controller != kill.Fault.Targets[0]
 				})
 			}
 		},

@@ -15,7 +15,8 @@ import (
 func dataLossScenarios() []Scenario {
 	lost := func(id, title string, lose func(l *Lab)) Scenario {
 		return Scenario{
-			ID: id, Title: title,
+			ID:    id,
+			Title: title,
 			Expect: "the observer keeps every record although the new leader has fewer; " +
 				"stopping the others and electing the observer brings all records back to all brokers",
 			Setup: func(p *Plan) {
@@ -27,7 +28,7 @@ func dataLossScenarios() []Scenario {
 			},
 			ExpectedViolations: []string{check.HighWatermark},
 			Run:                func(l *Lab) { l.loseRecords(lose) },
-			Check:              checkRecovery,
+			Check:              (*Evaluation).checkRecovery,
 		}
 	}
 	return []Scenario{
@@ -72,27 +73,25 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 	l.Write("after")
 }
 
-func checkRecovery(h history.History, p Plan, o *Outcome) {
-	o.expect(check.EpochWatermarks(h, p.Topic))
-	from, _ := h.Mark(shortLeader)
-	to, ok := h.Mark(recovery)
-	o.require("another broker led before the recovery", ok, "from %.0f to %.0f ms", from.At, to.At)
+func (e *Evaluation) checkRecovery() {
+	e.expect(check.EpochWatermarks(e.History, e.Plan.Topic))
+	from, _ := e.History.Mark(shortLeader)
+	to, ok := e.History.Mark(recovery)
+	e.require("another broker led before the recovery", ok, "from %.0f to %.0f ms", from.At, to.At)
 	ends := map[int32]int64{}
-	for _, op := range acked(h) {
+	for _, op := range acked(e.History) {
 		if op.Producer == "before" {
 			ends[op.Partition] = max(ends[op.Partition], op.Offset+1)
 		}
 	}
 	lost := int64(0)
-	for _, s := range h.Samples(p.Topic) {
+	for _, s := range e.History.Samples(e.Plan.Topic) {
 		if _, known := s.LEO[s.Leader]; known && s.From > from.At && s.At < to.At {
 			lost = max(lost, ends[s.ID]-s.LEO[s.Leader])
 		}
 	}
-	o.require("the new leader had lost acknowledged records", lost > 0, "%d records of one partition", lost)
-	kept, all := countSamples(h, p, from.At, to.At, func(s history.Sample) bool { return s.LEO[Observer] >= ends[s.ID] })
-	o.assert("the observer keeps every acknowledged record", all > 0 && kept == all, "in %d of %d samples", kept, all)
-	o.measureUntil("from the first documented step until the observer leads", h, p, to.At, func(s history.Sample) bool {
-		return s.Leader == Observer
-	})
+	e.require("the new leader had lost acknowledged records", lost > 0, "%d records of one partition", lost)
+	kept, all := e.countBetween(from.At, to.At, func(s history.Sample) bool { return s.LEO[Observer] >= ends[s.ID] })
+	e.assert("the observer keeps every acknowledged record", all > 0 && kept == all, "in %d of %d samples", kept, all)
+	e.measureUntil("from the first documented step until the observer leads", to.At, ledByObserver)
 }

@@ -19,13 +19,14 @@ const failureMark = "run-failed"
 
 // Execute runs the scenario on the fresh cluster c. Errors are recorded in the history, where they fail the verdict.
 func (s Scenario) Execute(ctx context.Context, p Plan, c *localkafka.Cluster, rec *history.Recorder, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Timeout, 10*time.Minute)+time.Duration(p.Seconds)*time.Second)
+	timeout := cmp.Or(s.Timeout, 10*time.Minute) + time.Duration(p.Seconds)*time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	l := &Lab{Plan: p, Cluster: c, Rec: rec, Log: log.With("scenario", s.ID), ctx: ctx}
 	defer func() {
 		r := recover()
-		for _, p := range l.producers {
-			p.Abandon()
+		for _, producer := range l.producers {
+			producer.Abandon()
 		}
 		if l.sampler != nil {
 			l.sampler.Stop()
@@ -50,8 +51,8 @@ func (l *Lab) prepare() {
 	if !l.Plan.TextFile {
 		l.SetObservers(l.Plan.Observers...)
 	}
-	l.must(l.CreateTopic(l.Plan.Topic, l.Plan.Assignment,
-		append([]string{fmt.Sprintf("min.insync.replicas=%d", l.Plan.MinISR)}, l.Plan.TopicConfig...)...))
+	configs := append([]string{fmt.Sprintf("min.insync.replicas=%d", l.Plan.MinISR)}, l.Plan.TopicConfig...)
+	l.must(l.CreateTopic(l.Plan.Topic, l.Plan.Assignment, configs...))
 	l.sampler = probe.Start(l.ctx, l.Cluster, l.Rec, l.Plan.Topic)
 	l.Await("every partition has a leader", func(p history.Partition) bool { return p.Leader >= 0 })
 }
@@ -81,9 +82,17 @@ func (l *Lab) recordFinalState() {
 			dir, err := l.Cluster.Node(b).PartitionDir(p.Topic, p.ID)
 			l.must(err)
 			sum, err := segment.Summarize(dir)
-			log := history.ReplicaLog{Broker: b, Topic: p.Topic, Partition: p.ID, Leader: b == p.Leader,
-				Batches: sum.Batches, Bytes: sum.Bytes, SHA256: sum.SHA256, End: sum.End}
-			if err != nil {
+			log := history.ReplicaLog{
+				Broker:    b,
+				Topic:     p.Topic,
+				Partition: p.ID,
+				Leader:    b == p.Leader,
+				Batches:   sum.Batches,
+				Bytes:     sum.Bytes,
+				SHA256:    sum.SHA256,
+				End:       sum.End,
+			}
+			if err != nil { // a damaged log is a finding, not a failed step
 				log.Err = err.Error()
 			}
 			l.Rec.Record(history.Event{Log: &log})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
@@ -48,7 +50,7 @@ const Rate = 50
 func (l *Lab) StartLoad() *traffic.Producer {
 	p := l.Produce("load", Rate, 0)
 	l.Await("every replica has some records", func(p history.Partition) bool {
-		return !slices.ContainsFunc(p.Replicas, func(b int32) bool { return p.LEO[b] < Rate })
+		return lo.EveryBy(p.Replicas, func(id int32) bool { return p.LEO[id] >= Rate })
 	})
 	return p
 }
@@ -93,7 +95,8 @@ func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *local
 func (l *Lab) SetObservers(observers ...int32) {
 	c := history.Config{Observers: append([]int32{}, observers...), Promote: l.Plan.Promote, Began: l.Rec.Now()}
 	l.Log.Info("list", "observers", observers, "promote", c.Promote)
-	list := strings.Trim(strings.ReplaceAll(fmt.Sprint(observers), " ", ","), "[]")
+	ids := lo.Map(observers, func(id int32, _ int) string { return fmt.Sprint(id) })
+	list := strings.Join(ids, ",")
 	promotion := "none"
 	if c.Promote {
 		promotion = "under-min-isr"
@@ -139,8 +142,9 @@ func (l *Lab) AwaitFullISR() { l.AwaitISRWithout() }
 // AwaitISRWithout waits until every partition has a leader and an ISR of exactly its replicas minus without.
 func (l *Lab) AwaitISRWithout(without ...int32) {
 	l.Await(fmt.Sprintf("the ISRs are all replicas but %v", without), func(p history.Partition) bool {
-		return p.Leader >= 0 && !slices.ContainsFunc(p.Replicas, func(b int32) bool {
-			return slices.Contains(without, b) == slices.Contains(p.ISR, b)
+		return p.Leader >= 0 && lo.EveryBy(p.Replicas, func(id int32) bool {
+			wanted := !slices.Contains(without, id)
+			return slices.Contains(p.ISR, id) == wanted
 		})
 	})
 }
@@ -187,7 +191,7 @@ func (l *Lab) Hold(d time.Duration) {
 func (l *Lab) View() []history.Partition {
 	var out []history.Partition
 	l.Await("a view is taken", func(p history.Partition) bool {
-		if p.ID == 0 {
+		if p.ID == 0 { // Await begins with another view
 			out = nil
 		}
 		out = append(out, p)

@@ -13,7 +13,8 @@ import (
 // logDirScenario fails one of two log directories (JBOD) while its broker keeps running.
 func logDirScenario() Scenario {
 	return Scenario{
-		ID: "S25", Title: "a log directory fails on the observer, then on the leader",
+		ID:    "S25",
+		Title: "a log directory fails on the observer, then on the leader",
 		Expect: "the observer's failure does not affect producers; after the leader's, the other in-sync replica leads " +
 			"and the observer is promoted automatically",
 		Setup: func(p *Plan) {
@@ -45,23 +46,23 @@ func logDirScenario() Scenario {
 			l.Heal(leader)
 			l.AwaitISRWithout(Observer)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			healed := h.Faults("", history.Heal)
+		Check: func(e *Evaluation) {
+			healed := e.History.Faults("", history.Heal)
 			offline := 0
-			for i, f := range h.Faults("", history.Inject)[:len(healed)] {
+			for i, f := range e.History.Faults("", history.Inject)[:len(healed)] {
 				broker := f.Fault.Targets[0]
-				n, _ := countSamples(h, p, f.At, healed[i].Fault.Began, func(s history.Sample) bool {
+				n, _ := e.countBetween(f.At, healed[i].Fault.Began, func(s history.Sample) bool {
 					return slices.Contains(s.Brokers, broker) && s.LEO[broker] == 0
 				})
 				offline += min(n, 1)
 				if broker == Observer {
-					o.measure("longest pause of writes after: failure of the observer's log directory",
-						longestOutage(h, p.Topic, f.Fault.Began, healed[i].At), noImpactLimit)
+					e.measure("longest pause of writes after: failure of the observer's log directory",
+						longestOutage(e.History, e.Plan.Topic, f.Fault.Began, healed[i].At), noImpactLimit)
 				}
 			}
-			o.require("replicas were offline on live brokers", offline == 2, "on %d brokers", offline)
-			o.measureFailover(h, p, failoverLimit)
-			o.checkHealthyWrites(h, p)
+			e.require("replicas were offline on live brokers", offline == 2, "on %d brokers", offline)
+			e.measureFailover(failoverLimit)
+			e.checkHealthyWrites()
 		},
 	}
 }

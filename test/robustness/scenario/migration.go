@@ -9,14 +9,17 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/fault"
-	"observer-patch/test/framework/history"
 )
 
 // migrationScenario follows the procedure of KIP-866.
 func migrationScenario() Scenario {
-	const dualWrite, finalized = "dual-write", "finalized"
+	const (
+		dualWrite = "dual-write"
+		finalized = "finalized"
+	)
 	return Scenario{
-		ID: "S24", Title: "migrate from ZooKeeper to KRaft under load",
+		ID:    "S24",
+		Title: "migrate from ZooKeeper to KRaft under load",
 		Expect: "no record is lost; the observer stays out of the ISR, and can be promoted and demoted " +
 			"during dual-write and after ZooKeeper is shut down",
 		Setup: func(p *Plan) { p.Migrate = true },
@@ -52,17 +55,17 @@ func migrationScenario() Scenario {
 			l.Inject(fault.Kill(localkafka.ZooKeeperID))
 			promoteAndDemote(finalized)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			restarts := len(h.Marks("restarted"))
-			o.require("every node was restarted in KRaft mode", restarts == 2*p.Brokers+1, "%d restarts", restarts)
+		Check: func(e *Evaluation) {
+			restarts := len(e.History.Marks("restarted"))
+			e.require("every node was restarted in KRaft mode", restarts == 2*e.Plan.Brokers+1, "%d restarts", restarts)
 			for _, phase := range []string{dualWrite, finalized} {
 				in := 0
-				if marks := h.Marks(phase); len(marks) == 2 {
-					in, _ = countSamples(h, p, marks[0].At, marks[1].At, func(s history.Sample) bool { return s.InISR(Observer) })
+				if marks := e.History.Marks(phase); len(marks) == 2 {
+					in, _ = e.countBetween(marks[0].At, marks[1].At, observerInISR)
 				}
-				o.assert("promotion works in migration phase: "+phase, in > 0, "in the ISR in %d samples", in)
+				e.assert("promotion works in migration phase: "+phase, in > 0, "in the ISR in %d samples", in)
 			}
-			o.measureLongestOutage(h, p)
+			e.measureLongestOutage()
 		},
 	}
 }

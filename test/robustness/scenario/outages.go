@@ -6,47 +6,48 @@ import (
 	"math"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/history"
-	"observer-patch/test/robustness/check"
 )
 
 // measureLongestOutage records the longest write outage under continuous load, even if it spans several faults.
-func (o *Outcome) measureLongestOutage(h history.History, p Plan) {
-	first, _ := ackSpan(h)
-	o.measure(LongestOutage, longestOutage(h, p.Topic, first, math.Inf(1)), 0)
+func (e *Evaluation) measureLongestOutage() {
+	first, _ := ackSpan(e.History)
+	e.measure(LongestOutage, longestOutage(e.History, e.Plan.Topic, first, math.Inf(1)), 0)
 }
 
 // checkHealthyWrites bounds the pauses of a continuous load while all faults are healed. No ISR need shrink for them.
-func (o *Outcome) checkHealthyWrites(h history.History, p Plan) {
-	since, _ := ackSpan(h)
-	ends := outageEnds(h, p.Topic)
+func (e *Evaluation) checkHealthyWrites() {
+	since, _ := ackSpan(e.History)
+	ends := outageEnds(e.History, e.Plan.Topic)
 	active := 0
 	longest := 0.0
-	for _, e := range h {
+	for _, event := range e.History {
 		switch {
-		case e.Fault == nil:
-		case e.Fault.Phase == history.Heal:
-			active = active - len(e.Fault.Targets)
-			since = e.At
+		case event.Fault == nil:
+		case event.Fault.Phase == history.Heal:
+			active -= len(event.Fault.Targets)
+			since = event.At
 		default:
 			if active == 0 {
-				longest = max(longest, longestGap(ends, since, e.Fault.Began))
+				longest = max(longest, longestGap(ends, since, event.Fault.Began))
 			}
-			active += len(e.Fault.Targets)
+			active += len(event.Fault.Targets)
 		}
 	}
 	if active == 0 {
 		longest = max(longest, longestGap(ends, since, math.Inf(1)))
 	}
-	o.measure("longest pause of writes without an active fault", longest, noImpactLimit)
+	e.measure("longest pause of writes without an active fault", longest, noImpactLimit)
 }
 
 // measureOutages records, per fault and target set, the longest write outage before the next fault.
-func (o *Outcome) measureOutages(h history.History, p Plan) {
+func (e *Evaluation) measureOutages() {
 	var names []string
 	longest := map[string]float64{}
-	injected := h.Faults("", history.Inject)
-	ends := outageEnds(h, p.Topic)
+	injected := e.History.Faults("", history.Inject)
+	ends := outageEnds(e.History, e.Plan.Topic)
 	for i, f := range injected {
 		end := math.Inf(1)
 		if i+1 < len(injected) {
@@ -59,7 +60,7 @@ func (o *Outcome) measureOutages(h history.History, p Plan) {
 		longest[name] = max(longest[name], longestGap(ends, f.Fault.Began, end))
 	}
 	for _, name := range names {
-		o.measure("longest time without an acknowledged record after: "+name, longest[name], 0)
+		e.measure("longest time without an acknowledged record after: "+name, longest[name], 0)
 	}
 }
 
@@ -121,40 +122,36 @@ func longestGap(ends map[int32][]float64, from, to float64) float64 {
 
 // measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
 // timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Shrinks that leave too few
-// live replicas are left to [check.WritesResume]. An outage that never ends lasts until the last sample or write.
+// live replicas are left to check.WritesResume. An outage that never ends lasts until the last sample or write.
 // Results overestimate by up to one sampling interval.
-func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
+func (e *Evaluation) measureFailover(bound float64) {
 	times := []float64{}
-	acks := ackTimes(h, p.Topic)
+	acks := ackTimes(e.History, e.Plan.Topic)
 	end := 0.0
-	for _, e := range h {
-		if e.View != nil || e.Op != nil {
-			end = e.At
+	for _, event := range e.History {
+		if event.View != nil || event.Op != nil {
+			end = event.At
 		}
 	}
 	previous := map[int32]history.Sample{}
 	waiting := map[int32]float64{}
-	for _, s := range h.Samples(p.Topic) {
+	for _, s := range e.History.Samples(e.Plan.Topic) {
 		last, seen := previous[s.ID]
 		previous[s.ID] = s
-		if from, ok := waiting[s.ID]; ok && s.Leader >= 0 && len(s.ISR) >= p.MinISR {
+		if from, ok := waiting[s.ID]; ok && s.Leader >= 0 && len(s.ISR) >= e.Plan.MinISR {
 			times = append(times, s.At-from)
 			delete(waiting, s.ID)
 		}
-		live := 0
-		for _, b := range s.Brokers {
-			if _, ok := s.LEO[b]; ok {
-				live++
-			}
-		}
-		if !seen || len(check.Without(last.ISR, s.ISR)) == 0 || live < p.MinISR {
+		live := lo.CountBy(s.Brokers, func(id int32) bool { return lo.HasKey(s.LEO, id) })
+		shrank := seen && len(lo.Without(last.ISR, s.ISR...)) > 0
+		if !shrank || live < e.Plan.MinISR {
 			continue
 		}
 		i, _ := slices.BinarySearch(acks[s.ID], s.From)
 		switch {
 		case i == len(acks[s.ID]):
 			times = append(times, end-last.At)
-		case pausedBetween(h, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
+		case pausedBetween(e.History, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
 			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
 		default:
 			times = append(times, acks[s.ID][i]-last.At)
@@ -163,11 +160,11 @@ func (o *Outcome) measureFailover(h history.History, p Plan, bound float64) {
 	for _, from := range waiting {
 		times = append(times, end-from)
 	}
-	o.require("the ISR shrank under load", len(times) > 0, "%d times", len(times))
+	e.require("the ISR shrank under load", len(times) > 0, "%d times", len(times))
 	if len(times) > 0 {
 		slices.Sort(times)
-		o.measure(LongestRecovery, times[len(times)-1], bound)
-		o.measure("until writes resumed after the ISR shrank, median", times[len(times)/2], 0)
+		e.measure(LongestRecovery, times[len(times)-1], bound)
+		e.measure("until writes resumed after the ISR shrank, median", times[len(times)/2], 0)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
 )
@@ -53,58 +55,89 @@ type Measurement struct {
 	Max float64 `json:"max,omitempty"`
 }
 
+// Evaluation is the outcome of a run while the rules are added to it.
+type Evaluation struct {
+	Outcome
+	History history.History
+	Plan    Plan
+}
+
 // Evaluate checks the common invariants and the scenario's own. It is a pure function of h and p.
 func (s Scenario) Evaluate(h history.History, p Plan) Outcome {
-	var o Outcome
-	failure, failed := h.Mark(failureMark)
+	e := &Evaluation{History: h, Plan: p}
+	e.checkCompleted() // first, so that the root cause is the reason of the verdict
+	e.checkInvariants(s.ExpectedViolations)
+	e.requireTraffic()
+	e.requireSamples()
+	e.requireDisruption()
+	e.measureOutages()
+	if s.Check != nil {
+		s.Check(e)
+	}
+	e.Verdict = e.verdict()
+	return e.Outcome
+}
+
+func (e *Evaluation) checkCompleted() {
+	failure, failed := e.History.Mark(failureMark)
 	cause := ""
 	if failed {
 		cause = failure.Mark.Text
 	}
-	o.assert("no step failed or timed out", !failed, "%s", cause) // report the root cause first
-	common := append(check.Records(h), check.Watermarks(h, p.Topic), check.Epochs(h, p.Topic), check.Replicas(h, p.Topic),
-		check.WritesResume(h, outageLimit))
-	if !p.TextFile {
-		common = append(common, check.Observers(h, p.Topic, p.MinISR, p.demotionWindow()))
+	e.assert("no step failed or timed out", !failed, "%s", cause)
+}
+
+// checkInvariants checks the rules of every scenario. A violation of an expected one is only noted.
+func (e *Evaluation) checkInvariants(expected []string) {
+	h := e.History
+	topic := e.Plan.Topic
+	findings := append(check.Records(h),
+		check.Watermarks(h, topic),
+		check.Epochs(h, topic),
+		check.Replicas(h, topic),
+		check.WritesResume(h, outageLimit),
+	)
+	if !e.Plan.TextFile {
+		findings = append(findings, check.Observers(h, topic, e.Plan.MinISR, e.Plan.demotionWindow()))
 	}
-	for _, f := range common {
-		if f.Violated() && slices.Contains(s.ExpectedViolations, f.Rule) {
-			o.Notes = append(o.Notes, "does not hold here, as expected: "+f.Rule+": "+f.Detail)
+	for _, f := range findings {
+		if f.Violated() && slices.Contains(expected, f.Rule) {
+			e.Notes = append(e.Notes, "does not hold here, as expected: "+f.Rule+": "+f.Detail)
 			continue
 		}
-		o.Findings = append(o.Findings, f)
+		e.Findings = append(e.Findings, f)
 	}
-	n := len(acked(h))
-	written := len(ackTimes(h, p.Topic))
-	o.require("there was enough traffic", n >= 300 && written == len(p.Assignment),
-		"%d records acknowledged in %d of %d partitions", n, written, len(p.Assignment))
-	o.requireSamples(h, p)
-	steps := len(h.Faults("", history.Inject))
+}
+
+func (e *Evaluation) requireTraffic() {
+	records := len(acked(e.History))
+	written := len(ackTimes(e.History, e.Plan.Topic))
+	partitions := len(e.Plan.Assignment)
+	e.require("there was enough traffic", records >= 300 && written == partitions,
+		"%d records acknowledged in %d of %d partitions", records, written, partitions)
+}
+
+func (e *Evaluation) requireDisruption() {
+	steps := len(e.History.Faults("", history.Inject))
 	for _, mark := range []string{"restarted", "reassign", "catch-up"} {
-		steps += len(h.Marks(mark))
+		steps += len(e.History.Marks(mark))
 	}
-	o.require("the cluster was disrupted", steps > 0, "disruptions: %d", steps)
-	o.measureOutages(h, p)
-	if s.Check != nil {
-		s.Check(h, p, &o)
-	}
-	o.Verdict = o.verdict()
-	return o
+	e.require("the cluster was disrupted", steps > 0, "disruptions: %d", steps)
 }
 
 // requireSamples requires samples of every partition from the first to the last acknowledgment. The sampler drops
 // failed samples, and no rule can see a violation in the resulting gap.
-func (o *Outcome) requireSamples(h history.History, p Plan) {
+func (e *Evaluation) requireSamples() {
 	times := map[int32][]float64{}
-	for _, s := range h.Samples(p.Topic) {
+	for _, s := range e.History.Samples(e.Plan.Topic) {
 		times[s.ID] = append(times[s.ID], s.At)
 	}
 	for id := range times {
 		times[id] = append(times[id], math.Inf(1))
 	}
-	first, last := ackSpan(h)
+	first, last := ackSpan(e.History)
 	gap := longestGap(times, first, last)
-	o.require("every partition was sampled throughout", len(times) == len(p.Assignment) && gap <= samplingLimit,
+	e.require("every partition was sampled throughout", len(times) == len(e.Plan.Assignment) && gap <= samplingLimit,
 		"%d partitions, longest gap %.0f ms, bound %d ms", len(times), gap, samplingLimit)
 }
 
@@ -121,12 +154,14 @@ func (o *Outcome) verdict() string {
 
 // Reason describes the first violation or unmet precondition, or returns "".
 func (o *Outcome) Reason() string {
-	for i, f := range slices.Concat(o.Findings, o.Preconditions) {
-		if f.Violated() || i >= len(o.Findings) && unmet(f) {
-			return f.Rule + ": " + f.Detail
-		}
+	f, found := lo.Find(o.Findings, check.Finding.Violated)
+	if !found {
+		f, found = lo.Find(o.Preconditions, unmet)
 	}
-	return ""
+	if !found {
+		return ""
+	}
+	return f.Rule + ": " + f.Detail
 }
 
 func unmet(precondition check.Finding) bool { return !precondition.Holds() }
@@ -168,23 +203,34 @@ func (p Plan) demotionWindow() float64 {
 }
 
 // measureUntil records the time until all partitions satisfied cond, and fails if one never did.
-func (o *Outcome) measureUntil(name string, h history.History, p Plan, from float64, cond func(history.Sample) bool) {
-	at, ok := h.WhenAllPartitions(p.Topic, from, cond)
-	o.assert("finite time "+name, ok, "")
+func (e *Evaluation) measureUntil(name string, from float64, cond func(history.Sample) bool) {
+	at, ok := e.History.WhenAllPartitions(e.Plan.Topic, from, cond)
+	e.assert("finite time "+name, ok, "")
 	if ok {
-		o.measure(name, at-from, 0)
+		e.measure(name, at-from, 0)
 	}
 }
 
-// countSamples returns the number of matching and of all samples within [from, to]. A zero to is unbounded.
-func countSamples(h history.History, p Plan, from, to float64, cond func(history.Sample) bool) (n, all int) {
-	for _, s := range h.Samples(p.Topic) {
-		if s.From >= from && s.At <= cmp.Or(to, math.Inf(1)) {
-			all++
-			if cond(s) {
-				n++
-			}
+// count returns the number of matching and of all samples of the plan's topic.
+func (e *Evaluation) count(cond func(history.Sample) bool) (matching, all int) {
+	return e.countBetween(0, 0, cond)
+}
+
+// countBetween is count for the samples within [from, to]. A zero to is unbounded.
+func (e *Evaluation) countBetween(from, to float64, cond func(history.Sample) bool) (matching, all int) {
+	to = cmp.Or(to, math.Inf(1))
+	for _, s := range e.History.Samples(e.Plan.Topic) {
+		if s.From < from || s.At > to {
+			continue
+		}
+		all++
+		if cond(s) {
+			matching++
 		}
 	}
-	return n, all
+	return matching, all
 }
+
+// observerInISR and ledByObserver are conditions for the observer of the default plan.
+func observerInISR(s history.Sample) bool { return s.InISR(Observer) }
+func ledByObserver(s history.Sample) bool { return s.Leader == Observer }

@@ -10,7 +10,8 @@ import (
 func promotionScenarios() []Scenario {
 	const other = "s21-other"
 	return []Scenario{{
-		ID: "S21", Title: "promote the observer of one topic only",
+		ID:     "S21",
+		Title:  "promote the observer of one topic only",
 		Expect: "it joins the ISR of this topic and of no other",
 		SkipReason: func(p Plan) string {
 			if p.Mode == release.ZK {
@@ -34,19 +35,18 @@ func promotionScenarios() []Scenario {
 			l.ExemptTopic(false)
 			l.AwaitISRWithout(Observer)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			from, _ := h.Mark("promote")
-			o.measureUntil("from the change until the observer is in the ISR", h, p, from.At, func(s history.Sample) bool {
-				return s.InISR(Observer)
-			})
-			led, _ := countSamples(h, p, 0, 0, ledByObserver)
-			o.assert("the controller elects the promoted replica like any other", led > 0, "%d samples", led)
-			p.Topic = other
-			in, all := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.InISR(Observer) })
-			o.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
+		Check: func(e *Evaluation) {
+			from, _ := e.History.Mark("promote")
+			e.measureUntil("from the change until the observer is in the ISR", from.At, observerInISR)
+			led, _ := e.count(ledByObserver)
+			e.assert("the controller elects the promoted replica like any other", led > 0, "%d samples", led)
+			otherTopic := Evaluation{History: e.History, Plan: Plan{Topic: other}}
+			in, all := otherTopic.count(observerInISR)
+			e.assert("it stays out of the ISR of the other topic", in == 0 && all > 0, "in %d of %d samples", in, all)
 		},
 	}, {
-		ID: "S17", Title: "automatic promotion: kill the in-sync replicas in turn, then restart them",
+		ID:     "S17",
+		Title:  "automatic promotion: kill the in-sync replicas in turn, then restart them",
 		Expect: "writes resume within 2 s after the ISR shrank; the observer becomes leader and hands leadership back",
 		Setup:  func(p *Plan) { p.Promote = true },
 		Run: func(l *Lab) {
@@ -71,17 +71,17 @@ func promotionScenarios() []Scenario {
 			l.Heal(third)
 			l.AwaitISRWithout(Observer)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			led, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return s.Leader == Observer })
-			o.require("the observer led for a while", led > 0, "%d samples", led)
-			o.measureFailover(h, p, failoverLimit)
-			o.checkHealthyWrites(h, p)
-			heals := h.Faults("", history.Heal)
-			o.require("every broker was restarted", len(heals) == 4, "%d restarts", len(heals))
+		Check: func(e *Evaluation) {
+			led, _ := e.count(ledByObserver)
+			e.require("the observer led for a while", led > 0, "%d samples", led)
+			e.measureFailover(failoverLimit)
+			e.checkHealthyWrites()
+			heals := e.History.Faults("", history.Heal)
+			e.require("every broker was restarted", len(heals) == 4, "%d restarts", len(heals))
 			if len(heals) == 4 {
-				o.measureUntil("from the return of the second broker until the observer has handed over and left the ISR", h,
-					p, heals[2].At,
-					func(s history.Sample) bool { return s.Leader >= 0 && s.Leader != Observer && !s.InISR(Observer) })
+				handedOver := func(s history.Sample) bool { return s.Leader >= 0 && !ledByObserver(s) && !observerInISR(s) }
+				e.measureUntil("from the return of the second broker until the observer has handed over and left the ISR",
+					heals[2].At, handedOver)
 			}
 		},
 	}}

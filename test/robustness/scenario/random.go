@@ -79,13 +79,15 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 
 // randomOutage returns a kill, pause or controlled shutdown of node.
 func randomOutage(r *rand.Rand, node int32) fault.Fault {
-	return []func(...int32) fault.Fault{fault.Kill, fault.Pause, fault.Stop}[r.IntN(3)](node)
+	outages := []func(...int32) fault.Fault{fault.Kill, fault.Pause, fault.Stop}
+	return outages[r.IntN(len(outages))](node)
 }
 
 // randomScenarios runs cycles drawn from Plan.Seed for Plan.Seconds.
 func randomScenarios() []Scenario {
 	return []Scenario{{
-		ID: Soak, Title: "random faults against automatic promotion, from a seed",
+		ID:    Soak,
+		Title: "random faults against automatic promotion, from a seed",
 		Expect: "no record is lost, no observer joins without need or stays too long, none flaps, " +
 			"there is no false failover, and within 2 s after the ISR shrank, writes resume or, " +
 			"while a broker is frozen, the ISR is sufficient again",
@@ -117,24 +119,24 @@ func randomScenarios() []Scenario {
 				l.AwaitWrites()
 			}
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
+		Check: func(e *Evaluation) {
 			kinds := map[string]int{}
-			for _, e := range h.Marks(cycleMark) {
-				kinds[e.Mark.Text]++
+			for _, event := range e.History.Marks(cycleMark) {
+				kinds[event.Mark.Text]++
 			}
-			o.Cycles = len(h.Marks(cycleMark))
-			o.require("there were several cycles", o.Cycles >= 3, "seed %d, %d cycles: %v", p.Seed, o.Cycles, kinds)
-			in, _ := countSamples(h, p, 0, 0, func(s history.Sample) bool { return slices.ContainsFunc(p.Observers, s.InISR) })
-			flapped := flaps(h, p)
-			o.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
+			e.Cycles = len(e.History.Marks(cycleMark))
+			e.require("there were several cycles", e.Cycles >= 3, "seed %d, %d cycles: %v", e.Plan.Seed, e.Cycles, kinds)
+			in, _ := e.count(func(s history.Sample) bool { return slices.ContainsFunc(e.Plan.Observers, s.InISR) })
+			flapped := flaps(e.History, e.Plan)
+			e.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
 				"%d flaps %v", len(flapped), flapped).Exercised(in > 0))
-			o.checkFalseFailovers(h, p)
-			o.measureFailover(h, p, failoverLimit)
-			o.checkHealthyWrites(h, p)
-			o.measureLongestOutage(h, p)
-			if began, ok := h.Mark(cycleMark); ok {
-				_, last := ackSpan(h)
-				o.measure(SoakDuration, max(0, last-began.At), 0)
+			e.checkFalseFailovers()
+			e.measureFailover(failoverLimit)
+			e.checkHealthyWrites()
+			e.measureLongestOutage()
+			if began, ok := e.History.Mark(cycleMark); ok {
+				_, last := ackSpan(e.History)
+				e.measure(SoakDuration, max(0, last-began.At), 0)
 			}
 		},
 	}}
@@ -153,12 +155,13 @@ func (l *Lab) recordExpiries(began time.Time, beganAt float64) {
 
 // checkFalseFailovers requires logged session expiries in KRaft mode. The soak's own faults cause some, so their
 // absence means that the log format has changed. A broker must survive a pause of half its session timeout.
-func (o *Outcome) checkFalseFailovers(h history.History, p Plan) {
-	_, logged := h.Mark(check.SessionExpired)
-	o.expect(check.NoFalseFailover(h, p.Topic, p.Observers, float64(sessionTimeout.Milliseconds())/2).
-		Exercised(logged || p.Mode == release.ZK))
-	if p.Mode == release.KRaft { // with ZooKeeper, a view has only the controller that one broker last heard of
-		o.expect(check.NoFalseElection(h))
+func (e *Evaluation) checkFalseFailovers() {
+	_, logged := e.History.Mark(check.SessionExpired)
+	tolerated := float64(sessionTimeout.Milliseconds()) / 2
+	finding := check.NoFalseFailover(e.History, e.Plan.Topic, e.Plan.Observers, tolerated)
+	e.expect(finding.Exercised(logged || e.Plan.Mode == release.ZK))
+	if e.Plan.Mode == release.KRaft { // with ZooKeeper, a view has only the controller that one broker last heard of
+		e.expect(check.NoFalseElection(e.History))
 	}
 }
 

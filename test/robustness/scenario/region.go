@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -26,7 +27,8 @@ func regionScenarios() []Scenario {
 		fullMember = "full-member"
 	)
 	return []Scenario{{
-		ID: "S22", Title: "a broker 100 ms away, first as an observer, then as a full member of the ISR",
+		ID:     "S22",
+		Title:  "a broker 100 ms away, first as an observer, then as a full member of the ISR",
 		Expect: "acks=all waits for the distant broker only while it is a full member",
 		Setup:  func(p *Plan) { p.Linked = Observer },
 		Run: func(l *Lab) {
@@ -44,17 +46,18 @@ func regionScenarios() []Scenario {
 			}
 			l.Heal(distant)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			near := medianAck(h, observer)
-			far := medianAck(h, fullMember)
+		Check: func(e *Evaluation) {
+			near := medianAck(e.History, observer)
+			far := medianAck(e.History, fullMember)
 			roundTrip := 2 * float64(oneWay.Milliseconds())
-			o.require("acks=all waits for a distant full member", far >= roundTrip && !math.IsInf(far, 1),
+			e.require("acks=all waits for a distant full member", far >= roundTrip && !math.IsInf(far, 1),
 				"p50 latency: %.0f ms", far)
-			o.assert("acks=all does not wait for a distant observer", near < roundTrip/2,
+			e.assert("acks=all does not wait for a distant observer", near < roundTrip/2,
 				"p50 latency: %.0f ms, and %.0f ms with the same broker in the ISR", near, far)
 		},
 	}, {
-		ID: "S20", Title: "lose a region permanently, with a consumer group and an open transaction; " +
+		ID: "S20",
+		Title: "lose a region permanently, with a consumer group and an open transaction; " +
 			"continue in the region of the observers",
 		Expect: "the group resumes where it had committed, the open transaction is aborted, new ones are committed",
 		Setup: func(p *Plan) {
@@ -99,26 +102,22 @@ func regionScenarios() []Scenario {
 			l.SetObservers(Observer, secondObserver)
 			l.AwaitISRWithout(Observer, secondObserver)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			o.require("the logs contain an aborted transaction", !slices.ContainsFunc(o.Findings, func(f check.Finding) bool {
+		Check: func(e *Evaluation) {
+			nothingAborted := slices.ContainsFunc(e.Findings, func(f check.Finding) bool {
 				return f.Rule == check.Isolation && f.Status == check.NotExercised
-			}), "")
-			first, began := h.Mark("before-failover")
-			second, ok := h.Mark("after-failover")
+			})
+			e.require("the logs contain an aborted transaction", !nothingAborted, "")
+			first, began := e.History.Mark("before-failover")
+			second, ok := e.History.Mark("after-failover")
 			ok = ok && began && first.Mark.Value > 0
-			o.require("the group consumed before and after the failover", ok, "")
+			e.require("the group consumed before and after the failover", ok, "")
 			if !ok {
 				return
 			}
-			o.assert("the group resumes where it had committed", second.Mark.Value == first.Mark.Value,
+			e.assert("the group resumes where it had committed", second.Mark.Value == first.Mark.Value,
 				"had consumed %d records, resumed after %d", first.Mark.Value, second.Mark.Value)
-			committed := 0
-			for _, op := range acked(h) {
-				if op.Producer == "goes-on" {
-					committed++
-				}
-			}
-			o.assert("transactions with the same id are committed in the other region", committed > 0, "%d records", committed)
+			committed := lo.CountBy(acked(e.History), func(op history.Op) bool { return op.Producer == "goes-on" })
+			e.assert("transactions with the same id are committed in the other region", committed > 0, "%d records", committed)
 		},
 	}}
 }
@@ -144,9 +143,14 @@ func medianAck(h history.History, mark string) float64 {
 // offsets before and after.
 func (l *Lab) consume(n int) (before, after int64) {
 	const group = "readers"
-	client, err := kgo.NewClient(kgo.SeedBrokers(l.Cluster.Addrs()...), kgo.ConsumerGroup(group),
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(l.Cluster.Addrs()...),
+		kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics(l.Plan.Topic),
-		kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DialTimeout(2*time.Second))
+		kgo.DisableAutoCommit(),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.DialTimeout(2*time.Second),
+	)
 	l.must(err)
 	defer client.Close()
 	before = l.committed(client, group)

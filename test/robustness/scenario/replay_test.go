@@ -8,42 +8,108 @@ import (
 
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
 
 // Each corruption is local and leaves the rest of a passing run intact.
 func TestLocalDefectsDoNotPass(t *testing.T) {
-	for name, c := range map[string]struct {
+	tier.Full(t)
+	neverWritten := drop(func(e history.Event) bool {
+		return e.Op != nil && e.Op.Partition == 1 || e.Read != nil && e.Read.Partition == 1
+	})
+	oneReplicaRead := events(func(e history.Event) {
+		if e.Log != nil {
+			e.Log.Broker = 1
+		}
+	})
+	for _, tc := range []struct {
+		name    string
 		run     string
 		corrupt corruption
 		reason  string
 	}{
-		"stall after the observer's restart":   {"S3", finalStall(30_000), "longest pause of writes"},
-		"stall after a corrupt ids file":       {"S7", finalStall(30_000), "longest pause of writes"},
-		"stall without an ISR shrink":          {"S17", finalStall(30_000), "longest pause of writes"},
-		"stall at the end of a soak":           {"S16-seed1", finalStall(30_000), "longest pause of writes"},
-		"sampling stops":                       {"S16-seed1", samplingStops(40_000), "every partition was sampled"},
-		"the logs show no expiry":              {"S16-seed1", dropMarks(check.SessionExpired), "no false failover"},
-		"a session expires in a short pause":   {"S16-seed1", expiryInShortPause, "no false failover"},
-		"the watermark falls after a recovery": {"S18", corruptions[check.HighWatermark], "within a leader epoch"},
-		"patched leaders keep the observer":    {"S13", samples(allInSync), "the observer has left the ISR"},
-		"election without a quorum":            {"S19", epochsGrow, "nobody is elected"},
-		"a partition is never written": {"S1", drop(func(e history.Event) bool {
-			return e.Op != nil && e.Op.Partition == 1 || e.Read != nil && e.Read.Partition == 1
-		}), "there was enough traffic"},
-		"one replica is read in place of the others": {"S1", events(func(e history.Event) {
-			if e.Log != nil {
-				e.Log.Broker = 1
-			}
-		}), "all replicas are byte-identical"},
+		{
+			name:    "stall after the observer's restart",
+			run:     "S3",
+			corrupt: finalStall(30_000),
+			reason:  "longest pause of writes",
+		},
+		{
+			name:    "stall after a corrupt ids file",
+			run:     "S7",
+			corrupt: finalStall(30_000),
+			reason:  "longest pause of writes",
+		},
+		{
+			name:    "stall without an ISR shrink",
+			run:     "S17",
+			corrupt: finalStall(30_000),
+			reason:  "longest pause of writes",
+		},
+		{
+			name:    "stall at the end of a soak",
+			run:     "S16-seed1",
+			corrupt: finalStall(30_000),
+			reason:  "longest pause of writes",
+		},
+		{
+			name:    "sampling stops",
+			run:     "S16-seed1",
+			corrupt: samplingStops(40_000),
+			reason:  "every partition was sampled",
+		},
+		{
+			name:    "the logs show no expiry",
+			run:     "S16-seed1",
+			corrupt: dropMarks(check.SessionExpired),
+			reason:  "no false failover",
+		},
+		{
+			name:    "a session expires in a short pause",
+			run:     "S16-seed1",
+			corrupt: expiryInShortPause,
+			reason:  "no false failover",
+		},
+		{
+			name:    "the watermark falls after a recovery",
+			run:     "S18",
+			corrupt: corruptions[check.HighWatermark],
+			reason:  "within a leader epoch",
+		},
+		{
+			name:    "patched leaders keep the observer",
+			run:     "S13",
+			corrupt: samples(allInSync),
+			reason:  "the observer has left the ISR",
+		},
+		{
+			name:    "election without a quorum",
+			run:     "S19",
+			corrupt: epochsGrow,
+			reason:  "nobody is elected",
+		},
+		{
+			name:    "a partition is never written",
+			run:     "S1",
+			corrupt: neverWritten,
+			reason:  "there was enough traffic",
+		},
+		{
+			name:    "one replica is read in place of the others",
+			run:     "S1",
+			corrupt: oneReplicaRead,
+			reason:  "all replicas are byte-identical",
+		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			run, err := evidence.Evaluate("../../../evidence/4.1.0-kraft/" + c.run + ".events.zst")
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			run, err := evidence.Evaluate("../../../evidence/4.1.0-kraft/" + tc.run + ".events.zst")
 			require.NoError(t, err)
 			require.Equal(t, scenario.Pass, run.Outcome.Verdict, run.Outcome.Reason())
-			o := evaluateCorrupted(t, run, c.corrupt)
-			require.Contains(t, o.Reason(), c.reason)
+			o := evaluateCorrupted(t, run, tc.corrupt)
+			require.Contains(t, o.Reason(), tc.reason)
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
@@ -152,6 +153,7 @@ var (
 
 // Each rule must hold on a stored run, and be violated once that run is corrupted.
 func TestEveryRuleRejectsABadHistory(t *testing.T) {
+	tier.Full(t)
 	runs, err := evidence.Load("../../../evidence")
 	require.NoError(t, err)
 	tested := map[string]bool{}
@@ -162,7 +164,10 @@ func TestEveryRuleRejectsABadHistory(t *testing.T) {
 			}
 			tested[f.Rule] = f.Holds()
 			if f.Holds() {
-				t.Run(f.Rule, func(t *testing.T) { testRule(t, run, f.Rule) })
+				t.Run(f.Rule, func(t *testing.T) {
+					t.Parallel()
+					testRule(t, run, f.Rule)
+				})
 			}
 		}
 	}

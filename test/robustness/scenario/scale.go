@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/probe"
@@ -21,14 +23,15 @@ var scalePhases = []struct {
 	name string
 	isr  []int32
 }{
-	{"topic creation", []int32{1, 2, 3}},
-	{"the loss of two brokers", []int32{3, Observer}},
-	{"their restart", []int32{1, 2, 3}},
+	{name: "topic creation", isr: []int32{1, 2, 3}},
+	{name: "the loss of two brokers", isr: []int32{3, Observer}},
+	{name: "their restart", isr: []int32{1, 2, 3}},
 }
 
 func scaleScenario() Scenario {
 	return Scenario{
-		ID: "S26", Title: "kill -9 of two brokers with 3,000 idle partitions and three under load",
+		ID:     "S26",
+		Title:  "kill -9 of two brokers with 3,000 idle partitions and three under load",
 		Expect: "the observer is promoted in every partition, and demoted after the brokers have restarted",
 		Setup:  func(p *Plan) { p.Promote = true },
 		Run: func(l *Lab) {
@@ -47,32 +50,30 @@ func scaleScenario() Scenario {
 			phase(2, func() { l.Heal(zones) })
 			l.AwaitISRWithout(Observer)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
+		Check: func(e *Evaluation) {
 			for _, phase := range scalePhases {
 				n := 0
-				began, _ := h.Mark(phase.name)
-				i := slices.IndexFunc(h, func(e history.Event) bool { return e.At > began.At && len(e.Samples(idleTopic)) > 0 })
+				began, _ := e.History.Mark(phase.name)
+				i := slices.IndexFunc(e.History, func(event history.Event) bool {
+					return event.At > began.At && len(event.Samples(idleTopic)) > 0
+				})
 				if i >= 0 {
-					n = countISRs(*h[i].View, phase.isr)
-					o.measure("until all ISRs had settled after "+phase.name, h[i].At-began.At, 0)
+					n = countISRs(*e.History[i].View, phase.isr)
+					e.measure("until all ISRs had settled after "+phase.name, e.History[i].At-began.At, 0)
 				}
-				o.assert(fmt.Sprintf("every ISR is %v after %s", phase.isr, phase.name), n == idlePartitions,
+				e.assert(fmt.Sprintf("every ISR is %v after %s", phase.isr, phase.name), n == idlePartitions,
 					"%d of %d partitions", n, idlePartitions)
 			}
-			o.measureFailover(h, p, 0) // unbounded: all brokers apply thousands of changes on the same cores
+			e.measureFailover(0) // unbounded: all brokers apply thousands of changes on the same cores
 		},
 	}
 }
 
 // countISRs counts the partitions that have a leader and the given sorted ISR.
 func countISRs(v history.View, isr []int32) int {
-	n := 0
-	for _, p := range v.Partitions {
-		if p.Leader >= 0 && slices.Equal(sorted(p.ISR), isr) {
-			n++
-		}
-	}
-	return n
+	return lo.CountBy(v.Partitions, func(p history.Partition) bool {
+		return p.Leader >= 0 && slices.Equal(sorted(p.ISR), isr)
+	})
 }
 
 // recordIdleISRs waits until every idle partition has the given ISR. It records the last view, even after a timeout.

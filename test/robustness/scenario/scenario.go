@@ -10,14 +10,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/framework/history"
 )
 
 // Scenario is one row of the fault matrix.
 type Scenario struct {
-	ID, Title string
+	ID    string
+	Title string
 	// Expect summarizes the expected behavior.
 	Expect string
 	// Setup, if set, adjusts the default plan.
@@ -29,8 +31,8 @@ type Scenario struct {
 	// Timeout bounds the run. Zero means ten minutes.
 	Timeout time.Duration
 	Run     func(l *Lab)
-	// Check, if set, adds scenario-specific findings. It must depend only on h and p.
-	Check func(h history.History, p Plan, o *Outcome)
+	// Check, if set, adds scenario-specific findings. It must depend only on the history and the plan.
+	Check func(e *Evaluation)
 }
 
 // Observer is the observer's broker ID in the default plan, where brokers 1 to 3 are regular replicas.
@@ -92,9 +94,18 @@ const (
 
 // NewPlan returns the scenario's plan for a release. The caller fills in the environment and jar digests.
 func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
-	p := Plan{Scenario: s.ID, Release: version, Mode: mode, Topic: strings.ToLower(s.ID), MinISR: MinISR,
-		Assignment: [][]int32{{1, 2, 3, 4}, {2, 3, 1, 4}, {3, 1, 2, 4}}, Observers: []int32{Observer},
-		Brokers: 4, Controllers: 1, Settings: localkafka.Settings()}
+	p := Plan{
+		Scenario:    s.ID,
+		Release:     version,
+		Mode:        mode,
+		Topic:       strings.ToLower(s.ID),
+		MinISR:      MinISR,
+		Assignment:  [][]int32{{1, 2, 3, 4}, {2, 3, 1, 4}, {3, 1, 2, 4}},
+		Observers:   []int32{Observer},
+		Brokers:     4,
+		Controllers: 1,
+		Settings:    localkafka.Settings(),
+	}
 	if s.Setup != nil {
 		s.Setup(&p)
 	}
@@ -114,21 +125,12 @@ func (p Plan) controllers() []int32 {
 	if p.Mode == release.ZK {
 		return []int32{localkafka.ZooKeeperID}
 	}
-	return ids(localkafka.FirstController, p.Controllers)
+	return lo.RangeFrom[int32](localkafka.FirstController, p.Controllers)
 }
 
 // nodes returns all controllers and brokers, controllers first.
 func (p Plan) nodes() []int32 {
-	return append(ids(localkafka.FirstController, p.Controllers), ids(1, p.Brokers)...)
-}
-
-// ids returns n consecutive IDs starting at first.
-func ids(first int32, n int) []int32 {
-	var out []int32
-	for i := range n {
-		out = append(out, first+int32(i))
-	}
-	return out
+	return append(lo.RangeFrom[int32](localkafka.FirstController, p.Controllers), lo.RangeFrom[int32](1, p.Brokers)...)
 }
 
 // All returns every scenario, ordered by number.

@@ -56,42 +56,71 @@ func TestLongestOutage(t *testing.T) {
 }
 
 func TestMeasureFailover(t *testing.T) {
-	p := Plan{Topic: "t", MinISR: 2}
 	all := []int32{1, 2, 3, 4}
 	two := []int32{1, 4}
-	verdict := func(h history.History) string {
-		var o Outcome
-		o.measureFailover(h, p, 2000)
-		return o.verdict()
+	healthy := isr(100, all, 1, 2)
+	shrunk := isr(300, two, 1)
+	pause := func(began float64) history.Event {
+		return history.Event{Fault: &history.Fault{Name: "pause", Phase: history.Inject, Began: began, Targets: []int32{1}}}
 	}
-	shrink := history.History{isr(100, all, 1, 2), isr(300, two, 1)}
-	require.Equal(t, Pass, verdict(append(shrink, write(1900))))
-	require.Equal(t, Fail, verdict(append(shrink, write(2300))), "2.2 s")
-	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, two, 1, 2), write(400)}),
-		"no shrink")
-	recovered := append(slices.Clone(shrink), write(400), isr(500, all, 1, 2), isr(700, two, 1))
-	require.Equal(t, Fail, verdict(append(recovered, isr(600_000, two, 1))), "the second outage never ends")
-	frozen := history.Event{Fault: &history.Fault{Name: "pause", Phase: history.Inject, Targets: []int32{1}}}
-	require.Equal(t, Pass, verdict(history.History{
-		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(900, two, 2, 4), write(9000),
-	}), "clients wait for the paused leader")
-	require.Equal(t, Fail, verdict(history.History{
-		frozen, isr(100, all, 1, 2), isr(300, two, 2), isr(2900, two, 2, 4), write(9000),
-	}), "late promotion")
-	require.Equal(t, Fail, verdict(slices.Concat(history.History{frozen}, recovered, history.History{write(600_000)})),
-		"the second promotion never happens")
-	frozen.Fault.Began = 500
-	require.Equal(t, Pass, verdict(history.History{
-		isr(100, all, 1, 2), isr(300, two, 1), frozen, isr(600, two, 1, 4), write(9000),
-	}), "clients wait for a broker that was paused later")
-	require.Equal(t, Inconclusive, verdict(history.History{isr(100, all, 1, 2), isr(300, []int32{1}, 1), write(9000)}),
-		"no observer to promote")
-	frozen.Fault.Began = 8000
-	assert.Equal(t, Fail, verdict(history.History{
-		isr(100, all, 1, 2), isr(300, two, 1), isr(600, two, 1, 4), frozen, write(9000),
-	}), "a pause does not excuse an outage that was already too long")
-	recovered[4].View.Partitions[0].LEO[4]--
-	assert.Equal(t, Fail, verdict(append(recovered, write(50_000))), "the observer lags by one record")
+	recovered := history.History{healthy, shrunk, write(400), isr(500, all, 1, 2)}
+	observerBehind := isr(700, two, 1)
+	observerBehind.View.Partitions[0].LEO[4]--
+	for _, tc := range []struct {
+		name    string
+		history history.History
+		want    string
+	}{
+		{name: "writes resume after 1.8 s", history: history.History{healthy, shrunk, write(1900)}, want: Pass},
+		{name: "writes resume after 2.2 s", history: history.History{healthy, shrunk, write(2300)}, want: Fail},
+		{name: "no shrink", history: history.History{healthy, isr(300, two, 1, 2), write(400)}, want: Inconclusive},
+		{
+			name:    "the second outage never ends",
+			history: slices.Concat(recovered, history.History{isr(700, two, 1), isr(600_000, two, 1)}),
+			want:    Fail,
+		},
+		{
+			name:    "clients wait for the paused leader",
+			history: history.History{pause(0), healthy, isr(300, two, 2), isr(900, two, 2, 4), write(9000)},
+			want:    Pass,
+		},
+		{
+			name:    "late promotion",
+			history: history.History{pause(0), healthy, isr(300, two, 2), isr(2900, two, 2, 4), write(9000)},
+			want:    Fail,
+		},
+		{
+			name:    "the second promotion never happens",
+			history: slices.Concat(history.History{pause(0)}, recovered, history.History{isr(700, two, 1), write(600_000)}),
+			want:    Fail,
+		},
+		{
+			name:    "clients wait for a broker that was paused later",
+			history: history.History{healthy, shrunk, pause(500), isr(600, two, 1, 4), write(9000)},
+			want:    Pass,
+		},
+		{
+			name:    "no observer to promote",
+			history: history.History{healthy, isr(300, []int32{1}, 1), write(9000)},
+			want:    Inconclusive,
+		},
+		{
+			name:    "a pause does not excuse an outage that was already too long",
+			history: history.History{healthy, shrunk, isr(600, two, 1, 4), pause(8000), write(9000)},
+			want:    Fail,
+		},
+		{
+			name:    "the observer lags by one record",
+			history: slices.Concat(recovered, history.History{observerBehind, write(50_000)}),
+			want:    Fail,
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			e := Evaluation{History: tc.history, Plan: Plan{Topic: "t", MinISR: 2}}
+			e.measureFailover(2000)
+			assert.Equal(t, tc.want, e.verdict())
+		})
+	}
 }
 
 func TestFlaps(t *testing.T) {
@@ -108,17 +137,19 @@ func TestFlaps(t *testing.T) {
 func TestCheckRecovery(t *testing.T) {
 	p := Plan{Topic: "t"}
 	verdict := func(leader, observer int64) string {
-		h := history.History{{At: 1, Op: &history.Op{Topic: "t", Producer: "before", Offset: 9}}}
-		at := func(ms float64, id int32) history.Event {
+		ledBy := func(ms float64, id int32) history.Event {
 			part := history.Partition{Topic: "t", Leader: id, LEO: map[int32]int64{1: leader, Observer: observer}}
 			return history.Event{At: ms, View: &history.View{From: ms - 1, Partitions: []history.Partition{part}}}
 		}
-		h = append(h, history.Event{
-			At: 10, Mark: &history.Mark{Name: shortLeader},
-		}, at(20, 1), history.Event{At: 30, Mark: &history.Mark{Name: recovery}}, at(40, Observer))
-		var o Outcome
-		checkRecovery(h, p, &o)
-		return o.verdict()
+		e := Evaluation{Plan: p, History: history.History{
+			{At: 1, Op: &history.Op{Topic: "t", Producer: "before", Offset: 9}},
+			{At: 10, Mark: &history.Mark{Name: shortLeader}},
+			ledBy(20, 1),
+			{At: 30, Mark: &history.Mark{Name: recovery}},
+			ledBy(40, Observer),
+		}}
+		e.checkRecovery()
+		return e.verdict()
 	}
 	require.Equal(t, Pass, verdict(4, 10))
 	require.Equal(t, Fail, verdict(4, 4), "the observer truncated")

@@ -17,7 +17,8 @@ func twoSitesScenario() Scenario {
 	east := []int32{1, 2}
 	west := []int32{3, 4}
 	return Scenario{
-		ID: "S23", Title: "two sites and a tiebreaker controller: switch over under load, lose the standby site, " +
+		ID: "S23",
+		Title: "two sites and a tiebreaker controller: switch over under load, lose the standby site, " +
 			"then lose the active site while the observers are caught up",
 		Expect: "no record is lost; losing the standby site does not affect producers; " +
 			"after losing the active site there is no leader until an operator elects one",
@@ -60,23 +61,23 @@ func twoSitesScenario() Scenario {
 			l.Write("after")
 			l.Heal(active)
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
+		Check: func(e *Evaluation) {
 			activeIn := func(site []int32) func(history.Sample) bool {
 				return func(s history.Sample) bool { return s.Leader >= 0 && slices.Equal(sorted(s.ISR), site) }
 			}
-			began, _ := h.Mark("switchover")
-			o.measureUntil("from the switchover until the ISR is the other site", h, p, began.At, activeIn(west))
-			lost := h.Faults("", history.Inject)
-			healed := h.Faults("", history.Heal)
+			began, _ := e.History.Mark("switchover")
+			e.measureUntil("from the switchover until the ISR is the other site", began.At, activeIn(west))
+			lost := e.History.Faults("", history.Inject)
+			healed := e.History.Faults("", history.Heal)
 			ok := len(lost) == 2 && len(healed) == 2
-			o.require("each site was lost and restored", ok, "")
+			e.require("each site was lost and restored", ok, "")
 			if ok {
-				o.measure("longest pause of writes after: loss of the standby site",
-					longestOutage(h, p.Topic, lost[0].Fault.Began, healed[0].At), noImpactLimit)
+				e.measure("longest pause of writes after: loss of the standby site",
+					longestOutage(e.History, e.Plan.Topic, lost[0].Fault.Began, healed[0].At), noImpactLimit)
 			}
-			decided, _ := h.Mark(recovery)
-			checkLeaderless(h, p, o, decided.At)
-			o.measureUntil("from the operator's decision until the ISR is the surviving site", h, p, decided.At, activeIn(east))
+			decided, _ := e.History.Mark(recovery)
+			e.checkLeaderless(decided.At)
+			e.measureUntil("from the operator's decision until the ISR is the surviving site", decided.At, activeIn(east))
 		},
 	}
 }

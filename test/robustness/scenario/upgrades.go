@@ -2,9 +2,10 @@ package scenario
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/fault"
@@ -16,11 +17,13 @@ import (
 func upgradeScenarios() []Scenario {
 	return []Scenario{
 		{
-			ID: "S13", Title: "rolling upgrade from stock jars to the patched ones, and back, the list set from the start",
+			ID:    "S13",
+			Title: "rolling upgrade from stock jars to the patched ones, and back, the list set from the start",
 			Expect: "no record is lost, and writes continue; the observer leaves the ISR when the leaders are " +
 				"patched",
 			Setup:              func(p *Plan) { p.Stock = p.nodes() },
-			ExpectedViolations: []string{check.OutOfISR}, Timeout: 15 * time.Minute,
+			ExpectedViolations: []string{check.OutOfISR},
+			Timeout:            15 * time.Minute,
 			Run: func(l *Lab) {
 				l.StartLoad()
 				l.RollingRestart("", l.Plan.nodes()...)
@@ -28,22 +31,24 @@ func upgradeScenarios() []Scenario {
 				l.Rec.Mark("patched", 0, "")
 				l.RollingRestart(Stock, l.Plan.nodes()...)
 			},
-			Check: func(h history.History, p Plan, o *Outcome) {
-				checkRestarts(h, p, o)
-				patched, ok := h.Mark("patched")
+			Check: func(e *Evaluation) {
+				e.checkRestarts()
+				patched, ok := e.History.Mark("patched")
 				inISR := map[int32]bool{}
-				for _, s := range h.Samples(p.Topic) {
+				for _, s := range e.History.Samples(e.Plan.Topic) {
 					if s.At <= patched.At {
 						inISR[s.ID] = s.InISR(Observer)
 					}
 				}
-				o.assert("the observer has left the ISR when all nodes are patched",
-					ok && len(inISR) == len(p.Assignment) && !slices.Contains(slices.Collect(maps.Values(inISR)), true),
+				allSampled := ok && len(inISR) == len(e.Plan.Assignment)
+				stillIn := slices.Contains(lo.Values(inISR), true)
+				e.assert("the observer has left the ISR when all nodes are patched", allSampled && !stillIn,
 					"in the ISR, by partition: %v", inISR)
 			},
 		},
 		{
-			ID: "S13-upgrade", Title: "rolling upgrade from 3.9.2 to 4.1.0, both patched, and back",
+			ID:     "S13-upgrade",
+			Title:  "rolling upgrade from 3.9.2 to 4.1.0, both patched, and back",
 			Expect: "no record is lost, and the observer stays out of the ISR",
 			Setup:  func(p *Plan) { p.Next = "4.1.0" },
 			SkipReason: func(p Plan) string {
@@ -58,10 +63,10 @@ func upgradeScenarios() []Scenario {
 				l.RollingRestart(Next, l.Plan.nodes()...)
 				l.RollingRestart("", l.Plan.nodes()...)
 			},
-			Check: checkRestarts,
+			Check: (*Evaluation).checkRestarts,
 		},
 		mixedScenario("S15", "stock brokers, patched controllers", func(p *Plan) {
-			p.Stock = ids(1, p.Brokers)
+			p.Stock = lo.RangeFrom[int32](1, p.Brokers)
 		}),
 		mixedScenario("S15-controllers", "patched brokers, stock controllers", func(p *Plan) {
 			p.Stock = p.controllers()
@@ -69,19 +74,22 @@ func upgradeScenarios() []Scenario {
 	}
 }
 
-func checkRestarts(h history.History, p Plan, o *Outcome) {
-	restarts := h.Marks("restarted")
-	o.require("every node was restarted twice", len(restarts) == 2*len(p.nodes()), "%d restarts", len(restarts))
+func (e *Evaluation) checkRestarts() {
+	restarts := e.History.Marks("restarted")
+	e.require("every node was restarted twice", len(restarts) == 2*len(e.Plan.nodes()), "%d restarts", len(restarts))
 	if len(restarts) > 0 {
-		o.measureLongestOutage(h, p)
+		e.measureLongestOutage()
 	}
 }
 
 // mixedScenario patches only the brokers or only the controllers. ISR violations are noted, not failed.
 func mixedScenario(id, title string, setup func(p *Plan)) Scenario {
 	return Scenario{
-		ID: id, Title: title, Setup: setup, ExpectedViolations: []string{check.OutOfISR},
-		Expect: "no record is lost and writes continue; the rules of observers hold in part, as the notes say",
+		ID:                 id,
+		Title:              title,
+		Setup:              setup,
+		ExpectedViolations: []string{check.OutOfISR},
+		Expect:             "no record is lost and writes continue; the rules of observers hold in part, as the notes say",
 		SkipReason: func(p Plan) string {
 			if p.Mode == release.KRaft {
 				return ""
@@ -99,10 +107,10 @@ func mixedScenario(id, title string, setup func(p *Plan)) Scenario {
 			l.Heal(killed)
 			l.Await("broker 1 is back", func(p history.Partition) bool { return slices.Contains(p.ISR, 1) })
 		},
-		Check: func(h history.History, p Plan, o *Outcome) {
-			in, all := countSamples(h, p, 10000, 0, func(s history.Sample) bool { return s.InISR(Observer) })
-			led, _ := countSamples(h, p, 10000, 0, ledByObserver)
-			o.Notes = append(o.Notes, fmt.Sprintf(
+		Check: func(e *Evaluation) {
+			in, all := e.countBetween(10000, 0, observerInISR)
+			led, _ := e.countBetween(10000, 0, ledByObserver)
+			e.Notes = append(e.Notes, fmt.Sprintf(
 				"after 10 s the observer is in the ISR in %d and leads in %d of %d samples", in, led, all))
 		},
 	}
