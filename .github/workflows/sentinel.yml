@@ -118,9 +118,12 @@ jobs:
         run: |
           make build GO_COMMAND=go
           bin/observer-patch sentinel discover --data . --add --steps build,proof --out report/releases
-      - name: Update the table of native libraries
+      - name: Update the tables of native libraries and of supported releases
         if: ${{ !cancelled() }}
-        run: git diff --quiet versions.lock || TIER=all go test ./internal/jvm/jar -run ReleaseNatives -update
+        run: |
+          git diff --quiet versions.lock && exit
+          TIER=all go test ./internal/jvm/jar -run ReleaseNatives -update
+          make regenerate GO_COMMAND=go
       - name: A pull request with the releases that work
         if: ${{ !cancelled() }}
         env:

@@ -19,7 +19,7 @@ func TestCheckerOutputs(t *testing.T) {
 	}{
 		{name: "the same", change: func(*bundle.LockedOutput) {}, want: Passed},
 		{name: "other jars", change: func(l *bundle.LockedOutput) { l.Jars = otherJars }, want: IntegrityFailed},
-		{name: "another diff from the same hunks", change: func(l *bundle.LockedOutput) { l.Diff = "e" }, want: IntegrityFailed},
+		{name: "same hunks, another diff", change: func(l *bundle.LockedOutput) { l.Diff = "e" }, want: IntegrityFailed},
 		{name: "another JDK", change: func(l *bundle.LockedOutput) { l.JDK = 21 }, want: Skipped},
 		{name: "another generation", change: func(l *bundle.LockedOutput) { l.Generation = 2 }, want: Skipped},
 		{name: "a hunk for other targets changed", change: func(l *bundle.LockedOutput) { l.Catalog = "e" }, want: Passed},

@@ -14,6 +14,7 @@ import (
 
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/report"
 )
 
 // jmh pins JMH and the dependency that Kafka's class path lacks.
@@ -41,7 +42,7 @@ func TestObserverCheckSpeed(t *testing.T) {
 		h.classPath = append(h.classPath, a.Path)
 	}
 	classes := t.TempDir()
-	report := filepath.Join(h.dir, "jmh.json")
+	resultFile := filepath.Join(h.dir, "jmh.json")
 	h.classPath = append(h.classPath, classes)
 	run := func(tool string, args ...string) {
 		args = append([]string{"-cp", h.path()}, args...)
@@ -50,27 +51,28 @@ func TestObserverCheckSpeed(t *testing.T) {
 	}
 	run("javac", "-processor", "org.openjdk.jmh.generators.BenchmarkProcessor", "-d", classes,
 		"testdata/java/bench/ObserverCheck.java")
-	run("java", "org.openjdk.jmh.Main", "-foe", "true", "-rf", "json", "-rff", report)
+	run("java", "org.openjdk.jmh.Main", "-foe", "true", "-rf", "json", "-rff", resultFile)
 
 	var results []struct {
 		Benchmark     string
 		Params        struct{ Overrides string }
 		PrimaryMetric struct{ Score, ScoreError float64 }
 	}
-	text, err := os.ReadFile(report)
+	text, err := os.ReadFile(resultFile)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &results))
 	require.Len(t, results, 6)
-	fmt.Printf("| Partition method (JMH) | topics with an override | time; the bound is %.0f ns |\n", maxNanos)
-	fmt.Println("| --- | --- | --- |")
+	bound := fmt.Sprintf("time; the bound is %.0f ns", maxNanos)
+	table := report.NewTable("Partition method (JMH)", "topics with an override", bound)
 	baseline := map[string]float64{}
 	for _, r := range results {
 		name := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck.")
 		nanos := r.PrimaryMetric.Score
-		fmt.Printf("| %s | %s | %.1f ± %.1f ns |\n", name, r.Params.Overrides, nanos, r.PrimaryMetric.ScoreError)
+		table.Row(name, r.Params.Overrides, fmt.Sprintf("%.1f ± %.1f ns", nanos, r.PrimaryMetric.ScoreError))
 		if r.Params.Overrides == "0" {
 			baseline[name] = nanos
 		}
 		assert.LessOrEqual(t, nanos, min(maxNanos, maxGrowth*baseline[name]), "%s, %s overrides", name, r.Params.Overrides)
 	}
+	fmt.Print(table)
 }

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +18,7 @@ import (
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
 
@@ -43,17 +42,12 @@ func TestEveryReleaseNativesSupportARM64(t *testing.T) {
 	carriers := carriersOf(t, versions...)
 	requireARM64(t, carriers)
 
-	table := "| jar | releases | Linux on aarch64 | C library | highest GLIBC | LOAD alignment | for Linux in all " +
-		"| not for Linux |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n"
+	table := report.NewTable("jar", "releases", "Linux on aarch64", "C library", "highest GLIBC", "LOAD alignment",
+		"for Linux in all", "not for Linux")
 	for _, file := range slices.Sorted(maps.Keys(carriers)) {
-		table += row(file, carriers[file])
+		table.Row(row(file, carriers[file])...)
 	}
-	const page = "../../../docs/internals/natives.md"
-	text, err := os.ReadFile(page)
-	require.NoError(t, err)
-	block := regexp.MustCompile(`(?s)(<!-- natives -->\n).*(<!-- end of natives -->)`).FindSubmatchIndex(text)
-	require.NotNil(t, block, "%s has no block for the table", page)
-	golden.Assert(t, page, string(text[:block[3]])+table+string(text[block[4]:]))
+	golden.AssertBlock(t, "../../../docs/internals/natives.md", "natives", table.String())
 }
 
 // carriersOf returns the jars with native libraries on the class paths of some releases, by file name. The lock has
@@ -126,7 +120,7 @@ func inspect(t *testing.T, file string) *carrier {
 	return c
 }
 
-func row(file string, c *carrier) string {
+func row(file string, c *carrier) []any {
 	linux := 0
 	var arm []jar.Native
 	traps := map[string]int{}
@@ -154,8 +148,14 @@ func row(file string, c *carrier) string {
 	for _, name := range slices.Sorted(maps.Keys(traps)) {
 		others = append(others, fmt.Sprintf("%d %s", traps[name], name))
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %d | %s |\n",
-		file, strings.Join(c.releases, " "), column(func(n jar.Native) string { return "`" + n.Path + "`" }),
-		column(func(n jar.Native) string { return n.Libc }), column(func(n jar.Native) string { return n.Glibc }),
-		column(func(n jar.Native) string { return fmt.Sprintf("%#x", n.Align) }), linux, strings.Join(others, ", "))
+	return []any{
+		file,
+		strings.Join(c.releases, " "),
+		column(func(n jar.Native) string { return "`" + n.Path + "`" }),
+		column(func(n jar.Native) string { return n.Libc }),
+		column(func(n jar.Native) string { return n.Glibc }),
+		column(func(n jar.Native) string { return fmt.Sprintf("%#x", n.Align) }),
+		linux,
+		strings.Join(others, ", "),
+	}
 }

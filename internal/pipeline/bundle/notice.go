@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"observer-patch/internal/patch"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -57,11 +60,7 @@ func (c Contents) changes() []byte {
 			b.WriteString("New file.\n")
 			continue
 		}
-		b.WriteString("| change | upstream's line | lines inserted | lines replaced |\n| --- | --- | --- | --- |\n")
-		for _, e := range f.Edits {
-			fmt.Fprintf(&b, "| %s | %d | %d | %d |\n", e.Owner, e.OldLines.First, e.NewLines.Count-e.OldLines.Count,
-				e.OldLines.Count)
-		}
+		b.WriteString(editTable(f.Edits) + "\n")
 	}
 	fmt.Fprintf(&b, "\n# Changed jars\n")
 	for _, j := range c.Jars {
@@ -76,6 +75,17 @@ func (c Contents) changes() []byte {
 		}
 	}
 	return []byte(b.String())
+}
+
+// editTable returns a Markdown table with a row for each edit.
+func editTable(edits []patch.Edit) string {
+	w := table.NewWriter()
+	w.AppendHeader(table.Row{"change", "upstream's line", "lines inserted", "lines replaced"})
+	for _, e := range edits {
+		inserted := e.NewLines.Count - e.OldLines.Count
+		w.AppendRow(table.Row{e.Owner, e.OldLines.First, inserted, e.OldLines.Count})
+	}
+	return w.RenderMarkdown()
 }
 
 // properties returns META-INF/observer-patch.properties for a jar.

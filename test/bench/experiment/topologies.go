@@ -100,7 +100,8 @@ func fencedKey(lost bool) string {
 }
 
 func evaluateZoneOutage(d Data) Report {
-	columns := slices.Concat([]string{"settings", "topology", "zones lost"}, rtoColumns, []string{"healthy brokers fenced"})
+	columns := append([]string{"settings", "topology", "zones lost"}, rtoColumns...)
+	columns = append(columns, "healthy brokers fenced")
 	r := Report{Table: report.NewTable(columns...), chart: rtoChart(d), notes: profileNotes(d)}
 	for _, t := range topologies {
 		r.chart.groups = append(r.chart.groups, t.name)

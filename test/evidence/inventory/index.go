@@ -19,9 +19,9 @@ fault runs use newly started JVMs that share the CPUs, so their latencies are hi
 Each result names the patch that it measured. It is **stale** if the patch, or the settings under test, have changed
 since. Stale results stay here, labeled as such; a release has none.`
 
-const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs that
-did not pass. Brokers and KRaft controllers are killed, frozen and stopped; ZooKeeper is only killed. KRaft runs use the
-recommended failover profile.
+const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs
+that did not pass. Brokers and KRaft controllers are killed, frozen and stopped; ZooKeeper is only killed. KRaft runs
+use the recommended failover profile.
 
 - **False failovers** counts the fencings, leader changes and KRaft controller changes that no fault of that node
   explains. They are sampled; in KRaft mode, fencings are also read from the controllers' logs. A broker's pause of less

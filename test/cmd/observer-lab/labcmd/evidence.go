@@ -112,7 +112,7 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 	}
 	tasks := inv.ReleaseTasks(targets)
 	if len(tasks) == 0 {
-		fmt.Fprintf(env.Err, "Every result, and outputs.lock for all %d targets, describes the current patch.\n", len(targets))
+		fmt.Fprintf(env.Err, "Every result, and all %d targets in outputs.lock, are for the current patch.\n", len(targets))
 		return nil
 	}
 	header := table.Row{"repeat", "because", "with"}
