@@ -1,7 +1,6 @@
 version: "2"
 
 run:
-  build-tags: [cluster, upstream, mutation, throughput, container, interop, extra, monitoring, bench]
   allow-serial-runners: true
 
 formatters:
@@ -34,6 +33,7 @@ linters:
           list-mode: lax
           deny: &layers
             - {pkg: observer-patch/internal, desc: see docs/internals/architecture.md}
+            - {pkg: observer-patch/test, desc: the product must not link test code}
             - {pkg: github.com/spf13, desc: flags belong in internal/cli}
           allow:
             - observer-patch/internal/errkind
@@ -113,16 +113,20 @@ linters:
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
-        lab:
-          files: ["**/test/robustness/lab/**", "!$test"]
+        demo:
+          files: ["**/internal/localkafka/**", "**/internal/demo/**", "!$test"]
           list-mode: lax
           deny: *layers
           allow:
-            - observer-patch/test/robustness/lab
+            - observer-patch/internal/localkafka
             - observer-patch/internal/jvm
             - observer-patch/internal/upstream
-            - observer-patch/internal/pipeline/bundle
             - observer-patch/internal/cluster
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
+        cli:
+          files: ["**/internal/cli/**", "**/cmd/observer-patch/**", "!$test"]
+          list-mode: lax
+          deny:
+            - {pkg: observer-patch/test, desc: the product must not link test code}

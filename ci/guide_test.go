@@ -3,6 +3,7 @@
 package ci
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -20,14 +21,13 @@ import (
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // guideBlocks returns the two code blocks of a section of docs/graviton.md.
 func guideBlocks(t *testing.T, heading string) (first, second string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs Maven and a JDK")
-	}
+	tier.Long(t) // each starts from an empty cache
 	page, err := os.ReadFile("../docs/graviton.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
@@ -96,7 +96,7 @@ func TestGuideAirGap(t *testing.T) {
 		isolate = append(isolate, "--map-current-user")
 	}
 	if out, err := runIn(t, "", nil, append(isolate, "true")...); err != nil {
-		t.Skipf("NOT TESTED: cannot create a network namespace: %v: %s", err, out)
+		tier.Requires(t, fmt.Errorf("cannot create a network namespace: %w: %s", err, out))
 	}
 	connected := t.TempDir()
 	isolated := t.TempDir()

@@ -6,6 +6,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,14 +21,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/cache"
+	"observer-patch/test/framework/tier"
 )
 
 // machine runs a copy of ci/prerequisites that pins a small distribution in a local mirror.
-type machine struct{ dir, archive, tools string }
+type machine struct {
+	dir     string
+	archive string
+	tools   string
+}
 
 // newMachine puts a JDK in JAVA_HOME and a Gradle on PATH. Both only report their version.
 func newMachine(t *testing.T, jdk, gradle string) machine {
 	t.Helper()
+	tier.Full(t) // the script looks for Maven, and installs it
 	script, err := os.ReadFile("prerequisites")
 	require.NoError(t, err)
 	version := string(regexp.MustCompile(`gradle_version=(\S+)`).FindSubmatch(script)[1])
@@ -62,7 +69,7 @@ func newMachine(t *testing.T, jdk, gradle string) machine {
 	t.Setenv(cache.Variable, filepath.Join(dir, "my cache"))
 	root, err := cache.Dir()
 	require.NoError(t, err)
-	return machine{dir, filepath.Join(dir, name+"-bin.zip"), filepath.Join(root, "tools")}
+	return machine{dir: dir, archive: filepath.Join(dir, name+"-bin.zip"), tools: filepath.Join(root, "tools")}
 }
 
 func (m machine) install(t *testing.T) (string, error) {
@@ -73,18 +80,21 @@ func (m machine) install(t *testing.T) (string, error) {
 }
 
 func TestGradleVersionDetection(t *testing.T) {
-	for _, c := range []struct {
-		jdk, gradle string
-		installs    bool
+	tests := []struct {
+		name     string
+		jdk      string
+		gradle   string
+		installs bool
 	}{
-		{"17.0.15", "4.4.1", true},
-		{"21.0.4", "8.4", true},
-		{"21.0.4", "8.5", false},
-		{"21.0.4", "8.10.2", false},
-		{"25", "9.0.0", true},
-		{"25", "9.1.0", false},
-	} {
-		t.Run(c.gradle, func(t *testing.T) {
+		{name: "Debian's own is too old", jdk: "17.0.15", gradle: "4.4.1", installs: true},
+		{name: "the last one before JDK 21", jdk: "21.0.4", gradle: "8.4", installs: true},
+		{name: "the first one for JDK 21", jdk: "21.0.4", gradle: "8.5"},
+		{name: "versions compare as numbers", jdk: "21.0.4", gradle: "8.10.2"},
+		{name: "the last one before JDK 25", jdk: "25", gradle: "9.0.0", installs: true},
+		{name: "the first one for JDK 25", jdk: "25", gradle: "9.1.0"},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t, c.jdk, c.gradle)
 			out, err := m.install(t)
 			require.NoError(t, err, out)
@@ -108,6 +118,40 @@ func TestFailedDownloadInstallsNothing(t *testing.T) {
 		require.NoError(t, err)
 		assert.Empty(t, left)
 	}
+}
+
+// enablingAptGet imitates a package's postinst script.
+const enablingAptGet = `#!/bin/sh
+[ "$1" = install ] || exit 0
+[ "$SYSTEMD_OFFLINE$RUNLEVEL" = 11 ] || touch "$DPKG_ROOT/started"
+ln -s /lib/new.service "$DPKG_ROOT/etc/systemd/system/multi-user.target.wants/new.service"
+ln -s ../init.d/new "$DPKG_ROOT/etc/rc2.d/S01new"
+`
+
+func TestInstallationEnablesNoService(t *testing.T) {
+	tier.Root(t)
+	m := newMachine(t, "21", "8.5")
+	root := t.TempDir()
+	t.Setenv("DPKG_ROOT", root)
+	wants := filepath.Join(root, "etc/systemd/system/multi-user.target.wants")
+	require.NoError(t, errors.Join(
+		os.MkdirAll(wants, 0o755),
+		os.MkdirAll(filepath.Join(root, "etc/rc2.d"), 0o755),
+		os.Symlink("/lib/users.service", filepath.Join(wants, "users.service")),
+		os.WriteFile(filepath.Join(m.dir, "bin/apt-get"), []byte(enablingAptGet), 0o755),
+		os.WriteFile(filepath.Join(m.dir, "bin/python3"), []byte("#!/bin/sh\nexit 1"), 0o755), // so a package is missing
+	))
+
+	cmd := exec.CommandContext(t.Context(), "./prerequisites", "docs")
+	cmd.Dir = m.dir
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	assert.NoFileExists(t, filepath.Join(root, "started"))
+	assert.NoFileExists(t, filepath.Join(wants, "new.service"))
+	assert.NoFileExists(t, filepath.Join(root, "etc/rc2.d/S01new"))
+	assert.FileExists(t, filepath.Join(root, "etc/rc2.d/K01new"), "the package was installed")
+	assert.FileExists(t, filepath.Join(wants, "users.service"), "the user's own service")
 }
 
 func TestConcurrentInvocationsInstallOnce(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // quickJVM halves the CPU time of a short run of mvn.
@@ -30,6 +31,7 @@ func TestMain(m *testing.M) {
 
 // TestSentinelScripts runs testdata/*.txtar with the stand-ins of testdata/bin. $ROOT is the repository.
 func TestSentinelScripts(t *testing.T) {
+	tier.Full(t)
 	root, err := filepath.Abs("..")
 	require.NoError(t, err)
 	mvn, err := exec.LookPath("mvn")

@@ -1,4 +1,4 @@
-package patchtest_test
+package patch_test
 
 import (
 	"encoding/json"
@@ -34,10 +34,14 @@ func pinned(group, artifact, version, sha256 string, size int64) release.LockedA
 	}
 }
 
-// Prints a Markdown table. Fails if a check is too slow, or slows down with the number of overrides.
-func TestObserverCheckSpeed(t *testing.T) {
-	const maxNanos, maxGrowth = 50.0, 2.0 // the factor allows for noise between JVMs
-	h := newCoreHarness(t.Context(), t, brokerRelease)
+// BenchmarkObserverCheck runs JMH once, and prints its results. It fails if a check is too slow, or slows down with
+// the number of overrides.
+func BenchmarkObserverCheck(t *testing.B) {
+	const (
+		maxNanos  = 50.0
+		maxGrowth = 2.0 // allows for noise between JVMs
+	)
+	h := newCoreHarness(t, brokerRelease)
 	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
 		h.classPath = append(h.classPath, a.Path)
 	}
@@ -62,8 +66,7 @@ func TestObserverCheckSpeed(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &results))
 	require.Len(t, results, 6)
-	bound := fmt.Sprintf("time; the bound is %.0f ns", maxNanos)
-	table := report.NewTable("Partition method (JMH)", "topics with an override", bound)
+	table := report.NewTable("Partition method (JMH)", "topics with an override", fmt.Sprintf("time; the bound is %.0f ns", maxNanos))
 	baseline := map[string]float64{}
 	for _, r := range results {
 		name := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck.")

@@ -1,34 +1,32 @@
-package patchtest_test
+package patch_test
 
 import (
-	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/maventest"
 )
 
 // The releases that the Java tests of the core module are written for.
-const brokerRelease, zooKeeperRelease = "4.1.0", "3.9.2"
+const (
+	brokerRelease    = "4.1.0"
+	zooKeeperRelease = "3.9.2"
+)
 
-// newCoreHarness compiles all patched modules with the pinned compilers, and prepends them to the stock class path.
-func newCoreHarness(ctx context.Context, t *testing.T, version string) *harness {
+// newCoreHarness returns a harness for the jars of a release's bundle, which the other suites share.
+func newCoreHarness(t testing.TB, version string) *harness {
 	t.Helper()
-	h, in, _ := compileInputs(ctx, t, version)
-	result, err := compile.Direct{}.Compile(ctx, in)
-	require.NoError(t, err)
-	for _, m := range result.Modules {
-		h.prependClasses(t, m.Patched.Classes)
-	}
+	h, _, _ := compileInputs(t, version)
+	h.classPath = slices.Concat(framework.Patched(t, version).PatchedJars(), h.classPath)
 	return h
 }
 
@@ -45,45 +43,42 @@ func (h *harness) prependClasses(t *testing.T, classes map[string][]byte) {
 }
 
 func TestZooKeeperController(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
-	h := newCoreHarness(ctx, t, zooKeeperRelease)
-	h.compileTests(ctx, t, "rules", "zookeeper")
-	report, passed := h.junit(ctx, t, "ZooKeeperTest")
-	require.True(t, passed, report)
+	h := newCoreHarness(t, zooKeeperRelease)
+	h.compileTests(t, "rules", "zookeeper")
+	h.requirePass(t, "ZooKeeperTest")
 }
 
 // The leader's hooks are the same in every release; this one's test jar provides the fixtures.
 func TestLeader(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
-	h := newCoreHarness(ctx, t, brokerRelease)
-	h.compileTests(ctx, t, "rules", "controller", "partition")
-	report, passed := h.junit(ctx, t, "PartitionTest", "NodeTest")
-	require.True(t, passed, report)
+	h := newCoreHarness(t, brokerRelease)
+	h.compileTests(t, "rules", "controller", "partition")
+	h.requirePass(t, "PartitionTest", "NodeTest")
 }
 
 // compileInputs returns the compiler inputs and patch plan of a release.
-func compileInputs(ctx context.Context, t *testing.T, version string) (*harness, compile.Inputs, *patch.Plan) {
+func compileInputs(t testing.TB, version string) (*harness, compile.Inputs, *patch.Plan) {
 	t.Helper()
-	jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{Scalac: maventest.OldestScalac})
-	require.NoError(t, err)
-	plan, sources := planOf(ctx, t, version)
+	jdk := maventest.JDK(t)
+	plan, sources := planOf(t, version)
 	h := &harness{version: version, jdk: jdk, dir: t.TempDir()}
 	in := compile.Inputs{
-		Target: plan.Target, Tree: plan.Tree, Upstream: sources, SkipUnpatched: true,
-		Scala: maventest.Lock(t).Releases[version].Scalac["2.13"], JDK: jdk,
+		Target:        plan.Target,
+		Tree:          plan.Tree,
+		Upstream:      sources,
+		SkipUnpatched: true,
+		Scala:         maventest.Lock(t).Releases[version].Scalac["2.13"],
+		JDK:           jdk,
 	}
-	for _, a := range maventest.Resolve(ctx, t, version, "classpath/2.13", nil) {
+	for _, a := range maventest.Resolve(t.Context(), t, version, "classpath/2.13", nil) {
 		in.Classpath = append(in.Classpath, a)
 		h.classPath = append(h.classPath, a.Path)
 	}
-	in.Scalac = maventest.Resolve(ctx, t, version, "scalac/2.13", nil)
-	for _, a := range maventest.Resolve(ctx, t, version, "test", nil) {
+	in.Scalac = maventest.Resolve(t.Context(), t, version, "scalac/2.13", nil)
+	for _, a := range maventest.Resolve(t.Context(), t, version, "test", nil) {
 		h.classPath = append(h.classPath, a.Path)
 	}
 	// Some tests capture logs. The test jars do not declare a logging backend.
-	for _, a := range maventest.Resolve(ctx, t, version, "lab/2.13", func(c maven.Coordinates) bool {
+	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", func(c maven.Coordinates) bool {
 		return strings.HasSuffix(c.Artifact, "reload4j") || c.Artifact == "log4j-slf4j-impl"
 	}) {
 		h.classPath = append(h.classPath, a.Path)

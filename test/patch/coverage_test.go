@@ -1,4 +1,4 @@
-package patchtest_test
+package patch_test
 
 import (
 	"io/fs"
@@ -20,7 +20,7 @@ import (
 func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {
-			plan, sources := planOf(t.Context(), t, version)
+			plan, sources := planOf(t, version)
 			sites := 0
 			require.NoError(t, fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
 				if ext := path.Ext(name); err != nil || ext != ".java" && ext != ".scala" {
@@ -71,7 +71,7 @@ func TestEveryPatchedFileHasUpstreamTests(t *testing.T) {
 	patchedFiles := func(versions []string) []string {
 		var names []string
 		for _, version := range versions {
-			for _, f := range catalog.For(targetOf(t, version)) {
+			for _, f := range catalog.For(maventest.Target(t, version)) {
 				if f.New == nil {
 					names = append(names, path.Base(f.Path))
 				}

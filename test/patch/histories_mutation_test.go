@@ -1,40 +1,50 @@
-package patchtest_test
+package patch_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 // Omitting a controller hook, or the model of a broker hook, must violate the invariant that the hook enforces.
 func TestRandomHistoriesKillMutants(t *testing.T) {
-	unmutated := newMetadataHarness(t.Context(), t, "4.1.0", "")
-	unmutated.compileHistories(t.Context(), t)
-	baseline, _ := unmutated.runHistories(t.Context(), t, "random", "1", "6000", "all", "")
-	for _, l := range []struct{ controllerHook, brokerHook, rule string }{
-		{controllerHook: "leader", rule: "OBSERVER_PREFERRED"},
-		{controllerHook: "leader-unclean", rule: "OBSERVER_ELECTED"},
-		{controllerHook: "elr-assignment", rule: "RECORDS_LOST"},
-		{controllerHook: "reassignment", rule: "STUCK_REASSIGNMENT"},
-		{controllerHook: "leader-preferred", rule: "STUCK_LEADER"},
-		{brokerHook: "PROMOTION", rule: "NOT_PROMOTED"},
-		{brokerHook: "PROMOTION", rule: "STUCK_WRITES"},
-		{brokerHook: "SALVAGE", rule: "NOT_SAVED"},
-		{brokerHook: "SALVAGE", rule: "GUARDED_RECORDS_LOST"},
-		{brokerHook: "ADMISSION", rule: "OBSERVER_JOINED"},
-		{brokerHook: "EVICTION", rule: "STUCK_OBSERVER"},
-		{brokerHook: "LATCH", rule: "OBSERVER_CUT"},
-	} {
-		t.Run(l.controllerHook+l.brokerHook, func(t *testing.T) {
-			require.NotContains(t, baseline, "\n"+l.rule+" in ", "violated without a mutation")
+	tier.Long(t)
+	play := func(t *testing.T, h *harness, omittedBrokerHook string) []string {
+		return h.runHistories(t, "random", "1", "6000", "all", omittedBrokerHook).Violated
+	}
+	unmutated := newMetadataHarness(t, brokerRelease, "")
+	unmutated.compileHistories(t)
+	baseline := play(t, unmutated, "")
+	tests := []struct {
+		name           string
+		controllerHook string
+		brokerHook     string
+		violates       string
+	}{
+		{name: "an observer is preferred", controllerHook: "leader", violates: "OBSERVER_PREFERRED"},
+		{name: "an unclean election picks an observer", controllerHook: "leader-unclean", violates: "OBSERVER_ELECTED"},
+		{name: "the ELR keeps a former replica", controllerHook: "elr-assignment", violates: "RECORDS_LOST"},
+		{name: "a reassignment waits for an observer", controllerHook: "reassignment", violates: "STUCK_REASSIGNMENT"},
+		{name: "an observer stays the leader", controllerHook: "leader-preferred", violates: "STUCK_LEADER"},
+		{name: "no observer is promoted", brokerHook: "PROMOTION", violates: "NOT_PROMOTED"},
+		{name: "writes do not resume", brokerHook: "PROMOTION", violates: "STUCK_WRITES"},
+		{name: "records are not saved", brokerHook: "SALVAGE", violates: "NOT_SAVED"},
+		{name: "the last copy is truncated", brokerHook: "SALVAGE", violates: "GUARDED_RECORDS_LOST"},
+		{name: "an observer joins a healthy ISR", brokerHook: "ADMISSION", violates: "OBSERVER_JOINED"},
+		{name: "an observer stays in the ISR", brokerHook: "EVICTION", violates: "STUCK_OBSERVER"},
+		{name: "an observer follows a shorter log", brokerHook: "LATCH", violates: "OBSERVER_CUT"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			require.NotContains(t, baseline, test.violates, "violated without a mutation")
 			h := unmutated
-			if l.controllerHook != "" {
-				h = newMetadataHarness(t.Context(), t, "4.1.0", l.controllerHook)
-				h.compileHistories(t.Context(), t)
+			if test.controllerHook != "" {
+				h = newMetadataHarness(t, brokerRelease, test.controllerHook)
+				h.compileHistories(t)
 			}
-			report, _ := h.runHistories(t.Context(), t, "random", "1", "6000", "all", l.brokerHook)
-			t.Log(report)
-			require.Contains(t, report, "\n"+l.rule+" in ")
+			require.Contains(t, play(t, h, test.brokerHook), test.violates)
 		})
 	}
 }

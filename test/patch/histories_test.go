@@ -1,28 +1,41 @@
-package patchtest_test
+package patch_test
 
 import (
-	"context"
+	"cmp"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/tier"
 )
 
 var (
 	seed  = flag.Int("seed", 1, "seed of the first random history")
-	count = flag.Int("histories", shortRun, "number of random histories for each release")
+	count = flag.Int("histories", 0, "number of random histories for each release; 0: as many as the tier plays")
 )
 
-const shortRun = 4_000
+// The number of histories for each release, by tier.
+const (
+	shortRun = 4_000
+	longRun  = 100_000
+)
+
+func historyCount() int {
+	if tier.All() {
+		return cmp.Or(*count, longRun)
+	}
+	return cmp.Or(*count, shortRun)
+}
 
 // compileHistories compiles the simulator and adds it to the class path.
-func (h *harness) compileHistories(ctx context.Context, t *testing.T) {
+func (h *harness) compileHistories(t testing.TB) {
 	t.Helper()
 	var files []string
 	for _, dir := range []string{"histories", "org/apache/kafka/controller"} {
@@ -32,54 +45,57 @@ func (h *harness) compileHistories(ctx context.Context, t *testing.T) {
 		files = append(files, found...)
 	}
 	classes := filepath.Join(h.dir, "histories")
-	h.javac(ctx, t, classes, files)
+	h.javac(t, classes, files)
 	h.classPath = append([]string{classes}, h.classPath...)
 }
 
-// runHistories runs the simulator, and returns its report and whether all invariants held.
-func (h *harness) runHistories(ctx context.Context, t *testing.T, args ...string) (report string, passed bool) {
-	t.Helper()
-	java := []string{"-XX:+UseSerialGC", "-cp", h.path()}
-	if *count <= shortRun { // too short to benefit from the C2 compiler
-		java = append(java, "-XX:TieredStopAtLevel=1")
-	}
-	cmd := exec.CommandContext(ctx, h.jdk.Tool("java"), append(append(java, "histories.Main"), args...)...)
-	cmd.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + filepath.Join(h.dir, "observer.ids")} // no such file
-	out, err := cmd.Output()
-	if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != 1 { // 1: invariant violated
-		require.NoError(t, err, "%s: the histories stopped: %s", h.version, out)
-	}
-	return string(out), err == nil
+// historiesResult is what histories.Main prints.
+type historiesResult struct {
+	// Defects are the release's own, which random histories avoid.
+	Defects []string
+	// Violated has the names of the broken rules.
+	Violated []string
 }
 
-func randomHistories(t *testing.T, h harness) {
-	report, passed := h.runHistories(t.Context(), t, "random", fmt.Sprint(*seed), fmt.Sprint(*count))
-	require.True(t, passed, report)
-	t.Log(report)
-	avoided := avoidedDefects.FindStringSubmatch(report)
-	require.NotNil(t, avoided, report)
-	require.Subset(t, upstreamDefects(h.version), strings.Fields(strings.ReplaceAll(avoided[1], ",", " ")),
+// runHistories runs the simulator, and logs the shortest history for each finding.
+func (h *harness) runHistories(t *testing.T, args ...string) historiesResult {
+	t.Helper()
+	java := []string{"-XX:+UseSerialGC", "-cp", h.path()}
+	if historyCount() <= shortRun { // too short to benefit from the C2 compiler
+		java = append(java, "-XX:TieredStopAtLevel=1")
+	}
+	cmd := exec.CommandContext(t.Context(), h.jdk.Tool("java"), slices.Concat(java, []string{"histories.Main"}, args)...)
+	cmd.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + filepath.Join(h.dir, "observer.ids")} // no such file
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	require.NoError(t, err, "%s: the histories stopped", h.version)
+	var result historiesResult
+	require.NoError(t, json.Unmarshal(out, &result), "%s", out)
+	return result
+}
+
+func randomHistories(t *testing.T, h *harness) {
+	result := h.runHistories(t, "random", fmt.Sprint(*seed), fmt.Sprint(historyCount()))
+	require.Empty(t, result.Violated)
+	require.Subset(t, upstreamDefects(t, h.version), result.Defects,
 		"the patch has a defect that the release does not have")
 }
 
-// avoidedDefects matches the upstream defects that the simulator reports as excluded.
-var avoidedDefects = regexp.MustCompile(`(?m), avoiding \[(.*)\]$`)
-
 // upstreamDefects returns the defects of a release that docs/internals/upstream-defects.md describes.
-func upstreamDefects(version string) []string {
+func upstreamDefects(t *testing.T, version string) []string {
 	var defects []string
-	for _, d := range []struct{ name, releases string }{
-		{"ELR_KEEPS_FORMER_REPLICAS", ">=4.0"},
-		{"DIRECTORY_CLEARS_ELR", ">=4.0 <4.3"},
-		{"LAST_LEADER_DOWN", "~4.0"},
-		{"FORMER_LEADER_STOPS_CONTROLLER", ">=4.1"},
-		{"CHANGED_REASSIGNMENT_HANGS", "<3.8 || >=4.3"},
-		{"STALE_FOLLOWER_OFFSET", "*"},
+	for name, releases := range map[string]string{
+		"ELR_KEEPS_FORMER_REPLICAS":      ">=4.0",
+		"DIRECTORY_CLEARS_ELR":           ">=4.0 <4.3",
+		"LAST_LEADER_DOWN":               "~4.0",
+		"FORMER_LEADER_STOPS_CONTROLLER": ">=4.1",
+		"CHANGED_REASSIGNMENT_HANGS":     "<3.8 || >=4.3",
+		"STALE_FOLLOWER_OFFSET":          "*",
 	} {
-		if in, err := semver.NewConstraint(d.releases); err != nil {
-			panic(err)
-		} else if in.Check(semver.MustParse(version)) {
-			defects = append(defects, d.name)
+		affected, err := semver.NewConstraint(releases)
+		require.NoError(t, err)
+		if affected.Check(semver.MustParse(version)) {
+			defects = append(defects, name)
 		}
 	}
 	return defects

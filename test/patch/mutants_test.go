@@ -1,4 +1,4 @@
-package patchtest_test
+package patch_test
 
 import (
 	"cmp"
@@ -95,7 +95,7 @@ var mutants = map[string][]mutant{
 }
 
 // apply returns the files of plan with the defect, in the same order. It leaves plan unchanged.
-func (m mutant) apply(t *testing.T, plan *patch.Plan) []patch.File {
+func (m mutant) apply(t testing.TB, plan *patch.Plan) []patch.File {
 	t.Helper()
 	matches := map[string][]anchor.Match{}
 	changes := 0
@@ -157,7 +157,7 @@ func TestEveryHookHasAMutant(t *testing.T) {
 	require.NoError(t, err)
 	uncovered := map[string]bool{}
 	for version := range maventest.Lock(t).Releases {
-		for _, f := range catalog.For(targetOf(t, version)) {
+		for _, f := range catalog.For(maventest.Target(t, version)) {
 			for _, hook := range f.Hooks {
 				if hook.Place.Op != anchor.Import {
 					uncovered[hook.ID] = true
@@ -166,7 +166,7 @@ func TestEveryHookHasAMutant(t *testing.T) {
 		}
 	}
 	for version, list := range mutants {
-		plan, _ := planOf(t.Context(), t, version)
+		plan, _ := planOf(t, version)
 		for _, m := range list {
 			m.apply(t, plan)
 			class, method, _ := strings.Cut(m.test, "#")

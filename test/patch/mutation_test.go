@@ -1,4 +1,4 @@
-package patchtest_test
+package patch_test
 
 import (
 	"bytes"
@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/tier"
 )
 
 var mutationDir = flag.String("mutations", "", "directory of results to resume from; empty: run every mutant")
@@ -29,6 +30,7 @@ var mutationDir = flag.String("mutations", "", "directory of results to resume f
 // TestHookMutants runs the mutants that have not yet been killed with the current patch and tests. With -update, the
 // result is stored in evidence/.
 func TestHookMutants(t *testing.T) {
+	tier.Long(t)
 	results := openMutationResults(t)
 	results.store(t)
 	for _, version := range slices.Sorted(maps.Keys(mutants)) {
@@ -62,7 +64,7 @@ type mutantRunner struct {
 
 // newMutantRunner compiles the unmutated patch, and requires that the mutants' tests pass with it.
 func newMutantRunner(t *testing.T, version string, pending []mutant) *mutantRunner {
-	h, in, plan := compileInputs(t.Context(), t, version)
+	h, in, plan := compileInputs(t, version)
 	server, err := compile.Start(t.Context(), in.JDK, in.Scalac)
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = server.Stop() })
@@ -70,13 +72,12 @@ func newMutantRunner(t *testing.T, version string, pending []mutant) *mutantRunn
 	r.baseline = r.compile(t, plan.Tree.Files)
 	h.prependClasses(t, r.baseline)
 	extra := map[string][]string{brokerRelease: {"controller", "partition"}, zooKeeperRelease: {"zookeeper"}}
-	h.compileTests(t.Context(), t, append(extra[version], "rules")...)
+	h.compileTests(t, append(extra[version], "rules")...)
 	var tests []string
 	for _, m := range pending {
 		tests = append(tests, m.test)
 	}
-	report, passed := h.junit(t.Context(), t, tests...)
-	require.True(t, passed, "tests fail without a mutation: %s", report)
+	h.requirePass(t, tests...)
 	return r
 }
 
@@ -86,7 +87,10 @@ func (r *mutantRunner) compile(t *testing.T, files []patch.File) map[string][]by
 	maps.Copy(classes, r.baseline)
 	for _, module := range []string{"metadata", "core"} {
 		unit := compile.Unit{
-			Module: module, Precompiled: classes, Classpath: r.inputs.ClasspathOf(module), Options: r.inputs.Options(module),
+			Module:      module,
+			Precompiled: classes,
+			Classpath:   r.inputs.ClasspathOf(module),
+			Options:     r.inputs.Options(module),
 		}
 		// The optimizer would inline unmutated code into other files.
 		unit.Options.ScalaFlags = slices.DeleteFunc(slices.Clone(unit.Options.ScalaFlags), func(option string) bool {
@@ -116,14 +120,18 @@ func (r *mutantRunner) run(t *testing.T, m mutant) evidence.MutantOutcome {
 	}
 	h := *r.harness
 	h.prependClasses(t, r.compile(t, changed))
-	report, passed := h.junit(t.Context(), t, m.test)
-	if passed {
+	result := h.junit(t, m.test)
+	if result.passed {
 		return evidence.Survived
 	}
-	require.NotRegexp(t, `java\.lang\.(NoSuch\w+|NoClassDefFound|AbstractMethod|IllegalAccess|Verify)Error`, report)
-	_, assertion, found := strings.Cut(report, "=> org.opentest4j.AssertionFailedError: ")
-	require.True(t, found, "no assertion failed: %s", report)
-	t.Log(strings.SplitN(assertion, "\n", 2)[0])
+	require.NotEmpty(t, result.failures(), result.output)
+	for _, failure := range result.failures() {
+		thrown := failure.exception()
+		require.Equal(t, "org.opentest4j.AssertionFailedError", thrown.Type, result.output)
+		// An assertion about exceptions would also fail if the mutant did not link.
+		require.NotRegexp(t, `java\.lang\.(NoSuch\w+|NoClassDefFound|AbstractMethod|IllegalAccess|Verify)Error`, thrown.Trace)
+		t.Log(thrown.Message)
+	}
 	return evidence.Killed
 }
 
@@ -155,7 +163,7 @@ func openMutationResults(t *testing.T) *mutationResults {
 	}
 	r.Results = everyMutant(earlier.Results)
 	for _, version := range slices.Sorted(maps.Keys(mutants)) {
-		plan, _ := planOf(t.Context(), t, version)
+		plan, _ := planOf(t, version)
 		r.Patches = append(r.Patches, testedPatch(t, version, plan))
 	}
 	return r

@@ -1,16 +1,12 @@
-package patchtest_test
+package patch_test
 
 import (
-	"context"
-	"encoding/xml"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
@@ -23,15 +19,17 @@ import (
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // Without observers, the patch breaks none of upstream's tests. With -update, the result is stored in evidence/.
 func TestUpstreamSuite(t *testing.T) {
+	tier.Long(t)
 	record := evidence.UpstreamTests{Date: evidence.Today()}
 	modules := []string{"metadata", "core"}
 	for _, version := range withTestJars {
 		t.Run(version, func(t *testing.T) {
-			stock, in, plan := compileInputs(t.Context(), t, version)
+			stock, in, plan := compileInputs(t, version)
 			patched := withPatchedJars(t, *stock, in)
 			record.Patches = append(record.Patches, testedPatch(t, version, plan))
 			for _, module := range modules {
@@ -100,9 +98,6 @@ func withPatchedJars(t *testing.T, h harness, in compile.Inputs) harness {
 // runUpstream runs test classes in one JVM.
 func runUpstream(t *testing.T, h harness, classes []string) []outcome {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
-	reports := t.TempDir()
 	h.jvm = []string{"-Djava.io.tmpdir=" + t.TempDir()}
 	for _, opened := range []string{
 		"java.io", "java.nio", "java.nio.file", "java.util", "java.util.concurrent", "java.util.regex", "java.util.stream",
@@ -110,13 +105,27 @@ func runUpstream(t *testing.T, h harness, classes []string) []outcome {
 	} {
 		h.jvm = append(h.jvm, "--add-opens=java.base/"+opened+"=ALL-UNNAMED") // as upstream's build does
 	}
-	output, passed := h.launch(ctx, t, []string{"--details=none", "--reports-dir=" + reports}, classes...)
-	if !passed {
-		t.Log(output)
+	result := h.junit(t, classes...)
+	if !result.passed {
+		t.Log(result.output)
 	}
-	outcomes := readReports(t, reports)
-	require.NotEmpty(t, outcomes, output)
-	return outcomes
+	require.NotEmpty(t, result.cases, result.output)
+	return lo.Map(result.cases, func(c testCase, _ int) outcome {
+		return outcome{Class: c.Class, Test: c.Name, Result: resultOf(c)}
+	})
+}
+
+func resultOf(c testCase) string {
+	switch {
+	case c.exception() != nil:
+		return "failed"
+	case c.Skipped == nil:
+		return "passed"
+	case strings.Contains(*c.Skipped, "TestAbortedException"):
+		return "aborted"
+	default:
+		return "skipped"
+	}
 }
 
 // testClasses returns upstream's test classes for the patched files of a module. Each file must have one.
@@ -145,38 +154,4 @@ func testClasses(t *testing.T, plan *patch.Plan, version, module string) []strin
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// readReports returns the outcomes in JUnit's XML reports.
-func readReports(t *testing.T, dir string) (outcomes []outcome) {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "TEST-*.xml"))
-	require.NoError(t, err)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		var suite struct {
-			Cases []struct {
-				Name    string    `xml:"name,attr"`
-				Class   string    `xml:"classname,attr"`
-				Failure *struct{} `xml:"failure"`
-				Error   *struct{} `xml:"error"`
-				Skipped *string   `xml:"skipped"`
-			} `xml:"testcase"`
-		}
-		require.NoError(t, xml.Unmarshal(text, &suite), file)
-		for _, c := range suite.Cases {
-			result := "passed"
-			switch {
-			case c.Failure != nil || c.Error != nil:
-				result = "failed"
-			case c.Skipped != nil && strings.Contains(*c.Skipped, "TestAbortedException"):
-				result = "aborted"
-			case c.Skipped != nil:
-				result = "skipped"
-			}
-			outcomes = append(outcomes, outcome{Class: c.Class, Test: c.Name, Result: result})
-		}
-	}
-	return outcomes
 }

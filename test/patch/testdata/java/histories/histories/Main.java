@@ -23,15 +23,20 @@ final class Main {
     private record Found(int times, long seed, History history) { }
 
     /**
-     * "defects" prints the upstream defects. "random SEED COUNT [all] [HOOK...]" plays random histories, and prints
-     * the shortest one for each broken rule. They avoid the release's own defects, unless "all" is given. A HOOK is left out.
+     * "defects" finds the upstream defects. "random SEED COUNT [all] [HOOK...]" plays random histories, which avoid the
+     * release's own defects unless "all" is given. A HOOK is left out.
+     *
+     * Standard output gets the result as JSON: {"defects": [...], "violated": [...]}. Standard error gets the shortest
+     * history for each of those, for people.
      */
     public static void main(String[] args) {
         if (args[0].equals("defects")) {
-            for (UpstreamDefect defect : UpstreamDefect.present()) {
-                System.out.println(defect);
-                defect.history.print(System.out, Scope.STOCK);
+            Set<UpstreamDefect> present = UpstreamDefect.present();
+            for (UpstreamDefect defect : present) {
+                System.err.println(defect);
+                defect.history.print(System.err, Scope.STOCK);
             }
+            printResult(present, Set.of());
             return;
         }
         Set<String> options = Set.copyOf(Arrays.asList(args).subList(3, args.length));
@@ -42,11 +47,19 @@ final class Main {
             }
         }
         Scope scope = new Scope(hooks, options.contains("all") ? Set.of() : UpstreamDefect.present());
-        boolean passed = playRandom(Long.parseLong(args[1]), Long.parseLong(args[2]), scope);
-        System.exit(passed ? 0 : 1);
+        printResult(scope.avoided(), playRandom(Long.parseLong(args[1]), Long.parseLong(args[2]), scope));
     }
 
-    private static boolean playRandom(long first, long count, Scope scope) {
+    private static void printResult(Set<UpstreamDefect> defects, Set<Rule> violated) {
+        System.out.printf("{\"defects\": %s, \"violated\": %s}%n", jsonArray(defects), jsonArray(violated));
+    }
+
+    private static String jsonArray(Set<? extends Enum<?>> constants) {
+        return constants.stream().map(constant -> '"' + constant.name() + '"').toList().toString();
+    }
+
+    /** Returns the rules that a history has violated. */
+    private static Set<Rule> playRandom(long first, long count, Scope scope) {
         Map<Rule, Found> found = new EnumMap<>(Rule.class);
         long start = System.nanoTime();
         for (long seed = first; seed < first + count; seed++) {
@@ -66,11 +79,11 @@ final class Main {
             found.put(rule, shorter ? new Found(times, seed, history) : new Found(times, best.seed, best.history));
         }
         double minutes = (System.nanoTime() - start) / 60e9;
-        System.out.printf("%d histories, %.0f a minute, avoiding %s%n", count, count / minutes, scope.avoided());
+        System.err.printf("%d histories, %.0f a minute, avoiding %s%n", count, count / minutes, scope.avoided());
         found.forEach((rule, f) -> {
-            System.out.printf("%n%s in %d histories. Seed %d, shortened:%n", rule, f.times, f.seed);
-            f.history.print(System.out, scope);
+            System.err.printf("%n%s in %d histories. Seed %d, shortened:%n", rule, f.times, f.seed);
+            f.history.print(System.err, scope);
         });
-        return found.isEmpty();
+        return found.keySet();
     }
 }

@@ -1,0 +1,135 @@
+// Package patch_test runs the Java tests of the broker patch. It compiles the patched classes with upstream's
+// compiler options, drives them with controller requests, and compares them with a model. Fixtures come from
+// upstream's published test jars.
+package patch_test
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	observerpatch "observer-patch"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/source"
+	"observer-patch/test/evidence"
+	"observer-patch/test/framework/maventest"
+)
+
+// withTestJars lists the releases whose test jars are pinned.
+var withTestJars = []string{"3.7.1", "3.9.2", "4.1.0", "4.3.1"}
+
+const metadataSources = "metadata/src/main/java/"
+
+// sharedCases is the table that tests both the Java and the Go code that decide who is an observer.
+const sharedCases = "../../internal/cluster/kafka/testdata/observers.json"
+
+// harness runs Java tests against the patched classes of one release.
+type harness struct {
+	version string
+	jdk     toolchain.JDK
+	dir     string
+	// classPath begins with the patched classes.
+	classPath []string
+	// env and jvm are extra environment variables and JVM options.
+	env []string
+	jvm []string
+}
+
+// newMetadataHarness compiles the patched metadata module with warnings as errors. It omits the hook named by
+// without, if any.
+func newMetadataHarness(t testing.TB, version, without string) *harness {
+	t.Helper()
+	jdk := maventest.JDK(t)
+	h := &harness{version: version, jdk: jdk, dir: t.TempDir(), env: []string{"KAFKA_OBSERVER_BROKER_IDS=77"}}
+	for _, a := range maventest.Resolve(t.Context(), t, version, "classpath/2.13", nil) {
+		h.classPath = append(h.classPath, a.Path)
+	}
+	testsOf := version
+	if _, known := maventest.Lock(t).Releases[version].Uses["test"]; !known {
+		testsOf = withTestJars[0] // only for JUnit
+	}
+	for _, a := range maventest.Resolve(t.Context(), t, testsOf, "test", nil) {
+		if testsOf == version || strings.HasPrefix(a.Coordinates.Artifact, "junit-platform-console") {
+			h.classPath = append(h.classPath, a.Path)
+		}
+	}
+
+	plan, _ := planOf(t, version)
+	if without != "" {
+		plan.Tree.Files = mutant{hook: without}.apply(t, plan)
+	}
+	var files []string
+	for _, f := range plan.Tree.Files {
+		if name, ok := strings.CutPrefix(f.Path, metadataSources); ok {
+			name = filepath.Join(h.dir, "sources", name)
+			require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
+			require.NoError(t, os.WriteFile(name, f.After, 0o644))
+			files = append(files, name)
+		}
+	}
+	classes := filepath.Join(h.dir, "classes")
+	h.javac(t, classes, files, "-g", "--release", fmt.Sprint(plan.Target.Release.ClassRelease), "-Xlint:all",
+		"-Xlint:-serial", "-Xlint:-try", "-Xlint:-options", "-Xlint:-path", "-Werror")
+	h.classPath = append([]string{classes}, h.classPath...)
+	return h
+}
+
+// planOf returns the patch plan for a release's first mode, and the upstream sources.
+func planOf(t testing.TB, version string) (*patch.Plan, fs.FS) {
+	t.Helper()
+	sources, err := source.Maven(maventest.Resolve(t.Context(), t, version, "source", nil))
+	require.NoError(t, err)
+	catalog, err := anchor.ReadCatalog(observerpatch.Data())
+	require.NoError(t, err)
+	plan, err := patch.NewPlan(sources.FS, catalog, maventest.Target(t, version))
+	require.NoError(t, err)
+	require.NoError(t, plan.Err())
+	return plan, sources.FS
+}
+
+// evidenceDir is where the long suites store their results when they run with -update.
+const evidenceDir = "../../evidence"
+
+// testedPatch identifies the patch of a plan in a stored result.
+func testedPatch(t *testing.T, version string, plan *patch.Plan) evidence.Patch {
+	t.Helper()
+	digest, err := plan.Tree.Digest()
+	require.NoError(t, err)
+	return evidence.Patch{Release: version, Diff: digest}
+}
+
+func (h *harness) javac(t testing.TB, into string, files []string, options ...string) {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(into, 0o755))
+	args := append([]string{
+		"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-encoding", "UTF-8", "-proc:none", "-cp", h.path(), "-d", into,
+	}, options...)
+	out, err := exec.CommandContext(t.Context(), h.jdk.Tool("javac"), append(args, files...)...).CombinedOutput()
+	require.NoError(t, err, "%s: %s", h.version, out)
+	require.Empty(t, string(out), h.version)
+}
+
+func (h *harness) path() string { return strings.Join(h.classPath, string(os.PathListSeparator)) }
+
+// compileTests compiles directories below testdata/java and puts them on the class path.
+func (h *harness) compileTests(t testing.TB, directories ...string) {
+	t.Helper()
+	var files []string
+	for _, f := range directories {
+		found, err := filepath.Glob(filepath.Join("testdata/java", f, "org/apache/kafka/controller/*.java"))
+		require.NoError(t, err)
+		require.NotEmpty(t, found)
+		files = append(files, found...)
+	}
+	tests := filepath.Join(h.dir, "tests")
+	h.javac(t, tests, files)
+	h.classPath = append([]string{tests}, h.classPath...)
+}
