@@ -21,6 +21,9 @@ ifeq ($(origin version),command line)
 $(error write VERSION=$(version), in capital letters)
 endif
 
+# The groups of ci/prerequisites, by tier.
+TEST_PREREQUISITES = gradle lint tests containers kerberos promtool
+ALL_PREREQUISITES  = $(TEST_PREREQUISITES) prometheus interop arm64
 # Runs a command with this Go first on PATH, and without looking for it again.
 WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
 # list-targets MAKEFILE
@@ -44,11 +47,10 @@ quick:
 test:
 	ci/prerequisites $(TEST_PREREQUISITES) >/dev/null
 	$(WITH_GO) $(GO) run ./ci/suites test
-TEST_PREREQUISITES = gradle lint tests containers kerberos promtool
 
 ## test-all: that, and the long suites: more releases and seeds, mutants, faults, fuzzing, other tools
 test-all:
-	ci/prerequisites $(TEST_PREREQUISITES) prometheus interop arm64 >/dev/null
+	ci/prerequisites $(ALL_PREREQUISITES) >/dev/null
 	$(WITH_GO) $(GO) run ./ci/suites test-all
 
 ## lint: golangci-lint (layers included), actionlint and a tidy go.mod

@@ -7,8 +7,8 @@ EVIDENCE ?= evidence
 LONG_TEST = TIER=all $(GO) test -timeout 0 -count 1 -v
 ON_TMPFS  = TMPDIR=$${TMPDIR:-/dev/shm}
 
-.PHONY: help-all gradle build-lab regenerate relock matrix checkstyle extra-patches histories mutation upstream-tests \
-  drills real-drills lab soak experiment throughput cover fuzz vuln examples fresh-debian timeline proof-table
+.PHONY: help-all gradle build-lab regenerate relock matrix checkstyle suite extra-patches histories mutation \
+  upstream-tests drills real-drills lab soak experiment throughput cover fuzz vuln examples fresh-debian timeline proof-table
 
 help-all: help
 	@echo
@@ -49,11 +49,17 @@ matrix: build
 checkstyle: build
 	ci/checkstyle $(TOOL) $(GIT)
 
-# Larger runs of the suites in 'make test-all'.
+# The suites of 'make test-all': alone, or with more seeds.
+
+## suite: one directory of test/, with its long tests and their logs (make suite NAME=e2e/monitoring ARGS="-run Rules")
+suite:
+	ci/prerequisites $(ALL_PREREQUISITES) >/dev/null
+	$(LONG_TEST) ./test/$(or $(NAME),$(error name a directory of test/, for example NAME=e2e/monitoring)) $(ARGS)
 
 ## extra-patches: build and verify a change to every source file, and to COUNT single files per release; about an hour
 extra-patches: gradle
-	$(LONG_TEST) -run ExtraPatch ./internal/pipeline -seed $(or $(SEED),1) -files $(or $(COUNT),10) $(ARGS)
+	$(LONG_TEST) -run ExtraPatch ./internal/pipeline -releases 3.7.1,3.9.2,4.1.0 -every-file \
+	  -seed $(or $(SEED),1) -files $(or $(COUNT),10) $(ARGS)
 
 ## histories: random histories of one partition on three releases (make histories COUNT=1000000 SEED=7)
 histories:

@@ -1,4 +1,4 @@
-# Run by 'make alerts-test'. Each check lists all firing alerts, so it also proves that the others are silent.
+# Run by 'make test'. Each check lists all firing alerts, so it also proves that the others are silent.
 # Samples are one minute apart. Cluster a has the fault; cluster b must neither fire nor mask it.
 rule_files: [alerts-watch.yaml, alerts-jmx.yaml]
 

@@ -1,5 +1,5 @@
 // Package javaconf parses Java properties and JAAS configurations. Both hold secrets, so errors never quote the input.
-// `make login-test` compares the parsers with Java's on random input.
+// `make suite NAME=e2e/login` compares the parsers with Java's on random input.
 package javaconf
 
 import (

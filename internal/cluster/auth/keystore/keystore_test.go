@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/cluster/auth/keystore"
 )
 
-// The stores of Java and OpenSSL are covered by `make login-test`.
+// The stores of Java and OpenSSL are covered by `make suite NAME=e2e/login`.
 func TestPKCS12(t *testing.T) {
 	key, der := selfSigned(t)
 	for _, encoder := range []*pkcs12.Encoder{pkcs12.LegacyRC2, pkcs12.LegacyDES, pkcs12.Modern2023, pkcs12.Modern2026} {
