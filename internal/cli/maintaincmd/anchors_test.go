@@ -6,15 +6,17 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/sentinel"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -37,42 +39,44 @@ func editOurFile(t *testing.T, tree string) {
 	clitest.ReplaceInFile(t, filepath.Join(tree, replicasFile), `\n}\n$`, "\n    // edited\n}\n")
 }
 
-// Edits to hunks, to our own files and to a new file survive import and apply.
-func TestImportRoundTrip(t *testing.T) {
-	t.Parallel()
-	t.Run("KRaft", func(t *testing.T) {
-		tier.Full(t)
-		testImportRoundTrip(t, "4.1.0", "kraft")
-	})
-	t.Run("with ZooKeeper", func(t *testing.T) {
-		tier.Long(t)
-		testImportRoundTrip(t, "3.7.1", "both")
-	})
+// sampleData returns the tool's data with the hooks in testdata, which are never compiled. Tests that edit the text of
+// a hunk use these, so that a change to the real patch does not break them.
+func sampleData(t *testing.T) string {
+	t.Helper()
+	data := clitest.Data(t)
+	require.NoError(t, os.RemoveAll(filepath.Join(data, "anchors")))
+	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches")))
+	require.NoError(t, os.CopyFS(data, os.DirFS("testdata/hooks")))
+	return data
 }
 
-func testImportRoundTrip(t *testing.T, version, mode string) {
-	data := clitest.Data(t)
-	tree := patchedTree(t, data, version)
-	importTree := func() string {
-		return clitest.MustRun(t, "--data", data, "anchors", "import", version, "--mode", mode, "--from", tree)
-	}
-	before := clitest.Contents(t, data)
-	assert.Empty(t, importTree())
-	assert.Equal(t, before, clitest.Contents(t, data))
+func importTree(t *testing.T, data, version, tree string) string {
+	t.Helper()
+	return clitest.MustRun(t, "--data", data, "anchors", "import", version, "--from", tree)
+}
 
-	ourClass := regexp.MustCompile(`\bObserver(Replicas|Config)\.`)
-	edited := 0
-	for name, text := range clitest.Contents(t, tree) {
-		hasHunks := strings.Contains(text, "OBSERVER PATCH")
-		if hasHunks && name != partitionFile && ourClass.MatchString(text) {
-			edited++
-			clitest.ReplaceInFile(t, filepath.Join(tree, name), ourClass.String(), "$0/* edited */")
-		}
+// requireReproduced requires that the patch in data now yields the edited tree.
+func requireReproduced(t *testing.T, data, version, tree string) {
+	t.Helper()
+	want := clitest.Contents(t, tree)
+	got := clitest.Contents(t, patchedTree(t, data, version))
+	require.Len(t, got, len(want))
+	for name := range want {
+		require.Equal(t, want[name], got[name], name)
 	}
-	assert.Greater(t, edited, 5)
+	assert.Empty(t, importTree(t, data, version, tree))
+}
+
+// Edits to hunks, to our own files and to a new file survive import and apply.
+func TestImportRoundTrip(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	data := sampleData(t)
+	tree := patchedTree(t, data, "4.1.0")
 	clitest.ReplaceInFile(t, filepath.Join(tree, partitionFile),
 		`filterNot\(replica => isObserver\(replica.brokerId\)\)`,
 		"filterNot { replica =>\n\n        isObserver(replica.brokerId) // edited\n      }")
+	clitest.ReplaceInFile(t, filepath.Join(tree, partitionFile), `mayJoinIsr`, "mayJoin")
 	editOurFile(t, tree)
 	newFile := filepath.Join(tree, filepath.Dir(replicasFile), "ObserverEdits.java")
 	const newClass = "package org.apache.kafka.controller;\n\nclass ObserverEdits { }\n"
@@ -80,22 +84,57 @@ func testImportRoundTrip(t *testing.T, version, mode string) {
 	notSource := filepath.Join(tree, "notes.txt")
 	require.NoError(t, os.WriteFile(notSource, nil, 0o644))
 
-	assert.Contains(t, importTree(), "patches/metadata/ObserverReplicas.java")
+	assert.Contains(t, importTree(t, data, "4.1.0", tree), "patches/metadata/ObserverReplicas.java")
 	require.NoError(t, os.Remove(notSource))
-	want := clitest.Contents(t, tree)
-	got := clitest.Contents(t, patchedTree(t, data, version))
-	require.Len(t, got, len(want))
-	for name := range want {
-		require.Equal(t, want[name], got[name], name)
+	requireReproduced(t, data, "4.1.0", tree)
+}
+
+// The real patch has hunks of many more shapes. This test depends only on how its classes are named.
+func TestImportOfTheRealPatch(t *testing.T) {
+	t.Parallel()
+	t.Run("KRaft", func(t *testing.T) {
+		tier.Full(t)
+		testImportOfTheRealPatch(t, "4.1.0")
+	})
+	t.Run("with ZooKeeper", func(t *testing.T) {
+		tier.Long(t)
+		testImportOfTheRealPatch(t, "3.7.1")
+	})
+}
+
+func testImportOfTheRealPatch(t *testing.T, version string) {
+	data := clitest.Data(t)
+	tree := patchedTree(t, data, version)
+	before := clitest.Contents(t, data)
+	assert.Empty(t, importTree(t, data, version, tree))
+	assert.Equal(t, before, clitest.Contents(t, data))
+
+	catalog, err := anchor.ReadCatalog(os.DirFS(data))
+	require.NoError(t, err)
+	ourClass := regexp.MustCompile(`\bObserver[A-Z]\w+\.`)
+	edited := 0
+	for _, file := range catalog.For(maventest.Target(t, version)) {
+		path := filepath.Join(tree, file.Path)
+		// Import refuses to change a hunk whose text differs between releases.
+		refused := slices.ContainsFunc(file.Hooks, func(h anchor.Hook) bool {
+			return len(h.Older) > 0 && ourClass.MatchString(h.Place.Body)
+		})
+		if len(file.Hooks) > 0 && !refused && ourClass.MatchString(clitest.ReadFile(t, path)) {
+			edited++
+			clitest.ReplaceInFile(t, path, ourClass.String(), "$0/* edited */")
+		}
 	}
-	assert.Empty(t, importTree())
+	require.Positive(t, edited)
+	t.Logf("edited the hunks of %d files", edited)
+	assert.NotEmpty(t, importTree(t, data, version, tree))
+	requireReproduced(t, data, version, tree)
 }
 
 // What hooks cannot express is refused with its line, and nothing is written.
 func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	data := clitest.Data(t)
+	data := sampleData(t)
 	tree := patchedTree(t, data, "4.1.0")
 	editOurFile(t, tree)
 	before := clitest.Contents(t, data)
@@ -163,7 +202,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 			file:        partitionFile,
 			pattern:     `private class Roles`,
 			replacement: "class Roles",
-			wantStderr:  "patches/core/Partition.scala:4",
+			wantStderr:  "patches/core/Partition.scala:1",
 		},
 	}
 	for _, test := range tests {
@@ -188,11 +227,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 func TestExplainShowsUpstreamsChange(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	// The anchors as they were before upstream changed this file in 4.3.
-	data := clitest.Data(t)
-	anchors := filepath.Join(data, "anchors", "PartitionReassignmentReplicas.yaml")
-	clitest.ReplaceInFile(t, anchors, `">=3\.8 <4\.3"`, `">=3.8"`)
-	clitest.ReplaceInFile(t, anchors, `">=4\.3"`, `">=99"`)
+	data := sampleData(t)
 
 	stdout := clitest.MustRun(t, "anchors", "explain", "--data", data, "--version", "4.3.1")
 	assert.Contains(t, stdout,

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
 )
 
@@ -37,11 +38,11 @@ func testLeaderGauges(f framework.Fixture) {
 		"ObserverMaxLagMs":          0,
 		"ObserverDivergedCount":     0,
 		"ObserverSavedBytes":        0,
-		"ObserverPatchGeneration":   2,
+		"ObserverPatchGeneration":   release.Generation,
 		"UnderReplicatedPartitions": 0,
 	}
 	f.AwaitGauges(1, healthy)
-	f.AwaitGauges(3, framework.Gauges{"ObserverCount": 0, "ObserverPatchGeneration": 2})
+	f.AwaitGauges(3, framework.Gauges{"ObserverCount": 0, "ObserverPatchGeneration": release.Generation})
 
 	stopped := time.Now()
 	f.Stop(3)

@@ -11,6 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"observer-patch/internal/cli"
+	"observer-patch/internal/upstream/release"
 )
 
 // Programs are main functions by the name under which a script or a test starts them.
@@ -33,7 +34,7 @@ func Main(m *testing.M, more Programs) {
 //
 //	code N PROGRAM [ARG]...
 //
-// which is like exec, but requires the exit code N.
+// which is like exec, but requires the exit code N. $GENERATION is that of the patch.
 func Scripts(t *testing.T, more ScriptCommands) {
 	commands := ScriptCommands{"code": requireExitCode}
 	maps.Copy(commands, more)
@@ -41,6 +42,10 @@ func Scripts(t *testing.T, more ScriptCommands) {
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Cmds:                commands,
+		Setup: func(env *testscript.Env) error {
+			env.Setenv("GENERATION", strconv.Itoa(release.Generation))
+			return nil
+		},
 	})
 }
 

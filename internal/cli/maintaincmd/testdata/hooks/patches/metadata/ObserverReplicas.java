@@ -1,0 +1,4 @@
+package org.apache.kafka.controller;
+
+class ObserverReplicas {
+}

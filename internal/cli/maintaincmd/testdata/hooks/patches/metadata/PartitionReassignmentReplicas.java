@@ -1,0 +1,3 @@
+// region reassignment: a hunk in Java
+(ObserverReplicas.exclude(newTargetReplicas))
+// endregion
