@@ -8,6 +8,4 @@ import (
 
 func TestMain(m *testing.M) { clitest.Main(m, nil) }
 
-func TestScripts(t *testing.T) {
-	clitest.Scripts(t, clitest.ScriptCommands{"kafka": fakeKafka, "kraft": fakeKRaft})
-}
+func TestScripts(t *testing.T) { clitest.Scripts(t, nil) }

@@ -79,7 +79,7 @@ func TestGeneratedEvidencePages(t *testing.T) {
 }
 
 // statusScreens has the golden files of 'status': a situation and, after a line of dashes, the screen.
-const statusScreens = "internal/cli/testdata/status"
+const statusScreens = "internal/cli/clustercmd/testdata/status"
 
 // statusScreen generates what 'observer-patch status' prints in a situation of its tests.
 func statusScreen(situation string) generator {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -26,7 +27,7 @@ var policies = map[string]kafka.Policy{
 }
 
 var policyText = map[kafka.Policy]string{
-	kafka.Manual:          "off: fail over manually with 'observer-patch promote'",
+	kafka.Manual:          "off: fail over manually with " + advice.Step{Kind: advice.Promote}.String(),
 	kafka.UnderMinISR:     "on: observers join when an ISR is smaller than min.insync.replicas",
 	kafka.UnderReplicated: "on: observers join when an ISR is smaller than the number of full replicas",
 }
@@ -34,7 +35,8 @@ var policyText = map[kafka.Policy]string{
 type autoOptions struct {
 	connection
 	approval
-	topics, racks []string
+	topics []string
+	racks  []string
 }
 
 // NewAuto returns the auto command.

@@ -4,14 +4,13 @@ package clustercmd
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/textutil"
 )
 
 // connection holds the flags that select a cluster.
@@ -71,8 +70,8 @@ func (c *connection) connectToChange(
 	}
 	s, err := client.Inspect(ctx, topics...)
 	if err == nil && s.NoController {
-		err = errkind.Refused.Errorf(
-			"no controller responds, so nothing can be changed; 'observer-patch status' shows the next steps")
+		err = advice.Refusef("no controller responds, so nothing can be changed; %s shows the next steps",
+			advice.Step{Kind: advice.Status})
 	}
 	if err != nil {
 		client.Close()
@@ -80,16 +79,14 @@ func (c *connection) connectToChange(
 	return client, s, err
 }
 
-// command appends the shell-quoted connection flags to a suggested command line.
-func (c *connection) command(line string) string {
-	for _, flag := range [][2]string{
-		{" --bootstrap-server ", strings.Join(c.settings.Bootstrap, ",")},
-		{" --command-config ", c.settings.CommandConfig},
-		{" --context ", c.settings.Context},
-	} {
-		if value := flag[1]; value != "" {
-			line += flag[0] + textutil.ShellQuote(value)
-		}
+// flags returns what a suggested command needs to reach the same cluster.
+func (c *connection) flags() advice.Connection {
+	return advice.Connection{
+		Bootstrap:     c.settings.Bootstrap,
+		CommandConfig: c.settings.CommandConfig,
+		Context:       c.settings.Context,
 	}
-	return line
 }
+
+// quote returns a command without arguments for the same cluster, for use within a sentence.
+func (c *connection) quote(kind advice.Kind) string { return advice.Step{Kind: kind}.Quoted(c.flags()) }

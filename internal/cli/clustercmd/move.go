@@ -3,15 +3,15 @@ package clustercmd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
@@ -21,14 +21,15 @@ import (
 
 // moveOptions holds the flags of the commands that reassign partitions.
 type moveOptions struct {
-	connection
+	adviser
 	approval
 	throttle int64
 	backup   string
 }
 
-func (o *moveOptions) addFlags(f *pflag.FlagSet) {
-	o.connection.addFlags(f)
+func (o *moveOptions) addFlags(cmd *cobra.Command) {
+	o.adviser.addFlags(cmd)
+	f := cmd.Flags()
 	o.approval.addFlags(f)
 	f.Int64Var(&o.throttle, "throttle", 50, "replication rate limit per broker in MB/s; 0 for no limit")
 	f.StringVar(&o.backup, "backup", "",
@@ -59,12 +60,16 @@ func (o *moveOptions) move(
 		if err := writeBackup(o.backup, r.Moves); err != nil {
 			return false, err
 		}
-		fmt.Fprintf(env.Out, "undo: %s\n", o.command("observer-patch reassign "+textutil.ShellQuote(o.backup)))
+		o.adviseSteps(env, advice.Undo, advice.Step{Kind: advice.Reassign, Targets: advice.Targets{Path: o.backup}})
 		again += ", without --backup,"
 	}
-	progress := &cmdutil.Progress{Out: env.Err}
+	progress := &textutil.Progress{Out: env.Err}
 	mover := operate.Mover{
-		Client: client, Before: s, Topics: r.Topics, Rate: o.throttle * humanize.MByte, Accepted: accepted,
+		Client:   client,
+		Before:   s,
+		Topics:   r.Topics,
+		Rate:     o.throttle * humanize.MByte,
+		Accepted: accepted,
 		Progress: func(p operate.Progress) { progress.Show(formatProgress(p)) },
 	}
 	if err := mover.Configure(ctx, r.Config); err != nil {
@@ -73,8 +78,9 @@ func (o *moveOptions) move(
 	moved, err := mover.Run(ctx, r.Moves)
 	progress.Clear()
 	if err != nil {
-		return false, resumable(err, "Submitted reassignments continue in Kafka. "+again+
-			" to finish the move, or run 'observer-patch reassign --cancel'; both remove the throttle")
+		return false, advice.Errorf(
+			"%w. Submitted reassignments continue in Kafka. %s to finish the move, or run %s; both remove the throttle",
+			operate.Interruption(err), again, advice.Step{Kind: advice.CancelReassignment})
 	}
 	if len(r.Moves) > 0 {
 		fmt.Fprintf(env.Out, "%s moved\n", textutil.Count(moved, "partition"))
@@ -100,14 +106,6 @@ func (o *moveOptions) warn(
 	fmt.Fprintf(env.Out, "Writes to %s fail until new replicas have caught up: min.insync.replicas exceeds the current "+
 		"replication factor. To avoid that, lower it for the move.\n", textutil.JoinFirst(paused))
 	return confirm(ctx, env, o.yes || o.dryRun, "Interrupt these writes?")
-}
-
-// resumable adds to err how to continue. Unlike a plain cancellation, the result is always printed in full.
-func resumable(err error, advice string) error {
-	if errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted")
-	}
-	return fmt.Errorf("%w. %s", err, advice)
 }
 
 // printMoves prints the moves and the amount of data to replicate.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -22,7 +22,7 @@ import (
 )
 
 type changeOptions struct {
-	connection
+	adviser
 	approval
 	request operate.Request
 	// result is the state that the selected brokers reach.
@@ -30,8 +30,9 @@ type changeOptions struct {
 	timeout time.Duration
 }
 
-func (o *changeOptions) addFlags(f *pflag.FlagSet) {
-	o.connection.addFlags(f)
+func (o *changeOptions) addFlags(cmd *cobra.Command) {
+	o.adviser.addFlags(cmd)
+	f := cmd.Flags()
 	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable, requires KRaft")
 	o.approval.addFlags(f)
 	f.DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
@@ -88,7 +89,7 @@ const ignoreFileUsage = "set the first list even if that promotes brokers listed
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *cmdutil.Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
-	o.addFlags(cmd.Flags())
+	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, ignoreFileUsage)
 	cmd.Args = func(_ *cobra.Command, args []string) error {
@@ -101,10 +102,11 @@ func newChangeCommand(env *cmdutil.Env, o *changeOptions, planChange planner, cm
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if o.request.Brokers, err = parseBrokerIDs(args); err != nil {
+		o.request.Brokers, err = parseBrokerIDs(args)
+		if err != nil {
 			return err
 		}
-		return runChange(cmd.Context(), env, o, planChange)
+		return o.report(env, func(env *cmdutil.Env) error { return runChange(cmd.Context(), env, o, planChange) })
 	}
 	return cmd
 }
@@ -129,14 +131,15 @@ func runChange(ctx context.Context, env *cmdutil.Env, o *changeOptions, planChan
 	if err := safety.Apply(ctx, client, p, accepted); err != nil {
 		return err
 	}
-	defer printUndo(env, o, s, c)
+	// The change stays in effect even if the wait fails.
+	defer o.adviseSteps(env, o.undoGoal(s), c.Undo...)
 	if err := awaitISRs(ctx, env, o, client, c); err != nil {
 		return err
 	}
 	if len(c.Brokers) > 0 && operate.AffectsReplicas(s, c) {
 		fmt.Fprintf(env.Out, "%s: %s after %.1f s\n", textutil.Brokers(c.Brokers), o.result, time.Since(start).Seconds())
 	}
-	return printAvailability(ctx, env, &o.connection, client)
+	return checkAvailability(ctx, env, &o.connection, client)
 }
 
 // printChange shows the old and the new list of observers, and what a demotion costs.
@@ -160,82 +163,71 @@ func printEdits(env *cmdutil.Env, s *kafka.Snapshot, c operate.Change) {
 			fmt.Fprintf(env.Out, "%s: %s, as before\n", label, e.Before)
 		}
 	}
-	printNotes(env, c.Notes)
+	printLines(env, c.Notes)
 }
 
-func printNotes(env *cmdutil.Env, notes []string) {
-	for _, note := range notes {
-		fmt.Fprintln(env.Out, note)
-	}
-}
-
-func printUndo(env *cmdutil.Env, o *changeOptions, s *kafka.Snapshot, c operate.Change) {
-	label := "undo"
+// undoGoal tells a failover, which must last as long as the outage, from other changes.
+func (o *changeOptions) undoGoal(s *kafka.Snapshot) advice.Goal {
 	if o.result == promoted && slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return !b.Alive }) {
-		label = "undo, when the others are back"
+		return advice.UndoAfterOutage
 	}
-	for _, line := range c.Undo {
-		fmt.Fprintf(env.Out, "%s: %s\n", label, o.command(line))
-		label = "and"
-	}
+	return advice.Undo
 }
 
 // awaitISRs waits for the ISR changes and shows their progress.
 func awaitISRs(ctx context.Context, env *cmdutil.Env, o *changeOptions, client *kafka.Client, c operate.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	progress := &cmdutil.Progress{Out: env.Err}
+	progress := &textutil.Progress{Out: env.Err}
 	defer progress.Clear()
 	err := operate.Wait(ctx, client, c, func(left int) {
 		progress.Show("waiting for the ISRs of " + textutil.Count(left, "partition"))
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf(
-			"timed out waiting for ISR changes after %s; Kafka continues without this command, and '%s' shows the progress",
-			o.timeout, o.command("observer-patch lag"))
+			"timed out waiting for ISR changes after %s; Kafka continues without this command, and %s shows the progress",
+			o.timeout, o.quote(advice.Lag))
 	}
 	return err
 }
 
-// printAvailability prints whether all partitions are writable, and fails if not.
-func printAvailability(ctx context.Context, env *cmdutil.Env, c *connection, client *kafka.Client) error {
-	s, err := operate.SnapshotAfterChange(ctx, client)
+// checkAvailability prints whether all partitions are writable, and fails if not.
+func checkAvailability(ctx context.Context, env *cmdutil.Env, c *connection, client *kafka.Client) error {
+	a, err := operate.AvailabilityAfterChange(ctx, client)
 	if err != nil {
 		return err
 	}
-	partitions, failing, unknown := health.CountUnwritable(s)
-	switch {
-	case partitions == 0:
-		fmt.Fprintln(env.Out, operate.ErrNoTopics)
-		return nil
-	case failing+unknown == 0:
-		fmt.Fprintln(env.Out, "writes work on all partitions")
-		return nil
-	case failing == 0:
-		return fmt.Errorf("it is not known whether writes work on %s: %s",
-			textutil.Count(unknown, "partition"), strings.Join(s.Missing, "; "))
+	printAvailability(env, c, a)
+	if a.Failing > 0 {
+		return cmdutil.ErrReported
 	}
-	fmt.Fprintf(env.Out, "writes still fail on %s; '%s' shows the next steps\n",
-		textutil.Count(failing, "partition"), c.command("observer-patch status"))
-	return cmdutil.ErrReported
+	return nil
+}
+
+func printAvailability(env *cmdutil.Env, c *connection, a health.Availability) {
+	switch {
+	case a.Partitions == 0:
+		fmt.Fprintln(env.Out, operate.ErrNoTopics)
+	case a.Failing == 0:
+		fmt.Fprintln(env.Out, "writes work on all partitions")
+	default:
+		fmt.Fprintf(env.Out, "writes still fail on %s; %s shows the next steps\n",
+			textutil.Count(a.Failing, "partition"), c.quote(advice.Status))
+	}
 }
 
 func printCost(env *cmdutil.Env, c operate.Cost) {
-	for _, line := range []struct {
-		n    int
-		text string
-	}{
-		{c.Shrunk, "the ISR shrinks on %s"},
-		{c.AtMinISR, "writes stop on %s if another one fails"},
-		{c.LeaderChanges, "leadership moves on %s"},
-		{c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list"},
-		{c.Deferred, "nothing changes yet on %s: too few full replicas are in sync"},
-		{c.Permanent, "observers stay in the ISR of %s: there are fewer full replicas than min.insync.replicas"},
-	} {
-		if line.n > 0 {
-			fmt.Fprintf(env.Out, line.text+"\n", textutil.Count(line.n, "partition"))
+	line := func(partitions int, format string) {
+		if partitions > 0 {
+			fmt.Fprintf(env.Out, format+"\n", textutil.Count(partitions, "partition"))
 		}
 	}
+	line(c.Shrunk, "the ISR shrinks on %s")
+	line(c.AtMinISR, "writes stop on %s if another one fails")
+	line(c.LeaderChanges, "leadership moves on %s")
+	line(c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list")
+	line(c.Deferred, "nothing changes yet on %s: too few full replicas are in sync")
+	line(c.Permanent, "observers stay in the ISR of %s: there are fewer full replicas than min.insync.replicas")
 }
 
 func parseBrokerIDs(args []string) ([]int32, error) {

@@ -41,11 +41,11 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
   observer-patch protect clickstream --count 0`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.request.Count.Known = cmd.Flags().Changed("count")
-			return runProtect(cmd.Context(), env, &o)
+			return o.report(env, func(env *cmdutil.Env) error { return runProtect(cmd.Context(), env, &o) })
 		},
 	}
 	f := cmd.Flags()
-	o.addFlags(f)
+	o.addFlags(cmd)
 	selectTopics(cmd, &o.request.Topics)
 	f.IntVar(&o.request.Count.Value, "count", 0, "observers per partition (default: observer.count, or 1)")
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")

@@ -46,9 +46,11 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 		Example: `  observer-patch reassign placement.json orders payments --dry-run
   observer-patch reassign assignments.json --throttle 100 --backup before.json
   observer-patch reassign --cancel`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runReassign(cmd.Context(), env, &o, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.report(env, func(env *cmdutil.Env) error { return runReassign(cmd.Context(), env, &o, args) })
+		},
 	}
-	o.addFlags(cmd.Flags())
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&o.cancel, "cancel", false, "cancel ongoing reassignments, and remove this tool's throttle")
 	return cmd
 }
@@ -73,7 +75,7 @@ func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args
 	if err != nil {
 		return err
 	}
-	printNotes(env, r.Notes)
+	printLines(env, r.Notes)
 	if len(r.Moves) == 0 {
 		fmt.Fprintln(env.Out, "every partition is where it should be")
 	}
@@ -92,7 +94,7 @@ func runCancel(ctx context.Context, env *cmdutil.Env, o *reassignOptions, topics
 		return err
 	}
 	printMoves(ctx, env, client, s, r.Moves)
-	printNotes(env, r.Notes)
+	printLines(env, r.Notes)
 	accepted, proceed, err := o.approve(ctx, env, s, r.Plan())
 	if !proceed {
 		return err

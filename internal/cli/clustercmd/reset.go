@@ -36,15 +36,17 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 			if resettable[only] == nil {
 				return errkind.Invalid.Errorf("--only %s: expected list, promotion or count", only)
 			}
-			if invalid == (len(o.request.Topics) > 0) || invalid && only != "" {
+			byTopic := len(o.request.Topics) > 0
+			if invalid == byTopic || invalid && only != "" {
 				return errkind.Invalid.Errorf("expected either --topic, with or without --only, or --invalid")
 			}
-			return runChange(cmd.Context(), env, &o, func(s *kafka.Snapshot, r operate.Request) (operate.Change, error) {
+			planReset := func(s *kafka.Snapshot, r operate.Request) (operate.Change, error) {
 				return operate.PlanReset(s, r.Topics, resettable[only], invalid)
-			})
+			}
+			return o.report(env, func(env *cmdutil.Env) error { return runChange(cmd.Context(), env, &o, planReset) })
 		},
 	}
-	o.addFlags(cmd.Flags())
+	o.addFlags(cmd)
 	cmd.Flags().StringVar(&only, "only", "", "remove only this override: list (ids and racks), promotion or count")
 	cmd.Flags().BoolVar(&invalid, "invalid", false, "delete the observer.* keys that brokers ignore")
 	return cmd

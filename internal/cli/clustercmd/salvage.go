@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -51,7 +49,7 @@ the others are marked "committed" or "open".`,
 		Example: `  observer-patch salvage show incident orders-0`,
 		Args:    needsExport,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			e, err := openExport(args[0], args[1:])
+			e, err := operate.OpenExport(args[0], args[1:])
 			if err != nil {
 				return err
 			}
@@ -65,23 +63,6 @@ func needsExport(_ *cobra.Command, args []string) error {
 		return errors.New("which export? Name the directory that 'salvage export' or 'elect' has printed")
 	}
 	return nil
-}
-
-func newExportDir() string { return "salvage-" + time.Now().UTC().Format("20060102-150405") }
-
-// openExport opens the selected partitions of an export.
-func openExport(dir string, names operate.Selector) (salvage.Export, error) {
-	e, err := salvage.Open(dir)
-	if err != nil {
-		return e, err
-	}
-	for _, name := range names {
-		if !slices.ContainsFunc(e.Segments, func(s salvage.Segment) bool { return s.Topic == name || s.String() == name }) {
-			return e, errkind.Invalid.Errorf("%s has no topic or partition %q", dir, name)
-		}
-	}
-	e.Segments = slices.DeleteFunc(e.Segments, func(s salvage.Segment) bool { return !names.Matches(s.Topic, s.String()) })
-	return e, nil
 }
 
 func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([]salvage.SavedFile, error) {
@@ -99,8 +80,4 @@ func printExported(env *cmdutil.Env, e salvage.Export) {
 	partitions, records := e.Size()
 	fmt.Fprintf(env.Out, "exported %s of %s to %s\n",
 		textutil.Count(records, "record"), textutil.Count(partitions, "partition"), e.Dir)
-}
-
-func replayStep(c *connection, dir string) nextStep {
-	return nextStep{c.command(commandLine("salvage", "replay", dir)), "appends the exported records that the leaders lack"}
 }

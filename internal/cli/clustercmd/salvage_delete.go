@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/errkind"
@@ -83,8 +84,8 @@ func (o *deleteOptions) checkExported(ctx context.Context, env *cmdutil.Env, fil
 	finding := fmt.Sprintf("%s may hold the last copy of records, such as %s",
 		textutil.Count(len(lacking), "file"), lacking[0].Path)
 	if !o.force {
-		return errkind.Refused.Errorf("%s; run 'observer-patch salvage export' with the same --log-dir, and name its "+
-			"directory with --export-dir, or add --force", finding)
+		return advice.Refusef("%s; run %s with the same --log-dir, and name its directory with --export-dir, or add --force",
+			finding, advice.Step{Kind: advice.Export})
 	}
 	fmt.Fprintln(env.Out, finding)
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/errkind"
@@ -18,11 +19,12 @@ import (
 
 // exportOptions are those of salvage export. Without dir, it only lists.
 type exportOptions struct {
-	connection
-	format    cmdutil.Format
-	logDirs   []string
-	dir       string
-	bothSides bool
+	adviser
+	// listFormat is that of the list. Only salvage list prints it as JSON; salvage export prints its [Outcome].
+	listFormat cmdutil.Format
+	logDirs    []string
+	dir        string
+	bothSides  bool
 }
 
 func newSalvageList(env *cmdutil.Env) *cobra.Command {
@@ -36,10 +38,12 @@ network: use --log-dir on the broker's host to list and verify them.
 Requires the ACLs of 'observer-patch status', or read permission on the log directories.`,
 		Example: `  observer-patch salvage list --bootstrap-server kafka-1:9092
   observer-patch salvage list --log-dir /var/lib/kafka/data`,
-		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), env, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.listFormat = o.format
+			return o.run(cmd.Context(), env, args)
+		},
 	}
-	o.addFlags(cmd.Flags())
-	o.format.AddFlag(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
 	return cmd
 }
@@ -60,16 +64,18 @@ Requires the ACLs of 'observer-patch status', or read permission on the log dire
 			if o.bothSides && len(o.logDirs) > 0 {
 				return errkind.Invalid.Errorf("--both-sides and --log-dir exclude each other")
 			}
-			o.dir = cmp.Or(o.dir, newExportDir())
-			if dryRun {
-				o.dir = ""
-				defer fmt.Fprintln(env.Out, dryRunNotice)
-			}
-			return o.run(cmd.Context(), env, args)
+			o.dir = cmp.Or(o.dir, salvage.NewDirName())
+			return o.report(env, func(env *cmdutil.Env) error {
+				if dryRun {
+					o.dir = ""
+					defer fmt.Fprintln(env.Out, dryRunNotice)
+				}
+				return o.run(cmd.Context(), env, args)
+			})
 		},
 	}
 	f := cmd.Flags()
-	o.addFlags(f)
+	o.addFlags(cmd)
 	f.StringSliceVar(&o.logDirs, "log-dir", nil, logDirUsage)
 	f.StringVar(&o.dir, "export-dir", "", exportDirUsage)
 	f.BoolVar(&o.bothSides, "both-sides", false, "also export records held only by leaders; fails if writes continue")
@@ -98,7 +104,7 @@ func (o *exportOptions) run(ctx context.Context, env *cmdutil.Env, names operate
 		fmt.Fprintf(env.Err, "not compared, because the observer or the leader is offline: %s\n", textutil.JoinFirst(unseen))
 	}
 	if o.dir == "" || len(ranges) == 0 {
-		return cmp.Or(printRanges(env, o.format, ranges), incomplete)
+		return cmp.Or(printRanges(env, o.listFormat, ranges), incomplete)
 	}
 	e, err := salvage.FromBrokers(ctx, client, s, ranges, o.dir)
 	if err != nil {
@@ -108,7 +114,7 @@ func (o *exportOptions) run(ctx context.Context, env *cmdutil.Env, names operate
 	if o.bothSides {
 		return cmp.Or(incomplete, operate.CheckIdle(ctx, client, ranges))
 	}
-	printSteps(env, "Next:", replayStep(&o.connection, o.dir))
+	o.adviseSteps(env, advice.Continue, advice.ReplayStep(o.dir))
 	return incomplete
 }
 
@@ -118,14 +124,14 @@ func (o *exportOptions) fromFiles(ctx context.Context, env *cmdutil.Env, names o
 		return err
 	}
 	if o.dir == "" || len(files) == 0 {
-		return printSaved(env, o.format, files)
+		return printSaved(env, o.listFormat, files)
 	}
 	e, err := salvage.FromFiles(ctx, files, o.dir)
 	if err != nil {
 		return err
 	}
 	printExported(env, e)
-	printSteps(env, "Next:", replayStep(&o.connection, o.dir))
+	o.adviseSteps(env, advice.Continue, advice.ReplayStep(o.dir))
 	var damage []error
 	for _, f := range files {
 		if f.Damage != "" {

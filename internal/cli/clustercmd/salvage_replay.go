@@ -54,7 +54,7 @@ Requires READ, WRITE and DESCRIBE_CONFIGS on the topics, and write permission on
 }
 
 func (o *replayOptions) run(ctx context.Context, env *cmdutil.Env, dir string, names operate.Selector) error {
-	e, err := openExport(dir, names)
+	e, err := operate.OpenExport(dir, names)
 	if err != nil {
 		return err
 	}
@@ -109,30 +109,31 @@ var replayNotes = []struct {
 	text    string
 }{
 	{
-		func(r salvage.Result) bool { return r.Open > 0 },
-		"Open transactions were left out of %s. 'observer-patch salvage show' marks their records;\n" +
+		applies: func(r salvage.Result) bool { return r.Open > 0 },
+		text: "Open transactions were left out of %s. 'observer-patch salvage show' marks their records;\n" +
 			"if the application committed them, run this command again with --include-open.",
 	},
 	{
-		func(r salvage.Result) bool { return r.Spanning > 0 },
-		"Transactions of %s began before the divergence. Their earlier records, read from the leader, are included.",
+		applies: func(r salvage.Result) bool { return r.Spanning > 0 },
+		text: "Transactions of %s began before the divergence. " +
+			"Their earlier records, read from the leader, are included.",
 	},
 	{
-		func(r salvage.Result) bool { return r.Unverified > 0 },
-		"Transactions of %s may have begun before the exported offsets, and may be incomplete.",
+		applies: func(r salvage.Result) bool { return r.Unverified > 0 },
+		text:    "Transactions of %s may have begun before the exported offsets, and may be incomplete.",
 	},
 	{
-		func(r salvage.Result) bool { return r.Blocked > 0 },
-		"Records of %s are blocked: the leader has them, or part of their transaction, uncommitted.\n" +
+		applies: func(r salvage.Result) bool { return r.Blocked > 0 },
+		text: "Records of %s are blocked: the leader has them, or part of their transaction, uncommitted.\n" +
 			"If that persists, run 'kafka-transactions.sh find-hanging' and 'abort'; replay then restores the transaction.",
 	},
 	{
-		func(r salvage.Result) bool { return r.Expired },
-		"Retention has passed the exported offsets of %s, so consumers may have seen these records before.",
+		applies: func(r salvage.Result) bool { return r.Expired },
+		text:    "Retention has passed the exported offsets of %s, so consumers may have seen these records before.",
 	},
 	{
-		func(r salvage.Result) bool { return r.Internal },
-		"Skipped %s: clients cannot produce to internal topics. Check group offsets with\n" +
+		applies: func(r salvage.Result) bool { return r.Internal },
+		text: "Skipped %s: clients cannot produce to internal topics. Check group offsets with\n" +
 			"'kafka-consumer-groups.sh --describe', restart transactional producers, and run " +
 			"'kafka-transactions.sh find-hanging'.",
 	},

@@ -20,10 +20,11 @@ import (
 
 type statusOptions struct {
 	connection
-	format                        cmdutil.Format
-	verbose                       bool
-	ignoreTopics, controllerRacks []string
-	restart                       kafka.Value[int32]
+	format          cmdutil.Format
+	verbose         bool
+	ignoreTopics    []string
+	controllerRacks []string
+	restart         kafka.Value[int32]
 }
 
 // NewStatus returns the status command.
@@ -57,7 +58,8 @@ epochs. No records are transferred.`,
 	f := cmd.Flags()
 	o.connection.addFlags(f)
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, racks and unhealthy partitions")
-	f.Int32Var(&o.restart.Value, "can-restart", 0, "only check whether the broker or controller with this `ID` can restart")
+	f.Int32Var(&o.restart.Value, "can-restart", 0,
+		"only check whether the broker or controller with this `ID` can restart")
 	addTopologyFlags(f, &o.ignoreTopics, &o.controllerRacks)
 	o.format.AddFlag(cmd)
 	return cmd
@@ -100,12 +102,7 @@ func printStatus(w io.Writer, o *statusOptions, r *status.Report) error {
 	if done, err := o.format.EncodeJSON(w, r); done {
 		return err
 	}
-	for i, a := range r.Do {
-		if strings.HasPrefix(a.Command, "observer-patch ") && !strings.HasPrefix(a.Command, "observer-patch help ") {
-			r.Do[i].Command = o.command(a.Command)
-		}
-	}
-	return WriteStatus(w, r, o.verbose)
+	return WriteStatus(w, r, o.flags(), o.verbose)
 }
 
 // parseControllerRacks parses ID=RACK pairs. If the quorum is known, each ID must be one of its voters.

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/textutil"
@@ -16,8 +18,9 @@ import (
 
 var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
 
-// WriteStatus renders the report as text. If verbose is set, it adds tables of brokers, racks and unhealthy partitions.
-func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
+// WriteStatus renders the report as text, with commands for the given connection. If verbose is set, it adds
+// tables of brokers, racks and unhealthy partitions.
+func WriteStatus(w io.Writer, r *status.Report, c advice.Connection, verbose bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
 	fmt.Fprintf(&b, "  Availability  %s\n  Protection    %s\n  Observer lag  %s\n  Quorum        %s\n",
@@ -27,15 +30,8 @@ func WriteStatus(w io.Writer, r *status.Report, verbose bool) error {
 		findings = append(findings, "unknown: "+u)
 	}
 	writeParagraph(&b, findings)
-	if len(r.Do) > 0 {
-		title := "Do this:"
-		if r.BelowMinISR+r.Leaderless > 0 && len(r.Do) > 1 || r.Quorum.State == status.QuorumLost {
-			title = "Do one of these:"
-		}
-		fmt.Fprintf(&b, "\n  %s\n", title)
-		for _, a := range r.Do {
-			fmt.Fprintf(&b, "    %-32s   %s\n", a.Command, a.Effect)
-		}
+	for _, line := range advice.Render(r.Advice, c) {
+		fmt.Fprintln(&b, strings.TrimRight("  "+line, " "))
 	}
 	writeParagraph(&b, slices.Concat(r.DoNot, r.Risks))
 	if _, err := io.WriteString(w, b.String()); err != nil || !verbose {
@@ -76,53 +72,55 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	for _, o := range r.Overrides {
 		fmt.Fprintf(w, "topic %s   %s\n", o.Topic, formatSettings(o))
 	}
-	fmt.Fprintln(w)
-	if err := cmdutil.PrintRows(w, "table", r.Brokers, table.Row{
-		"broker", "rack", "state", "replicas", "in sync", "leads", "if it restarts now",
-	}, func(b status.Broker) table.Row {
-		state := "running"
-		then := formatImpact(b.Stops, b.Leaderless)
-		if b.Stops+b.Leaderless == 0 && b.AtMinISR > 0 {
-			then = "writes fail on " + textutil.Count(b.AtMinISR, "partition") + " until an observer joins"
-		}
-		if !b.Alive {
-			state = "offline"
-			then = ""
-		}
-		if b.Observer {
-			state += ", observer"
-		}
-		return table.Row{b.ID, b.Rack, state, b.Replicas, b.InSync, b.Leads, then}
-	}); err != nil {
-		return err
-	}
-	if len(r.Racks) > 0 {
-		fmt.Fprintln(w)
-		if err := cmdutil.PrintRows(w, "table", r.Racks, table.Row{"rack", "brokers", "if it is lost"},
-			func(z status.RackImpact) table.Row {
-				text := formatImpact(z.Stops, z.Leaderless)
-				if z.LosesQuorum.Value {
-					text += "; the controller quorum is lost"
-				} else if !z.LosesQuorum.Known {
-					text += ", if the quorum survives (unknown)"
-				}
-				return table.Row{z.Rack, cmdutil.Join(z.Brokers), text}
-			}); err != nil {
-			return err
-		}
-	}
-	if len(r.Trouble) == 0 {
+	brokerHeader := table.Row{"broker", "rack", "state", "replicas", "in sync", "leads", "if it restarts now"}
+	return cmp.Or(
+		writeTable(w, r.Brokers, brokerHeader, brokerRow),
+		writeTable(w, r.Racks, table.Row{"rack", "brokers", "if it is lost"}, rackRow),
+		writeTable(w, r.Trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, troubleRow),
+	)
+}
+
+// writeTable writes an empty line and a table, unless that has no rows.
+func writeTable[T any](w io.Writer, rows []T, header table.Row, row func(T) table.Row) error {
+	if len(rows) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
-	return cmdutil.PrintRows(w, "table", r.Trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"},
-		func(p status.Partition) table.Row {
-			leader := "none"
-			if p.Leader >= 0 {
-				leader = fmt.Sprint(p.Leader)
-			}
-			return table.Row{p.Name, p.Problem, leader, cmdutil.Join(p.Replicas), cmdutil.Join(p.ISR)}
-		})
+	return cmdutil.PrintRows(w, "table", rows, header, row)
+}
+
+func brokerRow(b status.Broker) table.Row {
+	state := "running"
+	impact := formatImpact(b.Stops, b.Leaderless)
+	if b.Stops+b.Leaderless == 0 && b.AtMinISR > 0 {
+		impact = "writes fail on " + textutil.Count(b.AtMinISR, "partition") + " until an observer joins"
+	}
+	if !b.Alive {
+		state = "offline"
+		impact = ""
+	}
+	if b.Observer {
+		state += ", observer"
+	}
+	return table.Row{b.ID, b.Rack, state, b.Replicas, b.InSync, b.Leads, impact}
+}
+
+func rackRow(r status.RackImpact) table.Row {
+	impact := formatImpact(r.Stops, r.Leaderless)
+	if r.LosesQuorum.Value {
+		impact += "; the controller quorum is lost"
+	} else if !r.LosesQuorum.Known {
+		impact += ", if the quorum survives (unknown)"
+	}
+	return table.Row{r.Rack, cmdutil.Join(r.Brokers), impact}
+}
+
+func troubleRow(p status.Partition) table.Row {
+	leader := "none"
+	if p.Leader != kafka.None {
+		leader = fmt.Sprint(p.Leader)
+	}
+	return table.Row{p.Name, p.Problem, leader, cmdutil.Join(p.Replicas), cmdutil.Join(p.ISR)}
 }
 
 func formatImpact(stops, leaderless int) string {

@@ -1,23 +1,22 @@
 package clustercmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
 type switchoverOptions struct {
-	connection
+	adviser
 	approval
 	topics  operate.TopicSelection
 	racks   []string
@@ -41,9 +40,11 @@ offline, the quorum must survive one more failure. A second run finishes an inte
 Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`,
 		Example: `  observer-patch switchover --to west --all --dry-run
   observer-patch switchover --to east-a,east-b orders payments`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runSwitchover(cmd.Context(), env, &o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.report(env, func(env *cmdutil.Env) error { return runSwitchover(cmd.Context(), env, &o) })
+		},
 	}
-	o.connection.addFlags(cmd.Flags())
+	o.adviser.addFlags(cmd)
 	o.approval.addFlags(cmd.Flags())
 	selectTopics(cmd, &o.topics)
 	cmd.Flags().StringSliceVar(&o.racks, "to", nil, "the broker.rack values of the brokers that take over")
@@ -53,7 +54,8 @@ Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch
 
 func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) error {
 	if len(o.racks) == 0 {
-		return errkind.Invalid.Errorf("which racks? Name them with --to; 'observer-patch status -v' lists them")
+		return errkind.Invalid.Wrap(
+			advice.Errorf("which racks? Name them with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
 	}
 	start := time.Now()
 	client, s, err := o.connectToChange(ctx, env)
@@ -79,29 +81,18 @@ func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) 
 	}
 	wait, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	progress := &cmdutil.Progress{Out: env.Err}
+	progress := &textutil.Progress{Out: env.Err}
 	err = sw.Run(wait, client, accepted, progress.Show)
 	progress.Clear()
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("timed out waiting for ISR changes after %s", o.timeout)
 	}
 	if err != nil {
-		return resumable(err, "Both the old and the new racks may be in the ISRs; run the same command again to finish the switchover")
+		return fmt.Errorf("%w. Both the old and the new racks may be in the ISRs; "+
+			"run the same command again to finish the switchover", operate.Interruption(err))
 	}
 	fmt.Fprintf(env.Out, "%s led from %s after %.1f s\n",
 		textutil.Count(sw.Partitions, "partition"), target, time.Since(start).Seconds())
-	if len(sw.From) > 0 {
-		fmt.Fprintf(env.Out, "undo: %s\n", o.commandTo(sw.From))
-	}
-	return printAvailability(ctx, env, &o.connection, client)
-}
-
-// commandTo returns the command line that switches the same topics over to other racks.
-func (o *switchoverOptions) commandTo(racks []string) string {
-	line := fmt.Sprintf("observer-patch switchover --to %s %s", textutil.ShellQuote(strings.Join(racks, ",")),
-		cmp.Or(strings.Join(o.topics.Named, " "), "--all"))
-	if len(o.topics.Ignored) > 0 {
-		line += " --ignore-topic " + strings.Join(o.topics.Ignored, ",")
-	}
-	return o.command(line)
+	o.adviseSteps(env, advice.Undo, sw.Undo...)
+	return checkAvailability(ctx, env, &o.connection, client)
 }

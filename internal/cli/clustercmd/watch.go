@@ -20,9 +20,12 @@ import (
 type watchOptions struct {
 	connection
 	watch.Options
-	promote, dryRun            bool
-	listen, stateDir, auditLog string
-	controllerRacks            []string
+	promote         bool
+	dryRun          bool
+	listen          string
+	stateDir        string
+	auditLog        string
+	controllerRacks []string
 }
 
 // NewWatch returns the watch command.

@@ -1,9 +1,9 @@
 package health
 
 import (
-	"fmt"
-	"math"
 	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 )
@@ -35,219 +35,184 @@ type Event struct {
 
 // withoutQuorum reports whether the cluster is known to have no active controller after e.
 func (e Event) withoutQuorum(s *kafka.Snapshot) bool {
-	return s.NoController || s.Quorum != nil && len(e.Lost) > 0 && !QuorumSurvives(s, e.Lost)
+	if s.NoController {
+		return true
+	}
+	return s.Quorum != nil && len(e.Lost) > 0 && !QuorumSurvives(s, e.Lost)
+}
+
+func (e Event) loses(broker int32) bool    { return slices.Contains(e.Lost, broker) }
+func (e Event) starts(broker int32) bool   { return slices.Contains(e.Started, broker) }
+func (e Event) promotes(broker int32) bool { return slices.Contains(e.Promoted, broker) }
+
+func (e Event) touches(broker int32) bool {
+	return e.loses(broker) || e.starts(broker) || e.promotes(broker)
+}
+
+// leavesOnline reports whether the replica is online after e.
+func (e Event) leavesOnline(p Partition, broker int32) bool {
+	if e.loses(broker) {
+		return false
+	}
+	return e.starts(broker) || p.Snapshot.Broker(broker).Alive && !p.ReplicaOffline(broker)
 }
 
 // replicates reports whether a replica outside the ISR, on a live broker, can be expected to follow the leader after e.
-func (e Event) replicates(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
-	if p.Leader == kafka.None {
-		return p.Log(b).Problem == "" && !Established(s, t, p, b) // nothing shows whether an observer still fetches
+func (e Event) replicates(p Partition, broker int32) bool {
+	if !p.HasLeader() {
+		// Without a leader, nothing shows whether an observer still fetches.
+		return p.Log(broker).Problem == "" && !p.TreatsAsObserver(broker)
 	}
-	c := Of(s, t, p, b).Condition
-	return c.Healthy() || e.CatchUp && c == Lagging
+	condition := p.Replica(broker).Condition
+	return condition.Healthy() || e.CatchUp && condition == Lagging
+}
+
+// State returns the partition's current state.
+func (p Partition) State() State {
+	switch {
+	case !p.HasLeader():
+		return Leaderless
+	case len(p.ISR) < p.MinISR():
+		return BelowMinISR
+	}
+	return Writable
 }
 
 // StateAfter predicts the partition's state once the elections and ISR changes caused by e have completed.
-func StateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event) State {
-	return stateAfter(s, t, p, e, e.withoutQuorum(s))
-}
+func (p Partition) StateAfter(e Event) State { return p.stateAfter(e, e.withoutQuorum(p.Snapshot)) }
 
-func stateAfter(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, e Event, withoutQuorum bool) State {
-	touched := func(b int32) bool {
-		return slices.Contains(e.Lost, b) || slices.Contains(e.Started, b) || slices.Contains(e.Promoted, b)
-	}
-	if !slices.ContainsFunc(p.Replicas, touched) {
-		return StateNow(t, p)
-	}
-	lost := func(b int32) bool { return slices.Contains(e.Lost, b) }
-	if withoutQuorum {
-		return frozenState(t, p, lost)
-	}
-	started := func(b int32) bool { return slices.Contains(e.Started, b) }
-	alive := func(b int32) bool { return !lost(b) && (s.Broker(b).Alive && !p.ReplicaOffline(b) || started(b)) }
-	member := func(b int32) bool { return slices.Contains(p.ISR, b) }
-	offline := func(b int32) bool { return !alive(b) }
-	last := LastInSync(p)
-	if len(e.Started) == 0 && p.Leader == kafka.None || !slices.ContainsFunc(last, alive) {
+// stateAfter takes withoutQuorum from its caller, because it is the same for all partitions.
+func (p Partition) stateAfter(e Event, withoutQuorum bool) State {
+	switch {
+	case !slices.ContainsFunc(p.Replicas, e.touches):
+		return p.State()
+	case withoutQuorum:
+		return p.frozenState(e)
+	case !p.hasLeaderAfter(e):
 		return Leaderless
-	}
-	// An unclean shutdown removes a broker from the ELR. The last known leader is elected only once the ELR is empty.
-	if p.Leader == kafka.None && len(p.ELR)+len(p.LastLeader) > 0 && slices.ContainsFunc(last, offline) {
-		return Leaderless
-	}
-	inSync := 0
-	observers := 0
-	for _, b := range p.Replicas {
-		promoted := slices.Contains(e.Promoted, b) && s.Listed(t.Name, b)
-		switch {
-		case !alive(b) || p.Log(b).Diverged:
-		case member(b):
-			inSync++
-		case !started(b) && !e.replicates(s, t, p, b):
-		case !promoted && (Established(s, t, p, b) || roleUnknown(s, t, b)):
-			observers++
-		case promoted || started(b) || p.Leader == kafka.None:
-			inSync++ // it catches up and joins the ISR
-		}
-	}
-	if inSync < promoteBelow(s, t, p, e.Promoted) {
-		inSync += observers
-	}
-	if inSync < MinISR(t, p) {
+	case p.inSyncAfter(e) < p.MinISR():
 		return BelowMinISR
 	}
 	return Writable
 }
 
 // frozenState is the state after a loss that no controller reacts to: acks=all waits for the lost members of the ISR.
-func frozenState(t *kafka.Topic, p *kafka.Partition, lost func(int32) bool) State {
+func (p Partition) frozenState(e Event) State {
 	switch {
-	case p.Leader == kafka.None || lost(p.Leader):
+	case !p.HasLeader() || e.loses(p.Leader):
 		return Leaderless
-	case slices.ContainsFunc(p.ISR, lost):
+	case slices.ContainsFunc(p.ISR, e.loses):
 		return BelowMinISR
 	}
-	return StateNow(t, p)
+	return p.State()
 }
 
-// Established reports whether the leader treats the replica as an observer. One that is being added joins the ISR.
-func Established(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
-	return s.Observer(t, p, b) && !slices.Contains(p.Adding, b)
-}
-
-// roleUnknown reports whether the broker's role in the topic depends on a rack that is unknown.
-func roleUnknown(s *kafka.Snapshot, t *kafka.Topic, b int32) bool {
-	return !s.Listed(t.Name, b) && s.Observers.Of(t.Name).List.Value.MayContain(s.Broker(b))
-}
-
-// promoteBelow returns the ISR size below which observers join once the given brokers are promoted; see
-// ObserverReplicas.promoteBelow in the patch. Unknown roles count as full replicas, which predicts no false recovery.
-func promoteBelow(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, promoted []int32) int {
-	isFull := func(b int32) bool { return !s.Listed(t.Name, b) || slices.Contains(promoted, b) }
-	full := count(p.Replicas, isFull) - max(count(p.Adding, isFull), count(p.Removing, isFull))
-	switch policy := s.Observers.Of(t.Name).Promotion; {
-	case full < MinISR(t, p):
-		return math.MaxInt
-	case policy == kafka.UnderReplicated:
-		return full
-	case policy == kafka.UnderMinISR:
-		return MinISR(t, p)
-	}
-	return 0
-}
-
-// AlwaysJoin reports whether the partition has fewer full replicas than min.insync.replicas, so that all of its
-// observers join the ISR under any policy.
-func AlwaysJoin(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	return promoteBelow(s, t, p, nil) == math.MaxInt
-}
-
-// PromotesItself reports whether caught-up observers join when the ISR is below min.insync.replicas.
-func PromotesItself(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	return promoteBelow(s, t, p, nil) > 0
-}
-
-// NeedsObservers reports whether the leader keeps the observers that are in the ISR.
-func NeedsObservers(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	return FullInSync(s, t, p) < max(MinISR(t, p), promoteBelow(s, t, p, nil))
-}
-
-// FullInSync counts the members of the ISR that are not observers.
-func FullInSync(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) int {
-	return count(p.ISR, func(b int32) bool { return !Established(s, t, p, b) })
-}
-
-// LastInSync returns the sorted candidates for a clean election: the ISR, the ELR and the last known leader (KIP-966).
-func LastInSync(p *kafka.Partition) []int32 {
-	out := slices.Concat(p.ISR, p.ELR)
-	if p.Leader == kafka.None {
-		out = append(out, p.LastLeader...)
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
-// StateNow returns the partition's current state.
-func StateNow(t *kafka.Topic, p *kafka.Partition) State {
+// hasLeaderAfter predicts whether a leader remains, or a clean election finds one.
+func (p Partition) hasLeaderAfter(e Event) bool {
+	candidates := p.LastInSync()
+	online := lo.CountBy(candidates, func(broker int32) bool { return e.leavesOnline(p, broker) })
 	switch {
-	case p.Leader == kafka.None:
-		return Leaderless
-	case len(p.ISR) < MinISR(t, p):
-		return BelowMinISR
+	case online == 0:
+		return false
+	case p.HasLeader():
+		return true
+	case len(e.Started) == 0:
+		return false
 	}
-	return Writable
+	// An unclean shutdown removes a broker from the ELR. The last known leader is elected only once the ELR is empty.
+	usesELR := len(p.ELR) > 0 || len(p.LastLeader) > 0
+	return !usesELR || online == len(candidates)
 }
 
-// MinISR returns the effective min.insync.replicas. From Kafka 3.7 on, the replication factor caps it.
-func MinISR(t *kafka.Topic, p *kafka.Partition) int {
-	if t.StrictMinISR {
-		return max(1, int(t.MinISR.Value))
+// inSyncAfter predicts the size of the ISR, provided that the partition has a leader.
+func (p Partition) inSyncAfter(e Event) int {
+	var inSync, observers int
+	for _, broker := range p.Replicas {
+		promoted := e.promotes(broker) && p.Lists(broker)
+		switch {
+		case !e.leavesOnline(p, broker) || p.Log(broker).Diverged:
+		case p.InISR(broker):
+			inSync++
+		case !e.starts(broker) && !e.replicates(p, broker):
+		case !promoted && (p.TreatsAsObserver(broker) || p.roleUnknown(broker)):
+			observers++
+		case promoted || e.starts(broker) || !p.HasLeader():
+			inSync++ // it catches up and joins the ISR
+		}
 	}
-	return max(1, min(int(t.MinISR.Value), len(p.Replicas)))
+	if inSync < p.promoteBelow(e.Promoted) {
+		return inSync + observers
+	}
+	return inSync
 }
 
 // Impact counts the partitions whose state an event changes.
 type Impact struct {
-	// Stops counts the partitions that stop accepting writes, and Leaderless those that lose their leader.
-	Stops, Leaderless int
-	// Resumes counts the partitions that become writable, and Led those that regain a leader.
-	Resumes, Led int
+	// Stops counts the partitions that stop accepting writes.
+	Stops int
+	// Leaderless counts those that lose their leader.
+	Leaderless int
+	// Resumes counts those that become writable.
+	Resumes int
+	// Led counts those that regain a leader.
+	Led int
 }
 
 // ImpactOf predicts the effect of e on all partitions in s.
 func ImpactOf(s *kafka.Snapshot, e Event) Impact {
-	var i Impact
+	var impact Impact
 	withoutQuorum := e.withoutQuorum(s)
-	for t, p := range s.Partitions() {
-		now := StateNow(t, p)
-		then := stateAfter(s, t, p, e, withoutQuorum)
+	for p := range Partitions(s) {
+		now := p.State()
+		then := p.stateAfter(e, withoutQuorum)
 		switch {
 		case now == then:
 			continue
 		case now == Writable:
-			i.Stops++
+			impact.Stops++
 		case then == Writable:
-			i.Resumes++
+			impact.Resumes++
 		}
 		if now == Leaderless {
-			i.Led++
+			impact.Led++
 		}
 		if then == Leaderless {
-			i.Leaderless++
+			impact.Leaderless++
 		}
 	}
-	return i
+	return impact
 }
 
-// Name formats a partition as Kafka does, such as "orders-0".
-func Name(t *kafka.Topic, p *kafka.Partition) string { return fmt.Sprintf("%s-%d", t.Name, p.ID) }
+// WaitsForUnresponsive reports whether the ISR has a member that does not respond, which acks=all waits for.
+func (p Partition) WaitsForUnresponsive() bool {
+	return slices.ContainsFunc(p.ISR, func(broker int32) bool { return p.Snapshot.Broker(broker).Unresponsive })
+}
 
 // WritesFail reports whether acks=all writes are known to be rejected, or to wait for an unresponsive ISR member.
-func WritesFail(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	unresponsive := func(id int32) bool { return s.Broker(id).Unresponsive }
-	return StateNow(t, p) != Writable || slices.ContainsFunc(p.ISR, unresponsive)
+func (p Partition) WritesFail() bool { return p.State() != Writable || p.WaitsForUnresponsive() }
+
+// Availability counts partitions by whether they accept writes with acks=all.
+type Availability struct {
+	Partitions int
+	// Failing counts those for which [Partition.WritesFail] holds.
+	Failing int
+	// Unknown counts the others whose min.insync.replicas could not be read.
+	Unknown int
 }
 
-// CountUnwritable counts all partitions, those on which acks=all writes fail, and those for which that is unknown
-// because min.insync.replicas could not be read.
-func CountUnwritable(s *kafka.Snapshot) (partitions, failing, unknown int) {
-	for t, p := range s.Partitions() {
-		partitions++
-		if WritesFail(s, t, p) {
-			failing++
-		} else if !t.MinISR.Known {
-			unknown++
+// AvailabilityOf counts all partitions of s.
+func AvailabilityOf(s *kafka.Snapshot) Availability {
+	var a Availability
+	for p := range Partitions(s) {
+		a.Partitions++
+		if p.WritesFail() {
+			a.Failing++
+		} else if !p.Topic.MinISR.Known {
+			a.Unknown++
 		}
 	}
-	return partitions, failing, unknown
+	return a
 }
 
-func count(ids []int32, f func(int32) bool) int {
-	n := 0
-	for _, id := range ids {
-		if f(id) {
-			n++
-		}
-	}
-	return n
-}
+// Writable counts the partitions that are known to accept writes.
+func (a Availability) Writable() int { return a.Partitions - a.Failing - a.Unknown }

@@ -1,9 +1,6 @@
 package health_test
 
 import (
-	"fmt"
-	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -11,11 +8,17 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/test/framework/kafkatest"
 )
 
 const racks = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
+
+// orders returns partition orders-0.
+func orders(t *testing.T, s *kafka.Snapshot) health.Partition {
+	p, found := health.Find(s, kafka.PartitionID{Topic: "orders"})
+	require.True(t, found)
+	return p
+}
 
 func TestStateAfter(t *testing.T) {
 	lost := func(b ...int32) health.Event { return health.Event{Lost: b} }
@@ -79,76 +82,14 @@ func TestStateAfter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, c.cluster+"\norders-0 replicas=1,2,3,4 ends=1:9,4:9 "+c.partition)
-			assert.Equal(t, c.want, health.StateAfter(s, &s.Topics[0], &s.Topics[0].Partitions[0], c.event))
+			assert.Equal(t, c.want, orders(t, s).StateAfter(c.event))
 		})
 	}
 }
 
-// randomSnapshot generates an arbitrary valid cluster state.
-func randomSnapshot(t *testing.T, r *rand.Rand) *kafka.Snapshot {
-	text := ""
-	alive := map[int]bool{}
-	for b := 1; b <= 5; b++ {
-		text += fmt.Sprintf("broker %d %c", b, 'a'+rune(r.IntN(3)))
-		alive[b] = r.IntN(3) > 0
-		if !alive[b] {
-			text += " dead"
-		}
-		if r.IntN(3) == 0 {
-			text += " observer"
-		}
-		text += "\n"
-	}
-	if r.IntN(2) == 0 {
-		text += "auto-promotion\n"
-	}
-	for p := range 4 {
-		replicas := r.Perm(5)[:1+r.IntN(4)]
-		var list, isr, ends []int
-		for _, b := range replicas {
-			list = append(list, b+1)
-		}
-		leader := "none"
-		for _, b := range list {
-			if alive[b] && r.IntN(2) == 0 {
-				isr = append(isr, b)
-				leader = fmt.Sprint(b)
-			}
-			if alive[b] {
-				ends = append(ends, b)
-			}
-		}
-		if leader == "none" { // the last member stays in the ISR when it dies
-			for _, b := range list {
-				if !alive[b] {
-					isr = []int{b}
-				}
-			}
-			if len(isr) == 0 {
-				continue
-			}
-		}
-		text += fmt.Sprintf("t-%d min=%d leader=%s replicas=%s isr=%s ends=", p, 1+r.IntN(3), leader, join(list), join(isr))
-		for _, b := range ends {
-			text += fmt.Sprintf("%d:%d/%d,", b, r.IntN(4), r.IntN(3))
-		}
-		text += "\n"
-	}
-	return kafkatest.Snapshot(t, text)
-}
-
-func join(ids []int) string {
-	text := ""
-	for _, id := range ids {
-		text += fmt.Sprintf("%d,", id)
-	}
-	return text
-}
-
 func TestRulesOnRandomClusters(t *testing.T) {
-	for seed := range uint64(3_000) {
-		r := rand.New(rand.NewPCG(seed, 0))
-		s := randomSnapshot(t, r)
+	for seed := range kafkatest.Seeds(3_000) {
+		s := kafkatest.RandomSnapshot(t, seed)
 		var offline, alive []int32
 		for _, b := range s.Brokers {
 			if b.Alive {
@@ -157,35 +98,20 @@ func TestRulesOnRandomClusters(t *testing.T) {
 				offline = append(offline, b.ID)
 			}
 		}
-		for topic, p := range s.Partitions() {
-			at := []any{"seed %d, %s: %+v", seed, health.Name(topic, p), p}
-			now := health.StateNow(topic, p)
-			require.Equal(t, now, health.StateAfter(s, topic, p, health.Event{}), at...)
+		for p := range health.Partitions(s) {
+			at := []any{"seed %d, %s: %+v", seed, p.Name(), p.Partition}
+			now := p.State()
+			require.Equal(t, now, p.StateAfter(health.Event{}), at...)
 			for _, b := range offline {
-				require.LessOrEqual(t, health.StateAfter(s, topic, p, health.Event{Started: []int32{b}}), now, at...)
+				require.LessOrEqual(t, p.StateAfter(health.Event{Started: []int32{b}}), now, at...)
 			}
 			for _, b := range alive {
-				require.LessOrEqual(t, health.StateAfter(s, topic, p, health.Event{Promoted: []int32{b}}), now, at...)
-				if !health.PromotesItself(s, topic, p) { // it may be about to help
-					require.GreaterOrEqual(t, health.StateAfter(s, topic, p, health.Event{Lost: []int32{b}}), now, at...)
+				require.LessOrEqual(t, p.StateAfter(health.Event{Promoted: []int32{b}}), now, at...)
+				if !p.PromotesItself() { // it may be about to help
+					require.GreaterOrEqual(t, p.StateAfter(health.Event{Lost: []int32{b}}), now, at...)
 				}
 			}
-			require.Equal(t, health.Leaderless, health.StateAfter(s, topic, p, health.Event{Lost: alive}), at...)
-		}
-		for _, e := range operate.PlanElections(s) {
-			p := s.Partition(e.Topic, e.Partition)
-			if e.Leader == kafka.None {
-				require.NotEmpty(t, e.Problem)
-				continue
-			}
-			best := p.Log(e.Leader)
-			require.ElementsMatch(t, p.Replicas, e.Replicas, "seed %d", seed)
-			first := slices.IndexFunc(e.Replicas, func(b int32) bool { return s.Broker(b).Alive })
-			require.Equal(t, e.Leader, e.Replicas[first], "seed %d: the controller takes the first live replica", seed)
-			for _, l := range p.Logs {
-				require.False(t, l.LastEpoch.Value > best.LastEpoch.Value || l.LastEpoch.Value == best.LastEpoch.Value && l.End.Value > best.End.Value,
-					"seed %d: %d has a better log", seed, l.Broker)
-			}
+			require.Equal(t, health.Leaderless, p.StateAfter(health.Event{Lost: alive}), at...)
 		}
 	}
 }

@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"observer-patch/internal/cluster/kafka"
+	"github.com/samber/lo"
 )
 
 // Protection is the degree to which observers cover a partition.
@@ -17,17 +17,18 @@ const (
 	Protected                     // it has a healthy observer
 )
 
-// ProtectionOf classifies a partition of a snapshot from [kafka.Client.Inspect].
-func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protection {
+// Protection classifies a partition of a snapshot from [kafka.Client.Inspect].
+func (p Partition) Protection() Protection {
 	protection := Unprotected
-	if s.Observers.Exempt(t.Name) {
+	if p.Snapshot.Observers.Exempt(p.Topic.Name) {
 		protection = Exempt
 	}
-	for _, b := range p.Replicas {
+	for _, broker := range p.Replicas {
+		observer := p.IsObserver(broker)
 		switch {
-		case s.Observer(t, p, b) && Of(s, t, p, b).Condition.Healthy() && !OnlyInSync(p, b):
+		case observer && p.Replica(broker).Condition.Healthy() && !p.OnlyInSync(broker):
 			return Protected
-		case s.Observer(t, p, b) || roleUnknown(s, t, b):
+		case observer || p.roleUnknown(broker):
 			protection = Impaired
 		}
 	}
@@ -35,17 +36,17 @@ func ProtectionOf(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Protect
 }
 
 // OnlyInSync reports whether the broker is the whole ISR. Such an observer is the primary copy, and backs up nothing.
-func OnlyInSync(p *kafka.Partition, b int32) bool { return slices.Equal(p.ISR, []int32{b}) }
+func (p Partition) OnlyInSync(broker int32) bool { return slices.Equal(p.ISR, []int32{broker}) }
 
-// NoSpareReplica reports whether the partition has observers, and exactly min.insync.replicas full replicas. Restarting
-// one of those fails writes, under automatic promotion until an observer has joined.
-func NoSpareReplica(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) bool {
-	observers := count(p.Replicas, func(b int32) bool { return s.Observer(t, p, b) })
-	return observers > 0 && len(p.Replicas)-observers == MinISR(t, p)
+// HasNoSpareReplica reports whether the partition has observers, and exactly min.insync.replicas full replicas.
+// Restarting one of those fails writes, under automatic promotion until an observer has joined.
+func (p Partition) HasNoSpareReplica() bool {
+	observers := lo.CountBy(p.Replicas, p.IsObserver)
+	return observers > 0 && len(p.Replicas)-observers == p.MinISR()
 }
 
 // PresumedObserver reports whether a replica is caught up but outside the ISR while the topic's observer list is
 // unknown. Most likely the observer.ids file lists it, but it may also be a full replica that is about to join.
-func PresumedObserver(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
-	return !s.Observers.Of(t.Name).List.Known && !slices.Contains(p.Adding, b) && Of(s, t, p, b).Condition == CaughtUp
+func (p Partition) PresumedObserver(broker int32) bool {
+	return !p.Settings().List.Known && !p.IsAdding(broker) && p.Replica(broker).Condition == CaughtUp
 }

@@ -3,7 +3,6 @@
 package health
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,50 +52,57 @@ const (
 	CauseThrottle     = "replication is throttled"
 )
 
-// Of classifies the partition's replica on a broker. The snapshot must come from [kafka.Client.Inspect].
-func Of(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) Replica {
-	b := s.Broker(broker)
-	l := p.Log(broker)
+// Replica classifies the partition's replica on a broker. The snapshot must come from [kafka.Client.Inspect].
+func (p Partition) Replica(broker int32) Replica {
+	host := p.Snapshot.Broker(broker)
+	log := p.Log(broker)
 	leader := p.Log(p.Leader)
 	switch {
-	case !b.Alive:
+	case !host.Alive:
 		return Replica{Condition: Offline, Cause: "the broker is offline"}
 	case p.ReplicaOffline(broker):
 		return Replica{Condition: Offline, Cause: CauseLogDirectory}
-	case b.Unresponsive:
+	case host.Unresponsive:
 		return Replica{Condition: Unknown, Cause: "the broker does not respond"}
-	case p.Leader == kafka.None:
+	case !p.HasLeader():
 		return Replica{Condition: Unknown, Cause: "no leader"}
-	case l.Diverged:
+	case log.Diverged:
 		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
-	case slices.Contains(p.ISR, broker):
-		lag := kafka.Value[int64]{Value: l.Trail, Known: l.End.Known && leader.End.Known}
-		return Replica{Condition: InSync, Lag: lag, Delay: l.Delay}
-	case !l.End.Known || l.Problem != "":
-		return Replica{Condition: Unknown, Cause: l.Problem}
+	case p.InISR(broker):
+		lag := kafka.Value[int64]{Value: log.Trail, Known: log.End.Known && leader.End.Known}
+		return Replica{Condition: InSync, Lag: lag, Delay: log.Delay}
+	case !log.End.Known || log.Problem != "":
+		return Replica{Condition: Unknown, Cause: log.Problem}
 	case !leader.End.Known || leader.Problem != "":
 		return Replica{Condition: Unknown, Cause: "the leader's log is unknown: " + leader.Problem}
-	case l.Incomplete:
-		lag := l.Start.Value - leader.Start.Value + leader.End.Value - l.End.Value
-		return Replica{Condition: Lagging, Lag: kafka.Known(lag), Delay: l.Delay, Cause: CauseIncomplete}
-	case l.End == leader.End && !l.Stalled:
-		return Replica{Condition: CaughtUp, Lag: kafka.Known(l.Trail), Delay: l.Delay}
+	case log.End == leader.End && !log.Stalled && !log.Incomplete:
+		return Replica{Condition: CaughtUp, Lag: kafka.Known(log.Trail), Delay: log.Delay}
 	}
-	r := Replica{Condition: Lagging, Lag: kafka.Known(max(0, leader.End.Value-l.End.Value)), Delay: l.Delay}
-	if l.Stalled {
+
+	behind := leader.End.Value - log.End.Value
+	if log.Incomplete {
+		skipped := log.Start.Value - leader.Start.Value
+		return Replica{Condition: Lagging, Lag: kafka.Known(skipped + behind), Delay: log.Delay, Cause: CauseIncomplete}
+	}
+	r := Replica{Condition: Lagging, Lag: kafka.Known(max(0, behind)), Delay: log.Delay}
+	if log.Stalled {
 		r.Condition = Stalled
 	}
-	if throttled(t, p, broker) {
+	if p.throttles(broker) {
 		r.Cause = CauseThrottle
 	}
 	return r
 }
 
-// throttled reports whether a replication throttle names the follower or its leader (KIP-73).
-func throttled(t *kafka.Topic, p *kafka.Partition, follower int32) bool {
-	return throttleNames(t.Throttled, p.ID, follower) || throttleNames(t.LeaderThrottled, p.ID, p.Leader)
+// IsOffline reports whether the replica's broker or its log directory is offline.
+func (p Partition) IsOffline(broker int32) bool { return p.Replica(broker).Condition == Offline }
+
+// throttles reports whether a replication throttle names the follower or its leader (KIP-73).
+func (p Partition) throttles(follower int32) bool {
+	return throttleNames(p.Topic.Throttled, p.ID, follower) || throttleNames(p.Topic.LeaderThrottled, p.ID, p.Leader)
 }
 
+// throttleNames compares numbers, not text, because the entries of this tool have leading zeros.
 func throttleNames(list string, partition, broker int32) bool {
 	equals := func(digits string, id int32) bool {
 		n, err := strconv.Atoi(digits)

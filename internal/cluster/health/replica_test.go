@@ -24,7 +24,7 @@ func TestOf(t *testing.T) {
 		"ends=4:9 leader=none":              {Condition: health.Unknown, Cause: "no leader"},
 	} {
 		s := kafkatest.Snapshot(t, racks+"orders-0 replicas=1,4 isr=1 "+partition)
-		got := health.Of(s, s.Topic("orders"), s.Partition("orders", 0), 4)
+		got := orders(t, s).Replica(4)
 		assert.Equal(t, want, health.Replica{Condition: got.Condition, Cause: got.Cause}, partition)
 	}
 }

@@ -9,17 +9,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
-
-// refuse returns the error for an operation that a safety check rejects before anything is changed.
-func refuse(format string, args ...any) error {
-	return errkind.Refused.Errorf(format, args...)
-}
 
 // Change is a planned update of the observer configuration.
 type Change struct {
@@ -30,8 +27,8 @@ type Change struct {
 	Edits []Edit
 	// Notes describe side effects and limits of the change, one line each.
 	Notes []string
-	// Undo holds the command lines that restore the previous roles, in order.
-	Undo []string
+	// Undo holds the steps that restore the previous roles, in order.
+	Undo []advice.Step
 	// Brokers are the online brokers that the request selects.
 	Brokers []int32
 	// join and leave map topics to the brokers that are expected to join and leave their ISRs.
@@ -68,8 +65,10 @@ func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 		after := c.After.Of(t.Name).List.Value
 		requested := slices.ContainsFunc(scopes, func(scope string) bool { return governs(s, scope, t.Name) })
 		for _, b := range s.Brokers {
+			changed := before.Contains(b) != after.Contains(b)
+			selected := requested && r.selects(b)
 			switch {
-			case before.Contains(b) == after.Contains(b) && !(requested && r.selects(b)):
+			case !changed && !selected:
 			case after.Contains(b):
 				c.leave[t.Name] = append(c.leave[t.Name], b.ID)
 			case b.Alive:
@@ -84,15 +83,26 @@ func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 
 // Cost is the effect of a demotion on availability, in partitions.
 type Cost struct {
-	// Shrunk counts the partitions whose ISR shrinks, and AtMinISR those of them left at min.insync.replicas.
-	Shrunk, AtMinISR int
-	// Deferred counts the partitions whose ISR keeps a demoted broker until more full replicas are in sync, and
-	// Permanent those that keep it because they have fewer full replicas than min.insync.replicas.
-	Deferred, Permanent int
+	// Shrunk counts the partitions whose ISR shrinks.
+	Shrunk int
+	// AtMinISR counts those of them that are left at min.insync.replicas.
+	AtMinISR int
+	// Deferred counts the partitions whose ISR keeps a demoted broker until more full replicas are in sync.
+	Deferred int
+	// Permanent counts those that keep it because they have fewer full replicas than min.insync.replicas.
+	Permanent int
 	// LeaderChanges counts the partitions whose leadership moves.
 	LeaderChanges int
 	// NoObserver counts the partitions that get no observer because all their replicas would be listed.
 	NoObserver int
+}
+
+func (c *Change) joins(p health.Partition, broker int32) bool {
+	return slices.Contains(c.join[p.Topic.Name], broker)
+}
+
+func (c *Change) leaves(p health.Partition, broker int32) bool {
+	return slices.Contains(c.leave[p.Topic.Name], broker)
 }
 
 // CostOf predicts the effect of the demotions in c.
@@ -100,30 +110,26 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 	var cost Cost
 	after := *s
 	after.Observers = c.After
-	for t, p := range s.Partitions() {
-		observer := func(b int32) bool { return after.Observer(t, p, b) }
-		changed := func(b int32) bool { return slices.Contains(c.leave[t.Name], b) }
-		demoted := func(b int32) bool { return changed(b) && observer(b) }
-		if slices.ContainsFunc(p.Replicas, changed) && !slices.ContainsFunc(p.Replicas, observer) {
+	for p := range health.Partitions(&after) {
+		listed := func(broker int32) bool { return c.leaves(p, broker) }
+		demoted := func(broker int32) bool { return listed(broker) && p.IsObserver(broker) }
+		if slices.ContainsFunc(p.Replicas, listed) && !p.HasObserver() {
 			cost.NoObserver++
 		}
-		if p.Leader == kafka.None || !slices.ContainsFunc(p.ISR, demoted) {
-			continue
-		}
-		if health.AlwaysJoin(&after, t, p) {
+		switch {
+		case !p.HasLeader() || !slices.ContainsFunc(p.ISR, demoted):
+		case p.HasTooFewFullReplicas():
 			cost.Permanent++
-			continue
-		}
-		if health.NeedsObservers(&after, t, p) {
+		case p.NeedsObservers():
 			cost.Deferred++
-			continue
-		}
-		cost.Shrunk++
-		if health.FullInSync(&after, t, p) == health.MinISR(t, p) {
-			cost.AtMinISR++
-		}
-		if demoted(p.Leader) {
-			cost.LeaderChanges++
+		default:
+			cost.Shrunk++
+			if p.FullInSync() == p.MinISR() {
+				cost.AtMinISR++
+			}
+			if demoted(p.Leader) {
+				cost.LeaderChanges++
+			}
 		}
 	}
 	return cost
@@ -131,14 +137,13 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 
 // AffectsReplicas reports whether c promotes or demotes any existing replica.
 func AffectsReplicas(s *kafka.Snapshot, c Change) bool {
-	after := *s
-	after.Observers = c.After
-	for t, p := range s.Partitions() {
-		if slices.ContainsFunc(p.Replicas, func(b int32) bool {
-			return slices.Contains(c.join[t.Name], b) && s.Observer(t, p, b) ||
-				slices.Contains(c.leave[t.Name], b) && after.Observer(t, p, b)
-		}) {
-			return true
+	for p := range health.Partitions(s) {
+		for _, broker := range p.Replicas {
+			promoted := c.joins(p, broker) && p.IsObserver(broker)
+			demoted := c.leaves(p, broker) && p.Under(c.After).IsObserver(broker)
+			if promoted || demoted {
+				return true
+			}
 		}
 	}
 	return false
@@ -147,31 +152,19 @@ func AffectsReplicas(s *kafka.Snapshot, c Change) bool {
 // Pending returns the number of partitions whose ISR does not reflect c yet, and their topics. It skips leaderless
 // partitions, and those whose ISR still needs a demoted broker.
 func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
-	for t, p := range s.Partitions() {
-		if p.Leader == kafka.None || !slices.ContainsFunc(p.Replicas, func(b int32) bool {
-			if !slices.Contains(p.ISR, b) {
-				return slices.Contains(c.join[t.Name], b)
+	for p := range health.Partitions(s) {
+		pending := func(broker int32) bool {
+			if !p.InISR(broker) {
+				return c.joins(p, broker)
 			}
-			return slices.Contains(c.leave[t.Name], b) && health.Established(s, t, p, b) && !health.NeedsObservers(s, t, p)
-		}) {
-			continue
+			return c.leaves(p, broker) && p.TreatsAsObserver(broker) && !p.NeedsObservers()
 		}
-		partitions++
-		if len(topics) == 0 || topics[len(topics)-1] != t.Name {
-			topics = append(topics, t.Name)
+		if p.HasLeader() && slices.ContainsFunc(p.Replicas, pending) {
+			partitions++
+			topics = append(topics, p.Topic.Name)
 		}
 	}
-	return partitions, topics
-}
-
-func count(ids []int32, f func(int32) bool) int {
-	n := 0
-	for _, id := range ids {
-		if f(id) {
-			n++
-		}
-	}
-	return n
+	return partitions, slices.Compact(topics)
 }
 
 const (
@@ -192,14 +185,15 @@ func CheckPatched(s *kafka.Snapshot) error {
 // Wait polls until all ISRs reflect an applied change, and calls progress with the number of pending partitions. It
 // returns ctx.Err() if ctx ends first.
 func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(left int)) error {
-	for topics := c.topics; ; {
+	topics := c.topics
+	for {
 		start := time.Now()
 		now, err := client.Snapshot(ctx, topics...)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if gone := (*kafka.NoTopicError)(nil); errors.As(err, &gone) { // deleted in the meantime
-			topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return name == gone.Topic })
+		if gone, ok := errors.AsType[*kafka.NoTopicError](err); ok { // deleted in the meantime
+			topics = lo.Without(topics, gone.Topic)
 			continue
 		}
 		if err != nil {
@@ -231,4 +225,13 @@ func PlanPolicy(topics []string, policy kafka.Policy) safety.Plan {
 		updates[kafka.SettingPromotion.Key(topic)] = new(string(policy))
 	}
 	return safety.Plan{Config: updates}
+}
+
+// Interruption replaces a cancellation with a plain error, for a message that says how to resume. The command line
+// prints only "interrupted" for an error that wraps [context.Canceled].
+func Interruption(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted")
+	}
+	return err
 }

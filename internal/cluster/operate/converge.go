@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
 )
 
 // propagationTimeout is how long SnapshotAfterChange waits for the brokers to agree.
@@ -23,9 +25,9 @@ func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snap
 		return nil, err
 	}
 	var topics []string
-	for t, p := range s.Partitions() {
-		if health.StateNow(t, p) != health.Writable {
-			topics = append(topics, t.Name)
+	for p := range health.Partitions(s) {
+		if p.State() != health.Writable {
+			topics = append(topics, p.Topic.Name)
 		}
 	}
 	topics = slices.Compact(topics)
@@ -38,6 +40,21 @@ func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snap
 		time.Sleep(pollInterval)
 	}
 	return client.Snapshot(ctx)
+}
+
+// AvailabilityAfterChange counts the writable partitions in a [SnapshotAfterChange]. It returns an error if no
+// partition is known to reject writes, but that is unknown for some.
+func AvailabilityAfterChange(ctx context.Context, client *kafka.Client) (health.Availability, error) {
+	s, err := SnapshotAfterChange(ctx, client)
+	if err != nil {
+		return health.Availability{}, err
+	}
+	a := health.AvailabilityOf(s)
+	if a.Failing == 0 && a.Unknown > 0 {
+		return a, fmt.Errorf("it is not known whether writes work on %s: %s",
+			textutil.Count(a.Unknown, "partition"), strings.Join(s.Missing, "; "))
+	}
+	return a, nil
 }
 
 // brokersAgree reports whether all responsive brokers report the same leaders and ISRs for the topics.
@@ -54,8 +71,9 @@ func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Bro
 		if first == nil {
 			first = view
 		}
-		for t, p := range view.Partitions() {
-			if q := first.Partition(t.Name, p.ID); q == nil || q.Leader != p.Leader || !slices.Equal(q.ISR, p.ISR) {
+		for p := range health.Partitions(view) {
+			other := first.Partition(p.Topic.Name, p.ID)
+			if other == nil || other.Leader != p.Leader || !slices.Equal(other.ISR, p.ISR) {
 				return false
 			}
 		}
@@ -66,7 +84,7 @@ func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Bro
 // awaitAgreement waits until every responsive broker reports all partitions of the topics as done, so that the next
 // command cannot plan from stale metadata.
 func awaitAgreement(
-	ctx context.Context, client *kafka.Client, topics []string, done func(kafka.PartitionID, *kafka.Partition) bool,
+	ctx context.Context, client *kafka.Client, topics []string, done func(health.Partition) bool,
 ) error {
 	return safety.Await(ctx, func() (string, error) {
 		s, err := client.Snapshot(ctx, topics...)
@@ -78,9 +96,9 @@ func awaitAgreement(
 			if err != nil {
 				return fmt.Sprintf("broker %d: %s", b, err), nil
 			}
-			for t, p := range view.Partitions() {
-				if id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); !done(id, p) {
-					return fmt.Sprintf("broker %d to report the change to %s", b, id), nil
+			for p := range health.Partitions(view) {
+				if !done(p) {
+					return fmt.Sprintf("broker %d to report the change to %s", b, p.Name()), nil
 				}
 			}
 		}

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/textutil"
 )
 
@@ -22,22 +25,36 @@ type DivergedReplica struct {
 	Observer, Leader kafka.Log
 }
 
+func newDivergedReplica(p health.Partition, broker int32) DivergedReplica {
+	return DivergedReplica{PartitionID: p.PartitionID(), Observer: p.Log(broker), Leader: p.Log(p.Leader)}
+}
+
+// Unshared returns the offsets of d.Observer or d.Leader that the other log lacks. They are meaningful only if
+// d.Observer.Common is known.
+func (d DivergedReplica) Unshared(log kafka.Log) salvage.Range {
+	return salvage.Range{
+		PartitionID: d.PartitionID,
+		Broker:      log.Broker,
+		From:        max(d.Observer.Common.Value, log.Start.Value),
+		Until:       log.End.Value,
+	}
+}
+
 // DivergedReplicas returns the diverged replicas of the selected partitions. If some online replicas could not be
 // compared with their leaders, it also returns an error that names them.
 func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedReplica, incomplete error) {
 	var unknown []string
 	var cause string
-	for t, p := range s.Partitions() {
-		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
-		if p.Leader == kafka.None || !sel.Matches(t.Name, id.String()) {
+	for p := range health.Partitions(s) {
+		if !p.HasLeader() || !sel.Selects(p) {
 			continue
 		}
 		for _, b := range p.Replicas {
-			switch r := health.Of(s, t, p, b); {
+			switch r := p.Replica(b); {
 			case r.Condition == health.Diverged:
-				diverged = append(diverged, DivergedReplica{id, p.Log(b), p.Log(p.Leader)})
-			case r.Condition == health.Unknown && !slices.Contains(p.ISR, b):
-				unknown = append(unknown, fmt.Sprintf("%s on broker %d", id, b))
+				diverged = append(diverged, newDivergedReplica(p, b))
+			case r.Condition == health.Unknown && !p.InISR(b):
+				unknown = append(unknown, fmt.Sprintf("%s on broker %d", p.Name(), b))
 				cause = r.Cause
 			}
 		}
@@ -50,11 +67,10 @@ func DivergedReplicas(s *kafka.Snapshot, sel Selector) (diverged []DivergedRepli
 
 // WithIncomplete adds the selected replicas that only a rebuild can complete, and groups the result by partition.
 func WithIncomplete(s *kafka.Snapshot, sel Selector, replicas []DivergedReplica) []DivergedReplica {
-	for t, p := range s.Partitions() {
-		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
+	for p := range health.Partitions(s) {
 		for _, l := range p.Logs {
-			if health.Of(s, t, p, l.Broker).Cause == health.CauseIncomplete && sel.Matches(t.Name, id.String()) {
-				replicas = append(replicas, DivergedReplica{id, l, p.Log(p.Leader)})
+			if p.Replica(l.Broker).Cause == health.CauseIncomplete && sel.Selects(p) {
+				replicas = append(replicas, newDivergedReplica(p, l.Broker))
 			}
 		}
 	}
@@ -69,63 +85,73 @@ func removals(s *kafka.Snapshot, diverged []DivergedReplica) []kafka.Assignment 
 	var out []kafka.Assignment
 	for i, d := range diverged {
 		if i == 0 || diverged[i-1].PartitionID != d.PartitionID {
-			out = append(out, kafka.Assignment{PartitionID: d.PartitionID, Replicas: s.Partition(d.Topic, d.Partition).Replicas})
+			current := s.Partition(d.Topic, d.Partition).Replicas
+			out = append(out, kafka.Assignment{PartitionID: d.PartitionID, Replicas: current})
 		}
 		last := &out[len(out)-1]
-		last.Replicas = without(last.Replicas, []int32{d.Observer.Broker})
+		last.Replicas = lo.Without(last.Replicas, d.Observer.Broker)
 	}
 	return out
 }
 
 // remainingWhere returns the sorted brokers of the other replicas of the diverged partitions that satisfy f.
-func remainingWhere(
-	s *kafka.Snapshot, diverged []DivergedReplica, f func(*kafka.Topic, *kafka.Partition, int32) bool,
-) []int32 {
-	var out []int32
+func remainingWhere(s *kafka.Snapshot, diverged []DivergedReplica, f func(health.Partition, int32) bool) []int32 {
+	var brokers []int32
 	for _, a := range removals(s, diverged) {
-		t := s.Topic(a.Topic)
-		p := s.Partition(a.Topic, a.Partition)
-		out = append(out, filter(a.Replicas, func(b int32) bool { return f(t, p, b) })...)
+		p, _ := health.Find(s, a.PartitionID)
+		for _, broker := range a.Replicas {
+			if f(p, broker) {
+				brokers = append(brokers, broker)
+			}
+		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	slices.Sort(brokers)
+	return slices.Compact(brokers)
 }
 
 // CompetingBrokers returns the brokers that must stop before the diverged replicas can be elected.
 func CompetingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	return remainingWhere(s, diverged, func(_ *kafka.Topic, _ *kafka.Partition, b int32) bool { return s.Broker(b).Alive })
+	return remainingWhere(s, diverged, func(_ health.Partition, b int32) bool { return s.Broker(b).Alive })
 }
 
 // BlockingBrokers returns the brokers that must join the ISRs before Kafka completes the removal of diverged replicas.
 func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	return remainingWhere(s, diverged, func(t *kafka.Topic, p *kafka.Partition, b int32) bool {
-		return !slices.Contains(p.ISR, b) && (!s.Observer(t, p, b) || health.AlwaysJoin(s, t, p))
+	return remainingWhere(s, diverged, func(p health.Partition, b int32) bool {
+		return !p.InISR(b) && (!p.IsObserver(b) || p.HasTooFewFullReplicas())
 	})
 }
 
-// PlanDiscard plans to delete diverged replicas by removing them from the assignments. A [Rollback] adds them again.
+// PlanDiscard plans to delete diverged replicas by removing them from the assignments. The caller adds them again.
 // It returns an [errkind.Refused] error if Kafka would leave the removal pending.
 func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, error) {
-	const meanwhile = "Meanwhile, 'observer-patch salvage export' and 'salvage replay' recover the records"
+	const meanwhile = "Meanwhile, %s and %s recover the records"
+	export := advice.Step{Kind: advice.Export}
+	replay := advice.Step{Kind: advice.Replay}
 	for _, d := range diverged {
-		if isReassigning(s.Partition(d.Topic, d.Partition)) {
-			return safety.Plan{}, refuse("%s is being reassigned; wait for that, or cancel it. %s", d, meanwhile)
+		if p, _ := health.Find(s, d.PartitionID); p.IsReassigning() {
+			return safety.Plan{}, advice.Refusef("%s is being reassigned; wait for that, or cancel it. "+meanwhile,
+				d, export, replay)
 		}
 	}
 	if blocking := BlockingBrokers(s, diverged); len(blocking) > 0 {
-		return safety.Plan{}, refuse("Kafka rebuilds a replica only while the full replicas are in sync; "+
-			"start or replace %s, and wait for the ISRs. %s", textutil.Brokers(blocking), meanwhile)
+		return safety.Plan{}, advice.Refusef("Kafka rebuilds a replica only while the full replicas are in sync; "+
+			"start or replace %s, and wait for the ISRs. "+meanwhile, textutil.Brokers(blocking), export, replay)
 	}
 	return safety.Plan{Assignments: removals(s, diverged)}, nil
 }
 
-// PlanRebuild returns the moves with which a [Rollback] of [PlanDiscard] adds the replicas again.
+// PlanRebuild returns the moves that add the replicas of [PlanDiscard] again.
 func PlanRebuild(s *kafka.Snapshot, diverged []DivergedReplica) Reassignment {
 	var r Reassignment
 	for _, a := range removals(s, diverged) {
 		to := s.Partition(a.Topic, a.Partition).Replicas
 		r.Topics = append(r.Topics, a.Topic)
-		r.Moves = append(r.Moves, Move{PartitionID: a.PartitionID, From: a.Replicas, To: to, Copies: without(to, a.Replicas)})
+		r.Moves = append(r.Moves, Move{
+			PartitionID: a.PartitionID,
+			From:        a.Replicas,
+			To:          to,
+			Copies:      lo.Without(to, a.Replicas...),
+		})
 	}
 	r.Topics = slices.Compact(r.Topics)
 	return r

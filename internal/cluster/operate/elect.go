@@ -7,6 +7,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
@@ -34,74 +37,82 @@ type Election struct {
 // PlanElections picks, for each leaderless partition, the live replica with the highest (leader epoch, log end offset).
 func PlanElections(s *kafka.Snapshot) []Election {
 	var out []Election
-	for t, p := range s.Partitions() {
-		if p.Leader == kafka.None {
-			out = append(out, elect(s, t, p))
+	for p := range health.Partitions(s) {
+		if !p.HasLeader() {
+			out = append(out, planElection(p))
 		}
 	}
 	return out
 }
 
-func elect(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) Election {
-	e := Election{Replicas: p.Replicas}
-	e.Topic = t.Name
-	e.Partition = p.ID
-	e.Leader = kafka.None
-	for _, b := range p.Replicas {
-		switch l := p.Log(b); {
-		case health.Of(s, t, p, b).Condition == health.Offline:
-			e.Offline = append(e.Offline, b)
-		case !l.End.Known || !l.LastEpoch.Known:
-			e.Problem = cmp.Or(e.Problem, fmt.Sprintf("the log of broker %d cannot be read (%s)", b, l.Problem))
+func planElection(p health.Partition) Election {
+	e := Election{
+		Election: safety.Election{PartitionID: p.PartitionID(), Leader: kafka.None},
+		Replicas: p.Replicas,
+	}
+	for _, broker := range p.Replicas {
+		log := p.Log(broker)
+		switch {
+		case p.IsOffline(broker):
+			e.Offline = append(e.Offline, broker)
+		case !log.End.Known || !log.LastEpoch.Known:
+			e.Problem = cmp.Or(e.Problem, fmt.Sprintf("the log of broker %d cannot be read (%s)", broker, log.Problem))
 		default:
-			e.Logs = append(e.Logs, l)
+			e.Logs = append(e.Logs, log)
 		}
 	}
 	if e.Problem != "" || len(e.Logs) == 0 {
 		e.Problem = cmp.Or(e.Problem, "all replicas are offline")
 		return e
 	}
-	rankLogs(s, t, p, e.Logs)
-	best := e.Logs[0].Broker
-	online := without(p.Replicas, e.Offline)
-	ahead := online[:slices.Index(online, best)]
-	e.Stop = filter(online, func(b int32) bool {
-		favored := slices.Contains(safety.Favored(p), b) && !slices.Contains(safety.Favored(p), best)
-		return favored || isReassigning(p) && slices.Contains(ahead, b) // a new order would replace the reassignment
-	})
+	rankLogs(p, e.Logs)
+	best := e.Logs[0]
+	online := lo.Without(p.Replicas, e.Offline...)
+	ahead := online[:slices.Index(online, best.Broker)]
+	for _, broker := range online {
+		outranksBest := slices.Contains(p.Favored(), broker) && !slices.Contains(p.Favored(), best.Broker)
+		// A new order of the replicas would replace the reassignment.
+		staysAhead := p.IsReassigning() && slices.Contains(ahead, broker)
+		if outranksBest || staysAhead {
+			e.Stop = append(e.Stop, broker)
+		}
+	}
 	if len(e.Stop) > 0 {
-		e.Problem = fmt.Sprintf("broker %d has the best log, but Kafka would prefer %s", best, textutil.Brokers(e.Stop))
+		e.Problem = fmt.Sprintf("broker %d has the best log, but Kafka would prefer %s",
+			best.Broker, textutil.Brokers(e.Stop))
 		return e
 	}
 	if len(ahead) > 0 {
-		e.Replicas = append([]int32{best}, without(p.Replicas, []int32{best})...)
+		e.Replicas = append([]int32{best.Broker}, lo.Without(p.Replicas, best.Broker)...)
 	}
-	wiped := count(online, func(b int32) bool { return p.Log(b).End.Value == 0 && e.Logs[0].End.Value > 0 })
-	e.Leader = best
-	e.Safe = t.MinISR.Known && len(e.Offline)+wiped < health.MinISR(t, p)
+	wiped := lo.CountBy(e.Logs, func(l kafka.Log) bool { return l.End.Value == 0 && best.End.Value > 0 })
+	e.Leader = best.Broker
+	e.Safe = p.Topic.MinISR.Known && len(e.Offline)+wiped < p.MinISR()
 	return e
 }
 
-func isReassigning(p *kafka.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
-
 // rankLogs sorts the best log first. Ties go to the replica that Kafka would elect.
-func rankLogs(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, logs []kafka.Log) {
+func rankLogs(p health.Partition, logs []kafka.Log) {
 	rank := func(l kafka.Log) int {
 		switch {
-		case slices.Contains(safety.Favored(p), l.Broker):
+		case slices.Contains(p.Favored(), l.Broker):
 			return 0
-		case s.Listed(t.Name, l.Broker):
+		case p.Lists(l.Broker):
 			return 2
 		}
 		return 1
 	}
 	slices.SortStableFunc(logs, func(a, b kafka.Log) int {
-		return cmp.Or(cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value), cmp.Compare(b.End.Value, a.End.Value), rank(a)-rank(b))
+		return cmp.Or(
+			cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value),
+			cmp.Compare(b.End.Value, a.End.Value),
+			cmp.Compare(rank(a), rank(b)),
+		)
 	})
 }
 
 // PlanUnclean returns the plan for elections that have a candidate. The controller never elects an observer, so the
-// plan unlists those that win: with KRaft for their topics, with ZooKeeper for all. A [Rollback] lists them again.
+// plan unlists those that win: with KRaft for their topics, with ZooKeeper for all. The caller lists them again.
 // Where no list is stored, an empty one supersedes the observer.ids file, which may name the winner.
 //
 // It unlists a winner's whole rack with wholeRack, and when an offline broker's unknown rack prevents splitting it.
@@ -127,7 +138,8 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (safet
 		}
 		r := requests[scope]
 		r.Brokers = append(r.Brokers, e.Leader)
-		if rack := s.Broker(e.Leader).Rack; wholeRack && slices.Contains(s.Observers.Of(scope).List.Value.Racks, rack) {
+		rack := s.Broker(e.Leader).Rack
+		if wholeRack && slices.Contains(s.Observers.Of(scope).List.Value.Racks, rack) {
 			r.Racks = append(r.Racks, rack)
 		}
 		requests[scope] = r
@@ -155,8 +167,8 @@ func AwaitLeaders(ctx context.Context, client *kafka.Client, p safety.Plan) erro
 			case now.Leader == kafka.None:
 				return "a leader of " + e.String(), nil
 			case now.Leader != e.Leader:
-				return "", fmt.Errorf("%s is led by broker %d, not by %d as planned; 'observer-patch status' shows "+
-					"whether records are missing", e, now.Leader, e.Leader)
+				return "", advice.Errorf("%s is led by broker %d, not by %d as planned; %s shows whether records are missing",
+					e, now.Leader, e.Leader, advice.Step{Kind: advice.Status})
 			}
 		}
 		return "", nil

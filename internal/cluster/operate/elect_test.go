@@ -1,6 +1,7 @@
 package operate_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -206,4 +207,25 @@ func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 		}
 	}
 	require.Greater(t, safe, 500, "the rule was hardly tried")
+}
+
+func TestElectionsOnRandomClusters(t *testing.T) {
+	for seed := range kafkatest.Seeds(3_000) {
+		s := kafkatest.RandomSnapshot(t, seed)
+		for _, e := range operate.PlanElections(s) {
+			if e.Leader == kafka.None {
+				require.NotEmpty(t, e.Problem)
+				continue
+			}
+			p := s.Partition(e.Topic, e.Partition)
+			require.ElementsMatch(t, p.Replicas, e.Replicas, "seed %d", seed)
+			first := slices.IndexFunc(e.Replicas, func(b int32) bool { return s.Broker(b).Alive })
+			require.Equal(t, e.Leader, e.Replicas[first], "seed %d: the controller takes the first live replica", seed)
+			best := p.Log(e.Leader)
+			for _, l := range p.Logs {
+				order := cmp.Or(cmp.Compare(l.LastEpoch.Value, best.LastEpoch.Value), cmp.Compare(l.End.Value, best.End.Value))
+				require.LessOrEqual(t, order, 0, "seed %d: %d has a better log", seed, l.Broker)
+			}
+		}
+	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
@@ -68,7 +70,7 @@ func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 			return 0, err
 		}
 	}
-	moved = len(filter(moves, func(move Move) bool { return slices.Contains(m.Topics, move.Topic) }))
+	moved = lo.CountBy(moves, func(move Move) bool { return slices.Contains(m.Topics, move.Topic) })
 	return moved, m.finish(ctx, moves)
 }
 
@@ -85,7 +87,7 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 		var gone *kafka.NoTopicError
 		switch {
 		case errors.As(err, &gone):
-			m.Topics = without(m.Topics, []string{gone.Topic})
+			m.Topics = lo.Without(m.Topics, gone.Topic)
 			continue
 		case err == nil && progress.Left == 0:
 			return nil
@@ -122,15 +124,14 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move) (Progress, error)
 	}
 	sizes := m.Client.LogSizes(ctx, s)
 	for _, move := range all {
-		t := s.Topic(move.Topic)
-		p := s.Partition(move.Topic, move.Partition)
-		if p == nil {
+		p, exists := health.Find(s, move.PartitionID)
+		if !exists {
 			continue
 		}
 		size := sizes[p.Leader][move.PartitionID]
 		progress.Total += size * int64(len(move.Copies))
 		progress.Copied += size * int64(len(move.Copies))
-		for _, b := range lagging(s, t, p, move.Copies) {
+		for _, b := range lagging(p, move.Copies) {
 			progress.Copied -= max(0, size-sizes[b][move.PartitionID])
 		}
 	}
@@ -143,7 +144,7 @@ var errOvertaken = errors.New("was reassigned by another client since the plan w
 func (m *Mover) checkOvertaken(s *kafka.Snapshot, moves []Move) error {
 	for _, move := range moves {
 		known := slices.Concat(m.Before.Partition(move.Topic, move.Partition).Replicas, move.To)
-		if p := s.Partition(move.Topic, move.Partition); p != nil && len(without(p.Replicas, known)) > 0 {
+		if p := s.Partition(move.Topic, move.Partition); p != nil && !lo.Every(known, p.Replicas) {
 			return fmt.Errorf("%s %w", move, errOvertaken)
 		}
 	}
@@ -153,20 +154,19 @@ func (m *Mover) checkOvertaken(s *kafka.Snapshot, moves []Move) error {
 // Next returns the assignments to submit now, and the progress without byte counts. It skips deleted partitions.
 func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Progress) {
 	for _, m := range moves {
-		t := s.Topic(m.Topic)
-		p := s.Partition(m.Topic, m.Partition)
-		if p == nil || hasAssignment(p, m.To) && len(lagging(s, t, p, m.Copies)) == 0 {
+		p, exists := health.Find(s, m.PartitionID)
+		if !exists || hasAssignment(p, m.To) && len(lagging(p, m.Copies)) == 0 {
 			continue
 		}
 		progress.Left++
 		for _, b := range p.Adding {
-			if r := health.Of(s, t, p, b); r.Condition == health.Stalled && r.Cause == "" {
+			if r := p.Replica(b); r.Condition == health.Stalled && r.Cause == "" {
 				progress.Waiting = fmt.Sprintf("%s: broker %d is not fetching", m, b)
 			}
 		}
-		if problem := moveBlocker(s, t, p, m.To); problem != "" {
+		if problem := moveBlocker(p, m.To); problem != nil {
 			progress.Waiting = fmt.Sprintf("%s: %s", m, problem)
-		} else if step := nextAssignment(s, t, p, m.To); !slices.Equal(target(p), step) {
+		} else if step := nextAssignment(p, m.To); !slices.Equal(p.Target(), step) {
 			next = append(next, kafka.Assignment{PartitionID: m.PartitionID, Replicas: step})
 		}
 	}
@@ -187,9 +187,11 @@ func (m *Mover) finish(ctx context.Context, moves []Move) error {
 	for _, move := range moves {
 		want[move.PartitionID] = move.To
 	}
-	if err := awaitAgreement(ctx, m.Client, m.Topics, func(id kafka.PartitionID, p *kafka.Partition) bool {
-		return want[id] == nil || slices.Equal(want[id], p.Replicas)
-	}); err != nil {
+	arrived := func(p health.Partition) bool {
+		replicas, moved := want[p.PartitionID()]
+		return !moved || slices.Equal(replicas, p.Replicas)
+	}
+	if err := awaitAgreement(ctx, m.Client, m.Topics, arrived); err != nil {
 		return err
 	}
 	return setThrottle(ctx, m.Client, m.Topics, nil, 0)

@@ -7,6 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -26,25 +30,20 @@ type Request struct {
 	IgnoreFile bool
 }
 
-// Command returns the shell-quoted command line for the request, such as "observer-patch promote 4 --topic orders".
-func (r Request) Command(verb string) string {
-	line := "observer-patch " + verb
-	for _, id := range r.Brokers {
-		line += fmt.Sprintf(" %d", id)
+// Step returns the step that submits the request, as an [advice.Promote] or an [advice.Demote].
+func (r Request) Step(kind advice.Kind) advice.Step {
+	return advice.Step{Kind: kind, Targets: r.Targets()}
+}
+
+// Targets returns the request as the targets of a step.
+func (r Request) Targets() advice.Targets {
+	return advice.Targets{
+		Brokers:     r.Brokers,
+		Racks:       r.Racks,
+		Topics:      r.Topics,
+		DefaultOnly: r.DefaultOnly,
+		IgnoreFile:  r.IgnoreFile,
 	}
-	for _, rack := range r.Racks {
-		line += " --rack " + textutil.ShellQuote(rack)
-	}
-	if len(r.Topics) > 0 {
-		line += " --topic " + textutil.ShellQuote(strings.Join(r.Topics, ","))
-	}
-	if r.DefaultOnly {
-		line += " --default-only"
-	}
-	if r.IgnoreFile {
-		line += " --ignore-file"
-	}
-	return line
 }
 
 func (r Request) selects(b kafka.Broker) bool {
@@ -71,7 +70,7 @@ func inherits(s *kafka.Snapshot, topic string) bool {
 
 // overridesWhere returns the topics that have their own list, if it satisfies f.
 func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string {
-	return filter(s.Observers.Overrides(), func(topic string) bool {
+	return lo.Filter(s.Observers.Overrides(), func(topic string, _ int) bool {
 		own := s.Observers.Own(topic).List
 		return own.Known && f(own.Value)
 	})
@@ -85,8 +84,8 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	}
 	for _, b := range r.Brokers {
 		if !s.Broker(b).Alive && hasReplicas(s, b, r.Topics) {
-			return Change{}, refuse(
-				"broker %d is not running; start it, or move its replicas to another broker with 'observer-patch reassign'", b)
+			return Change{}, advice.Refusef("broker %d is not running; start it, or move its replicas to another broker with %s",
+				b, advice.Step{Kind: advice.Reassign})
 		}
 	}
 	topics := scopes(r.Topics)
@@ -97,21 +96,22 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	for _, topic := range topics {
 		if !s.Observers.Of(topic).List.Known && !r.IgnoreFile {
 			if ids := possibleFileObservers(s, topic, r.selects); len(ids) > 0 {
-				return Change{}, refuse("no observer list is set, so %s may be listed in the brokers' observer.ids file, "+
-					"which clients cannot read. Edit that file; or first replace it by naming all of its brokers in "+
-					"'observer-patch demote --ignore-file'; or add --ignore-file to promote all of them", textutil.Brokers(ids))
+				return Change{}, advice.Refusef(
+					"no observer list is set, so %s may be listed in the brokers' observer.ids file, which clients cannot read. "+
+						"Edit that file; or first replace it by naming all of its brokers in %s; "+
+						"or add --ignore-file to promote all of them",
+					textutil.Brokers(ids), Request{IgnoreFile: true}.Step(advice.Demote))
 			}
 			c.note(fileApplies)
 			continue
 		}
 		if err := c.unlist(s, topic, r); err != nil {
-			return Change{}, refuse("%s. Start the offline brokers, or promote the whole rack with --rack", err)
+			return Change{}, advice.Refusef("%s. Start the offline brokers, or promote the whole rack with --rack", err)
 		}
 	}
 	c.resolve(s, topics, r)
-	if offline := s.BrokersWhere(func(b kafka.Broker) bool {
-		return !b.Alive && slices.Contains(r.Racks, b.Rack)
-	}); len(offline) > 0 {
+	offline := s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && slices.Contains(r.Racks, b.Rack) })
+	if len(offline) > 0 {
 		c.note("Not waiting for offline %s.", textutil.Brokers(offline))
 	}
 	return c, nil
@@ -123,10 +123,11 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 	before := s.Observers.Of(topic).List.Value
 	unknown := s.BrokersWhere(kafka.Broker.RackUnknown)
 	ids := slices.Clone(before.IDs)
-	racks := []string(nil)
-	for _, rack := range without(before.Racks, r.Racks) {
+	var racks []string
+	for _, rack := range lo.Without(before.Racks, r.Racks...) {
 		members := s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == rack })
-		switch named := filter(members, func(b int32) bool { return slices.Contains(r.Brokers, b) }); {
+		named := lo.Filter(members, func(b int32, _ int) bool { return slices.Contains(r.Brokers, b) })
+		switch {
 		case len(named) == 0:
 			racks = append(racks, rack)
 		case len(unknown) > 0:
@@ -138,13 +139,16 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 		}
 	}
 	ids = slices.DeleteFunc(ids, func(b int32) bool { return r.selects(s.Broker(b)) })
-	if kept := filter(ids, func(b int32) bool { return s.Broker(b).RackUnknown() }); len(r.Racks) > 0 && len(kept) > 0 {
+	kept := lo.Filter(ids, func(b int32, _ int) bool { return s.Broker(b).RackUnknown() })
+	if len(r.Racks) > 0 && len(kept) > 0 {
 		c.note("Still listed, because the rack is unknown: offline %s.", textutil.Brokers(kept))
 	}
 	after := kafka.NewObserverList(ids, racks)
 	c.store(s, topic, after)
-	c.addUndo(s, topic, "demote",
-		Request{Brokers: without(before.IDs, after.IDs), Racks: without(before.Racks, after.Racks)})
+	c.addUndo(s, topic, advice.Demote, Request{
+		Brokers: lo.Without(before.IDs, after.IDs...),
+		Racks:   lo.Without(before.Racks, after.Racks...),
+	})
 	return nil
 }
 
@@ -156,8 +160,9 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 		return Change{}, err
 	}
 	if len(r.Racks) > 0 && s.Observers.ZooKeeper {
-		return Change{}, refuse("listing a rack requires KRaft; name its brokers instead, including any offline ones: '%s'",
-			Request{Brokers: s.BrokersWhere(r.selects)}.Command("demote"))
+		return Change{}, advice.Refusef(
+			"listing a rack requires KRaft; name its brokers instead, including any offline ones: %s",
+			Request{Brokers: s.BrokersWhere(r.selects)}.Step(advice.Demote))
 	}
 	c := newChange()
 	c.demotion = true
@@ -166,16 +171,17 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 			return Change{}, err
 		}
 	}
-	if exempt := overridesWhere(s, func(l kafka.ObserverList) bool {
+	exempt := overridesWhere(s, func(l kafka.ObserverList) bool {
 		return slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return r.selects(b) && !l.Contains(b) })
-	}); len(r.Topics) == 0 && len(exempt) > 0 {
+	})
+	if len(r.Topics) == 0 && len(exempt) > 0 {
 		c.note("Topics with their own list change only with --topic: %s.", textutil.JoinFirst(exempt))
 	}
 	c.resolve(s, scopes(r.Topics), r)
 	for _, e := range c.Edits {
 		if !c.After.Of(e.Topic).List.Value.Equal(e.After) {
-			return Change{}, refuse("%q cannot be stored: rack names must not have commas, brackets or outer blanks; "+
-				"name the brokers by id", e.After)
+			return Change{}, advice.Refusef("%q cannot be stored: rack names must not have commas, brackets or "+
+				"outer blanks; name the brokers by id", e.After)
 		}
 	}
 	return c, nil
@@ -183,38 +189,43 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 
 // list adds the selected brokers to the topic's list. A new rack subsumes the IDs of its brokers.
 func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
-	before := s.Observers.Of(topic).List
-	if !before.Known && !r.IgnoreFile {
+	stored := s.Observers.Of(topic).List
+	if !stored.Known && !r.IgnoreFile {
 		if ids := possibleFileObservers(s, topic, func(b kafka.Broker) bool { return !r.selects(b) }); len(ids) > 0 {
-			return refuse("the first observer list supersedes the brokers' observer.ids file, which clients cannot read, "+
-				"and the ISRs suggest that it may list %s. Name all brokers of that file too, if there is one, "+
-				"and add --ignore-file",
-				textutil.Brokers(ids))
+			return advice.Refusef("the first observer list supersedes the brokers' observer.ids file, which clients "+
+				"cannot read, and the ISRs suggest that it may list %s. Name all brokers of that file too, if there is one, "+
+				"and add --ignore-file", textutil.Brokers(ids))
 		}
 	}
-	newRacks := without(r.Racks, before.Value.Racks)
-	ids := slices.Concat(before.Value.IDs, filter(r.Brokers, func(b int32) bool { return !before.Value.Contains(s.Broker(b)) }))
+	before := stored.Value
+	newRacks := lo.Without(r.Racks, before.Racks...)
+	newIDs := lo.Reject(r.Brokers, func(b int32, _ int) bool { return before.Contains(s.Broker(b)) })
+	ids := slices.Concat(before.IDs, newIDs)
 	ids = slices.DeleteFunc(ids, func(b int32) bool { return slices.Contains(newRacks, s.Broker(b).Rack) })
-	after := kafka.NewObserverList(ids, slices.Concat(before.Value.Racks, newRacks))
+	after := kafka.NewObserverList(ids, slices.Concat(before.Racks, newRacks))
 	if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Alive && !after.Contains(b) }) {
-		return refuse("no other broker is running that is not an observer")
+		return advice.Refusef("no other broker is running that is not an observer")
 	}
-	undo := Request{Brokers: without(after.IDs, before.Value.IDs), Racks: newRacks}
-	undo.DefaultOnly = topic == kafka.ClusterDefault && len(overridesWhere(s, func(l kafka.ObserverList) bool {
-		return len(l.IDs)+len(l.Racks) > 0
-	})) > 0
 	c.store(s, topic, after)
-	c.addUndo(s, topic, "promote", undo)
-	c.addUndo(s, topic, "demote", Request{Brokers: filter(before.Value.IDs, func(b int32) bool {
+
+	ownLists := overridesWhere(s, func(l kafka.ObserverList) bool { return len(l.IDs)+len(l.Racks) > 0 })
+	c.addUndo(s, topic, advice.Promote, Request{
+		Brokers:     lo.Without(after.IDs, before.IDs...),
+		Racks:       newRacks,
+		DefaultOnly: topic == kafka.ClusterDefault && len(ownLists) > 0,
+	})
+	// Promoting the new racks also unlists the IDs in them, which may include those whose rack is unknown now.
+	subsumed := lo.Filter(before.IDs, func(b int32, _ int) bool {
 		return !slices.Contains(after.IDs, b) || len(newRacks) > 0 && s.Broker(b).RackUnknown()
-	})})
+	})
+	c.addUndo(s, topic, advice.Demote, Request{Brokers: subsumed})
 	return nil
 }
 
 // store records a new list for the topic. A topic whose effective list does not change keeps inheriting.
 func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList) {
 	before := s.Observers.Of(topic).List
-	c.Edits = append(c.Edits, Edit{topic, before.Value, list})
+	c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: list})
 	if before.Known && before.Value.Equal(list) {
 		return
 	}
@@ -224,24 +235,29 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList)
 	}
 	if inherits(s, topic) {
 		c.note("A topic with its own list no longer follows the cluster default.")
-		const reset = "observer-patch reset --only list --topic "
-		if i := slices.IndexFunc(c.Undo, func(line string) bool { return strings.HasPrefix(line, reset) }); i >= 0 {
-			c.Undo[i] += "," + topic
-		} else {
-			c.Undo = append(c.Undo, reset+topic)
-		}
+		c.addReset(topic)
 	}
 }
 
-// addUndo records a command that reverts an edit of an existing list, unless it selects no brokers.
-func (c *Change) addUndo(s *kafka.Snapshot, topic, verb string, r Request) {
+// addReset records that undoing the change removes the topic's list. One step does so for all topics.
+func (c *Change) addReset(topic string) {
+	i := slices.IndexFunc(c.Undo, func(step advice.Step) bool { return step.Kind == advice.ResetLists })
+	if i < 0 {
+		i = len(c.Undo)
+		c.Undo = append(c.Undo, advice.Step{Kind: advice.ResetLists})
+	}
+	c.Undo[i].Targets.Topics = append(c.Undo[i].Targets.Topics, topic)
+}
+
+// addUndo records a step that reverts an edit of an existing list, unless it selects no brokers.
+func (c *Change) addUndo(s *kafka.Snapshot, topic string, kind advice.Kind, r Request) {
 	if inherits(s, topic) || len(r.Brokers)+len(r.Racks) == 0 {
 		return
 	}
 	if topic != kafka.ClusterDefault {
 		r.Topics = []string{topic}
 	}
-	c.Undo = append(c.Undo, r.Command(verb))
+	c.Undo = append(c.Undo, r.Step(kind))
 }
 
 // PlanReset plans the deletion of the topics' overrides of the given settings and, if invalid is set, of all keys that
@@ -271,8 +287,10 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 	}
 	c.resolve(s, nil, Request{})
 	for _, topic := range topics {
-		c.Edits = append(c.Edits, Edit{topic, s.Observers.Of(topic).List.Value, c.After.Of(topic).List.Value})
-		if s.Observers.Of(topic).List.Known && !c.After.Of(topic).List.Known {
+		before := s.Observers.Of(topic).List
+		after := c.After.Of(topic).List
+		c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: after.Value})
+		if before.Known && !after.Known {
 			c.note(fileApplies)
 		}
 	}
@@ -283,12 +301,12 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 // they are outside an ISR, or may be in it through automatic promotion.
 func possibleFileObservers(s *kafka.Snapshot, scope string, f func(kafka.Broker) bool) []int32 {
 	possible := map[int32]bool{}
-	for t, p := range s.Partitions() {
-		if len(p.ISR) == len(p.Replicas) || !governs(s, scope, t.Name) {
+	for p := range health.Partitions(s) {
+		if len(p.ISR) == len(p.Replicas) || !governs(s, scope, p.Topic.Name) {
 			continue
 		}
 		for _, b := range p.Replicas {
-			if !slices.Contains(p.ISR, b) || s.Observers.Of(t.Name).Promotion != kafka.Manual {
+			if !p.InISR(b) || p.Settings().Promotion != kafka.Manual {
 				possible[b] = true
 			}
 		}
@@ -300,12 +318,13 @@ func possibleFileObservers(s *kafka.Snapshot, scope string, f func(kafka.Broker)
 // Each topic must exist or have an override already.
 func CheckTopics(s *kafka.Snapshot, topics []string) error {
 	if s.Observers.Unknown {
-		return refuse("the current list of observers cannot be read, and would be lost: %s", strings.Join(s.Missing, "; "))
+		return advice.Refusef("the current list of observers cannot be read, and would be lost: %s",
+			strings.Join(s.Missing, "; "))
 	}
 	if len(topics) > 0 && s.Observers.ZooKeeper {
-		return refuse("overrides per topic require KRaft; omit --topic to address all topics")
+		return advice.Refusef("overrides per topic require KRaft; omit --topic to address all topics")
 	}
-	for _, topic := range without(topics, s.Observers.Overrides()) {
+	for _, topic := range lo.Without(topics, s.Observers.Overrides()...) {
 		if s.Topic(topic) == nil {
 			return errkind.Invalid.Wrap(&kafka.NoTopicError{Topic: topic})
 		}
@@ -319,11 +338,11 @@ func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error 
 		return err
 	}
 	ids := s.BrokersWhere(func(kafka.Broker) bool { return true })
-	if missing := without(r.Brokers, slices.Concat(ids, extra.IDs)); len(missing) > 0 {
-		return refuse("there is no broker %d; the cluster has %s", missing[0], textutil.JoinIDs(ids))
+	if missing := lo.Without(r.Brokers, slices.Concat(ids, extra.IDs)...); len(missing) > 0 {
+		return advice.Refusef("there is no broker %d; the cluster has %s", missing[0], textutil.JoinIDs(ids))
 	}
-	if missing := without(r.Racks, slices.Concat(s.Racks(), extra.Racks)); len(missing) > 0 {
-		return refuse("no broker is known to be in rack %q; the cluster reports %s", missing[0],
+	if missing := lo.Without(r.Racks, slices.Concat(s.Racks(), extra.Racks)...); len(missing) > 0 {
+		return advice.Refusef("no broker is known to be in rack %q; the cluster reports %s", missing[0],
 			cmp.Or(textutil.JoinAnd(s.Racks()), "no racks"))
 	}
 	return nil
@@ -331,18 +350,10 @@ func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error 
 
 // hasReplicas reports whether the broker hosts any of the topics, or any topic at all if none is given.
 func hasReplicas(s *kafka.Snapshot, broker int32, topics []string) bool {
-	for t, p := range s.Partitions() {
-		if slices.Contains(p.Replicas, broker) && (len(topics) == 0 || slices.Contains(topics, t.Name)) {
+	for p := range health.Partitions(s) {
+		if slices.Contains(p.Replicas, broker) && (len(topics) == 0 || slices.Contains(topics, p.Topic.Name)) {
 			return true
 		}
 	}
 	return false
-}
-
-func filter[T any](all []T, keep func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
-}
-
-func without[T comparable](all, drop []T) []T {
-	return filter(all, func(v T) bool { return !slices.Contains(drop, v) })
 }

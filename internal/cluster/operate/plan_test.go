@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -30,8 +31,8 @@ x-0 replicas=1,2,4,5
 y-0 replicas=1,2,4,5
 `
 
-// planCommand plans a command line such as "promote 4 --topic x".
-func planCommand(t *testing.T, s *kafka.Snapshot, line string) (operate.Change, error) {
+// planCommand plans the arguments of a command, such as "promote 4 --topic x".
+func planCommand(t *testing.T, s *kafka.Snapshot, args []string) (operate.Change, error) {
 	t.Helper()
 	var r operate.Request
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -42,7 +43,7 @@ func planCommand(t *testing.T, s *kafka.Snapshot, line string) (operate.Change, 
 	f.String("only", "", "")
 	invalid := f.Bool("invalid", false, "")
 	wholeRack := f.Bool("whole-rack", false, "")
-	require.NoError(t, f.Parse(strings.Fields(strings.TrimPrefix(line, "observer-patch"))))
+	require.NoError(t, f.Parse(args))
 	for _, word := range f.Args()[1:] {
 		id, err := strconv.Atoi(word)
 		require.NoError(t, err)
@@ -103,7 +104,7 @@ func TestPlannedUpdates(t *testing.T) {
 		{"racks=c" + unknownRack + leaderlessY, "elect --whole-rack", "topic.y.broker.ids="},
 		{"broker.ids=4" + unknownRack + leaderlessY + " removing=6", "elect", "topic.y.broker.ids="},
 	} {
-		change, err := planCommand(t, kafkatest.Snapshot(t, sites+"config "+c.config), c.command)
+		change, err := planCommand(t, kafkatest.Snapshot(t, sites+"config "+c.config), strings.Fields(c.command))
 		require.NoError(t, err, c)
 		var got []string
 		for key, value := range change.Updates {
@@ -137,7 +138,7 @@ func TestPlanRefusals(t *testing.T) {
 		{"\nmissing observers: timeout", "reset --invalid", "cannot be read"},
 	} {
 		s := kafkatest.Snapshot(t, sites+"config "+c.config)
-		change, err := planCommand(t, s, c.command)
+		change, err := planCommand(t, s, strings.Fields(c.command))
 		err = cmp.Or(err, safety.Refuse(safety.Losses(s, safety.Plan{Config: change.Updates})))
 		require.ErrorContains(t, err, c.refusal, c)
 		assert.Equal(t, errkind.Refused, errkind.Of(err), c)
@@ -162,16 +163,17 @@ func TestChangesAreExactAndReversible(t *testing.T) {
 			Brokers: [][]int32{nil, {2}, {4}, {2, 5}}[random.IntN(4)],
 			Racks:   strings.Fields(pick("", "c")), Topics: strings.Fields(pick("", "x", "x y")),
 		}
-		change, err := planCommand(t, s, r.Command(verb))
-		at := fmt.Sprint(text, "\n", r.Command(verb), "\nundo: ", change.Undo)
+		step := r.Step(advice.Kind(verb))
+		change, err := planCommand(t, s, step.Args(advice.Connection{}))
+		at := fmt.Sprint(text, "\n", step, "\nundo: ", change.Undo)
 		if err != nil {
 			require.ErrorContains(t, err, "does not report the rack", at)
 			continue
 		}
 		changed += min(1, len(change.Updates))
 		truth.Observers = change.After
-		for _, line := range change.Undo {
-			undo, err := planCommand(t, truth, line)
+		for _, step := range change.Undo {
+			undo, err := planCommand(t, truth, step.Args(advice.Connection{}))
 			require.NoError(t, err, at)
 			truth.Observers = undo.After
 		}

@@ -2,9 +2,9 @@ package operate
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/placement"
@@ -26,8 +26,8 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 	}
 	var topics []*kafka.Topic
 	for i, t := range s.Topics {
-		if slices.Contains(sel.Named, t.Name) ||
-			len(sel.Named) == 0 && !slices.Contains(sel.Ignored, t.Name) && !s.Observers.Exempt(t.Name) {
+		excepted := slices.Contains(sel.Ignored, t.Name) || s.Observers.Exempt(t.Name)
+		if slices.Contains(sel.Named, t.Name) || len(sel.Named) == 0 && !excepted {
 			topics = append(topics, &s.Topics[i])
 		}
 	}
@@ -63,7 +63,8 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 		return Protection{}, err
 	}
 	var out Protection
-	if out.Change, err = protectionConfig(s, r); err != nil || r.Count == kafka.Known(0) {
+	out.Change, err = protectionConfig(s, r)
+	if err != nil || r.Count == kafka.Known(0) {
 		return out, err
 	}
 	after := *s
@@ -78,17 +79,16 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 		if full <= int(t.MinISR.Value) {
 			fragile = append(fragile, t.Name)
 		}
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			to, err := pool.Extend(target(p), full, observers)
+		for _, p := range health.PartitionsOf(s, t) {
+			to, err := pool.Extend(p.Target(), full, observers)
 			if err != nil {
-				return Protection{}, refuse("topic %s: %s, or with --observer or --rack", t.Name, err)
+				return Protection{}, advice.Refusef("topic %s: %w, or with --observer or --rack", t.Name, err)
 			}
-			changed := !slices.Equal(to, target(p))
+			changed := !slices.Equal(to, p.Target())
 			resumed := len(p.Adding) > 0 && len(p.Removing) == 0
 			if changed && len(p.Removing) > 0 {
-				return Protection{}, refuse("%s is being reassigned to %v; wait until that is complete",
-					health.Name(t, p), target(p))
+				return Protection{}, advice.Refusef("%s is being reassigned to %v; wait until that is complete",
+					p.Name(), p.Target())
 			}
 			if changed || resumed {
 				assignments = append(assignments, placement.Assignment{Topic: t.Name, Partition: p.ID, Replicas: to})
@@ -119,7 +119,7 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 	}
 	unprotect := r.Count == kafka.Known(0)
 	if unprotect && s.Observers.ZooKeeper {
-		return c, refuse("--count 0 requires KRaft; pass --ignore-topic to status and protect instead")
+		return c, advice.Refusef("--count 0 requires KRaft; pass --ignore-topic to status and protect instead")
 	}
 	for _, topic := range r.Topics.Named {
 		switch key := kafka.SettingCount.Key(topic); {
@@ -138,15 +138,15 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 // Verify returns an error unless every partition of the protected topics has an observer that keeps up.
 func (pr Protection) Verify(s *kafka.Snapshot) error {
 	var unprotected []string
-	for t, p := range s.Partitions() {
-		if _, selected := slices.BinarySearch(pr.Topics, t.Name); selected &&
-			health.ProtectionOf(s, t, p) != health.Protected {
-			unprotected = append(unprotected, health.Name(t, p))
+	for p := range health.Partitions(s) {
+		_, selected := slices.BinarySearch(pr.Topics, p.Topic.Name)
+		if selected && p.Protection() != health.Protected {
+			unprotected = append(unprotected, p.Name())
 		}
 	}
 	if len(unprotected) > 0 {
-		return fmt.Errorf("no observer keeps up with %s; 'observer-patch status' shows why. "+
-			"If one is lost for good, replace it with 'observer-patch reassign'", textutil.JoinFirst(unprotected))
+		return advice.Errorf("no observer keeps up with %s; %s shows why. If one is lost for good, replace it with %s",
+			textutil.JoinFirst(unprotected), advice.Step{Kind: advice.Status}, advice.Step{Kind: advice.Reassign})
 	}
 	return CheckPatched(s)
 }

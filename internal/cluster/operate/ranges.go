@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/salvage"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
@@ -22,13 +24,9 @@ func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]salvage.
 			incomplete = fmt.Errorf("cannot tell where %s has diverged: %s", d, cmp.Or(d.Observer.Problem, d.Leader.Problem))
 			continue
 		}
-		side := func(l kafka.Log) salvage.Range {
-			from := max(d.Observer.Common.Value, l.Start.Value)
-			return salvage.Range{PartitionID: d.PartitionID, Broker: l.Broker, From: from, Until: l.End.Value}
-		}
-		ranges = append(ranges, side(d.Observer))
+		ranges = append(ranges, d.Unshared(d.Observer))
 		if bothSides {
-			ranges = append(ranges, side(d.Leader))
+			ranges = append(ranges, d.Unshared(d.Leader))
 		}
 	}
 	return ranges, incomplete
@@ -37,11 +35,10 @@ func DivergedRanges(s *kafka.Snapshot, sel Selector, bothSides bool) ([]salvage.
 // UncomparedObservers names the selected partitions with an observer that is offline or has no leader.
 func UncomparedObservers(s *kafka.Snapshot, sel Selector) []string {
 	var names []string
-	for t, p := range s.Partitions() {
-		if slices.ContainsFunc(p.Replicas, func(b int32) bool {
-			return s.Observer(t, p, b) && (p.Leader == kafka.None || health.Of(s, t, p, b).Condition == health.Offline)
-		}) && sel.Matches(t.Name, health.Name(t, p)) {
-			names = append(names, health.Name(t, p))
+	for p := range health.Partitions(s) {
+		uncompared := func(broker int32) bool { return p.IsObserver(broker) && (!p.HasLeader() || p.IsOffline(broker)) }
+		if slices.ContainsFunc(p.Replicas, uncompared) && sel.Selects(p) {
+			names = append(names, p.Name())
 		}
 	}
 	return names
@@ -61,8 +58,26 @@ func CheckIdle(ctx context.Context, client *kafka.Client, ranges []salvage.Range
 		}
 	}
 	if len(active) > 0 {
-		return refuse("producers still write to %s, so the export is already incomplete; stop them, and run the command "+
-			"again before you stop any broker", textutil.JoinFirst(slices.Compact(active)))
+		return advice.Refusef("producers still write to %s, so the export is already incomplete; stop them, and "+
+			"run the command again before you stop any broker", textutil.JoinFirst(slices.Compact(active)))
 	}
 	return nil
+}
+
+// OpenExport opens the selected partitions of an export. It returns an [errkind.Invalid] error if the export lacks one.
+func OpenExport(dir string, sel Selector) (salvage.Export, error) {
+	export, err := salvage.Open(dir)
+	if err != nil {
+		return export, err
+	}
+	for _, name := range sel {
+		named := func(s salvage.Segment) bool { return s.Topic == name || s.String() == name }
+		if !slices.ContainsFunc(export.Segments, named) {
+			return export, errkind.Invalid.Errorf("%s has no topic or partition %q", dir, name)
+		}
+	}
+	export.Segments = slices.DeleteFunc(export.Segments, func(s salvage.Segment) bool {
+		return !sel.Matches(s.Topic, s.String())
+	})
+	return export, nil
 }

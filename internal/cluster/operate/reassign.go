@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/placement"
@@ -95,12 +98,13 @@ func (r *Reassignment) setPolicy(s *kafka.Snapshot, name string) error {
 		return errkind.Invalid.Errorf(
 			"observerPromotionPolicy %q: expected under-min-isr, under-replicated or leader-is-observer", name)
 	}
-	topics := filter(r.Topics, func(topic string) bool { return s.Observers.Of(topic).Promotion != policy })
+	topics := lo.Filter(r.Topics, func(topic string, _ int) bool { return s.Observers.Of(topic).Promotion != policy })
 	switch {
 	case len(topics) == 0:
 	case s.Observers.ZooKeeper:
+		setDefault := advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: string(policy)}}
 		r.Notes = append(r.Notes, fmt.Sprintf("observerPromotionPolicy is not applied: with ZooKeeper, all topics share "+
-			"one policy. Set it with 'observer-patch auto %s'.", policy))
+			"one policy. Set it with %s.", setDefault))
 	default:
 		for _, topic := range topics {
 			r.Config[kafka.SettingPromotion.Key(topic)] = new(string(policy))
@@ -114,18 +118,20 @@ func (r *Reassignment) setPolicy(s *kafka.Snapshot, name string) error {
 func PlanCancel(s *kafka.Snapshot) (Reassignment, error) {
 	r := newReassignment(s)
 	r.cancel = true
-	for t, p := range s.Partitions() {
-		if len(p.Adding)+len(p.Removing) == 0 {
+	for p := range health.Partitions(s) {
+		if !p.IsReassigning() {
 			continue
 		}
-		if len(without(p.ISR, p.Adding)) == 0 {
-			return r, refuse("%s: only its new replicas %v are in sync; let the move continue", health.Name(t, p), p.ISR)
+		if lo.Every(p.Adding, p.ISR) {
+			return r, advice.Refusef("%s: only its new replicas %v are in sync; let the move continue", p.Name(), p.ISR)
 		}
 		r.Moves = append(r.Moves, Move{
-			PartitionID: kafka.PartitionID{Topic: t.Name, Partition: p.ID}, From: p.Replicas, To: without(p.Replicas, p.Adding),
+			PartitionID: p.PartitionID(),
+			From:        p.Replicas,
+			To:          lo.Without(p.Replicas, p.Adding...),
 		})
 	}
-	foreign := filter(r.Topics, func(topic string) bool { return s.Topic(topic).HasForeignThrottle() })
+	foreign := lo.Filter(r.Topics, func(topic string, _ int) bool { return s.Topic(topic).HasForeignThrottle() })
 	if len(foreign) > 0 {
 		r.Notes = append(r.Notes, "Another tool's throttle stays on "+textutil.JoinFirst(foreign)+
 			". If it is a leftover, remove it with kafka-reassign-partitions.sh --verify.")
@@ -146,12 +152,12 @@ func CheckComplete(s *kafka.Snapshot) error {
 func Place(s *kafka.Snapshot, f *placement.File) ([]placement.Assignment, error) {
 	var out []placement.Assignment
 	load := replicaCounts(s)
-	for t, p := range s.Partitions() {
-		to, err := brokerPool(s, t.Name, load).Assign(target(p), f)
+	for p := range health.Partitions(s) {
+		to, err := brokerPool(s, p.Topic.Name, load).Assign(p.Target(), f)
 		if err != nil {
-			return nil, refuse("topic %s: %s", t.Name, err)
+			return nil, advice.Refusef("topic %s: %w", p.Topic.Name, err)
 		}
-		out = append(out, placement.Assignment{Topic: t.Name, Partition: p.ID, Replicas: to})
+		out = append(out, placement.Assignment{Topic: p.Topic.Name, Partition: p.ID, Replicas: to})
 	}
 	return out, nil
 }
@@ -159,8 +165,8 @@ func Place(s *kafka.Snapshot, f *placement.File) ([]placement.Assignment, error)
 // replicaCounts returns the number of replicas by broker ID once ongoing reassignments are complete.
 func replicaCounts(s *kafka.Snapshot) map[int32]int {
 	load := map[int32]int{}
-	for _, p := range s.Partitions() {
-		for _, b := range target(p) {
+	for p := range health.Partitions(s) {
+		for _, b := range p.Target() {
 			load[b]++
 		}
 	}
@@ -181,11 +187,9 @@ func brokerPool(s *kafka.Snapshot, topic string, load map[int32]int) placement.P
 func PausedWrites(s *kafka.Snapshot, moves []Move) []string {
 	var paused []string
 	for _, m := range moves {
-		t := s.Topic(m.Topic)
-		p := s.Partition(m.Topic, m.Partition)
-		during := *p
-		during.Replicas = slices.Concat(p.Replicas, without(m.To, p.Replicas))
-		if health.StateNow(t, p) == health.Writable && health.StateNow(t, &during) != health.Writable {
+		p, _ := health.Find(s, m.PartitionID)
+		during := p.AssignedTo(lo.Union(p.Replicas, m.To))
+		if p.State() == health.Writable && during.State() != health.Writable {
 			paused = append(paused, m.String())
 		}
 	}
@@ -195,126 +199,124 @@ func PausedWrites(s *kafka.Snapshot, moves []Move) []string {
 // Moves returns the moves that reach the assignments. It refuses any that would lose records, stop writes or never
 // complete.
 func Moves(s *kafka.Snapshot, assignments []placement.Assignment) ([]Move, error) {
-	var out []Move
-	var refused []string
+	var moves []Move
+	var refusals []error
 	for _, a := range assignments {
-		t := s.Topic(a.Topic)
-		p := s.Partition(a.Topic, a.Partition)
-		if p == nil {
-			return nil, refuse("there is no partition %s", a)
+		p, exists := health.Find(s, kafka.PartitionID{Topic: a.Topic, Partition: a.Partition})
+		if !exists {
+			return nil, advice.Refusef("there is no partition %s", a)
 		}
 		m := Move{
-			PartitionID: kafka.PartitionID{Topic: a.Topic, Partition: a.Partition},
-			From:        target(p), To: a.Replicas, Copies: lagging(s, t, p, a.Replicas),
+			PartitionID: p.PartitionID(),
+			From:        p.Target(),
+			To:          a.Replicas,
+			Copies:      lagging(p, a.Replicas),
 		}
 		// Resume replicas that an interrupted command left catching up, but not offline or diverged ones.
-		if hasAssignment(p, m.To) && !slices.ContainsFunc(m.Copies, func(b int32) bool {
-			return health.Of(s, t, p, b).Condition.Redundant()
-		}) {
+		catchingUp := func(broker int32) bool { return p.Replica(broker).Condition.Redundant() }
+		if hasAssignment(p, m.To) && !slices.ContainsFunc(m.Copies, catchingUp) {
 			continue
 		}
-		out = append(out, m)
-		if problem := moveBlocker(s, t, p, m.To); problem != "" {
-			refused = append(refused, fmt.Sprintf("%s to %v: %s", a, a.Replicas, problem))
+		moves = append(moves, m)
+		if err := moveBlocker(p, m.To); err != nil {
+			refusals = append(refusals, fmt.Errorf("%s to %v: %w", a, a.Replicas, err))
 		}
 	}
-	if len(refused) > 0 {
-		return nil, refuse("%s", textutil.JoinFirst(refused))
+	if len(refusals) > 0 {
+		return nil, errkind.Refused.Wrap(summaryError(refusals))
 	}
-	return out, nil
+	return moves, nil
 }
 
-// target returns the partition's replicas once its ongoing reassignment completes.
-func target(p *kafka.Partition) []int32 {
-	return slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return slices.Contains(p.Removing, b) })
+// summaryError is an error whose message has only the first few of its causes.
+type summaryError []error
+
+func (s summaryError) Unwrap() []error { return s }
+
+func (s summaryError) Error() string {
+	return textutil.JoinFirst(lo.Map(s, func(err error, _ int) string { return err.Error() }))
 }
 
-// moveBlocker returns the reason why the partition must not move to the given replicas, or "".
-func moveBlocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) string {
-	if p.Leader == kafka.None {
-		return "it has no leader to replicate from; see 'observer-patch elect'"
+// moveBlocker returns the reason why the partition must not move to the given replicas, or nil.
+func moveBlocker(p health.Partition, to []int32) error {
+	if !p.HasLeader() {
+		return advice.Errorf("it has no leader to replicate from; see %s", advice.Step{Kind: advice.Elect})
 	}
 	// Kafka 3.6, 3.7 and 4.3 never complete a reassignment that is changed so that it no longer adds a broker.
-	if slices.ContainsFunc(p.Adding, func(b int32) bool { return !slices.Contains(to, b) }) {
-		return fmt.Sprintf("it is being reassigned to %v; wait, or cancel that with 'observer-patch reassign --cancel %s'",
-			target(p), t.Name)
+	if !lo.Every(to, p.Adding) {
+		cancel := advice.Step{Kind: advice.CancelReassignment, Targets: advice.Targets{Topics: []string{p.Topic.Name}}}
+		return advice.Errorf("it is being reassigned to %v; wait, or cancel that with %s", p.Target(), cancel)
 	}
-	for _, b := range to {
-		if !s.Broker(b).Alive {
-			return fmt.Sprintf("broker %d is not running, and the move would wait for it", b)
+	for _, broker := range to {
+		if !p.Snapshot.Broker(broker).Alive {
+			return fmt.Errorf("broker %d is not running, and the move would wait for it", broker)
 		}
-		if r := health.Of(s, t, p, b); r.Condition == health.Offline {
-			return fmt.Sprintf("the move would wait for the replica on broker %d: %s", b, r.Cause)
+		if r := p.Replica(broker); r.Condition == health.Offline {
+			return fmt.Errorf("the move would wait for the replica on broker %d: %s", broker, r.Cause)
 		}
 	}
-	after := *p
-	after.Replicas = to
-	after.Adding = nil
-	after.Removing = nil
-	full := func(b int32) bool { return !s.Observer(t, &after, b) }
-	allJoin := health.AlwaysJoin(s, t, &after)
+	after := p.AssignedTo(to)
+	isFull := func(broker int32) bool { return !after.IsObserver(broker) }
+	allJoin := after.HasTooFewFullReplicas()
 	// A diverged observer can be rebuilt only once lost brokers are replaced. Kafka does not wait for it meanwhile.
-	repairs := !allJoin && slices.ContainsFunc(without(p.Replicas, to), func(b int32) bool {
-		return health.Of(s, t, p, b).Condition == health.Offline
-	})
-	for _, b := range p.Replicas {
-		if p.Log(b).Diverged && (!repairs || full(b) || !slices.Contains(to, b)) {
-			return fmt.Sprintf(
-				"broker %d has records that the leader has lost; run 'observer-patch elect' to recover them first", b)
+	replacesLost := !allJoin && slices.ContainsFunc(lo.Without(p.Replicas, to...), p.IsOffline)
+	for _, broker := range p.Replicas {
+		staysObserver := !isFull(broker) && slices.Contains(to, broker)
+		if p.Log(broker).Diverged && !(replacesLost && staysObserver) {
+			return advice.Errorf("broker %d has records that the leader has lost; run %s to recover them first",
+				broker, advice.Step{Kind: advice.Elect})
 		}
 	}
-	if n := count(to, full); n < health.MinISR(t, &after) && !health.AlwaysJoin(s, t, p) {
-		return fmt.Sprintf("only %d of its replicas would not be observers, and min.insync.replicas is %d, "+
-			"so acks=all would always wait for the observers", n, t.MinISR.Value)
+	if full := lo.CountBy(to, isFull); full < after.MinISR() && !p.HasTooFewFullReplicas() {
+		return fmt.Errorf("only %d of its replicas would not be observers, and min.insync.replicas is %d, "+
+			"so acks=all would always wait for the observers", full, p.Topic.MinISR.Value)
 	}
 	// Kafka waits until new replicas are in sync, but not for those that the partition already has.
-	inSync := count(to, func(b int32) bool {
-		added := !slices.Contains(p.Replicas, b) || slices.Contains(p.Adding, b)
-		return slices.Contains(p.ISR, b) || added && (full(b) || allJoin)
+	inSync := lo.CountBy(to, func(broker int32) bool {
+		added := !slices.Contains(p.Replicas, broker) || p.IsAdding(broker)
+		return p.InISR(broker) || added && (isFull(broker) || allJoin)
 	})
-	if inSync < min(len(p.ISR), health.MinISR(t, &after)) {
-		return fmt.Sprintf("only %d of these replicas would be in sync (now: %v); wait until the others have caught up",
+	if inSync < min(len(p.ISR), after.MinISR()) {
+		return fmt.Errorf("only %d of these replicas would be in sync (now: %v); wait until the others have caught up",
 			inSync, p.ISR)
 	}
-	return ""
+	return nil
 }
 
-func caughtUp(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, b int32) bool {
-	return slices.Contains(p.Replicas, b) && health.Of(s, t, p, b).Condition.Healthy()
+func caughtUp(p health.Partition, b int32) bool {
+	return slices.Contains(p.Replicas, b) && p.Replica(b).Condition.Healthy()
 }
 
 // lagging returns the replicas that have yet to catch up. A diverged one never does.
-func lagging(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, replicas []int32) []int32 {
-	return filter(replicas, func(b int32) bool { return !caughtUp(s, t, p, b) && !p.Log(b).Diverged })
+func lagging(p health.Partition, replicas []int32) []int32 {
+	return lo.Filter(replicas, func(b int32, _ int) bool { return !caughtUp(p, b) && !p.Log(b).Diverged })
 }
 
 // nextAssignment returns the next step toward the assignment to. Kafka completes a reassignment without waiting for
 // observers, so the old replicas are retained while a new observer lags. If the topic has no list, any broker
 // may be an observer.
-func nextAssignment(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, to []int32) []int32 {
-	after := *p
-	after.Replicas = to
-	after.Adding = nil
-	after.Removing = nil
-	fromFile := !s.Observers.Of(t.Name).List.Known
-	if !slices.ContainsFunc(lagging(s, t, p, to), func(b int32) bool { return fromFile || s.Observer(t, &after, b) }) {
+func nextAssignment(p health.Partition, to []int32) []int32 {
+	after := p.AssignedTo(to)
+	mayObserve := func(broker int32) bool { return !p.Settings().List.Known || after.IsObserver(broker) }
+	if !slices.ContainsFunc(lagging(p, to), mayObserve) {
 		return to
 	}
 	// If writes will depend on the observers, an extra full replica would push them out of the ISR in the meantime.
-	out := slices.Clone(to)
-	retainFull := !health.AlwaysJoin(s, t, &after)
-	for _, b := range target(p) {
+	retainFull := !after.HasTooFewFullReplicas()
+	next := slices.Clone(to)
+	for _, broker := range lo.Without(p.Target(), to...) {
+		useful := p.IsObserver(broker) || retainFull && caughtUp(p, broker)
 		// An offline replica would block the reassignment.
-		if !slices.Contains(to, b) && s.Broker(b).Alive && (retainFull && caughtUp(s, t, p, b) || s.Observer(t, p, b)) {
-			out = append(out, b)
+		if useful && p.Snapshot.Broker(broker).Alive {
+			next = append(next, broker)
 		}
 	}
-	return out
+	return next
 }
 
 // hasAssignment reports whether the partition has exactly these replicas and no ongoing reassignment.
-func hasAssignment(p *kafka.Partition, to []int32) bool {
-	return slices.Equal(p.Replicas, to) && len(p.Adding)+len(p.Removing) == 0
+func hasAssignment(p health.Partition, to []int32) bool {
+	return slices.Equal(p.Replicas, to) && !p.IsReassigning()
 }
 
 // RollbackPlan returns the assignments that undo the moves, in the format of kafka-reassign-partitions.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
@@ -23,12 +24,15 @@ func (sel Selector) Matches(topic, partition string) bool {
 	return len(sel) == 0 || slices.Contains(sel, topic) || slices.Contains(sel, partition)
 }
 
+// Selects reports whether the partition is selected.
+func (sel Selector) Selects(p health.Partition) bool { return sel.Matches(p.Topic.Name, p.Name()) }
+
 // Validate returns an [errkind.Invalid] error if an element matches nothing in s, else [ErrNoTopics] if s is empty.
 func (sel Selector) Validate(s *kafka.Snapshot) error {
 	known := map[string]bool{}
-	for t, p := range s.Partitions() {
-		known[t.Name] = true
-		known[health.Name(t, p)] = true
+	for p := range health.Partitions(s) {
+		known[p.Topic.Name] = true
+		known[p.Name()] = true
 	}
 	for _, name := range sel {
 		if !known[name] {
@@ -54,7 +58,8 @@ func ObservedBy(s *kafka.Snapshot, rack string) ([]string, error) {
 		}
 	}
 	if len(topics) == 0 {
-		return nil, refuse("rack %q observes no topic; 'observer-patch status -v' shows the observers", rack)
+		return nil, advice.Refusef("rack %q observes no topic; %s shows the observers",
+			rack, advice.Step{Kind: advice.StatusDetails})
 	}
 	return topics, nil
 }

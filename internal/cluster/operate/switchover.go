@@ -3,20 +3,24 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
-// Switchover is a planned move of leadership to another site, which is a set of racks. The site's replicas first join the ISRs, and only then do
-// all others become observers, so every election is clean. Both steps follow from the site alone, which lets a repeated
-// command finish an interrupted one.
+// Switchover is a planned move of leadership to another site, which is a set of racks. The site's replicas first join
+// the ISRs, and only then do all others become observers, so every election is clean. Both steps follow from the site
+// alone, which lets a repeated command finish an interrupted one.
 type Switchover struct {
 	// Promote and Demote are the two steps.
 	Promote, Demote safety.Plan
@@ -24,12 +28,15 @@ type Switchover struct {
 	Change Change
 	// Partitions counts the selected partitions, and Moving those that are led from outside the site.
 	Partitions, Moving int
-	// From lists the racks of the full replicas that become observers.
-	From []string
+	// Undo switches back to the racks of the full replicas that become observers. It is empty if there are none.
+	Undo []advice.Step
 	// SiteHasQuorum reports that the site is known to hold a majority of the controllers.
 	SiteHasQuorum bool
-	site          []int32
-	topics        []string
+
+	// site are the brokers of the target racks, and from the racks of Undo.
+	site   []int32
+	from   []string
+	topics []string
 }
 
 // PlanSwitchover plans a switchover of the topics to the site that consists of the given racks. It refuses unless each
@@ -39,30 +46,34 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 	if err == nil && len(topics) == 0 {
 		err = ErrNoTopics
 	}
-	if err := cmp.Or(err, checkRequest(s, Request{Racks: racks, Topics: sel.Named}, kafka.ObserverList{}),
-		checkQuorumMargin(s)); err != nil {
+	request := Request{Racks: racks, Topics: sel.Named}
+	if err := cmp.Or(err, checkRequest(s, request, kafka.ObserverList{}), checkQuorumMargin(s)); err != nil {
 		return Switchover{}, err
 	}
 	if unknown := s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 {
-		return Switchover{}, refuse("the rack of offline %s is unknown; start it first", textutil.Brokers(unknown))
+		return Switchover{}, advice.Refusef("the rack of offline %s is unknown; start it first", textutil.Brokers(unknown))
 	}
-	sw := Switchover{site: s.BrokersWhere(Request{Racks: racks}.selects)}
-	var blocked []string
+	sw := Switchover{site: s.BrokersWhere(request.selects)}
+	var blocked []error
 	for _, t := range topics {
 		sw.topics = append(sw.topics, t.Name)
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			if problem := sw.blocker(s, t, p); problem != "" {
-				blocked = append(blocked, health.Name(t, p)+": "+problem)
+		for _, p := range health.PartitionsOf(s, t) {
+			if err := sw.blocker(p); err != nil {
+				blocked = append(blocked, fmt.Errorf("%s: %w", p.Name(), err))
 			}
-			sw.add(s, t, p)
+			sw.add(p)
 		}
 	}
 	if len(blocked) > 0 {
-		return Switchover{}, refuse("%s cannot switch over. %s", textutil.Count(len(blocked), "partition"), blocked[0])
+		return Switchover{}, advice.Refusef("%s cannot switch over. %w",
+			textutil.Count(len(blocked), "partition"), blocked[0])
 	}
-	slices.Sort(sw.From)
-	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, without(s.Quorum.Alive(), sw.site))
+	if len(sw.from) > 0 {
+		slices.Sort(sw.from)
+		back := advice.Targets{Racks: sw.from, Topics: sel.Named, IgnoredTopics: sel.Ignored}
+		sw.Undo = []advice.Step{{Kind: advice.Switchover, Targets: back}}
+	}
+	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, lo.Without(s.Quorum.Alive(), sw.site...))
 	sw.planLists(s, racks, sel)
 	err = sw.pinSkipped(s)
 	return sw, err
@@ -71,41 +82,49 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 // checkQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
 func checkQuorumMargin(s *kafka.Snapshot) error {
 	if q := s.Quorum; q != nil && len(q.Alive()) < len(q.Voters) && !health.QuorumSurvives(s, []int32{q.Leader}) {
-		return refuse("only %d of %d controllers are online, so one more failure would lose the quorum; start the others "+
-			"first, or fail over with 'observer-patch promote' and 'demote'", len(q.Alive()), len(q.Voters))
+		return advice.Refusef("only %d of %d controllers are online, so one more failure would lose the quorum; "+
+			"start the others first, or fail over with %s and %s",
+			len(q.Alive()), len(q.Voters), advice.Step{Kind: advice.Promote}, advice.Step{Kind: advice.Demote})
 	}
 	return nil
 }
 
 func (sw *Switchover) inSite(broker int32) bool { return slices.Contains(sw.site, broker) }
 
-// blocker returns the reason why the partition cannot switch over, or "".
-func (sw *Switchover) blocker(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) string {
-	replicas := filter(p.Replicas, sw.inSite)
-	needed := max(1, int(t.MinISR.Value))
+// replicasInSite returns the partition's replicas on the target site.
+func (sw *Switchover) replicasInSite(p health.Partition) []int32 {
+	return lo.Filter(p.Replicas, func(broker int32, _ int) bool { return sw.inSite(broker) })
+}
+
+// blocker returns the reason why the partition cannot switch over, or nil.
+func (sw *Switchover) blocker(p health.Partition) error {
+	replicas := sw.replicasInSite(p)
+	needed := max(1, int(p.Topic.MinISR.Value))
 	switch {
-	case p.Leader == kafka.None:
-		return "it has no leader; 'observer-patch status' shows the next steps"
-	case len(p.Adding)+len(p.Removing) > 0:
-		return "it is being reassigned; wait until that is complete"
+	case !p.HasLeader():
+		return advice.Errorf("it has no leader; %s shows the next steps", advice.Step{Kind: advice.Status})
+	case p.IsReassigning():
+		return errors.New("it is being reassigned; wait until that is complete")
 	case len(replicas) < min(needed, len(p.Replicas)):
-		return fmt.Sprintf("the target racks have %s, and min.insync.replicas is %d; add more with "+
-			"'observer-patch protect %s --count %[2]d'", textutil.Count(len(replicas), "replica"), needed, t.Name)
+		targets := advice.Targets{Topics: []string{p.Topic.Name}, Observers: needed}
+		return advice.Errorf("the target racks have %s, and min.insync.replicas is %d; add more with %s",
+			textutil.Count(len(replicas), "replica"), needed, advice.Step{Kind: advice.Protect, Targets: targets})
 	}
-	for _, b := range replicas {
-		if r := health.Of(s, t, p, b); !r.Condition.Healthy() {
-			return fmt.Sprintf("its replica on broker %d is %s; 'observer-patch lag' shows the details", b, r.Condition)
+	for _, broker := range replicas {
+		if condition := p.Replica(broker).Condition; !condition.Healthy() {
+			return advice.Errorf("its replica on broker %d is %s; %s shows the details",
+				broker, condition, advice.Step{Kind: advice.Lag})
 		}
 	}
-	return ""
+	return nil
 }
 
 // add counts a partition, and plans its election.
-func (sw *Switchover) add(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) {
+func (sw *Switchover) add(p health.Partition) {
 	sw.Partitions++
-	for _, b := range without(p.Replicas, sw.site) {
-		if rack := s.Broker(b).Rack; rack != "" && !s.Listed(t.Name, b) && !slices.Contains(sw.From, rack) {
-			sw.From = append(sw.From, rack)
+	for _, b := range lo.Without(p.Replicas, sw.site...) {
+		if rack := p.Snapshot.Broker(b).Rack; rack != "" && !p.Lists(b) && !slices.Contains(sw.from, rack) {
+			sw.from = append(sw.from, rack)
 		}
 	}
 	if sw.inSite(p.Leader) {
@@ -113,15 +132,15 @@ func (sw *Switchover) add(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition)
 	}
 	sw.Moving++
 	// ZooKeeper's controller prefers the first replica even if it is listed. There, the old leader hands over by itself.
-	if !s.Observers.ZooKeeper {
-		sw.Demote.Preferred = append(sw.Demote.Preferred, kafka.PartitionID{Topic: t.Name, Partition: p.ID})
+	if !p.Snapshot.Observers.ZooKeeper {
+		sw.Demote.Preferred = append(sw.Demote.Preferred, p.PartitionID())
 	}
 }
 
 // planLists plans both updates of the observer lists. Without named topics the cluster default changes too, so that new
 // topics start on the site. A topic that ends up with the default's observers inherits them again.
 func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSelection) {
-	outside := kafka.ObserverList{Racks: without(s.Racks(), racks)}
+	outside := kafka.ObserverList{Racks: lo.Without(s.Racks(), racks...)}
 	if s.Observers.ZooKeeper {
 		outside.Racks = nil
 	}
@@ -129,7 +148,8 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 	lists := sw.topics
 	fallback := s.Observers.Of(kafka.ClusterDefault).List
 	if len(sel.Named) == 0 {
-		lists = append([]string{kafka.ClusterDefault}, filter(lists, func(t string) bool { return !inherits(s, t) })...)
+		overriding := lo.Reject(lists, func(topic string, _ int) bool { return inherits(s, topic) })
+		lists = append([]string{kafka.ClusterDefault}, overriding...)
 		fallback = kafka.Known(outside)
 	}
 	inherit := fallback.Known && slices.Equal(s.BrokersWhere(fallback.Value.Contains), s.BrokersWhere(outside.Contains))
@@ -138,7 +158,10 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 	sw.Demote.Config = kafka.ConfigUpdates{}
 	for _, topic := range lists {
 		before := s.Observers.Of(topic).List
-		joined := kafka.ObserverList{IDs: without(before.Value.IDs, sw.site), Racks: without(before.Value.Racks, racks)}
+		joined := kafka.ObserverList{
+			IDs:   lo.Without(before.Value.IDs, sw.site...),
+			Racks: lo.Without(before.Value.Racks, racks...),
+		}
 		if !before.Known || !joined.Equal(before.Value) {
 			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(topic, joined))
 		}
@@ -148,10 +171,14 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		after := outside
 		if !inherit || topic == kafka.ClusterDefault {
 			maps.Copy(sw.Demote.Config, between.ListUpdates(topic, outside))
-		} else if after = fallback.Value; between.Own(topic).List.Known {
-			sw.inherit(topic)
+		} else {
+			after = fallback.Value
+			if between.Own(topic).List.Known {
+				sw.inherit(topic)
+			}
 		}
-		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: s.Observers.Of(topic).List.Value, After: after})
+		before := s.Observers.Of(topic).List.Value
+		sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: topic, Before: before, After: after})
 	}
 	sw.Change.After = between.With(sw.Demote.Config)
 }
@@ -164,13 +191,18 @@ func (sw *Switchover) pinSkipped(s *kafka.Snapshot) error {
 	if before.Value.Equal(after.Value) {
 		return nil
 	}
-	spansSites := func(p kafka.Partition) bool { n := count(p.Replicas, sw.inSite); return 0 < n && n < len(p.Replicas) }
+	spansSites := func(p kafka.Partition) bool {
+		n := lo.CountBy(p.Replicas, sw.inSite)
+		return 0 < n && n < len(p.Replicas)
+	}
 	for _, t := range s.Topics {
-		switch _, selected := slices.BinarySearch(sw.topics, t.Name); {
+		_, selected := slices.BinarySearch(sw.topics, t.Name)
+		switch {
 		case selected || !slices.ContainsFunc(t.Partitions, spansSites):
 		case s.Observers.ZooKeeper:
-			return refuse("%s cannot be ignored: it has replicas inside and outside the target racks, and with ZooKeeper all topics share one "+
-				"observer list. Include it, or move it to one side with 'observer-patch reassign'", t.Name)
+			return advice.Refusef("%s cannot be ignored: it has replicas inside and outside the target racks, "+
+				"and with ZooKeeper all topics share one observer list. Include it, or move it to one side with %s",
+				t.Name, advice.Step{Kind: advice.Reassign})
 		case inherits(s, t.Name):
 			maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(t.Name, before.Value))
 			sw.Change.note("%s stays where it is, and gets its own observer list: %s.", t.Name, before.Value)
@@ -192,37 +224,50 @@ func (sw *Switchover) inherit(topic string) {
 func (sw *Switchover) Run(
 	ctx context.Context, client *kafka.Client, accepted []safety.Loss, progress func(string),
 ) error {
-	joined := func(p *kafka.Partition) bool { return len(without(filter(p.Replicas, sw.inSite), p.ISR)) == 0 }
-	alone := func(p *kafka.Partition) bool { return sw.inSite(p.Leader) && len(without(p.ISR, sw.site)) == 0 }
-	for _, step := range []struct {
+	joined := func(p health.Partition) bool { return lo.Every(p.ISR, sw.replicasInSite(p)) }
+	alone := func(p health.Partition) bool { return sw.inSite(p.Leader) && lo.Every(sw.site, p.ISR) }
+	steps := []struct {
 		plan safety.Plan
-		done func(*kafka.Partition) bool
+		done func(health.Partition) bool
 		goal string
 	}{
-		{sw.Promote, joined, "the target racks to join the ISRs"},
-		{sw.Demote, alone, "the other replicas to leave the ISRs"},
-	} {
+		{plan: sw.Promote, done: joined, goal: "the target racks to join the ISRs"},
+		{plan: sw.Demote, done: alone, goal: "the other replicas to leave the ISRs"},
+	}
+	for _, step := range steps {
 		if err := safety.Apply(ctx, client, step.plan, accepted); err != nil {
 			return err
 		}
-		for {
-			start := time.Now()
-			s, err := client.Snapshot(ctx, sw.topics...)
-			if err != nil {
-				return cmp.Or(ctx.Err(), err)
-			}
-			left := 0
-			for _, p := range s.Partitions() {
-				if !step.done(p) {
-					left++
-				}
-			}
-			if left == 0 {
-				break
-			}
+		err := sw.await(ctx, client, step.done, func(left int) {
 			progress(fmt.Sprintf("waiting for %s of %s", step.goal, textutil.Count(left, "partition")))
-			time.Sleep(max(pollInterval, time.Since(start)))
+		})
+		if err != nil {
+			return err
 		}
 	}
-	return awaitAgreement(ctx, client, sw.topics, func(_ kafka.PartitionID, p *kafka.Partition) bool { return alone(p) })
+	return awaitAgreement(ctx, client, sw.topics, alone)
+}
+
+// await polls until all selected partitions are done, and calls progress with the number of the others.
+func (sw *Switchover) await(
+	ctx context.Context, client *kafka.Client, done func(health.Partition) bool, progress func(left int),
+) error {
+	for {
+		start := time.Now()
+		s, err := client.Snapshot(ctx, sw.topics...)
+		if err != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+		left := 0
+		for p := range health.Partitions(s) {
+			if !done(p) {
+				left++
+			}
+		}
+		if left == 0 {
+			return nil
+		}
+		progress(left)
+		time.Sleep(max(pollInterval, time.Since(start)))
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
@@ -18,8 +19,8 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 	if strings.TrimSpace(t.Throttled) == "*" {
 		return t.Throttled
 	}
-	moves = filter(moves, func(m Move) bool { return m.Topic == t.Name })
-	entries := filter(strings.Split(t.Throttled, ","), func(entry string) bool {
+	moves = lo.Filter(moves, func(m Move, _ int) bool { return m.Topic == t.Name })
+	entries := lo.Filter(strings.Split(t.Throttled, ","), func(entry string, _ int) bool {
 		id, broker, own := kafka.ParseOwnThrottleEntry(entry)
 		if !own {
 			return entry != ""

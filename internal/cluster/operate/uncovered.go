@@ -2,8 +2,10 @@ package operate
 
 import (
 	"fmt"
-	"slices"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
@@ -14,32 +16,26 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 	if s.Observers.Unknown {
 		return nil
 	}
-	var none, alone []string
+	var unobserved, minISROne []string
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		settings := s.Observers.Of(t.Name)
 		switch {
 		case !topics.Matches(t.Name, "") || settings.Promotion == kafka.Manual:
 		case !settings.List.Known: // an observer.ids file may list observers
-		case slices.ContainsFunc(t.Partitions, func(p kafka.Partition) bool {
-			return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return s.Observer(t, &p, id) })
-		}):
-			none = append(none, t.Name)
+		case !lo.EveryBy(health.PartitionsOf(s, t), health.Partition.HasObserver):
+			unobserved = append(unobserved, t.Name)
 		case settings.Promotion == kafka.UnderMinISR && t.MinISR.Known && t.MinISR.Value <= 1:
-			alone = append(alone, t.Name)
+			minISROne = append(minISROne, t.Name)
 		}
 	}
-	var out []string
-	for _, u := range []struct {
-		topics []string
-		why    string
-	}{
-		{none, "have partitions without an observer"},
-		{alone, "have min.insync.replicas=1, so that a single broker acknowledges writes"},
-	} {
-		if len(u.topics) > 0 {
-			out = append(out, fmt.Sprintf("It does not help topics that %s: %s", u.why, textutil.JoinFirst(u.topics)))
+	var lines []string
+	add := func(topics []string, why string) {
+		if len(topics) > 0 {
+			lines = append(lines, fmt.Sprintf("It does not help topics that %s: %s", why, textutil.JoinFirst(topics)))
 		}
 	}
-	return out
+	add(unobserved, "have partitions without an observer")
+	add(minISROne, "have min.insync.replicas=1, so that a single broker acknowledges writes")
+	return lines
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/textutil"
 )
 
@@ -131,8 +132,8 @@ func shortage(rack string, missing int, observers bool) error {
 		where = fmt.Sprintf("rack %q", rack)
 	}
 	if observers {
-		return fmt.Errorf("%s needs %s; make brokers observers with 'observer-patch demote'", where,
-			textutil.Count(missing, "more online observer"))
+		return advice.Errorf("%s needs %s; make brokers observers with %s", where,
+			textutil.Count(missing, "more online observer"), advice.Step{Kind: advice.Demote})
 	}
 	return fmt.Errorf("%s needs %s for full replicas", where, textutil.Count(missing, "more online broker"))
 }

@@ -18,7 +18,8 @@ const (
 // Await polls pending, which describes what has yet to happen, until it returns "" or an error. It fails after a
 // minute.
 func Await(ctx context.Context, pending func() (string, error)) error {
-	for start := time.Now(); ; {
+	start := time.Now()
+	for {
 		what, err := pending()
 		if what == "" || err != nil {
 			return err
@@ -43,9 +44,8 @@ func AwaitConfig(ctx context.Context, client *kafka.Client, updates kafka.Config
 			return "", err
 		}
 		applied := s.Observers.Reflects(updates)
-		if slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool {
-			return b.Alive && !b.Unpatched && (b.Outdated || !applied)
-		}) {
+		behind := func(b kafka.Broker) bool { return b.Alive && !b.Unpatched && (b.Outdated || !applied) }
+		if slices.ContainsFunc(s.Brokers, behind) {
 			return "the brokers to apply the observer configuration", nil
 		}
 		return "", nil

@@ -4,23 +4,24 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 )
 
 // change is what a plan does to one partition.
 type change struct {
-	id kafka.PartitionID
-	s  *kafka.Snapshot
-	t  *kafka.Topic
-	p  *kafka.Partition
+	health.Partition
 	// before and after are the topic's observer list.
 	before, after kafka.Value[kafka.ObserverList]
-	// reassigned is set if the plan has an assignment or a cancellation, and replicas is the resulting assignment.
+	// reassigned is set if the plan has an assignment or a cancellation.
 	reassigned bool
-	replicas   []int32
+	// remaining is the resulting assignment.
+	remaining []int32
 	// reverts is set if Kafka drops the replicas being added at once, without waiting for others to be in sync.
 	reverts bool
+	// elected is the planned winner of an unclean election.
 	elected kafka.Value[int32]
 }
 
@@ -28,29 +29,31 @@ type change struct {
 func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 	after := s.Observers.With(plan.Config)
 	assignments := map[kafka.PartitionID][]int32{}
-	elected := map[kafka.PartitionID]kafka.Value[int32]{}
 	for _, a := range plan.Assignments {
 		assignments[a.PartitionID] = a.Replicas
 	}
+	elected := map[kafka.PartitionID]kafka.Value[int32]{}
 	for _, e := range plan.Unclean {
 		elected[e.PartitionID] = kafka.Known(e.Leader)
 	}
 	return func(yield func(change) bool) {
-		for t, p := range s.Partitions() {
-			id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
+		for p := range health.Partitions(s) {
+			assignment, reassigned := assignments[p.PartitionID()]
 			c := change{
-				id: id, s: s, t: t, p: p, before: s.Observers.Of(t.Name).List, after: after.Of(t.Name).List,
-				elected: elected[id],
+				Partition:  p,
+				before:     p.Settings().List,
+				after:      after.Of(p.Topic.Name).List,
+				reassigned: reassigned,
+				elected:    elected[p.PartitionID()],
 			}
-			switch c.replicas, c.reassigned = assignments[id]; {
-			case !c.reassigned:
-				c.replicas = p.Replicas
-			case c.replicas == nil:
+			switch {
+			case !reassigned:
+				c.remaining = p.Replicas
+			case assignment == nil: // a cancellation
+				c.remaining = lo.Without(p.Replicas, p.Adding...)
 				c.reverts = true
-				c.replicas = slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool {
-					return slices.Contains(p.Adding, b)
-				})
 			default:
+				c.remaining = assignment
 				c.reverts = s.Observers.ZooKeeper // KafkaController.updateCurrentReassignment
 			}
 			if !yield(c) {
@@ -60,70 +63,67 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 	}
 }
 
-func (c change) deletes(broker int32) bool  { return !slices.Contains(c.replicas, broker) }
-func (c change) unlisted(broker int32) bool { return !c.after.Value.Contains(c.s.Broker(broker)) }
+func (c change) deletes(broker int32) bool { return !slices.Contains(c.remaining, broker) }
 
-func (c change) online(broker int32) bool {
-	return health.Of(c.s, c.t, c.p, broker).Condition != health.Offline
+// unlisted reports whether the broker is not known to be on the observer list afterwards.
+func (c change) unlisted(broker int32) bool {
+	return !c.after.Value.Contains(c.Snapshot.Broker(broker))
+}
+
+// fullAfter reports whether the replica may be a full one afterwards. If all replicas are listed, none is an observer.
+func (c change) fullAfter(broker int32) bool {
+	staysFull := func(id int32) bool {
+		leaving := !c.reassigned && slices.Contains(c.Removing, id)
+		return c.unlisted(id) && !leaving
+	}
+	return c.unlisted(broker) || !slices.ContainsFunc(c.remaining, staysFull)
 }
 
 // unguards reports whether the replica may be an observer now, and may not be one afterwards.
 func (c change) unguards(broker int32) bool {
-	b := c.s.Broker(broker)
-	keepsFullReplica := slices.ContainsFunc(c.replicas, func(id int32) bool {
-		return c.unlisted(id) && (c.reassigned || !slices.Contains(c.p.Removing, id))
-	})
-	switch full := c.unlisted(broker) || !keepsFullReplica; {
-	case health.Established(c.s, c.t, c.p, broker):
-		return full
+	host := c.Snapshot.Broker(broker)
+	switch {
+	case !c.fullAfter(broker):
+		return false
+	case c.TreatsAsObserver(broker):
+		return true
 	case !c.before.Known: // the first list supersedes an observer.ids file, which clients cannot read
-		return full && c.after.Known && b.Alive
-	default:
-		return full && b.RackUnknown() && slices.ContainsFunc(c.before.Value.Racks, func(rack string) bool {
-			return !slices.Contains(c.after.Value.Racks, rack)
-		})
+		return c.after.Known && host.Alive
 	}
+	// A broker whose rack is unknown may be in any rack that the plan unlists.
+	return host.RackUnknown() && !lo.Every(c.after.Value.Racks, c.before.Value.Racks)
 }
 
 // inSync reports whether the leader vouches for the replica, even if it is unresponsive. A diverged observer can remain
 // in the ISR for a while.
-func (c change) inSync(broker int32) bool {
-	return slices.Contains(c.p.ISR, broker) && !c.p.Log(broker).Diverged
-}
+func (c change) inSync(broker int32) bool { return c.InISR(broker) && !c.Log(broker).Diverged }
 
 // keepsLeaderLog reports whether the partition has a leader, and Kafka keeps an in-sync copy of its log.
 func (c change) keepsLeaderLog() bool {
-	return c.p.Leader != kafka.None && slices.ContainsFunc(c.p.ISR, func(b int32) bool {
-		return c.inSync(b) && !(c.reverts && c.deletes(b) && slices.Contains(c.p.Adding, b))
+	return c.HasLeader() && slices.ContainsFunc(c.ISR, func(broker int32) bool {
+		droppedAtOnce := c.reverts && c.deletes(broker) && c.IsAdding(broker)
+		return c.inSync(broker) && !droppedAtOnce
 	})
 }
 
 // winner predicts the leader after an unclean election.
 func (c change) winner() int32 {
-	if c.p.Leader != kafka.None {
-		return c.p.Leader
+	if c.HasLeader() {
+		return c.Leader
 	}
-	favored := Favored(c.p)
-	for _, eligible := range []func(int32) bool{
-		func(b int32) bool { return slices.Contains(favored, b) && c.unlisted(b) },
-		func(b int32) bool { return slices.Contains(favored, b) },
-		func(b int32) bool { return c.unlisted(b) || !slices.ContainsFunc(c.replicas, c.unlisted) },
-	} {
-		if i := slices.IndexFunc(c.replicas, func(b int32) bool { return eligible(b) && c.online(b) }); i >= 0 {
-			return c.replicas[i]
+	favored := c.Favored()
+	allListed := !slices.ContainsFunc(c.remaining, c.unlisted)
+	byPreference := []func(int32) bool{
+		func(broker int32) bool { return slices.Contains(favored, broker) && c.unlisted(broker) },
+		func(broker int32) bool { return slices.Contains(favored, broker) },
+		func(broker int32) bool { return c.unlisted(broker) || allListed },
+	}
+	for _, eligible := range byPreference {
+		for _, broker := range c.remaining {
+			if eligible(broker) && !c.IsOffline(broker) {
+				return broker
+			}
 		}
 	}
 	return kafka.None
-}
-
-// Favored returns the replicas that win even an unclean election if they are online, whatever their logs: the ISR, else
-// the ELR, else the last known leader (PartitionChangeBuilder.electAnyLeader).
-func Favored(p *kafka.Partition) []int32 {
-	switch {
-	case len(p.ISR) > 0:
-		return p.ISR
-	case len(p.ELR) > 0:
-		return p.ELR
-	}
-	return p.LastLeader
 }

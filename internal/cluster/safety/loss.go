@@ -2,11 +2,14 @@ package safety
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
@@ -51,11 +54,21 @@ type Loss struct {
 // Exportable reports whether the records at risk can be read from the broker.
 func (l Loss) Exportable() bool { return l.Reason == Diverged || l.Reason == Leaderless }
 
+// RecordCount returns the number of offsets at risk. Compaction and transaction markers leave fewer records.
+func (l Loss) RecordCount() int64 { return l.Until - l.From }
+
+// covers reports whether accepting l implies accepting other, a loss of the same partition.
+func (l Loss) covers(other Loss) bool {
+	// Under another epoch, the same offsets can hold other records.
+	sameLog := l.Broker == other.Broker && l.Epoch == other.Epoch
+	return sameLog && l.Reason == other.Reason && l.From <= other.From && other.Until <= l.Until
+}
+
 // Losses returns the losses that p causes, on all partitions of s, which must come from [kafka.Client.Inspect].
 func Losses(s *kafka.Snapshot, p Plan) []Loss {
 	var losses []Loss
 	for c := range changes(s, p) {
-		for _, broker := range c.p.Replicas {
+		for _, broker := range c.Replicas {
 			if l, lost := c.loss(broker); lost {
 				losses = append(losses, l)
 			}
@@ -64,94 +77,103 @@ func Losses(s *kafka.Snapshot, p Plan) []Loss {
 	return losses
 }
 
-func (c change) loss(broker int32) (Loss, bool) {
-	l := Loss{PartitionID: c.id, Broker: broker}
-	elects := c.elected.Known && c.p.Leader == kafka.None
+// elects reports whether the plan's unclean election takes place.
+func (c change) elects() bool { return c.elected.Known && !c.HasLeader() }
+
+// effect returns how the plan endangers the replica, if it does.
+func (c change) effect(broker int32) (effect Effect, endangered bool) {
 	switch {
 	case c.deletes(broker):
-		l.Effect = Deleted
-	case elects && broker == c.elected.Value:
-		return l, false
-	case elects:
-		l.Effect = Truncated
-	case c.unguards(broker):
-		l.Effect = Unguarded
-	default:
-		return l, false
+		return Deleted, true
+	case c.elects():
+		return Truncated, broker != c.elected.Value
 	}
-	replica := health.Of(c.s, c.t, c.p, broker)
-	log := c.p.Log(broker)
+	return Unguarded, c.unguards(broker)
+}
+
+// loss returns what the plan may destroy on the replica, and whether there is anything.
+func (c change) loss(broker int32) (Loss, bool) {
+	effect, endangered := c.effect(broker)
+	if !endangered {
+		return Loss{}, false
+	}
+	loss := Loss{PartitionID: c.PartitionID(), Broker: broker, Effect: effect}
+	replica := c.Replica(broker)
+	log := c.Log(broker)
 	var from kafka.Value[int64]
 	switch {
 	case c.keepsLeaderLog() && (replica.Condition.Redundant() || c.inSync(broker)):
-		return l, false
+		return Loss{}, false
 	case replica.Condition == health.Offline:
-		l.Reason = Offline
-		return l, true
+		loss.Reason = Offline
+		return loss, true
 	case log.Empty():
-		return l, false
-	case elects:
-		from = log.CommonEnd(c.p.Log(c.elected.Value))
+		return Loss{}, false
+	case c.elects():
+		loss.Reason = Diverged
+		from = log.CommonEnd(c.Log(c.elected.Value))
 	case !c.keepsLeaderLog():
-		l.Reason = Leaderless
-		from = kafka.Value[int64]{Known: log.End.Known}
+		loss.Reason = Leaderless
+		from.Known = log.End.Known // the whole log is at risk
 	case replica.Condition == health.Diverged:
+		loss.Reason = Diverged
 		from = log.Common
 	}
 	if !from.Known {
-		l.Reason = Unreadable
-		l.Problem = cmp.Or(log.Problem, replica.Cause)
-		return l, true
+		loss.Reason = Unreadable
+		loss.Problem = cmp.Or(log.Problem, replica.Cause)
+		return loss, true
 	}
-	l.From = max(from.Value, log.Start.Value)
-	l.Until = log.End.Value
-	l.Epoch = log.LastEpoch.Value
-	return l, l.From < l.Until
+	loss.From = max(from.Value, log.Start.Value)
+	loss.Until = log.End.Value
+	loss.Epoch = log.LastEpoch.Value
+	return loss, loss.RecordCount() > 0
 }
 
 // exceeding returns the losses that no accepted one covers.
 func exceeding(losses, accepted []Loss) []Loss {
-	byPartition := map[kafka.PartitionID][]Loss{}
-	for _, a := range accepted {
-		byPartition[a.PartitionID] = append(byPartition[a.PartitionID], a)
-	}
+	byPartition := lo.GroupBy(accepted, func(l Loss) kafka.PartitionID { return l.PartitionID })
 	return slices.DeleteFunc(losses, func(l Loss) bool {
-		return slices.ContainsFunc(byPartition[l.PartitionID], func(a Loss) bool {
-			return a.Broker == l.Broker && a.Reason == l.Reason && a.Epoch == l.Epoch &&
-				a.From <= l.From && l.Until <= a.Until
-		})
+		return slices.ContainsFunc(byPartition[l.PartitionID], func(a Loss) bool { return a.covers(l) })
 	})
 }
 
 // Describe summarizes losses in one sentence for each combination of reason, effect and online broker.
 func Describe(losses []Loss) []string {
-	var kinds []Loss
-	names := map[Loss][]string{}
-	brokers := map[Loss][]int32{}
-	for _, l := range losses {
+	groups := lo.PartitionBy(losses, func(l Loss) Loss {
 		kind := Loss{Effect: l.Effect, Reason: l.Reason, Problem: l.Problem}
 		if l.Reason != Offline {
 			kind.Broker = l.Broker
 		}
-		if names[kind] == nil {
-			kinds = append(kinds, kind)
-		}
-		names[kind] = append(names[kind], l.String())
-		brokers[kind] = append(brokers[kind], l.Broker)
+		return kind
+	})
+	return lo.Map(groups, func(group []Loss, _ int) string { return describe(group) })
+}
+
+// describe summarizes losses that have the same reason, effect and problem.
+func describe(group []Loss) string {
+	var brokers []int32
+	var partitions []string
+	for _, l := range group {
+		brokers = append(brokers, l.Broker)
+		partitions = append(partitions, l.String())
 	}
-	sentences := make([]string, len(kinds))
-	for i, kind := range kinds {
-		slices.Sort(brokers[kind])
-		who := textutil.Brokers(slices.Compact(brokers[kind]))
-		what := textutil.JoinFirst(slices.Compact(names[kind]))
-		sentences[i] = map[Reason]string{
-			Diverged:   who + " has records of " + what + " that the leader lacks",
-			Leaderless: who + " has records of " + what + " that no remaining leader is known to have",
-			Unreadable: who + " has a log of " + what + " that cannot be compared (" + kind.Problem + ")",
-			Offline:    "an offline replica of " + what + " on " + who + " may hold the last copy of records",
-		}[kind.Reason] + ", and this would " + string(kind.Effect)
+	slices.Sort(brokers)
+	who := textutil.Brokers(slices.Compact(brokers))
+	what := textutil.JoinFirst(slices.Compact(partitions))
+
+	var finding string
+	switch group[0].Reason {
+	case Diverged:
+		finding = fmt.Sprintf("%s has records of %s that the leader lacks", who, what)
+	case Leaderless:
+		finding = fmt.Sprintf("%s has records of %s that no remaining leader is known to have", who, what)
+	case Unreadable:
+		finding = fmt.Sprintf("%s has a log of %s that cannot be compared (%s)", who, what, group[0].Problem)
+	case Offline:
+		finding = fmt.Sprintf("an offline replica of %s on %s may hold the last copy of records", what, who)
 	}
-	return sentences
+	return fmt.Sprintf("%s, and this would %s", finding, group[0].Effect)
 }
 
 // Refuse returns an [errkind.Refused] error that explains the first kind of loss, or nil if there is none.
@@ -159,9 +181,20 @@ func Refuse(losses []Loss) error {
 	if len(losses) == 0 {
 		return nil
 	}
-	next := "'observer-patch status' shows the next steps"
+	finding := Describe(losses)[0]
 	if losses[0].Reason == Diverged {
-		next = "'observer-patch elect' shows how to keep these records"
+		return advice.Refusef("%s; %s shows how to keep these records", finding, advice.Step{Kind: advice.Elect})
 	}
-	return errkind.Refused.Errorf("%s; %s", Describe(losses)[0], next)
+	return advice.Refusef("%s; %s shows the next steps", finding, advice.Step{Kind: advice.Status})
+}
+
+// Review returns the losses of p that an operator may accept: those of offline replicas and, if the caller exports them
+// first, the exportable ones. If p has any other, it returns the error of [Refuse].
+func Review(s *kafka.Snapshot, p Plan, exports bool) ([]Loss, error) {
+	losses := Losses(s, p)
+	unacceptable := lo.Reject(losses, func(l Loss, _ int) bool { return l.Reason == Offline || exports && l.Exportable() })
+	if err := Refuse(unacceptable); err != nil {
+		return nil, err
+	}
+	return losses, nil
 }

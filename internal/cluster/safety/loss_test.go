@@ -100,7 +100,8 @@ func TestLossesCoverRandomPlans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		destroyed := 0
 		harmless := 0
-		for seed := range uint64(400) {
+		seeds := kafkatest.Seeds(400)
+		for seed := range seeds {
 			random := rand.New(rand.NewPCG(seed, 1))
 			c := damagedCluster(seed)
 			client := kafka.NewClient(c)
@@ -127,7 +128,7 @@ func TestLossesCoverRandomPlans(t *testing.T) {
 				}
 			}
 		}
-		require.Greater(t, destroyed, 100)
-		require.Greater(t, harmless, 40)
+		require.Greater(t, destroyed, int(seeds/4))
+		require.Greater(t, harmless, int(seeds/10))
 	})
 }

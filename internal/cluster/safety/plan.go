@@ -3,6 +3,7 @@
 package safety
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -54,7 +55,8 @@ func ApplyIf(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	for _, e := range p.Unclean {
 		unclean = append(unclean, e.PartitionID)
 	}
-	if len(unclean) > 0 && len(p.Config) > 0 { // a ZooKeeper controller learns of the list like any other broker
+	// A ZooKeeper controller learns of the list like any other broker.
+	if len(unclean) > 0 && len(p.Config) > 0 {
 		if _, err := AwaitConfig(ctx, client, p.Config); err != nil {
 			return err
 		}
@@ -77,10 +79,8 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	if len(p.Config) > 0 && s.Observers.Unknown {
 		return errkind.Refused.Errorf("the observer configuration cannot be read: %s", strings.Join(s.Missing, "; "))
 	}
-	if err = Refuse(exceeding(Losses(s, p), accepted)); err == nil {
-		err = checkWinners(s, p)
-	}
-	if err != nil {
+	unaccepted := exceeding(Losses(s, p), accepted)
+	if err := cmp.Or(Refuse(unaccepted), checkWinners(s, p)); err != nil {
 		return fmt.Errorf("the cluster has changed since the plan was made: %w", err)
 	}
 	if precondition != nil {
@@ -89,7 +89,7 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	return nil
 }
 
-// scope returns the topics whose logs p can affect, or none if it can affect all.
+// scope returns the topics whose logs p can affect, or none if it can affect all. A harmless plan affects no log.
 func (p Plan) scope() (topics []string, harmless bool) {
 	for key := range p.Config {
 		if strings.HasSuffix(key, string(kafka.SettingIDs)) || strings.HasSuffix(key, string(kafka.SettingRacks)) {
@@ -108,9 +108,9 @@ func (p Plan) scope() (topics []string, harmless bool) {
 
 func checkWinners(s *kafka.Snapshot, p Plan) error {
 	for c := range changes(s, p) {
-		if winner := c.winner(); c.elected.Known && winner != c.elected.Value {
+		if c.elected.Known && c.winner() != c.elected.Value {
 			return errkind.Refused.Errorf("broker %d would not become the leader of %s; run the command again",
-				c.elected.Value, c.id)
+				c.elected.Value, c.Name())
 		}
 	}
 	return nil

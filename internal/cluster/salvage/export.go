@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -132,3 +133,6 @@ func syncDir(dir string) error {
 	defer f.Close()
 	return f.Sync()
 }
+
+// NewDirName returns a name for an export that starts now, such as "salvage-20261217-101634" (UTC).
+func NewDirName() string { return "salvage-" + time.Now().UTC().Format("20060102-150405") }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
 )
@@ -68,7 +69,7 @@ func (r *partitionReplay) openLeaders(ctx context.Context) (err error) {
 	}
 	switch original := r.result.Find(r.snapshot); {
 	case r.target == nil:
-		return errors.New("no leader; 'observer-patch status' shows the next steps")
+		return advice.Errorf("no leader; %s shows the next steps", advice.Step{Kind: advice.Status})
 	case original == r.topic:
 		r.original = r.target
 	case original != nil:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 )
@@ -15,17 +16,28 @@ type builder struct {
 	s       *kafka.Snapshot
 	options Options
 	byID    map[int32]*Broker
+	// steps become the advice.
+	steps []advice.Step
 	// faults are sorted by broker.
 	faults []*fault
-	// diverged and unresponsive count the partitions with a diverged replica, and with an unresponsive ISR member.
-	diverged, unresponsive int
-	// lastInSync are the clean election candidates of leaderless partitions that are offline, and notElected those that
-	// are online, but ineligible after an unclean shutdown.
-	lastInSync, notElected []int32
+
+	// diverged counts the partitions with a diverged replica.
+	diverged int
+	// unresponsive counts the partitions with an unresponsive ISR member.
+	unresponsive int
+	// lastInSync are the clean election candidates of leaderless partitions that are offline.
+	lastInSync []int32
+	// notElected are the candidates that are online, but ineligible after an unclean shutdown.
+	notElected []int32
 	// uncleanElection is set if a leaderless partition allows one.
 	uncleanElection bool
-	// These name partitions; see [health.AlwaysJoin] and [health.NoSpareReplica].
-	leaderless, reassigning, alwaysJoin, noSpare []string
+
+	// These name partitions.
+	leaderless  []string
+	reassigning []string
+	tooFewFull  []string // see [health.Partition.HasTooFewFullReplicas]
+	noSpare     []string // see [health.Partition.HasNoSpareReplica]
+
 	// fromFile are the brokers that behave as observers of topics for which the cluster stores no list.
 	fromFile []int32
 	// misconfigured is set if a key is invalid, or a listed rack has no broker.
@@ -34,28 +46,39 @@ type builder struct {
 
 // faultKind is what the replicas of a fault have in common.
 type faultKind struct {
-	broker           int32
-	observer, adding bool
-	condition        health.Condition
-	cause            string
+	broker    int32
+	observer  bool
+	adding    bool
+	condition health.Condition
+	cause     string
 }
 
 // fault is a group of replicas, on a running broker, that are unhealthy or missing from their ISR.
 type fault struct {
 	faultKind
-	topics, partitions []string
+	topics     []string
+	partitions []string
 	// records is their total lag or, if they have diverged, the number of offsets that only they have.
 	records int64
 }
 
 func newBuilder(s *kafka.Snapshot, o Options) *builder {
-	rb := &builder{s: s, options: o, byID: map[int32]*Broker{}, Report: &Report{
-		Cluster: s.ClusterID, Unknown: append([]string{}, s.Missing...), Quorum: NewQuorum(s, o.ControllerRacks),
-		Observers: settingsOf(s, kafka.ClusterDefault), Brokers: make([]Broker, len(s.Brokers)),
+	report := &Report{
+		Cluster:   s.ClusterID,
+		Quorum:    NewQuorum(s, o.ControllerRacks),
+		Observers: settingsOf(s, kafka.ClusterDefault),
+		Brokers:   make([]Broker, len(s.Brokers)),
 		// Empty lists encode as [], not as null.
-		Cause: []string{}, Do: []Action{}, DoNot: []string{}, Risks: []string{}, Racks: []RackImpact{},
-		Trouble: []Partition{}, Overrides: []ObserverSettings{}, Protection: Protection{UnprotectedTopics: []string{}},
-	}}
+		Unknown:    append([]string{}, s.Missing...),
+		Cause:      []string{},
+		DoNot:      []string{},
+		Risks:      []string{},
+		Racks:      []RackImpact{},
+		Trouble:    []Partition{},
+		Overrides:  []ObserverSettings{},
+		Protection: Protection{UnprotectedTopics: []string{}},
+	}
+	rb := &builder{Report: report, s: s, options: o, byID: map[int32]*Broker{}}
 	for _, topic := range s.Observers.Overrides() {
 		rb.Overrides = append(rb.Overrides, settingsOf(s, topic))
 	}
@@ -63,17 +86,17 @@ func newBuilder(s *kafka.Snapshot, o Options) *builder {
 		rb.Brokers[i] = Broker{ID: b.ID, Rack: b.Rack, Alive: b.Alive, Conditions: map[health.Condition]int{}}
 		rb.byID[b.ID] = &rb.Brokers[i]
 	}
-	for t, p := range s.Partitions() {
-		rb.countAvailability(t, p)
-		rb.countProtection(t, p)
-		rb.ObserverLag.add(s, t, p)
+	for p := range health.Partitions(s) {
+		rb.countAvailability(p)
+		rb.countProtection(p)
+		rb.ObserverLag.add(p)
 		for _, id := range p.Replicas {
-			rb.countReplica(t, p, rb.byID[id])
+			rb.countReplica(p, rb.byID[id])
 		}
 	}
-	all, failing, unknown := health.CountUnwritable(s)
-	rb.Partitions = all
-	rb.Writable = all - failing - unknown
+	availability := health.AvailabilityOf(s)
+	rb.Partitions = availability.Partitions
+	rb.Writable = availability.Writable()
 	listed := s.Observers.Union()
 	for id, b := range rb.byID {
 		b.Observer = b.listed > 0 || b.Replicas == 0 && listed.Contains(s.Broker(id))
@@ -84,12 +107,12 @@ func newBuilder(s *kafka.Snapshot, o Options) *builder {
 	return rb
 }
 
-func (rb *builder) countAvailability(t *kafka.Topic, p *kafka.Partition) {
+func (rb *builder) countAvailability(p health.Partition) {
 	problem := ""
-	switch health.StateNow(t, p) {
+	switch p.State() {
 	case health.Leaderless:
 		problem = "no leader"
-		rb.countLeaderless(t, p)
+		rb.countLeaderless(p)
 	case health.BelowMinISR:
 		problem = "below min.insync.replicas"
 		rb.BelowMinISR++
@@ -99,25 +122,31 @@ func (rb *builder) countAvailability(t *kafka.Topic, p *kafka.Partition) {
 		rb.diverged++
 	}
 	if problem != "" {
-		rb.Trouble = append(rb.Trouble, Partition{health.Name(t, p), problem, p.Leader, p.Replicas, p.ISR})
+		rb.Trouble = append(rb.Trouble, Partition{
+			Name:     p.Name(),
+			Problem:  problem,
+			Leader:   p.Leader,
+			Replicas: p.Replicas,
+			ISR:      p.ISR,
+		})
 	}
-	if slices.ContainsFunc(p.Replicas, func(id int32) bool { return rb.missingFromISR(t, p, id) }) {
+	if slices.ContainsFunc(p.Replicas, func(id int32) bool { return missingFromISR(p, id) }) {
 		rb.UnderReplicated++
 	}
-	if slices.ContainsFunc(p.ISR, func(id int32) bool { return rb.s.Broker(id).Unresponsive }) {
+	if p.WaitsForUnresponsive() {
 		rb.unresponsive++
 	}
-	if len(p.Adding)+len(p.Removing) > 0 {
-		rb.reassigning = append(rb.reassigning, health.Name(t, p))
+	if p.IsReassigning() {
+		rb.reassigning = append(rb.reassigning, p.Name())
 	}
 }
 
-func (rb *builder) countLeaderless(t *kafka.Topic, p *kafka.Partition) {
+func (rb *builder) countLeaderless(p health.Partition) {
 	rb.Leaderless++
-	rb.leaderless = append(rb.leaderless, health.Name(t, p))
-	rb.uncleanElection = rb.uncleanElection || t.UncleanElection
-	for _, id := range health.LastInSync(p) {
-		if health.Of(rb.s, t, p, id).Condition == health.Offline {
+	rb.leaderless = append(rb.leaderless, p.Name())
+	rb.uncleanElection = rb.uncleanElection || p.Topic.UncleanElection
+	for _, id := range p.LastInSync() {
+		if p.IsOffline(id) {
 			rb.lastInSync = insert(rb.lastInSync, id)
 		} else {
 			rb.notElected = insert(rb.notElected, id)
@@ -125,28 +154,28 @@ func (rb *builder) countLeaderless(t *kafka.Topic, p *kafka.Partition) {
 	}
 }
 
-func (rb *builder) missingFromISR(t *kafka.Topic, p *kafka.Partition, id int32) bool {
-	return !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) && !rb.s.Observer(t, p, id) &&
-		!health.PresumedObserver(rb.s, t, p, id)
+// missingFromISR reports whether an established full replica is outside the ISR.
+func missingFromISR(p health.Partition, id int32) bool {
+	return !p.InISR(id) && !p.IsAdding(id) && !p.IsObserver(id) && !p.PresumedObserver(id)
 }
 
-func (rb *builder) countReplica(t *kafka.Topic, p *kafka.Partition, b *Broker) {
-	r := health.Of(rb.s, t, p, b.ID)
-	observer := rb.s.Observer(t, p, b.ID)
+func (rb *builder) countReplica(p health.Partition, b *Broker) {
+	r := p.Replica(b.ID)
+	observer := p.IsObserver(b.ID)
 	b.Replicas++
 	b.Conditions[r.Condition]++
-	if rb.s.Listed(t.Name, b.ID) {
+	if p.Lists(b.ID) {
 		b.listed++
 	}
 	if b.ID == p.Leader {
 		b.Leads++
 	}
-	if slices.Contains(p.ISR, b.ID) {
+	if p.InISR(b.ID) {
 		b.InSync++
-		if len(p.ISR) == health.MinISR(t, p) {
+		if len(p.ISR) == p.MinISR() {
 			b.AtMinISR++
 		}
-		if observer && !health.AlwaysJoin(rb.s, t, p) && health.NeedsObservers(rb.s, t, p) {
+		if observer && !p.HasTooFewFullReplicas() && p.NeedsObservers() {
 			b.backfilling++
 		}
 	}
@@ -154,14 +183,21 @@ func (rb *builder) countReplica(t *kafka.Topic, p *kafka.Partition, b *Broker) {
 		b.Behind += r.Lag.Value
 		b.Lagging++
 	}
-	if !r.Condition.Healthy() || rb.missingFromISR(t, p, b.ID) {
-		rb.addFault(t, p, faultKind{b.ID, observer, slices.Contains(p.Adding, b.ID), r.Condition, r.Cause}, r.Lag.Value)
+	if !r.Condition.Healthy() || missingFromISR(p, b.ID) {
+		kind := faultKind{
+			broker:    b.ID,
+			observer:  observer,
+			adding:    p.IsAdding(b.ID),
+			condition: r.Condition,
+			cause:     r.Cause,
+		}
+		rb.addFault(p, kind, r.Lag.Value)
 	}
 }
 
 // addFault records a replica, unless the failure of its broker or its leader explains its condition.
-func (rb *builder) addFault(t *kafka.Topic, p *kafka.Partition, kind faultKind, lag int64) {
-	down := func(id int32) bool { b := rb.s.Broker(id); return !b.Alive || b.Unresponsive }
+func (rb *builder) addFault(p health.Partition, kind faultKind, lag int64) {
+	down := func(id int32) bool { return unavailable(rb.s.Broker(id)) }
 	if down(kind.broker) || kind.condition == health.Unknown && down(p.Leader) {
 		return
 	}
@@ -171,13 +207,15 @@ func (rb *builder) addFault(t *kafka.Topic, p *kafka.Partition, kind faultKind, 
 		rb.faults = append(rb.faults, &fault{faultKind: kind})
 	}
 	f := rb.faults[i]
-	f.topics = insert(f.topics, t.Name)
-	f.partitions = append(f.partitions, health.Name(t, p))
+	f.topics = insert(f.topics, p.Topic.Name)
+	f.partitions = append(f.partitions, p.Name())
 	f.records += lag
 	if l := p.Log(kind.broker); l.Diverged && l.Common.Known {
 		f.records += l.End.Value - max(l.Common.Value, l.Start.Value)
 	}
 }
+
+func unavailable(b kafka.Broker) bool { return !b.Alive || b.Unresponsive }
 
 // faulty returns the sorted brokers that have a matching fault.
 func (rb *builder) faulty(match func(*fault) bool) []int32 {
@@ -201,10 +239,14 @@ func (rb *builder) predictOutages() {
 	}
 	controllers := rb.options.ControllerRacks
 	for _, rack := range rb.s.Racks() {
-		if brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack }); len(brokers) > 0 {
+		brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack })
+		if len(brokers) > 0 {
 			impact := health.ImpactOf(rb.s, health.Event{Lost: slices.Concat(brokers, controllers.In(rb.s, rack))})
 			rb.Racks = append(rb.Racks, RackImpact{
-				Rack: rack, Brokers: brokers, Stops: impact.Stops, Leaderless: impact.Leaderless,
+				Rack:        rack,
+				Brokers:     brokers,
+				Stops:       impact.Stops,
+				Leaderless:  impact.Leaderless,
 				LosesQuorum: controllers.LosesQuorum(rb.s, rack),
 			})
 		}

@@ -26,16 +26,16 @@ func (rb *builder) addCauses() {
 	for _, b := range rb.Brokers {
 		if b.Alive && b.backfilling > 0 {
 			helping = append(helping, b.ID)
-			helped = helped + b.backfilling
+			helped += b.backfilling
 		}
 	}
 	if len(helping) > 0 {
 		rb.addCause("%s %s.", subject("Observer", helping, "replaces", "replace"),
 			textutil.Count(helped, "missing in-sync replica"))
 	}
-	if len(rb.alwaysJoin) > 0 {
+	if len(rb.tooFewFull) > 0 {
 		rb.addCause("acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.",
-			textutil.JoinFirst(rb.alwaysJoin))
+			textutil.JoinFirst(rb.tooFewFull))
 	}
 	if len(rb.reassigning) > 0 {
 		rb.addCause("A reassignment of %s is in progress.", textutil.JoinFirst(rb.reassigning))

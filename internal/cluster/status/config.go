@@ -1,12 +1,11 @@
 package status
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
 )
 
@@ -24,21 +23,25 @@ type ObserverSettings struct {
 func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 	o := s.Observers.Of(topic)
 	return ObserverSettings{
-		Topic: topic, Set: o.List.Known, Promotion: o.Promotion, Count: o.Count,
-		Brokers: append([]int32{}, o.List.Value.IDs...), Racks: append([]string{}, o.List.Value.Racks...),
+		Topic:     topic,
+		Set:       o.List.Known,
+		Promotion: o.Promotion,
+		Count:     o.Count,
+		Brokers:   append([]int32{}, o.List.Value.IDs...),
+		Racks:     append([]string{}, o.List.Value.Racks...),
 	}
 }
 
-// checkConfig reports the parts of the observer configuration that have no effect, and returns the commands that remove
+// checkConfig reports the parts of the observer configuration that have no effect, and returns the steps that remove
 // them.
-func (rb *builder) checkConfig() (fixes []Action) {
+func (rb *builder) checkConfig() (fixes []advice.Step) {
 	o := &rb.s.Observers
 	listed := o.Union()
 	unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown)
 	for _, id := range listed.IDs {
 		if !slices.ContainsFunc(rb.Brokers, func(b Broker) bool { return b.ID == id }) {
 			rb.addCause("Broker %d is listed as an observer, but is not in the cluster.", id)
-			fixes = append(fixes, Action{fmt.Sprintf("observer-patch promote %d", id), "removes it from the list"})
+			fixes = append(fixes, unlistStep(advice.Targets{Brokers: []int32{id}}))
 		}
 	}
 	if len(listed.Racks) > 0 && len(unknown) > 0 {
@@ -53,14 +56,19 @@ func (rb *builder) checkConfig() (fixes []Action) {
 		default:
 			rb.misconfigured = true
 			rb.addCause("Rack %q is listed for observers, but no broker has it.", rack)
-			fixes = append(fixes, Action{operate.Request{Racks: []string{rack}}.Command("promote"), "removes it from the list"})
+			fixes = append(fixes, unlistStep(advice.Targets{Racks: []string{rack}}))
 		}
 	}
 	// Not a failure: an override may precede its topic, and ACLs may hide the topic.
-	if orphans := slices.DeleteFunc(o.Overrides(), func(t string) bool { return rb.s.Topic(t) != nil }); len(orphans) > 0 {
+	orphans := slices.DeleteFunc(o.Overrides(), func(topic string) bool { return rb.s.Topic(topic) != nil })
+	if len(orphans) > 0 {
 		rb.addCause("Overrides name topics that do not exist, or that this user may not describe: %s.",
 			textutil.JoinFirst(orphans))
-		fixes = append(fixes, Action{operate.Request{Topics: orphans}.Command("reset"), "if these topics were deleted"})
+		fixes = append(fixes, advice.Step{
+			Kind:     advice.ResetTopics,
+			Targets:  advice.Targets{Topics: orphans},
+			Forecast: advice.Forecast{Condition: advice.IfTopicsDeleted},
+		})
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.Invalid)) {
 		reason := o.Invalid[key]
@@ -71,7 +79,14 @@ func (rb *builder) checkConfig() (fixes []Action) {
 	}
 	if len(o.Invalid) > 0 {
 		rb.misconfigured = true
-		fixes = append(fixes, Action{"observer-patch reset --invalid", "deletes the keys that brokers ignore"})
+		fixes = append(fixes, advice.Step{
+			Kind:     advice.ResetInvalid,
+			Forecast: advice.Forecast{Effect: advice.DeletesInvalidKeys},
+		})
 	}
 	return fixes
+}
+
+func unlistStep(targets advice.Targets) advice.Step {
+	return advice.Step{Kind: advice.Promote, Targets: targets, Forecast: advice.Forecast{Effect: advice.Unlists}}
 }

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -32,34 +31,43 @@ type ReplicaLag struct {
 // selector, it returns only those that are unhealthy or unreadable.
 func Lag(s *kafka.Snapshot, selector operate.Selector) []ReplicaLag {
 	lags := []ReplicaLag{}
-	for t, p := range s.Partitions() {
-		name := health.Name(t, p)
-		if !selector.Matches(t.Name, name) {
+	for p := range health.Partitions(s) {
+		if !selector.Selects(p) {
 			continue
 		}
-		for _, l := range p.Logs {
-			if leader := p.Log(p.Leader).End; leader.Known && l.End.Value > leader.Value { // even in the ISR, until it truncates
-				l.Problem = "has records that the leader lost"
+		leaderEnd := p.Log(p.Leader).End
+		for _, log := range p.Logs {
+			problem := log.Problem
+			// That can happen even in the ISR, until the replica truncates.
+			if leaderEnd.Known && log.End.Value > leaderEnd.Value {
+				problem = "has records that the leader lost"
 			}
-			if r := health.Of(s, t, p, l.Broker); len(selector) > 0 || !r.Condition.Healthy() || l.Problem != "" {
-				lags = append(lags, ReplicaLag{
-					Partition: name, Broker: l.Broker, Role: role(s, t, p, l.Broker), LogEnd: l.End, Behind: r.Lag,
-					BehindMs:  kafka.Value[int64]{Value: r.Delay.Milliseconds(), Known: r.Lag.Known},
-					Condition: r.Condition, Problem: cmp.Or(r.Cause, l.Problem),
-				})
+			replica := p.Replica(log.Broker)
+			if len(selector) == 0 && replica.Condition.Healthy() && problem == "" {
+				continue
 			}
+			lags = append(lags, ReplicaLag{
+				Partition: p.Name(),
+				Broker:    log.Broker,
+				Role:      role(p, log.Broker),
+				LogEnd:    log.End,
+				Behind:    replica.Lag,
+				BehindMs:  kafka.Value[int64]{Value: replica.Delay.Milliseconds(), Known: replica.Lag.Known},
+				Condition: replica.Condition,
+				Problem:   cmp.Or(replica.Cause, problem),
+			})
 		}
 	}
 	return lags
 }
 
-func role(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition, broker int32) string {
+func role(p health.Partition, broker int32) string {
 	switch {
 	case broker == p.Leader:
 		return "leader"
-	case s.Observer(t, p, broker):
+	case p.IsObserver(broker):
 		return "observer"
-	case slices.Contains(p.ISR, broker):
+	case p.InISR(broker):
 		return "in sync"
 	}
 	return "follower"
@@ -75,14 +83,15 @@ type ObserverLag struct {
 	Unknown int `json:"unknown"`
 }
 
-func (l *ObserverLag) add(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) {
+func (l *ObserverLag) add(p health.Partition) {
 	var best health.Replica
-	observed := s.Observers.Unknown
+	observed := p.Snapshot.Observers.Unknown
 	for _, id := range p.Replicas {
-		if s.Observer(t, p, id) || health.PresumedObserver(s, t, p, id) {
+		if p.IsObserver(id) || p.PresumedObserver(id) {
 			observed = true
-			r := health.Of(s, t, p, id)
-			if r.Lag.Known && !health.OnlyInSync(p, id) && (!best.Lag.Known || r.Lag.Value < best.Lag.Value) {
+			r := p.Replica(id)
+			better := !best.Lag.Known || r.Lag.Value < best.Lag.Value
+			if r.Lag.Known && !p.OnlyInSync(id) && better {
 				best = r
 			}
 		}

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -27,77 +29,79 @@ type Protection struct {
 // String summarizes the coverage in one line.
 func (p Protection) String() string {
 	text := fraction(p.Protected, p.Protected+p.Impaired+p.Unprotected+p.Exempt+p.Unknown)
-	for _, part := range []struct {
-		n    int
-		what string
-	}{{p.Impaired, "without a healthy observer"}, {p.Unknown, "unknown"}, {p.Exempt, "intentionally unprotected"}} {
-		if part.n > 0 {
-			text += fmt.Sprintf("; %s %s", number(part.n), part.what)
+	add := func(n int, what string) {
+		if n > 0 {
+			text += fmt.Sprintf("; %s %s", number(n), what)
 		}
 	}
+	add(p.Impaired, "without a healthy observer")
+	add(p.Unknown, "unknown")
+	add(p.Exempt, "intentionally unprotected")
 	if p.Unprotected > 0 {
 		text += "; unprotected: " + textutil.JoinFirst(p.UnprotectedTopics)
 	}
 	return text
 }
 
-func (rb *builder) countProtection(t *kafka.Topic, p *kafka.Partition) {
+func (rb *builder) countProtection(p health.Partition) {
 	unknown := rb.s.Observers.Unknown
 	for _, id := range p.Replicas {
-		if !rb.s.Observers.Unknown && health.PresumedObserver(rb.s, t, p, id) {
+		if !rb.s.Observers.Unknown && p.PresumedObserver(id) {
 			unknown = true
 			rb.fromFile = insert(rb.fromFile, id)
 		}
 	}
-	switch protection, total := health.ProtectionOf(rb.s, t, p), &rb.Protection; {
+	protection := p.Protection()
+	total := &rb.Protection
+	switch {
 	case unknown:
 		total.Unknown++
 	case protection == health.Protected:
 		total.Protected++
 	case protection == health.Impaired:
 		total.Impaired++
-	case protection == health.Exempt || slices.Contains(rb.options.IgnoreTopics, t.Name):
+	case protection == health.Exempt || slices.Contains(rb.options.IgnoreTopics, p.Topic.Name):
 		total.Exempt++
 	default:
 		total.Unprotected++
-		total.UnprotectedTopics = insert(total.UnprotectedTopics, t.Name)
+		total.UnprotectedTopics = insert(total.UnprotectedTopics, p.Topic.Name)
 	}
-	if health.NoSpareReplica(rb.s, t, p) {
-		rb.noSpare = append(rb.noSpare, health.Name(t, p))
+	if p.HasNoSpareReplica() {
+		rb.noSpare = append(rb.noSpare, p.Name())
 	}
-	observer := func(id int32) bool { return rb.s.Observer(t, p, id) }
-	if health.AlwaysJoin(rb.s, t, p) && slices.ContainsFunc(p.Replicas, observer) {
-		rb.alwaysJoin = append(rb.alwaysJoin, health.Name(t, p))
+	if p.HasTooFewFullReplicas() && p.HasObserver() {
+		rb.tooFewFull = append(rb.tooFewFull, p.Name())
 	}
 }
 
 // addProtection lists the steps that give every partition an observer and a spare full replica.
 func (rb *builder) addProtection() {
-	if slices.ContainsFunc(rb.Brokers, func(b Broker) bool {
-		return b.Conditions[health.Offline]+b.Conditions[health.Stalled] > 0
-	}) {
-		return // repairs come first: such brokers block reassignments, and their logs may turn out to have diverged
+	// Repairs come first. Such brokers block reassignments, and their logs may turn out to have diverged.
+	blocks := func(b Broker) bool { return b.Conditions[health.Offline]+b.Conditions[health.Stalled] > 0 }
+	if slices.ContainsFunc(rb.Brokers, blocks) {
+		return
 	}
 	unlisted := slices.DeleteFunc(slices.Clone(rb.Protection.UnprotectedTopics), rb.listsBroker)
-	protect := "observer-patch protect --all"
-	deleted := func(topic string) bool { return rb.s.Topic(topic) == nil }
-	if ignored := slices.DeleteFunc(slices.Clone(rb.options.IgnoreTopics), deleted); len(ignored) > 0 {
-		protect += " --ignore-topic " + textutil.ShellQuote(strings.Join(ignored, ","))
-	}
 	switch {
 	case rb.UnderReplicated+rb.unresponsive > 0: // repairs come first, and a promoted observer may still be needed
 	case len(rb.fromFile) > 0:
 		r := operate.Request{Brokers: rb.fromFile}
 		_, err := operate.PlanDemotion(rb.s, r)
 		r.IgnoreFile = err != nil // under automatic promotion, any member of an ISR may be in the file too
-		rb.addAction(r.Command("demote"), "if observer.ids has that list: stores it in the cluster")
+		rb.suggest(advice.Demote, r.Targets(), advice.Forecast{Condition: advice.IfFileHasList, Effect: advice.StoresList})
 	case len(unlisted) > 0:
-		rb.suggestObservers(unlisted, protect)
+		rb.suggestObservers(unlisted)
 	case rb.Protection.Unprotected > 0:
-		rb.addAction(protect, "adds an observer to "+partitions(rb.Protection.Unprotected))
+		rb.suggest(advice.Protect, rb.topicsToProtect(), advice.Forecast{GainObserver: rb.Protection.Unprotected})
 	case len(rb.noSpare) > 0 && rb.canAddSpare():
-		rb.addAction(protect, "adds full replicas, so that a broker can restart without failed writes")
+		rb.suggest(advice.Protect, rb.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
 	}
+}
+
+// topicsToProtect selects all topics but the ignored ones. Unlike status, protect rejects names that do not exist.
+func (rb *builder) topicsToProtect() advice.Targets {
+	exists := func(topic string, _ int) bool { return rb.s.Topic(topic) != nil }
+	return advice.Targets{IgnoredTopics: lo.Filter(rb.options.IgnoreTopics, exists)}
 }
 
 // listsBroker reports whether the topic's observer list may name a broker of the cluster.
@@ -107,12 +111,12 @@ func (rb *builder) listsBroker(topic string) bool {
 
 // canAddSpare reports whether a broker is available for a partition that has no spare full replica.
 func (rb *builder) canAddSpare() bool {
-	for t, p := range rb.s.Partitions() {
+	for p := range health.Partitions(rb.s) {
 		free := func(b kafka.Broker) bool {
-			return b.Alive && !rb.s.Listed(t.Name, b.ID) && !slices.Contains(p.Replicas, b.ID)
+			return b.Alive && !p.Lists(b.ID) && !slices.Contains(p.Replicas, b.ID)
 		}
-		if health.NoSpareReplica(rb.s, t, p) && !slices.Contains(rb.options.IgnoreTopics, t.Name) &&
-			!rb.s.Observers.Exempt(t.Name) && slices.ContainsFunc(rb.s.Brokers, free) {
+		exempt := slices.Contains(rb.options.IgnoreTopics, p.Topic.Name) || rb.s.Observers.Exempt(p.Topic.Name)
+		if p.HasNoSpareReplica() && !exempt && slices.ContainsFunc(rb.s.Brokers, free) {
 			return true
 		}
 	}
@@ -120,27 +124,28 @@ func (rb *builder) canAddSpare() bool {
 }
 
 // suggestObservers fills the empty observer list of the topics. They never had one, or a promotion was not undone.
-// A broker that is needed as a full replica is demoted with the protect command line, which also replaces it.
-func (rb *builder) suggestObservers(topics []string, protect string) {
-	defaults := rb.s.Observers.Of(kafka.ClusterDefault).List.Value
+// A broker that is needed as a full replica is demoted by protect, which also replaces it.
+func (rb *builder) suggestObservers(topics []string) {
 	if rb.listsBroker(kafka.ClusterDefault) {
-		rb.addAction(operate.Request{Brokers: defaults.IDs, Racks: defaults.Racks, Topics: topics}.Command("demote"),
-			"lists the cluster's observers again, as after a failover")
-	} else if candidates := rb.observerCandidates(); len(candidates) > 0 {
-		rb.addAction(operate.Request{Brokers: candidates[len(candidates)-1:]}.Command("demote"),
-			"if this broker is meant to be the observer; then run status again")
-	} else {
-		rb.addAction("choose or add an observer broker", "then run '"+protect+" --observer ID'")
+		defaults := rb.s.Observers.Of(kafka.ClusterDefault).List.Value
+		targets := advice.Targets{Brokers: defaults.IDs, Racks: defaults.Racks, Topics: topics}
+		rb.suggest(advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers})
+		return
 	}
+	if best, found := lo.Last(rb.observerCandidates()); found {
+		rb.suggest(advice.Demote, onBrokers(best), advice.Forecast{Condition: advice.IfMeantToObserve})
+		return
+	}
+	rb.suggest(advice.ChooseObserver, rb.topicsToProtect(), advice.Forecast{})
 }
 
 // observerCandidates returns the live brokers that are placed like observers: last in each of their assignments,
 // after more than min.insync.replicas others. The one with the most replicas comes last.
 func (rb *builder) observerCandidates() []int32 {
 	needed := map[int32]bool{}
-	for t, p := range rb.s.Partitions() {
+	for p := range health.Partitions(rb.s) {
 		for i, id := range p.Replicas {
-			needed[id] = needed[id] || i < len(p.Replicas)-1 || i <= health.MinISR(t, p)
+			needed[id] = needed[id] || i < len(p.Replicas)-1 || i <= p.MinISR()
 		}
 	}
 	candidates := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !needed[b.ID] })

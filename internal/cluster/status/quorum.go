@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
@@ -46,7 +47,11 @@ func NewQuorum(s *kafka.Snapshot, racks health.ControllerRacks) Quorum {
 	case s.Quorum != nil:
 		q.State = QuorumAvailable
 		for _, v := range s.Quorum.Voters {
-			q.Controllers = append(q.Controllers, Controller{v.ID, racks.Of(s, v.ID), slices.Contains(s.Quorum.Alive(), v.ID)})
+			q.Controllers = append(q.Controllers, Controller{
+				ID:    v.ID,
+				Rack:  racks.Of(s, v.ID),
+				Alive: slices.Contains(s.Quorum.Alive(), v.ID),
+			})
 		}
 		if least, most := racks.Tolerance(s); least == most {
 			q.SurvivesRacks = kafka.Known(least)
@@ -119,8 +124,8 @@ func (q Quorum) FailoverRisk() string {
 		return fmt.Sprintf("%s, whose racks are unknown: pass each to status, as --controller-rack %d=RACK.",
 			needs, unplaced[0])
 	case n.Value < 2:
-		return fmt.Sprintf("%s, which %s can break; see 'observer-patch help controllers'.",
-			needs, plural(n.Value+1, "one lost rack", "two lost racks"))
+		return fmt.Sprintf("%s, which %s can break; see %s.",
+			needs, plural(n.Value+1, "one lost rack", "two lost racks"), advice.Step{Kind: advice.HelpControllers})
 	}
 	return ""
 }

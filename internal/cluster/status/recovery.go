@@ -1,22 +1,21 @@
 package status
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/textutil"
 )
 
 // addRecovery lists the alternative ways out of a failure, the safest first.
 func (rb *builder) addRecovery() {
 	if rb.s.NoController {
-		rb.addAction("start the offline controllers",
-			"a quorum needs a majority; if a broker lost data, first copy the log directories of the other full replicas")
-		rb.addAction("observer-patch help controllers", "explains recovery if their disks are lost")
+		rb.suggest(advice.StartControllers, advice.Targets{},
+			advice.Forecast{Condition: advice.AfterCopyingLogs, Effect: advice.RestoresQuorum})
+		rb.suggest(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.ExplainsQuorumRecovery})
 		return
 	}
 	if rb.BelowMinISR+rb.Leaderless == 0 {
@@ -25,7 +24,7 @@ func (rb *builder) addRecovery() {
 		rb.suggestStart()
 		rb.suggestPromotion()
 		rb.suggestLowerMinISR()
-		if len(rb.Do) == 0 || len(rb.faulty(failedDirectory)) > 0 {
+		if len(rb.steps) == 0 || len(rb.faulty(failedDirectory)) > 0 {
 			rb.repairReplicas()
 		}
 	}
@@ -33,10 +32,10 @@ func (rb *builder) addRecovery() {
 	case len(rb.lastInSync) > 0:
 		rb.suggestUncleanElection()
 	case rb.Leaderless > 0:
-		rb.addAction("observer-patch elect", "compares the remaining logs, and asks for confirmation")
+		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
 	case rb.diverged > 0:
-		rb.addAction("observer-patch elect", "compares the diverged logs, and shows how to keep the records of both")
-	case len(rb.Do) == 0:
+		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesDivergedLogs})
+	case len(rb.steps) == 0:
 		rb.startOfflineNodes()
 	}
 }
@@ -44,28 +43,37 @@ func (rb *builder) addRecovery() {
 // suggestUncleanElection covers the loss of the last in-sync replicas. The other offline replicas must start first:
 // one that returns after the election truncates its log, which may have been the best.
 func (rb *builder) suggestUncleanElection() {
-	ifLost := func(ids []int32) string {
-		return "if " + subject("broker", ids, "has lost its disk: ", "have lost their disks: ")
-	}
 	var others []int32
-	for _, p := range rb.s.Partitions() {
+	for p := range health.Partitions(rb.s) {
 		for _, id := range p.Replicas {
-			if p.Leader == kafka.None && !rb.s.Broker(id).Alive && !slices.Contains(rb.lastInSync, id) {
+			if !p.HasLeader() && !rb.s.Broker(id).Alive && !slices.Contains(rb.lastInSync, id) {
 				others = insert(others, id)
 			}
 		}
 	}
 	if len(others) > 0 {
-		rb.addAction("start "+textutil.Brokers(others), ifLost(rb.lastInSync)+"gives elect more logs to choose from")
+		rb.suggest(advice.StartBrokers, onBrokers(others...), advice.Forecast{
+			Condition: advice.IfDisksLost,
+			LostDisks: rb.lastInSync,
+			Effect:    advice.OffersMoreLogs,
+		})
 	}
-	all := slices.Sorted(slices.Values(slices.Concat(rb.lastInSync, others)))
-	rb.addAction("observer-patch elect", ifLost(all)+"may lose records of "+rb.nameLeaderless(rb.Leaderless))
+	rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{
+		Condition:      advice.IfDisksLost,
+		LostDisks:      sortedUnion(rb.lastInSync, others),
+		MayLoseRecords: rb.ofLeaderless(rb.Leaderless),
+	})
 }
 
-// nameLeaderless refers to n of the leaderless partitions.
-func (rb *builder) nameLeaderless(n int) string {
-	return plural(rb.Leaderless, rb.leaderless[0], partitions(n))
+// ofLeaderless refers to n of the leaderless partitions.
+func (rb *builder) ofLeaderless(n int) advice.Partitions {
+	if rb.Leaderless == 1 {
+		return advice.Partitions{Count: n, Name: rb.leaderless[0]}
+	}
+	return advice.Partitions{Count: n}
 }
+
+func sortedUnion(a, b []int32) []int32 { return slices.Sorted(slices.Values(lo.Union(a, b))) }
 
 // suggestStart picks the offline brokers whose return recovers the most partitions. It promises nothing about the
 // records of partitions that have a leader: after an unclean election, a returning replica truncates what only it has.
@@ -73,36 +81,32 @@ func (rb *builder) suggestStart() {
 	offline := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
 	start, impact := minimalSet(rb.s, offline, func(b []int32) health.Event { return health.Event{Started: b} })
 	if len(start) == 0 {
-		if unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown); len(unknown) > 0 && len(rb.s.Observers.Union().Racks) > 0 {
-			rb.addAction("start "+textutil.Brokers(unknown), "full replicas among them rejoin the ISRs")
+		// The prediction does not count on brokers that may be in a listed rack.
+		unknown := rb.s.BrokersWhere(kafka.Broker.RackUnknown)
+		if len(unknown) > 0 && len(rb.s.Observers.Union().Racks) > 0 {
+			rb.suggest(advice.StartBrokers, onBrokers(unknown...), advice.Forecast{Effect: advice.FullReplicasRejoin})
 		}
 		return
 	}
-	var effects []string
+	forecast := advice.Forecast{WritesResume: impact.Resumes}
 	if impact.Led > 0 {
-		loss := plural(len(start), "losing nothing if its disk is intact", "losing nothing if their disks are intact")
-		if rb.uncleanElection {
-			loss = "but unclean leader election is enabled, and may lose records"
-		}
-		effects = append(effects, "brings back "+rb.nameLeaderless(impact.Led)+", "+loss)
+		forecast.LeadersReturn = rb.ofLeaderless(impact.Led)
+		forecast.LosslessIfDisksIntact = !rb.uncleanElection
+		forecast.UncleanElection = rb.uncleanElection
 	}
-	if impact.Resumes > 0 {
-		effects = append(effects, "writes resume on "+partitions(impact.Resumes))
-	}
-	rb.addAction("start "+textutil.Brokers(start), strings.Join(effects, "; "))
+	rb.suggest(advice.StartBrokers, onBrokers(start...), forecast)
 }
 
 // suggestLowerMinISR covers the topics that can never reach their min.insync.replicas, which Kafka 3.6 enforces.
 func (rb *builder) suggestLowerMinISR() {
 	var topics []string
-	for t, p := range rb.s.Partitions() {
-		if health.MinISR(t, p) > len(p.Replicas) {
-			topics = insert(topics, t.Name)
+	for p := range health.Partitions(rb.s) {
+		if p.MinISR() > len(p.Replicas) {
+			topics = insert(topics, p.Topic.Name)
 		}
 	}
 	if len(topics) > 0 {
-		rb.addAction("add replicas to "+textutil.JoinFirst(topics),
-			"or lower min.insync.replicas, which exceeds the replication factor")
+		rb.suggest(advice.AddReplicas, advice.Targets{Topics: topics}, advice.Forecast{Effect: advice.ReachesMinISR})
 	}
 }
 
@@ -112,78 +116,84 @@ func (rb *builder) suggestPromotion() {
 	observers := rb.s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && rb.byID[b.ID].Observer && rb.byID[b.ID].Diverged == 0
 	})
-	if promote, effect := rb.bestPromotion(rb.belowMinISR(true), observers); len(promote) > 0 {
-		rb.addCause("Observers join automatically: %s.", effect)
+	if joining, forecast := rb.bestPromotion(rb.belowMinISR(true), observers); len(joining) > 0 {
+		rb.addCause("Observers join automatically: %s.", forecast.WritesText())
 	}
 	manual := rb.belowMinISR(false)
-	promote, effect := rb.bestPromotion(manual, observers)
+	promote, forecast := rb.bestPromotion(manual, observers)
 	if len(promote) == 0 {
 		if len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
-			rb.addAction("observer-patch auto on", "no data loss; lets the observers of the observer.ids file join the ISRs")
+			rb.suggest(advice.SetPolicy, advice.Targets{Policy: "on"},
+				advice.Forecast{Lossless: true, Effect: advice.FileObserversJoin})
 		}
 		return
 	}
-	var r operate.Request
+	forecast.Lossless = true
+	var targets advice.Targets
 	if len(rb.s.Observers.Overrides()) > 0 { // topics differ, so leave the healthy ones alone
 		for _, t := range manual.Topics {
 			if slices.ContainsFunc(promote, func(b int32) bool { return rb.s.Listed(t.Name, b) }) {
-				r.Topics = append(r.Topics, t.Name)
+				targets.Topics = append(targets.Topics, t.Name)
 			}
 		}
 	}
 	if rb.Leaderless > 0 {
-		rb.addAction(r.Command("auto on"), "no data loss; "+effect)
+		targets.Policy = "on"
+		rb.suggest(advice.SetPolicy, targets, forecast)
 		return
 	}
 	// A listed rack cannot be split while any broker's rack is unknown.
 	indivisible := slices.ContainsFunc(rb.s.Brokers, kafka.Broker.RackUnknown)
-	for _, b := range promote {
-		if rack := rb.s.Broker(b).Rack; !indivisible || !slices.Contains(rb.s.Observers.Union().Racks, rack) {
-			r.Brokers = append(r.Brokers, b)
-		} else if !slices.Contains(r.Racks, rack) {
-			r.Racks = append(r.Racks, rack)
+	listedRacks := rb.s.Observers.Union().Racks
+	for _, broker := range promote {
+		rack := rb.s.Broker(broker).Rack
+		if !indivisible || !slices.Contains(listedRacks, rack) {
+			targets.Brokers = append(targets.Brokers, broker)
+		} else if !slices.Contains(targets.Racks, rack) {
+			targets.Racks = append(targets.Racks, rack)
 		}
 	}
-	rb.addAction(r.Command("promote"), "no data loss; "+effect)
+	rb.suggest(advice.Promote, targets, forecast)
 }
 
 // belowMinISR narrows the snapshot to the partitions below min.insync.replicas whose observers join automatically, or
 // to those whose observers do not.
 func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
-	s := *rb.s
-	s.Topics = nil
+	narrowed := *rb.s
+	narrowed.Topics = nil
 	for _, t := range rb.s.Topics {
-		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(p kafka.Partition) bool {
-			return health.StateNow(&t, &p) != health.BelowMinISR || health.PromotesItself(rb.s, &t, &p) != automatic
-		})
-		if len(t.Partitions) > 0 {
-			s.Topics = append(s.Topics, t)
+		var kept []kafka.Partition
+		for _, p := range health.PartitionsOf(rb.s, &t) {
+			if p.State() == health.BelowMinISR && p.PromotesItself() == automatic {
+				kept = append(kept, *p.Partition)
+			}
+		}
+		if len(kept) > 0 {
+			t.Partitions = kept
+			narrowed.Topics = append(narrowed.Topics, t)
 		}
 	}
-	return &s
+	return &narrowed
 }
 
-// bestPromotion returns the fewest observers that recover the most partitions of s, and describes the effect. Lagging
+// bestPromotion returns the fewest observers that recover the most partitions of s, and the effect on writes. Lagging
 // observers are chosen only if they add to the healthy ones, and the forecast does not count on them.
-func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) (promote []int32, effect string) {
-	promote, now := minimalSet(s, observers, func(b []int32) health.Event { return health.Event{Promoted: b} })
+func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) ([]int32, advice.Forecast) {
+	healthy, now := minimalSet(s, observers, func(b []int32) health.Event { return health.Event{Promoted: b} })
 	lagging, later := minimalSet(s, observers, func(b []int32) health.Event {
-		return health.Event{Promoted: slices.Concat(promote, b), CatchUp: true}
+		return health.Event{Promoted: slices.Concat(healthy, b), CatchUp: true}
 	})
-	var effects []string
+	forecast := advice.Forecast{WritesAwaitCatchUp: max(0, later.Resumes-now.Resumes)}
 	// On an idle partition, a stalled observer looks caught up.
-	if stalled := rb.faulty(func(f *fault) bool {
-		return f.condition == health.Stalled && slices.Contains(promote, f.broker)
-	}); len(stalled) > 0 {
-		effects = append(effects, fmt.Sprintf("may help %s, but %s stalled on others",
-			partitions(now.Resumes), subject("observer", stalled, "is", "are")))
-	} else if now.Resumes > 0 {
-		effects = append(effects, "writes resume on "+partitions(now.Resumes))
+	forecast.StalledObservers = rb.faulty(func(f *fault) bool {
+		return f.condition == health.Stalled && slices.Contains(healthy, f.broker)
+	})
+	if len(forecast.StalledObservers) > 0 {
+		forecast.WritesMayResume = now.Resumes
+	} else {
+		forecast.WritesResume = now.Resumes
 	}
-	if waiting := later.Resumes - now.Resumes; waiting > 0 {
-		effects = append(effects, partitions(waiting)+" must wait until a lagging observer catches up")
-	}
-	return slices.Sorted(slices.Values(slices.Concat(promote, lagging))), strings.Join(effects, "; ")
+	return sortedUnion(healthy, lagging), forecast
 }
 
 // maxUnits is the number of brokers above which advice groups them by rack.
@@ -192,14 +202,14 @@ const maxUnits = 8
 // minimalSet returns a minimal subset of brokers whose event recovers as many partitions as that of all of them.
 func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.Event) ([]int32, health.Impact) {
 	var units [][]int32
-	racks := map[string]int{}
+	unitOfRack := map[string]int{}
 	for _, b := range brokers {
 		rack := s.Broker(b).Rack
-		if i, known := racks[rack]; known && len(brokers) > maxUnits {
+		if i, known := unitOfRack[rack]; known && len(brokers) > maxUnits {
 			units[i] = append(units[i], b)
 			continue
 		}
-		racks[rack] = len(units)
+		unitOfRack[rack] = len(units)
 		units = append(units, []int32{b})
 	}
 	gain := func(i health.Impact) int { return i.Resumes + i.Led }
@@ -219,4 +229,4 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.E
 	return chosen, impact
 }
 
-func (rb *builder) addAction(command, effect string) { rb.Do = append(rb.Do, Action{command, effect}) }
+func onBrokers(ids ...int32) advice.Targets { return advice.Targets{Brokers: ids} }

@@ -1,12 +1,13 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/textutil"
 )
 
 // addRepairs lists the steps that restore redundancy while writes work.
@@ -17,14 +18,14 @@ func (rb *builder) addRepairs() {
 
 func (rb *builder) startOfflineNodes() {
 	if offline := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive }); len(offline) > 0 {
-		effect := "to replicate from the current leaders"
-		if !slices.ContainsFunc(offline, func(id int32) bool { return rb.byID[id].Replicas > 0 }) {
-			effect = "or remove it with kafka-cluster.sh unregister: it has no replicas"
+		effect := advice.HasNoReplicas
+		if slices.ContainsFunc(offline, func(id int32) bool { return rb.byID[id].Replicas > 0 }) {
+			effect = advice.Replicates
 		}
-		rb.addAction("start "+textutil.Brokers(offline), effect)
+		rb.suggest(advice.StartBrokers, onBrokers(offline...), advice.Forecast{Effect: effect})
 	}
 	if ids := rb.offlineControllers(); len(ids) > 0 {
-		rb.addAction(plural(len(ids), "start controller ", "start controllers ")+textutil.JoinIDs(ids), "no data loss")
+		rb.suggest(advice.StartControllers, advice.Targets{Controllers: ids}, advice.Forecast{Lossless: true})
 	}
 }
 
@@ -35,41 +36,44 @@ func (rb *builder) repairReplicas() {
 	rb.removeThrottles()
 	failed := rb.faulty(failedDirectory)
 	for _, id := range failed {
-		rb.suggestRestart(id, "once its log directory is repaired")
+		rb.suggestRestart(id, advice.AfterDirectoryRepair)
 	}
 	for _, id := range rb.faulty(func(f *fault) bool { return f.cause == health.CauseIncomplete }) {
-		rb.addAction(fmt.Sprintf("observer-patch elect --discard-diverged %d", id), "rebuilds its incomplete replicas")
+		rb.suggest(advice.DiscardDiverged, onBrokers(id), advice.Forecast{Effect: advice.RebuildsIncomplete})
 	}
-	// A broker that is catching up may not get to each of its partitions while it is watched.
-	for _, id := range rb.faulty(func(f *fault) bool {
-		return f.condition == health.Stalled && f.cause == "" && !slices.Contains(failed, f.broker) &&
-			rb.byID[f.broker].Conditions[health.Lagging] == 0
-	}) {
-		rb.suggestRestart(id, "if it stays stalled; its server log has the cause")
+	stalled := rb.faulty(func(f *fault) bool {
+		// A broker that is catching up may not get to each of its partitions while it is watched.
+		catchingUp := rb.byID[f.broker].Conditions[health.Lagging] > 0
+		return f.condition == health.Stalled && f.cause == "" && !catchingUp
+	})
+	for _, id := range lo.Without(stalled, failed...) {
+		rb.suggestRestart(id, advice.IfStillStalled)
 	}
 	if len(rb.faulty(func(f *fault) bool { return f.condition != health.Diverged && !failedDirectory(f) })) > 0 {
-		rb.addAction("observer-patch lag", "shows the progress of each replica")
+		rb.suggest(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress})
 	}
 }
 
 // suggestRestart recommends a restart, with its cost, unless it would break the controller quorum.
-func (rb *builder) suggestRestart(id int32, condition string) {
-	switch b := rb.byID[id]; {
-	case rb.s.Quorum != nil && !health.QuorumSurvives(rb.s, []int32{id}):
-		rb.addAction(fmt.Sprintf("check the server log of broker %d", id), "a restart would break the controller quorum")
-	case b.Stops+b.Leaderless > 0:
-		rb.addAction(fmt.Sprintf("restart broker %d", id),
-			condition+"; meanwhile, writes stop on "+partitions(max(b.Stops, b.Leaderless)))
-	default:
-		rb.addAction(fmt.Sprintf("restart broker %d", id), condition)
+func (rb *builder) suggestRestart(id int32, condition advice.Condition) {
+	if rb.quorumNeeds(id) {
+		rb.suggest(advice.CheckServerLog, onBrokers(id), advice.Forecast{Effect: advice.AvoidsQuorumLoss})
+		return
 	}
+	paused := max(rb.byID[id].Stops, rb.byID[id].Leaderless)
+	rb.suggest(advice.RestartBrokers, onBrokers(id), advice.Forecast{Condition: condition, WritesPause: paused})
+}
+
+// quorumNeeds reports whether the controller quorum is known to be lost without the node.
+func (rb *builder) quorumNeeds(id int32) bool {
+	return rb.s.Quorum != nil && !health.QuorumSurvives(rb.s, []int32{id})
 }
 
 // removeThrottles covers the throttles that this tool left behind, and those of others that hold a replica back.
 func (rb *builder) removeThrottles() {
 	// 'reassign --cancel' would also cancel any reassignment, including one that could not be read.
 	if len(rb.reassigning)+len(rb.s.Missing) == 0 && slices.ContainsFunc(rb.s.Topics, kafka.Topic.HasOwnThrottle) {
-		rb.addAction("observer-patch reassign --cancel", "removes the leftover throttle of this tool; no replica changes")
+		rb.suggest(advice.CancelReassignment, advice.Targets{}, advice.Forecast{Effect: advice.RemovesOwnThrottle})
 	}
 	var topics []string
 	for _, f := range rb.faults {
@@ -80,7 +84,7 @@ func (rb *builder) removeThrottles() {
 		}
 	}
 	if len(topics) > 0 {
-		rb.addAction("remove or raise the replication throttle of "+textutil.JoinFirst(topics),
-			"another tool set it; use that tool, or kafka-configs.sh")
+		rb.suggest(advice.LiftThrottle, advice.Targets{Topics: topics},
+			advice.Forecast{Effect: advice.RemovesForeignThrottle})
 	}
 }

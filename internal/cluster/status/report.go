@@ -3,6 +3,9 @@
 package status
 
 import (
+	"slices"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 )
@@ -30,15 +33,17 @@ type Report struct {
 	Leaderless  int `json:"leaderless"`
 	// Writable counts the partitions that are known to accept writes with acks=all.
 	Writable int `json:"writable"`
+	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.
+	SurvivesRackLoss bool `json:"survivesRackLoss"`
 	// UnderReplicated counts the partitions with a full replica outside the ISR.
 	UnderReplicated int         `json:"underReplicated"`
 	Protection      Protection  `json:"protection"`
 	ObserverLag     ObserverLag `json:"observerLag"`
 	Quorum          Quorum      `json:"quorum"`
 	Cause           []string    `json:"cause"`
-	// Do lists alternatives, the safest first, while writes fail or the quorum is lost, else consecutive steps.
-	Do    []Action `json:"do"`
-	DoNot []string `json:"doNot"`
+	// Advice has alternatives, the safest first, while writes fail or the quorum is lost, else at most one procedure.
+	Advice []advice.Procedure `json:"advice"`
+	DoNot  []string           `json:"doNot"`
 	// Risks are weaknesses of the topology or configuration. They do not affect the verdict.
 	Risks []string `json:"risks"`
 	// Unknown describes what could not be read, and why.
@@ -50,12 +55,6 @@ type Report struct {
 	Overrides []ObserverSettings `json:"overrides"`
 	// Trouble lists the partitions that reject writes or have diverged observers.
 	Trouble []Partition `json:"trouble"`
-}
-
-// Action is a recovery step: a command line or an instruction, and its predicted effect.
-type Action struct {
-	Command string `json:"command"`
-	Effect  string `json:"effect"`
 }
 
 // Broker is the state of a broker and the predicted impact of restarting it.
@@ -119,15 +118,35 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	rb := newBuilder(s, o)
 	rb.addCauses()
 	fixes := rb.checkConfig()
-	rb.setVerdict()
+	rb.Verdict, rb.Headline = rb.verdict()
 	if rb.Verdict == Failing {
 		rb.addRecovery()
 	} else {
 		rb.addRepairs()
 		rb.addProtection()
-		rb.Do = append(rb.Do, fixes...)
+		rb.steps = append(rb.steps, fixes...)
 		rb.addRisks()
 	}
 	rb.addWarnings()
+	rb.Advice = rb.procedures()
+	rb.SurvivesRackLoss = rb.survivesRackLoss()
 	return rb.Report
+}
+
+// suggest adds a step to the advice.
+func (rb *builder) suggest(kind advice.Kind, targets advice.Targets, forecast advice.Forecast) {
+	rb.steps = append(rb.steps, advice.Step{Kind: kind, Targets: targets, Forecast: forecast})
+}
+
+// procedures arranges the steps. During an outage each is a way out of it; otherwise all are needed.
+func (rb *builder) procedures() []advice.Procedure {
+	stepsPerProcedure := max(1, len(rb.steps))
+	if rb.BelowMinISR+rb.Leaderless > 0 || rb.s.NoController {
+		stepsPerProcedure = 1
+	}
+	procedures := []advice.Procedure{}
+	for steps := range slices.Chunk(rb.steps, stepsPerProcedure) {
+		procedures = append(procedures, advice.Procedure{Goal: advice.Repair, Steps: steps})
+	}
+	return procedures
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/errkind"
@@ -60,10 +61,11 @@ func (c *RestartCheck) block(format string, args ...any) {
 
 // checkOtherNodes requires that whichever node was restarted before has caught up.
 func (c *RestartCheck) checkOtherNodes(rb *builder) {
-	if down := rb.s.BrokersWhere(func(b kafka.Broker) bool {
-		return b.ID != c.Node && (!b.Alive || b.Unresponsive) && rb.byID[b.ID].Replicas > 0
-	}); len(down) > 0 {
-		c.block("%s unavailable.", subject("Broker", down, "is", "are"))
+	brokers := rb.s.BrokersWhere(func(b kafka.Broker) bool {
+		return b.ID != c.Node && unavailable(b) && rb.byID[b.ID].Replicas > 0
+	})
+	if len(brokers) > 0 {
+		c.block("%s unavailable.", subject("Broker", brokers, "is", "are"))
 	}
 	if down := rb.Quorum.where(func(v Controller) bool { return v.ID != c.Node && !v.Alive }); len(down) > 0 {
 		c.block("%s offline.", subject("Controller", down, "is", "are"))
@@ -79,28 +81,29 @@ func (c *RestartCheck) checkOtherNodes(rb *builder) {
 func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
 	blocked := map[string][]string{} // by the format of the message
 	var unprotected []string
-	for t, p := range s.Partitions() {
+	for p := range health.Partitions(s) {
 		if !slices.Contains(p.Replicas, c.Node) {
 			continue
 		}
-		other := func(id int32) bool { return id != c.Node && s.Observer(t, p, id) }
-		if s.Observer(t, p, c.Node) && !slices.ContainsFunc(p.Replicas, other) {
-			unprotected = append(unprotected, health.Name(t, p))
+		other := func(id int32) bool { return id != c.Node && p.IsObserver(id) }
+		if p.IsObserver(c.Node) && !slices.ContainsFunc(p.Replicas, other) {
+			unprotected = append(unprotected, p.Name())
 		}
 		var format string
 		switch {
-		case p.Leader == kafka.None:
+		case !p.HasLeader():
 			format = "There is no leader for %s."
-		case !slices.Contains(p.ISR, c.Node) || len(p.ISR) > health.MinISR(t, p):
+		case !p.InISR(c.Node) || len(p.ISR) > p.MinISR():
 			continue
 		case len(p.ISR) == 1:
 			format = "It is the only in-sync replica of %s."
-		case health.NoSpareReplica(s, t, p):
-			format = "Writes would fail on %s: there is no spare full replica. 'observer-patch protect --all' adds one."
+		case p.HasNoSpareReplica():
+			format = "Writes would fail on %s: there is no spare full replica. " +
+				advice.Step{Kind: advice.Protect}.String() + " adds one."
 		default:
 			format = "Writes would fail on %s: the ISR would be below min.insync.replicas."
 		}
-		blocked[format] = append(blocked[format], health.Name(t, p))
+		blocked[format] = append(blocked[format], p.Name())
 	}
 	for _, format := range slices.Sorted(maps.Keys(blocked)) {
 		c.block(format, textutil.JoinFirst(blocked[format]))

@@ -2,7 +2,8 @@ package status
 
 import (
 	"fmt"
-	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -11,46 +12,46 @@ import (
 // Availability summarizes in one line which partitions accept writes.
 func (r *Report) Availability() string {
 	text := fraction(r.Writable, r.Partitions) + plural(r.Partitions, " accepts writes", " accept writes")
-	if unknown := r.Partitions - r.Writable - r.BelowMinISR - r.Leaderless; unknown > 0 {
-		text += "; " + number(unknown) + " may not"
+	if uncertain := r.Uncertain(); uncertain > 0 {
+		text += "; " + number(uncertain) + " may not"
 	}
-	unsafe := func(z RackImpact) bool { return z.Stops > 0 || z.LosesQuorum != kafka.Known(false) }
-	if r.Verdict == OK && len(r.Racks) > 1 && !slices.ContainsFunc(r.Racks, unsafe) &&
-		!slices.ContainsFunc(r.Brokers, func(b Broker) bool { return b.Rack == "" }) {
+	if r.SurvivesRackLoss {
 		text += ", also after the loss of any one rack"
 	}
 	return text
 }
 
-// setVerdict sets the verdict, and a headline that names the most severe finding.
-func (rb *builder) setVerdict() {
-	switch failure, degradation := rb.failure(), rb.degradation(); {
+// Uncertain counts the partitions that are known neither to accept writes nor to reject them.
+func (r *Report) Uncertain() int { return r.Partitions - r.Writable - r.BelowMinISR - r.Leaderless }
+
+func (rb *builder) survivesRackLoss() bool {
+	harmless := func(r RackImpact) bool { return r.Stops == 0 && r.LosesQuorum == kafka.Known(false) }
+	hasRack := func(b Broker) bool { return b.Rack != "" }
+	return rb.Verdict == OK && len(rb.Racks) > 1 && lo.EveryBy(rb.Racks, harmless) && lo.EveryBy(rb.Brokers, hasRack)
+}
+
+// verdict returns the verdict, and a headline that names the most severe finding.
+func (rb *builder) verdict() (verdict Verdict, headline string) {
+	failure := rb.failure()
+	degradation := rb.degradation()
+	switch {
 	case failure != "":
-		rb.Verdict = Failing
-		rb.Headline = failure
+		return Failing, failure
 	case rb.unresponsive > 0:
-		rb.Verdict = Degraded
-		rb.Headline = fmt.Sprintf("WRITES MAY FAIL   %s %s for an unresponsive broker",
+		return Degraded, fmt.Sprintf("WRITES MAY FAIL   %s %s for an unresponsive broker",
 			partitions(rb.unresponsive), plural(rb.unresponsive, "waits", "wait"))
 	case degradation != "" && rb.Writable == rb.Partitions:
-		rb.Verdict = Degraded
-		rb.Headline = "DEGRADED   writes work, but " + degradation
+		return Degraded, "DEGRADED   writes work, but " + degradation
 	case degradation != "":
-		rb.Verdict = Degraded
-		rb.Headline = "DEGRADED   " + degradation
+		return Degraded, "DEGRADED   " + degradation
 	case len(rb.Unknown) > 0 || rb.Protection.Impaired > 0:
-		rb.Verdict = Unknown
-		rb.Headline = "NO FAILURE FOUND   but not everything could be read"
+		return Unknown, "NO FAILURE FOUND   but not everything could be read"
 	case rb.Partitions == 0:
-		rb.Verdict = Unknown
-		rb.Headline = "NO PARTITIONS   there are no topics, or this user may not describe them"
+		return Unknown, "NO PARTITIONS   there are no topics, or this user may not describe them"
 	case rb.Protection.Protected == 0:
-		rb.Verdict = OK
-		rb.Headline = "HEALTHY   writes work; all topics are intentionally unprotected"
-	default:
-		rb.Verdict = OK
-		rb.Headline = "HEALTHY   writes work, and all observers are caught up"
+		return OK, "HEALTHY   writes work; all topics are intentionally unprotected"
 	}
+	return OK, "HEALTHY   writes work, and all observers are caught up"
 }
 
 // failure returns the headline of an outage or a loss of records, or "".
@@ -79,9 +80,10 @@ func (rb *builder) failure() string {
 // degradation describes the most severe loss of redundancy, or returns "".
 func (rb *builder) degradation() string {
 	unhealthy := rb.faulty(func(f *fault) bool { return f.observer && f.condition != health.Unknown })
-	down := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive || b.Unresponsive })
+	down := rb.s.BrokersWhere(unavailable)
 	stale := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched || b.Outdated })
-	switch unprotected := rb.Protection.Unprotected; {
+	unprotected := rb.Protection.Unprotected
+	switch {
 	case rb.UnderReplicated > 0:
 		return partitions(rb.UnderReplicated) + plural(rb.UnderReplicated, " is", " are") + " under-replicated"
 	case len(down) > 0:

@@ -6,29 +6,31 @@ import (
 	"slices"
 	"strings"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
 
 // addRisks lists the weaknesses that a future failure would expose.
 func (rb *builder) addRisks() {
-	for _, z := range rb.Racks {
+	for _, r := range rb.Racks {
 		switch {
 		case len(rb.Racks) == 1 || rb.UnderReplicated > 0: // obvious, or temporary
-		case z.LosesQuorum.Value:
-			rb.addRisk("The loss of rack %s would break the controller quorum.", z.Rack)
-		case z.Stops > 0:
-			rb.addRisk("The loss of rack %s would stop writes on %s.", z.Rack, partitions(z.Stops))
+		case r.LosesQuorum.Value:
+			rb.addRisk("The loss of rack %s would break the controller quorum.", r.Rack)
+		case r.Stops > 0:
+			rb.addRisk("The loss of rack %s would stop writes on %s.", r.Rack, partitions(r.Stops))
 		}
 	}
-	if risk := rb.Quorum.FailoverRisk(); risk != "" && rb.Quorum.State == QuorumAvailable && rb.ObserverLag.Measured > 0 {
+	risk := rb.Quorum.FailoverRisk()
+	if risk != "" && rb.Quorum.State == QuorumAvailable && rb.ObserverLag.Measured > 0 {
 		rb.addRisk("%s", risk)
 	}
 	if len(rb.noSpare) > 0 {
-		fix := "Add a broker, then run 'observer-patch protect --all'."
+		protect := advice.Step{Kind: advice.Protect}
+		fix := fmt.Sprintf("Add a broker, then run %s.", protect)
 		if rb.canAddSpare() {
-			fix = "'observer-patch protect' adds one."
+			fix = fmt.Sprintf("%s adds one.", protect)
 		}
 		rb.addRisk("A restart fails writes on %s: there is no spare full replica. %s", textutil.JoinFirst(rb.noSpare), fix)
 	}
@@ -42,8 +44,8 @@ func (rb *builder) addTopicRisks() {
 		if t.UncleanElection && rb.listsBroker(t.Name) && !rb.s.Observers.Exempt(t.Name) {
 			unguarded = append(unguarded, t.Name)
 		}
-		moving := func(p kafka.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
-		if t.Throttled+t.LeaderThrottled != "" && !slices.ContainsFunc(t.Partitions, moving) {
+		hasThrottle := t.Throttled != "" || t.LeaderThrottled != ""
+		if hasThrottle && !slices.ContainsFunc(health.PartitionsOf(rb.s, &t), health.Partition.IsReassigning) {
 			throttled = append(throttled, t.Name)
 		}
 	}
@@ -71,7 +73,7 @@ func (rb *builder) addWarnings() {
 	if len(rb.lastInSync) > 0 {
 		rb.addWarning("Do not start %s with %s: %s would lose all records.",
 			textutil.Brokers(rb.lastInSync), plural(len(rb.lastInSync), "an empty disk", "empty disks"),
-			rb.nameLeaderless(rb.Leaderless))
+			rb.ofLeaderless(rb.Leaderless))
 	}
 	for _, b := range rb.Brokers {
 		if b.Diverged > 0 {
@@ -79,7 +81,7 @@ func (rb *builder) addWarnings() {
 				b.ID)
 		}
 	}
-	if len(rb.Quorum.offline()) > 0 && !health.QuorumSurvives(rb.s, []int32{rb.s.Quorum.Leader}) {
+	if len(rb.Quorum.offline()) > 0 && rb.quorumNeeds(rb.s.Quorum.Leader) {
 		rb.addWarning("Do not lose another controller: the quorum would be lost.")
 	}
 }
@@ -99,7 +101,7 @@ func (rb *builder) warnAgainstRestarts() {
 	slices.SortStableFunc(fragile, func(a, b Broker) int { return cmp.Compare(b.Leaderless, a.Leaderless) })
 	for _, b := range fragile {
 		switch {
-		case rb.s.Quorum != nil && !health.QuorumSurvives(rb.s, []int32{b.ID}):
+		case rb.quorumNeeds(b.ID):
 			rb.addWarning("Do not restart broker %d: the controller quorum would be lost.", b.ID)
 		case b.Leaderless == led && led > 1:
 			rb.addWarning("Do not restart broker %d: it is the only leader left.", b.ID)
@@ -117,8 +119,9 @@ func (rb *builder) warnAgainstRestarts() {
 			}
 		}
 		if len(stopping) > 0 {
-			rb.addWarning("Do not restart broker %s: writes would stop on %s.", strings.Replace(textutil.JoinIDs(stopping),
-				" and ", " or ", 1), plural(len(stopping), partitions(stops), "up to "+partitions(stops)))
+			anyOf := strings.Replace(textutil.JoinIDs(stopping), " and ", " or ", 1)
+			affected := plural(len(stopping), "", "up to ") + partitions(stops)
+			rb.addWarning("Do not restart broker %s: writes would stop on %s.", anyOf, affected)
 		}
 	}
 }

@@ -50,7 +50,12 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) {
 }
 
 func (w *Watcher) policy(s *kafka.Snapshot) policy {
-	return policy{s, w.journal.state, time.Now().Add(-w.options.Cooldown), w.joins}
+	return policy{
+		s:             s,
+		state:         w.journal.state,
+		cooldownStart: time.Now().Add(-w.options.Cooldown),
+		joins:         w.joins,
+	}
 }
 
 // reconcile updates the journal with the outcome of an interrupted action, and with the changes of operators.

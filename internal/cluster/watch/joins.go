@@ -15,8 +15,8 @@ import (
 const joinTimeout = 30 * time.Second
 
 type replicaID struct {
-	topic             string
-	partition, broker int32
+	partition kafka.PartitionID
+	broker    int32
 }
 
 // joins records, as of now, since when each replica of a partition below min.insync.replicas has been about to join.
@@ -27,10 +27,10 @@ type joins struct {
 
 // update returns the joins after a scan.
 func (j joins) update(s *kafka.Snapshot, now time.Time) joins {
-	next := joins{now, map[replicaID]time.Time{}}
-	for t, p := range s.Partitions() {
-		if health.StateNow(t, p) == health.BelowMinISR {
-			for _, id := range joining(s, t, p) {
+	next := joins{now: now, since: map[replicaID]time.Time{}}
+	for p := range health.Partitions(s) {
+		if p.State() == health.BelowMinISR {
+			for _, id := range joining(p) {
 				next.since[id] = cmp.Or(j.since[id], now)
 			}
 		}
@@ -39,19 +39,19 @@ func (j joins) update(s *kafka.Snapshot, now time.Time) joins {
 }
 
 // expected counts the replicas that are about to join the ISR, and are not overdue.
-func (j joins) expected(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) int {
-	return len(slices.DeleteFunc(joining(s, t, p), func(id replicaID) bool {
+func (j joins) expected(p health.Partition) int {
+	return len(slices.DeleteFunc(joining(p), func(id replicaID) bool {
 		since, seen := j.since[id]
 		return seen && j.now.Sub(since) >= joinTimeout
 	}))
 }
 
 // joining returns the full replicas that are caught up, but outside the ISR.
-func joining(s *kafka.Snapshot, t *kafka.Topic, p *kafka.Partition) (ids []replicaID) {
+func joining(p health.Partition) (ids []replicaID) {
 	for _, b := range p.Replicas {
-		if health.Of(s, t, p, b).Condition == health.CaughtUp && !health.Established(s, t, p, b) &&
-			!health.PresumedObserver(s, t, p, b) {
-			ids = append(ids, replicaID{t.Name, p.ID, b})
+		observer := p.TreatsAsObserver(b) || p.PresumedObserver(b)
+		if !observer && p.Replica(b).Condition == health.CaughtUp {
+			ids = append(ids, replicaID{partition: p.PartitionID(), broker: b})
 		}
 	}
 	return ids

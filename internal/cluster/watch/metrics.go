@@ -95,7 +95,8 @@ func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := slices.Clone(m.journal)
-	up := m.cluster != nil && time.Since(m.succeeded) <= m.options.Interval+m.options.Timeout+recheckDelay
+	maxAge := m.options.Interval + m.options.Timeout + recheckDelay
+	up := m.cluster != nil && time.Since(m.succeeded) <= maxAge
 	if up {
 		all = append(all, m.cluster...)
 	}
@@ -175,9 +176,9 @@ func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
 	all.count(partitions, r.Writable, "writable")
 	all.count(partitions, r.BelowMinISR, "below_min_isr")
 	all.count(partitions, r.Leaderless, "leaderless")
-	_, failing, unknown := health.CountUnwritable(s)
-	all.count(partitions, failing-r.BelowMinISR-r.Leaderless, "unresponsive")
-	all.count(partitions, unknown, "unknown")
+	availability := health.AvailabilityOf(s)
+	all.count(partitions, availability.Failing-r.BelowMinISR-r.Leaderless, "unresponsive")
+	all.count(partitions, availability.Unknown, "unknown")
 	all.count(underReplicated, r.UnderReplicated)
 	all.count(protection, r.Protection.Protected, "protected")
 	all.count(protection, r.Protection.Impaired, "impaired")
@@ -212,9 +213,9 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 		condition health.Condition
 	}
 	counts := map[group]int{}
-	for t, p := range s.Partitions() {
+	for p := range health.Partitions(s) {
 		for _, b := range p.Replicas {
-			counts[group{b, s.Observer(t, p, b), health.Of(s, t, p, b).Condition}]++
+			counts[group{b, p.IsObserver(b), p.Replica(b).Condition}]++
 		}
 	}
 	for _, b := range s.Brokers {
@@ -228,13 +229,13 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 }
 
 func (all *series) addPartitions(s *kafka.Snapshot) {
-	for t, p := range s.Partitions() {
-		if fail := health.WritesFail(s, t, p); fail || t.MinISR.Known {
-			all.flag(partitionWritable, !fail, t.Name, label(p.ID))
+	for p := range health.Partitions(s) {
+		if fail := p.WritesFail(); fail || p.Topic.MinISR.Known {
+			all.flag(partitionWritable, !fail, p.Topic.Name, label(p.ID))
 		}
 		for _, b := range p.Replicas {
-			if lag := health.Of(s, t, p, b).Lag; lag.Known && s.Observer(t, p, b) {
-				all.add(partitionLag, float64(lag.Value), t.Name, label(p.ID), label(b))
+			if lag := p.Replica(b).Lag; lag.Known && p.IsObserver(b) {
+				all.add(partitionLag, float64(lag.Value), p.Topic.Name, label(p.ID), label(b))
 			}
 		}
 	}

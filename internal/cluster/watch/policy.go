@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -60,30 +63,30 @@ type policy struct {
 }
 
 // needsPromotion reports whether the partition rejects writes, and will do so until somebody promotes an observer.
-func (pol policy) needsPromotion(t *kafka.Topic, p *kafka.Partition) bool {
-	return health.StateNow(t, p) == health.BelowMinISR && !health.PromotesItself(pol.s, t, p) &&
-		len(p.ISR)+pol.joins.expected(pol.s, t, p) < health.MinISR(t, p)
+func (pol policy) needsPromotion(p health.Partition) bool {
+	return p.State() == health.BelowMinISR && !p.PromotesItself() &&
+		len(p.ISR)+pol.joins.expected(p) < p.MinISR()
 }
 
 // inIncident reports whether a partition on the broker may lack min.insync.replicas without it, whatever its role is
 // now. Partitions that have no replica to spare always do, and are ignored.
 func inIncident(s *kafka.Snapshot, broker int32) bool {
-	for t, p := range s.Partitions() {
-		if !slices.Contains(p.Replicas, broker) || health.PromotesItself(s, t, p) {
+	for p := range health.Partitions(s) {
+		if !slices.Contains(p.Replicas, broker) || p.PromotesItself() {
 			continue
 		}
 		others := 0
 		inSync := 0
 		for _, b := range p.Replicas {
-			if b != broker && !health.Established(s, t, p, b) {
+			if b != broker && !p.TreatsAsObserver(b) {
 				others++
-				if slices.Contains(p.ISR, b) {
+				if p.InISR(b) {
 					inSync++
 				}
 			}
 		}
-		minISR := health.MinISR(t, p)
-		if others >= minISR && (p.Leader == kafka.None || !t.MinISR.Known || inSync < minISR) {
+		minISR := p.MinISR()
+		if others >= minISR && (!p.HasLeader() || !p.Topic.MinISR.Known || inSync < minISR) {
 			return true
 		}
 	}
@@ -94,24 +97,23 @@ func inIncident(s *kafka.Snapshot, broker int32) bool {
 func (pol policy) nextPromotion() (*action, error) {
 	var blocked error
 	topics := map[int32][]string{} // by observer, one entry per partition
-	for t, p := range pol.s.Partitions() {
-		if !pol.needsPromotion(t, p) {
+	for p := range health.Partitions(pol.s) {
+		if !pol.needsPromotion(p) {
 			continue
 		}
 		if blocked == nil {
-			blocked = fmt.Errorf("%s is below min.insync.replicas, and the cluster's configuration lists no observer "+
-				"outside its ISR; 'observer-patch status' shows the next steps", health.Name(t, p))
+			blocked = advice.Errorf("%s is below min.insync.replicas, and the cluster's configuration lists no observer "+
+				"outside its ISR; %s shows the next steps", p.Name(), advice.Step{Kind: advice.Status})
 		}
 		for _, b := range p.Replicas {
-			if pol.s.Observer(t, p, b) && !slices.Contains(p.ISR, b) {
-				topics[b] = append(topics[b], t.Name)
+			if p.IsObserver(b) && !p.InISR(b) {
+				topics[b] = append(topics[b], p.Topic.Name)
 			}
 		}
 	}
 	var reasons error
-	for _, b := range slices.SortedFunc(maps.Keys(topics), func(a, b int32) int {
-		return cmp.Or(len(topics[b])-len(topics[a]), cmp.Compare(a, b))
-	}) {
+	mostNeededFirst := func(a, b int32) int { return cmp.Or(len(topics[b])-len(topics[a]), cmp.Compare(a, b)) }
+	for _, b := range slices.SortedFunc(maps.Keys(topics), mostNeededFirst) {
 		reason := textutil.Count(len(topics[b]), "partition") + " below min.insync.replicas"
 		a, err := pol.planPromotion(b, slices.Compact(topics[b]))
 		if err == nil {
@@ -140,7 +142,8 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 		if inherits {
 			defaultObjection = cmp.Or(defaultObjection, err)
 		}
-		switch _, needed := slices.BinarySearch(topics, t.Name); {
+		_, needed := slices.BinarySearch(topics, t.Name)
+		switch {
 		case !needed:
 		case err != nil:
 			objection = cmp.Or(objection, err)
@@ -166,16 +169,15 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 
 // checkTopic returns an error if the broker must not be promoted for the topic.
 func checkTopic(s *kafka.Snapshot, t *kafka.Topic, broker int32) error {
-	for i := range t.Partitions {
-		p := &t.Partitions[i]
-		if !slices.Contains(p.Replicas, broker) || !s.Observer(t, p, broker) {
+	for _, p := range health.PartitionsOf(s, t) {
+		if !slices.Contains(p.Replicas, broker) || !p.IsObserver(broker) {
 			continue
 		}
 		if s.Observers.Of(t.Name).Promotion != kafka.Manual {
 			return fmt.Errorf("the brokers promote the observers of %s", t.Name)
 		}
-		if r := health.Of(s, t, p, broker); !r.Condition.Healthy() {
-			return fmt.Errorf("its replica of %s is not caught up: %s", health.Name(t, p), cmp.Or(r.Cause, string(r.Condition)))
+		if r := p.Replica(broker); !r.Condition.Healthy() {
+			return fmt.Errorf("its replica of %s is not caught up: %s", p.Name(), cmp.Or(r.Cause, string(r.Condition)))
 		}
 	}
 	return nil
@@ -214,12 +216,16 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 		if !pol.s.Observers.Reflects(promotion.Updates) || !dispensable(pol.s, promotion) {
 			continue
 		}
-		err := cmp.Or(pol.checkBroker(promotion.Broker), checkUnlisted(pol.s, promotion.Previous),
-			safety.Refuse(safety.Losses(pol.s, safety.Plan{Config: promotion.Previous})))
+		losses := safety.Losses(pol.s, safety.Plan{Config: promotion.Previous})
+		err := cmp.Or(pol.checkBroker(promotion.Broker), checkUnlisted(pol.s, promotion.Previous), safety.Refuse(losses))
 		if err == nil {
 			return &action{
-				Verb: demote, Broker: promotion.Broker, Reason: "enough full replicas are in sync",
-				Updates: promotion.Previous, Previous: promotion.Updates, Reverts: i,
+				Verb:     demote,
+				Broker:   promotion.Broker,
+				Reason:   "enough full replicas are in sync",
+				Updates:  promotion.Previous,
+				Previous: promotion.Updates,
+				Reverts:  i,
 			}, nil
 		}
 		blocked = cmp.Or(blocked, fmt.Errorf("cannot demote broker %d: %w", promotion.Broker, err))
@@ -248,16 +254,18 @@ func checkUnlisted(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 // dispensable reports whether each partition that a promotion affects is known to keep min.insync.replicas responsive
 // full replicas without it.
 func dispensable(s *kafka.Snapshot, promotion action) bool {
-	after := *s
-	after.Observers = s.Observers.With(promotion.Previous)
-	for t, p := range s.Partitions() {
-		demoted := func(b int32) bool { return after.Observer(t, p, b) && !s.Observer(t, p, b) }
-		unhealthy := func(b int32) bool { return health.Of(s, t, p, b).Condition != health.InSync }
+	reverted := s.Observers.With(promotion.Previous)
+	for p := range health.Partitions(s) {
+		after := p.Under(reverted)
+		demoted := func(broker int32) bool { return after.IsObserver(broker) && !p.IsObserver(broker) }
 		if !slices.ContainsFunc(p.Replicas, demoted) {
 			continue
 		}
-		if p.Leader == kafka.None || !t.MinISR.Known || slices.ContainsFunc(p.ISR, unhealthy) ||
-			health.NeedsObservers(&after, t, p) && !health.AlwaysJoin(&after, t, p) {
+		inSync := func(broker int32) bool { return p.Replica(broker).Condition == health.InSync }
+		sound := p.HasLeader() && p.Topic.MinISR.Known && lo.EveryBy(p.ISR, inSync)
+		// A partition with too few full replicas needs its observers forever, so waiting would not help.
+		needed := after.NeedsObservers() && !after.HasTooFewFullReplicas()
+		if !sound || needed {
 			return false
 		}
 	}

@@ -40,7 +40,12 @@ type Watcher struct {
 // [OpenJournal]. It calls connect again after each failed scan, which picks up rotated credentials.
 func New(connect func() (*kafka.Client, error), journal *Journal, log *slog.Logger, o Options) *Watcher {
 	return &Watcher{
-		Metrics: newMetrics(o), options: o, connect: connect, journal: journal, log: log, logged: map[string]any{},
+		Metrics: newMetrics(o),
+		options: o,
+		connect: connect,
+		journal: journal,
+		log:     log,
+		logged:  map[string]any{},
 	}
 }
 
@@ -54,8 +59,11 @@ func (w *Watcher) Close() {
 
 // Run scans until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
-	for w.Scan(ctx); wait(ctx, w.options.Interval) == nil; {
+	for {
 		w.Scan(ctx)
+		if wait(ctx, w.options.Interval) != nil {
+			return
+		}
 	}
 }
 

@@ -30,8 +30,8 @@ func TestInspect(t *testing.T) {
 	inspect := func(t require.TestingT, topic string) (*kafka.Topic, kafka.Log, health.Replica) {
 		s, err := client.Inspect(f.Context(), topic)
 		require.NoError(t, err)
-		p := s.Partition(topic, 0)
-		return s.Topic(topic), p.Log(2), health.Of(s, s.Topic(topic), p, 2)
+		p, _ := health.Find(s, kafka.PartitionID{Topic: topic})
+		return p.Topic, p.Log(2), p.Replica(2)
 	}
 	f.Create("expired", []int32{1, 2}, "retention.ms=1000")
 	f.Write("expired", 5)

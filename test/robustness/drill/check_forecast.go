@@ -3,56 +3,67 @@ package drill
 import (
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/elect"
+	"observer-patch/internal/cluster/status"
 )
 
 // expect measures what the forecast of a step refers to, and returns the check to run after the step.
-func (d *drill) expect(s step) (verify func(outcome) error) {
+func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	d.settle()
-	forecast := s.forecast
-	if s.startsNodes() && overlap(d.nodesOf(s), d.stranded) {
-		forecast = "" // the step can only be done in part
+	forecast := s.Forecast
+	if d.startsStranded(s) {
+		forecast = advice.Forecast{} // the step can only be done in part
 	}
-	checks := []func() error{
-		d.expectGain(forecast, "writes resume on", func() int { return len(d.write(d.partitions, 1)) }),
-		d.expectGain(forecast, "brings back", func() int { return len(d.partitions) - len(d.leaderless()) }),
-		d.expectNoLoss(forecast),
-		d.expectCleanElections(forecast),
+	var checks []func() error
+	if promised := forecast.WritesResume; promised > 0 {
+		checks = append(checks, d.expectGain(CheckWritesResume, promised, d.countWritable))
+	}
+	if promised := forecast.LeadersReturn.Count; promised > 0 {
+		checks = append(checks, d.expectGain(CheckLeadersReturn, promised, d.countLed))
+	}
+	if forecast.Lossless {
+		checks = append(checks, d.expectNoLoss())
+	}
+	if forecast.LosslessIfDisksIntact && !d.damaged {
+		checks = append(checks, d.expectCleanElections())
 	}
 	return func(o outcome) error {
 		for _, check := range checks {
-			if check == nil {
-				continue
-			}
 			if err := check(); err != nil {
-				return fmt.Errorf("%w: %q: %w", ErrWrongForecast, forecast, err)
+				return fmt.Errorf("%w: %q: %w", ErrWrongForecast, s.Explanation(), err)
 			}
 		}
 		switch {
-		case o.code == 0 && s.is("observer-patch elect"):
-			return d.checkElection(o.output)
-		case o.code == 0 && s.is("observer-patch salvage replay"):
-			return d.checkReplay(strings.Fields(s.instruction)[3])
+		case o.code == exit.Done && s.Kind == advice.Elect:
+			return d.checkElections(o.Elections)
+		case o.code == exit.Done && s.Kind == advice.Replay:
+			return d.checkReplay(s.Targets.Path)
 		}
 		return nil
 	}
 }
 
-// expectGain returns a check that count grows by the number after the phrase, or nil if there is no such forecast.
-func (d *drill) expectGain(forecast, phrase string, count func() int) func() error {
-	promised, found := countAfter(forecast, phrase)
-	if !found {
-		return nil
-	}
+// expectGain returns a check that count grows by at least the promised number.
+func (d *drill) expectGain(check Check, promised int, count func() int) func() error {
 	before := count()
 	return func() error {
-		d.note("check", "forecast: "+phrase+" N partitions")
+		d.fire(check)
 		if after := count(); after-before < promised {
 			return fmt.Errorf("%d partitions before, %d after", before, after)
 		}
 		return nil
 	}
 }
+
+// countWritable writes to every partition.
+func (d *drill) countWritable() int { return len(d.write(d.partitions, 1)) }
+
+func (d *drill) countLed() int { return len(d.partitions) - len(d.leaderless()) }
 
 func (d *drill) leaderless() []Partition {
 	return slices.DeleteFunc(slices.Clone(d.partitions), func(p Partition) bool {
@@ -61,26 +72,20 @@ func (d *drill) leaderless() []Partition {
 }
 
 // expectNoLoss is stricter than checkRecords: it also counts the records of brokers that were out of reach.
-func (d *drill) expectNoLoss(forecast string) func() error {
-	if !strings.Contains(forecast, "no data loss") {
-		return nil
-	}
+func (d *drill) expectNoLoss() func() error {
 	before := d.heldBy(brokers)
 	return func() error {
-		d.note("check", "forecast: no data loss")
+		d.fire(CheckLossless)
 		return d.requireKept(before)
 	}
 }
 
 // expectCleanElections checks that the partitions which regain a leader have all their acknowledged records.
-func (d *drill) expectCleanElections(forecast string) func() error {
-	if !strings.Contains(forecast, "losing nothing if") || d.damaged {
-		return nil
-	}
+func (d *drill) expectCleanElections() func() error {
 	before := d.leaderless()
 	return func() error {
-		d.note("check", "forecast: intact disks lose nothing")
-		for _, p := range without(before, d.leaderless()) {
+		d.fire(CheckIntactDisks)
+		for _, p := range lo.Without(before, d.leaderless()...) {
 			if err := d.requireOnLeader(p, d.acknowledged[p]); err != nil {
 				return err
 			}
@@ -89,18 +94,16 @@ func (d *drill) expectCleanElections(forecast string) func() error {
 	}
 }
 
-// checkElection verifies the rows of a successful election that promise to lose no acknowledged record.
-func (d *drill) checkElection(output string) error {
-	for line := range strings.Lines(output) {
-		if !strings.Contains(line, "acks=all") || strings.Contains(line, "unless") && d.damaged {
+// checkElections verifies the completed elections that promise to lose no acknowledged record.
+func (d *drill) checkElections(elections []elect.Candidate) error {
+	for _, e := range elections {
+		if !e.LosslessIfDisksIntact || d.damaged {
 			continue
 		}
-		name := strings.Fields(line)[0]
-		if i := slices.IndexFunc(d.partitions, func(p Partition) bool { return p.String() == name }); i >= 0 {
-			d.note("check", "forecast: an election loses nothing")
-			if err := d.requireOnLeader(d.partitions[i], d.acknowledged[d.partitions[i]]); err != nil {
-				return err
-			}
+		d.fire(CheckElection)
+		p := Partition{Topic: e.Topic, Index: e.Partition}
+		if err := d.requireOnLeader(p, d.acknowledged[p]); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -108,8 +111,8 @@ func (d *drill) checkElection(output string) error {
 
 // checkReplay verifies that the leaders have the acknowledged records of a replayed export.
 func (d *drill) checkReplay(dir string) error {
-	d.note("check", "forecast: a replay restores the records")
-	exported, err := readExports(dir, "precaution") // elect keeps these apart from the records to replay
+	d.fire(CheckReplay)
+	exported, err := readExports(dir, elect.PrecautionDir)
 	for _, p := range d.partitions {
 		values := slices.DeleteFunc(slices.Clone(d.acknowledged[p]), func(value string) bool { return !exported[value] })
 		if err == nil && len(values) > 0 {
@@ -131,24 +134,24 @@ func (d *drill) requireOnLeader(p Partition, values []string) error {
 }
 
 // checkAvailability compares the number of writable partitions that status reports with actual writes.
-func (d *drill) checkAvailability(output string) error {
-	reported, found := countAfter(output, "Availability")
-	if !found || !d.traffic {
+func (d *drill) checkAvailability(r *status.Report) error {
+	if !d.traffic {
 		return nil
 	}
-	d.note("check", "forecast: N partitions accept writes")
-	writable := len(d.write(d.partitions, 1))
-	if writable < reported || writable > reported && !strings.Contains(output, " may not\n") {
-		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, reported, writable)
+	d.fire(CheckWritable)
+	writable := d.countWritable()
+	if writable < r.Writable || writable > r.Writable+r.Uncertain() {
+		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, r.Writable, writable)
 	}
 	return nil
 }
 
-// checkZoneLoss takes a zone down, and requires that writes survive it.
-func (d *drill) checkZoneLoss() error {
+// checkRackLoss takes a rack down, and requires that writes survive it.
+func (d *drill) checkRackLoss() error {
+	d.fire(CheckRackLoss)
 	id := pick(d, fullBrokers...)
 	d.kill(id)
-	if failed := without(d.partitions, d.write(d.partitions, 1)); len(failed) > 0 {
+	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
 		return fmt.Errorf("%w: without broker %d, %s rejects writes", ErrWrongForecast, id, failed[0])
 	}
 	return nil

@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/status"
 )
 
 // checkHealthy verifies an exit code of 0: every partition accepts a write and has observers, which then hold the same
 // acknowledged records as the leader.
-func (d *drill) checkHealthy(output string) error {
-	d.note("check", "exit 0: observers replicate")
-	if failed := without(d.partitions, d.write(d.partitions, 1)); len(failed) > 0 {
+func (d *drill) checkHealthy(r *status.Report) error {
+	d.fire(CheckHealthy)
+	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
 		return fmt.Errorf("%w: %s rejects writes", ErrFalselyGreen, failed[0])
 	}
 	d.settle()
@@ -35,9 +39,8 @@ func (d *drill) checkHealthy(output string) error {
 	if err := d.checkThrottles(); err != nil {
 		return err
 	}
-	if strings.Contains(output, "also after the loss of any one zone") &&
-		d.vary(4, "check", "forecast: writes survive a lost zone") {
-		return d.checkZoneLoss()
+	if r.SurvivesRackLoss && d.random.IntN(4) == 0 {
+		return d.checkRackLoss()
 	}
 	return nil
 }
@@ -46,8 +49,11 @@ func (d *drill) checkHealthy(output string) error {
 func (d *drill) listed(defaults map[string]string, topic string, id int32) bool {
 	for _, scope := range []string{"observer.topic." + topic + ".", "observer."} {
 		ids, hasIDs := defaults[scope+"broker.ids"]
-		if racks, hasRacks := defaults[scope+"racks"]; hasIDs || hasRacks {
-			return slices.Contains(parseIDs(ids), id) || slices.Contains(strings.Split(racks, ","), d.layout.Racks[id-1])
+		racks, hasRacks := defaults[scope+"racks"]
+		if hasIDs || hasRacks {
+			byID := slices.Contains(strings.Split(ids, ","), fmt.Sprint(id))
+			byRack := slices.Contains(strings.Split(racks, ","), d.layout.Racks[id-1])
+			return byID || byRack
 		}
 	}
 	return false
@@ -56,7 +62,7 @@ func (d *drill) listed(defaults map[string]string, topic string, id int32) bool 
 // checkThrottles requires that the entries of other tools are still there.
 func (d *drill) checkThrottles() error {
 	for topic, want := range d.foreignThrottles {
-		d.note("check", "foreign throttles are kept")
+		d.fire(CheckForeignThrottle)
 		if got := d.cluster.TopicConfigs(topic)[throttledReplicas]; !strings.HasPrefix(got, want) {
 			return fmt.Errorf("%w: it changed the foreign throttle of %s from %q to %q", ErrBadAdvice, topic, want, got)
 		}

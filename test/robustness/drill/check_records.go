@@ -8,20 +8,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/segment"
 )
 
 // findSurvivors determines the acknowledged records that are on the disk of a broker within the operator's reach.
 func (d *drill) findSurvivors() {
 	d.settle()
-	d.survivors = d.heldBy(without(brokers, d.stranded))
+	d.survivors = d.heldBy(d.inReach(brokers))
 }
 
 // heldBy returns the acknowledged records that any of the brokers has.
 func (d *drill) heldBy(ids []int32) recordSets {
 	held := recordSets{}
 	for p, values := range d.acknowledged {
-		held[p] = without(values, d.missingFrom(p, values, ids...))
+		held[p] = lo.Without(values, d.missingFrom(p, values, ids...)...)
 	}
 	return held
 }
@@ -30,7 +32,7 @@ func (d *drill) heldBy(ids []int32) recordSets {
 func (d *drill) missingFrom(p Partition, values []string, ids ...int32) []string {
 	for _, id := range ids {
 		if len(values) > 0 {
-			values = without(values, valuesOf(d.cluster.Records(p.Topic, p.Index, id)))
+			values = lo.Without(values, valuesOf(d.cluster.Records(p.Topic, p.Index, id))...)
 		}
 	}
 	return values
@@ -47,7 +49,7 @@ func valuesOf(records []segment.Record) []string {
 // checkRecords requires every survivor in the log of a replica, or in an export.
 func (d *drill) checkRecords() error {
 	d.settle()
-	d.note("check", "records: all survivors are kept")
+	d.fire(CheckSurvivors)
 	if err := d.requireKept(d.survivors); err != nil {
 		return fmt.Errorf("%w: %w", ErrRecordsLost, err)
 	}
@@ -61,7 +63,7 @@ func (d *drill) requireKept(records recordSets) (err error) {
 	for _, p := range d.partitions {
 		missing := d.missingFrom(p, records[p], brokers...)
 		if len(missing) > 0 && exported == nil {
-			d.note("check", "records: some are only in an export")
+			d.fire(CheckExportedOnly)
 			if exported, err = readExports("."); err != nil {
 				return err
 			}

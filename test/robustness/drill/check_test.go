@@ -2,13 +2,20 @@ package drill
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/elect"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -25,14 +32,23 @@ func newHistory(t *testing.T, seed uint64) (*drill, *fakekafka.Cluster) {
 	t.Chdir(t.TempDir())
 	c := fakekafka.New(Layout(seed))
 	c.SetDefault("observer.broker.ids", "4")
-	d := newDrill(seed, Model{Cluster: c}, prints("", 0))
+	d := newDrill(seed, Model{Cluster: c}, prints(status.Report{Partitions: 1, Writable: 1}, exit.Done))
 	d.active = d.createTopic("orders", 1, fullBrokers, []int32{4})
 	d.write(d.active, 4)
 	return d, c
 }
 
-func prints(output string, code int) Runner {
-	return func(context.Context, []string) (string, int) { return output, code }
+// prints returns a runner whose every command prints the same data.
+func prints(data any, code int) Runner {
+	text := lo.Must(json.Marshal(data))
+	return func(context.Context, []string) Output { return Output{Code: code, Stdout: string(text)} }
+}
+
+// advises returns a runner whose every command advises the same step.
+func advises(code int, kind advice.Kind, brokers ...int32) Runner {
+	step := advice.Step{Kind: kind, Targets: advice.Targets{Brokers: brokers}}
+	procedure := advice.Procedure{Goal: advice.Repair, Steps: []advice.Step{step}}
+	return prints(status.Report{Partitions: 1, Writable: 1, Advice: []advice.Procedure{procedure}}, code)
 }
 
 func diverge(c *fakekafka.Cluster) {
@@ -76,63 +92,90 @@ func TestWrongForecastsAreRejected(t *testing.T) {
 		c.LoseTail(1, brokers...)
 		c.Start(brokers...)
 	}
-	for forecast, effect := range map[string]func(*fakekafka.Cluster){
-		"writes resume on 2 partitions":        func(c *fakekafka.Cluster) { c.Start(brokers...) },
-		"brings back orders-0":                 func(c *fakekafka.Cluster) { c.Start(4) },
-		"no data loss":                         loseRecords,
-		"losing nothing if its disk is intact": loseRecords,
-	} {
-		d, c := newHistory(t, dedicated)
-		c.Kill(brokers...)
-		verify := d.expect(step{"start broker 1", forecast})
-		effect(c)
-		assert.ErrorIs(t, verify(outcome{}), ErrWrongForecast, forecast)
+	tests := []struct {
+		name     string
+		forecast advice.Forecast
+		effect   func(*fakekafka.Cluster)
+	}{
+		{
+			name:     "writes resume on fewer partitions",
+			forecast: advice.Forecast{WritesResume: 2},
+			effect:   func(c *fakekafka.Cluster) { c.Start(brokers...) },
+		},
+		{
+			name:     "no leader returns",
+			forecast: advice.Forecast{LeadersReturn: advice.Partitions{Count: 1}},
+			effect:   func(c *fakekafka.Cluster) { c.Start(4) },
+		},
+		{name: "a record is lost", forecast: advice.Forecast{Lossless: true}, effect: loseRecords},
+		{name: "the leader lacks a record", forecast: advice.Forecast{LosslessIfDisksIntact: true}, effect: loseRecords},
 	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, c := newHistory(t, dedicated)
+			c.Kill(brokers...)
+			verify := d.expect(advice.Step{Kind: advice.StartBrokers, Forecast: test.forecast})
+			test.effect(c)
+			assert.ErrorIs(t, verify(outcome{}), ErrWrongForecast)
+		})
+	}
+}
 
+func TestWrongReportsAreRejected(t *testing.T) {
 	d, c := newHistory(t, dedicated)
-	diverge(c)
-	assert.ErrorIs(t, d.checkElection(orders+"-0  1  none with acks=all\n"), ErrWrongForecast)
-	c.SetTopicConfig(orders, "min.insync.replicas", "3")
-	assert.ErrorIs(t, d.checkZoneLoss(), ErrWrongForecast)
 	d.traffic = true
-	assert.ErrorIs(t, d.checkAvailability("Availability  1 of 1 partition accepts writes\n"), ErrWrongForecast)
+	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, BelowMinISR: 1}), ErrWrongForecast)
+	assert.NoError(t, d.checkAvailability(&status.Report{Partitions: 1}), "the partition is reported as uncertain")
+
+	diverge(c)
+	election := elect.Candidate{PartitionID: kafka.PartitionID{Topic: orders}, LosslessIfDisksIntact: true}
+	assert.ErrorIs(t, d.checkElections([]elect.Candidate{election}), ErrWrongForecast)
+
+	c.SetTopicConfig(orders, "min.insync.replicas", "3")
+	assert.ErrorIs(t, d.checkRackLoss(), ErrWrongForecast)
+	assert.ErrorIs(t, d.checkAvailability(&status.Report{Partitions: 1, Writable: 1}), ErrWrongForecast)
 }
 
 func TestBadAdviceIsRejected(t *testing.T) {
-	for want, run := range map[string]Runner{
-		"does not understand":         prints("Do this:\n  investigate\n", 1),
-		"not healthy after":           prints("Do this:\n  observer-patch lag\n", 1),
-		"endlessly":                   prints("Do this:\n  observer-patch elect\n", 1),
-		"majority of the controllers": prints("Do this:\n  stop brokers 1 and 2\n", 1),
-		"command line is invalid":     prints("Do this:\n  observer-patch promote\n", exitUsage),
-		"refuses":                     prints("Do this:\n  observer-patch promote 4\n", exitRefused),
-	} {
-		d, _ := newHistory(t, combined)
-		d.run = run
-		assert.ErrorContains(t, d.operate(t.Context()), want)
+	tests := []struct {
+		name string
+		run  Runner
+		want string
+	}{
+		{name: "an unknown kind", run: advises(exit.Failed, "investigate"), want: "does not understand"},
+		{name: "a step without effect", run: advises(exit.Failed, advice.Lag), want: "not healthy after"},
+		{name: "elect advises itself", run: advises(exit.Failed, advice.Elect), want: "endlessly"},
+		{name: "the quorum is stopped", run: advises(exit.Failed, advice.StopBrokers, 1, 2), want: "majority"},
+		{name: "a usage error", run: advises(exit.Usage, advice.Promote), want: "command line is invalid"},
+		{name: "a refusal", run: advises(exit.Refused, advice.Promote, 4), want: "refuses"},
+		{name: "no report", run: prints("HEALTHY", exit.Done), want: "prints no report"},
 	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			d, _ := newHistory(t, combined)
+			d.run = test.run
+			err := d.operate(t.Context())
+			assert.ErrorIs(t, err, ErrBadAdvice)
+			assert.ErrorContains(t, err, test.want)
+		})
+	}
+}
 
+func TestChangedForeignThrottleIsRejected(t *testing.T) {
 	d, c := newHistory(t, dedicated)
 	d.throttle(orders, "*", "1000")
 	c.SetTopicConfig(orders, throttledReplicas, "")
 	assert.ErrorContains(t, d.operate(t.Context()), "foreign throttle")
 }
 
-func TestParseAdvice(t *testing.T) {
-	assert.Equal(t, []procedure{
-		{{"start brokers 1 and 2", "writes resume"}},
-		{{"observer-patch elect", ""}},
-		{{"stop broker 1", ""}, {"start broker 1", ""}},
-	}, parseAdvice(`FAILING
-  Do one of these:
-    start brokers 1 and 2     writes resume
-    observer-patch elect
-
-  Do not restart broker 3.
-A table:
-partition  leader
-Or:
-  stop broker 1
-  start broker 1
-`))
+func TestUnfiredChecksFailARun(t *testing.T) {
+	summary := Summary{}
+	for _, c := range lo.Without(allChecks, CheckLossless) {
+		summary.Add(Result{Events: []Event{c.event()}})
+	}
+	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, FullRun)), string(CheckLossless))
+	assert.NoError(t, summary.Verify(RequiredChecks(0, 3)))
+	delete(summary, CheckReplay.event())
+	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, 3)), string(CheckReplay))
+	assert.NoError(t, summary.Verify(RequiredChecks(2, 3)))
 }

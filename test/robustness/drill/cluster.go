@@ -23,8 +23,8 @@ type Partition struct {
 
 func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
 
-// Cluster is what a drill runs on: [Model], or real brokers. Methods without a comment are those of [fakekafka.Cluster]. An
-// implementation that cannot perform an operation ends the test.
+// Cluster is what a drill runs on: [Model], or real brokers. Methods without a comment are those of
+// [fakekafka.Cluster]. An implementation that cannot perform an operation ends the test.
 type Cluster interface {
 	CreateAssigned(topic string, assignments ...[]int32)
 	Reassign(topic string, partition int32, replicas ...int32) error
@@ -59,7 +59,7 @@ type Cluster interface {
 // layoutSeeds is the number of consecutive seeds that share a layout, so that they can share a real cluster.
 const layoutSeeds = 10
 
-// Layout returns the nodes for a seed: five brokers in a zone each, with combined or dedicated controllers.
+// Layout returns the nodes for a seed: five brokers in a rack each, with combined or dedicated controllers.
 func Layout(seed uint64) fakekafka.Spec {
 	block := seed / layoutSeeds
 	random := rand.New(rand.NewPCG(block, 0))

@@ -1,5 +1,6 @@
 // Package drill tests the advice of status and elect. A seed determines a cluster and an incident; an operator then
-// does what the commands print, and checks compare the outcome with the replicas' logs. See docs/internals/drills.md.
+// performs the steps in their JSON output, and checks compare the forecasts with the replicas' logs. See
+// docs/internals/drills.md.
 package drill
 
 import (
@@ -12,13 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
-
-// Runner runs observer-patch against the drill's cluster, and answers every prompt with yes. It returns the combined
-// output and the exit code.
-type Runner func(ctx context.Context, args []string) (output string, exitCode int)
 
 // Run performs the drill of a seed on a cluster that has its [Layout] and no topics. Commands write their exports to
 // the current directory, which must be empty.
@@ -43,26 +43,30 @@ type drill struct {
 	cluster Cluster
 	run     Runner
 
-	observers []int32
+	observers  []int32
+	partitions []Partition
 	// active are the partitions that producers write to.
-	partitions, active []Partition
-	foreignThrottles   map[string]string
+	active           []Partition
+	foreignThrottles map[string]string
+	down             []int32
 	// stranded brokers are down, and cannot be started.
-	down, stranded []int32
+	stranded []int32
 	// damaged is set once a replica has lost records from its disk.
-	damaged   bool
+	damaged bool
+	// unsettled is set if the cluster may still be reacting to the last change.
 	unsettled bool
 	// traffic is set while producers write between the operator's steps.
 	traffic bool
-	// listing is the output of elect whose advice is being followed.
-	listing string
+	// listing is the outcome of the elect whose advice is being followed, or nil.
+	listing *outcome
 	// followed is the previous advice of status, unless the operator followed only a part of it.
-	followed []procedure
+	followed []advice.Procedure
 
-	written int
-	ends    map[Partition]int64
+	written      int
+	ends         map[Partition]int64
+	acknowledged recordSets
 	// survivors are the acknowledged records that the recovery must keep.
-	acknowledged, survivors recordSets
+	survivors recordSets
 
 	events     []Event
 	transcript strings.Builder
@@ -70,9 +74,15 @@ type drill struct {
 
 func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 	return &drill{
-		seed: seed, layout: Layout(seed), random: rand.New(rand.NewPCG(seed, 1)), cluster: cluster, run: run,
-		foreignThrottles: map[string]string{}, ends: map[Partition]int64{},
-		acknowledged: recordSets{}, survivors: recordSets{},
+		seed:             seed,
+		layout:           Layout(seed),
+		random:           rand.New(rand.NewPCG(seed, 1)),
+		cluster:          cluster,
+		run:              run,
+		foreignThrottles: map[string]string{},
+		ends:             map[Partition]int64{},
+		acknowledged:     recordSets{},
+		survivors:        recordSets{},
 	}
 }
 
@@ -81,7 +91,7 @@ func (d *drill) logf(format string, args ...any) {
 	fmt.Fprintf(&d.transcript, format+"\n", args...)
 }
 
-func (d *drill) note(kind, name string) { d.events = append(d.events, Event{kind, name}) }
+func (d *drill) note(kind, name string) { d.events = append(d.events, Event{Kind: kind, Name: name}) }
 
 // vary selects, and notes, a variation in one of n cases.
 func (d *drill) vary(n int, kind, name string) bool {
@@ -107,7 +117,7 @@ func (d *drill) settle() {
 	}
 }
 
-func (d *drill) running(ids []int32) []int32 { return without(ids, d.down) }
+func (d *drill) running(ids []int32) []int32 { return lo.Without(ids, d.down...) }
 
 func (d *drill) hasQuorum() bool {
 	return 2*len(d.running(d.layout.Controllers)) > len(d.layout.Controllers)
@@ -126,11 +136,11 @@ func (d *drill) takeDown(how string, apply func(...int32), ids []int32) {
 }
 
 func (d *drill) start(ids ...int32) {
-	ids = without(ids, d.running(ids))
+	ids = lo.Without(ids, d.running(ids)...)
 	if len(ids) > 0 {
 		d.logf("# start %v", ids)
 		d.cluster.Start(ids...)
-		d.down = without(d.down, ids)
+		d.down = lo.Without(d.down, ids...)
 		d.unsettled = true
 	}
 }
@@ -171,9 +181,3 @@ func (d *drill) produce(partitions []Partition, key, padding string) (writable [
 func comparePartitions(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
 }
-
-func without[T comparable](all, removed []T) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return slices.Contains(removed, v) })
-}
-
-func overlap(a, b []int32) bool { return len(without(a, b)) < len(a) }

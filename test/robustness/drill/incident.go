@@ -24,7 +24,7 @@ func (d *drill) causeIncident() error {
 	case n < 8:
 		d.replaceDisks()
 	case n < 11:
-		d.loseZones()
+		d.loseRacks()
 	case n < 15:
 		d.loseInSyncReplicas()
 	case n < 18:
@@ -86,8 +86,8 @@ func (d *drill) replaceDisks() {
 	d.refill(int(d.ends[d.active[0]]))
 }
 
-func (d *drill) loseZones() {
-	d.note("incident", "lost zones")
+func (d *drill) loseRacks() {
+	d.note("incident", "lost racks")
 	for _, id := range d.shuffled(fullBrokers)[:pick(d, 1, 2, 2)] {
 		d.kill(id)
 		d.write(d.active, 1)
@@ -145,7 +145,7 @@ func (d *drill) stallObserver() error {
 		}
 	}
 	if d.random.IntN(3) == 0 {
-		d.loseZones()
+		d.loseRacks()
 	}
 	return nil
 }

@@ -12,11 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
 )
 
@@ -27,7 +29,8 @@ var (
 )
 
 func TestModel(t *testing.T) {
-	eachSeed(t, func(seed uint64) (result drill.Result) {
+	tier.Full(t)
+	eachSeed(t, *count, func(seed uint64) (result drill.Result) {
 		synctest.Test(t, func(t *testing.T) {
 			c := fakekafka.New(drill.Layout(seed))
 			result = drill.Run(t.Context(), seed, drill.Model{Cluster: c, Delay: 10 * time.Second}, inProcess(c, ""))
@@ -36,13 +39,14 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// eachSeed runs the selected drills in an empty directory each, and prints the summary.
-func eachSeed(t *testing.T, run func(seed uint64) drill.Result) {
+// eachSeed runs the selected drills in an empty directory each, prints the summary, and requires that the
+// checks have fired.
+func eachSeed(t *testing.T, count uint64, run func(seed uint64) drill.Result) {
 	t.Chdir(t.TempDir())
 	summary := drill.Summary{}
 	reported := map[uint64]drill.Result{}
 	failed := 0
-	for seed := *firstSeed; seed < *firstSeed+*count; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
 		result := run(seed)
 		summary.Add(result)
 		if result.Err != nil {
@@ -61,7 +65,8 @@ func eachSeed(t *testing.T, run func(seed uint64) drill.Result) {
 	for seed, result := range reported {
 		report(t, seed, result)
 	}
-	fmt.Printf("%s%d drills from seed %d, %d failed\n", summary, *count, *firstSeed, failed)
+	fmt.Printf("%s%d drills from seed %d, %d failed\n", summary, count, *firstSeed, failed)
+	assert.NoError(t, summary.Verify(drill.RequiredChecks(*firstSeed, count)))
 }
 
 func report(t *testing.T, seed uint64, result drill.Result) {
@@ -77,11 +82,14 @@ const answers = "yes\nyes\nyes\n"
 
 // inProcess runs the commands of this checkout, through a transport or against bootstrap servers.
 func inProcess(transport kafka.Transport, bootstrap string) drill.Runner {
-	return func(ctx context.Context, args []string) (string, int) {
-		var out strings.Builder
-		env := &cli.Env{Transport: transport, In: iotest.OneByteReader(strings.NewReader(answers)), Out: &out, Err: &out}
+	return func(ctx context.Context, args []string) drill.Output {
+		var stdout, stderr strings.Builder
+		// Each prompt buffers its input, and must not take the answers to later ones.
+		stdin := iotest.OneByteReader(strings.NewReader(answers))
+		env := &cli.Env{Transport: transport, In: stdin, Out: &stdout, Err: &stderr}
 		code := cli.Run(ctx, env, withBootstrap(args, bootstrap))
-		return strings.ReplaceAll(out.String(), "Type yes: ", "Type yes: yes\n"), code
+		echoed := strings.ReplaceAll(stderr.String(), "Type yes: ", "Type yes: yes\n")
+		return drill.Output{Code: code, Stdout: stdout.String(), Stderr: echoed}
 	}
 }
 

@@ -5,8 +5,12 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 )
 
 // An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times.
@@ -18,104 +22,119 @@ const (
 // stepTimeout is far more than any step needs for the few records of a drill.
 const stepTimeout = 5 * time.Minute
 
-// Exit codes of observer-patch.
-const (
-	exitUsage   = 2
-	exitRefused = 5
-)
-
-// outcome is the output and exit code of a step. It is empty for a manual one.
-type outcome struct {
-	output string
-	code   int
-}
-
 // operate follows the advice of status until it exits with 0.
 func (d *drill) operate(ctx context.Context) error {
 	traffic := d.vary(2, "operator", "producers keep writing")
 	for range maxRounds {
 		d.traffic = traffic
-		d.listing = ""
-		output, code := d.command(ctx, "status")
-		if code == 0 {
-			return d.checkHealthy(output)
-		}
-		if err := d.checkAvailability(output); err != nil {
+		d.listing = nil
+		report, code, err := d.status(ctx)
+		if err != nil {
 			return err
 		}
-		advice := parseAdvice(output)
-		if len(d.stranded) > 0 && (!slices.ContainsFunc(advice, d.applicable) || reflect.DeepEqual(advice, d.followed)) {
-			d.logf("# back in reach: %v", d.stranded)
-			d.stranded = nil
+		if code == exit.Done {
+			return d.checkHealthy(report)
 		}
-		d.followed = advice
-		if strings.Contains(output, "cannot reach any broker") {
+		if report == nil { // no broker is reachable
+			d.reconsider(nil)
 			d.start(d.down...)
+			continue
 		}
-		if err := d.follow(ctx, advice, 0); err != nil {
+		if err := d.checkAvailability(report); err != nil {
+			return err
+		}
+		d.reconsider(report.Advice)
+		if err := d.follow(ctx, report.Advice, 0); err != nil {
 			return err
 		}
 	}
 	return fmt.Errorf("%w: the cluster is not healthy after %d rounds", ErrBadAdvice, maxRounds)
 }
 
+// reconsider brings the stranded brokers back in reach once status has nothing new that can be done without them.
+func (d *drill) reconsider(alternatives []advice.Procedure) {
+	stuck := !slices.ContainsFunc(alternatives, d.applicable) || reflect.DeepEqual(alternatives, d.followed)
+	if stuck && len(d.stranded) > 0 {
+		d.logf("# back in reach: %v", d.stranded)
+		d.stranded = nil
+	}
+	d.followed = alternatives
+}
+
 // follow performs one of the alternatives, and then the advice of elect if that was its last step.
-func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int) error {
-	alternatives = slices.DeleteFunc(slices.Clone(alternatives), func(p procedure) bool { return !d.applicable(p) })
+func (d *drill) follow(ctx context.Context, alternatives []advice.Procedure, depth int) error {
+	alternatives = lo.Filter(alternatives, func(p advice.Procedure, _ int) bool { return d.applicable(p) })
 	if len(alternatives) == 0 {
 		return nil
 	}
 	if depth > maxDepth {
 		return fmt.Errorf("%w: the commands refer to each other endlessly", ErrBadAdvice)
 	}
-	var printed string
-	for _, s := range pick(d, alternatives...) {
-		if depth > 0 && s.startsNodes() && overlap(d.nodesOf(s), d.stranded) {
-			d.start(without(d.nodesOf(s), d.stranded)...)
-			return d.checkRecords() // the steps of elect build on each other; those of status do not
+	procedure := pick(d, alternatives...)
+	var last *outcome
+	for _, s := range procedure.Steps {
+		// The steps of elect build on each other; those of status do not.
+		if procedure.Goal != advice.Repair && d.startsStranded(s) {
+			d.start(d.inReach(d.nodesOf(s))...)
+			return d.checkRecords()
 		}
 		if !d.possible(s) {
 			continue
 		}
 		o, err := d.performAndCheck(ctx, s)
 		if err != nil {
-			return fmt.Errorf("after %.80q: %w", s.instruction, err)
+			return fmt.Errorf("after %.80s: %w", s, err)
 		}
-		printed = ""
-		if s.is("observer-patch elect") {
-			printed = o.output
-		}
-		if o.code != 0 {
-			d.note("step", fmt.Sprintf("%s exits with %d", strings.Fields(s.instruction)[1], o.code))
+		last = &o
+		if o.code != exit.Done {
+			d.note("step", fmt.Sprintf("%s exits with %d", s.Kind, o.code))
 			break
 		}
 	}
-	d.listing = printed
-	return d.follow(ctx, parseAdvice(printed), depth+1)
+	if last == nil {
+		return nil
+	}
+	d.listing = last
+	return d.follow(ctx, last.Advice, depth+1)
 }
 
-func (d *drill) applicable(p procedure) bool { return slices.ContainsFunc(p, d.possible) }
+func (d *drill) applicable(p advice.Procedure) bool { return slices.ContainsFunc(p.Steps, d.possible) }
 
-// possible reports whether a step can be done, and its stated condition holds. Controllers never lose their disks.
-func (d *drill) possible(s step) bool {
-	switch condition, _, _ := strings.Cut(s.forecast, ":"); {
-	case strings.HasPrefix(condition, "if broker") && len(without(parseIDs(condition), d.stranded)) > 0:
+// possible reports whether a step can be done, and its condition holds.
+func (d *drill) possible(s advice.Step) bool {
+	switch {
+	case s.Forecast.Condition == advice.IfDisksLost && len(d.inReach(s.Forecast.LostDisks)) > 0:
 		return false
-	case s.startsNodes():
-		return len(without(d.nodesOf(s), d.stranded)) > 0
+	case startsNodes(s):
+		return len(d.inReach(d.nodesOf(s))) > 0
 	}
-	return !s.is("observer-patch help controllers")
+	return s.Kind != advice.HelpControllers // controllers never lose their disks
 }
 
-func (d *drill) nodesOf(s step) []int32 {
-	if s.is("start the offline controllers") {
-		return without(d.layout.Controllers, d.running(d.layout.Controllers))
-	}
-	return parseIDs(s.instruction)
+func (d *drill) inReach(ids []int32) []int32 { return lo.Without(ids, d.stranded...) }
+
+func startsNodes(s advice.Step) bool {
+	return s.Kind == advice.StartBrokers || s.Kind == advice.StartControllers
 }
 
-func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
-	d.traffic = d.traffic && !strings.Contains(s.forecast, "stop the producers")
+func (d *drill) startsStranded(s advice.Step) bool {
+	return startsNodes(s) && lo.Some(d.nodesOf(s), d.stranded)
+}
+
+func (d *drill) nodesOf(s advice.Step) []int32 {
+	switch {
+	case s.Kind != advice.StartControllers:
+		return s.Targets.Brokers
+	case len(s.Targets.Controllers) > 0:
+		return s.Targets.Controllers
+	}
+	return lo.Without(d.layout.Controllers, d.running(d.layout.Controllers)...)
+}
+
+func (d *drill) performAndCheck(ctx context.Context, s advice.Step) (outcome, error) {
+	if s.Forecast.Condition == advice.AfterStoppingProducers {
+		d.traffic = false
+	}
 	if d.traffic {
 		d.write(d.active, 1)
 	}
@@ -123,17 +142,14 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	o, err := d.perform(ctx, s)
-	if err != nil {
+	switch {
+	case err != nil:
 		return outcome{}, err
-	}
-	if ctx.Err() != nil {
+	case ctx.Err() != nil:
 		return outcome{}, fmt.Errorf("%w: it does not finish within %s", ErrBadAdvice, stepTimeout)
-	}
-	if o.code == exitUsage {
+	case o.code == exit.Usage:
 		return outcome{}, fmt.Errorf("%w: the command line is invalid", ErrBadAdvice)
-	}
-	// status recommends elect without knowing whether any replica is left to elect.
-	if o.code == exitRefused && !strings.Contains(o.output, "no replica is electable") {
+	case o.code == exit.Refused && !o.nothingElectable(): // status recommends elect without knowing that
 		return outcome{}, fmt.Errorf("%w: the command refuses", ErrBadAdvice)
 	}
 	if err := d.checkRecords(); err != nil {

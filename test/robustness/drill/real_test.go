@@ -87,6 +87,7 @@ func TestRealBrokers(t *testing.T) {
 		fmt.Printf("seed %d: %s in %.0f s (%s)\n", seed, verdict, time.Since(began).Seconds(), result.Scenario())
 	}
 	fmt.Print(summary)
+	require.NoError(t, summary.Verify(drill.RequiredChecks(*firstSeed, *realCount)))
 }
 
 // startCluster uses the launcher directly, because the cluster outlives the subtest that starts it.

@@ -53,9 +53,8 @@ func (s Summary) Add(r Result) {
 // String returns one line per event, sorted.
 func (s Summary) String() string {
 	var b strings.Builder
-	for _, e := range slices.SortedFunc(maps.Keys(s), func(a, b Event) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
-	}) {
+	byKind := func(a, b Event) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name)) }
+	for _, e := range slices.SortedFunc(maps.Keys(s), byKind) {
 		fmt.Fprintf(&b, "%8d  %-8s  %s\n", s[e], e.Kind, e.Name)
 	}
 	return b.String()

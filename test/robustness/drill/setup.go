@@ -118,7 +118,7 @@ func (d *drill) createTopic(prefix string, count int, full, observers []int32) (
 	assignments := make([][]int32, count)
 	for i := range assignments {
 		assignments[i] = append(d.shuffled(full), observers...)
-		created = append(created, Partition{name, int32(i)})
+		created = append(created, Partition{Topic: name, Index: int32(i)})
 	}
 	d.cluster.CreateAssigned(name, assignments...)
 	d.partitions = append(d.partitions, created...)

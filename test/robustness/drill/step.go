@@ -5,48 +5,49 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/segment"
 )
 
-func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
-	words := strings.Fields(s.instruction)
-	switch {
-	case s.is("observer-patch "):
-		return d.performCommand(ctx, words[1:]), nil
-	case s.startsNodes():
-		if d.damaged && strings.Contains(s.forecast, "first copy the log directories") {
+func (d *drill) perform(ctx context.Context, s advice.Step) (outcome, error) {
+	switch s.Kind {
+	case advice.StartBrokers, advice.StartControllers:
+		if d.damaged && s.Forecast.Condition == advice.AfterCopyingLogs {
 			if err := d.copyFullReplicas(); err != nil {
 				return outcome{}, err
 			}
 		}
-		d.start(d.shuffled(without(d.nodesOf(s), d.stranded))...)
-	case s.is("stop broker"), s.is("restart broker"):
-		d.stop(d.shuffled(d.nodesOf(s))...)
+		d.start(d.shuffled(d.inReach(d.nodesOf(s)))...)
+	case advice.StopBrokers, advice.RestartBrokers:
+		d.stop(d.shuffled(s.Targets.Brokers)...)
 		if !d.hasQuorum() {
 			return outcome{}, fmt.Errorf("%w: it stops a majority of the controllers", ErrBadAdvice)
 		}
-		if s.is("restart") {
-			d.start(d.nodesOf(s)...)
+		if s.Kind == advice.RestartBrokers {
+			d.start(s.Targets.Brokers...)
 		}
-	case s.is("remove or raise the replication throttle of "):
-		d.liftThrottles(words)
-	case s.is("choose or add an observer broker"):
-		return d.performCommand(ctx, []string{"protect", "--all", "--observer", "4"}), nil
-	case s.is("check the server log"):
+	case advice.LiftThrottle:
+		d.liftThrottles(s.Targets.Topics)
+	case advice.ChooseObserver:
+		s.Targets.Brokers = []int32{4}
+		return d.performCommand(ctx, advice.Step{Kind: advice.Protect, Targets: s.Targets})
+	case advice.CheckServerLog:
 	default:
-		return outcome{}, fmt.Errorf("%w: the operator does not understand it", ErrBadAdvice)
+		if s.Args(advice.Connection{}) == nil {
+			return outcome{}, fmt.Errorf("%w: the operator does not understand it", ErrBadAdvice)
+		}
+		return d.performCommand(ctx, s)
 	}
-	d.note("step", words[0]+" (manual)")
+	d.note("step", string(s.Kind)+" (manual)")
 	return outcome{}, nil
 }
 
-// liftThrottles undoes the foreign throttles of the topics among the words, and raises the brokers' rates.
-func (d *drill) liftThrottles(words []string) {
-	for _, word := range words {
-		if topic := strings.TrimSuffix(word, ","); d.foreignThrottles[topic] != "" {
+// liftThrottles undoes the foreign throttles of the topics, and raises the brokers' rates.
+func (d *drill) liftThrottles(topics []string) {
+	for _, topic := range topics {
+		if d.foreignThrottles[topic] != "" {
 			d.logf("# lift the throttle of %s", topic)
 			d.throttle(topic, "", ampleRate, brokers...)
 			d.unsettled = true
@@ -59,7 +60,7 @@ func (d *drill) copyFullReplicas() error {
 	d.note("step", "copy log directories (manual)")
 	var records []segment.Record
 	for _, p := range d.partitions {
-		for _, id := range without(fullBrokers, d.stranded) {
+		for _, id := range d.inReach(fullBrokers) {
 			records = append(records, d.cluster.Records(p.Topic, p.Index, id)...)
 		}
 	}
@@ -67,55 +68,43 @@ func (d *drill) copyFullReplicas() error {
 }
 
 // performCommand sometimes narrows an election to one partition, and sometimes interrupts the first attempt.
-func (d *drill) performCommand(ctx context.Context, args []string) outcome {
-	name := args[0]
-	if len(args) > 1 && (name == "salvage" || args[1] == "--discard-diverged") {
-		name += " " + args[1]
-	}
-	d.note("step", name)
-	if args[0] == "elect" && d.vary(5, "operator", "one partition first") {
-		args = d.narrow(args)
+func (d *drill) performCommand(ctx context.Context, s advice.Step) (outcome, error) {
+	d.note("step", string(s.Kind))
+	if runsElect(s) && d.vary(5, "operator", "one partition first") {
+		s.Targets.Partitions = d.narrow(s.Targets.Partitions)
 		d.followed = nil
 	}
 	if d.random.IntN(4) == 0 {
 		d.settle()
 		attempt, cancel := context.WithCancel(ctx)
 		defer cancel()
-		disarm := d.cluster.Interrupt(d.random.IntN(1+d.random.IntN(10)), cancel)
-		output, code := d.command(attempt, args...)
+		point := d.random.IntN(1 + d.random.IntN(10)) // early points are more likely, because most commands are short
+		disarm := d.cluster.Interrupt(point, cancel)
+		o, err := d.runStep(attempt, s)
 		disarm()
 		if attempt.Err() == nil {
-			return outcome{output, code}
+			return o, err
 		}
 		d.note("operator", "interrupted and repeated")
 	}
-	output, code := d.command(ctx, args...)
-	return outcome{output, code}
+	return d.runStep(ctx, s)
 }
 
-// narrow limits a command line to one of the partitions that it names or, failing that, that elect last listed.
-func (d *drill) narrow(args []string) []string {
+// narrow picks one of the partitions that a step names or, failing that, that elect last listed.
+func (d *drill) narrow(selected []string) []string {
 	var named, listed []string
 	for _, p := range d.partitions {
-		if name := p.String(); slices.Contains(args, name) {
-			named = append(named, name)
-		} else if d.listing == "" || strings.Contains(d.listing, name+" ") {
-			listed = append(listed, name)
+		if slices.Contains(selected, p.String()) {
+			named = append(named, p.String())
+		} else if d.listing == nil || d.listing.listed(p) {
+			listed = append(listed, p.String())
 		}
 	}
 	switch {
 	case len(named) > 0:
-		return append(without(args, named), pick(d, named...))
+		return []string{pick(d, named...)}
 	case len(listed) > 0:
-		return append(args, pick(d, listed...))
+		return []string{pick(d, listed...)}
 	}
-	return args
-}
-
-func (d *drill) command(ctx context.Context, args ...string) (output string, code int) {
-	d.settle()
-	output, code = d.run(ctx, args)
-	d.logf("$ observer-patch %s\n%s(exit %d)", strings.Join(args, " "), output, code)
-	d.unsettled = args[0] != "status"
-	return output, code
+	return selected
 }

@@ -1,0 +1,53 @@
+package clustercmd_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/errkind"
+	"observer-patch/test/fakekafka"
+)
+
+func TestRecoveryDryRuns(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.SetTopicConfig("orders", "cleanup.policy", "compact")
+		c.SetDefault("observer.topic.orders.promotion", "none")
+		c.forbidChanges()
+		c.run(exit.Done, "salvage export --export-dir x")
+		for _, line := range []string{
+			"promote 5", "demote 3", "auto on", "reset --topic orders", "elect --discard-diverged 4", "salvage export",
+			"salvage replay x",
+		} {
+			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
+		}
+		c.answer = strings.NewReader("no\n")
+		require.Contains(c.t, c.run(exit.Refused, "salvage replay x"), "overwrites any newer value")
+		entries, err := os.ReadDir(".")
+		require.NoError(c.t, err)
+		require.Len(c.t, entries, 1)
+	})
+}
+
+func TestRefusalRetractsPrintedPlan(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.forbidChanges()
+		require.Regexp(c.t, `(?s)observers: .* -> .*this plan was not applied`, c.run(exit.Refused, "promote 4"))
+	})
+}
+
+func TestRefusalSuggestsAStep(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		failure := c.advised(exit.Refused, "promote 4").Error
+		require.NotNil(c.t, failure)
+		require.Equal(c.t, errkind.Refused, failure.Kind)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Elect}}, failure.Suggested)
+	})
+}

@@ -1,0 +1,136 @@
+package clustercmd_test
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+)
+
+func TestElectDiscardWithOfflineBroker(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		c.answer = atPrompt(func() { c.Kill(3) })
+		require.Contains(c.t, c.run(exit.Failed, "elect --discard-diverged 4"), "broker 4 to delete its log")
+		require.Empty(c.t, c.Partition("orders", 0).Removing)
+
+		c.answer = nil
+		require.Contains(c.t, c.run(exit.Refused, "elect --discard-diverged 4"), "start or replace broker 3")
+		c.follow(c.advised(exit.Done, "elect"), advice.RecoverAtNewOffsets)
+		c.requireRecovered()
+	})
+}
+
+func TestElectDiscardNeedsExport(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.forbidChanges()
+		require.NoError(c.t, os.WriteFile("meta.properties", nil, 0o600))
+		require.Contains(c.t, c.run(exit.Refused, "elect --discard-diverged 4"), "would be in a log directory")
+	})
+}
+
+func TestElectDiscardAfterBrokerIsLostForGood(t *testing.T) {
+	onEachCluster(t, oneObserver, func(c *incident) {
+		c.run(exit.Done, "promote 5")
+		c.diverge()
+		c.Kill(3)
+		c.run(exit.Refused, "elect --discard-diverged 4", "start or replace broker 3")
+		c.runReadOnly(exit.Refused, "reassign "+c.file(`{"replicas":[{"count":3}]}`)+" orders")
+		c.run(exit.Done, "reassign "+c.file(threePlusOne)+" orders")
+		c.follow(c.advised(exit.Done, "elect"), advice.RecoverAtNewOffsets)
+		require.ElementsMatch(c.t, c.acknowledged, append(c.Records("orders", 0, 5), c.Records("orders", 1, 5)...))
+	})
+}
+
+func TestElectDiscardWarnsOfInternalTopics(t *testing.T) {
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
+		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+			c.CreateTopic(topic, 1, oneObserver...)
+			c.Write(topic, 5)
+			c.diverge()
+			warning := topic + " can be exported, but not replayed"
+			c.runReadOnly(exit.Done, "elect --discard-diverged 4 --dry-run", warning)
+			c.follow(c.advised(exit.Done, "elect", warning), advice.RecoverAtNewOffsets)
+			c.requireRecovered()
+			c.run(exit.Done, "status")
+		})
+	}
+}
+
+func TestElectDiscardThrottlesRebuild(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Pause(4)
+		time.AfterFunc(5*time.Minute, func() { c.Resume(4) })
+		var throttle string // when the replicas are added
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() == kmsg.AlterPartitionAssignments.Int16() {
+				throttle = c.TopicConfigs("orders")[kafka.ThrottledReplicas] + " " + c.BrokerConfigs(4)[kafka.FollowerRateKey]
+			}
+			return nil
+		})
+		c.follow(c.advised(exit.Done, "elect --discard-diverged 4 --throttle 7"), advice.Continue)
+		require.Equal(c.t, "0:04,1:04 07000000", throttle)
+		require.Empty(c.t, c.TopicConfigs("orders"))
+		require.Empty(c.t, c.BrokerConfigs(4))
+		c.requireRecovered()
+	})
+}
+
+func TestElectDiscardFailureRestoresAssignments(t *testing.T) {
+	const discard = "elect --discard-diverged 4 --export-dir x"
+	type removal = kmsg.AlterPartitionAssignmentsRequest
+	for want, fault := range map[string]func(*incident, *removal){
+		"assignment of orders-1": func(_ *incident, r *removal) { r.Topics[0].Partitions[1].Replicas = []int32{99} },
+		"KAFKA_STORAGE_ERROR":    func(c *incident, _ *removal) { c.Kill(3); c.FailLogDir(4, 0) },
+	} {
+		withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+			c.diverge()
+			c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+				if r, ok := req.(*removal); ok {
+					c.Intercept(nil)
+					fault(c, r)
+				}
+				return nil
+			})
+			c.run(exit.Failed, discard, want)
+			c.requireReplicas("orders", oneObserver...)
+			c.Stop(4)
+			c.Start(3, 4)
+			c.follow(c.advised(exit.Done, discard), advice.Continue)
+			c.requireRecovered()
+		})
+	}
+}
+
+// An observer whose log has expired resumes at its old end offset, although the leader has reused the earlier ones.
+func TestIncompleteObserver(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("orders", 1, 1, 2, 3, 4)
+		c.Write("orders", 5)
+		c.Expire("orders")
+		c.Kill(1, 2, 3, 4)
+		c.ReplaceDisk(1, 2, 3)
+		c.Start(1, 2, 3)
+		c.Write("orders", 8)
+		c.Start(4)
+		require.Len(t, c.Records("orders", 0, 4), 3)
+
+		c.SetTopicConfig("orders", "retention.ms", "1000")
+		c.run(exit.Done, "status") // retention explains the gap
+		c.SetTopicConfig("orders", "retention.ms", "-1")
+		c.run(exit.Failed, "status", "skipped the leader's first records", "elect --discard-diverged 4")
+		c.run(exit.Done, "elect --discard-diverged 4 --yes --export-dir "+t.TempDir())
+		require.Len(t, c.Records("orders", 0, 4), 8)
+		c.run(exit.Done, "status")
+	})
+}

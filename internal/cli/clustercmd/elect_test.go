@@ -1,0 +1,247 @@
+package clustercmd_test
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/tier"
+)
+
+func TestElectAdviceKeepsBothSides(t *testing.T) {
+	tests := []struct {
+		name     string
+		goal     advice.Goal
+		replicas []int32
+	}{
+		{name: "new offsets", goal: advice.RecoverAtNewOffsets, replicas: oneObserver},
+		{name: "original offsets", goal: advice.RestoreOffsets, replicas: oneObserver},
+		{name: "new offsets, two observers", goal: advice.RecoverAtNewOffsets, replicas: twoObservers},
+		{name: "original offsets, two observers", goal: advice.RestoreOffsets, replicas: twoObservers},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 2, test.replicas, func(c *incident) {
+				c.diverge()
+				c.run(exit.Refused, "promote 4")
+				c.follow(c.advised(exit.Done, "elect --export-dir incident"), test.goal)
+				c.requireRecovered()
+			})
+		})
+	}
+}
+
+func TestElectAdviceOnManyPartitionsFitsAScreen(t *testing.T) {
+	tier.Full(t)
+	withIncident(t, fakekafka.Spec{}, 1200, oneObserver, func(c *incident) {
+		c.diverge()
+		require.Less(c.t, len(c.run(exit.Done, "elect --export-dir incident")), 3000)
+		c.follow(c.advised(exit.Done, "elect --export-dir incident"), advice.RestoreOffsets)
+		c.requireRecovered()
+	})
+}
+
+// Each file is all that a command prints.
+func TestElectScreens(t *testing.T) {
+	dir, err := filepath.Abs("testdata/elect")
+	require.NoError(t, err)
+	tests := []struct {
+		name     string
+		incident func(*incident)
+		line     string
+	}{
+		{name: "diverged", incident: (*incident).diverge, line: "elect --export-dir incident --bootstrap-server a:9092"},
+		{name: "discard", incident: (*incident).diverge, line: "elect --discard-diverged 4 --export-dir incident --yes"},
+		{name: "last-observer", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "elect --yes"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+				test.incident(c)
+				golden.Assert(c.t, filepath.Join(dir, test.name+".txt"), c.run(exit.Done, test.line))
+			})
+		})
+	}
+}
+
+// The leader's side then holds copies of the observer's records.
+func TestRestoreOffsetsAfterReplay(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.follow(c.advised(exit.Done, "salvage export"), advice.Continue)
+		c.follow(c.advised(exit.Done, "elect"), advice.RestoreOffsets)
+		c.requireRecovered()
+	})
+}
+
+func TestElectLastObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.forbidChanges()
+		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "lift its truncation guard")
+		c.answer = strings.NewReader("y\n")
+		require.Regexp(c.t, `(?m)^orders-0 +4 +5 +2000-01-01 00:00:00 +1 2 3 +records held only by offline replicas$`,
+			c.run(exit.Refused, "elect"))
+
+		ctx, interrupt := context.WithCancel(c.t.Context())
+		c.answer = atPrompt(interrupt)
+		require.Contains(c.t, c.try(ctx, "elect").Stderr, "observer-patch: interrupted")
+
+		c.Intercept(nil)
+		c.follow(c.advised(exit.Done, "elect --yes", "writes still fail on 2 partitions"), advice.Continue)
+		c.requireRecovered()
+	})
+}
+
+// atPrompt is an event that happens before the operator confirms.
+type atPrompt func()
+
+func (event atPrompt) Read(p []byte) (int, error) {
+	event()
+	return copy(p, "yes\n"), nil
+}
+
+func TestElectChecksAgainAfterPrompt(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.ReplaceDisk(1, 2, 3)
+		c.answer = atPrompt(func() { c.Start(1, 2, 3) })
+		require.Contains(c.t, c.run(exit.Refused, "elect"), "the cluster has changed")
+		require.Equal(c.t, c.acknowledged, c.Records("orders", 0, 4))
+	})
+}
+
+func TestElectLeavesOtherPartitionsGuarded(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.diverge()
+		kept := c.Records("orders", 1, 4)
+		c.Stop(1, 2, 3)
+		c.run(exit.Done, "elect orders-0 --export-dir x")
+		c.Start(1, 2, 3)
+		require.Equal(c.t, kept, c.Records("orders", 1, 4))
+		require.Contains(c.t, c.run(exit.Done, "salvage show x/precaution"), kept[4].Value)
+	})
+}
+
+func TestElectExportsLogOfLowerEpoch(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Kill(1, 2, 3)
+		c.Start(1)
+		c.follow(c.advised(exit.Done, "elect"), advice.Continue)
+		require.ElementsMatch(c.t, c.acknowledged, c.Records("orders", 0, 1))
+	})
+}
+
+func TestElectExpiredLog(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Expire("orders")
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "elect")
+		require.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
+	})
+}
+
+func TestElectStatesConditionOfNoLoss(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.Start(1, 2)
+		outcome := c.advised(exit.Done, "elect --dry-run", "unless a live replica lost its tail")
+		require.True(c.t, outcome.Elections[0].LosslessIfDisksIntact)
+	})
+}
+
+func TestElectNeverStopsQuorum(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		outcome := c.advised(exit.Done, "elect", "which the controller quorum may not survive")
+		require.Len(c.t, outcome.Advice, 1)
+		require.Equal(c.t, advice.RecoverAtNewOffsets, outcome.Advice[0].Goal)
+	})
+}
+
+func TestElectRollsBackOnInterrupt(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, twoObservers, func(c *incident) {
+		crossLogs(c)
+		ctx, interrupt := context.WithCancel(c.t.Context())
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() != kmsg.ElectLeaders.Int16() {
+				return nil
+			}
+			interrupt()
+			return ctx.Err()
+		})
+		require.Contains(c.t, c.try(ctx, "elect").Stderr, "interrupted")
+		c.Start(1, 2, 3)
+		c.requireRecovered()
+	})
+}
+
+// A killed command sends no further request. Running it again must finish its work.
+func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
+	tier.Full(t)
+	run := func(line string) func(*incident) { return func(c *incident) { c.run(exit.Done, line) } }
+	const discard = "elect --discard-diverged 4,5 --export-dir x"
+	tests := []struct {
+		name          string
+		line          string
+		before, after func(*incident)
+	}{
+		{name: "election", line: "elect", before: crossLogs, after: func(c *incident) { c.Start(1, 2, 3) }},
+		{name: "rebuild", line: discard, before: (*incident).diverge, after: run("salvage replay x")},
+		{
+			name: "replay",
+			line: "salvage replay x",
+			before: func(c *incident) {
+				c.diverge()
+				c.run(exit.Done, discard)
+			},
+			after: run("status"),
+		},
+		{name: "demotion", line: "demote 4", before: run("promote 4"), after: run("status")},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			for last, killed := 0, true; killed; last++ {
+				withIncident(t, fakekafka.Spec{}, 2, twoObservers, func(c *incident) {
+					test.before(c)
+					killed = c.kill(test.line, last)
+					c.run(exit.Done, test.line)
+					test.after(c)
+					c.requireRecovered()
+				})
+			}
+		})
+	}
+}
+
+// A write before the replay would be overwritten by an older value on a compacted topic.
+func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetTopicConfig("orders", "cleanup.policy", "compact")
+		c.diverge()
+		outcome := c.advised(exit.Done, "elect --export-dir x")
+		first := c.steps(outcome, advice.RestoreOffsets)[0]
+		require.Equal(c.t, advice.AfterStoppingProducers, first.Forecast.Condition)
+		c.follow(outcome, advice.RestoreOffsets)
+		c.requireRecovered()
+		require.Contains(c.t, c.run(exit.Done, "salvage replay x --dry-run"), "after 'elect --exported'")
+	})
+}
+
+func TestElectBestLogOfEachPartition(t *testing.T) {
+	onEachCluster(t, twoObservers, func(c *incident) {
+		crossLogs(c)
+		c.run(exit.Done, "elect orders-1")
+		c.follow(c.advised(exit.Done, "elect"), advice.Continue)
+		c.requireRecovered()
+	})
+}

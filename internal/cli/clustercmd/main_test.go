@@ -1,0 +1,67 @@
+package clustercmd_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/framework/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m, nil) }
+
+func TestScripts(t *testing.T) {
+	clitest.Scripts(t, clitest.ScriptCommands{"kafka": fakeKafka, "kraft": fakeKRaft})
+}
+
+// fakeKafka starts a cluster of three brokers with the topic orders: kafka. It sets KAFKA to its address.
+func fakeKafka(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 0 {
+		ts.Fatalf("usage: kafka")
+	}
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(2, "orders"), kfake.ClusterID("fake"))
+	ts.Check(err)
+	ts.Defer(c.Close)
+	ts.Setenv("KAFKA", strings.Join(c.ListenAddrs(), ","))
+}
+
+// fakeKRaft is like fakeKafka, but with racks, a controller quorum and cluster defaults: kraft [KEY=VALUE]...
+func fakeKRaft(ts *testscript.TestScript, _ bool, args []string) {
+	configs := map[string]string{}
+	for _, arg := range args {
+		key, value, _ := strings.Cut(arg, "=")
+		configs[key] = value
+	}
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders", "orders.racks"),
+		kfake.ClusterID("fake"), kfake.BrokerConfigs(configs))
+	ts.Check(err)
+	ts.Defer(c.Close)
+	ts.Check(errors.Join(c.MoveTopicPartition("orders", 0, 0), c.MoveTopicPartition("orders.racks", 0, 0)))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	ts.Check(err)
+	defer client.Close()
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
+	ts.Check(err)
+	for i, b := range metadata.Brokers {
+		metadata.Brokers[i].Rack = &[]string{"east", "west", "west"}[b.NodeID]
+	}
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(context.Background(), client)
+	ts.Check(err)
+	versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(kmsg.DescribeQuorum)})
+	quorum := &kmsg.DescribeQuorumResponse{Topics: []kmsg.DescribeQuorumResponseTopic{
+		{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{}}},
+	}}
+	for _, resp := range []kmsg.Response{metadata, versions, quorum} {
+		c.ControlKey(resp.Key(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			return resp, nil, req.GetVersion() == resp.GetVersion()
+		})
+	}
+	ts.Setenv("KAFKA", strings.Join(c.ListenAddrs(), ","))
+}

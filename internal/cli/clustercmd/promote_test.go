@@ -1,0 +1,159 @@
+package clustercmd_test
+
+import (
+	"io"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/clitest"
+)
+
+func TestObserversOfTextFile(t *testing.T) {
+	for name, test := range map[string]func(console){
+		"promote": func(c console) { c.runReadOnly(exit.Refused, "promote 4", "observer.ids file") },
+		"protect": func(c console) {
+			c.runReadOnly(exit.Refused, "protect --all --observer 4", "--ignore-file")
+			c.run(exit.Done, "protect --all --observer 4 --ignore-file")
+		},
+		"status": func(c console) {
+			c.run(exit.Done, "auto on")
+			c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+			c.run(exit.Done, "status")
+		},
+		"elect": func(c console) {
+			c.Kill(1, 2, 3)
+			c.follow(c.advised(exit.Done, "elect --yes"), advice.Continue)
+			require.Len(c.t, c.Records("orders", 0, 1), 5)
+			require.Empty(c.t, c.Defaults())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			synctest.Test(t, func(t *testing.T) {
+				c := console{Cluster: fakekafka.New(fakekafka.Spec{Racks: make([]string, 5), ObserverFile: []int32{4, 5}}), t: t}
+				c.CreateTopic("orders", 1, twoObservers...)
+				c.Write("orders", 5)
+				test(c)
+			})
+		})
+	}
+}
+
+func TestConfigChangesResumeAfterAnyRequest(t *testing.T) {
+	const ids, policy = "observer.broker.ids", "observer.topic.orders.promotion"
+	for line, want := range map[string]map[string]string{
+		"promote 4":              {ids: "5", policy: "none"},
+		"auto on --topic orders": {ids: "4,5", policy: "under-min-isr"},
+		"reset --topic orders":   {ids: "4,5"},
+	} {
+		for last, killed := 0, true; killed; last++ {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				c.SetDefault(policy, "none")
+				killed = c.kill(line, last)
+				c.run(exit.Done, line)
+				require.Equal(c.t, want, c.Defaults())
+			})
+		}
+	}
+}
+
+func TestPromoteUnknownAvailability(t *testing.T) {
+	empty, err := kfake.NewCluster(kfake.NumBrokers(2))
+	require.NoError(t, err)
+	defer empty.Close()
+	result := clitest.Run(t, "demote", "1", "--bootstrap-server", empty.ListenAddrs()[0])
+	require.Equal(t, exit.Done, result.Code, result.Output())
+	assert.Contains(t, result.Stdout, "there are no topics, or you need DESCRIBE on them")
+	assert.NotContains(t, result.Stdout, "writes work")
+
+	c, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	defer c.Close()
+	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		r := kmsg.NewDescribeConfigsResponseResource()
+		r.ResourceType = asked.ResourceType
+		r.ResourceName = asked.ResourceName
+		r.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		resp.Resources = append(resp.Resources, r)
+		return resp, nil, asked.ResourceType == kmsg.ConfigResourceTypeTopic
+	})
+	result = clitest.Run(t, "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
+	assert.Equal(t, exit.Failed, result.Code, result.Output())
+	assert.Contains(t, result.Stderr, "it is not known whether writes work on 1 partition: min.insync.replicas: "+
+		"TOPIC_AUTHORIZATION_FAILED: you need DESCRIBE_CONFIGS")
+}
+
+// An unresponsive broker stays in the ISR for a while, and blocks acks=all.
+func TestPromoteUnresponsiveBroker(t *testing.T) {
+	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	defer c.Close()
+	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		broken := c.CurrentNode() == 2 &&
+			req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker
+		return nil, io.EOF, broken
+	})
+	result := clitest.Run(t, "promote", "1", "--bootstrap-server", c.ListenAddrs()[0])
+	assert.Equal(t, exit.Failed, result.Code, result.Output())
+	assert.Contains(t, result.Stdout, "writes still fail on 1 partition;")
+}
+
+// Stock brokers accept the settings, ignore them, and hide their values.
+func TestStockBrokersHaveNoObservers(t *testing.T) {
+	for _, args := range [][]string{{"demote", "2"}, {"auto", "on"}} {
+		c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
+		require.NoError(t, err)
+		defer c.Close()
+		var set atomic.Pointer[string]
+		c.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			set.Store(&req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].Configs[0].Name)
+			return nil, nil, false
+		})
+		c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+			name := set.Load()
+			if asked.ResourceType != kmsg.ConfigResourceTypeBroker || name == nil {
+				return nil, nil, false
+			}
+			resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+			r := kmsg.NewDescribeConfigsResponseResource()
+			entry := kmsg.NewDescribeConfigsResponseResourceConfig()
+			r.ResourceType = asked.ResourceType
+			entry.Name = *name
+			r.Configs = append(r.Configs, entry)
+			resp.Resources = append(resp.Resources, r)
+			return resp, nil, true
+		})
+		result := clitest.Run(t, append(args, "--bootstrap-server", c.ListenAddrs()[0])...)
+		assert.Equal(t, exit.Failed, result.Code, result.Output())
+		assert.Contains(t, result.Stderr, "there are no observers on brokers 0, 1 and 2: the patch is missing there")
+	}
+}
+
+func TestPromoteAdvisesItsUndo(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.follow(c.advised(exit.Done, "promote 4 --topic orders"), advice.Undo)
+		c.requireRecovered()
+
+		c.Kill(1, 2)
+		failover := c.advised(exit.Done, "promote 4")
+		c.Start(1, 2)
+		c.follow(failover, advice.UndoAfterOutage)
+		c.requireRecovered()
+	})
+}

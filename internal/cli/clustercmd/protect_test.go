@@ -1,0 +1,95 @@
+package clustercmd_test
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/test/fakekafka"
+)
+
+func TestLastCopyIsNotProtected(t *testing.T) {
+	onEachCluster(t, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "elect")
+		c.run(exit.Failed, "protect --all")
+		c.run(exit.Failed, "status", "Protection    0 of 2")
+	})
+}
+
+func TestProtect(t *testing.T) {
+	const protect = "protect --all --observer 4"
+	for n, crashed := int32(1), true; crashed; n++ {
+		withConsole(t, "a b c d a", func(c console) {
+			c.CreateTopic("__consumer_offsets", 1, 2, 3, 1)
+			c.CreateTopic("orders", 1, 1, 4, 3)
+			c.CreateTopic("scratch", 1, 1, 2, 3)
+			c.Write("orders", 10)
+			c.run(exit.Done, "protect scratch --count 0", "intentionally unprotected")
+			c.runReadOnly(exit.Refused, "protect --all", "needs 1 more online observer")
+			c.runReadOnly(exit.Done, protect+" --dry-run", "orders-0")
+
+			crashed = c.crash(protect, n)
+			c.run(exit.Done, protect, "2 topics protected", "default.replication.factor=4")
+			c.requireReplicas("__consumer_offsets", 2, 3, 1, 4)
+			c.requireReplicas("orders", 1, 3, 2, 4)
+			c.requireReplicas("scratch", 1, 2, 3)
+			assert.Empty(t, c.TopicConfigs("orders"))
+			assert.Empty(t, c.BrokerConfigs(4))
+			c.runReadOnly(exit.Done, protect)
+			c.runReadOnly(exit.Done, "status")
+
+			c.run(exit.Done, "protect scratch")
+			c.requireReplicas("scratch", 1, 2, 3, 4)
+			assert.Equal(t, map[string]string{"observer.broker.ids": "4"}, c.Defaults())
+		})
+	}
+}
+
+func TestProtectSpreadsManyPartitions(t *testing.T) {
+	withConsole(t, "a b c d d e", func(c console) {
+		c.CreateTopic("orders", 1200, 1, 2, 3)
+		c.run(exit.Done, "protect --all --rack d,e --count 2", "1,200 partitions moved")
+		load := map[int32]int{}
+		for p := range int32(1200) {
+			for _, b := range c.Partition("orders", p).Replicas[3:] {
+				load[b]++
+			}
+		}
+		assert.Equal(t, map[int32]int{4: 600, 5: 600, 6: 1200}, load)
+	})
+}
+
+func TestProtectWarnsAndVerifies(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("single", 1, 1)
+		c.runReadOnly(exit.Refused, "protect --all", "Writes to single-0 fail until")
+		c.run(exit.Done, "protect --all --yes")
+		c.requireReplicas("single", 1, 2, 3, 4)
+		c.Pause(4)
+		c.Write("single", 10)
+		c.runReadOnly(exit.Failed, "protect --all", "no observer keeps up with single-0")
+	})
+}
+
+func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
+	withConsole(t, "a b c d a", func(c console) {
+		c.SetDefault("observer.broker.ids", "4")
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		move := sync.OnceValue(func() error { return c.Reassign("orders", 0, 5, 2, 3) })
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if fakekafka.Mutates(req) {
+				return move()
+			}
+			return nil
+		})
+		c.run(exit.Failed, "protect --all", "orders-0 was reassigned by another client")
+		c.run(exit.Done, "protect --all")
+		c.requireReplicas("orders", 5, 2, 3, 4)
+		assert.Empty(t, c.TopicConfigs("orders"))
+	})
+}

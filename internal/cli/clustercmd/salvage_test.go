@@ -1,0 +1,44 @@
+package clustercmd_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+func TestSalvageExportDetectsProducers(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.Intercept(func(int, int32, kmsg.Request) error { c.Write("orders", 1); return nil })
+		require.Contains(c.t, c.run(exit.Refused, "salvage export --both-sides"), "producers still write to orders-0")
+	})
+}
+
+func TestSalvageSavedFiles(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		const file = "data/0.1.0.none.orders-0.saved.log"
+		require.NoError(c.t, os.Mkdir("data", 0o700))
+		c.run(exit.Usage, "salvage list --log-dir data")
+		require.NoError(c.t, os.WriteFile(file, segment.Encode(time.Now(), segment.Record{Value: "saved"}), 0o600))
+		require.Contains(c.t, c.run(exit.Done, "salvage list --log-dir data -o json"), `"records": 1`)
+		c.run(exit.Refused, "salvage delete --log-dir data --yes")
+		c.run(exit.Done, "salvage delete --log-dir data --force --dry-run")
+		c.run(exit.Done, "salvage export --log-dir data --export-dir x")
+		c.answer = strings.NewReader("")
+		c.run(exit.Refused, "salvage delete --log-dir data --export-dir x")
+		require.FileExists(c.t, file)
+		c.run(exit.Done, "salvage delete --log-dir data --export-dir x --yes")
+		require.NoFileExists(c.t, file)
+		require.Contains(c.t, c.run(exit.Refused, "salvage replay x"), "has been re-created")
+		c.run(exit.Done, "salvage replay x --ignore-ids")
+		require.Contains(c.t, c.Records("orders", 0, 1), segment.Record{Value: "saved"})
+	})
+}

@@ -1,0 +1,155 @@
+package clustercmd_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/tier"
+)
+
+// Demoting broker 3 alone would leave the partition without a spare full replica.
+func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
+		c.SetDefault("observer.broker.ids", "")
+		c.CreateTopic("clicks", 1, 3, 4, 5)
+		c.run(exit.Failed, "status --ignore-topic clicks", "protect --all --ignore-topic clicks --observer ID")
+		c.run(exit.Done, "protect --all --ignore-topic clicks --observer 3")
+		require.Len(c.t, c.Partition("orders", 0).ISR, 3)
+	})
+}
+
+func TestLastReplicaDoesNotProtectItself(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, "elect")
+		out := c.run(exit.Failed, "status")
+		require.Contains(c.t, out, "Protection    0 of 2 partitions")
+		require.NotContains(c.t, out, "your RPO")
+	})
+}
+
+func TestUnhealthyObserverFailsBothGates(t *testing.T) {
+	for name, fault := range map[string]func(*incident){
+		"stalled":          func(c *incident) { c.Pause(4); c.write(1) },
+		"stalled, expired": func(c *incident) { c.Pause(4); c.write(1); c.Expire("orders") },
+		"failed disk":      func(c *incident) { c.FailLogDir(4, 0) },
+		"diverged":         (*incident).diverge,
+		"diverged, behind": func(c *incident) { c.diverge(); c.write(9) },
+		"throttled": func(c *incident) {
+			c.SetTopicConfig("orders", kafka.ThrottledReplicas, "*")
+			c.SetBrokerConfig(4, kafka.FollowerRateKey, "1")
+			c.Stop(4)
+			c.write(9)
+			c.Start(4)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEachCluster(t, oneObserver, func(c *incident) {
+				fault(c)
+				c.runReadOnly(exit.Failed, "status -v", "Observer 4")
+				c.runReadOnly(exit.Failed, "status --can-restart 2", "Observer 4")
+			})
+		})
+	}
+}
+
+func TestBusyClusterPassesBothGates(t *testing.T) {
+	onEachCluster(t, twoObservers, func(c *incident) {
+		c.Intercept(func(n int, _ int32, _ kmsg.Request) error {
+			c.Write("orders", 1)
+			if n%3 == 0 {
+				c.Expire("orders")
+			}
+			return nil
+		})
+		c.run(exit.Done, "status")
+		c.run(exit.Done, "status --can-restart 2")
+	})
+}
+
+func TestStatusRepairsForgottenPromotion(t *testing.T) {
+	for _, line := range []string{"promote 4 5", "promote 4 5 --topic orders"} {
+		onEachCluster(t, oneObserver, func(c *incident) {
+			c.run(exit.Done, line)
+			c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+			c.run(exit.Done, "status")
+		})
+	}
+}
+
+func TestStatusAdvisesOnlyWhatProtectDoes(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+		c.run(exit.Done, "protect orders --count 0")
+		assert.Empty(c.t, c.advised(exit.Done, "status").Advice)
+		c.CreateTopic("payments", 1, 1, 2, 3)
+		c.follow(c.advised(exit.Failed, "status --ignore-topic deleted"), advice.Repair)
+	})
+}
+
+func TestStatusWarnsOfUnguardedTopics(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetTopicConfig("orders", "unclean.leader.election.enable", "true")
+		c.run(exit.Done, "status", "disables the truncation guard of orders")
+	})
+}
+
+func TestStatusLargeCluster(t *testing.T) {
+	tier.Full(t)
+	opts := []kfake.Opt{kfake.NumBrokers(5)}
+	for i := range 1000 {
+		opts = append(opts, kfake.SeedTopics(100, fmt.Sprintf("topic-%013d", i)))
+	}
+	c, err := kfake.NewCluster(opts...)
+	require.NoError(t, err)
+	defer c.Close()
+	address := c.ListenAddrs()[0]
+	out, err := clitest.Command(t, "demote", "4", "--timeout", "1ms", "--bootstrap-server", address).CombinedOutput()
+	require.Error(t, err, "its replicas never leave the ISR here")
+	require.Contains(t, string(out), "observers: none -> 4")
+
+	cmd := clitest.Command(t, "status", "--bootstrap-server", address)
+	text, err := cmd.Output()
+	require.Error(t, err, "broker 4 has only some of the partitions")
+	assert.Contains(t, string(text), "100,000 of 100,000 partitions accept writes")
+	assert.Contains(t, string(text), "Observer lag  at most 0 records")
+	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	t.Logf("%v of processor time, %d MB", used, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
+}
+
+// Each golden file has a snapshot and, after a line of dashes, the expected output.
+func TestStatusScreens(t *testing.T) {
+	const separator = "---\n"
+	files, err := filepath.Glob("testdata/status/*.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			situation, _, found := strings.Cut(string(text), separator)
+			require.True(t, found)
+			report := status.NewReport(kafkatest.Snapshot(t, situation), status.Options{})
+			var screen strings.Builder
+			require.NoError(t, clustercmd.WriteStatus(&screen, report, advice.Connection{}, false))
+			golden.Assert(t, file, situation+separator+screen.String())
+		})
+	}
+}

@@ -1,0 +1,109 @@
+// Package advice describes what an operator should do next, as data. A [Step] has a kind, its targets and a [Forecast].
+// Commands, JSON output and the drills all read these; only render.go turns them into command lines and sentences.
+package advice
+
+// Kind is what a step does.
+type Kind string
+
+// The steps that an operator performs by hand.
+const (
+	StartBrokers Kind = "start-brokers"
+	StopBrokers  Kind = "stop-brokers"
+	// StartControllers names no controllers if the quorum is lost, because nothing then tells which are offline.
+	StartControllers Kind = "start-controllers"
+	RestartBrokers   Kind = "restart-brokers"
+	CheckServerLog   Kind = "check-server-log"
+	AddReplicas      Kind = "add-replicas"
+	// LiftThrottle removes or raises a replication throttle that another tool has set on the topics.
+	LiftThrottle Kind = "lift-throttle"
+	// ChooseObserver picks a broker, and passes it to [Protect] with the same targets.
+	ChooseObserver Kind = "choose-observer"
+)
+
+// The steps that are commands of this tool.
+const (
+	Status             Kind = "status"
+	StatusDetails      Kind = "status-details"
+	Lag                Kind = "lag"
+	HelpControllers    Kind = "help-controllers"
+	Promote            Kind = "promote"
+	Demote             Kind = "demote"
+	SetPolicy          Kind = "set-policy"
+	ResetTopics        Kind = "reset-topics"
+	ResetLists         Kind = "reset-lists"
+	ResetInvalid       Kind = "reset-invalid"
+	Protect            Kind = "protect"
+	Reassign           Kind = "reassign"
+	CancelReassignment Kind = "cancel-reassignment"
+	Switchover         Kind = "switchover"
+	Elect              Kind = "elect"
+	DiscardDiverged    Kind = "discard-diverged"
+	Export             Kind = "export"
+	ExportBothSides    Kind = "export-both-sides"
+	Replay             Kind = "replay"
+)
+
+// Step is one thing to do.
+type Step struct {
+	Kind     Kind     `json:"kind"`
+	Targets  Targets  `json:"targets,omitzero"`
+	Forecast Forecast `json:"forecast,omitzero"`
+}
+
+// Targets are what a step applies to. Each kind uses the fields for which its command has an argument or a flag.
+type Targets struct {
+	Brokers     []int32  `json:"brokers,omitempty"`
+	Controllers []int32  `json:"controllers,omitempty"`
+	Racks       []string `json:"racks,omitempty"`
+	// Topics are all if there are none.
+	Topics []string `json:"topics,omitempty"`
+	// IgnoredTopics are exceptions to all topics.
+	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
+	// Partitions selects by topic ("orders") or by name ("orders-0"). They are all if there are none.
+	Partitions []string `json:"partitions,omitempty"`
+	// Path is the directory of an export, or the file of a reassignment.
+	Path string `json:"path,omitempty"`
+	// Via is the HOST:PORT of a broker to connect to, because an earlier step stops others.
+	Via string `json:"via,omitempty"`
+
+	// DefaultOnly skips the topics that have their own observer list.
+	DefaultOnly bool `json:"defaultOnly,omitempty"`
+	// IgnoreFile lets a first observer list supersede the brokers' observer.ids file.
+	IgnoreFile bool `json:"ignoreFile,omitempty"`
+	// Policy is the argument of 'auto'.
+	Policy string `json:"policy,omitempty"`
+	// Observers is the number of observers per partition, or 0 for the default.
+	Observers int `json:"observers,omitempty"`
+}
+
+// Goal is what a procedure achieves.
+type Goal string
+
+// The goals.
+const (
+	// Repair resolves the findings of a status report. Its steps do not build on each other.
+	Repair Goal = "repair"
+	// Unblock lets a command do what it has just refused.
+	Unblock Goal = "unblock"
+	// Continue completes what a command has begun.
+	Continue Goal = "continue"
+	// RecoverAtNewOffsets appends the records of diverged observers to the leaders' logs.
+	RecoverAtNewOffsets Goal = "recover-at-new-offsets"
+	// RestoreOffsets elects diverged observers, and appends the records of the former leaders.
+	RestoreOffsets Goal = "restore-offsets"
+	// Undo reverts a command.
+	Undo Goal = "undo"
+	// UndoAfterOutage reverts a failover, once the offline brokers are back.
+	UndoAfterOutage Goal = "undo-after-outage"
+)
+
+// Procedure is a sequence of steps. Where there are several procedures, they are alternatives, the safest first.
+type Procedure struct {
+	Goal  Goal   `json:"goal"`
+	Steps []Step `json:"steps"`
+}
+
+// ReplayStep returns the step that replays the export in dir.
+func ReplayStep(dir string) Step {
+	return Step{Kind: Replay, Targets: Targets{Path: dir}, Forecast: Forecast{Effect: AppendsRecords}}
+}

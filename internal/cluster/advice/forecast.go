@@ -1,0 +1,104 @@
+package advice
+
+// Forecast predicts the outcome of a step. A zero field promises nothing. Counts are partitions, and writes are those
+// with acks=all.
+type Forecast struct {
+	// Condition must hold, or be established, before the step. The tool cannot check it.
+	Condition Condition `json:"condition,omitempty"`
+	// LostDisks are the brokers that the condition [IfDisksLost] refers to.
+	LostDisks []int32 `json:"lostDisks,omitempty"`
+
+	// Effect is what the step is for, unless the figures below say that.
+	Effect Effect `json:"effect,omitempty"`
+
+	// Lossless promises that every acknowledged record which any broker has is kept.
+	Lossless bool `json:"lossless,omitempty"`
+	// LosslessIfDisksIntact promises that the partitions of LeadersReturn keep all their acknowledged records, unless a
+	// broker has lost some from its disk.
+	LosslessIfDisksIntact bool `json:"losslessIfDisksIntact,omitempty"`
+	// UncleanElection reports that they may not, because unclean.leader.election.enable is set.
+	UncleanElection bool `json:"uncleanElection,omitempty"`
+	// MayLoseRecords are the partitions that give up what only offline replicas have.
+	MayLoseRecords Partitions `json:"mayLoseRecords,omitzero"`
+
+	// LeadersReturn are the partitions that regain a leader.
+	LeadersReturn Partitions `json:"leadersReturn,omitzero"`
+	// WritesResume is a lower bound of the partitions that accept writes again.
+	WritesResume int `json:"writesResume,omitempty"`
+	// WritesMayResume replaces WritesResume if it would count on StalledObservers.
+	WritesMayResume  int     `json:"writesMayResume,omitempty"`
+	StalledObservers []int32 `json:"stalledObservers,omitempty"`
+	// WritesAwaitCatchUp counts further partitions, which accept writes once a lagging observer has caught up.
+	WritesAwaitCatchUp int `json:"writesAwaitCatchUp,omitempty"`
+	// WritesPause counts the partitions that reject writes during the step.
+	WritesPause int `json:"writesPause,omitempty"`
+	// GainObserver counts the partitions that get an observer.
+	GainObserver int `json:"gainObserver,omitempty"`
+}
+
+// Partitions is a number of partitions.
+type Partitions struct {
+	Count int `json:"count"`
+	// Name, such as "orders-0", is set if only one partition is in question.
+	Name string `json:"name,omitempty"`
+}
+
+// Condition is what a step assumes.
+type Condition string
+
+// The conditions.
+const (
+	IfDisksLost            Condition = "if-disks-lost"
+	IfStillStalled         Condition = "if-still-stalled"
+	IfTopicsDeleted        Condition = "if-topics-deleted"
+	IfMeantToObserve       Condition = "if-meant-to-observe"
+	IfFileHasList          Condition = "if-file-has-list"
+	AfterDirectoryRepair   Condition = "after-directory-repair"
+	AfterCopyingLogs       Condition = "after-copying-logs"
+	AfterStoppingProducers Condition = "after-stopping-producers"
+)
+
+// Effect is the qualitative outcome of a step.
+type Effect string
+
+// The effects on replicas and on the quorum.
+const (
+	Replicates           Effect = "replicates"
+	ReplicatesNewLeaders Effect = "replicates-new-leaders"
+	HasNoReplicas        Effect = "has-no-replicas"
+	FullReplicasRejoin   Effect = "full-replicas-rejoin"
+	EnablesRebuild       Effect = "enables-rebuild"
+	RebuildsIncomplete   Effect = "rebuilds-incomplete"
+	AddsSpareReplicas    Effect = "adds-spare-replicas"
+	ReachesMinISR        Effect = "reaches-min-isr"
+	AvoidsQuorumLoss     Effect = "avoids-quorum-loss"
+	RestoresQuorum       Effect = "restores-quorum"
+)
+
+// The effects on the configuration.
+const (
+	Unlists                Effect = "unlists"
+	StoresList             Effect = "stores-list"
+	RelistsObservers       Effect = "relists-observers"
+	FileObserversJoin      Effect = "file-observers-join"
+	DeletesInvalidKeys     Effect = "deletes-invalid-keys"
+	RemovesOwnThrottle     Effect = "removes-own-throttle"
+	RemovesForeignThrottle Effect = "removes-foreign-throttle"
+)
+
+// The effects on logs and records.
+const (
+	OffersMoreLogs     Effect = "offers-more-logs"
+	ElectsBestLog      Effect = "elects-best-log"
+	ElectsObservers    Effect = "elects-observers"
+	ExportsAndRebuilds Effect = "exports-and-rebuilds"
+	AppendsRecords     Effect = "appends-records"
+)
+
+// The effects of steps that inform.
+const (
+	ShowsProgress          Effect = "shows-progress"
+	ComparesRemainingLogs  Effect = "compares-remaining-logs"
+	ComparesDivergedLogs   Effect = "compares-diverged-logs"
+	ExplainsQuorumRecovery Effect = "explains-quorum-recovery"
+)

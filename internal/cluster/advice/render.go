@@ -1,0 +1,351 @@
+package advice
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/textutil"
+)
+
+const program = "observer-patch"
+
+// Connection holds the flags with which the operator has selected the cluster. Suggested commands repeat them.
+type Connection struct {
+	Bootstrap     []string
+	CommandConfig string
+	Context       string
+}
+
+// arguments is a command line. Its methods leave out flags whose value is empty.
+type arguments []string
+
+func command(words ...string) arguments { return words }
+
+func (a arguments) with(words ...string) arguments { return append(a, lo.Compact(words)...) }
+
+func (a arguments) flag(name string, values ...string) arguments {
+	if value := strings.Join(values, ","); value != "" {
+		return append(a, name, value)
+	}
+	return a
+}
+
+func (a arguments) flagIf(set bool, name string) arguments {
+	if set {
+		return append(a, name)
+	}
+	return a
+}
+
+// topicsOrAll selects topics as protect and switchover do.
+func (a arguments) topicsOrAll(t Targets) arguments {
+	return a.with(t.Topics...).flagIf(len(t.Topics) == 0, "--all").flag("--ignore-topic", t.IgnoredTopics...)
+}
+
+// roleChange selects brokers and topics as promote and demote do.
+func (a arguments) roleChange(t Targets) arguments {
+	a = a.with(digits(t.Brokers)...)
+	for _, rack := range t.Racks {
+		a = a.flag("--rack", rack)
+	}
+	return a.flag("--topic", t.Topics...).flagIf(t.DefaultOnly, "--default-only").flagIf(t.IgnoreFile, "--ignore-file")
+}
+
+func digits(ids []int32) []string {
+	return lo.Map(ids, func(id int32, _ int) string { return strconv.Itoa(int(id)) })
+}
+
+// Args returns the arguments of observer-patch that perform the step, or nil if it is performed by hand.
+func (s Step) Args(c Connection) []string {
+	args := s.arguments()
+	if args == nil || s.Kind == HelpControllers {
+		return args
+	}
+	// A context has the addresses of all brokers, and needs no other.
+	if s.Targets.Via != "" && len(c.Bootstrap) > 0 {
+		c.Bootstrap = []string{s.Targets.Via}
+	}
+	args = args.flag("--bootstrap-server", c.Bootstrap...)
+	args = args.flag("--command-config", c.CommandConfig)
+	return args.flag("--context", c.Context)
+}
+
+func (s Step) arguments() arguments {
+	t := s.Targets
+	switch s.Kind {
+	case Status:
+		return command("status")
+	case StatusDetails:
+		return command("status", "-v")
+	case Lag:
+		return command("lag")
+	case HelpControllers:
+		return command("help", "controllers")
+	case Promote:
+		return command("promote").roleChange(t)
+	case Demote:
+		return command("demote").roleChange(t)
+	case SetPolicy:
+		return command("auto", t.Policy).flag("--topic", t.Topics...)
+	case ResetTopics:
+		return command("reset").flag("--topic", t.Topics...)
+	case ResetLists:
+		return command("reset", "--only", "list").flag("--topic", t.Topics...)
+	case ResetInvalid:
+		return command("reset", "--invalid")
+	case Protect:
+		args := command("protect").topicsOrAll(t).flag("--observer", digits(t.Brokers)...)
+		if t.Observers > 0 {
+			args = args.flag("--count", strconv.Itoa(t.Observers))
+		}
+		return args
+	case Reassign:
+		return command("reassign").with(t.Path)
+	case CancelReassignment:
+		return command("reassign", "--cancel").with(t.Topics...)
+	case Switchover:
+		return command("switchover").flag("--to", t.Racks...).topicsOrAll(t)
+	case Elect:
+		return command("elect").flag("--exported", t.Path).with(t.Partitions...)
+	case DiscardDiverged:
+		args := command("elect").flag("--discard-diverged", digits(t.Brokers)...)
+		return args.flag("--export-dir", t.Path).with(t.Partitions...)
+	case Export:
+		return command("salvage", "export").flag("--export-dir", t.Path).with(t.Partitions...)
+	case ExportBothSides:
+		return command("salvage", "export", "--both-sides").flag("--export-dir", t.Path).with(t.Partitions...)
+	case Replay:
+		return command("salvage", "replay").with(t.Path)
+	}
+	return nil
+}
+
+// Instruction returns the step's command line, quoted for a POSIX shell, or says what to do by hand.
+func (s Step) Instruction(c Connection) string {
+	if args := s.Args(c); args != nil {
+		quoted := lo.Map(args, func(arg string, _ int) string { return textutil.ShellQuote(arg) })
+		return program + " " + strings.Join(quoted, " ")
+	}
+	t := s.Targets
+	switch s.Kind {
+	case StartBrokers:
+		return "start " + textutil.Brokers(t.Brokers)
+	case StopBrokers:
+		return "stop " + textutil.Brokers(t.Brokers)
+	case RestartBrokers:
+		return "restart " + textutil.Brokers(t.Brokers)
+	case CheckServerLog:
+		return "check the server log of " + textutil.Brokers(t.Brokers)
+	case StartControllers:
+		if len(t.Controllers) == 0 {
+			return "start the offline controllers"
+		}
+		return "start " + nodes("controller", t.Controllers)
+	case AddReplicas:
+		return "add replicas to " + textutil.JoinFirst(t.Topics)
+	case LiftThrottle:
+		return "remove or raise the replication throttle of " + textutil.JoinFirst(t.Topics)
+	case ChooseObserver:
+		return "choose or add an observer broker"
+	}
+	return string(s.Kind)
+}
+
+// Quoted returns the instruction in quotes, for use within a sentence.
+func (s Step) Quoted(c Connection) string { return "'" + s.Instruction(c) + "'" }
+
+// String is [Step.Quoted] without connection flags.
+func (s Step) String() string { return s.Quoted(Connection{}) }
+
+// MarshalJSON adds two fields to the data: "args" has the result of [Step.Args] without connection flags, and "text"
+// has the instruction and its explanation, for people.
+func (s Step) MarshalJSON() ([]byte, error) {
+	type data Step // without this method
+	return json.Marshal(struct {
+		data
+		Args []string `json:"args,omitempty"`
+		Text string   `json:"text"`
+	}{
+		data: data(s),
+		Args: s.Args(Connection{}),
+		Text: join(": ", s.Instruction(Connection{}), s.Explanation()),
+	})
+}
+
+var effectTexts = map[Effect]string{
+	Replicates:           "to replicate from the current leaders",
+	ReplicatesNewLeaders: "to replicate from the new leaders",
+	HasNoReplicas:        "or remove it with kafka-cluster.sh unregister: it has no replicas",
+	FullReplicasRejoin:   "full replicas among them rejoin the ISRs",
+	EnablesRebuild:       "the full replicas must be in sync",
+	RebuildsIncomplete:   "rebuilds its incomplete replicas",
+	AddsSpareReplicas:    "adds full replicas, so that a broker can restart without failed writes",
+	ReachesMinISR:        "or lower min.insync.replicas, which exceeds the replication factor",
+	AvoidsQuorumLoss:     "a restart would break the controller quorum",
+	RestoresQuorum:       "a quorum needs a majority",
+
+	Unlists:                "removes it from the list",
+	StoresList:             "stores it in the cluster",
+	RelistsObservers:       "lists the cluster's observers again, as after a failover",
+	FileObserversJoin:      "lets the observers of the observer.ids file join the ISRs",
+	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
+	RemovesOwnThrottle:     "removes the leftover throttle of this tool; no replica changes",
+	RemovesForeignThrottle: "another tool set it; use that tool, or kafka-configs.sh",
+
+	OffersMoreLogs:     "gives elect more logs to choose from",
+	ElectsBestLog:      "elects the best log",
+	ElectsObservers:    "elects the observers",
+	ExportsAndRebuilds: "exports them, and rebuilds the replicas",
+	AppendsRecords:     "appends the exported records that the leaders lack",
+
+	ShowsProgress:          "shows the progress of each replica",
+	ComparesRemainingLogs:  "compares the remaining logs, and asks for confirmation",
+	ComparesDivergedLogs:   "compares the diverged logs, and shows how to keep the records of both",
+	ExplainsQuorumRecovery: "explains recovery if their disks are lost",
+}
+
+// Explanation puts the step's forecast into words. It is empty if there is none.
+func (s Step) Explanation() string {
+	if s.Kind == ChooseObserver {
+		protect := Step{Kind: Protect, Targets: s.Targets}
+		return fmt.Sprintf("then run '%s --observer ID'", protect.Instruction(Connection{}))
+	}
+	f := s.Forecast
+	outcome := join("; ", s.recordsText(), effectTexts[f.Effect], f.WritesText())
+	switch f.Condition {
+	case IfDisksLost:
+		lost := english.PluralWord(len(f.LostDisks), "has lost its disk", "have lost their disks")
+		return fmt.Sprintf("if %s %s: %s", textutil.Brokers(f.LostDisks), lost, outcome)
+	case IfFileHasList:
+		return join(": ", "if observer.ids has that list", outcome)
+	case IfStillStalled:
+		return join("; ", "if it stays stalled; its server log has the cause", outcome)
+	case IfTopicsDeleted:
+		return join("; ", "if these topics were deleted", outcome)
+	case IfMeantToObserve:
+		return join("; ", "if this broker is meant to be the observer; then run status again", outcome)
+	case AfterDirectoryRepair:
+		return join("; ", "once its log directory is repaired", outcome)
+	case AfterStoppingProducers:
+		return join("; ", "stop the producers first, until after the replay", outcome)
+	case AfterCopyingLogs:
+		return join("; ", outcome, "if a broker lost data, first copy the log directories of the other full replicas")
+	}
+	return outcome
+}
+
+// recordsText says what becomes of leaders and records.
+func (s Step) recordsText() string {
+	f := s.Forecast
+	var returning, loss string
+	if f.LeadersReturn.Count > 0 {
+		returning = "brings back " + f.LeadersReturn.String()
+	}
+	switch {
+	case f.Lossless:
+		loss = "no data loss"
+	case f.LosslessIfDisksIntact:
+		disks := english.PluralWord(len(s.Targets.Brokers), "its disk is", "their disks are")
+		loss = "losing nothing if " + disks + " intact"
+	case f.UncleanElection:
+		loss = "but unclean leader election is enabled, and may lose records"
+	case f.MayLoseRecords.Count > 0:
+		loss = "may lose records of " + f.MayLoseRecords.String()
+	}
+	return join(", ", returning, loss)
+}
+
+// WritesText says what becomes of writes and of their protection.
+func (f Forecast) WritesText() string {
+	var parts []string
+	if len(f.StalledObservers) > 0 {
+		parts = append(parts, fmt.Sprintf("may help %s, but %s %s stalled on others", partitions(f.WritesMayResume),
+			nodes("observer", f.StalledObservers), english.PluralWord(len(f.StalledObservers), "is", "are")))
+	}
+	if f.WritesResume > 0 {
+		parts = append(parts, "writes resume on "+partitions(f.WritesResume))
+	}
+	if f.WritesAwaitCatchUp > 0 {
+		parts = append(parts, partitions(f.WritesAwaitCatchUp)+" must wait until a lagging observer catches up")
+	}
+	if f.WritesPause > 0 {
+		parts = append(parts, "meanwhile, writes stop on "+partitions(f.WritesPause))
+	}
+	if f.GainObserver > 0 {
+		parts = append(parts, "adds an observer to "+partitions(f.GainObserver))
+	}
+	return join("; ", parts...)
+}
+
+// String returns the name of the only partition, or a count such as "2 partitions".
+func (p Partitions) String() string {
+	if p.Name != "" {
+		return p.Name
+	}
+	return partitions(p.Count)
+}
+
+// Render returns the lines that present alternative procedures. An empty line precedes each heading.
+func Render(alternatives []Procedure, c Connection) []string {
+	var lines []string
+	for i, p := range alternatives {
+		switch {
+		case p.Goal == Undo || p.Goal == UndoAfterOutage:
+			lines = append(lines, p.renderUndo(c)...)
+			continue
+		case p.Goal != Repair || len(alternatives) == 1:
+			lines = append(lines, "", p.heading())
+		case i == 0: // alternative repairs have one step each, and share a heading
+			lines = append(lines, "", "Do one of these:")
+		}
+		for _, s := range p.Steps {
+			line := fmt.Sprintf("  %-32s   %s", s.Instruction(c), s.Explanation())
+			lines = append(lines, strings.TrimRight(line, " "))
+		}
+	}
+	return lines
+}
+
+func (p Procedure) heading() string {
+	switch p.Goal {
+	case Continue:
+		return "Next:"
+	case RecoverAtNewOffsets:
+		return "To recover them at new offsets, without downtime:"
+	case RestoreOffsets:
+		stop, _ := lo.Find(p.Steps, func(s Step) bool { return s.Kind == StopBrokers })
+		return fmt.Sprintf("Or, to restore their original offsets, with an outage of all topics on %s:",
+			textutil.Brokers(stop.Targets.Brokers))
+	}
+	return "Do this:"
+}
+
+func (p Procedure) renderUndo(c Connection) []string {
+	label := "undo"
+	if p.Goal == UndoAfterOutage {
+		label = "undo, when the others are back"
+	}
+	var lines []string
+	for _, s := range p.Steps {
+		lines = append(lines, label+": "+s.Instruction(c))
+		label = "and"
+	}
+	return lines
+}
+
+// join joins the parts that are not empty.
+func join(separator string, parts ...string) string {
+	return strings.Join(lo.Compact(parts), separator)
+}
+
+// nodes formats "controller 101" or "controllers 101 and 102".
+func nodes(role string, ids []int32) string {
+	return english.PluralWord(len(ids), role, role+"s") + " " + textutil.JoinIDs(ids)
+}
+
+func partitions(n int) string { return textutil.Count(n, "partition") }

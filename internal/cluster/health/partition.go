@@ -1,0 +1,177 @@
+package health
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// Partition is a view of one partition that knows its topic and its snapshot. Brokers are given by ID.
+type Partition struct {
+	*kafka.Partition
+	Topic    *kafka.Topic
+	Snapshot *kafka.Snapshot
+}
+
+// Partitions iterates over all partitions of s, by topic name and number.
+func Partitions(s *kafka.Snapshot) iter.Seq[Partition] {
+	return func(yield func(Partition) bool) {
+		for t, p := range s.Partitions() {
+			if !yield(Partition{Partition: p, Topic: t, Snapshot: s}) {
+				return
+			}
+		}
+	}
+}
+
+// PartitionsOf returns the partitions of a topic of s.
+func PartitionsOf(s *kafka.Snapshot, t *kafka.Topic) []Partition {
+	partitions := make([]Partition, len(t.Partitions))
+	for i := range t.Partitions {
+		partitions[i] = Partition{Partition: &t.Partitions[i], Topic: t, Snapshot: s}
+	}
+	return partitions
+}
+
+// Find returns a partition of s, and whether it exists.
+func Find(s *kafka.Snapshot, id kafka.PartitionID) (Partition, bool) {
+	p := s.Partition(id.Topic, id.Partition)
+	return Partition{Partition: p, Topic: s.Topic(id.Topic), Snapshot: s}, p != nil
+}
+
+// Under returns the view that the partition would have under another observer configuration.
+func (p Partition) Under(observers kafka.Observers) Partition {
+	s := *p.Snapshot
+	s.Observers = observers
+	p.Snapshot = &s
+	return p
+}
+
+// AssignedTo returns the view that the partition would have with these replicas, and no ongoing reassignment.
+func (p Partition) AssignedTo(replicas []int32) Partition {
+	after := *p.Partition
+	after.Replicas = replicas
+	after.Adding = nil
+	after.Removing = nil
+	p.Partition = &after
+	return p
+}
+
+// PartitionID returns the topic's name and the partition's number.
+func (p Partition) PartitionID() kafka.PartitionID {
+	return kafka.PartitionID{Topic: p.Topic.Name, Partition: p.ID}
+}
+
+// Name formats the partition as Kafka does, such as "orders-0".
+func (p Partition) Name() string { return p.PartitionID().String() }
+
+// Settings returns the effective observer settings of the topic.
+func (p Partition) Settings() kafka.ObserverSettings { return p.Snapshot.Observers.Of(p.Topic.Name) }
+
+// HasLeader reports whether the partition has a leader.
+func (p Partition) HasLeader() bool { return p.Leader != kafka.None }
+
+// InISR reports whether the broker is a member of the ISR.
+func (p Partition) InISR(broker int32) bool { return slices.Contains(p.ISR, broker) }
+
+// IsAdding reports whether an ongoing reassignment adds the broker.
+func (p Partition) IsAdding(broker int32) bool { return slices.Contains(p.Adding, broker) }
+
+// IsReassigning reports whether a reassignment is ongoing.
+func (p Partition) IsReassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// Target returns the replicas that remain once an ongoing reassignment completes.
+func (p Partition) Target() []int32 { return lo.Without(p.Replicas, p.Removing...) }
+
+// MinISR returns the effective min.insync.replicas. From Kafka 3.7 on, the replication factor caps it.
+func (p Partition) MinISR() int {
+	configured := int(p.Topic.MinISR.Value)
+	if p.Topic.StrictMinISR {
+		return max(1, configured)
+	}
+	return max(1, min(configured, len(p.Replicas)))
+}
+
+// LastInSync returns the sorted candidates for a clean election: the ISR, the ELR and the last known leader (KIP-966).
+func (p Partition) LastInSync() []int32 {
+	candidates := slices.Concat(p.ISR, p.ELR)
+	if !p.HasLeader() {
+		candidates = append(candidates, p.LastLeader...)
+	}
+	slices.Sort(candidates)
+	return slices.Compact(candidates)
+}
+
+// Favored returns the replicas that win even an unclean election if they are online, whatever their logs: the ISR, else
+// the ELR, else the last known leader (PartitionChangeBuilder.electAnyLeader).
+func (p Partition) Favored() []int32 {
+	switch {
+	case len(p.ISR) > 0:
+		return p.ISR
+	case len(p.ELR) > 0:
+		return p.ELR
+	}
+	return p.LastLeader
+}
+
+// Lists reports whether the broker is known to be on the topic's observer list.
+func (p Partition) Lists(broker int32) bool { return p.Snapshot.Listed(p.Topic.Name, broker) }
+
+// IsObserver reports whether the replica is an observer, or becomes one when the reassignment that adds it completes.
+func (p Partition) IsObserver(broker int32) bool {
+	return p.Snapshot.Observer(p.Topic, p.Partition, broker)
+}
+
+// HasObserver reports whether any replica is an observer.
+func (p Partition) HasObserver() bool { return slices.ContainsFunc(p.Replicas, p.IsObserver) }
+
+// TreatsAsObserver reports whether the leader treats the replica as an observer. One that is being added joins the ISR.
+func (p Partition) TreatsAsObserver(broker int32) bool {
+	return p.IsObserver(broker) && !p.IsAdding(broker)
+}
+
+// roleUnknown reports whether the broker's role in the topic depends on a rack that is unknown.
+func (p Partition) roleUnknown(broker int32) bool {
+	return !p.Lists(broker) && p.Settings().List.Value.MayContain(p.Snapshot.Broker(broker))
+}
+
+// always is the result of promoteBelow for a partition whose observers join an ISR of any size.
+const always = math.MaxInt
+
+// promoteBelow returns the ISR size below which observers join once the given brokers are promoted; see
+// ObserverReplicas.promoteBelow in the patch. Unknown roles count as full replicas, which predicts no false recovery.
+func (p Partition) promoteBelow(promoted []int32) int {
+	isFull := func(broker int32) bool { return !p.Lists(broker) || slices.Contains(promoted, broker) }
+	// During a reassignment, the smaller of the old and the new assignment counts.
+	moving := max(lo.CountBy(p.Adding, isFull), lo.CountBy(p.Removing, isFull))
+	full := lo.CountBy(p.Replicas, isFull) - moving
+	if full < p.MinISR() {
+		return always
+	}
+	switch p.Settings().Promotion {
+	case kafka.UnderReplicated:
+		return full
+	case kafka.UnderMinISR:
+		return p.MinISR()
+	}
+	return 0
+}
+
+// HasTooFewFullReplicas reports whether the partition has fewer full replicas than min.insync.replicas, so that all of
+// its observers join the ISR under any policy.
+func (p Partition) HasTooFewFullReplicas() bool { return p.promoteBelow(nil) == always }
+
+// PromotesItself reports whether caught-up observers join when the ISR is below min.insync.replicas.
+func (p Partition) PromotesItself() bool { return p.promoteBelow(nil) > 0 }
+
+// NeedsObservers reports whether the leader keeps the observers that are in the ISR.
+func (p Partition) NeedsObservers() bool {
+	return p.FullInSync() < max(p.MinISR(), p.promoteBelow(nil))
+}
+
+// FullInSync counts the members of the ISR that are not observers.
+func (p Partition) FullInSync() int { return len(p.ISR) - lo.CountBy(p.ISR, p.TreatsAsObserver) }

@@ -1,0 +1,66 @@
+package drill
+
+import (
+	"fmt"
+
+	"github.com/samber/lo"
+)
+
+// Check is a kind of check. Most apply only if a command has made the matching promise, so a run must also show that
+// each has fired: otherwise a promise that is no longer made, or no longer recognized, would go unnoticed.
+type Check string
+
+// The checks.
+const (
+	CheckSurvivors       Check = "records: all survivors are kept"
+	CheckExportedOnly    Check = "records: some are only in an export"
+	CheckHealthy         Check = "exit 0: observers replicate"
+	CheckForeignThrottle Check = "foreign throttles are kept"
+	CheckWritable        Check = "forecast: N partitions accept writes"
+	CheckWritesResume    Check = "forecast: writes resume on N partitions"
+	CheckLeadersReturn   Check = "forecast: brings back N partitions"
+	CheckLossless        Check = "forecast: no data loss"
+	CheckIntactDisks     Check = "forecast: intact disks lose nothing"
+	CheckElection        Check = "forecast: an election loses nothing"
+	CheckReplay          Check = "forecast: a replay restores the records"
+	CheckRackLoss        Check = "forecast: writes survive a lost rack"
+)
+
+var allChecks = []Check{
+	CheckSurvivors, CheckExportedOnly, CheckHealthy, CheckForeignThrottle, CheckWritable, CheckWritesResume,
+	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckReplay, CheckRackLoss,
+}
+
+// FullRun is the number of drills from which on a run must fire every check. The rarest fires in about 3 % of them.
+const FullRun = 300
+
+// divergenceSeed is a seed whose power loss leaves acknowledged records only on an observer. Each way to recover them
+// ends with a replay, whatever the timing.
+const divergenceSeed = 1
+
+// RequiredChecks returns the checks that must fire in a run of count consecutive seeds. Below [FullRun], these are only
+// the ones that do not depend on the operator's choices, which on real brokers vary with the timing.
+func RequiredChecks(firstSeed, count uint64) []Check {
+	if count >= FullRun {
+		return allChecks
+	}
+	required := []Check{CheckSurvivors, CheckHealthy} // every drill ends with them
+	if firstSeed <= divergenceSeed && divergenceSeed < firstSeed+count {
+		required = append(required, CheckReplay)
+	}
+	return required
+}
+
+// Verify returns an error that names those of the required checks that never fired.
+func (s Summary) Verify(required []Check) error {
+	unfired := lo.Filter(required, func(c Check, _ int) bool { return s[c.event()] == 0 })
+	if len(unfired) > 0 {
+		return fmt.Errorf("these checks never fired: %q", unfired)
+	}
+	return nil
+}
+
+func (c Check) event() Event { return Event{Kind: "check", Name: string(c)} }
+
+// fire notes that a check is made.
+func (d *drill) fire(c Check) { d.events = append(d.events, c.event()) }
