@@ -286,3 +286,10 @@ func FuzzReadCatalog(f *testing.F) {
 		}
 	})
 }
+
+func TestPlaceString(t *testing.T) {
+	place := anchor.Place{In: []anchor.Lines{{"class", "with"}}, Op: anchor.Before, Anchor: anchor.Lines{"now"}}
+	assert.Equal(t, `in "class / with" before "now"`, place.String())
+	place = anchor.Place{Op: anchor.Replace, Anchor: anchor.Lines{"now"}, Fragment: "beak"}
+	assert.Equal(t, `replace "now" text "beak"`, place.String())
+}

@@ -22,7 +22,10 @@ type hunk struct {
 	last  int
 }
 
-const regionStart, regionEnd = "// region", "// endregion"
+const (
+	regionStart = "// region"
+	regionEnd   = "// endregion"
+)
 
 var regionHeader = regexp.MustCompile(`^// region ([a-z0-9]+(?:-[a-z0-9]+)*(?:/[a-z0-9.-]+)?): (\S.*)\n$`)
 
@@ -43,7 +46,9 @@ func parseHunks(file string, lines []string) ([]hunk, error) {
 		if header == nil {
 			return nil, fmt.Errorf("%s:%d: expected '// region HOOK[/PART]: REASON' with a lower-case name", file, i+1)
 		}
-		h := hunk{name: header[1], why: header[2], first: i, last: i + 1 + slices.IndexFunc(lines[i+1:], isMarker)}
+		h := hunk{name: header[1], why: header[2], first: i}
+		// If no marker follows, this is the header itself.
+		h.last = i + 1 + slices.IndexFunc(lines[i+1:], isMarker)
 		if !strings.HasPrefix(lines[h.last], regionEnd) {
 			return nil, fmt.Errorf("%s:%d: region %s has no '%s'", file, i+1, h.name, regionEnd)
 		}
@@ -73,7 +78,8 @@ func ReplaceHunk(file string, text []byte, name, body string) ([]byte, error) {
 	if i < 0 {
 		return nil, fmt.Errorf("%s has no region %q", file, name)
 	}
-	return []byte(strings.Join(slices.Replace(lines, hunks[i].first+1, hunks[i].last, body+"\n"), "")), nil
+	lines = slices.Replace(lines, hunks[i].first+1, hunks[i].last, body+"\n")
+	return []byte(strings.Join(lines, "")), nil
 }
 
 // PatchFile maps a path in upstream's tree to the file that holds our code for it. For example,

@@ -2,6 +2,7 @@ package anchor
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/upstream/release"
@@ -34,193 +35,146 @@ type Match struct {
 
 // Locate searches src for the anchors of hooks. Each hook yields one Match or one Mismatch, in order.
 func Locate(path string, src []byte, hooks []Hook, t release.Target) ([]Match, []Mismatch) {
-	x := sourceFile{path: path, lines: SplitLines(src)}
-	marked := 0
-	for i, l := range x.lines {
-		x.trimmed = append(x.trimmed, strings.TrimSpace(l))
-		if marked == 0 && strings.HasPrefix(x.trimmed[i], Mark) {
-			marked = i + 1
-		}
-	}
-	var found []Match
+	file := newSourceFile(path, src)
+	firstMark := slices.IndexFunc(file.trimmed, func(line string) bool { return strings.HasPrefix(line, Mark) })
+	var matches []Match
 	var mismatches []Mismatch
-	for _, h := range hooks {
-		if marked > 0 {
-			mismatches = append(mismatches, Mismatch{
-				Hook:  h.ID,
-				Path:  path,
-				Pos:   h.Pos,
-				Cause: Patched,
-				Lines: []int{marked},
-			})
-		} else if l, m := x.locate(h, h.PlaceIn(t)); m != nil {
-			mismatches = append(mismatches, *m)
+	for _, hook := range hooks {
+		s := search{sourceFile: file, hook: hook, place: hook.PlaceIn(t)}
+		if firstMark >= 0 {
+			mismatches = append(mismatches, *s.mismatch(Patched, "", firstMark))
+			continue
+		}
+		match, mismatch := s.locate()
+		if mismatch != nil {
+			mismatches = append(mismatches, *mismatch)
 		} else {
-			found = append(found, l)
+			matches = append(matches, match)
 		}
 	}
-	return found, mismatches
+	return matches, mismatches
 }
 
-// sourceFile is a source file split into lines. Its methods use 0-based line indexes.
-type sourceFile struct {
-	path    string
-	lines   []string
-	trimmed []string
+// search looks for the anchor of one hook in one file.
+type search struct {
+	sourceFile
+	hook  Hook
+	place Place
 }
 
-func (x sourceFile) locate(h Hook, p Place) (Match, *Mismatch) {
-	if p.Op == Import {
-		return x.locateImport(h, p)
+func (s search) locate() (Match, *Mismatch) {
+	if s.place.Op == Import {
+		return s.locateImport()
 	}
-	lo := 0
-	hi := len(x.lines)
-	for _, header := range p.In {
-		at := x.matches(header, lo, hi)
+	scope := s.whole()
+	for _, header := range s.place.In {
+		at := s.matches(header, scope)
 		if len(at) != 1 {
-			return Match{}, x.diagnose(h, p, header, at, lo, hi, "")
+			return Match{}, s.diagnose(header, at, scope)
 		}
-		last := at[0] + len(header) - 1
-		lo = last + 1
-		hi = x.scopeEnd(at[0], last+1, hi)
+		scope = s.scopeOf(span{from: at[0], to: at[0] + len(header)}, scope)
 	}
-	at := x.matches(p.Anchor, lo, hi)
+	at := s.matches(s.place.Anchor, scope)
 	if len(at) != 1 {
-		return Match{}, x.diagnose(h, p, p.Anchor, at, lo, hi, p.Body)
+		return Match{}, s.diagnoseAnchor(at, scope)
 	}
-	first := at[0]
-	last := at[0] + len(p.Anchor) - 1
-	if there := x.findAdjacent(p, first, last, p.Body); there >= 0 {
-		return Match{}, &Mismatch{
-			Hook:   h.ID,
-			Path:   x.path,
-			Cause:  Present,
-			Wanted: p.Anchor.String(),
-			Count:  1,
-			Lines:  []int{there + 1},
-			Pos:    h.Pos,
-		}
+	anchored := span{from: at[0], to: at[0] + len(s.place.Anchor)}
+	if there, ok := s.findAdjacent(anchored); ok {
+		return Match{}, s.present(s.place.Anchor.String(), there)
 	}
-	out := Match{
-		Hook:     h.ID,
-		Why:      h.Why,
-		Path:     x.path,
-		Op:       p.Op,
-		Start:    first + 1,
-		End:      last + 1,
-		Body:     p.Body,
-		Fragment: p.Fragment,
-		Place:    p.String(),
-		Pos:      h.Pos,
-		Source:   h,
+
+	match := Match{
+		Hook:     s.hook.ID,
+		Why:      s.hook.Why,
+		Path:     s.path,
+		Op:       s.place.Op,
+		Start:    anchored.from + 1,
+		End:      anchored.to,
+		Body:     s.place.Body,
+		Fragment: s.place.Fragment,
+		Place:    s.place.String(),
+		Pos:      s.hook.Pos,
+		Source:   s.hook,
 	}
-	switch p.Op {
+	switch s.place.Op {
 	case After:
-		out.Indent = x.indent(last)
-		for i := last + 1; i < len(x.lines); i++ {
-			if x.trimmed[i] != "" {
-				if in := x.indent(i); len(in) > len(out.Indent) {
-					out.Indent = in
-				}
-				break
-			}
-		}
+		match.Indent = s.indentAfter(anchored.to - 1)
 	case Replace:
-		var where []int
-		for i := first; i <= last; i++ {
-			for range strings.Count(x.lines[i], p.Fragment) {
-				where = append(where, i)
-			}
+		at := s.occurrences(s.place.Fragment, anchored)
+		if len(at) != 1 {
+			return Match{}, s.diagnoseFragment(at, anchored)
 		}
-		if len(where) != 1 {
-			return Match{}, x.diagnoseFragment(h, p, where, first)
-		}
-		n := where[0]
-		out.Start = n + 1
-		out.End = n + 1
-		out.Indent = x.indent(n)
-		out.Column = strings.Index(x.lines[n], p.Fragment)
+		line := at[0]
+		match.Start = line + 1
+		match.End = match.Start
+		match.Indent = s.indent(line)
+		match.Column = strings.Index(s.lines[line], s.place.Fragment)
 	default:
-		out.Indent = x.indent(first)
+		match.Indent = s.indent(anchored.from)
 	}
-	return out, nil
+	return match, nil
 }
+
+var organizationPrefix = regexp.MustCompile(`^import \w+(\.\w+)?`)
 
 // locateImport places an import in sorted position among those of the same organization, such as org.apache, or after
 // all imports if there are none.
-func (x sourceFile) locateImport(h Hook, p Place) (Match, *Mismatch) {
-	organization := regexp.MustCompile(`^import \w+(\.\w+)?`).FindString(p.Body)
-	at := -1
-	op := After
-	for i, l := range x.trimmed {
-		switch {
-		case strings.TrimSuffix(l, ";") == strings.TrimSuffix(p.Body, ";"):
-			return Match{}, &Mismatch{
-				Hook:   h.ID,
-				Path:   x.path,
-				Cause:  Present,
-				Wanted: p.Body,
-				Count:  1,
-				Lines:  []int{i + 1},
-				Pos:    h.Pos,
-			}
-		case !strings.HasPrefix(x.lines[i], "import ") || strings.HasPrefix(l, "import static "):
-		case strings.HasPrefix(l, organization) && l < p.Body:
-			at = i
-			op = After
-		case strings.HasPrefix(l, organization) && (at < 0 || !strings.HasPrefix(x.trimmed[at], organization)):
-			at = i
-			op = Before
-		case at < 0 || !strings.HasPrefix(x.trimmed[at], organization):
-			at = i
-			op = After
+func (s search) locateImport() (Match, *Mismatch) {
+	statement := s.place.Body
+	organization := organizationPrefix.FindString(statement)
+	var all, related []int
+	for i, line := range s.trimmed {
+		if strings.TrimSuffix(line, ";") == strings.TrimSuffix(statement, ";") {
+			return Match{}, s.present(statement, i)
+		}
+		// An indented import belongs to a Scala block, and static imports are a group of their own.
+		if !strings.HasPrefix(s.lines[i], "import ") || strings.HasPrefix(line, "import static ") {
+			continue
+		}
+		all = append(all, i)
+		if strings.HasPrefix(line, organization) {
+			related = append(related, i)
 		}
 	}
-	if at < 0 {
-		return Match{}, &Mismatch{Hook: h.ID, Path: x.path, Cause: Deleted, Wanted: p.Anchor.String(), Pos: h.Pos}
+	if len(all) == 0 {
+		return Match{}, s.mismatch(Deleted, s.place.Anchor.String())
 	}
+
+	op := After
+	at := all[len(all)-1]
+	if len(related) > 0 {
+		op = Before
+		at = related[0]
+	}
+	for _, i := range related {
+		if s.trimmed[i] < statement {
+			op = After
+			at = i
+		}
+	}
+	line := at + 1
 	return Match{
-		Hook:  h.ID,
-		Path:  x.path,
+		Hook:  s.hook.ID,
+		Path:  s.path,
 		Op:    op,
-		Start: at + 1,
-		End:   at + 1,
-		Body:  p.Body,
-		Place: p.Body,
-		Pos:   h.Pos,
+		Start: line,
+		End:   line,
+		Body:  statement,
+		Place: statement,
+		Pos:   s.hook.Pos,
 	}, nil
 }
 
-func (x sourceFile) matches(a Lines, lo, hi int) []int { return a.In(x.trimmed, lo, hi) }
-
 // In returns the 0-based indexes in [lo,hi) at which the anchor matches the trimmed lines.
 func (l Lines) In(trimmed []string, lo, hi int) []int {
+	if len(l) == 0 {
+		return nil
+	}
 	var at []int
 	for i := lo; i+len(l) <= hi; i++ {
-		ok := len(l) > 0
-		for j := 0; ok && j < len(l); j++ {
-			ok = strings.HasPrefix(trimmed[i+j], l[j])
-		}
-		if ok {
+		if slices.EqualFunc(trimmed[i:i+len(l)], l, strings.HasPrefix) {
 			at = append(at, i)
 		}
 	}
 	return at
-}
-
-// scopeEnd returns the end of the scope of a header: the first line from next on that is
-// indented no deeper. Lines that close or open a bracket belong to a header of several lines.
-func (x sourceFile) scopeEnd(header, next, hi int) int {
-	depth := len(x.indent(header))
-	for i := next; i < hi; i++ {
-		if s := x.trimmed[i]; s != "" && len(x.indent(i)) <= depth && !strings.ContainsAny(s[:1], ")]{") {
-			return i
-		}
-	}
-	return hi
-}
-
-func (x sourceFile) indent(i int) string {
-	l := x.lines[i]
-	return l[:len(l)-len(strings.TrimLeft(l, " \t"))]
 }

@@ -147,11 +147,38 @@ func TestLocateInScope(t *testing.T) {
 	}
 }
 
+func TestIndentationAfterAnchor(t *testing.T) {
+	tests := []struct {
+		name string
+		src  string
+		want string
+	}{
+		{name: "the block begins after a blank line", src: "  open {\n\n    x\n", want: "    "},
+		{name: "the last line of a block", src: "  open\n}\n", want: "  "},
+		{name: "the last line of the file", src: "x\n  open\n\n", want: "  "},
+		{name: "the anchor's own white space wins a tie", src: "\topen\n x\n", want: "\t"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			found, _ := anchor.Locate("a/Farm.scala", []byte(test.src), hooks(t, "after: open", "bark()"), farmTarget)
+			require.Len(t, found, 1)
+			assert.Equal(t, test.want, found[0].Indent)
+		})
+	}
+}
+
+func TestScopeExcludesHeaderAndEnd(t *testing.T) {
+	assert.Equal(t, anchor.Moved, mismatchIn(t, "def a\n  x\n", "in: def a, before: def", "bark()").Cause)
+	assert.Equal(t, anchor.Moved, mismatchIn(t, "def a\nfeed()\n", "in: def a, before: feed", "bark()").Cause)
+	assert.Zero(t, mismatchIn(t, "def a\n  feed()", "in: def a, before: feed", "bark()"), "it may end with the file")
+}
+
 func TestLocateFragment(t *testing.T) {
 	found, mismatches := anchor.Locate("a/Farm.scala", []byte(farm),
 		hooks(t, `at: ["cows +", "hens"], replace: hens`, "(UPSTREAM - eaten)"), farmTarget)
 	require.Empty(t, mismatches)
 	assert.Equal(t, 27, found[0].Start)
+	assert.Equal(t, 27, found[0].End)
 	assert.Equal(t, 6, found[0].Column)
 }
 
@@ -298,6 +325,7 @@ func TestLocateImport(t *testing.T) {
 				return
 			}
 			require.Len(t, found, 1)
+			assert.Equal(t, found[0].Start, found[0].End)
 			assert.Equal(t, test.want, fmt.Sprint(found[0].Op, " ", found[0].Start))
 		})
 	}
@@ -309,6 +337,7 @@ func TestExcerptLength(t *testing.T) {
 	require.Len(t, mismatches, 1)
 	require.NotEmpty(t, mismatches[0].Candidates)
 	assert.Len(t, []rune(mismatches[0].Candidates[0].Excerpt), 60)
+	assert.Equal(t, src[:60], anchor.Excerpt(src[:60]), "what fits is not cut")
 }
 
 func FuzzLocate(f *testing.F) {

@@ -86,10 +86,11 @@ func parseDocument(name string, text []byte) (d document, err error) {
 	if err == nil {
 		err = decodeStrict(file.Docs[0].Body, &d)
 	}
-	var ye yaml.Error
-	if errors.As(err, &ye) && ye.GetToken() != nil && ye.GetToken().Position != nil {
-		return d, fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format",
-			name, ye.GetToken().Position.Line, ye.GetMessage())
+	if yamlErr, ok := errors.AsType[yaml.Error](err); ok {
+		if token := yamlErr.GetToken(); token != nil && token.Position != nil {
+			return d, fmt.Errorf("%s:%d: %s; docs/internals/hooks.md describes the format",
+				name, token.Position.Line, yamlErr.GetMessage())
+		}
 	}
 	if err != nil {
 		return d, fmt.Errorf("%s: %w", name, err)
@@ -166,14 +167,14 @@ func (r *reader) errorf(pos, format string, args ...any) {
 	r.errs = append(r.errs, fmt.Errorf("%s: %w", pos, fmt.Errorf(format, args...)))
 }
 
-func (r *reader) document(name string, d document) []Hook {
-	if !fs.ValidPath(d.File) || !isSource(d.File) {
-		r.errorf(name, "file %q: expected upstream's path of a .java or .scala file", d.File)
+func (r *reader) document(name string, doc document) []Hook {
+	if !fs.ValidPath(doc.File) || !isSource(doc.File) {
+		r.errorf(name, "file %q: expected upstream's path of a .java or .scala file", doc.File)
 	}
-	if len(d.Anchors) == 0 {
+	if len(doc.Anchors) == 0 {
 		r.errorf(name, "found no anchors")
 	}
-	hunkFile := PatchFile(d.File)
+	hunkFile := PatchFile(doc.File)
 	hunks, err := r.readHunks(hunkFile)
 	if err != nil {
 		r.errorf(name, "%w", err)
@@ -181,86 +182,83 @@ func (r *reader) document(name string, d document) []Hook {
 	}
 	hunkPos := func(h hunk) string { return fmt.Sprintf("%s:%d", hunkFile, h.first+1) }
 	for _, h := range hunks {
-		if !slices.ContainsFunc(d.Anchors, func(e anchorEntry) bool { return e.Hunk == h.name }) {
+		if !slices.ContainsFunc(doc.Anchors, func(entry anchorEntry) bool { return entry.Hunk == h.name }) {
 			r.errorf(hunkPos(h), "no anchor refers to hunk %s; add one to %s", h.name, name)
 		}
 	}
-	all := Hook{Modes: r.modes(name, d.Modes), Releases: r.releases(name, d.Releases), Pos: name}
+	defaults := Hook{Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
 	var out []Hook
-	if d.Import != "" {
-		h := all
+	if doc.Import != "" {
+		h := defaults
 		h.ID = "import"
-		h.Place = Place{Op: Import, Anchor: Lines{"import "}, Body: "import " + d.Import}
-		if path.Ext(d.File) == ".java" {
+		h.Place = Place{Op: Import, Anchor: Lines{"import "}, Body: "import " + doc.Import}
+		if path.Ext(doc.File) == ".java" {
 			h.Place.Body += ";"
 		}
 		out = append(out, h)
 	}
-	for _, e := range d.Anchors {
-		h := all
-		h.Pos = fmt.Sprintf("%s:%d", name, e.line)
-		i := indexOfHunk(hunks, e.Hunk)
+	for _, entry := range doc.Anchors {
+		h := defaults
+		h.Pos = fmt.Sprintf("%s:%d", name, entry.line)
+		i := indexOfHunk(hunks, entry.Hunk)
 		if i < 0 {
-			r.errorf(h.Pos, "%s has no region %q", hunkFile, e.Hunk)
+			r.errorf(h.Pos, "%s has no region %q", hunkFile, entry.Hunk)
 			continue
 		}
 		h.HunkPos = hunkPos(hunks[i])
-		r.hook(&h, e, hunks[i])
+		r.hook(&h, entry, hunks[i])
 		out = append(out, h)
 	}
 	return out
 }
 
-func (r *reader) hook(h *Hook, e anchorEntry, code hunk) {
+func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 	h.ID, _, _ = strings.Cut(code.name, "/")
 	h.Hunk = code.name
 	h.Why = code.why
-	if e.Releases != "" {
-		h.Releases = r.releases(h.Pos, e.Releases)
+	if entry.Releases != "" {
+		h.Releases = r.releases(h.Pos, entry.Releases)
 	}
-	if e.Modes != nil {
-		h.Modes = r.modes(h.Pos, e.Modes)
+	if entry.Modes != nil {
+		h.Modes = r.modes(h.Pos, entry.Modes)
 	}
-	for _, in := range e.In {
+	for _, in := range entry.In {
 		h.Place.In = append(h.Place.In, r.lines(h.Pos, "in", in))
 	}
-	ops := 0
-	for _, op := range []struct {
-		Op
-		name  string
-		lines lineList
-	}{
-		{
-			Op:    Before,
-			name:  "before",
-			lines: e.Before,
-		},
-		{Op: After, name: "after", lines: e.After},
-		{Op: Replace, name: "at", lines: e.At},
-	} {
-		if op.lines != nil {
-			ops++
-			h.Place.Op = op.Op
-			h.Place.Anchor = r.lines(h.Pos, op.name, op.lines)
-		}
-	}
-	if ops != 1 {
-		r.errorf(h.Pos, "hunk %s: found %d of before:, after: and at:, expected exactly one", e.Hunk, ops)
-	}
-	h.Place.Fragment = e.Replace
+	r.operation(h, entry)
+	h.Place.Fragment = entry.Replace
 	h.Place.Body = code.body
-	if (h.Place.Op == Replace) != (strings.TrimSpace(e.Replace) != "") || strings.ContainsAny(e.Replace, "\r\n") {
+	hasFragment := strings.TrimSpace(entry.Replace) != ""
+	if hasFragment != (h.Place.Op == Replace) || strings.ContainsAny(entry.Replace, "\r\n") {
 		r.errorf(h.Pos, "hunk %s: replace: %q: expected a part of the line that at: names, and nothing without at:",
-			e.Hunk, e.Replace)
+			entry.Hunk, entry.Replace)
 	}
 	if err := checkBody(h.Place.Body, h.Place.Op); err != nil {
-		r.errorf(h.HunkPos, "hunk %s: %w", e.Hunk, err)
+		r.errorf(h.HunkPos, "hunk %s: %w", entry.Hunk, err)
 	}
-	for _, o := range e.Older {
-		h.Older = append(h.Older, Older{Releases: r.releases(h.Pos, o.Releases), From: o.From, To: o.To})
-		if o.From == "" || !strings.Contains(h.Place.String()+h.Place.Body, o.From) {
-			r.errorf(h.Pos, "hunk %s: older: from: %q is not in the hook", e.Hunk, o.From)
+	for _, older := range entry.Older {
+		h.Older = append(h.Older, Older{Releases: r.releases(h.Pos, older.Releases), From: older.From, To: older.To})
+		if older.From == "" || !strings.Contains(h.Place.String()+h.Place.Body, older.From) {
+			r.errorf(h.Pos, "hunk %s: older: from: %q is not in the hook", entry.Hunk, older.From)
 		}
+	}
+}
+
+// operation sets the operation and the anchor of h.
+func (r *reader) operation(h *Hook, entry anchorEntry) {
+	found := 0
+	set := func(op Op, key string, anchor lineList) {
+		if anchor != nil {
+			found++
+			h.Place.Op = op
+			h.Place.Anchor = r.lines(h.Pos, key, anchor)
+		}
+	}
+	set(Before, "before", entry.Before)
+	set(After, "after", entry.After)
+	set(Replace, "at", entry.At)
+	if found != 1 {
+		r.errorf(h.Pos, "hunk %s: found %d of before:, after: and at:, expected exactly one", entry.Hunk, found)
 	}
 }
 
@@ -306,7 +304,11 @@ func checkBody(text string, op Op) error {
 	if strings.TrimSpace(text) == "" || strings.Contains(text, "\r") {
 		return fmt.Errorf("%q: expected code, with plain newlines", text)
 	}
-	if n := len(placeholderWord.FindAllString(text, -1)); op == Replace && n > 1 || op != Replace && n > 0 {
+	allowed := 0
+	if op == Replace {
+		allowed = 1
+	}
+	if n := len(placeholderWord.FindAllString(text, -1)); n > allowed {
 		return fmt.Errorf("found the word %s %d times; a replacement may have it once, for the text that it replaces",
 			Placeholder, n)
 	}
@@ -316,13 +318,4 @@ func checkBody(text string, op Op) error {
 // Fill substitutes fragment for the placeholder in body.
 func Fill(body, fragment string) string {
 	return placeholderWord.ReplaceAllLiteralString(body, fragment)
-}
-
-// SplitLines returns the lines of a text, each with its own terminator; the last may have none.
-func SplitLines(src []byte) []string {
-	lines := strings.SplitAfter(string(src), "\n")
-	if lines[len(lines)-1] == "" {
-		lines = lines[:len(lines)-1]
-	}
-	return lines
 }

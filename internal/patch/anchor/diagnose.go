@@ -1,0 +1,172 @@
+package anchor
+
+import (
+	"slices"
+	"strings"
+)
+
+// minRenameSimilarity is the similarity from which a line counts as the renamed anchor.
+const minRenameSimilarity = 0.6
+
+// maxGap is the maximum number of lines that findApart allows between two lines of an anchor.
+const maxGap = 5
+
+// mismatch returns a mismatch of the hook that points at the lines with the given indexes.
+func (s search) mismatch(cause Cause, wanted string, at ...int) *Mismatch {
+	m := &Mismatch{Hook: s.hook.ID, Path: s.path, Pos: s.hook.Pos, Cause: cause, Wanted: wanted}
+	for _, i := range at {
+		m.Lines = append(m.Lines, i+1)
+	}
+	return m
+}
+
+// present returns the mismatch of a hook that has a place, but whose code is already in the line with index at.
+func (s search) present(wanted string, at int) *Mismatch {
+	m := s.mismatch(Present, wanted, at)
+	m.Count = 1
+	return m
+}
+
+func (s search) duplicated(wanted string, at []int) *Mismatch {
+	m := s.mismatch(Duplicated, wanted, at...)
+	m.Count = len(at)
+	return m
+}
+
+// diagnoseAnchor is like diagnose, for the anchor itself, which may be gone because upstream adopted the hunk.
+func (s search) diagnoseAnchor(at []int, scope span) *Mismatch {
+	if len(at) == 0 {
+		if there, ok := s.findAdopted(scope); ok {
+			return s.mismatch(Present, s.place.Anchor.String(), there)
+		}
+	}
+	return s.diagnose(s.place.Anchor, at, scope)
+}
+
+// diagnose explains why a header or an anchor does not match exactly once in a scope. at has its matches there.
+func (s search) diagnose(wanted Lines, at []int, scope span) *Mismatch {
+	if len(at) > 0 {
+		return s.duplicated(wanted.String(), at)
+	}
+	if apart := s.findApart(wanted, scope); apart != nil {
+		return s.mismatch(Moved, wanted.String(), apart...)
+	}
+	if elsewhere := s.matches(wanted, s.whole()); len(elsewhere) > 0 {
+		return s.mismatch(Moved, wanted.String(), elsewhere...)
+	}
+
+	m := s.mismatch(Deleted, wanted.String())
+	m.Candidates = s.nearest(wanted, scope)
+	if looksRenamed(m.Candidates) {
+		m.Cause = Renamed
+		return m
+	}
+	// Nothing in the scope: perhaps it went elsewhere under another name.
+	if anywhere := s.nearest(wanted, s.whole()); looksRenamed(anywhere) {
+		m.Candidates = anywhere
+	}
+	return m
+}
+
+func (f sourceFile) nearest(wanted Lines, in span) []Candidate {
+	return wanted.Nearest(f.trimmed, in.from, in.to, func(int) bool { return true })
+}
+
+func looksRenamed(candidates []Candidate) bool {
+	return len(candidates) > 0 && candidates[0].Similarity >= minRenameSimilarity
+}
+
+// diagnoseFragment explains why the anchored lines do not have the fragment exactly once. at has its occurrences.
+func (s search) diagnoseFragment(at []int, anchored span) *Mismatch {
+	if len(at) > 0 {
+		return s.duplicated(s.place.Fragment, at)
+	}
+	m := s.mismatch(Renamed, s.place.Fragment)
+	for i := anchored.from; i < anchored.to; i++ {
+		// The line begins with the anchor, or it would not be anchored.
+		m.Candidates = append(m.Candidates, Candidate{Line: i + 1, Similarity: 1, Excerpt: Excerpt(s.trimmed[i])})
+	}
+	return m
+}
+
+// findAdopted returns where upstream has the hunk's code: a replacement in the scope, an insertion anywhere.
+func (s search) findAdopted(scope span) (at int, ok bool) {
+	if s.place.Op == Replace {
+		return s.findReplaced(scope)
+	}
+	want := trimmedLines(s.place.Body, isNotBlank)
+	if len(want) == 0 {
+		return 0, false
+	}
+	lines := s.indexes(s.whole(), isNotBlank)
+	for i, at := range lines {
+		if s.startsWith(lines[i:], want) {
+			return at, true
+		}
+	}
+	return 0, false
+}
+
+// findAdjacent returns where the hunk's code already is in the place in which it would be applied.
+func (s search) findAdjacent(anchored span) (at int, ok bool) {
+	want := trimmedLines(s.place.Body, isCode)
+	if len(want) == 0 {
+		return 0, false
+	}
+	// Comments and blank lines do not count, but only so many of them are passed over.
+	reach := 2*len(want) + 2
+	var code []int
+	switch s.place.Op {
+	case Replace:
+		return s.findReplaced(anchored)
+	case After:
+		code = s.indexes(span{from: anchored.to, to: min(len(s.lines), anchored.to+reach)}, isCode)
+	default:
+		code = s.indexes(span{from: max(0, anchored.from-reach), to: anchored.from}, isCode)
+		code = code[max(0, len(code)-len(want)):]
+	}
+	if !s.startsWith(code, want) {
+		return 0, false
+	}
+	return code[0], true
+}
+
+// findReplaced returns a line that already has the replacement. It does not find one of several lines.
+func (s search) findReplaced(in span) (at int, ok bool) {
+	replacement := Fill(s.place.Body, s.place.Fragment)
+	// A replacement that only shortens the fragment is part of the unchanged line, too.
+	if strings.Contains(replacement, "\n") || strings.Contains(s.place.Fragment, replacement) {
+		return 0, false
+	}
+	if found := s.occurrences(replacement, in); len(found) > 0 {
+		return found[0], true
+	}
+	return 0, false
+}
+
+// findApart returns the indexes of the only match whose lines are in order but not consecutive, or nil.
+func (f sourceFile) findApart(wanted Lines, in span) []int {
+	var found [][]int
+	for _, last := range f.matches(wanted[max(0, len(wanted)-1):], in) {
+		if at := f.traceBack(wanted, last, in); at != nil {
+			found = append(found, at)
+		}
+	}
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
+}
+
+// traceBack returns an index for each line of an anchor, given that of the last line, or nil if one is too far away.
+func (f sourceFile) traceBack(wanted Lines, last int, in span) []int {
+	at := []int{last}
+	for _, line := range slices.Backward(wanted[:len(wanted)-1]) {
+		above := f.matches(Lines{line}, span{from: max(in.from, at[0]-maxGap-1), to: at[0]})
+		if len(above) == 0 {
+			return nil
+		}
+		at = slices.Insert(at, 0, slices.Max(above))
+	}
+	return at
+}

@@ -1,0 +1,173 @@
+package anchor_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/patch/anchor"
+)
+
+// mismatchIn returns the mismatch of one hook, or the zero Mismatch if its anchor matches.
+func mismatchIn(t *testing.T, src, place, body string) anchor.Mismatch {
+	t.Helper()
+	_, mismatches := anchor.Locate("a/Farm.scala", []byte(src), hooks(t, place, body), farmTarget)
+	return lo.FirstOrEmpty(mismatches)
+}
+
+// A hunk that upstream has adopted must not be applied a second time, and a lookalike must not block it.
+func TestHunkIsAlreadyUpstream(t *testing.T) {
+	const (
+		before  = "before: feed()"
+		after   = "after: feed()"
+		replace = "at: feed(, replace: hay"
+		two     = "bark()\n// loudly\nbite()"
+	)
+	comments := func(n int) string { return strings.Repeat("// why\n", n) }
+	tests := []struct {
+		name     string
+		src      string
+		place    string
+		body     string
+		wantLine int // 0 if the hunk is not there
+	}{
+		{name: "right above", src: "wake()\nbark()\nbite()\nfeed()\n", place: before, body: two, wantLine: 2},
+		{name: "right below", src: "feed()\nbark()\nbite()\nrest()\n", place: after, body: two, wantLine: 2},
+		{name: "at the end of the file", src: "feed()\nbark()\nbite()", place: after, body: two, wantLine: 2},
+		{name: "on the other side", src: "bark()\nbite()\nfeed()\n", place: after, body: two},
+		{name: "with code in between", src: "bark()\nbite()\nwake()\nfeed()\n", place: before, body: two},
+		{name: "only its first line", src: "feed()\nbark()\n", place: after, body: two},
+		{name: "above comments", src: "bark()\nbite()\n" + comments(4) + "feed()", place: before, body: two, wantLine: 1},
+		{name: "above too many comments", src: "bark()\nbite()\n" + comments(5) + "feed()", place: before, body: two},
+		{name: "below comments", src: "feed()\n" + comments(4) + "bark()\nbite()", place: after, body: two, wantLine: 6},
+		{name: "below too many comments", src: "feed()\n" + comments(5) + "bark()\nbite()", place: after, body: two},
+		{name: "a hunk without code", src: "// why\nfeed()\n", place: before, body: "// why"},
+		{name: "instead of the anchor", src: "bark()\n\nbite()\n", place: before, body: "bark()\nbite()", wantLine: 1},
+		{name: "a replacement", src: "wake()\nfeed(dry(hay))\n", place: replace, body: "dry(UPSTREAM)", wantLine: 2},
+		{name: "a replacement in the next line", src: "feed(hay)\ndry(hay)\n", place: replace, body: "dry(UPSTREAM)"},
+		{name: "a replacement that shortens", src: "feed(hay)\n", place: replace, body: "ha"},
+		{name: "a replacement, without the anchor", src: "dry(hay)\n", place: replace, body: "dry(UPSTREAM)", wantLine: 1},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			m := mismatchIn(t, test.src, test.place, test.body)
+			if test.wantLine == 0 {
+				assert.Zero(t, m)
+				return
+			}
+			assert.Equal(t, anchor.Present, m.Cause)
+			assert.Equal(t, []int{test.wantLine}, m.Lines)
+		})
+	}
+}
+
+func TestAnchorLinesAreApart(t *testing.T) {
+	gap := func(n int) string { return strings.Repeat("x\n", n) }
+	tests := []struct {
+		name      string
+		src       string
+		wantLines []int // nil unless the anchor counts as moved
+	}{
+		{name: "one line in between", src: "one\ntwo\nx\nthree\n", wantLines: []int{1, 2, 4}},
+		{name: "the widest gaps", src: "one\n" + gap(5) + "two\n" + gap(5) + "three\n", wantLines: []int{1, 7, 13}},
+		{name: "the nearer of two lines", src: "one\none\nx\ntwo\nthree\n", wantLines: []int{2, 4, 5}},
+		{name: "too wide a gap", src: "one\n" + gap(6) + "two\nthree\n"},
+		{name: "another order", src: "two\none\nthree\n"},
+		{name: "twice", src: strings.Repeat("one\nx\ntwo\nthree\n", 2)},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			m := mismatchIn(t, test.src, "before: [one, two, three]", "bark()")
+			assert.Equal(t, test.wantLines != nil, m.Cause == anchor.Moved, m.Cause)
+			assert.Equal(t, test.wantLines, m.Lines)
+		})
+	}
+}
+
+func TestMismatchMessage(t *testing.T) {
+	const barn = "class Barn\n  x\n"
+	tests := []struct {
+		name  string
+		src   string
+		place string
+		want  string
+	}{
+		{
+			name:  "already patched",
+			src:   anchor.Mark + "why\n",
+			place: "before: one",
+			want:  "already patched at line 1 (POS)",
+		},
+		{
+			name:  "duplicated",
+			src:   "one\ntwo\none\ntwo\n",
+			place: "before: [one, two]",
+			want:  `duplicated: expected once, found 2: "one / two" at line 1, 3 (POS)`,
+		},
+		{
+			name:  "moved out of its scope",
+			src:   barn + "one\ntwo\n",
+			place: "in: class Barn, before: [one, two]",
+			want:  `moved: expected once, found 0: "one / two" at line 3, outside its scope (POS)`,
+		},
+		{
+			name:  "torn apart",
+			src:   "one\nx\ntwo\n",
+			place: "before: [one, two]",
+			want: `moved: expected once, found 0: "one / two" at line 1, 3, ` +
+				"outside its scope or no longer one after the other (POS)",
+		},
+		{
+			name:  "just similar enough to be renamed, best first",
+			src:   "ab---\nabc--\n",
+			place: "before: abcde",
+			want: `renamed: expected once, found 0: "abcde" (POS)` +
+				"\n   60%  line 2     abc--" +
+				"\n   40%  line 1     ab---",
+		},
+		{
+			name:  "deleted from the scope, with a similar line outside",
+			src:   barn + "abcd-\n",
+			place: "in: class Barn, before: abcde",
+			want:  `deleted: expected once, found 0: "abcde" (POS)` + "\n   80%  line 3     abcd-",
+		},
+		{
+			name:  "the fragment is gone",
+			src:   "feed(oats)\nrest()\n",
+			place: "at: feed(, replace: hay",
+			want:  `renamed: expected once, found 0: "hay" (POS)` + "\n  100%  line 1     feed(oats)",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			want := "hook fox: a/Farm.scala: " + strings.Replace(test.want, "POS", "anchors/Farm.yaml:3", 1)
+			assert.Equal(t, want, mismatchIn(t, test.src, test.place, "bark()").String())
+		})
+	}
+}
+
+func TestNearestSimilarity(t *testing.T) {
+	tests := []struct {
+		name   string
+		anchor anchor.Lines
+		lines  []string
+		want   float64 // 0 if the lines are no candidate
+	}{
+		{name: "only the beginning counts", anchor: anchor.Lines{"feed"}, lines: []string{"feed(hay)"}, want: 1},
+		{name: "an added modifier", anchor: anchor.Lines{"def feed"}, lines: []string{"private def feed"}, want: 1},
+		{name: "a removed modifier", anchor: anchor.Lines{"final def feed"}, lines: []string{"def feed"}, want: 1},
+		{name: "the mean of the lines", anchor: anchor.Lines{"ab", "cd"}, lines: []string{"ab", "c-"}, want: 0.75},
+		{name: "a third of the length", anchor: anchor.Lines{"abcdef"}, lines: []string{"ab"}, want: 1.0 / 3},
+		{name: "less than a third", anchor: anchor.Lines{"abcdefghijklm"}, lines: []string{"abcd"}},
+		{name: "too different", anchor: anchor.Lines{"abcd"}, lines: []string{"a---"}},
+		{name: "code is not like a comment", anchor: anchor.Lines{"feed(the hay)"}, lines: []string{"//feed(the hay)"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			candidates := test.anchor.Nearest(test.lines, 0, len(test.lines), func(int) bool { return true })
+			assert.InDelta(t, test.want, lo.FirstOrEmpty(candidates).Similarity, 1e-9)
+		})
+	}
+}
