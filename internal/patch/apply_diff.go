@@ -24,43 +24,59 @@ import (
 // Path traversal, symbolic links, binary hunks and mode changes are [errkind.Refused]. Hunks that do not apply are
 // [errkind.Drift]; the error says how close each comes.
 func ApplyDiff(fsys fs.FS, text []byte) (Tree, error) {
-	var t Tree
 	files, err := parseDiff(text)
-	if err == nil {
-		err = t.applyFiles(fsys, files, "")
-	}
 	if err != nil {
+		return Tree{}, err
+	}
+	var t Tree
+	if err := t.applyFiles(fsys, files, ""); err != nil {
 		return Tree{}, err
 	}
 	return t, nil
 }
 
+// fileDiff is the diff of one file, with the file's path in the tree before and after it.
+type fileDiff struct {
+	*diff.FileDiff
+	// from is empty if the diff adds the file, and to if it deletes it.
+	from string
+	to   string
+}
+
+// moves reports whether the diff copies or renames the file.
+func (d fileDiff) moves() bool { return d.from != "" && d.to != "" && d.from != d.to }
+
+func (d fileDiff) hasHeader(line string) bool { return slices.Contains(d.Extended, line) }
+
 // applyFiles applies diffs on top of the changes in t. If owner is set, it replaces the path in the owners of edits.
 func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) error {
 	var mismatches []error
-	for _, d := range files {
-		from, to, err := paths(d)
-		if err := cmp.Or(err, checkFile(fsys, d, from, to)); err != nil {
+	for _, file := range files {
+		d, err := resolvePaths(file)
+		if err == nil {
+			err = d.check(fsys)
+		}
+		if err != nil {
 			return errkind.Refused.Errorf("refused: %w", err)
 		}
-		before, err := preimage(overlayFS{FS: fsys, tree: *t}, d, from, to)
+		before, err := d.preimage(overlayFS{FS: fsys, tree: *t})
 		if err != nil {
 			return err
 		}
-		name := cmp.Or(to, from)
+		name := cmp.Or(d.to, d.from)
 		f, errs := applyHunks(name, cmp.Or(owner, name), before, d.Hunks)
 		switch {
 		case len(errs) > 0:
 			mismatches = append(mismatches, errs...)
-		case to == "" && len(f.After) > 0:
+		case d.to == "" && len(f.After) > 0:
 			mismatches = append(mismatches, fmt.Errorf("  %s: is deleted, but has lines that the patch does not", name))
-		case from == "" || to == "" || from == to:
-			t.add(f)
-		default: // a copy or a rename
-			t.add(wholeFile(to, cmp.Or(owner, to), nil, f.After))
-			if !slices.Contains(d.Extended, "copy from "+from) {
-				t.add(wholeFile(from, cmp.Or(owner, from), before, []byte{}))
+		case d.moves():
+			t.add(wholeFile(d.to, cmp.Or(owner, d.to), nil, f.After))
+			if !d.hasHeader("copy from " + d.from) {
+				t.add(wholeFile(d.from, cmp.Or(owner, d.from), before, []byte{}))
 			}
+		default:
+			t.add(f)
 		}
 	}
 	if len(mismatches) > 0 {
@@ -72,26 +88,29 @@ func (t *Tree) applyFiles(fsys fs.FS, files []*diff.FileDiff, owner string) erro
 }
 
 // preimage returns the text to which a diff applies, or nil if it adds a file.
-func preimage(fsys fs.FS, d *diff.FileDiff, from, to string) ([]byte, error) {
-	if to != "" && to != from {
-		if _, err := fs.ReadFile(fsys, to); !errors.Is(err, fs.ErrNotExist) {
-			return nil, errkind.Drift.Errorf("the patch adds %s, which the tree already has", to)
+func (d fileDiff) preimage(fsys fs.FS) ([]byte, error) {
+	inPlace := d.from == d.to
+	if d.to != "" && !inPlace {
+		if _, err := fs.ReadFile(fsys, d.to); !errors.Is(err, fs.ErrNotExist) {
+			return nil, errkind.Drift.Errorf("the patch adds %s, which the tree already has", d.to)
 		}
 	}
-	if from == "" {
+	if d.from == "" {
 		return nil, nil
 	}
-	text, err := fs.ReadFile(fsys, from)
-	switch missing := errors.Is(err, fs.ErrNotExist); {
-	case from == to && len(d.Hunks) == 0:
-		return nil, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", from)
-	case missing && from == to && len(d.Hunks) == 1 && d.Hunks[0].OrigLines == 0: // a new file, as diff -N writes it
-		return nil, nil
-	case missing:
-		return nil, errkind.Drift.Errorf(
-			"the patch changes %s, which the sources do not have; use a backport of the fix to this release", from)
+	if inPlace && len(d.Hunks) == 0 {
+		return nil, fmt.Errorf("the patch is damaged: it names %s and has no hunk for it", d.from)
 	}
-	return append([]byte{}, text...), err
+	text, err := fs.ReadFile(fsys, d.from)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return append([]byte{}, text...), err // not nil, even for an empty file
+	}
+	// diff -N writes a new file as a change of an empty one.
+	if inPlace && len(d.Hunks) == 1 && d.Hunks[0].OrigLines == 0 {
+		return nil, nil
+	}
+	return nil, errkind.Drift.Errorf(
+		"the patch changes %s, which the sources do not have; use a backport of the fix to this release", d.from)
 }
 
 // wholeFile returns the change that replaces all lines of a file.
@@ -113,7 +132,10 @@ func (t *Tree) add(f File) {
 	i := slices.IndexFunc(t.Files, func(other File) bool { return other.Path == f.Path })
 	if i < 0 {
 		t.Files = append(t.Files, f)
-	} else if t.Files[i] = squash(t.Files[i], f); bytes.Equal(t.Files[i].Before, f.After) {
+		return
+	}
+	t.Files[i] = squash(t.Files[i], f)
+	if bytes.Equal(t.Files[i].Before, f.After) { // the changes cancel each other
 		t.Files = slices.Delete(t.Files, i, i+1)
 	}
 }
@@ -133,13 +155,15 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 	if bytes.IndexByte(text, 0) >= 0 {
 		return nil, errkind.Refused.Errorf("refused: the patch has a NUL byte; expected text in UTF-8")
 	}
-	text = sectionStart.ReplaceAll(mailFooter.ReplaceAll(text, nil), []byte("\x00$1"))
+	text = mailFooter.ReplaceAll(text, nil)
+	// The text has no NUL byte, so one can mark the start of each section.
+	text = sectionStart.ReplaceAll(text, []byte("\x00$1"))
 	sections := bytes.Split(text, []byte{0})
 	for _, section := range sections {
 		header := gitHeader.FindSubmatch(section)
 		binary := string(binaryHunk.Find(section))
 		switch {
-		case binary != "" && header != nil: // refused by checkFile, unless it is a test resource
+		case binary != "" && header != nil: // refused by fileDiff.check, unless it is a test resource
 			files = append(files,
 				&diff.FileDiff{OrigName: string(header[1]), NewName: string(header[2]), Extended: []string{binary}})
 		case binary != "": // the parser would skip it silently
@@ -181,14 +205,14 @@ func parseSection(text []byte) ([]*diff.FileDiff, error) {
 
 // validateHunk validates a hunk against the line counts in its header, after dropping trailing empty lines.
 func validateHunk(h *diff.Hunk) error {
-	o, n := sides(h)
-	for len(o) > int(h.OrigLines) && len(n) > int(h.NewLines) && bytes.HasSuffix(h.Body, []byte("\n\n")) {
+	before, after := sides(h)
+	for len(before) > int(h.OrigLines) && len(after) > int(h.NewLines) && bytes.HasSuffix(h.Body, []byte("\n\n")) {
 		h.Body = h.Body[:len(h.Body)-1]
-		o = o[:len(o)-1]
-		n = n[:len(n)-1]
+		before = before[:len(before)-1]
+		after = after[:len(after)-1]
 	}
-	if len(o) != int(h.OrigLines) || len(n) != int(h.NewLines) {
-		return fmt.Errorf("hunk %s has %d old and %d new lines", hunkHeader(h), len(o), len(n))
+	if len(before) != int(h.OrigLines) || len(after) != int(h.NewLines) {
+		return fmt.Errorf("hunk %s has %d old and %d new lines", hunkHeader(h), len(before), len(after))
 	}
 	if h.OrigStartLine < 0 || h.NewStartLine < 0 {
 		return fmt.Errorf("hunk %s: negative line", hunkHeader(h))
@@ -202,43 +226,51 @@ func hunkHeader(h *diff.Hunk) string {
 
 var newMode = regexp.MustCompile(`^new (?:file )?mode ([0-7]{6})`)
 
-// paths returns the path of a file before and after a diff, or "" where it does not exist.
-func paths(d *diff.FileDiff) (from, to string, err error) {
-	if d.NewName == "" || d.OrigName == devNull && d.NewName == devNull {
-		return "", "", fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", d.OrigName)
+// resolvePaths converts the names in a diff to paths in the tree.
+func resolvePaths(file *diff.FileDiff) (d fileDiff, err error) {
+	if file.NewName == "" || file.OrigName == devNull && file.NewName == devNull {
+		return fileDiff{}, fmt.Errorf("the patch has only the name of %s; make it with diff -ruN", file.OrigName)
 	}
-	// git diff --no-prefix writes the same name twice.
-	bare := d.OrigName == d.NewName || slices.ContainsFunc(d.Extended, func(x string) bool {
-		names := gitHeader.FindStringSubmatch(x)
-		return names != nil && names[1] == names[2] || x == "rename to "+d.NewName
-	})
+	d.FileDiff = file
 	if d.OrigName != devNull {
-		from, err = treePath(d.OrigName, bare)
+		if d.from, err = treePath(d.OrigName, d.hasBareNames()); err != nil {
+			return fileDiff{}, err
+		}
 	}
-	if d.NewName != devNull && err == nil {
-		to, err = treePath(d.NewName, bare)
+	if d.NewName != devNull {
+		d.to, err = treePath(d.NewName, d.hasBareNames())
 	}
-	return from, to, err
+	return d, err
 }
 
-// checkFile returns an error unless a diff changes only the text of regular files.
-func checkFile(fsys fs.FS, d *diff.FileDiff, from, to string) error {
-	for _, x := range d.Extended {
-		if binaryHunk.MatchString(x) {
-			return fmt.Errorf("the patch has a binary hunk for %s", to)
+// hasBareNames reports whether the names lack the prefixes a/ and b/, as with git diff --no-prefix.
+func (d fileDiff) hasBareNames() bool {
+	if d.OrigName == d.NewName || d.hasHeader("rename to "+d.NewName) {
+		return true
+	}
+	return slices.ContainsFunc(d.Extended, func(header string) bool {
+		names := gitHeader.FindStringSubmatch(header)
+		return names != nil && names[1] == names[2]
+	})
+}
+
+// check returns an error unless the diff changes only the text of regular files.
+func (d fileDiff) check(fsys fs.FS) error {
+	for _, header := range d.Extended {
+		if binaryHunk.MatchString(header) {
+			return fmt.Errorf("the patch has a binary hunk for %s", d.to)
 		}
-		if mode := newMode.FindStringSubmatch(x); mode != nil && mode[1] != "100644" {
-			return fmt.Errorf("%s gets the mode %s; expected 100644, a regular file", to, mode[1])
+		if mode := newMode.FindStringSubmatch(header); mode != nil && mode[1] != "100644" {
+			return fmt.Errorf("%s gets the mode %s; expected 100644, a regular file", d.to, mode[1])
 		}
 	}
-	if from != "" && to != "" && from != to &&
-		!slices.Contains(d.Extended, "rename from "+from) && !slices.Contains(d.Extended, "copy from "+from) {
-		return fmt.Errorf("%s is renamed to %s without git's rename header; make the patch with git diff", from, to)
+	if d.moves() && !d.hasHeader("rename from "+d.from) && !d.hasHeader("copy from "+d.from) {
+		return fmt.Errorf("%s is renamed to %s without git's rename header; make the patch with git diff", d.from, d.to)
 	}
-	for _, name := range []string{from, to} {
-		for p := path.Clean(name); p != "."; p = path.Dir(p) {
-			if i, err := fs.Lstat(fsys, p); err == nil && i.Mode()&fs.ModeSymlink != 0 {
-				return fmt.Errorf("%s leads through the link %s; expected plain files and directories", name, p)
+	for _, name := range []string{d.from, d.to} {
+		for prefix := path.Clean(name); prefix != "."; prefix = path.Dir(prefix) {
+			if info, err := fs.Lstat(fsys, prefix); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+				return fmt.Errorf("%s leads through the link %s; expected plain files and directories", name, prefix)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/patch/anchor"
@@ -29,22 +30,20 @@ func (t Tree) WithoutHeaderCheck(fsys fs.FS) (Tree, error) {
 			names = append(names, path.Base(f.Path))
 		}
 	}
-	for i, l := range anchor.SplitLines(src) {
-		if strings.TrimSpace(l) != "<suppressions>" {
-			continue
-		}
-		after, edits, err := Apply(src, []anchor.Match{
-			{
-				Hook:  "checkstyle",
-				Path:  suppressions,
-				Op:    anchor.After,
-				Start: i + 1,
-				End:   i + 1,
-				Body:  fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|")),
-			},
-		})
-		t.Files = append([]File{{Path: suppressions, Before: src, After: after, Edits: edits}}, t.Files...)
-		return t, err
+	root := slices.IndexFunc(anchor.SplitLines(src), func(line string) bool {
+		return strings.TrimSpace(line) == "<suppressions>"
+	})
+	if root < 0 {
+		return t, fmt.Errorf("%s: found no line <suppressions>", suppressions)
 	}
-	return t, fmt.Errorf("%s: found no line <suppressions>", suppressions)
+	after, edits, err := Apply(src, []anchor.Match{{
+		Hook:  "checkstyle",
+		Path:  suppressions,
+		Op:    anchor.After,
+		Start: root + 1,
+		End:   root + 1,
+		Body:  fmt.Sprintf(`    <suppress checks="Header" files="(%s)$"/>`, strings.Join(names, "|")),
+	}})
+	t.Files = append([]File{{Path: suppressions, Before: src, After: after, Edits: edits}}, t.Files...)
+	return t, err
 }

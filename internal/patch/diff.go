@@ -84,15 +84,15 @@ func hunk(before, after []string, edits []Edit) *diff.Hunk {
 		OrigStartLine: int32(from + 1),
 		NewStartLine:  int32(from + 1 + edits[0].NewLines.start() - edits[0].OldLines.start()),
 	}
-	b := hunkWriter{hunk: h}
+	w := hunkWriter{hunk: h}
 	at := from
 	for _, e := range edits {
-		b.add(' ', before[at:e.OldLines.start()])
-		b.add('-', before[e.OldLines.start():e.OldLines.end()])
-		b.add('+', after[e.NewLines.start():e.NewLines.end()])
+		w.add(' ', before[at:e.OldLines.start()])
+		w.add('-', before[e.OldLines.start():e.OldLines.end()])
+		w.add('+', after[e.NewLines.start():e.NewLines.end()])
 		at = e.OldLines.end()
 	}
-	b.add(' ', before[at:to])
+	w.add(' ', before[at:to])
 	// By convention, an empty range names the line before it.
 	if h.OrigLines == 0 {
 		h.OrigStartLine--
@@ -106,10 +106,11 @@ func hunk(before, after []string, edits []Edit) *diff.Hunk {
 // hunkWriter writes the lines of a hunk.
 type hunkWriter struct{ hunk *diff.Hunk }
 
-func (b hunkWriter) add(sign byte, lines []string) {
-	h := b.hunk
+func (w hunkWriter) add(sign byte, lines []string) {
+	h := w.hunk
 	for _, l := range lines {
-		h.Body = append(append(h.Body, sign), l...)
+		h.Body = append(h.Body, sign)
+		h.Body = append(h.Body, l...)
 		if sign != '+' {
 			h.OrigLines++
 		}

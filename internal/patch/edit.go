@@ -2,17 +2,26 @@ package patch
 
 import (
 	"fmt"
-	"sort"
 	"strings"
 
 	"observer-patch/internal/patch/anchor"
 )
 
-// insertion is a hunk to insert before the line with index gap.
-type insertion struct {
-	gap   int
-	after bool // belongs to the line above the gap
-	loc   anchor.Match
+// insertions returns the matches to insert by the index of the line that follows them.
+func insertions(matches []anchor.Match) map[int][]anchor.Match {
+	byGap := map[int][]anchor.Match{}
+	// After hunks come first, so that each hunk stays next to the line that it is anchored at.
+	for _, m := range matches {
+		if m.Op == anchor.After {
+			byGap[m.End] = append(byGap[m.End], m)
+		}
+	}
+	for _, m := range matches {
+		if m.Op == anchor.Before {
+			byGap[m.Start-1] = append(byGap[m.Start-1], m)
+		}
+	}
+	return byGap
 }
 
 // Apply inserts the matched hunks into src, and returns the new text and its edits in line order. At one insertion
@@ -20,48 +29,36 @@ type insertion struct {
 // if a match is out of range or two replacements share a line.
 func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 	lines := anchor.SplitLines(src)
-	var inserts []insertion
 	replaces := map[int]anchor.Match{}
-	for _, l := range matches {
-		if l.Start < 1 || l.End > len(lines) || l.Start > l.End {
+	for _, match := range matches {
+		if match.Start < 1 || match.End > len(lines) || match.Start > match.End {
 			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, the place is lines %d to %d; locate it in this very file",
-				l.Hook, l.Path, len(lines), l.Start, l.End)
+				match.Hook, match.Path, len(lines), match.Start, match.End)
 		}
-		switch l.Op {
-		case anchor.Before:
-			inserts = append(inserts, insertion{gap: l.Start - 1, loc: l})
-		case anchor.After:
-			inserts = append(inserts, insertion{gap: l.End, after: true, loc: l})
+		switch match.Op {
+		case anchor.Before, anchor.After:
 		case anchor.Replace:
-			if other, taken := replaces[l.Start-1]; taken {
+			if other, taken := replaces[match.Start-1]; taken {
 				return nil, nil, fmt.Errorf("%s: hooks %s and %s replace in the same line %d; make them one entry",
-					l.Path, other.Hook, l.Hook, l.Start)
+					match.Path, other.Hook, match.Hook, match.Start)
 			}
-			replaces[l.Start-1] = l
+			replaces[match.Start-1] = match
 		default:
-			return nil, nil, fmt.Errorf("hook %s: unknown op %q", l.Hook, l.Op)
+			return nil, nil, fmt.Errorf("hook %s: unknown op %q", match.Hook, match.Op)
 		}
 	}
-	sort.SliceStable(inserts, func(i, j int) bool {
-		a := inserts[i]
-		b := inserts[j]
-		if a.gap != b.gap {
-			return a.gap < b.gap
-		}
-		return a.after && !b.after
-	})
+	inserts := insertions(matches)
 	w := &writer{eol: lineEnd(lines)}
 	w.bare = len(lines) > 0 && !strings.HasSuffix(lines[len(lines)-1], "\n")
 	for i := 0; i <= len(lines); i++ {
-		for len(inserts) > 0 && inserts[0].gap == i {
-			w.insert(i, inserts[0].loc, i == len(lines))
-			inserts = inserts[1:]
+		for _, match := range inserts[i] {
+			w.insert(i, match, i == len(lines))
 		}
 		if i == len(lines) {
 			break
 		}
-		if l, ok := replaces[i]; ok {
-			w.replace(i, lines[i], l)
+		if match, ok := replaces[i]; ok {
+			w.replace(i, lines[i], match)
 		} else {
 			w.out = append(w.out, lines[i])
 		}
@@ -85,55 +82,61 @@ type writer struct {
 	bare bool
 }
 
-func (w *writer) insert(gap int, l anchor.Match, atEnd bool) {
+func (w *writer) insert(gap int, match anchor.Match, atEnd bool) {
 	e := Edit{
-		Owner:    l.Hook,
-		Pos:      l.Pos,
-		HunkPos:  l.Source.HunkPos,
+		Owner:    match.Hook,
+		Pos:      match.Pos,
+		HunkPos:  match.Source.HunkPos,
 		OldLines: Lines{First: gap + 1, Count: 0},
 		NewLines: Lines{First: len(w.out) + 1},
 	}
 	if atEnd && w.bare {
 		last := len(w.out) - 1
-		if len(w.edits) == 0 || w.edits[len(w.edits)-1].OldLines.First+w.edits[len(w.edits)-1].OldLines.Count <= gap {
+		// The last line gains a line end, so it is part of this edit, unless an earlier edit has it.
+		if len(w.edits) == 0 || w.edits[len(w.edits)-1].OldLines.end() < gap {
 			e.OldLines = Lines{First: gap, Count: 1}
 			e.NewLines.First = last + 1
 		}
 		w.out[last] += w.eol
 	}
-	w.write(l, indented(l.Body, l.Indent))
+	w.write(match, indented(match.Body, match.Indent))
 	if atEnd && w.bare {
-		w.out[len(w.out)-1] = strings.TrimSuffix(w.out[len(w.out)-1], w.eol)
+		w.trimLineEnd()
 	}
 	e.NewLines.Count = len(w.out) + 1 - e.NewLines.First
 	w.edits = append(w.edits, e)
 }
 
-func (w *writer) replace(i int, line string, l anchor.Match) {
+func (w *writer) replace(i int, line string, match anchor.Match) {
 	e := Edit{
-		Owner:    l.Hook,
-		Pos:      l.Pos,
-		HunkPos:  l.Source.HunkPos,
+		Owner:    match.Hook,
+		Pos:      match.Pos,
+		HunkPos:  match.Source.HunkPos,
 		OldLines: Lines{First: i + 1, Count: 1},
 		NewLines: Lines{First: len(w.out) + 1},
 	}
 	text := strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")
-	first, others, more := strings.Cut(anchor.Fill(l.Body, l.Fragment), "\n")
+	first, others, more := strings.Cut(anchor.Fill(match.Body, match.Fragment), "\n")
 	if more {
-		first += "\n" + indented(others, l.Indent)
+		first += "\n" + indented(others, match.Indent)
 	}
-	w.write(l, text[:l.Column]+first+text[l.Column+len(l.Fragment):])
+	w.write(match, text[:match.Column]+first+text[match.Column+len(match.Fragment):])
 	if !strings.HasSuffix(line, "\n") {
-		w.out[len(w.out)-1] = strings.TrimSuffix(w.out[len(w.out)-1], w.eol)
+		w.trimLineEnd()
 	}
 	e.NewLines.Count = len(w.out) + 1 - e.NewLines.First
 	w.edits = append(w.edits, e)
 }
 
+func (w *writer) trimLineEnd() {
+	last := len(w.out) - 1
+	w.out[last] = strings.TrimSuffix(w.out[last], w.eol)
+}
+
 // write adds the reason of a change, as a comment, and its lines.
-func (w *writer) write(l anchor.Match, text string) {
-	if l.Why != "" {
-		text = l.Indent + anchor.Mark + l.Why + "\n" + text
+func (w *writer) write(match anchor.Match, text string) {
+	if match.Why != "" {
+		text = match.Indent + anchor.Mark + match.Why + "\n" + text
 	}
 	for _, s := range strings.Split(text, "\n") {
 		w.out = append(w.out, s+w.eol)

@@ -3,7 +3,7 @@ package patch
 import (
 	"fmt"
 	"slices"
-	"sort"
+	"strconv"
 	"strings"
 
 	"github.com/sourcegraph/go-diff/diff"
@@ -21,31 +21,31 @@ type line struct {
 func linesOf(h *diff.Hunk) []line {
 	var out []line
 	at := 0
-	for _, l := range strings.SplitAfter(string(h.Body), "\n") {
-		if l == "" {
+	for _, raw := range strings.SplitAfter(string(h.Body), "\n") {
+		if raw == "" {
 			continue
 		}
-		at += len(l)
-		p := line{sign: l[0], text: l[1:]}
+		at += len(raw)
+		l := line{sign: raw[0], text: raw[1:]}
 		switch {
-		case l == "\n" || l == "\r\n": // some mailers drop the blank of an empty context line
-			p = line{sign: ' ', text: l}
-		case p.sign == '-' && at == int(h.OrigNoNewlineAt):
-			p.text = strings.TrimSuffix(p.text, "\n")
+		case raw == "\n" || raw == "\r\n": // some mailers drop the blank of an empty context line
+			l = line{sign: ' ', text: raw}
+		case l.sign == '-' && at == int(h.OrigNoNewlineAt):
+			l.text = strings.TrimSuffix(l.text, "\n")
 		}
-		out = append(out, p)
+		out = append(out, l)
 	}
 	return out
 }
 
 // sides returns the preimage and postimage of a hunk.
 func sides(h *diff.Hunk) (before, after []string) {
-	for _, p := range linesOf(h) {
-		if p.sign != '+' {
-			before = append(before, p.text)
+	for _, l := range linesOf(h) {
+		if l.sign != '+' {
+			before = append(before, l.text)
 		}
-		if p.sign != '-' {
-			after = append(after, p.text)
+		if l.sign != '-' {
+			after = append(after, l.text)
 		}
 	}
 	return before, after
@@ -68,18 +68,17 @@ func applyHunks(name, owner string, src []byte, hs []*diff.Hunk) (File, []error)
 		out = append(out, lines[next:at]...)
 		next = at
 		owner := fmt.Sprintf("%s#%d", owner, i+1)
-		for _, p := range linesOf(h) {
-			switch p.sign {
+		for _, l := range linesOf(h) {
+			switch l.sign {
 			case ' ':
-				out = append(out, p.text)
+				out = append(out, l.text)
 				next++
-				continue
 			case '-':
-				f.editAt(owner, next, len(out), p.sign).OldLines.Count++
+				f.editAt(owner, next, len(out), l.sign).OldLines.Count++
 				next++
 			case '+':
-				f.editAt(owner, next, len(out), p.sign).NewLines.Count++
-				out = append(out, p.text)
+				f.editAt(owner, next, len(out), l.sign).NewLines.Count++
+				out = append(out, l.text)
 			}
 		}
 	}
@@ -117,9 +116,10 @@ func locateHunk(lines, before []string, h *diff.Hunk) int {
 // another edit: Diff writes the removed lines of an edit first, and has to give the same text again.
 func (f *File) editAt(owner string, old, updated int, sign byte) *Edit {
 	if n := len(f.Edits); n > 0 {
-		if e := &f.Edits[n-1]; e.Owner == owner && e.OldLines.end() == old && e.NewLines.end() == updated &&
-			(sign == '+' || e.NewLines.Count == 0) {
-			return e
+		last := &f.Edits[n-1]
+		adjoins := last.Owner == owner && last.OldLines.end() == old && last.NewLines.end() == updated
+		if adjoins && (sign == '+' || last.NewLines.Count == 0) {
+			return last
 		}
 	}
 	f.Edits = append(f.Edits, Edit{Owner: owner, OldLines: Lines{First: old + 1}, NewLines: Lines{First: updated + 1}})
@@ -153,27 +153,9 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 	if strings.HasSuffix(before[0], "\r\n") && len(lines) > 0 && !strings.HasSuffix(lines[0], "\r\n") {
 		return errorf("its lines end with CRLF, those of the file with LF; convert the patch with dos2unix")
 	}
-	var offsets, applied []string
-	best := 0
-	score := 0
-	for at := 0; at < len(lines); at++ {
-		if matchAt(lines, before, at) {
-			offsets = append(offsets, fmt.Sprint(at+1))
-		}
-		if len(after) > 0 && matchAt(lines, after, at) {
-			applied = append(applied, fmt.Sprint(at+1))
-		}
-		s := 0
-		for i, w := range before {
-			if at+i < len(lines) && lines[at+i] == w && strings.TrimSpace(w) != "" {
-				s++
-			}
-		}
-		if s > score {
-			best = at
-			score = s
-		}
-	}
+	offsets := matchingLines(lines, before)
+	applied := matchingLines(lines, after)
+	best, score := closestMatch(lines, before)
 	switch {
 	case len(applied) > 0:
 		return errorf("is already applied at line %s", strings.Join(applied, ", "))
@@ -194,6 +176,34 @@ func diagnoseHunk(name string, n int, h *diff.Hunk, lines, before, after []strin
 	return errorf("overlaps the hunk before it")
 }
 
+// matchingLines returns the 1-based numbers of the lines of a text at which lines begin.
+func matchingLines(text, lines []string) []string {
+	var numbers []string
+	for at := range text {
+		if len(lines) > 0 && matchAt(text, lines, at) {
+			numbers = append(numbers, strconv.Itoa(at+1))
+		}
+	}
+	return numbers
+}
+
+// closestMatch returns the first index in a text at which the most non-blank lines agree, and how many do.
+func closestMatch(text, lines []string) (best, score int) {
+	for at := range text {
+		agreeing := 0
+		for i, line := range lines {
+			if at+i < len(text) && text[at+i] == line && strings.TrimSpace(line) != "" {
+				agreeing++
+			}
+		}
+		if agreeing > score {
+			best = at
+			score = agreeing
+		}
+	}
+	return best, score
+}
+
 func sortFiles(files []File) {
-	sort.Slice(files, func(i, j int) bool { return files[i].Path < files[j].Path })
+	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/patch/anchor"
 )
 
@@ -35,9 +37,15 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 		return Tree{}, err
 	}
 	updated, err := NewPlan(upstream, catalog, p.Target)
-	if err == nil {
-		err = updated.Err()
+	if err != nil {
+		return Tree{}, err
 	}
+	if err := updated.Err(); err != nil {
+		return Tree{}, err
+	}
+
+	// Apart from new classes, the edited tree must be what the updated hooks make of upstream's.
+	expected := overlayFS{FS: overlayFS{FS: upstream, tree: original}, tree: updated.Tree}
 	compare := func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && d.Name() == ".git" {
 			return fs.SkipDir
@@ -47,7 +55,7 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 		}
 		_, err = fs.Stat(upstream, name)
 		ours := errors.Is(err, fs.ErrNotExist)
-		if ours && (!strings.Contains(name, "/src/main/") || path.Ext(name) != ".java" && path.Ext(name) != ".scala") {
+		if ours && !isMainSource(name) {
 			return nil // a build or an editor left it
 		}
 		text, err := fs.ReadFile(edited, name)
@@ -57,18 +65,23 @@ func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
 		if ours {
 			return out.importClass(name, text, data)
 		}
-		want, err := fs.ReadFile(overlayFS{FS: overlayFS{FS: upstream, tree: original}, tree: updated.Tree}, name)
+		want, err := fs.ReadFile(expected, name)
 		if err != nil {
 			return err
 		}
 		return checkSame(name, anchor.SplitLines(want), anchor.SplitLines(text))
 	}
 	for _, tree := range []fs.FS{upstream, edited} {
-		if err == nil {
-			err = fs.WalkDir(tree, ".", compare)
+		if err := fs.WalkDir(tree, ".", compare); err != nil {
+			return Tree{}, err
 		}
 	}
-	return out, err
+	return out, nil
+}
+
+func isMainSource(name string) bool {
+	extension := path.Ext(name)
+	return strings.Contains(name, "/src/main/") && (extension == ".java" || extension == ".scala")
 }
 
 // importClass adds the file in patches/ for a class that upstream does not have, unless data has it already.
@@ -90,7 +103,8 @@ func (t *Tree) importClass(name string, text []byte, data fs.FS) error {
 // checkSame reports the first line that differs.
 func checkSame(name string, want, updated []string) error {
 	for i := range max(len(want), len(updated)) {
-		if line := append(want, "")[min(i, len(want))]; i >= len(updated) || updated[i] != line {
+		line := lo.NthOrEmpty(want, i)
+		if i >= len(updated) || updated[i] != line {
 			return fmt.Errorf("%s:%d: expected %q; only code between a comment of this patch and upstream's next line can "+
 				"be imported", name, i+1, anchor.Excerpt(line))
 		}
@@ -114,17 +128,19 @@ func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
 			continue
 		}
 		e := edits[i-1]
-		code := updated[i][1:max(1, len(updated[i])-len(original[i])+e.NewLines.Count)]
+		// A section is the comment, the hunk's code, and upstream's lines, whose number must not have changed.
+		upstreamLines := len(original[i]) - e.NewLines.Count
+		code := updated[i][1:max(1, len(updated[i])-upstreamLines)]
 		if slices.Equal(code, original[i][1:e.NewLines.Count]) {
 			continue
 		}
-		l := p.Matches[slices.IndexFunc(p.Matches, func(l anchor.Match) bool { return l.Pos == e.Pos })]
-		body := f.body(l, code)
-		for _, o := range l.Source.Older {
-			if strings.Contains(body+l.Source.Place.Body, o.From) {
+		match, _ := lo.Find(p.Matches, func(m anchor.Match) bool { return m.Pos == e.Pos })
+		body := f.body(match, code)
+		for _, older := range match.Source.Older {
+			if strings.Contains(body+match.Source.Place.Body, older.From) {
 				return File{}, fmt.Errorf(
 					"%s:%d: the code of hook %s depends on the release: where others have %q, %s has %q; edit it in %s",
-					f.Path, line-len(updated[i])+1, l.Hook, o.From, o.Releases, o.To, l.Source.HunkPos)
+					f.Path, line-len(updated[i])+1, match.Hook, older.From, older.Releases, older.To, match.Source.HunkPos)
 			}
 		}
 		var err error
@@ -134,7 +150,7 @@ func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
 				return File{}, err
 			}
 		}
-		if out.After, err = anchor.ReplaceHunk(out.Path, out.After, l.Source.Hunk, body); err != nil {
+		if out.After, err = anchor.ReplaceHunk(out.Path, out.After, match.Source.Hunk, body); err != nil {
 			return File{}, err
 		}
 	}
@@ -154,14 +170,15 @@ func sections(text []byte) [][]string {
 }
 
 // body strips the indentation, and upstream's text around a replacement, from applied code.
-func (f File) body(l anchor.Match, code []string) string {
+func (f File) body(match anchor.Match, code []string) string {
 	text := strings.TrimSuffix(strings.Join(code, ""), "\n")
-	if l.Op == anchor.Replace {
-		line := strings.TrimSuffix(anchor.SplitLines(f.Before)[l.Start-1], "\n")
-		text = strings.TrimSuffix(strings.TrimPrefix(text, line[:l.Column]), line[l.Column+len(l.Fragment):])
-		if strings.Contains(l.Source.Place.Body, anchor.Placeholder) {
-			text = strings.Replace(text, l.Fragment, anchor.Placeholder, 1)
+	if match.Op == anchor.Replace {
+		line := strings.TrimSuffix(anchor.SplitLines(f.Before)[match.Start-1], "\n")
+		text = strings.TrimPrefix(text, line[:match.Column])
+		text = strings.TrimSuffix(text, line[match.Column+len(match.Fragment):])
+		if strings.Contains(match.Source.Place.Body, anchor.Placeholder) {
+			text = strings.Replace(text, match.Fragment, anchor.Placeholder, 1)
 		}
 	}
-	return strings.ReplaceAll(strings.TrimPrefix(text, l.Indent), "\n"+l.Indent, "\n")
+	return strings.ReplaceAll(strings.TrimPrefix(text, match.Indent), "\n"+match.Indent, "\n")
 }

@@ -9,6 +9,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/release"
@@ -29,19 +31,19 @@ type Plan struct {
 
 // NewPlan applies a target's hooks to upstream's sources in fsys. Anchors that do not match are reported by
 // [Plan.Err], not here.
-func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
-	p := &Plan{Target: t}
-	for _, f := range c.For(t) {
+func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target release.Target) (*Plan, error) {
+	plan := &Plan{Target: target}
+	for _, f := range catalog.For(target) {
 		src, err := fs.ReadFile(fsys, f.Path)
 		missing := errors.Is(err, fs.ErrNotExist)
 		switch {
 		case err != nil && !missing:
 			return nil, err
 		case f.New != nil && missing:
-			p.Tree.Files = append(p.Tree.Files, newFile(f.Path, f.New))
+			plan.Tree.Files = append(plan.Tree.Files, newFile(f.Path, f.New))
 			continue
 		case f.New != nil:
-			p.Mismatches = append(p.Mismatches, anchor.Mismatch{
+			plan.Mismatches = append(plan.Mismatches, anchor.Mismatch{
 				Hook:  ownerOf(f.Path),
 				Path:  f.Path,
 				Cause: anchor.Patched,
@@ -49,12 +51,12 @@ func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 			})
 			continue
 		case missing:
-			p.Mismatches = append(p.Mismatches, anchor.MissingFile(f.Path, f.Hooks)...)
+			plan.Mismatches = append(plan.Mismatches, anchor.MissingFile(f.Path, f.Hooks)...)
 			continue
 		}
-		matches, mismatches := anchor.Locate(f.Path, src, f.Hooks, t)
-		p.Matches = append(p.Matches, matches...)
-		p.Mismatches = append(p.Mismatches, mismatches...)
+		matches, mismatches := anchor.Locate(f.Path, src, f.Hooks, target)
+		plan.Matches = append(plan.Matches, matches...)
+		plan.Mismatches = append(plan.Mismatches, mismatches...)
 		if len(mismatches) > 0 {
 			continue
 		}
@@ -62,9 +64,9 @@ func NewPlan(fsys fs.FS, c *anchor.Catalog, t release.Target) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.Tree.Files = append(p.Tree.Files, File{Path: f.Path, Before: src, After: after, Edits: edits})
+		plan.Tree.Files = append(plan.Tree.Files, File{Path: f.Path, Before: src, After: after, Edits: edits})
 	}
-	return p, nil
+	return plan, nil
 }
 
 // newFile returns a file that upstream does not have. Its owner is the name of its class.
@@ -117,15 +119,11 @@ func (t Tree) SourceDigest() string {
 
 // Hooks returns the distinct owners of the edits, in order of first appearance.
 func (t Tree) Hooks() []string {
-	var ids []string
-	seen := map[string]bool{}
+	var owners []string
 	for _, f := range t.Files {
 		for _, e := range f.Edits {
-			if !seen[e.Owner] {
-				seen[e.Owner] = true
-				ids = append(ids, e.Owner)
-			}
+			owners = append(owners, e.Owner)
 		}
 	}
-	return ids
+	return lo.Uniq(owners)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
 	"github.com/sourcegraph/go-diff/diff"
 
 	"observer-patch/internal/errkind"
@@ -19,17 +20,14 @@ type Series []ExtraPatch
 
 // Names returns the names of the patches.
 func (s Series) Names() []string {
-	names := make([]string, len(s))
-	for i, p := range s {
-		names[i] = p.Name
-	}
-	return names
+	return lo.Map(s, func(p ExtraPatch, _ int) string { return p.Name })
 }
 
 // Text returns the concatenated diffs.
 func (s Series) Text() (text []byte) {
 	for _, p := range s {
-		text = append(append(text, p.Text...), '\n')
+		text = append(text, p.Text...)
+		text = append(text, '\n')
 	}
 	return text
 }
@@ -46,7 +44,8 @@ func (s Series) apply(fsys fs.FS) (t Tree, skipped []string, err error) {
 		}
 		skipped = append(skipped, omitted...)
 	}
-	switch names := strings.Join(s.Names(), ", "); {
+	names := strings.Join(s.Names(), ", ")
+	switch {
 	case len(t.Files) == 0 && len(skipped) > 0:
 		err = errors.New(names + ": the patch changes only tests and documentation, which the jars do not have")
 	case len(t.Files) == 0:
@@ -68,68 +67,80 @@ var (
 // build, because only upstream's own classes are compiled.
 func (p ExtraPatch) sourceDiffs() (diffs []*diff.FileDiff, skipped []string, err error) {
 	all, err := parseDiff(p.Text)
-	for _, d := range all {
-		from, to, err := paths(d)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, file := range all {
+		d, err := resolvePaths(file)
 		if err != nil {
 			return nil, nil, errkind.Refused.Errorf("refused: %w", err)
 		}
-		from, to = cmp.Or(from, to), cmp.Or(to, from)
+		from := cmp.Or(d.from, d.to)
+		to := cmp.Or(d.to, d.from)
+		outsideJars := notInJars.MatchString(from) && notInJars.MatchString(to)
+		onlyTestDependencies := to == "build.gradle" && changesOnly(file, testDependency)
 		switch {
-		case notInJars.MatchString(from) && notInJars.MatchString(to), to == "build.gradle" && changesOnly(d, testDependency):
+		case outsideJars || onlyTestDependencies:
 			skipped = append(skipped, to)
 		case buildScript.MatchString(to):
 			return nil, nil, errkind.Refused.Errorf("refused: it changes %s, but a bundle cannot change dependencies "+
 				"or build settings. To upgrade a library, replace its jar in libs/ of the installation, base image or tarball. "+
 				"Then pass the source changes, if there are any, without the build and license files", to)
 		default:
-			diffs = append(diffs, d)
+			diffs = append(diffs, file)
 		}
 	}
-	return diffs, skipped, err
+	return diffs, skipped, nil
 }
 
 // changesOnly reports whether every added and removed line matches pattern.
 func changesOnly(d *diff.FileDiff, pattern *regexp.Regexp) bool {
-	return !slices.ContainsFunc(d.Hunks, func(h *diff.Hunk) bool {
-		return slices.ContainsFunc(linesOf(h), func(l line) bool { return l.sign != ' ' && !pattern.MatchString(l.text) })
-	})
+	for _, h := range d.Hunks {
+		for _, l := range linesOf(h) {
+			if l.sign != ' ' && !pattern.MatchString(l.text) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // squash combines two successive changes of a file. Edits that touch become one, which the later change owns.
 func squash(first, second File) File {
 	out := File{Path: first.Path, Before: first.Before, After: second.After}
-	a := first.Edits
-	b := second.Edits
-	grownA := 0
-	grownB := 0 // lines that the edits so far have added
-	for len(a)+len(b) > 0 {
+	earlier := first.Edits
+	later := second.Edits
+	// The lines that the edits so far have added, in each change.
+	grownEarlier := 0
+	grownLater := 0
+	for len(earlier)+len(later) > 0 {
 		start := math.MaxInt // start and end are indexes into the text between the two changes
-		if len(a) > 0 {
-			start = a[0].NewLines.start()
+		if len(earlier) > 0 {
+			start = earlier[0].NewLines.start()
 		}
-		if len(b) > 0 {
-			start = min(start, b[0].OldLines.start())
+		if len(later) > 0 {
+			start = min(start, later[0].OldLines.start())
 		}
-		e := Edit{OldLines: Lines{First: start - grownA + 1}, NewLines: Lines{First: start + grownB + 1}}
+		e := Edit{OldLines: Lines{First: start - grownEarlier + 1}, NewLines: Lines{First: start + grownLater + 1}}
 		end := start
 		for touches := true; touches; {
 			switch {
-			case len(a) > 0 && a[0].NewLines.start() <= end:
-				grownA += a[0].NewLines.Count - a[0].OldLines.Count
-				e.Owner = cmp.Or(e.Owner, a[0].Owner)
-				end = max(end, a[0].NewLines.end())
-				a = a[1:]
-			case len(b) > 0 && b[0].OldLines.start() <= end:
-				grownB += b[0].NewLines.Count - b[0].OldLines.Count
-				e.Owner = b[0].Owner
-				end = max(end, b[0].OldLines.end())
-				b = b[1:]
+			case len(earlier) > 0 && earlier[0].NewLines.start() <= end:
+				grownEarlier += earlier[0].growth()
+				e.Owner = cmp.Or(e.Owner, earlier[0].Owner)
+				end = max(end, earlier[0].NewLines.end())
+				earlier = earlier[1:]
+			case len(later) > 0 && later[0].OldLines.start() <= end:
+				grownLater += later[0].growth()
+				e.Owner = later[0].Owner
+				end = max(end, later[0].OldLines.end())
+				later = later[1:]
 			default:
 				touches = false
 			}
 		}
-		e.OldLines.Count = end - grownA - e.OldLines.start()
-		e.NewLines.Count = end + grownB - e.NewLines.start()
+		e.OldLines.Count = end - grownEarlier - e.OldLines.start()
+		e.NewLines.Count = end + grownLater - e.NewLines.start()
 		if e.OldLines.Count+e.NewLines.Count > 0 {
 			out.Edits = append(out.Edits, e)
 		}

@@ -61,7 +61,9 @@ func TestRandomSeriesAgreesWithGit(t *testing.T) {
 			for range 6 {
 				name := fmt.Sprint(r.IntN(4), ".java")
 				other := fmt.Sprint(r.IntN(6), ".java")
-				switch lines, at := files[name], r.IntN(len(files[name])+1); {
+				lines := files[name]
+				at := r.IntN(len(lines) + 1)
+				switch {
 				case lines == nil:
 					files[name] = fresh(20)
 				case r.IntN(10) == 0:

@@ -37,3 +37,6 @@ func (f File) Deleted() bool { return len(f.Before) > 0 && len(f.After) == 0 }
 
 // IsHook reports whether the edit belongs to the observer patch rather than to a user's diff.
 func (e Edit) IsHook() bool { return !strings.Contains(e.Owner, "#") }
+
+// growth returns by how many lines the edit lengthens the file. It may be negative.
+func (e Edit) growth() int { return e.NewLines.Count - e.OldLines.Count }

@@ -132,7 +132,8 @@ func (b *Build) LockOutputs(file string) error {
 // GradleCommand returns the shell command that builds the jars in the tree of [Build.WriteTree].
 func (b *Build) GradleCommand() string {
 	cacheDir, _ := cache.Dir() // without a cache, there is no Gradle in it
-	command := textutil.ShellQuote((&gradle.Compiler{Tree: b.Source, CacheDir: cacheDir}).Launcher())
+	compiler := gradle.Compiler{Tree: b.Source, CacheDir: cacheDir}
+	command := textutil.ShellQuote(compiler.Launcher())
 	if b.Source.HasBuild {
 		command += " -PscalaVersion=" + b.Target.Scala
 	}

@@ -28,8 +28,10 @@ func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree
 // scope returns the modules that the configured patches can affect.
 func (p *Pipeline) scope() upstream.Scope {
 	unhooked := func(module string) bool { return module != "core" && module != "metadata" }
-	if len(p.ExtraPatches) > 0 ||
-		p.CustomPatch != nil && slices.ContainsFunc(compile.ModulesIn(p.CustomPatch.Text), unhooked) {
+	if len(p.ExtraPatches) > 0 {
+		return upstream.AllModules
+	}
+	if p.CustomPatch != nil && slices.ContainsFunc(compile.ModulesIn(p.CustomPatch.Text), unhooked) {
 		return upstream.AllModules
 	}
 	return upstream.HookedModules

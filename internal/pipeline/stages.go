@@ -48,7 +48,8 @@ func (b *Build) checkAnchors(context.Context) (err error) {
 		return err
 	}
 	var plan *patch.Plan
-	switch p := b.config; {
+	p := b.config
+	switch {
 	case p.CustomPatch != nil:
 		return nil
 	case len(p.ExtraPatches) > 0:
@@ -182,7 +183,7 @@ func (b *Build) compile(ctx context.Context) error {
 		})
 	}
 	run := compileAll
-	if len(b.ExtraPatches) > 0 {
+	if len(b.ExtraPatches) > 0 { // Gradle needs the dependents that the direct compile finds
 		run = compileInTurn
 	}
 	results, err := run(ctx, compilers, b.Inputs)
@@ -289,7 +290,8 @@ func (b *Build) checkLevel() error {
 	if err != nil {
 		return err
 	}
-	switch jdk := r.UpstreamJDK(); {
+	jdk := r.UpstreamJDK()
+	switch {
 	case jdk == b.JDK.Major:
 		b.Verdict.FullLevel = "no JDK is known to give the full level"
 	case slices.Contains(usable, jdk):

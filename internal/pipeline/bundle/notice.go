@@ -65,14 +65,14 @@ func (c Contents) changes() []byte {
 	fmt.Fprintf(&b, "\n# Changed jars\n")
 	for _, j := range c.Jars {
 		fmt.Fprintf(&b, "\n## %s\n\n", j.Name)
-		for _, l := range []struct {
-			what string
-			list []string
-		}{{what: "replaced", list: j.Replaced}, {what: "added", list: j.Added}, {what: "removed", list: j.Removed}} {
-			for _, name := range l.list {
-				fmt.Fprintf(&b, "- %s %s\n", l.what, name)
+		list := func(what string, entries []string) {
+			for _, entry := range entries {
+				fmt.Fprintf(&b, "- %s %s\n", what, entry)
 			}
 		}
+		list("replaced", j.Replaced)
+		list("added", j.Added)
+		list("removed", j.Removed)
 	}
 	return []byte(b.String())
 }

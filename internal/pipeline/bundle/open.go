@@ -71,7 +71,7 @@ func readDirectory(dir string) (map[string][]byte, error) {
 			return nil, err
 		}
 		files[e.Name()] = content
-		remaining = remaining - int64(len(content))
+		remaining -= int64(len(content))
 	}
 	return files, nil
 }

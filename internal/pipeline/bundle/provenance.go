@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -10,7 +11,6 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/compile"
-	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -95,20 +95,20 @@ type Builder struct {
 }
 
 func (c Contents) provenance() ([]byte, error) {
-	s := Statement{Type: statementType, PredicateType: predicateType}
+	statement := Statement{Type: statementType, PredicateType: predicateType}
 	for _, j := range c.Jars {
-		s.Subject = append(s.Subject, Resource{Name: j.Name, Digest: map[string]string{"sha256": j.SHA256}})
+		statement.Subject = append(statement.Subject, Resource{Name: j.Name, Digest: sha256Set(j.SHA256)})
 	}
-	s.Subject = append(s.Subject, Resource{Name: DiffFile, Digest: map[string]string{"sha256": digest(c.Diff)}})
-	d := &s.Predicate.BuildDefinition
-	d.BuildType = overlayType
-	d.External = External{
+	statement.Subject = append(statement.Subject, Resource{Name: DiffFile, Digest: sha256Set(digest(c.Diff))})
+	definition := &statement.Predicate.BuildDefinition
+	definition.BuildType = overlayType
+	definition.External = External{
 		Release: c.Target.Release.String(),
 		Mode:    string(c.Target.Mode),
 		Scala:   c.Target.Scala,
 		Proof:   "proven",
 	}
-	d.Internal = Internal{
+	definition.Internal = Internal{
 		Generation:   release.Generation,
 		HooksSHA256:  c.PatchDigest,
 		SourceSHA256: c.Tree.SourceDigest(),
@@ -119,53 +119,61 @@ func (c Contents) provenance() ([]byte, error) {
 		Unconfined:   c.Unconfined,
 	}
 	if c.SkipUnpatched {
-		d.External.Proof = "skipped"
+		definition.External.Proof = "skipped"
 	}
 	if c.CustomPatch {
-		d.External.Patch = digest(c.Diff)
+		definition.External.Patch = digest(c.Diff)
 	}
 	for _, extra := range c.ExtraPatches {
-		d.External.With = append(d.External.With,
-			Resource{Name: extra.Name, Digest: map[string]string{"sha256": extra.SHA256()}})
+		definition.External.With = append(definition.External.With, Resource{Name: extra.Name, Digest: sha256Set(extra.SHA256())})
 	}
-	for _, list := range [][]maven.Artifact{c.Sources, c.Classpath, c.ExtraClasspath, c.Scalac} {
-		for _, a := range list {
-			r := Resource{URI: purl(a.Coordinates), Digest: map[string]string{"sha256": a.SHA256}}
-			if !slices.ContainsFunc(d.ResolvedDependencies, func(o Resource) bool { return o.URI == r.URI }) {
-				d.ResolvedDependencies = append(d.ResolvedDependencies, r)
-			}
+	for _, a := range slices.Concat(c.Sources, c.Classpath, c.ExtraClasspath, c.Scalac) {
+		r := Resource{URI: purl(a.Coordinates), Digest: sha256Set(a.SHA256)}
+		if !slices.ContainsFunc(definition.ResolvedDependencies, func(known Resource) bool { return known.URI == r.URI }) {
+			definition.ResolvedDependencies = append(definition.ResolvedDependencies, r)
 		}
 	}
-	s.Predicate.RunDetails.Builder.ID = builderPrefix + c.Tool
-	return marshalJSON(s)
+	statement.Predicate.RunDetails.Builder.ID = builderPrefix + c.Tool
+	return marshalJSON(statement)
 }
+
+// sha256Set returns an in-toto DigestSet with one digest, in hexadecimal.
+func sha256Set(sum string) map[string]string { return map[string]string{"sha256": sum} }
 
 // readProvenance parses a provenance statement. Unknown fields and type URIs are [errkind.Integrity] errors.
 func readProvenance(data []byte) (Statement, error) {
-	var s Statement
+	var statement Statement
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(&s); err != nil {
+	if err := dec.Decode(&statement); err != nil {
 		return Statement{}, errkind.Integrity.Errorf("%s: %w", ProvenanceFile, err)
 	}
-	d := s.Predicate.BuildDefinition
-	for _, c := range [][3]string{
-		{"_type", s.Type, statementType}, {
-			"predicateType", s.PredicateType, predicateType,
-		}, {"buildType", d.BuildType, overlayType},
-	} {
-		if c[1] != c[2] {
-			return Statement{}, errkind.Integrity.Errorf("%s: expected %s %q, found %q", ProvenanceFile, c[0], c[2], c[1])
+	definition := statement.Predicate.BuildDefinition
+	expect := func(field, found, want string) error {
+		if found != want {
+			return errkind.Integrity.Errorf("%s: expected %s %q, found %q", ProvenanceFile, field, want, found)
 		}
+		return nil
+	}
+	err := cmp.Or(
+		expect("_type", statement.Type, statementType),
+		expect("predicateType", statement.PredicateType, predicateType),
+		expect("buildType", definition.BuildType, overlayType),
+	)
+	if err != nil {
+		return Statement{}, err
 	}
 	// These are copied into other documents, so they must be plain words.
-	words := map[string]string{"the version of the builder": s.Tool(), "the version of the jdk": d.Internal.JDK.Version}
-	words["the commit"] = d.Internal.Commit
-	if g := d.Internal.Gradle; g != nil {
+	words := map[string]string{
+		"the version of the builder": statement.Tool(),
+		"the version of the jdk":     definition.Internal.JDK.Version,
+		"the commit":                 definition.Internal.Commit,
+	}
+	if g := definition.Internal.Gradle; g != nil {
 		words["the version of Gradle"] = g.Version
 		words["the Gradle build"] = g.Build
 	}
-	for i, extra := range d.External.With {
+	for i, extra := range definition.External.With {
 		words[fmt.Sprint("the name of extra patch ", i+1)] = extra.Name
 		words[fmt.Sprint("the digest of extra patch ", i+1)] = extra.Digest["sha256"]
 	}
@@ -174,7 +182,7 @@ func readProvenance(data []byte) (Statement, error) {
 			return Statement{}, errkind.Integrity.Errorf("%s: %s is %q; expected a single word", ProvenanceFile, what, word)
 		}
 	}
-	return s, nil
+	return statement, nil
 }
 
 var plainWord = regexp.MustCompile(`^[\w.+-]{0,255}$`)

@@ -16,13 +16,13 @@ import (
 // It sets Jars, Notice and License.
 func (c *Contents) RepackJars(modules []compile.Module, dir string) error {
 	for _, module := range modules {
-		j, err := writeJar(&module, c.artifact(module.Name), c.properties(), dir)
+		j, err := writeJar(&module, c.Jar(module.Name), c.properties(), dir)
 		if err != nil {
 			return err
 		}
 		c.Jars = append(c.Jars, j)
 	}
-	core, err := jar.Open(c.artifact("core").Path)
+	core, err := jar.Open(c.Jar("core").Path)
 	if err != nil {
 		return err
 	}
@@ -61,11 +61,6 @@ func (c Contents) Render() (map[string][]byte, error) {
 	return files, nil
 }
 
-// artifact returns the upstream jar of a module.
-func (c Contents) artifact(module string) maven.Artifact {
-	return c.Jar(module)
-}
-
 // writeJar writes a module's patched jar to dir under its upstream name, adding [PropertiesEntry].
 func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir string) (Jar, error) {
 	changes := jar.Changes{Put: map[string][]byte{PropertiesEntry: properties}, Remove: m.Changes.Remove}
@@ -85,27 +80,25 @@ func writeJar(m *compile.Module, from maven.Artifact, properties []byte, dir str
 }
 
 // documents renders the diff, notices, SBOM, provenance and proof.
-func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
+func (c Contents) documents(verdict *proof.Verdict) (map[string][]byte, error) {
 	files := map[string][]byte{
 		DiffFile:    c.Diff,
 		ChangesFile: c.changes(),
 		LicenseFile: c.License,
 		NoticeFile:  c.notice(),
 	}
-	for name, render := range map[string]func() ([]byte, error){SBOMFile: c.sbom, ProvenanceFile: c.provenance} {
-		text, err := render()
-		if err != nil {
-			return nil, err
-		}
-		files[name] = text
-	}
-	page, err := v.Page(c.Target.String())
-	if err != nil {
+	var err error
+	if files[SBOMFile], err = c.sbom(); err != nil {
 		return nil, err
 	}
-	files[ProofPage] = page
-	if v != nil {
-		if files[ProofFile], err = marshalJSON(v); err != nil {
+	if files[ProvenanceFile], err = c.provenance(); err != nil {
+		return nil, err
+	}
+	if files[ProofPage], err = verdict.Page(c.Target.String()); err != nil {
+		return nil, err
+	}
+	if verdict != nil {
+		if files[ProofFile], err = marshalJSON(verdict); err != nil {
 			return nil, err
 		}
 	}
@@ -116,7 +109,7 @@ func (c Contents) documents(v *proof.Verdict) (map[string][]byte, error) {
 func (c Contents) components() []maven.Artifact {
 	list := slices.Clone(c.Classpath)
 	for _, j := range c.Jars {
-		if a := c.artifact(j.Module); slices.Contains(c.ExtraClasspath, a) {
+		if a := c.Jar(j.Module); slices.Contains(c.ExtraClasspath, a) {
 			list = append(list, a)
 		}
 	}

@@ -1,7 +1,7 @@
 package bundle
 
 import (
-	"bytes"
+	"regexp"
 
 	"observer-patch/internal/errkind"
 )
@@ -25,6 +25,7 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 		return errkind.Integrity.Errorf("%s is missing", DiffFile)
 	}
 	d := s.Predicate.BuildDefinition
+	// A custom patch is pinned as the user wrote it. Ours is pinned without its header, which names the tool.
 	want := d.External.Patch
 	found := digest(text)
 	if want == "" {
@@ -40,10 +41,10 @@ func (s Statement) verifySubjects(files map[string][]byte) error {
 
 // withoutHeader strips everything before the first "diff --git" line.
 func withoutHeader(text []byte) []byte {
-	if start := []byte("diff --git "); !bytes.HasPrefix(text, start) {
-		if at := bytes.Index(text, append([]byte("\n"), start...)); at >= 0 {
-			return text[at+1:]
-		}
+	if at := firstFileDiff.FindIndex(text); at != nil {
+		return text[at[0]:]
 	}
 	return text
 }
+
+var firstFileDiff = regexp.MustCompile(`(?m)^diff --git `)

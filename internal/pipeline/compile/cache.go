@@ -15,13 +15,13 @@ import (
 
 // compileCached is like Compile, but caches the output in dir, keyed by a digest of all inputs. An empty dir disables
 // the cache.
-func (c *Server) compileCached(ctx context.Context, dir string, u Unit) (out Output, err error) {
+func (s *Server) compileCached(ctx context.Context, dir string, u Unit) (out Output, err error) {
 	if dir == "" {
-		return c.Compile(ctx, u)
+		return s.Compile(ctx, u)
 	}
 	const version = 1 // increment when Compile's output changes for the same unit
 	input, err := json.Marshal([]any{
-		version, u, c.jdk.Version, c.jdk.Vendor, JVMFlags(), serverSource, stableHashesSource,
+		version, u, s.jdk.Version, s.jdk.Vendor, JVMFlags(), serverSource, stableHashesSource,
 	})
 	if err != nil {
 		return Output{}, err
@@ -30,7 +30,7 @@ func (c *Server) compileCached(ctx context.Context, dir string, u Unit) (out Out
 	if out, ok := readCached(path); ok {
 		return out, nil
 	}
-	if out, err = c.Compile(ctx, u); err != nil {
+	if out, err = s.Compile(ctx, u); err != nil {
 		return Output{}, err
 	}
 	var b bytes.Buffer

@@ -15,30 +15,30 @@ import (
 
 // Compile starts a [Server], compiles u and stops the server; see [Server.Compile].
 func Compile(ctx context.Context, jdk toolchain.JDK, u Unit) (Output, error) {
-	c, err := Start(ctx, jdk, u.Options.Scalac)
+	server, err := Start(ctx, jdk, u.Options.Scalac)
 	if err != nil {
 		return Output{}, err
 	}
-	out, err := c.Compile(ctx, u)
-	_, serr := c.Stop()
-	return out, cmp.Or(err, serr)
+	out, err := server.Compile(ctx, u)
+	_, stopErr := server.Stop()
+	return out, cmp.Or(err, stopErr)
 }
 
 // Compile compiles u. The output depends only on u and the JDK. Errors in the sources are returned as an [*Error].
-func (c *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
-	job := compilation{server: c, unit: u}
-	if job.dir, err = os.MkdirTemp(c.dir, "unit-"); err != nil {
+func (s *Server) Compile(ctx context.Context, u Unit) (out Output, err error) {
+	job := compilation{server: s, unit: u}
+	if job.dir, err = os.MkdirTemp(s.dir, "unit-"); err != nil {
 		return Output{}, err
 	}
-	job.out = filepath.Join(c.dir, "out", filepath.Base(job.dir))
+	job.out = filepath.Join(s.dir, "out", filepath.Base(job.dir))
 	if err := job.write(); err != nil {
 		return Output{}, err
 	}
-	out.Toolchain.Javac = "javac " + c.jdk.Version
+	out.Toolchain.Javac = "javac " + s.jdk.Version
 	var java []string
-	for _, s := range u.Files {
-		if strings.HasSuffix(s.Path, ".java") {
-			java = append(java, job.source(s))
+	for _, file := range u.Files {
+		if strings.HasSuffix(file.Path, ".java") {
+			java = append(java, job.source(file))
 		}
 	}
 	if len(java) < len(u.Files) {
@@ -77,8 +77,12 @@ func (c *compilation) source(s Source) string {
 	return filepath.Base(c.dir) + "/src/" + s.Path
 }
 
+// precompiledDir returns the directory with the classes of [Unit.Precompiled].
+func (c *compilation) precompiledDir() string { return filepath.Join(c.dir, "ahead") }
+
 func (c *compilation) write() error {
-	if err := os.Mkdir(filepath.Join(c.dir, "ahead"), 0o755); err != nil { // javac warns about missing class path entries
+	// Even if it stays empty: javac warns about missing class path entries.
+	if err := os.Mkdir(c.precompiledDir(), 0o755); err != nil {
 		return err
 	}
 	put := func(base, name string, text []byte) error {
@@ -131,14 +135,17 @@ func (c *compilation) scalac(ctx context.Context, out *Output) error {
 	if err != nil {
 		return err
 	}
-	without, err := c.hideSources(jars)
+	withoutSources, err := c.hideSources(jars)
 	if err != nil {
 		return err
 	}
 	// scalac executes macros from its class path by default. Keep patched classes off the macro class path.
-	args := append([]string{
-		"-Ymacro-classpath", classpath(jars), "-classpath", classpath(without, filepath.Join(c.dir, "ahead")), "-d", c.out,
-	}, c.unit.Options.ScalaFlags...)
+	args := []string{
+		"-Ymacro-classpath", classpath(jars),
+		"-classpath", classpath(withoutSources, c.precompiledDir()),
+		"-d", c.out,
+	}
+	args = append(args, c.unit.Options.ScalaFlags...)
 	// scalac reads only the signatures in Java files; javac compiles them afterwards.
 	for _, s := range slices.Concat(c.unit.Files, c.unit.Signatures) {
 		args = append(args, c.source(s))
@@ -151,9 +158,8 @@ func (c *compilation) javac(ctx context.Context, files []string, out *Output) er
 	if err != nil {
 		return err
 	}
-	args := append([]string{"-cp", classpath(jars, c.out, filepath.Join(c.dir, "ahead")), "-d", c.out},
-		c.unit.Options.JavaFlags...)
-	return c.run(ctx, "javac", append(args, files...), out)
+	args := []string{"-cp", classpath(jars, c.out, c.precompiledDir()), "-d", c.out}
+	return c.run(ctx, "javac", slices.Concat(args, c.unit.Options.JavaFlags, files), out)
 }
 
 // run invokes a compiler and appends its diagnostics to out.
@@ -162,10 +168,10 @@ func (c *compilation) run(ctx context.Context, compiler string, args []string, o
 	if err != nil {
 		return fmt.Errorf("compile %s: %w", c.unit.Module, err)
 	}
-	list, rest := parseDiagnostics(strings.ReplaceAll(output, c.source(Source{}), ""))
-	out.Diagnostics = append(out.Diagnostics, list...)
+	diagnostics, other := parseDiagnostics(strings.ReplaceAll(output, c.source(Source{}), ""))
+	out.Diagnostics = append(out.Diagnostics, diagnostics...)
 	failed := &Error{Module: c.unit.Module}
-	for _, d := range list {
+	for _, d := range diagnostics {
 		if d.Severity == SeverityError {
 			failed.Diagnostics = append(failed.Diagnostics, HunkDiagnostic{Diagnostic: d})
 		}
@@ -174,10 +180,10 @@ func (c *compilation) run(ctx context.Context, compiler string, args []string, o
 		return failed
 	}
 	if !succeeded {
-		return fmt.Errorf("compile %s: %s failed: %s", c.unit.Module, compiler, strings.Join(rest, "\n"))
+		return fmt.Errorf("compile %s: %s failed: %s", c.unit.Module, compiler, strings.Join(other, "\n"))
 	}
-	if len(rest) > 0 {
-		return fmt.Errorf("compile %s: unexpected compiler output: %s", c.unit.Module, strings.Join(rest, "\n"))
+	if len(other) > 0 {
+		return fmt.Errorf("compile %s: unexpected compiler output: %s", c.unit.Module, strings.Join(other, "\n"))
 	}
 	return nil
 }

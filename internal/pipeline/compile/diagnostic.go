@@ -17,7 +17,7 @@ var summaryLine = regexp.MustCompile(`^(?:\d+ (?:warnings?|errors?)|(?:one|two|t
 // which is where a compiler reports other failures.
 func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 	var detail []string
-	end := func() {
+	finishDetail := func() {
 		if len(list) > 0 {
 			list[len(list)-1].Detail = strings.Join(detail, "\n")
 		}
@@ -28,7 +28,7 @@ func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 		m := diagnosticLine.FindStringSubmatch(line)
 		switch {
 		case m != nil:
-			end()
+			finishDetail()
 			n, err := strconv.Atoi(m[2])
 			if err != nil {
 				rest = append(rest, line)
@@ -43,6 +43,6 @@ func parseDiagnostics(text string) (list []Diagnostic, rest []string) {
 			rest = append(rest, line)
 		}
 	}
-	end()
+	finishDetail()
 	return list, rest
 }

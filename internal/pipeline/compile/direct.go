@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -90,8 +91,8 @@ func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
 	} else {
 		err = in.compile(ctx, server, modules)
 	}
-	unconfined, serr := server.Stop()
-	if err := cmp.Or(err, serr); err != nil {
+	unconfined, stopErr := server.Stop()
+	if err := cmp.Or(err, stopErr); err != nil {
 		return nil, err
 	}
 	for i := range result.Modules {
@@ -106,11 +107,10 @@ func (Direct) Compile(ctx context.Context, in Inputs) (*Result, error) {
 // compile compiles the unpatched modules concurrently, and meanwhile the patched ones in dependency order.
 func (in Inputs) compile(ctx context.Context, server *Server, modules []Module) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for i := range modules {
-		if in.SkipUnpatched {
-			break
+	if !in.SkipUnpatched {
+		for i := range modules {
+			g.Go(func() error { return in.compileUnpatched(ctx, server, &modules[i]) })
 		}
-		g.Go(func() error { return in.compileUnpatched(ctx, server, &modules[i]) })
 	}
 	g.Go(func() error {
 		precompiled := map[string][]byte{}
@@ -158,17 +158,17 @@ func (in Inputs) debug(what string) {
 
 // groupByModule groups the patched files by module, in dependency order.
 func groupByModule(in Inputs) ([]Module, error) {
-	by := map[string][]patch.File{}
+	byModule := map[string][]patch.File{}
 	for _, f := range in.Tree.Files {
 		name, err := ModuleOf(f.Path)
 		if err != nil {
 			return nil, errkind.Refused.Errorf("the patch changes a file that cannot be recompiled: %w", err)
 		}
-		by[name] = append(by[name], f)
+		byModule[name] = append(byModule[name], f)
 	}
 	var modules []Module
 	for _, name := range in.moduleOrder() {
-		files, touched := by[name]
+		files, touched := byModule[name]
 		if !touched {
 			continue
 		}
@@ -209,10 +209,10 @@ func (in Inputs) unit(m *Module, withPatch bool, precompiled map[string][]byte) 
 		u.Options.Scalac = nil
 		u.Options.Scala = ""
 		u.Options.ScalaFlags = nil
-	} else if u.Signatures, err = signatureSources(in.Upstream, m.Name, u.Files); err != nil {
-		return u, err
+		return u, nil
 	}
-	return u, nil
+	u.Signatures, err = signatureSources(in.Upstream, m.Name, u.Files)
+	return u, err
 }
 
 // computeChanges rejects new diagnostics and computes the changes to the jar.
@@ -260,12 +260,8 @@ func OwnEntries(names []string, outputs ...*Output) []string {
 // "kafka/cluster/Partition$$anonfun$1.class".
 func Outermost(entry string) string {
 	name := strings.TrimSuffix(entry, ".class")
-	dir := ""
-	base := name
-	if i := strings.LastIndexByte(name, '/'); i >= 0 {
-		dir = name[:i+1]
-		base = name[i+1:]
-	}
+	dir, base := path.Split(name)
+	// A leading $ is part of the name, as in Scala's $plus.
 	if i := strings.IndexByte(base[min(1, len(base)):], '$'); i >= 0 {
 		base = base[:i+1]
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/patch"
 )
 
@@ -67,51 +69,51 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 	var added []HunkDiagnostic
 	for _, inHunk := range []bool{false, true} { // among duplicates, blame those within hunks
 		for _, d := range m.Patched.Diagnostics {
-			n := attribute(fileAt(m.Files, d.Path), d)
+			attributed := attribute(fileAt(m.Files, d.Path), d)
+			if (attributed.Owner != "") != inHunk {
+				continue
+			}
 			k := key{path: d.Path, severity: d.Severity, message: d.Message}
 			switch {
-			case (n.Owner != "") != inHunk, !inHunk && m.Unpatched == nil:
-			case m.Extra[d.Path] != nil && n.Hint == "": // our lint options are not binding for an extra patch
+			case !inHunk && m.Unpatched == nil: // it may be upstream's
+			case m.Extra[d.Path] != nil && attributed.Hint == "": // our lint options are not binding for an extra patch
 			case known[k] > 0:
 				known[k]--
 			default:
-				added = append(added, n)
+				added = append(added, attributed)
 			}
 		}
 	}
 	return added
 }
 
+// fileAt returns the file with a path, or the zero File.
 func fileAt(files []patch.File, path string) patch.File {
-	for _, f := range files {
-		if f.Path == path {
-			return f
-		}
-	}
-	return patch.File{}
+	file, _ := lo.Find(files, func(f patch.File) bool { return f.Path == path })
+	return file
 }
 
 // attribute finds the hunk that contains a diagnostic.
 func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
-	n := HunkDiagnostic{Diagnostic: d}
+	attributed := HunkDiagnostic{Diagnostic: d}
 	for _, e := range f.Edits {
 		if e.NewLines.First <= d.Line && d.Line < e.NewLines.First+e.NewLines.Count {
-			n.Owner = e.Owner
-			n.Hint = e.HunkPos
-			n.BodyLine = d.Line - e.NewLines.First
+			attributed.Owner = e.Owner
+			attributed.Hint = e.HunkPos
+			attributed.BodyLine = d.Line - e.NewLines.First
 			if f.Before == nil {
-				n.BodyLine++ // a new file has no marker comment
+				attributed.BodyLine++ // a new file has no marker comment
 			}
 		}
 	}
-	return n
+	return attributed
 }
 
 // attributeError attributes the diagnostics in err to hunks.
 func (m Module) attributeError(err error) error {
-	if f := (*Error)(nil); errors.As(err, &f) {
-		for i, n := range f.Diagnostics {
-			f.Diagnostics[i] = attribute(fileAt(m.Files, n.Path), n.Diagnostic)
+	if failed, ok := errors.AsType[*Error](err); ok {
+		for i, d := range failed.Diagnostics {
+			failed.Diagnostics[i] = attribute(fileAt(m.Files, d.Path), d.Diagnostic)
 		}
 	}
 	return err

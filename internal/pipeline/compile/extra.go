@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/patch"
 )
 
@@ -37,7 +39,9 @@ func (in Inputs) compileExtra(ctx context.Context, server *Server, touched []Mod
 		if err := b.compileModule(ctx, &m); err != nil {
 			return nil, err
 		}
-		result.InliningUnchecked = result.InliningUnchecked || mayInline && !m.Whole
+		if mayInline && !m.Whole {
+			result.InliningUnchecked = true
+		}
 		if len(m.Files) > 0 {
 			maps.Copy(b.precompiled, m.Patched.Classes)
 			result.Modules = append(result.Modules, m)
@@ -58,48 +62,62 @@ func (b *extraBuild) compileModule(ctx context.Context, m *Module) error {
 			m.Extra[f.Path] = names
 		}
 	}
-	m.Whole = slices.ContainsFunc(sources, func(s Source) bool { return isScala(s.Path) }) && len(m.Files) >= len(sources)
+	hasScala := slices.ContainsFunc(sources, func(s Source) bool { return isScala(s.Path) })
+	m.Whole = hasScala && len(m.Files) >= len(sources)
 	if !m.Whole {
 		if m.Whole, err = b.affectsScala(ctx, *m, sources); err != nil {
 			return err
 		}
 	}
 	b.addDependents(m, sources)
-	for again := len(m.Files) > 0; again; again = b.addDependents(m, sources) {
-		if err := b.compileBoth(ctx, m); err != nil {
-			return err
-		}
-		own, err := impactOf(m)
-		if err != nil {
-			return err
-		}
-		b.impact.add(own)
-		m.Whole = m.Whole || slices.ContainsFunc(sources, func(s Source) bool {
-			return isScala(s.Path) && m.Extra[s.Path] == nil && own.usedBy(s)
-		})
-		if !m.Whole {
-			if m.Whole, err = m.needsWholeModule(); err != nil {
-				return err
-			}
-		}
-	}
 	if len(m.Files) == 0 {
 		return nil
 	}
-	return m.dropUnaffected()
+	for {
+		if err := b.compileAndAssess(ctx, m, sources); err != nil {
+			return err
+		}
+		if !b.addDependents(m, sources) {
+			return m.dropUnaffected()
+		}
+	}
+}
+
+// compileAndAssess compiles the files of m, records their impact, and sets m.Whole if they turn out not to suffice.
+func (b *extraBuild) compileAndAssess(ctx context.Context, m *Module, sources []Source) error {
+	if err := b.compileBoth(ctx, m); err != nil {
+		return err
+	}
+	own, err := impactOf(m)
+	if err != nil {
+		return err
+	}
+	b.impact.add(own)
+	isScalaDependent := func(s Source) bool { return isScala(s.Path) && m.Extra[s.Path] == nil && own.usedBy(s) }
+	if m.Whole || slices.ContainsFunc(sources, isScalaDependent) {
+		m.Whole = true
+		return nil
+	}
+	m.Whole, err = m.needsWholeModule()
+	return err
 }
 
 // patchesOf returns the names of the extra patches that touch f.
 func (b *extraBuild) patchesOf(f patch.File) []string {
-	return slices.DeleteFunc(slices.Clone(b.ExtraNames), func(name string) bool {
-		return !slices.ContainsFunc(f.Edits, func(e patch.Edit) bool { return strings.Contains(e.Owner, name+"#") })
+	return lo.Filter(b.ExtraNames, func(name string, _ int) bool {
+		return slices.ContainsFunc(f.Edits, func(e patch.Edit) bool { return strings.Contains(e.Owner, name+"#") })
 	})
 }
 
 // addDependents adds the sources that the extra patches may affect to m, and reports whether any was new.
 func (b *extraBuild) addDependents(m *Module, sources []Source) (added bool) {
 	for _, s := range sources {
-		if m.Extra[s.Path] != nil || !m.Whole && (isScala(s.Path) || !b.impact.usedBy(s)) {
+		if m.Extra[s.Path] != nil {
+			continue
+		}
+		// A Scala dependent comes only with its whole module.
+		isDependent := m.Whole || !isScala(s.Path) && b.impact.usedBy(s)
+		if !isDependent {
 			continue
 		}
 		m.Extra[s.Path] = b.ExtraNames
@@ -127,7 +145,8 @@ func (b *extraBuild) affectsScala(ctx context.Context, probe Module, sources []S
 	err := b.compileBoth(ctx, &probe)
 	if _, ok := errors.AsType[*Error](err); ok {
 		return true, nil // the compile of the whole module reports it, unless it is due to the selection of files
-	} else if err != nil {
+	}
+	if err != nil {
 		return false, err
 	}
 	changed, err := probe.changedClasses()

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/patch"
 )
@@ -37,10 +39,10 @@ func (i impact) add(other impact) {
 
 // impactOf compares the two builds of the files in m.Extra.
 func impactOf(m *Module) (impact, error) {
-	i := newImpact()
+	result := newImpact()
 	changed, err := m.changedClasses()
 	if err != nil {
-		return i, err
+		return result, err
 	}
 	for _, entry := range changed {
 		before := m.Unpatched.Classes[entry]
@@ -54,25 +56,25 @@ func impactOf(m *Module) (impact, error) {
 			continue // anonymous or local
 		}
 		if before == nil || after == nil {
-			i.api[class] = true
+			result.api[class] = true
 			continue
 		}
 		old, oldErr := classfile.ParseOutline(before)
 		now, nowErr := classfile.ParseOutline(after)
 		if err := cmp.Or(oldErr, nowErr); err != nil {
-			return i, fmt.Errorf("%s: %w", entry, err)
+			return result, fmt.Errorf("%s: %w", entry, err)
 		}
-		i.addDeclarations(class, old, now)
-		i.addInlinable(class, old, now)
+		result.addDeclarations(class, old, now)
+		result.addInlinable(class, old, now)
 	}
-	return i, nil
+	return result, nil
 }
 
 func (i impact) addDeclarations(class string, old, now classfile.Outline) {
 	if old.Access != now.Access || !slices.Equal(old.Supers, now.Supers) {
 		i.api[class] = true
 	}
-	for _, member := range slices.AppendSeq(slices.Collect(maps.Keys(old.Members)), maps.Keys(now.Members)) {
+	for _, member := range lo.UniqKeys(old.Members, now.Members) {
 		was, had := old.Members[member]
 		is, has := now.Members[member]
 		if had == has && was == is && old.Constants[member] == now.Constants[member] {
@@ -98,9 +100,9 @@ func (i impact) addInlinable(class string, old, now classfile.Outline) {
 
 // changedMethods returns the methods of old that differ in now, or are missing from it.
 func changedMethods(old, now classfile.Outline) []classfile.Method {
-	return slices.DeleteFunc(slices.Clone(old.Methods), func(m classfile.Method) bool {
-		return slices.ContainsFunc(now.Methods, func(n classfile.Method) bool {
-			return n.Name == m.Name && n.Descriptor == m.Descriptor && n.Digest == m.Digest
+	return lo.Reject(old.Methods, func(before classfile.Method, _ int) bool {
+		return slices.ContainsFunc(now.Methods, func(after classfile.Method) bool {
+			return after.Name == before.Name && after.Descriptor == before.Descriptor && after.Digest == before.Digest
 		})
 	})
 }

@@ -3,21 +3,16 @@ package compile
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
-	"observer-patch/internal/patch"
+	"github.com/samber/lo"
+
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
 )
 
 // moduleDirs lists the directories of [release.Modules].
-var moduleDirs = func() (dirs []string) {
-	for _, m := range release.Modules {
-		dirs = append(dirs, m.Dir)
-	}
-	return dirs
-}()
+var moduleDirs = lo.Map(release.Modules, func(m release.Module, _ int) string { return m.Dir })
 
 // ModuleOf returns the Gradle module of a source path, such as "core" for
 // core/src/main/scala/kafka/cluster/Partition.scala. Paths outside the main sources of a patchable module are an
@@ -45,8 +40,8 @@ func ArtifactOf(module, scala string) string {
 // JarOf returns a module's upstream jar in classpath, or the zero Artifact if there is none.
 func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
 	for _, a := range classpath {
-		if a.Coordinates.Group == "org.apache.kafka" && a.Coordinates.Artifact == ArtifactOf(module, scala) &&
-			a.Coordinates.Classifier == "" {
+		c := a.Coordinates
+		if c.Group == "org.apache.kafka" && c.Artifact == ArtifactOf(module, scala) && c.Classifier == "" {
 			return a
 		}
 	}
@@ -55,17 +50,19 @@ func JarOf(classpath []maven.Artifact, module, scala string) maven.Artifact {
 
 // Modules returns the modules that a patch touches, in dependency order. It ignores files that [ModuleOf] rejects.
 func (in Inputs) Modules() []string {
-	return slices.DeleteFunc(slices.Clone(in.moduleOrder()), func(m string) bool {
-		return !slices.ContainsFunc(in.Tree.Files, func(f patch.File) bool {
-			of, err := ModuleOf(f.Path)
-			return err == nil && of == m
-		})
-	})
+	touched := map[string]bool{}
+	for _, f := range in.Tree.Files {
+		if module, err := ModuleOf(f.Path); err == nil {
+			touched[module] = true
+		}
+	}
+	return lo.Filter(in.moduleOrder(), func(module string, _ int) bool { return touched[module] })
 }
 
 // ModulesIn returns the modules that a unified diff touches.
 func ModulesIn(diff []byte) []string {
-	return slices.DeleteFunc(slices.Clone(moduleDirs), func(m string) bool {
-		return !regexp.MustCompile(`(?m)^\+\+\+ ([^/\s]+/)?` + regexp.QuoteMeta(m) + `/src/main/`).Match(diff)
+	return lo.Filter(moduleDirs, func(module string, _ int) bool {
+		header := regexp.MustCompile(`(?m)^\+\+\+ ([^/\s]+/)?` + regexp.QuoteMeta(module) + `/src/main/`)
+		return header.Match(diff)
 	})
 }

@@ -2,6 +2,7 @@ package compile
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/upstream/maven"
@@ -31,7 +32,7 @@ func optionsFor(module string, r release.Release, scala string, scalac []maven.A
 	if (module == "clients" || module == "streams") && java > 11 {
 		java = 11 // these support older Java versions than the broker
 	}
-	o := Options{
+	options := Options{
 		// Disable the lints that upstream disables, and those added after javac 8.
 		JavaFlags: []string{
 			"-g", "-proc:none", "-encoding", "UTF-8", "-implicit:none", "-Xlint:all", "-Xlint:-serial", "-Xlint:-try",
@@ -41,16 +42,15 @@ func optionsFor(module string, r release.Release, scala string, scalac []maven.A
 		},
 	}
 	if module != "core" {
-		return o
+		return options
 	}
-	o.Scalac = scalac
-	o.Scala = version
-	o.ScalaFlags = append(o.ScalaFlags, scalaCommon...)
-	o.ScalaFlags = append(o.ScalaFlags, "-opt-inline-from:kafka.**", "-release", fmt.Sprint(r.ClassRelease))
+	options.Scalac = scalac
+	options.Scala = version
+	lints := scala213
 	if strings.HasPrefix(scala, "2.12") {
-		o.ScalaFlags = append(o.ScalaFlags, scala212...)
-	} else {
-		o.ScalaFlags = append(o.ScalaFlags, scala213...)
+		lints = scala212
 	}
-	return o
+	own := []string{"-opt-inline-from:kafka.**", "-release", fmt.Sprint(r.ClassRelease)}
+	options.ScalaFlags = slices.Concat(scalaCommon, own, lints)
+	return options
 }

@@ -55,7 +55,7 @@ type Server struct {
 
 // Start starts a server. scalac is the class path of the Scala compiler, and may be empty for Java units. The
 // caller must call [Server.Stop].
-func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *Server, err error) {
+func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (s *Server, err error) {
 	dir, err := toolchain.MkdirTemp("observer-patch-compile-")
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
-	c = &Server{jdk: jdk, dir: dir, exited: make(chan struct{})}
+	s = &Server{jdk: jdk, dir: dir, exited: make(chan struct{})}
 	for _, name := range []string{"jars", "out"} {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o755); err != nil {
 			return nil, err
@@ -81,7 +81,7 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 	if err := makeReadable(dir); err != nil {
 		return nil, err
 	}
-	jars, err := c.paths(scalac)
+	jars, err := s.paths(scalac)
 	if err != nil {
 		return nil, err
 	}
@@ -89,16 +89,16 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 	if err != nil {
 		return nil, err
 	}
-	c.requests = requests
+	s.requests = requests
 	go func() {
-		defer close(c.exited)
+		defer close(s.exited)
 		defer stdin.Close()
-		c.result, c.err = toolchain.Run(ctx, toolchain.Command{
+		s.result, s.err = toolchain.Run(ctx, toolchain.Command{
 			Path:        jdk.Tool("java"),
 			Args:        append(JVMFlags(), "-cp", classpath(jars), "Compilers.java"),
 			Dir:         dir,
 			Stdin:       stdin,
-			Line:        c.dispatch,
+			Line:        s.dispatch,
 			Env:         toolchain.CompilerEnv(),
 			Timeout:     serverTimeout,
 			Keep:        16 << 20,
@@ -106,25 +106,25 @@ func Start(ctx context.Context, jdk toolchain.JDK, scalac []maven.Artifact) (c *
 			Descendants: true,
 		})
 	}()
-	return c, nil
+	return s, nil
 }
 
 // Stop terminates the JVM, aborting running compilations, and removes its files. It returns the privileges that the
 // sandbox could not drop.
-func (c *Server) Stop() (unconfined []string, err error) {
-	err = c.requests.Close()
-	<-c.exited
-	return c.result.Unconfined, errors.Join(err, c.err, os.RemoveAll(c.dir))
+func (s *Server) Stop() (unconfined []string, err error) {
+	err = s.requests.Close()
+	<-s.exited
+	return s.result.Unconfined, errors.Join(err, s.err, os.RemoveAll(s.dir))
 }
 
 // run sends one request, and returns the compiler's output and whether it succeeded.
-func (c *Server) run(ctx context.Context, compiler string, args []string) (output string, succeeded bool, err error) {
+func (s *Server) run(ctx context.Context, compiler string, args []string) (output string, succeeded bool, err error) {
 	response := make(chan string, 1)
-	c.mu.Lock()
-	request := append([]string{strconv.Itoa(len(c.responses)), compiler}, args...)
-	c.responses = append(c.responses, response)
-	c.mu.Unlock()
-	_, err = c.requests.WriteString(strings.Join(request, "\x00") + "\n")
+	s.mu.Lock()
+	request := append([]string{strconv.Itoa(len(s.responses)), compiler}, args...)
+	s.responses = append(s.responses, response)
+	s.mu.Unlock()
+	_, err = s.requests.WriteString(strings.Join(request, "\x00") + "\n")
 	select {
 	case text := <-response:
 		status, encoded, _ := strings.Cut(text, " ")
@@ -132,19 +132,19 @@ func (c *Server) run(ctx context.Context, compiler string, args []string) (outpu
 		return string(out), status == "true", err
 	case <-ctx.Done():
 		return "", false, ctx.Err()
-	case <-c.exited:
-		return "", false, cmp.Or(c.err, err, errors.New("the compiler JVM exited unexpectedly"))
+	case <-s.exited:
+		return "", false, cmp.Or(s.err, err, errors.New("the compiler JVM exited unexpectedly"))
 	}
 }
 
 // dispatch delivers a response line to the pending request.
-func (c *Server) dispatch(line string) {
+func (s *Server) dispatch(line string) {
 	number, text, _ := strings.Cut(line, " ")
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if n, err := strconv.Atoi(number); err == nil && n >= 0 && n < len(c.responses) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n, err := strconv.Atoi(number); err == nil && n >= 0 && n < len(s.responses) {
 		select {
-		case c.responses[n] <- text:
+		case s.responses[n] <- text:
 		default: // duplicate response
 		}
 	}
@@ -152,16 +152,16 @@ func (c *Server) dispatch(line string) {
 
 // paths returns the jars' paths in the sandbox. Under root they are linked into the server's directory, because the
 // sandbox user may not have access to the cache.
-func (c *Server) paths(jars []maven.Artifact) ([]string, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (s *Server) paths(jars []maven.Artifact) ([]string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	paths := make([]string, len(jars))
-	for i, l := range jars {
-		paths[i] = l.Path
+	for i, jar := range jars {
+		paths[i] = jar.Path
 		if os.Geteuid() == 0 {
-			paths[i] = filepath.Join(c.dir, "jars", l.SHA256+"-"+filepath.Base(l.Path))
-			if err := toolchain.LinkOrCopy(l.Path, paths[i]); err != nil {
-				return nil, fmt.Errorf("%s: %w", l.Path, err)
+			paths[i] = filepath.Join(s.dir, "jars", jar.SHA256+"-"+filepath.Base(jar.Path))
+			if err := toolchain.LinkOrCopy(jar.Path, paths[i]); err != nil {
+				return nil, fmt.Errorf("%s: %w", jar.Path, err)
 			}
 		}
 	}

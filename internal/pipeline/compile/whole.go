@@ -39,7 +39,8 @@ func moduleSources(fsys fs.FS, module string) (sources []Source, err error) {
 			continue
 		}
 		err := fs.WalkDir(fsys, root, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".java") && !isScala(path) {
+			isSource := strings.HasSuffix(path, ".java") || isScala(path)
+			if err != nil || d.IsDir() || !isSource {
 				return err
 			}
 			text, err := fs.ReadFile(fsys, path)

@@ -1,12 +1,15 @@
 package drift
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/jvm/jar"
@@ -61,14 +64,14 @@ func Classes(old release.Target, sources fs.FS, catalog *anchor.Catalog, jars ma
 		if len(change.Methods) == 0 {
 			continue
 		}
-		located, _ := anchor.Locate(f.Path, text, f.Hooks, old)
+		matches, _ := anchor.Locate(f.Path, text, f.Hooks, old)
 		lines := anchor.SplitLines(text)
-		for _, l := range located {
-			first, last := proof.Member(lines, l.Start)
-			in := func(line int) bool { return first <= line && line <= last }
-			if slices.ContainsFunc(change.Methods, func(m string) bool { return slices.ContainsFunc(before[m].lines, in) }) &&
-				!slices.Contains(change.Hooks, l.Hook) {
-				change.Hooks = append(change.Hooks, l.Hook)
+		changedLines := lo.FlatMap(change.Methods, func(name string, _ int) []int { return before[name].lines })
+		for _, match := range matches {
+			first, last := proof.Member(lines, match.Start)
+			inMember := func(line int) bool { return first <= line && line <= last }
+			if slices.ContainsFunc(changedLines, inMember) && !slices.Contains(change.Hooks, match.Hook) {
+				change.Hooks = append(change.Hooks, match.Hook)
 			}
 		}
 		out.Files = append(out.Files, change)
@@ -106,8 +109,8 @@ func methodsOf(jarPath, file string) (out map[string]methods, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, j.Close()) }()
-	_, directory, _ := strings.Cut(path.Dir(file), "/src/main/")
-	_, directory, _ = strings.Cut(directory, "/")
+	_, belowMain, _ := strings.Cut(path.Dir(file), "/src/main/")
+	_, directory, _ := strings.Cut(belowMain, "/") // without java/ or scala/
 	out = map[string]methods{}
 	for _, entry := range j.Names() {
 		if path.Dir(entry) != directory || path.Ext(entry) != ".class" {
@@ -117,25 +120,22 @@ func methodsOf(jarPath, file string) (out map[string]methods, err error) {
 		if err != nil {
 			return nil, err
 		}
-		o, err := classfile.ParseOutline(class)
+		outline, err := classfile.ParseOutline(class)
 		if err != nil {
 			return nil, err
 		}
-		if o.Source != path.Base(file) {
+		if outline.Source != path.Base(file) {
 			continue
 		}
-		for part, digest := range o.Parts {
+		for part, digest := range outline.Parts {
 			if strings.HasPrefix(part, "field ") {
 				m := out["fields"]
 				m.digests = append(m.digests, part+digest)
 				out["fields"] = m
 			}
 		}
-		for _, method := range o.Methods {
-			name := method.Name
-			if method.Enclosing != "" {
-				name = method.Enclosing
-			}
+		for _, method := range outline.Methods {
+			name := cmp.Or(method.Enclosing, method.Name)
 			m := out[name]
 			m.digests = append(m.digests, method.Digest)
 			m.lines = append(m.lines, method.Lines...)

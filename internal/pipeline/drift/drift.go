@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rogpeppe/go-internal/diff"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/proof"
@@ -74,8 +75,9 @@ func Explain(m anchor.Mismatch, h anchor.Hook, old, now Source) Change {
 	c.Member = strings.TrimSpace(c.old[c.oldSpan.first-1])
 	renamed := c.findMember()
 	c.Miss = c.classify(renamed)
-	c.Diff = diff.Diff(old.Target.Release.String(), joinLines(c.oldSpan.of(c.old)), now.Target.Release.String(),
-		joinLines(c.newSpan.of(c.new)))
+	before := joinLines(c.oldSpan.of(c.old))
+	after := joinLines(c.newSpan.of(c.new))
+	c.Diff = diff.Diff(old.Target.Release.String(), before, now.Target.Release.String(), after)
 	return c
 }
 
@@ -103,8 +105,9 @@ func (c *Change) classify(renamed bool) anchor.Mismatch {
 	}
 	switch m.Cause {
 	case anchor.Moved:
+		before := len(wanted.In(trimLines(c.old), 0, len(c.old)))
 		now := len(wanted.In(trimLines(c.new), 0, len(c.new)))
-		if now == 0 || now >= len(wanted.In(trimLines(c.old), 0, len(c.old))) {
+		if now == 0 || now >= before {
 			return m // 0: the lines exist, but are no longer adjacent
 		}
 		m.Lines = nil
@@ -140,8 +143,8 @@ func (c *Change) addedLines(wanted anchor.Lines, header bool) []anchor.Candidate
 		where = span{first: 1, last: len(c.new)}
 	}
 	lines := trimLines(c.new)
-	had := countLines(c.old)
-	has := countLines(c.new)
+	had := lo.CountValues(trimLines(c.old))
+	has := lo.CountValues(lines)
 	return wanted.Nearest(lines, where.first-1, min(where.last, len(lines)), func(at int) bool {
 		isNew := func(l string) bool { return has[l] > had[l] }
 		return slices.ContainsFunc(lines[at:at+len(wanted)], isNew) &&
@@ -167,19 +170,6 @@ func (c *Change) wanted() (lines anchor.Lines, header bool) {
 	return nil, false
 }
 
-// countLines returns how often each trimmed line is in a text.
-func countLines(lines []string) map[string]int {
-	out := map[string]int{}
-	for _, l := range lines {
-		out[strings.TrimSpace(l)]++
-	}
-	return out
-}
-
 func trimLines(lines []string) []string {
-	out := make([]string, len(lines))
-	for i, l := range lines {
-		out[i] = strings.TrimSpace(l)
-	}
-	return out
+	return lo.Map(lines, func(line string, _ int) string { return strings.TrimSpace(line) })
 }

@@ -13,27 +13,26 @@ import (
 
 // Elsewhere suggests where upstream moved the code of a hook. It returns "path:line" for other files in which the
 // anchor matches exactly once, and "path" for Java or Scala files with the same base name.
-func Elsewhere(tree fs.FS, file string, h anchor.Hook, t release.Target) ([]string, error) {
-	place := h.PlaceIn(t)
+func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target release.Target) ([]string, error) {
+	place := hook.PlaceIn(target)
 	name := baseName(file)
 	var out []string
-	err := fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || p == file || path.Ext(p) != ".java" && path.Ext(p) != ".scala" ||
-			!strings.Contains(p, "src/main/") {
+	err := fs.WalkDir(tree, ".", func(other string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || other == file || !isMainSource(other) {
 			return err
 		}
-		src, err := fs.ReadFile(tree, p)
+		src, err := fs.ReadFile(tree, other)
 		if err != nil {
 			return err
 		}
 		if bytes.Contains(src, []byte(place.Anchor[0])) {
-			if found, _ := anchor.Locate(p, src, []anchor.Hook{h}, t); len(found) == 1 && len(place.In) > 0 {
-				out = append(out, fmt.Sprintf("%s:%d", p, found[0].Start))
+			if found, _ := anchor.Locate(other, src, []anchor.Hook{hook}, target); len(found) == 1 && len(place.In) > 0 {
+				out = append(out, fmt.Sprintf("%s:%d", other, found[0].Start))
 				return nil
 			}
 		}
-		if baseName(p) == name {
-			out = append(out, p)
+		if baseName(other) == name {
+			out = append(out, other)
 		}
 		return nil
 	})
@@ -41,3 +40,7 @@ func Elsewhere(tree fs.FS, file string, h anchor.Hook, t release.Target) ([]stri
 }
 
 func baseName(p string) string { return strings.TrimSuffix(path.Base(p), path.Ext(p)) }
+
+func isMainSource(name string) bool {
+	return strings.Contains(name, "src/main/") && (path.Ext(name) == ".java" || path.Ext(name) == ".scala")
+}

@@ -26,36 +26,37 @@ func nameOf(header string) string {
 // findMember sets newSpan to the most similar member of the same name or, failing that, to a new member that shares
 // at least half of the lines. It reports whether the name or signature changed.
 func (c *Change) findMember() (renamed bool) {
+	const half = 0.5
 	name := nameOf(c.Member)
 	before := c.oldSpan.of(c.old)
-	headers := map[string]bool{}
-	for _, s := range members(c.old, indentOf(c.old[c.oldSpan.first-1])) {
-		headers[nameOf(c.old[s.first-1])] = true
+	indent := indentOf(c.old[c.oldSpan.first-1])
+	oldNames := map[string]bool{}
+	for _, member := range members(c.old, indent) {
+		oldNames[nameOf(c.old[member.first-1])] = true
 	}
-	best := span{}
-	score := -1.0
-	successor := span{}
-	bestScore := 0.5
-	for _, s := range members(c.new, indentOf(c.old[c.oldSpan.first-1])) {
-		here := nameOf(c.new[s.first-1])
-		switch {
-		case here == name:
-			if l := similarity(before, s.of(c.new)); l > score {
-				best = s
-				score = l
-			}
-		case here != "" && !headers[here]:
-			if l := similarity(before, s.of(c.new)); l >= bestScore {
-				successor = s
-				bestScore = l
-			}
+
+	type candidate struct {
+		span
+		score float64
+	}
+	namesake := candidate{score: -1}
+	successor := candidate{score: half}
+	for _, member := range members(c.new, indent) {
+		memberName := nameOf(c.new[member.first-1])
+		this := candidate{span: member, score: similarity(before, member.of(c.new))}
+		if memberName == name && this.score > namesake.score {
+			namesake = this
+		}
+		isNew := memberName != "" && memberName != name && !oldNames[memberName]
+		if isNew && this.score >= successor.score {
+			successor = this
 		}
 	}
-	if score >= 0 {
-		c.newSpan = best
-		return score >= 0.5 && strings.TrimSpace(c.new[best.first-1]) != c.Member
+	if namesake.first > 0 {
+		c.newSpan = namesake.span
+		return namesake.score >= half && strings.TrimSpace(c.new[namesake.first-1]) != c.Member
 	}
-	c.newSpan = successor
+	c.newSpan = successor.span
 	return successor.first > 0
 }
 

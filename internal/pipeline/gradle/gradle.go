@@ -92,7 +92,9 @@ func (c *Compiler) online() bool { return c.Tree.HasBuild && !c.Offline }
 func (c *Compiler) arguments(in compile.Inputs) []string {
 	args := []string{
 		"--no-daemon", "--no-build-cache", "--no-configuration-cache", "--no-scan", "--no-watch-fs", "--rerun-tasks",
-		"--console=plain", "-Dorg.gradle.java.home=" + in.JDK.Home, "-PscalaVersion=" + in.Scala,
+		"--console=plain",
+		"-Dorg.gradle.java.home=" + in.JDK.Home,
+		"-PscalaVersion=" + in.Scala,
 	}
 	if !c.online() {
 		args = append(args, "--offline")
@@ -147,10 +149,12 @@ func (c *Compiler) launchers() ([]string, error) {
 // executables returns the absolute paths of those names that can be executed.
 func executables(names ...string) (found []string) {
 	for _, name := range names {
-		if file, err := exec.LookPath(name); err == nil {
-			if file, err = filepath.Abs(file); err == nil {
-				found = append(found, file)
-			}
+		file, err := exec.LookPath(name)
+		if err != nil {
+			continue
+		}
+		if absolute, err := filepath.Abs(file); err == nil {
+			found = append(found, absolute)
 		}
 	}
 	return found

@@ -38,6 +38,7 @@ func (l *watchedLog) Write(p []byte) (int, error) {
 		l.abort(fmt.Errorf("the Gradle wrapper could not be downloaded:\n  %s\n"+
 			"Set https_proxy, name an installed Gradle with --gradle, or add --source maven", m[1]))
 	}
-	l.partial = l.partial[max(bytes.LastIndexByte(l.partial, '\n')+1, len(l.partial)-maxPartialLine):]
+	lastLine := bytes.LastIndexByte(l.partial, '\n') + 1
+	l.partial = l.partial[max(lastLine, len(l.partial)-maxPartialLine):]
 	return n, err
 }

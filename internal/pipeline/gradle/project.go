@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/source"
@@ -101,7 +103,7 @@ func describeModules(in compile.Inputs) []module {
 			m.ScalacOptions = options.ScalaFlags
 			m.JVMOptions = compile.JVMFlags()
 			// With the module's own bytecode on the class path, scalac inlines more than in upstream's build.
-			m.Classpath = slices.DeleteFunc(m.Classpath, func(jar string) bool { return jar == m.Jar })
+			m.Classpath = lo.Without(m.Classpath, m.Jar)
 		}
 		if compile.Shaded(name) { // only the patched files are relocated
 			for _, f := range in.Tree.Files {
@@ -117,19 +119,11 @@ func describeModules(in compile.Inputs) []module {
 
 // projectPaths returns the Gradle project of each module directory, without the leading colon.
 func projectPaths(modules []string) []string {
-	paths := make([]string, len(modules))
-	for i, dir := range modules {
-		paths[i] = strings.ReplaceAll(dir, "/", ":")
-	}
-	return paths
+	return lo.Map(modules, func(dir string, _ int) string { return strings.ReplaceAll(dir, "/", ":") })
 }
 
 func libPath(jar maven.Artifact) string { return path.Join("libs", jar.Coordinates.File()) }
 
 func libPaths(jars []maven.Artifact) []string {
-	paths := make([]string, len(jars))
-	for i, jar := range jars {
-		paths[i] = libPath(jar)
-	}
-	return paths
+	return lo.Map(jars, func(jar maven.Artifact, _ int) string { return libPath(jar) })
 }

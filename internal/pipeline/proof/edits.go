@@ -14,33 +14,37 @@ func strayLines(f patch.File) []string {
 	}
 	before := strings.SplitAfter(string(f.Before), "\n")
 	after := strings.SplitAfter(string(f.After), "\n")
-	at := [2]int{1, 1}
-	same := func(upTo int) []string {
-		for ; at[0] < upTo; at[0], at[1] = at[0]+1, at[1]+1 {
-			if at[0] > len(before) || at[1] > len(after) || before[at[0]-1] != after[at[1]-1] {
-				return []string{
-					fmt.Sprintf("%s:%d: the text differs from upstream's line %d outside every hook", f.Path, at[1], at[0]),
-				}
+	oldLine := 1
+	newLine := 1
+	// advanceTo passes over the lines before an old line, and stops at the first that differs.
+	advanceTo := func(end int) (same bool) {
+		for oldLine < end {
+			if oldLine > len(before) || newLine > len(after) || before[oldLine-1] != after[newLine-1] {
+				return false
 			}
+			oldLine++
+			newLine++
 		}
-		return nil
+		return true
 	}
+	problemf := func(format string, args ...any) []string { return []string{fmt.Sprintf(format, args...)} }
+	const differs = "%s:%d: the text differs from upstream's line %d outside every hook"
+
 	for _, e := range f.Edits {
-		if bad := same(e.OldLines.First); bad != nil {
-			return bad
+		if !advanceTo(e.OldLines.First) {
+			return problemf(differs, f.Path, newLine, oldLine)
 		}
-		if at[1] != e.NewLines.First {
-			return []string{
-				fmt.Sprintf("%s: hook %s is recorded at line %d, expected line %d", f.Path, e.Owner, e.NewLines.First, at[1]),
-			}
+		if newLine != e.NewLines.First {
+			return problemf("%s: hook %s is recorded at line %d, expected line %d", f.Path, e.Owner, e.NewLines.First, newLine)
 		}
-		at = [2]int{at[0] + e.OldLines.Count, at[1] + e.NewLines.Count}
+		oldLine += e.OldLines.Count
+		newLine += e.NewLines.Count
 	}
-	if bad := same(len(before) + 1); bad != nil {
-		return bad
+	if !advanceTo(len(before) + 1) {
+		return problemf(differs, f.Path, newLine, oldLine)
 	}
-	if at[1] != len(after)+1 {
-		return []string{fmt.Sprintf("%s:%d: trailing lines belong to no hook", f.Path, at[1])}
+	if newLine != len(after)+1 {
+		return problemf("%s:%d: trailing lines belong to no hook", f.Path, newLine)
 	}
 	return nil
 }

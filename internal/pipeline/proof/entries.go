@@ -18,18 +18,18 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 	if err != nil {
 		return Entries{}, nil, err
 	}
-	sums, err := jar.Digests(patched)
+	after, err := jar.Digests(patched)
 	if err != nil {
 		return Entries{}, nil, err
 	}
-	c := jar.Compare(before, sums)
-	e := Entries{Replaced: []Change{}, Added: []Change{}, Removed: []Change{}}
-	h := sha256.New()
-	for _, name := range c.Identical {
-		e.Identical++
-		fmt.Fprintf(h, "%s  %s\n", sums[name], name)
+	comparison := jar.Compare(before, after)
+	entries := Entries{Replaced: []Change{}, Added: []Change{}, Removed: []Change{}}
+	digest := sha256.New()
+	for _, name := range comparison.Identical {
+		entries.Identical++
+		fmt.Fprintf(digest, "%s  %s\n", after[name], name)
 	}
-	e.Digest = hex.EncodeToString(h.Sum(nil))
+	entries.Digest = hex.EncodeToString(digest.Sum(nil))
 	var problems []string
 	expect := func(name, what string) {
 		_, ours := m.Patched.Classes[name]
@@ -37,25 +37,25 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 			problems = append(problems, fmt.Sprintf("entry %s is %s, but is not a compiler output", name, what))
 		}
 	}
-	for _, name := range c.Replaced {
+	for _, name := range comparison.Replaced {
 		expect(name, "replaced")
-		e.Replaced = append(e.Replaced, Change{Entry: name, ReleaseSHA256: before[name]})
+		entries.Replaced = append(entries.Replaced, Change{Entry: name, ReleaseSHA256: before[name]})
 	}
-	for _, name := range c.Added {
+	for _, name := range comparison.Added {
 		if strings.HasSuffix(name, "/") {
 			continue
 		}
 		expect(name, "added")
-		e.Added = append(e.Added, Change{Entry: name})
+		entries.Added = append(entries.Added, Change{Entry: name})
 	}
-	for _, name := range c.Removed {
+	for _, name := range comparison.Removed {
 		if !slices.Contains(m.Removed, name) {
 			problems = append(problems, fmt.Sprintf("entry %s was removed unexpectedly", name))
 		}
-		e.Removed = append(e.Removed, Change{Entry: name, ReleaseSHA256: before[name]})
+		entries.Removed = append(entries.Removed, Change{Entry: name, ReleaseSHA256: before[name]})
 	}
 	for name, class := range m.Patched.Classes {
-		switch sum, exists := sums[name]; {
+		switch sum, exists := after[name]; {
 		case !exists:
 			problems = append(problems, fmt.Sprintf("entry %s was compiled, but is missing from the jar", name))
 		case hash(class) != sum:
@@ -63,12 +63,12 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 		}
 	}
 	for _, name := range m.Removed {
-		if _, exists := sums[name]; exists {
+		if _, exists := after[name]; exists {
 			problems = append(problems, fmt.Sprintf("entry %s is stale: the patched files no longer produce it", name))
 		}
 	}
 	slices.Sort(problems)
-	return e, problems, nil
+	return entries, problems, nil
 }
 
 func hash(b []byte) string {

@@ -43,20 +43,19 @@ func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (com
 			if !isPatched && !isScala(shipped[entry]) && !isScala(built[entry]) {
 				continue
 			}
-			if compile.Shaded(module.Name) && compile.UsesShaded(shipped[entry]) &&
-				built[entry] != nil && !compile.UsesShaded(built[entry]) {
-				continue // upstream's build relocates only when it packs the jar
+			if compile.Shaded(module.Name) && isUnrelocated(shipped[entry], built[entry]) {
+				continue
 			}
 			compared++
 			extra := module.Extra[module.SourceOf(entry, shipped[entry]).Path] != nil
-			exact := isPatched && (!scala212 && !extra || !isScala(shipped[entry]))
+			equivalenceSuffices := !isPatched || isScala(shipped[entry]) && (scala212 || extra)
 			switch {
 			case built[entry] == nil:
 				problems = append(problems, entry+" is missing from Gradle's output")
 			case shipped[entry] == nil:
 				problems = append(problems, entry+" is only in Gradle's output")
 			case bytes.Equal(built[entry], shipped[entry]):
-			case exact || !equivalent(shipped[entry], built[entry]):
+			case !equivalenceSuffices || !equivalent(shipped[entry], built[entry]):
 				problems = append(problems, entry+" differs")
 			}
 		}
@@ -69,6 +68,12 @@ func CompareGradle(direct, gradle []compile.Module, jars map[string]string) (com
 			len(problems), compared, strings.Join(problems[:min(len(problems), maxListed)], "\n  "))
 	}
 	return compared, nil
+}
+
+// isUnrelocated reports whether only the shipped class refers to relocated libraries. Upstream's build relocates them
+// when it packs the jar, not when it compiles.
+func isUnrelocated(shipped, built []byte) bool {
+	return built != nil && compile.UsesShaded(shipped) && !compile.UsesShaded(built)
 }
 
 func equivalent(a, b []byte) bool {

@@ -42,9 +42,7 @@ func CheckLinkage(modules []compile.Module, classpath []maven.Artifact) error {
 		}
 	}
 	for _, m := range modules {
-		for entry, class := range m.Patched.Classes {
-			l.patched[entry] = class
-		}
+		maps.Copy(l.patched, m.Patched.Classes)
 	}
 	for _, m := range modules {
 		for _, entry := range m.Removed {
@@ -103,7 +101,8 @@ func (l *linker) compare(before, after []byte) error {
 		l.removed[old.Name] = true // callers and subclasses need recompiling
 	}
 	for member, access := range now.Members {
-		if was, had := old.Members[member]; access&classfile.Abstract != 0 && (!had || was&classfile.Abstract == 0) {
+		wasAbstract := old.Members[member]&classfile.Abstract != 0
+		if access&classfile.Abstract != 0 && !wasAbstract {
 			l.required[now.Name] = append(l.required[now.Name], member)
 		}
 	}
@@ -133,12 +132,8 @@ func (l *linker) compare(before, after []byte) error {
 
 // requireAbstract records the abstract methods of a new supertype and its ancestors.
 func (l *linker) requireAbstract(name string) error {
-	class, err := l.find(name + ".class")
-	if err != nil || class == nil {
-		return err
-	}
-	o, err := classfile.ParseOutline(class)
-	if err != nil {
+	o, found, err := l.outline(name)
+	if !found {
 		return err
 	}
 	for member, access := range o.Members {
@@ -154,6 +149,9 @@ func (l *linker) requireAbstract(name string) error {
 	return nil
 }
 
+// objectMethods are the methods of java.lang.Object that classes commonly override.
+var objectMethods = []string{"toString ()Ljava/lang/String;", "equals (Ljava/lang/Object;)Z", "hashCode ()I"}
+
 // inherits reports whether o inherits member, ignoring declarations with an access flag in without. Supertypes
 // outside Kafka are assumed not to declare it, since nearly every class has one.
 func (l *linker) inherits(o classfile.Outline, member string, without int) (bool, error) {
@@ -162,23 +160,17 @@ func (l *linker) inherits(o classfile.Outline, member string, without int) (bool
 	}
 	for _, super := range o.Supers {
 		if super == "java/lang/Object" {
-			if slices.Contains([]string{
-				"toString ()Ljava/lang/String;", "equals (Ljava/lang/Object;)Z", "hashCode ()I",
-			}, member) {
+			if slices.Contains(objectMethods, member) {
 				return true, nil
 			}
 			continue
 		}
-		class, err := l.find(super + ".class")
+		parent, found, err := l.outline(super)
 		if err != nil {
 			return false, err
 		}
-		if class == nil {
+		if !found {
 			continue
-		}
-		parent, err := classfile.ParseOutline(class)
-		if err != nil {
-			return false, err
 		}
 		if access, has := parent.Members[member]; has && access&without == 0 && !l.removed[parent.Name+" "+member] {
 			return true, nil
@@ -201,22 +193,28 @@ func (l *linker) unimplemented(o, parent classfile.Outline) (string, error) {
 				return super + " " + method, err
 			}
 		}
-		class, err := l.find(super + ".class")
+		ancestor, found, err := l.outline(super)
 		if err != nil {
 			return "", err
 		}
-		if class == nil {
+		if !found {
 			continue
-		}
-		ancestor, err := classfile.ParseOutline(class)
-		if err != nil {
-			return "", err
 		}
 		if method, err := l.unimplemented(o, ancestor); method != "" || err != nil {
 			return method, err
 		}
 	}
 	return "", nil
+}
+
+// outline parses a Kafka class, given its internal name. found is false for any other class, and on error.
+func (l *linker) outline(name string) (o classfile.Outline, found bool, err error) {
+	class, err := l.find(name + ".class")
+	if err != nil || class == nil {
+		return o, false, err
+	}
+	o, err = classfile.ParseOutline(class)
+	return o, err == nil, err
 }
 
 // find returns a Kafka class file, or nil.
@@ -239,12 +237,8 @@ func (l *linker) isUnresolved(use string) (bool, error) {
 	if l.removed[use] || !l.removed[member] {
 		return l.removed[use], nil
 	}
-	class, err := l.find(owner + ".class")
-	if err != nil || class == nil {
-		return false, err
-	}
-	o, err := classfile.ParseOutline(class)
-	if err != nil {
+	o, found, err := l.outline(owner)
+	if !found {
 		return false, err
 	}
 	if _, has := o.Members[member]; has {

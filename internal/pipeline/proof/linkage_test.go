@@ -80,8 +80,8 @@ func TestCheckLinkage(t *testing.T) {
 		},
 		{
 			name: "a new abstract method",
-			after: "package a; public abstract class A extends Base { public int size = 1; public int twice(int x) { return x; " +
-				"} public abstract int thrice(int x); static class Inner { } }",
+			after: "package a; public abstract class A extends Base { public int size = 1; " +
+				"public int twice(int x) { return x; } public abstract int thrice(int x); static class Inner { } }",
 			want: "a/Sub does not implement a/A thrice (I)I",
 		},
 		{
@@ -92,8 +92,8 @@ func TestCheckLinkage(t *testing.T) {
 		},
 		{
 			name: "an abstract method that Sub has",
-			after: "package a; public abstract class A extends Base { public int size = 1; public int twice(int x) { return x; " +
-				"} abstract int six(); static class Inner { } }",
+			after: "package a; public abstract class A extends Base { public int size = 1; " +
+				"public int twice(int x) { return x; } abstract int six(); static class Inner { } }",
 			want: "",
 		},
 		{

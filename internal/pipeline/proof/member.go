@@ -43,21 +43,21 @@ func editScopes(f patch.File, after bool) []editScope {
 		if after {
 			at = e.NewLines
 		}
-		r := editScope{
+		scope := editScope{
 			owner:    e.Owner,
 			replaces: e.OldLines.Count > 0,
 			edit:     span{first: at.First, last: at.First + at.Count - 1},
 		}
 		if f.Before == nil {
-			r.member = r.edit
-			r.method = true
+			scope.member = scope.edit
+			scope.method = true
 		} else {
-			r.member, r.method = memberAt(lines, r.edit)
+			scope.member, scope.method = memberAt(lines, scope.edit)
 		}
 		for i := e.NewLines.First; i < e.NewLines.First+e.NewLines.Count && i <= len(patched); i++ {
-			r.text += patched[i-1] + "\n"
+			scope.text += patched[i-1] + "\n"
 		}
-		out = append(out, r)
+		out = append(out, scope)
 	}
 	return out
 }
@@ -85,14 +85,14 @@ func memberAt(lines []string, at span) (member span, method bool) {
 	for first <= len(lines) && blank(lines, first) {
 		first++
 	}
-	cur := indentOf(line(lines, first))
+	indent := indentOf(line(lines, first))
 	start := 0
 	for i := min(at.first-1, len(lines)); i >= 1; i-- {
 		text := strings.TrimSpace(line(lines, i))
-		if text == "" || indentOf(line(lines, i)) >= cur || continuation.MatchString(text) {
+		if text == "" || indentOf(line(lines, i)) >= indent || continuation.MatchString(text) {
 			continue
 		}
-		cur = indentOf(line(lines, i))
+		indent = indentOf(line(lines, i))
 		if !typeHeader.MatchString(text) {
 			start = i
 		}
@@ -125,8 +125,9 @@ func blockEnd(lines []string, start, indent int) int {
 		if text == "" || indentOf(line(lines, i)) > indent {
 			continue
 		}
-		if strings.HasPrefix(text, ")") || strings.HasPrefix(text, "]") || strings.HasPrefix(text, "}") &&
-			indentOf(line(lines, i)) == indent {
+		closesBracket := strings.HasPrefix(text, ")") || strings.HasPrefix(text, "]")
+		closesBlock := strings.HasPrefix(text, "}") && indentOf(line(lines, i)) == indent
+		if closesBracket || closesBlock {
 			continue
 		}
 		return i - 1

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/pipeline/compile"
 )
@@ -37,45 +39,51 @@ func attribute(m compile.Module) (ownership, error) {
 	for _, f := range m.Files {
 		o.problems = append(o.problems, strayLines(f)...)
 	}
-	names := maps.Clone(m.Patched.Classes)
-	maps.Copy(names, m.Unpatched.Classes)
-	for _, entry := range slices.Sorted(maps.Keys(names)) {
-		before, had := m.Unpatched.Classes[entry]
-		after, has := m.Patched.Classes[entry]
-		if bytes.Equal(before, after) {
+	entries := lo.UniqKeys(m.Unpatched.Classes, m.Patched.Classes)
+	slices.Sort(entries)
+	for _, entry := range entries {
+		if bytes.Equal(m.Unpatched.Classes[entry], m.Patched.Classes[entry]) {
 			continue
 		}
-		var builds [2]*classBuild
-		for i, class := range [][]byte{before, after} {
-			if i == 0 && !had || i == 1 && !has {
-				continue
-			}
-			s, err := readBuild(m, entry, class, i == 1)
-			if err != nil {
-				return o, fmt.Errorf("%s: %w", entry, err)
-			}
-			builds[i] = s
+		before, after, err := readBuilds(m, entry)
+		if err != nil {
+			return o, err
 		}
-		if err := o.attributeClass(m, entry, builds[0], builds[1]); err != nil {
+		if err := o.attributeClass(m, entry, before, after); err != nil {
 			return o, err
 		}
 	}
 	return o, nil
 }
 
+// readBuilds returns the unpatched and the patched build of a class. One that does not exist is nil.
+func readBuilds(m compile.Module, entry string) (before, after *classBuild, err error) {
+	if class, ok := m.Unpatched.Classes[entry]; ok {
+		if before, err = readBuild(m, entry, class, false); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", entry, err)
+		}
+	}
+	if class, ok := m.Patched.Classes[entry]; ok {
+		if after, err = readBuild(m, entry, class, true); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", entry, err)
+		}
+	}
+	return before, after, nil
+}
+
 func readBuild(m compile.Module, entry string, class []byte, after bool) (*classBuild, error) {
-	s := &classBuild{}
+	build := &classBuild{}
 	var err error
-	if s.outline, err = classfile.ParseOutline(class); err != nil {
+	if build.outline, err = classfile.ParseOutline(class); err != nil {
 		return nil, err
 	}
 	f := m.SourceOf(entry, class)
-	s.scopes = editScopes(f, after)
-	s.extra = m.Extra[f.Path]
+	build.scopes = editScopes(f, after)
+	build.extra = m.Extra[f.Path]
 	if f.Before == nil && len(f.Edits) == 1 {
-		s.newFile = f.Edits[0].Owner
+		build.newFile = f.Edits[0].Owner
 	}
-	return s, nil
+	return build, nil
 }
 
 // attributeClass compares two builds of a class; either may be missing.
@@ -86,50 +94,43 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 	extra := cmp.Or(after, before).extra
 	// Initializers and $deserializeLambda$ come last, because they may inherit the owners of other methods.
 	for round := range 2 {
-		for _, c := range methods {
-			mayInherit := c.method.Name == "<init>" || c.method.Name == "<clinit>" || c.method.Name == "$deserializeLambda$"
+		for _, changed := range methods {
+			mayInherit := changed.method.Name == "<init>" || changed.method.Name == "<clinit>" || changed.method.Name == "$deserializeLambda$"
 			if mayInherit != (round == 1) {
 				continue
 			}
-			list := c.owners()
-			if mayInherit && len(list) == 0 {
-				list = inheritedOwners(c, changes)
+			methodOwners := changed.owners()
+			if mayInherit && len(methodOwners) == 0 {
+				methodOwners = inheritedOwners(changed, changes)
 			}
-			if len(list) == 0 && c.kind == "added" && c.method.Forwards != "" {
+			if len(methodOwners) == 0 && changed.kind == "added" && changed.method.Forwards != "" {
 				var err error
-				if list, err = traitOwners(m, c.method); err != nil {
+				if methodOwners, err = traitOwners(m, changed.method); err != nil {
 					return err
 				}
 			}
-			if len(list) == 0 {
-				list = extra
+			if len(methodOwners) == 0 {
+				methodOwners = extra
 			}
-			if len(list) == 0 {
+			if len(methodOwners) == 0 {
 				o.problems = append(o.problems, fmt.Sprintf("%s: method %s%s is %s, but no hook is in its source (lines %s)",
-					entry, c.method.Name, c.method.Descriptor, c.kind, lineList(c.method.Lines)))
+					entry, changed.method.Name, changed.method.Descriptor, changed.kind, lineList(changed.method.Lines)))
 			}
-			for _, owner := range list {
+			for _, owner := range methodOwners {
 				owners[owner] = true
 			}
 			changes = append(changes, Method{
 				Entry:  entry,
-				Name:   c.method.Name,
-				Desc:   c.method.Descriptor,
-				Change: c.kind,
-				Owners: list,
+				Name:   changed.method.Name,
+				Desc:   changed.method.Descriptor,
+				Change: changed.kind,
+				Owners: methodOwners,
 			})
 		}
 	}
 	o.attributeFields(entry, before, after, owners)
 	if before != nil && extra == nil { // the dependents of an extra patch are recompiled
-		for _, name := range slices.Sorted(maps.Keys(before.outline.Constants)) {
-			if after == nil || after.outline.Constants[name] != before.outline.Constants[name] {
-				o.problems = append(o.problems,
-					fmt.Sprintf("%s: the constant %s changes, but its value is inlined into other classes, "+
-						"which are not recompiled; build such a patch with Gradle: see 'observer-patch help build.md'", entry,
-						fieldName(name)))
-			}
-		}
+		o.requireSameConstants(entry, before, after)
 	}
 	slices.SortFunc(changes, func(a, b Method) int {
 		return strings.Compare(a.Name+a.Desc+a.Change, b.Name+b.Desc+b.Change)
@@ -139,20 +140,26 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 	return nil
 }
 
+// requireSameConstants reports the constants that the patch changes or removes. after may be nil.
+func (o *ownership) requireSameConstants(entry string, before, after *classBuild) {
+	for _, name := range slices.Sorted(maps.Keys(before.outline.Constants)) {
+		if after != nil && after.outline.Constants[name] == before.outline.Constants[name] {
+			continue
+		}
+		problem := fmt.Sprintf("%s: the constant %s changes, but its value is inlined into other classes, "+
+			"which are not recompiled; build such a patch with Gradle: see 'observer-patch help build.md'",
+			entry, fieldName(name))
+		o.problems = append(o.problems, problem)
+	}
+}
+
 // traitOwners returns the hooks that add the trait method behind a mixin forwarder.
 func traitOwners(m compile.Module, forwarder classfile.Method) ([]string, error) {
-	entry := forwarder.Forwards + ".class"
-	var builds [2]*classBuild
-	for i, classes := range []map[string][]byte{m.Unpatched.Classes, m.Patched.Classes} {
-		if class, ok := classes[entry]; ok {
-			s, err := readBuild(m, entry, class, i == 1)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", entry, err)
-			}
-			builds[i] = s
-		}
+	before, after, err := readBuilds(m, forwarder.Forwards+".class")
+	if err != nil {
+		return nil, err
 	}
-	for _, d := range diffMethods(builds[0], builds[1]) {
+	for _, d := range diffMethods(before, after) {
 		if d.kind == "added" && d.method.Name == forwarder.Name && d.method.Descriptor == forwarder.Descriptor {
 			return d.owners(), nil
 		}
@@ -182,26 +189,26 @@ func (o *ownership) attributeFields(entry string, before, after *classBuild, own
 			continue
 		}
 		field, isField := strings.CutPrefix(part, "field ")
-		var list []string
-		for _, r := range scopes {
-			_, existed := old[part]
-			_, exists := now[part]
-			mentioned := hasWord(r.text, fieldName(field)) && (r.replaces || !existed || !exists)
+		var partOwners []string
+		_, existed := old[part]
+		_, exists := now[part]
+		for _, scope := range scopes {
+			mentioned := hasWord(scope.text, fieldName(field)) && (scope.replaces || !existed || !exists)
 			if !isField || mentioned || before == nil || after == nil {
-				list = append(list, r.owner)
+				partOwners = append(partOwners, scope.owner)
 			}
 		}
 		if !isField && len(owners) > 0 {
 			continue
 		}
-		if len(list) == 0 {
-			list = slices.Clone(cmp.Or(after, before).extra)
+		if len(partOwners) == 0 {
+			partOwners = slices.Clone(cmp.Or(after, before).extra)
 		}
-		list = unique(list)
-		if len(list) == 0 {
+		partOwners = unique(partOwners)
+		if len(partOwners) == 0 {
 			o.problems = append(o.problems, fmt.Sprintf("%s: %s differs, but no hook accounts for it", entry, part))
 		}
-		for _, owner := range list {
+		for _, owner := range partOwners {
 			owners[owner] = true
 		}
 	}

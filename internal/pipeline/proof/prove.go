@@ -21,61 +21,73 @@ import (
 // jars maps module names to the paths of the patched jars. properties names the one other entry that may be added.
 // All violations are joined in one [errkind.Integrity] error.
 func Prove(modules []compile.Module, jars map[string]string, properties string) (*Verdict, error) {
-	v := &Verdict{}
+	verdict := &Verdict{}
 	var problems []error
 	for _, m := range modules {
 		if m.Unpatched == nil {
 			return nil, fmt.Errorf("module %s was not compiled unpatched: nothing can be proven", m.Name)
 		}
-		out := Module{Module: m.Name, Jar: path.Base(jars[m.Name])}
-		var found []string
-		classes, different, err := Compare(m.Jar.Path, m.Unpatched)
+		out, found, err := proveModule(m, jars[m.Name], properties)
 		if err != nil {
 			return nil, err
 		}
-		out.Unpatched = classes
-		exempt := sameCompilerClasses(m)
-		for _, entry := range slices.Sorted(maps.Keys(different)) {
-			if exempt[compile.Outermost(entry)] {
-				out.SameCompiler = append(out.SameCompiler, entry)
-				continue
-			}
-			found = append(found, fmt.Sprintf("without the patch, %s %s", entry, different[entry]))
-		}
-		for _, c := range classes {
-			v.Level = max(v.Level, c.Level)
-		}
-		o, err := attribute(m)
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, o.problems...)
-		out.Methods = o.methods
-		entries, bad, err := compareEntries(m, jars[m.Name], properties)
-		if err != nil {
-			return nil, err
-		}
-		out.Entries = entries
-		found = append(found, bad...)
-		for _, list := range [][]Change{out.Entries.Replaced, out.Entries.Added, out.Entries.Removed} {
-			for i := range list {
-				list[i].Owners = o.owners[list[i].Entry]
-			}
+		for _, class := range out.Unpatched {
+			verdict.Level = max(verdict.Level, class.Level)
 		}
 		for _, text := range found {
 			problems = append(problems, fmt.Errorf("%s: %s", out.Jar, text))
 		}
-		v.Modules = append(v.Modules, out)
-		v.Toolchain = append(v.Toolchain, m.Patched.Toolchain)
+		verdict.Modules = append(verdict.Modules, out)
+		verdict.Toolchain = append(verdict.Toolchain, m.Patched.Toolchain)
 	}
-	slices.SortFunc(v.Toolchain, func(a, b compile.Toolchain) int {
+	slices.SortFunc(verdict.Toolchain, func(a, b compile.Toolchain) int {
 		return strings.Compare(a.Javac+a.Scalac, b.Javac+b.Scalac)
 	})
-	v.Toolchain = slices.Compact(v.Toolchain)
+	verdict.Toolchain = slices.Compact(verdict.Toolchain)
 	if len(problems) > 0 {
 		return nil, errkind.Integrity.Errorf("the proof failed:\n%w", errors.Join(problems...))
 	}
-	return v, nil
+	return verdict, nil
+}
+
+// proveModule is [Prove] for one module. It returns a message for each violation.
+func proveModule(m compile.Module, patchedJar, properties string) (_ Module, problems []string, err error) {
+	out := Module{Module: m.Name, Jar: path.Base(patchedJar)}
+
+	// Without the patch, the sources compile to the release's classes.
+	classes, different, err := Compare(m.Jar.Path, m.Unpatched)
+	if err != nil {
+		return Module{}, nil, err
+	}
+	out.Unpatched = classes
+	exempt := sameCompilerClasses(m)
+	for _, entry := range slices.Sorted(maps.Keys(different)) {
+		if exempt[compile.Outermost(entry)] {
+			out.SameCompiler = append(out.SameCompiler, entry)
+		} else {
+			problems = append(problems, fmt.Sprintf("without the patch, %s %s", entry, different[entry]))
+		}
+	}
+
+	// Every changed method belongs to an edit.
+	owned, err := attribute(m)
+	if err != nil {
+		return Module{}, nil, err
+	}
+	out.Methods = owned.methods
+
+	// The jar differs from the release's only by the compiler's output.
+	entries, unexplained, err := compareEntries(m, patchedJar, properties)
+	if err != nil {
+		return Module{}, nil, err
+	}
+	for _, changes := range [][]Change{entries.Replaced, entries.Added, entries.Removed} {
+		for i := range changes {
+			changes[i].Owners = owned.owners[changes[i].Entry]
+		}
+	}
+	out.Entries = entries
+	return out, slices.Concat(problems, owned.problems, unexplained), nil
 }
 
 // Compare compares compiled classes with those in a jar. problems has a message, by entry name, for each class that
@@ -96,14 +108,14 @@ func Compare(jarPath string, compiled *compile.Output) (classes []Class, problem
 		if err != nil {
 			return nil, nil, err
 		}
-		r, err := classfile.Compare(released, compiled.Classes[entry])
+		result, err := classfile.Compare(released, compiled.Classes[entry])
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", entry, err)
 		}
-		classes = append(classes, Class{Entry: entry, Level: r.Level, Idioms: r.Idioms, Debug: r.DebugDiffers})
-		if r.Level > classfile.Idioms {
+		classes = append(classes, Class{Entry: entry, Level: result.Level, Idioms: result.Idioms, Debug: result.DebugDiffers})
+		if result.Level > classfile.Idioms {
 			problems[entry] = "is different from the jar's: other sources, another compiler, option or dependency?\n" +
-				strings.Join(r.Diff, "\n")
+				strings.Join(result.Diff, "\n")
 		}
 	}
 	for _, entry := range compile.OwnEntries(j.Names(), compiled) {
