@@ -51,6 +51,7 @@ func OpenDir(dir string) (*source.Tree, error) {
 // Fetch returns the source tree of a release from git or Maven, following the policy. A tree from Maven has the
 // modules in scope. If both were tried, the error is an [*UnavailableError].
 func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
+	// Success, an interruption and a classified error, such as a wrong digest, are no reason to try the other origin.
 	isFinal := func(err error) bool { return ctx.Err() != nil || errkind.Of(err) != errkind.Other }
 	var gitErr error
 	if c.Policy == PreferGit || c.Policy == OnlyGit {
@@ -118,8 +119,9 @@ func (c *Client) fromUnlockedJars(
 ) (*source.Tree, error) {
 	jars, err := resolver.ResolveUnlocked(ctx, maven.SourcesOf(r))
 	if maven.IsNotPublished(err) {
-		if _, err := resolver.ResolveUnlocked(ctx,
-			[]maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}); maven.IsNotPublished(err) {
+		// Some releases have jars but no sources jars. Only one without jars does not exist.
+		core := []maven.Coordinates{maven.ModuleJar(r, "kafka_2.13")}
+		if _, err := resolver.ResolveUnlocked(ctx, core); maven.IsNotPublished(err) {
 			return nil, errkind.Invalid.Errorf("there is no Kafka %s; the nearest releases are %s",
 				r, strings.Join(c.Matrix.Around(r.Version), " and "))
 		}

@@ -1,6 +1,9 @@
 package classfile
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // alignment pairs the instructions of two method bodies. Each pair gets a label, so branch targets, frames and
 // tables can be compared independently of bytecode offsets.
@@ -17,7 +20,7 @@ type alignment struct {
 
 // align aligns a and b in one pass. pair reports whether two synthetic methods may correspond.
 func align(a, b *code, pair func(x, y string) bool) *alignment {
-	l := &alignment{
+	al := &alignment{
 		a:      a,
 		b:      b,
 		idioms: make(map[string]int),
@@ -34,77 +37,79 @@ func align(a, b *code, pair func(x, y string) bool) *alignment {
 	for i < len(a.instructions) && j < len(b.instructions) {
 		x := &a.instructions[i]
 		y := &b.instructions[j]
-		l.labelA[i] = label
-		l.labelB[j] = label
+		al.labelA[i] = label
+		al.labelB[j] = label
 		idiom, same := match(x, y, pair)
 		switch {
 		case same:
 			if idiom != "" {
-				l.idioms[idiom]++
+				al.idioms[idiom]++
 			}
-		case nullChecks(a, b, i, j, targetsA, targetsB):
-			l.idioms[idiomNullCheck]++
-		case a.isErasureCast(i, targetsA) && !(y.op == opCheckcast):
-			l.idioms[idiomCheckcast]++
+		case areOtherNullChecks(a.nullCheck(i, targetsA), b.nullCheck(j, targetsB)):
+			al.idioms[idiomNullCheck]++
+		case a.isErasureCast(i, targetsA) && y.op != opCheckcast:
+			al.idioms[idiomCheckcast]++
 			i++
 			continue
-		case b.isErasureCast(j, targetsB) && !(x.op == opCheckcast):
-			l.idioms[idiomCheckcast]++
+		case b.isErasureCast(j, targetsB) && x.op != opCheckcast:
+			al.idioms[idiomCheckcast]++
 			j++
 			continue
 		default:
-			l.failA = i
-			l.failB = j
-			return l
+			al.failA = i
+			al.failB = j
+			return al
 		}
-		i = i + 1
-		j = j + 1
-		label = label + 1
+		i++
+		j++
+		label++
 	}
-	l.labelA[len(a.instructions)] = label
-	l.labelB[len(b.instructions)] = label
+	al.labelA[len(a.instructions)] = label
+	al.labelB[len(b.instructions)] = label
 	if i < len(a.instructions) || j < len(b.instructions) {
-		l.failA = i
-		l.failB = j
-		return l
+		al.failA = i
+		al.failB = j
+		return al
 	}
-	l.checkJumps()
-	return l
+	al.checkJumps()
+	return al
 }
 
 // checkJumps compares branch targets once all labels are known.
-func (l *alignment) checkJumps() {
-	paired := make(map[int32]int, len(l.a.instructions))
-	for i := range l.a.instructions {
-		paired[l.labelA[i]] = i // the last instruction with a label is the paired one
+func (al *alignment) checkJumps() {
+	paired := make(map[int32]int, len(al.a.instructions))
+	for i := range al.a.instructions {
+		paired[al.labelA[i]] = i // the last instruction with a label is the paired one
 	}
-	for j := range l.b.instructions {
-		if l.labelB[j+1] == l.labelB[j] {
+	for j := range al.b.instructions {
+		if al.labelB[j+1] == al.labelB[j] {
 			continue // a cast that only b has
 		}
-		i := paired[l.labelB[j]]
-		x := l.a.instructions[i].jumps
-		y := l.b.instructions[j].jumps
-		same := slices.EqualFunc(x, y, func(s, t int) bool { return l.labelA[s] == l.labelB[t] })
+		i := paired[al.labelB[j]]
+		x := al.a.instructions[i].jumps
+		y := al.b.instructions[j].jumps
+		same := slices.EqualFunc(x, y, func(s, t int) bool { return al.labelA[s] == al.labelB[t] })
 		if !same {
-			l.failA = i
-			l.failB = j
+			al.failA = i
+			al.failB = j
 			return
 		}
 	}
 }
 
-func (l *alignment) matches() bool { return l.failA < 0 }
+func (al *alignment) matches() bool { return al.failA < 0 }
 
 // match reports whether two instructions are equivalent, and by which idiom, if any.
 func match(x, y *instruction, pair func(x, y string) bool) (idiom string, same bool) {
 	if x.op != y.op {
-		if x.op != opLdc && x.op != opLdcW || y.op != opLdc && y.op != opLdcW {
+		if !isLdc(x.op) || !isLdc(y.op) {
 			return "", false
 		}
 		idiom = idiomLdc
 	}
-	if x.wide != y.wide || x.a != y.a || x.b != y.b || !slices.Equal(x.keys, y.keys) || len(x.jumps) != len(y.jumps) {
+	sameOperands := x.wide == y.wide && x.a == y.a && x.b == y.b
+	sameCases := slices.Equal(x.keys, y.keys) && len(x.jumps) == len(y.jumps)
+	if !sameOperands || !sameCases {
 		return "", false
 	}
 	if x.ref == nil || y.ref == nil {
@@ -126,35 +131,42 @@ const (
 	requireNonNull = "Method java/util/Objects.requireNonNull:(Ljava/lang/Object;)Ljava/lang/Object;"
 )
 
-// nullChecks matches the two forms of the sequence dup, null check, pop. The dup and pop distinguish a
-// compiler-generated check from a call in the source.
-func nullChecks(a, b *code, i, j int, targetsA, targetsB []bool) bool {
-	check := func(k *code, n int, targets []bool) (old, found bool) {
-		if n == 0 || n+1 >= len(k.instructions) || targets[n] || targets[n+1] ||
-			k.instructions[n-1].op != opDup || k.instructions[n+1].op != opPop {
-			return false, false
-		}
-		in := &k.instructions[n]
-		old = in.op == opInvokevirtual && in.ref.text == getClass
-		return old, old || in.op == opInvokestatic && in.ref.text == requireNonNull
+// nullCheck returns getClass or requireNonNull if instruction n is that call in the sequence dup, call, pop, and
+// otherwise "". The dup and pop distinguish a compiler-generated check from a call in the source.
+func (k *code) nullCheck(n int, targets []bool) string {
+	if !k.isInStraightLine(n, targets) || k.instructions[n-1].op != opDup || k.instructions[n+1].op != opPop {
+		return ""
 	}
-	oldA, okA := check(a, i, targetsA)
-	oldB, okB := check(b, j, targetsB)
-	return okA && okB && oldA != oldB
+	in := &k.instructions[n]
+	switch {
+	case in.op == opInvokevirtual && in.ref.text == getClass:
+		return getClass
+	case in.op == opInvokestatic && in.ref.text == requireNonNull:
+		return requireNonNull
+	}
+	return ""
+}
+
+// areOtherNullChecks reports whether two results of nullCheck are the two forms of the check.
+func areOtherNullChecks(x, y string) bool { return x != "" && y != "" && x != y }
+
+// isInStraightLine reports whether instruction n is between two others, and neither it nor the next is a branch target.
+func (k *code) isInStraightLine(n int, targets []bool) bool {
+	return n > 0 && n+1 < len(k.instructions) && !targets[n] && !targets[n+1]
 }
 
 // isErasureCast reports whether instruction n casts the reference produced by the preceding call or getfield. Neither
 // the cast nor its successor may be a branch target.
 func (k *code) isErasureCast(n int, targets []bool) bool {
-	if n == 0 || n+1 >= len(k.instructions) || k.instructions[n].op != opCheckcast || targets[n] || targets[n+1] {
+	if !k.isInStraightLine(n, targets) || k.instructions[n].op != opCheckcast {
 		return false
 	}
 	before := &k.instructions[n-1]
-	if before.op < opGetfield || before.op > opDynamic || before.op == opGetfield+1 {
+	if before.op != opGetfield && !isInvoke(before.op) {
 		return false
 	}
-	text := before.ref.text
-	return len(text) > 0 && text[len(text)-1] == ';'
+	// Only the descriptor of a reference ends with a semicolon (JVMS 4.3).
+	return strings.HasSuffix(before.ref.text, ";")
 }
 
 // branchTargets marks branch targets and exception handler boundaries.

@@ -2,10 +2,17 @@ package classfile
 
 import "strconv"
 
+func (t *attrPrinter) annotations() {
+	t.list(t.u2(), func() { t.annotation(maxNesting) })
+}
+
 // annotation decodes JVMS 4.7.16.
 func (t *attrPrinter) annotation(depth int) {
-	t.constant()
-	t.list(t.u2(), func() { t.constant(); t.elementValue(depth - 1) })
+	t.constant() // type
+	t.list(t.u2(), func() {
+		t.constant() // name
+		t.elementValue(depth - 1)
+	})
 }
 
 func (t *attrPrinter) elementValue(depth int) {

@@ -91,19 +91,29 @@ func (t *attrPrinter) attribute(name string) {
 		t.constant()
 		t.constant()
 	case "MethodParameters":
-		t.list(t.u1(), func() { t.constant(); t.flags() })
+		t.list(t.u1(), func() {
+			t.constant() // name
+			t.flags()
+		})
 	case "Record":
-		t.list(t.u2(), func() { t.constant(); t.constant(); t.nested() })
+		t.list(t.u2(), func() {
+			t.constant() // name
+			t.constant() // descriptor
+			t.nested()
+		})
 	case "AnnotationDefault":
 		t.elementValue(maxNesting)
 	case "RuntimeVisibleAnnotations", "RuntimeInvisibleAnnotations":
-		t.list(t.u2(), func() { t.annotation(maxNesting) })
+		t.annotations()
 	case "RuntimeVisibleParameterAnnotations", "RuntimeInvisibleParameterAnnotations":
-		t.list(t.u1(), func() { t.list(t.u2(), func() { t.annotation(maxNesting) }) })
+		t.list(t.u1(), t.annotations)
 	case "StackMapTable":
 		t.frames()
 	case "LineNumberTable":
-		t.list(t.u2(), func() { t.at(t.u2()); t.printf(" line %d", t.u2()) })
+		t.list(t.u2(), func() {
+			t.at(t.u2())
+			t.printf(" line %d", t.u2())
+		})
 	case "LocalVariableTable", "LocalVariableTypeTable":
 		t.list(t.u2(), t.variable)
 	default:
@@ -154,7 +164,11 @@ func (t *attrPrinter) scala(name string) {
 	if flags&4 != 0 {
 		t.constant()
 	}
-	t.list(t.u2(), func() { t.constant(); t.constant(); t.printf(" %d", t.u1()) })
+	t.list(t.u2(), func() {
+		t.constant() // name
+		t.constant() // descriptor
+		t.printf(" %d", t.u1())
+	})
 }
 
 // frames decodes StackMapTable, JVMS 4.7.4; offsets become absolute.
@@ -162,7 +176,10 @@ func (t *attrPrinter) frames() {
 	pc := -1
 	t.list(t.u2(), func() {
 		tag := t.u1()
-		step := func(delta int) { pc += delta + 1; t.at(pc) }
+		step := func(delta int) {
+			pc += delta + 1
+			t.at(pc)
+		}
 		switch {
 		case tag < 64:
 			step(tag)
@@ -201,9 +218,9 @@ func (t *attrPrinter) verification() {
 	t.printf(" %d", tag)
 	switch {
 	case tag < 7:
-	case tag == 7:
+	case tag == 7: // Object_variable_info
 		t.constant()
-	case tag == 8:
+	case tag == 8: // Uninitialized_variable_info
 		t.at(t.u2())
 	default:
 		t.fail("verification type has unknown tag %d", tag)

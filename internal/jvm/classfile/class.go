@@ -76,14 +76,14 @@ func parse(data []byte) (*class, error) {
 		}
 		c.interfaces = append(c.interfaces, name)
 	}
-	var raw [2][][]attribute
-	c.fields, raw[0] = c.readMembers(r)
-	c.methods, raw[1] = c.readMembers(r)
+	var fieldAttributes, methodAttributes [][]attribute
+	c.fields, fieldAttributes = c.readMembers(r)
+	c.methods, methodAttributes = c.readMembers(r)
 	own := c.pool.readAttributes(r)
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	return c, c.decode(raw[0], raw[1], own)
+	return c, c.decode(fieldAttributes, methodAttributes, own)
 }
 
 func (c *class) readMembers(r *reader) ([]*member, [][]attribute) {
@@ -143,19 +143,18 @@ func (c *class) decode(fields, methods [][]attribute, own []attribute) error {
 		}
 	}
 	for _, a := range own {
-		if a.name == "BootstrapMethods" {
+		switch a.name {
+		case "BootstrapMethods":
 			if err := c.pool.readBootstraps(a.data); err != nil {
 				return fmt.Errorf("attribute BootstrapMethods: %w", err)
 			}
-		}
-		if a.name == "InnerClasses" {
+		case "InnerClasses":
 			rows, err := c.readInner(a.data)
 			if err != nil {
 				return fmt.Errorf("attribute InnerClasses: %w", err)
 			}
 			c.attrs = append(c.attrs, rows...)
-		}
-		if a.name == "SourceFile" {
+		case "SourceFile":
 			var err error
 			if c.source, err = c.pool.utf8((&reader{b: a.data}).u2()); err != nil {
 				return fmt.Errorf("attribute SourceFile: %w", err)
@@ -242,14 +241,10 @@ func (p *pool) readBootstraps(data []byte) error {
 // syntheticStem returns the name of a numbered generated method without its number: javac's
 // lambda$foo$3 and access$300, scalac's $anonfun$foo$3; empty for any other name.
 func syntheticStem(name string) string {
-	digits := len(name)
-	for digits > 0 && name[digits-1] >= '0' && name[digits-1] <= '9' {
-		digits--
-	}
-	if digits == len(name) {
+	stem := strings.TrimRight(name, "0123456789")
+	if stem == name {
 		return ""
 	}
-	stem := name[:digits]
 	switch {
 	case stem == "access$":
 		return stem

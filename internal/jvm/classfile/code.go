@@ -65,7 +65,8 @@ func (c *class) readCode(data []byte) (*code, error) {
 			}
 			h.catchType = o.text
 		}
-		if h.start >= h.end || k.at(h.start) < 0 || k.at(h.end) < 0 || k.at(h.target) < 0 || h.target == k.length {
+		coversCode := h.start < h.end && k.at(h.start) >= 0 && k.at(h.end) >= 0
+		if !coversCode || k.at(h.target) < 0 || h.target == k.length {
 			return nil, fmt.Errorf("exception table row %d-%d to %d is not at instructions", h.start, h.end, h.target)
 		}
 		k.handlers = append(k.handlers, h)
@@ -136,7 +137,7 @@ func (in *instruction) read(r *reader, p *pool) error {
 	case op == opLdcW, op == opLdc2W, op >= opGetstatic && op <= opInvokestatic, op == opNew, op == opAnewarray,
 		op == opCheckcast, op == opInstanceof:
 		constant = r.u2()
-	case op >= opIload && op <= opAload, op >= opIstore && op <= opAstore, op == opRet:
+	case isLoadOrStore(op), op == opRet:
 		in.a = int32(r.u1())
 	case op == opIinc:
 		in.a = int32(r.u1())
@@ -147,20 +148,20 @@ func (in *instruction) read(r *reader, p *pool) error {
 		in.jumps = []int{in.pc + int(r.s4())}
 	case op == opTableswitch, op == opLookupswitch:
 		in.readSwitch(r)
-	case op == opInterface:
+	case op == opInvokeinterface:
 		constant = r.u2()
 		in.a = int32(r.u1())
 		if r.u1() != 0 {
 			r.fail("invokeinterface does not end with 0")
 		}
-	case op == opDynamic:
+	case op == opInvokedynamic:
 		constant = r.u2()
 		if r.u2() != 0 {
 			r.fail("invokedynamic does not end with 0")
 		}
 	case op == opNewarray:
 		in.a = int32(r.u1())
-	case op == opMultianew:
+	case op == opMultianewarray:
 		constant = r.u2()
 		in.a = int32(r.u1())
 	case op == opWide:
@@ -170,7 +171,7 @@ func (in *instruction) read(r *reader, p *pool) error {
 	default:
 		return r.err
 	}
-	if r.err != nil || constant == 0 && in.ref == nil && !in.needsConstant() {
+	if r.err != nil || !in.needsConstant() {
 		return r.err
 	}
 	var err error
@@ -179,8 +180,11 @@ func (in *instruction) read(r *reader, p *pool) error {
 }
 
 func (in *instruction) needsConstant() bool {
-	return in.op >= opLdc && in.op <= opLdc2W || in.op >= opGetstatic && in.op <= opNew ||
-		in.op == opAnewarray || in.op == opCheckcast || in.op == opInstanceof || in.op == opMultianew
+	switch in.op {
+	case opLdc, opLdcW, opLdc2W, opAnewarray, opCheckcast, opInstanceof, opMultianewarray:
+		return true
+	}
+	return in.op >= opGetstatic && in.op <= opNew // fields, calls and new
 }
 
 func (in *instruction) readWide(r *reader) {
@@ -190,7 +194,7 @@ func (in *instruction) readWide(r *reader) {
 	switch op := in.op; {
 	case op == opIinc:
 		in.b = int32(int16(r.u2()))
-	case op >= opIload && op <= opAload, op >= opIstore && op <= opAstore, op == opRet:
+	case isLoadOrStore(op), op == opRet:
 	default:
 		r.fail("opcode %d cannot be wide", op)
 	}

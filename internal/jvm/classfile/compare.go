@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/samber/lo"
 )
 
 // Result is the result of [Compare].
@@ -63,9 +65,7 @@ type comparison struct {
 }
 
 func (c *comparison) run() {
-	if a, b := c.a.header(), c.b.header(); !slices.Equal(a, b) {
-		c.recordDiff("class "+c.a.this, a, b)
-	}
+	c.compareListings("class "+c.a.this, c.a.header(), c.b.header())
 	c.fields()
 	c.mergeValues()
 	methodsA := byKey(c.a.methods)
@@ -98,24 +98,22 @@ func (c *comparison) run() {
 func (c *comparison) mergeValues() {
 	initA, keyA := c.a.enumValues()
 	initB, keyB := c.b.enumValues()
-	if (initA == nil) == (initB == nil) {
+	switch {
+	case initA != nil && initB == nil:
+		c.inlineValues(c.a, c.b, initA, keyA)
+	case initB != nil && initA == nil:
+		c.inlineValues(c.b, c.a, initB, keyB)
+	}
+}
+
+// inlineValues gives enum the initializer init in place of the method valuesKey, unless other has that method too.
+func (c *comparison) inlineValues(enum, other *class, init *member, valuesKey string) {
+	if _, both := byKey(other.methods)[valuesKey]; both {
 		return
 	}
-	k := c.a
-	init := initA
-	key := keyA
-	other := c.b
-	if initB != nil {
-		k = c.b
-		init = initB
-		key = keyB
-		other = c.a
-	}
-	if _, both := byKey(other.methods)[key]; both {
-		return
-	}
-	k.methods = slices.DeleteFunc(k.methods, func(m *member) bool { return m.key() == key })
-	k.methods[slices.IndexFunc(k.methods, func(m *member) bool { return m.key() == init.key() })] = init
+	enum.methods = slices.DeleteFunc(enum.methods, func(m *member) bool { return m.key() == valuesKey })
+	at := slices.IndexFunc(enum.methods, func(m *member) bool { return m.key() == init.key() })
+	enum.methods[at] = init
 	c.result.Idioms[idiomEnumValues]++
 }
 
@@ -153,7 +151,9 @@ func (c *comparison) pair(x, y string) bool {
 	if _, taken := c.reverse[y]; taken || !c.a.pool.synthetic[x] || !c.b.pool.synthetic[y] {
 		return false
 	}
-	if !sameStem(keyName(x), keyName(y)) || x[len(keyName(x)):] != y[len(keyName(y)):] {
+	nameX, descriptorX := splitKey(x)
+	nameY, descriptorY := splitKey(y)
+	if !sameStem(nameX, nameY) || descriptorX != descriptorY {
 		return false
 	}
 	c.pairs[x] = y
@@ -165,27 +165,22 @@ func (c *comparison) pair(x, y string) bool {
 	return true
 }
 
-// keyName cuts the descriptor off a key.
-func keyName(key string) string {
-	name, _, _ := strings.Cut(key, "(")
-	return name
+// splitKey is the inverse of [member.key] for a method.
+func splitKey(key string) (name, descriptor string) {
+	name, _, _ = strings.Cut(key, "(")
+	return name, key[len(name):]
 }
 
 // sameStem compares names without their numbers; lambda$null$ stands for any lambda.
 func sameStem(x, y string) bool {
 	x = strings.TrimRight(x, "0123456789")
 	y = strings.TrimRight(y, "0123456789")
-	return x == y || strings.HasPrefix(x, "lambda$") && strings.HasPrefix(y, "lambda$") &&
-		(x == "lambda$null$" || y == "lambda$null$")
+	bothLambdas := strings.HasPrefix(x, "lambda$") && strings.HasPrefix(y, "lambda$")
+	oneUnnamed := x == "lambda$null$" || y == "lambda$null$"
+	return x == y || bothLambdas && oneUnnamed
 }
 
-func byKey(members []*member) map[string]*member {
-	m := make(map[string]*member, len(members))
-	for _, x := range members {
-		m[x.key()] = x
-	}
-	return m
-}
+func byKey(members []*member) map[string]*member { return lo.KeyBy(members, (*member).key) }
 
 func (c *comparison) method(x, y *member) {
 	name := "method " + x.name + x.desc
@@ -206,20 +201,20 @@ func (c *comparison) method(x, y *member) {
 		}
 		return
 	}
-	l := align(x.code, y.code, c.pair)
-	numbers := false
-	if !l.matches() {
-		r := align(x.code.renumbered(x.parameterSlots()), y.code.renumbered(y.parameterSlots()), c.pair)
-		if !r.matches() {
-			c.show(name, l.diff())
+	aligned := align(x.code, y.code, c.pair)
+	renumbered := false
+	if !aligned.matches() {
+		retry := align(x.code.renumbered(x.parameterSlots()), y.code.renumbered(y.parameterSlots()), c.pair)
+		if !retry.matches() {
+			c.show(name, aligned.diff())
 			return
 		}
-		l = r
-		numbers = true
+		aligned = retry
+		renumbered = true
 	}
-	attrsA, debugA, errA := l.describe(x.code, l.labelA)
-	attrsB, debugB, errB := l.describe(y.code, l.labelB)
-	if numbers {
+	attrsA, debugA, errA := aligned.describe(x.code, aligned.labelA)
+	attrsB, debugB, errB := aligned.describe(y.code, aligned.labelB)
+	if renumbered {
 		attrsA = withoutLocals(x.code, attrsA)
 		attrsB = withoutLocals(y.code, attrsB)
 		c.result.Idioms[idiomLocals]++
@@ -231,7 +226,7 @@ func (c *comparison) method(x, y *member) {
 	if !slices.Equal(debugA, debugB) {
 		c.result.DebugDiffers = true
 	}
-	for idiom, n := range l.idioms {
+	for idiom, n := range aligned.idioms {
 		c.result.Idioms[idiom] += n
 	}
 }
@@ -285,20 +280,27 @@ func tail(s string) string {
 
 // describe renders the metadata of k with the alignment's labels. They equal the instruction indexes unless a cast was
 // skipped.
-func (l *alignment) describe(k *code, labels []int32) (attrs, debug []string, err error) {
-	if k.metadata != nil && l.idioms[idiomCheckcast] == 0 {
+func (al *alignment) describe(k *code, labels []int32) (attrs, debug []string, err error) {
+	if k.metadata != nil && al.idioms[idiomCheckcast] == 0 {
 		return k.metadata, k.debug, nil
 	}
-	return k.describe(l.label(k, labels))
+	return k.describe(al.label(k, labels))
 }
 
 // label returns the alignment's number of an offset, -1 where no instruction begins.
-func (l *alignment) label(k *code, labels []int32) func(int) int {
+func (al *alignment) label(k *code, labels []int32) func(int) int {
 	return func(pc int) int {
 		if i := k.at(pc); i >= 0 {
 			return int(labels[i])
 		}
 		return -1
+	}
+}
+
+// compareListings records a difference if two listings have one.
+func (c *comparison) compareListings(title string, a, b []string) {
+	if !slices.Equal(a, b) {
+		c.recordDiff(title, a, b)
 	}
 }
 
@@ -310,7 +312,8 @@ func (c *comparison) show(title string, diff []string) {
 	c.shown++
 	switch {
 	case c.shown <= maxDiffs:
-		c.result.Diff = append(append(c.result.Diff, "@@ "+title), diff...)
+		c.result.Diff = append(c.result.Diff, "@@ "+title)
+		c.result.Diff = append(c.result.Diff, diff...)
 	case c.shown == maxDiffs+1:
 		c.result.Diff = append(c.result.Diff, "@@ … and more")
 	}

@@ -21,7 +21,7 @@ func (m *member) forwardsTo() string {
 			return ""
 		}
 		variable++
-		if op == opIload+1 || op == opIload+3 { // a long or a double takes two
+		if op == opLload || op == opDload { // a long or a double takes two
 			variable++
 		}
 	}
@@ -29,13 +29,10 @@ func (m *member) forwardsTo() string {
 		return ""
 	}
 	trait, _, _ := strings.Cut(strings.TrimPrefix(call.ref.text, "InterfaceMethod "), ".")
-	if call.ref.text != "InterfaceMethod "+trait+"."+symbol(m.name+"$")+":"+symbol("(L"+trait+";"+m.desc[1:]) {
+	// The trait has the code in a static method, with a $ after the name and the receiver as the first parameter.
+	implementation := symbol(m.name+"$") + ":" + symbol("(L"+trait+";"+m.desc[1:])
+	if call.ref.text != "InterfaceMethod "+trait+"."+implementation {
 		return ""
 	}
 	return trait
 }
-
-const (
-	opIreturn = 172
-	opReturn  = 177
-)

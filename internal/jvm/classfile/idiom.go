@@ -43,16 +43,10 @@ func (c *class) enumValues() (*member, string) {
 	key := valuesMethod + "()[L" + c.this + ";"
 	values := methods[key]
 	init := methods["<clinit>()V"]
-	if values == nil || init == nil || values.code == nil || init.code == nil || c.super != "java/lang/Enum" ||
-		values.access != 0x100a || len(values.attrs) > 0 || len(values.code.handlers) > 0 || values.code.locals > 0 {
+	if c.super != "java/lang/Enum" || init == nil || init.code == nil || !isInlinable(values) {
 		return nil, ""
 	}
 	body := values.code.instructions
-	for _, in := range body {
-		if len(in.jumps) > 0 {
-			return nil, ""
-		}
-	}
 	call := "Method " + symbol(c.this) + "." + valuesMethod + ":" + "()[L" + c.this + ";"
 	old := init.code
 	at := slices.IndexFunc(old.instructions, func(in instruction) bool {
@@ -84,6 +78,15 @@ func (c *class) enumValues() (*member, string) {
 		merged.instructions[i].jumps = jumps
 	}
 	return &member{access: init.access, name: init.name, desc: init.desc, attrs: init.attrs, code: &merged}, key
+}
+
+// isInlinable reports whether m, which may be nil, is a generated method whose code can be copied as it is.
+func isInlinable(m *member) bool {
+	if m == nil || m.code == nil || m.access != private|Static|synthetic || len(m.attrs) > 0 {
+		return false
+	}
+	jumps := slices.ContainsFunc(m.code.instructions, func(in instruction) bool { return len(in.jumps) > 0 })
+	return !jumps && len(m.code.handlers) == 0 && m.code.locals == 0
 }
 
 // hasUnnamedParameters reports whether a line is a MethodParameters that gives no parameter a name.

@@ -16,7 +16,7 @@ const (
 // local returns the long form of an instruction that uses a local variable, and the variable.
 func (in *instruction) local() (op byte, variable int32, ok bool) {
 	switch {
-	case in.op >= opIload && in.op <= opAload, in.op >= opIstore && in.op <= opAstore, in.op == opIinc, in.op == opRet:
+	case isLoadOrStore(in.op), in.op == opIinc, in.op == opRet:
 		return in.op, in.a, true
 	case in.op >= opIload0 && in.op < opIload0+20:
 		return opIload + (in.op-opIload0)/4, int32(in.op-opIload0) % 4, true

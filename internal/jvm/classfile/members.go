@@ -2,7 +2,6 @@ package classfile
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -22,8 +21,8 @@ func (c *comparison) fields() {
 	for _, f := range c.a.fields {
 		if other, ok := fieldsB[f.key()]; !ok {
 			c.recordDiff("field "+f.name, f.outline(), nil)
-		} else if a, b := f.outline(), other.outline(); !slices.Equal(a, b) {
-			c.recordDiff("field "+f.name, a, b)
+		} else {
+			c.compareListings("field "+f.name, f.outline(), other.outline())
 		}
 	}
 	for _, f := range c.b.fields {

@@ -26,39 +26,52 @@ wide multianewarray ifnull ifnonnull goto_w jsr_w`)
 
 // Opcodes that need special handling.
 const (
-	opBipush        = 16
-	opSipush        = 17
-	opLdc           = 18
-	opLdcW          = 19
-	opLdc2W         = 20
-	opIload         = 21
-	opAload         = 25
-	opIstore        = 54
-	opAstore        = 58
-	opPop           = 87
-	opDup           = 89
-	opIinc          = 132
-	opIfeq          = 153
-	opJsr           = 168
-	opRet           = 169
-	opTableswitch   = 170
-	opLookupswitch  = 171
-	opAreturn       = 176
-	opGetstatic     = 178
-	opGetfield      = 180
-	opInvokevirtual = 182
-	opInvokestatic  = 184
-	opInterface     = 185
-	opDynamic       = 186
-	opNew           = 187
-	opNewarray      = 188
-	opAnewarray     = 189
-	opCheckcast     = 192
-	opInstanceof    = 193
-	opWide          = 196
-	opMultianew     = 197
-	opIfnull        = 198
-	opIfnonnull     = 199
-	opGotoW         = 200
-	opJsrW          = 201
+	opBipush          = 16
+	opSipush          = 17
+	opLdc             = 18
+	opLdcW            = 19
+	opLdc2W           = 20
+	opIload           = 21
+	opLload           = 22
+	opDload           = 24
+	opAload           = 25
+	opIstore          = 54
+	opAstore          = 58
+	opPop             = 87
+	opDup             = 89
+	opIinc            = 132
+	opIfeq            = 153
+	opJsr             = 168
+	opRet             = 169
+	opTableswitch     = 170
+	opLookupswitch    = 171
+	opIreturn         = 172
+	opAreturn         = 176
+	opReturn          = 177
+	opGetstatic       = 178
+	opGetfield        = 180
+	opInvokevirtual   = 182
+	opInvokestatic    = 184
+	opInvokeinterface = 185
+	opInvokedynamic   = 186
+	opNew             = 187
+	opNewarray        = 188
+	opAnewarray       = 189
+	opCheckcast       = 192
+	opInstanceof      = 193
+	opWide            = 196
+	opMultianewarray  = 197
+	opIfnull          = 198
+	opIfnonnull       = 199
+	opGotoW           = 200
+	opJsrW            = 201
 )
+
+// isLoadOrStore reports whether op is the long form of an instruction that reads or writes a local variable.
+func isLoadOrStore(op byte) bool {
+	return op >= opIload && op <= opAload || op >= opIstore && op <= opAstore
+}
+
+func isLdc(op byte) bool { return op == opLdc || op == opLdcW }
+
+func isInvoke(op byte) bool { return op >= opInvokevirtual && op <= opInvokedynamic }

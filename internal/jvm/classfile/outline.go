@@ -53,6 +53,7 @@ const (
 	Final     = 0x0010
 	Interface = 0x0200
 	Abstract  = 0x0400
+	synthetic = 0x1000
 )
 
 // ParseOutline parses a class file and returns its outline. Malformed data and unknown attributes are errors.
@@ -154,14 +155,15 @@ func (d *digester) of(key string, path []string) string {
 		lines = append(lines, m.name)
 	}
 	if m.code != nil {
-		for i := range m.code.instructions {
-			lines = append(lines, normalizeLdc(m.code.instructions[i].line(d.names, func(o *operand) string {
-				text := o.shape
-				for _, ref := range o.refs {
-					text += " " + d.of(ref, path)
-				}
-				return text
-			})))
+		withDigests := func(o *operand) string {
+			text := o.shape
+			for _, ref := range o.refs {
+				text += " " + d.of(ref, path)
+			}
+			return text
+		}
+		for _, in := range m.code.instructions {
+			lines = append(lines, normalizeLdc(in.line(d.names, withDigests)))
 		}
 		attrs, _, err := m.code.describe(m.code.number)
 		if err != nil {
@@ -207,18 +209,18 @@ func (c *class) callers() map[string][]string {
 		if m.code == nil {
 			continue
 		}
-		for i := range m.code.instructions {
-			if ref := m.code.instructions[i].ref; ref != nil {
-				for _, name := range ref.refs {
-					if !slices.Contains(users[name], m.key()) {
-						users[name] = append(users[name], m.key())
-					}
-				}
+		for _, in := range m.code.instructions {
+			if in.ref == nil {
+				continue
+			}
+			for _, name := range in.ref.refs {
+				users[name] = append(users[name], m.key())
 			}
 		}
 	}
-	for _, list := range users {
+	for name, list := range users {
 		slices.Sort(list)
+		users[name] = slices.Compact(list)
 	}
 	return users
 }

@@ -3,6 +3,7 @@ package classfile
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -103,15 +104,14 @@ func readPool(r *reader) *pool {
 
 // get returns constant i, which must have one of the tags.
 func (p *pool) get(i int, tags ...byte) (constant, error) {
-	if i > 0 && i < len(p.constants) {
-		for _, tag := range tags {
-			if p.constants[i].tag == tag {
-				return p.constants[i], nil
-			}
-		}
-		return constant{}, fmt.Errorf("constant %d has tag %d, expected one of %d", i, p.constants[i].tag, tags)
+	if i <= 0 || i >= len(p.constants) {
+		return constant{}, fmt.Errorf("constant %d of %d does not exist", i, len(p.constants))
 	}
-	return constant{}, fmt.Errorf("constant %d of %d does not exist", i, len(p.constants))
+	c := p.constants[i]
+	if !slices.Contains(tags, c.tag) {
+		return constant{}, fmt.Errorf("constant %d has tag %d, expected one of %d", i, c.tag, tags)
+	}
+	return c, nil
 }
 
 func (p *pool) utf8(i int) (string, error) {

@@ -17,14 +17,13 @@ func (in *instruction) line(names []string, name func(*operand) string) string {
 	}
 	out.WriteString(names[in.op])
 	switch {
-	case in.op == opBipush, in.op == opSipush, in.op == opNewarray, in.op == opRet,
-		in.op >= opIload && in.op <= opAload, in.op >= opIstore && in.op <= opAstore:
+	case in.op == opBipush, in.op == opSipush, in.op == opNewarray, in.op == opRet, isLoadOrStore(in.op):
 		fmt.Fprintf(&out, " %d", in.a)
 	case in.op == opIinc:
 		fmt.Fprintf(&out, " %d %d", in.a, in.b)
 	case in.ref != nil:
 		out.WriteString(" " + name(in.ref))
-		if in.op == opMultianew || in.op == opInterface {
+		if in.op == opMultianewarray || in.op == opInvokeinterface {
 			fmt.Fprintf(&out, " %d", in.a)
 		}
 	case len(in.keys) > 0 || in.op == opTableswitch || in.op == opLookupswitch:
@@ -56,9 +55,9 @@ func diffLines(a, b []string) []string {
 }
 
 // diff returns a disassembly diff that starts just before the first mismatch.
-func (l *alignment) diff() []string {
+func (al *alignment) diff() []string {
 	names := mnemonics()
-	before := min(3, l.failA, l.failB)
+	before := min(3, al.failA, al.failB)
 	side := func(k *code, from int) []string {
 		var lines []string
 		for _, in := range k.instructions[from:] {
@@ -66,5 +65,5 @@ func (l *alignment) diff() []string {
 		}
 		return lines
 	}
-	return diffLines(side(l.a, l.failA-before), side(l.b, l.failB-before))
+	return diffLines(side(al.a, al.failA-before), side(al.b, al.failB-before))
 }

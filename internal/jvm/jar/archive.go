@@ -65,6 +65,7 @@ func (r *record) method() uint16          { return binary.LittleEndian.Uint16(r.
 func (r *record) crc() uint32             { return binary.LittleEndian.Uint32(r.central[16:]) }
 func (r *record) compressedSize() int64   { return int64(binary.LittleEndian.Uint32(r.central[20:])) }
 func (r *record) uncompressedSize() int64 { return int64(binary.LittleEndian.Uint32(r.central[24:])) }
+func (r *record) offset() int64           { return int64(binary.LittleEndian.Uint32(r.central[42:])) }
 func (r *record) directory() bool         { return strings.HasSuffix(r.name, "/") }
 
 // readArchive validates the structure of a jar and returns its entries without decompressing them.
@@ -94,7 +95,7 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 			return nil, fmt.Errorf("entry %q occurs twice", rec.name)
 		}
 		seen[key] = true
-		if begins := int64(binary.LittleEndian.Uint32(rec.central[42:])); begins != at {
+		if begins := rec.offset(); begins != at {
 			return nil, fmt.Errorf("entry %q begins at %d; expected %d, right after the previous entry", rec.name, begins, at)
 		}
 		if err := rec.locate(r, at, start); err != nil {
@@ -208,22 +209,26 @@ func checkExtra(b []byte) error {
 // central header. limit is the offset of the central directory.
 func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 	differs := errors.New("its local header differs from the central directory")
-	h := make([]byte, localSize+len(r.name))
-	if _, err := in.ReadAt(h, start); err != nil {
+	header := make([]byte, localSize+len(r.name))
+	if _, err := in.ReadAt(header, start); err != nil {
 		return fmt.Errorf("its local header is truncated: %w", err)
 	}
 	// Compare flags, method, time and date. The version field is inconsistent in published jars, and harmless.
-	if binary.LittleEndian.Uint32(h) != localSignature || string(h[6:14]) != string(r.central[8:16]) ||
-		int(binary.LittleEndian.Uint16(h[26:])) != len(r.name) || string(h[localSize:]) != r.name {
+	sameFields := bytes.Equal(header[6:14], r.central[8:16])
+	sameName := int(binary.LittleEndian.Uint16(header[26:])) == len(r.name) && string(header[localSize:]) == r.name
+	if binary.LittleEndian.Uint32(header) != localSignature || !sameFields || !sameName {
 		return differs
 	}
-	extra := make([]byte, binary.LittleEndian.Uint16(h[28:]))
+	extra := make([]byte, binary.LittleEndian.Uint16(header[28:]))
 	r.start = start
-	r.data = start + int64(len(h)+len(extra))
+	r.data = start + int64(len(header)+len(extra))
 	r.end = r.data + r.compressedSize()
 	sizes := string(r.central[16:28]) // checksum and both sizes
 	descriptor := r.flags()&flagDescriptor != 0
-	if string(h[14:26]) != sizes && !(descriptor && string(h[14:26]) == string(make([]byte, 12))) {
+	localSizes := string(header[14:26])
+	// A writer that streams leaves them zero, and puts them into the descriptor.
+	deferred := descriptor && strings.Trim(localSizes, "\x00") == ""
+	if localSizes != sizes && !deferred {
 		return differs
 	}
 	if descriptor {
@@ -233,7 +238,7 @@ func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 		return errors.New("it is truncated")
 	}
 	if len(extra) > 0 {
-		if _, err := in.ReadAt(extra, start+int64(len(h))); err != nil {
+		if _, err := in.ReadAt(extra, start+int64(len(header))); err != nil {
 			return err
 		}
 		if err := checkExtra(extra); err != nil {
@@ -254,12 +259,13 @@ func (r *record) locate(in io.ReaderAt, start, limit int64) error {
 
 // checkName rejects path traversal, platform-dependent names and control characters.
 func checkName(name string) error {
+	hasDriveLetter := len(name) > 1 && name[1] == ':'
 	switch {
 	case name == "":
 		return errors.New("it has no name")
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return fmt.Errorf("the name %q is not valid UTF-8 or has control characters", name)
-	case strings.HasPrefix(name, "/") || strings.Contains(name, `\`) || len(name) > 1 && name[1] == ':':
+	case strings.HasPrefix(name, "/") || hasDriveLetter || strings.Contains(name, `\`):
 		return fmt.Errorf("the name %q is absolute or has a backslash", name)
 	}
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "/"), "/") {

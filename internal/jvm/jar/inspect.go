@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"syscall"
@@ -78,13 +79,24 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 	length := int64(le.Uint32(end[12:]))
 	start := int64(le.Uint32(end[16:]))
 	if locator := read(offset-locatorSize, locatorSize); le.Uint32(locator) == locatorSignature {
-		const end64Size, end64Signature = 56, 0x06064b50 // APPNOTE 4.3.14
+		// The ZIP64 end record, APPNOTE 4.3.14.
+		const (
+			end64Size      = 56
+			end64Signature = 0x06064b50
+		)
 		offset = int64(le.Uint64(locator[8:]))
 		end = read(offset, end64Size)
-		field := func(at int) int64 { return int64(le.Uint64(end[at:])) }
-		return le.Uint32(end) == end64Signature && field(48)+field(40) == offset && field(40) <= maxEntry &&
-			(count == 0xffff || count == field(32)) &&
-			(length == 0xffffffff || length == field(40)) && (start == 0xffffffff || start == field(48))
+		count64 := int64(le.Uint64(end[32:]))
+		length64 := int64(le.Uint64(end[40:]))
+		start64 := int64(le.Uint64(end[48:]))
+		// A field of the ordinary end record must have the same value, or its maximum, which defers to ZIP64.
+		agrees := func(field, maximum, field64 int64) bool { return field == maximum || field == field64 }
+		if le.Uint32(end) != end64Signature || start64+length64 != offset || length64 > maxEntry {
+			return false
+		}
+		return agrees(count, math.MaxUint16, count64) &&
+			agrees(length, math.MaxUint32, length64) &&
+			agrees(start, math.MaxUint32, start64)
 	}
 	// A prefix shifts the directory. archive/zip would prefer a second one at the unshifted offset.
 	return length <= maxEntry && (start+length == offset || le.Uint32(read(start, 4)) != centralSignature)

@@ -19,9 +19,10 @@ func WithoutBuild(manifest []byte) []byte {
 	var out []byte
 	skipped := false
 	for line := range bytes.Lines(manifest) {
-		// A leading space marks a continuation line.
-		skipped = buildAttribute.Match(line) || skipped && bytes.HasPrefix(line, []byte(" ")) &&
-			!bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r"))
+		// A leading space marks a continuation line. After a bare CR, the JVM would see another attribute in it.
+		hasBareCR := bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r"))
+		continues := bytes.HasPrefix(line, []byte(" ")) && !hasBareCR
+		skipped = buildAttribute.Match(line) || skipped && continues
 		if !skipped {
 			out = append(out, line...)
 		}

@@ -165,12 +165,14 @@ func libc(f *elf.File, needed []string, name string) string {
 // maxVersion returns the higher of have and the version in symbol, such as GLIBC_2.17.
 func maxVersion(have, symbol, prefix string) string {
 	version, ok := strings.CutPrefix(symbol, prefix)
-	if !ok || parseVersion(version) == nil ||
-		have != "" && slices.Compare(parseVersion(version), parseVersion(have)) <= 0 {
+	if !ok || !isNewer(version, have) {
 		return have
 	}
 	return version
 }
+
+// isNewer compares two versions such as 2.17. Anything else is older than every version.
+func isNewer(a, b string) bool { return slices.Compare(parseVersion(a), parseVersion(b)) > 0 }
 
 // parseVersion splits 2.17 into its parts; nil for names such as PRIVATE.
 func parseVersion(version string) []int {
@@ -187,9 +189,10 @@ func parseVersion(version string) []int {
 
 // Linux reports whether n is an ELF library under a Linux path. It excludes Android libraries, which some jars
 // store there.
-func (n Native) Linux() bool {
-	p := strings.ToLower(n.Path)
-	return n.Format == "elf" && strings.Contains(p, "linux") && n.Libc != "android"
+func (n Native) Linux() bool { return n.Format == "elf" && n.isOnLinuxPath() }
+
+func (n Native) isOnLinuxPath() bool {
+	return strings.Contains(strings.ToLower(n.Path), "linux") && n.Libc != "android"
 }
 
 // ARM64 reports whether both the path and the ELF header of n indicate linux/aarch64.
@@ -208,7 +211,7 @@ func CheckARM64(natives []Native, glibc string) error {
 		if n.Linux() {
 			linux++
 		}
-		if strings.Contains(strings.ToLower(n.Path), "linux") && !n.ARM64() && n.Libc != "android" && isARM64Path(n.Path) {
+		if n.isOnLinuxPath() && isARM64Path(n.Path) && !n.ARM64() {
 			problems = append(problems, fmt.Errorf("%s: expected a 64-bit EM_AARCH64 ELF file, found %s %d-bit %s",
 				n.Path, n.Format, n.Bits, n.Machine))
 		}
@@ -222,7 +225,7 @@ func CheckARM64(natives []Native, glibc string) error {
 			problems = append(problems, fmt.Errorf(
 				"%s: LOAD segments are aligned to %#x; a kernel with 64 KiB pages needs %#x", n.Path, n.Align, pageSize64K))
 		}
-		if n.Glibc != "" && slices.Compare(parseVersion(n.Glibc), parseVersion(glibc)) > 0 {
+		if isNewer(n.Glibc, glibc) {
 			problems = append(problems, fmt.Errorf("%s: needs GLIBC_%s, the image has %s", n.Path, n.Glibc, glibc))
 		}
 	}

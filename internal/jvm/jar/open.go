@@ -44,19 +44,23 @@ func Open(path string) (*Jar, error) {
 	if err != nil {
 		return nil, err
 	}
-	var j *Jar
-	info, err := file.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = &FormatError{Path: path, Err: errors.New("not a regular file")}
-	}
-	if err == nil {
-		j, err = New(path, file, info.Size())
-	}
+	j, err := fromFile(file)
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	j.file = file
 	return j, nil
+}
+
+func fromFile(file *os.File) (*Jar, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, &FormatError{Path: file.Name(), Err: errors.New("not a regular file")}
+	}
+	return New(file.Name(), file, info.Size())
 }
 
 // New is like [Open], but reads the first size bytes of r. path appears only in errors. The caller retains

@@ -119,7 +119,7 @@ func (w *writer) replace(r *record, content []byte) error {
 	header := slices.Clone(r.central[:centralSize])
 	binary.LittleEndian.PutUint16(header[6:], versionNeeded)
 	binary.LittleEndian.PutUint16(header[8:], r.flags()&flagUTF8)
-	binary.LittleEndian.PutUint16(header[30:], 0)
+	binary.LittleEndian.PutUint16(header[30:], 0) // length of the extra field
 	return w.entry(header, r.name, content)
 }
 

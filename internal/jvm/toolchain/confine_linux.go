@@ -16,7 +16,10 @@ import (
 
 // Under root, each sandboxed command runs with a random user ID from systemd's dynamic range, so that other
 // processes cannot write to its output.
-const firstUser, lastUser = 61184, 65519
+const (
+	firstUser = 61184
+	lastUser  = 65519
+)
 
 // confine drops privileges on the calling thread, for the command to inherit. It returns the credentials to run
 // with (nil for the current user), and the privileges that it could not drop.
@@ -67,11 +70,16 @@ func denyWrites(below string) (complete bool, err error) {
 	if errno != 0 {
 		return false, nil
 	}
-	access := uint64(
-		unix.LANDLOCK_ACCESS_FS_WRITE_FILE | unix.LANDLOCK_ACCESS_FS_REMOVE_DIR | unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
-			unix.LANDLOCK_ACCESS_FS_MAKE_CHAR | unix.LANDLOCK_ACCESS_FS_MAKE_DIR | unix.LANDLOCK_ACCESS_FS_MAKE_REG |
-			unix.LANDLOCK_ACCESS_FS_MAKE_SOCK |
-			unix.LANDLOCK_ACCESS_FS_MAKE_FIFO | unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_SYM)
+	access := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE |
+		unix.LANDLOCK_ACCESS_FS_REMOVE_DIR |
+		unix.LANDLOCK_ACCESS_FS_REMOVE_FILE |
+		unix.LANDLOCK_ACCESS_FS_MAKE_CHAR |
+		unix.LANDLOCK_ACCESS_FS_MAKE_DIR |
+		unix.LANDLOCK_ACCESS_FS_MAKE_REG |
+		unix.LANDLOCK_ACCESS_FS_MAKE_SOCK |
+		unix.LANDLOCK_ACCESS_FS_MAKE_FIFO |
+		unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK |
+		unix.LANDLOCK_ACCESS_FS_MAKE_SYM)
 	file := uint64(unix.LANDLOCK_ACCESS_FS_WRITE_FILE)
 	if abi >= 2 {
 		access |= unix.LANDLOCK_ACCESS_FS_REFER // renames between directories

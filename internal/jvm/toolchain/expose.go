@@ -96,14 +96,18 @@ func copyFile(from, to string) error {
 // worldAccessible reports whether every user can execute a file or enter a directory.
 func worldAccessible(path string) bool {
 	path, err := filepath.EvalSymlinks(path)
-	for ; err == nil; path = filepath.Dir(path) {
-		var info os.FileInfo
-		if info, err = os.Stat(path); err != nil || info.Mode()&0o001 == 0 {
+	if err != nil {
+		return false
+	}
+	for {
+		info, err := os.Stat(path)
+		if err != nil || info.Mode()&0o001 == 0 {
 			return false
 		}
-		if path == filepath.Dir(path) {
+		parent := filepath.Dir(path)
+		if parent == path {
 			return true
 		}
+		path = parent
 	}
-	return false
 }

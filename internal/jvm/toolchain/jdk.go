@@ -11,10 +11,11 @@ import (
 	"strconv"
 	"strings"
 
-	"observer-patch/internal/errkind"
-
 	"github.com/Masterminds/semver/v3"
 	"github.com/dustin/go-humanize/english"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/errkind"
 )
 
 // JDK is an installed Java development kit.
@@ -69,18 +70,18 @@ type JDKRequirement struct {
 // Majors returns the supported major versions that satisfy Oldest and Scalac, in ascending order.
 func (w JDKRequirement) Majors() ([]int, error) {
 	var majors []int
-	for _, s := range supportedJDKs {
+	for _, jdk := range supportedJDKs {
 		works := true
 		if w.Scalac != "" {
-			scalac, verr := semver.NewVersion(w.Scalac)
-			compatible, cerr := semver.NewConstraint(s.scalac)
-			if err := cmp.Or(verr, cerr); err != nil {
+			scalac, versionErr := semver.NewVersion(w.Scalac)
+			compatible, constraintErr := semver.NewConstraint(jdk.scalac)
+			if err := cmp.Or(versionErr, constraintErr); err != nil {
 				return nil, fmt.Errorf("scalac version %q: %w", w.Scalac, err)
 			}
 			works = compatible.Check(scalac)
 		}
-		if works && s.major >= w.Oldest {
-			majors = append(majors, s.major)
+		if works && jdk.major >= w.Oldest {
+			majors = append(majors, jdk.major)
 		}
 	}
 	if len(majors) == 0 {
@@ -121,8 +122,8 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 	if err != nil {
 		return JDK{}, err
 	}
-	if slices.Contains(required, want.Preferred) &&
-		slices.ContainsFunc(jdks, func(j JDK) bool { return j.Major == want.Preferred }) {
+	hasPreferred := slices.ContainsFunc(jdks, func(j JDK) bool { return j.Major == want.Preferred })
+	if hasPreferred && slices.Contains(required, want.Preferred) {
 		required = []int{want.Preferred}
 	}
 	for _, jdk := range jdks {
@@ -167,11 +168,7 @@ func packageVersion(majors []int) string {
 
 // alternatives formats one or more numbers as "17, 21 or 25".
 func alternatives(numbers []int) string {
-	words := make([]string, len(numbers))
-	for i, n := range numbers {
-		words[i] = strconv.Itoa(n)
-	}
-	return english.WordSeries(words, "or")
+	return english.WordSeries(lo.Map(numbers, func(n, _ int) string { return strconv.Itoa(n) }), "or")
 }
 
 // installedJDKs returns the JDK in home or, if home is empty, all candidates. found describes them, broken ones
@@ -204,9 +201,9 @@ func installedJDKs(home string, patterns []string) (jdks []JDK, found string, er
 func candidates(patterns []string) []string {
 	var out []string
 	add := func(home string) {
-		real, err := filepath.EvalSymlinks(home)
-		if err == nil && !slices.Contains(out, real) {
-			out = append(out, real)
+		resolved, err := filepath.EvalSymlinks(home)
+		if err == nil && !slices.Contains(out, resolved) {
+			out = append(out, resolved)
 		}
 	}
 	if home := os.Getenv("JAVA_HOME"); home != "" {

@@ -2,6 +2,7 @@ package toolchain
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,11 +112,13 @@ func Run(ctx context.Context, c Command) (r Result, err error) {
 		defer close(done)
 		// Never unlocked: the restricted thread must exit with this goroutine.
 		runtime.LockOSThread()
-		user, retained, cerr := confine(c)
-		if err = cerr; err == nil {
-			r, err = run(ctx, c, user)
-			r.Unconfined = retained
+		user, retained, confineErr := confine(c)
+		if confineErr != nil {
+			err = confineErr
+			return
 		}
+		r, err = run(ctx, c, user)
+		r.Unconfined = retained
 	}()
 	<-done
 	return r, err
@@ -126,15 +129,12 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 		return Result{}, fmt.Errorf("%s was not started: %w", filepath.Base(c.Path), err)
 	}
 	limited := ctx
-	cancel := context.CancelFunc(func() {})
 	if c.Timeout > 0 {
+		var cancel context.CancelFunc
 		limited, cancel = context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
 	}
-	defer cancel()
-	keep := c.Keep
-	if keep == 0 {
-		keep = 1 << 20
-	}
+	keep := cmp.Or(c.Keep, 1<<20)
 	stdout := &tailBuffer{max: keep, line: c.Line}
 	stderr := &tailBuffer{max: keep}
 	cmd := exec.CommandContext(limited, c.Path, c.Args...)
@@ -162,7 +162,7 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 		return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM)
 	}
 	cmd.WaitDelay = gracePeriod
-	runtime.LockOSThread()
+	runtime.LockOSThread() // see Attributes
 	defer runtime.UnlockOSThread()
 	start := time.Now()
 	if err := cmd.Start(); err != nil {
@@ -174,27 +174,27 @@ func run(ctx context.Context, c Command, user *syscall.Credential) (Result, erro
 		// The group can outlive its leader. An error means that it is already empty.
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
-	lerr := children.end()
-	r := Result{Stdout: stdout.buf, Stderr: stderr.buf, Code: cmd.ProcessState.ExitCode(), Elapsed: time.Since(start)}
+	survivorsErr := children.end()
+	result := Result{Stdout: stdout.buf, Stderr: stderr.buf, Code: cmd.ProcessState.ExitCode(), Elapsed: time.Since(start)}
 	if c.Descendants && errors.Is(err, exec.ErrWaitDelay) {
 		err = nil // the command succeeded; a descendant held its pipes open
 	}
 	name := filepath.Base(c.Path)
 	var exited *exec.ExitError
 	switch {
-	case lerr != nil:
-		return r, fmt.Errorf("%s: %w", name, errors.Join(err, lerr))
+	case survivorsErr != nil:
+		return result, fmt.Errorf("%s: %w", name, errors.Join(err, survivorsErr))
 	case ctx.Err() != nil && err != nil:
-		return r, fmt.Errorf("%s was stopped: %w", name, ctx.Err())
+		return result, fmt.Errorf("%s was stopped: %w", name, ctx.Err())
 	case limited.Err() != nil && err != nil:
-		return r, fmt.Errorf("%s timed out after %s; retry when the machine and the network are less busy (%w)",
+		return result, fmt.Errorf("%s timed out after %s; retry when the machine and the network are less busy (%w)",
 			name, c.Timeout, limited.Err())
 	case errors.As(err, &exited):
-		return r, &ExitError{Path: c.Path, Result: r}
+		return result, &ExitError{Path: c.Path, Result: result}
 	case err != nil:
-		return r, fmt.Errorf("%s: %w", name, err)
+		return result, fmt.Errorf("%s: %w", name, err)
 	}
-	return r, nil
+	return result, nil
 }
 
 // tailBuffer retains the last max bytes written, and passes complete lines to a callback. It is not safe for concurrent

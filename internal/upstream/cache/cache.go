@@ -106,24 +106,31 @@ func open(path string, k Key) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkSize(f, k); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func checkSize(f *os.File, k Key) error {
 	info, err := f.Stat()
-	switch {
-	case err != nil:
-	case !info.Mode().IsRegular():
-		err = fmt.Errorf("%s: expected a regular file, found %s", path, info.Mode().Type())
-	case info.Size() != k.Size:
-		err = &MismatchError{
-			Path:      path,
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return fmt.Errorf("%s: expected a regular file, found %s", f.Name(), info.Mode().Type())
+	}
+	if info.Size() != k.Size {
+		return &MismatchError{
+			Path:      f.Name(),
 			Want:      k.SHA256,
 			WantSize:  k.Size,
 			FoundSize: info.Size(),
 			Found:     "another (not computed)",
 		}
-	default:
-		return f, nil
 	}
-	_ = f.Close()
-	return nil, err
+	return nil
 }
 
 // copyTo copies a file to out while verifying it against k. On error, the output must be discarded.

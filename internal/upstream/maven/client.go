@@ -53,25 +53,20 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 		Timeout: timeout,
 		Line:    line,
 	})
-	var failure *toolchain.ExitError
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*toolchain.ExitError](err); ok {
 		return &DownloadError{Reason: reason(string(r.Stdout), failure), Err: err}
 	}
 	return err
 }
 
-var (
-	color  = regexp.MustCompile("\x1b\\[[0-9;]*m")
-	prefix = regexp.MustCompile(`^\[ERROR\] `)
-)
+var color = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 // reason returns the first error line of mvn's output, without color, or the failure itself
 // when mvn wrote none.
 func reason(stdout string, failure error) string {
 	for text := range strings.Lines(color.ReplaceAllString(stdout, "")) {
-		text = strings.TrimSpace(text)
-		if prefix.MatchString(text) {
-			return strings.TrimSpace(strings.TrimSuffix(prefix.ReplaceAllString(text, ""), "-> [Help 1]"))
+		if message, ok := strings.CutPrefix(strings.TrimSpace(text), "[ERROR] "); ok {
+			return strings.TrimSpace(strings.TrimSuffix(message, "-> [Help 1]"))
 		}
 	}
 	return failure.Error()

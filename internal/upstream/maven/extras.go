@@ -19,7 +19,8 @@ func (r *Resolver) lockExtras(ctx context.Context, rel release.Release, lock *re
 	if IsNotPublished(err) {
 		r.progressf("%s: extra patches need the git tag: %v", rel, err)
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	return r.pinModules(ctx, rel, lock.UnpinnedModules(rel.String()), lock)

@@ -1,8 +1,11 @@
 package maven
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/release"
 )
@@ -83,10 +86,7 @@ func loggingRoots(r release.Release, core []Coordinates) []Coordinates {
 	if r.Version.Major() < 4 {
 		return []Coordinates{jar("ch.qos.reload4j", "reload4j", reload4j), jar("org.slf4j", "slf4j-reload4j", slf4j)}
 	}
-	version := versionOf(core, "log4j-core")
-	if version == "" {
-		version = log4j
-	}
+	version := cmp.Or(versionOf(core, "log4j-core"), log4j)
 	const group = "org.apache.logging.log4j"
 	return []Coordinates{
 		jar(group, "log4j-api", version), jar(group, "log4j-core", version), jar(group, "log4j-slf4j-impl", version),
@@ -140,7 +140,8 @@ func lockedLists(r release.Release, classpaths map[string][]Coordinates) map[str
 		out["classpath/"+scala] = compile
 		out["module/"+scala] = modules(compile)
 		out["scalac/"+scala] = classpaths[v+"-scalac-"+scala]
-		out["lab/"+scala] = extend(extend(compile, classpaths[v+"-tools-"+scala]), classpaths[v+"-logging-"+scala])
+		withTools := extend(compile, classpaths[v+"-tools-"+scala])
+		out["lab/"+scala] = extend(withTools, classpaths[v+"-logging-"+scala])
 	}
 	if list := classpaths[v+"-test"]; list != nil {
 		out["test"] = extend(out["classpath/2.13"], list)
@@ -150,22 +151,23 @@ func lockedLists(r release.Release, classpaths map[string][]Coordinates) map[str
 
 // extend returns a, followed by the artifacts of b that a has in no version.
 func extend(a, b []Coordinates) []Coordinates {
-	return slices.Concat(a, slices.DeleteFunc(slices.Clone(b), func(c Coordinates) bool {
-		return slices.ContainsFunc(a, func(o Coordinates) bool {
-			return o.Group == c.Group && o.Artifact == c.Artifact && o.Classifier == c.Classifier
+	missing := lo.Reject(b, func(c Coordinates, _ int) bool {
+		return slices.ContainsFunc(a, func(other Coordinates) bool {
+			return other.Group == c.Group && other.Artifact == c.Artifact && other.Classifier == c.Classifier
 		})
-	}))
+	})
+	return slices.Concat(a, missing)
 }
 
 func withoutBinding(list []Coordinates) []Coordinates {
-	return slices.DeleteFunc(slices.Clone(list), func(c Coordinates) bool {
+	return lo.Reject(list, func(c Coordinates, _ int) bool {
 		return c.Artifact == "slf4j-reload4j" || c.Artifact == "log4j-slf4j-impl"
 	})
 }
 
 // modules returns Kafka's own jars, core first.
 func modules(list []Coordinates) []Coordinates {
-	return slices.DeleteFunc(slices.Clone(list), func(c Coordinates) bool {
-		return c.Group != kafka || strings.HasPrefix(c.Artifact, "connect-")
+	return lo.Filter(list, func(c Coordinates, _ int) bool {
+		return c.Group == kafka && !strings.HasPrefix(c.Artifact, "connect-")
 	})
 }

@@ -7,8 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/release"
 )
@@ -54,20 +55,16 @@ func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, 
 		return nil, err
 	}
 	var out []string
-	for _, l := range lists {
-		text, err := os.ReadFile(l)
+	for _, file := range lists {
+		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
 		found, err := readVersions(text)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", l, err)
+			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		for _, v := range found {
-			if !slices.Contains(out, v) {
-				out = append(out, v)
-			}
-		}
+		out = lo.Union(out, found)
 	}
 	if len(out) == 0 {
 		return nil, fmt.Errorf("mvn resolved %s:%s, but left no list of versions in %s; expected maven-metadata-*.xml",
@@ -110,7 +107,8 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 		if r.Offline {
 			return nil, fmt.Errorf("--offline: %s is not in the local Maven repository", missing[0])
 		}
-		if err := r.Cache.Stage(ctx, func(dir string) error { return r.pinArtifacts(ctx, dir, missing, lock) }); err != nil {
+		err := r.Cache.Stage(ctx, func(dir string) error { return r.pinArtifacts(ctx, dir, missing, lock) })
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -123,9 +121,13 @@ func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]
 
 // IsNotPublished reports whether err means that an artifact does not exist, as opposed to a failed download.
 func IsNotPublished(err error) bool {
-	var downloadErr *DownloadError
-	return errors.As(err, &downloadErr) && (strings.Contains(downloadErr.Reason, "Could not find artifact") ||
-		strings.Contains(downloadErr.Reason, "was not found in"))
+	failed, ok := errors.AsType[*DownloadError](err)
+	if !ok {
+		return false
+	}
+	// The second is how mvn repeats a failure that it has cached.
+	return strings.Contains(failed.Reason, "Could not find artifact") ||
+		strings.Contains(failed.Reason, "was not found in")
 }
 
 // inRepository reports whether a local repository has a valid archive for c, and if so adds its digest to lock.

@@ -202,8 +202,9 @@ func (r *Resolver) relockRelease(rel release.Release, lists map[string][]Coordin
 	if err != nil {
 		return err
 	}
-	if entry.CommitPrefix != "" && entry.CommitPrefix != prefix || !strings.HasPrefix(entry.Commit, prefix) &&
-		entry.Commit != "" {
+	otherPrefix := entry.CommitPrefix != "" && entry.CommitPrefix != prefix
+	otherCommit := entry.Commit != "" && !strings.HasPrefix(entry.Commit, prefix)
+	if otherPrefix || otherCommit {
 		return errkind.Integrity.Errorf("release %s: the lock has commit %s%s, kafka-clients says %s",
 			v, entry.CommitPrefix, entry.Commit, prefix)
 	}

@@ -36,17 +36,17 @@ type Resolver struct {
 func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact) ([]Artifact, error) {
 	out := make([]Artifact, len(locked))
 	var missing []int // indexes into locked
-	for i, l := range locked {
+	for i, artifact := range locked {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		path, err := r.findLocal(l)
+		path, err := r.findLocal(artifact)
 		if errors.Is(err, fs.ErrNotExist) {
 			missing = append(missing, i)
 		} else if err != nil {
 			return nil, err
 		}
-		out[i] = Artifact{Coordinates: l.Coordinates, SHA256: l.SHA256, Path: path}
+		out[i] = Artifact{Coordinates: artifact.Coordinates, SHA256: artifact.SHA256, Path: path}
 	}
 	if len(missing) == 0 {
 		return out, nil
@@ -62,8 +62,8 @@ func (r *Resolver) Resolve(ctx context.Context, locked []release.LockedArtifact)
 }
 
 // findLocal searches the cache and the local repositories. It returns [fs.ErrNotExist] if a download is needed.
-func (r *Resolver) findLocal(l release.LockedArtifact) (string, error) {
-	k := key(l.Coordinates, l.Digest)
+func (r *Resolver) findLocal(artifact release.LockedArtifact) (string, error) {
+	k := key(artifact.Coordinates, artifact.Digest)
 	path, err := r.Cache.Get(k)
 	if err == nil {
 		return path, nil
@@ -72,7 +72,7 @@ func (r *Resolver) findLocal(l release.LockedArtifact) (string, error) {
 		return "", err
 	}
 	for _, repository := range r.Repositories {
-		path, err := r.Cache.Put(k, filepath.Join(repository, filepath.FromSlash(l.Coordinates.Path())))
+		path, err := r.Cache.Put(k, filepath.Join(repository, filepath.FromSlash(artifact.Coordinates.Path())))
 		if err == nil {
 			return path, nil
 		}
@@ -85,14 +85,13 @@ func (r *Resolver) findLocal(l release.LockedArtifact) (string, error) {
 
 // ignoreMismatch logs a mismatch. It returns err only if that is neither a mismatch nor a missing file.
 func (r *Resolver) ignoreMismatch(err error, what string) error {
-	var m *cache.MismatchError
-	switch {
-	case errors.As(err, &m):
+	if mismatch, ok := errors.AsType[*cache.MismatchError](err); ok {
 		if r.Log != nil {
-			r.Log.Warn(what, "detail", m.Error())
+			r.Log.Warn(what, "detail", mismatch.Error())
 		}
 		return nil
-	case errors.Is(err, fs.ErrNotExist):
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
@@ -144,17 +143,17 @@ func (r *Resolver) download(
 ) (paths []string, mismatch, err error) {
 	files := make([]Coordinates, len(locked))
 	var bytes int64
-	for i, l := range locked {
-		files[i] = l.Coordinates
-		bytes += l.Size
+	for i, artifact := range locked {
+		files[i] = artifact.Coordinates
+		bytes += artifact.Size
 	}
 	copied, err := r.copyWithProgress(ctx, dir, files, bytes, fresh)
 	if err != nil {
 		return nil, nil, fmt.Errorf("fetch %d files, beginning with %s: %w", len(files), files[0], err)
 	}
 	paths = make([]string, len(files))
-	for i, l := range locked {
-		path, err := r.Cache.Put(key(files[i], l.Digest), copied[i])
+	for i, artifact := range locked {
+		path, err := r.Cache.Put(key(files[i], artifact.Digest), copied[i])
 		var m *cache.MismatchError
 		switch {
 		case err == nil:

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -83,12 +84,7 @@ func (c Coordinates) Path() string {
 	return strings.ReplaceAll(c.Group, ".", "/") + "/" + c.Artifact + "/" + c.Version + "/" + c.File()
 }
 
-func (c Coordinates) ext() string {
-	if c.Extension == "" {
-		return "jar"
-	}
-	return c.Extension
-}
+func (c Coordinates) ext() string { return cmp.Or(c.Extension, "jar") }
 
 // IsKafkaJar reports whether c is the main jar of one of Kafka's modules, as opposed to sources, tests or a library.
 func (c Coordinates) IsKafkaJar() bool {

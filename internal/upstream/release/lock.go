@@ -9,6 +9,7 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/goccy/go-yaml"
+	"github.com/samber/lo"
 )
 
 // Lock is the content of versions.lock, which pins all build inputs by SHA-256.
@@ -75,13 +76,13 @@ var (
 // ReadLock parses versions.lock, using name in error messages. It rejects unknown fields, malformed digests and
 // artifacts without a digest.
 func ReadLock(data []byte, name string) (*Lock, error) {
-	var f lockFile
-	if err := yaml.UnmarshalWithOptions(data, &f, yaml.Strict()); err != nil {
+	var file lockFile
+	if err := yaml.UnmarshalWithOptions(data, &file, yaml.Strict()); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	l := NewLock()
-	for _, text := range slices.Sorted(maps.Keys(f.Artifacts)) {
-		digest := f.Artifacts[text]
+	lock := NewLock()
+	for _, text := range slices.Sorted(maps.Keys(file.Artifacts)) {
+		digest := file.Artifacts[text]
 		c, err := ParseCoordinates(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -90,20 +91,20 @@ func ReadLock(data []byte, name string) (*Lock, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", name, text, err)
 		}
-		if _, duplicate := l.Digests[c]; duplicate {
+		if _, duplicate := lock.Digests[c]; duplicate {
 			return nil, fmt.Errorf("%s: %s is listed twice", name, c)
 		}
-		l.Digests[c] = d
+		lock.Digests[c] = d
 	}
-	for _, version := range slices.Sorted(maps.Keys(f.Releases)) {
-		e := f.Releases[version]
-		r, err := l.parseRelease(version, e)
+	for _, version := range slices.Sorted(maps.Keys(file.Releases)) {
+		e := file.Releases[version]
+		r, err := lock.parseRelease(version, e)
 		if err != nil {
 			return nil, fmt.Errorf("%s: release %s: %w", name, version, err)
 		}
-		l.Releases[version] = r
+		lock.Releases[version] = r
 	}
-	return l, nil
+	return lock, nil
 }
 
 func parseDigest(s string) (Digest, error) {
@@ -119,30 +120,30 @@ func parseDigest(s string) (Digest, error) {
 	return Digest{SHA256: m[1], Size: size, Classes: m[3]}, nil
 }
 
-func (l *Lock) parseRelease(version string, e lockedEntry) (*LockedRelease, error) {
+func (l *Lock) parseRelease(version string, entry lockedEntry) (*LockedRelease, error) {
 	if _, err := semver.StrictNewVersion(version); err != nil {
 		return nil, fmt.Errorf("expected a version such as 4.1.0")
 	}
-	commit := string(e.Commit)
-	prefix := string(e.CommitPrefix)
+	commit := string(entry.Commit)
+	prefix := string(entry.CommitPrefix)
 	if !commitPattern.MatchString(commit) || !prefixPattern.MatchString(prefix) {
 		return nil, fmt.Errorf("commit %q, commit-prefix %q: expected 40 and 7 to 40 hexadecimal digits", commit, prefix)
 	}
 	if commit != "" && !strings.HasPrefix(commit, prefix) {
 		return nil, fmt.Errorf("commit %s does not begin with commit-prefix %s", commit, prefix)
 	}
-	if e.Javac <= 0 {
-		return nil, fmt.Errorf("javac %d: expected a JDK's major version", e.Javac)
+	if entry.Javac <= 0 {
+		return nil, fmt.Errorf("javac %d: expected a JDK's major version", entry.Javac)
 	}
 	r := &LockedRelease{
 		Commit:       commit,
 		CommitPrefix: prefix,
-		Javac:        e.Javac,
-		Scalac:       e.Scalac,
+		Javac:        entry.Javac,
+		Scalac:       entry.Scalac,
 		Uses:         map[string][]Coordinates{},
 	}
-	for _, use := range slices.Sorted(maps.Keys(e.Uses)) {
-		list, err := l.parseUse(e.Uses, use)
+	for _, use := range slices.Sorted(maps.Keys(entry.Uses)) {
+		list, err := l.parseUse(entry.Uses, use)
 		if err != nil {
 			return nil, fmt.Errorf("use %s: %w", use, err)
 		}
@@ -171,21 +172,23 @@ func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, er
 		out = append(out, c)
 		return nil
 	}
-	for i, text := range uses[use] {
-		if i > 0 || !strings.HasPrefix(text, "+") {
-			if err := add(text); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		other, known := uses[text[1:]]
+	entries := uses[use]
+	if len(entries) > 0 && strings.HasPrefix(entries[0], "+") {
+		include := entries[0]
+		entries = entries[1:]
+		included, known := uses[include[1:]]
 		if !known {
-			return nil, fmt.Errorf("%s: no such use in this release", text)
+			return nil, fmt.Errorf("%s: no such use in this release", include)
 		}
-		for _, t := range other {
-			if err := add(t); err != nil {
-				return nil, fmt.Errorf("in %s: %w", text, err)
+		for _, text := range included {
+			if err := add(text); err != nil {
+				return nil, fmt.Errorf("in %s: %w", include, err)
 			}
+		}
+	}
+	for _, text := range entries {
+		if err := add(text); err != nil {
+			return nil, err
 		}
 	}
 	return out, nil
@@ -228,9 +231,9 @@ func (l *Lock) UnpinnedModules(version string) []Module {
 	if r := l.Releases[version]; r != nil {
 		jars = slices.Concat(r.Uses["classpath/2.13"], r.Uses[ExtraClasspath])
 	}
-	return slices.DeleteFunc(slices.Clone(Modules), func(m Module) bool {
-		return m.Broker ||
-			slices.ContainsFunc(jars, func(c Coordinates) bool { return c.IsKafkaJar() && c.Artifact == m.Artifact })
+	return lo.Filter(Modules, func(m Module, _ int) bool {
+		pinned := slices.ContainsFunc(jars, func(c Coordinates) bool { return c.IsKafkaJar() && c.Artifact == m.Artifact })
+		return !m.Broker && !pinned
 	})
 }
 

@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"observer-patch/internal/errkind"
-
 	"github.com/goccy/go-yaml"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/errkind"
 )
 
 const lockHeader = `# Inputs of every build, by SHA-256 and size in bytes. Written by "observer-patch lock", which only
@@ -39,16 +40,13 @@ func (l *Lock) Add(c Coordinates, d Digest) error {
 func (l *Lock) Put(version, use string, list []Coordinates) error {
 	r := l.Releases[version]
 	if known, ok := r.Uses[use]; ok && !slices.Equal(known, list) {
+		removed, added := lo.Difference(known, list)
 		return errkind.Integrity.Errorf(
 			"release %s, use %s: the lock has %d files, Maven now resolves %d: removed %v, added %v",
-			version, use, len(known), len(list), without(known, list), without(list, known))
+			version, use, len(known), len(list), removed, added)
 	}
 	r.Uses[use] = list
 	return nil
-}
-
-func without(a, b []Coordinates) []Coordinates {
-	return slices.DeleteFunc(slices.Clone(a), func(c Coordinates) bool { return slices.Contains(b, c) })
 }
 
 // Format returns the lock as sorted YAML, with one artifact per line.
@@ -99,8 +97,8 @@ func (r *LockedRelease) classpathPrefix(use string) string {
 	best := ""
 	for _, other := range r.useNames() {
 		head := r.Uses[other]
-		if strings.HasPrefix(other, "classpath/") && len(head) > 1 && len(head) <= len(list) &&
-			slices.Equal(head, list[:len(head)]) {
+		isPrefix := len(head) <= len(list) && slices.Equal(head, list[:len(head)])
+		if strings.HasPrefix(other, "classpath/") && len(head) > 1 && isPrefix {
 			best = other
 		}
 	}

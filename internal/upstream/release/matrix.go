@@ -10,6 +10,7 @@ import (
 
 	"github.com/Masterminds/semver/v3"
 	"github.com/goccy/go-yaml"
+	"github.com/samber/lo"
 )
 
 // Matrix is versions.yaml: the supported releases, oldest first.
@@ -45,7 +46,7 @@ func entryLine(data []byte, i int) int {
 	if err != nil {
 		return 0
 	}
-	node, err := path.ReadNode(strings.NewReader(string(data)))
+	node, err := path.ReadNode(bytes.NewReader(data))
 	if err != nil || node == nil {
 		return 0
 	}
@@ -116,9 +117,5 @@ func checkList[T ~string](what string, have, valid []T) error {
 }
 
 func join[T ~string](list []T) string {
-	s := make([]string, len(list))
-	for i, v := range list {
-		s[i] = string(v)
-	}
-	return strings.Join(s, ", ")
+	return strings.Join(lo.Map(list, func(v T, _ int) string { return string(v) }), ", ")
 }

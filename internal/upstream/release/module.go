@@ -1,8 +1,9 @@
 package release
 
 import (
-	"slices"
 	"strings"
+
+	"github.com/samber/lo"
 )
 
 // Module is a module of upstream's build whose jar is in the binary distribution.
@@ -31,17 +32,17 @@ var Modules = []Module{
 	{Dir: "server", Artifact: "kafka-server", Broker: true},
 	{Dir: "tools/tools-api", Artifact: "kafka-tools-api", Broker: true},
 	{Dir: "core", Artifact: "kafka", Broker: true},
-	{Dir: "connect/api", Artifact: "connect-api", Broker: false},
-	{Dir: "connect/json", Artifact: "connect-json", Broker: false},
-	{Dir: "connect/transforms", Artifact: "connect-transforms", Broker: false},
-	{Dir: "connect/runtime", Artifact: "connect-runtime", Broker: false},
-	{Dir: "connect/file", Artifact: "connect-file", Broker: false},
-	{Dir: "connect/basic-auth-extension", Artifact: "connect-basic-auth-extension", Broker: false},
-	{Dir: "connect/mirror-client", Artifact: "connect-mirror-client", Broker: false},
-	{Dir: "connect/mirror", Artifact: "connect-mirror", Broker: false},
-	{Dir: "streams", Artifact: "kafka-streams", Broker: false},
-	{Dir: "tools", Artifact: "kafka-tools", Broker: false},
-	{Dir: "shell", Artifact: "kafka-shell", Broker: false},
+	{Dir: "connect/api", Artifact: "connect-api"},
+	{Dir: "connect/json", Artifact: "connect-json"},
+	{Dir: "connect/transforms", Artifact: "connect-transforms"},
+	{Dir: "connect/runtime", Artifact: "connect-runtime"},
+	{Dir: "connect/file", Artifact: "connect-file"},
+	{Dir: "connect/basic-auth-extension", Artifact: "connect-basic-auth-extension"},
+	{Dir: "connect/mirror-client", Artifact: "connect-mirror-client"},
+	{Dir: "connect/mirror", Artifact: "connect-mirror"},
+	{Dir: "streams", Artifact: "kafka-streams"},
+	{Dir: "tools", Artifact: "kafka-tools"},
+	{Dir: "shell", Artifact: "kafka-shell"},
 }
 
 // The lists of versions.lock that only builds with a user's patch need.
@@ -61,12 +62,7 @@ func ModuleFor(artifact string) Module {
 	return findModule(func(m Module) bool { return m.Artifact == artifact })
 }
 
-func findModule(matches func(Module) bool) Module {
-	if i := slices.IndexFunc(Modules, matches); i >= 0 {
-		return Modules[i]
-	}
-	return Module{}
-}
+func findModule(matches func(Module) bool) Module { return lo.FindOrElse(Modules, Module{}, matches) }
 
 // UpstreamJDK returns the major version of the JDK that compiled the published jars. It was established for 3.7.1
 // and 4.1.0 by reproducing their classes, and is assumed for the other releases of the same major version.

@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/errkind"
-
 	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/errkind"
 )
 
 // Keywords that select releases. All also selects every mode or Scala version.
@@ -60,12 +61,12 @@ func (m *Matrix) matching(expr string) ([]Release, error) {
 		r, err := m.Untested(v)
 		return []Release{r}, err
 	}
-	c, err := semver.NewConstraint(expr)
+	constraint, err := semver.NewConstraint(expr)
 	if err != nil {
 		return nil, fmt.Errorf("release %q is not a version, a range, %q or %q; for example %s or \">=3.6.2 <4.2\"",
 			expr, Latest, All, m.newest())
 	}
-	out := slices.DeleteFunc(slices.Clone(m.Releases), func(r Release) bool { return !c.Check(r.Version) })
+	out := lo.Filter(m.Releases, func(r Release, _ int) bool { return constraint.Check(r.Version) })
 	if len(out) == 0 && strings.Contains(expr, ",") {
 		return nil, fmt.Errorf(
 			"no release is in the range %q; to name several releases, separate them with spaces or repeat --version", expr)
@@ -113,11 +114,7 @@ func (m *Matrix) Around(v *semver.Version) []string {
 func (m *Matrix) newest() Release { return m.Releases[len(m.Releases)-1] }
 
 func (m *Matrix) versions() string {
-	list := make([]string, len(m.Releases))
-	for i, r := range m.Releases {
-		list[i] = r.String()
-	}
-	return strings.Join(list, ", ")
+	return join(lo.Map(m.Releases, func(r Release, _ int) string { return r.String() }))
 }
 
 // Target is like [Matrix.Targets], but returns an [errkind.Invalid] error unless exactly one target matches.
@@ -146,14 +143,14 @@ func (m *Matrix) Targets(exprs []string, mode, scala string) ([]Target, error) {
 		if mode == string(ZK) && !slices.Contains(r.Modes, ZK) {
 			return nil, errkind.Invalid.Errorf("there is no ZooKeeper mode in Kafka %s", r)
 		}
-		modes, merr := choose("mode", mode, r.Modes)
-		scalas, serr := choose("Scala version", scala, r.Scala)
-		if err := errors.Join(merr, serr); err != nil {
+		modes, modeErr := choose("mode", mode, r.Modes)
+		scalas, scalaErr := choose("Scala version", scala, r.Scala)
+		if err := errors.Join(modeErr, scalaErr); err != nil {
 			return nil, errkind.Invalid.Errorf("release %s: %w", r, err)
 		}
-		for _, md := range modes {
-			for _, sc := range scalas {
-				out = append(out, Target{Release: r, Mode: md, Scala: sc})
+		for _, mode := range modes {
+			for _, scala := range scalas {
+				out = append(out, Target{Release: r, Mode: mode, Scala: scala})
 			}
 		}
 	}

@@ -45,28 +45,28 @@ type GitSpec struct {
 //
 // A tag at an unexpected commit is an [errkind.Integrity] error. A network failure, or a cache miss in offline
 // mode, is an [*UnreachableError].
-func Git(ctx context.Context, s GitSpec) (*Tree, error) {
-	name := sha256.Sum256([]byte(s.URL))
-	ref := plumbing.NewTagReferenceName(s.Tag)
-	what := "tag " + s.Tag
-	key := filepath.Base(s.Tag)
-	if s.Branch != "" {
-		if len(s.Commit) != 40 {
-			return nil, fmt.Errorf("branch %s of %s: expected its full commit id, found %q", s.Branch, Redacted(s.URL), s.Commit)
+func Git(ctx context.Context, spec GitSpec) (*Tree, error) {
+	name := sha256.Sum256([]byte(spec.URL))
+	ref := plumbing.NewTagReferenceName(spec.Tag)
+	what := "tag " + spec.Tag
+	key := filepath.Base(spec.Tag)
+	if spec.Branch != "" {
+		if len(spec.Commit) != 40 {
+			return nil, fmt.Errorf("branch %s of %s: expected its full commit id, found %q", spec.Branch, Redacted(spec.URL), spec.Commit)
 		}
-		ref = plumbing.NewBranchReferenceName(s.Branch)
-		what = "branch " + s.Branch
-		key = s.Commit
+		ref = plumbing.NewBranchReferenceName(spec.Branch)
+		what = "branch " + spec.Branch
+		key = spec.Commit
 	}
-	dir := filepath.Join(s.Cache, "git", hex.EncodeToString(name[:8])+"-"+key)
+	dir := filepath.Join(spec.Cache, "git", hex.EncodeToString(name[:8])+"-"+key)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		if s.Offline {
+		if spec.Offline {
 			return nil, &UnreachableError{
-				Reason: fmt.Sprintf("%s of %s is not in the cache, and --offline prevents cloning it", what, Redacted(s.URL)),
+				Reason: fmt.Sprintf("%s of %s is not in the cache, and --offline prevents cloning it", what, Redacted(spec.URL)),
 			}
 		}
-		if err := clone(ctx, s, ref, dir); err != nil {
-			return nil, fmt.Errorf("clone %s of %s: %w", what, Redacted(s.URL), err)
+		if err := clone(ctx, spec, ref, dir); err != nil {
+			return nil, fmt.Errorf("clone %s of %s: %w", what, Redacted(spec.URL), err)
 		}
 	} else if err != nil {
 		return nil, err
@@ -79,24 +79,24 @@ func Git(ctx context.Context, s GitSpec) (*Tree, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s in the cached clone %s: %w; remove the directory to clone again", what, dir, err)
 	}
-	if !strings.HasPrefix(hash.String(), s.Commit) {
-		if s.Branch != "" {
+	if !strings.HasPrefix(hash.String(), spec.Commit) {
+		if spec.Branch != "" {
 			return nil, errors.Join(fmt.Errorf("%s of %s moved to %s while it was fetched, expected %s; try again",
-				what, Redacted(s.URL), hash, s.Commit), os.RemoveAll(dir))
+				what, Redacted(spec.URL), hash, spec.Commit), os.RemoveAll(dir))
 		}
 		err := fmt.Errorf("tag %s of %s is commit %s, expected %s; the tag was moved, or this is not upstream. "+
-			"Name another repository with --git-url, or use --source maven", s.Tag, Redacted(s.URL), hash, s.Commit)
+			"Name another repository with --git-url, or use --source maven", spec.Tag, Redacted(spec.URL), hash, spec.Commit)
 		return nil, errkind.Integrity.Wrap(errors.Join(err, os.RemoveAll(dir))) // the tag may be repaired later
 	}
 	commit, err := repo.CommitObject(*hash)
 	if err != nil {
 		return nil, fmt.Errorf("commit %s in %s: %w", hash, dir, err)
 	}
-	t := &Tree{Origin: "git " + Redacted(s.URL) + " " + s.Tag + s.Branch, Commit: hash.String()}
-	if err := t.read(commit); err != nil {
+	tree := &Tree{Origin: "git " + Redacted(spec.URL) + " " + spec.Tag + spec.Branch, Commit: hash.String()}
+	if err := tree.read(commit); err != nil {
 		return nil, fmt.Errorf("read commit %s in %s: %w", hash, dir, err)
 	}
-	return t, nil
+	return tree, nil
 }
 
 // openClone opens a cached clone. The cache is untrusted, so every object is hashed on read; the commit ID then
@@ -135,9 +135,9 @@ func (s verifyingStorer) EncodedObject(t plumbing.ObjectType, id plumbing.Hash) 
 	return checked, err
 }
 
-func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir string) (err error) {
-	s.URL = rewriteURL(ctx, s.URL)
-	if err := awaitResponse(ctx, s.URL); err != nil {
+func clone(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string) (err error) {
+	spec.URL = rewriteURL(ctx, spec.URL)
+	if err := awaitResponse(ctx, spec.URL); err != nil {
 		return err
 	}
 	parent := filepath.Dir(dir)
@@ -150,12 +150,12 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
 	_, err = git.PlainCloneContext(ctx, tmp, true, &git.CloneOptions{
-		URL:           s.URL,
+		URL:           spec.URL,
 		ReferenceName: ref,
 		SingleBranch:  true,
 		Depth:         1,
 		Tags:          git.NoTags,
-		Progress:      s.Progress,
+		Progress:      spec.Progress,
 	})
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -163,13 +163,14 @@ func clone(ctx context.Context, s GitSpec, ref plumbing.ReferenceName, dir strin
 	if errors.Is(err, git.NoMatchingRefSpecError{}) {
 		return errors.New("that repository does not have it; if it is a copy, run 'git fetch --tags' there")
 	}
-	if unexpected := new(plumbing.UnexpectedError); errors.As(err, &unexpected) &&
-		errors.Is(unexpected.Err, plumbing.ErrReferenceNotFound) {
+	unexpected, ok := errors.AsType[*plumbing.UnexpectedError](err)
+	if ok && errors.Is(unexpected.Err, plumbing.ErrReferenceNotFound) {
 		return errors.New("that repository has a detached HEAD; check out a branch there, for example 'git checkout trunk'")
 	}
 	if err != nil {
-		return classifyCloneError(err, s.URL)
+		return classifyCloneError(err, spec.URL)
 	}
+	// Another process may have cloned the same tag meanwhile.
 	if err := os.Rename(tmp, dir); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -225,7 +226,9 @@ func Redacted(address string) string {
 		return address // a path, or user@host:path, which has no password
 	}
 	u.RawQuery = ""
-	if _, secret := u.User.Password(); secret || u.User != nil && strings.HasPrefix(u.Scheme, "http") {
+	_, hasPassword := u.User.Password()
+	hasToken := u.User != nil && strings.HasPrefix(u.Scheme, "http")
+	if hasPassword || hasToken {
 		u.User = url.User("xxxxx")
 	}
 	return u.String()

@@ -1,12 +1,15 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"sort"
+	"slices"
+	"strings"
 
 	"github.com/go-git/go-git/v5"
 	"github.com/go-git/go-git/v5/config"
+	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/storage/memory"
 )
 
@@ -22,23 +25,17 @@ func ListRefs(ctx context.Context, url string) (Refs, error) {
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: "upstream", URLs: []string{url}})
 	list, err := remote.ListContext(ctx, &git.ListOptions{PeelingOption: git.AppendPeeled})
 	if err != nil {
-		return Refs{}, fmt.Errorf("list tags and branches of %s: %w", Redacted(url), redactedError{
-			error: err,
-			url:   url,
-		})
+		err = redactedError{error: err, url: url}
+		return Refs{}, fmt.Errorf("list tags and branches of %s: %w", Redacted(url), err)
 	}
-	const peeled = "^{}"
 	out := Refs{Tags: map[string]string{}, Branches: map[string]string{}}
 	// A peeled name sorts right after its tag, and so replaces it.
-	sort.Slice(list, func(i, j int) bool { return list[i].Name() < list[j].Name() })
+	slices.SortFunc(list, func(a, b *plumbing.Reference) int { return cmp.Compare(a.Name(), b.Name()) })
 	for _, ref := range list {
 		name := ref.Name().Short()
 		switch {
 		case ref.Name().IsTag():
-			if n := len(name) - len(peeled); n > 0 && name[n:] == peeled {
-				name = name[:n]
-			}
-			out.Tags[name] = ref.Hash().String()
+			out.Tags[strings.TrimSuffix(name, "^{}")] = ref.Hash().String()
 		case ref.Name().IsBranch():
 			out.Branches[name] = ref.Hash().String()
 		}

@@ -56,7 +56,8 @@ func awaitResponse(ctx context.Context, address string) error {
 	respond := sync.OnceFunc(func() { close(responded) })
 	go func() { // go-git's ssh and git transports ignore the context while they connect
 		defer respond()
-		_, _ = ListRefs(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: respond}), address)
+		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: respond})
+		_, _ = ListRefs(traced, address)
 	}()
 	select {
 	case <-responded:
@@ -76,10 +77,12 @@ func classifyCloneError(err error, address string) error {
 	_, socket := errors.AsType[*net.OpError](err)
 	_, request := errors.AsType[*url.Error](err)
 	_, status := errors.AsType[*plumbing.UnexpectedError](err)
-	if socket || request || status ||
-		errors.Is(err, transport.ErrAuthorizationFailed) || errors.Is(err, io.ErrUnexpectedEOF) {
-		reason, _, _ := strings.Cut(redactedError{error: err, url: address}.Error(), "\n")
+	refused := errors.Is(err, transport.ErrAuthorizationFailed)
+	cutOff := errors.Is(err, io.ErrUnexpectedEOF)
+	redacted := redactedError{error: err, url: address}
+	if socket || request || status || refused || cutOff {
+		reason, _, _ := strings.Cut(redacted.Error(), "\n")
 		return &UnreachableError{Reason: reason}
 	}
-	return redactedError{error: err, url: address}
+	return redacted
 }
