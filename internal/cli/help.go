@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -17,10 +18,14 @@ func wrapHelp(root *cobra.Command) {
 	cobra.AddTemplateFunc("short", func(c *cobra.Command) string { return wrapParagraphs(c.Short, c.NamePadding()+3) })
 	root.SetHelpTemplate(strings.ReplaceAll(root.HelpTemplate(), "{{. | trimTrailingWhitespaces}}", "{{fill .}}"))
 	cobra.AddTemplateFunc("examples", wrapExamples)
-	root.SetUsageTemplate(strings.NewReplacer("{{.Short}}", "{{short .}}", "{{.Example}}", "{{examples .Example}}",
-		"Flags.FlagUsages ", "Flags.FlagUsagesWrapped 80 ", `Use "{{.CommandPath}} [command] --help" for more `+
-			`information about a command.`, `'{{.CommandPath}} COMMAND --help' explains a command.`).
-		Replace(root.UsageTemplate()))
+	usage := strings.NewReplacer(
+		"{{.Short}}", "{{short .}}",
+		"{{.Example}}", "{{examples .Example}}",
+		"Flags.FlagUsages ", fmt.Sprintf("Flags.FlagUsagesWrapped %d ", helpWidth),
+		`Use "{{.CommandPath}} [command] --help" for more information about a command.`,
+		`'{{.CommandPath}} COMMAND --help' explains a command.`,
+	)
+	root.SetUsageTemplate(usage.Replace(root.UsageTemplate()))
 	root.CompletionOptions.HiddenDefaultCmd = true
 }
 

@@ -135,14 +135,12 @@ func applyGlobalFlags(env *Env, logLevel string) error {
 
 // flagError adds a suggestion or the expected value to a flag parsing error.
 func flagError(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var known []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 		err = fmt.Errorf("%w%s", err, textutil.DidYouMean(unknown.GetSpecifiedName(), "--", known))
 	}
-	var invalid *pflag.InvalidValueError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		want := errors.Unwrap(invalid).Error()
 		switch invalid.GetFlag().Value.Type() {
 		case "int", "int32", "int32Slice", "int64", "uint64":
@@ -194,9 +192,12 @@ func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
 			for i, page := range pages {
 				pages[i] = strings.TrimSuffix(path.Base(page), ".md")
 			}
-			return errkind.Invalid.Errorf("no help for %q%s", strings.Join(args, " "),
-				cmp.Or(didYouMeanCommand(cmd, rest), textutil.DidYouMean(args[0], "", pages),
-					"; 'observer-patch help README.md' lists the pages"))
+			hint := cmp.Or(
+				didYouMeanCommand(cmd, rest),
+				textutil.DidYouMean(args[0], "", pages),
+				"; 'observer-patch help README.md' lists the pages",
+			)
+			return errkind.Invalid.Errorf("no help for %q%s", strings.Join(args, " "), hint)
 		},
 	}
 }

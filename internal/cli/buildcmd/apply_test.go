@@ -229,8 +229,9 @@ func processesWith(marker string) []string {
 	})
 }
 
+// In 'make test', package toolchain shows this for a daemon that is not Gradle's.
 func TestInterruptedApplyLeavesNoDaemon(t *testing.T) {
-	tier.Full(t)
+	tier.Long(t)
 	marker := rand.Text()
 	t.Setenv("GRADLE_TEST_MARKER", marker)
 	const endlessBuild = "tasks.register('classes') { doLast { println 'x'; Thread.currentThread().join() } }"

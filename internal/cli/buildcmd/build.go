@@ -188,8 +188,11 @@ func (o *buildOptions) publish(ctx context.Context, b *pipeline.Build, paths out
 	if paths.Bundle == "" {
 		return nil
 	}
-	if err := b.WriteBundle(ctx, paths.Bundle, o.sign); err != nil || o.lockTo == "" {
+	if err := b.WriteBundle(ctx, paths.Bundle, o.sign); err != nil {
 		return err
+	}
+	if o.lockTo == "" {
+		return nil
 	}
 	return b.LockOutputs(o.lockTo)
 }

@@ -32,12 +32,10 @@ type inputs struct {
 }
 
 func countInputs(lists ...[]maven.Artifact) (n inputs) {
-	for _, list := range lists {
-		for _, a := range list {
-			n.Files++
-			if info, err := os.Stat(a.Path); err == nil {
-				n.Bytes += info.Size()
-			}
+	for _, artifact := range slices.Concat(lists...) {
+		n.Files++
+		if info, err := os.Stat(artifact.Path); err == nil {
+			n.Bytes += info.Size()
 		}
 	}
 	return n
@@ -185,9 +183,10 @@ func (s *buildScreen) printVerified(b *pipeline.Build) {
 	if b.InliningUnchecked {
 		s.warnf("inlining", "checked only in Scala files that name a class and method that %s changes", extraPatch)
 	}
+	lockable := !b.CustomPatch && extraPatch == ""
 	if b.Target.Release.Status == release.Untested {
 		s.warnf("untested", "the patch has not been tested on this release: start with a test cluster")
-	} else if !b.MatchesLock && !b.CustomPatch && extraPatch == "" && s.flags.lockTo == "" {
+	} else if lockable && !b.MatchesLock && s.flags.lockTo == "" {
 		s.warnf("unlocked", "%s has no digests for this target and patch on JDK %d", bundle.OutputsFile, b.JDK.Major)
 	}
 }

@@ -19,12 +19,14 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-func TestGenerateEveryTarget(t *testing.T) {
+func TestGenerateEachTarget(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
+	// In 'make test', the sentinel's test generates every target.
+	versions := tier.Choose("", "3.9.2", "all")
 	out := t.TempDir()
-	clitest.MustRun(t, "generate", "--version", "all", "--mode", "all", "--scala", "all", "--out", out)
-	for _, target := range maventest.AllTargets(t) {
+	clitest.MustRun(t, "generate", "--version", versions, "--mode", "all", "--scala", "all", "--out", out)
+	for _, target := range maventest.Targets(t, versions) {
 		assert.Contains(t, clitest.ReadFile(t, out, target.String()+".diff"), "\n+++ b/"+partitionFile+"\n")
 	}
 }

@@ -26,16 +26,17 @@ func NewVersions(env *cmdutil.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cmdutil.PrintRows(env.Out, format, releases, table.Row{
-				"version", "modes", "scala", "class files", "sources", "status",
-			}, func(r release.Release) table.Row {
-				return table.Row{
-					r.Version, cmdutil.Join(r.Modes), cmdutil.Join(r.Scala), r.ClassRelease, cmdutil.Join(r.Sources), r.Status,
-				}
-			})
+			header := table.Row{"version", "modes", "scala", "class files", "sources", "status"}
+			return cmdutil.PrintRows(env.Out, format, releases, header, releaseRow)
 		},
 	}
 	cmd.Flags().StringArrayVar(&exprs, "version", []string{release.All}, cmdutil.VersionsHelp)
 	format.AddFlag(cmd)
 	return cmd
+}
+
+func releaseRow(r release.Release) table.Row {
+	return table.Row{
+		r.Version, cmdutil.Join(r.Modes), cmdutil.Join(r.Scala), r.ClassRelease, cmdutil.Join(r.Sources), r.Status,
+	}
 }

@@ -6,9 +6,9 @@ import (
 	"io"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -33,7 +33,7 @@ running broker.`,
   observer-patch doctor /opt/kafka --as-user kafka`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			home, err := host.Open(cmp.Or(strings.Join(args, ""), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
+			home, err := host.Open(cmp.Or(lo.FirstOrEmpty(args), dir, os.Getenv("KAFKA_HOME"), "/opt/kafka"))
 			if err != nil {
 				return err
 			}
@@ -46,15 +46,15 @@ running broker.`,
 			if err != nil {
 				return err
 			}
-			r, err := home.Diagnose(ids, lock.ClassDigests())
+			report, err := home.Diagnose(ids, lock.ClassDigests())
 			if err != nil {
 				return err
 			}
-			if err := printReport(env.Out, format, r); err != nil {
+			if err := printReport(env.Out, format, report); err != nil {
 				return err
 			}
-			if !r.Healthy() {
-				return fmt.Errorf("%s is not healthy: see the findings", r.Home)
+			if !report.Healthy() {
+				return fmt.Errorf("%s is not healthy: see the findings", report.Home)
 			}
 			return nil
 		},
@@ -70,34 +70,44 @@ running broker.`,
 // observer file.
 func dropPrivileges(home *host.Home, asUser string) (idsFile string, err error) {
 	broker, brokersFile := home.Broker(procDir, host.IDsFileVariable)
+	idsFile = cmp.Or(os.Getenv(host.IDsFileVariable), brokersFile, host.DefaultIDsFile)
 	if asUser != "" {
-		err = host.DropPrivileges(asUser)
-	} else if err = home.ActAsOwner(); err == nil && os.Geteuid() == 0 && broker != nil {
-		err = host.DropPrivileges(strconv.Itoa(broker.UID))
+		return idsFile, host.DropPrivileges(asUser)
 	}
-	return cmp.Or(os.Getenv(host.IDsFileVariable), brokersFile, host.DefaultIDsFile), err
+	if err := home.ActAsOwner(); err != nil {
+		return "", err
+	}
+	if os.Geteuid() == 0 && broker != nil { // root owns the home
+		return idsFile, host.DropPrivileges(strconv.Itoa(broker.UID))
+	}
+	return idsFile, nil
 }
 
-func printReport(w io.Writer, f cmdutil.Format, r *host.Report) error {
-	if done, err := f.EncodeJSON(w, r); done {
+func printReport(w io.Writer, format cmdutil.Format, report *host.Report) error {
+	if done, err := format.EncodeJSON(w, report); done {
 		return err
 	}
-	facts := [][2]string{
-		{"home", r.Home}, {"release", cmp.Or(r.Release, "none")}, {"scala", cmp.Or(r.Scala, "none")}, {"patch", "none"},
-		{"installation", r.Installation},
+	patch := "none"
+	if report.Patch != nil {
+		patch = report.Patch.String()
+	} else if len(report.Modified) > 0 {
+		patch = "unknown: the jars are not the release's"
 	}
-	if r.Patch != nil {
-		facts[3][1] = r.Patch.String()
-	} else if len(r.Modified) > 0 {
-		facts[3][1] = "unknown: the jars are not the release's"
+	facts := []table.Row{
+		{"home", report.Home},
+		{"release", cmp.Or(report.Release, "none")},
+		{"scala", cmp.Or(report.Scala, "none")},
+		{"patch", patch},
+		{"installation", report.Installation},
 	}
-	for _, j := range r.Jars {
-		facts = append(facts, [2]string{"patched jar", j.Name})
+	for _, jar := range report.Jars {
+		facts = append(facts, table.Row{"patched jar", jar.Name})
 	}
-	err := cmdutil.PrintRows(w, f, facts, nil, func(fact [2]string) table.Row { return table.Row{fact[0], fact[1]} })
-	for _, f := range r.Findings {
-		_, ferr := fmt.Fprintf(w, "%s %s: %s\n  to do: %s\n", f.Severity, f.Code, f.Text, f.Remedy)
-		err = cmp.Or(err, ferr)
+	err := cmdutil.PrintRows(w, format, facts, nil, func(fact table.Row) table.Row { return fact })
+	for _, finding := range report.Findings {
+		_, printErr := fmt.Fprintf(w, "%s %s: %s\n  to do: %s\n",
+			finding.Severity, finding.Code, finding.Text, finding.Remedy)
+		err = cmp.Or(err, printErr)
 	}
 	return err
 }

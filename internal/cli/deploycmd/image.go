@@ -1,6 +1,7 @@
 package deploycmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"errors"
@@ -76,7 +77,8 @@ The observer-patch binary is added to the image, and the SBOM and provenance are
 }
 
 func (o *imageOptions) validate() error {
-	switch info, err := os.Stat(o.out); {
+	out, statErr := os.Stat(o.out)
+	switch {
 	case o.base == "":
 		return errkind.Invalid.Errorf(
 			"--base is missing; name the Kafka image to patch, for example --base docker.io/apache/kafka:4.1.0")
@@ -85,7 +87,7 @@ func (o *imageOptions) validate() error {
 			"where should the image go? --push NAME sends it to a registry, --out FILE writes a file")
 	case o.sign != "" && o.push == "":
 		return errkind.Invalid.Errorf("--sign needs --push: a registry keeps the signature, a file cannot")
-	case o.out != "" && err == nil && info.IsDir():
+	case statErr == nil && out.IsDir():
 		return errkind.Invalid.Errorf("--out %s is a directory; expected a file, for example %s",
 			o.out, filepath.Join(o.out, "kafka.tar"))
 	}
@@ -132,9 +134,12 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 	if err != nil {
 		return err
 	}
-	result := imageResult{Release: img.Release, Digest: img.Digest, Images: img.Images, File: o.out, Name: o.push}
-	if result.Name == "" {
-		result.Name = "localhost/kafka-observer:" + img.Release
+	result := imageResult{
+		Release: img.Release,
+		Name:    cmp.Or(o.push, "localhost/kafka-observer:"+img.Release),
+		Digest:  img.Digest,
+		File:    o.out,
+		Images:  img.Images,
 	}
 	if o.out != "" && !o.dryRun {
 		if err := img.Write(o.out, result.Name); err != nil {
@@ -165,26 +170,26 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n", r.Release, o.base)
-	for _, i := range r.Images {
-		fmt.Fprintf(&b, "  %s  %s\n", i.Platform, i.Digest)
-		for _, j := range i.Jars {
+	for _, img := range r.Images {
+		fmt.Fprintf(&b, "  %s  %s\n", img.Platform, img.Digest)
+		for _, j := range img.Jars {
 			fmt.Fprintf(&b, "    replaced   %s\n", j.Path)
 		}
-		for _, name := range i.Removed {
+		for _, name := range img.Removed {
 			fmt.Fprintf(&b, "    removed    %s (class data archive of the stock jars)\n", name)
 		}
-		for _, name := range i.Unchanged {
+		for _, name := range img.Unchanged {
 			fmt.Fprintf(&b, "    unchanged  %s (not a broker's)\n", name)
 		}
-		for _, warning := range i.Warnings {
+		for _, warning := range img.Warnings {
 			fmt.Fprintf(&b, "    warning    %s\n", warning)
 		}
 		switch {
-		case i.Binary != "":
-			fmt.Fprintf(&b, "    added      %s\n", i.Binary)
+		case img.Binary != "":
+			fmt.Fprintf(&b, "    added      %s\n", img.Binary)
 		case !o.noBinary:
 			fmt.Fprintf(&b, "    missing    the observer-patch binary: put %s next to this one (in a checkout: "+
-				"make binary-%s)\n", image.BinaryName(i.Platform), strings.TrimPrefix(i.Platform, "linux/"))
+				"make binary-%s)\n", image.BinaryName(img.Platform), strings.TrimPrefix(img.Platform, "linux/"))
 		}
 	}
 	switch {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -57,8 +58,8 @@ func (h *homeFlags) open() (*host.Home, error) {
 
 // NewInstall returns the install command.
 func NewInstall(env *cmdutil.Env) *cobra.Command {
-	var h homeFlags
-	var sig cmdutil.SignatureFlags
+	var flags homeFlags
+	var signature cmdutil.SignatureFlags
 	cmd := &cobra.Command{
 		Use:   "install BUNDLE --kafka-home DIR",
 		Short: "Replace the stock jars of a Kafka home with patched ones",
@@ -73,34 +74,34 @@ When run as root, it drops privileges to the owner of the Kafka home.`,
   observer-patch install dist/4.1.0-kraft --kafka-home /opt/kafka --signer ci@example.org --allowed-signers signers`,
 		Args: cmdutil.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := errors.Join(h.validate(env), sig.Validate()); err != nil {
+			if err := errors.Join(flags.validate(env), signature.Validate()); err != nil {
 				return err
 			}
-			b, err := sig.Open(cmd.Context(), args[0])
+			b, err := signature.Open(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			home, err := h.open()
+			home, err := flags.open()
 			if err != nil {
 				return err
 			}
 			defer home.Close()
-			sig.WarnUnsigned(env)
-			jars, err := home.Install(cmd.Context(), b, h.Options)
+			signature.WarnUnsigned(env)
+			jars, err := home.Install(cmd.Context(), b, flags.Options)
 			if err != nil {
 				return err
 			}
-			return h.print(env, jars, " To go back: observer-patch rollback --kafka-home "+textutil.ShellQuote(home.Dir))
+			return flags.print(env, jars, " To go back: observer-patch rollback --kafka-home "+textutil.ShellQuote(home.Dir))
 		},
 	}
-	h.addFlags(cmd)
-	sig.AddFlags(cmd.Flags())
+	flags.addFlags(cmd)
+	signature.AddFlags(cmd.Flags())
 	return cmd
 }
 
 // NewRollback returns the rollback command.
 func NewRollback(env *cmdutil.Env) *cobra.Command {
-	var h homeFlags
+	var flags homeFlags
 	cmd := &cobra.Command{
 		Use:   "rollback --kafka-home DIR",
 		Short: "Restore the stock jars",
@@ -110,26 +111,26 @@ code 5).`,
 		Example: "  observer-patch rollback --kafka-home /opt/kafka",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := h.validate(env); err != nil {
+			if err := flags.validate(env); err != nil {
 				return err
 			}
-			home, err := h.open()
+			home, err := flags.open()
 			if err != nil {
 				return err
 			}
 			defer home.Close()
-			jars, err := home.Rollback(cmd.Context(), h.Options)
+			jars, err := home.Rollback(cmd.Context(), flags.Options)
 			if err != nil {
 				return err
 			}
-			if len(jars) == 0 && h.format == "table" {
+			if len(jars) == 0 && flags.format == "table" {
 				_, err := fmt.Fprintf(env.Out, "nothing is installed in %s\n", home.Dir)
 				return err
 			}
-			return h.print(env, append([]host.Jar{}, jars...), "")
+			return flags.print(env, lo.CoalesceSliceOrEmpty(jars), "") // in JSON, [] rather than null
 		},
 	}
-	h.addFlags(cmd)
+	flags.addFlags(cmd)
 	return cmd
 }
 

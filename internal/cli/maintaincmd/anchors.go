@@ -43,7 +43,7 @@ type explainOptions struct {
 }
 
 func newExplainCommand(env *cmdutil.Env) *cobra.Command {
-	var s explainOptions
+	var o explainOptions
 	cmd := &cobra.Command{
 		Use:   "explain --version V | --ref REF",
 		Short: "Show, for each broken anchor, what upstream changed around it",
@@ -55,29 +55,31 @@ The release does not have to be in versions.yaml. With --ref, use a branch or ta
   observer-patch anchors explain --ref trunk --hook reassignment
   observer-patch anchors explain --version 4.3.1 --dir TREE`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd.Context(), env) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
 	}
 	f := cmd.Flags()
-	s.sel.AddFlags(f)
-	s.src.AddFlags(f)
-	s.format.AddFlag(cmd)
-	f.StringVar(&s.ref, "ref", "", "a branch (trunk, 4.3) or tag of upstream's git, instead of --version")
-	f.StringArrayVar(&s.hooks, "hook", nil, "only this hook (repeatable)")
+	o.sel.AddFlags(f)
+	o.src.AddFlags(f)
+	o.format.AddFlag(cmd)
+	f.StringVar(&o.ref, "ref", "", "a branch (trunk, 4.3) or tag of upstream's git, instead of --version")
+	f.StringArrayVar(&o.hooks, "hook", nil, "only this hook (repeatable)")
 	return cmd
 }
 
-func (s *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
-	if (s.ref == "") == (len(s.sel.Versions) == 0) || len(s.sel.Versions) > 1 || s.ref != "" && s.src.Dir != "" {
+func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	byVersion := len(o.sel.Versions) == 1 && o.ref == ""
+	byRef := len(o.sel.Versions) == 0 && o.ref != "" && o.src.Dir == ""
+	if !byVersion && !byRef {
 		return errkind.Invalid.Errorf("expected --version with one release, or --ref without --dir")
 	}
-	p, err := s.src.NewPipeline(env)
+	p, err := o.src.NewPipeline(env)
 	if err != nil {
 		return err
 	}
 	known := func(ctx context.Context, r release.Release) (*source.Tree, error) {
 		return p.Upstream.Fetch(ctx, r, upstream.HookedModules)
 	}
-	tree, targets, err := s.open(ctx, p)
+	tree, targets, err := o.open(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,8 @@ func (s *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 		for _, m := range plan.Mismatches {
-			if seen[m.Pos] || len(s.hooks) > 0 && !slices.Contains(s.hooks, m.Hook) {
+			selected := len(o.hooks) == 0 || slices.Contains(o.hooks, m.Hook)
+			if seen[m.Pos] || !selected {
 				continue
 			}
 			seen[m.Pos] = true
@@ -102,7 +105,7 @@ func (s *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			writeExplanation(&text, e)
 		}
 	}
-	if done, err := s.format.EncodeJSON(env.Out, drifts); done {
+	if done, err := o.format.EncodeJSON(env.Out, drifts); done {
 		return err
 	}
 	if len(drifts) == 0 {
@@ -113,29 +116,29 @@ func (s *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 }
 
 // open returns the selected source tree and its targets.
-func (s *explainOptions) open(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, []release.Target, error) {
-	if s.ref == "" {
-		targets, err := s.sel.Targets(p.Upstream.Matrix)
+func (o *explainOptions) open(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, []release.Target, error) {
+	if o.ref == "" {
+		targets, err := o.sel.Targets(p.Upstream.Matrix)
 		if err != nil {
 			return nil, nil, err
 		}
 		tree, err := p.Sources(ctx, targets[0].Release)
 		return tree, targets, err
 	}
-	list, err := sentinel.FindCandidates(ctx, p.Upstream, []string{s.ref})
+	candidates, err := sentinel.FindCandidates(ctx, p.Upstream, []string{o.ref})
 	if err != nil {
 		return nil, nil, err
 	}
-	tree, err := list[0].Sources(ctx, p.Upstream)
+	tree, err := candidates[0].Sources(ctx, p.Upstream)
 	if err != nil {
 		return nil, nil, err
 	}
-	as, err := list[0].Release(p.Upstream.Matrix)
+	candidateRelease, err := candidates[0].Release(p.Upstream.Matrix)
 	if err != nil {
 		return nil, nil, err
 	}
-	one := release.Matrix{Releases: []release.Release{as}}
-	targets, err := one.Targets([]string{release.All}, s.sel.Mode, s.sel.Scala)
+	one := release.Matrix{Releases: []release.Release{candidateRelease}}
+	targets, err := one.Targets([]string{release.All}, o.sel.Mode, o.sel.Scala)
 	return tree, targets, err
 }
 
@@ -199,17 +202,7 @@ undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 				if err != nil {
 					return errkind.Refused.Wrap(err)
 				}
-				for _, f := range changes.Files {
-					file := filepath.Join(env.DataDir, filepath.FromSlash(f.Path))
-					if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-						return err
-					}
-					if err := renameio.WriteFile(file, f.After, 0o644); err != nil {
-						return err
-					}
-					fmt.Fprintln(env.Out, f.Path)
-				}
-				return nil
+				return writeChanges(env, changes)
 			})
 		},
 	}
@@ -217,4 +210,19 @@ undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 	src.AddFlags(cmd.Flags())
 	cmd.Flags().StringVar(&from, "from", "", "the patched tree with your edits")
 	return cmd
+}
+
+// writeChanges writes files into the directory of --data, and prints their paths.
+func writeChanges(env *cmdutil.Env, changes patch.Tree) error {
+	for _, f := range changes.Files {
+		file := filepath.Join(env.DataDir, filepath.FromSlash(f.Path))
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := renameio.WriteFile(file, f.After, 0o644); err != nil {
+			return err
+		}
+		fmt.Fprintln(env.Out, f.Path)
+	}
+	return nil
 }

@@ -2,10 +2,11 @@
 package maintaincmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"sort"
+	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -35,7 +36,7 @@ type anchorRow struct {
 func NewCheck(env *cmdutil.Env) *cobra.Command {
 	var sel cmdutil.TargetFlags
 	var src cmdutil.SourceFlags
-	var out cmdutil.Format
+	var format cmdutil.Format
 	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
@@ -60,10 +61,10 @@ most similar lines, and exit with code 3.`,
 				}
 				return err
 			})
-			if out != "table" || verbose {
-				err = cmdutil.PrintRows(env.Out, out, rows, table.Row{"target", "hook", "count", "file", "line"}, anchorRow.row)
+			if format != "table" || verbose {
+				err = cmdutil.PrintRows(env.Out, format, rows, table.Row{"target", "hook", "count", "file", "line"}, anchorRow.row)
 			}
-			if out == "table" && err == nil {
+			if format == "table" && err == nil {
 				err = writeCheckSummary(env.Out, plans, len(targets))
 			}
 			return errors.Join(checkErr, err)
@@ -72,32 +73,32 @@ most similar lines, and exit with code 3.`,
 	sel.AddFlagsAndArgs(cmd)
 	src.AddFlags(cmd.Flags())
 	src.AddExtraPatchFlag(cmd.Flags())
-	out.AddFlag(cmd)
+	format.AddFlag(cmd)
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the file and line of every anchor")
 	return cmd
 }
 
 // writeCheckSummary writes one line for each target, and a verdict if there are several.
-func writeCheckSummary(w io.Writer, list []*patch.Plan, targets int) error {
+func writeCheckSummary(w io.Writer, plans []*patch.Plan, targets int) error {
 	var out strings.Builder
 	good := 0
-	for _, p := range list {
-		if len(p.Mismatches) > 0 {
+	for _, plan := range plans {
+		if len(plan.Mismatches) > 0 {
 			fmt.Fprintf(&out, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n",
-				p.Target, len(p.Mismatches), len(p.Mismatches)+len(p.Matches))
+				plan.Target, len(plan.Mismatches), len(plan.Mismatches)+len(plan.Matches))
 			continue
 		}
 		good++
-		s := p.Tree.Summary()
+		summary := plan.Tree.Summary()
 		verdict := "applies"
-		if len(p.ExtraPatches) > 0 {
-			verdict += " with " + textutil.JoinAnd(p.ExtraPatches.Names())
+		if len(plan.ExtraPatches) > 0 {
+			verdict += " with " + textutil.JoinAnd(plan.ExtraPatches.Names())
 		}
-		if len(p.Skipped) > 0 {
-			verdict += "; skipped, as not part of the jars: " + textutil.JoinFirst(p.Skipped)
+		if len(plan.Skipped) > 0 {
+			verdict += "; skipped, as not part of the jars: " + textutil.JoinFirst(plan.Skipped)
 		}
-		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", p.Target, verdict, textutil.Count(len(p.Matches), "hunk"),
-			textutil.Count(s.Files-s.Added, "file"), textutil.Count(s.Added, "new file"))
+		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", plan.Target, verdict, textutil.Count(len(plan.Matches), "hunk"),
+			textutil.Count(summary.Files-summary.Added, "file"), textutil.Count(summary.Added, "new file"))
 	}
 	if targets > 1 {
 		fmt.Fprintf(&out, "\nThe patch applies to %d of %d targets.\n", good, targets)
@@ -108,11 +109,11 @@ func writeCheckSummary(w io.Writer, list []*patch.Plan, targets int) error {
 
 func anchorRows(p *patch.Plan) []anchorRow {
 	var rows []anchorRow
-	t := p.Target.String()
+	target := p.Target.String()
 	for _, f := range p.Tree.Files {
 		if f.Before == nil {
 			rows = append(rows, anchorRow{
-				Target: t,
+				Target: target,
 				Hook:   f.Edits[0].Owner,
 				Path:   f.Path,
 				Line:   1,
@@ -121,12 +122,12 @@ func anchorRows(p *patch.Plan) []anchorRow {
 			})
 		}
 	}
-	for _, l := range p.Matches {
-		rows = append(rows, anchorRow{Target: t, Hook: l.Hook, Path: l.Path, Line: l.Start, Count: 1, Place: l.Place})
+	for _, match := range p.Matches {
+		rows = append(rows, anchorRow{Target: target, Hook: match.Hook, Path: match.Path, Line: match.Start, Count: 1, Place: match.Place})
 	}
 	for _, m := range p.Mismatches {
 		rows = append(rows, anchorRow{
-			Target: t,
+			Target: target,
 			Hook:   m.Hook,
 			Path:   m.Path,
 			Count:  m.Count,
@@ -134,15 +135,15 @@ func anchorRows(p *patch.Plan) []anchorRow {
 			Miss:   &m,
 		})
 	}
-	sort.SliceStable(rows, func(i, j int) bool {
-		return rows[i].Path < rows[j].Path || rows[i].Path == rows[j].Path && rows[i].Line < rows[j].Line
+	slices.SortStableFunc(rows, func(a, b anchorRow) int {
+		return cmp.Or(strings.Compare(a.Path, b.Path), cmp.Compare(a.Line, b.Line))
 	})
 	return rows
 }
 
-func (f anchorRow) row() table.Row {
-	if f.Line == 0 {
-		return table.Row{f.Target, f.Hook, f.Count, f.Path, f.Place}
+func (r anchorRow) row() table.Row {
+	if r.Line == 0 {
+		return table.Row{r.Target, r.Hook, r.Count, r.Path, r.Place}
 	}
-	return table.Row{f.Target, f.Hook, f.Count, f.Path, f.Line}
+	return table.Row{r.Target, r.Hook, r.Count, r.Path, r.Line}
 }

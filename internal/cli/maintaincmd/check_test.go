@@ -15,11 +15,13 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// Every release, mode and Scala version has every hook exactly once.
-func TestCheckEveryTarget(t *testing.T) {
+// Each target has every hook exactly once.
+func TestCheckEachTarget(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	stdout := clitest.MustRun(t, "check", "--version", "all", "--mode", "all", "--scala", "all", "-o", "json")
+	// In 'make test', the sentinel's test checks every target.
+	versions := tier.Choose("", "3.9.2", "all")
+	stdout := clitest.MustRun(t, "check", "--version", versions, "--mode", "all", "--scala", "all", "-o", "json")
 	var matches []struct {
 		Target string
 		Hook   string
@@ -32,7 +34,7 @@ func TestCheckEveryTarget(t *testing.T) {
 		assert.Equal(t, 1, match.Count, "%s %s", match.Target, match.Hook)
 	}
 
-	targets := maventest.AllTargets(t)
+	targets := maventest.Targets(t, versions)
 	assert.Len(t, checked, len(targets))
 	for _, target := range targets {
 		assert.Contains(t, checked, target.String())

@@ -34,7 +34,7 @@ func TestSentinelFullMatrix(t *testing.T) {
 	clitest.MustRun(t, "sentinel", "--steps", "check,generate", "--out", out)
 	whole := readReport(t, out)
 	assert.Equal(t, sentinel.Passed, whole.Worst)
-	assert.Len(t, whole.Targets, len(maventest.AllTargets(t)))
+	assert.Len(t, whole.Targets, len(maventest.Targets(t, "all")))
 	for _, target := range whole.Targets {
 		assert.Len(t, target.Diff, 64, target.Target)
 	}

@@ -66,8 +66,8 @@ type Result struct {
 //
 // A corrupt base or a wrong digest is an [errkind.Integrity] error. An unsafe path or link, or a base that fails
 // [host.CheckCompatible] or [jar.CheckARM64], is [errkind.Refused].
-func Build(ctx context.Context, s Spec) (*Result, error) {
-	if err := s.checkOutput(); err != nil {
+func Build(ctx context.Context, spec Spec) (*Result, error) {
+	if err := spec.checkOutput(); err != nil {
 		return nil, err
 	}
 	temp, err := os.MkdirTemp("", "observer-patch-tarball-")
@@ -75,18 +75,18 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(temp)
-	d, err := readBase(ctx, s, temp)
+	dist, err := readBase(ctx, spec, temp)
 	if err != nil {
-		return nil, fmt.Errorf("base %s: %w", s.Base, err)
+		return nil, fmt.Errorf("base %s: %w", spec.Base, err)
 	}
-	r, err := d.patch(s)
+	result, err := dist.patch(spec)
 	if err != nil {
-		return nil, fmt.Errorf("base %s: %w", s.Base, err)
+		return nil, fmt.Errorf("base %s: %w", spec.Base, err)
 	}
-	if r.SHA512, err = d.write(ctx, s.Out); err != nil {
-		return nil, fmt.Errorf("write %s: %w", s.Out, err)
+	if result.SHA512, err = dist.write(ctx, spec.Out); err != nil {
+		return nil, fmt.Errorf("write %s: %w", spec.Out, err)
 	}
-	return r, nil
+	return result, nil
 }
 
 func (s Spec) checkOutput() error {
@@ -106,20 +106,20 @@ func (s Spec) checkOutput() error {
 }
 
 // patch verifies the jars, replaces them, and adds the documents.
-func (d *distribution) patch(s Spec) (*Result, error) {
+func (d *distribution) patch(spec Spec) (*Result, error) {
 	libs, err := d.tree.Files(path.Join(d.home, "libs"))
 	if err != nil {
 		return nil, err
 	}
-	jars, err := d.checkCompatible(libs, s.Bundle)
+	jars, err := d.checkCompatible(libs, spec.Bundle)
 	if err != nil {
 		return nil, err
 	}
-	r := &Result{
-		Release:      s.Bundle.Statement.Predicate.BuildDefinition.External.Release,
-		File:         s.Out,
+	result := &Result{
+		Release:      spec.Bundle.Statement.Predicate.BuildDefinition.External.Release,
+		File:         spec.Out,
 		BaseSHA512:   d.sha512,
-		BaseVerified: s.SHA512 != "",
+		BaseVerified: spec.SHA512 != "",
 		Documents:    path.Join(d.home, host.DocumentsDir),
 	}
 	copies, err := d.findCopies(jars, libs)
@@ -132,13 +132,13 @@ func (d *distribution) patch(s Spec) (*Result, error) {
 		}
 		h := d.tree[name]
 		h.ModTime = h.ModTime.Add(time.Second) // rsync and CDS archives compare only size and mtime
-		if err := d.putFile(name, h, bytes.NewReader(s.Bundle.Files[copies[name]])); err != nil {
+		if err := d.putFile(name, h, bytes.NewReader(spec.Bundle.Files[copies[name]])); err != nil {
 			return nil, err
 		}
-		r.Replaced = append(r.Replaced, name)
+		result.Replaced = append(result.Replaced, name)
 	}
-	if !s.SkipARM64 {
-		if r.ARM64, err = d.checkARM64(); err != nil {
+	if !spec.SkipARM64 {
+		if result.ARM64, err = d.checkARM64(); err != nil {
 			return nil, err
 		}
 	}
@@ -147,7 +147,7 @@ func (d *distribution) patch(s Spec) (*Result, error) {
 	if err := d.extendNotice(template); err != nil {
 		return nil, err
 	}
-	return r, d.addDocuments(r.Documents, template, libs, s.Bundle)
+	return result, d.addDocuments(result.Documents, template, libs, spec.Bundle)
 }
 
 // findCopies maps each file that is one of the stock jars to that jar's name. This includes link targets and copies
@@ -166,7 +166,10 @@ func (d *distribution) findCopies(jars []host.Jar, libs map[string]string) (map[
 		digest, err := host.ContentDigest(file.path)
 		if err == nil {
 			byContent[digest] = append(byContent[digest], name)
-		} else if !errors.As(err, new(*jar.FormatError)) { // third-party jars need not pass the strict reader
+			continue
+		}
+		// Third-party jars need not pass the strict reader.
+		if _, malformed := errors.AsType[*jar.FormatError](err); !malformed {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}

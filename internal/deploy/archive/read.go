@@ -64,26 +64,28 @@ func (r contextReader) Read(p []byte) (int, error) {
 }
 
 // readBase reads and validates the base in one pass, so the bytes that are hashed are the bytes that are used.
-func readBase(ctx context.Context, s Spec, temp string) (*distribution, error) {
-	file, err := os.Open(s.Base)
+func readBase(ctx context.Context, spec Spec, temp string) (*distribution, error) {
+	file, err := os.Open(spec.Base)
 	if err != nil {
 		return nil, errkind.Invalid.Errorf("expected a local .tgz file: %w", err)
 	}
 	defer file.Close()
 	d := &distribution{temp: temp, tree: tartree.Tree{}, files: map[string]spoolFile{}}
 	sum := sha512.New()
-	err = d.readEntries(bufio.NewReaderSize(io.TeeReader(contextReader{ctx: ctx, in: file}, sum), 1<<16))
-	var fileErr *fs.PathError
-	if errkind.Of(err) == errkind.Other && ctx.Err() == nil && !errors.As(err, &fileErr) {
+	hashed := io.TeeReader(contextReader{ctx: ctx, in: file}, sum)
+	err = d.readEntries(bufio.NewReaderSize(hashed, 1<<16))
+	// What is neither a refusal, an interruption nor an error of the file system comes from gzip or tar.
+	_, fromFileSystem := errors.AsType[*fs.PathError](err)
+	if errkind.Of(err) == errkind.Other && ctx.Err() == nil && !fromFileSystem {
 		err = errkind.Integrity.Errorf("it is truncated, corrupt or not a .tgz file (%w); download it again", err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	d.sha512 = fmt.Sprintf("%x", sum.Sum(nil))
-	if s.SHA512 != "" && s.SHA512 != d.sha512 {
+	if spec.SHA512 != "" && spec.SHA512 != d.sha512 {
 		return nil, errkind.Integrity.Errorf("expected SHA-512 %s, found %s; download the archive and its checksum again",
-			s.SHA512, d.sha512)
+			spec.SHA512, d.sha512)
 	}
 	if err := d.findHome(); err != nil {
 		return nil, err

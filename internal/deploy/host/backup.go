@@ -59,20 +59,22 @@ func (h *Home) loadInstallation() (*installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := &installation{interrupted: len(entries) == 0}
+	installed := &installation{interrupted: len(entries) == 0}
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), stagedSuffix) {
-			i.interrupted = true
+			installed.interrupted = true
 			continue
 		}
-		i.names = append(i.names, e.Name())
+		installed.names = append(installed.names, e.Name())
 		state, err := h.stateOf(e.Name())
 		if err != nil {
 			return nil, err
 		}
-		i.interrupted = i.interrupted || state == stateStock
+		if state == stateStock { // backed up, but not replaced yet, or put back already
+			installed.interrupted = true
+		}
 	}
-	return i, nil
+	return installed, nil
 }
 
 // jarState relates a jar in libs to its backup.
@@ -118,38 +120,38 @@ func (h *Home) verifyBackup(name string) error {
 
 // restore reinstates the stock jars from any intermediate state and removes backupDir. It is safe to interrupt and
 // retry.
-func (r *operation) restore(i *installation) error {
-	pending, err := r.planRestore(i)
+func (op *operation) restore(installed *installation) error {
+	pending, err := op.planRestore(installed)
 	if err != nil {
 		return err
 	}
 	for _, name := range pending {
-		if err := r.step("put back " + name); err != nil {
+		if err := op.step("put back " + name); err != nil {
 			return err
 		}
-		if err := r.restoreJar(name); err != nil {
+		if err := op.restoreJar(name); err != nil {
 			return err
 		}
 	}
-	if err := r.syncDir("libs"); err != nil {
+	if err := op.syncDir("libs"); err != nil {
 		return err
 	}
-	entries, err := safefs.ReadDir(r.root, backupDir)
+	entries, err := safefs.ReadDir(op.root, backupDir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if err := r.step("remove " + e.Name()); err != nil {
+		if err := op.step("remove " + e.Name()); err != nil {
 			return err
 		}
-		if err := r.remove(backupPath(e.Name())); err != nil {
+		if err := op.remove(backupPath(e.Name())); err != nil {
 			return err
 		}
 	}
-	if err := r.step("remove " + path.Base(backupDir)); err != nil {
+	if err := op.step("remove " + path.Base(backupDir)); err != nil {
 		return err
 	}
-	return errors.Join(r.remove(backupDir), r.syncDir("libs"))
+	return errors.Join(op.remove(backupDir), op.syncDir("libs"))
 }
 
 // restoreJar renames a second hard link to the backup into libs. The backup remains until all jars are
@@ -167,24 +169,24 @@ func (h *Home) restoreJar(name string) error {
 
 // planRestore returns the jars to restore, in reverse installation order. It refuses to overwrite an externally
 // replaced jar or to restore a corrupt backup.
-func (r *operation) planRestore(i *installation) ([]string, error) {
+func (op *operation) planRestore(installed *installation) ([]string, error) {
 	var pending []string
-	for _, name := range slices.Backward(i.names) {
-		state, err := r.stateOf(name)
+	for _, name := range slices.Backward(installed.names) {
+		state, err := op.stateOf(name)
 		if err != nil {
 			return nil, err
 		}
 		switch state {
 		case stateModified:
 			return nil, refusef("%s was changed or removed since the patch was installed; %s; then run this again",
-				r.path(libPath(name)), r.conflictHint(name))
+				op.path(libPath(name)), op.conflictHint(name))
 		case statePatched:
-			if err := r.checkOwner(backupPath(name)); err != nil {
+			if err := op.checkOwner(backupPath(name)); err != nil {
 				return nil, err
 			}
-			if err := r.verifyBackup(name); err != nil {
+			if err := op.verifyBackup(name); err != nil {
 				return nil, refusef("the backup of the stock jar is damaged: %w; copy %s from the release's archive "+
-					"to %s, and run this again", err, name, r.path(backupPath(name)))
+					"to %s, and run this again", err, name, op.path(backupPath(name)))
 			}
 			pending = append(pending, name)
 		}

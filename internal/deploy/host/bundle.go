@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
@@ -23,8 +25,8 @@ type installSet struct {
 	jars []bundleJar
 }
 
-func (d *installSet) has(name string) bool {
-	return slices.ContainsFunc(d.jars, func(j bundleJar) bool { return j.name == name })
+func (set *installSet) has(name string) bool {
+	return slices.ContainsFunc(set.jars, func(j bundleJar) bool { return j.name == name })
 }
 
 // bundleJar is a patched jar.
@@ -46,7 +48,7 @@ func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
 		return nil, err
 	}
 	build := b.Statement.Predicate.BuildDefinition
-	d := &installSet{release: build.External.Release}
+	set := &installSet{release: build.External.Release}
 	for _, subject := range b.Statement.Subject {
 		if path.Ext(subject.Name) != ".jar" {
 			continue
@@ -69,13 +71,13 @@ func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
 		if j.sums, err = entryDigests(opened); err != nil {
 			return nil, errkind.Integrity.Wrap(err)
 		}
-		d.jars = append(d.jars, j)
+		set.jars = append(set.jars, j)
 	}
-	if len(d.jars) == 0 {
+	if len(set.jars) == 0 {
 		return nil, fmt.Errorf("%s has no patched jar: there is nothing to install", b.Dir)
 	}
-	slices.SortFunc(d.jars, func(a, b bundleJar) int { return strings.Compare(a.name, b.name) })
-	return d, nil
+	slices.SortFunc(set.jars, func(a, b bundleJar) int { return strings.Compare(a.name, b.name) })
+	return set, nil
 }
 
 // readProof returns the changed entries by jar name, or nil if there is no proof.
@@ -124,5 +126,5 @@ func entryDigests(j *jar.Jar) (map[string]string, error) {
 
 // classes returns the class entries of the patched jar.
 func (j *bundleJar) classes() []string {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(j.sums)), func(name string) bool { return !isClass(name) })
+	return lo.Filter(lo.Keys(j.sums), func(name string, _ int) bool { return isClass(name) })
 }

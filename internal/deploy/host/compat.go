@@ -28,31 +28,31 @@ func CheckCompatible(home, origin string, b *bundle.Bundle) ([]Jar, error) {
 		return nil, err
 	}
 	defer h.Close()
-	d, err := loadInstallSet(b)
+	set, err := loadInstallSet(b)
 	if err != nil {
 		return nil, err
 	}
 	if err := h.scan(); err != nil {
 		return nil, err
 	}
-	jars, err := h.planInstall(d, slog.New(slog.DiscardHandler))
+	jars, err := h.planInstall(set, slog.New(slog.DiscardHandler))
 	if err != nil && !errors.Is(err, ErrPatched) {
 		err = errkind.Of(err).Errorf("%s", strings.ReplaceAll(err.Error(), h.Libs, origin))
 	}
 	return jars, err
 }
 
-func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
+func (h *Home) planInstall(set *installSet, log *slog.Logger) ([]Jar, error) {
 	var jars []Jar
-	problems := []error{h.checkOtherBundles(d)}
+	problems := []error{h.checkOtherBundles(set)}
 	for _, f := range h.files {
-		if f.readErr != nil && !d.has(f.name) {
+		if f.readErr != nil && !set.has(f.name) {
 			problems = append(problems, refusef("cannot list the classes of %s (%w), and a JVM may use them; "+
 				"move it out of that directory", h.path(libPath(f.name)), f.readErr))
 		}
 	}
-	for i := range d.jars {
-		j, err := h.planJar(d, &d.jars[i], log)
+	for i := range set.jars {
+		j, err := h.planJar(set, &set.jars[i], log)
 		jars = append(jars, j)
 		problems = append(problems, err)
 	}
@@ -60,10 +60,10 @@ func (h *Home) planInstall(d *installSet, log *slog.Logger) ([]Jar, error) {
 }
 
 // checkOtherBundles refuses patched jars that d does not have, such as those of a bundle with an extra patch.
-func (h *Home) checkOtherBundles(d *installSet) error {
+func (h *Home) checkOtherBundles(set *installSet) error {
 	var problems []error
 	for _, f := range h.files {
-		if f.patch != nil && !d.has(f.name) {
+		if f.patch != nil && !set.has(f.name) {
 			problems = append(problems, refusef("%s %w (%s), and is not part of this bundle; put the stock jar there",
 				h.path(libPath(f.name)), ErrPatched, f.patch))
 		}
@@ -71,7 +71,7 @@ func (h *Home) checkOtherBundles(d *installSet) error {
 	return errors.Join(problems...)
 }
 
-func (h *Home) planJar(d *installSet, j *bundleJar, log *slog.Logger) (Jar, error) {
+func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, error) {
 	name := h.path(libPath(j.name))
 	providers := h.filesWith(j.classes()...)
 	for _, f := range providers {
@@ -90,10 +90,10 @@ func (h *Home) planJar(d *installSet, j *bundleJar, log *slog.Logger) (Jar, erro
 			"regardless of extension", h.Libs, len(providers), j.name, fileNames(providers))
 	case f == nil && len(providers) == 1:
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found %s in %s",
-			d.release, j.name, providers[0].name, h.Libs)
+			set.release, j.name, providers[0].name, h.Libs)
 	case f == nil || len(providers) == 0:
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found no such jar in %s",
-			d.release, j.name, h.Libs)
+			set.release, j.name, h.Libs)
 	case f.link:
 		return Jar{}, refusef("%s is a symbolic link; put the jar itself there", name)
 	}
@@ -117,20 +117,20 @@ func CheckInstalled(home string, b *bundle.Bundle) error {
 		return err
 	}
 	defer h.Close()
-	d, err := loadInstallSet(b)
+	set, err := loadInstallSet(b)
 	if err == nil {
 		err = h.scan()
 	}
 	if err != nil {
 		return err
 	}
-	problems := []error{h.checkOtherBundles(d)}
+	problems := []error{h.checkOtherBundles(set)}
 	for _, f := range h.files {
 		if f.readErr != nil {
 			problems = append(problems, fmt.Errorf("cannot list the classes of %s: %w", h.path(libPath(f.name)), f.readErr))
 		}
 	}
-	for _, j := range d.jars {
+	for _, j := range set.jars {
 		name := h.path(libPath(j.name))
 		switch sum, err := h.digest(libPath(j.name)); {
 		case errors.Is(err, fs.ErrNotExist):
@@ -188,19 +188,19 @@ func ContentDigest(file string) (string, error) {
 
 // diffEntries returns the sorted differences between present and the stock jar, whose digests it reconstructs from
 // the patched jar and the proof. Entry order, timestamps and compression are ignored.
-func diffEntries(present, patched map[string]string, e *proof.Entries) (problems []string) {
+func diffEntries(present, patched map[string]string, entries *proof.Entries) (problems []string) {
 	stock := maps.Clone(patched)
-	for _, c := range e.Added {
+	for _, c := range entries.Added {
 		delete(stock, c.Entry)
 	}
-	for _, c := range slices.Concat(e.Replaced, e.Removed) {
+	for _, c := range slices.Concat(entries.Replaced, entries.Removed) {
 		stock[c.Entry] = c.ReleaseSHA256
 	}
-	d := jar.Compare(stock, present)
+	comparison := jar.Compare(stock, present)
 	for what, names := range map[string][]string{
-		"is missing":               d.Removed,
-		"is not in the release":    d.Added,
-		"differs from the release": d.Replaced,
+		"is missing":               comparison.Removed,
+		"is not in the release":    comparison.Added,
+		"differs from the release": comparison.Replaced,
 	} {
 		for _, name := range names {
 			problems = append(problems, name+" "+what)

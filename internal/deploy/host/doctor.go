@@ -75,8 +75,8 @@ func (r *Report) Healthy() bool {
 	return !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Severity != Note })
 }
 
-func (r *Report) addFinding(s Severity, code, do, format string, args ...any) {
-	r.Findings = append(r.Findings, Finding{Severity: s, Code: code, Text: fmt.Sprintf(format, args...), Remedy: do})
+func (r *Report) addFinding(severity Severity, code, remedy, format string, args ...any) {
+	r.Findings = append(r.Findings, Finding{Severity: severity, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 // Diagnose reports the installed patch and any inconsistencies, most severe first. It is read-only. For idsFile it
@@ -85,38 +85,38 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	if err := h.scan(); err != nil {
 		return nil, err
 	}
-	i, err := h.loadInstallation()
+	installed, err := h.loadInstallation()
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Home: h.Dir, Jars: []PatchedJar{}, Installation: i.String(), Findings: []Finding{}}
-	r.Release, r.Scala = h.release()
+	report := &Report{Home: h.Dir, Jars: []PatchedJar{}, Installation: installed.String(), Findings: []Finding{}}
+	report.Release, report.Scala = h.release()
 	for _, f := range h.files {
 		if f.patch != nil {
-			r.Patched = true
-			r.Jars = append(r.Jars, PatchedJar{Name: f.name, Patch: *f.patch})
-			if r.Patch == nil || f.classes[coreClass] {
-				r.Patch = f.patch
+			report.Patched = true
+			report.Jars = append(report.Jars, PatchedJar{Name: f.name, Patch: *f.patch})
+			if report.Patch == nil || f.classes[coreClass] {
+				report.Patch = f.patch
 			}
 		}
 	}
-	r.checkModules(h)
-	r.checkPatches()
-	r.checkStock(h, stock)
-	if err := r.checkBackups(h, i); err != nil {
+	report.checkModules(h)
+	report.checkPatches()
+	report.checkStock(h, stock)
+	if err := report.checkBackups(h, installed); err != nil {
 		return nil, err
 	}
-	if r.Patched {
-		r.checkIDsFile(h, idsFile)
-		if err := r.checkConfigs(h); err != nil {
+	if report.Patched {
+		report.checkIDsFile(h, idsFile)
+		if err := report.checkConfigs(h); err != nil {
 			return nil, err
 		}
 	}
 	rank := []Severity{Error, Warning, Note}
-	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
+	slices.SortStableFunc(report.Findings, func(a, b Finding) int {
 		return slices.Index(rank, a.Severity) - slices.Index(rank, b.Severity)
 	})
-	return r, nil
+	return report, nil
 }
 
 // checkModules reports unreadable, missing, duplicate and partially patched modules.
@@ -143,7 +143,7 @@ func (r *Report) checkModules(h *Home) {
 	}
 	modules := []module{{name: "core", files: core}, {name: "metadata", files: metadata}}
 	for _, f := range h.files {
-		if f.patch != nil && len(f.classes) > 0 && !f.classes[coreClass] && !f.classes[metadataClass] {
+		if f.patch != nil && len(f.classes) > 0 && !f.isCoreOrMetadata() {
 			modules = append(modules, module{name: strings.TrimSuffix(f.name, ".jar"), files: []libFile{f}})
 		}
 	}
@@ -162,22 +162,28 @@ func (r *Report) checkModules(h *Home) {
 				len(m.files), m.name, fileNames(m.files))
 		}
 	}
-	patched := func(list []libFile) bool {
-		return slices.ContainsFunc(list, func(f libFile) bool { return f.patch != nil })
+	if r.Patched && len(core) > 0 && len(metadata) > 0 {
+		r.checkBothPatched(core, metadata)
 	}
-	if r.Patched && len(core) > 0 && len(metadata) > 0 && patched(core) != patched(metadata) {
-		yes := core
-		no := metadata
-		if patched(metadata) {
-			yes = metadata
-			no = core
-		}
+}
+
+// checkBothPatched reports a home with a patch in which core, metadata or both are stock.
+func (r *Report) checkBothPatched(core, metadata []libFile) {
+	isPatched := func(f libFile) bool { return f.patch != nil }
+	corePatched := slices.ContainsFunc(core, isPatched)
+	metadataPatched := slices.ContainsFunc(metadata, isPatched)
+	report := func(patched, stock, consequence string) {
 		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
-			"%s is patched and %s is not; the jars of a bundle belong together", fileNames(yes), fileNames(no))
+			"%s is patched and %s is not; %s", patched, stock, consequence)
 	}
-	if r.Patched && !r.Patch.Custom && len(core) > 0 && len(metadata) > 0 && !patched(core) && !patched(metadata) {
-		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
-			"%s is patched and %s is not; this node does not support observers", r.Jars[0].Name, fileNames(core))
+	const together = "the jars of a bundle belong together"
+	switch {
+	case corePatched && !metadataPatched:
+		report(fileNames(core), fileNames(metadata), together)
+	case metadataPatched && !corePatched:
+		report(fileNames(metadata), fileNames(core), together)
+	case !corePatched && !r.Patch.Custom: // a custom patch need not touch either
+		report(r.Jars[0].Name, fileNames(core), "this node does not support observers")
 	}
 }
 
@@ -196,8 +202,8 @@ func (r *Report) checkPatches() {
 }
 
 // checkBackups reports problems that would prevent a rollback.
-func (r *Report) checkBackups(h *Home, i *installation) error {
-	if i == nil {
+func (r *Report) checkBackups(h *Home, installed *installation) error {
+	if installed == nil {
 		if r.Patched {
 			r.addFinding(Note, "not-installed", "nothing, if the jars came with an image; 'rollback' cannot undo it",
 				"the jars are patched, but 'observer-patch install' did not do it here")
@@ -205,12 +211,12 @@ func (r *Report) checkBackups(h *Home, i *installation) error {
 		}
 		return nil
 	}
-	if i.interrupted {
+	if installed.interrupted {
 		r.addFinding(Error, "interrupted",
 			"run 'observer-patch rollback', which restores the stock jars, or 'install' again",
 			"an install or a rollback did not finish")
 	}
-	for _, name := range i.names {
+	for _, name := range installed.names {
 		state, err := h.stateOf(name)
 		if err != nil {
 			return err

@@ -141,7 +141,8 @@ func TestDoctorFindings(t *testing.T) {
 		{
 			name: "a second core",
 			set: []func(*fixture){func(s *fixture) {
-				require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), hosttest.Release()[hosttest.Core], repackTime))
+				core := hosttest.Release()[hosttest.Core]
+				require.NoError(s.t, hosttest.WriteJar(s.lib("kafka_2.13-4.0.0.jar"), core, repackTime))
 			}},
 			ids:  ids,
 			want: []string{"error duplicate-jar", "note unknown-release"},

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/safefs"
@@ -40,6 +42,8 @@ type libFile struct {
 	classes   map[string]bool
 	directory bool
 }
+
+func (f libFile) isCoreOrMetadata() bool { return f.classes[coreClass] || f.classes[metadataClass] }
 
 // Open opens the Kafka home at dir, which contains bin, config and libs. The error is [errkind.Invalid] if dir is
 // not a home, and [errkind.Refused] if libs is a symlink that escapes it.
@@ -97,12 +101,13 @@ func (h *Home) scan() error {
 			continue
 		}
 		f.readErr = h.read(&f)
-		var invalid *jar.FormatError
-		if errors.As(f.readErr, &invalid) {
+		invalid, malformed := errors.AsType[*jar.FormatError](f.readErr)
+		if malformed {
 			f.readErr = invalid.Err // strip the path
 		}
-		isZip := invalid != nil && !errors.Is(f.readErr, jar.ErrNotZip)
-		if errors.Is(f.readErr, fs.ErrNotExist) || f.readErr != nil && !isZip && !strings.HasSuffix(f.name, ".jar") {
+		dangling := errors.Is(f.readErr, fs.ErrNotExist)
+		isZip := f.readErr == nil || malformed && !errors.Is(f.readErr, jar.ErrNotZip)
+		if dangling || !isZip && !strings.HasSuffix(f.name, ".jar") {
 			continue // the JVM ignores dangling symlinks and non-zip files
 		}
 		h.files = append(h.files, f)
@@ -204,7 +209,8 @@ var notOnClassPath = regexp.MustCompile(`(-(test|test-sources|src|scaladoc|javad
 // files of any extension; the wildcard libs/* adds *.jar and *.JAR, hidden or not.
 func onClassPath(name string) bool {
 	wildcard := strings.HasSuffix(name, ".jar") || strings.HasSuffix(name, ".JAR")
-	return wildcard || !strings.HasPrefix(name, ".") && !notOnClassPath.MatchString(name)
+	script := !strings.HasPrefix(name, ".") && !notOnClassPath.MatchString(name)
+	return wildcard || script
 }
 
 // multiReleasePrefix matches the version prefix in a multi-release jar (JEP 238).
@@ -212,15 +218,17 @@ var multiReleasePrefix = regexp.MustCompile(`^META-INF/versions/\d+/`)
 
 // isClass reports whether entry is a class that can shadow one in another jar.
 func isClass(entry string) bool {
-	base := entry[strings.LastIndexByte(entry, '/')+1:]
-	return strings.HasSuffix(entry, ".class") && !strings.HasPrefix(entry, "META-INF/") &&
-		base != "module-info.class" && base != "package-info.class"
+	if !strings.HasSuffix(entry, ".class") || strings.HasPrefix(entry, "META-INF/") {
+		return false
+	}
+	base := path.Base(entry)
+	return base != "module-info.class" && base != "package-info.class"
 }
 
 // filesWith returns the files that contain any of the classes.
 func (h *Home) filesWith(classes ...string) []libFile {
-	return slices.DeleteFunc(slices.Clone(h.files), func(f libFile) bool {
-		return !slices.ContainsFunc(classes, func(c string) bool { return f.classes[c] })
+	return lo.Filter(h.files, func(f libFile, _ int) bool {
+		return slices.ContainsFunc(classes, func(class string) bool { return f.classes[class] })
 	})
 }
 
@@ -234,11 +242,7 @@ func (h *Home) file(name string) *libFile {
 }
 
 func fileNames(files []libFile) string {
-	names := make([]string, len(files))
-	for i, f := range files {
-		names[i] = f.name
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lo.Map(files, func(f libFile, _ int) string { return f.name }), ", ")
 }
 
 // coreJar captures the Scala version and the release, including any vendor suffix.

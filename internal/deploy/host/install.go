@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/textutil"
@@ -46,68 +47,75 @@ type operation struct {
 }
 
 // begin locks the home, checks permissions, and loads the installation state.
-func (h *Home) begin(ctx context.Context, o Options) (r *operation, i *installation, unlock func() error, err error) {
+func (h *Home) begin(
+	ctx context.Context, options Options,
+) (_ *operation, installed *installation, unlock func() error, err error) {
 	// Locking the directory itself leaves no lock file, and the kernel releases the lock on exit.
 	lock := flock.New(h.Dir, flock.SetFlag(os.O_RDONLY))
 	locked, err := lock.TryLock()
 	if err == nil && !locked {
-		o.Log.Info("waiting for another run on this Kafka home", "home", h.Dir)
+		options.Log.Info("waiting for another run on this Kafka home", "home", h.Dir)
 		_, err = lock.TryLockContext(ctx, 50*time.Millisecond)
 	}
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("lock %s: %w", h.Dir, err)
 	}
-	if err = h.checkPermissions(); err == nil {
-		err = h.scan()
-	}
-	if err == nil {
-		i, err = h.loadInstallation()
-	}
+	installed, err = h.inspectLocked()
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, lock.Unlock())
 	}
-	return &operation{Home: h, Options: o, ctx: ctx}, i, lock.Unlock, nil
+	return &operation{Home: h, Options: options, ctx: ctx}, installed, lock.Unlock, nil
 }
 
-func (r *operation) step(what string) error {
-	if err := r.ctx.Err(); err != nil {
+func (h *Home) inspectLocked() (*installation, error) {
+	if err := h.checkPermissions(); err != nil {
+		return nil, err
+	}
+	if err := h.scan(); err != nil {
+		return nil, err
+	}
+	return h.loadInstallation()
+}
+
+func (op *operation) step(what string) error {
+	if err := op.ctx.Err(); err != nil {
 		return err
 	}
-	if r.Step != nil {
-		return r.Step(what)
+	if op.Step != nil {
+		return op.Step(what)
 	}
 	return nil
 }
 
 // Install replaces the home's stock jars with those of b, and rolls back on failure. It is idempotent. A home that
 // is incompatible, in use or owned by another user is left unchanged, with an [errkind.Refused] error.
-func (h *Home) Install(ctx context.Context, b *bundle.Bundle, o Options) (jars []Jar, err error) {
-	d, err := loadInstallSet(b)
+func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (jars []Jar, err error) {
+	set, err := loadInstallSet(b)
 	if err != nil {
 		return nil, err
 	}
-	r, before, unlock, err := h.begin(ctx, o)
+	op, before, unlock, err := h.begin(ctx, options)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	if before != nil && !before.interrupted {
-		return r.checkSameBundle(d, before)
+		return op.checkSameBundle(set, before)
 	}
 	if before != nil {
-		if o.DryRun {
+		if options.DryRun {
 			return nil, refusef("an install or rollback of %s was interrupted: run 'observer-patch rollback' first",
 				h.Dir)
 		}
-		o.Log.Warn("an install or rollback was interrupted; undoing it first")
-		if err := r.restore(before); err != nil {
+		options.Log.Warn("an install or rollback was interrupted; undoing it first")
+		if err := op.restore(before); err != nil {
 			return nil, fmt.Errorf("undo the interrupted run: %w", err)
 		}
 		if err := h.scan(); err != nil {
 			return nil, err
 		}
 	}
-	if jars, err = h.planInstall(d, o.Log); err != nil {
+	if jars, err = h.planInstall(set, options.Log); err != nil {
 		return nil, err
 	}
 	for _, j := range jars {
@@ -115,133 +123,129 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, o Options) (jars [
 			return nil, err
 		}
 	}
-	if err := r.checkRunning(jars); err != nil || o.DryRun {
+	if err := op.checkRunning(jars); err != nil || options.DryRun {
 		return jars, err
 	}
 	for i := range jars {
 		jars[i].Action = "installed"
 	}
-	return jars, r.replace(d, jars)
+	return jars, op.replace(set, jars)
 }
 
 // checkSameBundle succeeds if the existing installation is the same bundle, and refuses otherwise.
-func (r *operation) checkSameBundle(d *installSet, before *installation) ([]Jar, error) {
+func (op *operation) checkSameBundle(set *installSet, before *installation) ([]Jar, error) {
 	var jars []Jar
-	for _, j := range d.jars {
-		now, err := r.digest(libPath(j.name))
-		if err != nil || now != j.sha256 || !slices.Contains(before.names, j.name) || len(before.names) != len(d.jars) {
+	for _, j := range set.jars {
+		now, err := op.digest(libPath(j.name))
+		sameJars := len(before.names) == len(set.jars) && slices.Contains(before.names, j.name)
+		if err != nil || now != j.sha256 || !sameJars {
 			return nil, refusef("%s already has a patch; run 'observer-patch rollback --kafka-home %s' first",
-				r.Libs, textutil.ShellQuote(r.Dir))
+				op.Libs, textutil.ShellQuote(op.Dir))
 		}
 		jars = append(jars, Jar{Name: j.name, Action: "installed already", Before: now, After: now})
 	}
-	if err := r.checkOtherBundles(d); err != nil {
+	if err := op.checkOtherBundles(set); err != nil {
 		return nil, err
 	}
 	return jars, nil
 }
 
 // checkRunning refuses a home that is in use, unless WhileRunning is set.
-func (r *operation) checkRunning(jars []Jar) error {
-	var names []string
-	for _, j := range jars {
-		names = append(names, j.Name)
-	}
-	found, seen := r.findProcesses(r.Proc, names)
+func (op *operation) checkRunning(jars []Jar) error {
+	names := lo.Map(jars, func(j Jar, _ int) string { return j.Name })
+	found, seen := op.findProcesses(op.Proc, names)
 	switch {
 	case !seen:
-		r.Log.Warn("cannot detect running brokers: there is no " + r.Proc)
-	case len(found) > 0 && !r.WhileRunning:
+		op.Log.Warn("cannot detect running brokers: there is no " + op.Proc)
+	case len(found) > 0 && !op.WhileRunning:
 		return refusef("process %d (%s) runs from %s; stop it, or use --while-running: it keeps the jars that it "+
-			"opened until it is restarted", found[0].PID, found[0].Main, r.Dir)
+			"opened until it is restarted", found[0].PID, found[0].Main, op.Dir)
 	case len(found) > 0:
-		r.Log.Warn("a process runs from this home and keeps the jars that it opened until it is restarted",
+		op.Log.Warn("a process runs from this home and keeps the jars that it opened until it is restarted",
 			"pid", found[0].PID, "runs", found[0].Main)
 	}
 	return nil
 }
 
 // replace backs up the stock jars and swaps in the patched ones, rolling back on error.
-func (r *operation) replace(d *installSet, jars []Jar) error {
-	err := r.replaceSteps(d, jars)
+func (op *operation) replace(set *installSet, jars []Jar) error {
+	err := op.replaceSteps(set, jars)
 	if err == nil {
 		return nil
 	}
-	if uerr := r.undo(); uerr != nil {
+	if undoErr := op.undo(); undoErr != nil {
 		return fmt.Errorf("install into %s: %w; undoing it failed as well, run 'observer-patch rollback': %w",
-			r.Libs, err, uerr)
+			op.Libs, err, undoErr)
 	}
-	return fmt.Errorf("install into %s: %w; nothing was changed", r.Libs, err)
+	return fmt.Errorf("install into %s: %w; nothing was changed", op.Libs, err)
 }
 
 // undo rolls back a failed installation. It ignores cancellation.
-func (r *operation) undo() error {
-	u := &operation{Home: r.Home, ctx: context.WithoutCancel(r.ctx)}
-	if err := u.scan(); err != nil {
+func (op *operation) undo() error {
+	unstoppable := &operation{Home: op.Home, ctx: context.WithoutCancel(op.ctx)}
+	if err := unstoppable.scan(); err != nil {
 		return err
 	}
-	i, err := u.loadInstallation()
-	if err == nil && i != nil {
-		err = u.restore(i)
+	installed, err := unstoppable.loadInstallation()
+	if err != nil || installed == nil {
+		return err
 	}
-	return err
+	return unstoppable.restore(installed)
 }
 
-func (r *operation) replaceSteps(d *installSet, jars []Jar) error {
+// replaceSteps touches libs only after every backup and every new jar is on the disk.
+func (op *operation) replaceSteps(set *installSet, jars []Jar) error {
 	type step struct {
 		what string
 		do   func() error
 	}
-	steps := []step{{
-		what: "create the backup directory",
-		do: func() error {
-			if err := r.root.Mkdir(backupDir, 0o755); err != nil {
-				return err
-			}
-			return r.root.Chmod(backupDir, 0o755) // override the umask: doctor may run as another user
-		},
-	}}
+	var steps []step
+	add := func(what string, do func() error) { steps = append(steps, step{what: what, do: do}) }
+
+	add("create the backup directory", op.createBackupDir)
 	for _, j := range jars {
-		steps = append(steps, step{what: "keep " + j.Name, do: func() error { return r.backUp(j) }})
+		add("keep "+j.Name, func() error { return op.backUp(j) })
 	}
 	for i, j := range jars {
-		steps = append(steps, step{
-			what: "write " + j.Name,
-			do:   func() error { return r.stage(j.Name, d.jars[i].content) },
-		})
+		add("write "+j.Name, func() error { return op.stage(j.Name, set.jars[i].content) })
 	}
-	steps = append(steps, step{
-		what: "sync",
-		do:   func() error { return errors.Join(r.syncDir(backupDir), r.syncDir("libs")) },
-	})
+	add("sync", func() error { return errors.Join(op.syncDir(backupDir), op.syncDir("libs")) })
 	for _, j := range jars {
-		steps = append(steps, step{
-			what: "install " + j.Name,
-			do: func() error {
-				if err := r.root.Rename(backupPath(j.Name)+stagedSuffix, libPath(j.Name)); err != nil {
-					return err
-				}
-				return r.syncDir("libs")
-			},
-		})
+		add("install "+j.Name, func() error { return op.activate(j.Name) })
 	}
+
 	for _, s := range steps {
-		if err := r.step(s.what); err != nil {
+		if err := op.step(s.what); err != nil {
 			return err
 		}
 		if err := s.do(); err != nil {
 			return fmt.Errorf("%s: %w", s.what, err)
 		}
 	}
-	return r.syncDir(backupDir)
+	return op.syncDir(backupDir)
+}
+
+func (op *operation) createBackupDir() error {
+	if err := op.root.Mkdir(backupDir, 0o755); err != nil {
+		return err
+	}
+	return op.root.Chmod(backupDir, 0o755) // override the umask: doctor may run as another user
+}
+
+// activate renames a staged jar into libs.
+func (op *operation) activate(name string) error {
+	if err := op.root.Rename(backupPath(name)+stagedSuffix, libPath(name)); err != nil {
+		return err
+	}
+	return op.syncDir("libs")
 }
 
 // backUp hard-links a stock jar into backupDir and verifies that it has not changed since it was checked.
-func (r *operation) backUp(j Jar) error {
-	if err := r.root.Link(libPath(j.Name), backupPath(j.Name)); err != nil {
+func (op *operation) backUp(j Jar) error {
+	if err := op.root.Link(libPath(j.Name), backupPath(j.Name)); err != nil {
 		return fmt.Errorf("%w (this needs a file system with hard links)", err)
 	}
-	now, err := r.digest(backupPath(j.Name))
+	now, err := op.digest(backupPath(j.Name))
 	if err == nil && now != j.Before {
 		err = errors.New("it was modified concurrently")
 	}
@@ -249,12 +253,12 @@ func (r *operation) backUp(j Jar) error {
 }
 
 // stage writes a patched jar next to its backup, with the same mode and group.
-func (r *operation) stage(name string, content []byte) (err error) {
-	stock, err := r.root.Lstat(backupPath(name))
+func (op *operation) stage(name string, content []byte) (err error) {
+	stock, err := op.root.Lstat(backupPath(name))
 	if err != nil {
 		return err
 	}
-	f, err := r.root.OpenFile(backupPath(name)+stagedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := op.root.OpenFile(backupPath(name)+stagedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -280,13 +284,13 @@ func (r *operation) stage(name string, content []byte) (err error) {
 
 // Rollback restores the stock jars, including owner, mode and mtime. It is a no-op on an unpatched home. The error
 // is [errkind.Refused] if the jars were not patched by Install, or were replaced since.
-func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) {
-	r, i, unlock, err := h.begin(ctx, o)
+func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err error) {
+	op, installed, unlock, err := h.begin(ctx, options)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if i == nil {
+	if installed == nil {
 		for _, f := range h.files {
 			if f.patch != nil {
 				return nil, refusef("%s is patched, but 'observer-patch install' did not do it: no stock jar was "+
@@ -295,21 +299,21 @@ func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) 
 		}
 		return nil, nil
 	}
-	if i.interrupted {
-		o.Log.Warn("an install or rollback was interrupted")
+	if installed.interrupted {
+		options.Log.Warn("an install or rollback was interrupted")
 	}
-	pending, err := r.planRestore(i)
+	pending, err := op.planRestore(installed)
 	if err != nil {
 		return nil, err
 	}
 	action := "put back"
-	if o.DryRun {
+	if options.DryRun {
 		action = "would be put back"
 	}
-	for _, name := range slices.Backward(i.names) {
-		was, werr := h.digest(libPath(name))
-		is, ierr := h.digest(backupPath(name))
-		if err := errors.Join(werr, ierr); err != nil {
+	for _, name := range slices.Backward(installed.names) {
+		was, wasErr := h.digest(libPath(name))
+		is, isErr := h.digest(backupPath(name))
+		if err := errors.Join(wasErr, isErr); err != nil {
 			return nil, err
 		}
 		j := Jar{Name: name, Action: action, Before: was, After: is}
@@ -318,8 +322,8 @@ func (h *Home) Rollback(ctx context.Context, o Options) (jars []Jar, err error) 
 		}
 		jars = append(jars, j)
 	}
-	if err := r.checkRunning(jars); err != nil || o.DryRun {
+	if err := op.checkRunning(jars); err != nil || options.DryRun {
 		return jars, err
 	}
-	return jars, r.restore(i)
+	return jars, op.restore(installed)
 }

@@ -26,20 +26,13 @@ func (h *Home) ActAsOwner() error {
 // DropPrivileges permanently switches the process to a user, given by name or UID. The error is [errkind.Invalid] if
 // the user is unknown or the switch requires root.
 func DropPrivileges(name string) error {
-	u, err := user.Lookup(name)
+	u, err := lookUpUser(name)
 	if err != nil {
-		u, err = user.LookupId(name)
+		return err
 	}
-	if _, number := strconv.ParseUint(name, 10, 31); err != nil && number == nil {
-		u = &user.User{Uid: name, Gid: name}
-		err = nil // container users often have no passwd entry
-	}
-	if err != nil {
-		return errkind.Invalid.Errorf("no such user: %s", name)
-	}
-	uid, uerr := strconv.Atoi(u.Uid)
-	gid, gerr := strconv.Atoi(u.Gid)
-	if err := errors.Join(uerr, gerr); err != nil || uid == os.Geteuid() {
+	uid, uidErr := strconv.Atoi(u.Uid)
+	gid, gidErr := strconv.Atoi(u.Gid)
+	if err := errors.Join(uidErr, gidErr); err != nil || uid == os.Geteuid() {
 		return err
 	}
 	if os.Geteuid() != 0 {
@@ -55,12 +48,27 @@ func DropPrivileges(name string) error {
 	return setCredentials(uid, gid, groups)
 }
 
+func lookUpUser(name string) (*user.User, error) {
+	if u, err := user.Lookup(name); err == nil {
+		return u, nil
+	}
+	if u, err := user.LookupId(name); err == nil {
+		return u, nil
+	}
+	// Container users often have no passwd entry.
+	if _, err := strconv.ParseUint(name, 10, 31); err == nil {
+		return &user.User{Uid: name, Gid: name}, nil
+	}
+	return nil, errkind.Invalid.Errorf("no such user: %s", name)
+}
+
 // setCredentials sets the UID, GID and groups of all threads. Leaving UID 0 clears the capabilities and blocks ptrace
 // by the new user.
 func setCredentials(uid, gid int, groups []int) error {
 	if uid == 0 {
 		return nil
 	}
+	// The UID comes last, because the other two need root.
 	err := syscall.Setgroups(groups)
 	if err == nil {
 		err = syscall.Setgid(gid)

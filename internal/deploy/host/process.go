@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/safefs"
 )
 
@@ -55,7 +57,8 @@ func (h *Home) findProcesses(proc string, jars []string) (found []Process, seen 
 		args := strings.Split(string(bytes.TrimRight(line, "\x00")), "\x00")
 		cwd, _ := os.Readlink(filepath.Join(dir, "cwd"))
 		main, onPath := parseJavaCommand(args, cwd, h.Libs)
-		if !onPath && (len(jars) == 0 || !h.hasOpenJar(filepath.Join(dir, "fd"), jars)) {
+		usesHome := onPath || len(jars) > 0 && h.hasOpenJar(filepath.Join(dir, "fd"), jars)
+		if !usesHome {
 			continue
 		}
 		if info, err := os.Stat(dir); err == nil {
@@ -69,23 +72,22 @@ func (h *Home) findProcesses(proc string, jars []string) (found []Process, seen 
 // parseJavaCommand returns the main class of a JVM command line and whether its class path includes libs.
 func parseJavaCommand(args []string, cwd, libs string) (main string, has bool) {
 	main = filepath.Base(args[0])
-	for i := 1; i < len(args); i++ {
-		if !slices.Contains([]string{"-cp", "-classpath", "--class-path"}, args[i]) || i+1 >= len(args) {
-			continue
+	args = args[1:]
+	option := slices.IndexFunc(args, func(arg string) bool {
+		return arg == "-cp" || arg == "-classpath" || arg == "--class-path"
+	})
+	if option < 0 || option+1 == len(args) {
+		return main, false
+	}
+	classPath := args[option+1]
+	main = lo.FindOrElse(args[option+2:], main, func(arg string) bool { return arg != "" && arg[0] != '-' })
+	for _, entry := range filepath.SplitList(classPath) {
+		if !filepath.IsAbs(entry) {
+			entry = filepath.Join(cwd, entry)
 		}
-		rest := args[i+2:]
-		if k := slices.IndexFunc(rest, func(a string) bool { return a != "" && a[0] != '-' }); k >= 0 {
-			main = rest[k]
+		if dir, err := filepath.EvalSymlinks(filepath.Dir(entry)); err == nil && dir == libs {
+			return main, true
 		}
-		for _, part := range filepath.SplitList(args[i+1]) {
-			if !filepath.IsAbs(part) {
-				part = filepath.Join(cwd, part)
-			}
-			if dir, err := filepath.EvalSymlinks(filepath.Dir(part)); err == nil && dir == libs {
-				return main, true
-			}
-		}
-		break
 	}
 	return main, false
 }
@@ -102,9 +104,9 @@ func (h *Home) hasOpenJar(fd string, jars []string) bool {
 		if err != nil || !slices.Contains(jars, filepath.Base(target)) {
 			continue
 		}
-		opened, terr := os.Stat(path)
-		inBundle, oerr := h.root.Stat(libPath(filepath.Base(target)))
-		if terr == nil && oerr == nil && os.SameFile(opened, inBundle) {
+		opened, openedErr := os.Stat(path)
+		ours, oursErr := h.root.Stat(libPath(filepath.Base(target)))
+		if openedErr == nil && oursErr == nil && os.SameFile(opened, ours) {
 			return true
 		}
 	}

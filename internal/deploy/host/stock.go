@@ -41,7 +41,8 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		if m := versionedJar.FindStringSubmatch(f.name); m != nil && !known && !auxiliary {
 			want, known = stock[m[1]+"-"+version+".jar"]
 		}
-		if f.patch != nil || f.readErr != nil || f.directory || !known && !f.classes[coreClass] && !f.classes[metadataClass] {
+		isKafka := known || f.isCoreOrMetadata()
+		if !isKafka || f.patch != nil || f.readErr != nil || f.directory {
 			continue
 		}
 		var digest string

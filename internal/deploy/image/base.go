@@ -74,9 +74,12 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 		return nil, errkind.Invalid.Errorf("image %q: %w", ref, err)
 	}
 	// ParseReference would silently assume a default registry.
-	if host, _, ok := strings.Cut(ref, "/"); !ok || !strings.ContainsAny(host, ".:") && host != "localhost" {
+	host, _, hasPath := strings.Cut(ref, "/")
+	isHost := strings.ContainsAny(host, ".:") || host == "localhost"
+	if !hasPath || !isHost {
+		repository := strings.TrimPrefix(parsed.Context().RepositoryStr(), "index.docker.io/")
 		return nil, errkind.Invalid.Errorf("image %q: name the registry, for example docker.io/%s",
-			ref, strings.TrimPrefix(parsed.Context().RepositoryStr(), "index.docker.io/")+":"+parsed.Identifier())
+			ref, repository+":"+parsed.Identifier())
 	}
 	return parsed, nil
 }
@@ -93,9 +96,15 @@ func (r Registry) options(ctx context.Context) []remote.Option {
 	}
 }
 
+// hasStatus reports whether err is a registry's response with that HTTP status.
+func hasStatus(err error, status int) bool {
+	response, ok := errors.AsType[*transport.Error](err)
+	return ok && response.StatusCode == status
+}
+
 // withLoginHint adds login instructions to an HTTP 401 error.
 func withLoginHint(err error) error {
-	if e := (&transport.Error{}); errors.As(err, &e) && e.StatusCode == http.StatusUnauthorized {
+	if hasStatus(err, http.StatusUnauthorized) {
 		return fmt.Errorf("%w; log in with 'docker login', or name the file of 'podman login' in REGISTRY_AUTH_FILE", err)
 	}
 	return err
@@ -126,27 +135,32 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withLoginHint(err))
 	}
 	b := &Base{Name: ref}
-	if found.MediaType.IsIndex() {
-		index, err := found.ImageIndex()
-		if err != nil {
-			return nil, fmt.Errorf("base image %s: %w", ref, err)
-		}
-		if err := b.collect(index, map[v1.Hash]bool{}); err != nil {
-			return nil, fmt.Errorf("base image %s: %w", ref, err)
-		}
-	} else {
-		img, err := found.Image()
-		if err != nil {
-			return nil, fmt.Errorf("base image %s: %w", ref, err)
-		}
-		b.Images = []v1.Image{img}
+	if err := b.addRemote(found); err != nil {
+		return nil, fmt.Errorf("base image %s: %w", ref, err)
 	}
 	return b, nil
 }
 
+// addRemote adds the image that a registry has under a name, or the images of its index.
+func (b *Base) addRemote(found *remote.Descriptor) error {
+	if found.MediaType.IsIndex() {
+		index, err := found.ImageIndex()
+		if err != nil {
+			return err
+		}
+		return b.collect(index, map[v1.Hash]bool{})
+	}
+	img, err := found.Image()
+	if err != nil {
+		return err
+	}
+	b.Images = append(b.Images, img)
+	return nil
+}
+
 // download caches a remote image in dir, because each layer is read several times.
-func download(i v1.Image, dir string) (v1.Image, error) {
-	digest, err := i.Digest()
+func download(img v1.Image, dir string) (v1.Image, error) {
+	digest, err := img.Digest()
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +168,7 @@ func download(i v1.Image, dir string) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := to.AppendImage(i); err != nil {
+	if err := to.AppendImage(img); err != nil {
 		return nil, fmt.Errorf("download the base image: %w", err)
 	}
 	return to.Image(digest)
@@ -347,24 +361,24 @@ func isArtifact(d v1.Descriptor) bool {
 }
 
 // Platform returns the image's os/arch[/variant], e.g. linux/arm64 or linux/arm/v7.
-func Platform(i v1.Image) (string, error) {
-	m, err := i.Manifest()
+func Platform(img v1.Image) (string, error) {
+	manifest, err := img.Manifest()
 	if err != nil {
 		return "", fmt.Errorf("manifest of the base image: %w", err)
 	}
-	if m.Config.Size < 0 || m.Config.Size > maxConfigBytes {
+	if manifest.Config.Size < 0 || manifest.Config.Size > maxConfigBytes {
 		return "", refusef("the configuration of the base image has %d bytes; at most %d are accepted",
-			m.Config.Size, maxConfigBytes)
+			manifest.Config.Size, maxConfigBytes)
 	}
-	c, err := i.ConfigFile()
+	config, err := img.ConfigFile()
 	if err != nil {
 		return "", fmt.Errorf("configuration of the base image: %w", err)
 	}
-	p := c.OS + "/" + c.Architecture
-	if c.Architecture == "arm" && c.Variant != "" {
-		p += "/" + c.Variant
+	platform := config.OS + "/" + config.Architecture
+	if config.Architecture == "arm" && config.Variant != "" {
+		platform += "/" + config.Variant
 	}
-	return p, nil
+	return platform, nil
 }
 
 // SelectPlatforms returns one image per platform, in order, or all images if platforms is empty. A missing or
@@ -372,13 +386,13 @@ func Platform(i v1.Image) (string, error) {
 func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
 	has := map[string][]v1.Image{}
 	var names []string
-	for _, i := range b.Images {
-		p, err := Platform(i)
+	for _, img := range b.Images {
+		platform, err := Platform(img)
 		if err != nil {
 			return nil, err
 		}
-		has[p] = append(has[p], i)
-		names = append(names, p)
+		has[platform] = append(has[platform], img)
+		names = append(names, platform)
 	}
 	if len(names) == 0 {
 		return nil, refusef("the base has no image")
@@ -387,14 +401,14 @@ func (b *Base) SelectPlatforms(platforms []string) ([]v1.Image, error) {
 		platforms = names
 	}
 	var out []v1.Image
-	for _, p := range platforms {
-		switch len(has[p]) {
+	for _, platform := range platforms {
+		switch len(has[platform]) {
 		case 0:
-			return nil, refusef("the base has no image for %s, only for %s", p, strings.Join(names, ", "))
+			return nil, refusef("the base has no image for %s, only for %s", platform, strings.Join(names, ", "))
 		case 1:
-			out = append(out, has[p][0])
+			out = append(out, has[platform][0])
 		default:
-			return nil, refusef("the base has %d images for %s; expected one", len(has[p]), p)
+			return nil, refusef("the base has %d images for %s; expected one", len(has[platform]), platform)
 		}
 	}
 	return out, nil

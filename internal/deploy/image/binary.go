@@ -20,16 +20,16 @@ const binaryPath = "usr/local/bin/observer-patch"
 var binaryModTime = time.Date(1980, 2, 1, 0, 0, 0, 0, time.UTC)
 
 // addBinary adds the observer-patch binary if one is available for the platform.
-func (s Spec) addBinary(ctx context.Context, top layerBuilder, m *PlatformImage) error {
+func (s Spec) addBinary(ctx context.Context, top layerBuilder, report *PlatformImage) error {
 	if s.Binary == "" {
 		return nil
 	}
 	if s.Progress != nil {
-		if err := CrossCompile(ctx, s.Binary, m.Platform, s.Progress); err != nil {
+		if err := CrossCompile(ctx, s.Binary, report.Platform, s.Progress); err != nil {
 			return err
 		}
 	}
-	file := findBinary(s.Binary, m.Platform)
+	file := findBinary(s.Binary, report.Platform)
 	if file == "" {
 		return nil
 	}
@@ -39,8 +39,8 @@ func (s Spec) addBinary(ctx context.Context, top layerBuilder, m *PlatformImage)
 	}
 	name := top.base.Resolve(binaryPath)
 	top.add(name, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: binaryModTime}, content)
-	m.Binary = "/" + name
-	m.BinarySHA256 = fmt.Sprintf("%x", sha256.Sum256(content))
+	report.Binary = "/" + name
+	report.BinarySHA256 = fmt.Sprintf("%x", sha256.Sum256(content))
 	return nil
 }
 

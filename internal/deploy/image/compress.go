@@ -32,12 +32,12 @@ func (c gzipLayer) Compressed() (io.ReadCloser, error)   { return os.Open(c.file
 func (c gzipLayer) Uncompressed() (io.ReadCloser, error) { return gunzip(c.file) }
 
 // compress gzips each layer into dir once. go-containerregistry would recompress for every digest.
-func compress(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
-	layers, err := i.Layers()
+func compress(ctx context.Context, img v1.Image, dir string) (v1.Image, error) {
+	layers, err := img.Layers()
 	if err != nil {
 		return nil, err
 	}
-	config, err := i.ConfigFile()
+	config, err := img.ConfigFile()
 	if err != nil {
 		return nil, err
 	}
@@ -51,10 +51,10 @@ func compress(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
 		}
 		layers[n] = c
 	}
-	if i, err = mutate.AppendLayers(empty.Image, layers...); err != nil {
+	if img, err = mutate.AppendLayers(empty.Image, layers...); err != nil {
 		return nil, err
 	}
-	return mutate.ConfigFile(i, config)
+	return mutate.ConfigFile(img, config)
 }
 
 func (c *gzipLayer) write() error {

@@ -16,13 +16,14 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/klauspost/compress/s2"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/tartree"
 )
 
 // walkFiles calls visit for every file of the flattened image. Paths that escape the root are an error.
-func walkFiles(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reader) error) (err error) {
-	stream := mutate.Extract(i)
+func walkFiles(ctx context.Context, img v1.Image, visit func(*tar.Header, io.Reader) error) (err error) {
+	stream := mutate.Extract(img)
 	defer func() { err = errors.Join(err, stream.Close()) }()
 	for r := tar.NewReader(stream); ; {
 		if err := ctx.Err(); err != nil {
@@ -42,9 +43,9 @@ func walkFiles(ctx context.Context, i v1.Image, visit func(*tar.Header, io.Reade
 	}
 }
 
-func listFiles(ctx context.Context, i v1.Image) (tartree.Tree, error) {
+func listFiles(ctx context.Context, img v1.Image) (tartree.Tree, error) {
 	all := tartree.Tree{}
-	return all, walkFiles(ctx, i, func(h *tar.Header, _ io.Reader) error {
+	return all, walkFiles(ctx, img, func(h *tar.Header, _ io.Reader) error {
 		all[h.Name] = h
 		return nil
 	})
@@ -80,12 +81,12 @@ type readCloser struct {
 
 // cacheLayers caches the layers in dir, enforcing the size limits. A few compressed kilobytes can expand to gigabytes
 // of headers or an enormous sparse file.
-func cacheLayers(ctx context.Context, i v1.Image, dir string) (v1.Image, error) {
-	layers, err := i.Layers()
+func cacheLayers(ctx context.Context, img v1.Image, dir string) (v1.Image, error) {
+	layers, err := img.Layers()
 	if err != nil {
 		return nil, err
 	}
-	repacked := cachedImage{Image: i}
+	repacked := cachedImage{Image: img}
 	content := int64(maxBaseBytes)
 	headers := maxHeaderBytes
 	check := func(text io.Reader) error {
@@ -135,10 +136,10 @@ const serverScript = "bin/kafka-server-start.sh"
 
 // brokerLibs returns the directory that contains jars. If several do, it selects the one in a Kafka home and returns
 // the rest as others.
-func brokerLibs(f tartree.Tree, jars []string) (libs string, others []string, err error) {
+func brokerLibs(files tartree.Tree, jars []string) (libs string, others []string, err error) {
 	directories := map[string]bool{}
 	for _, jar := range jars {
-		for name := range f {
+		for name := range files {
 			if path.Base(name) == jar {
 				directories[path.Dir(name)] = true
 			}
@@ -146,23 +147,25 @@ func brokerLibs(f tartree.Tree, jars []string) (libs string, others []string, er
 	}
 	found := slices.Sorted(maps.Keys(directories))
 	if len(found) == 0 {
-		return "", nil, missingJarsError(f, jars)
+		return "", nil, missingJarsError(files, jars)
 	}
 	// Subdirectories hold plugins, whose jars are not on the broker's class path.
-	homes := slices.DeleteFunc(slices.Clone(found), func(dir string) bool {
+	homes := lo.Reject(found, func(dir string, _ int) bool {
 		return slices.ContainsFunc(tartree.Parents(dir), func(p string) bool {
 			return directories[p] && path.Base(p) == "libs"
 		})
 	})
-	cores := coreJars(f)
-	inHome := func(dir string) bool { return f[f.Resolve(path.Join(path.Dir(dir), serverScript))] != nil }
+	cores := coreJars(files)
+	inHome := func(dir string) bool { return files[files.Resolve(path.Join(path.Dir(dir), serverScript))] != nil }
+	hasCore := func(dir string) bool {
+		return slices.ContainsFunc(cores, func(core string) bool { return path.Dir(core) == "/"+dir })
+	}
+	// Each criterion is stricter than the one before, and applies only while there is a choice.
 	if len(homes) > 1 {
-		homes = slices.DeleteFunc(homes, func(dir string) bool {
-			return !inHome(dir) && !slices.ContainsFunc(cores, func(core string) bool { return path.Dir(core) == "/"+dir })
-		})
+		homes = lo.Filter(homes, func(dir string, _ int) bool { return inHome(dir) || hasCore(dir) })
 	}
 	if len(homes) > 1 {
-		homes = slices.DeleteFunc(homes, func(dir string) bool { return !inHome(dir) })
+		homes = lo.Filter(homes, func(dir string, _ int) bool { return inHome(dir) })
 	}
 	if len(homes) != 1 {
 		return "", nil, refusef("the base image has jars of the bundle in several directories: /%s. "+
@@ -175,12 +178,12 @@ func brokerLibs(f tartree.Tree, jars []string) (libs string, others []string, er
 				"build the bundle for the brokers' release, or name the directory with --libs", core, libs)
 		}
 	}
-	return libs, slices.DeleteFunc(found, func(dir string) bool { return dir == libs }), nil
+	return libs, lo.Without(found, libs), nil
 }
 
 // coreJars returns the sorted absolute paths of the core jars of any release.
-func coreJars(f tartree.Tree) (cores []string) {
-	for name := range f {
+func coreJars(files tartree.Tree) (cores []string) {
+	for name := range files {
 		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
 			cores = append(cores, "/"+name)
 		}
@@ -190,8 +193,8 @@ func coreJars(f tartree.Tree) (cores []string) {
 }
 
 // missingJarsError reports which Kafka version the base contains instead, if any.
-func missingJarsError(f tartree.Tree, jars []string) error {
-	other := coreJars(f)
+func missingJarsError(files tartree.Tree, jars []string) error {
+	other := coreJars(files)
 	if len(other) == 0 {
 		return refusef("the base image has no Kafka: found no %s", jars[0])
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/pipeline/bundle"
@@ -91,7 +92,8 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 	labels := bundleLabels(s.Bundle.Statement)
 	r := &Result{Release: s.Bundle.Statement.Predicate.BuildDefinition.External.Release}
 	for n, base := range bases {
-		if err := s.buildPlatform(ctx, r, labels, base, filepath.Join(s.Temp, fmt.Sprint("platform-", n))); err != nil {
+		temp := filepath.Join(s.Temp, fmt.Sprint("platform-", n))
+		if err := s.buildPlatform(ctx, r, labels, base, temp); err != nil {
 			return nil, err
 		}
 		if err := s.attach(r); err != nil {
@@ -123,13 +125,13 @@ func (s Spec) buildPlatform(
 			return err
 		}
 	}
-	m := PlatformImage{Platform: platform, Base: digest.String(), Removed: []string{}, Unchanged: []string{}}
-	top, err := s.buildLayer(ctx, &m, base, temp)
+	report := PlatformImage{Platform: platform, Base: digest.String(), Removed: []string{}, Unchanged: []string{}}
+	top, err := s.buildLayer(ctx, &report, base, temp)
 	if err != nil {
 		return fmt.Errorf("%s: %w", platform, err)
 	}
 	labels = maps.Clone(labels)
-	labels["org.opencontainers.image.base.digest"] = m.Base
+	labels["org.opencontainers.image.base.digest"] = report.Base
 	if s.Base.Name != "" {
 		labels["org.opencontainers.image.base.name"] = s.Base.Name
 	}
@@ -140,14 +142,14 @@ func (s Spec) buildPlatform(
 	if digest, err = img.Digest(); err != nil {
 		return err
 	}
-	m.Digest = digest.String()
-	r.Images = append(r.Images, m)
+	report.Digest = digest.String()
+	r.Images = append(r.Images, report)
 	r.images = append(r.images, img)
 	return nil
 }
 
 // buildLayer verifies the base's jars and returns the layer that replaces them.
-func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, temp string) (v1.Layer, error) {
+func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Image, temp string) (v1.Layer, error) {
 	layers := filepath.Join(temp, "layers")
 	defer os.RemoveAll(layers)
 	base, err := cacheLayers(ctx, base, layers)
@@ -171,8 +173,8 @@ func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, t
 			return nil, err
 		}
 		directories = []string{libs}
-		for _, o := range others {
-			m.Unchanged = append(m.Unchanged, "/"+o)
+		for _, other := range others {
+			report.Unchanged = append(report.Unchanged, "/"+other)
 		}
 	}
 	homes := map[string]string{}
@@ -185,31 +187,31 @@ func (s Spec) buildLayer(ctx context.Context, m *PlatformImage, base v1.Image, t
 	}
 	top := layerBuilder{base: below, all: map[string]entry{}}
 	for _, libs := range slices.Sorted(maps.Keys(homes)) {
-		rows, err := host.CheckCompatible(homes[libs], "/"+libs, s.Bundle)
+		jars, err := host.CheckCompatible(homes[libs], "/"+libs, s.Bundle)
 		if errors.Is(err, host.ErrPatched) {
 			return nil, refusef("the base image is patched already; use the stock image as --base")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("base image: %w", err)
 		}
-		for _, row := range rows {
-			name := path.Join(libs, row.Name)
+		for _, jar := range jars {
+			name := path.Join(libs, jar.Name)
 			header := *below[below.Resolve(name)]
 			// The JVM validates a CDS archive only by the size and mtime of its jars.
 			header.ModTime = header.ModTime.Add(time.Second)
-			top.add(name, header, s.Bundle.Files[row.Name])
-			m.Jars = append(m.Jars, Jar{Path: "/" + name, Before: row.Before, After: row.After})
+			top.add(name, header, s.Bundle.Files[jar.Name])
+			report.Jars = append(report.Jars, Jar{Path: "/" + name, Before: jar.Before, After: jar.After})
 		}
 	}
 	config, err := base.ConfigFile()
 	if err != nil {
 		return nil, err
 	}
-	replaceCDSArchives(top, m, stale, config.Config)
-	if err := s.checkLibc(below, m); err != nil {
+	replaceCDSArchives(top, report, stale, config.Config)
+	if err := s.checkLibc(below, report); err != nil {
 		return nil, err
 	}
-	if err := s.addBinary(ctx, top, m); err != nil {
+	if err := s.addBinary(ctx, top, report); err != nil {
 		return nil, err
 	}
 	return top.write(filepath.Join(temp, "layer.tar.gz"))
@@ -225,7 +227,7 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	if err != nil {
 		return nil, fmt.Errorf("configuration of the base: %w", err)
 	}
-	c := baseConfig.DeepCopy()
+	config := baseConfig.DeepCopy()
 	if len(below) != len(baseConfig.RootFS.DiffIDs) {
 		return nil, refusef("the base has %d layers, but its configuration names %d",
 			len(below), len(baseConfig.RootFS.DiffIDs))
@@ -239,39 +241,42 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	if err != nil {
 		return nil, err
 	}
-	c.RootFS.DiffIDs = append(c.RootFS.DiffIDs, content)
-	c.History = append(c.History, v1.History{
+	config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, content)
+	config.History = append(config.History, v1.History{
 		Created:   baseConfig.Created,
 		CreatedBy: "observer-patch image",
 		Comment:   Title,
 	})
-	c.Author = ""
-	c.Config.Labels = inheritedLabels(c.Config.Labels)
-	maps.Copy(c.Config.Labels, labels)
+	config.Author = ""
+	config.Config.Labels = inheritedLabels(config.Config.Labels)
+	maps.Copy(config.Config.Labels, labels)
 	if !baseConfig.Created.IsZero() {
-		c.Config.Labels["org.opencontainers.image.created"] = baseConfig.Created.UTC().Format(time.RFC3339)
+		config.Config.Labels["org.opencontainers.image.created"] = baseConfig.Created.UTC().Format(time.RFC3339)
 	}
-	img := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
-	if img, err = mutate.Append(img, all...); err != nil {
+	img, err := mutate.Append(asOCI(empty.Image, types.OCIConfigJSON), all...)
+	if err != nil {
 		return nil, fmt.Errorf("append layers: %w", err)
 	}
-	if img, err = mutate.ConfigFile(img, c); err != nil {
+	if img, err = mutate.ConfigFile(img, config); err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
 	return mutate.Annotations(img, labels).(v1.Image), nil
 }
 
+// asOCI gives an image an OCI manifest, and its configuration a media type.
+func asOCI(img v1.Image, configType types.MediaType) v1.Image {
+	return mutate.ConfigMediaType(mutate.MediaType(img, types.OCIManifestSchema1), configType)
+}
+
 // inheritedLabels returns labels without those that describe the base image itself.
 func inheritedLabels(labels map[string]string) map[string]string {
-	out := maps.Clone(labels)
-	if out == nil {
-		out = map[string]string{}
-	}
-	maps.DeleteFunc(out, func(key, _ string) bool {
-		return strings.HasPrefix(key, "org.opencontainers.image.") || strings.HasPrefix(key, "org.label-schema.") ||
-			slices.Contains([]string{"maintainer", "description", "name", "summary", "vendor"}, key)
+	return lo.OmitBy(labels, func(key, _ string) bool {
+		switch key {
+		case "maintainer", "description", "name", "summary", "vendor":
+			return true
+		}
+		return strings.HasPrefix(key, "org.opencontainers.image.") || strings.HasPrefix(key, "org.label-schema.")
 	})
-	return out
 }
 
 // bundleLabels returns the labels for a bundle (OCI image spec, "Annotations").
@@ -281,17 +286,18 @@ func bundleLabels(s bundle.Statement) map[string]string {
 	if d.External.Patch != "" {
 		what = "another patch, SHA-256 " + d.External.Patch + ", "
 	}
+	description := fmt.Sprintf("Upstream Kafka %s with jars changed by observer-patch (%smode %s). "+
+		"Not a release of, nor endorsed by, the project whose code it changes.",
+		d.External.Release, what, d.External.Mode)
 	labels := map[string]string{
-		"org.opencontainers.image.title": Title,
-		"org.opencontainers.image.description": fmt.Sprintf("Upstream Kafka %s with jars changed by observer-patch "+
-			"(%smode %s). Not a release of, nor endorsed by, the project whose code it changes.", d.External.Release, what,
-			d.External.Mode),
-		"org.opencontainers.image.version":  d.External.Release,
-		"org.opencontainers.image.licenses": "Apache-2.0",
-		"observer-patch.generation":         fmt.Sprint(d.Internal.Generation),
-		"observer-patch.hooks.sha256":       d.Internal.HooksSHA256,
-		"observer-patch.proof":              d.External.Proof,
-		"observer-patch.tool":               s.Tool(),
+		"org.opencontainers.image.title":       Title,
+		"org.opencontainers.image.description": description,
+		"org.opencontainers.image.version":     d.External.Release,
+		"org.opencontainers.image.licenses":    "Apache-2.0",
+		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
+		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
+		"observer-patch.proof":                 d.External.Proof,
+		"observer-patch.tool":                  s.Tool(),
 	}
 	var extra []string
 	for _, p := range d.External.With {

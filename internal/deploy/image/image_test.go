@@ -304,7 +304,9 @@ func TestBuildLabels(t *testing.T) {
 	}
 	all, err := json.Marshal([]any{m, c, r.Images})
 	require.NoError(t, err)
-	require.NotContains(t, strings.ToLower(string(all)), "apache kafka")
+	// The image is "for Apache Kafka", but nothing in it is named so.
+	text := strings.ReplaceAll(strings.ToLower(string(all)), "for apache kafka", "")
+	require.NotContains(t, text, "apache kafka")
 }
 
 func TestBuildReproducible(t *testing.T) {

@@ -24,12 +24,12 @@ func (l indexedImage) Descriptor() (*v1.Descriptor, error) { return &l.entry, ni
 // so that container engines never run them.
 func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIndex, error) {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
-	for _, i := range slices.Concat(images, attached) {
-		d, err := partial.Descriptor(i)
+	for _, img := range slices.Concat(images, attached) {
+		d, err := partial.Descriptor(img)
 		if err != nil {
 			return nil, fmt.Errorf("descriptor: %w", err)
 		}
-		manifest, err := i.Manifest()
+		manifest, err := img.Manifest()
 		if err != nil {
 			return nil, fmt.Errorf("manifest: %w", err)
 		}
@@ -42,13 +42,13 @@ func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIn
 				"vnd.docker.reference.digest": subject.Digest.String(),
 			}
 		} else {
-			c, err := i.ConfigFile()
+			c, err := img.ConfigFile()
 			if err != nil {
 				return nil, fmt.Errorf("configuration: %w", err)
 			}
 			entry.Platform = c.Platform()
 		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: indexedImage{Image: i, entry: entry}})
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: indexedImage{Image: img, entry: entry}})
 	}
 	return mutate.Annotations(index, labels).(v1.ImageIndex), nil
 }

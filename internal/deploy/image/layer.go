@@ -34,29 +34,27 @@ type layerBuilder struct {
 
 // add adds an entry and its parent directories. Podman and Docker would reset the owner of an omitted parent to
 // root.
-func (e layerBuilder) add(name string, header tar.Header, content []byte) {
+func (b layerBuilder) add(name string, header tar.Header, content []byte) {
 	for _, dir := range tartree.Parents(name) {
 		directory := tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, ModTime: header.ModTime}
-		if below := e.base[dir]; below != nil {
+		if below := b.base[dir]; below != nil {
 			directory = *below
 		}
 		directory.Name = dir + "/"
-		e.all[dir] = entry{header: &directory}
+		b.all[dir] = entry{header: &directory}
 	}
 	header.Name = name
-	e.all[name] = entry{header: &header, content: content}
+	b.all[name] = entry{header: &header, content: content}
 }
 
 // remove adds a whiteout for name.
-func (e layerBuilder) remove(name string) {
-	e.add(path.Join(path.Dir(name), whiteoutPrefix+path.Base(name)), tar.Header{
-		Typeflag: tar.TypeReg,
-		ModTime:  e.base[name].ModTime,
-	}, nil)
+func (b layerBuilder) remove(name string) {
+	whiteout := path.Join(path.Dir(name), whiteoutPrefix+path.Base(name))
+	b.add(whiteout, tar.Header{Typeflag: tar.TypeReg, ModTime: b.base[name].ModTime}, nil)
 }
 
 // write writes the layer to file, reproducibly.
-func (e layerBuilder) write(file string) (v1.Layer, error) {
+func (b layerBuilder) write(file string) (v1.Layer, error) {
 	out, err := os.Create(file)
 	if err != nil {
 		return nil, err
@@ -68,8 +66,8 @@ func (e layerBuilder) write(file string) (v1.Layer, error) {
 		return nil, err
 	}
 	t := tar.NewWriter(z)
-	for _, name := range slices.Sorted(maps.Keys(e.all)) {
-		if err := e.all[name].write(t); err != nil {
+	for _, name := range slices.Sorted(maps.Keys(b.all)) {
+		if err := b.all[name].write(t); err != nil {
 			return nil, fmt.Errorf("layer entry %s: %w", name, err)
 		}
 	}

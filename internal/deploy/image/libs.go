@@ -21,11 +21,11 @@ const maxExtractedBytes = 2 << 30
 // extractLibs extracts jar directories, dereferencing links, so that package host can check them. homes maps each
 // directory in the image to a local Kafka home. It returns the CDS archives that reference a changed jar.
 func extractLibs(
-	ctx context.Context, f tartree.Tree, i v1.Image, homes map[string]string, changed []string,
+	ctx context.Context, tree tartree.Tree, img v1.Image, homes map[string]string, changed []string,
 ) (archives []string, err error) {
 	copies := map[string][]string{}
 	for libs, home := range homes {
-		files, err := f.Files(libs)
+		files, err := tree.Files(libs)
 		if err != nil {
 			return nil, err
 		}
@@ -37,7 +37,7 @@ func extractLibs(
 		}
 	}
 	remaining := int64(maxExtractedBytes)
-	err = walkFiles(ctx, i, func(h *tar.Header, content io.Reader) error {
+	err = walkFiles(ctx, img, func(h *tar.Header, content io.Reader) error {
 		if h.Typeflag != tar.TypeReg {
 			return nil
 		}

@@ -18,13 +18,13 @@ import (
 
 // replaceCDSArchives replaces stale class data sharing archives with links to the JDK's default archive. Start scripts
 // name them in -XX:SharedArchiveFile; if that file is missing, the JVM disables sharing, and Java 25 logs an error.
-func replaceCDSArchives(top layerBuilder, m *PlatformImage, stale []string, config v1.Config) {
+func replaceCDSArchives(top layerBuilder, report *PlatformImage, stale []string, config v1.Config) {
 	target := defaultCDSArchive(top.base, config.Env)
 	for _, name := range stale {
-		m.Removed = append(m.Removed, "/"+name)
+		report.Removed = append(report.Removed, "/"+name)
 		if target == "" || slices.Contains(stale, target) {
 			top.remove(name)
-			m.Warnings = append(m.Warnings, "found no default CDS archive of the JDK to replace /"+name+
+			report.Warnings = append(report.Warnings, "found no default CDS archive of the JDK to replace /"+name+
 				"; Java 25 logs a harmless [error][cds] unless you remove -XX:SharedArchiveFile from the start script")
 			continue
 		}
@@ -63,7 +63,7 @@ func defaultCDSArchive(files tartree.Tree, env []string) string {
 
 // checkLibc warns about native libraries that need glibc if the base has only musl. gcompat counts as glibc, because
 // it installs that loader.
-func (s Spec) checkLibc(files tartree.Tree, m *PlatformImage) error {
+func (s Spec) checkLibc(files tartree.Tree, report *PlatformImage) error {
 	var musl, glibc bool
 	for name := range files {
 		musl = musl || strings.HasPrefix(path.Base(name), "ld-musl-")
@@ -79,13 +79,13 @@ func (s Spec) checkLibc(files tartree.Tree, m *PlatformImage) error {
 	maps.DeleteFunc(natives, func(coordinates string, libraries []jar.Native) bool {
 		has := func(libc string) bool {
 			return slices.ContainsFunc(libraries, func(n jar.Native) bool {
-				return n.Libc == libc && n.Machine == machines[m.Platform].String()
+				return n.Libc == libc && n.Machine == machines[report.Platform].String()
 			})
 		}
 		return !has("glibc") || has("musl") || !strings.Contains(coordinates, ":")
 	})
 	if len(natives) > 0 {
-		m.Warnings = append(m.Warnings, fmt.Sprintf("the base has musl, but the native libraries of %s need glibc and "+
+		report.Warnings = append(report.Warnings, fmt.Sprintf("the base has musl, but the native libraries of %s need glibc and "+
 			"may fail to load; add gcompat to the base, or use one with glibc", strings.Join(natives.Artifacts(), ", ")))
 	}
 	return nil

@@ -13,17 +13,16 @@ import (
 	"os"
 	"strings"
 
-	"observer-patch/internal/errkind"
-
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"golang.org/x/crypto/ssh"
+
+	"observer-patch/internal/errkind"
 )
 
 // cosign's signature format, which admission policies read (sigstore/cosign, specs/SIGNATURE_SPEC.md).
@@ -78,12 +77,9 @@ func sign(
 	}
 	tag := to.Context().Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
 	signatures, err := remote.Image(tag, options...)
-	if missing := (&transport.Error{}); errors.As(err, &missing) && missing.StatusCode == http.StatusNotFound {
-		signatures = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
-			types.OCIConfigJSON)
-		err = nil
-	}
-	if err != nil {
+	if hasStatus(err, http.StatusNotFound) {
+		signatures = asOCI(empty.Image, types.OCIConfigJSON)
+	} else if err != nil {
 		return err
 	}
 	m, err := signatures.Manifest()

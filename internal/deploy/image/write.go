@@ -53,19 +53,16 @@ func (a archive) writeResult(r *Result, name string) error {
 		return err
 	}
 	top.Annotations = map[string]string{"org.opencontainers.image.ref.name": name, "io.containerd.image.name": name}
-	if err := a.writeJSON("index.json", v1.IndexManifest{
-		SchemaVersion: 2,
-		MediaType:     types.OCIImageIndex,
-		Manifests:     []v1.Descriptor{*top},
-	}); err != nil {
+	index := v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: []v1.Descriptor{*top}}
+	if err := a.writeJSON("index.json", index); err != nil {
 		return err
 	}
 	if err := a.writeJSON("oci-layout", map[string]string{"imageLayoutVersion": "1.0.0"}); err != nil {
 		return err
 	}
 	var docker []dockerImage
-	for n, i := range r.images {
-		d, err := a.writeImage(i)
+	for n, img := range r.images {
+		d, err := a.writeImage(img)
 		if err != nil {
 			return err
 		}
@@ -76,8 +73,8 @@ func (a archive) writeResult(r *Result, name string) error {
 		}
 		docker = append(docker, d)
 	}
-	for _, i := range r.attachments {
-		if _, err := a.writeImage(i); err != nil {
+	for _, img := range r.attachments {
+		if _, err := a.writeImage(img); err != nil {
 			return err
 		}
 	}
@@ -92,20 +89,20 @@ func (a archive) writeResult(r *Result, name string) error {
 }
 
 // writeImage writes the manifest, configuration and layers of an image, and returns their names.
-func (a archive) writeImage(i v1.Image) (d dockerImage, err error) {
-	m, err := i.Manifest()
+func (a archive) writeImage(img v1.Image) (d dockerImage, err error) {
+	manifest, err := img.Manifest()
 	if err != nil {
 		return d, err
 	}
-	config, err := i.RawConfigFile()
+	config, err := img.RawConfigFile()
 	if err != nil {
 		return d, err
 	}
-	if d.Config, err = a.writeBlob(m.Config.Digest, m.Config.Size, bytes.NewReader(config)); err != nil {
+	if d.Config, err = a.writeBlob(manifest.Config.Digest, manifest.Config.Size, bytes.NewReader(config)); err != nil {
 		return d, err
 	}
-	for _, l := range m.Layers {
-		layer, err := i.LayerByDigest(l.Digest)
+	for _, l := range manifest.Layers {
+		layer, err := img.LayerByDigest(l.Digest)
 		if err != nil {
 			return d, err
 		}
@@ -119,11 +116,11 @@ func (a archive) writeImage(i v1.Image) (d dockerImage, err error) {
 		}
 		d.Layers = append(d.Layers, file)
 	}
-	raw, err := i.RawManifest()
+	raw, err := img.RawManifest()
 	if err != nil {
 		return d, err
 	}
-	digest, err := i.Digest()
+	digest, err := img.Digest()
 	if err != nil {
 		return d, err
 	}

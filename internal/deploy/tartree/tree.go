@@ -48,8 +48,7 @@ func (t Tree) Files(dir string) (map[string]string, error) {
 		}
 		if len(queue) > maxDirectoryLinks || len(files) > maxFiles {
 			return nil, errkind.Refused.Errorf("%s has a link cycle, or more than %d files or %d links to directories; "+
-				"remove them",
-				dir, maxFiles, maxDirectoryLinks)
+				"remove them", dir, maxFiles, maxDirectoryLinks)
 		}
 	}
 	return files, nil
@@ -64,7 +63,9 @@ func (t Tree) Resolve(name string) string {
 		if i < 0 {
 			break
 		}
-		name = strings.TrimPrefix(path.Join(t.target(above[i]), strings.TrimPrefix(name, above[i])), "/")
+		link := above[i]
+		below := strings.TrimPrefix(name, link)
+		name = strings.TrimPrefix(path.Join(t.target(link), below), "/")
 	}
 	return name
 }

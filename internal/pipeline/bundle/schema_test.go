@@ -144,12 +144,12 @@ func TestDocumentsMatchSchemas(t *testing.T) {
 			for file, text := range files {
 				assert.NotContains(t, file, "apache")
 				if file != LicenseFile && file != NoticeFile && filepath.Ext(file) != ".jar" {
-					assert.NotContains(t, strings.ToLower(text), "apache kafka", file)
+					assert.NotContains(t, withoutTitle(text), "apache kafka", file)
 				}
 			}
 			_, ours, found := strings.Cut(files[NoticeFile], "\n----\n")
 			assert.True(t, found)
-			assert.NotContains(t, strings.ToLower(ours), "apache kafka")
+			assert.NotContains(t, withoutTitle(ours), "apache kafka")
 		})
 	}
 }
@@ -225,4 +225,9 @@ func TestPackageURL(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, purl(parsed))
 	}
+}
+
+// withoutTitle returns text in lower case, without the one permitted use of the trademark.
+func withoutTitle(text string) string {
+	return strings.ReplaceAll(strings.ToLower(text), "for apache kafka", "")
 }

@@ -64,7 +64,8 @@ func replaceContents(tmp, dir string) error {
 		return err
 	}
 	var log renameLog
-	if err = log.moveEntries(dir, old); err == nil {
+	err = log.moveEntries(dir, old)
+	if err == nil {
 		err = log.moveEntries(tmp, dir)
 	}
 	if err != nil {
@@ -94,15 +95,18 @@ func (l *renameLog) moveEntries(src, dst string) error {
 		from := filepath.Join(src, e.Name())
 		to := filepath.Join(dst, e.Name())
 		if e.IsDir() && (containsWorkingDir(from) || containsWorkingDir(to)) {
-			if err = os.MkdirAll(to, 0o755); err == nil {
-				err = l.moveEntries(from, to)
+			if err := os.MkdirAll(to, 0o755); err != nil {
+				return err
 			}
-		} else if err = os.Rename(from, to); err == nil {
-			*l = append(*l, rename{from: from, to: to})
+			if err := l.moveEntries(from, to); err != nil {
+				return err
+			}
+			continue
 		}
-		if err != nil {
+		if err := os.Rename(from, to); err != nil {
 			return err
 		}
+		*l = append(*l, rename{from: from, to: to})
 	}
 	return nil
 }

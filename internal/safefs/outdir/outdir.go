@@ -37,8 +37,8 @@ func Write(ctx context.Context, dir string, mayReplace func() error, fill func(t
 	if err != nil {
 		return fmt.Errorf("output %s: %w", dir, err)
 	}
-	parent := filepath.Dir(dir)
-	publish := exchange // parent is that of the temporary directory
+	parent := filepath.Dir(dir) // of the temporary directory
+	publish := exchange
 	if inPlace {
 		parent = dir
 		publish = replaceContents

@@ -46,10 +46,10 @@ func Target(t testing.TB, version string) release.Target {
 	return target
 }
 
-// AllTargets returns every release in every mode and with every Scala version.
-func AllTargets(t testing.TB) []release.Target {
+// Targets returns the releases that an expression such as "all" selects, in every mode and with every Scala version.
+func Targets(t testing.TB, versions string) []release.Target {
 	t.Helper()
-	targets, err := Matrix(t).Targets([]string{"all"}, "all", "all")
+	targets, err := Matrix(t).Targets([]string{versions}, release.All, release.All)
 	require.NoError(t, err)
 	return targets
 }
