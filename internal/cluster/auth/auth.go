@@ -23,8 +23,8 @@ func (p Properties) Options(warn func(string)) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	protocol := cmp.Or(strings.ToUpper(p.Get("security.protocol")), "PLAINTEXT")
-	if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) ||
-		p.isBlank("security.protocol") {
+	known := slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol)
+	if !known || p.isBlank("security.protocol") {
 		return nil, p.errorf("security.protocol", "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
 	}
 	var opts []kgo.Opt
@@ -75,8 +75,9 @@ const noCustomClasses = "observer-patch does not run in a JVM and cannot load cu
 
 func (p Properties) checkClasses() error {
 	for _, key := range slices.Sorted(maps.Keys(builtinClasses)) {
-		class, builtin := strings.CutPrefix(p.Get(key), securityPackage)
-		if p.Get(key) != "" && (!builtin || !slices.Contains(builtinClasses[key], class)) {
+		class, inPackage := strings.CutPrefix(p.Get(key), securityPackage)
+		builtin := inPackage && slices.Contains(builtinClasses[key], class)
+		if p.Get(key) != "" && !builtin {
 			return p.errorf(key, noCustomClasses)
 		}
 	}
@@ -95,7 +96,8 @@ var commonKeys = []string{
 // warnOfMistakes does not list all unknown keys: after a missing line continuation, a key is part of a secret.
 func (p Properties) warnOfMistakes(warn func(string)) {
 	for _, key := range slices.Sorted(maps.Keys(p.values)) {
-		switch near, found := textutil.Nearest(key, commonKeys); {
+		near, found := textutil.Nearest(key, commonKeys)
+		switch {
 		case strings.HasPrefix(key, "\u00ef\u00bb\u00bf"):
 			warn("ignoring the first line, as Java does: it starts with a byte order mark")
 		case found && !p.has(near):

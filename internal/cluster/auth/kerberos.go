@@ -40,7 +40,9 @@ func newKerberos(p, login Properties) (sasl.Mechanism, error) {
 	}
 	path := cmp.Or(systemProperties().Get("java.security.krb5.conf"), os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
 	var err error
-	if k.config, err = config.Load(path); err != nil && !errors.As(err, new(config.UnsupportedDirective)) {
+	k.config, err = config.Load(path)
+	_, onlyUnsupported := errors.AsType[config.UnsupportedDirective](err)
+	if err != nil && !onlyUnsupported {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if _, err := k.newClient(); err != nil {
@@ -92,8 +94,8 @@ func (k *kerberos) newClient() (*client.Client, error) {
 }
 
 func (k *kerberos) fromTicketCache(name, realm string) (cl *client.Client, err error) {
-	path := kerberosPath(
-		cmp.Or(k.login.Get("ticketCache"), os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid())))
+	defaultCache := fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid())
+	path := kerberosPath(cmp.Or(k.login.Get("ticketCache"), os.Getenv("KRB5CCNAME"), defaultCache))
 	defer func() {
 		if recover() != nil { // gokrb5 panics on a truncated file, such as one that kinit is writing
 			err = fmt.Errorf("%s is malformed", path)
@@ -103,7 +105,8 @@ func (k *kerberos) fromTicketCache(name, realm string) (cl *client.Client, err e
 	if err != nil {
 		return nil, err
 	}
-	if name != "" && (cache.GetClientPrincipalName().PrincipalNameString() != name || cache.GetClientRealm() != realm) {
+	isOurs := cache.GetClientPrincipalName().PrincipalNameString() == name && cache.GetClientRealm() == realm
+	if name != "" && !isOurs {
 		return nil, fmt.Errorf("%s has no ticket for %s@%s", path, name, realm)
 	}
 	valid := func(c *credentials.Credential) bool { return time.Until(c.EndTime) > 0 }

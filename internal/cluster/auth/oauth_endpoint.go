@@ -31,10 +31,14 @@ var oauthErrors = []string{
 // tokenEndpoint sends the requests of Kafka's HttpJwtRetriever. golang.org/x/oauth2 cannot: it always URL-encodes the
 // credentials and the scope, and rejects a response that has only an id_token.
 type tokenEndpoint struct {
-	address           *url.URL
-	client            *http.Client
-	id, secret, scope string      // as sent
-	assertions        tokenSource // nil for the client credentials grant
+	address *url.URL
+	client  *http.Client
+	// id, secret and scope are as they are sent.
+	id     string
+	secret string
+	scope  string
+	// assertions is nil for the client credentials grant.
+	assertions tokenSource
 }
 
 func newTokenEndpoint(address *url.URL, p, login Properties, warn func(string)) (*tokenEndpoint, error) {

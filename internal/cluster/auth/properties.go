@@ -25,11 +25,11 @@ func Load(path string) (Properties, error) {
 	if err != nil {
 		return Properties{}, err
 	}
-	var p Properties
 	written, err := javaconf.ReadProperties(data)
-	if err == nil {
-		p, err = resolveVariables(written)
+	if err != nil {
+		return Properties{}, fmt.Errorf("%s: %w", path, err)
 	}
+	p, err := resolveVariables(written)
 	if err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -42,7 +42,10 @@ func (p Properties) Get(key string) string { return trim(p.values[key]) }
 // trim is Java's String.trim, which keeps Unicode spaces.
 func trim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }
 
-func (p Properties) has(key string) bool { _, ok := p.values[key]; return ok }
+func (p Properties) has(key string) bool {
+	_, ok := p.values[key]
+	return ok
+}
 
 func (p Properties) isBlank(key string) bool { return p.has(key) && p.Get(key) == "" }
 

@@ -36,21 +36,30 @@ func resolveVariables(written map[string]string) (Properties, error) {
 	for _, key := range slices.Sorted(maps.Keys(written)) {
 		p.values[key] = variable.ReplaceAllStringFunc(written[key], func(reference string) string {
 			parts := variable.FindStringSubmatch(reference)
-			if lookup := providers[parts[1]]; lookup != nil {
-				if value, found, err := lookup(parts[2], parts[3]); err != nil {
-					failure = fmt.Errorf("config provider %s: %s: %w", parts[1], Redact(parts[2]), withoutPath(err))
-				} else if found {
-					return value
-				}
+			name := parts[1]
+			path := parts[2]
+			lookUp := providers[name]
+			if lookUp == nil {
+				return reference
 			}
-			return reference
+			value, found, err := lookUp(path, parts[3])
+			if err != nil {
+				failure = fmt.Errorf("config provider %s: %s: %w", name, Redact(path), withoutPath(err))
+			}
+			if err != nil || !found {
+				return reference
+			}
+			return value
 		})
 	}
 	return p, failure
 }
 
 func newProvider(p Properties, prefix string) (provider, error) {
-	const pkg, allowlist = "org.apache.kafka.common.config.provider.", "org.apache.kafka.automatic.config.providers"
+	const (
+		pkg       = "org.apache.kafka.common.config.provider."
+		allowlist = "org.apache.kafka.automatic.config.providers"
+	)
 	class := p.Get(prefix + ".class")
 	if system := systemProperties(); system.has(allowlist) && !slices.Contains(system.list(allowlist), class) {
 		return nil, p.errorf(prefix+".class", "not allowed; add it to -D%s", allowlist)

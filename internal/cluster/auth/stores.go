@@ -47,7 +47,11 @@ func loadKeyPairs(p Properties) ([]tls.Certificate, error) {
 	if p.Get("ssl.keystore.type") != "PEM" && !p.has("ssl.keystore.password") {
 		return nil, errors.New("ssl.keystore.password is missing: JKS and PKCS12 key stores require it")
 	}
-	pairs, err := store.KeyPairs(*cmp.Or(p.optional("ssl.key.password"), new(p.Get("ssl.keystore.password"))))
+	password := p.Get("ssl.keystore.password")
+	if p.has("ssl.key.password") {
+		password = p.Get("ssl.key.password")
+	}
+	pairs, err := store.KeyPairs(password)
 	if err != nil {
 		return nil, fmt.Errorf("ssl.keystore, ssl.key.password: %w", err)
 	}

@@ -32,7 +32,8 @@ func (v verifier) verify(state tls.ConnectionState, host string) error {
 		return err
 	}
 	for _, chain := range chains {
-		if err = verifyExtensions(chain, state.CipherSuite); err == nil && !v.skipHostname {
+		err = verifyExtensions(chain, state.CipherSuite)
+		if err == nil && !v.skipHostname {
 			err = v.verifyHostname(chain, host)
 		}
 		if err == nil {
@@ -98,9 +99,11 @@ func constrainsSubjects(extension pkix.Extension) bool {
 		Permitted []subtree `asn1:"optional,tag:0"`
 		Excluded  []subtree `asn1:"optional,tag:1"`
 	}
-	_, err := asn1.Unmarshal(extension.Value, &constraints)
-	return err != nil || slices.ContainsFunc(slices.Concat(constraints.Permitted, constraints.Excluded),
-		func(s subtree) bool { return s.Base.Tag == directoryName })
+	if _, err := asn1.Unmarshal(extension.Value, &constraints); err != nil {
+		return true // what cannot be read may have one
+	}
+	all := slices.Concat(constraints.Permitted, constraints.Excluded)
+	return slices.ContainsFunc(all, func(s subtree) bool { return s.Base.Tag == directoryName })
 }
 
 // verifyHostname follows sun.security.util.HostnameChecker: an IP address must be a subject alternative name, and the
@@ -138,15 +141,18 @@ var dnsName = regexp.MustCompile(`^([[:alnum:]]([[:alnum:]-]*[[:alnum:]])?(\.|$)
 
 // hasPublicWildcard reports whether a public CA has issued a wildcard for an ICANN suffix. Private CAs may do so.
 func (v verifier) hasPublicWildcard(chain []*x509.Certificate) bool {
-	if !slices.ContainsFunc(append([]string{chain[0].Subject.CommonName}, chain[0].DNSNames...), func(name string) bool {
-		label, domain, _ := strings.Cut(strings.ToLower(name), ".")
-		suffix, icann := publicsuffix.PublicSuffix(domain)
-		return strings.Contains(label, "*") && icann && suffix == domain
-	}) {
+	names := append([]string{chain[0].Subject.CommonName}, chain[0].DNSNames...)
+	if !slices.ContainsFunc(names, coversPublicSuffix) {
 		return false
 	}
 	_, err := chain[len(chain)-1].Verify(x509.VerifyOptions{}) // against the operating system's roots
 	return v.roots == nil || err == nil
+}
+
+func coversPublicSuffix(name string) bool {
+	label, domain, _ := strings.Cut(strings.ToLower(name), ".")
+	suffix, icann := publicsuffix.PublicSuffix(domain)
+	return strings.Contains(label, "*") && icann && suffix == domain
 }
 
 // matchesHost allows one wildcard within the first of several labels, as in kafka-*.example.com.

@@ -60,7 +60,7 @@ func (f *failures) err(action string) error {
 	if len(f.texts) == 0 {
 		return nil
 	}
-	return &responseError{action + " " + textutil.JoinFirst(f.texts), f.causes}
+	return &responseError{text: action + " " + textutil.JoinFirst(f.texts), causes: f.causes}
 }
 
 // Reassign submits reassignments without waiting for them (KIP-455). On error, some may have been accepted.
@@ -87,7 +87,8 @@ func (c *Client) Reassign(ctx context.Context, assignments []Assignment) error {
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				failed.add(PartitionID{t.Topic, p.Partition}, p.ErrorCode, p.ErrorMessage, alterCluster)
+				id := PartitionID{Topic: t.Topic, Partition: p.Partition}
+				failed.add(id, p.ErrorCode, p.ErrorMessage, alterCluster)
 			}
 		}
 	}
@@ -128,7 +129,8 @@ func (c *Client) ElectLeaders(ctx context.Context, kind ElectionType, partitions
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode != kerr.ElectionNotNeeded.Code {
-					failed.add(PartitionID{t.Topic, p.Partition}, p.ErrorCode, p.ErrorMessage, alterCluster)
+					id := PartitionID{Topic: t.Topic, Partition: p.Partition}
+					failed.add(id, p.ErrorCode, p.ErrorMessage, alterCluster)
 				}
 			}
 		}
@@ -148,7 +150,8 @@ type ConfigOp = kmsg.IncrementalAlterConfigsRequestResourceConfig
 func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) error {
 	var failed failures
 	for batch := range slices.Chunk(changes, alterBatch) {
-		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: batch}).RequestWith(ctx, c.transport)
+		req := kmsg.IncrementalAlterConfigsRequest{Resources: batch}
+		resp, err := req.RequestWith(ctx, c.transport)
 		if err != nil {
 			return fmt.Errorf("change the configuration: %w", err)
 		}

@@ -18,8 +18,9 @@ func (c *Client) FollowerRate(ctx context.Context, broker int32) (string, error)
 	resp, err := c.Ask(ctx, broker, &kmsg.DescribeConfigsRequest{
 		IncludeSynonyms: true,
 		Resources: []kmsg.DescribeConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(broker),
-			ConfigNames: []string{FollowerRateKey},
+			ResourceType: kmsg.ConfigResourceTypeBroker,
+			ResourceName: fmt.Sprint(broker),
+			ConfigNames:  []string{FollowerRateKey},
 		}},
 	})
 	if err != nil {
@@ -60,7 +61,7 @@ func (c *Client) LogSizes(ctx context.Context, s *Snapshot) LogSizes {
 			for _, t := range dir.Topics {
 				for _, p := range t.Partitions {
 					if !p.IsFuture {
-						sizes[broker][PartitionID{t.Topic, p.Partition}] = p.Size
+						sizes[broker][PartitionID{Topic: t.Topic, Partition: p.Partition}] = p.Size
 					}
 				}
 			}

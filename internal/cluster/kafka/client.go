@@ -44,14 +44,18 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 		return nil, err
 	}
 	backoff := func(int) time.Duration { return retryBackoff }
-	opts = append(opts, kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(backoff), kgo.RetryTimeout(retryTimeout),
-		kgo.DisableClientMetrics())
+	opts = append(opts,
+		kgo.RequestRetries(requestRetries),
+		kgo.RetryBackoffFn(backoff),
+		kgo.RetryTimeout(retryTimeout),
+		kgo.DisableClientMetrics(),
+	)
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
-	return &Client{transport: network{cl}, seeds: seeds, settings: s}, nil
+	return &Client{transport: network{Client: cl}, seeds: seeds, settings: s}, nil
 }
 
 // Close closes all connections.
@@ -63,11 +67,10 @@ func (c *Client) explainUnreachable(err error) error {
 	if c.settings.Context != "" {
 		where = fmt.Sprintf("context %q (%s)", c.settings.Context, where)
 	}
-	var kafkaErr *kerr.Error
 	if errors.Is(err, kerr.IllegalSaslState) {
 		return fmt.Errorf("%s does not expect SASL; is it the port of a controller?", where)
 	}
-	if errors.As(err, &kafkaErr) {
+	if _, refused := errors.AsType[*kerr.Error](err); refused {
 		return fmt.Errorf("%s refuses this client: %w", where, err)
 	}
 	var reason syscall.Errno
@@ -107,27 +110,29 @@ func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.
 // isRetriable reports whether err is a network error or a retriable Kafka error. Authentication and TLS failures are
 // permanent.
 func isRetriable(err error) bool {
-	var kafkaErr *kerr.Error
-	if errors.As(err, &kafkaErr) {
+	if kafkaErr, ok := errors.AsType[*kerr.Error](err); ok {
 		return kafkaErr.Retriable
 	}
-	var alert tls.AlertError
-	var certificate *tls.CertificateVerificationError
-	var record tls.RecordHeaderError
-	return err != nil && !errors.Is(err, context.Canceled) && !errors.As(err, &alert) && !errors.As(err, &certificate) &&
-		!errors.As(err, &record)
+	return err != nil && !errors.Is(err, context.Canceled) && !isTLSFailure(err)
+}
+
+func isTLSFailure(err error) bool {
+	_, alert := errors.AsType[tls.AlertError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	return alert || untrusted || notTLS
 }
 
 // Reason formats err for operators. A Kafka error is shown by its protocol name, and an authorization failure also
 // names the required ACL, such as "READ on the topics".
 func Reason(err error, acl string) string {
-	var k *kerr.Error
-	if !errors.As(err, &k) {
+	kafkaErr, ok := errors.AsType[*kerr.Error](err)
+	if !ok {
 		return err.Error()
 	}
-	switch k.Code {
+	switch kafkaErr.Code {
 	case kerr.ClusterAuthorizationFailed.Code, kerr.TopicAuthorizationFailed.Code:
-		return k.Message + ": you need " + acl
+		return kafkaErr.Message + ": you need " + acl
 	}
-	return k.Message
+	return kafkaErr.Message
 }

@@ -35,7 +35,9 @@ func TestResolvePrecedence(t *testing.T) {
 
 	require.NoError(t, kafka.SaveContext(path, "prod", kafka.Context{Bootstrap: "p:1, p:2", ClusterID: "P"}))
 	require.NoError(t, kafka.SaveContext(path, "test", kafka.Context{
-		Bootstrap: "t:1", CommandConfig: "t.properties", ClusterID: "T",
+		Bootstrap:     "t:1",
+		CommandConfig: "t.properties",
+		ClusterID:     "T",
 	}))
 	test := kafka.Settings{
 		Bootstrap:     []string{"t:1"},

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -61,7 +62,10 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	read("observers", "DESCRIBE_CONFIGS on the cluster", func() error {
 		return c.observers(ctx, s, alive, !features.kraft)
 	})
-	read("fenced brokers", describeCluster, func() (err error) { fenced, err = c.fencedBrokers(ctx); return err })
+	read("fenced brokers", describeCluster, func() (err error) {
+		fenced, err = c.fencedBrokers(ctx)
+		return err
+	})
 	read("min.insync.replicas", describeConfigs, func() error { return c.topicConfigs(ctx, s) })
 	if features.elr {
 		read("eligible leader replicas", describeTopics, func() error { return c.elr(ctx, len(topics) > 0, s) })
@@ -138,10 +142,7 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 			c.settings.Context, want, s.ClusterID)
 	}
 	for _, b := range resp.Brokers {
-		broker := Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Alive: true}
-		if b.Rack != nil {
-			broker.Rack = *b.Rack
-		}
+		broker := Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: lo.FromPtr(b.Rack), Alive: true}
 		s.Brokers = append(s.Brokers, broker)
 	}
 	slices.SortFunc(s.Brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
@@ -156,7 +157,7 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		topic := Topic{Name: *t.Topic, ID: t.TopicID, Partitions: make([]Partition, len(t.Partitions))}
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			if len(topics) > 0 && errors.Is(err, kerr.UnknownTopicOrPartition) {
-				return &NoTopicError{*t.Topic}
+				return &NoTopicError{Topic: *t.Topic}
 			}
 			if len(topics) > 0 {
 				return fmt.Errorf("topic %s: %s", *t.Topic, Reason(err, describeTopics))
@@ -165,8 +166,12 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		}
 		for i, p := range t.Partitions {
 			topic.Partitions[i] = Partition{
-				ID: p.Partition, Replicas: p.Replicas, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR,
-				Offline: p.OfflineReplicas,
+				ID:          p.Partition,
+				Replicas:    p.Replicas,
+				Leader:      p.Leader,
+				LeaderEpoch: p.LeaderEpoch,
+				ISR:         p.ISR,
+				Offline:     p.OfflineReplicas,
 			}
 		}
 		slices.SortFunc(topic.Partitions, func(a, b Partition) int { return cmp.Compare(a.ID, b.ID) })
@@ -209,20 +214,19 @@ func (c *Client) fencedBrokers(ctx context.Context) ([]Broker, error) {
 	}
 	var out []Broker
 	for _, b := range resp.Brokers {
-		if !b.IsFenced {
-			continue
+		if b.IsFenced {
+			out = append(out, Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: lo.FromPtr(b.Rack)})
 		}
-		broker := Broker{ID: b.NodeID, Host: b.Host, Port: b.Port}
-		if b.Rack != nil {
-			broker.Rack = *b.Rack
-		}
-		out = append(out, broker)
 	}
 	return out, nil
 }
 
 // features are the optional APIs that the cluster supports.
-type features struct{ kraft, elr, strictMinISR bool }
+type features struct {
+	kraft        bool
+	elr          bool
+	strictMinISR bool
+}
 
 // features issues ApiVersions. Only KRaft brokers advertise DescribeQuorum.
 func (c *Client) features(ctx context.Context) (features, error) {
@@ -287,12 +291,12 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	if filtered {
 		for i := range s.Topics { // by index: other fields are written concurrently
-			rt := kmsg.NewListPartitionReassignmentsRequestTopic()
-			rt.Topic = s.Topics[i].Name
+			topic := kmsg.NewListPartitionReassignmentsRequestTopic()
+			topic.Topic = s.Topics[i].Name
 			for j := range s.Topics[i].Partitions {
-				rt.Partitions = append(rt.Partitions, s.Topics[i].Partitions[j].ID)
+				topic.Partitions = append(topic.Partitions, s.Topics[i].Partitions[j].ID)
 			}
-			req.Topics = append(req.Topics, rt)
+			req.Topics = append(req.Topics, topic)
 		}
 	}
 	resp, err := hedgedRequest(ctx, req, pick,
@@ -302,11 +306,11 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if q := s.Partition(t.Topic, p.Partition); q != nil && len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+			if partition := s.Partition(t.Topic, p.Partition); partition != nil && len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				// The metadata of a broker may be older than the reassignment.
-				q.Replicas = p.Replicas
-				q.Adding = p.AddingReplicas
-				q.Removing = p.RemovingReplicas
+				partition.Replicas = p.Replicas
+				partition.Adding = p.AddingReplicas
+				partition.Removing = p.RemovingReplicas
 			}
 		}
 	}
@@ -357,31 +361,40 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 				continue
 			}
 			for _, config := range r.Configs {
-				switch {
-				case config.Value == nil:
-				case config.Name == ThrottledReplicas:
-					t.Throttled = *config.Value
-				case config.Name == LeaderThrottledReplicas:
-					t.LeaderThrottled = *config.Value
-				case config.Name == cleanupPolicy:
-					t.Compacted = strings.Contains(*config.Value, "compact")
-				case config.Name == retentionMs:
-					t.retentionMs, _ = strconv.ParseInt(*config.Value, 10, 64) // validated by the broker
-				case config.Name == retentionBytes:
-					t.retentionBytes, _ = strconv.ParseInt(*config.Value, 10, 64)
-				case config.Name == uncleanElection:
-					t.UncleanElection = strings.EqualFold(strings.TrimSpace(*config.Value), "true")
-				case config.Name == minISR:
-					n, err := strconv.ParseInt(*config.Value, 10, 32)
-					if err != nil {
-						return fmt.Errorf("topic %s: %s: %w", r.ResourceName, minISR, err)
-					}
-					t.MinISR = Known(int32(n))
+				if config.Value == nil {
+					continue
+				}
+				if err := t.setConfig(config.Name, *config.Value); err != nil {
+					return fmt.Errorf("topic %s: %s: %w", r.ResourceName, config.Name, err)
 				}
 			}
 		}
 	}
 	return first
+}
+
+func (t *Topic) setConfig(key, value string) error {
+	switch key {
+	case ThrottledReplicas:
+		t.Throttled = value
+	case LeaderThrottledReplicas:
+		t.LeaderThrottled = value
+	case cleanupPolicy:
+		t.Compacted = strings.Contains(value, "compact")
+	case retentionMs:
+		t.retentionMs, _ = strconv.ParseInt(value, 10, 64) // validated by the broker
+	case retentionBytes:
+		t.retentionBytes, _ = strconv.ParseInt(value, 10, 64)
+	case uncleanElection:
+		t.UncleanElection = strings.EqualFold(strings.TrimSpace(value), "true")
+	case minISR:
+		n, err := strconv.ParseInt(value, 10, 32)
+		if err != nil {
+			return err
+		}
+		t.MinISR = Known(int32(n))
+	}
+	return nil
 }
 
 // elr reads the eligible leader replicas into s (KIP-966). If filtered is set, it requests only the topics in s.
@@ -390,9 +403,9 @@ func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
 	req.ResponsePartitionLimit = elrBatch
 	if filtered {
 		for i := range s.Topics { // sorted, as the cursor requires
-			rt := kmsg.NewDescribeTopicPartitionsRequestTopic()
-			rt.Topic = s.Topics[i].Name
-			req.Topics = append(req.Topics, rt)
+			topic := kmsg.NewDescribeTopicPartitionsRequestTopic()
+			topic.Topic = s.Topics[i].Name
+			req.Topics = append(req.Topics, topic)
 		}
 	}
 	for {
@@ -406,9 +419,9 @@ func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
 				continue
 			}
 			for _, p := range t.Partitions {
-				if q := s.Partition(*t.Topic, p.Partition); q != nil && p.ErrorCode == 0 {
-					q.ELR = p.EligibleLeaderReplicas
-					q.LastLeader = p.LastKnownELR
+				if partition := s.Partition(*t.Topic, p.Partition); partition != nil && p.ErrorCode == 0 {
+					partition.ELR = p.EligibleLeaderReplicas
+					partition.LastLeader = p.LastKnownELR
 				}
 			}
 		}
@@ -416,9 +429,11 @@ func (c *Client) elr(ctx context.Context, filtered bool, s *Snapshot) error {
 		if next == nil {
 			return nil
 		}
-		if at := req.Cursor; at != nil &&
-			(next.Topic < at.Topic || next.Topic == at.Topic && next.Partition <= at.Partition) {
-			return fmt.Errorf("the response cursor does not advance past %s-%d", at.Topic, at.Partition)
+		if at := req.Cursor; at != nil {
+			order := cmp.Or(cmp.Compare(next.Topic, at.Topic), cmp.Compare(next.Partition, at.Partition))
+			if order <= 0 {
+				return fmt.Errorf("the response cursor does not advance past %s-%d", at.Topic, at.Partition)
+			}
 		}
 		cursor := kmsg.NewDescribeTopicPartitionsRequestCursor()
 		cursor.Topic = next.Topic

@@ -16,15 +16,17 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	for _, r := range followers {
 		suspect[r.partition] = true
 	}
-	in.readOffsets(ctx, s.replicas(func(r replica) bool { return suspect[r.partition] && !r.Start.Known }), earliestOffset,
-		func(r replica, offset int64) { r.Start = Known(offset) })
-	in.readHistories(ctx, s.replicas(func(r replica) bool { return suspect[r.partition] || r.partition.Leader == None }))
+	withoutStart := s.replicas(func(r replica) bool { return suspect[r.partition] && !r.Start.Known })
+	in.readOffsets(ctx, withoutStart, earliestOffset, setStart)
+	needHistory := s.replicas(func(r replica) bool { return suspect[r.partition] || r.partition.Leader == None })
+	in.readHistories(ctx, needHistory)
 	for _, r := range followers {
 		leader := r.leader()
 		r.Common = r.CommonEnd(*leader.Log)
 		if r.Common.Known {
-			r.Diverged = r.Common.Value < r.End.Value && !r.Empty()
-			r.Stalled = r.Stalled || r.Common.Value < r.End.Value
+			endsBeyondCommon := r.Common.Value < r.End.Value
+			r.Diverged = endsBeyondCommon && !r.Empty()
+			r.Stalled = r.Stalled || endsBeyondCommon
 		} else if r.Problem != errChanged.Error() && leader.Problem != errChanged.Error() {
 			r.Diverged = r.End.Value > leader.End.Value // evident even without READ
 		}
@@ -36,7 +38,7 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica) {
 	candidates := make(map[*Log]*EpochEnd, len(followers))
 	for _, r := range followers {
-		candidates[r.Log] = &EpochEnd{r.partition.LeaderEpoch, r.leader().End.Value}
+		candidates[r.Log] = &EpochEnd{Epoch: r.partition.LeaderEpoch, End: r.leader().End.Value}
 		if r.End.Value == 0 {
 			r.Common = r.End
 		}
@@ -56,7 +58,8 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica) 
 		pending = slices.DeleteFunc(pending, settled)
 		in.probeEpochs(ctx, pending, itsLeader, epoch, func(r replica, previous Value[EpochEnd]) {
 			*candidates[r.Log] = previous.Value
-			if r.End.Value <= previous.Value.End && previous.Value.End <= r.leader().Start.Value { // the leader has expired all of it
+			expiredOnLeader := previous.Value.End <= r.leader().Start.Value
+			if r.End.Value <= previous.Value.End && expiredOnLeader {
 				r.Common = r.End
 			}
 		})
@@ -91,12 +94,19 @@ func (in *inspection) readHistories(ctx context.Context, replicas []replica) {
 
 // findLatestEpochs starts each history with the last entry of the log's epoch cache, which it finds by bisection.
 func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) {
-	type bounds struct{ low, high int32 } // the epochs that are yet to be ruled in or out, inclusive
+	// bounds are the epochs that are yet to be ruled in or out, inclusive.
+	type bounds struct {
+		low  int32
+		high int32
+	}
 	searches := make(map[*Log]*bounds, len(replicas))
 	for _, r := range replicas {
-		searches[r.Log] = &bounds{0, min(r.partition.LeaderEpoch, math.MaxInt32-2) + 1}
+		searches[r.Log] = &bounds{low: 0, high: min(r.partition.LeaderEpoch, math.MaxInt32-2) + 1}
 	}
-	middle := func(r replica) int32 { b := searches[r.Log]; return b.low + (b.high-b.low)/2 }
+	middle := func(r replica) int32 {
+		b := searches[r.Log]
+		return b.low + (b.high-b.low)/2
+	}
 	settled := func(r replica) bool {
 		b := searches[r.Log]
 		return r.End.Value == 0 || r.Problem != "" || b.low > b.high
@@ -128,6 +138,7 @@ func (in *inspection) findLatestEpochs(ctx context.Context, replicas []replica) 
 
 // readEarlierEpochs extends each history back to the log start offset.
 func (in *inspection) readEarlierEpochs(ctx context.Context, replicas []replica) {
+	// Pointers, because the callbacks run concurrently and so must not write to the map.
 	complete := make(map[*Log]*bool, len(replicas))
 	for _, r := range replicas {
 		complete[r.Log] = new(bool)

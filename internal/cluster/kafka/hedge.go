@@ -55,8 +55,8 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
-		r   R
-		err error
+		response R
+		err      error
 	}
 	results := make(chan result, hedgeAttempts)
 	started := 0
@@ -64,8 +64,8 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 		n := started
 		started++
 		go func() {
-			r, err := try(ctx, n)
-			results <- result{r, err}
+			response, err := try(ctx, n)
+			results <- result{response: response, err: err}
 		}()
 	}
 	start()
@@ -79,17 +79,17 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 			if started < hedgeAttempts {
 				start()
 			}
-		case a := <-results:
-			if a.err == nil {
-				return a.r, nil
+		case attempt := <-results:
+			if attempt.err == nil {
+				return attempt.response, nil
 			}
-			first = cmp.Or(first, a.err)
+			first = cmp.Or(first, attempt.err)
 			failed++
 			if failed < started {
 				continue
 			}
-			if started == hedgeAttempts || !isRetriable(a.err) {
-				return a.r, first
+			if started == hedgeAttempts || !isRetriable(attempt.err) {
+				return attempt.response, first
 			}
 			start() // another broker may succeed
 		}

@@ -105,39 +105,61 @@ func TestHedged(t *testing.T) {
 		err   error
 	}
 	const long = time.Hour
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name  string
 		tries []try
 		took  time.Duration
 		want  int
 		err   error
 	}{
-		"the first answers":   {[]try{{hedgeDelay / 2, nil}}, hedgeDelay / 2, 0, nil},
-		"the first hangs":     {[]try{{long, nil}, {hedgeDelay / 2, nil}}, hedgeDelay * 3 / 2, 1, nil},
-		"the first is slower": {[]try{{hedgeDelay * 3 / 2, nil}, {long, nil}}, hedgeDelay * 3 / 2, 0, nil},
-		"two hang":            {[]try{{long, nil}, {long, nil}, {0, nil}}, 2 * hedgeDelay, 2, nil},
-		"the first fails":     {[]try{{hedgeDelay / 2, failed}, {0, nil}}, hedgeDelay / 2, 1, nil},
-		"the first is refused": {
-			[]try{{hedgeDelay / 2, kerr.ClusterAuthorizationFailed}}, hedgeDelay / 2, 0, kerr.ClusterAuthorizationFailed,
+		{name: "the first answers", tries: []try{{hedgeDelay / 2, nil}}, took: hedgeDelay / 2, want: 0},
+		{name: "the first hangs", tries: []try{{long, nil}, {hedgeDelay / 2, nil}}, took: hedgeDelay * 3 / 2, want: 1},
+		{
+			name:  "the first is slower",
+			tries: []try{{hedgeDelay * 3 / 2, nil}, {long, nil}},
+			took:  hedgeDelay * 3 / 2,
+			want:  0,
 		},
-		"the second fails": {[]try{{3 * hedgeDelay, nil}, {0, failed}, {long, nil}}, 3 * hedgeDelay, 0, nil},
-		"all fail":         {[]try{{3 * hedgeDelay, failed}, {0, failed}, {0, failed}}, 3 * hedgeDelay, 0, failed},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "two hang", tries: []try{{long, nil}, {long, nil}, {0, nil}}, took: 2 * hedgeDelay, want: 2},
+		{name: "the first fails", tries: []try{{hedgeDelay / 2, failed}, {0, nil}}, took: hedgeDelay / 2, want: 1},
+		{
+			name:  "the first is refused",
+			tries: []try{{hedgeDelay / 2, kerr.ClusterAuthorizationFailed}},
+			took:  hedgeDelay / 2,
+			want:  0,
+			err:   kerr.ClusterAuthorizationFailed,
+		},
+		{
+			name:  "the second fails",
+			tries: []try{{3 * hedgeDelay, nil}, {0, failed}, {long, nil}},
+			took:  3 * hedgeDelay,
+			want:  0,
+		},
+		{
+			name:  "all fail",
+			tries: []try{{3 * hedgeDelay, failed}, {0, failed}, {0, failed}},
+			took:  3 * hedgeDelay,
+			want:  0,
+			err:   failed,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				n, err := hedged(t.Context(), func(ctx context.Context, n int) (int, error) {
 					select {
 					case <-ctx.Done():
 						return n, ctx.Err()
-					case <-time.After(c.tries[n].after):
-						return n, c.tries[n].err
+					case <-time.After(test.tries[n].after):
+						return n, test.tries[n].err
 					}
 				})
-				require.ErrorIs(t, err, c.err)
-				if c.err == nil {
-					require.Equal(t, c.want, n)
+				require.ErrorIs(t, err, test.err)
+				if test.err == nil {
+					require.Equal(t, test.want, n)
 				}
-				require.Equal(t, c.took, time.Since(began))
+				require.Equal(t, test.took, time.Since(began))
 			})
 		})
 	}

@@ -67,6 +67,14 @@ type replica struct {
 	partition *Partition
 }
 
+func (r replica) partitionID() PartitionID {
+	return PartitionID{Topic: r.topic.Name, Partition: r.partition.ID}
+}
+
+func setStart(r replica, offset int64) { r.Start = Known(offset) }
+
+func setEnd(r replica, offset int64) { r.End = Known(offset) }
+
 func (r replica) leads() bool { return r.Broker == r.partition.Leader }
 
 // trusted reports whether the replica is an in-sync full replica, whose log the leader vouches for. An observer that
@@ -97,7 +105,8 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 	var out []replica
 	for t, p := range s.Partitions() {
 		for i := range p.Logs {
-			if r := (replica{&p.Logs[i], t, p}); r.Problem == "" && want(r) {
+			r := replica{Log: &p.Logs[i], topic: t, partition: p}
+			if r.Problem == "" && want(r) {
 				out = append(out, r)
 			}
 		}
@@ -107,11 +116,11 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 
 func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.resetLogs(s)
-	in.readOffsets(ctx, s.replicas(func(r replica) bool { return r.leads() || !r.trusted }), earliestOffset,
-		func(r replica, offset int64) { r.Start = Known(offset) })
+	needStart := s.replicas(func(r replica) bool { return r.leads() || !r.trusted })
+	in.readOffsets(ctx, needStart, earliestOffset, setStart)
 	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
-	setEnd := func(r replica, offset int64) { r.End = Known(offset) }
-	in.readOffsets(ctx, s.replicas(func(r replica) bool { return !r.leads() }), latestOffset, setEnd)
+	followers := s.replicas(func(r replica) bool { return !r.leads() })
+	in.readOffsets(ctx, followers, latestOffset, setEnd)
 	in.readOffsets(ctx, s.replicas(replica.leads), latestOffset, setEnd)
 	in.watchFollowers(ctx, s)
 	in.compareEpochs(ctx, s)
@@ -216,20 +225,19 @@ func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
 	behind := func(r replica) bool {
 		return r.comparable() && !r.trusted && !r.Diverged && r.End.Value < r.leader().End.Value
 	}
-	in.listOffsets(ctx, s.replicas(func(r replica) bool { return !r.Empty() && (r.LastEpoch.Known || behind(r)) }), itself,
-		func(replica) int64 { return maxTimestamp },
-		func(r replica, _, timestamp int64, err error) {
-			if err == nil && timestamp > 0 {
-				r.LastTime = time.UnixMilli(timestamp)
-			}
-		})
-	in.listOffsets(ctx, s.replicas(behind), itsLeader,
-		func(r replica) int64 { return max(0, r.LastTime.UnixMilli()+1) },
-		func(r replica, offset, timestamp int64, err error) {
-			if err == nil && timestamp > 0 && offset >= r.End.Value {
-				r.Delay = max(r.Delay, time.Since(time.UnixMilli(timestamp)))
-			}
-		})
+	dated := s.replicas(func(r replica) bool { return !r.Empty() && (r.LastEpoch.Known || behind(r)) })
+	in.listOffsets(ctx, dated, itself, always(maxTimestamp), func(r replica, _, timestamp int64, err error) {
+		if err == nil && timestamp > 0 {
+			r.LastTime = time.UnixMilli(timestamp)
+		}
+	})
+
+	afterLast := func(r replica) int64 { return max(0, r.LastTime.UnixMilli()+1) }
+	in.listOffsets(ctx, s.replicas(behind), itsLeader, afterLast, func(r replica, offset, timestamp int64, err error) {
+		if err == nil && timestamp > 0 && offset >= r.End.Value {
+			r.Delay = max(r.Delay, time.Since(time.UnixMilli(timestamp)))
+		}
+	})
 }
 
 // pause waits for d, and returns false if ctx ends first.

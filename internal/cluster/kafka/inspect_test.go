@@ -191,24 +191,43 @@ func TestEveryPartitionIsComparedInBatches(t *testing.T) {
 }
 
 func TestFollowerUnderConcurrentWrites(t *testing.T) {
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name    string
 		samples []int64 // the leader's is 100
 		want    Log
 	}{
-		"caught up": {[]int64{100}, Log{End: Known[int64](100)}},
-		"overtakes": {[]int64{90, 120}, Log{End: Known[int64](100)}},
-		"far away":  {[]int64{80, 88, 95, 130}, Log{End: Known[int64](100), Trail: 12, Delay: 3 * firstPause}},
-		"lagging":   {[]int64{50, 60}, Log{End: Known[int64](60), Trail: 40, Delay: 59*time.Minute + CatchUpWindow}},
-		"stalled":   {[]int64{0}, Log{End: Known[int64](0), Trail: 100, Delay: time.Hour + CatchUpWindow, Stalled: true}},
-		"truncates": {[]int64{110, 110, 100}, Log{End: Known[int64](100)}},
-		"diverged":  {[]int64{110}, Log{End: Known[int64](110), Stalled: true, Diverged: true}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			follower := &stubLog{epochs: make([]int32, c.samples[len(c.samples)-1]), ends: c.samples}
+		{name: "caught up", samples: []int64{100}, want: Log{End: Known[int64](100)}},
+		{name: "overtakes", samples: []int64{90, 120}, want: Log{End: Known[int64](100)}},
+		{
+			name:    "far away",
+			samples: []int64{80, 88, 95, 130},
+			want:    Log{End: Known[int64](100), Trail: 12, Delay: 3 * firstPause},
+		},
+		{
+			name:    "lagging",
+			samples: []int64{50, 60},
+			want:    Log{End: Known[int64](60), Trail: 40, Delay: 59*time.Minute + CatchUpWindow},
+		},
+		{
+			name:    "stalled",
+			samples: []int64{0},
+			want:    Log{End: Known[int64](0), Trail: 100, Delay: time.Hour + CatchUpWindow, Stalled: true},
+		},
+		{name: "truncates", samples: []int64{110, 110, 100}, want: Log{End: Known[int64](100)}},
+		{name: "diverged", samples: []int64{110}, want: Log{End: Known[int64](110), Stalled: true, Diverged: true}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			follower := &stubLog{epochs: make([]int32, test.samples[len(test.samples)-1]), ends: test.samples}
 			partitions, _ := readStubs(t, 1, 0, 0, &stubLog{epochs: make([]int32, 100)}, follower)
 			l := partitions[0].Log(1)
-			assert.Equal(t, c.want, Log{
-				End: l.End, Trail: l.Trail, Delay: l.Delay, Stalled: l.Stalled, Diverged: l.Diverged, Problem: l.Problem,
+			assert.Equal(t, test.want, Log{
+				End:      l.End,
+				Trail:    l.Trail,
+				Delay:    l.Delay,
+				Stalled:  l.Stalled,
+				Diverged: l.Diverged,
+				Problem:  l.Problem,
 			})
 		})
 	}

@@ -50,10 +50,13 @@ func (p *Partition) currentEpoch(broker int32) int32 {
 // inBatches calls send for batches of replicas that share a target, concurrently across brokers. No batch names a
 // partition twice. After an error, the rest of that broker's replicas fail too, rather than wait for more timeouts.
 func inBatches(replicas []replica, to target, send func(int32, []replica) error, fail func(replica, error)) {
-	type route struct{ owner, target int32 }
+	type route struct {
+		owner  int32
+		target int32
+	}
 	routes := map[route][]replica{}
 	for _, r := range replicas {
-		key := route{r.Broker, to(r)}
+		key := route{owner: r.Broker, target: to(r)}
 		routes[key] = append(routes[key], r)
 	}
 	var wg sync.WaitGroup
@@ -92,21 +95,25 @@ func byTopic(replicas []replica) iter.Seq2[*Topic, []replica] {
 
 // readOffsets passes each log's earliest or latest offset to set, or records why it is unknown.
 func (in *inspection) readOffsets(ctx context.Context, replicas []replica, which int64, set func(replica, int64)) {
-	in.listOffsets(ctx, replicas, itself, func(replica) int64 { return which },
-		func(r replica, offset, _ int64, err error) {
-			if err != nil {
-				in.fail(r, err, describeTopics)
-				return
-			}
-			set(r, offset)
-		})
+	in.listOffsets(ctx, replicas, itself, always(which), func(r replica, offset, _ int64, err error) {
+		if err != nil {
+			in.fail(r, err, describeTopics)
+			return
+		}
+		set(r, offset)
+	})
+}
+
+// always looks up the same timestamp for every replica.
+func always(timestamp int64) func(replica) int64 {
+	return func(replica) int64 { return timestamp }
 }
 
 // listOffsets looks up a timestamp for each replica. It calls done once per replica, concurrently.
 func (c *Client) listOffsets(ctx context.Context, replicas []replica, to target, timestamp func(replica) int64,
 	done func(r replica, offset, timestamp int64, err error),
 ) {
-	inBatches(replicas, to, func(broker int32, batch []replica) error {
+	send := func(broker int32, batch []replica) error {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.ReplicaID = debuggingReplica
 		req.TimeoutMillis = int32(CatchUpWindow.Milliseconds())
@@ -115,7 +122,9 @@ func (c *Client) listOffsets(ctx context.Context, replicas []replica, to target,
 			for i, r := range run {
 				p := &partitions[i]
 				p.Default()
-				p.Partition, p.Timestamp, p.CurrentLeaderEpoch = r.partition.ID, timestamp(r), r.partition.currentEpoch(broker)
+				p.Partition = r.partition.ID
+				p.Timestamp = timestamp(r)
+				p.CurrentLeaderEpoch = r.partition.currentEpoch(broker)
 			}
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: partitions})
 		}
@@ -126,18 +135,20 @@ func (c *Client) listOffsets(ctx context.Context, replicas []replica, to target,
 		results := make(map[PartitionID]*kmsg.ListOffsetsResponseTopicPartition, len(batch))
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
-				results[PartitionID{t.Topic, t.Partitions[i].Partition}] = &t.Partitions[i]
+				results[PartitionID{Topic: t.Topic, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
 			}
 		}
 		for _, r := range batch {
-			if p := results[PartitionID{r.topic.Name, r.partition.ID}]; p != nil {
+			if p := results[r.partitionID()]; p != nil {
 				done(r, p.Offset, p.Timestamp, kerr.ErrorForCode(p.ErrorCode))
 			} else {
 				done(r, 0, 0, errOmitted)
 			}
 		}
 		return nil
-	}, func(r replica, err error) { done(r, 0, 0, err) })
+	}
+	fail := func(r replica, err error) { done(r, 0, 0, err) }
+	inBatches(replicas, to, send, fail)
 }
 
 // probeEpochs looks up an epoch for each replica in the target's leader epoch cache. It calls done concurrently, or
@@ -150,13 +161,13 @@ func (in *inspection) probeEpochs(ctx context.Context, replicas []replica, to ta
 	done func(replica, Value[EpochEnd]),
 ) {
 	fail := func(r replica, err error) { in.fail(r, err, readTopics) }
-	inBatches(replicas, to, func(broker int32, batch []replica) error {
+	send := func(broker int32, batch []replica) error {
 		results, err := in.fetchBeyondEnd(ctx, broker, batch, epoch)
 		if err != nil {
 			return err
 		}
 		for _, r := range batch {
-			switch p := results[PartitionID{r.topic.Name, r.partition.ID}]; {
+			switch p := results[r.partitionID()]; {
 			case p == nil:
 				fail(r, errOmitted)
 			case p.ErrorCode == kerr.OffsetOutOfRange.Code:
@@ -166,11 +177,12 @@ func (in *inspection) probeEpochs(ctx context.Context, replicas []replica, to ta
 			case p.DivergingEpoch.Epoch < 0 || p.DivergingEpoch.Epoch > epoch(r):
 				fail(r, errors.New("the Fetch response has no valid diverging epoch"))
 			default:
-				done(r, Known(EpochEnd{p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset}))
+				done(r, Known(EpochEnd{Epoch: p.DivergingEpoch.Epoch, End: p.DivergingEpoch.EndOffset}))
 			}
 		}
 		return nil
-	}, fail)
+	}
+	inBatches(replicas, to, send, fail)
 }
 
 func (c *Client) fetchBeyondEnd(
@@ -201,7 +213,7 @@ func (c *Client) fetchBeyondEnd(
 	for _, t := range resp.Topics {
 		name := cmp.Or(t.Topic, names[t.TopicID]) // from version 13 on, responses carry only the ID
 		for i := range t.Partitions {
-			results[PartitionID{name, t.Partitions[i].Partition}] = &t.Partitions[i]
+			results[PartitionID{Topic: name, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	return results, kerr.ErrorForCode(resp.ErrorCode)

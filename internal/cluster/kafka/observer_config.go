@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/samber/lo"
 )
 
 // This file mirrors ObserverConfig.java and ObserverReplicas.java of the patch. testdata/observers.json tests both.
@@ -51,11 +53,18 @@ var (
 		pattern  *regexp.Regexp
 		expected string
 	}{
-		SettingIDs:   {regexp.MustCompile(`^ *(\d{1,9} *(, *\d{1,9} *)*)?$`), "comma-separated broker ids"},
-		SettingRacks: {regexp.MustCompile(`^[^\[\]]*$`), "comma-separated rack names, without brackets"},
-		SettingCount: {regexp.MustCompile(`^\d{1,4}$`), "a number of replicas"},
+		SettingIDs: {
+			pattern:  regexp.MustCompile(`^ *(\d{1,9} *(, *\d{1,9} *)*)?$`),
+			expected: "comma-separated broker ids",
+		},
+		SettingRacks: {
+			pattern:  regexp.MustCompile(`^[^\[\]]*$`),
+			expected: "comma-separated rack names, without brackets",
+		},
+		SettingCount: {pattern: regexp.MustCompile(`^\d{1,4}$`), expected: "a number of replicas"},
 		SettingPromotion: {
-			regexp.MustCompile(`^(none|under-min-isr|under-replicated)$`), "none, under-min-isr or under-replicated",
+			pattern:  regexp.MustCompile(`^(none|under-min-isr|under-replicated)$`),
+			expected: "none, under-min-isr or under-replicated",
 		},
 	}
 )
@@ -69,7 +78,8 @@ type ObserverList struct {
 // NewObserverList returns a list with sorted, deduplicated copies of ids and racks.
 func NewObserverList(ids []int32, racks []string) ObserverList {
 	return ObserverList{
-		slices.Compact(slices.Sorted(slices.Values(ids))), slices.Compact(slices.Sorted(slices.Values(racks))),
+		IDs:   slices.Compact(slices.Sorted(slices.Values(ids))),
+		Racks: slices.Compact(slices.Sorted(slices.Values(racks))),
 	}
 }
 
@@ -101,11 +111,7 @@ func (l ObserverList) String() string {
 }
 
 func (l ObserverList) joinIDs(separator string) string {
-	words := make([]string, len(l.IDs))
-	for i, id := range l.IDs {
-		words[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(words, separator)
+	return strings.Join(lo.Map(l.IDs, func(id int32, _ int) string { return strconv.Itoa(int(id)) }), separator)
 }
 
 // ObserverSettings are the settings of one topic, or the cluster defaults.
@@ -165,8 +171,10 @@ type Observers struct {
 // ParseObservers parses the observer.* keys among the cluster's default broker configs. Invalid ones count as unset.
 func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 	o := Observers{
-		ZooKeeper: zooKeeper, Configs: map[string]string{}, Invalid: map[string]string{},
-		settings: map[string]ObserverSettings{},
+		ZooKeeper: zooKeeper,
+		Configs:   map[string]string{},
+		Invalid:   map[string]string{},
+		settings:  map[string]ObserverSettings{},
 	}
 	for key, value := range configs {
 		if !strings.HasPrefix(key, observerPrefix) {
@@ -178,8 +186,11 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			o.Invalid[key] = "unknown key"
 			continue
 		}
-		switch topic, setting := parts[1], Setting(parts[2]); {
-		case zooKeeper && (topic != ClusterDefault || setting == SettingRacks || setting == SettingCount):
+		topic := parts[1]
+		setting := Setting(parts[2])
+		needsKRaft := topic != ClusterDefault || setting == SettingRacks || setting == SettingCount
+		switch {
+		case zooKeeper && needsKRaft:
 			o.Invalid[key] = "requires KRaft"
 		case !observerValues[setting].pattern.MatchString(value):
 			o.Invalid[key] = "expected " + observerValues[setting].expected
@@ -235,7 +246,9 @@ func (o *Observers) ListUpdates(topic string, list ObserverList) ConfigUpdates {
 	own := o.Own(topic).List
 	ids := list.joinIDs(",")
 	racks := strings.Join(list.Racks, ",")
-	if !slices.Equal(own.Value.IDs, list.IDs) || !own.Known && racks == "" {
+	// A topic has a list of its own only if one of the two keys is stored, if need be with an empty value.
+	storesNeither := !own.Known && racks == ""
+	if !slices.Equal(own.Value.IDs, list.IDs) || storesNeither {
 		updates[SettingIDs.Key(topic)] = &ids
 	}
 	if !slices.Equal(own.Value.Racks, list.Racks) {

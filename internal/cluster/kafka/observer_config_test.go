@@ -16,14 +16,15 @@ func TestObserverResolution(t *testing.T) {
 	text, err := os.ReadFile("testdata/observers.json")
 	require.NoError(t, err)
 	var cases []struct {
-		Name, Topic string
-		ZooKeeper   bool
-		Configs     map[string]string
-		Racks       map[int32]string
-		Observers   []int32
-		Promotion   Policy
-		Count       int
-		Invalid     []string
+		Name      string
+		Topic     string
+		ZooKeeper bool
+		Configs   map[string]string
+		Racks     map[int32]string
+		Observers []int32
+		Promotion Policy
+		Count     int
+		Invalid   []string
 	}
 	require.NoError(t, json.Unmarshal(text, &cases))
 	require.NotEmpty(t, cases)
@@ -32,7 +33,10 @@ func TestObserverResolution(t *testing.T) {
 			o := ParseObservers(c.Configs, c.ZooKeeper)
 			settings := o.Of(c.Topic)
 			for id, rack := range c.Racks {
-				assert.Equal(t, slices.Contains(c.Observers, id), settings.List.Value.Contains(Broker{ID: id, Rack: rack}), id)
+				assert.Equal(t, slices.Contains(c.Observers, id), settings.List.Value.Contains(Broker{
+					ID:   id,
+					Rack: rack,
+				}), id)
 			}
 			assert.Equal(t, c.Promotion, settings.Promotion)
 			assert.Equal(t, Value[int]{max(c.Count, 0), c.Count >= 0}, settings.Count)

@@ -30,65 +30,76 @@ func (s *Snapshot) Observer(t *Topic, p *Partition, broker int32) bool {
 // brokers as unresponsive, unpatched or outdated.
 func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooKeeper bool) error {
 	s.Observers = Observers{Unknown: true, ZooKeeper: zooKeeper}
+	views, err := c.observerViews(ctx, s, alive)
+	if len(views) == 0 {
+		return err
+	}
+	common := mostCommonConfig(views)
+	for _, view := range views {
+		b := s.broker(view.broker)
+		b.Unpatched = view.hidden
+		b.Outdated = !view.hidden && !maps.Equal(view.config, common)
+	}
+	s.Observers = ParseObservers(common, zooKeeper)
+	return nil
+}
+
+// observerView is one broker's result of observerConfig.
+type observerView struct {
+	broker int32
+	config map[string]string
+	hidden bool
+	err    error
+}
+
+// observerViews asks the live brokers concurrently, and marks those that do not respond. Once one has, the others get
+// as long as a hedged request would. It returns the views that it got, and the first error.
+func (c *Client) observerViews(ctx context.Context, s *Snapshot, alive []int32) (views []observerView, first error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	type result struct {
-		broker int32
-		config map[string]string
-		hidden bool
-		err    error
-	}
-	results := make(chan result, len(alive))
+	results := make(chan observerView, len(alive))
 	for _, id := range alive {
+		s.broker(id).Unresponsive = true // until it responds
 		go func() {
 			config, hidden, err := c.observerConfig(ctx, id)
-			results <- result{id, config, hidden, err}
+			results <- observerView{broker: id, config: config, hidden: hidden, err: err}
 		}()
 	}
-	for _, id := range alive {
-		s.broker(id).Unresponsive = true
-	}
-	var got []result
-	var first error
+
 	var grace <-chan time.Time
-collect:
 	for range alive {
 		select {
-		case a := <-results:
-			s.broker(a.broker).Unresponsive = a.err != nil && isRetriable(a.err)
-			if a.err != nil {
-				first = cmp.Or(first, a.err)
+		case view := <-results:
+			s.broker(view.broker).Unresponsive = isRetriable(view.err)
+			if view.err != nil {
+				first = cmp.Or(first, view.err)
 				continue
 			}
-			got = append(got, a)
+			views = append(views, view)
 			if grace == nil {
 				grace = time.After(hedgeAttempts * hedgeDelay)
 			}
 		case <-grace:
-			break collect
+			return views, first
 		}
 	}
-	if len(got) == 0 {
-		return first
-	}
+	return views, first
+}
+
+// mostCommonConfig returns the configuration that most patched brokers have, or nil if there is none.
+func mostCommonConfig(views []observerView) (common map[string]string) {
 	votes := map[string]int{}
-	most := map[string]string(nil)
-	for _, a := range got {
-		key := fmt.Sprint(a.config)
-		if !a.hidden {
-			votes[key]++
-			if votes[key] > votes[fmt.Sprint(most)] {
-				most = a.config
-			}
+	for _, view := range views {
+		if view.hidden {
+			continue
+		}
+		key := fmt.Sprint(view.config) // fmt sorts the keys
+		votes[key]++
+		if votes[key] > votes[fmt.Sprint(common)] {
+			common = view.config
 		}
 	}
-	for _, a := range got {
-		b := s.broker(a.broker)
-		b.Unpatched = a.hidden
-		b.Outdated = !a.hidden && !maps.Equal(a.config, most)
-	}
-	s.Observers = ParseObservers(most, zooKeeper)
-	return nil
+	return common
 }
 
 // observerConfig returns one broker's view of the observer configuration. Unpatched brokers treat unknown keys as

@@ -17,18 +17,22 @@ const (
 //
 // It needs DESCRIBE on the topic.
 func (c *Client) LogRange(ctx context.Context, broker int32, id PartitionID) (start, end int64, err error) {
-	r := replica{&Log{Broker: broker}, &Topic{Name: id.Topic}, &Partition{ID: id.Partition, Leader: None}}
-	lookUp := func(timestamp int64, result *int64) {
-		c.listOffsets(ctx, []replica{r}, itself, func(replica) int64 { return timestamp },
-			func(_ replica, offset, _ int64, failure error) {
-				*result = offset
-				err = failure
-			})
+	r := replica{
+		Log:       &Log{Broker: broker},
+		topic:     &Topic{Name: id.Topic},
+		partition: &Partition{ID: id.Partition, Leader: None},
 	}
-	lookUp(earliestOffset, &start)
-	if err == nil {
-		lookUp(latestOffset, &end)
+	lookUp := func(timestamp int64) (offset int64, err error) {
+		c.listOffsets(ctx, []replica{r}, itself, always(timestamp), func(_ replica, found, _ int64, failure error) {
+			offset = found
+			err = failure
+		})
+		return offset, err
 	}
+	if start, err = lookUp(earliestOffset); err != nil {
+		return start, 0, err
+	}
+	end, err = lookUp(latestOffset)
 	return start, end, err
 }
 
@@ -40,14 +44,16 @@ func (c *Client) FetchLog(
 	ctx context.Context, broker int32, t *Topic, partition int32, offset int64,
 ) (batches []byte, highWatermark int64, err error) {
 	req := kmsg.NewPtrFetchRequest()
-	p := kmsg.NewFetchRequestTopicPartition()
 	req.ReplicaID = futureLocalReplica
 	req.ReplicaState.ID = futureLocalReplica
 	req.MaxBytes = fetchBytes
+	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition = partition
 	p.FetchOffset = offset
 	p.PartitionMaxBytes = fetchBytes
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+	}
 	for {
 		resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
 		if err != nil {
@@ -72,7 +78,9 @@ func (c *Client) Produce(ctx context.Context, leader int32, t *Topic, partition 
 	req.Acks = -1
 	req.TimeoutMillis = produceTimeoutMs
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
+		Topic:      t.Name,
+		TopicID:    t.ID,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}
 	resp, err := req.RequestWith(ctx, c.transport.Broker(leader))
 	if err != nil {

@@ -154,7 +154,9 @@ func TestKeyAndTrustStores(t *testing.T) {
 	roots := x509.NewCertPool()
 	require.True(t, roots.AppendCertsFromPEM(k.chain))
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{
-		Certificates: []tls.Certificate{k.tls}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
+		Certificates: []tls.Certificate{k.tls},
+		ClientCAs:    roots,
+		ClientAuth:   tls.RequireAndVerifyClientCert,
 	}))
 	defer c.Close()
 	address := c.ListenAddrs()[0]

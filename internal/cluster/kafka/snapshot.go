@@ -123,7 +123,8 @@ type Topic struct {
 	// Compacted reports that cleanup.policy includes compact. It is known if MinISR is.
 	Compacted bool
 	// retentionMs and retentionBytes are retention.ms and retention.bytes. Negative values mean no limit.
-	retentionMs, retentionBytes int64
+	retentionMs    int64
+	retentionBytes int64
 	// StrictMinISR reports that leaders enforce a MinISR above the replication factor, as they do before Kafka 3.7.
 	StrictMinISR bool
 	// Partitions are ordered by number.
@@ -145,7 +146,8 @@ type Partition struct {
 	Offline []int32
 	// ELR are the eligible leader replicas, and LastLeader is the last known leader of a partition without one
 	// (KIP-966). Both are empty where the feature is off.
-	ELR, LastLeader []int32
+	ELR        []int32
+	LastLeader []int32
 	// Logs are the results of [Client.Inspect], sorted by broker ID.
 	Logs []Log
 }

@@ -42,7 +42,8 @@ func (b Batch) Records() ([]Record, error) {
 	for i := range h.NumRecords {
 		var r kmsg.Record
 		length, n := binary.Varint(data)
-		if n <= 0 || length < 0 || length > int64(len(data)-n) || r.ReadFrom(data[:n+int(length)]) != nil {
+		validLength := n > 0 && length >= 0 && length <= int64(len(data)-n)
+		if !validLength || r.ReadFrom(data[:n+int(length)]) != nil {
 			return nil, fmt.Errorf("%w at offset %d: record %d is malformed", ErrCorrupt, b.BaseOffset, i)
 		}
 		data = data[n+int(length):]
@@ -73,14 +74,16 @@ func Encode(h kmsg.RecordBatch, records []Record) (Batch, error) {
 	h.MaxTimestamp = records[0].Timestamp
 	for i, r := range records {
 		h.MaxTimestamp = max(h.MaxTimestamp, r.Timestamp)
-		body := (&kmsg.Record{
+		record := kmsg.Record{
 			TimestampDelta64: r.Timestamp - h.FirstTimestamp,
 			OffsetDelta:      int32(i),
 			Key:              r.Key,
 			Value:            r.Value,
 			Headers:          r.Headers,
-		}).AppendTo(nil)[1:] // without the zero length
-		h.Records = append(binary.AppendVarint(h.Records, int64(len(body))), body...)
+		}
+		body := record.AppendTo(nil)[1:] // without the zero length
+		h.Records = binary.AppendVarint(h.Records, int64(len(body)))
+		h.Records = append(h.Records, body...)
 	}
 	compressor, err := kgo.DefaultCompressor(codecs[h.Attributes&codecMask])
 	if err != nil {

@@ -120,8 +120,8 @@ func (s *tokens) accept(symbol string) bool {
 func (s *tokens) module() (LoginModule, bool) {
 	class := s.next()
 	flag := strings.ToLower(s.next().text)
-	if !class.isString || class.text == "" ||
-		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, flag) {
+	isFlag := slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, flag)
+	if !class.isString || class.text == "" || !isFlag {
 		return LoginModule{}, false
 	}
 	module := LoginModule{Class: class.text, Options: map[string]string{}}

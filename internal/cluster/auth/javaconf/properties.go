@@ -30,6 +30,7 @@ func ReadProperties(data []byte) (map[string]string, error) {
 func ParseProperties(text string) (map[string]string, error) {
 	values := map[string]string{}
 	logical := ""
+	// The empty line at the end completes an entry whose last line has a continuation.
 	for i, line := range append(lineBreak.Split(text, -1), "") {
 		line = strings.TrimLeft(line, " \t\f")
 		if logical == "" && (line == "" || line[0] == '#' || line[0] == '!') {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	jksKeyTag, jksTrustedTag = 1, 2
-	oidJKSKeyProtector       = "1.3.6.1.4.1.42.2.17.1.1"
+	jksKeyTag          = 1
+	jksTrustedTag      = 2
+	oidJKSKeyProtector = "1.3.6.1.4.1.42.2.17.1.1"
 )
 
 // jksReader reads the format of sun.security.provider.JavaKeyStore. keystore-go trusts the lengths in a file, so that
@@ -33,7 +34,10 @@ func parseJKS(data []byte, password *string) (*Store, error) {
 	r := jksReader{String: body[len(jksMagic):]}
 	store := &Store{}
 	var entries uint32
-	if !r.ReadUint32(&r.version) || r.version != 1 && r.version != 2 || !r.ReadUint32(&entries) {
+	if !r.ReadUint32(&r.version) || !r.ReadUint32(&entries) {
+		return nil, errFormat
+	}
+	if r.version != 1 && r.version != 2 {
 		return nil, errFormat
 	}
 	for range entries {
@@ -76,7 +80,10 @@ func (r *jksReader) readEntry(store *Store) bool {
 func (r *jksReader) appendCertificate(list *[][]byte) bool {
 	var kind cryptobyte.String
 	var der []byte
-	if r.version > 1 && !r.ReadUint16LengthPrefixed(&kind) || !r.readBlob(&der) {
+	if r.version > 1 && !r.ReadUint16LengthPrefixed(&kind) {
+		return false
+	}
+	if !r.readBlob(&der) {
 		return false
 	}
 	*list = append(*list, der)

@@ -32,7 +32,10 @@ const (
 
 	maxIterations = 5_000_000 // the JDK's limit
 
-	purposeKey, purposeIV, purposeMAC = 1, 2, 3 // RFC 7292, appendix B.3
+	// What pkcs12KDF derives bytes for (RFC 7292, appendix B.3).
+	purposeKey = 1
+	purposeIV  = 2
+	purposeMAC = 3
 )
 
 // hashes has the OID of each digest, and that of its HMAC.
@@ -122,8 +125,9 @@ func decrypt(algorithm pkix.AlgorithmIdentifier, data []byte, password string) (
 		derived := iterate(md5.New(), append([]byte(password), params.Salt...), params.Iterations)
 		return scheme.decrypt(derived[:scheme.keySize], derived[scheme.keySize:], data)
 	}
-	return scheme.decrypt(pkcs12KDF(sha1.New, purposeKey, password, params, scheme.keySize),
-		pkcs12KDF(sha1.New, purposeIV, password, params, des.BlockSize), data)
+	key := pkcs12KDF(sha1.New, purposeKey, password, params, scheme.keySize)
+	iv := pkcs12KDF(sha1.New, purposeIV, password, params, des.BlockSize)
+	return scheme.decrypt(key, iv, data)
 }
 
 func (p pbes2Parameters) deriveKey(password string, defaultSize int) ([]byte, error) {
@@ -133,8 +137,11 @@ func (p pbes2Parameters) deriveKey(password string, defaultSize int) ([]byte, er
 		Size       int                      `asn1:"optional"`
 		PRF        pkix.AlgorithmIdentifier `asn1:"optional"`
 	}
-	if p.KDF.Algorithm.String() != oidPBKDF2 || !unmarshal(p.KDF.Parameters.FullBytes, &kdf) ||
-		kdf.Iterations > maxIterations || kdf.Size > sha512.Size || kdf.Size != 0 && kdf.Size < aes.BlockSize {
+	if p.KDF.Algorithm.String() != oidPBKDF2 || !unmarshal(p.KDF.Parameters.FullBytes, &kdf) {
+		return nil, unsupported(p.KDF)
+	}
+	validSize := kdf.Size == 0 || kdf.Size >= aes.BlockSize && kdf.Size <= sha512.Size
+	if kdf.Iterations > maxIterations || !validSize {
 		return nil, unsupported(p.KDF)
 	}
 	prf := hashes[cmp.Or(kdf.PRF.Algorithm.String(), oidHMACSHA1)]

@@ -24,7 +24,8 @@ func decodePEM(text, label string) ([]pem.Block, error) {
 		if strings.Contains(match[0], "DEK-Info:") {
 			return nil, errors.New("the key is encrypted in OpenSSL's legacy format; convert it with 'openssl pkcs8 -topk8'")
 		}
-		der, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(strings.Join(strings.Fields(match[2]), ""), "="))
+		encoded := strings.Join(strings.Fields(match[2]), "")
+		der, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
 		if err != nil {
 			return nil, fmt.Errorf("PEM block %s: %w", label, err)
 		}

@@ -121,14 +121,13 @@ func parsePKCS12(data []byte, password *string) (*Store, error) {
 
 // buildChain returns the certificate that belongs to a key bag, followed by its issuers.
 func buildChain(key typedValue, certs []certBag) (chain [][]byte) {
-	i := -1
-	for _, oids := range [][]string{{oidLocalKeyID, oidFriendlyName}, {oidLocalKeyID}} {
-		if i < 0 {
-			i = slices.IndexFunc(certs, func(c certBag) bool {
-				return !slices.ContainsFunc(oids, func(oid string) bool { return c.attribute(oid) != key.attribute(oid) })
-			})
-		}
+	sameID := func(c certBag) bool { return c.attribute(oidLocalKeyID) == key.attribute(oidLocalKeyID) }
+	sameName := func(c certBag) bool { return c.attribute(oidFriendlyName) == key.attribute(oidFriendlyName) }
+	i := slices.IndexFunc(certs, func(c certBag) bool { return sameID(c) && sameName(c) })
+	if i < 0 {
+		i = slices.IndexFunc(certs, sameID)
 	}
+	// The length bounds a cycle of issuers.
 	for i >= 0 && len(chain) < len(certs) {
 		child := certs[i]
 		chain = append(chain, child.Raw)
@@ -136,8 +135,9 @@ func buildChain(key typedValue, certs []certBag) (chain [][]byte) {
 			break
 		}
 		i = slices.IndexFunc(certs, func(c certBag) bool {
-			return bytes.Equal(c.RawSubject, child.RawIssuer) &&
-				(child.AuthorityKeyId == nil || c.SubjectKeyId == nil || bytes.Equal(c.SubjectKeyId, child.AuthorityKeyId))
+			hasKeyIDs := child.AuthorityKeyId != nil && c.SubjectKeyId != nil
+			otherKey := hasKeyIDs && !bytes.Equal(c.SubjectKeyId, child.AuthorityKeyId)
+			return bytes.Equal(c.RawSubject, child.RawIssuer) && !otherKey
 		})
 	}
 	return chain
