@@ -44,7 +44,8 @@ observer-lab recheck --fresh evidence   # also list what a release must repeat`
 
 const resuming = "Both `make` targets skip the runs that the directory already holds for the current jars, so they " +
 	"resume after an interruption. Without `EVIDENCE`, they repeat what is stale or missing here. Afterwards, " +
-	"`make update` regenerates these pages and the figures in the documentation."
+	"`make update` regenerates these pages and the figures in the documentation. To drop a stale run instead, " +
+	"delete its events and run `observer-lab recheck --rewrite evidence`."
 
 // renderIndex renders the index page. Every figure on it is computed from the stored results.
 func (inv *Inventory) renderIndex() (string, error) {

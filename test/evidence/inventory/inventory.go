@@ -20,9 +20,8 @@ import (
 )
 
 const (
-	indexFile = "README.md"
-	// ExperimentsDir is the directory of the experiments, below the root.
-	ExperimentsDir = "experiments"
+	indexFile      = "README.md"
+	experimentsDir = "experiments"
 )
 
 // Inventory has the results in one directory. Those that were never measured there are absent.
@@ -88,7 +87,7 @@ func (inv *Inventory) loadRuns() error {
 
 func (inv *Inventory) loadExperiments() error {
 	for _, e := range experiment.All {
-		data, err := e.Load(filepath.Join(inv.Root, ExperimentsDir))
+		data, err := e.Load(filepath.Join(inv.Root, experimentsDir))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -120,7 +119,7 @@ func (inv *Inventory) Experiment(name string) (result experiment.Result, found b
 }
 
 func experimentFile(r experiment.Result, name string) string {
-	return path.Join(ExperimentsDir, r.Name, name)
+	return path.Join(experimentsDir, r.Name, name)
 }
 
 func (s Suite) page() string { return s.Name() + ".md" }
