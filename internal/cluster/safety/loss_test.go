@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
@@ -28,41 +29,60 @@ func list(ids string) safety.Plan {
 	return safety.Plan{Config: kafka.ConfigUpdates{"observer.broker.ids": &ids}}
 }
 
+func elect(leader int32) safety.Plan {
+	return safety.Plan{Unclean: []safety.Election{{PartitionID: orders, Leader: leader}}}
+}
+
+// threeReplicas ends within the line of orders-0, whose keys can be overridden.
+const threeReplicas = "broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "
+
 func TestLosses(t *testing.T) {
 	const diverged = "ends=1:7,4:9 diverged=4:5"
-	elect := safety.Plan{Unclean: []safety.Election{{PartitionID: orders, Leader: 1}}}
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name      string
 		partition string
 		plan      safety.Plan
 		want      string
 	}{
-		"remove a lagging replica":        {"ends=1:7,4:3", assign(1, 2), ""},
-		"remove the leader":               {"", assign(2, 4), ""},
-		"remove a diverged replica":       {diverged, assign(1, 2), "4 diverged 5-9"},
-		"remove an unreadable one":        {"ends=1:7", assign(1, 2), "4 unreadable 0-0"},
-		"remove a failed one":             {"offline=4", assign(1, 2), "4 offline 0-0"},
-		"cancel the only copy":            {"adding=4 isr=4 ends=4:9", assign(), "4 leaderless 0-9"},
-		"cancel a redundant copy":         {"adding=4 isr=4,1 ends=4:9", assign(), ""},
-		"replace it with ZooKeeper":       {"adding=4 isr=4 ends=4:9\nzookeeper", assign(2, 1), "4 leaderless 0-9"},
-		"promote":                         {diverged, list(""), "4 diverged 5-9"},
-		"promote within the ISR":          {diverged + " isr=1,4", list(""), "4 diverged 5-9"},
-		"promote without a leader":        {"leader=none ends=4:9", list(""), "4 leaderless 0-9"},
-		"promote an empty log":            {"leader=none ends=4:0", list(""), ""},
-		"supersede the observer.ids file": {diverged + "\ntext-file", list("2"), "4 diverged 5-9"},
-		"demote another broker":           {diverged, list("2,4"), ""},
-		"demote all full replicas":        {diverged, list("1,2,4"), "4 diverged 5-9"},
-		"remove all full replicas":        {diverged, assign(4), "4 diverged 5-9"},
-		"elect the longest log":           {"leader=none ends=1:9,2:3,4:9", elect, ""},
-		"elect a shorter log":             {"leader=none ends=1:5,2:8,4:5", elect, "2 diverged 5-8"},
-	} {
-		s := kafkatest.Snapshot(t,
-			"broker 1 a\nbroker 2 b\nbroker 4 d observer\norders-0 replicas=1,2,4 isr=1,2 "+c.partition)
-		got := ""
-		for _, l := range safety.Losses(s, c.plan) {
-			reason := []string{"diverged", "leaderless", "unreadable", "offline"}[l.Reason]
-			got += fmt.Sprintf("%d %s %d-%d", l.Broker, reason, l.From, l.Until)
-		}
-		assert.Equal(t, c.want, got, name)
+		{name: "remove a lagging replica", partition: "ends=1:7,4:3", plan: assign(1, 2)},
+		{name: "remove the leader", plan: assign(2, 4)},
+		{name: "remove a diverged replica", partition: diverged, plan: assign(1, 2), want: "4 diverged 5-9"},
+		{name: "remove an unreadable one", partition: "ends=1:7", plan: assign(1, 2), want: "4 unreadable 0-0"},
+		{name: "remove a failed one", partition: "offline=4", plan: assign(1, 2), want: "4 offline 0-0"},
+		{name: "cancel the only copy", partition: "adding=4 isr=4 ends=4:9", plan: assign(), want: "4 leaderless 0-9"},
+		{name: "cancel a redundant copy", partition: "adding=4 isr=4,1 ends=4:9", plan: assign()},
+		{
+			name:      "replace it with ZooKeeper",
+			partition: "adding=4 isr=4 ends=4:9\nzookeeper",
+			plan:      assign(2, 1),
+			want:      "4 leaderless 0-9",
+		},
+		{name: "promote", partition: diverged, plan: list(""), want: "4 diverged 5-9"},
+		{name: "promote within the ISR", partition: diverged + " isr=1,4", plan: list(""), want: "4 diverged 5-9"},
+		{name: "promote without a leader", partition: "leader=none ends=4:9", plan: list(""), want: "4 leaderless 0-9"},
+		{name: "promote an empty log", partition: "leader=none ends=4:0", plan: list("")},
+		{
+			name:      "supersede the observer.ids file",
+			partition: diverged + "\ntext-file",
+			plan:      list("2"),
+			want:      "4 diverged 5-9",
+		},
+		{name: "demote another broker", partition: diverged, plan: list("2,4")},
+		{name: "demote all full replicas", partition: diverged, plan: list("1,2,4"), want: "4 diverged 5-9"},
+		{name: "remove all full replicas", partition: diverged, plan: assign(4), want: "4 diverged 5-9"},
+		{name: "elect the longest log", partition: "leader=none ends=1:9,2:3,4:9", plan: elect(1)},
+		{name: "elect a shorter log", partition: "leader=none ends=1:5,2:8,4:5", plan: elect(1), want: "2 diverged 5-8"},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, threeReplicas+c.partition)
+			got := ""
+			for _, l := range safety.Losses(s, c.plan) {
+				reason := []string{"diverged", "leaderless", "unreadable", "offline"}[l.Reason]
+				got += fmt.Sprintf("%d %s %d-%d", l.Broker, reason, l.From, l.Until)
+			}
+			assert.Equal(t, c.want, got)
+		})
 	}
 }
 
@@ -131,4 +151,120 @@ func TestLossesCoverRandomPlans(t *testing.T) {
 		require.Greater(t, destroyed, int(seeds/4))
 		require.Greater(t, harmless, int(seeds/10))
 	})
+}
+
+func unlistRacks() safety.Plan {
+	return safety.Plan{Config: kafka.ConfigUpdates{"observer.racks": new("")}}
+}
+
+// Each case differs from one that loses records in a single respect.
+func TestLossesOfUncertainRolesAndReassignments(t *testing.T) {
+	const (
+		brokers     = "broker 1 a\nbroker 2 b\nbroker 4 d observer\n"
+		unknownRack = "broker 1 a\nbroker 2 b\nbroker 4 ? dead\n"
+		deadBroker  = "broker 1 a\nbroker 2 b\nbroker 4 c dead\n"
+		partition   = "orders-0 replicas=1,2,4 isr=1,2 "
+		diverged    = partition + "ends=1:7,4:9 diverged=4:5 "
+	)
+	promotion := safety.Plan{Config: kafka.ConfigUpdates{"observer.promotion": new("none")}}
+	tests := []struct {
+		name    string
+		cluster string
+		plan    safety.Plan
+		// want are the brokers with a loss.
+		want []int32
+	}{
+		{
+			name:    "an unknown rack may be the unlisted one",
+			cluster: unknownRack + "config racks=d\n" + partition,
+			plan:    unlistRacks(),
+			want:    []int32{4},
+		},
+		{name: "no rack is unlisted", cluster: unknownRack + "config racks=d\n" + partition, plan: list("2")},
+		{name: "the rack is known to be another", cluster: deadBroker + "config racks=d\n" + partition, plan: unlistRacks()},
+		{name: "the observer.ids file stays in force", cluster: brokers + "text-file\n" + diverged, plan: promotion},
+		{name: "the first list ignores offline brokers", cluster: deadBroker + "text-file\n" + partition, plan: list("2")},
+		{
+			name:    "the only unlisted replica is leaving",
+			cluster: brokers + diverged + "removing=1",
+			plan:    list("2,4"),
+			want:    []int32{4},
+		},
+		{name: "a new assignment keeps it", cluster: brokers + diverged + "removing=1,2", plan: assign(1, 4)},
+		{
+			name:    "KRaft keeps a new replica until others are in sync",
+			cluster: brokers + partition + "adding=4 isr=4 ends=4:9",
+			plan:    assign(2, 1),
+		},
+		{
+			name:    "ZooKeeper keeps one that stays assigned",
+			cluster: brokers + "zookeeper\n" + partition + "adding=2 isr=2 ends=2:9,4:9",
+			plan:    assign(1, 2),
+		},
+		{
+			name:    "and an old one until others are in sync",
+			cluster: brokers + "zookeeper\n" + partition + "isr=1 ends=1:9",
+			plan:    assign(2, 4),
+		},
+		{
+			name:    "the leader vouches for an unresponsive replica",
+			cluster: "broker 1 a\nbroker 2 b silent\nbroker 4 d\n" + partition,
+			plan:    assign(1, 4),
+		},
+		{name: "an election has no effect on a led partition", cluster: brokers + diverged, plan: elect(1)},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var got []int32
+			for _, loss := range safety.Losses(kafkatest.Snapshot(t, test.cluster), test.plan) {
+				got = append(got, loss.Broker)
+			}
+			assert.Equal(t, test.want, got)
+		})
+	}
+}
+
+func TestReview(t *testing.T) {
+	tests := []struct {
+		name      string
+		partition string
+		exports   bool
+		// suggests is the step that the refusal names, or empty if the loss is acceptable.
+		suggests advice.Kind
+	}{
+		{name: "an offline replica", partition: "offline=4"},
+		{name: "a diverged replica", partition: "ends=1:7,4:9 diverged=4:5", suggests: advice.Elect},
+		{name: "a diverged replica with an export", partition: "ends=1:7,4:9 diverged=4:5", exports: true},
+		{name: "no leader", partition: "leader=none ends=4:9", suggests: advice.Status},
+		{name: "no leader with an export", partition: "leader=none ends=4:9", exports: true},
+		{name: "an unreadable log cannot be exported", partition: "ends=1:7", exports: true, suggests: advice.Status},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, threeReplicas+test.partition)
+			losses, err := safety.Review(s, assign(1, 2), test.exports)
+			if test.suggests == "" {
+				require.NoError(t, err)
+				assert.Len(t, losses, 1)
+				return
+			}
+			assert.Equal(t, errkind.Refused, errkind.Of(err))
+			assert.Equal(t, []advice.Step{{Kind: test.suggests}}, advice.Suggested(err))
+		})
+	}
+}
+
+func TestDescribeGroupsOnlyOfflineBrokers(t *testing.T) {
+	loss := func(broker int32, reason safety.Reason) safety.Loss {
+		return safety.Loss{PartitionID: orders, Broker: broker, Effect: safety.Deleted, Reason: reason}
+	}
+	losses := []safety.Loss{
+		loss(2, safety.Offline), loss(4, safety.Diverged), loss(1, safety.Offline), loss(5, safety.Diverged),
+	}
+	assert.Equal(t, []string{
+		"an offline replica of orders-0 on brokers 1 and 2 may hold the last copy of records, " +
+			"and this would delete the replica",
+		"broker 4 has records of orders-0 that the leader lacks, and this would delete the replica",
+		"broker 5 has records of orders-0 that the leader lacks, and this would delete the replica",
+	}, safety.Describe(losses))
 }

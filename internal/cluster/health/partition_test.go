@@ -1,0 +1,94 @@
+package health_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/framework/kafkatest"
+)
+
+// fourReplicas ends within the line of orders-0, whose keys can be overridden. Observer 4 is caught up.
+const fourReplicas = racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9 "
+
+func TestPromotionRules(t *testing.T) {
+	tests := []struct {
+		name           string
+		partition      string
+		tooFewFull     bool
+		promotesItself bool
+		needsObservers bool
+	}{
+		{name: "healthy"},
+		{name: "exactly enough full replicas in sync", partition: "isr=1,2,4"},
+		{name: "an observer fills the ISR", partition: "isr=1,4", needsObservers: true},
+		{name: "one that is being added counts as full", partition: "isr=1,4 adding=4"},
+		{name: "under-min-isr", partition: "isr=1,2,4\nauto-promotion", promotesItself: true},
+		{
+			name:           "under-replicated",
+			partition:      "isr=1,2,4\nconfig promotion=under-replicated",
+			promotesItself: true,
+			needsObservers: true,
+		},
+		{name: "exactly enough full replicas", partition: "min=3"},
+		{name: "one too few", partition: "min=4", tooFewFull: true, promotesItself: true, needsObservers: true},
+		{
+			name:           "one too few before a reassignment",
+			partition:      "min=3 adding=3",
+			tooFewFull:     true,
+			promotesItself: true,
+			needsObservers: true,
+		},
+		{
+			name:           "one too few after it",
+			partition:      "min=3 removing=3",
+			tooFewFull:     true,
+			promotesItself: true,
+			needsObservers: true,
+		},
+		{name: "a replacement keeps the number", partition: "adding=2 removing=3"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			p := orders(t, kafkatest.Snapshot(t, fourReplicas+test.partition))
+			assert.Equal(t, test.tooFewFull, p.HasTooFewFullReplicas())
+			assert.Equal(t, test.promotesItself, p.PromotesItself())
+			assert.Equal(t, test.needsObservers, p.NeedsObservers())
+		})
+	}
+}
+
+func TestElectionCandidates(t *testing.T) {
+	tests := []struct {
+		name       string
+		partition  string
+		favored    []int32
+		lastInSync []int32
+	}{
+		{name: "with a leader", partition: "isr=3 elr=2 last=1", favored: []int32{3}, lastInSync: []int32{2, 3}},
+		{name: "an empty ISR", partition: "isr= elr=2 last=1", favored: []int32{2}, lastInSync: []int32{1, 2}},
+		{name: "an empty ELR too", partition: "isr= last=1", favored: []int32{1}, lastInSync: []int32{1}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			p := orders(t, kafkatest.Snapshot(t, fourReplicas+test.partition))
+			assert.Equal(t, test.favored, p.Favored())
+			assert.Equal(t, test.lastInSync, p.LastInSync())
+		})
+	}
+}
+
+func TestIsReassigning(t *testing.T) {
+	for _, keys := range []string{"", "adding=4", "removing=3", "adding=4 removing=3"} {
+		assert.Equal(t, keys != "", orders(t, kafkatest.Snapshot(t, fourReplicas+keys)).IsReassigning(), keys)
+	}
+}
+
+func TestHypotheticalViewsLeaveTheSnapshotAlone(t *testing.T) {
+	p := orders(t, kafkatest.Snapshot(t, fourReplicas+"removing=3"))
+	assert.False(t, p.Under(kafka.Observers{}).HasObserver())
+	assert.Equal(t, []int32{1, 3}, p.AssignedTo([]int32{1, 3}).Target())
+	assert.True(t, p.HasObserver())
+	assert.Equal(t, []int32{1, 2, 4}, p.Target())
+}
