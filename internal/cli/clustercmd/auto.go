@@ -99,7 +99,8 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 	on := false
 	if len(args) == 1 {
 		on = policies[args[0]] != kafka.Manual
-		if s, err = o.setPolicy(ctx, env, client, s, topics, policies[args[0]]); err != nil || o.dryRun {
+		s, err = o.setPolicy(ctx, env, client, s, topics, policies[args[0]])
+		if err != nil || o.dryRun {
 			return err
 		}
 	}
@@ -124,10 +125,12 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 	if err := operate.CheckPatched(s); err != nil && on {
 		return err
 	}
-	if risk := status.NewQuorum(s, nil).FailoverRisk(); on && risk != "" {
+	risk := status.NewQuorum(s, nil).FailoverRisk()
+	if on && risk != "" {
 		lines = append(lines, risk)
 	}
-	_, err = fmt.Fprintln(env.Out, strings.Join(append(lines, operate.Uncovered(s, topics)...), "\n"))
+	lines = append(lines, operate.Uncovered(s, topics)...)
+	_, err = fmt.Fprintln(env.Out, strings.Join(lines, "\n"))
 	return err
 }
 

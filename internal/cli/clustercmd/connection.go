@@ -55,7 +55,7 @@ func (c *connection) connector(env *cmdutil.Env) (func() (*kafka.Client, error),
 	warn := func(text string) { env.Log.Warn(text) }
 	return func() (*kafka.Client, error) {
 		client, err := kafka.Connect(s, warn)
-		warn = func(string) {}
+		warn = func(string) {} // watch reconnects after each failed scan, and would repeat the warnings
 		return client, errkind.Invalid.Wrap(err)
 	}, nil
 }

@@ -88,25 +88,43 @@ func TestElectDiscardThrottlesRebuild(t *testing.T) {
 func TestElectDiscardFailureRestoresAssignments(t *testing.T) {
 	const discard = "elect --discard-diverged 4 --export-dir x"
 	type removal = kmsg.AlterPartitionAssignmentsRequest
-	for want, fault := range map[string]func(*incident, *removal){
-		"assignment of orders-1": func(_ *incident, r *removal) { r.Topics[0].Partitions[1].Replicas = []int32{99} },
-		"KAFKA_STORAGE_ERROR":    func(c *incident, _ *removal) { c.Kill(3); c.FailLogDir(4, 0) },
-	} {
-		withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
-			c.diverge()
-			c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-				if r, ok := req.(*removal); ok {
-					c.Intercept(nil)
-					fault(c, r)
-				}
-				return nil
+	tests := []struct {
+		name  string
+		fault func(*incident, *removal)
+		want  string
+	}{
+		{
+			name:  "Kafka accepts only a part of the request",
+			fault: func(_ *incident, r *removal) { r.Topics[0].Partitions[1].Replicas = []int32{99} },
+			want:  "assignment of orders-1",
+		},
+		{
+			name: "the observer's disk fails during a pending removal",
+			fault: func(c *incident, _ *removal) {
+				c.Kill(3)
+				c.FailLogDir(4, 0)
+			},
+			want: "KAFKA_STORAGE_ERROR",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+				c.diverge()
+				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					if r, ok := req.(*removal); ok {
+						c.Intercept(nil)
+						test.fault(c, r)
+					}
+					return nil
+				})
+				c.run(exit.Failed, discard, test.want)
+				c.requireReplicas("orders", oneObserver...)
+				c.Stop(4)
+				c.Start(3, 4)
+				c.follow(c.advised(exit.Done, discard), advice.Continue)
+				c.requireRecovered()
 			})
-			c.run(exit.Failed, discard, want)
-			c.requireReplicas("orders", oneObserver...)
-			c.Stop(4)
-			c.Start(3, 4)
-			c.follow(c.advised(exit.Done, discard), advice.Continue)
-			c.requireRecovered()
 		})
 	}
 }

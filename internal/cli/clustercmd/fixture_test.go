@@ -176,7 +176,10 @@ type incident struct {
 	acknowledged []segment.Record
 }
 
-var oneObserver, twoObservers = []int32{1, 2, 3, 4}, []int32{1, 2, 3, 4, 5}
+var (
+	oneObserver  = []int32{1, 2, 3, 4}
+	twoObservers = []int32{1, 2, 3, 4, 5}
+)
 
 // withIncident runs test on virtual time, in an empty directory, with five records in each partition.
 func withIncident(t *testing.T, spec fakekafka.Spec, partitions int32, replicas []int32, test func(*incident)) {

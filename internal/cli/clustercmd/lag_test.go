@@ -14,10 +14,12 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
 )
 
 // Unreadable or diverged logs must not be reported as healthy.
 func TestLagReportsProblems(t *testing.T) {
+	tier.Full(t)
 	empty, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
 	defer empty.Close()

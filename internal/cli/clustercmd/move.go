@@ -37,7 +37,7 @@ func (o *moveOptions) addFlags(cmd *cobra.Command) {
 }
 
 func checkThrottle(megabytes int64) error {
-	if megabytes < 0 || megabytes > 100_000 { // kafka-reassign-partitions takes bytes
+	if megabytes < 0 || megabytes > 100_000 { // more is probably meant as bytes, which kafka-reassign-partitions takes
 		return errkind.Invalid.Errorf("--throttle %d: expected MB per second, or 0", megabytes)
 	}
 	return nil

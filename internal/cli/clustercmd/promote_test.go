@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
 )
 
 func TestObserversOfTextFile(t *testing.T) {
@@ -50,20 +51,31 @@ func TestObserversOfTextFile(t *testing.T) {
 }
 
 func TestConfigChangesResumeAfterAnyRequest(t *testing.T) {
-	const ids, policy = "observer.broker.ids", "observer.topic.orders.promotion"
-	for line, want := range map[string]map[string]string{
-		"promote 4":              {ids: "5", policy: "none"},
-		"auto on --topic orders": {ids: "4,5", policy: "under-min-isr"},
-		"reset --topic orders":   {ids: "4,5"},
-	} {
-		for last, killed := 0, true; killed; last++ {
-			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-				c.SetDefault(policy, "none")
-				killed = c.kill(line, last)
-				c.run(exit.Done, line)
-				require.Equal(c.t, want, c.Defaults())
-			})
-		}
+	tier.Full(t)
+	const (
+		ids    = "observer.broker.ids"
+		policy = "observer.topic.orders.promotion"
+	)
+	tests := []struct {
+		name string
+		line string
+		want map[string]string
+	}{
+		{name: "promote", line: "promote 4", want: map[string]string{ids: "5", policy: "none"}},
+		{name: "auto", line: "auto on --topic orders", want: map[string]string{ids: "4,5", policy: "under-min-isr"}},
+		{name: "reset", line: "reset --topic orders", want: map[string]string{ids: "4,5"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			for last, killed := 0, true; killed; last++ {
+				withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+					c.SetDefault(policy, "none")
+					killed = c.kill(test.line, last)
+					c.run(exit.Done, test.line)
+					require.Equal(c.t, test.want, c.Defaults())
+				})
+			}
+		})
 	}
 }
 

@@ -17,7 +17,10 @@ import (
 func TestSalvageExportDetectsProducers(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		c.Intercept(func(int, int32, kmsg.Request) error { c.Write("orders", 1); return nil })
+		c.Intercept(func(int, int32, kmsg.Request) error {
+			c.Write("orders", 1)
+			return nil
+		})
 		require.Contains(c.t, c.run(exit.Refused, "salvage export --both-sides"), "producers still write to orders-0")
 	})
 }

@@ -48,11 +48,21 @@ func TestLastReplicaDoesNotProtectItself(t *testing.T) {
 
 func TestUnhealthyObserverFailsBothGates(t *testing.T) {
 	for name, fault := range map[string]func(*incident){
-		"stalled":          func(c *incident) { c.Pause(4); c.write(1) },
-		"stalled, expired": func(c *incident) { c.Pause(4); c.write(1); c.Expire("orders") },
-		"failed disk":      func(c *incident) { c.FailLogDir(4, 0) },
-		"diverged":         (*incident).diverge,
-		"diverged, behind": func(c *incident) { c.diverge(); c.write(9) },
+		"stalled": func(c *incident) {
+			c.Pause(4)
+			c.write(1)
+		},
+		"stalled, expired": func(c *incident) {
+			c.Pause(4)
+			c.write(1)
+			c.Expire("orders")
+		},
+		"failed disk": func(c *incident) { c.FailLogDir(4, 0) },
+		"diverged":    (*incident).diverge,
+		"diverged, behind": func(c *incident) {
+			c.diverge()
+			c.write(9)
+		},
 		"throttled": func(c *incident) {
 			c.SetTopicConfig("orders", kafka.ThrottledReplicas, "*")
 			c.SetBrokerConfig(4, kafka.FollowerRateKey, "1")

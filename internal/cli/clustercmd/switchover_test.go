@@ -1,12 +1,14 @@
 package clustercmd_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 )
 
 func withTwoRacks(t *testing.T, test func(c console)) {
@@ -34,7 +36,8 @@ func TestSwitchover(t *testing.T) {
 				assert.ElementsMatch(t, paymentsISR, c.Partition("payments", 0).ISR)
 				c.runReadOnly(exit.Done, there, "leadership moves on 0 of")
 
-				c.run(exit.Done, back, "undo: observer-patch "+there)
+				undo := c.steps(c.advised(exit.Done, back), advice.Undo)
+				assert.Equal(t, strings.Fields(there), undo[0].Args(advice.Connection{}))
 				assert.EqualValues(t, 1, c.Partition("orders", 0).Leader)
 				assert.Equal(t, map[string]string{"observer.racks": "west"}, c.Defaults())
 			})
@@ -43,17 +46,43 @@ func TestSwitchover(t *testing.T) {
 }
 
 func TestSwitchoverRefusals(t *testing.T) {
-	for want, fault := range map[string]func(console){
-		"broker 3 is stalled":         func(c console) { c.Pause(3); c.Write("orders", 5) },
-		"broker 4 is offline":         func(c console) { c.FailLogDir(4, 0) },
-		"broker 3 is diverged":        func(c console) { c.Kill(1, 2); c.LoseTail(5, 1, 2); c.Start(1, 2) },
-		"it has no leader":            func(c console) { c.Kill(1, 2) },
-		"only 2 of 3 controllers":     func(c console) { c.Kill(103) },
-		"'observer-patch protect new": func(c console) { c.CreateTopic("new", 1, 1, 2, 3) },
-	} {
-		withTwoRacks(t, func(c console) {
-			fault(c)
-			c.runReadOnly(exit.Refused, "switchover --to west --all --yes", want)
+	tests := []struct {
+		name  string
+		fault func(console)
+		want  string
+	}{
+		{
+			name: "a stalled replica",
+			fault: func(c console) {
+				c.Pause(3)
+				c.Write("orders", 5)
+			},
+			want: "broker 3 is stalled",
+		},
+		{name: "a failed log directory", fault: func(c console) { c.FailLogDir(4, 0) }, want: "broker 4 is offline"},
+		{
+			name: "a diverged replica",
+			fault: func(c console) {
+				c.Kill(1, 2)
+				c.LoseTail(5, 1, 2)
+				c.Start(1, 2)
+			},
+			want: "broker 3 is diverged",
+		},
+		{name: "no leader", fault: func(c console) { c.Kill(1, 2) }, want: "it has no leader"},
+		{name: "no spare controller", fault: func(c console) { c.Kill(103) }, want: "only 2 of 3 controllers"},
+		{
+			name:  "too few replicas in the target rack",
+			fault: func(c console) { c.CreateTopic("new", 1, 1, 2, 3) },
+			want:  "'observer-patch protect new --count 2'",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withTwoRacks(t, func(c console) {
+				test.fault(c)
+				c.runReadOnly(exit.Refused, "switchover --to west --all --yes", test.want)
+			})
 		})
 	}
 }

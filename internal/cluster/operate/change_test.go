@@ -14,27 +14,43 @@ import (
 )
 
 func TestPlanPromotionRefusals(t *testing.T) {
-	for name, c := range map[string]struct{ cluster, refusal string }{
-		"writes fail":  {racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5", ""},
-		"it is behind": {racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10", ""},
-		"it is dead": {
-			"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1", "broker 4 is not running",
+	tests := []struct {
+		name    string
+		cluster string
+		refusal string
+	}{
+		{name: "writes fail", cluster: racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:5,4:5"},
+		{name: "it is behind", cluster: racks + "orders-0 replicas=1,2,3,4 isr=1 ends=1:100,4:10"},
+		{
+			name:    "it is dead",
+			cluster: "broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1,4 isr=1",
+			refusal: "broker 4 is not running",
 		},
-		"it is gone":              {"broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1", ""},
-		"it is not registered":    {"broker 1 a\nlisted 4\norders-0 replicas=1", ""},
-		"there is no such broker": {"broker 1 a\nbroker 2 b", "there is no broker 4; the cluster has 1 and 2"},
-		"nobody tells the list": {
-			racks + "missing observers: REQUEST_TIMED_OUT",
-			"the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT",
+		{name: "it is gone", cluster: "broker 1 a\nbroker 4 d observer dead\norders-0 replicas=1"},
+		{name: "it is not registered", cluster: "broker 1 a\nlisted 4\norders-0 replicas=1"},
+		{
+			name:    "there is no such broker",
+			cluster: "broker 1 a\nbroker 2 b",
+			refusal: "there is no broker 4; the cluster has 1 and 2",
 		},
-		"a leader has lost records": {
-			racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
-			"has records of orders-0 that the leader lacks",
+		{
+			name:    "nobody tells the list",
+			cluster: racks + "missing observers: REQUEST_TIMED_OUT",
+			refusal: "the current list of observers cannot be read, and would be lost: observers: REQUEST_TIMED_OUT",
 		},
-		"nobody leads one partition": {racks + "orders-1 replicas=1,2,3,4 isr=2 leader=none ends=4:5",
-			"has records of orders-1 that no remaining leader is known to have"},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{
+			name:    "a leader has lost records",
+			cluster: racks + "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:62,4:100 diverged=4:60",
+			refusal: "has records of orders-0 that the leader lacks",
+		},
+		{
+			name:    "nobody leads one partition",
+			cluster: racks + "orders-1 replicas=1,2,3,4 isr=2 leader=none ends=4:5",
+			refusal: "has records of orders-1 that no remaining leader is known to have",
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, c.cluster)
 			change, err := operate.PlanPromotion(s, operate.Request{Brokers: []int32{4}})
 			err = cmp.Or(err, safety.Refuse(safety.Losses(s, safety.Plan{Config: change.Updates})))
@@ -52,25 +68,31 @@ func TestPlanPromotionRefusals(t *testing.T) {
 
 func TestDemotionCost(t *testing.T) {
 	const four = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d\n"
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name      string
 		partition string
 		want      operate.Cost
 		pending   int
 	}{
-		"others are enough":          {"isr=1,2,3,4", operate.Cost{Shrunk: 1}, 1},
-		"just enough":                {"isr=1,2,4", operate.Cost{Shrunk: 1, AtMinISR: 1}, 1},
-		"it leads":                   {"isr=4,1,2,3", operate.Cost{Shrunk: 1, LeaderChanges: 1}, 1},
-		"others are not enough":      {"isr=1,4", operate.Cost{Deferred: 1}, 0},
-		"it is not in sync":          {"isr=1,2,3", operate.Cost{}, 0},
-		"the only one that is led":   {"isr=4", operate.Cost{Deferred: 1}, 0},
-		"no leader":                  {"isr=4 leader=none", operate.Cost{}, 0},
-		"too few full replicas":      {"replicas=1,4", operate.Cost{Permanent: 1}, 0},
-		"too few after a move":       {"removing=2,3", operate.Cost{Permanent: 1}, 0},
-		"under-replicated":           {"isr=1,2,4\nconfig promotion=under-replicated", operate.Cost{Deferred: 1}, 0},
-		"the topic has its own list": {"\nconfig topic.orders.racks=", operate.Cost{}, 0},
-		"no other replica":           {"replicas=4 isr=4", operate.Cost{NoObserver: 1}, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "others are enough", partition: "isr=1,2,3,4", want: operate.Cost{Shrunk: 1}, pending: 1},
+		{name: "just enough", partition: "isr=1,2,4", want: operate.Cost{Shrunk: 1, AtMinISR: 1}, pending: 1},
+		{name: "it leads", partition: "isr=4,1,2,3", want: operate.Cost{Shrunk: 1, LeaderChanges: 1}, pending: 1},
+		{name: "others are not enough", partition: "isr=1,4", want: operate.Cost{Deferred: 1}},
+		{name: "it is not in sync", partition: "isr=1,2,3", want: operate.Cost{}},
+		{name: "the only one that is led", partition: "isr=4", want: operate.Cost{Deferred: 1}},
+		{name: "no leader", partition: "isr=4 leader=none", want: operate.Cost{}},
+		{name: "too few full replicas", partition: "replicas=1,4", want: operate.Cost{Permanent: 1}},
+		{name: "too few after a move", partition: "removing=2,3", want: operate.Cost{Permanent: 1}},
+		{
+			name:      "under-replicated",
+			partition: "isr=1,2,4\nconfig promotion=under-replicated",
+			want:      operate.Cost{Deferred: 1},
+		},
+		{name: "the topic has its own list", partition: "\nconfig topic.orders.racks=", want: operate.Cost{}},
+		{name: "no other replica", partition: "replicas=4 isr=4", want: operate.Cost{NoObserver: 1}},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, four+"orders-0 replicas=1,2,3,4 "+c.partition)
 			change, err := operate.PlanDemotion(s, operate.Request{Brokers: []int32{4}})
 			require.NoError(t, err)
@@ -97,29 +119,42 @@ func TestPendingOfflineBroker(t *testing.T) {
 
 func TestUncovered(t *testing.T) {
 	const fine = "orders-0 replicas=1,2,3,4 isr=1,2,3\n"
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name    string
 		cluster string
 		want    []string
 	}{
-		"none": {racks + fine, nil},
-		"nobody observes": {
-			"broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2", []string{
+		{name: "none", cluster: racks + fine},
+		{
+			name:    "nobody observes",
+			cluster: "broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2",
+			want: []string{
 				"It does not help topics that have partitions without an observer: orders",
 			},
 		},
-		"no observer": {
-			racks + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3", []string{
+		{
+			name:    "no observer",
+			cluster: racks + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3",
+			want: []string{
 				"It does not help topics that have partitions without an observer: __consumer_offsets",
 			},
 		},
-		"one is enough": {
-			racks + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1", []string{
+		{
+			name:    "one is enough",
+			cluster: racks + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1",
+			want: []string{
 				"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs",
 			},
 		},
-		"under-replicated": {racks + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1", nil},
-		"nobody knows":     {racks + "missing observers: REQUEST_TIMED_OUT\n" + fine, nil},
-	} {
-		assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, "auto-promotion\n"+c.cluster), nil), name)
+		{
+			name:    "under-replicated",
+			cluster: racks + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1",
+		},
+		{name: "nobody knows", cluster: racks + "missing observers: REQUEST_TIMED_OUT\n" + fine},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, "auto-promotion\n"+c.cluster), nil))
+		})
 	}
 }

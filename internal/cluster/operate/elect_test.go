@@ -14,49 +14,150 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/tier"
 )
 
 func TestPlanElections(t *testing.T) {
-	for name, c := range map[string]struct {
-		brokers, partition string
-		leader             int32
-		safe               bool
-		replicas           []int32
-		problem            string
+	tests := []struct {
+		name      string
+		brokers   string
+		partition string
+		leader    int32
+		safe      bool
+		replicas  []int32
+		problem   string
 	}{
-		"the epoch counts before the offset": {"1! 2 3 4o!", "isr=1 ends=2:90/5,3:100/4", 2, false, []int32{1, 2, 3, 4}, ""},
-		"the best is put first":              {"1! 2 3 4o!", "isr=1 ends=2:90/4,3:100/4", 3, false, []int32{3, 1, 2, 4}, ""},
-		"one dead replica of min 2":          {"1! 2 3 4o", "isr=1 ends=2:90,3:100,4:80", 3, true, []int32{3, 1, 2, 4}, ""},
-		"one dead replica of min 1": {
-			"1! 2 3 4o", "min=1 isr=1 ends=2:90,3:100,4:80", 3, false, []int32{3, 1, 2, 4}, "",
+		{
+			name:      "the epoch counts before the offset",
+			brokers:   "1! 2 3 4o!",
+			partition: "isr=1 ends=2:90/5,3:100/4",
+			leader:    2,
+			replicas:  []int32{1, 2, 3, 4},
 		},
-		"only the observer is left":      {"1! 2! 3! 4o", "isr=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
-		"an observer as good as another": {"1! 2 3! 4o", "isr=1 ends=2:80,4:80", 2, false, []int32{1, 2, 3, 4}, ""},
-		"the observer has the best log": {
-			"1! 2 3! 4o", "isr=1 ends=2:70,4:80", 4, false, []int32{4, 1, 2, 3}, "",
+		{
+			name:      "the best is put first",
+			brokers:   "1! 2 3 4o!",
+			partition: "isr=1 ends=2:90/4,3:100/4",
+			leader:    3,
+			replicas:  []int32{3, 1, 2, 4},
 		},
-		"Kafka would elect a new disk": {
-			"1 2 3! 4o", "isr= last=1 ends=1:0,2:200,4:200", kafka.None, false, nil,
-			"broker 2 has the best log, but Kafka would prefer broker 1",
+		{
+			name:      "one dead replica of min 2",
+			brokers:   "1! 2 3 4o",
+			partition: "isr=1 ends=2:90,3:100,4:80",
+			leader:    3,
+			safe:      true,
+			replicas:  []int32{3, 1, 2, 4},
 		},
-		"and does not when it is stopped": {"1! 2 3! 4o", "isr= last=1 ends=2:200,4:200", 2, false, []int32{1, 2, 3, 4}, ""},
-		"a new disk counts as dead":       {"1 2! 3 4o", "isr=2 ends=1:0,3:100,4:90", 3, false, []int32{3, 1, 2, 4}, ""},
-		"the last in-sync one wins a tie": {"1 2 3 4o", "isr= elr=3 ends=1:9,2:9,3:9,4:9", 3, true, []int32{3, 1, 2, 4}, ""},
-		"two equal observers":             {"1! 2! 3o 4o", "isr=1 ends=3:80,4:80", 3, false, []int32{1, 2, 3, 4}, ""},
-		"the second observer is ahead":    {"1! 2! 3o 4o", "isr=1 ends=3:80,4:81", 4, false, []int32{4, 1, 2, 3}, ""},
-		"a failed log directory":          {"1 2! 3! 4o", "isr=1 offline=1 ends=4:80", 4, false, []int32{1, 2, 3, 4}, ""},
-		"the ELR outranks a new disk": {
-			"1 2! 3! 4o", "isr= elr=2 last=1 ends=1:0,4:9", 4, false, []int32{4, 1, 2, 3}, "",
+		{
+			name:      "one dead replica of min 1",
+			brokers:   "1! 2 3 4o",
+			partition: "min=1 isr=1 ends=2:90,3:100,4:80",
+			leader:    3,
+			replicas:  []int32{3, 1, 2, 4},
 		},
-		"a reassignment fixes the order": {
-			"1! 2 3! 4o", "isr=1 adding=3 ends=2:7,4:8", kafka.None, false, nil, "Kafka would prefer broker 2",
+		{
+			name:      "only the observer is left",
+			brokers:   "1! 2! 3! 4o",
+			partition: "isr=1 ends=4:80",
+			leader:    4,
+			replicas:  []int32{1, 2, 3, 4},
 		},
-		"nobody is alive": {"1! 2! 3! 4o!", "isr=1", kafka.None, false, nil, "all replicas are offline"},
-		"one does not answer": {
-			"1! 2 3 4o!", "isr=1 ends=2:70", kafka.None, false, nil, "the log of broker 3 cannot be read",
+		{
+			name:      "an observer as good as another",
+			brokers:   "1! 2 3! 4o",
+			partition: "isr=1 ends=2:80,4:80",
+			leader:    2,
+			replicas:  []int32{1, 2, 3, 4},
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{
+			name:      "the observer has the best log",
+			brokers:   "1! 2 3! 4o",
+			partition: "isr=1 ends=2:70,4:80",
+			leader:    4,
+			replicas:  []int32{4, 1, 2, 3},
+		},
+		{
+			name:      "Kafka would elect a new disk",
+			brokers:   "1 2 3! 4o",
+			partition: "isr= last=1 ends=1:0,2:200,4:200",
+			leader:    kafka.None,
+			problem:   "broker 2 has the best log, but Kafka would prefer broker 1",
+		},
+		{
+			name:      "and does not when it is stopped",
+			brokers:   "1! 2 3! 4o",
+			partition: "isr= last=1 ends=2:200,4:200",
+			leader:    2,
+			replicas:  []int32{1, 2, 3, 4},
+		},
+		{
+			name:      "a new disk counts as dead",
+			brokers:   "1 2! 3 4o",
+			partition: "isr=2 ends=1:0,3:100,4:90",
+			leader:    3,
+			replicas:  []int32{3, 1, 2, 4},
+		},
+		{
+			name:      "the last in-sync one wins a tie",
+			brokers:   "1 2 3 4o",
+			partition: "isr= elr=3 ends=1:9,2:9,3:9,4:9",
+			leader:    3,
+			safe:      true,
+			replicas:  []int32{3, 1, 2, 4},
+		},
+		{
+			name:      "two equal observers",
+			brokers:   "1! 2! 3o 4o",
+			partition: "isr=1 ends=3:80,4:80",
+			leader:    3,
+			replicas:  []int32{1, 2, 3, 4},
+		},
+		{
+			name:      "the second observer is ahead",
+			brokers:   "1! 2! 3o 4o",
+			partition: "isr=1 ends=3:80,4:81",
+			leader:    4,
+			replicas:  []int32{4, 1, 2, 3},
+		},
+		{
+			name:      "a failed log directory",
+			brokers:   "1 2! 3! 4o",
+			partition: "isr=1 offline=1 ends=4:80",
+			leader:    4,
+			replicas:  []int32{1, 2, 3, 4},
+		},
+		{
+			name:      "the ELR outranks a new disk",
+			brokers:   "1 2! 3! 4o",
+			partition: "isr= elr=2 last=1 ends=1:0,4:9",
+			leader:    4,
+			replicas:  []int32{4, 1, 2, 3},
+		},
+		{
+			name:      "a reassignment fixes the order",
+			brokers:   "1! 2 3! 4o",
+			partition: "isr=1 adding=3 ends=2:7,4:8",
+			leader:    kafka.None,
+			problem:   "Kafka would prefer broker 2",
+		},
+		{
+			name:      "nobody is alive",
+			brokers:   "1! 2! 3! 4o!",
+			partition: "isr=1",
+			leader:    kafka.None,
+			problem:   "all replicas are offline",
+		},
+		{
+			name:      "one does not answer",
+			brokers:   "1! 2 3 4o!",
+			partition: "isr=1 ends=2:70",
+			leader:    kafka.None,
+			problem:   "the log of broker 3 cannot be read",
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			text := ""
 			for b := range strings.FieldsSeq(c.brokers) {
 				text += "broker " + b[:1] + " a"
@@ -107,7 +208,7 @@ func (h *history) step() {
 	case 0, 1: // a producer
 		if h.leader >= 0 && len(h.isr) >= h.min {
 			h.steps++
-			h.logs[h.leader] = append(h.logs[h.leader], entry{h.epoch, h.steps})
+			h.logs[h.leader] = append(h.logs[h.leader], entry{epoch: h.epoch, number: h.steps})
 		}
 	case 2, 3, 4: // a follower fetches
 		if h.leader >= 0 && i != h.leader && h.alive[i] {
@@ -165,8 +266,13 @@ func (h *history) step() {
 
 // In any history, a Safe election retains every record acknowledged with acks=all.
 func TestSafeElectionKeepsAckedRecords(t *testing.T) {
+	tier.Full(t)
 	safe := 0
-	for seed := range uint64(2_000) {
+	seeds := uint64(400)
+	if tier.All() {
+		seeds = 2_000
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 1))
 		n := 3 + r.IntN(2)
 		h := &history{r: r, min: 1 + r.IntN(3), logs: make([][]entry, n), alive: make([]bool, n)}
@@ -206,7 +312,7 @@ func TestSafeElectionKeepsAckedRecords(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, safe, 500, "the rule was hardly tried")
+	require.Greater(t, safe, int(seeds/4), "the rule was hardly tried")
 }
 
 func TestElectionsOnRandomClusters(t *testing.T) {

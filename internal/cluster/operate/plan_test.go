@@ -69,79 +69,299 @@ const (
 )
 
 func TestPlannedUpdates(t *testing.T) {
-	for _, c := range []struct{ config, command, updates string }{
-		{"racks=c", "promote --rack c", "racks="},
-		{"racks=c", "promote 4", "broker.ids=5 racks="},
-		{"racks=c\nbroker 6 c dead", "promote 4", "broker.ids=5,6 racks="},
-		{"racks=c" + unknownRack, "promote --rack c", "racks="},
-		{"racks=c broker.ids=2" + unknownRack, "promote 2", "broker.ids="},
-		{"broker.ids=2,4,6" + unknownRack, "promote --rack c", "broker.ids=2,6"},
-		{"racks=c,typo", "promote --rack typo", "racks=c"},
-		{"racks=c broker.ids=2", "promote 2 --topic x", "topic.x.racks=c"},
-		{"racks=c", "promote --rack c --topic x,y", "topic.x.broker.ids= topic.y.broker.ids="},
-		{"racks=c", "promote 1 --topic x", ""},
-		{"broker.ids=4 topic.x.broker.ids=4,5 topic.y.racks=a", "promote 4", "broker.ids= topic.x.broker.ids=5"},
-		{"broker.ids=4 topic.x.broker.ids=4,5", "promote 4 --default-only", "broker.ids="},
-		{"topic.x.broker.ids=4,5" + outsideISR, "promote 4", "topic.x.broker.ids=5"},
-		{"broker.ids=4" + divergedX, "promote 4 --topic y", "topic.y.broker.ids="},
-		{outsideISR, "promote 1", ""},
-		{outsideISR, "promote 4 --ignore-file", "broker.ids="},
-		{outsideISR, "demote 4 5", "broker.ids=4,5"},
-		{outsideISR, "demote 4 --ignore-file", "broker.ids=4"},
-		{outsideISR, "demote 4 --topic y", "topic.y.broker.ids=4"},
-		{"racks=c", "demote 4 --topic x", ""},
-		{"racks=c", "demote 2 --topic x", "topic.x.broker.ids=2 topic.x.racks=c"},
-		{"topic.x.racks=a", "demote --rack c", "racks=c"},
-		{"broker.ids=4,6" + unknownRack, "demote --rack c", "broker.ids=6 racks=c"},
-		{"broker.ids=4,5\nzookeeper", "promote --rack c", "broker.ids="},
-		{"topic.x.racks=a topic.x.racks.racks=a topic.x.count=1", "reset --topic x", "-topic.x.racks"},
-		{"topic.gone.racks=a", "reset --topic gone", "-topic.gone.racks"},
-		{"racks=c topics=x count=many", "reset --invalid", "-count -topics"},
-		{"broker.ids=4,5" + unknownRack + leaderlessY + divergedX, "elect", "topic.y.broker.ids=5"},
-		{"broker.ids=4,5\nzookeeper" + unknownRack + leaderlessY, "elect", "broker.ids=5"},
-		{"racks=c\nbroker 6 a dead" + leaderlessY, "elect", "topic.y.broker.ids=5"},
-		{"racks=c" + unknownRack + leaderlessY, "elect", "topic.y.broker.ids="},
-		{"racks=c" + unknownRack + leaderlessY, "elect --whole-rack", "topic.y.broker.ids="},
-		{"broker.ids=4" + unknownRack + leaderlessY + " removing=6", "elect", "topic.y.broker.ids="},
-	} {
-		change, err := planCommand(t, kafkatest.Snapshot(t, sites+"config "+c.config), strings.Fields(c.command))
-		require.NoError(t, err, c)
-		var got []string
-		for key, value := range change.Updates {
-			key = strings.TrimPrefix(key, "observer.")
-			if value == nil {
-				got = append(got, "-"+key)
-			} else {
-				got = append(got, key+"="+*value)
+	tests := []struct {
+		name    string
+		config  string
+		command string
+		updates string
+	}{
+		{name: "a whole rack", config: "racks=c", command: "promote --rack c", updates: "racks="},
+		{
+			name:    "a part of a rack leaves the ids of the others",
+			config:  "racks=c",
+			command: "promote 4",
+			updates: "broker.ids=5 racks=",
+		},
+		{
+			name:    "including an offline one",
+			config:  "racks=c\nbroker 6 c dead",
+			command: "promote 4",
+			updates: "broker.ids=5,6 racks=",
+		},
+		{
+			name:    "a whole rack despite an unknown one",
+			config:  "racks=c" + unknownRack,
+			command: "promote --rack c",
+			updates: "racks=",
+		},
+		{
+			name:    "an id despite an unknown rack",
+			config:  "racks=c broker.ids=2" + unknownRack,
+			command: "promote 2",
+			updates: "broker.ids=",
+		},
+		{
+			name:    "a rack unlists the ids that are known to be in it",
+			config:  "broker.ids=2,4,6" + unknownRack,
+			command: "promote --rack c",
+			updates: "broker.ids=2,6",
+		},
+		{name: "a misspelled rack", config: "racks=c,typo", command: "promote --rack typo", updates: "racks=c"},
+		{
+			name:    "a topic gets its own list",
+			config:  "racks=c broker.ids=2",
+			command: "promote 2 --topic x",
+			updates: "topic.x.racks=c",
+		},
+		{
+			name:    "several topics",
+			config:  "racks=c",
+			command: "promote --rack c --topic x,y",
+			updates: "topic.x.broker.ids= topic.y.broker.ids=",
+		},
+		{name: "a full replica changes nothing", config: "racks=c", command: "promote 1 --topic x"},
+		{
+			name:    "the default and every override",
+			config:  "broker.ids=4 topic.x.broker.ids=4,5 topic.y.racks=a",
+			command: "promote 4",
+			updates: "broker.ids= topic.x.broker.ids=5",
+		},
+		{
+			name:    "only the default",
+			config:  "broker.ids=4 topic.x.broker.ids=4,5",
+			command: "promote 4 --default-only",
+			updates: "broker.ids=",
+		},
+		{
+			name:    "an override while the file applies",
+			config:  "topic.x.broker.ids=4,5" + outsideISR,
+			command: "promote 4",
+			updates: "topic.x.broker.ids=5",
+		},
+		{
+			name:    "a topic other than the diverged one",
+			config:  "broker.ids=4" + divergedX,
+			command: "promote 4 --topic y",
+			updates: "topic.y.broker.ids=",
+		},
+		{name: "a broker that is in sync is not in the file", config: outsideISR, command: "promote 1"},
+		{
+			name:    "the file is superseded on request",
+			config:  outsideISR,
+			command: "promote 4 --ignore-file",
+			updates: "broker.ids=",
+		},
+		{
+			name:    "the first list names all possible observers",
+			config:  outsideISR,
+			command: "demote 4 5",
+			updates: "broker.ids=4,5",
+		},
+		{
+			name:    "or supersedes the file on request",
+			config:  outsideISR,
+			command: "demote 4 --ignore-file",
+			updates: "broker.ids=4",
+		},
+		{
+			name:    "or is for a topic without any",
+			config:  outsideISR,
+			command: "demote 4 --topic y",
+			updates: "topic.y.broker.ids=4",
+		},
+		{name: "a broker of a listed rack changes nothing", config: "racks=c", command: "demote 4 --topic x"},
+		{
+			name:    "a topic copies the default",
+			config:  "racks=c",
+			command: "demote 2 --topic x",
+			updates: "topic.x.broker.ids=2 topic.x.racks=c",
+		},
+		{
+			name:    "an override does not follow the default",
+			config:  "topic.x.racks=a",
+			command: "demote --rack c",
+			updates: "racks=c",
+		},
+		{
+			name:    "a rack subsumes the ids that are known to be in it",
+			config:  "broker.ids=4,6" + unknownRack,
+			command: "demote --rack c",
+			updates: "broker.ids=6 racks=c",
+		},
+		{
+			name:    "a rack with ZooKeeper",
+			config:  "broker.ids=4,5\nzookeeper",
+			command: "promote --rack c",
+			updates: "broker.ids=",
+		},
+		{
+			name:    "a reset spares other settings and similar topics",
+			config:  "topic.x.racks=a topic.x.racks.racks=a topic.x.count=1",
+			command: "reset --topic x",
+			updates: "-topic.x.racks",
+		},
+		{
+			name:    "a reset for a deleted topic",
+			config:  "topic.gone.racks=a",
+			command: "reset --topic gone",
+			updates: "-topic.gone.racks",
+		},
+		{
+			name:    "a reset of invalid keys",
+			config:  "racks=c topics=x count=many",
+			command: "reset --invalid",
+			updates: "-count -topics",
+		},
+		{
+			name:    "an election unlists only for its topic",
+			config:  "broker.ids=4,5" + unknownRack + leaderlessY + divergedX,
+			command: "elect",
+			updates: "topic.y.broker.ids=5",
+		},
+		{
+			name:    "with ZooKeeper for all topics",
+			config:  "broker.ids=4,5\nzookeeper" + unknownRack + leaderlessY,
+			command: "elect",
+			updates: "broker.ids=5",
+		},
+		{
+			name:    "an election splits a rack",
+			config:  "racks=c\nbroker 6 a dead" + leaderlessY,
+			command: "elect",
+			updates: "topic.y.broker.ids=5",
+		},
+		{
+			name:    "an unknown rack is unlisted only for the elected topic",
+			config:  "racks=c" + unknownRack + leaderlessY,
+			command: "elect",
+			updates: "topic.y.broker.ids=",
+		},
+		{
+			name:    "the whole rack on request",
+			config:  "racks=c" + unknownRack + leaderlessY,
+			command: "elect --whole-rack",
+			updates: "topic.y.broker.ids=",
+		},
+		{
+			name:    "an election during a reassignment",
+			config:  "broker.ids=4" + unknownRack + leaderlessY + " removing=6",
+			command: "elect",
+			updates: "topic.y.broker.ids=",
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			change, err := planCommand(t, kafkatest.Snapshot(t, sites+"config "+c.config), strings.Fields(c.command))
+			require.NoError(t, err)
+			var got []string
+			for key, value := range change.Updates {
+				key = strings.TrimPrefix(key, "observer.")
+				if value == nil {
+					got = append(got, "-"+key)
+				} else {
+					got = append(got, key+"="+*value)
+				}
 			}
-		}
-		assert.ElementsMatch(t, strings.Fields(c.updates), got, c)
+			assert.ElementsMatch(t, strings.Fields(c.updates), got)
+		})
 	}
 }
 
 func TestPlanRefusals(t *testing.T) {
-	for _, c := range []struct{ config, command, refusal string }{
-		{"racks=c" + unknownRack, "promote 4", "rack of offline broker 6. Start the offline brokers, or promote the whole"},
-		{"racks=c" + unknownRack + "\ny-1 replicas=1,6 isr= leader=none", "promote --rack c", "replica of y-1"},
-		{"racks=c" + divergedX, "promote --rack c", "broker 4 has records of x-1"},
-		{"racks= topic.x.racks=c" + divergedX, "reset --topic x", "broker 4 has records of x-1"},
-		{"broker.ids=4\nzookeeper" + unknownRack + leaderlessY + divergedX, "elect", "broker 4 has records of x-1"},
-		{outsideISR, "promote 4", "broker 4 may be listed in the brokers' observer.ids file"},
-		{outsideISR, "promote 4 --topic x", "observer.ids file"},
-		{outsideISR, "demote 4", "it may list broker 5"},
-		{"promotion=under-min-isr\nx-1 replicas=1,2,4 isr=1,4", "demote 2", "it may list brokers 1 and 4"},
-		{"racks=c", "demote --rack a --topic x", "no other broker is running"},
-		{"", "demote --rack C", `no broker is known to be in rack "C"; the cluster reports a and c`},
-		{"\nbroker 6 a,c", `demote --rack "a,c"`, "cannot be stored"},
-		{"\nzookeeper", "demote --rack c", "'observer-patch demote 4 5'"},
-		{"\nzookeeper", "demote 4 --topic x", "require KRaft"},
-		{"\nmissing observers: timeout", "reset --invalid", "cannot be read"},
-	} {
-		s := kafkatest.Snapshot(t, sites+"config "+c.config)
-		change, err := planCommand(t, s, strings.Fields(c.command))
-		err = cmp.Or(err, safety.Refuse(safety.Losses(s, safety.Plan{Config: change.Updates})))
-		require.ErrorContains(t, err, c.refusal, c)
-		assert.Equal(t, errkind.Refused, errkind.Of(err), c)
+	tests := []struct {
+		name    string
+		config  string
+		command string
+		refusal string
+	}{
+		{
+			name:    "a rack cannot be split while one is unknown",
+			config:  "racks=c" + unknownRack,
+			command: "promote 4",
+			refusal: "rack of offline broker 6. Start the offline brokers, or promote the whole",
+		},
+		{
+			name:    "an offline broker may be in the rack",
+			config:  "racks=c" + unknownRack + "\ny-1 replicas=1,6 isr= leader=none",
+			command: "promote --rack c",
+			refusal: "replica of y-1",
+		},
+		{
+			name:    "a diverged observer",
+			config:  "racks=c" + divergedX,
+			command: "promote --rack c",
+			refusal: "broker 4 has records of x-1",
+		},
+		{
+			name:    "a reset that unlists a diverged observer",
+			config:  "racks= topic.x.racks=c" + divergedX,
+			command: "reset --topic x",
+			refusal: "broker 4 has records of x-1",
+		},
+		{
+			name:    "an election that unlists it with ZooKeeper",
+			config:  "broker.ids=4\nzookeeper" + unknownRack + leaderlessY + divergedX,
+			command: "elect",
+			refusal: "broker 4 has records of x-1",
+		},
+		{
+			name:    "a promotion while the file applies",
+			config:  outsideISR,
+			command: "promote 4",
+			refusal: "broker 4 may be listed in the brokers' observer.ids file",
+		},
+		{name: "the same for one topic", config: outsideISR, command: "promote 4 --topic x", refusal: "observer.ids file"},
+		{
+			name:    "a first list that omits a possible observer",
+			config:  outsideISR,
+			command: "demote 4",
+			refusal: "it may list broker 5",
+		},
+		{
+			name:    "one that may have joined automatically",
+			config:  "promotion=under-min-isr\nx-1 replicas=1,2,4 isr=1,4",
+			command: "demote 2",
+			refusal: "it may list brokers 1 and 4",
+		},
+		{
+			name:    "only observers would remain",
+			config:  "racks=c",
+			command: "demote --rack a --topic x",
+			refusal: "no other broker is running",
+		},
+		{
+			name:    "an unknown rack",
+			command: "demote --rack C",
+			refusal: `no broker is known to be in rack "C"; the cluster reports a and c`,
+		},
+		{
+			name:    "a rack name with a comma",
+			config:  "\nbroker 6 a,c",
+			command: `demote --rack "a,c"`,
+			refusal: "cannot be stored",
+		},
+		{
+			name:    "a rack with ZooKeeper",
+			config:  "\nzookeeper",
+			command: "demote --rack c",
+			refusal: "'observer-patch demote 4 5'",
+		},
+		{name: "a topic with ZooKeeper", config: "\nzookeeper", command: "demote 4 --topic x", refusal: "require KRaft"},
+		{
+			name:    "an unreadable configuration",
+			config:  "\nmissing observers: timeout",
+			command: "reset --invalid",
+			refusal: "cannot be read",
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, sites+"config "+c.config)
+			change, err := planCommand(t, s, strings.Fields(c.command))
+			err = cmp.Or(err, safety.Refuse(safety.Losses(s, safety.Plan{Config: change.Updates})))
+			require.ErrorContains(t, err, c.refusal)
+			assert.Equal(t, errkind.Refused, errkind.Of(err))
+		})
 	}
 }
 
@@ -150,7 +370,8 @@ func TestPlanRefusals(t *testing.T) {
 func TestChangesAreExactAndReversible(t *testing.T) {
 	truth := kafkatest.Snapshot(t, sites+"broker 6 c")
 	changed := 0
-	for seed := range uint64(3_000) {
+	seeds := kafkatest.Seeds(3_000)
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 2))
 		pick := func(options ...string) string { return options[random.IntN(len(options))] }
 		text := sites + "broker 6 " + pick("c", "?") + " dead\nconfig racks="
@@ -190,5 +411,5 @@ func TestChangesAreExactAndReversible(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, changed, 1_000)
+	require.Greater(t, changed, int(seeds/3))
 }

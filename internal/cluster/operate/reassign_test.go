@@ -43,7 +43,8 @@ func replicasOf(assignments []kafka.Assignment) []int32 {
 }
 
 func TestMoves(t *testing.T) {
-	for name, c := range map[string]struct {
+	tests := []struct {
+		name    string
 		state   string
 		to      []int32
 		refused string
@@ -51,60 +52,126 @@ func TestMoves(t *testing.T) {
 		// step is the first assignment that is requested; nil for none.
 		step []int32
 	}{
-		"a replica": {
-			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{6, 2, 3}, copies: []int32{6}, step: []int32{6, 2, 3}},
-		"an observer replaces another": {
-			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9", to: []int32{1, 2, 3, 5}, copies: []int32{5},
-			step: []int32{1, 2, 3, 5, 4}},
-		"an observer that lags is still better than none": {
-			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:2", to: []int32{1, 2, 3, 5}, copies: []int32{5},
-			step: []int32{1, 2, 3, 5, 4}},
-		"a dead observer does not stay": {
-			state: "broker 7 r dead observer\norders-0 replicas=1,2,3,7 isr=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 2, 3, 5},
-			copies: []int32{5}, step: []int32{1, 2, 3, 5}},
-		"interrupted while the new observer copies": {
-			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:3", to: []int32{1, 2, 3, 5},
-			copies: []int32{5}},
-		"interrupted before the old observer was removed": {
-			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:9", to: []int32{1, 2, 3, 5},
-			step: []int32{1, 2, 3, 5}},
-		"the observers are in an observer.ids file": {
-			state: "text-file\norders-0 replicas=1,2 ends=1:9,2:9", to: []int32{1, 3}, copies: []int32{3},
-			step: []int32{1, 3, 2}},
-		"all observers already join": {
-			state: "orders-0 replicas=1,4 ends=1:9,4:9", to: []int32{1, 5}, copies: []int32{5}, step: []int32{1, 5, 4}},
-		"observers of the topic's own rack": {
-			state: "config topic.orders.racks=a\norders-0 replicas=4,5,1 isr=4,5 ends=1:9,4:9,5:9", to: []int32{4, 5, 6},
-			copies: []int32{6}, step: []int32{4, 5, 6, 1}},
-		"another order": {
-			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{3, 2, 1}, step: []int32{3, 2, 1}},
-		"no such broker": {
-			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 2, 9}, refused: "broker 9 is not running"},
-		"no leader": {
-			state: "orders-0 leader=none replicas=1,2,3 isr=1", to: []int32{2, 3, 6}, refused: "no leader"},
-		"the last in-sync replica": {
-			state: "orders-0 min=1 replicas=1,2,3 isr=1 ends=1:9,2:8,3:8", to: []int32{2, 3},
-			refused: "only 0 of these replicas would be in sync (now: [1])"},
-		"too few in sync": {
-			state: "orders-0 replicas=1,2,3 isr=1,2 ends=1:9,2:9,3:8", to: []int32{1, 3},
-			refused: "only 1 of these replicas would be in sync"},
-		"too few that are not observers": {
-			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9", to: []int32{1, 4, 5},
-			refused: "only 1 of its replicas would not be observers, and min.insync.replicas is 2"},
-		"records that only the observer has": {
-			state: "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7", to: []int32{1, 2, 3, 5},
-			refused: "observer-patch elect"},
-		"another reassignment": {
-			state: "orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3},
-			refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observer-patch reassign --cancel orders'"},
-		"more brokers than another reassignment adds": {
-			state: "orders-0 replicas=1,2,3,6 adding=6 isr=1,2,3 ends=1:9,2:9,3:9,6:4", to: []int32{1, 2, 3, 6, 5},
-			copies: []int32{6, 5}, step: []int32{1, 2, 3, 6, 5}},
-		"without the broker that is being added": {
-			state: "orders-0 replicas=1,2,6 adding=6 isr=1,2 ends=1:9,2:9,6:4", to: []int32{1, 2},
-			refused: "is being reassigned to [1 2 6]"},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{
+			name:   "a replica",
+			state:  "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
+			to:     []int32{6, 2, 3},
+			copies: []int32{6},
+			step:   []int32{6, 2, 3},
+		},
+		{
+			name:   "an observer replaces another",
+			state:  "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9",
+			to:     []int32{1, 2, 3, 5},
+			copies: []int32{5},
+			step:   []int32{1, 2, 3, 5, 4},
+		},
+		{
+			name:   "an observer that lags is still better than none",
+			state:  "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:2",
+			to:     []int32{1, 2, 3, 5},
+			copies: []int32{5},
+			step:   []int32{1, 2, 3, 5, 4},
+		},
+		{
+			name:   "a dead observer does not stay",
+			state:  "broker 7 r dead observer\norders-0 replicas=1,2,3,7 isr=1,2,3 ends=1:9,2:9,3:9",
+			to:     []int32{1, 2, 3, 5},
+			copies: []int32{5},
+			step:   []int32{1, 2, 3, 5},
+		},
+		{
+			name:   "interrupted while the new observer copies",
+			state:  "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:3",
+			to:     []int32{1, 2, 3, 5},
+			copies: []int32{5},
+		},
+		{
+			name:  "interrupted before the old observer was removed",
+			state: "orders-0 replicas=1,2,3,5,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9,5:9",
+			to:    []int32{1, 2, 3, 5},
+			step:  []int32{1, 2, 3, 5},
+		},
+		{
+			name:   "the observers are in an observer.ids file",
+			state:  "text-file\norders-0 replicas=1,2 ends=1:9,2:9",
+			to:     []int32{1, 3},
+			copies: []int32{3},
+			step:   []int32{1, 3, 2},
+		},
+		{
+			name:   "all observers already join",
+			state:  "orders-0 replicas=1,4 ends=1:9,4:9",
+			to:     []int32{1, 5},
+			copies: []int32{5},
+			step:   []int32{1, 5, 4},
+		},
+		{
+			name:   "observers of the topic's own rack",
+			state:  "config topic.orders.racks=a\norders-0 replicas=4,5,1 isr=4,5 ends=1:9,4:9,5:9",
+			to:     []int32{4, 5, 6},
+			copies: []int32{6},
+			step:   []int32{4, 5, 6, 1},
+		},
+		{
+			name:  "another order",
+			state: "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
+			to:    []int32{3, 2, 1},
+			step:  []int32{3, 2, 1},
+		},
+		{
+			name:    "no such broker",
+			state:   "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
+			to:      []int32{1, 2, 9},
+			refused: "broker 9 is not running",
+		},
+		{name: "no leader", state: "orders-0 leader=none replicas=1,2,3 isr=1", to: []int32{2, 3, 6}, refused: "no leader"},
+		{
+			name:    "the last in-sync replica",
+			state:   "orders-0 min=1 replicas=1,2,3 isr=1 ends=1:9,2:8,3:8",
+			to:      []int32{2, 3},
+			refused: "only 0 of these replicas would be in sync (now: [1])",
+		},
+		{
+			name:    "too few in sync",
+			state:   "orders-0 replicas=1,2,3 isr=1,2 ends=1:9,2:9,3:8",
+			to:      []int32{1, 3},
+			refused: "only 1 of these replicas would be in sync",
+		},
+		{
+			name:    "too few that are not observers",
+			state:   "orders-0 replicas=1,2,3 ends=1:9,2:9,3:9",
+			to:      []int32{1, 4, 5},
+			refused: "only 1 of its replicas would not be observers, and min.insync.replicas is 2",
+		},
+		{
+			name:    "records that only the observer has",
+			state:   "orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:12 diverged=4:7",
+			to:      []int32{1, 2, 3, 5},
+			refused: "observer-patch elect",
+		},
+		{
+			name:    "another reassignment",
+			state:   "orders-0 replicas=1,2,6,3 adding=6 removing=3 isr=1,2,3 ends=1:9,2:9,3:9,6:4",
+			to:      []int32{1, 2, 3},
+			refused: "is being reassigned to [1 2 6]; wait, or cancel that with 'observer-patch reassign --cancel orders'",
+		},
+		{
+			name:   "more brokers than another reassignment adds",
+			state:  "orders-0 replicas=1,2,3,6 adding=6 isr=1,2,3 ends=1:9,2:9,3:9,6:4",
+			to:     []int32{1, 2, 3, 6, 5},
+			copies: []int32{6, 5},
+			step:   []int32{1, 2, 3, 6, 5},
+		},
+		{
+			name:    "without the broker that is being added",
+			state:   "orders-0 replicas=1,2,6 adding=6 isr=1,2 ends=1:9,2:9,6:4",
+			to:      []int32{1, 2},
+			refused: "is being reassigned to [1 2 6]",
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, sixBrokers+c.state)
 			moves, err := operate.Moves(s, assign(c.to...))
 			if c.refused != "" {
@@ -290,7 +357,8 @@ func (m *model) tick(failures bool) {
 func TestRandomMovesTerminateSafely(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	moved := 0
-	for range 400 {
+	runs := kafkatest.Seeds(400)
+	for range runs {
 		m := &model{random: random, end: map[int32]int{}, dead: map[int32]bool{}, allInSync: random.IntN(2) == 0}
 		pick := func() []int32 {
 			full := []int32{1, 2, 3, 6}
@@ -343,7 +411,7 @@ func TestRandomMovesTerminateSafely(t *testing.T) {
 		}
 		require.Equal(t, to, m.replicas, history)
 	}
-	require.Greater(t, moved, 100)
+	require.Greater(t, moved, int(runs/4))
 }
 
 // fakeCluster has three brokers, and ends with the test.

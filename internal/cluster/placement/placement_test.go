@@ -68,19 +68,26 @@ func brokers() Pool {
 }
 
 func TestAssign(t *testing.T) {
-	for name, c := range map[string]struct{ from, to []int32 }{
-		"nothing to do":            {[]int32{2, 3, 1, 4}, []int32{2, 3, 1, 4}},
-		"observers go last":        {[]int32{4, 1, 2, 3}, []int32{1, 2, 3, 4}},
-		"an observer is missing":   {[]int32{3, 1, 2}, []int32{3, 1, 2, 4}},
-		"the present broker stays": {[]int32{2, 5, 3}, []int32{2, 5, 3, 4}},
-		"a replica on an observer": {[]int32{1, 4, 2}, []int32{1, 2, 3, 4}},
-		"two in one rack":          {[]int32{5, 1, 2, 6}, []int32{5, 2, 3, 6}},
-		"two observers":            {[]int32{1, 2, 3, 6, 4}, []int32{1, 2, 3, 6}},
-		"a broker that has left":   {[]int32{9, 2, 3, 4}, []int32{2, 3, 1, 4}},
-	} {
-		got, err := brokers().Assign(c.from, parse(t, threeAndOne))
-		require.NoError(t, err, name)
-		assert.Equal(t, c.to, got, name)
+	tests := []struct {
+		name string
+		from []int32
+		to   []int32
+	}{
+		{name: "nothing to do", from: []int32{2, 3, 1, 4}, to: []int32{2, 3, 1, 4}},
+		{name: "observers go last", from: []int32{4, 1, 2, 3}, to: []int32{1, 2, 3, 4}},
+		{name: "an observer is missing", from: []int32{3, 1, 2}, to: []int32{3, 1, 2, 4}},
+		{name: "the present broker stays", from: []int32{2, 5, 3}, to: []int32{2, 5, 3, 4}},
+		{name: "a replica on an observer", from: []int32{1, 4, 2}, to: []int32{1, 2, 3, 4}},
+		{name: "two in one rack", from: []int32{5, 1, 2, 6}, to: []int32{5, 2, 3, 6}},
+		{name: "two observers", from: []int32{1, 2, 3, 6, 4}, to: []int32{1, 2, 3, 6}},
+		{name: "a broker that has left", from: []int32{9, 2, 3, 4}, to: []int32{2, 3, 1, 4}},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			got, err := brokers().Assign(c.from, parse(t, threeAndOne))
+			require.NoError(t, err)
+			assert.Equal(t, c.to, got)
+		})
 	}
 	_, err := brokers().Assign(nil, parse(t, `{"replicas":[{"count":2,"constraints":{"rack":"b"}}]}`))
 	assert.EqualError(t, err, `rack "b" needs 1 more online broker for full replicas`)

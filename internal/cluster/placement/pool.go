@@ -5,15 +5,18 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/textutil"
 )
 
 // Broker is a broker with its role in one topic. An offline one gets no new replicas.
 type Broker struct {
-	ID                int32
-	Rack              string
-	Observer, Offline bool
+	ID       int32
+	Rack     string
+	Observer bool
+	Offline  bool
 }
 
 // Pool places the partitions of one topic. It spreads each over racks, then prefers current replicas, then the least
@@ -26,7 +29,7 @@ type Pool struct {
 
 // FullBrokers returns the number of online brokers that are not observers.
 func (p Pool) FullBrokers() int {
-	return len(slices.DeleteFunc(slices.Clone(p.Brokers), func(b Broker) bool { return b.Observer || b.Offline }))
+	return lo.CountBy(p.Brokers, func(b Broker) bool { return !b.Observer && !b.Offline })
 }
 
 // Assign returns an assignment that satisfies the file's constraints. Retained replicas keep their order, with
@@ -57,15 +60,15 @@ func (p Pool) Extend(current []int32, full, observers int) ([]int32, error) {
 
 // place adds brokers for the file's constraints to those that are already chosen.
 func (p Pool) place(current []int32, chosen []Broker, f *File) ([]int32, error) {
+	// A constraint without a rack could otherwise take the only broker that another one accepts.
+	anyRackLast := func(a, b Constraint) int { return cmp.Compare(b.Constraints.Rack, a.Constraints.Rack) }
 	for role, constraints := range [][]Constraint{f.Replicas, f.Observers} {
-		// Constraints without a rack are satisfied last.
-		for _, c := range slices.SortedStableFunc(slices.Values(constraints), func(a, b Constraint) int {
-			return cmp.Compare(b.Constraints.Rack, a.Constraints.Rack)
-		}) {
+		observer := role == 1
+		for _, c := range slices.SortedStableFunc(slices.Values(constraints), anyRackLast) {
 			for found := range c.Count {
-				b, ok := p.best(current, chosen, c.Constraints.Rack, role == 1)
+				b, ok := p.best(current, chosen, c.Constraints.Rack, observer)
 				if !ok {
-					return nil, shortage(c.Constraints.Rack, c.Count-found, role == 1)
+					return nil, shortage(c.Constraints.Rack, c.Count-found, observer)
 				}
 				chosen = append(chosen, b)
 			}
@@ -98,8 +101,9 @@ func (p Pool) ObserversLast(replicas []int32) []int32 {
 
 // best returns the broker for one more replica in the rack, or in any rack if that is empty.
 func (p Pool) best(current []int32, chosen []Broker, rack string, observer bool) (Broker, bool) {
-	free := slices.DeleteFunc(slices.Clone(p.Brokers), func(b Broker) bool {
-		return b.Offline || b.Observer != observer || rack != "" && b.Rack != rack || slices.Contains(chosen, b)
+	free := lo.Filter(p.Brokers, func(b Broker, _ int) bool {
+		matches := b.Observer == observer && (rack == "" || b.Rack == rack)
+		return matches && !b.Offline && !slices.Contains(chosen, b)
 	})
 	if len(free) == 0 {
 		return Broker{}, false
@@ -113,8 +117,13 @@ func (p Pool) best(current []int32, chosen []Broker, rack string, observer bool)
 		}
 	}
 	return slices.MinFunc(free, func(a, b Broker) int {
-		return cmp.Or(sameRole[a.Rack]-sameRole[b.Rack], position(current, a.ID)-position(current, b.ID),
-			anyRole[a.Rack]-anyRole[b.Rack], p.Load[a.ID]-p.Load[b.ID], cmp.Compare(a.ID, b.ID))
+		return cmp.Or(
+			cmp.Compare(sameRole[a.Rack], sameRole[b.Rack]),
+			cmp.Compare(position(current, a.ID), position(current, b.ID)),
+			cmp.Compare(anyRole[a.Rack], anyRole[b.Rack]),
+			cmp.Compare(p.Load[a.ID], p.Load[b.ID]),
+			cmp.Compare(a.ID, b.ID),
+		)
 	}), true
 }
 

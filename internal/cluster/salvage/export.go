@@ -31,7 +31,7 @@ func FromBrokers(
 ) (Export, error) {
 	return export(ctx, dir, ranges, func(ctx context.Context, r Range) (Origin, stream) {
 		t := s.Topic(r.Topic)
-		return Origin{s.ClusterID, t.Name, topicID(t), r.Partition}, func(visit visitor) error {
+		return newOrigin(s, t, r.Partition), func(visit visitor) error {
 			log, err := openReplica(ctx, client, t, r.Partition, r.Broker)
 			if err != nil {
 				return err
@@ -91,7 +91,8 @@ func export[T any](
 	for i, source := range sources {
 		g.Go(func() (err error) {
 			origin, batches := open(ctx, source)
-			if e.Segments[i], err = writeSegment(dir, origin, batches); err != nil {
+			e.Segments[i], err = writeSegment(dir, origin, batches)
+			if err != nil {
 				return fmt.Errorf("export %s: %w", origin, err)
 			}
 			return nil

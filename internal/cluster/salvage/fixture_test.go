@@ -27,7 +27,7 @@ func script(t testing.TB, words string) (batches [][]byte) {
 			h.ProducerID = int64(word[0])
 			h.Attributes = recordbatch.Transactional
 			if marker := strings.IndexByte("-+", word[1]); marker >= 0 {
-				h.Attributes = h.Attributes | recordbatch.Control
+				h.Attributes |= recordbatch.Control
 				r.Key = []byte{0, 0, 0, byte(marker)}
 			} else {
 				h.FirstSequence = sequences[word[0]]

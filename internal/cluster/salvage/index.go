@@ -12,13 +12,16 @@ import (
 // entry is the state of one distinct data batch.
 type entry struct {
 	transaction *transaction
-	// done is set once the batch has been visited, and present if the target has its records.
-	done, present bool
+	// done is set once the batch has been visited.
+	done bool
+	// present is set if the target has its records.
+	present bool
 	// at locates the records in the target, if they are present.
 	at position
-	// stream numbers the last stream that had the batch, and epoch is its original leader epoch.
+	// stream numbers the last stream that had the batch.
 	stream int
-	epoch  int32
+	// epoch is its original leader epoch.
+	epoch int32
 }
 
 // index describes the data batches of one partition, without their content. Overlapping streams share entries.

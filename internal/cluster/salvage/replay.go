@@ -73,15 +73,22 @@ func (e Export) Replay(
 			return nil, err
 		}
 		jobs = append(jobs, &partitionReplay{
-			client: client, snapshot: s, options: o, dir: e.Dir, segments: segments, topic: target,
-			result: Result{Origin: origin, Internal: IsInternal(target.Name)},
+			client:   client,
+			snapshot: s,
+			options:  o,
+			dir:      e.Dir,
+			segments: segments,
+			topic:    target,
+			result:   Result{Origin: origin, Internal: IsInternal(target.Name)},
 		})
 	}
 	if !o.DryRun {
 		lock := flock.New(filepath.Join(e.Dir, "replay.lock"))
-		if locked, err := lock.TryLock(); err != nil {
+		locked, err := lock.TryLock()
+		if err != nil {
 			return nil, fmt.Errorf("replay keeps a journal in the export: %w", err)
-		} else if !locked {
+		}
+		if !locked {
 			return nil, errkind.Refused.Errorf("another process is replaying %s; wait until it ends", e.Dir)
 		}
 		defer lock.Close()

@@ -23,7 +23,15 @@ type partitionReplay struct {
 	// target leads the partition that is written. original leads the one that was exported, and may be target or nil.
 	target, original *replica
 	// epochs maps the leader epochs in the compared part of the target to the offsets of their batches.
-	epochs map[int32]struct{ from, until int64 }
+	epochs map[int32]offsetRange
+}
+
+// offsetRange is the offsets [from, until).
+type offsetRange struct{ from, until int64 }
+
+// positionOf returns where the batch is in the log that it was read from.
+func positionOf(b recordbatch.Batch) position {
+	return position{offset: b.BaseOffset, epoch: b.Header.PartitionLeaderEpoch}
 }
 
 func (r *partitionReplay) run(ctx context.Context) error {
@@ -43,13 +51,12 @@ func (r *partitionReplay) run(ctx context.Context) error {
 		from = min(from, first)
 	}
 	if r.target != r.original {
-		from = 0
+		from = 0 // the offsets of another topic say nothing about where a copy may be
 	}
 	if err := r.findCopies(ctx, x, from); err != nil {
 		return err
 	}
-	j, err := readJournal(r.dir, r.result.Origin,
-		Origin{r.snapshot.ClusterID, r.topic.Name, topicID(r.topic), r.result.Partition})
+	j, err := readJournal(r.dir, r.result.Origin, newOrigin(r.snapshot, r.topic, r.result.Partition))
 	if err != nil {
 		return err
 	}
@@ -121,7 +128,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 	}
 	var candidates []candidate
 	open := transactions{}
-	r.epochs = map[int32]struct{ from, until int64 }{}
+	r.epochs = map[int32]offsetRange{}
 	err := r.target.read(ctx, from, r.target.end)(func(b recordbatch.Batch) error {
 		offsets, seen := r.epochs[b.Header.PartitionLeaderEpoch]
 		offsets.until = b.LastOffset + 1
@@ -135,7 +142,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 		}
 		records, err := b.Records()
 		if content := fingerprint(records); x.byContent[content] != nil {
-			candidates = append(candidates, candidate{content, position{b.BaseOffset, b.Header.PartitionLeaderEpoch}, t})
+			candidates = append(candidates, candidate{content: content, at: positionOf(b), transaction: t})
 		}
 		return err
 	})
@@ -160,7 +167,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 func (r *partitionReplay) cleanedUp(j *journal, b recordbatch.Batch, t *transaction) bool {
 	at, had := j.copies[identify(b)]
 	if !had && r.target == r.original && !t.revoked {
-		at = position{b.BaseOffset, b.Header.PartitionLeaderEpoch}
+		at = positionOf(b)
 		had = b.LastOffset < r.epochs[at.epoch].until
 	}
 	for epoch, offsets := range r.epochs {
@@ -168,7 +175,9 @@ func (r *partitionReplay) cleanedUp(j *journal, b recordbatch.Batch, t *transact
 			return false
 		}
 	}
-	return had && (at.offset < r.target.start || r.topic.Compacted && at.offset < r.target.end)
+	expired := at.offset < r.target.start
+	mayBeCompacted := r.topic.Compacted && at.offset < r.target.end
+	return had && (expired || mayBeCompacted)
 }
 
 func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordbatch.Batch, e *entry) error {
@@ -186,7 +195,9 @@ func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordb
 			return fmt.Errorf("replay offset %d: %w", b.BaseOffset, err)
 		}
 		r.result.Replayed += b.Count()
-		r.result.Expired = r.result.Expired || r.target == r.original && b.BaseOffset < r.target.start
+		if r.target == r.original && b.BaseOffset < r.target.start {
+			r.result.Expired = true
+		}
 	}
 	if !e.present || r.options.DryRun {
 		return nil

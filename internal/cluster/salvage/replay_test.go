@@ -17,23 +17,74 @@ var defaults salvage.ReplayOptions
 
 func TestReplay(t *testing.T) {
 	type result = salvage.Result
-	for name, c := range map[string]struct {
-		common, lost, later, want string
-		result                    result
+	tests := []struct {
+		name   string
+		common string
+		lost   string
+		later  string
+		want   string
+		result result
 	}{
-		"plain":                {"a", "b c", "d", "b c", result{Replayed: 2}},
-		"equal records":        {"a", "a a", "", "a a", result{Replayed: 2}},
-		"the producer retried": {"a", "b c", "c", "b", result{Replayed: 1, Present: 1}},
-		"interleaved":          {"", "1a 2b 3c 2- 1+ 2d 2+", "", "1a 2d", result{Replayed: 2, Aborted: 1, Open: 1}},
-		"after a transaction":  {"1a 1-", "1b 1+", "", "1b", result{Replayed: 1}},
-		"beginning aborted":    {"1z 1- 1a x", "1b 1+", "1-", "1a 1b", result{Replayed: 2, Spanning: 1}},
-		"beginning committed":  {"1a", "1b 1+", "1+", "1b", result{Replayed: 1, Present: 1, Spanning: 1}},
-		"beginning hangs":      {"1a", "1b 1+ c", "", "c", result{Replayed: 1, Blocked: 2, Spanning: 1}},
-		"only the marker lost": {"1a", "1+", "1-", "1a", result{Replayed: 1, Spanning: 1}},
-		"open on both sides":   {"1a", "1b", "", "", result{Open: 2, Spanning: 1}},
-		"beginning far back":   {"1a" + strings.Repeat(" x", 1100), "1+", "1-", "1a", result{Replayed: 1, Spanning: 1}},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "plain", common: "a", lost: "b c", later: "d", want: "b c", result: result{Replayed: 2}},
+		{name: "equal records", common: "a", lost: "a a", want: "a a", result: result{Replayed: 2}},
+		{
+			name:   "the producer retried",
+			common: "a",
+			lost:   "b c",
+			later:  "c",
+			want:   "b",
+			result: result{Replayed: 1, Present: 1},
+		},
+		{
+			name:   "interleaved",
+			lost:   "1a 2b 3c 2- 1+ 2d 2+",
+			want:   "1a 2d",
+			result: result{Replayed: 2, Aborted: 1, Open: 1},
+		},
+		{name: "after a transaction", common: "1a 1-", lost: "1b 1+", want: "1b", result: result{Replayed: 1}},
+		{
+			name:   "beginning aborted",
+			common: "1z 1- 1a x",
+			lost:   "1b 1+",
+			later:  "1-",
+			want:   "1a 1b",
+			result: result{Replayed: 2, Spanning: 1},
+		},
+		{
+			name:   "beginning committed",
+			common: "1a",
+			lost:   "1b 1+",
+			later:  "1+",
+			want:   "1b",
+			result: result{Replayed: 1, Present: 1, Spanning: 1},
+		},
+		{
+			name:   "beginning hangs",
+			common: "1a",
+			lost:   "1b 1+ c",
+			want:   "c",
+			result: result{Replayed: 1, Blocked: 2, Spanning: 1},
+		},
+		{
+			name:   "only the marker lost",
+			common: "1a",
+			lost:   "1+",
+			later:  "1-",
+			want:   "1a",
+			result: result{Replayed: 1, Spanning: 1},
+		},
+		{name: "open on both sides", common: "1a", lost: "1b", result: result{Open: 2, Spanning: 1}},
+		{
+			name:   "beginning far back",
+			common: "1a" + strings.Repeat(" x", 1100),
+			lost:   "1+",
+			later:  "1-",
+			want:   "1a",
+			result: result{Replayed: 1, Spanning: 1},
+		},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			f := newFixture(t, "orders", c.common, c.lost, c.later)
 			from := len(strings.Fields(c.common))
 			until := from + len(strings.Fields(c.lost))

@@ -12,11 +12,14 @@ import (
 
 // replica is one broker's log of a partition, whether or not it leads.
 type replica struct {
-	client            *kafka.Client
-	topic             *kafka.Topic
-	partition, broker int32
-	// start and end are the log's offsets when it was opened; highWatermark is that of the last fetch.
-	start, end, highWatermark int64
+	client    *kafka.Client
+	topic     *kafka.Topic
+	partition int32
+	broker    int32
+	// start and end are the log's offsets when it was opened.
+	start, end int64
+	// highWatermark is that of the last fetch.
+	highWatermark int64
 }
 
 func openReplica(ctx context.Context, client *kafka.Client, t *kafka.Topic, partition, broker int32) (*replica, error) {

@@ -84,7 +84,11 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 		}
 		f.Leftover = intact[strings.TrimSuffix(f.Path, ".tmp")]
 		if !f.Leftover {
-			if f.Damage, err = f.read(ctx, func(b recordbatch.Batch) error { f.Records += b.Count(); return nil }); err != nil {
+			f.Damage, err = f.read(ctx, func(b recordbatch.Batch) error {
+				f.Records += b.Count()
+				return nil
+			})
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -161,7 +165,11 @@ func (e Export) Lacks(ctx context.Context, files []SavedFile) ([]SavedFile, erro
 		if i == 0 || f.key() != files[i-1].key() {
 			clear(exported)
 			for _, s := range segments[f.key()] {
-				if err := s.read(ctx)(func(b recordbatch.Batch) error { exported[identify(b)] = true; return nil }); err != nil {
+				err := s.read(ctx)(func(b recordbatch.Batch) error {
+					exported[identify(b)] = true
+					return nil
+				})
+				if err != nil {
 					return nil, err
 				}
 			}
@@ -170,7 +178,10 @@ func (e Export) Lacks(ctx context.Context, files []SavedFile) ([]SavedFile, erro
 			continue
 		}
 		covered := true
-		damage, err := f.read(ctx, func(b recordbatch.Batch) error { covered = covered && exported[identify(b)]; return nil })
+		damage, err := f.read(ctx, func(b recordbatch.Batch) error {
+			covered = covered && exported[identify(b)]
+			return nil
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -22,6 +22,7 @@ import (
 	"strings"
 
 	"github.com/google/renameio/v2"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
@@ -48,6 +49,10 @@ type Origin struct {
 	Partition int32  `json:"partition"`
 }
 
+func newOrigin(s *kafka.Snapshot, t *kafka.Topic, partition int32) Origin {
+	return Origin{ClusterID: s.ClusterID, Topic: t.Name, TopicID: topicID(t), Partition: partition}
+}
+
 // String returns the partition name, such as "orders-0".
 func (o Origin) String() string { return fmt.Sprintf("%s-%d", o.Topic, o.Partition) }
 
@@ -58,7 +63,9 @@ func (o Origin) Find(s *kafka.Snapshot) *kafka.Topic {
 	}
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		if strings.HasPrefix(t.Name, o.Topic) && topicID(t) == o.TopicID && (o.TopicID != noTopicID || t.Name == o.Topic) {
+		// A saved file may have only the beginning of the name, which suffices together with an ID.
+		sameName := t.Name == o.Topic || o.TopicID != noTopicID && strings.HasPrefix(t.Name, o.Topic)
+		if sameName && topicID(t) == o.TopicID {
 			return t
 		}
 	}
@@ -130,8 +137,8 @@ func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
 			s.Epoch = b.Header.PartitionLeaderEpoch
 		}
 		s.Until = b.LastOffset + 1
-		s.Records = s.Records + b.Count()
-		s.Bytes = s.Bytes + int64(len(b.Raw))
+		s.Records += b.Count()
+		s.Bytes += int64(len(b.Raw))
 		_, err := out.Write(b.Raw)
 		return err
 	})
@@ -172,8 +179,9 @@ func Open(dir string) (Export, error) {
 	}
 	var names []string
 	for _, entry := range entries {
-		if name := strings.TrimSuffix(entry.Name(), filepath.Ext(entry.Name())); strings.HasSuffix(name, segmentSuffix) &&
-			!strings.HasPrefix(name, ".") {
+		name := strings.TrimSuffix(entry.Name(), filepath.Ext(entry.Name()))
+		hidden := strings.HasPrefix(name, ".")
+		if strings.HasSuffix(name, segmentSuffix) && !hidden {
 			names = append(names, filepath.Join(dir, name))
 		}
 	}
@@ -202,23 +210,18 @@ func Open(dir string) (Export, error) {
 func (e *Export) normalize() {
 	e.Segments = slices.DeleteFunc(e.Segments, func(s Segment) bool { return s.path == "" })
 	slices.SortFunc(e.Segments, func(a, b Segment) int {
-		return cmp.Or(cmp.Compare(a.key(), b.key()), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.From, b.From),
-			cmp.Compare(a.path, b.path))
+		return cmp.Or(
+			cmp.Compare(a.key(), b.key()),
+			cmp.Compare(a.Epoch, b.Epoch),
+			cmp.Compare(a.From, b.From),
+			cmp.Compare(a.path, b.path),
+		)
 	})
 	e.Segments = slices.Compact(e.Segments)
 }
 
 // partitions groups the segments by partition.
-func (e Export) partitions() [][]Segment {
-	var groups [][]Segment
-	for i, s := range e.Segments {
-		if i == 0 || s.key() != e.Segments[i-1].key() {
-			groups = append(groups, nil)
-		}
-		groups[len(groups)-1] = append(groups[len(groups)-1], s)
-	}
-	return groups
-}
+func (e Export) partitions() [][]Segment { return lo.PartitionBy(e.Segments, Segment.key) }
 
 // Size counts the partitions and records. A record counts once for each segment that has it.
 func (e Export) Size() (partitions int, records int64) {

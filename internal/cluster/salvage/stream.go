@@ -27,7 +27,8 @@ type (
 var errStop = errors.New("stop")
 
 func readBatches(ctx context.Context, in io.Reader, visit visitor) error {
-	for reader := recordbatch.NewReader(bufio.NewReader(in)); ctx.Err() == nil; {
+	reader := recordbatch.NewReader(bufio.NewReader(in))
+	for ctx.Err() == nil {
 		b, err := reader.Next()
 		if errors.Is(err, io.EOF) {
 			return nil

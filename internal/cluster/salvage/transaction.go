@@ -23,8 +23,10 @@ const (
 // transaction is shared by its batches, which thus learn the outcome when the marker is read.
 type transaction struct {
 	outcome Outcome
-	// blocked is set if the target has some of its records uncommitted, and revoked if it has aborted some.
-	blocked, revoked bool
+	// blocked is set if the target has some of its records uncommitted.
+	blocked bool
+	// revoked is set if the target has aborted some.
+	revoked bool
 }
 
 // transactions tracks the open transaction of each producer ID in one log.
@@ -82,7 +84,8 @@ func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]
 		bounded := map[int64]bool{}
 		err := r.read(ctx, offset-window, offset)(func(b recordbatch.Batch) error {
 			producer := b.Header.ProducerID
-			switch _, open := first[producer]; {
+			_, open := first[producer]
+			switch {
 			case !producers[producer] || !b.Is(recordbatch.Transactional):
 			case b.Is(recordbatch.Control):
 				delete(first, producer)

@@ -69,11 +69,16 @@ func writeLines(out *json.Encoder, o Origin, b recordbatch.Batch, outcome Outcom
 	}
 	for _, r := range records {
 		l := line{
-			Topic: o.Topic, Partition: o.Partition, Offset: r.Offset, Epoch: b.Header.PartitionLeaderEpoch,
-			Timestamp: r.Timestamp, Transaction: outcome, pair: pair{r.Key, r.Value},
+			Topic:       o.Topic,
+			Partition:   o.Partition,
+			Offset:      r.Offset,
+			Epoch:       b.Header.PartitionLeaderEpoch,
+			Timestamp:   r.Timestamp,
+			Transaction: outcome,
+			pair:        pair{Key: r.Key, Value: r.Value},
 		}
 		for _, h := range r.Headers {
-			l.Headers = append(l.Headers, pair{payload(h.Key), h.Value})
+			l.Headers = append(l.Headers, pair{Key: payload(h.Key), Value: h.Value})
 		}
 		if err := out.Encode(l); err != nil {
 			return err

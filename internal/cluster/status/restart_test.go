@@ -14,28 +14,41 @@ import (
 const brokers = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 
 func TestCanRestart(t *testing.T) {
-	for name, c := range map[string]struct {
-		node            int32
-		change, blocker string
+	tests := []struct {
+		name    string
+		node    int32
+		change  string
+		blocker string
 	}{
-		"healthy":                   {1, "", ""},
-		"the only observer":         {4, "", ""},
-		"a stalled observer itself": {4, "ends=1:9,4:1 stalled=4", ""},
-		"a controller":              {101, "", ""},
-		"the only controller":       {1, "\ncontrollers 1", "quorum would be lost"},
-		"a controller is down":      {1, "\ncontrollers 101 102 103!", "Controller 103 is offline"},
-		"the previous one is down":  {1, "replicas=1,2,3,5\nbroker 5 e dead", "Broker 5 is unavailable"},
-		"the previous one lags":     {1, "min=1 isr=1,2 ends=1:9,3:5,4:9", "Broker 3 lags"},
-		"it has not joined yet":     {1, "min=1 isr=1,2 ends=1:9,3:9,4:9", "has not joined"},
-		"two plus one":              {1, "replicas=1,2,4 isr=1,2\nauto-promotion", "no spare full replica"},
-		"two plus one, promoted":    {1, "replicas=1,2,5 isr=1,2,5 ends=1:9\nbroker 5 e", ""},
-		"a single replica":          {1, "replicas=1 isr=1", "only in-sync replica"},
-		"the last healthy observer": {4, "replicas=1,2,3,4,5 ends=1:9,4:9,5:1\nbroker 5 e observer", "Observer 5 lags"},
-		"diverged":                  {4, "diverged=4:5", "keeps 4 records"},
-		"leaderless":                {4, "leader=none", "no leader"},
-		"unreadable":                {1, "\nmissing min.insync.replicas: denied", "unknown"},
-	} {
-		t.Run(name, func(t *testing.T) {
+		{name: "healthy", node: 1},
+		{name: "the only observer", node: 4},
+		{name: "a stalled observer itself", node: 4, change: "ends=1:9,4:1 stalled=4"},
+		{name: "a controller", node: 101},
+		{name: "the only controller", node: 1, change: "\ncontrollers 1", blocker: "quorum would be lost"},
+		{name: "a controller is down", node: 1, change: "\ncontrollers 101 102 103!", blocker: "Controller 103 is offline"},
+		{
+			name:    "the previous one is down",
+			node:    1,
+			change:  "replicas=1,2,3,5\nbroker 5 e dead",
+			blocker: "Broker 5 is unavailable",
+		},
+		{name: "the previous one lags", node: 1, change: "min=1 isr=1,2 ends=1:9,3:5,4:9", blocker: "Broker 3 lags"},
+		{name: "it has not joined yet", node: 1, change: "min=1 isr=1,2 ends=1:9,3:9,4:9", blocker: "has not joined"},
+		{name: "two plus one", node: 1, change: "replicas=1,2,4 isr=1,2\nauto-promotion", blocker: "no spare full replica"},
+		{name: "two plus one, promoted", node: 1, change: "replicas=1,2,5 isr=1,2,5 ends=1:9\nbroker 5 e"},
+		{name: "a single replica", node: 1, change: "replicas=1 isr=1", blocker: "only in-sync replica"},
+		{
+			name:    "the last healthy observer",
+			node:    4,
+			change:  "replicas=1,2,3,4,5 ends=1:9,4:9,5:1\nbroker 5 e observer",
+			blocker: "Observer 5 lags",
+		},
+		{name: "diverged", node: 4, change: "diverged=4:5", blocker: "keeps 4 records"},
+		{name: "leaderless", node: 4, change: "leader=none", blocker: "no leader"},
+		{name: "unreadable", node: 1, change: "\nmissing min.insync.replicas: denied", blocker: "unknown"},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
 			const healthy = "controllers 101 102 103\norders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9 "
 			check, err := status.CanRestart(kafkatest.Snapshot(t, brokers+healthy+c.change), c.node)
 			require.NoError(t, err)

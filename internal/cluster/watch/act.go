@@ -99,13 +99,13 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 		if configUnsettled(latest) != nil || !maps.Equal(latest.Observers.Configs, s.Observers.Configs) {
 			return errObsolete
 		}
-		return w.commit(w.journal.state.begin(a, time.Now()), event{string(a.Verb), a})
+		return w.commit(w.journal.state.begin(a, time.Now()), event{name: string(a.Verb), action: a})
 	})
 	next := w.journal.state
 	if isRejection(err) && next.Pending != nil {
 		next.Pending = nil
 		a.Reason = err.Error()
-		return errors.Join(err, w.commit(next, event{eventFailed, a}))
+		return errors.Join(err, w.commit(next, event{name: eventFailed, action: a}))
 	}
 	if err != nil {
 		return err // if the request was sent, its outcome is unknown until a later scan reconciles it

@@ -27,9 +27,10 @@ const (
 // Journal holds a watcher's state and its audit log. The two are separate files, so the log can be rotated at any time.
 // The zero Journal is empty and read-only.
 type Journal struct {
-	dir, auditLog string
-	lock          *flock.Flock // nil if read-only
-	state         state
+	dir      string
+	auditLog string
+	lock     *flock.Flock // nil if read-only
+	state    state
 	// failed is set while the last write has failed.
 	failed bool
 }
@@ -42,11 +43,12 @@ func ReadJournal(dir string) (*Journal, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return j, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	err = json.Unmarshal(text, &j.state)
-	if a := j.state.Pending; a != nil && a.Verb != promote && (a.Reverts < 0 || a.Reverts >= len(j.state.Promotions)) {
+	if j.state.revertsUnknownPromotion() {
 		err = errors.New("the pending demotion has no promotion")
 	}
 	if err != nil {
@@ -64,7 +66,8 @@ func OpenJournal(dir, auditLog string) (*Journal, error) {
 	locked, err := lock.TryLock()
 	if err := cmp.Or(mkdirErr, err); err != nil {
 		return nil, errkind.Refused.Errorf("cannot use the state directory: %w; name a writable one", err)
-	} else if !locked {
+	}
+	if !locked {
 		return nil, errkind.Refused.Errorf("another watch is using %s; run only one with --promote per cluster", dir)
 	}
 	j, err := ReadJournal(dir)

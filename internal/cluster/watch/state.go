@@ -62,6 +62,14 @@ type state struct {
 	Overridden []int32 `json:"overridden"`
 }
 
+// revertsUnknownPromotion reports whether the pending action is a demotion whose index is out of range.
+func (st state) revertsUnknownPromotion() bool {
+	if st.Pending == nil || st.Pending.Verb == promote {
+		return false
+	}
+	return st.Pending.Reverts < 0 || st.Pending.Reverts >= len(st.Promotions)
+}
+
 func (st state) begin(a action, now time.Time) state {
 	st.Pending = &a
 	st.PendingSince = now
@@ -83,7 +91,7 @@ func (st state) complete(now time.Time) (state, event) {
 	maps.Copy(last, st.LastAction)
 	last[a.Broker] = now
 	st.LastAction = last
-	return st, event{string(a.Verb) + "d", a}
+	return st, event{name: string(a.Verb) + "d", action: a}
 }
 
 // reconcile compares the state with the cluster. It fails if they cannot be compared.
@@ -112,7 +120,7 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		a := *st.Pending
 		st.Pending = nil
 		a.Reason = "the configuration does not reflect the request"
-		events = append(events, event{eventFailed, a})
+		events = append(events, event{name: eventFailed, action: a})
 		if !s.Observers.Reflects(a.Previous) { // somebody else has changed the list
 			st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
 		}
@@ -128,7 +136,7 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		st.Promotions = slices.Delete(slices.Clone(st.Promotions), i, i+1)
 		st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
 		a.Reason = "somebody else has changed the observer list"
-		events = append(events, event{eventReleased, a})
+		events = append(events, event{name: eventReleased, action: a})
 	}
 	st.Overridden = slices.DeleteFunc(slices.Clone(st.Overridden), func(b int32) bool { return !inIncident(s, b) })
 	return st, events, nil

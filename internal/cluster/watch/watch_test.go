@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/watch"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/tier"
 )
 
 const idsKey = "observer.broker.ids"
@@ -245,7 +246,10 @@ var rules = map[string]func(f *fixture){
 		require.Contains(f, f.metrics(), "observer_patch_up 0", "the last scan is stale")
 	},
 	"series per partition only on request": func(f *fixture) {
-		count := func() int { f.scan(0, "4,5"); return strings.Count(f.metrics(), "\nobserver_patch_") }
+		count := func() int {
+			f.scan(0, "4,5")
+			return strings.Count(f.metrics(), "\nobserver_patch_")
+		}
 		few := count()
 		f.CreateTopic("payments", 100, 1, 2, 3, 5)
 		require.Equal(f, few, count())
@@ -297,6 +301,7 @@ func (f *fixture) crash(n int) (reached bool) {
 }
 
 func TestCrashAtEveryRequest(t *testing.T) {
+	tier.Full(t)
 	for n, reached := 1, true; reached && !t.Failed(); n++ {
 		withFixture(t, "4.1", func(f *fixture) {
 			f.Kill(1, 2)
@@ -314,7 +319,12 @@ func TestCrashAtEveryRequest(t *testing.T) {
 
 // Whatever fails, writes resume while broker 3 and the observers run, and the configuration is restored exactly.
 func TestRandomHistories(t *testing.T) {
-	for seed := range uint64(40) {
+	tier.Full(t)
+	seeds := uint64(10)
+	if tier.All() {
+		seeds = 40
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			withFixture(t, []string{"3.7", "4.1"}[seed%2], func(f *fixture) { playHistory(f, r) })

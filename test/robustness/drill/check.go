@@ -34,8 +34,8 @@ var allChecks = []Check{
 // FullRun is the number of drills from which on a run must fire every check. The rarest fires in about 3 % of them.
 const FullRun = 300
 
-// divergenceSeed is a seed whose power loss leaves acknowledged records only on an observer. Each way to recover them
-// ends with a replay, whatever the timing.
+// divergenceSeed is a seed with a foreign throttle, in which all full replicas return with empty disks and their
+// offsets are reused. Each way to recover the observer's records ends with a replay, whatever the timing.
 const divergenceSeed = 1
 
 // RequiredChecks returns the checks that must fire in a run of count consecutive seeds. Below [FullRun], these are only
@@ -46,7 +46,7 @@ func RequiredChecks(firstSeed, count uint64) []Check {
 	}
 	required := []Check{CheckSurvivors, CheckHealthy} // every drill ends with them
 	if firstSeed <= divergenceSeed && divergenceSeed < firstSeed+count {
-		required = append(required, CheckReplay)
+		required = append(required, CheckForeignThrottle, CheckReplay)
 	}
 	return required
 }
