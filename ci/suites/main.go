@@ -61,7 +61,13 @@ func plan(packages []string, all bool) []stage {
 		quiet = take("/test/robustness", "/test/bench/...")
 	}
 	// The longest come first, so that the lane does not end with one cluster and an idle core.
-	clusters := take("/test/e2e/operate", "/test/e2e/broker", "/test/e2e/...", "/test/robustness/drill", "/test/robustness")
+	clusters := take(
+		"/test/e2e/operate",
+		"/test/e2e/broker",
+		"/test/e2e/...",
+		"/test/robustness/drill",
+		"/test/robustness",
+	)
 
 	// Clusters mostly wait for timeouts, and the other lane uses that time. More than two at once would starve each
 	// other on two cores, until sessions expire.

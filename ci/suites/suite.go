@@ -42,7 +42,8 @@ func (s suite) with(env ...string) suite {
 
 // testedPackages returns the import paths of all packages that have tests.
 func testedPackages(ctx context.Context) ([]string, error) {
-	list := exec.CommandContext(ctx, "go", "list", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./...")
+	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
+	list := exec.CommandContext(ctx, "go", "list", "-f", format, "./...")
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {

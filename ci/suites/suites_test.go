@@ -49,6 +49,7 @@ func TestSummary(t *testing.T) {
 	skippedAs := func(reason string) suite {
 		return replay("0", started, `"Action": "attr", "Key": "skipped", "Value": "`+reason+`"`, `"Action": "skip"`)
 	}
+	plainSkip := replay("0", started, `"Action": "skip"`)
 	tests := []struct {
 		name  string
 		suite suite
@@ -61,7 +62,7 @@ func TestSummary(t *testing.T) {
 		{name: "the binary dies in a test", suite: replay("1", started), want: counts{failed: 1}},
 		{name: "a long test", suite: skippedAs("only-in-all"), want: counts{skipped: 1}, shows: "make test-all"},
 		{name: "the machine lacks something", suite: skippedAs("unsupported"), want: counts{skipped: 1}, shows: "NOT TESTED"},
-		{name: "a plain skip", suite: replay("0", started, `"Action": "skip"`), want: counts{skipped: 1}, shows: "NOT TESTED"},
+		{name: "a plain skip", suite: plainSkip, want: counts{skipped: 1}, shows: "NOT TESTED"},
 		{name: "a command passes", suite: command("lint", "true"), want: counts{passed: 1}},
 		{name: "a command fails", suite: command("lint", "false"), want: counts{failed: 1}},
 		{name: "a command is missing", suite: command("lint", "no-such-command"), want: counts{failed: 1}},

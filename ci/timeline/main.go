@@ -72,7 +72,8 @@ var legend = []struct {
 	{state: writes, label: "writes are acknowledged"},
 }
 
-const header = `<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %d" role="img" aria-labelledby="t">
+const header = `<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %d"
+  role="img" aria-labelledby="t">
 <title id="t">Leader, ISR and acknowledged records of one partition</title>
 <style>
   text { font: 13px system-ui, sans-serif; fill: #24292f }

@@ -34,7 +34,9 @@ func fakeCluster(t *testing.T, options ...kfake.Opt) (*Cluster, *kfake.Cluster) 
 
 func TestCreateTopicOutlastsItsRequest(t *testing.T) {
 	for response, want := range map[*kerr.Error]error{
-		kerr.RequestTimedOut: nil, kerr.TopicAlreadyExists: nil, kerr.PolicyViolation: kerr.PolicyViolation,
+		kerr.RequestTimedOut:    nil,
+		kerr.TopicAlreadyExists: nil,
+		kerr.PolicyViolation:    kerr.PolicyViolation,
 	} {
 		c, fake := fakeCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "ledger"))
 		fake.ControlKey(kmsg.CreateTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {

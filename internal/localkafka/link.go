@@ -17,7 +17,8 @@ import (
 // is cut.
 type link struct {
 	namespace string // network namespace
-	near, far string // interfaces
+	near      string // the interface on the host
+	far       string // the interface in the namespace
 	nearAddr  string
 	farAddr   string
 	ends      []*os.File
@@ -40,10 +41,17 @@ func CanLink() error {
 }
 
 func newLink() (*link, error) {
+	// A random name and subnet keep the links of concurrent clusters apart.
 	n := rand.IntN(1 << 14)
 	id := fmt.Sprintf("%x-%x", os.Getpid(), n)
 	net := fmt.Sprintf("10.%d.%d", 192+n>>8, n&0xff)
-	l := &link{namespace: "lab-" + id, near: "ln" + id, far: "lf" + id, nearAddr: net + ".1", farAddr: net + ".2"}
+	l := &link{
+		namespace: "lab-" + id,
+		near:      "ln" + id,
+		far:       "lf" + id,
+		nearAddr:  net + ".1",
+		farAddr:   net + ".2",
+	}
 	for _, name := range []string{l.near, l.far} {
 		end, err := openTUN(name)
 		if err != nil {
@@ -110,7 +118,7 @@ func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
 		if bits := rate.Load(); bits > 0 {
 			free = free.Add(time.Duration(n) * 8 * time.Second / time.Duration(bits))
 		}
-		inFlight <- packet{buf[:n], free.Add(time.Duration(l.delay.Load()))}
+		inFlight <- packet{data: buf[:n], due: free.Add(time.Duration(l.delay.Load()))}
 	}
 }
 

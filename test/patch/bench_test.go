@@ -66,7 +66,8 @@ func BenchmarkObserverCheck(t *testing.B) {
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &results))
 	require.Len(t, results, 6)
-	table := report.NewTable("Partition method (JMH)", "topics with an override", fmt.Sprintf("time; the bound is %.0f ns", maxNanos))
+	table := report.NewTable("Partition method (JMH)", "topics with an override",
+		fmt.Sprintf("time; the bound is %.0f ns", maxNanos))
 	baseline := map[string]float64{}
 	for _, r := range results {
 		name := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck.")

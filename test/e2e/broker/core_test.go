@@ -15,10 +15,13 @@ import (
 
 func TestObservers(t *testing.T) {
 	// A busy machine must not shrink an ISR or move a leader.
-	f := start(t, localkafka.Spec{Brokers: 3, Properties: map[string]string{
-		"replica.lag.time.max.ms":   "120000",
-		"broker.session.timeout.ms": "18000",
-	}})
+	f := start(t, localkafka.Spec{
+		Brokers: 3,
+		Properties: map[string]string{
+			"replica.lag.time.max.ms":   "120000",
+			"broker.session.timeout.ms": "18000",
+		},
+	})
 	f.Set("observer.broker.ids", "2,3")
 	f.Subtest("LeaderGauges", testLeaderGauges)
 	f.Subtest("RollingRestartOfObservers", testRollingRestart)

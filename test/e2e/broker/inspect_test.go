@@ -18,11 +18,14 @@ import (
 // TestInspect checks what kafka.Client.Inspect assumes about the protocol. Broker 2 is the observer.
 func TestInspect(t *testing.T) {
 	tier.Long(t)
-	f := start(t, localkafka.Spec{Brokers: 2, Properties: map[string]string{
-		"log.retention.check.interval.ms": "500",
-		"log.initial.task.delay.ms":       "0",
-		"replica.fetch.max.bytes":         "1",
-	}})
+	f := start(t, localkafka.Spec{
+		Brokers: 2,
+		Properties: map[string]string{
+			"log.retention.check.interval.ms": "500",
+			"log.initial.task.delay.ms":       "0",
+			"replica.fetch.max.bytes":         "1",
+		},
+	})
 	f.Set("observer.broker.ids", "2")
 	client, err := kafka.Connect(kafka.Settings{Bootstrap: f.Cluster.Addrs()}, func(string) {})
 	require.NoError(t, err)
@@ -74,8 +77,9 @@ func TestInspect(t *testing.T) {
 	})
 	f.Subtest("Throttled", func(f framework.Fixture) {
 		require.NoError(f, client.AlterConfigs(f.Context(), kafka.ConfigChange{
-			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "2",
-			Configs: []kafka.ConfigOp{{Name: "follower.replication.throttled.rate", Value: new("1")}},
+			ResourceType: kmsg.ConfigResourceTypeBroker,
+			ResourceName: "2",
+			Configs:      []kafka.ConfigOp{{Name: "follower.replication.throttled.rate", Value: new("1")}},
 		}))
 		f.Stop(2) // a follower is throttled only once it lags
 		f.Write(throttled.Topic, 20)

@@ -131,7 +131,8 @@ func testOfflineObserver(f framework.Fixture) {
 	f.Create("included", []int32{2, 4}, "unclean.leader.election.enable=true")
 
 	// Offset 1 is the only record of its leader epoch. The cleaner would retain the batch of an idempotent producer.
-	f.Create("compacted", []int32{2, 1, 4}, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
+	f.Create("compacted", []int32{2, 1, 4},
+		"cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
 	client := f.Client(kgo.DisableIdempotentWrite())
 	require.NoError(f, f.Produce(client, "compacted", "constant", 10))
 	f.MoveLeader("compacted", 1, 2, 4)

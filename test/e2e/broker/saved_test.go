@@ -22,10 +22,13 @@ import (
 
 // TestSavedRecordsSurvive lets the leader lose records, then does everything that deletes the observer's replica.
 func TestSavedRecordsSurvive(t *testing.T) {
-	f := start(t, localkafka.Spec{Brokers: 2, Properties: map[string]string{
-		"log.retention.check.interval.ms": "500",
-		"log.segment.delete.delay.ms":     "100",
-	}})
+	f := start(t, localkafka.Spec{
+		Brokers: 2,
+		Properties: map[string]string{
+			"log.retention.check.interval.ms": "500",
+			"log.segment.delete.delay.ms":     "100",
+		},
+	})
 	f.Set("observer.broker.ids", "2")
 	var all []framework.Ledger
 	add := func(topic string) framework.Ledger {
@@ -183,10 +186,14 @@ func TestSavingUnderFaults(t *testing.T) {
 	f.Subtest("FullDisk", func(f framework.Fixture) {
 		f.AwaitStopped(full)
 		f.AwaitLogLine(3, "free bytes")
-		require.Equal(f, full.Acknowledged.From(framework.Kept), framework.ReadBatches(f, f.SavedFiles(full)...).From(framework.Kept), "hard links")
+		linked := framework.ReadBatches(f, f.SavedFiles(full)...)
+		require.Equal(f, full.Acknowledged.From(framework.Kept), linked.From(framework.Kept), "hard links")
 		f.Write("healthy", 1)
 		f.AwaitReplicated(3, "healthy", 0)
-		f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 1, "kafka.log:type=LogManager,name=OfflineLogDirectoryCount": 0})
+		f.AwaitGauges(3, framework.Gauges{
+			"ObserverDivergedCount":                                   1,
+			"kafka.log:type=LogManager,name=OfflineLogDirectoryCount": 0,
+		})
 	})
 
 	// The next leader epoch retries the save. The partial copy of a crashed attempt counts as free space.

@@ -9,10 +9,14 @@ import (
 )
 
 func TestZooKeeper(t *testing.T) {
-	f := start(t, localkafka.Spec{Mode: release.ZK, Brokers: 3, Properties: map[string]string{
-		"observer.broker.ids":     "1",
-		"replica.lag.time.max.ms": "36000000", // the periodic ISR check never runs
-	}})
+	f := start(t, localkafka.Spec{
+		Mode:    release.ZK,
+		Brokers: 3,
+		Properties: map[string]string{
+			"observer.broker.ids":     "1",
+			"replica.lag.time.max.ms": "36000000", // the periodic ISR check never runs
+		},
+	})
 	f.Subtest("StaticConfig", testStaticConfig)
 	f.Delete("static")
 	f.Set("observer.broker.ids", "2,3")

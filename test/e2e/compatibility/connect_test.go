@@ -36,10 +36,14 @@ func startConnect(f framework.Fixture) *connectWorker {
 	})
 	w.start(f, "connect")
 	w.putConnector(f, "source", map[string]string{
-		"connector.class": "FileStreamSource", "file": source.Name(), "topic": "lines",
+		"connector.class": "FileStreamSource",
+		"file":            source.Name(),
+		"topic":           "lines",
 	})
 	w.putConnector(f, "sink", map[string]string{
-		"connector.class": "FileStreamSink", "file": path(f, "sink.txt"), "topics": "lines",
+		"connector.class": "FileStreamSink",
+		"file":            path(f, "sink.txt"),
+		"topics":          "lines",
 	})
 	return w
 }
@@ -89,8 +93,11 @@ func (w *connectWorker) putConnector(f framework.Fixture, name string, config ma
 func (w *connectWorker) addSourceWithNewTopic(f framework.Fixture) {
 	require.NoError(f, os.WriteFile(path(f, "late.txt"), []byte("late\n"), 0o600))
 	w.putConnector(f, "late", map[string]string{
-		"connector.class": "FileStreamSource", "file": path(f, "late.txt"), "topic": "late",
-		"topic.creation.default.replication.factor": "4", "topic.creation.default.partitions": "1",
+		"connector.class": "FileStreamSource",
+		"file":            path(f, "late.txt"),
+		"topic":           "late",
+		"topic.creation.default.replication.factor": "4",
+		"topic.creation.default.partitions":         "1",
 	})
 	ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
 	defer cancel()

@@ -31,7 +31,8 @@ func startStreams(f framework.Fixture) *streamsApp {
 	producer := f.Client(kgo.DefaultProduceTopic("payments"))
 	s := &streamsApp{
 		results:  f.Client(kgo.ConsumeTopics("balances"), kgo.FetchIsolationLevel(kgo.ReadCommitted())),
-		balances: map[string]int64{}, booked: map[int64]bool{},
+		balances: map[string]int64{},
+		booked:   map[int64]bool{},
 	}
 	s.load = startLoad(f, func(n int64) {
 		// The producer is idempotent and retries indefinitely. A failure shows as a missing payment.

@@ -2,6 +2,7 @@
 package deploy
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -27,7 +28,8 @@ func TestApplyFromGit(t *testing.T) {
 	commit := clitest.Repository(t, repo, version)
 	data := clitest.DataWithoutCommits(t)
 	entry := "\n  " + version + ":\n"
-	clitest.ReplaceInFile(t, filepath.Join(data, "versions.lock"), regexp.QuoteMeta(entry), entry+`    commit: "`+commit+"\"\n")
+	pinned := entry + fmt.Sprintf("    commit: %q\n", commit)
+	clitest.ReplaceInFile(t, filepath.Join(data, "versions.lock"), regexp.QuoteMeta(entry), pinned)
 
 	screen := clitest.MustRun(t, "--data", data, "apply", "--version", version, "--git-url", repo, "--out", out)
 	assert.Contains(t, screen, "tag "+version+", commit "+commit[:16])

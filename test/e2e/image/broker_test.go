@@ -72,7 +72,9 @@ func (b broker) requireRecompression(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	codecs := map[string]kgo.CompressionCodec{
-		"zstd": kgo.ZstdCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(),
+		"zstd":   kgo.ZstdCompression(),
+		"snappy": kgo.SnappyCompression(),
+		"lz4":    kgo.Lz4Compression(),
 	}
 	for from, to := range map[string]string{"zstd": "snappy", "snappy": "lz4", "lz4": "zstd"} {
 		topic := from + "-to-" + to

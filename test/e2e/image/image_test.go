@@ -43,7 +43,8 @@ func TestPatchedImageRuns(t *testing.T) {
 
 	t.Run("a directory below opt", func(t *testing.T) {
 		home := "/opt/kafka_2.13-" + framework.Release
-		mine := derive(t, base, "localhost/my-kafka:"+framework.Release, "USER root\nRUN mv /opt/kafka "+home+"\nUSER appuser\n")
+		mine := derive(t, base, "localhost/my-kafka:"+framework.Release,
+			"USER root\nRUN mv /opt/kafka "+home+"\nUSER appuser\n")
 		runDocExample(t, registry, "image.md", "An image of your own")
 		requirePatched(t, mine, "localhost/kafka-observer:"+framework.Release, home)
 	})
@@ -64,7 +65,8 @@ func TestPatchedImageRuns(t *testing.T) {
 	t.Run("Containerfile", func(t *testing.T) {
 		const name = "localhost/observer-patch-test/containerfile"
 		run(t, "podman", "build", "--network=host", "--pull=false",
-			"-f", framework.RepositoryPath(t, "ci/Containerfile"), "--build-arg=BASE="+base, "-t", name, framework.Bundle(t, framework.Release))
+			"-f", framework.RepositoryPath(t, "ci/Containerfile"), "--build-arg=BASE="+base, "-t", name,
+			framework.Bundle(t, framework.Release))
 		t.Cleanup(func() { remove(t, name) })
 		requireSameFiles(t, base, name, "/opt/kafka")
 		start(t, name).requireRecompression(t)
@@ -80,7 +82,10 @@ func TestTwoPlatformsRun(t *testing.T) {
 	_ = exec.CommandContext(t.Context(), "podman", "manifest", "rm", list).Run() // left over from an interrupted run
 	run(t, "podman", "manifest", "create", list)
 	defer run(t, "podman", "manifest", "rm", list)
-	bases := map[string]string{"amd64": kafkaBase(t, framework.Release, "amd64"), "arm64": kafkaBase(t, framework.Release, "arm64")}
+	bases := map[string]string{
+		"amd64": kafkaBase(t, framework.Release, "amd64"),
+		"arm64": kafkaBase(t, framework.Release, "arm64"),
+	}
 	for _, base := range bases {
 		run(t, "podman", "manifest", "add", list, "containers-storage:"+base)
 	}
@@ -161,7 +166,8 @@ func runDocExample(t *testing.T, registry, page, section string) string {
 	require.True(t, ok, section)
 
 	dir := t.TempDir()
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", framework.Release+"-kraft"), os.DirFS(framework.Bundle(t, framework.Release))))
+	bundle := framework.Bundle(t, framework.Release)
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", filepath.Base(bundle)), os.DirFS(bundle)))
 	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/",
 		"4.1.0", framework.Release, "linux/amd64", "linux/"+runtime.GOARCH,
 		"observer-patch build", "true") // the test has a bundle

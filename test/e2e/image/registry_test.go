@@ -28,8 +28,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestRegistryInterop pushes a real bundle to CNCF Distribution, which has no referrers API, with authentication and immutable
-// tags. crane, cosign and trivy then read the result.
+// TestRegistryInterop pushes a real bundle to CNCF Distribution, which has no referrers API, with authentication and
+// immutable tags. crane, cosign and trivy then read the result.
 func TestRegistryInterop(t *testing.T) {
 	tier.Long(t)
 	b, err := bundle.Open(framework.Bundle(t, framework.Release))
@@ -43,7 +43,8 @@ func TestRegistryInterop(t *testing.T) {
 	repo := registry + "/kafka"
 	for _, key := range []string{"key", "other"} {
 		framework.Exec(t, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", key)
-		require.NoError(t, os.WriteFile(key+".pem", []byte(framework.Exec(t, "ssh-keygen", "-e", "-m", "PKCS8", "-f", key)), 0o600))
+		public := framework.Exec(t, "ssh-keygen", "-e", "-m", "PKCS8", "-f", key)
+		require.NoError(t, os.WriteFile(key+".pem", []byte(public), 0o600))
 	}
 
 	push := []string{"image", b.Dir, "--base", "base", "--push", repo + ":1", "--sign", "key", "--no-binary"}

@@ -31,7 +31,8 @@ func exporterFlag(t *testing.T, addr string) string {
 	agent := maventest.Fetch(t.Context(), t, []release.LockedArtifact{{
 		Coordinates: release.Coordinates{Group: "io.prometheus.jmx", Artifact: "jmx_prometheus_javaagent", Version: "1.0.1"},
 		Digest: release.Digest{
-			SHA256: "7d61f737fd661610ccc14aea79764faa1ea94a340cbc8f0029b3d2edea3d80c1", Size: 2886599,
+			SHA256: "7d61f737fd661610ccc14aea79764faa1ea94a340cbc8f0029b3d2edea3d80c1",
+			Size:   2886599,
 		},
 	}})
 	config := framework.RepositoryPath(t, "monitoring/jmx-exporter.yaml")

@@ -90,7 +90,8 @@ func (o operator) replaceLastInSyncDisk() {
 func (o operator) failOverAndBack() {
 	o.lose(1, 2)
 	o.awaitStatus("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
-	require.Contains(o, o.Command(exit.Done, "elect", "orders-0", "--yes"), "observer lists and assignments are as before")
+	require.Contains(o, o.Command(exit.Done, "elect", "orders-0", "--yes"),
+		"observer lists and assignments are as before")
 	require.Regexp(o, `orders-0 +4 +leader +200 +0`, o.Command(exit.Done, "lag", "orders-0"))
 	o.Command(exit.Done, "elect", "--yes")
 	o.Restart(1, 2)
@@ -141,12 +142,14 @@ func (o operator) racksAndOverrides() {
 	o.awaitStatus(healthy, "Protection    3 of 3")
 
 	// With a single full replica, all observers join.
-	require.Contains(o, o.Command(exit.Done, "demote", "4", "--topic", "orders"), "observers stay in the ISR of 2 partitions")
+	require.Contains(o, o.Command(exit.Done, "demote", "4", "--topic", "orders"),
+		"observers stay in the ISR of 2 partitions")
 	o.AwaitISR("orders", 1, 2, 4)
 	o.awaitStatus("3 of 3 partitions accept writes", "acks=all waits for the observers of orders-0 and orders-1")
 
 	o.Command(exit.Done, "auto", "under-replicated", "--topic", "orders")
-	require.Contains(o, o.Command(exit.Done, "reset", "--topic", "orders"), "observer.topic.orders.promotion=under-replicated")
+	require.Contains(o, o.Command(exit.Done, "reset", "--topic", "orders"),
+		"observer.topic.orders.promotion=under-replicated")
 	o.AwaitISR("orders", 1, 2)
 	require.Contains(o, o.Command(exit.Done, "promote", "4"), "undo: observer-patch demote --rack zone-4")
 	o.AwaitISR("orders.racks", 1, 2, 4)

@@ -24,8 +24,11 @@ type Fault struct {
 	// Nodes lists the target node IDs.
 	Nodes []int32
 	// inject and heal are called concurrently, once per target.
-	inject, heal func(context.Context, *localkafka.Cluster, *localkafka.Node) error
+	inject action
+	heal   action
 }
+
+type action func(context.Context, *localkafka.Cluster, *localkafka.Node) error
 
 // Inject applies the fault. It fails if a target is stopped or paused.
 func (f Fault) Inject(ctx context.Context, c *localkafka.Cluster) error {
@@ -40,9 +43,7 @@ func (f Fault) Inject(ctx context.Context, c *localkafka.Cluster) error {
 // Heal reverts the fault and waits for restarted nodes to become ready.
 func (f Fault) Heal(ctx context.Context, c *localkafka.Cluster) error { return f.each(ctx, c, f.heal) }
 
-func (f Fault) each(
-	ctx context.Context, c *localkafka.Cluster, do func(context.Context, *localkafka.Cluster, *localkafka.Node) error,
-) error {
+func (f Fault) each(ctx context.Context, c *localkafka.Cluster, do action) error {
 	var g errgroup.Group
 	for _, id := range f.Nodes {
 		g.Go(func() error { return do(ctx, c, c.Node(id)) })
@@ -64,7 +65,10 @@ func Kill(nodes ...int32) Fault {
 // Stop performs a controlled shutdown. It falls back to SIGKILL after 30 seconds, because the last broker cannot
 // hand off leadership.
 func Stop(nodes ...int32) Fault {
-	return Fault{Name: "stop", Nodes: nodes, heal: restart,
+	return Fault{
+		Name:  "stop",
+		Nodes: nodes,
+		heal:  restart,
 		inject: func(ctx context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
 			ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 			defer cancel()
@@ -72,22 +76,30 @@ func Stop(nodes ...int32) Fault {
 				return n.Kill()
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // Pause sends SIGSTOP, which resembles a long GC pause.
 func Pause(nodes ...int32) Fault {
-	return Fault{Name: "pause", Nodes: nodes,
+	return Fault{
+		Name:   "pause",
+		Nodes:  nodes,
 		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Pause() },
-		heal:   func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Resume() }}
+		heal:   func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Resume() },
+	}
 }
 
 // PowerLoss kills brokers and discards their unflushed data.
 func PowerLoss(nodes ...int32) Fault {
-	return Fault{Name: "power loss", Nodes: nodes, heal: restart,
+	return Fault{
+		Name:  "power loss",
+		Nodes: nodes,
+		heal:  restart,
 		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
 			return errors.Join(n.Kill(), truncateLogs(n.DataDir()))
-		}}
+		},
+	}
 }
 
 // truncateLogs truncates every partition in data to its recovery point, or to 0 if it has none.
@@ -100,7 +112,8 @@ func truncateLogs(data string) error {
 	for line := range strings.Lines(string(text)) {
 		var topic string
 		var partition, offset int64
-		if n, _ := fmt.Sscan(line, &topic, &partition, &offset); n == 3 {
+		// The first two lines, with the version and the number of entries, have fewer fields.
+		if _, err := fmt.Sscan(line, &topic, &partition, &offset); err == nil {
 			points[fmt.Sprintf("%s-%d", topic, partition)] = offset
 		}
 	}
@@ -122,17 +135,23 @@ func truncateLogs(data string) error {
 
 // ReplaceDisk kills brokers and wipes their log directories.
 func ReplaceDisk(nodes ...int32) Fault {
-	return Fault{Name: "disk replaced", Nodes: nodes, heal: restart,
+	return Fault{
+		Name:  "disk replaced",
+		Nodes: nodes,
+		heal:  restart,
 		inject: func(_ context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
 			return errors.Join(n.Kill(), c.ReplaceDisk(n.ID))
-		}}
+		},
+	}
 }
 
 // FailLogDir replaces a broker's log directory with a regular file, so that its next checkpoint fails with an I/O error
 // (KIP-112, KIP-858). Healing restarts the broker with the directory restored.
 func FailLogDir(node int32, dir string) Fault {
 	moved := dir + ".failed"
-	return Fault{Name: "log directory failure", Nodes: []int32{node},
+	return Fault{
+		Name:  "log directory failure",
+		Nodes: []int32{node},
 		inject: func(context.Context, *localkafka.Cluster, *localkafka.Node) error {
 			return errors.Join(os.Rename(dir, moved), os.WriteFile(dir, nil, 0o644))
 		},
@@ -141,43 +160,56 @@ func FailLogDir(node int32, dir string) Fault {
 				return err
 			}
 			return restart(ctx, c, n)
-		}}
+		},
+	}
 }
 
 // Partition drops all packets to and from node, which must be localkafka.Spec.Linked.
 func Partition(node int32) Fault {
-	return Fault{Name: "cut link", Nodes: []int32{node},
+	return Fault{
+		Name:  "cut link",
+		Nodes: []int32{node},
 		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
 			return c.SetPartitioned(true)
 		},
 		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
 			return c.SetPartitioned(false)
-		}}
+		},
+	}
 }
 
 // LimitBandwidth limits the bandwidth toward the linked node, in bits per second.
 func LimitBandwidth(node int32, bits int) Fault {
-	return Fault{Name: "slow link", Nodes: []int32{node},
+	return Fault{
+		Name:   "slow link",
+		Nodes:  []int32{node},
 		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(bits) },
-		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(0) }}
+		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(0) },
+	}
 }
 
 // AddLatency delays packets to and from the linked node by oneWay.
 func AddLatency(node int32, oneWay time.Duration) Fault {
-	return Fault{Name: "distance", Nodes: []int32{node},
+	return Fault{
+		Name:   "distance",
+		Nodes:  []int32{node},
 		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(oneWay) },
-		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(0) }}
+		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(0) },
+	}
 }
 
 // CorruptFile corrupts the nodes' observer ids files. kind is one of [Corruptions]. Healing writes good to the files.
 func CorruptFile(kind string, good string, nodes ...int32) Fault {
-	return Fault{Name: "text file: " + kind, Nodes: nodes,
+	return Fault{
+		Name:  "text file: " + kind,
+		Nodes: nodes,
 		inject: func(ctx context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
 			return corruptors[kind](ctx, n.IDsPath(), []byte(good))
 		},
 		heal: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
 			return rewrite(n.IDsPath(), []byte(good))
-		}}
+		},
+	}
 }
 
 // Corruptions lists the kinds that [CorruptFile] accepts.

@@ -41,7 +41,10 @@ const (
 const ticksPerMS = 10
 
 // column holds varints. Their first bytes are kept apart because they compress differently.
-type column struct{ first, rest bytes.Buffer }
+type column struct {
+	first bytes.Buffer
+	rest  bytes.Buffer
+}
 
 func (c *column) put(v int64) {
 	b := binary.AppendVarint(nil, v)
@@ -57,7 +60,7 @@ func (c *column) next() (int64, error) {
 		high, err = binary.ReadUvarint(&c.rest)
 		u |= high << 7
 	}
-	return int64(u>>1) ^ -int64(u&1), err
+	return int64(u>>1) ^ -int64(u&1), err // undoes the zigzag encoding of binary.AppendVarint
 }
 
 // series identifies the numbers that are delta-encoded against each other.
@@ -146,6 +149,7 @@ func (c *codec) op(op Op) *Op {
 }
 
 func (c *codec) partition(p *Partition) {
+	// The high watermark and the log end offsets are all close to the last acknowledged offset.
 	acked := c.last[series{colOffset, p.Topic, int64(p.ID)}]
 	c.number(colHW, &p.HW, acked)
 	p.LEO = maps.Clone(p.LEO)

@@ -2,6 +2,10 @@
 // faults. It is the only input to verdicts. All times are milliseconds since the start of the run.
 package history
 
+import (
+	"slices"
+)
+
 // Event is one line of events.jsonl. Exactly one of the pointers is set.
 type Event struct {
 	// At is the completion time, in milliseconds since the start of the run.
@@ -92,8 +96,7 @@ type Fault struct {
 
 // Stops reports whether the fault halts its targets.
 func (f Fault) Stops() bool {
-	return f.Name == "kill -9" || f.Name == "stop" || f.Name == "pause" || f.Name == "power loss" ||
-		f.Name == "disk replaced"
+	return slices.Contains([]string{"kill -9", "stop", "pause", "power loss", "disk replaced"}, f.Name)
 }
 
 // Run is N records of one producer with consecutive sequence numbers at consecutive offsets.

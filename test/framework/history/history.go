@@ -54,14 +54,16 @@ func (h History) Mark(name string) (Event, bool) {
 // Faults returns the fault events with the given name and phase. An empty name matches all faults.
 func (h History) Faults(name, phase string) []Event {
 	return slices.DeleteFunc(slices.Clone(h), func(e Event) bool {
-		return e.Fault == nil || e.Fault.Phase != phase || name != "" && e.Fault.Name != name
+		matches := e.Fault != nil && e.Fault.Phase == phase && (name == "" || e.Fault.Name == name)
+		return !matches
 	})
 }
 
 // Sample is the state of one partition in one View.
 type Sample struct {
 	// From and At are when the sample began and ended, milliseconds since the run began.
-	From, At   float64
+	From       float64
+	At         float64
 	Via        int32
 	Controller int32
 	// Brokers lists the live brokers.
@@ -77,8 +79,14 @@ func (e Event) Samples(topic string) []Sample {
 	var out []Sample
 	for _, p := range e.View.Partitions {
 		if topic == "" || p.Topic == topic {
-			out = append(out, Sample{From: e.View.From, At: e.At, Via: e.View.Via, Controller: e.View.Controller,
-				Brokers: e.View.Brokers, Partition: p})
+			out = append(out, Sample{
+				From:       e.View.From,
+				At:         e.At,
+				Via:        e.View.Via,
+				Controller: e.View.Controller,
+				Brokers:    e.View.Brokers,
+				Partition:  p,
+			})
 		}
 	}
 	return out

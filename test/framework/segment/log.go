@@ -17,7 +17,8 @@ import (
 
 // Summary describes the log of one replica.
 type Summary struct {
-	Batches, Bytes int64
+	Batches int64
+	Bytes   int64
 	// SHA256 is the hex digest of all batches in order, regardless of segment boundaries.
 	SHA256 string
 	// End is the log end offset.

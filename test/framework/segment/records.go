@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"observer-patch/internal/cluster/recordbatch"
-
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/recordbatch"
 )
 
 // Record is the payload of a record. An empty key is encoded as null.
@@ -17,9 +17,14 @@ type Record struct{ Key, Value string }
 // Encode returns an uncompressed batch with base offset 0, as a producer without idempotence sends it.
 func Encode(created time.Time, records ...Record) []byte {
 	batch := kmsg.RecordBatch{
-		Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		FirstTimestamp: created.UnixMilli(), MaxTimestamp: created.UnixMilli(),
-		NumRecords: int32(len(records)), LastOffsetDelta: int32(len(records) - 1),
+		Magic:           2,
+		ProducerID:      -1,
+		ProducerEpoch:   -1,
+		FirstSequence:   -1,
+		FirstTimestamp:  created.UnixMilli(),
+		MaxTimestamp:    created.UnixMilli(),
+		NumRecords:      int32(len(records)),
+		LastOffsetDelta: int32(len(records) - 1),
 	}
 	for i, r := range records {
 		record := kmsg.Record{OffsetDelta: int32(i), Value: []byte(r.Value)}
@@ -44,7 +49,7 @@ func Decode(batches []byte) ([]Record, error) {
 	}
 	records := make([]Record, len(fetched.Records))
 	for i, r := range fetched.Records {
-		records[i] = Record{string(r.Key), string(r.Value)}
+		records[i] = Record{Key: string(r.Key), Value: string(r.Value)}
 	}
 	return records, nil
 }

@@ -38,18 +38,32 @@ func TestSummaryRefusesBatchesOutOfOrder(t *testing.T) {
 }
 
 func TestTruncate(t *testing.T) {
-	for _, c := range []struct{ offset, end int64 }{
-		{0, 0}, {9, 0}, {10, 10}, {11, 10}, {12, 12}, {17, 12}, {18, 18}, {99, 18},
-	} {
-		dir := t.TempDir()
-		write(t, dir, "00000000000000000000.log", append(batch(0, 10, "first"), batch(10, 2, "second")...))
-		write(t, dir, "00000000000000000012.log", append(batch(12, 6, "third"), batch(18, 1, "half")[:20]...))
-		write(t, dir, "00000000000000000012.index", nil)
-		require.NoError(t, Truncate(dir, c.offset))
-		s, err := Summarize(dir)
-		require.NoError(t, err, "offset %d", c.offset)
-		require.Equal(t, c.end, s.End, "offset %d", c.offset)
-		require.NoFileExists(t, filepath.Join(dir, "00000000000000000012.index"), "it has to be built again")
+	tests := []struct {
+		name   string
+		offset int64
+		end    int64
+	}{
+		{name: "everything", offset: 0, end: 0},
+		{name: "within the first batch", offset: 9, end: 0},
+		{name: "between two batches", offset: 10, end: 10},
+		{name: "within the last batch of a segment", offset: 11, end: 10},
+		{name: "between two segments", offset: 12, end: 12},
+		{name: "within the second segment", offset: 17, end: 12},
+		{name: "at the torn write", offset: 18, end: 18},
+		{name: "beyond the end", offset: 99, end: 18},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			write(t, dir, "00000000000000000000.log", append(batch(0, 10, "first"), batch(10, 2, "second")...))
+			write(t, dir, "00000000000000000012.log", append(batch(12, 6, "third"), batch(18, 1, "half")[:20]...))
+			write(t, dir, "00000000000000000012.index", nil)
+			require.NoError(t, Truncate(dir, c.offset))
+			s, err := Summarize(dir)
+			require.NoError(t, err)
+			require.Equal(t, c.end, s.End)
+			require.NoFileExists(t, filepath.Join(dir, "00000000000000000012.index"), "it has to be built again")
+		})
 	}
 }
 

@@ -25,16 +25,17 @@ func Truncate(dir string, offset int64) error {
 		if err != nil {
 			return fmt.Errorf("cut %s: %w", f, err)
 		}
-		if info, err := os.Stat(f); err != nil || info.Size() == at {
-			if err != nil {
-				return fmt.Errorf("cut %s: %w", f, err)
-			}
-			continue
+		info, err := os.Stat(f)
+		if err != nil {
+			return fmt.Errorf("cut %s: %w", f, err)
+		}
+		if info.Size() == at {
+			continue // the whole segment is below offset
 		}
 		if err := os.Truncate(f, at); err != nil {
 			return fmt.Errorf("cut %s: %w", f, err)
 		}
-		stale := files[i+1:]
+		stale := slices.Clone(files[i+1:])
 		for _, f := range files[i:] {
 			base := strings.TrimSuffix(f, ".log")
 			stale = append(stale, base+".index", base+".timeindex", base+".txnindex")
@@ -61,11 +62,13 @@ func position(path string, offset int64) (int64, error) {
 	for {
 		at := r.Position()
 		b, err := r.Next()
-		if errors.Is(err, io.EOF) || errors.Is(err, recordbatch.ErrCorrupt) || err == nil && b.LastOffset >= offset {
+		switch {
+		case errors.Is(err, io.EOF), errors.Is(err, recordbatch.ErrCorrupt):
 			return at, nil
-		}
-		if err != nil {
+		case err != nil:
 			return 0, err
+		case b.LastOffset >= offset:
+			return at, nil
 		}
 	}
 }

@@ -106,20 +106,33 @@ func (p *Producer) run(ctx context.Context) {
 
 // send hands one record to the client. It blocks only when the client's buffer is full.
 func (p *Producer) send(partition int32, seq int64) {
-	began := time.Now()
-	r := &kgo.Record{Topic: p.opt.Topic, Partition: partition, Value: encode(p.opt.Name, seq, p.opt.Size)}
+	op := p.opt.newOp(partition, seq, p.rec.Now())
 	p.wg.Add(1)
 	// Stopping the producer must not cancel in-flight records.
-	p.clients[partition].Produce(context.Background(), r, func(r *kgo.Record, err error) {
+	p.clients[partition].Produce(context.Background(), p.opt.newRecord(op), func(r *kgo.Record, err error) {
 		defer p.wg.Done()
-		op := history.Op{Producer: p.opt.Name, Topic: p.opt.Topic, Partition: partition, Seq: seq,
-			Start: p.rec.At(began), End: p.rec.Now(), Offset: r.Offset, Outcome: outcome(err)}
-		if err != nil {
-			op.Err = err.Error()
-			op.Offset = -1
-		}
+		complete(&op, r, err, p.rec.Now())
 		p.rec.Record(history.Event{Op: &op})
 	})
+}
+
+func (o Options) newOp(partition int32, seq int64, start float64) history.Op {
+	return history.Op{Producer: o.Name, Topic: o.Topic, Partition: partition, Seq: seq, Start: start}
+}
+
+func (o Options) newRecord(op history.Op) *kgo.Record {
+	return &kgo.Record{Topic: op.Topic, Partition: op.Partition, Value: encode(op.Producer, op.Seq, o.Size)}
+}
+
+// complete fills in the result of a produced record.
+func complete(op *history.Op, r *kgo.Record, err error, end float64) {
+	op.End = end
+	op.Offset = r.Offset
+	op.Outcome = outcome(err)
+	if err != nil {
+		op.Err = err.Error()
+		op.Offset = -1
+	}
 }
 
 // outcome classifies a produce error. Only an explicit rejection proves that the record was not appended.

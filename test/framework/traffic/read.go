@@ -31,10 +31,15 @@ func Read(
 		isolation = kgo.ReadCommitted()
 	}
 	from := &fetchCounter{bytes: map[int32]int64{}}
-	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.FetchIsolationLevel(isolation),
-		kgo.DialTimeout(2*time.Second), kgo.Rack(v.Rack),
-		kgo.KeepControlRecords(), kgo.WithHooks(from),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(addrs...),
+		kgo.FetchIsolationLevel(isolation),
+		kgo.DialTimeout(2*time.Second),
+		kgo.Rack(v.Rack),
+		kgo.KeepControlRecords(), // the log may end with a transaction marker
+		kgo.WithHooks(from),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}),
+	)
 	if err != nil {
 		return fmt.Errorf("consumer of %s-%d: %w", topic, partition, err)
 	}
@@ -64,8 +69,15 @@ func Read(
 		}
 	}
 	rec.Record(history.Event{
-		Read: &history.Read{Topic: topic, Partition: partition, Committed: v.Committed, End: next, Runs: runs,
-			Rack: v.Rack, Broker: from.soleBroker()},
+		Read: &history.Read{
+			Topic:     topic,
+			Partition: partition,
+			Committed: v.Committed,
+			End:       next,
+			Runs:      runs,
+			Rack:      v.Rack,
+			Broker:    from.soleBroker(),
+		},
 	})
 	return nil
 }

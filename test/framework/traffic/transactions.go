@@ -75,7 +75,8 @@ func (t *Transactions) run(ctx context.Context) {
 	defer close(t.done)
 	for n := 0; ctx.Err() == nil; n++ {
 		// Stopping the producer must not leave a transaction open.
-		if t.err = t.runTransaction(context.WithoutCancel(ctx), n); t.err != nil {
+		t.err = t.runTransaction(context.WithoutCancel(ctx), n)
+		if t.err != nil {
 			return
 		}
 	}
@@ -109,32 +110,17 @@ func (t *Transactions) write(ctx context.Context, n int) (ops []history.Op, fail
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for i := range perTransaction {
-		for k := range t.opt.Partitions {
-			seq := int64(n*perTransaction + i)
-			began := t.rec.Now()
+		for partition := range t.opt.Partitions {
+			op := t.opt.newOp(partition, int64(n*perTransaction+i), t.rec.Now())
 			wg.Add(1)
-			t.client.Produce(ctx, &kgo.Record{Topic: t.opt.Topic, Partition: k, Value: encode(t.opt.Name, seq, t.opt.Size)},
-				func(r *kgo.Record, err error) {
-					defer wg.Done()
-					mu.Lock()
-					defer mu.Unlock()
-					op := history.Op{
-						Producer:  t.opt.Name,
-						Topic:     t.opt.Topic,
-						Partition: k,
-						Seq:       seq,
-						Start:     began,
-						End:       t.rec.Now(),
-						Offset:    r.Offset,
-						Outcome:   outcome(err),
-					}
-					if err != nil {
-						op.Err = err.Error()
-						op.Offset = -1
-						failed = errors.Join(failed, err)
-					}
-					ops = append(ops, op)
-				})
+			t.client.Produce(ctx, t.opt.newRecord(op), func(r *kgo.Record, err error) {
+				defer wg.Done()
+				mu.Lock()
+				defer mu.Unlock()
+				complete(&op, r, err, t.rec.Now())
+				failed = errors.Join(failed, err)
+				ops = append(ops, op)
+			})
 		}
 	}
 	wg.Wait()
