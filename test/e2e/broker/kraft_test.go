@@ -141,7 +141,9 @@ func testOfflineObserver(f framework.Fixture) {
 
 	f.Kill(4)
 	f.Converge()
-	f.Subtest("IdlePartitionIsUnderReplicated", func(f framework.Fixture) { f.AwaitGauges(1, framework.Gauges{underReplicated: 1}) })
+	f.Subtest("IdlePartitionIsUnderReplicated", func(f framework.Fixture) {
+		f.AwaitGauges(1, framework.Gauges{underReplicated: 1})
+	})
 	f.Subtest("PlacementPrefersLiveObservers", func(f framework.Fixture) {
 		for _, p := range place(f, "live", 3) {
 			require.Contains(f, []int32{3, 5}, p.Replicas[2])

@@ -97,7 +97,8 @@ func (o operator) failOverAndBack() {
 	o.Restart(1, 2)
 	o.AwaitISR("orders", 1, 2)
 	o.awaitStatus(healthy)
-	require.Equal(o, 6, strings.Count(o.Command(exit.Done, "lag", "orders"), " 200 "), "every replica has every record again")
+	lag := o.Command(exit.Done, "lag", "orders")
+	require.Equal(o, 6, strings.Count(lag, " 200 "), "every replica has every record again")
 }
 
 func (o operator) promoteAutomatically() {
