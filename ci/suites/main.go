@@ -58,7 +58,7 @@ func plan(packages []string, all bool) []stage {
 	// The long tests of these packages have deadlines or measure, so they get the machine to themselves.
 	var quiet []string
 	if all {
-		quiet = take("/test/robustness", "/test/bench/...")
+		quiet = take("/test/robustness", "/test/bench", "/test/bench/throughput")
 	}
 	// The longest come first, so that the lane does not end with one cluster and an idle core.
 	clusters := take(

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
@@ -31,7 +32,11 @@ func TestInstall(t *testing.T) {
 		NodeJars:  map[int32]string{localkafka.FirstController: framework.StockJars},
 	})
 	stock := digests(t, libs)
-	f.Set("observer.broker.ids", "")
+	require.NoError(t, f.Cluster.Configure(t.Context(), map[string]*string{"observer.broker.ids": new("")}))
+	// A stock broker does not know the key, so it hides the value.
+	f.Await("the broker has the key", func(t *assert.CollectT) {
+		require.Contains(t, f.Defaults(t, 1), "observer.broker.ids")
+	})
 	require.Zero(t, f.LogLines(t, 1, patchedLine), "stock jars")
 	require.False(t, doctor(t, home).Patched)
 
