@@ -1,20 +1,19 @@
 package operate
 
 import (
-	"strings"
+	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/tier"
 )
-
-// bothDiverged is what status prints once the observer has fetched from the new leader of each partition.
-const bothDiverged = "Observer 4 has stopped replicating orders-0 and orders-1"
-
-const healthy = "✓ HEALTHY"
 
 // TestIncidents replaces an observer, then follows the advice of status through rack failures and a disk replacement.
 // Each step begins in the state that the one before has left.
@@ -42,7 +41,7 @@ func (o operator) commonIncidents() {
 	o.CreatePartitions("orders", [][]int32{{1, 2, 3}, {2, 1, 3}})
 	o.AwaitISR("orders", 1, 2)
 	o.produce(100)
-	o.awaitStatus(healthy, "Protection    2 of 2")
+	o.awaitVerdict(status.OK, 2)
 	o.reassign()
 	o.watchCycle()
 	o.promoteByHand()
@@ -54,17 +53,18 @@ func (o operator) commonIncidents() {
 // promoteByHand loses one of two full replicas, which stops writes until the observer is promoted.
 func (o operator) promoteByHand() {
 	o.lose(2)
-	offline := "offline: broker 2 (rack zone-2)."
-	if o.Cluster.Spec.Mode == release.ZK { // ZooKeeper mode does not report the racks of offline brokers
-		offline = "offline: broker 2."
+	report := o.awaitOutage(advice.Promote, 2)
+	require.Equal(o, 2, report.BelowMinISR)
+	require.Equal(o, 2, broker(report, 1).Leaderless, "a restart of broker 1 would leave no leader")
+	if o.Cluster.Spec.Mode == release.KRaft { // ZooKeeper mode does not report the racks of offline brokers
+		require.Equal(o, "zone-2", broker(report, 2).Rack)
 	}
-	o.awaitStatus("WRITES ARE FAILING   2 of 2 partitions are below min.insync.replicas", offline,
-		"observer-patch promote 4 --bootstrap-server", "Do not restart broker 1: it is the only leader left.")
+	require.Contains(o, o.Command(exit.Failed, "status"), "observer-patch promote 4 --bootstrap-server")
 	require.Contains(o, o.Command(exit.Done, "promote", "4"), "writes work on all partitions")
 	o.produce(100)
 	o.Restart(2)
 	o.AwaitISR("orders", 1, 2, 4)
-	o.awaitStatus("DEGRADED", "Protection    0 of 2")
+	o.awaitVerdict(status.Degraded, 0)
 	o.Command(exit.Done, "demote", "4")
 	o.AwaitISR("orders", 1, 2)
 }
@@ -72,15 +72,16 @@ func (o operator) promoteByHand() {
 // replaceLastInSyncDisk lets the last in-sync replica return empty. Only the observer retains the records.
 func (o operator) replaceLastInSyncDisk() {
 	o.lose(2)
-	o.awaitStatus("2 of 2 partitions are below")
+	o.awaitOutage(advice.Promote, 2)
 	o.lose(1)
-	o.awaitStatus("2 of 2 partitions have no leader", "observer-patch elect --bootstrap-server")
+	require.Equal(o, 2, o.awaitOutage(advice.Elect, 1, 2).Leaderless)
 	o.Command(exit.Refused, "promote", "1")
 	require.NoError(o, o.Cluster.ReplaceDisk(1))
 	o.Restart(1)
 	o.Restart(2) // with ELR, Kafka elects broker 1 when the others have come back after it
 	o.AwaitISR("orders", 1, 2)
-	o.awaitStatus(bothDiverged, "Do not promote observer 4")
+	o.awaitDiverged()
+	require.Contains(o, o.Command(exit.Failed, "status"), "Do not promote observer 4")
 	o.Command(exit.Refused, "promote", "4")
 	out := o.Command(exit.Done, "elect")
 	require.Contains(o, out, "4  200 records")
@@ -89,45 +90,49 @@ func (o operator) replaceLastInSyncDisk() {
 
 func (o operator) failOverAndBack() {
 	o.lose(1, 2)
-	o.awaitStatus("2 of 2 partitions have no leader", "offline: broker 1", ", broker 2")
+	require.Equal(o, 2, o.awaitOutage(advice.Elect, 1, 2).Leaderless)
 	require.Contains(o, o.Command(exit.Done, "elect", "orders-0", "--yes"),
 		"observer lists and assignments are as before")
-	require.Regexp(o, `orders-0 +4 +leader +200 +0`, o.Command(exit.Done, "lag", "orders-0"))
+	leader := o.lagOf(isLeader)
+	require.EqualValues(o, 4, leader.Broker)
+	require.EqualValues(o, 200, leader.LogEnd.Value)
 	o.Command(exit.Done, "elect", "--yes")
 	o.Restart(1, 2)
 	o.AwaitISR("orders", 1, 2)
-	o.awaitStatus(healthy)
-	lag := o.Command(exit.Done, "lag", "orders")
-	require.Equal(o, 6, strings.Count(lag, " 200 "), "every replica has every record again")
+	o.awaitVerdict(status.OK, 2)
+	require.Equal(o, slices.Repeat([]int64{200}, 6), o.logEnds("orders"), "every replica has every record again")
 }
 
 func (o operator) promoteAutomatically() {
 	o.Command(exit.Done, "auto", "on")
 	o.lose(2)
-	o.awaitStatus("DEGRADED", "Observer 4 replaces 2 missing in-sync replicas.")
+	o.awaitStatus("the promotion", func(t *assert.CollectT, r status.Report) {
+		require.Equal(t, status.Degraded, r.Verdict)
+		require.Equal(t, 2, broker(r, 4).InSync)
+	})
 	o.produce(100)
 	o.Restart(2)
 	o.AwaitISR("orders", 1, 2)
-	o.awaitStatus(healthy)
+	o.awaitVerdict(status.OK, 2)
 	o.Command(exit.Done, "auto", "off")
 }
 
 // discardDivergedRecords diverges again, and this time keeps the leader's log and replays the observer's records.
 func (o operator) discardDivergedRecords() {
 	o.lose(2)
-	o.awaitStatus("2 of 2 partitions are below")
+	o.awaitOutage(advice.Promote, 2)
 	o.lose(1)
 	require.NoError(o, o.Cluster.ReplaceDisk(1))
 	o.Restart(1)
 	o.Restart(2)
 	o.AwaitISR("orders", 1, 2)
-	o.awaitStatus(bothDiverged)
+	o.awaitDiverged()
 	o.Command(exit.Done, "elect", "--discard-diverged", "4", "--export-dir", "export", "--yes")
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
-	o.awaitStatus(healthy)
-	require.Regexp(o, `orders-0 +4 +observer +0 +0`, o.Command(exit.Done, "lag", "orders-0"))
+	o.awaitVerdict(status.OK, 2)
+	require.Equal(o, kafka.Known[int64](0), o.lagOf(isObserver).LogEnd)
 	o.Command(exit.Done, "salvage", "replay", "export", "--yes")
-	require.Regexp(o, `orders-0 +\d +leader +300 `, o.Command(exit.Done, "lag", "orders-0"))
+	require.EqualValues(o, 300, o.lagOf(isLeader).LogEnd.Value)
 }
 
 // racksAndOverrides switches orders over to other observers and back, while a second topic follows the default.
@@ -140,13 +145,14 @@ func (o operator) racksAndOverrides() {
 	o.AwaitISR("orders", 1, 4)
 	o.produce(1)
 	o.AwaitISR("orders.racks", 1, 2)
-	o.awaitStatus(healthy, "Protection    3 of 3")
+	o.awaitVerdict(status.OK, 3)
 
 	// With a single full replica, all observers join.
 	require.Contains(o, o.Command(exit.Done, "demote", "4", "--topic", "orders"),
 		"observers stay in the ISR of 2 partitions")
 	o.AwaitISR("orders", 1, 2, 4)
-	o.awaitStatus("3 of 3 partitions accept writes", "acks=all waits for the observers of orders-0 and orders-1")
+	o.awaitStatus("that writes work", func(t *assert.CollectT, r status.Report) { require.Equal(t, 3, r.Writable) })
+	require.Contains(o, o.TryCommand("status").Stdout, "acks=all waits for the observers of orders-0 and orders-1")
 
 	o.Command(exit.Done, "auto", "under-replicated", "--topic", "orders")
 	require.Contains(o, o.Command(exit.Done, "reset", "--topic", "orders"),

@@ -5,14 +5,18 @@ package operate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
@@ -78,16 +82,72 @@ func (o operator) awaitACLs(want int) {
 	}))
 }
 
-// awaitStatus waits until status prints all texts.
-func (o operator) awaitStatus(texts ...string) {
+// awaitStatus waits until the assertions of check hold for the report of status, and returns that report.
+func (o operator) awaitStatus(what string, check func(*assert.CollectT, status.Report)) (report status.Report) {
 	o.Helper()
-	o.Await("status", func(t *assert.CollectT) {
-		screen := o.TryCommand("status").Output()
-		for _, text := range texts {
-			require.Contains(t, screen, text)
-		}
+	o.Await("status reports "+what, func(t *assert.CollectT) {
+		report = status.Report{}
+		o.CommandJSON(t, &report, "status")
+		check(t, report)
+	})
+	return report
+}
+
+// awaitVerdict waits for a verdict, with this many protected partitions.
+func (o operator) awaitVerdict(verdict status.Verdict, protected int) status.Report {
+	o.Helper()
+	return o.awaitStatus(string(verdict), func(t *assert.CollectT, r status.Report) {
+		require.Equal(t, verdict, r.Verdict)
+		require.Equal(t, protected, r.Protection.Protected)
 	})
 }
+
+// awaitOutage waits until the given brokers are offline, and the advice includes a step of this kind.
+func (o operator) awaitOutage(remedy advice.Kind, offline ...int32) status.Report {
+	o.Helper()
+	return o.awaitStatus("an outage", func(t *assert.CollectT, r status.Report) {
+		require.Equal(t, status.Failing, r.Verdict)
+		for _, b := range r.Brokers {
+			require.Equal(t, slices.Contains(offline, b.ID), !b.Alive, "broker %d is offline", b.ID)
+		}
+		steps := lo.FlatMap(r.Advice, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
+		require.True(t, slices.ContainsFunc(steps, func(s advice.Step) bool { return s.Kind == remedy }), "%+v", steps)
+	})
+}
+
+// awaitDiverged waits until observer 4 has fetched from the new leader of both partitions, and has stopped.
+func (o operator) awaitDiverged() {
+	o.Helper()
+	o.awaitStatus("a diverged observer", func(t *assert.CollectT, r status.Report) {
+		require.Equal(t, 2, broker(r, 4).Diverged)
+	})
+}
+
+func broker(r status.Report, id int32) status.Broker {
+	found, _ := lo.Find(r.Brokers, func(b status.Broker) bool { return b.ID == id })
+	return found
+}
+
+// logEnds returns the log end offset of each replica that 'lag' lists for a topic or partition.
+func (o operator) logEnds(selector string) []int64 {
+	o.Helper()
+	var lags []status.ReplicaLag
+	o.CommandJSON(o, &lags, "lag", selector)
+	return lo.Map(lags, func(lag status.ReplicaLag, _ int) int64 { return lag.LogEnd.Value })
+}
+
+// lagOf returns what 'lag' reports for one replica of orders-0.
+func (o operator) lagOf(match func(status.ReplicaLag) bool) status.ReplicaLag {
+	o.Helper()
+	var lags []status.ReplicaLag
+	o.CommandJSON(o, &lags, "lag", "orders-0")
+	lag, found := lo.Find(lags, match)
+	require.True(o, found, "%+v", lags)
+	return lag
+}
+
+func isLeader(lag status.ReplicaLag) bool   { return lag.Role == "leader" }
+func isObserver(lag status.ReplicaLag) bool { return lag.Role == "observer" }
 
 // lose kills brokers and waits until their sessions have expired.
 func (o operator) lose(ids ...int32) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/status"
 	"observer-patch/test/framework"
 )
 
@@ -34,7 +35,7 @@ func (o operator) watchCycle() {
 	o.AwaitISR("orders", 1, 2)
 	o.awaitEvents(filepath.Join(state, "audit.jsonl"), "promote", "started", "demote", "demoted")
 	require.NoError(o, successor.Terminate())
-	o.awaitStatus(healthy)
+	o.awaitVerdict(status.OK, 2)
 }
 
 func (o operator) startWatch(flags ...string) *framework.Daemon {
