@@ -50,7 +50,7 @@ func Execute(ctx context.Context, env *Env, commands func(*Env) *cobra.Command, 
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		fmt.Fprintf(env.Err, "%s: interrupted\n", root.Name())
 	} else if err != nil && !errors.Is(err, cmdutil.ErrReported) {
-		fmt.Fprintf(env.Err, "%s: %s\n", root.Name(), cmdutil.Sanitize(err.Error()))
+		fmt.Fprintf(env.Err, "%s: %s\n", root.Name(), textutil.Sanitize(err.Error()))
 		if errors.Is(err, syscall.ENOSPC) {
 			fmt.Fprintln(env.Err, "Free some space on that file system and run the command again.")
 		}

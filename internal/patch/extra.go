@@ -69,7 +69,9 @@ func (t Tree) conflict(fsys fs.FS, catalog *anchor.Catalog, target release.Targe
 		return err
 	}
 	for _, mismatch := range plan.Mismatches {
-		place := slices.IndexFunc(plain.Matches, func(l anchor.Match) bool { return l.Pos == mismatch.Pos && l.Path == mismatch.Path })
+		place := slices.IndexFunc(plain.Matches, func(match anchor.Match) bool {
+			return match.Pos == mismatch.Pos && match.Path == mismatch.Path
+		})
 		file := slices.IndexFunc(t.Files, func(f File) bool { return f.Path == mismatch.Path })
 		if place < 0 || file < 0 {
 			continue

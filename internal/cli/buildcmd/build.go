@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
+	"observer-patch/internal/textutil"
 )
 
 // buildOptions are the options of build and apply, which run the same pipeline.
@@ -96,7 +97,7 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 	}
-	screen := &buildScreen{w: env.Out, progress: cmdutil.Progress{Out: env.Err}, flags: o, several: len(targets) > 1}
+	screen := &buildScreen{w: env.Out, progress: textutil.Progress{Out: env.Err}, flags: o, several: len(targets) > 1}
 	if o.format != "table" {
 		screen.w = io.Discard
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
@@ -103,7 +102,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 // buildScreen prints the text output of build and apply.
 type buildScreen struct {
 	w        io.Writer
-	progress cmdutil.Progress
+	progress textutil.Progress
 	flags    *buildOptions
 	several  bool // more than one target
 }

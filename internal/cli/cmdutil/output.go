@@ -9,8 +9,6 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
-
-	"observer-patch/internal/textutil"
 )
 
 // Format is the value of -o: table or json.
@@ -73,11 +71,5 @@ func PrintRows[T any](w io.Writer, f Format, rows []T, header table.Row, row fun
 	return nil
 }
 
-// Sanitize is [textutil.Sanitize].
-func Sanitize(text string) string { return textutil.Sanitize(text) }
-
 // Join formats values as a space-separated list.
 func Join[T any](values []T) string { return strings.Trim(fmt.Sprint(values), "[]") }
-
-// Progress is [textutil.Progress].
-type Progress = textutil.Progress

@@ -123,7 +123,14 @@ func anchorRows(p *patch.Plan) []anchorRow {
 		}
 	}
 	for _, match := range p.Matches {
-		rows = append(rows, anchorRow{Target: target, Hook: match.Hook, Path: match.Path, Line: match.Start, Count: 1, Place: match.Place})
+		rows = append(rows, anchorRow{
+			Target: target,
+			Hook:   match.Hook,
+			Path:   match.Path,
+			Line:   match.Start,
+			Count:  1,
+			Place:  match.Place,
+		})
 	}
 	for _, m := range p.Mismatches {
 		rows = append(rows, anchorRow{

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/sentinel"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -109,7 +110,7 @@ func (s *sentinelOptions) runMatrix(
 	}
 	r := sentinel.NewReport(env.Version, steps)
 	r.Shard = shard
-	progress := cmdutil.Progress{Out: env.Err}
+	progress := textutil.Progress{Out: env.Err}
 	n := 0
 	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
 		n++
@@ -144,6 +145,6 @@ func (s *sentinelOptions) report(env *cmdutil.Env, r *sentinel.Report) error {
 	if done, err := s.format.EncodeJSON(env.Out, r); done {
 		return err
 	}
-	_, err := io.WriteString(env.Out, cmdutil.Sanitize(r.Text()))
+	_, err := io.WriteString(env.Out, textutil.Sanitize(r.Text()))
 	return err
 }

@@ -306,7 +306,8 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if partition := s.Partition(t.Topic, p.Partition); partition != nil && len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+			partition := s.Partition(t.Topic, p.Partition)
+			if partition != nil && len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				// The metadata of a broker may be older than the reassignment.
 				partition.Replicas = p.Replicas
 				partition.Adding = p.AddingReplicas

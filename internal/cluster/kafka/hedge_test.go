@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/framework/tier"
 )
 
 func newFakeCluster(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
@@ -24,6 +26,7 @@ func newFakeCluster(t *testing.T, brokers int) (*kfake.Cluster, *Client) {
 
 // An unresponsive broker stays registered until its session expires.
 func TestSnapshotUnresponsiveBroker(t *testing.T) {
+	tier.Full(t)
 	// The gap between this and the deadline below separates a slow machine from a snapshot that waits for the timeout.
 	defer func(d time.Duration) { requestTimeout = d }(requestTimeout)
 	requestTimeout = 15 * time.Minute
@@ -55,6 +58,7 @@ func TestSnapshotUnresponsiveBroker(t *testing.T) {
 
 // A slow success wins over a fast error.
 func TestSnapshotPrefersSlowSuccess(t *testing.T) {
+	tier.Full(t)
 	fake, c := newFakeCluster(t, 2)
 	describe := kmsg.NewPtrDescribeClusterRequest()
 	kafkaErr := make(chan struct{})

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/framework/tier"
 )
 
 // stubLog serves the same log for every partition. The record at offset n has the timestamp logCreated + n seconds.
@@ -147,7 +149,8 @@ func firstDifference(a, b *stubLog, offset int) int64 {
 
 func TestDivergenceOfRandomLogs(t *testing.T) {
 	diverged := 0
-	for seed := range uint64(3000) {
+	seeds := tier.Choose[uint64](300, 3000, 3000)
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 0))
 		logs, leader, epoch := randomLogs(r)
 		for _, l := range logs {
@@ -178,7 +181,7 @@ func TestDivergenceOfRandomLogs(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, diverged, 500)
+	require.Greater(t, diverged, int(seeds/6))
 }
 
 func TestEveryPartitionIsComparedInBatches(t *testing.T) {

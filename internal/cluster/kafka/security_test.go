@@ -17,6 +17,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/framework/tier"
 )
 
 // tryConnect connects with the given client.properties, and returns the warnings and the error.
@@ -46,46 +47,110 @@ func TestSASLMechanisms(t *testing.T) {
 	defer c.Close()
 	address := c.ListenAddrs()[0]
 	const sasl = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism="
-	for name, properties := range map[string]string{
-		"plain":    sasl + "PLAIN\n" + jaas("plain.PlainLoginModule", `username="ann" password="p\\"; '\\\\w"`),
-		"scram256": sasl + "SCRAM-SHA-256\n" + jaas("scram.ScramLoginModule", "username=bob password='secret'"),
-		"scram512": sasl + "SCRAM-SHA-512\n" + jaas("scram.ScramLoginModule", `username="cat" password="secret"`),
-	} {
-		_, err := tryConnect(t, address, properties)
-		assert.NoError(t, err, name)
+	tests := []struct {
+		name       string
+		properties string
+		refused    bool
+	}{
+		{
+			name:       "PLAIN",
+			properties: sasl + "PLAIN\n" + jaas("plain.PlainLoginModule", `username="ann" password="p\\"; '\\\\w"`),
+		},
+		{
+			name:       "SCRAM-SHA-256",
+			properties: sasl + "SCRAM-SHA-256\n" + jaas("scram.ScramLoginModule", "username=bob password='secret'"),
+		},
+		{
+			name:       "SCRAM-SHA-512",
+			properties: sasl + "SCRAM-SHA-512\n" + jaas("scram.ScramLoginModule", `username="cat" password="secret"`),
+		},
+		{
+			name:       "wrong password",
+			properties: sasl + "PLAIN\n" + jaas("plain.PlainLoginModule", `username="ann" password="wrong"`),
+			refused:    true,
+		},
+		{name: "no login", refused: true},
 	}
-	_, err := tryConnect(t, address, sasl+"PLAIN\n"+jaas("plain.PlainLoginModule", `username="ann" password="wrong"`))
-	assert.Error(t, err)
-	_, err = tryConnect(t, address, "")
-	assert.Error(t, err, "a cluster that asks for a login is not reached without one")
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			if tt.refused {
+				tier.Full(t) // waits for the retries
+			}
+			_, err := tryConnect(t, address, tt.properties)
+			assert.Equal(t, tt.refused, err != nil, "error: %v", err)
+		})
+	}
 }
 
 func TestConnectRejectsUnsupportedSecurity(t *testing.T) {
-	const plain = "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
-	for properties, want := range map[string]string{
-		"ssl.engine.factory.class=x":                     "ssl.engine.factory.class",
-		"security.protocol=SSL\nssl.provider=BC":         "ssl.provider=BC",
-		"security.providers=x":                           "security.providers",
-		"config.providers=v\nconfig.providers.v.class=x": "config.providers",
-		"sasl.client.callback.handler.class=x":           "sasl.client.callback.handler.class",
-		"security.protocol=SASL_SSL":                     "sasl.mechanism=GSSAPI",
-		"security.protocol=TLS":                          "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
-		plain:                                            "sasl.jaas.config is missing",
-		plain + jaas("oauthbearer.OAuthBearerLoginModule",
-			"username=a password=b"): "expected module",
-		plain + jaas("plain.PlainLoginModule",
-			"username=a"): "expected username and password",
-		plain + "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
-			"username=a password=b": "with one module",
-		plain + "sasl.login.callback.handler.class=x\n" + jaas("plain.PlainLoginModule",
-			"username=a password=b"): "callback.handler",
-		"security.protocol=SSL\nssl.truststore.location=/nowhere":           "ssl.truststore.location",
-		"security.protocol=SSL\nssl.endpoint.identification.algorithm=none": "ssl.endpoint.identification.algorithm=none",
-		"security.protocol=SSL\nssl.keystore.key=x":                         "expected both of them",
-		`a=\u12`: "line 1",
-	} {
-		_, err := tryConnect(t, "127.0.0.1:1", properties)
-		assert.ErrorContains(t, err, want, properties)
+	const (
+		ssl   = "security.protocol=SSL\n"
+		plain = "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
+		login = "username=a password=b"
+	)
+	tests := []struct {
+		name       string
+		properties string
+		want       string
+	}{
+		{name: "SSL engine", properties: "ssl.engine.factory.class=x", want: "ssl.engine.factory.class"},
+		{name: "SSL provider", properties: ssl + "ssl.provider=BC", want: "ssl.provider=BC"},
+		{name: "security providers", properties: "security.providers=x", want: "security.providers"},
+		{
+			name:       "custom config provider",
+			properties: "config.providers=v\nconfig.providers.v.class=x",
+			want:       "config.providers",
+		},
+		{
+			name:       "client callback handler",
+			properties: "sasl.client.callback.handler.class=x",
+			want:       "sasl.client.callback.handler.class",
+		},
+		{name: "default mechanism", properties: "security.protocol=SASL_SSL", want: "sasl.mechanism=GSSAPI"},
+		{
+			name:       "unknown protocol",
+			properties: "security.protocol=TLS",
+			want:       "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+		},
+		{name: "no JAAS configuration", properties: plain, want: "sasl.jaas.config is missing"},
+		{
+			name:       "module of another mechanism",
+			properties: plain + jaas("oauthbearer.OAuthBearerLoginModule", login),
+			want:       "expected module",
+		},
+		{
+			name:       "no password",
+			properties: plain + jaas("plain.PlainLoginModule", "username=a"),
+			want:       "expected username and password",
+		},
+		{
+			name:       "no semicolon",
+			properties: plain + strings.TrimSuffix(jaas("plain.PlainLoginModule", login), ";\n"),
+			want:       "with one module",
+		},
+		{
+			name:       "login callback handler",
+			properties: plain + "sasl.login.callback.handler.class=x\n" + jaas("plain.PlainLoginModule", login),
+			want:       "callback.handler",
+		},
+		{
+			name:       "missing trust store",
+			properties: ssl + "ssl.truststore.location=/nowhere",
+			want:       "ssl.truststore.location",
+		},
+		{
+			name:       "unknown identification algorithm",
+			properties: ssl + "ssl.endpoint.identification.algorithm=none",
+			want:       "ssl.endpoint.identification.algorithm=none",
+		},
+		{name: "key without certificate", properties: ssl + "ssl.keystore.key=x", want: "expected both of them"},
+		{name: "malformed escape", properties: `a=\u12`, want: "line 1"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			_, err := tryConnect(t, "127.0.0.1:1", tt.properties)
+			assert.ErrorContains(t, err, tt.want)
+		})
 	}
 }
 
@@ -150,6 +215,7 @@ func makeKeys(t *testing.T) keys {
 func (k keys) file(name string) string { return filepath.Join(k.dir, name) }
 
 func TestKeyAndTrustStores(t *testing.T) {
+	tier.Full(t)
 	k := makeKeys(t)
 	roots := x509.NewCertPool()
 	require.True(t, roots.AppendCertsFromPEM(k.chain))
@@ -177,13 +243,13 @@ func TestKeyAndTrustStores(t *testing.T) {
 		"JKS": "ssl.keystore.type=JKS\nssl.keystore.location=" + k.file("id.jks") +
 			"\nssl.keystore.password=store1\nssl.key.password=other1\n",
 	}
-	for tn, tp := range trust {
-		_, err := tryConnect(t, address, ssl+tp+identity["PEM"])
-		assert.NoError(t, err, "trust store %s", tn)
+	for name, trustStore := range trust {
+		_, err := tryConnect(t, address, ssl+trustStore+identity["PEM"])
+		assert.NoError(t, err, "trust store %s", name)
 	}
-	for in, ip := range identity {
-		_, err := tryConnect(t, address, ssl+trust["PEM"]+ip)
-		assert.NoError(t, err, "key store %s", in)
+	for name, keyStore := range identity {
+		_, err := tryConnect(t, address, ssl+trust["PEM"]+keyStore)
+		assert.NoError(t, err, "key store %s", name)
 	}
 
 	_, err := tryConnect(t, address, ssl+trust["PEM"])

@@ -76,7 +76,8 @@ func (r *Report) Healthy() bool {
 }
 
 func (r *Report) addFinding(severity Severity, code, remedy, format string, args ...any) {
-	r.Findings = append(r.Findings, Finding{Severity: severity, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy})
+	text := fmt.Sprintf(format, args...)
+	r.Findings = append(r.Findings, Finding{Severity: severity, Code: code, Text: text, Remedy: remedy})
 }
 
 // Diagnose reports the installed patch and any inconsistencies, most severe first. It is read-only. For idsFile it

@@ -85,8 +85,9 @@ func (s Spec) checkLibc(files tartree.Tree, report *PlatformImage) error {
 		return !has("glibc") || has("musl") || !strings.Contains(coordinates, ":")
 	})
 	if len(natives) > 0 {
-		report.Warnings = append(report.Warnings, fmt.Sprintf("the base has musl, but the native libraries of %s need glibc and "+
-			"may fail to load; add gcompat to the base, or use one with glibc", strings.Join(natives.Artifacts(), ", ")))
+		report.Warnings = append(report.Warnings, fmt.Sprintf(
+			"the base has musl, but the native libraries of %s need glibc and may fail to load; "+
+				"add gcompat to the base, or use one with glibc", strings.Join(natives.Artifacts(), ", ")))
 	}
 	return nil
 }

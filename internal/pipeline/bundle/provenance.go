@@ -125,7 +125,8 @@ func (c Contents) provenance() ([]byte, error) {
 		definition.External.Patch = digest(c.Diff)
 	}
 	for _, extra := range c.ExtraPatches {
-		definition.External.With = append(definition.External.With, Resource{Name: extra.Name, Digest: sha256Set(extra.SHA256())})
+		resource := Resource{Name: extra.Name, Digest: sha256Set(extra.SHA256())}
+		definition.External.With = append(definition.External.With, resource)
 	}
 	for _, a := range slices.Concat(c.Sources, c.Classpath, c.ExtraClasspath, c.Scalac) {
 		r := Resource{URI: purl(a.Coordinates), Digest: sha256Set(a.SHA256)}

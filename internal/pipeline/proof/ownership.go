@@ -95,7 +95,8 @@ func (o *ownership) attributeClass(m compile.Module, entry string, before, after
 	// Initializers and $deserializeLambda$ come last, because they may inherit the owners of other methods.
 	for round := range 2 {
 		for _, changed := range methods {
-			mayInherit := changed.method.Name == "<init>" || changed.method.Name == "<clinit>" || changed.method.Name == "$deserializeLambda$"
+			name := changed.method.Name
+			mayInherit := name == "<init>" || name == "<clinit>" || name == "$deserializeLambda$"
 			if mayInherit != (round == 1) {
 				continue
 			}

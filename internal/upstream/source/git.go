@@ -52,7 +52,8 @@ func Git(ctx context.Context, spec GitSpec) (*Tree, error) {
 	key := filepath.Base(spec.Tag)
 	if spec.Branch != "" {
 		if len(spec.Commit) != 40 {
-			return nil, fmt.Errorf("branch %s of %s: expected its full commit id, found %q", spec.Branch, Redacted(spec.URL), spec.Commit)
+			return nil, fmt.Errorf("branch %s of %s: expected its full commit id, found %q",
+				spec.Branch, Redacted(spec.URL), spec.Commit)
 		}
 		ref = plumbing.NewBranchReferenceName(spec.Branch)
 		what = "branch " + spec.Branch

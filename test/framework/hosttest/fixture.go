@@ -8,8 +8,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
+	"io"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,15 +33,8 @@ const (
 // Contents maps the entry names of a jar to their content.
 type Contents map[string]string
 
-// Bulk is the random padding in the core and metadata jars, in bytes. It makes copying take measurable time.
-const Bulk = 128 << 10
-
-func bulk(seed uint64) string {
-	b := make([]byte, Bulk)
-	r := rand.NewChaCha8([32]byte{byte(seed)})
-	_, _ = r.Read(b) // never fails
-	return string(b)
-}
+// padding enlarges the core and metadata jars, so that copying them takes measurable time.
+var padding = strings.Repeat("padding\n", 16<<10)
 
 // Release returns the stock jars by file name.
 func Release() map[string]Contents {
@@ -52,13 +46,13 @@ func Release() map[string]Contents {
 			"kafka/Kafka.class":               "main",
 			"kafka/cluster/Partition.class":   "partition",
 			"kafka/cluster/Partition$1.class": "nested",
-			"bulk":                            bulk(1),
+			"bulk":                            padding,
 		},
 		Metadata: {
 			"META-INF/MANIFEST.MF": manifest,
 			"org/apache/kafka/controller/ReplicationControlManager.class": "controller",
 			"org/apache/kafka/image/MetadataImage.class":                  "image",
-			"bulk": bulk(2),
+			"bulk": padding,
 		},
 		Clients: {"META-INF/MANIFEST.MF": manifest, "org/apache/kafka/clients/KafkaClient.class": "client"},
 	}
@@ -70,7 +64,7 @@ func Changed(generation, hooks string) map[string]Contents {
 	out := Release()
 	delete(out, Clients)
 	properties := fmt.Sprintf("# changed\ngeneration=%s\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
-		"hooks.sha256=%s\n", generation, sum([]byte(hooks))["sha256"])
+		"hooks.sha256=%s\n", generation, sum([]byte(hooks)))
 	for _, c := range out {
 		c[bundle.PropertiesEntry] = properties
 	}
@@ -88,7 +82,7 @@ func WriteJar(path string, entries Contents, at time.Time) error {
 	var out bytes.Buffer
 	z := zip.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		w, err := z.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: at})
+		w, err := createEntry(z, name, entries[name], at)
 		if err != nil {
 			return err
 		}
@@ -100,6 +94,20 @@ func WriteJar(path string, entries Contents, at time.Time) error {
 		return err
 	}
 	return os.WriteFile(path, out.Bytes(), 0o644)
+}
+
+// createEntry starts an entry for content. The padding is left uncompressed, so that it keeps its size.
+func createEntry(z *zip.Writer, name, content string, at time.Time) (io.Writer, error) {
+	if content != padding {
+		return z.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: at})
+	}
+	return z.CreateRaw(&zip.FileHeader{
+		Name:               name,
+		Method:             zip.Store,
+		CRC32:              crc32.ChecksumIEEE([]byte(content)),
+		CompressedSize64:   uint64(len(content)),
+		UncompressedSize64: uint64(len(content)),
+	})
 }
 
 var packed = time.Date(2025, 9, 2, 0, 0, 0, 0, time.UTC)
@@ -148,12 +156,12 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 		bundle.NoticeFile: []byte("a notice\n"),
 		bundle.SBOMFile:   []byte("{}\n"),
 	}
-	s := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
-	d := &s.Predicate.BuildDefinition
-	d.BuildType = "urn:observer-patch:build:overlay:1"
-	d.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven"}
-	d.Internal.HooksSHA256 = sum(files[bundle.DiffFile])["sha256"]
-	var v struct {
+	statement := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
+	definition := &statement.Predicate.BuildDefinition
+	definition.BuildType = "urn:observer-patch:build:overlay:1"
+	definition.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven"}
+	definition.Internal.HooksSHA256 = sum(files[bundle.DiffFile])
+	var proofFile struct {
 		Modules []module `json:"modules"`
 	}
 	changed := Changed(generation, hooks)
@@ -167,9 +175,9 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 			return err
 		}
 		artifact := strings.TrimSuffix(name, "-4.1.0.jar")
-		d.ResolvedDependencies = append(d.ResolvedDependencies, bundle.Resource{
+		definition.ResolvedDependencies = append(definition.ResolvedDependencies, bundle.Resource{
 			URI:    "pkg:maven/org.apache.kafka/" + artifact + "@4.1.0",
-			Digest: sum(before),
+			Digest: map[string]string{"sha256": sum(before)},
 		})
 		if err := WriteJar(path, changed[name], packed); err != nil {
 			return err
@@ -178,22 +186,22 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 		if err != nil {
 			return err
 		}
-		s.Subject = append(s.Subject, bundle.Resource{Name: name, Digest: sum(after)})
+		statement.Subject = append(statement.Subject, bundle.Resource{Name: name, Digest: map[string]string{"sha256": sum(after)}})
 		files[name] = after
-		v.Modules = append(v.Modules, module{Jar: name, Entries: entries(release[name], changed[name])})
+		proofFile.Modules = append(proofFile.Modules, module{Jar: name, Entries: entries(release[name], changed[name])})
 	}
 	var err error
-	if files[bundle.ProvenanceFile], err = json.Marshal(s); err != nil {
+	if files[bundle.ProvenanceFile], err = json.Marshal(statement); err != nil {
 		return err
 	}
 	if proven {
-		if files[bundle.ProofFile], err = json.Marshal(v); err != nil {
+		if files[bundle.ProofFile], err = json.Marshal(proofFile); err != nil {
 			return err
 		}
 	}
 	var sums strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		fmt.Fprintf(&sums, "%s  %s\n", sum(files[name])["sha256"], name)
+		fmt.Fprintf(&sums, "%s  %s\n", sum(files[name]), name)
 	}
 	files[bundle.SumsFile] = []byte(sums.String())
 	for name, text := range files {
@@ -212,7 +220,7 @@ type module struct {
 func entries(before, after Contents) proof.Entries {
 	e := proof.Entries{}
 	for name, text := range before {
-		c := proof.Change{Entry: name, ReleaseSHA256: sum([]byte(text))["sha256"]}
+		c := proof.Change{Entry: name, ReleaseSHA256: sum([]byte(text))}
 		switch now, ok := after[name]; {
 		case !ok:
 			e.Removed = append(e.Removed, c)
@@ -228,7 +236,7 @@ func entries(before, after Contents) proof.Entries {
 	return e
 }
 
-func sum(b []byte) map[string]string {
-	s := sha256.Sum256(b)
-	return map[string]string{"sha256": hex.EncodeToString(s[:])}
+func sum(content []byte) string {
+	digest := sha256.Sum256(content)
+	return hex.EncodeToString(digest[:])
 }
