@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -181,7 +182,7 @@ func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
 			}
 			if len(args) == 1 {
 				if page, err := fs.ReadFile(env.Data, "docs/"+strings.TrimSuffix(args[0], ".md")+".md"); err == nil {
-					_, err = env.Out.Write(page)
+					_, err = env.Out.Write(blockMarker.ReplaceAll(page, nil))
 					return err
 				}
 			}
@@ -309,3 +310,6 @@ func groups(env *Env) []group {
 		},
 	}
 }
+
+// blockMarker matches the comments around the generated parts of a page, which a browser would not show either.
+var blockMarker = regexp.MustCompile(`(?m)^<!-- (generated: \S+|end) -->\n\n?|<!-- (generated: \S+|end) -->`)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
+	"observer-patch/internal/cli"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/framework/golden"
@@ -89,5 +90,17 @@ func statusScreen(situation string) generator {
 		_, screen, found := strings.Cut(string(text), "---\n")
 		require.True(t, found)
 		return report.Code("", "$ observer-patch status\n"+screen)
+	}
+}
+
+func TestHelpHidesTheMarkers(t *testing.T) {
+	for _, name := range []string{"runbook.md", "faq.md"} { // with a block of lines, and one within a sentence
+		require.NotEmpty(t, golden.BlockNames(readText(t, "docs/"+name)))
+		var screen strings.Builder
+		env := quietEnv()
+		env.Out = &screen
+		require.Zero(t, cli.Execute(t.Context(), env, cli.Commands, []string{"help", name}))
+		assert.NotEmpty(t, screen.String())
+		assert.False(t, strings.Contains(screen.String(), "<!--"), "help %s prints a comment", name)
 	}
 }

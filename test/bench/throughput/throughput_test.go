@@ -113,8 +113,9 @@ func runInterleaved(t *testing.T, producers []*kgo.Client) []float64 {
 		}
 	}
 	var speeds []float64
+	const megabytes = rounds * turn / 1e3
 	for _, d := range took {
-		speeds = append(speeds, rounds*turn/1e3/d.Seconds())
+		speeds = append(speeds, megabytes/d.Seconds())
 	}
 	return speeds
 }

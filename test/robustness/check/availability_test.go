@@ -18,20 +18,42 @@ func TestWritesResume(t *testing.T) {
 	op := func(start, end float64, outcome string) history.Event {
 		return history.Event{At: end, Op: &history.Op{Start: start, End: end, Outcome: outcome}}
 	}
-	status := func(h ...history.Event) Status { return WritesResume(h, 100).Status }
 	first := op(0, 90, history.Acked)
-	require.Equal(t, NotExercised, status())
-	require.Equal(t, Holds, status(first, op(900, 910, history.Acked)), "idle in between")
-	require.Equal(t, Violated, status(first, op(100, 250, history.Acked)))
-	require.Equal(t, Holds, status(first, faultAt(180, history.Heal, 1), op(100, 250, history.Acked)))
-	require.Equal(t, Violated, status(first, faultAt(240, history.Heal, 1), op(100, 250, history.Acked)))
-	require.Equal(t, Violated, status(first, op(100, 110, history.Unknown)), "never resumes")
-	require.Equal(t, Violated, status(first, op(100, 110, history.Failed), op(300, 310, history.Acked)))
-	var faults history.History
+	slow := op(100, 250, history.Acked)
+	var endlessFaults history.History
 	for at := 150.0; at < 1100; at += 50 {
-		faults = append(faults, faultAt(at, history.Inject, 4))
+		endlessFaults = append(endlessFaults, faultAt(at, history.Inject, 4))
 	}
-	require.Equal(t, Violated, status(append(faults, op(100, 1100, history.Acked))...), "faults keep coming")
+	for _, tc := range []struct {
+		name    string
+		history history.History
+		want    Status
+	}{
+		{name: "no writes", want: NotExercised},
+		{name: "idle in between", history: history.History{first, op(900, 910, history.Acked)}, want: Holds},
+		{name: "a slow write", history: history.History{first, slow}, want: Violated},
+		{
+			name:    "a repair restarts the clock",
+			history: history.History{first, faultAt(180, history.Heal, 1), slow},
+			want:    Holds,
+		},
+		{
+			name:    "the limit passed before the repair",
+			history: history.History{first, faultAt(240, history.Heal, 1), slow},
+			want:    Violated,
+		},
+		{name: "writes never resume", history: history.History{first, op(100, 110, history.Unknown)}, want: Violated},
+		{
+			name:    "a failed write begins the outage",
+			history: history.History{first, op(100, 110, history.Failed), op(300, 310, history.Acked)},
+			want:    Violated,
+		},
+		{name: "faults keep coming", history: append(endlessFaults, op(100, 1100, history.Acked)), want: Violated},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			assert.Equal(t, tc.want, WritesResume(tc.history, 100).Status)
+		})
+	}
 }
 
 func TestNoFalseFailover(t *testing.T) {
@@ -40,35 +62,82 @@ func TestNoFalseFailover(t *testing.T) {
 		e.View.Brokers = brokers
 		return e
 	}
-	status := func(h ...history.Event) Status { return NoFalseFailover(h, topic, []int32{4}, 0).Status }
-	before := led(9000, 1, 1, 1, 2)
-	after := led(9200, 2, 2, 2)
-	require.Equal(t, NotExercised, status(before))
-	require.Equal(t, Holds, status(faultAt(1, history.Inject, 1), before, after))
-	require.Equal(t, Violated, status(faultAt(1, history.Inject, 3), before, after), "another broker's fault")
-	require.Equal(t, Violated, status(faultAt(1, history.Inject, 1), faultAt(2, history.Heal, 1), before, after))
-	require.Equal(t, Violated, status(before, after, faultAt(9300, history.Inject, 1)), "a later fault")
-	require.Equal(t, Violated, status(before, led(9200, 1, 1, 1)), "a follower is fenced")
-	require.Equal(t, Violated, status(before, led(9200, 2, 2, 1, 2)), "only the leader changes")
-	require.Equal(t, Holds, status(before, led(9200, 0, 2, 1, 2)), "stale metadata")
-	require.Equal(t, Holds, status(led(8000, 0, 4), before), "the observer hands back")
-	require.Equal(t, Violated, status(led(8000, 0, 4), led(9000, 1, -1)))
-	assert.Equal(t, Violated, status(before, led(9200, 3, 1, 1, 2)), "away and back between two views")
-	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 3), before, led(9200, 3, 1, 1, 2)),
-		"in ZooKeeper mode, an ISR shrink bumps the epoch")
-	expired := history.Event{At: 60000, Mark: &history.Mark{Name: SessionExpired, Value: 9100}}
-	expired.Mark.Text = fmt.Sprintf(ExpiryFormat, 2, 101)
-	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 101), before, before, expired), "by a deposed controller")
-	assert.Equal(t, Violated, status(faultAt(1, history.Inject, 102), before, before, expired), "by its successor")
-	assert.Equal(t, Violated, status(before, before, faultAt(9300, history.Inject, 2), expired), "only in the log")
-	assert.Equal(t, Holds, status(faultAt(1, history.Inject, 2), before, before, faultAt(9300, history.Heal, 2), expired))
 	via2 := func(e history.Event) history.Event {
 		e.View.Via = 2
 		return e
 	}
-	assert.Equal(t, Violated, status(before, before, via2(led(9200, 1, 1, 1))), "seen through another broker")
-	assert.Equal(t, Violated, status(via2(led(20, 1, 1, 1, 2)), faultAt(30, history.Inject, 2),
-		faultAt(40, history.Heal, 2), before, via2(led(9200, 1, 1, 1))), "a fault since that broker's previous view")
+	down := func(at float64, node int32) history.Event { return faultAt(at, history.Inject, node) }
+	up := func(at float64, node int32) history.Event { return faultAt(at, history.Heal, node) }
+	before := led(9000, 1, 1, 1, 2)
+	after := led(9200, 2, 2, 2)
+	expired := history.Event{
+		At:   60000,
+		Mark: &history.Mark{Name: SessionExpired, Value: 9100, Text: fmt.Sprintf(ExpiryFormat, 2, 101)},
+	}
+	for _, tc := range []struct {
+		name    string
+		history history.History
+		want    Status
+	}{
+		{name: "only one view", history: history.History{before}, want: NotExercised},
+		{name: "the leader's own fault", history: history.History{down(1, 1), before, after}, want: Holds},
+		{name: "another broker's fault", history: history.History{down(1, 3), before, after}, want: Violated},
+		{name: "a fault that had ended", history: history.History{down(1, 1), up(2, 1), before, after}, want: Violated},
+		{name: "a later fault", history: history.History{before, after, down(9300, 1)}, want: Violated},
+		{name: "a follower is fenced", history: history.History{before, led(9200, 1, 1, 1)}, want: Violated},
+		{name: "only the leader changes", history: history.History{before, led(9200, 2, 2, 1, 2)}, want: Violated},
+		{name: "stale metadata", history: history.History{before, led(9200, 0, 2, 1, 2)}, want: Holds},
+		{name: "the observer hands back", history: history.History{led(8000, 0, 4), before}, want: Holds},
+		{
+			name:    "the observer leaves no leader",
+			history: history.History{led(8000, 0, 4), led(9000, 1, -1)},
+			want:    Violated,
+		},
+		{
+			name:    "away and back between two views",
+			history: history.History{before, led(9200, 3, 1, 1, 2)},
+			want:    Violated,
+		},
+		{
+			name:    "in ZooKeeper mode, an ISR shrink bumps the epoch",
+			history: history.History{down(1, 3), before, led(9200, 3, 1, 1, 2)},
+			want:    Holds,
+		},
+		{
+			name:    "an expiry by a deposed controller",
+			history: history.History{down(1, 101), before, before, expired},
+			want:    Holds,
+		},
+		{
+			name:    "an expiry by its successor",
+			history: history.History{down(1, 102), before, before, expired},
+			want:    Violated,
+		},
+		{
+			name:    "an expiry that is only in the log",
+			history: history.History{before, before, down(9300, 2), expired},
+			want:    Violated,
+		},
+		{
+			name:    "an expiry during the broker's fault",
+			history: history.History{down(1, 2), before, before, up(9300, 2), expired},
+			want:    Holds,
+		},
+		{
+			name:    "a fencing seen through another broker",
+			history: history.History{before, before, via2(led(9200, 1, 1, 1))},
+			want:    Violated,
+		},
+		{
+			name:    "a fault since that broker's previous view",
+			history: history.History{via2(led(20, 1, 1, 1, 2)), down(30, 2), up(40, 2), before, via2(led(9200, 1, 1, 1))},
+			want:    Violated,
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			assert.Equal(t, tc.want, NoFalseFailover(tc.history, topic, []int32{4}, 0).Status)
+		})
+	}
 }
 
 func TestNoFalseElection(t *testing.T) {
