@@ -18,21 +18,59 @@ func TestKerberosConfigErrors(t *testing.T) {
 	module := func(options string) string {
 		return "sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required " + options + ";\n"
 	}
-	for properties, want := range map[string]string{
-		service: "sasl.jaas.config is missing: it has the login for " +
-			"sasl.mechanism=GSSAPI",
-		module("useTicketCache=true"):                                      "sasl.kerberos.service.name is missing",
-		service + module("storeKey=true"):                                  "expected useKeyTab=true or useTicketCache=true",
-		service + module("useKeyTab=true keyTab=x"):                        "expected keyTab and principal",
-		service + module("useKeyTab=true keyTab='/missing' principal=ann"): "/missing: no such file",
-		service + module("useTicketCache=true ticketCache='/missing'"):     "run kinit first",
-		service + module("useTicketCache=true serviceName=other"):          "conflicts with the JAAS option",
-		service + jaas("plain.PlainLoginModule",
-			"username=a password=b"): "expected module com.sun.security.auth.module.Krb5LoginModule for GSSAPI",
-	} {
-		_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n"+properties)
-		assert.ErrorContains(t, err, want, properties)
+	tests := []struct {
+		name       string
+		properties string
+		want       string
+	}{
+		{
+			name:       "no JAAS configuration",
+			properties: service,
+			want:       "sasl.jaas.config is missing: it has the login for sasl.mechanism=GSSAPI",
+		},
+		{
+			name:       "no service name",
+			properties: module("useTicketCache=true"),
+			want:       "sasl.kerberos.service.name is missing",
+		},
+		{
+			name:       "no credentials",
+			properties: service + module("storeKey=true"),
+			want:       "expected useKeyTab=true or useTicketCache=true",
+		},
+		{
+			name:       "keytab without principal",
+			properties: service + module("useKeyTab=true keyTab=x"),
+			want:       "expected keyTab and principal",
+		},
+		{
+			name:       "missing keytab",
+			properties: service + module("useKeyTab=true keyTab='/missing' principal=ann"),
+			want:       "/missing: no such file",
+		},
+		{
+			name:       "missing ticket cache",
+			properties: service + module("useTicketCache=true ticketCache='/missing'"),
+			want:       "run kinit first",
+		},
+		{
+			name:       "two service names",
+			properties: service + module("useTicketCache=true serviceName=other"),
+			want:       "conflicts with the JAAS option",
+		},
+		{
+			name:       "module of another mechanism",
+			properties: service + jaas("plain.PlainLoginModule", "username=a password=b"),
+			want:       "expected module com.sun.security.auth.module.Krb5LoginModule for GSSAPI",
+		},
 	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n"+test.properties)
+			assert.ErrorContains(t, err, test.want)
+		})
+	}
+
 	require.NoError(t, os.WriteFile(conf, []byte("// KafkaClient { a required; };\nB { a required; };"), 0o600))
 	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config="+conf)
 	_, err := tryConnect(t, "127.0.0.1:1", "security.protocol=SASL_PLAINTEXT\n")

@@ -99,14 +99,21 @@ func TestReadKeyRefusesUnsupportedKeys(t *testing.T) {
 	other := filepath.Join(t.TempDir(), "cosign.key")
 	require.NoError(t, os.WriteFile(other, []byte(
 		"-----BEGIN ENCRYPTED SIGSTORE PRIVATE KEY-----\naGVsbG8=\n-----END ENCRYPTED SIGSTORE PRIVATE KEY-----\n"), 0o600))
-	for file, want := range map[string]string{
-		newKey(t, "ed25519", ""):         "unsupported key type",
-		newKey(t, "ecdsa", "secret"):     "passphrase protected",
-		newKey(t, "ecdsa", "") + ".pub":  "no key found",
-		other:                            "unsupported key type",
-		filepath.Join(t.TempDir(), "no"): "no such file",
-	} {
-		_, err := image.ReadKey(file)
-		require.ErrorContains(t, err, want)
+	tests := []struct {
+		name string
+		file string
+		want string
+	}{
+		{name: "Ed25519", file: newKey(t, "ed25519", ""), want: "unsupported key type"},
+		{name: "encrypted", file: newKey(t, "ecdsa", "secret"), want: "passphrase protected"},
+		{name: "public key", file: newKey(t, "ecdsa", "") + ".pub", want: "no key found"},
+		{name: "cosign's format", file: other, want: "unsupported key type"},
+		{name: "missing", file: filepath.Join(t.TempDir(), "no"), want: "no such file"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := image.ReadKey(test.file)
+			require.ErrorContains(t, err, test.want)
+		})
 	}
 }

@@ -53,6 +53,13 @@ func TestOpenRefusesCorruptStructure(t *testing.T) {
 	_, err := Open(src)
 	require.NoError(t, err)
 	central := bytes.Index(read(t, src), []byte("PK\x01\x02"))
+	flip := func(offset int, bits byte) func([]byte) []byte {
+		return func(b []byte) []byte {
+			b[offset] ^= bits
+			return b
+		}
+	}
+	const bzip2 = 12 // the entries are stored, which is method 0
 	tests := []struct {
 		name string
 		want string
@@ -61,23 +68,27 @@ func TestOpenRefusesCorruptStructure(t *testing.T) {
 		{
 			name: "the encryption flag",
 			want: "is encrypted",
-			edit: func(b []byte) []byte { b[central+8] |= 1; return b },
+			edit: flip(central+8, 1),
 		},
-		{name: "bzip2", want: "compression method 12", edit: func(b []byte) []byte { b[central+10] = 12; return b }},
+		{
+			name: "bzip2",
+			want: "compression method 12",
+			edit: flip(central+10, bzip2),
+		},
 		{
 			name: "another name in the local header",
 			want: "differs from the central directory",
-			edit: func(b []byte) []byte { b[localSize] = 'z'; return b },
+			edit: flip(localSize, 'a'^'z'),
 		},
 		{
 			name: "other flags in the local header",
 			want: "differs from the central directory",
-			edit: func(b []byte) []byte { b[6] |= 1 << 2; return b },
+			edit: flip(6, 1<<2),
 		},
 		{
 			name: "another CRC in the local header",
 			want: "differs from the central directory",
-			edit: func(b []byte) []byte { b[14]++; return b },
+			edit: flip(14, 1),
 		},
 		{
 			name: "overlapping entries",

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -40,7 +39,7 @@ func TestRunKillsDaemon(t *testing.T) {
 		{name: "ended by itself", keep: apart, then: "exit 0", cancel: false},
 		{name: "ended with the outputs in use", keep: "", then: "exit 0", cancel: false},
 		{name: "failed", keep: apart, then: "exit 3", cancel: false},
-		{name: "canceled, with outputs in use ", keep: "", then: "while :; do sleep 1; done", cancel: true},
+		{name: "canceled with the outputs in use", keep: "", then: "while :; do sleep 1; done", cancel: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -48,9 +47,8 @@ func TestRunKillsDaemon(t *testing.T) {
 			command, pids := daemon(t, test.keep, test.then)
 			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()
-			ended := make(chan error, 1)
-			go func() { _, err := Run(ctx, command); ended <- err }()
-			require.Eventually(t, func() bool { _, err := os.Stat(pids); return err == nil }, time.Minute, 5*time.Millisecond)
+			ended := runInBackground(ctx, command)
+			awaitFile(t, pids)
 			if test.cancel {
 				cancel()
 			}

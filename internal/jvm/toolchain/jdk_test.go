@@ -186,15 +186,22 @@ func TestFindJDKPreferred(t *testing.T) {
 	fakeJDK(t, filepath.Join(root, "21"), "21.0.4")
 	fakeJDK(t, filepath.Join(root, "8"), "1.8.0_412")
 	setJDKEnv(t, map[string]string{"JAVA_HOME": j17})
-	for want, major := range map[JDKRequirement]int{
-		{Preferred: 21}:                     21,
-		{Preferred: 8}:                      17,
-		{Preferred: 25}:                     17,
-		{Preferred: 21, Home: j17}:          17,
-		{Preferred: 21, Recorded: "17.0.1"}: 17,
-	} {
-		jdk, err := findJDK(want, []string{filepath.Join(root, "*")})
-		require.NoError(t, err)
-		require.Equal(t, major, jdk.Major, "%+v", want)
+	tests := []struct {
+		name        string
+		requirement JDKRequirement
+		wantMajor   int
+	}{
+		{name: "installed", requirement: JDKRequirement{Preferred: 21}, wantMajor: 21},
+		{name: "too old", requirement: JDKRequirement{Preferred: 8}, wantMajor: 17},
+		{name: "not installed", requirement: JDKRequirement{Preferred: 25}, wantMajor: 17},
+		{name: "an explicit home wins", requirement: JDKRequirement{Preferred: 21, Home: j17}, wantMajor: 17},
+		{name: "a recorded JDK wins", requirement: JDKRequirement{Preferred: 21, Recorded: "17.0.1"}, wantMajor: 17},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			jdk, err := findJDK(test.requirement, []string{filepath.Join(root, "*")})
+			require.NoError(t, err)
+			require.Equal(t, test.wantMajor, jdk.Major)
+		})
 	}
 }

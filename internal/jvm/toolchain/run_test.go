@@ -102,9 +102,8 @@ func TestCancelKillsProcessGroup(t *testing.T) {
 		t.Run(fmt.Sprintf("stubborn=%v", stubborn), func(t *testing.T) {
 			c, pids := family(t, stubborn)
 			ctx, cancel := context.WithCancel(context.Background())
-			ended := make(chan error, 1)
-			go func() { _, err := Run(ctx, c); ended <- err }()
-			require.Eventually(t, func() bool { _, err := os.Stat(pids); return err == nil }, time.Minute, 5*time.Millisecond)
+			ended := runInBackground(ctx, c)
+			awaitFile(t, pids)
 			cancel()
 			select {
 			case err := <-ended:
@@ -146,7 +145,7 @@ func TestCommandDiesWithParent(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), self)
 	cmd.Env = append(os.Environ(), "TOOLCHAIN_TEST_PIDS="+pids)
 	require.NoError(t, cmd.Start())
-	require.Eventually(t, func() bool { _, err := os.Stat(pids); return err == nil }, time.Minute, 5*time.Millisecond)
+	awaitFile(t, pids)
 	require.NoError(t, cmd.Process.Kill())
 	require.Error(t, cmd.Wait())
 	requireGone(t, pids)
@@ -172,4 +171,23 @@ func TestCompilerEnv(t *testing.T) {
 	require.Contains(t, string(r.Stdout), "LC_ALL=C.UTF-8\n")
 	require.Contains(t, string(r.Stdout), "TZ=UTC\n")
 	require.Contains(t, string(r.Stdout), "PATH="+os.Getenv("PATH")+"\n")
+}
+
+// runInBackground starts command, and returns a channel that receives the error of [Run].
+func runInBackground(ctx context.Context, command Command) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		_, err := Run(ctx, command)
+		ended <- err
+	}()
+	return ended
+}
+
+func awaitFile(t *testing.T, path string) {
+	t.Helper()
+	exists := func() bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	require.Eventually(t, exists, time.Minute, 5*time.Millisecond, "%s was not created", path)
 }

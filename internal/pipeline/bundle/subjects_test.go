@@ -34,48 +34,55 @@ func writeWithSums(t *testing.T, c Contents, files map[string]string) string {
 
 func TestOpenDetectsTamperingDespiteNewSums(t *testing.T) {
 	const body = "diff --git a/A b/A\n+a\n"
-	c := contents()
-	c.Diff = []byte("header\n\n" + body)
-	c.PatchDigest = digest([]byte(body))
-	_, err := Open(writeWithSums(t, c, nil))
+	genuine := contents()
+	genuine.Diff = []byte("header\n\n" + body)
+	genuine.PatchDigest = digest([]byte(body))
+	_, err := Open(writeWithSums(t, genuine, nil))
 	require.NoError(t, err)
 
-	foreign := c
+	foreign := genuine
 	foreign.CustomPatch = true
 	_, err = Open(writeWithSums(t, foreign, nil))
 	require.NoError(t, err)
 
-	forged := c
+	forged := genuine
 	forged.Diff = []byte("header\n\n" + strings.Replace(body, "+a", "+b", 1))
-	for name, test := range map[string]struct {
+	tests := []struct {
+		name     string
 		contents Contents
 		files    map[string]string
 		want     string
 	}{
-		"jar": {
-			contents: c,
-			files:    map[string]string{c.Jars[0].Name: "other"},
+		{
+			name:     "jar",
+			contents: genuine,
+			files:    map[string]string{genuine.Jars[0].Name: "other"},
 			want:     "kafka_2.13-4.1.0.jar: expected SHA-256",
 		},
-		"diff": {
-			contents: c,
+		{
+			name:     "diff",
+			contents: genuine,
 			files:    map[string]string{DiffFile: string(forged.Diff)},
 			want:     "observer-patch.diff: expected SHA-256",
 		},
-		"diff and its digest as a subject": {
+		{
+			name:     "diff and its digest as a subject",
 			contents: forged,
-			files:    nil,
 			want:     "does not match provenance.intoto.json",
 		},
-		"somebody else's diff, hooks forged": {
+		{
+			name:     "somebody else's diff, hooks forged",
 			contents: foreign,
 			files:    map[string]string{DiffFile: "x"},
 			want:     "observer-patch.diff: expected SHA-256",
 		},
-	} {
-		_, err := Open(writeWithSums(t, test.contents, test.files))
-		assert.ErrorContains(t, err, test.want, name)
-		assert.Equal(t, errkind.Integrity, errkind.Of(err), name)
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := Open(writeWithSums(t, test.contents, test.files))
+			assert.ErrorContains(t, err, test.want)
+			assert.Equal(t, errkind.Integrity, errkind.Of(err))
+		})
 	}
 }
 

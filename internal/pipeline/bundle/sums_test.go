@@ -12,27 +12,32 @@ import (
 )
 
 func TestChecksumsDetectChanges(t *testing.T) {
-	dir := t.TempDir()
-	put := func(name, text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	sums := formatSums(map[string]string{"a": digest([]byte("1")), "b": digest([]byte("2"))})
+	tests := []struct {
+		name    string
+		files   map[string]string
+		wantErr string
+	}{
+		{name: "intact", files: map[string]string{"a": "1", "b": "2"}},
+		{name: "changed", files: map[string]string{"a": "x", "b": "2"}, wantErr: "a: expected SHA-256"},
+		{name: "removed", files: map[string]string{"b": "2"}, wantErr: "a is missing"},
+		{name: "added", files: map[string]string{"a": "1", "b": "2", "c": "3"}, wantErr: "c is not expected"},
 	}
-	put("a", "1")
-	put("b", "2")
-	files, err := readDirectory(dir)
-	require.NoError(t, err)
-	put(SumsFile, string(formatSums(sumsOf(files))))
-	_, err = readVerified(dir)
-	require.NoError(t, err)
-	for want, change := range map[string]func(){
-		"a: expected SHA-256": func() { put("a", "x") },
-		"a is missing":        func() { require.NoError(t, os.Remove(filepath.Join(dir, "a"))) },
-		"c is not expected":   func() { put("a", "1"); put("c", "3") },
-	} {
-		change()
-		_, err := readVerified(dir)
-		assert.ErrorContains(t, err, want)
-		assert.Equal(t, errkind.Integrity, errkind.Of(err))
-		put("a", "1")
-		_ = os.Remove(filepath.Join(dir, "c"))
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			dir := t.TempDir()
+			require.NoError(t, os.WriteFile(filepath.Join(dir, SumsFile), sums, 0o644))
+			for name, text := range test.files {
+				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+			}
+
+			_, err := readVerified(dir)
+			if test.wantErr == "" {
+				require.NoError(t, err)
+				return
+			}
+			assert.ErrorContains(t, err, test.wantErr)
+			assert.Equal(t, errkind.Integrity, errkind.Of(err))
+		})
 	}
 }

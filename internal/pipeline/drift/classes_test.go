@@ -1,13 +1,14 @@
 package drift_test
 
 import (
+	"bytes"
 	"io/fs"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
@@ -16,46 +17,59 @@ import (
 // The sources of both releases are the oracle for which files changed.
 func TestClasses(t *testing.T) {
 	catalog := catalog(t)
-	for _, pair := range [][2]string{{"4.3.0", "4.3.1"}, {"4.2.1", "4.3.0"}} {
-		old := maventest.Target(t, pair[0])
-		jars := map[string][2]string{"core": {}, "metadata": {}}
-		var sources [2]fs.FS
-		for i, version := range pair {
-			sources[i] = maventest.Sources(t, version)
-			for module, artifact := range map[string]string{"core": "kafka_2.13", "metadata": "kafka-metadata"} {
-				found := maventest.Resolve(t.Context(), t, version, "module/2.13", func(c maven.Coordinates) bool {
-					return c.Artifact == artifact
-				})
-				paths := jars[module]
-				paths[i] = found[0].Path
-				jars[module] = paths
+	tests := []struct {
+		from     string
+		to       string
+		wantHook string // a hook in code that the newer release rewrote
+	}{
+		{from: "4.3.0", to: "4.3.1"},
+		{from: "4.2.1", to: "4.3.0", wantHook: "reassignment"},
+	}
+	for _, test := range tests {
+		t.Run(test.from+" to "+test.to, func(t *testing.T) {
+			target := maventest.Target(t, test.from)
+			before, after := maventest.Sources(t, test.from), maventest.Sources(t, test.to)
+			jars := map[string][2]string{
+				"core":     {moduleJar(t, test.from, "kafka_2.13"), moduleJar(t, test.to, "kafka_2.13")},
+				"metadata": {moduleJar(t, test.from, "kafka-metadata"), moduleJar(t, test.to, "kafka-metadata")},
 			}
-		}
-		got, err := drift.Classes(old, sources[0], catalog, jars)
-		require.NoError(t, err)
-		assert.Equal(t, pair[0], got.Since)
 
-		var changed []string
-		for _, f := range catalog.For(old) {
-			if f.New != nil {
-				continue
-			}
-			before, err := fs.ReadFile(sources[0], f.Path)
+			got, err := drift.Classes(target, before, catalog, jars)
 			require.NoError(t, err)
-			if after, err := fs.ReadFile(sources[1], f.Path); err != nil || string(before) != string(after) {
-				changed = append(changed, f.Path)
+			assert.Equal(t, test.from, got.Since)
+			var paths, hooks []string
+			for _, file := range got.Files {
+				paths = append(paths, file.Path)
+				hooks = append(hooks, file.Hooks...)
+				assert.NotEmpty(t, file.Methods)
 			}
+			assert.Equal(t, changedFiles(t, catalog.For(target), before, after), paths)
+			if test.wantHook != "" {
+				assert.Contains(t, hooks, test.wantHook)
+			}
+		})
+	}
+}
+
+func moduleJar(t *testing.T, version, artifact string) string {
+	t.Helper()
+	wanted := func(c maven.Coordinates) bool { return c.Artifact == artifact }
+	return maventest.Resolve(t.Context(), t, version, "module/2.13", wanted)[0].Path
+}
+
+// changedFiles returns the paths of the hooked files that differ between two source trees.
+func changedFiles(t *testing.T, files []anchor.FileHooks, before, after fs.FS) []string {
+	t.Helper()
+	var changed []string
+	for _, file := range files {
+		if file.New != nil {
+			continue
 		}
-		var reported []string
-		for _, f := range got.Files {
-			reported = append(reported, f.Path)
-			assert.NotEmpty(t, f.Methods)
-		}
-		assert.Equal(t, changed, reported, "%v", pair)
-		if pair[1] == "4.3.0" {
-			// 4.3 rewrote the code around this hook, which has a different anchor from then on.
-			i := slices.IndexFunc(got.Files, func(f drift.FileChange) bool { return slices.Contains(f.Hooks, "reassignment") })
-			assert.GreaterOrEqual(t, i, 0, "%v", got.Files)
+		old, err := fs.ReadFile(before, file.Path)
+		require.NoError(t, err)
+		if current, err := fs.ReadFile(after, file.Path); err != nil || !bytes.Equal(old, current) {
+			changed = append(changed, file.Path)
 		}
 	}
+	return changed
 }

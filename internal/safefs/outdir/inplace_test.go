@@ -55,8 +55,11 @@ func TestEmptyDirectoryIsFilledInPlace(t *testing.T) {
 
 func TestContentsAreReplacedInPlace(t *testing.T) {
 	for name, setup := range map[string]func(*testing.T) string{
-		"working directory": func(t *testing.T) string { t.Chdir(t.TempDir()); return "." },
-		"mount point":       func(t *testing.T) string { return mounttest.Tmpfs(t, "1m") },
+		"working directory": func(t *testing.T) string {
+			t.Chdir(t.TempDir())
+			return "."
+		},
+		"mount point": func(t *testing.T) string { return mounttest.Tmpfs(t, "1m") },
 		"bind mount": func(t *testing.T) string {
 			dir := t.TempDir()
 			require.NoError(t, unix.Mount(t.TempDir(), dir, "", unix.MS_BIND, ""))

@@ -31,9 +31,15 @@ func TestWriteIsAtomic(t *testing.T) {
 	err := Write(ctx, dir, always, func(tmp string) error { return errors.Join(write("three")(tmp), failure) })
 	assert.ErrorIs(t, err, failure)
 	canceled, cancel := context.WithCancel(ctx)
-	err = Write(canceled, dir, always, func(tmp string) error { cancel(); return write("four")(tmp) })
+	err = Write(canceled, dir, always, func(tmp string) error {
+		cancel()
+		return write("four")(tmp)
+	})
 	assert.ErrorIs(t, err, context.Canceled)
-	err = Write(ctx, dir, never, func(string) error { t.Error("filled"); return nil })
+	err = Write(ctx, dir, never, func(string) error {
+		t.Error("filled")
+		return nil
+	})
 	assert.ErrorIs(t, err, errOccupied)
 	text, err := os.ReadFile(filepath.Join(dir, "f"))
 	require.NoError(t, err)

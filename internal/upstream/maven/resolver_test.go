@@ -242,7 +242,10 @@ func TestResolveCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	ended := make(chan error, 1)
-	go func() { _, err := b.resolver.Resolve(ctx, []release.LockedArtifact{l}); ended <- err }()
+	go func() {
+		_, err := b.resolver.Resolve(ctx, []release.LockedArtifact{l})
+		ended <- err
+	}()
 	require.Eventually(t, func() bool {
 		_, err := os.Stat(filepath.Join(b.remote, "pid"))
 		return err == nil

@@ -103,21 +103,24 @@ func (b bomb) Uncompressed() (io.ReadCloser, error) {
 
 type zeros struct{}
 
-func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
 
 type bombImage struct {
 	v1.Image
-	buildLayer v1.Layer
+	bomb v1.Layer
 }
 
 func (b bombImage) Layers() ([]v1.Layer, error) {
 	layers, err := b.Image.Layers()
-	return append(layers, b.buildLayer), err
+	return append(layers, b.bomb), err
 }
 
 // A decompression bomb must not fill the disk.
 func TestBuildRefusesDecompressionBomb(t *testing.T) {
-	tier.Full(t)
+	tier.Long(t) // writes 2 GB
 	layer := bomb{Layer: static.NewLayer(nil, types.OCILayer), name: "opt/kafka/libs/zeros.jar", size: 2<<30 + 512}
 	base := bombImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer}
 	_, err := image.Build(t.Context(), image.Spec{
@@ -127,7 +130,10 @@ func TestBuildRefusesDecompressionBomb(t *testing.T) {
 	})
 	require.ErrorContains(t, err, "more than 2 GB of files")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
+}
 
+func TestOpenRefusesSparseArchive(t *testing.T) {
+	tier.Full(t)
 	dir := t.TempDir()
 	huge := filepath.Join(dir, "huge")
 	require.NoError(t, os.WriteFile(huge, nil, 0o644))
