@@ -18,17 +18,19 @@ import (
 func TestClasses(t *testing.T) {
 	catalog := catalog(t)
 	tests := []struct {
+		name     string
 		from     string
 		to       string
 		wantHook string // a hook in code that the newer release rewrote
 	}{
-		{from: "4.3.0", to: "4.3.1"},
-		{from: "4.2.1", to: "4.3.0", wantHook: "reassignment"},
+		{name: "bugfix release", from: "4.3.0", to: "4.3.1"},
+		{name: "minor release", from: "4.2.1", to: "4.3.0", wantHook: "reassignment"},
 	}
 	for _, test := range tests {
-		t.Run(test.from+" to "+test.to, func(t *testing.T) {
+		t.Run(test.name, func(t *testing.T) {
 			target := maventest.Target(t, test.from)
-			before, after := maventest.Sources(t, test.from), maventest.Sources(t, test.to)
+			before := maventest.Sources(t, test.from)
+			after := maventest.Sources(t, test.to)
 			jars := map[string][2]string{
 				"core":     {moduleJar(t, test.from, "kafka_2.13"), moduleJar(t, test.to, "kafka_2.13")},
 				"metadata": {moduleJar(t, test.from, "kafka-metadata"), moduleJar(t, test.to, "kafka-metadata")},

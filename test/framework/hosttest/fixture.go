@@ -186,7 +186,10 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 		if err != nil {
 			return err
 		}
-		statement.Subject = append(statement.Subject, bundle.Resource{Name: name, Digest: map[string]string{"sha256": sum(after)}})
+		statement.Subject = append(statement.Subject, bundle.Resource{
+			Name:   name,
+			Digest: map[string]string{"sha256": sum(after)},
+		})
 		files[name] = after
 		proofFile.Modules = append(proofFile.Modules, module{Jar: name, Entries: entries(release[name], changed[name])})
 	}
