@@ -12,11 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m, nil) }
 
 func TestScripts(t *testing.T) {
+	tier.Full(t)
 	clitest.Scripts(t, clitest.ScriptCommands{"kafka": fakeKafka, "kraft": fakeKRaft})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/tier"
 )
 
 func TestLastCopyIsNotProtected(t *testing.T) {
@@ -50,6 +51,7 @@ func TestProtect(t *testing.T) {
 }
 
 func TestProtectSpreadsManyPartitions(t *testing.T) {
+	tier.Full(t)
 	withConsole(t, "a b c d d e", func(c console) {
 		c.CreateTopic("orders", 1200, 1, 2, 3)
 		c.run(exit.Done, "protect --all --rack d,e --count 2", "1,200 partitions moved")

@@ -142,7 +142,7 @@ func (sw *Switchover) add(p health.Partition) {
 func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSelection) {
 	outside := kafka.ObserverList{Racks: lo.Without(s.Racks(), racks...)}
 	if s.Observers.ZooKeeper {
-		outside.Racks = nil
+		outside.Racks = nil // listing a rack requires KRaft
 	}
 	outside.IDs = s.BrokersWhere(func(b kafka.Broker) bool { return !sw.inSite(b.ID) && !outside.Contains(b) })
 	lists := sw.topics
@@ -152,7 +152,9 @@ func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSele
 		lists = append([]string{kafka.ClusterDefault}, overriding...)
 		fallback = kafka.Known(outside)
 	}
-	inherit := fallback.Known && slices.Equal(s.BrokersWhere(fallback.Value.Contains), s.BrokersWhere(outside.Contains))
+	// The lists can name the same brokers in different ways, by ID or by rack.
+	sameBrokers := slices.Equal(s.BrokersWhere(fallback.Value.Contains), s.BrokersWhere(outside.Contains))
+	inherit := fallback.Known && sameBrokers
 
 	sw.Promote.Config = kafka.ConfigUpdates{}
 	sw.Demote.Config = kafka.ConfigUpdates{}

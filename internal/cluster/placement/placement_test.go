@@ -22,26 +22,69 @@ func parse(t *testing.T, text string) *File {
 }
 
 func TestParseErrors(t *testing.T) {
-	for text, want := range map[string]string{
-		``:                                   "EOF",
-		`{"version":1}`:                      `expected "partitions"`,
-		"{\n\"version\":1,\n\"replica\":[]}": `line 3: unknown field "replica"`,
-		`{"replicas":[{"count":1}]} 1`:       "one JSON object",
-		`{"replicas":[{"count":0}]}`:         "count 0",
-		`{"replicas":[{"count":1,"constraints":{"zone":"a"}}]}`:                                 `unknown field "zone"`,
-		`{"replicas":[{"count":1}],"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}`:  "different files",
-		`{"partitions":[{"partition":0,"replicas":[1]}]}`:                                       "expected a topic",
-		`{"partitions":[{"topic":"t","partition":-1,"replicas":[1]}]}`:                          "expected a topic",
-		`{"partitions":[{"topic":"t","partition":0}]}`:                                          "t-0: replicas []",
-		`{"partitions":[{"topic":"t","partition":0,"replicas":[1,2,1]}]}`:                       "different brokers",
-		`{"partitions":[{"topic":"t","partition":0,"replicas":[-1]}]}`:                          "different brokers",
-		`{"partitions":[{"topic":"t","partition":0,"replicas":[1],"log_dirs":["/data"]}]}`:      "only \"any\"",
-		`{"partitions":[{"topic":"t","replicas":[1]},{"topic":"t","replicas":[2]}]}`:            "t-0 is listed twice",
-		`{"partitions":[{"topic":"t","partition":0,"replicas":[4294967297]}]}`:                  "4294967297",
-		`{"partitions":[{"topic":"t","partition":0,"replicas":[1]}],"observers":[{"count":1}]}`: "different files",
-	} {
-		_, err := Parse([]byte(text))
-		assert.ErrorContains(t, err, want, text)
+	tests := []struct {
+		name string
+		text string
+		want string
+	}{
+		{name: "an empty file", text: ``, want: "EOF"},
+		{name: "neither kind of document", text: `{"version":1}`, want: `expected "partitions"`},
+		{name: "a misspelled field", text: "{\n\"version\":1,\n\"replica\":[]}", want: `line 3: unknown field "replica"`},
+		{name: "trailing data", text: `{"replicas":[{"count":1}]} 1`, want: "one JSON object"},
+		{name: "no replicas", text: `{"replicas":[{"count":0}]}`, want: "count 0"},
+		{
+			name: "an unsupported constraint",
+			text: `{"replicas":[{"count":1,"constraints":{"zone":"a"}}]}`,
+			want: `unknown field "zone"`,
+		},
+		{
+			name: "both kinds of document",
+			text: `{"replicas":[{"count":1}],"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}`,
+			want: "different files",
+		},
+		{name: "no topic", text: `{"partitions":[{"partition":0,"replicas":[1]}]}`, want: "expected a topic"},
+		{
+			name: "a negative partition",
+			text: `{"partitions":[{"topic":"t","partition":-1,"replicas":[1]}]}`,
+			want: "expected a topic",
+		},
+		{name: "no brokers", text: `{"partitions":[{"topic":"t","partition":0}]}`, want: "t-0: replicas []"},
+		{
+			name: "a repeated broker",
+			text: `{"partitions":[{"topic":"t","partition":0,"replicas":[1,2,1]}]}`,
+			want: "different brokers",
+		},
+		{
+			name: "a negative broker",
+			text: `{"partitions":[{"topic":"t","partition":0,"replicas":[-1]}]}`,
+			want: "different brokers",
+		},
+		{
+			name: "a log directory",
+			text: `{"partitions":[{"topic":"t","partition":0,"replicas":[1],"log_dirs":["/data"]}]}`,
+			want: "only \"any\"",
+		},
+		{
+			name: "a repeated partition",
+			text: `{"partitions":[{"topic":"t","replicas":[1]},{"topic":"t","replicas":[2]}]}`,
+			want: "t-0 is listed twice",
+		},
+		{
+			name: "an id beyond 32 bits",
+			text: `{"partitions":[{"topic":"t","partition":0,"replicas":[4294967297]}]}`,
+			want: "4294967297",
+		},
+		{
+			name: "observers beside assignments",
+			text: `{"partitions":[{"topic":"t","partition":0,"replicas":[1]}],"observers":[{"count":1}]}`,
+			want: "different files",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			_, err := Parse([]byte(test.text))
+			assert.ErrorContains(t, err, test.want)
+		})
 	}
 }
 

@@ -131,22 +131,45 @@ func TestJournalSpeaksOnlyForCleanedOffsets(t *testing.T) {
 }
 
 func TestReplayRefusals(t *testing.T) {
-	for want, alter := range map[string]func(*fixture, salvage.Export){
-		"but this is cluster": func(f *fixture, _ salvage.Export) { f.s.ClusterID = "another" },
-		"re-created":          func(f *fixture, _ salvage.Export) { f.s.Topic("orders").ID[3]++ },
-		"no partition 7":      func(_ *fixture, e salvage.Export) { e.Segments[0].Partition = 7 },
-		"another process": func(_ *fixture, e salvage.Export) {
-			lock := flock.New(filepath.Join(e.Dir, "replay.lock"))
-			require.NoError(t, lock.Lock())
-			t.Cleanup(func() { _ = lock.Close() })
+	tests := []struct {
+		name  string
+		alter func(*fixture, salvage.Export)
+		want  string
+	}{
+		{
+			name:  "another cluster",
+			alter: func(f *fixture, _ salvage.Export) { f.s.ClusterID = "another" },
+			want:  "but this is cluster",
 		},
-	} {
-		f := newFixture(t, "orders", "", "a", "")
-		e := f.export(0, 1)
-		alter(f, e)
-		_, err := e.Replay(t.Context(), f.client, f.s, defaults)
-		require.ErrorContains(t, err, want)
-		require.Equal(t, errkind.Refused, errkind.Of(err))
+		{
+			name:  "another topic id",
+			alter: func(f *fixture, _ salvage.Export) { f.s.Topic("orders").ID[3]++ },
+			want:  "re-created",
+		},
+		{
+			name:  "a missing partition",
+			alter: func(_ *fixture, e salvage.Export) { e.Segments[0].Partition = 7 },
+			want:  "no partition 7",
+		},
+		{
+			name: "a concurrent replay",
+			alter: func(f *fixture, e salvage.Export) {
+				lock := flock.New(filepath.Join(e.Dir, "replay.lock"))
+				require.NoError(f.t, lock.Lock())
+				f.t.Cleanup(func() { _ = lock.Close() })
+			},
+			want: "another process",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			f := newFixture(t, "orders", "", "a", "")
+			e := f.export(0, 1)
+			test.alter(f, e)
+			_, err := e.Replay(t.Context(), f.client, f.s, defaults)
+			require.ErrorContains(t, err, test.want)
+			require.Equal(t, errkind.Refused, errkind.Of(err))
+		})
 	}
 }
 

@@ -145,7 +145,8 @@ func (rb *builder) observerCandidates() []int32 {
 	needed := map[int32]bool{}
 	for p := range health.Partitions(rb.s) {
 		for i, id := range p.Replicas {
-			needed[id] = needed[id] || i < len(p.Replicas)-1 || i <= p.MinISR()
+			placedLikeObserver := i == len(p.Replicas)-1 && i > p.MinISR()
+			needed[id] = needed[id] || !placedLikeObserver
 		}
 	}
 	candidates := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !needed[b.ID] })

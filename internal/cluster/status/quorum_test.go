@@ -11,18 +11,50 @@ import (
 )
 
 func TestQuorum(t *testing.T) {
-	for cluster, want := range map[string]string{
-		"controllers 1 2 3":       "3 controllers in racks a, b, c: survives one lost rack, not two",
-		"controllers 1 2 3!":      "2 of 3 controllers online in racks a, b: one lost rack can break it",
-		"controllers 1 2 101":     "3 controllers in racks a, b, a: one lost rack can break it",
-		"controllers 1 2 3 4 105": "5 controllers in racks a, b, c, d, e: survives 2 lost racks, not 3",
-		"controllers 1 2 200":     "3 controllers in racks a, b, ?: unknown whether it survives a lost rack",
-		"controllers 200":         "1 controller in an unknown rack: one lost rack can break it",
-		"zookeeper":               "ZooKeeper: not checked",
-		"":                        "unknown",
-	} {
-		q := status.NewQuorum(kafkatest.Snapshot(t, brokers+cluster), health.ControllerRacks{101: "a", 105: "e"})
-		assert.Equal(t, want, q.String())
-		assert.Equal(t, q.SurvivesRacks.Value < 2, q.FailoverRisk() != "", cluster)
+	tests := []struct {
+		name    string
+		cluster string
+		want    string
+	}{
+		{
+			name:    "a rack each",
+			cluster: "controllers 1 2 3",
+			want:    "3 controllers in racks a, b, c: survives one lost rack, not two",
+		},
+		{
+			name:    "one is offline",
+			cluster: "controllers 1 2 3!",
+			want:    "2 of 3 controllers online in racks a, b: one lost rack can break it",
+		},
+		{
+			name:    "two in one rack",
+			cluster: "controllers 1 2 101",
+			want:    "3 controllers in racks a, b, a: one lost rack can break it",
+		},
+		{
+			name:    "five racks",
+			cluster: "controllers 1 2 3 4 105",
+			want:    "5 controllers in racks a, b, c, d, e: survives 2 lost racks, not 3",
+		},
+		{
+			name:    "an unplaced controller",
+			cluster: "controllers 1 2 200",
+			want:    "3 controllers in racks a, b, ?: unknown whether it survives a lost rack",
+		},
+		{
+			name:    "a single one",
+			cluster: "controllers 200",
+			want:    "1 controller in an unknown rack: one lost rack can break it",
+		},
+		{name: "ZooKeeper", cluster: "zookeeper", want: "ZooKeeper: not checked"},
+		{name: "unreadable", cluster: "", want: "unknown"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := kafkatest.Snapshot(t, brokers+test.cluster)
+			q := status.NewQuorum(s, health.ControllerRacks{101: "a", 105: "e"})
+			assert.Equal(t, test.want, q.String())
+			assert.Equal(t, q.SurvivesRacks.Value < 2, q.FailoverRisk() != "")
+		})
 	}
 }

@@ -26,11 +26,12 @@ type Report struct {
 	Verdict  Verdict `json:"verdict"`
 	Headline string  `json:"headline"`
 	Cluster  string  `json:"cluster"`
-	// Partitions counts all partitions, BelowMinISR those that refuse writes with acks=all, Leaderless those without a
-	// leader.
-	Partitions  int `json:"partitions"`
+	// Partitions counts all partitions.
+	Partitions int `json:"partitions"`
+	// BelowMinISR counts those that refuse writes with acks=all.
 	BelowMinISR int `json:"belowMinIsr"`
-	Leaderless  int `json:"leaderless"`
+	// Leaderless counts those without a leader.
+	Leaderless int `json:"leaderless"`
 	// Writable counts the partitions that are known to accept writes with acks=all.
 	Writable int `json:"writable"`
 	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.

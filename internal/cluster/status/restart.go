@@ -71,7 +71,8 @@ func (c *RestartCheck) checkOtherNodes(rb *builder) {
 		c.block("%s offline.", subject("Controller", down, "is", "are"))
 	}
 	for _, f := range rb.faults {
-		if f.broker != c.Node && !f.adding || f.condition == health.Diverged {
+		unrecovered := f.broker != c.Node && !f.adding
+		if unrecovered || f.condition == health.Diverged {
 			c.block("%s", f)
 		}
 	}

@@ -133,11 +133,13 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 		p.Leader = p.ISR[0]
 	}
 	logs(t, &p, values)
-	topic := s.Topic(words[0][:dash])
+	name := words[0][:dash]
+	topic := s.Topic(name)
 	if topic == nil {
-		s.Topics = append(s.Topics, kafka.Topic{Name: words[0][:dash], MinISR: kafka.Known(ids(t, values["min"])[0])})
+		minISR := ids(t, values["min"])[0]
+		s.Topics = append(s.Topics, kafka.Topic{Name: name, MinISR: kafka.Known(minISR)})
 		slices.SortFunc(s.Topics, func(a, b kafka.Topic) int { return strings.Compare(a.Name, b.Name) })
-		topic = s.Topic(words[0][:dash])
+		topic = s.Topic(name)
 	}
 	topic.Throttled = cmp.Or(topic.Throttled, values["throttled"])
 	topic.LeaderThrottled = cmp.Or(topic.LeaderThrottled, values["leader-throttled"])
@@ -148,13 +150,18 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 func logs(t testing.TB, p *kafka.Partition, values map[string]string) {
 	t.Helper()
 	for end := range strings.FieldsFuncSeq(values["ends"], func(r rune) bool { return r == ',' }) {
-		n := append(ids(t, strings.NewReplacer(":", ",", "/", ",").Replace(end)), 0)
+		n := ids(t, strings.NewReplacer(":", ",", "/", ",").Replace(end))
+		n = append(n, 0) // the default epoch
 		broker := n[0]
 		offset := int64(n[1])
 		epoch := n[2]
 		p.Logs = append(p.Logs, kafka.Log{
-			Broker: broker, Start: kafka.Known[int64](0), End: kafka.Known(offset), LastEpoch: kafka.Known(epoch),
-			Epochs: []kafka.EpochEnd{{Epoch: epoch, End: offset}}, Stalled: slices.Contains(ids(t, values["stalled"]), broker),
+			Broker:    broker,
+			Start:     kafka.Known[int64](0),
+			End:       kafka.Known(offset),
+			LastEpoch: kafka.Known(epoch),
+			Epochs:    []kafka.EpochEnd{{Epoch: epoch, End: offset}},
+			Stalled:   slices.Contains(ids(t, values["stalled"]), broker),
 		})
 	}
 	slices.SortFunc(p.Logs, func(a, b kafka.Log) int { return cmp.Compare(a.Broker, b.Broker) })

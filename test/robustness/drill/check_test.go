@@ -80,10 +80,12 @@ func TestFalselyGreenStatusIsRejected(t *testing.T) {
 		"failing writes":       func(c *fakekafka.Cluster) { c.Kill(1, 2) },
 		"diverged observer":    diverge,
 	} {
-		d, c := newHistory(t, dedicated)
-		require.NoError(t, d.operate(t.Context()), name)
-		damage(c)
-		assert.ErrorIs(t, d.operate(t.Context()), ErrFalselyGreen, name)
+		t.Run(name, func(t *testing.T) {
+			d, c := newHistory(t, dedicated)
+			require.NoError(t, d.operate(t.Context()))
+			damage(c)
+			assert.ErrorIs(t, d.operate(t.Context()), ErrFalselyGreen)
+		})
 	}
 }
 

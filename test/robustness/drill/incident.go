@@ -15,8 +15,10 @@ const unflushed = 4
 
 // causeIncident injects one incident, and sometimes takes another broker down afterwards.
 func (d *drill) causeIncident() error {
+	// Every second drill with many partitions must have them diverge.
+	largePowerLoss := d.seed%(2*largeEvery) == firstLarge
 	switch n := d.random.IntN(20); {
-	case n < 6 || d.seed%(2*largeEvery) == firstLarge:
+	case n < 6 || largePowerLoss:
 		d.losePower()
 		if len(d.down) == 0 && d.vary(8, "incident", "second power loss") {
 			d.losePower()
@@ -38,7 +40,8 @@ func (d *drill) causeIncident() error {
 	default:
 		d.note("incident", "none")
 	}
-	if up := d.running(brokers); len(up) > 2 && d.vary(4, "incident", "another broker is down") {
+	up := d.running(brokers)
+	if len(up) > 2 && d.vary(4, "incident", "another broker is down") {
 		d.stop(pick(d, up...))
 	}
 	return nil
@@ -73,9 +76,18 @@ func (d *drill) losePower() {
 
 // refill lets producers write on, so that the leaders' logs end before, at or after their former ends.
 func (d *drill) refill(lost int) {
-	i := d.random.IntN(4)
-	d.note("incident", []string{"no refill", "shorter refill", "equal refill", "longer refill"}[i])
-	d.write(d.active, []int{0, lost - 1, lost, lost + 2}[i])
+	type refill struct {
+		name    string
+		records int
+	}
+	chosen := pick(d,
+		refill{name: "no refill"},
+		refill{name: "shorter refill", records: lost - 1},
+		refill{name: "equal refill", records: lost},
+		refill{name: "longer refill", records: lost + 2},
+	)
+	d.note("incident", chosen.name)
+	d.write(d.active, chosen.records)
 }
 
 func (d *drill) replaceDisks() {
