@@ -100,6 +100,7 @@ func newLoginFixture(t *testing.T) *loginFixture {
 	t.Setenv("KAFKA_OPTS", "")
 	framework.Exec(t, "kinit", "-k", "-t", f.Kerberos+"/keys.tab", "-c", "tickets", "ann")
 	writeFile(t, "truncated.tab", "\x05\x02\x00\x00\x01\x00"+secret)
+	require.NoError(t, os.Mkdir("data", 0o755)) // for the cases that try to leave it through ".."
 	f.Certificates = issueCertificates(t)
 	f.HTTP, f.HTTPS = startTokenEndpoints(t)
 	for _, name := range append([]string{"plain", "mutual", "sasl", "oauth", "gssapi"}, f.Certificates...) {
