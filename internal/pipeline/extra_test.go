@@ -114,7 +114,9 @@ func javaFix(t *testing.T) *fix {
 	return f
 }
 
+// In 'make test', package buildcmd builds and verifies a smaller extra patch.
 func TestExtraPatchToJavaSources(t *testing.T) {
+	tier.Long(t)
 	b := javaFix(t).start()
 	require.NoError(t, b.WriteBundle(t.Context(), filepath.Join(t.TempDir(), "bundle"), ""))
 

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // unit returns the unit for one unpatched file of core.
@@ -50,6 +51,7 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		path    string
 		change  func(u *compile.Unit)
 		refused string // the class that must differ, or empty
+		long    bool   // starts a second scalac
 	}{
 		{name: "right", version: "4.1.0", path: alterPartition, change: func(*compile.Unit) {}},
 		{
@@ -67,6 +69,7 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		},
 		{
 			name:    "an older scalac that inlines less",
+			long:    true,
 			version: "4.1.0",
 			path:    alterPartition,
 			change: func(u *compile.Unit) {
@@ -78,12 +81,14 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 		},
 		{
 			name:    "right, with Java sources beside",
+			long:    true,
 			version: "3.7.1",
 			path:    replicaManager,
 			change:  func(*compile.Unit) {},
 		},
 		{
 			name:    "no Java sources beside",
+			long:    true,
 			version: "3.7.1",
 			path:    replicaManager,
 			change: func(u *compile.Unit) {
@@ -95,6 +100,9 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
+			if test.long {
+				tier.Long(t)
+			}
 			u := unit(t, test.version, test.path)
 			test.change(&u)
 			scalac := server[u.Options.Scala]
@@ -124,6 +132,7 @@ func TestProofDetectsMisconfiguredCompiler(t *testing.T) {
 
 // Without StableHashes.java, scalac numbers the local variables of one method in this file at random.
 func TestScalaOutputIsDeterministic(t *testing.T) {
+	tier.Long(t)
 	const entry = "kafka/server/ClientQuotaManager$DefaultQuotaCallback.class"
 	u := unit(t, "3.9.2", "core/src/main/scala/kafka/server/ClientQuotaManager.scala")
 	server, err := compile.Start(t.Context(), maventest.JDK(t), u.Options.Scalac)
