@@ -29,9 +29,18 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"observer-patch": func() { os.Exit(cli.Main(cli.Run, "test")) }})
 }
 
-// TestSentinelScripts runs testdata/*.txtar with the stand-ins of testdata/bin. $ROOT is the repository.
-func TestSentinelScripts(t *testing.T) {
+func TestSentinelIssue(t *testing.T) {
 	tier.Full(t)
+	runScript(t, "testdata/issue.txtar")
+}
+
+func TestSentinelWeek(t *testing.T) {
+	tier.Long(t) // it starts from an empty cache, and locks a release
+	runScript(t, "testdata/week.txtar")
+}
+
+// runScript runs a testscript with the stand-ins of testdata/bin. $ROOT is the repository.
+func runScript(t *testing.T, script string) {
 	root, err := filepath.Abs("..")
 	require.NoError(t, err)
 	mvn, err := exec.LookPath("mvn")
@@ -39,7 +48,7 @@ func TestSentinelScripts(t *testing.T) {
 	// Maven needs the user's home and proxies; git must not see the user's identity or repository.
 	inherited := slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(GIT_|MAKE|WORK=|TMPDIR=)`).MatchString)
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata",
+		Files:               []string{script},
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, inherited...)
