@@ -293,3 +293,22 @@ func TestPlaceString(t *testing.T) {
 	place = anchor.Place{Op: anchor.Replace, Anchor: anchor.Lines{"now"}, Fragment: "beak"}
 	assert.Equal(t, `replace "now" text "beak"`, place.String())
 }
+
+func TestImportStatement(t *testing.T) {
+	tests := []struct {
+		name string
+		file string
+		want string
+	}{
+		{name: "Java needs a semicolon", file: "Pond.java", want: "import b.Egg;"},
+		{name: "Scala has none", file: "Pond.scala", want: "import b.Egg"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			anchors := "file: a/" + test.file + "\nimport: b.Egg\nanchors:\n- hunk: duck\n  before: x\n"
+			catalog, err := anchor.ReadCatalog(data("anchors/Pond.yaml", anchors, "patches/a/"+test.file, duck("quack()")))
+			require.NoError(t, err)
+			assert.Equal(t, test.want, catalog.For(target("4.1.0", release.KRaft))[0].Hooks[0].Place.Body)
+		})
+	}
+}
