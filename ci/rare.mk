@@ -111,7 +111,7 @@ mutation:
 
 ## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/
 upstream-tests:
-	$(LONG_TEST) -run UpstreamSuite ./test/patch -update
+	$(LONG_TEST) -run UpstreamSuite ./test/patch -every-release -update
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 
 # Everything else.

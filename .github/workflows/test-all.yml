@@ -8,6 +8,14 @@ permissions:
   contents: read
 jobs:
   test-all:
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - test-all
+          # The two suites of which test-all runs a part. The scenarios have deadlines, and need a runner to themselves.
+          - suite NAME=robustness ARGS=-every-scenario
+          - suite NAME=patch ARGS='-run UpstreamSuite -every-release'
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
@@ -26,12 +34,12 @@ jobs:
             ~/.cache/observer-patch
           key: inputs-${{ runner.arch }}-${{ hashFiles('versions.lock') }}
       - name: Test as root, because containers, Kerberos and the attacks of the tests need it
-        run: sudo -E env "PATH=$PATH" "HOME=$HOME" make test-all
+        run: sudo -E env "PATH=$PATH" "HOME=$HOME" make ${{ matrix.target }}
       - name: Let the cache read what root wrote
         if: always()
         run: sudo chown -R "$USER" ~/.m2 ~/.cache bin
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: test-events
+          name: test-events-${{ strategy.job-index }}
           path: bin/test/events

@@ -55,10 +55,10 @@ func plan(packages []string, all bool) []stage {
 		return taken
 	}
 
-	// The long tests of these packages have deadlines or measure, so they get the machine to themselves.
+	// The long tests of these packages have deadlines, so they get the machine to themselves.
 	var quiet []string
 	if all {
-		quiet = take("/test/robustness", "/test/bench", "/test/bench/throughput")
+		quiet = take("/test/robustness", "/test/bench")
 	}
 	// The longest come first, so that the lane does not end with one cluster and an idle core.
 	clusters := take(

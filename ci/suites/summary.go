@@ -79,28 +79,38 @@ func summarize(out io.Writer, results []result, took time.Duration) bool {
 	return total.failed == 0
 }
 
-// printSkipped names the tests of the next tier, and gives the reason for every other test that did not run.
+// leftTo has the headings for tests that are skipped on purpose, by reason.
+var leftTo = map[string]string{
+	tier.OnlyInAll: "Left to 'make test-all':",
+	tier.OnRequest: "Left to 'make evidence':",
+}
+
+// printSkipped names the tests that are left to another command, and gives the reason for every other skip.
 func printSkipped(out io.Writer, results []result) {
-	long := map[string][]string{}
-	var others []string
+	planned := map[string]map[string][]string{} // test names by heading and directory
+	var unplanned []string
 	for _, r := range results {
 		for _, test := range r.skipped() {
 			directory := testjson.RelativePackagePath(test.Package)
-			if test.Attributes[tier.Attribute] == tier.OnlyInAll {
-				long[directory] = append(long[directory], test.Test.Name())
+			heading, isPlanned := leftTo[test.Attributes[tier.Attribute]]
+			if !isPlanned {
+				reason := strings.Join(r.tests.OutputLines(test), "")
+				unplanned = append(unplanned, fmt.Sprintf("%s %s\n%s", directory, test.Test, reason))
 				continue
 			}
-			reason := strings.Join(r.tests.OutputLines(test), "")
-			others = append(others, fmt.Sprintf("%s %s\n%s", directory, test.Test, reason))
+			if planned[heading] == nil {
+				planned[heading] = map[string][]string{}
+			}
+			planned[heading][directory] = append(planned[heading][directory], test.Test.Name())
 		}
 	}
-	if len(long) > 0 {
-		fmt.Fprintln(out, "\nLeft to 'make test-all':")
-		for _, directory := range slices.Sorted(maps.Keys(long)) {
-			fmt.Fprintf(out, "  %s: %s\n", directory, strings.Join(long[directory], ", "))
+	for _, heading := range slices.Sorted(maps.Keys(planned)) {
+		fmt.Fprintf(out, "\n%s\n", heading)
+		for _, directory := range slices.Sorted(maps.Keys(planned[heading])) {
+			fmt.Fprintf(out, "  %s: %s\n", directory, strings.Join(planned[heading][directory], ", "))
 		}
 	}
-	if len(others) > 0 {
-		fmt.Fprintf(out, "\nNOT TESTED on this machine:\n%s", strings.Join(others, ""))
+	if len(unplanned) > 0 {
+		fmt.Fprintf(out, "\nNOT TESTED on this machine:\n%s", strings.Join(unplanned, ""))
 	}
 }

@@ -1,6 +1,7 @@
 package patch_test
 
 import (
+	"flag"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -22,6 +23,8 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
+var everyRelease = flag.Bool("every-release", false, "run upstream's tests of all releases with pinned test jars")
+
 // Without observers, the patch breaks none of upstream's tests. With -update, the result is stored in evidence/.
 func TestUpstreamSuite(t *testing.T) {
 	tier.Long(t)
@@ -29,6 +32,7 @@ func TestUpstreamSuite(t *testing.T) {
 	modules := []string{"metadata", "core"}
 	for _, version := range withTestJars {
 		t.Run(version, func(t *testing.T) {
+			tier.Requested(t, *everyRelease || version == brokerRelease, "make upstream-tests")
 			stock, in, plan := compileInputs(t, version)
 			patched := withPatchedJars(t, *stock, in)
 			record.Patches = append(record.Patches, testedPatch(t, version, plan))

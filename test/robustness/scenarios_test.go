@@ -2,7 +2,9 @@
 package robustness_test
 
 import (
+	"flag"
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,6 +43,11 @@ func TestLab(t *testing.T) {
 	require.Zero(t, labcmd.Run(t.Context(), env, []string{"recheck", out}))
 }
 
+var everyScenario = flag.Bool("every-scenario", false, "run all scenarios, which takes half an hour")
+
+// coreScenarios are those of the original design, and random faults.
+var coreScenarios = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8", scenario.Soak}
+
 // TestScenarios runs each scenario once, on the first target that it applies to. Their rules include deadlines, so
 // nothing else should run on the machine.
 func TestScenarios(t *testing.T) {
@@ -48,6 +55,7 @@ func TestScenarios(t *testing.T) {
 	tier.Root(t)
 	for _, s := range scenario.All() {
 		t.Run(s.ID, func(t *testing.T) {
+			tier.Requested(t, *everyScenario || slices.Contains(coreScenarios, s.ID), "make lab")
 			p := firstApplicablePlan(t, s)
 			p.Seed = 1
 			p.Seconds = 60

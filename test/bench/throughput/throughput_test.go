@@ -24,7 +24,7 @@ import (
 	"observer-patch/test/robustness/lab"
 )
 
-var series = flag.Int("series", 2, "how often the cluster is started; each takes about two minutes")
+var series = flag.Int("series", 0, "how often the cluster is started; each takes about two minutes")
 
 const (
 	rounds = 150
@@ -40,7 +40,7 @@ var groups = [][]int32{{1, 2, 3}, {4, 5, 6}}
 // Interleaving patched and stock brokers cancels out machine noise. Each series starts new JVMs, because performance
 // varies between launches. With -update, the result is stored in evidence/.
 func TestProducerThroughput(t *testing.T) {
-	tier.Long(t)
+	tier.Requested(t, *series > 0, "make throughput")
 	kafka := framework.Patched(t, framework.Release).Distribution
 	digests, err := lab.Digests(kafka)
 	require.NoError(t, err)

@@ -17,6 +17,8 @@ const (
 	NotQuick = "not-quick"
 	// OnlyInAll: the test is left to 'make test-all'.
 	OnlyInAll = "only-in-all"
+	// OnRequest: the test only measures, or repeats another with more inputs, so no tier runs it.
+	OnRequest = "on-request"
 	// Unsupported: the test belongs to this tier, but the machine lacks something.
 	Unsupported = "unsupported"
 )
@@ -52,6 +54,14 @@ func Choose[T any](quick, full, all T) T {
 		return all
 	default:
 		return full
+	}
+}
+
+// Requested skips the test unless the flag that asks for it is set. command is the one that sets it.
+func Requested(t testing.TB, isSet bool, command string) {
+	t.Helper()
+	if !isSet {
+		skip(t, OnRequest, "runs in '"+command+"'")
 	}
 }
 
