@@ -75,8 +75,8 @@ func plan(packages []string, all bool) []stage {
 		{goTest("clusters", clusters, "-p=2")},
 		{
 			command("lint", "make", "--no-print-directory", "lint"),
-			goTest("packages", remaining, "-p=2"),
-			goTest("race detector", concurrent, "-p=2", "-race", "-short").with("CGO_ENABLED=1"),
+			goTest("packages", remaining, "-p=2").yielding(),
+			goTest("race detector", concurrent, "-p=2", "-race", "-short").with("CGO_ENABLED=1").yielding(),
 		},
 	}
 	if !all {

@@ -40,6 +40,12 @@ func (s suite) with(env ...string) suite {
 	return s
 }
 
+// yielding lowers the priority, so that brokers answer in time. A lower one would starve the suite.
+func (s suite) yielding() suite {
+	s.args = slices.Concat([]string{"nice", "-n", "5"}, s.args)
+	return s
+}
+
 // testedPackages returns the import paths of all packages that have tests.
 func testedPackages(ctx context.Context) ([]string, error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"

@@ -112,7 +112,11 @@ func sample() sentinel.Report {
 	}
 	same.Evaluate()
 	out := sentinel.Candidate{
-		Name: "4.2.2", Version: "4.2.2", Published: true, Verdict: "not tried: no sources", Status: sentinel.Failed,
+		Name:      "4.2.2",
+		Version:   "4.2.2",
+		Published: true,
+		Verdict:   "not tried: no sources",
+		Status:    sentinel.Failed,
 	}
 	r := sentinel.Report{
 		Tool:       "test",

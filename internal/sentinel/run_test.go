@@ -36,7 +36,9 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 		"patches/core/Barn.scala": {Data: []byte("// region fox: the fox is near\nbark()\n// endregion\n")},
 	})
 	require.NoError(t, err)
-	return &sentinel.Checker{Pipeline: &pipeline.Pipeline{Catalog: c, Tool: "test"}, Steps: steps,
+	return &sentinel.Checker{
+		Pipeline: &pipeline.Pipeline{Catalog: c, Tool: "test"},
+		Steps:    steps,
 		Open: func(_ context.Context, r release.Release) (*source.Tree, error) {
 			text := "class Barn {\n  feed(1)\n}\n"
 			switch {
@@ -46,7 +48,8 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 				text = "class Barn {\n  fed(1)\n}\n"
 			}
 			return &source.Tree{FS: fstest.MapFS{barn: {Data: []byte(text)}}, Origin: "test"}, nil
-		}}
+		},
+	}
 }
 
 func matrix(versions ...string) *release.Matrix {
@@ -164,7 +167,10 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	f := &farm{}
 	m := matrix("4.0.0", "4.1.0")
 	c := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate)
-	scout := &sentinel.Discoverer{Matrix: m, Catalog: c.Pipeline.Catalog, Known: c.Open,
+	scout := &sentinel.Discoverer{
+		Matrix:  m,
+		Catalog: c.Pipeline.Catalog,
+		Known:   c.Open,
 		New: func(ctx context.Context, n *sentinel.Candidate) (*source.Tree, error) {
 			if n.Version == "4.3.0" {
 				return nil, errors.New("no sources\nanywhere")
@@ -176,7 +182,8 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 		Changes: func(context.Context, release.Release) (drift.Changes, error) {
 			return drift.Changes{Since: "4.1.0", Of: 3}, nil
 		},
-		Checker: func(sentinel.Candidate) *sentinel.Checker { return c }}
+		Checker: func(sentinel.Candidate) *sentinel.Checker { return c },
+	}
 	try := func(version string) sentinel.Candidate {
 		n := sentinel.Candidate{Name: version, Version: version, Published: true}
 		require.NoError(t, scout.Try(t.Context(), &n))

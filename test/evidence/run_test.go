@@ -86,21 +86,30 @@ func TestRecheckDetectsTampering(t *testing.T) {
 		name   string
 		tamper func(root string, r Run) error
 	}{
-		{name: "an edited measurement", tamper: func(_ string, r Run) error {
-			r.Outcome.Measurements[0].MS++
-			return r.Write()
-		}},
-		{name: "a run that claims other jars", tamper: func(_ string, r Run) error {
-			r.Plan.Jars = map[string]string{"kafka.jar": "aa"}
-			return r.Write()
-		}},
+		{
+			name: "an edited measurement",
+			tamper: func(_ string, r Run) error {
+				r.Outcome.Measurements[0].MS++
+				return r.Write()
+			},
+		},
+		{
+			name: "a run that claims other jars",
+			tamper: func(_ string, r Run) error {
+				r.Plan.Jars = map[string]string{"kafka.jar": "aa"}
+				return r.Write()
+			},
+		},
 		{name: "a deleted outcome", tamper: func(_ string, r Run) error { return r.forget() }},
 		{name: "a deleted history", tamper: func(_ string, r Run) error { return os.Remove(r.Path) }},
-		{name: "a deleted history, after another run was stored", tamper: func(root string, r Run) error {
-			err := os.Remove(r.Path)
-			storeRun(t, root, "S2")
-			return err
-		}},
+		{
+			name: "a deleted history, after another run was stored",
+			tamper: func(root string, r Run) error {
+				err := os.Remove(r.Path)
+				storeRun(t, root, "S2")
+				return err
+			},
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			root := t.TempDir()

@@ -53,7 +53,9 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 	for _, r := range req.Resources {
 		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
 		out := kmsg.DescribeConfigsResponseResource{
-			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code(err),
+			ResourceType: r.ResourceType,
+			ResourceName: r.ResourceName,
+			ErrorCode:    code(err),
 		}
 		keys := r.ConfigNames
 		if len(keys) == 0 {
@@ -91,7 +93,9 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 			err = alterResource(layers[0].values, r)
 		}
 		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
-			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code(err),
+			ResourceType: r.ResourceType,
+			ResourceName: r.ResourceName,
+			ErrorCode:    code(err),
 		})
 	}
 	c.applyConfigs()

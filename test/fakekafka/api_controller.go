@@ -20,7 +20,9 @@ func (c *Cluster) describeQuorum() kmsg.Response {
 			p.LeaderID = id
 		}
 		p.CurrentVoters = append(p.CurrentVoters, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
-			ReplicaID: id, LastFetchTimestamp: fetched.UnixMilli(), LastCaughtUpTimestamp: fetched.UnixMilli(),
+			ReplicaID:             id,
+			LastFetchTimestamp:    fetched.UnixMilli(),
+			LastCaughtUpTimestamp: fetched.UnixMilli(),
 		})
 	}
 	return &kmsg.DescribeQuorumResponse{Topics: []kmsg.DescribeQuorumResponseTopic{
@@ -60,7 +62,8 @@ func (c *Cluster) alterReassignments(req *kmsg.AlterPartitionAssignmentsRequest)
 		for _, p := range t.Partitions {
 			err := c.reassign(c.partition(t.Topic, p.Partition), p.Replicas)
 			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
-				Partition: p.Partition, ErrorCode: code(err),
+				Partition: p.Partition,
+				ErrorCode: code(err),
 			})
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -84,7 +87,8 @@ func (c *Cluster) electLeaders(req *kmsg.ElectLeadersRequest) kmsg.Response {
 		for _, index := range t.Partitions {
 			err := c.elect(c.partition(t.Topic, index), kind)
 			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{
-				Partition: index, ErrorCode: code(err),
+				Partition: index,
+				ErrorCode: code(err),
 			})
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -122,7 +122,11 @@ func (c *Cluster) describeCluster(to route, req *kmsg.DescribeClusterRequest) km
 	for _, b := range c.brokers {
 		if !b.fenced || req.IncludeFencedBrokers && c.spec.Release >= "4.0" {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
-				NodeID: b.id, Host: host, Port: b.port, Rack: b.nullableRack(), IsFenced: b.fenced,
+				NodeID:   b.id,
+				Host:     host,
+				Port:     b.port,
+				Rack:     b.nullableRack(),
+				IsFenced: b.fenced,
 			})
 		}
 	}

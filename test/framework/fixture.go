@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
@@ -80,7 +81,7 @@ func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
 func ClusterDir(t *testing.T) string {
 	t.Helper()
 	tier.Full(t)
-	dir, err := os.MkdirTemp("", "observer-patch-test-")
+	dir, err := os.MkdirTemp(ClusterRoot(), "observer-patch-test-")
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -90,6 +91,24 @@ func ClusterDir(t *testing.T) string {
 		require.NoError(t, os.RemoveAll(dir))
 	})
 	return dir
+}
+
+// ClusterRoot returns the directory in which clusters get theirs. That is in memory if there is room and TMPDIR is not
+// set, because a slow disk stalls brokers until their sessions expire.
+func ClusterRoot() string {
+	const (
+		memory      = "/dev/shm"
+		neededBytes = 4 << 30
+	)
+	var stat unix.Statfs_t
+	if os.Getenv("TMPDIR") != "" || unix.Statfs(memory, &stat) != nil || stat.Bavail*uint64(stat.Bsize) < neededBytes {
+		return os.TempDir()
+	}
+	// RocksDB, in the test of Kafka Streams, loads its native library from the cluster's directory.
+	if stat.Flags&unix.ST_NOEXEC != 0 {
+		return os.TempDir()
+	}
+	return memory
 }
 
 // Subtest runs a subtest on the same cluster.

@@ -21,8 +21,10 @@ import (
 
 // policies maps the arguments of auto to promotion policies.
 var policies = map[string]kafka.Policy{
-	"off": kafka.Manual, "none": kafka.Manual,
-	"on": kafka.UnderMinISR, "under-min-isr": kafka.UnderMinISR,
+	"off":              kafka.Manual,
+	"none":             kafka.Manual,
+	"on":               kafka.UnderMinISR,
+	"under-min-isr":    kafka.UnderMinISR,
 	"under-replicated": kafka.UnderReplicated,
 }
 

@@ -382,7 +382,8 @@ func TestChangesAreExactAndReversible(t *testing.T) {
 		verb := pick("promote", "demote")
 		r := operate.Request{
 			Brokers: [][]int32{nil, {2}, {4}, {2, 5}}[random.IntN(4)],
-			Racks:   strings.Fields(pick("", "c")), Topics: strings.Fields(pick("", "x", "x y")),
+			Racks:   strings.Fields(pick("", "c")),
+			Topics:  strings.Fields(pick("", "x", "x y")),
 		}
 		step := r.Step(advice.Kind(verb))
 		change, err := planCommand(t, s, step.Args(advice.Connection{}))

@@ -324,7 +324,9 @@ func RollbackPlan(moves []Move) placement.File {
 	before := placement.File{Version: 1}
 	for _, m := range moves {
 		before.Partitions = append(before.Partitions, placement.Assignment{
-			Topic: m.Topic, Partition: m.Partition, Replicas: m.From,
+			Topic:     m.Topic,
+			Partition: m.Partition,
+			Replicas:  m.From,
 		})
 	}
 	return before

@@ -208,7 +208,8 @@ func TestMoveWaitsForNewObserver(t *testing.T) {
 		1)+"orders-0 replicas=1,2,3,5 isr=1,2,3 ends=1:9,2:9,3:9")
 	_, left := operate.Next(died, moves)
 	assert.Equal(t, operate.Progress{
-		Left: 1, Waiting: "orders-0: broker 5 is not running, and the move would wait for it",
+		Left:    1,
+		Waiting: "orders-0: broker 5 is not running, and the move would wait for it",
 	}, left)
 }
 
@@ -437,9 +438,14 @@ func TestMoveAllDeletedTopic(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	topics := []string{"deleted", "kept"}
-	mover := operate.Mover{Client: client, Before: s, Topics: topics, Progress: func(operate.Progress) {
-		deleteTopic(t, client, "deleted")
-	}}
+	mover := operate.Mover{
+		Client: client,
+		Before: s,
+		Topics: topics,
+		Progress: func(operate.Progress) {
+			deleteTopic(t, client, "deleted")
+		},
+	}
 	moved, err := mover.Run(ctx, moves)
 	require.NoError(t, err)
 	assert.Equal(t, 1, moved)

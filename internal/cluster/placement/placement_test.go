@@ -104,10 +104,13 @@ func FuzzParse(f *testing.F) {
 }
 
 func brokers() Pool {
-	return Pool{Load: map[int32]int{}, Brokers: []Broker{
-		{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "r", Observer: true}, {ID: 5, Rack: "a"},
-		{ID: 6, Rack: "r", Observer: true},
-	}}
+	return Pool{
+		Load: map[int32]int{},
+		Brokers: []Broker{
+			{ID: 1, Rack: "a"}, {ID: 2, Rack: "b"}, {ID: 3, Rack: "c"}, {ID: 4, Rack: "r", Observer: true}, {ID: 5, Rack: "a"},
+			{ID: 6, Rack: "r", Observer: true},
+		},
+	}
 }
 
 func TestAssign(t *testing.T) {

@@ -54,7 +54,8 @@ func (p Pool) Extend(current []int32, full, observers int) ([]int32, error) {
 		kept = append(kept, b)
 	}
 	return p.place(current, kept, &File{
-		Replicas: []Constraint{{Count: full}}, Observers: []Constraint{{Count: observers}},
+		Replicas:  []Constraint{{Count: full}},
+		Observers: []Constraint{{Count: observers}},
 	})
 }
 

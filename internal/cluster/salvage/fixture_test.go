@@ -86,7 +86,10 @@ func (f *fixture) export(offsets ...int) salvage.Export {
 	var ranges []salvage.Range
 	for pair := range slices.Chunk(offsets, 2) {
 		ranges = append(ranges, salvage.Range{
-			PartitionID: kafka.PartitionID{Topic: f.topic}, Broker: 2, From: int64(pair[0]), Until: int64(pair[1]),
+			PartitionID: kafka.PartitionID{Topic: f.topic},
+			Broker:      2,
+			From:        int64(pair[0]),
+			Until:       int64(pair[1]),
 		})
 	}
 	e, err := salvage.FromBrokers(f.t.Context(), f.client, f.s, ranges, filepath.Join(f.t.TempDir(), "export"))

@@ -237,7 +237,10 @@ func TestFailedCloneLeavesCacheEmpty(t *testing.T) {
 // canceling cancels a context on the first progress message.
 type canceling struct{ cancel context.CancelFunc }
 
-func (c canceling) Write(p []byte) (int, error) { c.cancel(); return len(p), nil }
+func (c canceling) Write(p []byte) (int, error) {
+	c.cancel()
+	return len(p), nil
+}
 
 func TestCanceledCloneLeavesCacheEmpty(t *testing.T) {
 	url, _ := repository(t, "9.9.9")

@@ -33,14 +33,22 @@ and records that a read_committed consumer gets from that broker.`,
 
 func runExactlyOnce(s *session) {
 	c := s.start(localkafka.Spec{
-		Brokers: 4, Controllers: 1, Properties: map[string]string{"transaction.state.log.replication.factor": "4"},
+		Brokers:     4,
+		Controllers: 1,
+		Properties:  map[string]string{"transaction.state.log.replication.factor": "4"},
 	}, "observer.broker.ids=3,4", "observer.count=2", "observer.promotion=under-min-isr")
 	check(c.CreateTopic(s.ctx, ledger, [][]int32{{1, 2, 3, 4}}))
 	rec := must(history.NewRecorder(filepath.Join(s.dir, "events.jsonl.zst")))
 	defer rec.Close()
 	transact := func(name string, victims ...int32) {
 		producer := must(traffic.StartTransactions(s.ctx, c.Addrs(), traffic.Options{
-			Name: name, ID: ledger, Topic: ledger, Partitions: 1, Rate: 50, Size: 100, Timeout: waitTimeout,
+			Name:       name,
+			ID:         ledger,
+			Topic:      ledger,
+			Partitions: 1,
+			Rate:       50,
+			Size:       100,
+			Timeout:    waitTimeout,
 		}, rec))
 		progress := func() {
 			goal := len(rec.History()) + 200
@@ -87,7 +95,10 @@ func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, 
 		label := key(phase, role)
 		s.describeLog(readLog(c, broker, ledger), label)
 		check(traffic.Read(s.ctx, []string{c.Node(leader).Addr()}, ledger, 0, traffic.ReadOptions{
-			End: end, Committed: true, Rack: localkafka.Rack(broker), Timeout: waitTimeout,
+			End:       end,
+			Committed: true,
+			Rack:      localkafka.Rack(broker),
+			Timeout:   waitTimeout,
 		}, rec))
 		reads := rec.History().RackReads()
 		view := reads[len(reads)-1]

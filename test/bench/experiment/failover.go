@@ -36,30 +36,39 @@ var faults = []struct {
 	name string
 	play func(p probe, leader int32)
 }{
-	{name: "kill -9", play: func(p probe, leader int32) {
-		check(p.c.Node(leader).Kill())
-		p.awaitWrites()
-		check(p.c.Restart(p.ctx, leader))
-	}},
-	{name: "frozen leader", play: func(p probe, leader int32) { p.freeze(leader) }},
-	{name: "rolling restart", play: func(p probe, _ int32) {
-		for _, id := range p.c.BrokerIDs() {
-			check(p.c.Node(id).Stop(p.ctx))
-			check(p.c.Restart(p.ctx, id))
-			p.awaitISR(p.c, ledger, 1, 2)
-		}
-	}},
-	{name: "switchover", play: func(p probe, _ int32) {
-		client := must(kafka.Connect(kafka.Settings{Bootstrap: p.c.Addrs()}, func(string) {}))
-		defer client.Close()
-		for _, site := range []string{"west", "east"} {
-			check(p.c.AwaitConvergence(p.ctx))
-			topics := operate.TopicSelection{Named: []string{ledger}}
-			sw := must(operate.PlanSwitchover(must(client.Inspect(p.ctx)), []string{site}, topics))
-			check(sw.Run(p.ctx, client, nil, func(string) {}))
+	{
+		name: "kill -9",
+		play: func(p probe, leader int32) {
+			check(p.c.Node(leader).Kill())
 			p.awaitWrites()
-		}
-	}},
+			check(p.c.Restart(p.ctx, leader))
+		},
+	},
+	{name: "frozen leader", play: func(p probe, leader int32) { p.freeze(leader) }},
+	{
+		name: "rolling restart",
+		play: func(p probe, _ int32) {
+			for _, id := range p.c.BrokerIDs() {
+				check(p.c.Node(id).Stop(p.ctx))
+				check(p.c.Restart(p.ctx, id))
+				p.awaitISR(p.c, ledger, 1, 2)
+			}
+		},
+	},
+	{
+		name: "switchover",
+		play: func(p probe, _ int32) {
+			client := must(kafka.Connect(kafka.Settings{Bootstrap: p.c.Addrs()}, func(string) {}))
+			defer client.Close()
+			for _, site := range []string{"west", "east"} {
+				check(p.c.AwaitConvergence(p.ctx))
+				topics := operate.TopicSelection{Named: []string{ledger}}
+				sw := must(operate.PlanSwitchover(must(client.Inspect(p.ctx)), []string{site}, topics))
+				check(sw.Run(p.ctx, client, nil, func(string) {}))
+				p.awaitWrites()
+			}
+		},
+	},
 }
 
 // runFailover records RTOs in seconds by profile and fault, and record counts by profile.

@@ -113,7 +113,8 @@ func runMirrorMaker(s *session) {
 	}
 	mirror("disabled", len(values), map[string]kgo.IsolationLevel{viaMirror: kgo.ReadCommitted()})
 	mirror("enabled", len(values)/2+1, map[string]kgo.IsolationLevel{
-		viaCommitted: kgo.ReadCommitted(), viaUncommitted: kgo.ReadUncommitted(),
+		viaCommitted:   kgo.ReadCommitted(),
+		viaUncommitted: kgo.ReadUncommitted(),
 	})
 }
 

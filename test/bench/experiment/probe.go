@@ -176,9 +176,13 @@ func rtoCells(rto []float64) []any {
 
 // rtoChart has a series per profile. The caller adds the groups.
 func rtoChart(d Data) chart {
-	c := chart{unit: "longest RTO (s)", label: formatRTO, value: func(group, profile string) float64 {
-		return min(quantile(1, d.samples(profile, group)), freezeLimit.Seconds())
-	}}
+	c := chart{
+		unit:  "longest RTO (s)",
+		label: formatRTO,
+		value: func(group, profile string) float64 {
+			return min(quantile(1, d.samples(profile, group)), freezeLimit.Seconds())
+		},
+	}
 	for _, p := range profiles {
 		c.series = append(c.series, p.name)
 	}

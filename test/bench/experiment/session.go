@@ -134,7 +134,10 @@ func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cl
 // startTwoSites starts brokers 1 and 2 in the rack east, and observers 3 and 4 in west, with automatic promotion.
 func (s *session) startTwoSites(settings map[string]string, topic string) *localkafka.Cluster {
 	c := s.start(localkafka.Spec{
-		Brokers: 4, Controllers: 1, Properties: settings, Racks: map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
+		Brokers:     4,
+		Controllers: 1,
+		Properties:  settings,
+		Racks:       map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 	}, "observer.racks=west", "observer.count=2", "observer.promotion=under-min-isr")
 	check(c.CreateTopic(s.ctx, topic, [][]int32{{1, 2, 3, 4}}))
 	s.awaitISR(c, topic, 1, 2)

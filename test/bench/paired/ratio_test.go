@@ -22,8 +22,11 @@ func TestCompareConfidenceInterval(t *testing.T) {
 
 func TestCompareRefusesUnpairedSamples(t *testing.T) {
 	for name, c := range map[string][2][]float64{
-		"none": {nil, nil}, "one": {{1}, {1}}, "one is missing": {{1, 2}, {1}}, "zero": {{1, 0}, {1, 1}},
-		"negative": {{1, 1}, {1, -1}},
+		"none":           {nil, nil},
+		"one":            {{1}, {1}},
+		"one is missing": {{1, 2}, {1}},
+		"zero":           {{1, 0}, {1, 1}},
+		"negative":       {{1, 1}, {1, -1}},
 	} {
 		_, err := Compare(c[0], c[1])
 		require.Error(t, err, name)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -85,8 +85,19 @@ func startLedger(f framework.Fixture) *ledger {
 
 func (l *ledger) awaitProgress() {
 	want := l.acknowledged.Load() + 50
-	require.Eventually(l, func() bool { return l.acknowledged.Load() >= want }, framework.Patience, 50*time.Millisecond,
-		"the producers have stopped")
+	l.Await("the producers make progress or exit", func(t *assert.CollectT) {
+		require.True(t, l.acknowledged.Load() >= want || l.hasExited())
+	})
+	require.False(l, l.hasExited(), "a producer has reported an error")
+}
+
+func (l *ledger) hasExited() bool {
+	select {
+	case <-l.exited:
+		return true
+	default:
+		return false
+	}
 }
 
 // stop requires that no producer saw an error, and returns the number of acknowledged records.

@@ -137,10 +137,13 @@ func TestTamperingIsDetected(t *testing.T) {
 
 func TestClaimsQuoteTheWorstRun(t *testing.T) {
 	recovery := func(verdict string, ms float64) Run {
-		return Run{Run: evidence.Run{Plan: newPlan(t, "S17"), Outcome: scenario.Outcome{
-			Verdict:      verdict,
-			Measurements: []scenario.Measurement{{Name: scenario.LongestRecovery, MS: ms}},
-		}}}
+		return Run{Run: evidence.Run{
+			Plan: newPlan(t, "S17"),
+			Outcome: scenario.Outcome{
+				Verdict:      verdict,
+				Measurements: []scenario.Measurement{{Name: scenario.LongestRecovery, MS: ms}},
+			},
+		}}
 	}
 	good := recovery(scenario.Pass, 1234)
 	slow := recovery(scenario.Pass, 1900)

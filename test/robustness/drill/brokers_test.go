@@ -255,7 +255,8 @@ func (r *realCluster) ProduceAll(records map[drill.Partition]segment.Record) (ac
 			byLeader[leader] = map[string][]kmsg.ProduceRequestTopicPartition{}
 		}
 		byLeader[leader][p.Topic] = append(byLeader[leader][p.Topic], kmsg.ProduceRequestTopicPartition{
-			Partition: p.Index, Records: segment.Encode(time.Now().Add(-5*time.Minute), record),
+			Partition: p.Index,
+			Records:   segment.Encode(time.Now().Add(-5*time.Minute), record),
 		})
 	}
 	timeout := 20 * time.Second

@@ -103,7 +103,7 @@ func startCluster(t *testing.T, launcher framework.Launcher, layout fakekafka.Sp
 	} else {
 		spec.Voters = len(layout.Controllers)
 	}
-	dir, err := os.MkdirTemp("", "observer-patch-drill-")
+	dir, err := os.MkdirTemp(framework.ClusterRoot(), "observer-patch-drill-")
 	require.NoError(t, err)
 	c, err := launcher.Launch(t.Context(), spec, dir, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)

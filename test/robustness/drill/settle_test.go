@@ -80,7 +80,10 @@ func (r *realCluster) readState(ctx context.Context) (state, error) {
 		for _, t := range metadata.Topics {
 			for _, p := range t.Partitions {
 				partitions[drill.Partition{Topic: *t.Topic, Index: p.Partition}] = fakekafka.Partition{
-					Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+					Replicas:    p.Replicas,
+					ISR:         p.ISR,
+					Leader:      p.Leader,
+					LeaderEpoch: p.LeaderEpoch,
 				}
 			}
 		}
@@ -104,7 +107,9 @@ func (r *realCluster) readEnds(ctx context.Context, broker int32, metadata *kmsg
 		for _, p := range t.Partitions {
 			if slices.Contains(p.Replicas, broker) {
 				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{
-					Partition: p.Partition, CurrentLeaderEpoch: p.LeaderEpoch, Timestamp: -1,
+					Partition:          p.Partition,
+					CurrentLeaderEpoch: p.LeaderEpoch,
+					Timestamp:          -1,
 				})
 			}
 		}

@@ -47,7 +47,7 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	if p.Generation, err = generation(opt.Launcher.Distribution); err != nil {
 		return run, err
 	}
-	dir, err := os.MkdirTemp("", "observer-patch-lab-")
+	dir, err := os.MkdirTemp(framework.ClusterRoot(), "observer-patch-lab-")
 	if err != nil {
 		return run, fmt.Errorf("directory for a cluster: %w", err)
 	}

@@ -78,7 +78,10 @@ func crashScenarios() []Scenario {
 				l.AwaitCaughtUp(Observer)
 				for _, p := range l.View() {
 					l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.ReadOptions{
-						End: p.HW, Committed: true, Rack: localkafka.Rack(Observer), Timeout: waitTimeout,
+						End:       p.HW,
+						Committed: true,
+						Rack:      localkafka.Rack(Observer),
+						Timeout:   waitTimeout,
 					}, l.Rec))
 				}
 			},

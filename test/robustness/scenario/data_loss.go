@@ -23,7 +23,8 @@ func dataLossScenarios() []Scenario {
 				// A flush every 1,000 records, so that a part of each log survives a power loss.
 				p.TopicConfig = []string{"flush.messages=1000"}
 				maps.Copy(p.Settings, map[string]string{
-					"log.flush.offset.checkpoint.interval.ms": "1000", "log.initial.task.delay.ms": "0",
+					"log.flush.offset.checkpoint.interval.ms": "1000",
+					"log.initial.task.delay.ms":               "0",
 				})
 			},
 			ExpectedViolations: []string{check.HighWatermark},

@@ -75,7 +75,9 @@ func (l *Lab) recordFinalState() {
 	for _, p := range parts {
 		for _, committed := range []bool{false, true} {
 			l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.ReadOptions{
-				End: p.HW, Committed: committed, Timeout: waitTimeout,
+				End:       p.HW,
+				Committed: committed,
+				Timeout:   waitTimeout,
 			}, l.Rec))
 		}
 		for _, b := range p.Replicas {

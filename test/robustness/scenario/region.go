@@ -65,7 +65,8 @@ func regionScenarios() []Scenario {
 			p.Observers = []int32{Observer, secondObserver}
 			p.Assignment = [][]int32{{1, 2, 3, 4, 5}, {2, 3, 1, 5, 4}}
 			maps.Copy(p.Settings, map[string]string{
-				"offsets.topic.replication.factor": "5", "transaction.state.log.replication.factor": "5",
+				"offsets.topic.replication.factor":         "5",
+				"transaction.state.log.replication.factor": "5",
 			})
 		},
 		Run: func(l *Lab) {

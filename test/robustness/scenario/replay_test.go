@@ -133,9 +133,14 @@ func expiryInShortPause(h history.History) history.History {
 		return history.Event{At: at, Fault: &history.Fault{Name: "pause", Phase: phase, Began: at, Targets: []int32{3}}}
 	}
 	return append(h, pause(history.Inject, at), pause(history.Heal, at+300),
-		history.Event{At: at + 300, Mark: &history.Mark{
-			Name: check.SessionExpired, Value: int64(at) + 200, Text: fmt.Sprintf(check.ExpiryFormat, 3, 101),
-		}})
+		history.Event{
+			At: at + 300,
+			Mark: &history.Mark{
+				Name:  check.SessionExpired,
+				Value: int64(at) + 200,
+				Text:  fmt.Sprintf(check.ExpiryFormat, 3, 101),
+			},
+		})
 }
 
 func samplingStops(at float64) corruption {

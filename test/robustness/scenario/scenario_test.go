@@ -141,13 +141,16 @@ func TestCheckRecovery(t *testing.T) {
 			part := history.Partition{Topic: "t", Leader: id, LEO: map[int32]int64{1: leader, Observer: observer}}
 			return history.Event{At: ms, View: &history.View{From: ms - 1, Partitions: []history.Partition{part}}}
 		}
-		e := Evaluation{Plan: p, History: history.History{
-			{At: 1, Op: &history.Op{Topic: "t", Producer: "before", Offset: 9}},
-			{At: 10, Mark: &history.Mark{Name: shortLeader}},
-			ledBy(20, 1),
-			{At: 30, Mark: &history.Mark{Name: recovery}},
-			ledBy(40, Observer),
-		}}
+		e := Evaluation{
+			Plan: p,
+			History: history.History{
+				{At: 1, Op: &history.Op{Topic: "t", Producer: "before", Offset: 9}},
+				{At: 10, Mark: &history.Mark{Name: shortLeader}},
+				ledBy(20, 1),
+				{At: 30, Mark: &history.Mark{Name: recovery}},
+				ledBy(40, Observer),
+			},
+		}
 		e.checkRecovery()
 		return e.verdict()
 	}

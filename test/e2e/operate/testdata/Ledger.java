@@ -14,8 +14,17 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * producer on default settings. Prints the count after each round. Any error that a producer reports ends the process.
  */
 public class Ledger {
-    public static void main(String[] args) throws Exception {
-        Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", args[0]));
+    public static void main(String[] args) {
+        try {
+            write(args[0]);
+        } catch (Exception e) {
+            e.printStackTrace(); // the source launcher of JDK 17 fails to print an exception from another thread
+            System.exit(1);
+        }
+    }
+
+    private static void write(String bootstrap) throws Exception {
+        Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", bootstrap));
         var plain = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
         config.put("transactional.id", "ledger");
         var transactional = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
