@@ -55,10 +55,10 @@ func plan(packages []string, all bool) []stage {
 		return taken
 	}
 
-	// The long tests of these packages have deadlines, so they get the machine to themselves.
+	// The scenarios have deadlines, so they get the machine to themselves.
 	var quiet []string
 	if all {
-		quiet = take("/test/robustness", "/test/bench")
+		quiet = take("/test/robustness")
 	}
 	// The longest come first, so that the lane does not end with one cluster and an idle core.
 	clusters := take(
@@ -66,26 +66,24 @@ func plan(packages []string, all bool) []stage {
 		"/test/e2e/broker",
 		"/test/e2e/...",
 		"/test/robustness/drill",
-		"/test/robustness",
+		"/test/bench",
 	)
 
 	// Clusters mostly wait for timeouts, and the other lane uses that time. More than two at once would starve each
 	// other on two cores, until sessions expire.
-	shared := stage{
-		{goTest("clusters", clusters, "-p=2")},
-		{
-			command("lint", "make", "--no-print-directory", "lint"),
-			goTest("packages", remaining, "-p=2").yielding(),
-			goTest("race detector", concurrent, "-p=2", "-race", "-short").with("CGO_ENABLED=1").yielding(),
-		},
+	withClusters := lane{goTest("clusters", clusters, "-p=2")}
+	withoutClusters := lane{
+		command("lint", "make", "--no-print-directory", "lint"),
+		goTest("packages", remaining, "-p=2").yielding(),
+		goTest("race detector", concurrent, "-p=2", "-race", "-short").with("CGO_ENABLED=1").yielding(),
 	}
 	if !all {
-		return []stage{shared}
+		return []stage{{withClusters, withoutClusters}}
 	}
+	fuzzing := command("fuzzing", "make", "--no-print-directory", "fuzz", "FUZZTIME=5s").yielding()
 	return []stage{
-		shared,
-		{{command("fuzzing", "make", "--no-print-directory", "fuzz", "FUZZTIME=5s")}},
-		{{goTest("scenarios and experiments", quiet, "-p=1")}},
+		{withClusters, append(withoutClusters, fuzzing)},
+		{lane{goTest("scenarios", quiet)}},
 	}
 }
 

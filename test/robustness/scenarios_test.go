@@ -15,31 +15,24 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
-	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/lab"
 	"observer-patch/test/robustness/scenario"
 )
 
-// TestLab runs and rechecks one scenario with observer-lab. It shares the machine with other tests, so it ignores
-// the one rule that is a deadline.
+// TestLab runs and rechecks S1 with observer-lab.
 func TestLab(t *testing.T) {
+	tier.Long(t)
 	dist := framework.Dist(t, framework.Release)
 	out := t.TempDir()
 	env := clitest.Env(t.Output(), t.Output())
 
-	labcmd.Run(t.Context(), env, []string{"run", "S1", "--version", framework.Release, "--dist", dist, "--out", out})
+	args := []string{"run", "S1", "--version", framework.Release, "--dist", dist, "--out", out}
+	require.Zero(t, labcmd.Run(t.Context(), env, args))
 
 	runs, err := evidence.Load(out)
 	require.NoError(t, err)
 	require.Len(t, runs, 1)
-	run := runs[0]
-	require.NotEmpty(t, run.Plan.Jars, "the cluster ran the jars of the bundle")
-	require.NotEqual(t, scenario.Inconclusive, run.Outcome.Verdict, run.Outcome.Reason())
-	for _, finding := range run.Outcome.Findings {
-		if finding.Rule != check.OutOfISR {
-			require.False(t, finding.Violated(), "%s: %s", finding.Rule, finding.Detail)
-		}
-	}
+	require.NotEmpty(t, runs[0].Plan.Jars, "the cluster ran the jars of the bundle")
 	require.Zero(t, labcmd.Run(t.Context(), env, []string{"recheck", out}))
 }
 
