@@ -64,6 +64,7 @@ lint:
 update: build
 	$(TOOL) build 3.9.2 4.1.0 --out bin/update --update-outputs-lock outputs.lock
 	$(MAKE) regenerate GO_COMMAND=$(GO)
+	$(MAKE) build GO_COMMAND=$(GO) # again, because the binary embeds outputs.lock and the pages
 
 ## bench: how long builds, status, watch, switchover and the broker's observer check take
 bench: build gradle

@@ -70,7 +70,8 @@ func (c *Client) Fetch(ctx context.Context, r release.Release, scope Scope) (*so
 		return tree, mavenErr
 	}
 	if gitErr == nil {
-		if tree, gitErr = c.fromTag(ctx, r); gitErr == nil {
+		tree, gitErr = c.fromTag(ctx, r)
+		if gitErr == nil {
 			c.Log.Info("sources are unavailable from Maven; using the git tag",
 				"release", r.String(), "repository", source.Redacted(c.Repository()))
 		}

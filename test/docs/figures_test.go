@@ -84,7 +84,7 @@ func (f figures) headlines(t *testing.T) string {
 	var page report.Page
 	page.List(items...)
 	if strings.Contains(page.String(), evidence.PatchChanged.Label()) {
-		page.Text("A stale figure was measured with an earlier patch, or with other settings.")
+		page.Text("Stale: the patch, or the settings under test, have changed since the measurement.")
 	}
 	return page.String()
 }

@@ -97,7 +97,8 @@ func SplitLines(src []byte) []string { return slices.Collect(strings.Lines(strin
 func trimmedLines(text string, keep func(trimmed string) bool) []string {
 	var kept []string
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); keep(line) {
+		line = strings.TrimSpace(line)
+		if keep(line) {
 			kept = append(kept, line)
 		}
 	}

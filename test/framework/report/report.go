@@ -20,7 +20,8 @@ func (p *Page) Heading(level int, format string, args ...any) {
 
 // Text appends Markdown as it is. Empty text adds nothing, so that an optional block needs no condition.
 func (p *Page) Text(markdown string) {
-	if markdown = strings.TrimRight(markdown, "\n"); markdown != "" {
+	markdown = strings.TrimRight(markdown, "\n")
+	if markdown != "" {
 		p.blocks = append(p.blocks, markdown)
 	}
 }
