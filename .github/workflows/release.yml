@@ -10,8 +10,23 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  # The evidence counts as fresh because it matches outputs.lock, so every target must really build those jars.
+  matrix:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: "17"
+      - run: make matrix GO_COMMAND=go
+
   release:
-    needs: test
+    needs: [test, matrix]
     permissions:
       contents: write
     outputs:

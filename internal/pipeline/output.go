@@ -117,12 +117,18 @@ func hashTree(dir string) (string, error) {
 }
 
 // LockOutputs records the digests of the jars in file, an outputs.lock. Builds with a user's patch are not recorded.
+// It is an [errkind.Integrity] error if the file has other jars for the same diff and JDK.
 func (b *Build) LockOutputs(file string) error {
 	if b.CustomPatch || len(b.ExtraPatches) > 0 {
 		return nil
 	}
 	outputs, err := bundle.ReadOutputs(os.DirFS(filepath.Dir(file)))
 	if err != nil {
+		return err
+	}
+	// Other jars from the same diff mean that the tool has changed them, and then for every target. Relocking only this
+	// one would leave the others looking current.
+	if _, err := outputs.Check(b.Target.String(), b.Locked()); err != nil {
 		return err
 	}
 	outputs.Put(b.Target.String(), b.Locked())

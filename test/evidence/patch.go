@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/bundle"
@@ -87,12 +88,23 @@ func ReadCurrent(data fs.FS) (Current, error) {
 
 // Staleness returns [Fresh] if each of the measured patches is the present one. A result that names none is stale.
 func (c Current) Staleness(measured ...Patch) Staleness {
-	locked := slices.Concat(slices.Collect(maps.Values(c.Outputs.Targets))...)
-	unknown := func(p Patch) bool { return !slices.ContainsFunc(locked, p.matches) }
+	unknown := func(p Patch) bool { return !slices.ContainsFunc(c.lockedFor(p.Release), p.matches) }
 	if len(measured) == 0 || slices.ContainsFunc(measured, unknown) {
 		return PatchChanged
 	}
 	return Fresh
+}
+
+// lockedFor returns the entries of all targets of a release. Two releases can have the same diff, and still differ in
+// the next one.
+func (c Current) lockedFor(release string) []bundle.LockedOutput {
+	var locked []bundle.LockedOutput
+	for target, results := range c.Outputs.Targets {
+		if strings.HasPrefix(target, release+"-") {
+			locked = append(locked, results...)
+		}
+	}
+	return locked
 }
 
 // Locks reports whether a build of target with a JDK of this major version has jars to be compared with.

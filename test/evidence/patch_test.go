@@ -21,10 +21,19 @@ func TestStaleness(t *testing.T) {
 		measured []Patch
 		want     Staleness
 	}{
-		{name: "the jars of any locked JDK", measured: []Patch{{Jars: jars}}, want: Fresh},
-		{name: "the locked diff", measured: []Patch{{Diff: "dd"}}, want: Fresh},
-		{name: "only one of the jars", measured: []Patch{{Jars: map[string]string{"core.jar": "aa"}}}, want: PatchChanged},
-		{name: "another diff on one release", measured: []Patch{{Diff: "dd"}, {Diff: "ee"}}, want: PatchChanged},
+		{name: "the jars of any locked JDK", measured: []Patch{{Release: "3.9.2", Jars: jars}}, want: Fresh},
+		{name: "the locked diff", measured: []Patch{{Release: "3.9.2", Diff: "dd"}}, want: Fresh},
+		{name: "the diff of another release", measured: []Patch{{Release: "3.9.1", Diff: "dd"}}, want: PatchChanged},
+		{
+			name:     "only one of the jars",
+			measured: []Patch{{Release: "3.9.2", Jars: map[string]string{"core.jar": "aa"}}},
+			want:     PatchChanged,
+		},
+		{
+			name:     "one of two diffs",
+			measured: []Patch{{Release: "3.9.2", Diff: "dd"}, {Release: "3.9.2", Diff: "ee"}},
+			want:     PatchChanged,
+		},
 		{name: "a patch without digests", measured: []Patch{{Release: "3.9.2"}}, want: PatchChanged},
 		{name: "no patch", want: PatchChanged},
 	} {

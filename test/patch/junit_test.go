@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/xml"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/upstream/release"
 )
 
 // junitResult is the outcome of one run of JUnit's console launcher.
@@ -66,6 +69,7 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 		"-XX:TieredStopAtLevel=1",
 		"-Dkafka.version=" + h.version,
 		"-Dobserver.cases=" + cases,
+		fmt.Sprint("-Dobserver.generation=", release.Generation),
 		"-cp", h.path(),
 		"org.junit.platform.console.ConsoleLauncher", "execute",
 		"--disable-banner",

@@ -77,7 +77,7 @@ The exit code is 4 if the proof fails or the result differs from outputs.lock.`,
 	o.flags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&o.noProof, "no-proof", false, "skip the proof; the bundle and its provenance record this")
-	f.StringVar(&o.lockTo, "update-outputs-lock", "", "write the digests of the jars to this `file` instead of comparing")
+	f.StringVar(&o.lockTo, "update-outputs-lock", "", "write the digests of the jars to this `file`")
 	return cmd
 }
 

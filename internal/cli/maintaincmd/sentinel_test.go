@@ -78,6 +78,9 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	require.True(t, ok)
 	assert.Equal(t, sentinel.IntegrityFailed, outputs.Status)
 	assert.Contains(t, outputs.Detail, "the same diff produced jars that differ")
+
+	relock := clitest.Run(t, "build", "4.1.0", "--data", data, "--out", out, "--update-outputs-lock", lockFile)
+	assert.Equal(t, exit.Integrity, relock.Code, "relocking one target must not hide the difference")
 }
 
 // dataWithJavaHooks returns the tool's data without the Scala hooks, which take most of a build's time.

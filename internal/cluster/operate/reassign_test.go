@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -259,10 +260,6 @@ type model struct {
 
 func observer(b int32) bool { return b == 4 || b == 5 }
 
-func without(all, gone []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(all), func(b int32) bool { return slices.Contains(gone, b) })
-}
-
 func (m *model) snapshot(t *testing.T) *kafka.Snapshot {
 	var text strings.Builder
 	for b := int32(1); b <= 6; b++ {
@@ -289,12 +286,12 @@ func (m *model) snapshot(t *testing.T) *kafka.Snapshot {
 
 // reassign does what a controller does with a new assignment.
 func (m *model) reassign(to []int32) {
-	present := without(m.replicas, m.adding)
-	for _, b := range without(to, m.replicas) {
+	present := lo.Without(m.replicas, m.adding...)
+	for _, b := range lo.Without(to, m.replicas...) {
 		m.end[b] = 0
 	}
-	m.adding = without(to, present)
-	m.removing = without(m.replicas, to)
+	m.adding = lo.Without(to, present...)
+	m.removing = lo.Without(m.replicas, to...)
 	m.replicas = append(slices.Clone(to), m.removing...)
 	m.complete()
 }
@@ -302,16 +299,16 @@ func (m *model) reassign(to []int32) {
 // mayJoin reports whether the broker is admitted to the ISR: observers are if there is only one full replica.
 func (m *model) mayJoin(b int32) bool {
 	full := slices.DeleteFunc(slices.Clone(m.replicas), observer)
-	return !observer(b) || min(len(without(full, m.adding)), len(without(full, m.removing))) < 2
+	return !observer(b) || min(len(lo.Without(full, m.adding...)), len(lo.Without(full, m.removing...))) < 2
 }
 
 func (m *model) complete() {
-	to := without(m.replicas, m.removing)
+	to := lo.Without(m.replicas, m.removing...)
 	await := m.adding
 	if m.allInSync {
 		await = to
 	}
-	inSync := without(m.isr, m.removing)
+	inSync := lo.Without(m.isr, m.removing...)
 	for _, b := range await {
 		if (!observer(b) || m.mayJoin(b) && slices.Contains(m.adding, b)) && !slices.Contains(m.isr, b) {
 			return
@@ -339,7 +336,7 @@ func (m *model) tick(failures bool) {
 			m.dead[b] = !m.dead[b]
 		}
 		if m.dead[b] {
-			m.isr = without(m.isr, []int32{b})
+			m.isr = lo.Without(m.isr, b)
 			continue
 		}
 		m.end[b] = min(m.end[m.leader], m.end[b]+m.random.IntN(8))
@@ -347,7 +344,7 @@ func (m *model) tick(failures bool) {
 			m.isr = append(m.isr, b)
 		}
 		if !m.mayJoin(b) && b != m.leader && len(slices.DeleteFunc(slices.Clone(m.isr), observer)) >= 2 {
-			m.isr = without(m.isr, []int32{b})
+			m.isr = lo.Without(m.isr, b)
 		}
 	}
 	m.complete()

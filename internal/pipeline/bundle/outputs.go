@@ -138,7 +138,7 @@ func (o Outputs) Check(target string, got LockedOutput) (compared bool, err erro
 	}
 	if problems := diffSums(want.Jars, got.Jars); len(problems) > 0 {
 		return true, errkind.Integrity.Errorf("%s: the same diff produced jars that differ from %s for JDK %d: "+
-			"%v; find out which compiler or dependency differs, or lock the new ones with --update-outputs-lock",
+			"%v; find out which compiler or dependency differs. If the change is intended, empty %[2]s and run 'make relock'",
 			target, OutputsFile, got.JDK, problems)
 	}
 	return true, nil

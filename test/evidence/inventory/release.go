@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	_ "embed" // for targets.txt
 	"fmt"
 	"slices"
 	"strings"
@@ -11,13 +12,25 @@ import (
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
+	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
 
 // releaseJDK is the major version of the JDK for which a release pins the jars of every target.
 const releaseJDK = 17
 
-const notMeasured = "not measured"
+// minSoakMinutes is the least time of random faults, on one target, that a release needs.
+const minSoakMinutes = 60
+
+// matrixTargets lists the columns of the fault matrix, one per line. ci/lab reads the same file.
+//
+//go:embed targets.txt
+var matrixTargets string
+
+const (
+	notMeasured = "not measured"
+	fixTheCause = "fix the cause, then make evidence"
+)
 
 // Task is something to repeat before a release.
 type Task struct {
@@ -28,9 +41,11 @@ type Task struct {
 
 // ReleaseTasks lists what is stale or missing, in the order in which to repeat it. targets are those that outputs.lock
 // must have. Missed targets and failed runs are not listed: they are published, and repeating them could hide a defect.
+// But the present patch must not have lost an acknowledged record, or broken the invariant of an experiment.
 func (inv *Inventory) ReleaseTasks(targets []release.Target) []Task {
 	// The lock comes first, because a result is stale until its target is locked.
-	return slices.Concat(inv.lockTasks(targets), inv.runTasks(), inv.experimentTasks(), inv.suiteTasks())
+	return slices.Concat(inv.lockTasks(targets), inv.runTasks(), inv.soakTasks(), inv.lossTasks(),
+		inv.experimentTasks(), inv.suiteTasks())
 }
 
 func (inv *Inventory) lockTasks(targets []release.Target) []Task {
@@ -46,12 +61,13 @@ func (inv *Inventory) lockTasks(targets []release.Target) []Task {
 }
 
 func (inv *Inventory) runTasks() []Task {
-	if len(inv.Runs) == 0 {
-		return []Task{{What: "the fault matrix", Why: notMeasured, Command: "make lab"}}
-	}
 	var tasks []Task
-	for _, target := range inv.Runs.targets() {
+	for _, target := range lo.Union(strings.Fields(matrixTargets), inv.Runs.targets()) {
 		runs := inv.Runs.OfTarget(target)
+		if len(runs) == 0 {
+			tasks = append(tasks, Task{What: "the fault matrix on " + target, Why: notMeasured, Command: "make lab"})
+			continue
+		}
 		// The matrix includes the first seed of the soak.
 		laterSeeds, matrix := lo.FilterReject(runs, func(r Run, _ int) bool {
 			return r.Plan.Scenario == scenario.Soak && r.Plan.Seed > 1
@@ -65,6 +81,33 @@ func (inv *Inventory) runTasks() []Task {
 		if len(missing) > 0 {
 			what := strings.Join(missing, ", ") + " on " + target
 			tasks = append(tasks, Task{What: what, Why: notMeasured, Command: "make lab"})
+		}
+	}
+	return tasks
+}
+
+func (inv *Inventory) soakTasks() []Task {
+	minutes := 0
+	for _, target := range inv.Runs.targets() {
+		minutes = max(minutes, inv.Runs.OfTarget(target).OfScenario(scenario.Soak).Minutes())
+	}
+	if minutes >= minSoakMinutes {
+		return nil
+	}
+	why := fmt.Sprintf("%d minutes are stored, and a release needs %d", minutes, minSoakMinutes)
+	return []Task{{What: "the soak", Why: why, Command: "make soak"}}
+}
+
+func (inv *Inventory) lossTasks() []Task {
+	var tasks []Task
+	for _, r := range inv.Runs {
+		lost := slices.ContainsFunc(r.Outcome.Findings, func(f check.Finding) bool {
+			return f.Rule == check.NoLoss && f.Violated()
+		})
+		// A scenario that destroys every copy expects the loss, and passes.
+		if lost && !r.passed() && !r.stale() {
+			what := evidence.Name(r.Plan) + " on " + r.target()
+			tasks = append(tasks, Task{What: what, Why: "acknowledged records were lost", Command: fixTheCause})
 		}
 	}
 	return tasks
@@ -88,6 +131,9 @@ func (inv *Inventory) experimentTasks() []Task {
 			task.Why = notMeasured
 		case result.Staleness != evidence.Fresh:
 			task.Why = string(result.Staleness)
+		case result.Report.Err() != nil:
+			task.Why = result.Report.Err().Error()
+			task.Command = fixTheCause
 		default:
 			continue
 		}

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/samber/lo"
@@ -10,11 +11,12 @@ import (
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
 
-// completeInventory returns made-up results that suffice for a release of 4.1.0-kraft.
-func completeInventory(t *testing.T) *Inventory {
+// completeInventory returns made-up results that suffice for a release.
+func completeInventory() *Inventory {
 	inv := &Inventory{
 		Current: locking(evidence.Patch{Jars: someJars}),
 		Suites: []Suite{
@@ -23,8 +25,15 @@ func completeInventory(t *testing.T) *Inventory {
 			{Suite: evidence.UpstreamTests{Complete: true}},
 		},
 	}
-	for _, s := range scenario.All() {
-		inv.Runs = append(inv.Runs, Run{Run: evidence.Run{Plan: newPlan(t, s.ID)}})
+	for _, target := range strings.Fields(matrixTargets) {
+		version, mode, _ := strings.Cut(target, "-")
+		for _, s := range scenario.All() {
+			run := evidence.Run{Plan: s.NewPlan(version, release.Mode(mode))}
+			if s.ID == scenario.Soak {
+				run.Outcome.Measurements = []scenario.Measurement{{Name: scenario.SoakDuration, MS: minSoakMinutes * 60_000}}
+			}
+			inv.Runs = append(inv.Runs, Run{Run: run})
+		}
 	}
 	for _, e := range experiment.All {
 		inv.Experiments = append(inv.Experiments, experiment.Result{Experiment: e})
@@ -59,9 +68,31 @@ func TestReleaseTasks(t *testing.T) {
 			want:   []string{"make lab"},
 		},
 		{
-			name:   "no runs",
-			change: func(inv *Inventory) { inv.Runs = nil },
+			name:   "a whole target is deleted",
+			change: func(inv *Inventory) { inv.Runs = inv.Runs[len(scenario.All()):] },
 			want:   []string{"make lab"},
+		},
+		{
+			name: "a short soak",
+			change: func(inv *Inventory) {
+				for _, soak := range inv.Runs.OfScenario(scenario.Soak) {
+					soak.Outcome.Measurements[0].MS /= 2
+				}
+			},
+			want: []string{"make soak"},
+		},
+		{
+			name: "a run has lost acknowledged records",
+			change: func(inv *Inventory) {
+				inv.Runs[0].Outcome.Verdict = scenario.Fail
+				inv.Runs[0].Outcome.Findings = []check.Finding{{Rule: check.NoLoss, Status: check.Violated}}
+			},
+			want: []string{fixTheCause},
+		},
+		{
+			name:   "an experiment has broken an invariant",
+			change: func(inv *Inventory) { inv.Experiments[0].Report.Invariants = []experiment.Claim{{Holds: false}} },
+			want:   []string{fixTheCause},
 		},
 		{
 			name: "a stale seed of the soak",
@@ -99,7 +130,7 @@ func TestReleaseTasks(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			inv := completeInventory(t)
+			inv := completeInventory()
 			tc.change(inv)
 			tasks := inv.ReleaseTasks([]release.Target{maventest.Target(t, "4.1.0")})
 			assert.ElementsMatch(t, tc.want, lo.Map(tasks, func(task Task, _ int) string { return task.Command }))
