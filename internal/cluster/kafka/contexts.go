@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cluster/auth"
+	"observer-patch/internal/textutil"
 )
 
 // Settings describe which cluster to connect to, and how.
@@ -78,7 +79,7 @@ func ReadContexts(path string) (*Contexts, error) {
 		return nil, err
 	}
 	var c Contexts
-	if err := yaml.UnmarshalWithOptions(text, &c, yaml.Strict()); err != nil {
+	if err := textutil.DecodeYAML(text, &c); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return &c, nil

@@ -14,6 +14,8 @@ import (
 	"github.com/goccy/go-yaml/parser"
 
 	"observer-patch/internal/upstream/release"
+
+	"observer-patch/internal/textutil"
 )
 
 // document is a file in anchors/. docs/internals/hooks.md specifies the format.
@@ -57,7 +59,7 @@ func (h *anchorEntry) UnmarshalYAML(n ast.Node) error {
 	if m, ok := n.(*ast.MappingNode); ok && len(m.Values) > 0 {
 		h.line = m.Values[0].Key.GetToken().Position.Line
 	}
-	return decodeStrict(n, (*plain)(h))
+	return textutil.DecodeYAMLNode(n, (*plain)(h))
 }
 
 // UnmarshalYAML takes a string or a list of strings.
@@ -68,13 +70,11 @@ func (h *headers) UnmarshalYAML(n ast.Node) error { return oneOrMore(n, (*[]line
 
 func oneOrMore[T any](n ast.Node, list *[]T) error {
 	if n.Type() == ast.SequenceType {
-		return decodeStrict(n, list)
+		return textutil.DecodeYAMLNode(n, list)
 	}
 	*list = make([]T, 1)
-	return decodeStrict(n, &(*list)[0])
+	return textutil.DecodeYAMLNode(n, &(*list)[0])
 }
-
-func decodeStrict(n ast.Node, into any) error { return yaml.NodeToValue(n, into, yaml.Strict()) }
 
 // parseDocument reads one YAML file. Errors begin with "name:line".
 func parseDocument(name string, text []byte) (d document, err error) {
@@ -84,7 +84,7 @@ func parseDocument(name string, text []byte) (d document, err error) {
 			name)
 	}
 	if err == nil {
-		err = decodeStrict(file.Docs[0].Body, &d)
+		err = textutil.DecodeYAMLNode(file.Docs[0].Body, &d)
 	}
 	if yamlErr, ok := errors.AsType[yaml.Error](err); ok {
 		if token := yamlErr.GetToken(); token != nil && token.Position != nil {

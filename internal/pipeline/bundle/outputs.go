@@ -12,6 +12,8 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/release"
+
+	"observer-patch/internal/textutil"
 )
 
 // OutputsFile is the name of the lock file that pins build outputs.
@@ -52,7 +54,7 @@ func ReadOutputs(fsys fs.FS) (Outputs, error) {
 	if err != nil {
 		return o, err
 	}
-	if err := yaml.UnmarshalWithOptions(text, &o, yaml.Strict()); err != nil {
+	if err := textutil.DecodeYAML(text, &o); err != nil {
 		return o, fmt.Errorf("%s: %w", OutputsFile, err)
 	}
 	if o.Targets == nil {

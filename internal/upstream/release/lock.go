@@ -8,8 +8,9 @@ import (
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
-	"github.com/goccy/go-yaml"
 	"github.com/samber/lo"
+
+	"observer-patch/internal/textutil"
 )
 
 // Lock is the content of versions.lock, which pins all build inputs by SHA-256.
@@ -77,7 +78,7 @@ var (
 // artifacts without a digest.
 func ReadLock(data []byte, name string) (*Lock, error) {
 	var file lockFile
-	if err := yaml.UnmarshalWithOptions(data, &file, yaml.Strict()); err != nil {
+	if err := textutil.DecodeYAML(data, &file); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	lock := NewLock()

@@ -11,6 +11,8 @@ import (
 	"github.com/Masterminds/semver/v3"
 	"github.com/goccy/go-yaml"
 	"github.com/samber/lo"
+
+	"observer-patch/internal/textutil"
 )
 
 // Matrix is versions.yaml: the supported releases, oldest first.
@@ -22,7 +24,7 @@ type Matrix struct {
 // include name and the line number.
 func ReadMatrix(data []byte, name string) (*Matrix, error) {
 	var m Matrix
-	if err := yaml.UnmarshalWithOptions(data, &m, yaml.Strict()); err != nil {
+	if err := textutil.DecodeYAML(data, &m); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if len(m.Releases) == 0 {
