@@ -13,7 +13,7 @@ const Attribute = "skipped"
 
 // Reasons not to run a test.
 const (
-	// NotQuick: the test is left to 'make test'.
+	// NotQuick: the test does not run with -short.
 	NotQuick = "not-quick"
 	// OnlyInAll: the test is left to 'make test-all'.
 	OnlyInAll = "only-in-all"
@@ -34,8 +34,12 @@ func Full(t testing.TB) {
 // Long leaves the test to 'make test-all'.
 func Long(t testing.TB) {
 	t.Helper()
+	const message = "runs in 'make test-all', or with TIER=all"
+	if testing.Short() {
+		skip(t, NotQuick, message) // the race detector's suite, which must not count it as left out
+	}
 	if !All() {
-		skip(t, OnlyInAll, "runs in 'make test-all', or with TIER=all")
+		skip(t, OnlyInAll, message)
 	}
 }
 
