@@ -100,11 +100,12 @@ func TestPageDescribesTheMethodOfItsRun(t *testing.T) {
 // The guides recommend the settings in the code, beside the figures of the stored run.
 func TestRunWithOtherSettingsIsStale(t *testing.T) {
 	jars := map[string]string{"kafka.jar": "aa"}
-	current := evidence.Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"t": {{Jars: jars}}}}}
+	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft": {{Jars: jars}}}
+	current := evidence.Current{Outputs: bundle.Outputs{Targets: locked}}
 	for _, e := range []Experiment{failover, zoneOutage, replication} {
 		t.Run(e.Name, func(t *testing.T) {
 			require.NotEmpty(t, e.settings)
-			d := Data{Conditions: Conditions{Jars: jars}, Texts: maps.Clone(e.settings)}
+			d := Data{Conditions: Conditions{Release: "4.1.0", Jars: jars}, Texts: maps.Clone(e.settings)}
 			assert.Equal(t, evidence.Fresh, e.Evaluate(d, current).Staleness)
 			assert.Equal(t, evidence.PatchChanged, e.Evaluate(d, evidence.Current{}).Staleness)
 
