@@ -14,7 +14,15 @@ import (
 
 // Open opens a regular file below root for reading. Anything else is an error.
 func Open(root *os.Root, name string) (*os.File, error) {
-	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	return requireRegular(root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+}
+
+// OpenFollowing is like [Open] for a path whose symbolic links may lead anywhere.
+func OpenFollowing(path string) (*os.File, error) {
+	return requireRegular(os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+}
+
+func requireRegular(f *os.File, err error) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -39,6 +47,19 @@ func Read(root *os.Root, name string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return readAndClose(f, limit)
+}
+
+// ReadFollowing is like [Read] for a path whose symbolic links may lead anywhere.
+func ReadFollowing(path string, limit int64) ([]byte, error) {
+	f, err := OpenFollowing(path)
+	if err != nil {
+		return nil, err
+	}
+	return readAndClose(f, limit)
+}
+
+func readAndClose(f *os.File, limit int64) ([]byte, error) {
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(content)) > limit {

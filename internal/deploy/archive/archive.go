@@ -154,7 +154,6 @@ func (d *distribution) patch(spec Spec) (*Result, error) {
 // outside the class path, which may come from Maven and thus be packaged differently.
 func (d *distribution) findCopies(jars []host.Jar, libs map[string]string) (map[string]string, error) {
 	copies := map[string]string{}
-	byContent := map[string][]string{}
 	for name, file := range d.files {
 		if i := slices.IndexFunc(jars, func(j host.Jar) bool { return j.Before == file.sha256 }); i >= 0 {
 			copies[name] = jars[i].Name
@@ -163,26 +162,15 @@ func (d *distribution) findCopies(jars []host.Jar, libs map[string]string) (map[
 		if !isJar(name) || libs[path.Base(name)] == name { // checkCompatible has ruled out copies on the class path
 			continue
 		}
-		digest, err := host.ContentDigest(file.path)
-		if err == nil {
-			byContent[digest] = append(byContent[digest], name)
-			continue
-		}
-		// Third-party jars need not pass the strict reader.
-		if _, malformed := errors.AsType[*jar.FormatError](err); !malformed {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	if len(byContent) == 0 {
-		return copies, nil
-	}
-	for _, j := range jars {
-		digest, err := host.ContentDigest(d.files[libs[j.Name]].path)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", j.Name, err)
-		}
-		for _, name := range byContent[digest] {
-			copies[name] = j.Name
+		for _, j := range jars {
+			same, err := host.SameContent(file.path, d.files[libs[j.Name]].path)
+			// Third-party jars need not pass the strict reader.
+			if _, malformed := errors.AsType[*jar.FormatError](err); err != nil && !malformed {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			if same {
+				copies[name] = j.Name
+			}
 		}
 	}
 	return copies, nil

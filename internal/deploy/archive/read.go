@@ -19,6 +19,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
+	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/tartree"
 	"observer-patch/internal/errkind"
 )
@@ -195,6 +196,11 @@ func (d *distribution) findHome() error {
 		if m := libsPattern.FindStringSubmatch(name); m != nil {
 			d.home = path.Clean(m[1])
 			homes[d.home] = true
+		}
+	}
+	for _, name := range d.order {
+		if vendor := host.ExplainVendor(name); len(homes) == 0 && vendor != "" {
+			return errkind.Refused.Errorf("it has no directory libs%s", vendor)
 		}
 	}
 	if len(homes) != 1 {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,17 +17,17 @@ import (
 )
 
 const (
-	// backupDir holds the stock jars. It is never on the class path: shell globs skip hidden names, and JVM wildcards
-	// skip directories.
-	backupDir = "libs/.observer-patch"
+	// backupDir, in libs, holds the stock jars. It is never on the class path: shell globs skip hidden names, and JVM
+	// wildcards skip directories.
+	backupDir = ".observer-patch"
 	// stagedSuffix marks jars in backupDir that are about to be renamed into libs.
 	stagedSuffix = ".new"
 )
 
 func backupPath(name string) string { return backupDir + "/" + name }
 
-// path returns the absolute path of name, for messages.
-func (h *Home) path(name string) string { return filepath.Join(h.Dir, name) }
+// path returns the absolute path of a file below libs.
+func (h *Home) path(name string) string { return filepath.Join(h.Libs, name) }
 
 // installation is the state derived from backupDir.
 type installation struct {
@@ -90,7 +89,7 @@ func (h *Home) stateOf(name string) (jarState, error) {
 	if f := h.file(name); f != nil && f.patch != nil {
 		return statePatched, nil
 	}
-	now, err := h.digest(libPath(name))
+	now, err := h.digest(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return stateModified, nil
 	}
@@ -107,7 +106,7 @@ func (h *Home) stateOf(name string) (jarState, error) {
 // conflictHint suggests how to resolve a jar that is neither patched nor stock.
 func (h *Home) conflictHint(name string) string {
 	return fmt.Sprintf("to restore the stock jar: mv %s %s; to keep what is there: rm %[1]s",
-		textutil.ShellQuote(h.path(backupPath(name))), textutil.ShellQuote(h.path(libPath(name))))
+		textutil.ShellQuote(h.path(backupPath(name))), textutil.ShellQuote(h.path(name)))
 }
 
 // verifyBackup verifies that every entry of a backup is readable.
@@ -133,7 +132,7 @@ func (op *operation) restore(installed *installation) error {
 			return err
 		}
 	}
-	if err := op.syncDir("libs"); err != nil {
+	if err := op.syncDir("."); err != nil {
 		return err
 	}
 	entries, err := safefs.ReadDir(op.root, backupDir)
@@ -148,10 +147,10 @@ func (op *operation) restore(installed *installation) error {
 			return err
 		}
 	}
-	if err := op.step("remove " + path.Base(backupDir)); err != nil {
+	if err := op.step("remove " + backupDir); err != nil {
 		return err
 	}
-	return errors.Join(op.remove(backupDir), op.syncDir("libs"))
+	return errors.Join(op.remove(backupDir), op.syncDir("."))
 }
 
 // restoreJar renames a second hard link to the backup into libs. The backup remains until all jars are
@@ -164,7 +163,7 @@ func (h *Home) restoreJar(name string) error {
 	if err := h.root.Link(backupPath(name), staged); err != nil {
 		return err
 	}
-	return h.root.Rename(staged, libPath(name))
+	return h.root.Rename(staged, name)
 }
 
 // planRestore returns the jars to restore, in reverse installation order. It refuses to overwrite an externally
@@ -179,7 +178,7 @@ func (op *operation) planRestore(installed *installation) ([]string, error) {
 		switch state {
 		case stateModified:
 			return nil, refusef("%s was changed or removed since the patch was installed; %s; then run this again",
-				op.path(libPath(name)), op.conflictHint(name))
+				op.path(name), op.conflictHint(name))
 		case statePatched:
 			if err := op.checkOwner(backupPath(name)); err != nil {
 				return nil, err
@@ -211,9 +210,9 @@ func (h *Home) syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// digest returns the hex SHA-256 of a file relative to the home.
+// digest returns the hex SHA-256 of a file below libs.
 func (h *Home) digest(name string) (string, error) {
-	f, err := safefs.Open(h.root, name)
+	f, err := h.open(name)
 	if err != nil {
 		return "", err
 	}

@@ -2,10 +2,8 @@ package host
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -38,8 +36,7 @@ type bundleJar struct {
 	stock  string
 	// entries lists the changed entries. It is nil if the bundle has no proof.
 	entries *proof.Entries
-	// sums maps each file entry to its SHA-256.
-	sums map[string]string
+	opened  *jar.Jar
 }
 
 func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
@@ -64,11 +61,10 @@ func loadInstallSet(b *bundle.Bundle) (*installSet, error) {
 				j.stock = dep.Digest["sha256"]
 			}
 		}
-		opened, err := jar.New(j.name, bytes.NewReader(j.content), int64(len(j.content)))
-		if err != nil {
+		if j.opened, err = jar.New(j.name, bytes.NewReader(j.content), int64(len(j.content))); err != nil {
 			return nil, errkind.Integrity.Wrap(err)
 		}
-		if j.sums, err = entryDigests(opened); err != nil {
+		if _, err := j.opened.Digests(); err != nil { // reads every entry
 			return nil, errkind.Integrity.Wrap(err)
 		}
 		set.jars = append(set.jars, j)
@@ -111,20 +107,7 @@ func jarNameFromPURL(uri string) string {
 	return strings.Replace(rest, "@", "-", 1) + ".jar"
 }
 
-// entryDigests maps each file entry to its SHA-256. Build metadata is stripped from the manifest, because the release
-// archive and the Maven artifacts may come from different builds.
-func entryDigests(j *jar.Jar) (map[string]string, error) {
-	sums, err := j.Digests()
-	maps.DeleteFunc(sums, func(name, _ string) bool { return strings.HasSuffix(name, "/") })
-	if err != nil || !j.Has(jar.ManifestEntry) {
-		return sums, err
-	}
-	manifest, err := j.Read(jar.ManifestEntry)
-	sums[jar.ManifestEntry] = fmt.Sprintf("%x", sha256.Sum256(jar.WithoutBuild(manifest)))
-	return sums, err
-}
-
 // classes returns the class entries of the patched jar.
 func (j *bundleJar) classes() []string {
-	return lo.Filter(lo.Keys(j.sums), func(name string, _ int) bool { return isClass(name) })
+	return lo.Filter(j.opened.Names(), func(name string, _ int) bool { return isClass(name) })
 }

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -48,7 +47,7 @@ func (h *Home) planInstall(set *installSet, log *slog.Logger) ([]Jar, error) {
 	for _, f := range h.files {
 		if f.readErr != nil && !set.has(f.name) {
 			problems = append(problems, refusef("cannot list the classes of %s (%w), and a JVM may use them; "+
-				"move it out of that directory", h.path(libPath(f.name)), f.readErr))
+				"move it out of that directory", h.path(f.name), f.readErr))
 		}
 	}
 	for i := range set.jars {
@@ -65,19 +64,19 @@ func (h *Home) checkOtherBundles(set *installSet) error {
 	for _, f := range h.files {
 		if f.patch != nil && !set.has(f.name) {
 			problems = append(problems, refusef("%s %w (%s), and is not part of this bundle; put the stock jar there",
-				h.path(libPath(f.name)), ErrPatched, f.patch))
+				h.path(f.name), ErrPatched, f.patch))
 		}
 	}
 	return errors.Join(problems...)
 }
 
 func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, error) {
-	name := h.path(libPath(j.name))
+	name := h.path(j.name)
 	providers := h.filesWith(j.classes()...)
 	for _, f := range providers {
 		if f.patch != nil {
 			return Jar{}, refusef("%s %w (%s), but 'observer-patch install' did not do it; put the stock jar there first",
-				h.path(libPath(f.name)), ErrPatched, f.patch)
+				h.path(f.name), ErrPatched, f.patch)
 		}
 	}
 	f := h.file(j.name)
@@ -89,15 +88,15 @@ func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, er
 			"Move all but the stock jar out of that directory: bin/kafka-run-class.sh takes every file there, "+
 			"regardless of extension", h.Libs, len(providers), j.name, fileNames(providers))
 	case f == nil && len(providers) == 1:
-		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found %s in %s",
-			set.release, j.name, providers[0].name, h.Libs)
+		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found %s in %s%s",
+			set.release, j.name, providers[0].name, h.Libs, h.explainVendor())
 	case f == nil || len(providers) == 0:
 		return Jar{}, refusef("the bundle is for Kafka %s and replaces %s; found no such jar in %s",
 			set.release, j.name, h.Libs)
 	case f.link:
-		return Jar{}, refusef("%s is a symbolic link; put the jar itself there", name)
+		return Jar{}, refusef("%s is a symbolic link%s; put the jar itself there", name, linkTarget(name))
 	}
-	sum, err := h.digest(libPath(j.name))
+	sum, err := h.digest(j.name)
 	if err != nil {
 		return Jar{}, err
 	}
@@ -127,12 +126,12 @@ func CheckInstalled(home string, b *bundle.Bundle) error {
 	problems := []error{h.checkOtherBundles(set)}
 	for _, f := range h.files {
 		if f.readErr != nil {
-			problems = append(problems, fmt.Errorf("cannot list the classes of %s: %w", h.path(libPath(f.name)), f.readErr))
+			problems = append(problems, fmt.Errorf("cannot list the classes of %s: %w", h.path(f.name), f.readErr))
 		}
 	}
 	for _, j := range set.jars {
-		name := h.path(libPath(j.name))
-		switch sum, err := h.digest(libPath(j.name)); {
+		name := h.path(j.name)
+		switch sum, err := h.digest(j.name); {
 		case errors.Is(err, fs.ErrNotExist):
 			problems = append(problems, fmt.Errorf("there is no %s", name))
 		case err != nil:
@@ -144,46 +143,62 @@ func CheckInstalled(home string, b *bundle.Bundle) error {
 		for _, f := range h.filesWith(j.classes()...) {
 			if f.name != j.name {
 				problems = append(problems, fmt.Errorf("%s also has classes of %s, and may shadow them",
-					h.path(libPath(f.name)), j.name))
+					h.path(f.name), j.name))
 			}
 		}
 	}
 	return errkind.Integrity.Wrap(errors.Join(problems...))
 }
 
-// compareContent accepts a repackaged jar if its entries equal those of the published jar.
+// compareContent accepts another build of the published jar; see [jar.EntryDigest].
 func (h *Home) compareContent(j *bundleJar, log *slog.Logger) error {
-	name := h.path(libPath(j.name))
+	name := h.path(j.name)
 	if j.entries == nil {
 		return refusef("%s is not the published jar byte for byte, and this bundle has no proof that says what else may "+
 			"be there; build one without --no-proof", name)
 	}
 	var present map[string]string
-	err := h.openJar(libPath(j.name), func(opened *jar.Jar) (err error) {
-		present, err = entryDigests(opened)
+	err := h.openJar(j.name, func(opened *jar.Jar) (err error) {
+		present, err = jar.EntryDigests(opened)
 		return err
 	})
 	if err != nil {
 		return refusef("%s is damaged (%w); take it from the release's archive", name, err)
 	}
-	problems := diffEntries(present, j.sums, j.entries)
+	patched, err := jar.EntryDigests(j.opened)
+	if err != nil {
+		return errkind.Integrity.Wrap(err)
+	}
+	problems := diffEntries(present, patched, j.entries)
 	if len(problems) > 0 {
 		return refusef("%s is not the stock jar: %s", name, summarize(problems))
 	}
-	log.Info("accepting a repackaged stock jar", "jar", name)
+	log.Info("accepting another build of the stock jar", "jar", name)
 	return nil
 }
 
-// ContentDigest returns a hex SHA-256 of a jar that ignores its packaging: entry order, timestamps, compression,
-// directory entries and the manifest's build metadata. An invalid jar is a [jar.FormatError].
-func ContentDigest(file string) (string, error) {
-	j, err := jar.Open(file)
+// SameContent reports whether two files are builds of the same jar; see [jar.EntryDigest]. An invalid jar is a
+// [jar.FormatError].
+func SameContent(file, otherFile string) (bool, error) {
+	one, err := jar.Open(file)
 	if err != nil {
-		return "", err
+		return false, err
 	}
-	defer j.Close()
-	sums, err := entryDigests(j)
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", sums))), err // fmt sorts the keys
+	defer one.Close()
+	other, err := jar.Open(otherFile)
+	if err != nil {
+		return false, err
+	}
+	defer other.Close()
+	if !slices.Equal(jar.Files(one), jar.Files(other)) { // spares parsing the classes of unrelated jars
+		return false, nil
+	}
+	digests, err := jar.EntryDigests(one)
+	otherDigests, otherErr := jar.EntryDigests(other)
+	if err := errors.Join(err, otherErr); err != nil {
+		return false, err
+	}
+	return maps.Equal(digests, otherDigests), nil
 }
 
 // diffEntries returns the sorted differences between present and the stock jar, whose digests it reconstructs from
@@ -194,7 +209,7 @@ func diffEntries(present, patched map[string]string, entries *proof.Entries) (pr
 		delete(stock, c.Entry)
 	}
 	for _, c := range slices.Concat(entries.Replaced, entries.Removed) {
-		stock[c.Entry] = c.ReleaseSHA256
+		stock[c.Entry] = c.ReleaseDigest
 	}
 	comparison := jar.Compare(stock, present)
 	for what, names := range map[string][]string{

@@ -109,9 +109,7 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	}
 	if report.Patched {
 		report.checkIDsFile(h, idsFile)
-		if err := report.checkConfigs(h); err != nil {
-			return nil, err
-		}
+		report.checkConfigs(h)
 	}
 	rank := []Severity{Error, Warning, Note}
 	slices.SortStableFunc(report.Findings, func(a, b Finding) int {
@@ -241,7 +239,7 @@ const DocumentsDir = "observer-patch"
 func (r *Report) checkProvenance(h *Home) {
 	const remedy = "extract the patched tarball again"
 	name := path.Join(DocumentsDir, bundle.ProvenanceFile)
-	text, err := safefs.Read(h.root, name, 16<<20)
+	text, err := safefs.ReadFollowing(filepath.Join(h.Dir, name), 16<<20)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // the binary has the directory's name
 		return
 	}
@@ -257,7 +255,7 @@ func (r *Report) checkProvenance(h *Home) {
 		if path.Ext(subject.Name) != ".jar" {
 			continue
 		}
-		if sum, err := h.digest(libPath(subject.Name)); err != nil || sum != subject.Digest["sha256"] {
+		if sum, err := h.digest(subject.Name); err != nil || sum != subject.Digest["sha256"] {
 			r.addFinding(Error, "changed-since", remedy, "%q is missing, unreadable or differs from %s", subject.Name, name)
 		}
 	}
@@ -299,21 +297,23 @@ var (
 )
 
 // checkConfigs reports node configurations whose metadata mode the patch does not cover, or that set observer.*.
-func (r *Report) checkConfigs(h *Home) error {
+func (r *Report) checkConfigs(h *Home) {
 	for _, dir := range []string{"config", "config/kraft"} {
-		entries, err := safefs.ReadDir(h.root, dir)
+		entries, err := os.ReadDir(filepath.Join(h.Dir, dir)) // it is often a link to /etc
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
-			return err
+			r.addFinding(Note, "config-unreadable", "run this as a user who can read it",
+				"the properties files in %s were not checked: %v", dir, err)
+			return
 		}
 		for _, e := range entries {
 			if path.Ext(e.Name()) != ".properties" {
 				continue
 			}
 			name := path.Join(dir, e.Name())
-			text, err := safefs.Read(h.root, name, 1<<20)
+			text, err := safefs.ReadFollowing(filepath.Join(h.Dir, name), 1<<20)
 			if err != nil {
 				continue // files with credentials are often unreadable
 			}
@@ -329,5 +329,4 @@ func (r *Report) checkConfigs(h *Home) error {
 			}
 		}
 	}
-	return nil
 }

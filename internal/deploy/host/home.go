@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/safefs"
+	"observer-patch/internal/textutil"
 )
 
 // Home is an open Kafka installation directory. It is not safe for concurrent use.
@@ -27,7 +28,8 @@ type Home struct {
 	// Dir and Libs are the absolute paths of the home and its libs directory, with symlinks resolved.
 	Dir  string
 	Libs string
-	// root confines file access to the home, even if its path is redirected later.
+	// home and root confine file access to Dir and to Libs, even if their paths are redirected later.
+	home *os.Root
 	root *os.Root
 	// files are the potential class path entries in libs, sorted by name.
 	files []libFile
@@ -45,8 +47,8 @@ type libFile struct {
 
 func (f libFile) isCoreOrMetadata() bool { return f.classes[coreClass] || f.classes[metadataClass] }
 
-// Open opens the Kafka home at dir, which contains bin, config and libs. The error is [errkind.Invalid] if dir is
-// not a home, and [errkind.Refused] if libs is a symlink that escapes it.
+// Open opens the Kafka home at dir, which contains bin, config and libs. If libs is a link, as in the layouts of
+// package managers, dir may also be its target. The error is [errkind.Invalid] if dir is neither.
 func Open(dir string) (*Home, error) {
 	home, err := filepath.Abs(dir)
 	if err == nil {
@@ -59,31 +61,93 @@ func Open(dir string) (*Home, error) {
 	if err != nil {
 		return nil, err
 	}
-	libs, err := filepath.EvalSymlinks(filepath.Join(home, "libs"))
-	if err != nil {
-		hint := "expected the directory with bin, config and libs"
-		if info, err := os.Stat(filepath.Join(filepath.Dir(home), "libs")); err == nil && info.IsDir() {
-			hint = "did you mean " + filepath.Dir(home) + "?"
-		}
-		return nil, errkind.Invalid.Errorf("%s is not a Kafka home: it has no directory libs; %s", dir, hint)
+	h := &Home{Dir: home}
+	if h.Libs, err = findLibs(home); err != nil {
+		return nil, errkind.Invalid.Errorf("%s is not a Kafka home: %w", dir, err)
 	}
-	if rel, err := filepath.Rel(home, libs); err != nil || !filepath.IsLocal(rel) {
-		return nil, refusef("%s/libs is a link to %s, outside the Kafka home; other homes may use that directory, too",
-			home, libs)
-	}
-	root, err := os.OpenRoot(home)
-	if err != nil {
+	if h.home, err = os.OpenRoot(home); err != nil {
 		return nil, err
 	}
-	return &Home{Dir: home, Libs: libs, root: root}, nil
+	if relative, inside := h.libsInHome(); inside {
+		h.root, err = h.home.OpenRoot(relative)
+	} else {
+		h.root, err = os.OpenRoot(h.Libs)
+	}
+	if err != nil {
+		return nil, errors.Join(err, h.home.Close())
+	}
+	return h, nil
 }
 
-// Close releases the directory handle.
-func (h *Home) Close() error { return h.root.Close() }
+// findLibs returns the directory with the jars of home, with symlinks resolved.
+func findLibs(home string) (string, error) {
+	if libs, err := filepath.EvalSymlinks(filepath.Join(home, "libs")); err == nil {
+		return libs, nil
+	}
+	parent := filepath.Dir(home)
+	if info, err := os.Stat(filepath.Join(parent, "libs")); err == nil && info.IsDir() {
+		if libs, _ := filepath.EvalSymlinks(filepath.Join(parent, "libs")); libs == home || findCoreJar(home) == "" {
+			return "", fmt.Errorf("it has no directory libs; did you mean %s?", parent)
+		}
+	}
+	if findCoreJar(home) != "" {
+		return home, nil
+	}
+	return "", fmt.Errorf("it has no directory libs; expected the directory with bin, config and libs%s",
+		ExplainVendor(findCoreJar(filepath.Join(home, "share/java/kafka"))))
+}
+
+// findCoreJar returns the name of a core jar in dir, or "".
+func findCoreJar(dir string) string {
+	entries, _ := os.ReadDir(dir) // what cannot be read has none
+	for _, e := range entries {
+		if coreJar.MatchString(e.Name()) && !notOnClassPath.MatchString(e.Name()) {
+			return e.Name()
+		}
+	}
+	return ""
+}
+
+// libsInHome returns the path of Libs relative to Dir, and whether it stays inside.
+func (h *Home) libsInHome() (relative string, inside bool) {
+	relative, err := filepath.Rel(h.Dir, h.Libs)
+	return relative, err == nil && filepath.IsLocal(relative)
+}
+
+// checkWritable refuses to write through a link that leaves the home: whoever owns the home chose its target.
+func (h *Home) checkWritable() error {
+	if _, inside := h.libsInHome(); inside {
+		return nil
+	}
+	name := h.Libs
+	if filepath.Base(name) == "libs" {
+		name = filepath.Dir(name)
+	}
+	return refusef("%s/libs is a link to %s, outside the Kafka home, and other homes may use that directory, too; "+
+		"to change it for all of them, pass --kafka-home %s", h.Dir, h.Libs, textutil.ShellQuote(name))
+}
+
+// linkTarget returns " to " and the file that a link leads to, or "" if it dangles.
+func linkTarget(link string) string {
+	target, err := filepath.EvalSymlinks(link)
+	if err != nil {
+		return ""
+	}
+	return " to " + target
+}
+
+// Close releases the directory handles.
+func (h *Home) Close() error { return errors.Join(h.root.Close(), h.home.Close()) }
 
 // scan indexes the classes of every jar in libs.
 func (h *Home) scan() error {
-	entries, err := safefs.ReadDir(h.root, "libs")
+	// Root may have opened the directory through a link, and the current user must be able to reach it too.
+	if _, inside := h.libsInHome(); !inside {
+		if _, err := os.Stat(h.Libs); err != nil {
+			return err
+		}
+	}
+	entries, err := safefs.ReadDir(h.root, ".")
 	if err != nil {
 		return err
 	}
@@ -170,11 +234,7 @@ func (h *Home) read(f *libFile) error {
 
 // inspect calls use with the entries of f, which may be a third-party jar.
 func (h *Home) inspect(f *libFile, use func(jar.Reader) error) error {
-	if f.link {
-		// Symlinks may point outside the home, e.g. to an agent. Their targets are only read.
-		return jar.Inspect(filepath.Join(h.Libs, f.name), use)
-	}
-	file, err := safefs.Open(h.root, libPath(f.name))
+	file, err := h.open(f.name)
 	if err != nil {
 		return err
 	}
@@ -182,9 +242,17 @@ func (h *Home) inspect(f *libFile, use func(jar.Reader) error) error {
 	return jar.InspectFile(file, use)
 }
 
-// openJar opens a jar relative to the home, calls use, and closes it.
+// open opens a regular file below libs for reading. A link in libs may point anywhere, for example to an agent.
+func (h *Home) open(name string) (*os.File, error) {
+	if info, err := h.root.Lstat(name); err == nil && info.Mode()&fs.ModeSymlink != 0 && path.Dir(name) == "." {
+		return safefs.OpenFollowing(h.path(name))
+	}
+	return safefs.Open(h.root, name)
+}
+
+// openJar opens a jar below libs, calls use, and closes it.
 func (h *Home) openJar(name string, use func(*jar.Jar) error) error {
-	f, err := safefs.Open(h.root, name)
+	f, err := h.open(name)
 	if err != nil {
 		return err
 	}
@@ -199,8 +267,6 @@ func (h *Home) openJar(name string, use func(*jar.Jar) error) error {
 	}
 	return use(j)
 }
-
-func libPath(name string) string { return "libs/" + name }
 
 // notOnClassPath matches the names that bin/kafka-run-class.sh excludes.
 var notOnClassPath = regexp.MustCompile(`(-(test|test-sources|src|scaladoc|javadoc)\.jar|jar.asc|connect-file.*\.jar)$`)

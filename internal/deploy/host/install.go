@@ -50,8 +50,11 @@ type operation struct {
 func (h *Home) begin(
 	ctx context.Context, options Options,
 ) (_ *operation, installed *installation, unlock func() error, err error) {
+	if err := h.checkWritable(); err != nil {
+		return nil, nil, nil, err
+	}
 	// Locking the directory itself leaves no lock file, and the kernel releases the lock on exit.
-	lock := flock.New(h.Dir, flock.SetFlag(os.O_RDONLY))
+	lock := flock.New(h.Libs, flock.SetFlag(os.O_RDONLY))
 	locked, err := lock.TryLock()
 	if err == nil && !locked {
 		options.Log.Info("waiting for another run on this Kafka home", "home", h.Dir)
@@ -119,7 +122,7 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 		return nil, err
 	}
 	for _, j := range jars {
-		if err := h.checkOwner(libPath(j.Name)); err != nil {
+		if err := h.checkOwner(j.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -136,7 +139,7 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 func (op *operation) checkSameBundle(set *installSet, before *installation) ([]Jar, error) {
 	var jars []Jar
 	for _, j := range set.jars {
-		now, err := op.digest(libPath(j.name))
+		now, err := op.digest(j.name)
 		sameJars := len(before.names) == len(set.jars) && slices.Contains(before.names, j.name)
 		if err != nil || now != j.sha256 || !sameJars {
 			return nil, refusef("%s already has a patch; run 'observer-patch rollback --kafka-home %s' first",
@@ -209,7 +212,7 @@ func (op *operation) replaceSteps(set *installSet, jars []Jar) error {
 	for i, j := range jars {
 		add("write "+j.Name, func() error { return op.stage(j.Name, set.jars[i].content) })
 	}
-	add("sync", func() error { return errors.Join(op.syncDir(backupDir), op.syncDir("libs")) })
+	add("sync", func() error { return errors.Join(op.syncDir(backupDir), op.syncDir(".")) })
 	for _, j := range jars {
 		add("install "+j.Name, func() error { return op.activate(j.Name) })
 	}
@@ -234,15 +237,15 @@ func (op *operation) createBackupDir() error {
 
 // activate renames a staged jar into libs.
 func (op *operation) activate(name string) error {
-	if err := op.root.Rename(backupPath(name)+stagedSuffix, libPath(name)); err != nil {
+	if err := op.root.Rename(backupPath(name)+stagedSuffix, name); err != nil {
 		return err
 	}
-	return op.syncDir("libs")
+	return op.syncDir(".")
 }
 
 // backUp hard-links a stock jar into backupDir and verifies that it has not changed since it was checked.
 func (op *operation) backUp(j Jar) error {
-	if err := op.root.Link(libPath(j.Name), backupPath(j.Name)); err != nil {
+	if err := op.root.Link(j.Name, backupPath(j.Name)); err != nil {
 		return fmt.Errorf("%w (this needs a file system with hard links)", err)
 	}
 	now, err := op.digest(backupPath(j.Name))
@@ -294,7 +297,7 @@ func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err e
 		for _, f := range h.files {
 			if f.patch != nil {
 				return nil, refusef("%s is patched, but 'observer-patch install' did not do it: no stock jar was "+
-					"kept; take %[2]s from the release's archive", h.path(libPath(f.name)), f.name)
+					"kept; take %[2]s from the release's archive", h.path(f.name), f.name)
 			}
 		}
 		return nil, nil
@@ -311,7 +314,7 @@ func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err e
 		action = "would be put back"
 	}
 	for _, name := range slices.Backward(installed.names) {
-		was, wasErr := h.digest(libPath(name))
+		was, wasErr := h.digest(name)
 		is, isErr := h.digest(backupPath(name))
 		if err := errors.Join(wasErr, isErr); err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +16,7 @@ import (
 // ActAsOwner permanently switches a root process to the owner of the home, so that files planted there cannot
 // escalate privileges. It is a no-op for other users.
 func (h *Home) ActAsOwner() error {
-	info, err := h.root.Stat(".")
+	info, err := h.home.Stat(".")
 	if err != nil || os.Geteuid() != 0 {
 		return err
 	}
@@ -88,34 +89,48 @@ func setCredentials(uid, gid int, groups []int) error {
 // checkPermissions refuses a home owned by another user. As root it also refuses a group- or world-writable home, where
 // files could be swapped concurrently.
 func (h *Home) checkPermissions() error {
-	for _, name := range []string{".", "libs", backupDir} {
-		info, err := h.root.Stat(name)
-		if errors.Is(err, fs.ErrNotExist) && name == backupDir {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if err := h.checkOwner(name); err != nil {
-			return err
-		}
-		if os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
-			return refusef("%s is writable by non-root users (%s); remove that permission with 'chmod go-w', or "+
-				"give the whole Kafka home to one user", h.path(name), info.Mode().Perm())
-		}
+	home, homeErr := h.home.Stat(".")
+	libs, libsErr := h.root.Stat(".")
+	if err := errors.Join(homeErr, libsErr); err != nil {
+		return err
+	}
+	if err := cmp.Or(checkDirectory(h.Dir, home), checkDirectory(h.Libs, libs)); err != nil {
+		return err
+	}
+	backups, err := h.root.Stat(backupDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return checkDirectory(h.path(backupDir), backups)
+}
+
+func checkDirectory(path string, info fs.FileInfo) error {
+	if err := checkOwnerOf(path, info); err != nil {
+		return err
+	}
+	if os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
+		return refusef("%s is writable by non-root users (%s); remove that permission with 'chmod go-w', or "+
+			"give the whole Kafka home to one user", path, info.Mode().Perm())
 	}
 	return nil
 }
 
-// checkOwner refuses a file not owned by the effective user.
+// checkOwner refuses a file below libs that the effective user does not own.
 func (h *Home) checkOwner(name string) error {
 	info, err := h.root.Stat(name)
 	if err != nil {
 		return err
 	}
+	return checkOwnerOf(h.path(name), info)
+}
+
+func checkOwnerOf(path string, info fs.FileInfo) error {
 	if uid, _ := owner(info); uid != os.Geteuid() {
 		return refusef("%s belongs to user %d, but this runs as user %d; give the whole Kafka home to one user, and "+
-			"run this as that user or as root", h.path(name), uid, os.Geteuid())
+			"run this as that user or as root", path, uid, os.Geteuid())
 	}
 	return nil
 }

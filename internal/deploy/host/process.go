@@ -105,7 +105,7 @@ func (h *Home) hasOpenJar(fd string, jars []string) bool {
 			continue
 		}
 		opened, openedErr := os.Stat(path)
-		ours, oursErr := h.root.Stat(libPath(filepath.Base(target)))
+		ours, oursErr := h.root.Stat(filepath.Base(target))
 		if openedErr == nil && oursErr == nil && os.SameFile(opened, ours) {
 			return true
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/jvm/jar"
 )
 
@@ -31,8 +33,10 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 	version, _, _ := strings.Cut(r.Release, "-")
 	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == ""
 	if unknownRelease {
-		r.addFinding(Note, "unknown-release", "update observer-patch",
-			"the jars were not compared with Kafka %s, whose digests this binary does not have", r.Release)
+		vendor := h.explainVendor()
+		remedy := lo.Ternary(vendor == "", "update observer-patch", "nothing, unless you want to patch this home")
+		r.addFinding(Note, "unknown-release", remedy,
+			"the jars were not compared with Kafka %s, whose digests this binary does not have%s", r.Release, vendor)
 		return
 	}
 	for _, f := range h.files {

@@ -18,6 +18,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/samber/lo"
 
+	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/tartree"
 )
 
@@ -192,12 +193,22 @@ func coreJars(files tartree.Tree) (cores []string) {
 	return cores
 }
 
-// missingJarsError reports which Kafka version the base contains instead, if any.
+// nativeExecutable is the name of the broker in upstream's image kafka-native.
+const nativeExecutable = "kafka.Kafka"
+
+// missingJarsError reports which Kafka the base contains instead, if any.
 func missingJarsError(files tartree.Tree, jars []string) error {
 	other := coreJars(files)
-	if len(other) == 0 {
-		return refusef("the base image has no Kafka: found no %s", jars[0])
+	if len(other) > 0 {
+		return refusef("the base image has a different Kafka version from the bundle, which replaces %s: found %s%s",
+			strings.Join(jars, " and "), strings.Join(other, ", "), host.ExplainVendor(other[0]))
 	}
-	return refusef("the base image has a different Kafka version from the bundle, which replaces %s: found %s",
-		strings.Join(jars, " and "), strings.Join(other, ", "))
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if path.Base(name) == nativeExecutable {
+			return refusef("the base image runs /%s, a GraalVM native image: Kafka is compiled into that executable, "+
+				"and there are no jars to replace; use a base with a JVM, such as docker.io/apache/kafka", name)
+		}
+	}
+	return refusef("the base image has no Kafka: found no %s; it needs upstream's jars, so a GraalVM native image "+
+		"cannot be patched", jars[0])
 }

@@ -1,13 +1,12 @@
-package classfile
+package classfile_test
 
 import (
-	"encoding/binary"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
@@ -34,23 +33,12 @@ func releasePairs(b *testing.B) []pair {
 			if strings.HasSuffix(name, ".class") {
 				class, err := j.Read(name)
 				require.NoError(b, err)
-				pairs = append(pairs, pair{name: name, a: class, b: withConstant(b, class)})
+				pairs = append(pairs, pair{name: name, a: class, b: classfile.WithConstant(b, class)})
 			}
 		}
 		require.NoError(b, j.Close())
 	}
 	return pairs
-}
-
-// withConstant adds a constant that nothing refers to at the end of the pool.
-func withConstant(b *testing.B, class []byte) []byte {
-	b.Helper()
-	r := &reader{b: class, at: 8}
-	p := readPool(r)
-	require.NoError(b, r.err)
-	out := slices.Insert(slices.Clone(class), r.at, tagUtf8, 0, 1, 'x')
-	binary.BigEndian.PutUint16(out[8:], uint16(len(p.constants)+1))
-	return out
 }
 
 // BenchmarkCompareAllClassesOfARelease compares every class of 4.1.0 with its own copy,
@@ -59,9 +47,9 @@ func BenchmarkCompareAllClassesOfARelease(b *testing.B) {
 	pairs := releasePairs(b)
 	for b.Loop() {
 		for _, p := range pairs {
-			r, err := Compare(p.a, p.b)
+			r, err := classfile.Compare(p.a, p.b)
 			require.NoError(b, err)
-			require.Equal(b, Equivalent, r.Level, "%s: %v", p.name, r.Diff)
+			require.Equal(b, classfile.Equivalent, r.Level, "%s: %v", p.name, r.Diff)
 		}
 	}
 	b.ReportMetric(float64(len(pairs)), "classes")

@@ -161,6 +161,7 @@ func TestCompareDetectsSemanticChanges(t *testing.T) {
 // requireDifferent requires two classes to be different, whichever comes first.
 func requireDifferent(t *testing.T, name string, a, b []byte) {
 	t.Helper()
+	assert.NotEqual(t, Fingerprint(a), Fingerprint(b), name)
 	result, err := Compare(a, b)
 	require.NoError(t, err, name)
 	assert.Equal(t, Different, result.Level, name)

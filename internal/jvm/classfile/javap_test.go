@@ -1,4 +1,4 @@
-package classfile
+package classfile_test
 
 import (
 	"bufio"
@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
@@ -60,7 +61,7 @@ func TestDisassemblyMatchesJavap(t *testing.T) {
 		dir := t.TempDir()
 		var files, want []string
 		n := 0
-		for name, class := range classesOf(t, version, artifacts...) {
+		for _, class := range classesOf(t, version, artifacts...) {
 			n++
 			if n%step != 0 {
 				continue
@@ -68,9 +69,7 @@ func TestDisassemblyMatchesJavap(t *testing.T) {
 			file := filepath.Join(dir, fmt.Sprintf("%d.class", n))
 			require.NoError(t, os.WriteFile(file, class, 0o600))
 			files = append(files, file)
-			parsed, err := parse(class)
-			require.NoError(t, err, name)
-			want = append(want, javapLines(parsed)...)
+			want = append(want, classfile.JavapLines(t, class)...)
 		}
 		list := filepath.Join(dir, "files")
 		require.NoError(t, os.WriteFile(list, []byte(strings.Join(files, "\n")), 0o600))
@@ -92,7 +91,6 @@ func TestDisassemblyMatchesJavap(t *testing.T) {
 var (
 	javapLine   = regexp.MustCompile(`^ +(\d+): ([a-z_0-9]+)(.*)$`)
 	javapIndex  = regexp.MustCompile(`^ +#\d+(,  \d+)? +// `)
-	javapIndy   = regexp.MustCompile(`^(Invoke)?Dynamic #\d+:`)
 	javapSwitch = regexp.MustCompile(`^ +(-?\d+|default): (\d+)$`)
 )
 
@@ -119,7 +117,7 @@ func readJavap(t *testing.T, out []byte) []string {
 		}
 		operand := m[3]
 		if javapIndex.MatchString(operand) {
-			operand = simplify(operand[strings.Index(operand, "// ")+3:])
+			operand = classfile.Simplify(operand[strings.Index(operand, "// ")+3:])
 		} else if inSwitch = strings.HasSuffix(m[2], "switch"); inSwitch {
 			operand = ""
 		}
@@ -129,102 +127,13 @@ func readJavap(t *testing.T, out []byte) []string {
 	return lines
 }
 
-// simplify leaves out what the two print differently: quotes, the value of constants that
-// have to be escaped, and of floating point numbers.
-func simplify(operand string) string {
-	operand = javapIndy.ReplaceAllStringFunc(operand, func(s string) string { return s[:strings.Index(s, " ")+1] })
-	for _, kind := range []string{"float ", "double "} {
-		if strings.HasPrefix(operand, kind) {
-			return kind
-		}
-	}
-	if text, ok := strings.CutPrefix(operand, "String "); ok {
-		for _, r := range text {
-			if r < ' ' || r > '~' || r == '\\' || r == '"' || r == '\'' {
-				return "String"
-			}
-		}
-		return operand
-	}
-	return strings.ReplaceAll(operand, `"`, "")
-}
-
-// javapLines prints a class as readJavap leaves it.
-func javapLines(c *class) []string {
-	names := mnemonics()
-	arrays := map[int32]string{
-		4:  "boolean",
-		5:  "char",
-		6:  "float",
-		7:  "double",
-		8:  "byte",
-		9:  "short",
-		10: "int",
-		11: "long",
-	}
-	var lines []string
-	for _, m := range c.methods {
-		if m.code == nil {
-			continue
-		}
-		k := m.code
-		pc := func(i int) int { return k.instructions[i].pc }
-		for i := range k.instructions {
-			in := k.instructions[i]
-			mnemonic := names[in.op]
-			operand := ""
-			if in.wide {
-				mnemonic += "_w"
-			}
-			switch {
-			case in.ref != nil:
-				operand = javapOperand(c, in.ref.text)
-			case in.op == opNewarray:
-				operand = arrays[in.a]
-			case in.op == opIinc:
-				operand = fmt.Sprintf("%d, %d", in.a, in.b)
-			case in.op == opTableswitch || in.op == opLookupswitch:
-				for n, key := range in.keys {
-					operand += fmt.Sprintf("%d:%d ", key, pc(in.jumps[n+1]))
-				}
-				operand += fmt.Sprintf("default:%d", pc(in.jumps[0]))
-			case len(in.jumps) > 0:
-				operand = fmt.Sprint(pc(in.jumps[0]))
-			case in.op == opBipush, in.op == opSipush, in.op == opRet, in.op >= opIload && in.op <= opAload,
-				in.op >= opIstore && in.op <= opAstore:
-				operand = fmt.Sprint(in.a)
-			}
-			lines = append(lines,
-				strings.TrimSpace(fmt.Sprintf("%d %s %s", in.pc, mnemonic, strings.Join(strings.Fields(operand), " "))))
-		}
-	}
-	return lines
-}
-
-// javapOperand writes a constant as javap does: own members without the class, no bootstrap
-// arguments.
-func javapOperand(c *class, text string) string {
-	if s, ok := strings.CutPrefix(text, "String "); ok {
-		return simplify("String " + strings.TrimSuffix(strings.TrimPrefix(s, `"`), `"`))
-	}
-	for _, kind := range []string{"Method ", "Field ", "InterfaceMethod "} {
-		if rest, ok := strings.CutPrefix(text, kind+c.this+"."); ok {
-			text = kind + rest
-		}
-	}
-	if strings.HasPrefix(text, "InvokeDynamic ") || strings.HasPrefix(text, "Dynamic ") {
-		text, _, _ = strings.Cut(text, " {")
-	}
-	return simplify(text)
-}
-
 func TestCompareReleaseWithItself(t *testing.T) {
 	classes := classesOf(t, "4.1.0", "kafka_2.13", "kafka-metadata")
 	start := time.Now()
 	for name, class := range classes {
-		result, err := compareParsed(class, class)
+		result, err := classfile.CompareParsed(class, class)
 		require.NoError(t, err, name)
-		require.Equal(t, Equivalent, result.Level, "%s: %v", name, result.Diff)
+		require.Equal(t, classfile.Equivalent, result.Level, "%s: %v", name, result.Diff)
 		require.False(t, result.DebugDiffers, name)
 	}
 	t.Logf("%d classes in %s", len(classes), time.Since(start))
@@ -236,7 +145,7 @@ func BenchmarkCompareRelease(b *testing.B) {
 	classes := classesOf(b, "4.1.0", "kafka_2.13", "kafka-metadata", "kafka-clients")
 	for b.Loop() {
 		for name, class := range classes {
-			_, err := compareParsed(class, class)
+			_, err := classfile.CompareParsed(class, class)
 			require.NoError(b, err, name)
 		}
 	}

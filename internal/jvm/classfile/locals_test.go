@@ -34,6 +34,7 @@ func TestCompareRenumberedLocals(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, Idioms, result.Level, result.Diff)
 	assert.Equal(t, map[string]int{idiomLocals: 1}, result.Idioms)
+	assert.Equal(t, Fingerprint(classes[0]), Fingerprint(classes[1]))
 	for i := 2; i < len(classes); i++ {
 		for _, against := range classes[:2] {
 			requireDifferent(t, bodies[i], against, classes[i])

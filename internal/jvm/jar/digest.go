@@ -5,13 +5,46 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"observer-patch/internal/jvm/classfile"
 )
 
-// ClassesDigest returns a hex SHA-256 over the names and contents of a jar's class files. Unlike the digest of the
-// file, it ignores timestamps and manifests, which may differ between upstream's tarball and its Maven artifacts.
+// EntryDigest returns a hex SHA-256 of an entry that is the same in every build of a release. It is the one definition
+// of a stock entry: upstream compiles its tarball and its Maven artifacts separately, so a class counts by its
+// [classfile.Fingerprint], and the manifest [WithoutBuild].
+func EntryDigest(name string, content []byte) string {
+	if strings.HasSuffix(name, ".class") {
+		return classfile.Fingerprint(content)
+	}
+	if name == ManifestEntry {
+		content = WithoutBuild(content)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(content))
+}
+
+// Files returns the sorted entries of a jar, without directories.
+func Files(j Reader) []string {
+	names := slices.Sorted(slices.Values(j.Names()))
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "/") })
+}
+
+// EntryDigests returns the [EntryDigest] of each of the [Files] of a jar, by name.
+func EntryDigests(j Reader) (map[string]string, error) {
+	digests := map[string]string{}
+	for _, name := range Files(j) {
+		content, err := j.Read(name)
+		if err != nil {
+			return nil, err
+		}
+		digests[name] = EntryDigest(name, content)
+	}
+	return digests, nil
+}
+
+// ClassesDigest returns a hex SHA-256 over the name and [EntryDigest] of each class file of a jar.
 func ClassesDigest(j Reader) (string, error) {
 	sum := sha256.New()
-	for _, name := range slices.Sorted(slices.Values(j.Names())) {
+	for _, name := range Files(j) {
 		if !strings.HasSuffix(name, ".class") {
 			continue
 		}
@@ -19,7 +52,7 @@ func ClassesDigest(j Reader) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		fmt.Fprintf(sum, "%x %q\n", sha256.Sum256(content), name)
+		fmt.Fprintf(sum, "%s %q\n", EntryDigest(name, content), name)
 	}
 	return fmt.Sprintf("%x", sum.Sum(nil)), nil
 }

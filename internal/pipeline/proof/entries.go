@@ -14,7 +14,12 @@ import (
 // compareEntries compares the patched jar with the upstream jar, and returns a message for each difference that the
 // compiler output does not explain.
 func compareEntries(m compile.Module, patched, properties string) (Entries, []string, error) {
-	before, err := jar.Digests(m.Jar.Path)
+	release, err := jar.Open(m.Jar.Path)
+	if err != nil {
+		return Entries{}, nil, err
+	}
+	defer release.Close()
+	before, err := release.Digests()
 	if err != nil {
 		return Entries{}, nil, err
 	}
@@ -23,6 +28,14 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 		return Entries{}, nil, err
 	}
 	comparison := jar.Compare(before, after)
+	stock := map[string]string{}
+	for _, name := range slices.Concat(comparison.Replaced, comparison.Removed) {
+		content, err := release.Read(name)
+		if err != nil {
+			return Entries{}, nil, err
+		}
+		stock[name] = jar.EntryDigest(name, content)
+	}
 	entries := Entries{Replaced: []Change{}, Added: []Change{}, Removed: []Change{}}
 	digest := sha256.New()
 	for _, name := range comparison.Identical {
@@ -39,7 +52,7 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 	}
 	for _, name := range comparison.Replaced {
 		expect(name, "replaced")
-		entries.Replaced = append(entries.Replaced, Change{Entry: name, ReleaseSHA256: before[name]})
+		entries.Replaced = append(entries.Replaced, Change{Entry: name, ReleaseDigest: stock[name]})
 	}
 	for _, name := range comparison.Added {
 		if strings.HasSuffix(name, "/") {
@@ -52,7 +65,7 @@ func compareEntries(m compile.Module, patched, properties string) (Entries, []st
 		if !slices.Contains(m.Removed, name) {
 			problems = append(problems, fmt.Sprintf("entry %s was removed unexpectedly", name))
 		}
-		entries.Removed = append(entries.Removed, Change{Entry: name, ReleaseSHA256: before[name]})
+		entries.Removed = append(entries.Removed, Change{Entry: name, ReleaseDigest: stock[name]})
 	}
 	for name, class := range m.Patched.Classes {
 		switch sum, exists := after[name]; {

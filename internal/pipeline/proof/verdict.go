@@ -55,9 +55,9 @@ type Change struct {
 	Entry string `json:"entry"`
 	// Owners is empty for the properties entry, and for a class that was only recompiled to equivalent bytecode.
 	Owners []string `json:"owners,omitempty"`
-	// ReleaseSHA256 is the digest of the upstream content of a replaced or removed entry. The install command
-	// identifies the upstream jar by it.
-	ReleaseSHA256 string `json:"releaseSha256,omitempty"`
+	// ReleaseDigest is the [jar.EntryDigest] of the upstream content of a replaced or removed entry. The install
+	// command identifies the upstream jar by it.
+	ReleaseDigest string `json:"releaseDigest,omitempty"`
 }
 
 // Method is a changed method.

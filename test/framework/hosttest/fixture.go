@@ -223,7 +223,7 @@ type module struct {
 func entries(before, after Contents) proof.Entries {
 	e := proof.Entries{}
 	for name, text := range before {
-		c := proof.Change{Entry: name, ReleaseSHA256: sum([]byte(text))}
+		c := proof.Change{Entry: name, ReleaseDigest: jar.EntryDigest(name, []byte(text))}
 		switch now, ok := after[name]; {
 		case !ok:
 			e.Removed = append(e.Removed, c)

@@ -1,0 +1,32 @@
+package jar_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/upstream/maven"
+	"observer-patch/test/framework/maventest"
+)
+
+// scalac emits this class in two forms, and upstream has published both, from the same source.
+func TestEntryDigestOfTwoCompiles(t *testing.T) {
+	const entry = "kafka/server/ClientQuotaManager$DefaultQuotaCallback.class"
+	var forms [][]byte
+	for _, version := range []string{"3.7.1", "3.7.2"} {
+		core := maventest.Resolve(t.Context(), t, version, "classpath/2.13", func(c maven.Coordinates) bool {
+			return c.Artifact == "kafka_2.13"
+		})[0]
+		require.NoError(t, jar.Inspect(core.Path, func(j jar.Reader) error {
+			class, err := j.Read(entry)
+			forms = append(forms, class)
+			return err
+		}))
+		digest, err := jar.ClassesDigestAt(core.Path)
+		require.NoError(t, err)
+		require.Equal(t, maventest.Lock(t).Digests[core.Coordinates].Classes, digest, "versions.lock is out of date")
+	}
+	require.NotEqual(t, forms[0], forms[1])
+	require.Equal(t, jar.EntryDigest(entry, forms[0]), jar.EntryDigest(entry, forms[1]))
+}
