@@ -22,7 +22,7 @@ $(error write VERSION=$(version), in capital letters)
 endif
 
 # The groups of ci/prerequisites, by tier.
-TEST_PREREQUISITES = gradle lint tests containers kerberos promtool
+TEST_PREREQUISITES = gradle lint tests containers kerberos promtool sbom
 ALL_PREREQUISITES  = $(TEST_PREREQUISITES) prometheus interop arm64
 # Runs a command with this Go first on PATH, and without looking for it again.
 WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)

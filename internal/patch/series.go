@@ -84,7 +84,8 @@ func (p ExtraPatch) sourceDiffs() (diffs []*diff.FileDiff, skipped []string, err
 			skipped = append(skipped, to)
 		case buildScript.MatchString(to):
 			return nil, nil, errkind.Refused.Errorf("refused: it changes %s, but a bundle cannot change dependencies "+
-				"or build settings. To upgrade a library, replace its jar in libs/ of the installation, base image or tarball. "+
+				"or build settings. To upgrade a library, pass --replace-library GROUP:ARTIFACT:VERSION to "+
+				"'observer-patch image' or 'tarball'. "+
 				"Then pass the source changes, if there are any, without the build and license files", to)
 		default:
 			diffs = append(diffs, file)

@@ -131,7 +131,7 @@ func TestSeries(t *testing.T) {
 	for _, script := range []string{"gradle/dependencies.gradle", "build.gradle"} {
 		_, err = plan(string(diffOf(t, "LICENSE-binary", "1\n", "2\n")) + string(diffOf(t, script, "hay: 1\n", "hay: 2\n")))
 		assert.Equal(t, errkind.Refused, errkind.Of(err))
-		assert.ErrorContains(t, err, "replace its jar in libs/")
+		assert.ErrorContains(t, err, "--replace-library")
 	}
 	_, err = plan(string(changing(t, "light()", "lamp()")))
 	assert.ErrorContains(t, err, "is already applied")

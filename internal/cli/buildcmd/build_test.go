@@ -76,7 +76,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 			name:       "the list of libraries",
 			diff:       "--- a/gradle/dependencies.gradle\n+++ b/gradle/dependencies.gradle\n@@ -1,1 +1,1 @@\n-a\n+b\n",
 			wantCode:   exit.Refused,
-			wantStderr: []string{"gradle/dependencies.gradle", "replace its jar"},
+			wantStderr: []string{"gradle/dependencies.gradle", "--replace-library"},
 		},
 		{
 			name:       "not a diff",

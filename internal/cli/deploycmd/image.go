@@ -30,6 +30,7 @@ type imageOptions struct {
 	noBinary  bool
 	dryRun    bool
 	registry  image.Registry
+	libraries libraryFlags
 	signature cmdutil.SignatureFlags
 	format    cmdutil.Format
 }
@@ -46,7 +47,9 @@ file. No container engine is needed. File ownership, modes, user, entrypoint and
 IMAGE is a registry reference, an archive from 'podman save' or 'docker save', or an OCI layout. If BUNDLE
 was not built for its jars, nothing is written (exit code 5).
 
-The observer-patch binary is added to the image, and the SBOM and provenance are attached.`,
+The observer-patch binary is added to the image, and the SBOM and provenance are attached.
+
+` + replaceLibraryHelp,
 		Example: `  observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 ` +
 			`--push registry.example/kafka:4.1.0-observer
   observer-patch image dist/4.1.0-kraft --base docker.io/apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
@@ -71,6 +74,7 @@ The observer-patch binary is added to the image, and the SBOM and provenance are
 	f.BoolVar(&o.dryRun, "dry-run", false, "check everything and print the result, but write and push nothing")
 	f.BoolVar(&o.registry.Insecure, "insecure", false,
 		"connect to registries by plain HTTP; loopback addresses do not need this")
+	o.libraries.addFlags(f)
 	o.signature.AddFlags(f)
 	o.format.AddFlag(cmd)
 	return cmd
@@ -114,6 +118,10 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 		return err
 	}
 	o.signature.WarnUnsigned(env)
+	options, err := o.libraries.resolve(ctx, env)
+	if err != nil {
+		return err
+	}
 	temp, err := os.MkdirTemp("", "observer-patch-image-")
 	if err != nil {
 		return err
@@ -123,7 +131,15 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 	if err != nil {
 		return err
 	}
-	spec := image.Spec{Bundle: bundle, Base: base, Platforms: o.platforms, Libs: o.libs, Tool: env.Version, Temp: temp}
+	spec := image.Spec{
+		Bundle:    bundle,
+		Base:      base,
+		Platforms: o.platforms,
+		Libs:      o.libs,
+		Tool:      env.Version,
+		Temp:      temp,
+		Options:   options,
+	}
 	if !o.noBinary {
 		spec.Progress = env.Err
 		if spec.Binary, err = os.Executable(); err != nil {
@@ -181,9 +197,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 		for _, name := range img.Unchanged {
 			fmt.Fprintf(&b, "    unchanged  %s (not a broker's)\n", name)
 		}
-		for _, warning := range img.Warnings {
-			fmt.Fprintf(&b, "    warning    %s\n", warning)
-		}
+		printLibraries(&b, "    %-10s %s\n", img.Report)
 		switch {
 		case img.Binary != "":
 			fmt.Fprintf(&b, "    added      %s\n", img.Binary)

@@ -15,6 +15,7 @@ import (
 // tarballOptions are the flags of tarball.
 type tarballOptions struct {
 	archive.Spec
+	libraries libraryFlags
 	signature cmdutil.SignatureFlags
 	format    cmdutil.Format
 }
@@ -29,7 +30,9 @@ func NewTarball(env *cmdutil.Env) *cobra.Command {
 file and its .sha512 file. NOTICE, SBOM, provenance and proof are added in the directory observer-patch.
 
 Nothing is written if the base is corrupt or fails --sha512 (exit code 4), or if it has other jars than BUNDLE
-was built for, a native library that does not load on arm64, or a path or link that escapes it (exit code 5).`,
+was built for, a native library that does not load on arm64, or a path or link that escapes it (exit code 5).
+
+` + replaceLibraryHelp,
 		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
 			"--sha512 kafka_2.13-4.1.0.tgz.sha512 --out kafka-observer.tgz",
 		Args: cmdutil.ExactlyOneArg("a bundle"),
@@ -49,7 +52,7 @@ was built for, a native library that does not load on arm64, or a path or link t
 	f.StringVar(&o.Base, "base", "", "upstream's binary distribution, e.g. kafka_2.13-4.1.0.tgz")
 	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of the base: the digest, or upstream's .sha512 file")
 	f.StringVar(&o.Out, "out", "", "write the patched tarball to this file, and its checksum next to it")
-	f.BoolVar(&o.SkipARM64, "no-arm64-check", false, "accept jars whose native libraries do not load on arm64")
+	o.libraries.addFlags(f)
 	o.signature.AddFlags(f)
 	o.format.AddFlag(cmd)
 	return cmd
@@ -70,6 +73,10 @@ func (o *tarballOptions) run(ctx context.Context, env *cmdutil.Env, dir string) 
 		return err
 	}
 	o.signature.WarnUnsigned(env)
+	if o.Options, err = o.libraries.resolve(ctx, env); err != nil {
+		return err
+	}
+	o.Tool = env.Version
 	r, err := archive.Build(ctx, o.Spec)
 	if err != nil {
 		return err
@@ -78,18 +85,15 @@ func (o *tarballOptions) run(ctx context.Context, env *cmdutil.Env, dir string) 
 		return err
 	}
 	base := "SHA-512 not checked: pass upstream's .sha512 file as --sha512"
-	arm64 := "not checked"
 	if r.BaseVerified {
 		base = "SHA-512 verified"
 	}
-	if r.ARM64 != nil {
-		arm64 = fmt.Sprintf("all jars checked, %d with native libraries", len(r.ARM64))
-	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n  base      %s\n  arm64     %s\n", r.Release, o.Base, base, arm64)
+	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n  base      %s\n", r.Release, o.Base, base)
 	for _, name := range r.Replaced {
 		fmt.Fprintf(&b, "  replaced  %s\n", name)
 	}
+	printLibraries(&b, "  %-9s %s\n", r.Report)
 	fmt.Fprintf(&b, "  added     %s/\n\nWrote %s and %s\n", r.Documents, r.File, r.File+archive.ChecksumSuffix)
 	_, err = fmt.Fprint(env.Out, b.String())
 	return err

@@ -5,6 +5,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,11 +15,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
@@ -31,8 +33,13 @@ const ChecksumSuffix = ".sha512"
 const noticeSuffix = "\n----\n\nMODIFIED: this is not a release of the upstream project. observer-patch changed jars " +
 	"in libs/.\n" + host.DocumentsDir + "/NOTICE lists the changes.\n"
 
-const sbomScope = "Covers the jars in libs. Those that the bundle was not built against, such as the dependencies " +
-	"of Connect, have a name and digest but no package URL: scan the extracted directory for them."
+const sbomScope = "Covers the jars in the archive, and the artifacts that they declare as embedded."
+
+// provenanceFile describes the tarball, next to the provenance of its bundle. buildType is its SLSA buildType.
+const (
+	provenanceFile = "tarball." + bundle.ProvenanceFile
+	buildType      = "urn:observer-patch:build:tarball:1"
+)
 
 // Spec holds the inputs of [Build].
 type Spec struct {
@@ -42,8 +49,9 @@ type Spec struct {
 	Out  string
 	// SHA512 is the expected digest of Base in lowercase hex. Empty skips the check.
 	SHA512 string
-	// SkipARM64 accepts native libraries that do not load on linux/arm64.
-	SkipARM64 bool
+	// Tool is the observer-patch version recorded in the provenance.
+	Tool string
+	libs.Options
 }
 
 // Result describes a patched tarball. Digests are lowercase hex, and paths are those in the archive.
@@ -57,15 +65,14 @@ type Result struct {
 	Replaced     []string `json:"replaced"`
 	// Documents is the directory with NOTICE, SBOM, provenance and proof.
 	Documents string `json:"documents"`
-	// ARM64 lists the jars whose native libraries passed the check. It is nil if the check was skipped.
-	ARM64 []string `json:"arm64"`
+	libs.Report
 }
 
 // Build writes s.Out and its checksum file. The same base and bundle yield the same bytes. It needs temporary disk
 // space for the extracted base, and writes no output unless every check passes.
 //
 // A corrupt base or a wrong digest is an [errkind.Integrity] error. An unsafe path or link, or a base that fails
-// [host.CheckCompatible] or [jar.CheckARM64], is [errkind.Refused].
+// [libs.NewPlan] or [libs.Plan.CheckARM64], is [errkind.Refused].
 func Build(ctx context.Context, spec Spec) (*Result, error) {
 	if err := spec.checkOutput(); err != nil {
 		return nil, err
@@ -79,7 +86,7 @@ func Build(ctx context.Context, spec Spec) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("base %s: %w", spec.Base, err)
 	}
-	result, err := dist.patch(spec)
+	result, err := dist.patch(ctx, spec)
 	if err != nil {
 		return nil, fmt.Errorf("base %s: %w", spec.Base, err)
 	}
@@ -106,12 +113,14 @@ func (s Spec) checkOutput() error {
 }
 
 // patch verifies the jars, replaces them, and adds the documents.
-func (d *distribution) patch(spec Spec) (*Result, error) {
-	libs, err := d.tree.Files(path.Join(d.home, "libs"))
-	if err != nil {
-		return nil, err
+func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
+	dir := d.tree.Resolve(path.Join(d.home, "libs"))
+	files := lo.MapValues(d.files, func(file spoolFile, _ string) string { return file.path })
+	base := libs.Base{Tree: d.tree, Files: files, Dirs: []string{dir}, Temp: d.temp}
+	plan, err := libs.NewPlan(ctx, base, spec.Bundle, spec.Options)
+	if errors.Is(err, host.ErrPatched) {
+		return nil, refusef("it is patched already")
 	}
-	jars, err := d.checkCompatible(libs, spec.Bundle)
 	if err != nil {
 		return nil, err
 	}
@@ -122,112 +131,126 @@ func (d *distribution) patch(spec Spec) (*Result, error) {
 		BaseVerified: spec.SHA512 != "",
 		Documents:    path.Join(d.home, host.DocumentsDir),
 	}
-	copies, err := d.findCopies(jars, libs)
+	copies, err := d.findCopies(plan.Kafka, dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range d.order {
-		if copies[name] == "" {
+		change, isCopy := copies[name]
+		if !isCopy {
 			continue
 		}
-		h := d.tree[name]
-		h.ModTime = h.ModTime.Add(time.Second) // rsync and CDS archives compare only size and mtime
-		if err := d.putFile(name, h, bytes.NewReader(spec.Bundle.Files[copies[name]])); err != nil {
+		change.Path = name
+		change.Old = name
+		if err := d.putJar(change, plan.Header(change)); err != nil {
 			return nil, err
 		}
+		plan.Overwrite(name, change.File)
 		result.Replaced = append(result.Replaced, name)
 	}
-	if !spec.SkipARM64 {
-		if result.ARM64, err = d.checkARM64(); err != nil {
-			return nil, err
-		}
-	}
-	template := *d.tree[libs[jars[0].Name]]
-	template.Mode = 0o644
-	if err := d.extendNotice(template); err != nil {
+	if err := d.replaceLibraries(plan); err != nil {
 		return nil, err
 	}
-	return result, d.addDocuments(result.Documents, template, libs, spec.Bundle)
+	if err := plan.CheckARM64(); err != nil {
+		return nil, err
+	}
+	documents, err := d.documents(spec, plan)
+	if err != nil {
+		return nil, err
+	}
+	result.Report = plan.Report
+	template := *d.tree[result.Replaced[0]]
+	template.Mode = 0o644
+	if err := d.extendNotice(template, noticeSuffix+string(bundle.ReplacementNotice(plan.Replacements))); err != nil {
+		return nil, err
+	}
+	return result, d.addDocuments(result.Documents, template, documents)
 }
 
-// findCopies maps each file that is one of the stock jars to that jar's name. This includes link targets and copies
-// outside the class path, which may come from Maven and thus be packaged differently.
-func (d *distribution) findCopies(jars []host.Jar, libs map[string]string) (map[string]string, error) {
-	copies := map[string]string{}
+// findCopies maps each file that is one of the stock jars to that jar's change. This includes link targets and copies
+// outside the class path dir, which may come from Maven and thus from another build.
+func (d *distribution) findCopies(changes []libs.Change, dir string) (map[string]libs.Change, error) {
+	copies := map[string]libs.Change{}
 	for name, file := range d.files {
-		if i := slices.IndexFunc(jars, func(j host.Jar) bool { return j.Before == file.sha256 }); i >= 0 {
-			copies[name] = jars[i].Name
-			continue
-		}
-		if !isJar(name) || libs[path.Base(name)] == name { // checkCompatible has ruled out copies on the class path
-			continue
-		}
-		for _, j := range jars {
-			same, err := host.SameContent(file.path, d.files[libs[j.Name]].path)
+		for _, change := range changes {
+			if file.sha256 == change.Before {
+				copies[name] = change
+				break
+			}
+			if !libs.IsJar(name) || path.Dir(name) == dir { // the plan has ruled out copies on the class path
+				continue
+			}
+			same, err := host.SameContent(file.path, d.files[d.tree.Resolve(change.Old)].path)
 			// Third-party jars need not pass the strict reader.
 			if _, malformed := errors.AsType[*jar.FormatError](err); err != nil && !malformed {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 			if same {
-				copies[name] = j.Name
+				copies[name] = change
 			}
 		}
 	}
 	return copies, nil
 }
 
-// checkCompatible applies the rules of package host to libs, a result of Tree.Files.
-func (d *distribution) checkCompatible(libs map[string]string, b *bundle.Bundle) ([]host.Jar, error) {
-	if len(libs) == 0 {
-		return nil, refusef("libs has no files")
+func (d *distribution) putJar(change libs.Change, h tar.Header) error {
+	in, err := os.Open(change.File)
+	if err != nil {
+		return err
 	}
-	for name, source := range libs {
-		file := filepath.Join(d.temp, "libs", name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-			return nil, err
-		}
-		if err := os.Link(d.files[source].path, file); err != nil {
-			return nil, err
-		}
-	}
-	jars, err := host.CheckCompatible(d.temp, path.Join(d.home, "libs"), b)
-	if errors.Is(err, host.ErrPatched) {
-		return nil, refusef("it is patched already")
-	}
-	return jars, err
+	defer in.Close()
+	return d.putFile(change.Path, &h, in)
 }
 
-// checkARM64 checks every jar of the archive, and returns those with native libraries.
-func (d *distribution) checkARM64() ([]string, error) {
-	checked := []string{}
-	for _, name := range d.order {
-		file, ok := d.files[d.tree.Resolve(name)]
-		if !ok || !isJar(name) {
-			continue
-		}
-		natives, err := jar.Natives(file.path)
-		if err == nil {
-			err = jar.CheckARM64(natives, bundle.MaxGlibc)
-		}
-		if err != nil {
-			return nil, errkind.Refused.Errorf("%s fails the arm64 check: %s; replace it, or pass --no-arm64-check",
-				name, strings.ReplaceAll(err.Error(), file.path, path.Base(name)))
-		}
-		if slices.ContainsFunc(natives, jar.Native.ARM64) {
-			checked = append(checked, name)
+// replaceLibraries removes the old jars before it adds the new ones, which may have the same names.
+func (d *distribution) replaceLibraries(plan *libs.Plan) error {
+	headers := lo.Map(plan.Libraries, func(change libs.Change, _ int) tar.Header { return plan.Header(change) })
+	for _, change := range plan.Libraries {
+		delete(d.tree, change.Old)
+		delete(d.files, change.Old)
+		d.order = lo.Without(d.order, change.Old)
+	}
+	for i, change := range plan.Libraries {
+		if err := d.putJar(change, headers[i]); err != nil {
+			return err
 		}
 	}
-	return checked, nil
+	return nil
 }
 
-func isJar(name string) bool { return strings.EqualFold(path.Ext(name), ".jar") }
+// documents returns the bundle's files, with the SBOM, NOTICE and provenance of the tarball.
+func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte, error) {
+	jars, err := plan.Inventory()
+	if err != nil {
+		return nil, err
+	}
+	documents := maps.Clone(spec.Bundle.Files)
+	documents[bundle.NoticeFile] = slices.Concat(documents[bundle.NoticeFile], bundle.ReplacementNotice(plan.Replacements))
+	documents[bundle.SBOMFile], err = spec.Bundle.DistributionSBOM(bundle.Distribution{
+		Type:         cdx.ComponentTypeApplication,
+		Name:         "observer-patch-tarball",
+		Base:         "sha512:" + d.sha512,
+		Scope:        sbomScope,
+		Jars:         jars,
+		Replacements: plan.Replacements,
+	})
+	if err != nil {
+		return nil, err
+	}
+	base := bundle.Resource{Name: "base tarball", Digest: map[string]string{"sha512": d.sha512}}
+	statement := spec.Bundle.DistributionStatement(buildType, spec.Tool, base, plan.Replacements)
+	// The archive cannot contain its own digest.
+	statement.Subject = lo.Map(jars, func(l bundle.Library, _ int) bundle.Resource { return l.Resource() })
+	documents[provenanceFile], err = json.MarshalIndent(statement, "", "  ")
+	return documents, err
+}
 
 // extendNotice marks the distribution as modified. Its NOTICE is kept, because it also covers the dependencies. h is
 // the header to use if there is none.
-func (d *distribution) extendNotice(h tar.Header) error {
+func (d *distribution) extendNotice(h tar.Header, suffix string) error {
 	name := path.Join(d.home, bundle.NoticeFile)
 	if d.tree[name] == nil {
-		return d.putFile(name, &h, strings.NewReader(noticeSuffix))
+		return d.putFile(name, &h, strings.NewReader(suffix))
 	}
 	if d.tree[name].Typeflag != tar.TypeReg {
 		return refusef("%q is not a regular file", name)
@@ -237,38 +260,20 @@ func (d *distribution) extendNotice(h tar.Header) error {
 		return err
 	}
 	defer in.Close()
-	return d.putFile(name, d.tree[name], io.MultiReader(in, strings.NewReader(noticeSuffix)))
+	return d.putFile(name, d.tree[name], io.MultiReader(in, strings.NewReader(suffix)))
 }
 
-// addDocuments adds the bundle's documents as dir, with the owner, mode and mtime of template.
-func (d *distribution) addDocuments(dir string, template tar.Header, libs map[string]string, b *bundle.Bundle) error {
+// addDocuments adds documents as dir, with the owner, mode and mtime of template.
+func (d *distribution) addDocuments(dir string, template tar.Header, documents map[string][]byte) error {
 	if slices.ContainsFunc(d.order, func(name string) bool { return strings.HasPrefix(name+"/", dir+"/") }) {
 		return refusef("it already has %q", dir)
 	}
-	digests := map[string]string{}
-	for name, source := range libs {
-		if isJar(name) {
-			digests[name] = d.files[source].sha256
-		}
-	}
-	sbom, err := b.DistributionSBOM(bundle.Distribution{
-		Type:  cdx.ComponentTypeApplication,
-		Name:  "observer-patch-tarball",
-		Base:  "sha512:" + d.sha512,
-		Scope: sbomScope,
-		Jars:  digests,
-	})
-	if err != nil {
-		return err
-	}
-	documents := maps.Clone(b.Files)
-	documents[bundle.SBOMFile] = sbom
 	directory := template
 	directory.Typeflag = tar.TypeDir
 	directory.Mode = 0o755
 	d.put(dir, &directory)
 	for _, name := range slices.Sorted(maps.Keys(documents)) {
-		if isJar(name) || name == bundle.SumsFile || name == bundle.SignatureFile {
+		if libs.IsJar(name) || name == bundle.SumsFile || name == bundle.SignatureFile {
 			continue // the checksums describe the bundle, not this directory
 		}
 		h := template

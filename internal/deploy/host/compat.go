@@ -18,27 +18,33 @@ import (
 // ErrPatched is wrapped by errors that report a patched jar where a stock jar is required.
 var ErrPatched = errors.New("is patched already")
 
-// CheckCompatible verifies that home has exactly the stock jars that b was built for, and returns the changes
-// Install would make. A mismatch is an [errkind.Refused] error. It is read-only, and ignores ownership and running
-// brokers. home is a temporary copy from an image or archive; messages refer to its libs directory as origin.
-func CheckCompatible(home, origin string, b *bundle.Bundle) ([]Jar, error) {
+// CheckCompatible verifies that home has exactly the stock jars that b was built for. It returns the changes Install
+// would make, and the names of the jars that a broker loads. A mismatch is an [errkind.Refused] error. It is read-only,
+// and ignores ownership and running brokers. home is a temporary copy from an image or archive; messages refer to its
+// libs directory as origin.
+func CheckCompatible(home, origin string, b *bundle.Bundle) (jars []Jar, classPath []string, err error) {
 	h, err := Open(home)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer h.Close()
 	set, err := loadInstallSet(b)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := h.scan(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	jars, err := h.planInstall(set, slog.New(slog.DiscardHandler))
+	jars, err = h.planInstall(set, slog.New(slog.DiscardHandler))
 	if err != nil && !errors.Is(err, ErrPatched) {
 		err = errkind.Of(err).Errorf("%s", strings.ReplaceAll(err.Error(), h.Libs, origin))
 	}
-	return jars, err
+	for _, f := range h.files {
+		if !f.directory {
+			classPath = append(classPath, f.name)
+		}
+	}
+	return jars, classPath, err
 }
 
 func (h *Home) planInstall(set *installSet, log *slog.Logger) ([]Jar, error) {

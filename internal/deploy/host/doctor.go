@@ -104,6 +104,7 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	report.checkModules(h)
 	report.checkPatches()
 	report.checkStock(h, stock)
+	report.checkARM64(h)
 	if err := report.checkBackups(h, installed); err != nil {
 		return nil, err
 	}
@@ -196,6 +197,19 @@ func (r *Report) checkPatches() {
 		if !strings.Contains(j.Name, "-"+j.Patch.Release+".jar") {
 			r.addFinding(Error, "other-release", "put the stock jar in its place, and install the bundle for that release",
 				"%s was made for Kafka %s", j.Name, j.Patch.Release)
+		}
+	}
+}
+
+// checkARM64 reports jars whose native code does not load on arm64. Many fall back to Java, so this is only a note.
+func (r *Report) checkARM64(h *Home) {
+	for _, f := range h.files {
+		if f.readErr != nil || f.directory {
+			continue
+		}
+		if _, err := bundle.CheckJarARM64(h.path(f.name)); err != nil {
+			r.addFinding(Note, "no-arm64", "replace it on arm64 hosts, unless it works without its native code",
+				"%s fails the arm64 check: %v", f.name, err)
 		}
 	}
 }

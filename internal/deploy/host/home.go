@@ -275,8 +275,12 @@ var notOnClassPath = regexp.MustCompile(`(-(test|test-sources|src|scaladoc|javad
 // files of any extension; the wildcard libs/* adds *.jar and *.JAR, hidden or not.
 func onClassPath(name string) bool {
 	wildcard := strings.HasSuffix(name, ".jar") || strings.HasSuffix(name, ".JAR")
-	script := !strings.HasPrefix(name, ".") && !notOnClassPath.MatchString(name)
-	return wildcard || script
+	return wildcard || IsLoaded(name)
+}
+
+// IsLoaded reports whether bin/kafka-run-class.sh puts a file in libs on the class path.
+func IsLoaded(name string) bool {
+	return !strings.HasPrefix(name, ".") && !notOnClassPath.MatchString(name)
 }
 
 // multiReleasePrefix matches the version prefix in a multi-release jar (JEP 238).

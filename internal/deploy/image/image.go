@@ -20,6 +20,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/pipeline/bundle"
 )
 
@@ -43,6 +44,7 @@ type Spec struct {
 	Tool string
 	// Temp is a scratch directory that must outlive the Result.
 	Temp string
+	libs.Options
 }
 
 // Jar is a jar that was replaced in the base image.
@@ -67,8 +69,9 @@ type PlatformImage struct {
 	Binary string `json:"program,omitempty"`
 	// BinarySHA256 is the hex digest of that binary.
 	BinarySHA256 string `json:"programSha256,omitempty"`
-	// Warnings describe properties of the base that may affect a broker at run time.
-	Warnings []string `json:"warnings,omitempty"`
+	libs.Report
+
+	inventory []bundle.Library
 }
 
 // Result is a multi-platform index and its attachments.
@@ -83,7 +86,7 @@ type Result struct {
 }
 
 // Build builds one image per platform. The same base, bundle and binary yield the same digests. The error is
-// [errkind.Refused] if the base fails [host.CheckCompatible].
+// [errkind.Refused] if the base fails [libs.NewPlan] or, for arm64, [libs.Plan.CheckARM64].
 func Build(ctx context.Context, s Spec) (*Result, error) {
 	bases, err := s.Base.SelectPlatforms(s.Platforms)
 	if err != nil {
@@ -168,40 +171,26 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 	}
 	directories := s.Libs
 	if len(directories) == 0 {
-		libs, others, err := brokerLibs(below, changed)
+		dir, others, err := brokerLibs(below, changed)
 		if err != nil {
 			return nil, err
 		}
-		directories = []string{libs}
+		directories = []string{dir}
 		for _, other := range others {
 			report.Unchanged = append(report.Unchanged, "/"+other)
 		}
 	}
-	homes := map[string]string{}
-	for n, libs := range directories {
-		homes[below.Resolve(libs)] = filepath.Join(temp, fmt.Sprint(n))
-	}
-	stale, err := extractLibs(ctx, below, base, homes, changed)
+	directories = lo.Map(directories, func(dir string, _ int) string { return below.Resolve(dir) })
+	slices.Sort(directories)
+	jars := filepath.Join(temp, "jars")
+	defer os.RemoveAll(jars)
+	stock, stale, err := extractJars(ctx, below, base, slices.Compact(directories), changed, jars)
 	if err != nil {
 		return nil, err
 	}
 	top := layerBuilder{base: below, all: map[string]entry{}}
-	for _, libs := range slices.Sorted(maps.Keys(homes)) {
-		jars, err := host.CheckCompatible(homes[libs], "/"+libs, s.Bundle)
-		if errors.Is(err, host.ErrPatched) {
-			return nil, refusef("the base image is patched already; use the stock image as --base")
-		}
-		if err != nil {
-			return nil, fmt.Errorf("base image: %w", err)
-		}
-		for _, jar := range jars {
-			name := path.Join(libs, jar.Name)
-			header := *below[below.Resolve(name)]
-			// The JVM validates a CDS archive only by the size and mtime of its jars.
-			header.ModTime = header.ModTime.Add(time.Second)
-			top.add(name, header, s.Bundle.Files[jar.Name])
-			report.Jars = append(report.Jars, Jar{Path: "/" + name, Before: jar.Before, After: jar.After})
-		}
+	if err := s.replaceJars(ctx, top, report, stock); err != nil {
+		return nil, err
 	}
 	config, err := base.ConfigFile()
 	if err != nil {
@@ -215,6 +204,38 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 		return nil, err
 	}
 	return top.write(filepath.Join(temp, "layer.tar.gz"))
+}
+
+// replaceJars adds the patched jars and the replaced libraries to top, and describes the result in report.
+func (s Spec) replaceJars(ctx context.Context, top layerBuilder, report *PlatformImage, stock libs.Base) error {
+	plan, err := libs.NewPlan(ctx, stock, s.Bundle, s.Options)
+	if errors.Is(err, host.ErrPatched) {
+		return refusef("the base image is patched already; use the stock image as --base")
+	}
+	if err == nil && report.Platform == "linux/arm64" {
+		err = plan.CheckARM64()
+	}
+	if err != nil {
+		return fmt.Errorf("base image: %w", err)
+	}
+	for _, change := range slices.Concat(plan.Kafka, plan.Libraries) {
+		content, err := os.ReadFile(change.File)
+		if err != nil {
+			return err
+		}
+		top.add(change.Path, plan.Header(change), content)
+	}
+	for _, change := range plan.Libraries {
+		if _, overwritten := top.all[change.Old]; !overwritten {
+			top.remove(change.Old)
+		}
+	}
+	for _, change := range plan.Kafka {
+		report.Jars = append(report.Jars, Jar{Path: "/" + change.Path, Before: change.Before, After: change.After})
+	}
+	report.inventory, err = plan.Inventory()
+	report.Report = plan.Report
+	return err
 }
 
 // assemble appends top to base, converts to OCI media types, and replaces the base's descriptive labels.

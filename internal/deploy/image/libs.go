@@ -7,75 +7,77 @@ import (
 	"io"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/deploy/tartree"
 )
 
 // maxExtractedBytes limits the bytes extracted from a base image. Kafka's jars total about 150 MB.
 const maxExtractedBytes = 2 << 30
 
-// extractLibs extracts jar directories, dereferencing links, so that package host can check them. homes maps each
-// directory in the image to a local Kafka home. It returns the CDS archives that reference a changed jar.
-func extractLibs(
-	ctx context.Context, tree tartree.Tree, img v1.Image, homes map[string]string, changed []string,
-) (archives []string, err error) {
-	copies := map[string][]string{}
-	for libs, home := range homes {
-		files, err := tree.Files(libs)
+// extractJars copies the files that [libs.NewPlan] needs into temp: everything below dirs, and the other jars of their
+// Kafka homes. It also returns the CDS archives that reference a changed jar.
+func extractJars(
+	ctx context.Context, tree tartree.Tree, img v1.Image, dirs, changed []string, temp string,
+) (base libs.Base, archives []string, err error) {
+	base = libs.Base{Tree: tree, Files: map[string]string{}, Dirs: dirs, Root: "/", Temp: temp}
+	wanted := map[string]bool{}
+	for _, dir := range dirs {
+		files, err := tree.Files(dir)
 		if err != nil {
-			return nil, err
+			return base, nil, err
 		}
-		for name, source := range files {
-			copies[source] = append(copies[source], filepath.Join(home, "libs", name))
+		for _, source := range files {
+			wanted[source] = true
 		}
-		if err := os.MkdirAll(filepath.Join(home, "libs"), 0o755); err != nil {
-			return nil, err
+		home := path.Dir(dir)
+		if tree[tree.Resolve(path.Join(home, serverScript))] == nil {
+			continue
 		}
+		for name := range tree {
+			if strings.HasPrefix(name, home+"/") && libs.IsJar(name) {
+				wanted[name] = true
+			}
+		}
+	}
+	if err := os.MkdirAll(temp, 0o755); err != nil {
+		return base, nil, err
 	}
 	remaining := int64(maxExtractedBytes)
 	err = walkFiles(ctx, img, func(h *tar.Header, content io.Reader) error {
 		if h.Typeflag != tar.TypeReg {
 			return nil
 		}
-		if path.Ext(h.Name) == ".jsa" {
-			stale, err := containsAny(content, changed)
-			if stale {
-				archives = append(archives, h.Name)
+		isArchive := path.Ext(h.Name) == ".jsa"
+		if wanted[h.Name] {
+			remaining -= h.Size
+			if remaining < 0 {
+				return refusef("the directory with Kafka's jars has more than %d GB of files", maxExtractedBytes>>30)
 			}
-			return err
+			out, err := os.CreateTemp(temp, "")
+			if err != nil {
+				return err
+			}
+			defer out.Close()
+			base.Files[h.Name] = out.Name()
+			if _, err := io.Copy(out, content); err != nil {
+				return err
+			}
+			content = io.NewSectionReader(out, 0, h.Size)
 		}
-		if len(copies[h.Name]) == 0 {
+		if !isArchive {
 			return nil
 		}
-		remaining -= h.Size * int64(len(copies[h.Name]))
-		if remaining < 0 {
-			return refusef("the directory with Kafka's jars has more than %d GB of files", maxExtractedBytes>>30)
+		stale, err := containsAny(content, changed)
+		if stale {
+			archives = append(archives, h.Name)
 		}
-		return writeCopies(content, copies[h.Name])
+		return err
 	})
-	return archives, err
-}
-
-// writeCopies writes the same content to several files.
-func writeCopies(content io.Reader, names []string) (err error) {
-	var all []io.Writer
-	for _, name := range names {
-		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			return err
-		}
-		out, err := os.Create(name)
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, out.Close()) }()
-		all = append(all, out)
-	}
-	_, err = io.Copy(io.MultiWriter(all...), content)
-	return err
+	return base, archives, err
 }
 
 // containsAny reports whether the stream contains any of words.

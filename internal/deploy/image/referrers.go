@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -24,8 +25,11 @@ const (
 	plainType      = "text/plain; charset=utf-8"
 )
 
-const sbomScope = "Covers the patched jars and the dependencies that they were built against. It omits the base " +
-	"image's operating system, JDK and other jars, and the observer-patch binary: scan the image itself for those."
+const sbomScope = "Covers the jars of the Kafka home, and the artifacts that they declare as embedded. It omits the " +
+	"base image's operating system, JDK and other jars, and the observer-patch binary: scan the image itself for those."
+
+// bundleNotice names the bundle's NOTICE, which SHA256SUMS covers, if that of the image differs.
+const bundleNotice = "bundle." + bundle.NoticeFile
 
 // imageBuildType is the SLSA buildType of an image.
 const imageBuildType = "urn:observer-patch:build:image:1"
@@ -45,10 +49,12 @@ func (s Spec) attach(r *Result) error {
 		return err
 	}
 	sbom, err := s.Bundle.DistributionSBOM(bundle.Distribution{
-		Type:  cdx.ComponentTypeContainer,
-		Name:  "observer-patch-image",
-		Base:  report.Base,
-		Scope: sbomScope,
+		Type:         cdx.ComponentTypeContainer,
+		Name:         "observer-patch-image",
+		Base:         report.Base,
+		Scope:        sbomScope,
+		Jars:         report.inventory,
+		Replacements: report.Replacements,
 	})
 	if err != nil {
 		return err
@@ -57,6 +63,10 @@ func (s Spec) attach(r *Result) error {
 	files := maps.Clone(s.Bundle.Files)
 	files[bundle.SBOMFile] = sbom
 	files[imageProvenance] = statement
+	if addition := bundle.ReplacementNotice(report.Replacements); addition != nil {
+		files[bundleNotice] = files[bundle.NoticeFile]
+		files[bundle.NoticeFile] = slices.Concat(files[bundleNotice], addition)
+	}
 	for _, referrer := range []referrer{
 		{artifactType: SBOMType, names: []string{bundle.SBOMFile}},
 		{artifactType: ProvenanceType, names: []string{imageProvenance, bundle.ProvenanceFile}},
@@ -74,7 +84,7 @@ func (s Spec) attach(r *Result) error {
 // documents are the files of a bundle that the referrer of type DocumentsType holds.
 var documents = []string{
 	bundle.NoticeFile, bundle.LicenseFile, bundle.ChangesFile, bundle.DiffFile, bundle.ProofPage, bundle.ProofFile,
-	bundle.NativesFile, bundle.SumsFile, bundle.SignatureFile,
+	bundle.NativesFile, bundle.SumsFile, bundle.SignatureFile, bundleNotice,
 }
 
 // referrer describes an artifact that is attached to an image.
@@ -119,8 +129,6 @@ func (r referrer) build(subject v1.Descriptor, files map[string][]byte) (v1.Imag
 
 // provenance derives the image's SLSA statement from the bundle's, adding the base image as a dependency.
 func (s Spec) provenance(subject v1.Hash, report PlatformImage) ([]byte, error) {
-	statement := s.Bundle.Statement
-	definition := &statement.Predicate.BuildDefinition
 	base, err := v1.NewHash(report.Base)
 	if err != nil {
 		return nil, err
@@ -129,10 +137,10 @@ func (s Spec) provenance(subject v1.Hash, report PlatformImage) ([]byte, error) 
 	if s.Base.Name != "" {
 		name += ": " + s.Base.Name
 	}
-	definition.BuildType = imageBuildType
-	definition.External.Platform = report.Platform
 	baseImage := bundle.Resource{Name: name, Digest: map[string]string{base.Algorithm: base.Hex}}
-	definition.ResolvedDependencies = append([]bundle.Resource{baseImage}, statement.Subject...)
+	statement := s.Bundle.DistributionStatement(imageBuildType, s.Tool, baseImage, report.Replacements)
+	definition := &statement.Predicate.BuildDefinition
+	definition.External.Platform = report.Platform
 	if report.Binary != "" {
 		definition.ResolvedDependencies = append(definition.ResolvedDependencies, bundle.Resource{
 			Name:   "observer-patch program",
@@ -140,6 +148,5 @@ func (s Spec) provenance(subject v1.Hash, report PlatformImage) ([]byte, error) 
 		})
 	}
 	statement.Subject = []bundle.Resource{{Name: Title, Digest: map[string]string{subject.Algorithm: subject.Hex}}}
-	statement.Predicate.RunDetails.Builder.ID = "urn:observer-patch:tool:" + s.Tool
 	return json.MarshalIndent(statement, "", "  ")
 }

@@ -15,21 +15,16 @@ func Uses(data []byte) ([]string, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+	references, err := p.references()
+	if err != nil {
+		return nil, err
+	}
 	uses := map[string]bool{}
-	for i, c := range p.constants {
-		switch c.tag {
-		case tagClass:
-			name, err := p.class(i)
-			if err != nil {
-				return nil, err
-			}
-			uses[name] = true
-		case tagField, tagMethod, tagInterface:
-			owner, name, desc, err := p.reference(c)
-			if err != nil {
-				return nil, err
-			}
-			uses[owner+" "+name+" "+desc] = true
+	for _, use := range references {
+		if use.Name == "" {
+			uses[use.Class] = true
+		} else {
+			uses[use.Class+" "+use.Name+" "+use.Descriptor] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(uses)), nil

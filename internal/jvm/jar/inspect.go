@@ -33,25 +33,34 @@ func Inspect(path string, use func(Reader) error) error {
 
 // InspectFile is like [Inspect] for an open file, which the caller closes.
 func InspectFile(file *os.File, use func(Reader) error) error {
-	info, err := file.Stat()
+	j, err := NewReader(file)
 	if err != nil {
 		return err
 	}
+	return use(j)
+}
+
+// NewReader returns the entries that [Inspect] would. They are readable until the caller closes file.
+func NewReader(file *os.File) (Reader, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
 	if !info.Mode().IsRegular() {
-		return &FormatError{Path: file.Name(), Err: errors.New("not a regular file")}
+		return nil, &FormatError{Path: file.Name(), Err: errors.New("not a regular file")}
 	}
 	j, strictErr := New(file.Name(), file, info.Size())
 	if strictErr == nil {
-		return use(j)
+		return j, nil
 	}
 	if !hasOneDirectory(file, info.Size()) {
-		return strictErr
+		return nil, strictErr
 	}
 	z, err := zip.NewReader(file, info.Size())
 	if err != nil {
-		return &FormatError{Path: file.Name(), Err: err}
+		return nil, &FormatError{Path: file.Name(), Err: err}
 	}
-	return use(zipReader{zip: z})
+	return zipReader{zip: z}, nil
 }
 
 // hasOneDirectory reports whether archive/zip and java.util.zip.ZipFile locate the same central directory.

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"sync"
 	"syscall"
 
 	"github.com/klauspost/compress/flate"
@@ -113,13 +114,21 @@ func (j *Jar) Read(name string) ([]byte, error) {
 	return content.Bytes(), err
 }
 
+// inflaters are reused, because one is larger than most entries.
+var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
+
 // decompress writes the content of an entry to out and checks its size and CRC-32.
 func (j *Jar) decompress(r *record, out io.Writer) error {
 	// flate does not read ahead in a bufio.Reader, so trailing bytes can be detected.
 	compressed := bufio.NewReader(io.NewSectionReader(j.in, r.data, r.compressedSize()))
 	var in io.Reader = compressed
 	if r.method() == methodDeflate {
-		in = flate.NewReader(compressed)
+		inflater := inflaters.Get().(io.Reader)
+		defer inflaters.Put(inflater)
+		if err := inflater.(flate.Resetter).Reset(compressed, nil); err != nil {
+			return err
+		}
+		in = inflater
 	}
 	sum := crc32.NewIEEE()
 	n, err := io.Copy(io.MultiWriter(out, sum), io.LimitReader(in, r.uncompressedSize()+1))

@@ -31,17 +31,23 @@ func (n Natives) Artifacts() []string {
 func CheckARM64(classpath []maven.Artifact) (Natives, error) {
 	found := Natives{}
 	for _, a := range classpath {
-		list, err := jar.Natives(a.Path)
+		list, err := CheckJarARM64(a.Path)
 		if err != nil {
-			return nil, fmt.Errorf("native libraries of %s: %w", a.Coordinates, err)
-		}
-		if len(list) == 0 {
-			continue
-		}
-		if err := jar.CheckARM64(list, MaxGlibc); err != nil {
 			return nil, fmt.Errorf("%s would not work on arm64: %w", a.Coordinates, err)
 		}
-		found[a.Coordinates.String()] = list
+		if len(list) > 0 {
+			found[a.Coordinates.String()] = list
+		}
 	}
 	return found, nil
+}
+
+// CheckJarARM64 returns the native libraries of a jar, and an error if they are unreadable or would not load on the
+// oldest supported arm64 system. Builds, images, tarballs and doctor all apply this rule.
+func CheckJarARM64(file string) ([]jar.Native, error) {
+	natives, err := jar.Natives(file)
+	if err != nil {
+		return nil, err
+	}
+	return natives, jar.CheckARM64(natives, MaxGlibc)
 }

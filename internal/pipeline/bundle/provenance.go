@@ -65,6 +65,8 @@ type External struct {
 	Patch string `json:"patch,omitempty"`
 	// With lists the extra patches (--with-patch), in order.
 	With []Resource `json:"with,omitempty"`
+	// Replacements is set for images and tarballs only (--replace-library).
+	Replacements []Replacement `json:"replacedLibraries,omitempty"`
 	// Proof is "proven" or "skipped".
 	Proof string `json:"proof"`
 }

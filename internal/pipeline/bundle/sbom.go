@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
-	"slices"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/google/uuid"
@@ -95,61 +93,6 @@ func (c Contents) sbom() ([]byte, error) {
 		Tools: &cdx.ToolsChoice{
 			Components: &[]cdx.Component{{Type: cdx.ComponentTypeApplication, Name: "observer-patch", Version: c.Tool}},
 		},
-	}
-	bom.Components = &parts
-	return encodeSBOM(bom)
-}
-
-// Distribution describes an image or tarball that contains a bundle's jars.
-type Distribution struct {
-	Type cdx.ComponentType
-	Name string
-	// Base is the digest of the stock image or tarball, such as "sha256:<hex>".
-	Base string
-	// Scope tells readers what the SBOM covers and omits.
-	Scope string
-	// Jars maps the file names in libs to their hex SHA-256. If nil, the bundle's components are kept as they are.
-	Jars map[string]string
-}
-
-// DistributionSBOM derives a reproducible CycloneDX document for d from the bundle's SBOM. It states d's scope, and
-// declares the composition incomplete.
-func (b *Bundle) DistributionSBOM(d Distribution) ([]byte, error) {
-	bom := cdx.NewBOM()
-	if err := cdx.NewBOMDecoder(bytes.NewReader(b.Files[SBOMFile]), cdx.BOMFileFormatJSON).Decode(bom); err != nil {
-		return nil, fmt.Errorf("%s of %s: %w", SBOMFile, b.Dir, err)
-	}
-	const ref = "distribution"
-	bom.SerialNumber = uuid.NewHash(sha256.New(), uuid.Nil, []byte(bom.SerialNumber+d.Base), 8).URN()
-	bom.Metadata = cmp.Or(bom.Metadata, &cdx.Metadata{})
-	bom.Metadata.Component = &cdx.Component{
-		BOMRef:      ref,
-		Type:        d.Type,
-		Name:        d.Name,
-		Version:     b.Statement.Predicate.BuildDefinition.External.Release,
-		Description: d.Scope,
-		Properties:  &[]cdx.Property{{Name: "observer-patch:base", Value: d.Base}},
-	}
-	bom.Compositions = &[]cdx.Composition{
-		{Aggregate: cdx.CompositionAggregateIncomplete, Assemblies: &[]cdx.BOMReference{ref}},
-	}
-	if d.Jars == nil {
-		return encodeSBOM(bom)
-	}
-	known := map[string]cdx.Component{}
-	if bom.Components != nil {
-		for _, c := range *bom.Components {
-			known[c.Name+"-"+c.Version+".jar"] = c
-		}
-	}
-	var parts []cdx.Component
-	for _, name := range slices.Sorted(maps.Keys(d.Jars)) {
-		part, ok := known[name]
-		if !ok {
-			part = cdx.Component{BOMRef: name, Type: cdx.ComponentTypeFile, Name: name}
-		}
-		part.Hashes = &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: d.Jars[name]}}
-		parts = append(parts, part)
 	}
 	bom.Components = &parts
 	return encodeSBOM(bom)

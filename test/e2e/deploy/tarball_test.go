@@ -1,20 +1,28 @@
 package deploy
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"testing"
 
+	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
 )
 
 // TestTarball patches a distribution assembled from the published jars, extracts it with tar, and starts a broker
-// from its jars and launcher.
+// from its jars and launcher. lz4-java is replaced by that of another group, and the broker compresses with it.
 func TestTarball(t *testing.T) {
 	bundle := framework.Bundle(t, framework.Release)
 	home := t.TempDir()
@@ -25,7 +33,12 @@ func TestTarball(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(name, "launch"), []byte(launcher), 0o755))
 	framework.Exec(t, "tar", "-czf", "stock.tgz", name)
 
-	clitest.MustRun(t, "tarball", bundle, "--base", "stock.tgz", "--out", "patched.tgz")
+	command := []string{"tarball", bundle, "--base", "stock.tgz", "--out", "patched.tgz", "--replace-library"}
+	refused := clitest.Run(t, append(command, "com.fasterxml.jackson.core:jackson-core:2.13.5")...)
+	require.Equal(t, exit.Refused, refused.Code, refused.Output())
+	require.Contains(t, refused.Stderr, "uses the missing com.fasterxml.jackson.core.")
+	require.NoFileExists(t, "patched.tgz")
+	clitest.MustRun(t, append(command, "at.yawk.lz4:lz4-java:1.10.2")...)
 
 	framework.Exec(t, "tar", "-xzf", "patched.tgz", "-C", home, "--strip-components=1")
 	require.True(t, doctor(t, home).Patched)
@@ -40,4 +53,36 @@ func TestTarball(t *testing.T) {
 	})
 	f.Set("observer.broker.ids", "")
 	f.AwaitLogLine(1, patchedLine)
+
+	f.Create("compressed", []int32{1}, "compression.type=lz4")
+	client := f.Client()
+	require.NoError(t, f.Produce(client, "compressed", "0", framework.RecordSize))
+	f.RequireSequence("compressed", 1)
+	if runtime.GOOS == "linux" { // lz4-java silently falls back to Java if its library does not load
+		process := fmt.Sprint("/proc/", f.Cluster.Node(1).PID())
+		require.Contains(t, clitest.ReadFile(t, process, "maps"), "liblz4-java")
+		require.Contains(t, framework.Exec(t, "ls", "-l", process+"/fd"), "libs/lz4-java-1.10.2.jar")
+	}
+	t.Run("the SBOM agrees with syft", func(t *testing.T) { requireSyftAgrees(t, home) })
+}
+
+// requireSyftAgrees compares the artifacts and versions in the SBOM of an extracted tarball with those that syft finds.
+// Groups are not compared, because syft guesses them for jars without a POM.
+func requireSyftAgrees(t *testing.T, home string) {
+	t.Helper()
+	syft, err := exec.LookPath(framework.RepositoryPath(t, "bin/tools/syft"))
+	if err != nil {
+		tier.Requires(t, fmt.Errorf("run 'ci/prerequisites sbom': %w", err))
+	}
+	artifacts := func(document string) []string {
+		var bom cdx.BOM
+		require.NoError(t, json.Unmarshal([]byte(document), &bom))
+		return lo.Uniq(lo.FilterMap(*bom.Components, func(c cdx.Component, _ int) (string, bool) {
+			return c.Name + "@" + c.Version, strings.HasPrefix(c.PackageURL, "pkg:maven/")
+		}))
+	}
+	t.Setenv("SYFT_CHECK_FOR_APP_UPDATE", "false")
+	found := artifacts(framework.Exec(t, syft, "scan", "dir:"+filepath.Join(home, "libs"), "-o", "cyclonedx-json@1.6"))
+	require.Contains(t, found, "lz4-java@1.10.2")
+	require.ElementsMatch(t, found, artifacts(clitest.ReadFile(t, home, "observer-patch/sbom.cdx.json")))
 }

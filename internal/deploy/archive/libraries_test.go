@@ -1,0 +1,189 @@
+package archive_test
+
+import (
+	"archive/tar"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/archive"
+	"observer-patch/internal/deploy/libs"
+	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/hosttest"
+)
+
+// specWithLibraries returns a spec whose base has codec-1.jar and its user app-1.jar. replacements are by file name.
+func specWithLibraries(t *testing.T, replacements map[string]hosttest.Contents, extra ...entry) archive.Spec {
+	t.Helper()
+	extra = append(extra,
+		jarFile(t, "k/libs/codec-1.jar", hosttest.Library("old:codec:1", "codec/Codec", "used", "unused")),
+		jarFile(t, "k/libs/app-1.jar", hosttest.Library("old:app:1", "app/App", "codec/Codec.used")))
+	s := newSpec(t, compress(t, stockTar(t, extra...)))
+	for name, contents := range replacements {
+		file := filepath.Join(t.TempDir(), name)
+		require.NoError(t, os.WriteFile(file, []byte(jarFile(t, name, contents).content), 0o600))
+		s.Libraries = append(s.Libraries, libs.Library{File: file})
+	}
+	return s
+}
+
+func TestBuildReplacesLibraries(t *testing.T) {
+	codec := hosttest.Library("new:codec:2", "codec/Codec", "used", "added")
+	tests := []struct {
+		name         string
+		replacements map[string]hosttest.Contents
+		want         []string
+	}{
+		{
+			name:         "from another group",
+			replacements: map[string]hosttest.Contents{"codec-2.jar": codec},
+			want:         []string{"app-1.jar", "codec-2.jar"},
+		},
+		{
+			name:         "under the old name",
+			replacements: map[string]hosttest.Contents{"codec-1.jar": codec},
+			want:         []string{"app-1.jar", "codec-1.jar"},
+		},
+		{
+			name:         "a fork with another artifact id",
+			replacements: map[string]hosttest.Contents{"fork-2.jar": hosttest.Library("new:fork:2", "codec/Codec", "used")},
+			want:         []string{"app-1.jar", "fork-2.jar"},
+		},
+		{
+			name: "two that link only together",
+			replacements: map[string]hosttest.Contents{
+				"codec-2.jar": hosttest.Library("new:codec:2", "codec/Codec", "added"),
+				"app-2.jar":   hosttest.Library("new:app:2", "app/App", "codec/Codec.added"),
+			},
+			want: []string{"app-2.jar", "codec-2.jar"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := specWithLibraries(t, test.replacements)
+			r, err := archive.Build(t.Context(), s)
+			require.NoError(t, err)
+			home := t.TempDir()
+			out, err := exec.Command("tar", "-xzf", s.Out, "-C", home, "--strip-components=1").CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			files, err := os.ReadDir(filepath.Join(home, "libs"))
+			require.NoError(t, err)
+			assert.Equal(t, test.want, lo.FilterMap(files, func(f os.DirEntry, _ int) (string, bool) {
+				return f.Name(), !strings.HasPrefix(f.Name(), "kafka")
+			}))
+			require.Len(t, r.Replacements, len(test.replacements))
+			for _, name := range []string{
+				"NOTICE", "observer-patch/NOTICE", "observer-patch/sbom.cdx.json",
+				"observer-patch/tarball.provenance.intoto.json",
+			} {
+				text, err := os.ReadFile(filepath.Join(home, name))
+				require.NoError(t, err)
+				assert.Contains(t, string(text), "pkg:maven/new/", name)
+				assert.Contains(t, string(text), r.Replacements[0].New.Digest["sha256"], name)
+			}
+		})
+	}
+}
+
+func TestBuildRefusesLibraries(t *testing.T) {
+	codec := hosttest.Library("new:codec:2", "codec/Codec", "used")
+	tests := []struct {
+		name         string
+		replacements map[string]hosttest.Contents
+		extra        []entry
+		kind         errkind.Kind
+		want         string
+	}{
+		{
+			name:         "a method in use is gone",
+			replacements: map[string]hosttest.Contents{"codec-2.jar": hosttest.Library("new:codec:2", "codec/Codec")},
+			kind:         errkind.Refused,
+			want:         "app-1.jar: app.App uses the missing codec.Codec.used:()V",
+		},
+		{
+			name: "it needs a newer version of another library",
+			replacements: map[string]hosttest.Contents{
+				"app-2.jar": hosttest.Library("old:app:2", "app/App", "codec/Codec.added"),
+			},
+			kind: errkind.Refused,
+			want: "app-2.jar: app.App uses the missing codec.Codec.added:()V",
+		},
+		{
+			name:         "an unrelated library has the same name",
+			replacements: map[string]hosttest.Contents{"codec-9.jar": hosttest.Library("other:codec:9", "other/Codec")},
+			kind:         errkind.Refused,
+			want:         "matches no jar in k/libs",
+		},
+		{
+			name:         "it would undo the patch",
+			replacements: map[string]hosttest.Contents{"core.jar": hosttest.Release()[hosttest.Core]},
+			kind:         errkind.Refused,
+			want:         "part of Kafka",
+		},
+		{
+			name: "it would shadow a class of Kafka",
+			replacements: map[string]hosttest.Contents{
+				"codec-2.jar": lo.Assign(codec, hosttest.Contents{"kafka/Kafka.class": hosttest.Class("kafka/Kafka")}),
+			},
+			kind: errkind.Refused,
+			want: "has the class kafka/Kafka",
+		},
+		{
+			name: "its native code is not for arm64",
+			replacements: map[string]hosttest.Contents{
+				"codec-2.jar": lo.Assign(codec, hosttest.Contents{"linux/aarch64/a.so": "MZ"}),
+			},
+			kind: errkind.Refused,
+			want: "codec-2.jar fails the arm64 check",
+		},
+		{
+			name:         "a link would dangle",
+			replacements: map[string]hosttest.Contents{"codec-2.jar": codec},
+			extra:        []entry{link(tar.TypeSymlink, "k/plugins/codec.jar", "../libs/codec-1.jar")},
+			kind:         errkind.Refused,
+			want:         "k/plugins/codec.jar is a link",
+		},
+		{
+			name:         "its name is that of another jar",
+			replacements: map[string]hosttest.Contents{"app-1.jar": codec},
+			kind:         errkind.Refused,
+			want:         "rename the library",
+		},
+		{
+			name:         "two versions of one library",
+			replacements: map[string]hosttest.Contents{"codec-2.jar": codec, "codec.jar": codec},
+			kind:         errkind.Invalid,
+			want:         "pass one",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := specWithLibraries(t, test.replacements, test.extra...)
+			_, err := archive.Build(t.Context(), s)
+			require.ErrorContains(t, err, test.want)
+			assert.Equal(t, test.kind, errkind.Of(err))
+			assert.NoFileExists(t, s.Out)
+		})
+	}
+}
+
+func TestARM64ExceptionCoversOneJar(t *testing.T) {
+	broken := hosttest.Contents{"linux/aarch64/a.so": "MZ"}
+	s := specWithLibraries(t, nil, jarFile(t, "k/libs/fips-2.jar", broken), jarFile(t, "k/libs/other.jar", broken))
+	s.ARM64Exceptions = []string{"fips-*"}
+	_, err := archive.Build(t.Context(), s)
+	require.ErrorContains(t, err, "other.jar fails")
+	require.NotContains(t, err.Error(), "fips")
+
+	s.ARM64Exceptions = append(s.ARM64Exceptions, "other.jar")
+	r, err := archive.Build(t.Context(), s)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"k/libs/fips-2.jar", "k/libs/other.jar"}, r.Excepted)
+	assert.Contains(t, r.Unidentified, "k/libs/other.jar")
+}

@@ -1,0 +1,241 @@
+// Package libs decides how the jars of an image or tarball change, and describes the result. It applies the rules of
+// package host, replaces libraries, checks native code for arm64, and identifies every jar for the SBOM.
+package libs
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/deploy/tartree"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/textutil"
+)
+
+// Options are the choices that images and tarballs share.
+type Options struct {
+	// Libraries replace those of the base.
+	Libraries []Library
+	// ARM64Exceptions are patterns of [path.Match] for the names of jars that may fail the arm64 check.
+	ARM64Exceptions []string
+	// Catalog identifies jars. The bundle's own dependencies are always known.
+	Catalog bundle.Catalog
+}
+
+// Base is the stock image or tarball.
+type Base struct {
+	Tree tartree.Tree
+	// Files maps regular files of Tree to local copies: all those below Dirs, and any other jars to describe.
+	Files map[string]string
+	// Dirs are the directories to patch, with links resolved.
+	Dirs []string
+	// Root precedes paths in messages and results: "/" for an image.
+	Root string
+	// Temp is a scratch directory on the file system of Files. It must outlive the Plan.
+	Temp string
+}
+
+// Change is a jar to write. Paths are keys of [Base.Tree].
+type Change struct {
+	Path string
+	// Old is the entry that Path takes its owner and mode from. If the two differ, Old is to be removed.
+	Old string
+	// File is the local file with the content.
+	File string
+	// Before and After are hex SHA-256 digests.
+	Before string
+	After  string
+}
+
+// Plan lists the changes to a base.
+type Plan struct {
+	// Kafka has the patched jars, and Libraries the replaced libraries.
+	Kafka     []Change
+	Libraries []Change
+	Report
+
+	base    Base
+	options Options
+	// files maps the path of each jar of the result, including links, to its content.
+	files map[string]string
+	// outdated has the coordinates of the replaced libraries.
+	outdated []bundle.Coordinates
+}
+
+// Report is the part of a result that images and tarballs share. Paths begin with [Base.Root].
+type Report struct {
+	Replacements []bundle.Replacement `json:"libraries,omitempty"`
+	// ARM64 lists the jars whose native libraries passed the arm64 check, and Excepted those that failed it.
+	ARM64    []string `json:"arm64"`
+	Excepted []string `json:"arm64Exceptions,omitempty"`
+	// Unidentified lists the jars that have no package URL in the SBOM, so that scanners skip them.
+	Unidentified []string `json:"unidentified,omitempty"`
+	// Warnings describe what could not be checked, or may affect a broker at run time.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// IsJar reports whether a file is named like a jar.
+func IsJar(name string) bool { return strings.EqualFold(path.Ext(name), ".jar") }
+
+// NewPlan checks that base has the stock jars of b, and that every library replaces one of its jars and links.
+// Otherwise the error is [errkind.Refused], and wraps [host.ErrPatched] if the base is patched already.
+func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) (*Plan, error) {
+	options.Catalog = options.Catalog.With(b)
+	p := &Plan{base: base, options: options, files: map[string]string{}}
+	for name, file := range base.Files {
+		if IsJar(name) {
+			p.files[name] = file
+		}
+	}
+	var classPaths []classPath
+	for _, dir := range base.Dirs {
+		jars, err := p.patch(dir, b)
+		if err != nil {
+			return nil, err
+		}
+		classPaths = append(classPaths, jars)
+	}
+	return p, p.replaceLibraries(ctx, classPaths)
+}
+
+// classPath has the paths of the jars that a broker loads from one directory.
+type classPath []string
+
+// patch plans the patched jars of one directory.
+func (p *Plan) patch(dir string, b *bundle.Bundle) (classPath, error) {
+	sources, err := p.base.Tree.Files(dir)
+	if err != nil {
+		return nil, err
+	}
+	home, err := os.MkdirTemp(p.base.Temp, "home")
+	if err != nil {
+		return nil, err
+	}
+	local := filepath.Join(home, "libs")
+	if err := os.Mkdir(local, 0o700); err != nil {
+		return nil, err
+	}
+	for name, source := range sources {
+		file := filepath.Join(local, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return nil, err
+		}
+		if err := os.Link(p.base.Files[source], file); err != nil {
+			return nil, err
+		}
+		if IsJar(name) {
+			p.files[path.Join(dir, name)] = file
+		}
+	}
+	jars, names, err := host.CheckCompatible(home, p.base.Root+dir, b)
+	if err != nil {
+		return nil, err
+	}
+	var loaded classPath
+	for _, name := range names {
+		loaded = append(loaded, path.Join(dir, name))
+		p.files[path.Join(dir, name)] = filepath.Join(local, name) // a JVM loads it whatever its extension
+	}
+	for _, j := range jars {
+		name := path.Join(dir, j.Name)
+		file := filepath.Join(home, j.Name)
+		if err := os.WriteFile(file, b.Files[j.Name], 0o600); err != nil {
+			return nil, err
+		}
+		p.Kafka = append(p.Kafka, Change{Path: name, Old: name, File: file, Before: j.Before, After: j.After})
+		p.files[name] = file
+	}
+	return loaded, nil
+}
+
+// Header returns the header for a change: the owner and mode of the old jar, and a later time. The JVM's CDS archives
+// and rsync compare only size and time.
+func (p *Plan) Header(c Change) tar.Header {
+	h := *p.base.Tree[p.base.Tree.Resolve(c.Old)]
+	h.ModTime = h.ModTime.Add(time.Second)
+	return h
+}
+
+// Overwrite records that the caller gives another jar of the base the content of a local file.
+func (p *Plan) Overwrite(name, file string) {
+	for other := range p.files {
+		if p.base.Tree.Resolve(other) == name {
+			p.files[other] = file
+		}
+	}
+}
+
+// CheckARM64 checks every jar of the result with [bundle.CheckJarARM64]. A failure without an exception is an
+// [errkind.Refused] error.
+func (p *Plan) CheckARM64() error {
+	p.ARM64 = []string{}
+	var problems []error
+	for _, name := range slices.Sorted(maps.Keys(p.files)) {
+		file := path.Base(name)
+		natives, err := bundle.CheckJarARM64(p.files[name])
+		isExcepted := slices.ContainsFunc(p.options.ARM64Exceptions, func(pattern string) bool {
+			matches, _ := path.Match(pattern, file) // a malformed pattern excepts nothing
+			return matches
+		})
+		switch {
+		case err != nil && isExcepted:
+			p.Excepted = append(p.Excepted, p.base.Root+name)
+		case err != nil:
+			problems = append(problems, errkind.Refused.Errorf("%s fails the arm64 check: %s; use --replace-library, "+
+				"or --arm64-exception %s if it works without its native code",
+				p.base.Root+name, strings.ReplaceAll(err.Error(), p.files[name], file), textutil.ShellQuote(file)))
+		case slices.ContainsFunc(natives, jar.Native.ARM64):
+			p.ARM64 = append(p.ARM64, p.base.Root+name)
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// Inventory identifies every jar of the result, sorted by path.
+func (p *Plan) Inventory() ([]bundle.Library, error) {
+	var jars []bundle.Library
+	for _, name := range slices.Sorted(maps.Keys(p.files)) {
+		l, err := p.identify(name, p.files[name])
+		if err != nil {
+			return nil, err
+		}
+		jars = append(jars, l)
+	}
+	p.Unidentified = lo.FilterMap(jars, func(l bundle.Library, _ int) (string, bool) { return l.Path, l.Evidence == "" })
+	p.warnAboutCopies(jars)
+	return jars, nil
+}
+
+// identify describes the jar that has, or will have, the given path. One that cannot be read has only a digest.
+func (p *Plan) identify(name, file string) (bundle.Library, error) {
+	l := bundle.Library{Path: p.base.Root + name}
+	in, err := os.Open(file)
+	if err != nil {
+		return l, err
+	}
+	defer in.Close()
+	sum := sha256.New()
+	if _, err := io.Copy(sum, in); err != nil {
+		return l, err
+	}
+	l.SHA256 = fmt.Sprintf("%x", sum.Sum(nil))
+	if j, err := jar.NewReader(in); err == nil {
+		_ = p.options.Catalog.Identify(&l, j) // it is reported as unidentified
+	}
+	return l, nil
+}

@@ -1,0 +1,309 @@
+package libs
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/jvm/linkage"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/safefs"
+)
+
+// Library is a jar that replaces one of the base.
+type Library struct {
+	// File is its local path.
+	File string
+	// Coordinates is zero unless it comes from Maven.
+	Coordinates bundle.Coordinates
+	// SHA256 is the expected digest in lowercase hex. Empty skips the check.
+	SHA256 string
+}
+
+// name returns the file name that l gets in the result.
+func (l Library) name() string {
+	if l.Coordinates.Artifact != "" {
+		return l.Coordinates.File()
+	}
+	return filepath.Base(l.File)
+}
+
+// contents is an identified jar with its classes.
+type contents struct {
+	bundle.Library
+	// name is the path without Base.Root, and file the local copy.
+	name    string
+	file    string
+	classes map[string]bool
+}
+
+func (p *Plan) read(name, file string) (contents, error) {
+	l, err := p.identify(name, file)
+	if err != nil {
+		return contents{}, err
+	}
+	c := contents{Library: l, name: name, file: file}
+	err = jar.Inspect(file, func(j jar.Reader) error {
+		c.classes = lo.SliceToMap(linkage.Classes(j), func(class string) (string, bool) { return class, true })
+		return nil
+	})
+	return c, err
+}
+
+// artifact returns the artifact id and classifier, which stay the same when a library moves to another group.
+func (c contents) artifact() string {
+	if c.Evidence != "" {
+		return c.Coordinates.Artifact + ":" + c.Coordinates.Classifier
+	}
+	id, _ := bundle.SplitJarName(path.Base(c.name))
+	return id + ":"
+}
+
+// shared counts the classes that both jars have.
+func (c contents) shared(other contents) int {
+	return lo.CountBy(lo.Keys(c.classes), func(class string) bool { return other.classes[class] })
+}
+
+// replaceLibraries plans the replacements in each class path. Every library must match a jar in one of them.
+func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) error {
+	if len(p.options.Libraries) == 0 {
+		return nil
+	}
+	var libraries []contents
+	for _, l := range p.options.Libraries {
+		library, err := p.load(l)
+		if err != nil {
+			return fmt.Errorf("library %s: %w", l.name(), err)
+		}
+		libraries = append(libraries, library)
+	}
+	for _, jars := range classPaths {
+		if err := p.replaceIn(ctx, jars, libraries); err != nil {
+			return err
+		}
+	}
+	for _, library := range libraries {
+		if !slices.ContainsFunc(p.Libraries, func(c Change) bool { return c.File == library.file }) {
+			return errkind.Refused.Errorf("%s matches no jar in %s%s: none is another version of it, or has mostly "+
+				"the same classes. A library can be replaced, but not added; check the artifact id",
+				library.name, p.base.Root, strings.Join(p.base.Dirs, ", "+p.base.Root))
+		}
+	}
+	return p.checkLinks()
+}
+
+// load copies a library, so that the bytes that are checked are those that are shipped.
+func (p *Plan) load(l Library) (contents, error) {
+	if name := l.name(); path.Ext(name) != ".jar" || !host.IsLoaded(name) {
+		return contents{}, errkind.Invalid.Errorf("Kafka's scripts would not put a file of that name on the class path")
+	}
+	in, err := safefs.OpenFollowing(l.File)
+	if err != nil {
+		return contents{}, errkind.Invalid.Wrap(err)
+	}
+	defer in.Close()
+	dir, err := os.MkdirTemp(p.base.Temp, "library")
+	if err != nil {
+		return contents{}, err
+	}
+	out, err := os.Create(filepath.Join(dir, l.name()))
+	if err != nil {
+		return contents{}, err
+	}
+	_, err = io.Copy(out, in)
+	if err := errors.Join(err, out.Close()); err != nil {
+		return contents{}, err
+	}
+	c, err := p.read(l.name(), out.Name())
+	if invalid, ok := errors.AsType[*jar.FormatError](err); ok {
+		return contents{}, errkind.Invalid.Errorf("it is not a valid jar: %w", invalid.Err)
+	}
+	if err != nil {
+		return contents{}, err
+	}
+	if l.SHA256 != "" && l.SHA256 != c.SHA256 {
+		return contents{}, errkind.Integrity.Errorf("expected SHA-256 %s, found %s; find out who changed it",
+			l.SHA256, c.SHA256)
+	}
+	if l.Coordinates.Artifact == "" {
+		return c, nil
+	}
+	p.options.Catalog[c.SHA256] = l.Coordinates
+	return p.read(c.name, c.file)
+}
+
+// replaceIn plans the replacements in one class path. They are checked together, because the modules of a project
+// such as Jetty link only against each other's versions.
+func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []contents) error {
+	var jars []contents
+	for _, name := range names {
+		c, err := p.read(name, p.files[name])
+		if err != nil {
+			return err
+		}
+		jars = append(jars, c)
+	}
+	var exchange linkage.Exchange
+	var added []contents
+	replacedBy := map[string]string{}
+	for _, library := range libraries {
+		matches, err := match(library, jars)
+		if err != nil {
+			return err
+		}
+		if len(matches) == 0 {
+			continue
+		}
+		for _, old := range matches {
+			if other, taken := replacedBy[old.name]; taken {
+				return errkind.Invalid.Errorf("both %s and %s would replace %s; pass one", other, library.name, old.Path)
+			}
+			replacedBy[old.name] = library.name
+			exchange.Removed = append(exchange.Removed, old.file)
+			p.record(old, library)
+		}
+		exchange.Added = append(exchange.Added, library.file)
+		added = append(added, library)
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	removed, kept := lo.FilterReject(jars, func(c contents, _ int) bool { return replacedBy[c.name] != "" })
+	if err := checkOverlap(kept, removed, added); err != nil {
+		return err
+	}
+	exchange.Kept = lo.Map(kept, func(c contents, _ int) string { return c.file })
+	return p.checkLinkage(ctx, exchange)
+}
+
+// match returns the jars that library replaces: all versions of the same artifact, in any group, or else the one jar
+// whose classes it mostly has. Names alone would mislead: Kafka 3 has two unrelated metrics-core.
+func match(library contents, jars []contents) ([]contents, error) {
+	matches := lo.Filter(jars, func(old contents, _ int) bool {
+		sameGroup := old.Evidence != "" && old.Coordinates.Group == library.Coordinates.Group
+		noClasses := len(old.classes)+len(library.classes) == 0
+		return old.artifact() == library.artifact() && (sameGroup || noClasses || old.shared(library) > 0)
+	})
+	if len(matches) == 0 {
+		matches = lo.Filter(jars, func(old contents, _ int) bool { return 2*old.shared(library) > len(old.classes) })
+		if len(matches) > 1 {
+			return nil, errkind.Refused.Errorf("%s has the classes of both %s and %s; pass one library for each",
+				library.name, matches[0].Path, matches[1].Path)
+		}
+	}
+	for _, old := range matches {
+		if old.Coordinates.Group == bundle.KafkaGroup {
+			return nil, errkind.Refused.Errorf("%s would replace %s, which is part of Kafka and not a library; "+
+				"change it with 'observer-patch build --with-patch'", library.name, old.Path)
+		}
+	}
+	return matches, nil
+}
+
+// record plans that library takes the place of old.
+func (p *Plan) record(old, library contents) {
+	name := path.Join(path.Dir(old.name), library.name)
+	library.Path = p.base.Root + name
+	change := Change{Path: name, Old: old.name, File: library.file, Before: old.SHA256, After: library.SHA256}
+	p.Libraries = append(p.Libraries, change)
+	p.Replacements = append(p.Replacements, bundle.Replacement{Old: old.Resource(), New: library.Resource()})
+	p.outdated = append(p.outdated, old.Coordinates)
+	delete(p.files, old.name)
+	p.files[name] = library.file
+}
+
+// checkOverlap refuses a library that brings a second copy of a class: class path order would decide which one runs.
+func checkOverlap(kept, removed, added []contents) error {
+	for i, library := range added {
+		for _, class := range slices.Sorted(maps.Keys(library.classes)) {
+			has := func(c contents) bool { return c.classes[class] }
+			other, found := lo.Find(slices.Concat(kept, added[:i]), has)
+			if found && !slices.ContainsFunc(removed, has) {
+				return errkind.Refused.Errorf("%s has the class %s, and so has %s; class path order would decide which "+
+					"one is loaded. Replace that jar as well, or use a library without it", library.name, class, other.name)
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) error {
+	names := strings.Join(lo.Map(exchange.Added, func(file string, _ int) string { return filepath.Base(file) }), ", ")
+	report, err := linkage.Check(ctx, exchange)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		return errkind.Refused.Errorf("cannot check the linkage of %s: %w", names, err)
+	}
+	if len(report.Problems) > 0 {
+		const limit = 8
+		causes := lo.UniqBy(report.Problems, func(p linkage.Problem) linkage.Cause { return p.Cause })
+		lines := lo.Map(lo.Slice(causes, 0, limit), func(p linkage.Problem, _ int) string { return p.String() })
+		if len(causes) > limit {
+			lines = append(lines, fmt.Sprintf("and %d more", len(causes)-limit))
+		}
+		return errkind.Refused.Errorf("with %s, these classes would not link:\n  %s\nChoose a compatible version, or "+
+			"replace the jars that belong together in the same command", names, strings.Join(lines, "\n  "))
+	}
+	if len(report.Absent) > 0 {
+		p.warnf("%s: no jar has the newly used packages %s; make sure that they are optional",
+			names, strings.Join(report.Absent, ", "))
+	}
+	if len(report.Unreadable) > 0 {
+		p.warnf("unreadable classes of %s were not checked against %s", strings.Join(report.Unreadable, ", "), names)
+	}
+	if report.JavaAfter > report.JavaBefore {
+		p.warnf("with %s the jars need Java %d instead of %d", names, report.JavaAfter, report.JavaBefore)
+	}
+	return nil
+}
+
+// checkLinks refuses replacements that would overwrite another file, or leave a link dangling.
+func (p *Plan) checkLinks() error {
+	tree := p.base.Tree
+	removed := lo.SliceToMap(p.Libraries, func(c Change) (string, bool) { return c.Old, true })
+	for _, c := range p.Libraries {
+		if tree[c.Path] != nil && !removed[c.Path] {
+			return errkind.Refused.Errorf("%s exists, and is not the jar to be replaced; rename the library",
+				p.base.Root+c.Path)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(tree)) {
+		isLink := tree[name].Typeflag == tar.TypeLink || tree[name].Typeflag == tar.TypeSymlink
+		if isLink && !removed[name] && removed[tree.Resolve(name)] {
+			return errkind.Refused.Errorf("%s is a link to %s, which is to be replaced; remove the link from the base",
+				p.base.Root+name, p.base.Root+tree.Resolve(name))
+		}
+	}
+	return nil
+}
+
+// warnAboutCopies reports where a replaced library is still present: in a plugin, or shaded into another jar.
+func (p *Plan) warnAboutCopies(jars []bundle.Library) {
+	for _, l := range jars {
+		isNew := slices.ContainsFunc(p.Replacements, func(r bundle.Replacement) bool { return r.New.Name == l.Path })
+		for _, c := range append([]bundle.Coordinates{l.Coordinates}, l.Embedded...) {
+			if !isNew && c.Artifact != "" && slices.Contains(p.outdated, c) {
+				p.warnf("%s still has the replaced %s", l.Path, c)
+			}
+		}
+	}
+}
+
+func (p *Plan) warnf(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,369 @@
+// Package linkage finds the LinkageErrors that an exchange of jars would cause (JLS chapter 13), without a JVM.
+//
+// Every class path has references that do not resolve, to optional dependencies. So only those count that the exchange
+// breaks or brings. Reflection, and classes for other Java releases in a multi-release jar, are not examined.
+package linkage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/samber/lo"
+	"golang.org/x/sync/errgroup"
+
+	"observer-patch/internal/jvm/classfile"
+	"observer-patch/internal/jvm/jar"
+)
+
+// Kind is a way in which a class fails to link.
+type Kind string
+
+// The kinds, worded to stand between a class and its target.
+const (
+	Missing        Kind = "uses the missing"
+	Inaccessible   Kind = "may not access"
+	Changed        Kind = "was compiled for another kind (static, instance or interface) of"
+	BadSupertype   Kind = "can no longer inherit from"
+	OverridesFinal Kind = "overrides the final"
+	Unimplemented  Kind = "does not implement"
+)
+
+// Cause says why a class fails to link.
+type Cause struct {
+	Kind   Kind
+	Target classfile.Use
+}
+
+// Problem is a class that fails to link. Jar is a file name, and Class is in internal form.
+type Problem struct {
+	Jar   string
+	Class string
+	Cause
+}
+
+// String describes the problem on one line.
+func (p Problem) String() string {
+	target := strings.ReplaceAll(p.Target.Class, "/", ".")
+	if p.Target.Name != "" {
+		target += "." + p.Target.Name + ":" + p.Target.Descriptor
+	}
+	return fmt.Sprintf("%s: %s %s %s", p.Jar, strings.ReplaceAll(p.Class, "/", "."), p.Kind, target)
+}
+
+// Report is the result of [Check]. Its lists are sorted.
+type Report struct {
+	Problems []Problem
+	// Absent lists the packages that only the added jars use and that no jar has. They may be optional.
+	Absent []string
+	// Unreadable lists the kept jars with classes that could not be checked.
+	Unreadable []string
+	// JavaBefore and JavaAfter are the Java releases that the newest class needs, such as 11.
+	JavaBefore int
+	JavaAfter  int
+}
+
+// Exchange describes a change to a class path, by the paths of its jars.
+type Exchange struct {
+	Kept    []string
+	Removed []string
+	Added   []string
+}
+
+// archive is an open jar.
+type archive struct {
+	jar.Reader
+	name    string
+	classes []string
+}
+
+// Classes returns the internal names of the classes that every Java release finds in a jar.
+func Classes(j jar.Reader) []string {
+	return lo.FilterMap(j.Names(), func(entry string, _ int) (string, bool) {
+		class, ok := strings.CutSuffix(entry, ".class")
+		return class, ok && !strings.HasPrefix(class, "META-INF/") && !strings.HasSuffix(class, "-info")
+	})
+}
+
+// site is a reference, and the class that has it.
+type site struct {
+	jar   *archive
+	class string
+	classfile.Use
+}
+
+type checker struct {
+	before *classPath
+	after  *classPath
+	report Report
+	// jdkUses has the members of the JDK that some class uses, which is evidence that they exist.
+	jdkUses map[classfile.Use]bool
+}
+
+// Check compares a class path before and after an exchange. A file that is not a jar, or an unreadable class in an
+// added jar, is an error.
+func Check(ctx context.Context, e Exchange) (*Report, error) {
+	var all []*archive
+	for _, name := range slices.Concat(e.Kept, e.Removed, e.Added) {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		j, err := jar.NewReader(file)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, &archive{Reader: j, name: filepath.Base(name), classes: Classes(j)})
+	}
+	kept := all[:len(e.Kept)]
+	removed := all[len(kept):][:len(e.Removed)]
+	added := all[len(kept)+len(removed):]
+	c := &checker{
+		before:  newClassPath(slices.Concat(kept, removed)),
+		after:   newClassPath(slices.Concat(kept, added)),
+		jdkUses: map[classfile.Use]bool{},
+	}
+	if err := c.checkAdded(ctx, removed, added); err != nil {
+		return nil, err
+	}
+	if err := c.checkKept(ctx, kept, removed); err != nil {
+		return nil, err
+	}
+	r := &c.report
+	slices.SortFunc(r.Problems, func(a, b Problem) int { return cmp.Compare(a.String(), b.String()) })
+	r.Problems = slices.Compact(r.Problems)
+	r.Absent = slices.Compact(slices.Sorted(slices.Values(r.Absent)))
+	r.Unreadable = slices.Compact(slices.Sorted(slices.Values(r.Unreadable)))
+	return r, nil
+}
+
+// scan parses all classes of the jars in parallel, and calls visit for one at a time. err is that of reading the class.
+func (c *checker) scan(
+	ctx context.Context, jars []*archive, visit func(a *archive, class *classfile.Linkage, err error) error,
+) error {
+	var mutex sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(min(runtime.GOMAXPROCS(0), 4)) // more would only wait for the mutex
+	for _, a := range jars {
+		group.Go(func() error {
+			for _, name := range a.classes {
+				class, err := a.read(name)
+				mutex.Lock()
+				if err == nil {
+					c.note(class)
+				}
+				err = cmp.Or(visit(a, class, err), ctx.Err())
+				mutex.Unlock()
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// note records the uses of the JDK, and reduces references to arrays to what needs resolving.
+func (c *checker) note(class *classfile.Linkage) {
+	for i, ref := range class.Uses {
+		if element, isArray := strings.CutPrefix(ref.Class, "["); isArray {
+			name, ofObjects := strings.CutPrefix(strings.TrimLeft(element, "["), "L")
+			class.Uses[i] = classfile.Use{Class: lo.Ternary(ofObjects, strings.TrimSuffix(name, ";"), class.Name)}
+		} else if strings.HasPrefix(ref.Class, "java/") && !c.jdkUses[ref] {
+			c.jdkUses[ref] = true
+		}
+	}
+}
+
+func (c *checker) add(a *archive, class string, cause Cause) {
+	c.report.Problems = append(c.report.Problems, Problem{Jar: a.name, Class: class, Cause: cause})
+}
+
+// checkKept finds the classes of the kept jars that linked before, and no longer do.
+func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error {
+	exchanged := newClassPath(removed).providers
+	changed := c.changedMembers(exchanged)
+	var suspects []site
+	subtypes := map[string][]string{}
+	err := c.scan(ctx, kept, func(a *archive, class *classfile.Linkage, err error) error {
+		if err != nil {
+			c.report.Unreadable = append(c.report.Unreadable, a.name)
+			return nil
+		}
+		c.report.JavaBefore = max(c.report.JavaBefore, class.Java)
+		c.report.JavaAfter = max(c.report.JavaAfter, class.Java)
+		for _, super := range supertypes(class) {
+			subtypes[super] = append(subtypes[super], class.Name)
+		}
+		for _, ref := range class.Uses {
+			// A reference to an inherited member names the subclass, which may be in any jar.
+			if exchanged[ref.Class] != nil || changed[ref.Member] && c.after.providers[ref.Class] != nil {
+				suspects = append(suspects, site{jar: a, class: class.Name, Use: ref})
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	heirs := descendants(slices.Collect(maps.Keys(exchanged)), subtypes)
+	for _, u := range suspects {
+		if exchanged[u.Class] != nil || heirs[u.Class] {
+			c.compare(u)
+		}
+	}
+	for class := range heirs {
+		for _, cause := range lo.Without(c.after.conflicts(class), c.before.conflicts(class)...) {
+			c.add(c.after.providers[class], class, cause)
+		}
+	}
+	return nil
+}
+
+// changedMembers returns the members that one of the classes had or inherited, and no longer has in the same way.
+func (c *checker) changedMembers(classes map[string]*archive) map[classfile.Member]bool {
+	members := func(p *classPath, name string) map[classfile.Member]int {
+		all := map[classfile.Member]int{}
+		hierarchy, _ := p.hierarchy(name)
+		for _, class := range slices.Backward(hierarchy) {
+			maps.Copy(all, class.Members)
+		}
+		return all
+	}
+	changed := map[classfile.Member]bool{}
+	for name := range classes {
+		now := members(c.after, name)
+		for member, was := range members(c.before, name) {
+			if access, still := now[member]; (!still || access != was) && member.Name != "<init>" {
+				changed[member] = true
+			}
+		}
+	}
+	return changed
+}
+
+// descendants returns the direct and indirect subtypes of the classes.
+func descendants(classes []string, subtypes map[string][]string) map[string]bool {
+	found := map[string]bool{}
+	for queue := classes; len(queue) > 0; queue = queue[1:] {
+		for _, name := range subtypes[queue[0]] {
+			if !found[name] {
+				found[name] = true
+				queue = append(queue, name)
+			}
+		}
+	}
+	return found
+}
+
+// compare reports a reference that the exchange breaks.
+func (c *checker) compare(u site) {
+	before := c.before.resolve(u.class, u.Use)
+	after := c.after.resolve(u.class, u.Use)
+	wasBroken := before.state == missing || before.state == inaccessible
+	switch {
+	case wasBroken, before == after:
+	case after.state == inaccessible:
+		c.add(u.jar, u.class, Cause{Kind: Inaccessible, Target: u.Use})
+	case after.state == missing, after.state == undecided && before.state == resolved && !c.inheritsFromJDK(u.Use):
+		c.add(u.jar, u.class, Cause{Kind: Missing, Target: u.Use})
+	case after.kind != before.kind:
+		c.add(u.jar, u.class, Cause{Kind: Changed, Target: u.Use})
+	}
+}
+
+// inheritsFromJDK reports whether there is evidence that only an override of a JDK method has been removed.
+func (c *checker) inheritsFromJDK(ref classfile.Use) bool {
+	_, external := c.after.hierarchy(ref.Class)
+	return slices.ContainsFunc(withJDKRoots(external), func(super string) bool {
+		return c.jdkUses[classfile.Use{Class: super, Member: ref.Member}]
+	})
+}
+
+// checkAdded finds what the added jars need of other jars and do not get, unless the removed jars lacked it too.
+func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) error {
+	tolerated := map[Cause]bool{}
+	optional := map[string]bool{} // packages
+	err := c.scan(ctx, removed, func(a *archive, class *classfile.Linkage, err error) error {
+		if err != nil {
+			return nil // it tolerated nothing
+		}
+		c.report.JavaBefore = max(c.report.JavaBefore, class.Java)
+		for _, cause := range c.before.needs(a, class) {
+			tolerated[cause] = true
+			optional[path.Dir(cause.Target.Class)] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	packages := map[string][]*archive{}
+	for class, a := range c.after.providers {
+		if name := path.Dir(class); !slices.Contains(packages[name], a) {
+			packages[name] = append(packages[name], a)
+		}
+	}
+	return c.scan(ctx, added, func(a *archive, class *classfile.Linkage, err error) error {
+		if err != nil {
+			return fmt.Errorf("%s: %w", a.name, err)
+		}
+		c.report.JavaAfter = max(c.report.JavaAfter, class.Java)
+		for _, cause := range c.after.needs(a, class) {
+			target := cause.Target.Class
+			name := path.Dir(target)
+			existed := c.before.providers[target] != nil
+			switch {
+			case tolerated[cause]:
+			case existed, len(lo.Without(packages[name], a)) > 0 && !isJDK(target), c.after.providers[target] != nil:
+				c.add(a, class.Name, cause)
+			case !isJDK(target) && !optional[name] && packages[name] == nil:
+				c.report.Absent = append(c.report.Absent, strings.ReplaceAll(name, "/", "."))
+			}
+		}
+		return nil
+	})
+}
+
+// needs returns what a class of the jar a certainly does not get from the other jars.
+func (p *classPath) needs(a *archive, class *classfile.Linkage) []Cause {
+	isForeign := func(name string) bool { return p.providers[name] != a && !strings.HasPrefix(name, "java/") }
+	var causes []Cause
+	for _, ref := range class.Uses {
+		if strings.HasPrefix(ref.Class, "java/") {
+			continue
+		}
+		// A class of the jar itself may inherit the member from another jar.
+		if !isForeign(ref.Class) && (ref.Name == "" || !p.inheritsAcrossJars(ref.Class)) {
+			continue
+		}
+		switch state := p.resolve(class.Name, ref).state; {
+		case state == missing:
+			causes = append(causes, Cause{Kind: Missing, Target: ref})
+		case state == inaccessible && ref.Name != "" && isForeign(ref.Class): // InnerClasses names classes it cannot use
+			causes = append(causes, Cause{Kind: Inaccessible, Target: ref})
+		}
+	}
+	if _, external := p.hierarchy(class.Name); hasUnknownMembers(external) {
+		return causes // the JDK may implement what seems to be missing
+	}
+	return append(causes, lo.Filter(p.conflicts(class.Name), func(c Cause, _ int) bool {
+		return isForeign(c.Target.Class)
+	})...)
+}
+
+func (p *classPath) inheritsAcrossJars(name string) bool {
+	classes, _ := p.hierarchy(name)
+	own := p.providers[name]
+	return slices.ContainsFunc(classes, func(c *classfile.Linkage) bool { return p.providers[c.Name] != own })
+}

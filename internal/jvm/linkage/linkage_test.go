@@ -1,0 +1,194 @@
+package linkage_test
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/jvm/linkage"
+	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/maventest"
+)
+
+// oracle compiles a user against the old library, runs it against the new one, and prints whether that links.
+const oracle = `
+import java.net.*;
+import java.nio.file.*;
+import java.util.*;
+class Oracle {
+    public static void main(String[] dirs) throws Exception {
+        for (String dir : dirs) {
+            for (String part : List.of("old", "new", "user")) {
+                var args = new ArrayList<>(List.of("-proc:none", "-cp", dir + "/old", "-d", dir + "/" + part));
+                Files.list(Path.of(dir, part)).forEach(file -> args.add(file.toString()));
+                var javac = javax.tools.ToolProvider.getSystemJavaCompiler();
+                if (javac.run(null, null, null, args.toArray(String[]::new)) != 0) System.exit(1);
+            }
+            URL[] path = {Path.of(dir, "user").toUri().toURL(), Path.of(dir, "new").toUri().toURL()};
+            try {
+                Class.forName("user.U", true, new URLClassLoader(path));
+                System.out.println("links");
+            } catch (LinkageError e) {
+                System.out.println(e instanceof ExceptionInInitializerError ? "broken-test" : "fails");
+            }
+        }
+    }
+}
+`
+
+func TestCheckAgreesWithTheJVM(t *testing.T) {
+	const (
+		withMethod = "public class L { public void m() {} }"
+		empty      = "public class L {}"
+		calls      = "public class U { static { new L().m(); } }"
+		stream     = "public class L extends java.io.FilterInputStream { public L() { super(null); } %s }"
+	)
+	tests := []struct {
+		name string
+		// old, now and user have one public class on each line.
+		old  string
+		now  string
+		user string
+		want linkage.Kind
+	}{
+		{name: "a removed method", old: withMethod, now: empty, user: calls, want: linkage.Missing},
+		{name: "a removed method that nobody calls", old: withMethod, now: empty, user: "public class U extends L {}"},
+		{name: "a removed class", old: withMethod, now: "public class M {}", user: calls, want: linkage.Missing},
+		{
+			name: "another return type",
+			old:  withMethod,
+			now:  "public class L { public int m() { return 0; } }",
+			user: calls,
+			want: linkage.Missing,
+		},
+		{
+			name: "a method that moved to a superclass",
+			old:  withMethod,
+			now:  "public class L extends M {}\npublic class M { public void m() {} }",
+			user: calls,
+		},
+		{
+			name: "a removed method that is called through a subclass",
+			old:  withMethod,
+			now:  empty,
+			user: "public class U { static { new V().m(); } }\npublic class V extends L {}",
+			want: linkage.Missing,
+		},
+		{
+			name: "a method that became static",
+			old:  withMethod,
+			now:  "public class L { public static void m() {} }",
+			user: calls,
+			want: linkage.Changed,
+		},
+		{
+			name: "a method that became protected",
+			old:  withMethod,
+			now:  "public class L { protected void m() {} }",
+			user: calls,
+			want: linkage.Inaccessible,
+		},
+		{
+			name: "a class that became final",
+			old:  empty,
+			now:  "public final class L {}",
+			user: "public class U extends L {}",
+			want: linkage.BadSupertype,
+		},
+		{
+			name: "a method that became final",
+			old:  withMethod,
+			now:  "public class L { public final void m() {} }",
+			user: "public class U extends L { public void m() {} }",
+			want: linkage.OverridesFinal,
+		},
+		{
+			name: "a new abstract method",
+			old:  "public interface L { default void m() {} }",
+			now:  "public interface L { void n(); default void m() { n(); } }",
+			user: "public class U implements L { static { new U().m(); } }",
+			want: linkage.Unimplemented,
+		},
+		{
+			name: "a removed method beside a supertype of the JDK",
+			old:  fmt.Sprintf(stream, "public void m() {}"),
+			now:  fmt.Sprintf(stream, ""),
+			user: calls,
+			want: linkage.Missing,
+		},
+		{
+			name: "a removed override of the JDK's method",
+			old:  fmt.Sprintf(stream, "public boolean markSupported() { return false; }"),
+			now:  fmt.Sprintf(stream, "{ in = System.in; }"),
+			user: "public class U { static { new L().markSupported(); ((java.io.InputStream) new L()).markSupported(); } }",
+		},
+	}
+	java := maventest.JDK(t).Tool("java")
+	root := t.TempDir()
+	program := filepath.Join(root, "Oracle.java")
+	require.NoError(t, os.WriteFile(program, []byte(oracle), 0o600))
+	var dirs []string
+	for i, test := range tests {
+		dir := filepath.Join(root, fmt.Sprint(i))
+		writeSources(t, filepath.Join(dir, "old"), "package lib;", test.old)
+		writeSources(t, filepath.Join(dir, "new"), "package lib;", test.now)
+		writeSources(t, filepath.Join(dir, "user"), "package user; import lib.*;", test.user)
+		dirs = append(dirs, dir)
+	}
+	args := append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", program}, dirs...)
+	out, err := exec.CommandContext(t.Context(), java, args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	verdicts := strings.Fields(string(out))
+	require.Len(t, verdicts, len(tests), "%s", out)
+	for i, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			require.Equal(t, lo.Ternary(test.want == "", "links", "fails"), verdicts[i], "the JVM")
+			report, err := linkage.Check(t.Context(), linkage.Exchange{
+				Kept:    pack(t, dirs[i], "user"),
+				Removed: pack(t, dirs[i], "old"),
+				Added:   pack(t, dirs[i], "new"),
+			})
+			require.NoError(t, err)
+			kinds := lo.UniqMap(report.Problems, func(p linkage.Problem, _ int) linkage.Kind { return p.Kind })
+			assert.Equal(t, lo.Compact([]linkage.Kind{test.want}), kinds, report.Problems)
+		})
+	}
+}
+
+var className = regexp.MustCompile(`(?:class|interface) (\w+)`)
+
+func writeSources(t *testing.T, dir, header, classes string) {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	for class := range strings.Lines(classes) {
+		file := filepath.Join(dir, className.FindStringSubmatch(class)[1]+".java")
+		require.NoError(t, os.WriteFile(file, []byte(header+class), 0o600))
+	}
+}
+
+// pack returns a class path with one jar of the classes in a subdirectory.
+func pack(t *testing.T, dir, part string) []string {
+	t.Helper()
+	files := os.DirFS(filepath.Join(dir, part))
+	names, err := fs.Glob(files, "*/*.class")
+	require.NoError(t, err)
+	contents := hosttest.Contents{}
+	for _, name := range names {
+		class, err := fs.ReadFile(files, name)
+		require.NoError(t, err)
+		contents[name] = string(class)
+	}
+	file := filepath.Join(dir, part+".jar")
+	require.NoError(t, hosttest.WriteJar(file, contents, time.Unix(1600000000, 0)))
+	return []string{file}
+}

@@ -1,0 +1,146 @@
+package bundle
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"slices"
+
+	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/google/uuid"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/upstream/maven"
+)
+
+// Distribution describes an image or tarball that contains a bundle's jars.
+type Distribution struct {
+	Type cdx.ComponentType
+	Name string
+	// Base is the digest of the stock image or tarball, such as "sha256:<hex>".
+	Base string
+	// Scope tells readers what the SBOM covers and omits.
+	Scope string
+	// Jars are those of the result.
+	Jars         []Library
+	Replacements []Replacement
+}
+
+// Replacement records that a library of the base gave way to another.
+type Replacement struct {
+	Old Resource `json:"old"`
+	New Resource `json:"new"`
+}
+
+// Resource describes l by its path, digest and, if it is identified, package URL.
+func (l Library) Resource() Resource {
+	r := Resource{Name: l.Path, Digest: sha256Set(l.SHA256)}
+	if l.Evidence != "" {
+		r.URI = purl(l.Coordinates)
+	}
+	return r
+}
+
+// DistributionSBOM returns a reproducible CycloneDX document with a component for each of d's jars, and for each
+// artifact that is embedded in one. It states d's scope, and declares the composition incomplete.
+func (b *Bundle) DistributionSBOM(d Distribution) ([]byte, error) {
+	bom := cdx.NewBOM()
+	if err := cdx.NewBOMDecoder(bytes.NewReader(b.Files[SBOMFile]), cdx.BOMFileFormatJSON).Decode(bom); err != nil {
+		return nil, fmt.Errorf("%s of %s: %w", SBOMFile, b.Dir, err)
+	}
+	const ref = "distribution"
+	identity := fmt.Appendln(nil, bom.SerialNumber, d.Base, d.Jars)
+	bom.SerialNumber = uuid.NewHash(sha256.New(), uuid.Nil, identity, 8).URN()
+	bom.Metadata = cmp.Or(bom.Metadata, &cdx.Metadata{})
+	bom.Metadata.Component = &cdx.Component{
+		BOMRef:      ref,
+		Type:        d.Type,
+		Name:        d.Name,
+		Version:     b.Statement.Predicate.BuildDefinition.External.Release,
+		Description: d.Scope,
+		Properties:  &[]cdx.Property{{Name: "observer-patch:base", Value: d.Base}},
+	}
+	bom.Compositions = &[]cdx.Composition{
+		{Aggregate: cdx.CompositionAggregateIncomplete, Assemblies: &[]cdx.BOMReference{ref}},
+	}
+	built := lo.FromPtr(bom.Components)
+	var parts []cdx.Component
+	for _, l := range d.Jars {
+		part := l.component(built)
+		for _, r := range d.Replacements {
+			if r.New.Name == l.Path {
+				// Not as an ancestor with a package URL: scanners would report the advisories of a jar that is gone.
+				replaced := path.Base(r.Old.Name) + "@sha256:" + r.Old.Digest["sha256"]
+				*part.Properties = append(*part.Properties, cdx.Property{Name: "observer-patch:replaces", Value: replaced})
+			}
+		}
+		parts = append(parts, part)
+		for _, coordinates := range l.Embedded {
+			embedded := licensedComponent(coordinates, "")
+			embedded.BOMRef = l.Path + "#" + embedded.BOMRef
+			embedded.Hashes = nil
+			embedded.Properties = &[]cdx.Property{{Name: "observer-patch:embedded-in", Value: l.Path}}
+			parts = append(parts, embedded)
+		}
+	}
+	bom.Components = &parts
+	return encodeSBOM(bom)
+}
+
+// component describes l. built are the bundle's components, which have the pedigree of the patched jars.
+func (l Library) component(built []cdx.Component) cdx.Component {
+	hash := cdx.Hash{Algorithm: cdx.HashAlgoSHA256, Value: l.SHA256}
+	part, found := lo.Find(built, func(c cdx.Component) bool { return slices.Contains(lo.FromPtr(c.Hashes), hash) })
+	switch {
+	case found:
+	case l.Evidence != "":
+		part = licensedComponent(l.Coordinates, l.SHA256)
+	default:
+		part = cdx.Component{Type: cdx.ComponentTypeFile, Name: path.Base(l.Path), Hashes: &[]cdx.Hash{hash}}
+	}
+	part.BOMRef = l.Path
+	part.Evidence = &cdx.Evidence{Occurrences: &[]cdx.EvidenceOccurrence{{Location: l.Path}}}
+	part.Properties = &[]cdx.Property{{Name: "observer-patch:identified-by", Value: cmp.Or(l.Evidence, "nothing")}}
+	return part
+}
+
+// licensedComponent describes an artifact, with its license if that has been reviewed.
+func licensedComponent(c Coordinates, sha256 string) cdx.Component {
+	part := component(maven.Artifact{Coordinates: c, SHA256: sha256})
+	if expression := reviewedLicense(c); expression != "" {
+		part.Licenses = &cdx.Licenses{{Expression: expression}}
+	}
+	return part
+}
+
+// ReplacementNotice returns the paragraph that a NOTICE gets for replaced libraries, or nil if there are none.
+func ReplacementNotice(replacements []Replacement) []byte {
+	if len(replacements) == 0 {
+		return nil
+	}
+	text := []byte("\nThese libraries of the upstream distribution were replaced. Their own licenses and notices " +
+		"apply:\n\n")
+	for _, r := range replacements {
+		text = fmt.Appendf(text, "replaced %s by %s (%s, SHA-256 %s)\n", path.Base(r.Old.Name), path.Base(r.New.Name),
+			cmp.Or(r.New.URI, "no Maven coordinates"), r.New.Digest["sha256"])
+	}
+	return text
+}
+
+// DistributionStatement derives the provenance of an image or tarball from the bundle's. Its dependencies are the base,
+// the bundle's files and the replacing libraries. tool is the version of observer-patch. The caller sets the subject.
+func (b *Bundle) DistributionStatement(buildType, tool string, base Resource, replacements []Replacement) Statement {
+	statement := b.Statement
+	definition := &statement.Predicate.BuildDefinition
+	definition.BuildType = buildType
+	definition.External.Replacements = replacements
+	definition.ResolvedDependencies = append([]Resource{base}, statement.Subject...)
+	for _, r := range lo.UniqBy(replacements, func(r Replacement) string { return r.New.Name }) {
+		definition.ResolvedDependencies = append(definition.ResolvedDependencies, r.New)
+	}
+	statement.Subject = nil
+	statement.Predicate.RunDetails.Builder.ID = builderPrefix + tool
+	return statement
+}

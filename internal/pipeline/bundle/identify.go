@@ -1,0 +1,190 @@
+package bundle
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/package-url/packageurl-go"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/upstream/release"
+)
+
+// Coordinates identify a Maven artifact.
+type Coordinates = release.Coordinates
+
+// KafkaGroup is the Maven group of Kafka's own jars.
+const KafkaGroup = "org.apache.kafka"
+
+// Library is a jar in an image or tarball.
+type Library struct {
+	// Path is slash-separated, and SHA256 lowercase hex.
+	Path   string
+	SHA256 string
+	// Coordinates is zero if the jar could not be identified. Otherwise Evidence says how it was: "digest",
+	// "pom.properties" or "file-name".
+	Coordinates Coordinates
+	Evidence    string
+	// Embedded lists other artifacts whose pom.properties the jar has, usually because they are shaded into it.
+	Embedded []Coordinates
+}
+
+// Catalog maps the hex SHA-256 of published artifacts to their coordinates.
+type Catalog map[string]Coordinates
+
+// NewCatalog returns the artifacts of a lock.
+func NewCatalog(lock *release.Lock) Catalog {
+	c := Catalog{}
+	// Sorted, because two artifacts may have the same content.
+	byName := func(a, b Coordinates) int { return strings.Compare(a.String(), b.String()) }
+	for _, coordinates := range slices.SortedFunc(maps.Keys(lock.Digests), byName) {
+		c[lock.Digests[coordinates].SHA256] = coordinates
+	}
+	return c
+}
+
+// With returns a copy of c with the jars that b was built from, and its patched jars under upstream's coordinates.
+func (c Catalog) With(b *Bundle) Catalog {
+	all := lo.Assign(c)
+	for _, dependency := range b.Statement.Predicate.BuildDefinition.ResolvedDependencies {
+		p, err := packageurl.FromString(dependency.URI)
+		if err != nil || p.Type != packageurl.TypeMaven {
+			continue
+		}
+		coordinates := jarCoordinates(p.Namespace, p.Name, p.Version)
+		coordinates.Classifier = p.Qualifiers.Map()["classifier"]
+		all[dependency.Digest["sha256"]] = coordinates
+		if patched, ok := b.Files[coordinates.File()]; ok {
+			all[digest(patched)] = coordinates
+		}
+	}
+	return all
+}
+
+func jarCoordinates(group, artifact, version string) Coordinates {
+	return Coordinates{Group: group, Artifact: artifact, Version: version, Extension: "jar"}
+}
+
+// Identify sets the coordinates of l, whose content is j, from the strongest evidence: the digest, then the jar's own
+// pom.properties, then a file name of a known artifact that the manifest does not contradict. An unreadable entry is
+// an error.
+func (c Catalog) Identify(l *Library, j jar.Reader) error {
+	declared, err := declaredArtifacts(j)
+	if err != nil {
+		return err
+	}
+	name := path.Base(l.Path)
+	artifact, version := SplitJarName(name)
+	own := lo.Filter(declared, func(d Coordinates, _ int) bool { return d.Artifact == artifact })
+	if len(own) == 0 && version == "" {
+		own = declared // a renamed jar
+	}
+	if known, ok := c[l.SHA256]; ok {
+		l.Coordinates = known
+		l.Evidence = "digest"
+	} else if len(own) == 1 {
+		l.Coordinates = own[0]
+		l.Evidence = "pom.properties"
+		if classifier, ok := strings.CutPrefix(version, own[0].Version+"-"); ok {
+			l.Coordinates.Classifier = classifier
+		}
+	} else if named, ok := c.byName(name); ok && manifestAllows(j, named.Version) {
+		l.Coordinates = named
+		l.Evidence = "file-name"
+	}
+	l.Embedded = lo.Reject(declared, func(d Coordinates, _ int) bool {
+		return d.Group == l.Coordinates.Group && d.Artifact == l.Coordinates.Artifact
+	})
+	return nil
+}
+
+var versionedName = regexp.MustCompile(`^(.+?)-(\d+(?:\.[^-]*)?(?:-.*)?)$`)
+
+// SplitJarName splits a file name such as "zstd-jni-1.5.6-4.jar" into the artifact id and the rest, which begins with
+// the version and is empty if there is none.
+func SplitJarName(name string) (artifact, version string) {
+	stem := strings.TrimSuffix(name, path.Ext(name))
+	if m := apiForVersion.FindStringSubmatch(stem); m != nil {
+		return m[1], m[2]
+	}
+	if m := versionedName.FindStringSubmatch(stem); m != nil {
+		return m[1], m[2]
+	}
+	return stem, ""
+}
+
+var (
+	// apiForVersion matches artifact ids that contain a version themselves, such as log4j-1.2-api.
+	apiForVersion = regexp.MustCompile(`^(.+-\d[\d.]*-[a-z]+)-(\d+\..*)$`)
+	plainVersion  = regexp.MustCompile(`^\d+(\.\w+)*(-\d+)?$`)
+	// kafkaArtifact matches Kafka's modules. Other projects use such names too, but with versions of their own.
+	kafkaArtifact = regexp.MustCompile(`^(kafka[-_]|connect-|trogdor$)`)
+)
+
+// byName returns the coordinates that a file name stands for, if the catalog leaves no doubt about the group.
+func (c Catalog) byName(name string) (Coordinates, bool) {
+	artifact, version := SplitJarName(name)
+	var exact []Coordinates
+	groups := map[string]bool{}
+	for _, known := range c {
+		if known.File() == name {
+			exact = append(exact, known)
+		}
+		isModule := known.Group == KafkaGroup && known.Version == version && kafkaArtifact.MatchString(artifact)
+		if known.Artifact == artifact || isModule {
+			groups[known.Group] = true
+		}
+	}
+	if exact = lo.Uniq(exact); len(exact) == 1 {
+		return exact[0], true
+	}
+	if len(groups) != 1 || !plainVersion.MatchString(version) {
+		return Coordinates{}, false
+	}
+	return jarCoordinates(lo.Keys(groups)[0], artifact, version), true
+}
+
+var (
+	manifestVersion = regexp.MustCompile(`(?m)^(?:Implementation|Bundle)-Version: *(\S+)`)
+	numbers         = regexp.MustCompile(`\d+`)
+)
+
+// manifestAllows reports whether the manifest states no version, or one that begins with the same three numbers.
+func manifestAllows(j jar.Reader, version string) bool {
+	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest states nothing
+	leading := func(text string) []string { return append(numbers.FindAllString(text, 3), "0", "0", "0")[:3] }
+	stated := manifestVersion.FindAllStringSubmatch(string(manifest), -1)
+	return len(stated) == 0 || slices.ContainsFunc(stated, func(m []string) bool {
+		return slices.Equal(leading(m[1]), leading(version))
+	})
+}
+
+// declaredArtifacts returns the valid coordinates in a jar's META-INF/maven/GROUP/ARTIFACT/pom.properties files.
+func declaredArtifacts(j jar.Reader) ([]Coordinates, error) {
+	var declared []Coordinates
+	for _, entry := range jar.Files(j) {
+		if ok, _ := path.Match("META-INF/maven/*/*/pom.properties", entry); !ok {
+			continue
+		}
+		text, err := j.Read(entry)
+		if err != nil {
+			return nil, err
+		}
+		values := map[string]string{}
+		for line := range strings.Lines(string(text)) {
+			key, value, _ := strings.Cut(line, "=")
+			values[strings.TrimSpace(key)] = strings.TrimSpace(value)
+		}
+		c, err := release.ParseCoordinates(
+			fmt.Sprintf("%s:%s:%s", values["groupId"], values["artifactId"], values["version"]))
+		if err == nil {
+			declared = append(declared, c)
+		}
+	}
+	return lo.Uniq(declared), nil
+}

@@ -1,0 +1,66 @@
+package bundle
+
+import (
+	"os"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// entryMap is a jar in memory.
+type entryMap map[string]string
+
+func (e entryMap) Names() []string { return lo.Keys(e) }
+
+func (e entryMap) Read(name string) ([]byte, error) {
+	if text, ok := e[name]; ok {
+		return []byte(text), nil
+	}
+	return nil, os.ErrNotExist
+}
+
+func TestIdentify(t *testing.T) {
+	catalog := Catalog{
+		"a": jarCoordinates("org.lz4", "lz4-java", "1.8.0"),
+		"b": jarCoordinates("at.yawk.lz4", "lz4-java", "1.10.1"),
+		"c": jarCoordinates("com.github.luben", "zstd-jni", "1.5.6-4"),
+		"d": jarCoordinates(KafkaGroup, "kafka-clients", "4.1.0"),
+	}
+	pom := func(artifact, version string) entryMap {
+		return entryMap{"META-INF/maven/g/a/pom.properties": "groupId=g\r\nartifactId=" + artifact + "\nversion=" + version}
+	}
+	tests := []struct {
+		name     string
+		file     string
+		digest   string
+		entries  entryMap
+		want     string
+		embedded int
+	}{
+		{name: "the digest beats the name", file: "lz4-java-1.8.0.jar", digest: "b", want: "at.yawk.lz4:lz4-java:1.10.1"},
+		{name: "the POM beats the name", file: "lz4-java-1.8.0.jar", entries: pom("lz4-java", "2"), want: "g:lz4-java:2"},
+		{name: "a jar without a version", file: "x.jar", entries: pom("a", "2"), want: "g:a:2"},
+		{name: "a classifier", file: "a-2-linux.jar", entries: pom("a", "2"), want: "g:a:2:jar:linux"},
+		{name: "a number in the id", file: "l-1.2-api-2.4.jar", entries: pom("l-1.2-api", "2.4"), want: "g:l-1.2-api:2.4"},
+		{name: "a shaded POM is not the jar's", file: "agent-1.0.jar", entries: pom("a", "2"), embedded: 1},
+		{name: "a new version of a known artifact", file: "zstd-jni-1.5.7-1.jar", want: "com.github.luben:zstd-jni:1.5.7-1"},
+		{name: "a module of Kafka", file: "connect-runtime-4.1.0.jar", want: KafkaGroup + ":connect-runtime:4.1.0"},
+		{name: "another project named like one", file: "kafka-oauth-client-0.15.0.jar"},
+		{name: "an artifact with two groups", file: "lz4-java-1.9.0.jar"},
+		{
+			name:    "the manifest contradicts the name",
+			file:    "zstd-jni-1.5.6-4.jar",
+			entries: entryMap{"META-INF/MANIFEST.MF": "Bundle-Version: 1.5.7.1\r\n"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			l := Library{Path: "libs/" + test.file, SHA256: test.digest}
+			require.NoError(t, catalog.Identify(&l, test.entries))
+			assert.Equal(t, test.want, lo.Ternary(l.Evidence == "", "", l.Coordinates.String()))
+			assert.Len(t, l.Embedded, test.embedded)
+		})
+	}
+}

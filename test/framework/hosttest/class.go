@@ -1,0 +1,57 @@
+package hosttest
+
+import (
+	"encoding/binary"
+	"strings"
+)
+
+// Class returns a public class file without code. Each of methods is either the name of a method that it declares, or
+// "CLASS.NAME" for one that it refers to.
+func Class(name string, methods ...string) string {
+	var pool, declared []byte
+	constants := 0
+	u2 := func(b []byte, values ...int) []byte {
+		for _, v := range values {
+			b = binary.BigEndian.AppendUint16(b, uint16(v))
+		}
+		return b
+	}
+	// The tags are those of JVMS table 4.4-A.
+	constant := func(tag byte, values ...int) int {
+		pool = u2(append(pool, tag), values...)
+		constants++
+		return constants
+	}
+	utf8 := func(text string) int {
+		index := constant(1, len(text))
+		pool = append(pool, text...)
+		return index
+	}
+	class := func(name string) int { return constant(7, utf8(name)) }
+	const public = 0x0001
+	const native = 0x0100
+	header := u2(nil, public, class(name), class("java/lang/Object"), 0, 0)
+	count := 0
+	for _, method := range methods {
+		if owner, called, isCall := strings.Cut(method, "."); isCall {
+			constant(10, class(owner), constant(12, utf8(called), utf8("()V")))
+			continue
+		}
+		declared = u2(declared, public|native, utf8(method), utf8("()V"), 0)
+		count++
+	}
+	const java8 = 52
+	file := append(u2(nil, 0xcafe, 0xbabe, 0, java8, constants+1), pool...)
+	file = append(u2(append(file, header...), count), declared...)
+	return string(u2(file, 0))
+}
+
+// Library returns a jar whose pom.properties declares GROUP:ARTIFACT:VERSION, with one class that has those methods.
+func Library(coordinates, class string, methods ...string) Contents {
+	parts := strings.Split(coordinates, ":")
+	return Contents{
+		class + ".class": Class(class, methods...),
+		"META-INF/maven/" + parts[0] + "/" + parts[1] + "/pom.properties": "groupId=" + parts[0] +
+			"\nartifactId=" + parts[1] + "\nversion=" + parts[2] + "\n",
+	}
+}
