@@ -2,183 +2,464 @@ package patch
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
+	"maps"
 	"slices"
 	"strings"
+	"testing/fstest"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/patch/anchor"
 )
 
-// Import returns the files in patches/ that must change for the plan to produce the edited tree. Only hunks and new
-// classes may have been edited; any other edit is an error that names its line. data holds the current catalog.
+// importer derives the catalog from a patched tree.
+type importer struct {
+	plan     *Plan
+	upstream fs.FS
+	data     fs.FS
+	catalog  *anchor.Catalog
+	editor   *anchor.Editor
+	hooks    []*knownHook
+	// files are the upstream files that the tree changes, and classes the sources that it adds, by path.
+	files   []*editedFile
+	classes map[string][]byte
+}
+
+// knownHook is a hook of the catalog that applies to the target.
+type knownHook struct {
+	anchor.Hook
+	path string
+	// match is nil if the anchor does not match.
+	match *anchor.Match
+	found bool
+}
+
+// Import returns the files in anchors/ and patches/ that must change for the patch to produce the edited tree. data
+// holds the current catalog. The plan may have mismatches: a hunk that the tree has in a new place gets a new anchor
+// from this release on. An edit that hooks cannot express is an error that names its line.
 func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
-	original, err := p.Tree.WithoutHeaderCheck(upstream)
+	catalog, err := anchor.ReadCatalog(data)
 	if err != nil {
 		return Tree{}, err
 	}
-	var out Tree
-	for _, f := range original.Files {
-		text, err := fs.ReadFile(edited, f.Path)
-		if err == nil && f.Before != nil && string(text) != string(f.After) {
-			f, err = p.importHooks(f, text, data)
-			out.Files = append(out.Files, f)
-		}
-		if err != nil {
+	im := &importer{
+		plan:     p,
+		upstream: upstream,
+		data:     data,
+		catalog:  catalog,
+		editor:   anchor.NewEditor(data, catalog),
+		classes:  map[string][]byte{},
+	}
+	if err := im.readTree(edited); err != nil {
+		return Tree{}, err
+	}
+	if err := im.identifyBlocks(); err != nil {
+		return Tree{}, err
+	}
+	for _, f := range im.files {
+		if err := im.importFile(f); err != nil {
 			return Tree{}, err
 		}
 	}
-	catalog, err := anchor.ReadCatalog(overlayFS{FS: data, tree: out})
+	files, err := im.editor.Files()
 	if err != nil {
 		return Tree{}, err
 	}
-	updated, err := NewPlan(upstream, catalog, p.Target)
-	if err != nil {
+	if err := im.importClasses(files); err != nil {
 		return Tree{}, err
 	}
-	if err := updated.Err(); err != nil {
+	var out Tree
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		out.Files = append(out.Files, File{Path: name, After: files[name]})
+	}
+	if err := im.requireReproduced(out); err != nil {
 		return Tree{}, err
 	}
+	return out, nil
+}
 
-	// Apart from new classes, the edited tree must be what the updated hooks make of upstream's.
-	expected := overlayFS{FS: overlayFS{FS: upstream, tree: original}, tree: updated.Tree}
-	compare := func(name string, d fs.DirEntry, err error) error {
+// readTree sets files and classes.
+func (im *importer) readTree(edited fs.FS) error {
+	err := walkFiles(im.upstream, func(name string) error {
+		// A tree from Maven has only some modules.
+		if anchor.IsMainSource(name) && !exists(edited, name) && exists(edited, sourceRoot(name)) {
+			return fmt.Errorf("%s is missing; the patch cannot delete upstream's files", name)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return walkFiles(edited, func(name string) error {
+		src, err := fs.ReadFile(im.upstream, name)
+		isNew := errors.Is(err, fs.ErrNotExist)
+		if name == suppressions || isNew && !anchor.IsMainSource(name) {
+			return nil // the tool, a build or an editor wrote it
+		}
+		if err != nil && !isNew {
+			return err
+		}
+		text, err := fs.ReadFile(edited, name)
+		if err != nil || !isNew && bytes.Equal(src, text) {
+			return err
+		}
+		if err := requireResolved(name, anchor.SplitLines(text)); err != nil {
+			return err
+		}
+		switch {
+		case !anchor.IsMainSource(name):
+			return fmt.Errorf("%s differs from upstream's; the patch changes only Java and Scala below src/main", name)
+		case isNew && !exists(im.upstream, sourceRoot(name)):
+			return fmt.Errorf("%s: upstream's sources lack %s; pass the same --source or --dir as to 'apply'",
+				name, sourceRoot(name))
+		case isNew:
+			im.classes[name] = text
+			return nil
+		}
+		f := splitImports(name, src, text)
+		im.files = append(im.files, f)
+		return f.findBlocks(im.plan.Matches)
+	})
+}
+
+func walkFiles(tree fs.FS, visit func(name string) error) error {
+	return fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && d.Name() == ".git" {
 			return fs.SkipDir
 		}
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}
-		_, err = fs.Stat(upstream, name)
-		ours := errors.Is(err, fs.ErrNotExist)
-		if ours && !isMainSource(name) {
-			return nil // a build or an editor left it
-		}
-		text, err := fs.ReadFile(edited, name)
-		if err != nil {
-			return err
-		}
-		if ours {
-			return out.importClass(name, text, data)
-		}
-		want, err := fs.ReadFile(expected, name)
-		if err != nil {
-			return err
-		}
-		return checkSame(name, anchor.SplitLines(want), anchor.SplitLines(text))
-	}
-	for _, tree := range []fs.FS{upstream, edited} {
-		if err := fs.WalkDir(tree, ".", compare); err != nil {
-			return Tree{}, err
-		}
-	}
-	return out, nil
+		return visit(name)
+	})
 }
 
-func isMainSource(name string) bool {
-	extension := path.Ext(name)
-	return strings.Contains(name, "/src/main/") && (extension == ".java" || extension == ".scala")
+func exists(tree fs.FS, name string) bool {
+	_, err := fs.Stat(tree, name)
+	return err == nil
 }
 
-// importClass adds the file in patches/ for a class that upstream does not have, unless data has it already.
-func (t *Tree) importClass(name string, text []byte, data fs.FS) error {
-	file := anchor.PatchFile(name)
-	if want, _ := anchor.NewClassPath(file, text); want != name {
-		return fmt.Errorf("%s: the package clause does not match the directory; correct one of them", name)
+func sourceRoot(name string) string {
+	module, _, _ := strings.Cut(name, "/src/main/")
+	return module + "/src/main"
+}
+
+// identifyBlocks finds the block of every hook, by its reason or by the name of its hunk.
+func (im *importer) identifyBlocks() error {
+	for _, f := range im.catalog.For(im.plan.Target) {
+		for _, hook := range f.Hooks {
+			if hook.Place.Op == anchor.Import {
+				continue
+			}
+			known := &knownHook{Hook: hook, path: f.Path}
+			if i := slices.IndexFunc(im.plan.Matches, func(m anchor.Match) bool { return m.Pos == hook.Pos }); i >= 0 {
+				known.match = &im.plan.Matches[i]
+			}
+			im.hooks = append(im.hooks, known)
+		}
 	}
-	old, err := fs.ReadFile(data, file)
-	if owner, _ := anchor.NewClassPath(file, old); err == nil && owner != name {
-		return fmt.Errorf("%s: %s already belongs to another class; rename the new one", name, file)
+	blocks := lo.FlatMap(im.files, func(f *editedFile, _ int) []*block { return f.blocks })
+	// Hooks may share a reason, so those that have not moved choose first.
+	for _, isNear := range []func(*block, *knownHook) bool{
+		func(b *block, h *knownHook) bool { return b.isAt(h.match) },
+		func(b *block, h *knownHook) bool { return b.file.path == h.path },
+		func(*block, *knownHook) bool { return true },
+	} {
+		for _, h := range im.hooks {
+			for _, b := range blocks {
+				name, _ := b.named()
+				if !h.found && b.hook == nil && (b.label == h.Why || name == h.Hunk) && isNear(b, h) {
+					b.hook = h
+					h.found = true
+				}
+			}
+		}
 	}
-	if !bytes.Equal(old, text) {
-		t.Files = append(t.Files, File{Path: file, After: text})
+	for _, b := range blocks {
+		if name, _ := b.named(); b.hook == nil && name == "" {
+			return b.errorf("no further hunk has this reason; for a new hunk, or a new reason, write '%sHOOK[/PART]: REASON'",
+				anchor.Mark)
+		}
+	}
+	for _, h := range im.hooks {
+		if !h.found {
+			return fmt.Errorf("%s: the tree lacks hunk %s and its comment; put it back or, if this release does not "+
+				"need it, limit its releases or delete it at %s", h.path, h.Hunk, h.Pos)
+		}
 	}
 	return nil
 }
 
-// checkSame reports the first line that differs.
-func checkSame(name string, want, updated []string) error {
-	for i := range max(len(want), len(updated)) {
-		line := lo.NthOrEmpty(want, i)
-		if i >= len(updated) || updated[i] != line {
-			return fmt.Errorf("%s:%d: expected %q; only code between a comment of this patch and upstream's next line can "+
-				"be imported", name, i+1, anchor.Excerpt(line))
+func (im *importer) importFile(f *editedFile) error {
+	if len(f.blocks) == 0 {
+		return nil // only imports are left of hunks that have moved
+	}
+	for _, statement := range f.imports {
+		name := strings.TrimSuffix(strings.TrimPrefix(statement, "import "), ";")
+		if err := im.editor.AddImport(f.path, name); err != nil {
+			return err
+		}
+	}
+	for i, b := range f.blocks {
+		if err := im.importBlock(b, f.blocks[:i], f.blocks[i+1:]); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// importHooks returns the hunk file of f, updated with the code that follows each marker comment in text.
-func (p *Plan) importHooks(f File, text []byte, data fs.FS) (File, error) {
-	original := sections(f.After)
-	updated := sections(text)
-	edits := slices.DeleteFunc(slices.Clone(f.Edits), func(e Edit) bool { return e.HunkPos == "" }) // imports
-	var out File
-	line := 1
-	for i := range max(len(original), len(updated)) {
-		if i >= len(original) || i >= len(updated) || i > 0 && updated[i][0] != original[i][0] {
-			return File{}, fmt.Errorf("%s:%d: a comment of this patch was added, removed or changed here or above", f.Path, line)
-		}
-		line += len(updated[i])
-		if i == 0 {
-			continue
-		}
-		e := edits[i-1]
-		// A section is the comment, the hunk's code, and upstream's lines, whose number must not have changed.
-		upstreamLines := len(original[i]) - e.NewLines.Count
-		code := updated[i][1:max(1, len(updated[i])-upstreamLines)]
-		if slices.Equal(code, original[i][1:e.NewLines.Count]) {
-			continue
-		}
-		match, _ := lo.Find(p.Matches, func(m anchor.Match) bool { return m.Pos == e.Pos })
-		body := f.body(match, code)
-		for _, older := range match.Source.Older {
-			if strings.Contains(body+match.Source.Place.Body, older.From) {
-				return File{}, fmt.Errorf(
-					"%s:%d: the code of hook %s depends on the release: where others have %q, %s has %q; edit it in %s",
-					f.Path, line-len(updated[i])+1, match.Hook, older.From, older.Releases, older.To, match.Source.HunkPos)
-			}
-		}
-		var err error
-		if out.After == nil {
-			out.Path = anchor.PatchFile(f.Path)
-			if out.After, err = fs.ReadFile(data, out.Path); err != nil {
-				return File{}, err
-			}
-		}
-		if out.After, err = anchor.ReplaceHunk(out.Path, out.After, match.Source.Hunk, body); err != nil {
-			return File{}, err
-		}
+// importBlock updates the hunk and the anchor of a block, given the blocks above and below it in its file.
+func (im *importer) importBlock(b *block, above, below []*block) error {
+	file := b.file.path
+	name, why := b.named()
+	known := b.hook
+	hook := anchor.Hook{Hunk: name}
+	if known != nil {
+		hook = known.Hook
 	}
-	return out, nil
+	hook.Why = why
+	if b.keepsAnchor() {
+		hook.Place.Body = im.storedBody(b, hook, known.match.Fragment)
+		if hook.Why == known.Why && hook.Place.Body == known.Place.Body {
+			return nil // another place of the same hunk may have the edit
+		}
+		return im.editor.PutHunk(file, hook)
+	}
+
+	place, err := im.derivePlace(b, hook, above, below)
+	if err != nil {
+		return err
+	}
+	place.Body = im.storedBody(b, hook, place.Fragment)
+	hook.Place = place
+	ahead := ""
+	if next := b.neighbor(below); next != nil {
+		ahead = next.hook.Pos
+	}
+	version := im.plan.Target.Release.Version
+	switch {
+	case known == nil:
+		return im.addHook(b, hook, ahead)
+	case known.path == file && (known.match != nil || known.Releases.BeginsAt(version)):
+		return cmp.Or(im.editor.PutHunk(file, hook), im.editor.Update(file, hook))
+	}
+
+	// Upstream has changed, so the earlier releases keep what they have.
+	if err := im.editor.Update(known.path, known.Until(version)); err != nil {
+		return err
+	}
+	hook = hook.Since(version)
+	switch {
+	case known.path != file:
+		return im.addHook(b, hook, ahead)
+	case hook.Why == known.Why && hook.Place.Body == known.Place.Body:
+		return im.editor.Add(file, hook, ahead)
+	}
+	separator := "/"
+	if strings.Contains(hook.Hunk, "/") {
+		separator = "-"
+	}
+	hook.Hunk += separator + "since-" + anchor.Boundary(version)
+	return im.addHook(b, hook, ahead)
 }
 
-// sections splits a file before each marker comment.
-func sections(text []byte) [][]string {
-	out := [][]string{nil}
-	for _, l := range anchor.SplitLines(text) {
-		if strings.HasPrefix(strings.TrimSpace(l), anchor.Mark) {
-			out = append(out, nil)
-		}
-		out[len(out)-1] = append(out[len(out)-1], l)
+// addHook adds an anchor and its hunk. The hunk may exist if a hook of several places has moved to this file.
+func (im *importer) addHook(b *block, hook anchor.Hook, ahead string) error {
+	file := b.file.path
+	taken, err := im.editor.HasHunk(file, hook.Hunk)
+	if err != nil {
+		return err
 	}
-	return out
+	sharesHunk := func(other *block) bool {
+		return other.index < b.index && other.label == b.label && !other.keepsAnchor()
+	}
+	if taken && !slices.ContainsFunc(b.file.blocks, sharesHunk) {
+		return b.errorf("%s already has a hunk %s; name this one '%sHOOK/PART: REASON'",
+			anchor.PatchFile(file), hook.Hunk, anchor.Mark)
+	}
+	return cmp.Or(im.editor.PutHunk(file, hook), im.editor.Add(file, hook, ahead))
 }
 
-// body strips the indentation, and upstream's text around a replacement, from applied code.
-func (f File) body(match anchor.Match, code []string) string {
-	text := strings.TrimSuffix(strings.Join(code, ""), "\n")
-	if match.Op == anchor.Replace {
-		line := strings.TrimSuffix(anchor.SplitLines(f.Before)[match.Start-1], "\n")
-		text = strings.TrimPrefix(text, line[:match.Column])
-		text = strings.TrimSuffix(text, line[match.Column+len(match.Fragment):])
-		if strings.Contains(match.Source.Place.Body, anchor.Placeholder) {
-			text = strings.Replace(text, match.Fragment, anchor.Placeholder, 1)
+// keepsAnchor reports whether the block is where its anchor puts it, and changes no more of upstream's line.
+func (b *block) keepsAnchor() bool {
+	if b.hook == nil || !b.isAt(b.hook.match) || b.indent != b.hook.match.Indent {
+		return false
+	}
+	if !b.replaces {
+		return true
+	}
+	_, ok := b.replacementOf(b.hook.match.Fragment)
+	return ok
+}
+
+// storedBody returns the code of a block as patches/ has to have it.
+func (im *importer) storedBody(b *block, hook anchor.Hook, fragment string) string {
+	older := hook.Older.For(im.plan.Target.Release.Version)
+	body := b.text()
+	if b.replaces {
+		body, _ = b.replacementOf(fragment)
+	}
+	if anchor.Fill(older.Apply(hook.Place.Body), fragment) == body {
+		return hook.Place.Body
+	}
+	if b.replaces {
+		body = withPlaceholder(body, fragment)
+	}
+	return older.Undo(hook.Place.Body, body)
+}
+
+// neighbor returns the first of blocks that is inserted between the same two lines as b and keeps its anchor, or nil.
+func (b *block) neighbor(blocks []*block) *block {
+	return lo.FindOrElse(blocks, nil, func(other *block) bool {
+		return !b.replaces && !other.replaces && other.at == b.at && other.keepsAnchor()
+	})
+}
+
+// derivePlace returns the shortest anchor that puts a hunk where the block is.
+func (im *importer) derivePlace(b *block, hook anchor.Hook, above, below []*block) (anchor.Place, error) {
+	var candidates []anchor.Place
+	derive := func(line int, op anchor.Op, fragments ...string) {
+		if place, ok := anchor.Derive(b.file.src, line, op); ok {
+			for _, place.Fragment = range fragments {
+				candidates = append(candidates, place)
+			}
 		}
 	}
-	return strings.ReplaceAll(strings.TrimPrefix(text, match.Indent), "\n"+match.Indent, "\n")
+	// Between two lines, the hunks after the first precede those before the second.
+	hasOp := func(other *block, op anchor.Op) bool { return other != nil && other.hook.match.Op == op }
+	if b.replaces {
+		// With the fragment that it had, a hunk whose code is unchanged stays the same.
+		derive(b.at+1, anchor.Replace, append([]string{hook.PlaceIn(im.plan.Target).Fragment}, b.fragments()...)...)
+	} else {
+		if !hasOp(b.neighbor(below), anchor.After) {
+			derive(b.at+1, anchor.Before, "")
+		}
+		isBefore := func(other *block) bool { return hasOp(b.neighbor([]*block{other}), anchor.Before) }
+		if !slices.ContainsFunc(above, isBefore) {
+			derive(b.at, anchor.After, "")
+		}
+		slices.SortStableFunc(candidates, func(a, b anchor.Place) int {
+			return cmp.Or(len(a.Anchor)-len(b.Anchor), len(a.Anchor.String())-len(b.Anchor.String()))
+		})
+	}
+	for _, place := range candidates {
+		place.Body = b.text()
+		fits := true
+		if b.replaces {
+			place.Body, fits = b.replacementOf(place.Fragment)
+		}
+		matches, _ := anchor.Locate(b.file.path, b.file.src, []anchor.Hook{{Place: place}}, im.plan.Target)
+		if fits && len(matches) == 1 && b.isAt(&matches[0]) && matches[0].Indent == b.indent {
+			return place, nil
+		}
+	}
+	return anchor.Place{}, b.errorf("found no unique anchor; put the hunk directly above or below a distinctive line " +
+		"of upstream's that it does not repeat, and indent its comment like that line")
+}
+
+// importClasses adds the files in patches/ of the classes that are new or were edited.
+func (im *importer) importClasses(files map[string][]byte) error {
+	older := map[string]anchor.Substitutions{}
+	for _, f := range im.catalog.For(im.plan.Target) {
+		if f.New != nil && im.classes[f.Path] == nil {
+			return fmt.Errorf("%s is missing; to remove the class, delete %s", f.Path, anchor.PatchFile(f.Path))
+		}
+		older[f.Path] = f.Older
+	}
+	for _, name := range slices.Sorted(maps.Keys(im.classes)) {
+		text := im.classes[name]
+		file := anchor.PatchFile(name)
+		if want, _ := anchor.NewClassPath(file, text); want != name {
+			return fmt.Errorf("%s: the package clause does not match the directory; correct one of them", name)
+		}
+		old, err := fs.ReadFile(im.data, file)
+		if owner, _ := anchor.NewClassPath(file, old); err == nil && owner != name || files[file] != nil {
+			return fmt.Errorf("%s: %s already belongs to another class; rename the new one", name, file)
+		}
+		if stored := older[name].Undo(string(old), string(text)); stored != string(old) {
+			files[file] = []byte(stored)
+		}
+	}
+	return nil
+}
+
+// requireReproduced applies the changed catalog, and compares the result with the tree.
+func (im *importer) requireReproduced(changes Tree) error {
+	data, err := withFiles(im.data, changes)
+	if err != nil {
+		return err
+	}
+	catalog, err := anchor.ReadCatalog(data)
+	if err != nil {
+		return err
+	}
+	plan, err := NewPlan(im.upstream, catalog, im.plan.Target)
+	if err != nil {
+		return err
+	}
+	if err := plan.Err(); err != nil {
+		return err
+	}
+	result := overlayFS{FS: im.upstream, tree: plan.Tree}
+	for _, name := range slices.Sorted(maps.Keys(im.classes)) {
+		if text, _ := result.ReadFile(name); !bytes.Equal(text, im.classes[name]) {
+			return fmt.Errorf("%s: the patch would not give this text; check the releases, modes and older rules "+
+				"of the class in anchors/", name)
+		}
+	}
+	for _, f := range im.files {
+		text, err := result.ReadFile(f.path)
+		if err != nil {
+			return err
+		}
+		if err := f.requireSame(splitImports(f.path, f.src, text)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// requireSame reports the first difference from the applied file, except for hunk names and the order of imports.
+func (f *editedFile) requireSame(applied *editedFile) error {
+	if missing, _ := lo.Difference(applied.imports, f.imports); len(missing) > 0 {
+		return fmt.Errorf("%s lacks %q; put it back, or remove it in anchors/", f.path, missing[0])
+	}
+	lines := slices.Clone(f.lines)
+	for _, b := range f.blocks {
+		_, why := b.named()
+		lines[b.index] = b.indent + anchor.Mark + why + "\n"
+	}
+	for i := range max(len(lines), len(applied.lines)) {
+		if want := lo.NthOrEmpty(applied.lines, i); want != lo.NthOrEmpty(lines, i) {
+			return fmt.Errorf("%s:%d: expected %q; a hunk is indented at least like its comment, is the same in all its "+
+				"places, and has no text that its older rules replace", f.path, f.numbers[i], anchor.Excerpt(want))
+		}
+	}
+	return nil
+}
+
+// withFiles returns the catalog's files in data with the changes. Unlike an [overlayFS], it lists new files.
+func withFiles(data fs.FS, changes Tree) (fs.FS, error) {
+	files := fstest.MapFS{}
+	for _, dir := range []string{"anchors", "patches"} {
+		err := fs.WalkDir(data, dir, func(name string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			text, err := fs.ReadFile(data, name)
+			files[name] = &fstest.MapFile{Data: text}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range changes.Files {
+		files[f.Path] = &fstest.MapFile{Data: f.After}
+	}
+	return files, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/samber/lo"
@@ -77,6 +78,16 @@ func newFile(name string, text []byte) File {
 		After: text,
 		Edits: []Edit{{Owner: ownerOf(name), OldLines: Lines{First: 1}, NewLines: Lines{First: 1, Count: count}}},
 	}
+}
+
+// With returns the tree with further files that upstream does not have, given by path.
+func (t Tree) With(files map[string][]byte) Tree {
+	t.Files = slices.Clone(t.Files)
+	for name, text := range files {
+		t.Files = append(t.Files, newFile(name, text))
+	}
+	sortFiles(t.Files)
+	return t
 }
 
 func ownerOf(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }

@@ -15,7 +15,7 @@ import (
 // requireModuleSources refuses a patch to an unpinned module that the source tree lacks. A tree from git has all
 // modules, so such a patch can be applied to it, though not compiled.
 func (b *Build) requireModuleSources() error {
-	if b.config.scope() == upstream.HookedModules {
+	if b.scope() != upstream.AllModules {
 		return nil
 	}
 	diff := b.ExtraPatches.Text()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/mod/sumdb/dirhash"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/safefs/outdir"
@@ -46,13 +47,14 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 	if in.Tree, err = in.Tree.WithoutHeaderCheck(b.Source.FS); err != nil {
 		return err
 	}
-	diff, err := in.Tree.DiffFile(b.Target, b.Tool)
+	diff, err := b.sourceDiff(in.Tree)
 	if err != nil {
 		return err
 	}
 	if b.direct != nil && !b.Source.HasBuild {
 		in.Tree = treeOf(b.direct) // the generated build has to include the modules of dependents
 	}
+	in.Tree = b.withResources(in.Tree)
 	if len(b.Source.Skipped) > 0 {
 		b.Log.Warn("skipped paths that are not regular files", "paths", b.Source.Skipped)
 	}
@@ -69,6 +71,23 @@ func (b *Build) WriteTree(ctx context.Context, dir string) (err error) {
 		}
 		return os.WriteFile(filepath.Join(tmp, treeSumFile), []byte(sum), 0o644)
 	})
+}
+
+// SourceDiff returns the diff for those who build Kafka themselves. Unlike that of the bundle, it adds the resources
+// that identify the patch in their jars. The Apply stage must have run.
+func (b *Build) SourceDiff() ([]byte, error) { return b.sourceDiff(b.Tree) }
+
+func (b *Build) sourceDiff(tree patch.Tree) ([]byte, error) {
+	body, err := b.withResources(tree).Diff()
+	return append([]byte(b.Tree.Header(b.Target, b.Tool)), body...), err
+}
+
+// withResources adds [bundle.Contents.TreeResources], unless hunks are missing: such jars are of no generation.
+func (b *Build) withResources(tree patch.Tree) patch.Tree {
+	if b.Conflicts() != nil {
+		return tree
+	}
+	return tree.With(b.TreeResources())
 }
 
 // CheckTreeDir refuses a directory unless it is missing, empty, or an unmodified result of [Build.WriteTree].

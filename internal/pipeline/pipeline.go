@@ -73,6 +73,9 @@ type Pipeline struct {
 	// ExtraPatches are applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
 	ExtraPatches patch.Series
 	CustomPatch  *patch.ExtraPatch
+	// Repair is for maintainers. The sources have all of the broker's modules, and a hunk whose anchor does not match
+	// becomes a conflict in the tree. A build with such a conflict fails at Resolve, and so never yields jars.
+	Repair bool
 	// JDK has the user's choice of a JDK. The release's requirements are added to it.
 	JDK toolchain.JDKRequirement
 	// Outputs has the expected digests of the jars. The zero value expects none.

@@ -120,7 +120,7 @@ func (b *Build) adoptOrigin(claimed bundle.Statement) error {
 	if b.Sources != nil || r.Status == release.Untested {
 		return nil
 	}
-	locked, err := client.LockedSources(r, b.config.scope())
+	locked, err := client.LockedSources(r, b.scope())
 	for _, jar := range locked {
 		b.Sources = append(b.Sources, maven.Artifact{Coordinates: jar.Coordinates, SHA256: jar.SHA256})
 	}

@@ -3,7 +3,6 @@ package pipeline
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/drift"
@@ -16,7 +15,7 @@ import (
 // Sources returns the tree of a release, with every module that the configured patches affect. If an untested
 // release has no sources, the [*upstream.UnavailableError] describes what its jars reveal.
 func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree, error) {
-	tree, err := p.Upstream.Sources(ctx, r, p.scope())
+	tree, err := p.Upstream.Sources(ctx, r, p.Scope(r))
 	if unavailable, ok := errors.AsType[*upstream.UnavailableError](err); ok && r.Status == release.Untested {
 		if changes, err := p.UpstreamChanges(ctx, r); err == nil {
 			unavailable.Note = "Its jars are published. " + changes.Summary()
@@ -25,17 +24,20 @@ func (p *Pipeline) Sources(ctx context.Context, r release.Release) (*source.Tree
 	return tree, err
 }
 
-// scope returns the modules that the configured patches can affect.
-func (p *Pipeline) scope() upstream.Scope {
-	unhooked := func(module string) bool { return module != "core" && module != "metadata" }
-	if len(p.ExtraPatches) > 0 {
+// Scope returns the modules that the configured patches can affect in a release.
+func (p *Pipeline) Scope(r release.Release) upstream.Scope {
+	switch {
+	case len(p.ExtraPatches) > 0:
 		return upstream.AllModules
+	case p.CustomPatch != nil:
+		return upstream.ScopeOf(r, compile.ModulesIn(p.CustomPatch.Text)...)
+	case p.Repair:
+		return max(upstream.BrokerModules, upstream.ScopeOf(r, p.Catalog.Modules(r)...))
 	}
-	if p.CustomPatch != nil && slices.ContainsFunc(compile.ModulesIn(p.CustomPatch.Text), unhooked) {
-		return upstream.AllModules
-	}
-	return upstream.HookedModules
+	return upstream.ScopeOf(r, p.Catalog.Modules(r)...)
 }
+
+func (b *Build) scope() upstream.Scope { return b.config.Scope(b.Target.Release) }
 
 // UpstreamChanges compares the published jars of an untested release with those of the supported release before
 // it, in the files that the patch changes. It does not need the new release's sources.
@@ -65,7 +67,11 @@ func (p *Pipeline) UpstreamChanges(ctx context.Context, r release.Release) (drif
 		}
 		jars[module] = [2]string{before[0].Path, after[0].Path}
 	}
-	sourcesJars, err := p.Upstream.Artifacts(ctx, previous, "source")
+	lockedSources, err := p.Upstream.LockedSources(previous, p.Scope(previous))
+	if err != nil {
+		return drift.Changes{}, err
+	}
+	sourcesJars, err := resolver.Resolve(ctx, lockedSources)
 	if err != nil {
 		return drift.Changes{}, err
 	}

@@ -61,7 +61,18 @@ func (b *Build) checkAnchors(context.Context) (err error) {
 		return fmt.Errorf("%s: %w", b.Target, err)
 	}
 	b.Plan = plan
+	if p.Repair && errkind.Of(plan.Err()) == errkind.Drift {
+		return nil
+	}
 	return plan.Err()
+}
+
+// Conflicts returns the error about the anchors that do not match, if [Pipeline.Repair] has let them pass.
+func (b *Build) Conflicts() error {
+	if b.Plan == nil {
+		return nil
+	}
+	return b.Plan.Err()
 }
 
 func (b *Build) applyHunks(context.Context) (err error) {
@@ -70,14 +81,18 @@ func (b *Build) applyHunks(context.Context) (err error) {
 		if b.Tree, err = patch.ApplyDiff(b.Source.FS, custom.Text); err != nil {
 			return fmt.Errorf("%s: %w", custom.Name, err)
 		}
+		// The diff may come from generate. What it says about the jars is no longer true, and the bundle has its own.
+		b.Tree.Files = slices.DeleteFunc(b.Tree.Files, func(f patch.File) bool { return bundle.IsTreeResource(f.Path) })
 	} else {
-		b.Tree = b.Plan.Tree
+		if b.Tree, err = b.Plan.WithConflicts(b.Source.FS, b.config.Catalog); err != nil {
+			return err
+		}
 		b.CatalogDigest = b.config.Catalog.Digest()
 		if b.Diff, err = b.Tree.DiffFile(b.Target, b.Tool); err != nil {
 			return err
 		}
 	}
-	if b.config.scope() == upstream.AllModules {
+	if b.scope() > upstream.DefaultModules {
 		if b.Order, err = compile.ModuleOrder(b.Source.FS); err != nil {
 			return err
 		}
@@ -87,6 +102,9 @@ func (b *Build) applyHunks(context.Context) (err error) {
 }
 
 func (b *Build) resolveInputs(ctx context.Context) error {
+	if err := b.Conflicts(); err != nil {
+		return err
+	}
 	if err := b.requireModuleJars(); err != nil {
 		return err
 	}
@@ -130,7 +148,7 @@ func (b *Build) resolveLibraries(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if b.config.scope() == upstream.AllModules && pins.Uses[release.ExtraClasspath] != nil {
+	if b.scope() == upstream.AllModules && pins.Uses[release.ExtraClasspath] != nil {
 		if b.ExtraClasspath, err = client.Artifacts(ctx, t.Release, release.ExtraClasspath); err != nil {
 			return err
 		}
@@ -147,7 +165,7 @@ func (b *Build) checkDirectory(ctx context.Context) error {
 	if client.Dir == "" || r.Status == release.Untested {
 		return nil
 	}
-	locked, err := client.Fetch(ctx, r, b.config.scope())
+	locked, err := client.Fetch(ctx, r, b.scope())
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []st
 		Catalog: p.Catalog,
 		Known:   p.Sources,
 		Changes: p.UpstreamChanges,
-		New:     func(ctx context.Context, c *Candidate) (*source.Tree, error) { return c.Sources(ctx, p.Upstream) },
+		New:     func(ctx context.Context, c *Candidate) (*source.Tree, error) { return c.Sources(ctx, p) },
 		Checker: func(c Candidate) *Checker {
 			if c.Published {
 				return NewChecker(p, steps)

@@ -57,13 +57,14 @@ func findRefs(ctx context.Context, client *upstream.Client, refs []string) ([]Ca
 }
 
 // Sources fetches the candidate's tree, and fills in c.Commit or c.Version from it.
-func (c *Candidate) Sources(ctx context.Context, client *upstream.Client) (*source.Tree, error) {
+func (c *Candidate) Sources(ctx context.Context, p *pipeline.Pipeline) (*source.Tree, error) {
+	client := p.Upstream
 	if c.Published {
 		rel, err := c.Release(client.Matrix)
 		if err != nil {
 			return nil, err
 		}
-		tree, err := client.Sources(ctx, rel, upstream.HookedModules)
+		tree, err := client.Sources(ctx, rel, p.Scope(rel))
 		if err == nil {
 			c.Commit = cmp.Or(tree.Commit, c.Commit)
 		}

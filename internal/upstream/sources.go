@@ -19,11 +19,30 @@ import (
 // Scope selects the modules of a tree that is made from sources jars.
 type Scope int
 
-// The scopes.
+// The scopes. Each includes those before it.
 const (
-	HookedModules Scope = iota // core and metadata
-	AllModules                 // all that a user's patch can affect
+	DefaultModules Scope = iota // those of [maven.SourcesOf], which every build fetches
+	BrokerModules               // all that a broker runs
+	AllModules                  // all that a patch can affect
 )
+
+// ScopeOf returns the smallest scope that has the modules in the given directories.
+func ScopeOf(r release.Release, modules ...string) Scope {
+	scope := DefaultModules
+	for _, dir := range modules {
+		isDefault := slices.ContainsFunc(maven.SourcesOf(r), func(c maven.Coordinates) bool {
+			return release.ModuleFor(c.Artifact).Dir == dir
+		})
+		switch {
+		case isDefault:
+		case release.ModuleAt(dir).Broker:
+			scope = BrokerModules
+		default:
+			return AllModules
+		}
+	}
+	return scope
+}
 
 // Sources returns the source tree of a release: that in [Options.Dir], or else that of [Client.Fetch].
 func (c *Client) Sources(ctx context.Context, r release.Release, scope Scope) (*source.Tree, error) {
@@ -107,10 +126,13 @@ func (c *Client) fromMaven(ctx context.Context, r release.Release, scope Scope) 
 // LockedSources returns the sources jars that versions.lock pins for a release. It is an error if it has none.
 func (c *Client) LockedSources(r release.Release, scope Scope) ([]release.LockedArtifact, error) {
 	locked, err := c.Lock.Artifacts(r.String(), "source")
-	if err != nil || scope == HookedModules {
+	if err != nil || scope == DefaultModules {
 		return locked, err
 	}
 	extra, err := c.Lock.Artifacts(r.String(), release.ExtraSources)
+	extra = slices.DeleteFunc(extra, func(a release.LockedArtifact) bool {
+		return ScopeOf(r, release.ModuleFor(a.Coordinates.Artifact).Dir) > scope
+	})
 	return append(locked, extra...), err
 }
 
@@ -130,7 +152,7 @@ func (c *Client) fromUnlockedJars(
 	if err != nil {
 		return nil, err
 	}
-	if scope == AllModules {
+	if scope > DefaultModules {
 		pins, err := c.Pins(ctx, r)
 		if err != nil {
 			return nil, err

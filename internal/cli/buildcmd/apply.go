@@ -35,6 +35,10 @@ The exit code is 3 if an anchor does not match, and 4 if the tag was moved or th
 					return errkind.Invalid.Errorf("--%s has no effect with --no-build; remove one of them", flag)
 				}
 			}
+			if o.partial && (!o.noBuild || len(o.src.ExtraPatches) > 0 || o.src.CustomPatch != "") {
+				return errkind.Invalid.Errorf("--partial writes a tree in which to repair this tool's patch; " +
+					"expected it with --no-build, and without --with-patch and --only-patch")
+			}
 			return o.run(cmd.Context(), env)
 		},
 	}
@@ -43,5 +47,7 @@ The exit code is 3 if an anchor does not match, and 4 if the tag was moved or th
 	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: the tree's wrapper, then PATH")
 	f.BoolVar(&o.noBuild, "no-build", false,
 		"stop at a tree that Gradle can build; a single tree goes directly into --out")
+	f.BoolVar(&o.partial, "partial", false,
+		"for maintainers, with --no-build: write all broker modules, and mark hunks that do not apply as conflicts")
 	return cmd
 }

@@ -38,6 +38,7 @@ type buildOptions struct {
 	apply   bool
 	gradle  string
 	noBuild bool
+	partial bool
 }
 
 func (o *buildOptions) flags(cmd *cobra.Command) {
@@ -91,6 +92,7 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	}
 	p.JDK = o.compiler.JDKRequirement
 	p.SkipProof = o.noProof
+	p.Repair = o.partial
 	p.CacheUnpatched = true
 	if o.lockTo == "" {
 		if p.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
@@ -115,7 +117,7 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 		results = append(results, newBuildResult(b, paths, o.src.ExtraPatches))
-		return screen.printOutputs(b, paths)
+		return errors.Join(screen.printOutputs(b, paths), b.Conflicts())
 	})
 	if len(results) == 0 {
 		if ctx.Err() != nil {

@@ -133,6 +133,8 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 		if b.CustomPatch {
 			s.warnf("custom", "%s replaces this tool's patch: brokers have observers only if it adds them",
 				s.flags.src.CustomPatch)
+		} else if failed := len(b.Plan.Mismatches); failed > 0 {
+			s.warnf("anchors", "%d of %d do not match, and are marked as conflicts", failed, failed+len(b.Plan.Matches))
 		} else {
 			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Matches))
 		}
@@ -219,6 +221,11 @@ func (s *buildScreen) printOutputs(b *pipeline.Build, paths outputPaths) error {
 }
 
 func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
+	if s.flags.partial {
+		return fmt.Sprintf("edit the tree, then run with the same --source or --dir:\n"+
+			"  observer-patch --data . anchors import %s --mode %s --from %s",
+			b.Target.Release, b.Target.Mode, textutil.ShellQuote(filepath.Join(paths.Tree, "source")))
+	}
 	if paths.Bundle == "" {
 		return fmt.Sprintf("cd %s && %s", textutil.ShellQuote(filepath.Join(paths.Tree, "source")), b.GradleCommand())
 	}

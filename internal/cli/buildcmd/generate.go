@@ -52,7 +52,11 @@ func NewGenerate(env *cmdutil.Env) *cobra.Command {
 				if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 					return err
 				}
-				if err := outdir.WriteFile(file, b.Diff); err != nil {
+				diff, err := b.SourceDiff()
+				if err != nil {
+					return err
+				}
+				if err := outdir.WriteFile(file, diff); err != nil {
 					return err
 				}
 				rows = append(rows, generateResult{Target: b.Name(), Out: file, Summary: b.Tree.Summary()})

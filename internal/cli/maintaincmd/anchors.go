@@ -2,19 +2,23 @@ package maintaincmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/google/renameio/v2"
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/upstream"
@@ -48,7 +52,8 @@ func newExplainCommand(env *cmdutil.Env) *cobra.Command {
 		Use:   "explain --version V | --ref REF",
 		Short: "Show, for each broken anchor, what upstream changed around it",
 		Long: `For each anchor that does not match exactly once, show what happened to it since the last release in which it
-matched, and how upstream changed the enclosing method. Nothing is written.
+matched, how upstream changed the enclosing method, and the likely new anchor, in any broker module.
+Nothing is written.
 
 The release does not have to be in versions.yaml. With --ref, use a branch or tag of upstream's git.`,
 		Example: `  observer-patch anchors explain --version 4.4.0
@@ -77,14 +82,15 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 	known := func(ctx context.Context, r release.Release) (*source.Tree, error) {
-		return p.Upstream.Fetch(ctx, r, upstream.HookedModules)
+		return p.Upstream.Fetch(ctx, r, upstream.ScopeOf(r, p.Catalog.Modules(r)...))
 	}
+	p.Repair = true
 	tree, targets, err := o.open(ctx, p)
 	if err != nil {
 		return err
 	}
 	seen := map[string]bool{}
-	drifts := []sentinel.Drift{}
+	drifts := []explained{}
 	var text strings.Builder
 	for _, t := range targets {
 		plan, err := patch.NewPlan(tree.FS, p.Catalog, t)
@@ -101,8 +107,15 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			if err != nil {
 				return err
 			}
-			drifts = append(drifts, e.Drift())
+			proposal, err := propose(tree.FS, p.Catalog, t, e)
+			if err != nil {
+				return err
+			}
+			drifts = append(drifts, explained{Drift: e.Drift(), Proposal: proposal})
 			writeExplanation(&text, e)
+			if proposal != nil {
+				fmt.Fprintf(&text, "proposed anchor, for line %d of %s:\n%s\n", proposal.Line, proposal.Path, proposal.Entry)
+			}
 		}
 	}
 	if done, err := o.format.EncodeJSON(env.Out, drifts); done {
@@ -110,9 +123,37 @@ func (o *explainOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	}
 	if len(drifts) == 0 {
 		fmt.Fprintf(&text, "every anchor of %s matches exactly once\n", targets[0].Release)
+	} else {
+		text.WriteString("To repair them in a tree, see 'observer-patch anchors import --help'.\n")
 	}
 	_, err = io.WriteString(env.Out, text.String())
 	return err
+}
+
+// explained is the JSON output of explain for one anchor.
+type explained struct {
+	sentinel.Drift
+	Proposal *anchor.Proposal `json:"proposal,omitempty"`
+}
+
+// propose returns the likely new anchor of the hook that has a mismatch, or nil.
+func propose(tree fs.FS, catalog *anchor.Catalog, t release.Target, e sentinel.Explanation) (*anchor.Proposal, error) {
+	m := e.Miss
+	hooks := lo.FlatMap(catalog.For(t), func(f anchor.FileHooks, _ int) []anchor.Hook { return f.Hooks })
+	hook, found := lo.Find(hooks, func(h anchor.Hook) bool { return h.Pos == m.Pos })
+	if !found || m.Cause == anchor.Present || m.Cause == anchor.Patched {
+		return nil, nil
+	}
+	src, err := fs.ReadFile(tree, m.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	// If the earlier release shows that the code was deleted, whatever resembles it in this file is other code.
+	deleted := e.LastGood != "" && m.Cause == anchor.Deleted
+	if proposal := anchor.Propose(m.Path, src, hook, t); proposal != nil && !deleted {
+		return proposal, nil
+	}
+	return anchor.ProposeElsewhere(tree, m.Path, hook, t)
 }
 
 // open returns the selected source tree and its targets.
@@ -129,7 +170,7 @@ func (o *explainOptions) open(ctx context.Context, p *pipeline.Pipeline) (*sourc
 	if err != nil {
 		return nil, nil, err
 	}
-	tree, err := candidates[0].Sources(ctx, p.Upstream)
+	tree, err := candidates[0].Sources(ctx, p)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -172,12 +213,15 @@ func newImportCommand(env *cmdutil.Env) *cobra.Command {
 		Use:   "import VERSION --from TREE",
 		Short: "Copy your edits of a patched tree into anchors/ and patches/",
 		Long: `Copy what you changed in a tree of 'apply' into anchors/ and patches/ in the --data directory. You can
-edit this patch's own files, add new ones, and edit the code between an OBSERVER PATCH comment and
-upstream's next line.
+edit and add files of this patch, and edit or move any hunk with its OBSERVER PATCH comment. For a new hook, in any
+broker module, write '// OBSERVER PATCH: NAME: REASON' above the lines that you insert, or the line that you change.
+
+A hunk that is new or has moved gets the shortest unique anchor. If its old anchor does not match, as with the
+conflicts of 'apply --partial', earlier releases keep their anchor and their code.
 
 Any other edit is refused with its file and line, and nothing is written. If the tree was made with --with-patch,
 undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
-		Example: `  observer-patch --data . apply 4.1.0 --no-build --source maven --out patched
+		Example: `  observer-patch --data . apply 4.1.0 --no-build --partial --source maven --out patched
   observer-patch --data . anchors import 4.1.0 --from patched/source`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if env.DataDir == "" || from == "" {
@@ -190,6 +234,7 @@ undo that patch first: 'patch -R -p1 <fix.diff' in the tree.`,
 			if len(targets) != 1 {
 				return errkind.Invalid.Errorf("--from is the tree of one release and mode")
 			}
+			p.Repair = true
 			edited, err := upstream.OpenDir(from)
 			if err != nil {
 				return err

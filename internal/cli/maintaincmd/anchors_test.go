@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -14,6 +13,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/sentinel"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
@@ -62,7 +62,9 @@ func requireReproduced(t *testing.T, data, version, tree string) {
 	got := clitest.Contents(t, patchedTree(t, data, version))
 	require.Len(t, got, len(want))
 	for name := range want {
-		require.Equal(t, want[name], got[name], name)
+		if !bundle.IsTreeResource(name) { // those describe the patch before the edit
+			require.Equal(t, want[name], got[name], name)
+		}
 	}
 	assert.Empty(t, importTree(t, data, version, tree))
 }
@@ -77,6 +79,7 @@ func TestImportRoundTrip(t *testing.T) {
 		`filterNot\(replica => isObserver\(replica.brokerId\)\)`,
 		"filterNot { replica =>\n\n        isObserver(replica.brokerId) // edited\n      }")
 	clitest.ReplaceInFile(t, filepath.Join(tree, partitionFile), `mayJoinIsr`, "mayJoin")
+	clitest.ReplaceInFile(t, filepath.Join(tree, partitionFile), `private class Roles`, "class Roles")
 	editOurFile(t, tree)
 	newFile := filepath.Join(tree, filepath.Dir(replicasFile), "ObserverEdits.java")
 	const newClass = "package org.apache.kafka.controller;\n\nclass ObserverEdits { }\n"
@@ -87,6 +90,8 @@ func TestImportRoundTrip(t *testing.T) {
 	assert.Contains(t, importTree(t, data, "4.1.0", tree), "patches/metadata/ObserverReplicas.java")
 	require.NoError(t, os.Remove(notSource))
 	requireReproduced(t, data, "4.1.0", tree)
+	assert.Contains(t, clitest.ReadFile(t, data, "patches/core/Partition.scala"),
+		"\nclass Roles(val replicas: Seq[Int] = ObserverReplicas.all.asScala)\n")
 }
 
 // The real patch has hunks of many more shapes. This test depends only on how its classes are named.
@@ -115,11 +120,7 @@ func testImportOfTheRealPatch(t *testing.T, version string) {
 	edited := 0
 	for _, file := range catalog.For(maventest.Target(t, version)) {
 		path := filepath.Join(tree, file.Path)
-		// Import refuses to change a hunk whose text differs between releases.
-		refused := slices.ContainsFunc(file.Hooks, func(h anchor.Hook) bool {
-			return len(h.Older) > 0 && ourClass.MatchString(h.Place.Body)
-		})
-		if len(file.Hooks) > 0 && !refused && ourClass.MatchString(clitest.ReadFile(t, path)) {
+		if len(file.Hooks) > 0 && ourClass.MatchString(clitest.ReadFile(t, path)) {
 			edited++
 			clitest.ReplaceInFile(t, path, ourClass.String(), "$0/* edited */")
 		}
@@ -162,19 +163,6 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 			wantStderr:  "expected",
 		},
 		{
-			name:        "upstream's part of a line",
-			file:        partitionFile,
-			pattern:     `\)\).foreach \{ replica =>`,
-			replacement: ")).map { replica =>",
-			wantStderr:  "expected",
-		},
-		{
-			name:       "a deleted import",
-			file:       partitionFile,
-			pattern:    `import org.apache.kafka.controller.ObserverReplicas\n`,
-			wantStderr: "expected",
-		},
-		{
 			name:        "less indentation",
 			file:        partitionFile,
 			pattern:     `\n +mayJoinIsr\(replica.brokerId\)`,
@@ -187,22 +175,7 @@ func TestImportRefusesEditsOutsideHunks(t *testing.T) {
 			file:        partitionFile,
 			pattern:     `// OBSERVER PATCH: deleting`,
 			replacement: "// OBSERVER PATCH: removing",
-			wantStderr:  "a comment of this patch",
-		},
-		{
-			name:        "a comment twice",
-			file:        partitionFile,
-			pattern:     `( *// OBSERVER PATCH: deleting.*\n)`,
-			replacement: "$1$1",
-			linesBelow:  1,
-			wantStderr:  "a comment of this patch",
-		},
-		{
-			name:        "a text for several releases",
-			file:        partitionFile,
-			pattern:     `private class Roles`,
-			replacement: "class Roles",
-			wantStderr:  "patches/core/Partition.scala:1",
+			wantStderr:  "no further hunk has this reason",
 		},
 	}
 	for _, test := range tests {

@@ -6,8 +6,12 @@ package anchor
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/release"
 )
@@ -76,7 +80,7 @@ type Hook struct {
 	Releases Range
 	// Place applies to the newest release; see [Hook.PlaceIn] for the others.
 	Place Place
-	Older []Older
+	Older Substitutions
 	// Pos is the location of the anchor's definition: "anchors/Partition.yaml:12".
 	Pos string
 	// Hunk is the name of the region with the code, and HunkPos its location: "patches/core/Partition.scala:4".
@@ -84,36 +88,38 @@ type Hook struct {
 	HunkPos string
 }
 
-// Older is a text substitution that adapts a hook to a range of older releases.
-type Older struct {
-	Releases Range
-	From     string
-	To       string
-}
-
 // PlaceIn returns h.Place with the substitutions for the target's release.
 func (h Hook) PlaceIn(t release.Target) Place {
+	older := h.Older.For(t.Release.Version)
 	p := h.Place
-	for _, o := range h.Older {
-		if !o.Releases.Matches(t.Release.Version) {
-			continue
-		}
-		change := func(l Lines) Lines {
-			l = slices.Clone(l)
-			for i := range l {
-				l[i] = strings.ReplaceAll(l[i], o.From, o.To)
-			}
-			return l
-		}
-		p.In = slices.Clone(p.In)
-		for i := range p.In {
-			p.In[i] = change(p.In[i])
-		}
-		p.Anchor = change(p.Anchor)
-		p.Fragment = strings.ReplaceAll(p.Fragment, o.From, o.To)
-		p.Body = strings.ReplaceAll(p.Body, o.From, o.To)
+	if len(older) == 0 {
+		return p
 	}
+	change := func(l Lines, _ int) Lines {
+		return lo.Map(l, func(line string, _ int) string { return older.Apply(line) })
+	}
+	p.In = lo.Map(p.In, change)
+	p.Anchor = change(p.Anchor, 0)
+	p.Fragment = older.Apply(p.Fragment)
+	p.Body = older.Apply(p.Body)
 	return p
+}
+
+// Until returns the hook for the releases before v.
+func (h Hook) Until(v *semver.Version) Hook {
+	h.Releases = h.Releases.and("<" + Boundary(v))
+	return h
+}
+
+// Since returns the hook for v and later releases.
+func (h Hook) Since(v *semver.Version) Hook {
+	h.Releases = h.Releases.and(">=" + Boundary(v))
+	h.Older = h.Older.For(v)
+	return h
+}
+
+func (h Hook) appliesTo(t release.Target) bool {
+	return h.Releases.Matches(t.Release.Version) && slices.ContainsFunc(h.Modes, t.Mode.Includes)
 }
 
 // FileHooks are the hooks of one upstream file for one target.
@@ -121,27 +127,33 @@ type FileHooks struct {
 	// Path is relative to the root of upstream's repository.
 	Path string
 	// New is the text of a file that upstream does not have; Hooks is empty then.
-	New   []byte
+	New []byte
+	// Older are the substitutions that New has.
+	Older Substitutions
 	Hooks []Hook
 }
 
 // Catalog holds the hooks and new classes of all releases. It is immutable.
 type Catalog struct {
-	hooks  map[string][]Hook
-	files  map[string][]byte
-	digest string
+	hooks map[string][]Hook
+	// classes has a hook for each new class, whose body is the whole file.
+	classes map[string]Hook
+	digest  string
 }
 
 // For returns the hooks of a target, sorted by path; the hooks of a file keep their order.
 func (c *Catalog) For(t release.Target) []FileHooks {
 	var out []FileHooks
-	for path, text := range c.files {
-		out = append(out, FileHooks{Path: path, New: text})
+	for path, class := range c.classes {
+		if class.appliesTo(t) {
+			text := []byte(class.PlaceIn(t).Body)
+			out = append(out, FileHooks{Path: path, New: text, Older: class.Older.For(t.Release.Version)})
+		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(c.hooks)) {
 		f := FileHooks{Path: path}
 		for _, h := range c.hooks[path] {
-			if h.Releases.Matches(t.Release.Version) && slices.ContainsFunc(h.Modes, t.Mode.Includes) {
+			if h.appliesTo(t) && !isUnusedImport(h, c.hooks[path], t) {
 				f.Hooks = append(f.Hooks, h)
 			}
 		}
@@ -151,4 +163,29 @@ func (c *Catalog) For(t release.Target) []FileHooks {
 	}
 	slices.SortFunc(out, func(a, b FileHooks) int { return strings.Compare(a.Path, b.Path) })
 	return out
+}
+
+// isUnusedImport reports whether h imports a name that only the hunks of other targets use. That would be a warning.
+func isUnusedImport(h Hook, hooks []Hook, t release.Target) bool {
+	if h.Place.Op != Import {
+		return false
+	}
+	name := strings.TrimSuffix(h.Place.Body[strings.LastIndexByte(h.Place.Body, '.')+1:], ";")
+	if !identifier.MatchString(name) {
+		return false
+	}
+	uses := func(p Place) bool { return p.Op != Import && slices.Contains(Tokens(p.Body), name) }
+	usedHere := slices.ContainsFunc(hooks, func(other Hook) bool { return other.appliesTo(t) && uses(other.PlaceIn(t)) })
+	return !usedHere && slices.ContainsFunc(hooks, func(other Hook) bool { return uses(other.Place) })
+}
+
+var identifier = regexp.MustCompile(`^[A-Za-z]\w*$`)
+
+// Modules returns the sorted directories of the modules that the patch changes in a release, in any mode.
+func (c *Catalog) Modules(r release.Release) []string {
+	modules := map[string]bool{}
+	for _, f := range c.For(release.Target{Release: r, Mode: release.Both}) {
+		modules[moduleOf(f.Path)] = true
+	}
+	return slices.Sorted(maps.Keys(modules))
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"observer-patch/internal/upstream/release"
 )
 
 // hunk is a named region of a file in patches/:
@@ -27,7 +29,10 @@ const (
 	regionEnd   = "// endregion"
 )
 
-var regionHeader = regexp.MustCompile(`^// region ([a-z0-9]+(?:-[a-z0-9]+)*(?:/[a-z0-9.-]+)?): (\S.*)\n$`)
+// HunkName is the regular expression for HOOK[/PART]. It has no groups.
+const HunkName = `[a-z0-9]+(?:-[a-z0-9]+)*(?:/[a-z0-9.-]+)?`
+
+var regionHeader = regexp.MustCompile(`^// region (` + HunkName + `): (\S.*)\n$`)
 
 // parseHunks returns the regions of a file in order. Only comments may appear between them.
 func parseHunks(file string, lines []string) ([]hunk, error) {
@@ -66,27 +71,39 @@ func indexOfHunk(hunks []hunk, name string) int {
 	return slices.IndexFunc(hunks, func(h hunk) bool { return h.name == name })
 }
 
-// ReplaceHunk returns the text of a file in patches/ with new code in the named region. It fails if the text is
-// malformed or has no such region; file is used in errors.
-func ReplaceHunk(file string, text []byte, name, body string) ([]byte, error) {
+// PutHunk returns the text of a file in patches/ with a new reason and new code in the named region, which it appends
+// if there is none. It fails if the text is malformed; file is used in errors.
+func PutHunk(file string, text []byte, name, why, body string) ([]byte, error) {
 	lines := SplitLines(text)
 	hunks, err := parseHunks(file, lines)
 	if err != nil {
 		return nil, err
 	}
-	i := indexOfHunk(hunks, name)
-	if i < 0 {
-		return nil, fmt.Errorf("%s has no region %q", file, name)
+	region := fmt.Sprintf("%s %s: %s\n%s\n", regionStart, name, why, body)
+	if i := indexOfHunk(hunks, name); i >= 0 {
+		lines = slices.Replace(lines, hunks[i].first, hunks[i].last, region)
+	} else {
+		lines = append(lines, "\n", region, regionEnd+"\n")
 	}
-	lines = slices.Replace(lines, hunks[i].first+1, hunks[i].last, body+"\n")
 	return []byte(strings.Join(lines, "")), nil
+}
+
+// IsMainSource reports whether a path in upstream's tree is that of a Java or Scala file which goes into a jar.
+func IsMainSource(name string) bool { return strings.Contains(name, "/src/main/") && isSource(name) }
+
+// moduleOf returns the directory of the module of a path in upstream's tree, such as "core" or "storage/api".
+func moduleOf(upstreamPath string) string {
+	module, _, found := strings.Cut(upstreamPath, "/src/main/")
+	if !found {
+		module, _, _ = strings.Cut(upstreamPath, "/")
+	}
+	return module
 }
 
 // PatchFile maps a path in upstream's tree to the file that holds our code for it. For example,
 // "core/src/main/scala/kafka/cluster/Partition.scala" maps to "patches/core/Partition.scala".
 func PatchFile(upstreamPath string) string {
-	module, _, _ := strings.Cut(upstreamPath, "/")
-	return path.Join("patches", module, path.Base(upstreamPath))
+	return path.Join("patches", moduleOf(upstreamPath), path.Base(upstreamPath))
 }
 
 var packageClause = regexp.MustCompile(`(?m)^package (\w+(?:\.\w+)*)`)
@@ -94,8 +111,9 @@ var packageClause = regexp.MustCompile(`(?m)^package (\w+(?:\.\w+)*)`)
 // NewClassPath is the inverse of [PatchFile] for a class that the patch adds. It takes the directory from the
 // package clause in text, and fails if there is none.
 func NewClassPath(file string, text []byte) (string, error) {
-	parts := strings.Split(file, "/")
-	if len(parts) != 3 {
+	module, found := strings.CutPrefix(path.Dir(file), "patches/")
+	known := release.ModuleAt(module)
+	if !found || strings.Contains(module, "/") && known.Dir == "" {
 		return "", fmt.Errorf("%s: expected patches/MODULE/FILE", file)
 	}
 	clause := packageClause.FindSubmatch(text)
@@ -103,6 +121,9 @@ func NewClassPath(file string, text []byte) (string, error) {
 		return "", fmt.Errorf("%s: no file in anchors/ refers to it, and a new class needs a package clause", file)
 	}
 	language := strings.TrimPrefix(path.Ext(file), ".")
+	if language == "scala" && known.Dir != "" && !known.Scala {
+		return "", fmt.Errorf("%s: upstream's build compiles no Scala in module %s; write the class in Java", file, module)
+	}
 	dir := strings.ReplaceAll(string(clause[1]), ".", "/")
-	return path.Join(parts[1], "src/main", language, dir, parts[2]), nil
+	return path.Join(module, "src/main", language, dir, path.Base(file)), nil
 }

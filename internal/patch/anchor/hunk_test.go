@@ -9,7 +9,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 )
 
-func TestReplaceHunk(t *testing.T) {
+func TestPutHunk(t *testing.T) {
 	swan := region("swan: it hisses", "hiss()")
 	tests := []struct {
 		name    string
@@ -19,12 +19,12 @@ func TestReplaceHunk(t *testing.T) {
 	}{
 		{name: "the first region", text: duck("one()\ntwo()") + swan, want: duck("new()") + swan},
 		{name: "a later region", text: swan + "// why\n" + duck("old()"), want: swan + "// why\n" + duck("new()")},
-		{name: "no such region", text: swan, wantErr: `Pond.scala has no region "duck"`},
+		{name: "no such region", text: swan, want: swan + "\n" + duck("new()")},
 		{name: "a malformed file", text: "code()\n", wantErr: "Pond.scala:1: code outside a region"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got, err := anchor.ReplaceHunk("Pond.scala", []byte(test.text), "duck", "new()")
+			got, err := anchor.PutHunk("Pond.scala", []byte(test.text), "duck", "it quacks", "new()")
 			if test.wantErr != "" {
 				require.ErrorContains(t, err, test.wantErr)
 				return

@@ -2,6 +2,7 @@ package anchor
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/Masterminds/semver/v3"
 )
@@ -38,4 +39,31 @@ func (r Range) String() string {
 		return "all"
 	}
 	return r.text
+}
+
+// Boundary returns a version as ranges name it: "4.4" for 4.4.0 and its release candidates, "4.4.1" for that.
+func Boundary(v *semver.Version) string {
+	return strings.TrimSuffix(fmt.Sprintf("%d.%d.%d", v.Major(), v.Minor(), v.Patch()), ".0")
+}
+
+// and returns the releases of r that also satisfy a comparison, such as "<4.4".
+func (r Range) and(comparison string) Range {
+	alternatives := strings.Split(r.text, "||")
+	for i, text := range alternatives {
+		alternatives[i] = strings.TrimSpace(strings.TrimSpace(text) + " " + comparison)
+	}
+	narrowed, _ := parseRange(strings.Join(alternatives, " || ")) // both parts are valid
+	return narrowed
+}
+
+// BeginsAt reports whether the range lacks the releases just before v.
+func (r Range) BeginsAt(v *semver.Version) bool {
+	const last = 9999
+	switch {
+	case v.Patch() > 0:
+		return !r.Matches(semver.New(v.Major(), v.Minor(), v.Patch()-1, "", ""))
+	case v.Minor() > 0:
+		return !r.Matches(semver.New(v.Major(), v.Minor()-1, last, "", ""))
+	}
+	return !r.Matches(semver.New(v.Major()-1, last, last, "", ""))
 }

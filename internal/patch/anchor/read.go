@@ -23,8 +23,11 @@ type document struct {
 	File     string        `yaml:"file"`
 	Releases string        `yaml:"releases"`
 	Modes    []string      `yaml:"modes"`
-	Import   string        `yaml:"import"`
+	Import   lineList      `yaml:"import"`
 	Anchors  []anchorEntry `yaml:"anchors"`
+	// New is set if File is a class of ours. Only then may Older be.
+	New   bool         `yaml:"new"`
+	Older []olderEntry `yaml:"older"`
 }
 
 type anchorEntry struct {
@@ -107,8 +110,8 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 	if len(names) == 0 {
 		return nil, errors.New("found no anchors/*.yaml; expected one for each upstream file that is changed")
 	}
-	c := &Catalog{hooks: map[string][]Hook{}, files: map[string][]byte{}}
-	r := reader{fsys: fsys, hunkFiles: map[string]bool{}}
+	c := &Catalog{hooks: map[string][]Hook{}, classes: map[string]Hook{}}
+	r := reader{fsys: fsys, described: map[string]bool{}}
 	for _, name := range names {
 		text, err := fs.ReadFile(fsys, name)
 		var d document
@@ -119,13 +122,17 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 			r.errs = append(r.errs, err)
 			continue
 		}
-		if _, twice := c.hooks[d.File]; twice {
+		if _, twice := c.hooks[d.File]; twice || c.classes[d.File].Pos != "" {
 			r.errorf(name, "another YAML file is about %s, too; write its hooks into one", d.File)
 		}
-		c.hooks[d.File] = r.document(name, d)
+		if d.New {
+			c.classes[d.File] = r.class(name, d)
+		} else {
+			c.hooks[d.File] = r.document(name, d)
+		}
 	}
 	err = fs.WalkDir(fsys, "patches", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !isSource(name) || r.hunkFiles[name] {
+		if err != nil || d.IsDir() || !isSource(name) || r.described[name] {
 			return err
 		}
 		text, err := fs.ReadFile(fsys, name)
@@ -133,7 +140,7 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 			return err
 		}
 		upstreamPath, err := NewClassPath(name, text)
-		c.files[upstreamPath] = text
+		c.classes[upstreamPath] = Hook{Modes: r.modes(name, nil), Place: Place{Body: string(text)}}
 		r.errs = append(r.errs, err)
 		return nil
 	})
@@ -149,13 +156,14 @@ func isSource(name string) bool { return path.Ext(name) == ".java" || path.Ext(n
 
 // reader collects errors, so that one run reports all of them.
 type reader struct {
-	fsys      fs.FS
-	hunkFiles map[string]bool
+	fsys fs.FS
+	// described has the files in patches/ that a file in anchors/ refers to.
+	described map[string]bool
 	errs      []error
 }
 
 func (r *reader) readHunks(file string) ([]hunk, error) {
-	r.hunkFiles[file] = true
+	r.described[file] = true
 	text, err := fs.ReadFile(r.fsys, file)
 	if err != nil {
 		return nil, err
@@ -167,12 +175,38 @@ func (r *reader) errorf(pos, format string, args ...any) {
 	r.errs = append(r.errs, fmt.Errorf("%s: %w", pos, fmt.Errorf(format, args...)))
 }
 
+// class reads a new class that is limited to some releases or modes, or differs between releases.
+func (r *reader) class(name string, doc document) Hook {
+	h := Hook{Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
+	if doc.Anchors != nil || doc.Import != nil {
+		r.errorf(name, "a new class has neither anchors: nor import:")
+	}
+	file := PatchFile(doc.File)
+	r.described[file] = true
+	text, err := fs.ReadFile(r.fsys, file)
+	var upstreamPath string
+	if err == nil {
+		upstreamPath, err = NewClassPath(file, text)
+	}
+	if err != nil {
+		r.errorf(name, "%w", err)
+	} else if upstreamPath != doc.File {
+		r.errorf(name, "file %q: expected %s, which the package clause of %s gives", doc.File, upstreamPath, file)
+	}
+	h.Place.Body = string(text)
+	r.older(&h, path.Base(file), doc.Older)
+	return h
+}
+
 func (r *reader) document(name string, doc document) []Hook {
 	if !fs.ValidPath(doc.File) || !isSource(doc.File) {
 		r.errorf(name, "file %q: expected upstream's path of a .java or .scala file", doc.File)
 	}
 	if len(doc.Anchors) == 0 {
 		r.errorf(name, "found no anchors")
+	}
+	if doc.Older != nil {
+		r.errorf(name, "older: belongs to an anchor, or to a file with 'new: true'")
 	}
 	hunkFile := PatchFile(doc.File)
 	hunks, err := r.readHunks(hunkFile)
@@ -188,10 +222,10 @@ func (r *reader) document(name string, doc document) []Hook {
 	}
 	defaults := Hook{Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
 	var out []Hook
-	if doc.Import != "" {
+	for _, imported := range doc.Import {
 		h := defaults
 		h.ID = "import"
-		h.Place = Place{Op: Import, Anchor: Lines{"import "}, Body: "import " + doc.Import}
+		h.Place = Place{Op: Import, Anchor: Lines{"import "}, Body: "import " + imported}
 		if path.Ext(doc.File) == ".java" {
 			h.Place.Body += ";"
 		}
@@ -236,10 +270,15 @@ func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 	if err := checkBody(h.Place.Body, h.Place.Op); err != nil {
 		r.errorf(h.HunkPos, "hunk %s: %w", entry.Hunk, err)
 	}
-	for _, older := range entry.Older {
+	r.older(h, "hunk "+entry.Hunk, entry.Older)
+}
+
+// older sets the substitutions of h, which messages call what.
+func (r *reader) older(h *Hook, what string, entries []olderEntry) {
+	for _, older := range entries {
 		h.Older = append(h.Older, Older{Releases: r.releases(h.Pos, older.Releases), From: older.From, To: older.To})
 		if older.From == "" || !strings.Contains(h.Place.String()+h.Place.Body, older.From) {
-			r.errorf(h.Pos, "hunk %s: older: from: %q is not in the hook", entry.Hunk, older.From)
+			r.errorf(h.Pos, "%s: older: from: %q is not in the hook", what, older.From)
 		}
 	}
 }

@@ -65,8 +65,7 @@ func (f sourceFile) scopeOf(header, enclosing span) span {
 	depth := len(f.indent(header.from))
 	for i := header.to; i < enclosing.to; i++ {
 		line := f.trimmed[i]
-		// A line that begins with such a bracket belongs to a header of several lines.
-		if line == "" || strings.ContainsAny(line[:1], ")]{") {
+		if line == "" || continuesHeader(line) {
 			continue
 		}
 		if len(f.indent(i)) <= depth {
@@ -104,6 +103,9 @@ func trimmedLines(text string, keep func(trimmed string) bool) []string {
 	}
 	return kept
 }
+
+// continuesHeader reports whether a non-blank line begins with a bracket that belongs to a header of several lines.
+func continuesHeader(trimmed string) bool { return strings.ContainsAny(trimmed[:1], ")]{") }
 
 func isNotBlank(trimmed string) bool { return trimmed != "" }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"observer-patch/internal/patch"
-	"observer-patch/internal/upstream/release"
 )
 
 // attribution is this project's attribution in NOTICE.
@@ -22,6 +21,13 @@ func (c Contents) notice() []byte {
 	b.WriteString(
 		"\n\n----\n\nMODIFIED: this is not a release of the upstream project. The jars in this directory are those of\n")
 	fmt.Fprintf(&b, "upstream Kafka %s with changes to these source files:\n\n", c.Target.Release)
+	c.writeModifications(&b)
+	b.WriteString("\nThe text above the line is upstream's own, unchanged.\n\n")
+	c.writeAttribution(&b)
+	return []byte(b.String())
+}
+
+func (c Contents) writeModifications(b *strings.Builder) {
 	for _, f := range c.Tree.Files {
 		what := "modified"
 		if f.Before == nil {
@@ -29,17 +35,18 @@ func (c Contents) notice() []byte {
 		} else if f.Deleted() {
 			what = "deleted"
 		}
-		fmt.Fprintf(&b, "%s %s\n", what, f.Path)
+		fmt.Fprintf(b, "%s %s\n", what, f.Path)
 	}
 	for _, extra := range c.ExtraPatches {
-		fmt.Fprintf(&b, "\nThe changes include the extra patch %s, SHA-256 %s.\n", extra.Name, extra.SHA256())
+		fmt.Fprintf(b, "\nThe changes include the extra patch %s, SHA-256 %s.\n", extra.Name, extra.SHA256())
 	}
-	b.WriteString("\nThe text above the line is upstream's own, unchanged.\n\n")
+}
+
+func (c Contents) writeAttribution(b *strings.Builder) {
 	b.WriteString(attribution)
 	if !c.CustomPatch {
 		b.WriteString("An observer replica state, added to the files listed above.\n")
 	}
-	return []byte(b.String())
 }
 
 // changes renders CHANGES.md.
@@ -86,22 +93,4 @@ func editTable(edits []patch.Edit) string {
 		w.AppendRow(table.Row{e.Owner, e.OldLines.First, inserted, e.OldLines.Count})
 	}
 	return w.RenderMarkdown()
-}
-
-// properties returns META-INF/observer-patch.properties for a jar.
-func (c Contents) properties() []byte {
-	var b strings.Builder
-	// Rewording this line changes the bytes of every jar, and so every digest in outputs.lock.
-	b.WriteString("# observer-patch for upstream Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n")
-	if c.CustomPatch {
-		fmt.Fprintf(&b, "patch=foreign\n")
-	} else {
-		fmt.Fprintf(&b, "generation=%d\n", release.Generation)
-	}
-	fmt.Fprintf(&b, "mode=%s\nrelease=%s\nscala=%s\nhooks=%s\nhooks.sha256=%s\n",
-		c.Target.Mode, c.Target.Release, c.Target.Scala, strings.Join(c.Tree.Hooks(), ","), c.PatchDigest)
-	if len(c.ExtraPatches) > 0 {
-		fmt.Fprintf(&b, "extra.patches=%s\n", strings.Join(c.ExtraPatches.Names(), ","))
-	}
-	return []byte(b.String())
 }

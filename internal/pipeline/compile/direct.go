@@ -34,7 +34,7 @@ type Inputs struct {
 	ExtraClasspath []maven.Artifact
 	// ExtraNames names the extra patches in Tree. If there are any, Upstream must have the sources of all modules.
 	ExtraNames []string
-	// Order is the result of [ModuleOrder]. It may be nil if only core and metadata are patched.
+	// Order is the result of [ModuleOrder]. If it is nil, the order is that of [release.Modules].
 	Order []string
 	// Scalac is the pinned compiler's class path, Scala its version.
 	Scalac []maven.Artifact

@@ -41,7 +41,7 @@ func optionsFor(module string, r release.Release, scala string, scalac []maven.A
 			"--release", fmt.Sprint(java),
 		},
 	}
-	if module != "core" {
+	if !release.ModuleAt(module).Scala {
 		return options
 	}
 	options.Scalac = scalac

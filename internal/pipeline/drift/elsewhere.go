@@ -18,7 +18,7 @@ func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target release.Target)
 	name := baseName(file)
 	var out []string
 	err := fs.WalkDir(tree, ".", func(other string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || other == file || !isMainSource(other) {
+		if err != nil || d.IsDir() || other == file || !anchor.IsMainSource(other) {
 			return err
 		}
 		src, err := fs.ReadFile(tree, other)
@@ -40,7 +40,3 @@ func Elsewhere(tree fs.FS, file string, hook anchor.Hook, target release.Target)
 }
 
 func baseName(p string) string { return strings.TrimSuffix(path.Base(p), path.Ext(p)) }
-
-func isMainSource(name string) bool {
-	return strings.Contains(name, "src/main/") && (path.Ext(name) == ".java" || path.Ext(name) == ".scala")
-}

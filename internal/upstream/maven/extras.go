@@ -85,8 +85,9 @@ func (r *Resolver) pinExtras(
 // ExtraSourcesOf returns the sources jars of the patchable modules among jars, without those of [SourcesOf].
 func ExtraSourcesOf(rel release.Release, jars []Coordinates) (sources []Coordinates) {
 	for _, m := range release.Modules {
-		if m.Dir != "metadata" && slices.Contains(jars, ModuleJar(rel, m.Artifact)) {
-			sources = append(sources, classified(m.Artifact, rel.String(), "sources"))
+		source := classified(m.Artifact, rel.String(), "sources")
+		if !slices.Contains(SourcesOf(rel), source) && slices.Contains(jars, ModuleJar(rel, m.Artifact)) {
+			sources = append(sources, source)
 		}
 	}
 	return sources

@@ -14,6 +14,8 @@ type Module struct {
 	Artifact string
 	// Broker is set if the jar is on the compile class path of core.
 	Broker bool
+	// Scala is set if upstream's build compiles Scala in it.
+	Scala bool
 }
 
 // Modules lists the patchable modules in the dependency order of the newest release. Not every release has all.
@@ -31,7 +33,7 @@ var Modules = []Module{
 	{Dir: "share-coordinator", Artifact: "kafka-share-coordinator", Broker: true},
 	{Dir: "server", Artifact: "kafka-server", Broker: true},
 	{Dir: "tools/tools-api", Artifact: "kafka-tools-api", Broker: true},
-	{Dir: "core", Artifact: "kafka", Broker: true},
+	{Dir: "core", Artifact: "kafka", Broker: true, Scala: true},
 	{Dir: "connect/api", Artifact: "connect-api"},
 	{Dir: "connect/json", Artifact: "connect-json"},
 	{Dir: "connect/transforms", Artifact: "connect-transforms"},
@@ -45,9 +47,9 @@ var Modules = []Module{
 	{Dir: "shell", Artifact: "kafka-shell"},
 }
 
-// The lists of versions.lock that only builds with a user's patch need.
+// The lists of versions.lock that only some patches need.
 const (
-	ExtraSources   = "extra-source"    // the sources jars of all modules but core and metadata
+	ExtraSources   = "extra-source"    // the sources jars that the list "source" lacks
 	ExtraClasspath = "extra-classpath" // Connect, Streams, the tools, and their dependencies beyond the broker's
 )
 

@@ -1,0 +1,113 @@
+package anchor
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/sergi/go-diff/diffmatchpatch"
+)
+
+// Older is a text substitution that adapts a hook or a new class to a range of older releases.
+type Older struct {
+	Releases Range
+	From     string
+	To       string
+}
+
+// Substitutions are applied in order.
+type Substitutions []Older
+
+// For returns those that apply to a release.
+func (s Substitutions) For(v *semver.Version) Substitutions {
+	return slices.DeleteFunc(slices.Clone(s), func(o Older) bool { return !o.Releases.Matches(v) })
+}
+
+// Apply returns text with all substitutions.
+func (s Substitutions) Apply(text string) string {
+	for _, o := range s {
+		text = strings.ReplaceAll(text, o.From, o.To)
+	}
+	return text
+}
+
+// Undo carries edits of s.Apply(stored) over to stored. Substituted text that was itself edited stays as it is typed.
+func (s Substitutions) Undo(stored, edited string) string {
+	for i, o := range slices.Backward(s) {
+		edited = o.undo(s[:i].Apply(stored), edited)
+	}
+	return edited
+}
+
+// undo works by position, because To may be empty, or occur where the stored text has it too.
+func (o Older) undo(stored, edited string) string {
+	parts := strings.Split(stored, o.From)
+	kept := keptRuns(strings.Join(parts, o.To), edited)
+	var out strings.Builder
+	at := 0
+	copied := 0
+	for _, part := range parts[:len(parts)-1] {
+		at += len(part)
+		for _, run := range kept {
+			// Text that was removed altogether, such as ".asScala", belongs to what precedes it.
+			begins := run.old < at || run.old == at && (o.To != "" || at == 0)
+			if begins && at+len(o.To) <= run.old+run.length {
+				there := run.edited + at - run.old
+				out.WriteString(edited[copied:there] + o.From)
+				copied = there + len(o.To)
+				break
+			}
+		}
+		at += len(o.To)
+	}
+	return out.String() + edited[copied:]
+}
+
+// keptRun is text that an edit has not changed. Offsets and length are in bytes.
+type keptRun struct {
+	old    int
+	edited int
+	length int
+}
+
+var token = regexp.MustCompile(`(?s)\w+|\s+|.`)
+
+// Tokens splits code into words, runs of white space, and single other characters.
+func Tokens(code string) []string { return token.FindAllString(code, -1) }
+
+// keptRuns compares two texts token by token.
+func keptRuns(old, edited string) []keptRun {
+	// The library compares runes, so each token gets one. These are all above the surrogates.
+	const firstRune = 0x10000
+	var tokens []string
+	encode := func(text string) (runes []rune) {
+		for _, t := range Tokens(text) {
+			if !slices.Contains(tokens, t) {
+				tokens = append(tokens, t)
+			}
+			runes = append(runes, firstRune+rune(slices.Index(tokens, t)))
+		}
+		return runes
+	}
+	differ := diffmatchpatch.New()
+	differ.DiffTimeout = 0 // the result must not depend on the machine's speed
+	var runs []keptRun
+	var next keptRun
+	for _, d := range differ.DiffMainRunes(encode(old), encode(edited), false) {
+		next.length = 0
+		for _, r := range d.Text {
+			next.length += len(tokens[r-firstRune])
+		}
+		if d.Type == diffmatchpatch.DiffEqual {
+			runs = append(runs, next)
+		}
+		if d.Type != diffmatchpatch.DiffInsert {
+			next.old += next.length
+		}
+		if d.Type != diffmatchpatch.DiffDelete {
+			next.edited += next.length
+		}
+	}
+	return runs
+}

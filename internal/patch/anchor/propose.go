@@ -1,0 +1,148 @@
+package anchor
+
+import (
+	"bytes"
+	"cmp"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// containedSimilarity is the similarity of a line that has the anchor behind other text, such as Java's "return".
+const containedSimilarity = 0.95
+
+// Proposal is the likely new place of a hook whose anchor does not match. A person has to confirm it.
+type Proposal struct {
+	Path string `json:"path"`
+	// Line is the 1-based number of the anchored line.
+	Line int `json:"line"`
+	// Entry is the anchor in the format of anchors/, limited to this release and later ones.
+	Entry string `json:"entry"`
+	// Match is where the hunk would go.
+	Match Match `json:"-"`
+}
+
+// lookalike is a line that resembles a hook's anchor. The similarities range from 0 to 1.
+type lookalike struct {
+	file   sourceFile
+	at     int
+	anchor float64
+	// scope compares the innermost header, and is 1 if the hook has none; outer is the sum over the other headers.
+	scope float64
+	outer float64
+}
+
+func (l lookalike) score() float64 { return 2*l.anchor + l.scope + l.outer/4 }
+
+// Propose returns the place in src that is most like that of the hook, or nil if none is, or several are equally.
+func Propose(path string, src []byte, hook Hook, t release.Target) *Proposal {
+	found := newSourceFile(path, src).lookalikes(hook.PlaceIn(t))
+	// Upstream may have renamed the line or its method. If both differ, it is other code.
+	found = slices.DeleteFunc(found, func(l lookalike) bool {
+		return l.anchor < containedSimilarity && l.scope < minRenameSimilarity
+	})
+	return best(found, hook, t)
+}
+
+// ProposeElsewhere is like [Propose] for all sources in tree but path. Both the line and its method must be alike.
+func ProposeElsewhere(tree fs.FS, path string, hook Hook, t release.Target) (*Proposal, error) {
+	place := hook.PlaceIn(t)
+	var found []lookalike
+	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || name == path || !IsMainSource(name) {
+			return err
+		}
+		src, err := fs.ReadFile(tree, name)
+		if bytes.Contains(src, []byte(place.Anchor[0])) {
+			found = append(found, newSourceFile(name, src).lookalikes(place)...)
+		}
+		return err
+	})
+	found = slices.DeleteFunc(found, func(l lookalike) bool {
+		return l.anchor < containedSimilarity || l.scope < minRenameSimilarity
+	})
+	return best(found, hook, t), err
+}
+
+func (f sourceFile) lookalikes(place Place) []lookalike {
+	if place.Op == Import {
+		return nil
+	}
+	var found []lookalike
+	for first := 0; first+len(place.Anchor) <= len(f.lines); first++ {
+		l := lookalike{file: f, at: first, anchor: place.Anchor.meanSimilarity(f.trimmed[first:]), scope: 1}
+		if len(place.Anchor) == 1 && isCode(f.trimmed[first]) && strings.Contains(f.trimmed[first], place.Anchor[0]) {
+			l.anchor = max(l.anchor, containedSimilarity)
+		}
+		if l.anchor < minRenameSimilarity {
+			continue
+		}
+		anchored := span{from: first, to: first + len(place.Anchor)}
+		switch place.Op {
+		case After:
+			l.at = anchored.to - 1
+		case Replace:
+			at := f.occurrences(place.Fragment, anchored)
+			if len(at) != 1 {
+				continue
+			}
+			l.at = at[0]
+		}
+		for i, header := range place.In {
+			if i == len(place.In)-1 {
+				l.scope = f.headerSimilarity(header, first)
+			} else {
+				l.outer += f.headerSimilarity(header, first)
+			}
+		}
+		found = append(found, l)
+	}
+	return found
+}
+
+var declaredName = regexp.MustCompile(`\b(?:def|class|object|trait|interface|enum|record|val|var) (\w+)|(\w+)\(`)
+
+// nameIn returns the name that a header declares in Scala or Java, or the header if it declares none.
+func nameIn(header string) string {
+	if m := declaredName.FindStringSubmatch(header); m != nil {
+		return m[1] + m[2]
+	}
+	return header
+}
+
+// headerSimilarity compares a header by name with those that enclose line at, and returns the best result.
+func (f sourceFile) headerSimilarity(header Lines, at int) float64 {
+	most := 0.0
+	for _, i := range f.enclosing(at) {
+		most = max(most, similarity(nameIn(header[0])+"(", nameIn(f.trimmed[i])+"("))
+	}
+	return most
+}
+
+func best(found []lookalike, hook Hook, t release.Target) *Proposal {
+	slices.SortStableFunc(found, func(a, b lookalike) int { return cmp.Compare(b.score(), a.score()) })
+	if len(found) == 0 || len(found) > 1 && found[0].score() == found[1].score() {
+		return nil
+	}
+	file := found[0].file
+	old := hook.PlaceIn(t)
+	place, ok := file.derive(found[0].at, old.Op)
+	if !ok {
+		return nil
+	}
+	place.Fragment = old.Fragment
+	place.Body = old.Body
+	match, mismatch := search{sourceFile: file, hook: hook, place: place}.locate()
+	if mismatch != nil {
+		return nil
+	}
+	moved := hook.Since(t.Release.Version)
+	moved.Place = place
+	moved.Place.Body = hook.Place.Body
+	entry := entryOf(moved, document{})
+	entry.pruneOlder(moved.Place.Body)
+	return &Proposal{Path: file.path, Line: found[0].at + 1, Entry: entry.render(""), Match: match}
+}

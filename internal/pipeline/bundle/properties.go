@@ -1,0 +1,77 @@
+package bundle
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/upstream/release"
+)
+
+// NoticeEntry is the jar entry that lists the modifications in jars that others build from a patched tree. It is a
+// file of its own because upstream's build fills the entry NOTICE, and not every tree has the file behind that.
+const NoticeEntry = "META-INF/NOTICE-observer-patch"
+
+// ImpliedArtifacts is the value of the key "artifacts" where [PropertiesEntry] omits it. The key is younger than the
+// jars in outputs.lock, whose bytes must not change.
+const ImpliedArtifacts = "kafka,kafka-metadata"
+
+const resourceDir = "/src/main/resources/"
+
+// properties returns [PropertiesEntry] for a jar of the bundle.
+func (c Contents) properties() []byte {
+	// Rewording this line changes the bytes of every jar, and so every digest in outputs.lock.
+	const comment = "# observer-patch for upstream Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n"
+	return []byte(comment + c.describePatch("scala="+c.Target.Scala))
+}
+
+// describePatch returns the keys of [PropertiesEntry]. build is the one that says how the jar was compiled.
+func (c Contents) describePatch(build string) string {
+	var b strings.Builder
+	if c.CustomPatch {
+		fmt.Fprintf(&b, "patch=foreign\n")
+	} else {
+		fmt.Fprintf(&b, "generation=%d\n", release.Generation)
+	}
+	fmt.Fprintf(&b, "mode=%s\nrelease=%s\n%s\nhooks=%s\nhooks.sha256=%s\n",
+		c.Target.Mode, c.Target.Release, build, strings.Join(c.Tree.Hooks(), ","), c.PatchDigest)
+	if len(c.ExtraPatches) > 0 {
+		fmt.Fprintf(&b, "extra.patches=%s\n", strings.Join(c.ExtraPatches.Names(), ","))
+	}
+	var artifacts []string
+	for _, module := range c.Modules() {
+		artifacts = append(artifacts, release.ModuleAt(module).Artifact)
+	}
+	slices.Sort(artifacts)
+	if list := strings.Join(artifacts, ","); list != ImpliedArtifacts {
+		fmt.Fprintf(&b, "artifacts=%s\n", list)
+	}
+	return b.String()
+}
+
+// TreeResources returns the files, by path in upstream's tree, that put [PropertiesEntry] and [NoticeEntry] into the
+// jar of each patched module, whoever builds it. They say that nothing about these jars is proven.
+func (c Contents) TreeResources() map[string][]byte {
+	properties := "# observer-patch for Apache Kafka: this jar was built from patched sources, see " +
+		path.Base(NoticeEntry) + "\n" + c.describePatch("built=elsewhere")
+	var notice strings.Builder
+	notice.WriteString("MODIFIED: this is not a release of the upstream project. It was built from the sources of\n")
+	fmt.Fprintf(&notice, "upstream Kafka %s with changes to these files:\n\n", c.Target.Release)
+	c.writeModifications(&notice)
+	notice.WriteString("\nUpstream's own NOTICE and LICENSE apply unchanged.\n\n")
+	c.writeAttribution(&notice)
+
+	files := map[string][]byte{}
+	for _, module := range c.Modules() {
+		files[module+resourceDir+PropertiesEntry] = []byte(properties)
+		files[module+resourceDir+NoticeEntry] = []byte(notice.String())
+	}
+	return files
+}
+
+// IsTreeResource reports whether a path in upstream's tree is one of [Contents.TreeResources].
+func IsTreeResource(name string) bool {
+	_, entry, _ := strings.Cut(name, resourceDir)
+	return entry == PropertiesEntry || entry == NoticeEntry
+}
