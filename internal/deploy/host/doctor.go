@@ -162,28 +162,21 @@ func (r *Report) checkModules(h *Home) {
 				len(m.files), m.name, fileNames(m.files))
 		}
 	}
-	if r.Patched && len(core) > 0 && len(metadata) > 0 {
-		r.checkBothPatched(core, metadata)
+	if r.Patched && allRead {
+		r.checkAllPatched()
 	}
 }
 
-// checkBothPatched reports a home with a patch in which core, metadata or both are stock.
-func (r *Report) checkBothPatched(core, metadata []libFile) {
-	isPatched := func(f libFile) bool { return f.patch != nil }
-	corePatched := slices.ContainsFunc(core, isPatched)
-	metadataPatched := slices.ContainsFunc(metadata, isPatched)
-	report := func(patched, stock, consequence string) {
+// checkAllPatched reports the modules that the patch changes and that have no patched jar.
+func (r *Report) checkAllPatched() {
+	missing := slices.DeleteFunc(strings.Split(r.Patch.Artifacts, ","), func(artifact string) bool {
+		named := regexp.MustCompile(`^` + regexp.QuoteMeta(artifact) + `(_|-\d)`)
+		return slices.ContainsFunc(r.Jars, func(j PatchedJar) bool { return named.MatchString(j.Name) })
+	})
+	if len(missing) > 0 {
 		r.addFinding(Error, "half-patched", "roll back, and install the whole bundle",
-			"%s is patched and %s is not; %s", patched, stock, consequence)
-	}
-	const together = "the jars of a bundle belong together"
-	switch {
-	case corePatched && !metadataPatched:
-		report(fileNames(core), fileNames(metadata), together)
-	case metadataPatched && !corePatched:
-		report(fileNames(metadata), fileNames(core), together)
-	case !corePatched && !r.Patch.Custom: // a custom patch need not touch either
-		report(r.Jars[0].Name, fileNames(core), "this node does not support observers")
+			"%s is patched, but no jar of %s is; the jars of a patch belong together",
+			r.Jars[0].Name, textutil.JoinAnd(missing))
 	}
 }
 
@@ -194,7 +187,10 @@ func (r *Report) checkPatches() {
 			r.addFinding(Error, "mixed-patches", "roll back, and install one bundle",
 				"%s has a different patch (%s) from the other jars (%s)", j.Name, j.Patch, *r.Patch)
 		}
-		if !strings.Contains(j.Name, "-"+j.Patch.Release+".jar") {
+		// Distributions add a suffix to the version of their own builds.
+		named := versionedJar.FindStringSubmatch(j.Name)
+		suffixed := j.Patch.BuiltElsewhere && named != nil && named[2] == j.Patch.Release
+		if !suffixed && !strings.Contains(j.Name, "-"+j.Patch.Release+".jar") {
 			r.addFinding(Error, "other-release", "put the stock jar in its place, and install the bundle for that release",
 				"%s was made for Kafka %s", j.Name, j.Patch.Release)
 		}
@@ -217,7 +213,10 @@ func (r *Report) checkARM64(h *Home) {
 // checkBackups reports problems that would prevent a rollback.
 func (r *Report) checkBackups(h *Home, installed *installation) error {
 	if installed == nil {
-		if r.Patched {
+		if r.Patched && r.Patch.BuiltElsewhere {
+			r.addFinding(Note, "built-elsewhere", "for jars with a proof, use 'observer-patch build'",
+				"the jars declare the patch, but somebody else built them from patched sources; nothing about them is proven")
+		} else if r.Patched {
 			r.addFinding(Note, "not-installed", "nothing, if the jars came with an image; 'rollback' cannot undo it",
 				"the jars are patched, but 'observer-patch install' did not do it here")
 			r.checkProvenance(h)

@@ -350,3 +350,22 @@ func TestDoctorComparesTarballWithProvenance(t *testing.T) {
 	require.NoError(t, os.Truncate(filepath.Join(s.home, "observer-patch", bundle.ProvenanceFile), 1))
 	assert.Equal(t, []string{"warning provenance-unreadable", "note not-installed"}, codes(s.diagnose()))
 }
+
+func TestJarsBuiltElsewhere(t *testing.T) {
+	s := newFixture(t)
+	const marker = "generation=2\nmode=kraft\nrelease=4.1.0\nbuilt=elsewhere\nartifacts=kafka,kafka-clients\n"
+	build := func(stock, name string) {
+		contents := hosttest.Release()[stock]
+		contents[bundle.PropertiesEntry] = marker
+		require.NoError(t, os.Remove(s.lib(stock)))
+		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
+	}
+	build(hosttest.Core, hosttest.Core)
+	assert.Equal(t, []string{"error half-patched", "note built-elsewhere"}, codes(s.diagnose()))
+
+	build(hosttest.Clients, "kafka-clients-4.1.0.vendor-1.jar")
+	r := s.diagnose()
+	assert.Equal(t, []string{"note built-elsewhere"}, codes(r))
+	assert.Equal(t, "2", r.Patch.Generation)
+	assert.ErrorIs(t, s.install(), host.ErrPatched)
+}

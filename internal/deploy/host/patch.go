@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -21,6 +22,10 @@ type Patch struct {
 	HooksSHA256 string `json:"hooksSha256"`
 	// Extra has the names of the extra patches (--with-patch), comma-separated and in order.
 	Extra string `json:"extraPatches,omitempty"`
+	// Artifacts has the Maven artifact IDs of all jars that the patch changes, comma-separated, without Scala's version.
+	Artifacts string `json:"artifacts"`
+	// BuiltElsewhere is set if the jar is from somebody's own build of a patched tree. It has no proof, and no Scala.
+	BuiltElsewhere bool `json:"builtElsewhere,omitempty"`
 }
 
 // String returns a human-readable summary.
@@ -28,8 +33,12 @@ func (p Patch) String() string {
 	if p.Custom {
 		return fmt.Sprintf("custom patch (mode %s, for %s)", p.Mode, p.Release)
 	}
-	text := fmt.Sprintf("generation %s, mode %s, for %s with Scala %s, hooks %.12s",
-		p.Generation, p.Mode, p.Release, p.Scala, p.HooksSHA256)
+	build := " with Scala " + p.Scala
+	if p.BuiltElsewhere {
+		build = ", built elsewhere and not proven"
+	}
+	text := fmt.Sprintf("generation %s, mode %s, for %s%s, hooks %.12s",
+		p.Generation, p.Mode, p.Release, build, p.HooksSHA256)
 	if p.Extra != "" {
 		text += ", extra patches " + p.Extra
 	}
@@ -45,12 +54,14 @@ func parsePatch(text string) *Patch {
 		}
 	}
 	return &Patch{
-		Custom:      v["patch"] == "foreign",
-		Generation:  v["generation"],
-		Mode:        v["mode"],
-		Release:     v["release"],
-		Scala:       v["scala"],
-		HooksSHA256: v["hooks.sha256"],
-		Extra:       v["extra.patches"],
+		Custom:         v["patch"] == "foreign",
+		Generation:     v["generation"],
+		Mode:           v["mode"],
+		Release:        v["release"],
+		Scala:          v["scala"],
+		HooksSHA256:    v["hooks.sha256"],
+		Extra:          v["extra.patches"],
+		Artifacts:      cmp.Or(v["artifacts"], bundle.ImpliedArtifacts),
+		BuiltElsewhere: v["built"] == "elsewhere",
 	}
 }
