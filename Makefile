@@ -32,8 +32,8 @@ list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-15s %s\n", $
 .PHONY: kafka build quick test test-all lint update bench docs evidence release clean help
 
 ## kafka: build the patched jars of a release into dist/ (make kafka VERSION=4.1.0)
-kafka: build gradle
-	$(TOOL) apply --version '$(VERSION)' $(ARGS)
+kafka: build
+	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites gradle' $(ARGS)
 
 ## build: the binary, in bin/
 build:

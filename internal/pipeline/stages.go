@@ -122,7 +122,7 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	if len(b.ExtraPatches) > 0 {
 		want.Preferred = b.Target.Release.UpstreamJDK()
 	}
-	if b.JDK, err = toolchain.FindJDK(want); err != nil {
+	if b.JDK, err = b.findJDK(want); err != nil {
 		return fmt.Errorf("%s: %w", b.Target, err)
 	}
 	if !b.JDK.Supported {
@@ -136,6 +136,27 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 		return err
 	}
 	return b.ResolveLicenses(ctx, resolver)
+}
+
+func (b *Build) findJDK(want toolchain.JDKRequirement) (toolchain.JDK, error) {
+	if b.gradleOptions == nil {
+		return toolchain.FindJDK(want)
+	}
+	cacheDir, err := cache.Dir()
+	if err != nil {
+		return toolchain.JDK{}, err
+	}
+	return b.gradleCompiler(cacheDir).FindJDK(want)
+}
+
+func (b *Build) gradleCompiler(cacheDir string) *gradle.Compiler {
+	return &gradle.Compiler{
+		Options:    *b.gradleOptions,
+		Tree:       b.Source,
+		CacheDir:   cacheDir,
+		Offline:    b.config.Upstream.Offline,
+		NoFallback: b.config.Upstream.Policy == upstream.OnlyGit,
+	}
 }
 
 func (b *Build) resolveLibraries(ctx context.Context) (err error) {
@@ -193,12 +214,7 @@ func (b *Build) compile(ctx context.Context) error {
 	}
 	compilers := []compile.Compiler{compile.Direct{}}
 	if b.gradleOptions != nil {
-		compilers = append(compilers, &gradle.Compiler{
-			Options:  *b.gradleOptions,
-			Tree:     b.Source,
-			CacheDir: cacheDir,
-			Offline:  b.config.Upstream.Offline,
-		})
+		compilers = append(compilers, b.gradleCompiler(cacheDir))
 	}
 	run := compileAll
 	if len(b.ExtraPatches) > 0 { // Gradle needs the dependents that the direct compile finds

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/pipeline/compile"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
 )
@@ -138,7 +139,7 @@ func TestApplyFailures(t *testing.T) {
 		{
 			name:        "a plugin is unavailable",
 			buildScript: "plugins { id 'invalid.no-such-plugin' version '1' }",
-			args:        []string{"--offline"},
+			args:        []string{"--offline", "--source", "git"},
 			long:        true,
 			wantCode:    exit.Failed,
 			wantStderr:  `(?s)invalid.no-such-plugin.*--source maven`,
@@ -171,6 +172,7 @@ func TestApplyFailures(t *testing.T) {
 		{
 			name:       "Gradle is too old",
 			wrapper:    "echo Gradle 4.4.1",
+			args:       []string{"--source", "git"},
 			wantCode:   exit.Failed,
 			wantStderr: `Gradle 4.4.1, which is too old`,
 		},
@@ -205,6 +207,23 @@ func TestApplyFailures(t *testing.T) {
 			tree.assertOnlyLogWritten(t)
 		})
 	}
+}
+
+func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	tree := newSmallTree(t, "assert false", "")
+	wrapper := "#!/bin/sh\necho 'curl: (7) Failed to connect' >&2; exit 1"
+	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "gradlew"), []byte(wrapper), 0o755))
+
+	result := clitest.Run(t, tree.applyArgs("--install-gradle", "false")...)
+	require.Equal(t, exit.Done, result.Code, result.Stderr)
+	assert.Contains(t, result.Stderr, "Failed to connect); using the generated build")
+	dir := filepath.Join(tree.out, "4.1.0-kraft-patch")
+	applied, err := bundle.Open(dir)
+	require.NoError(t, err)
+	assert.Equal(t, compile.GeneratedBuild, applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Build)
+	assert.Regexp(t, `(?s)Failed to connect.*BUILD SUCCESSFUL`, clitest.ReadFile(t, dir+"-gradle.log"))
 }
 
 // onOutput calls a function when a write contains a text.

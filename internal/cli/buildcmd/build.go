@@ -16,7 +16,6 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/textutil"
 )
 
@@ -35,10 +34,11 @@ type buildOptions struct {
 	lockTo  string
 
 	// apply only
-	apply   bool
-	gradle  string
-	noBuild bool
-	partial bool
+	apply         bool
+	gradle        string
+	installGradle string
+	noBuild       bool
+	partial       bool
 }
 
 func (o *buildOptions) flags(cmd *cobra.Command) {
@@ -162,7 +162,7 @@ func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths o
 		}
 	}
 	if o.apply {
-		b.UseGradle(gradle.Options{Path: o.gradle, LogFile: paths.GradleLog, Progress: screen.showTask})
+		b.UseGradle(o.gradleOptions(paths, screen))
 	}
 	last := pipeline.Bundle
 	if o.noBuild {

@@ -61,6 +61,9 @@ type JDKRequirement struct {
 	Recorded string
 	// Preferred is a major version to choose over the others, if it is installed and acceptable.
 	Preferred int
+	// Suits, if not nil, reports whether a major version suits the caller. Other versions are chosen only if no
+	// acceptable JDK does. It takes precedence over Preferred.
+	Suits func(major int) bool
 	// Home is the directory given by --jdk; if set, it is the only candidate.
 	Home string
 	// AnyVersion (--any-jdk) accepts an unsupported JDK if no candidate is supported.
@@ -121,6 +124,12 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 	jdks, found, err := installedJDKs(want.Home, patterns)
 	if err != nil {
 		return JDK{}, err
+	}
+	suitable := lo.Filter(jdks, func(j JDK, _ int) bool {
+		return want.Suits != nil && want.Suits(j.Major) && slices.Contains(required, j.Major)
+	})
+	if len(suitable) > 0 {
+		jdks = suitable
 	}
 	hasPreferred := slices.ContainsFunc(jdks, func(j JDK) bool { return j.Major == want.Preferred })
 	if hasPreferred && slices.Contains(required, want.Preferred) {

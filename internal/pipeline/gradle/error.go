@@ -1,6 +1,7 @@
 package gradle
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -17,6 +18,9 @@ type BuildError struct {
 	Advice string
 	// LogFile has the complete output.
 	LogFile string
+
+	// download is set if the tree's own build could not download something.
+	download bool
 }
 
 // Error implements error.
@@ -25,11 +29,40 @@ func (e *BuildError) Error() string {
 		strings.ReplaceAll(e.Reason, "\n", "\n  "), e.Advice, e.LogFile)
 }
 
+// unavailableError reports that the tree's wrapper cannot be used on this machine.
+type unavailableError struct {
+	reason string
+	advice string
+}
+
+func (e *unavailableError) Error() string { return e.reason + "\n" + e.advice }
+
+// unavailableReason returns one line if err means that the tree's own build cannot run here, as opposed to having
+// found a fault in the tree. Otherwise it returns "".
+func unavailableReason(err error) string {
+	if e, ok := errors.AsType[*unavailableError](err); ok {
+		return e.reason
+	}
+	if e, ok := errors.AsType[*BuildError](err); ok && e.download {
+		return "a download failed, see " + e.LogFile
+	}
+	return ""
+}
+
+// fallbackError returns the error of the generated build, if any, with the reason why that build was needed.
+func fallbackError(treeErr, generatedErr error) error {
+	if generatedErr == nil {
+		return nil
+	}
+	return fmt.Errorf("the tree's own build cannot run (%s), and neither can the generated one: %w",
+		unavailableReason(treeErr), generatedErr)
+}
+
 var (
 	summary       = regexp.MustCompile(`(?s)\* What went wrong:\n(.*?)\n\n`)
 	downloadError = regexp.MustCompile(`Plugin \[id: .* was not found|Could not (resolve|GET|HEAD|download|install)|` +
 		`No cached version|java\.net\.\w+Exception|SSLHandshakeException|GradleWrapperMain|gradle-wrapper\.jar|` +
-		`org\.gradle\.wrapper\.Download`)
+		`org\.gradle\.wrapper\.Download|Received status code \d+ from server`)
 	memoryError = regexp.MustCompile(`OutOfMemoryError|Java heap space|daemon disappeared|exit value 137`)
 )
 
@@ -49,6 +82,7 @@ func (c *Compiler) diagnose(result toolchain.Result) *BuildError {
 	case strings.Contains(output, "No space left on device"):
 		e.Advice = fmt.Sprintf("The disk is full. Free some space in %s, or set TMPDIR.", os.TempDir())
 	case c.Tree.HasBuild && downloadError.MatchString(output):
+		e.download = true
 		e.Advice = "Gradle, a plugin or a library could not be downloaded. Configure a proxy or mirror in your " +
 			"Gradle user home, or add --source maven: that build needs no plugins."
 	case memoryError.MatchString(output):

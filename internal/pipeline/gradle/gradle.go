@@ -7,21 +7,17 @@ package gradle
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
-	"path/filepath"
-	"regexp"
 	"strings"
+	"testing/fstest"
 
-	"github.com/Masterminds/semver/v3"
-
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/source"
 )
@@ -29,8 +25,13 @@ import (
 // Options configure a run of Gradle.
 type Options struct {
 	// Path names a Gradle launcher or installation directory. If it is empty, the tree's wrapper is used. For a
-	// tree without one it is the Gradle on PATH or, failing that, the one that 'make kafka' installed.
+	// tree without one it is the Gradle on PATH or, failing that, the one that 'make gradle' installed.
 	Path string
+	// Install, if not nil, installs Gradle on PATH or in the cache. It is called only when a build is about to need
+	// one, and none is usable.
+	Install func(context.Context) error
+	// OnFallback, if not nil, is called with one line that says why the generated build replaces the tree's own.
+	OnFallback func(reason string)
 	// LogFile receives all of Gradle's output. It is kept whether or not the build succeeds.
 	LogFile string
 	// Progress, if not nil, is called with the path of each task that Gradle reports, such as ":core:compileScala".
@@ -46,16 +47,64 @@ type Compiler struct {
 	CacheDir string
 	// Offline denies network access to a tree's own build. The generated build never has any.
 	Offline bool
+	// NoFallback forbids the generated build for a tree that has its own.
+	NoFallback bool
 }
 
 // Compile builds the modules that the patch touches and returns all their classes. No process outlives the call,
 // even if ctx is canceled. If Gradle runs and fails, the error is a [*BuildError].
+//
+// If the tree's own build lacks a download, or its wrapper is too old for the JDK, the generated build compiles the
+// same sources.
 func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.Result, err error) {
-	launchers, err := c.launchers()
+	log, err := createLog(c.LogFile)
 	if err != nil {
 		return nil, err
 	}
-	w, err := newWorkspace(c, in.JDK)
+	defer func() { err = errors.Join(err, log.Close()) }()
+	result, err := c.build(ctx, in, log)
+	if ctx.Err() != nil || !c.mayFallBack(err) {
+		return result, err
+	}
+	if c.OnFallback != nil {
+		c.OnFallback(unavailableReason(err))
+	}
+	generated := *c
+	sources, fallbackErr := sourcesOf(c.Tree, in.Modules())
+	if fallbackErr == nil {
+		generated.Tree = sources
+		result, fallbackErr = generated.build(ctx, in, log)
+	}
+	return result, fallbackError(err, fallbackErr)
+}
+
+func (c *Compiler) mayFallBack(err error) bool {
+	return c.Tree.HasBuild && !c.NoFallback && unavailableReason(err) != ""
+}
+
+// sourcesOf returns a tree like the one from the modules' sources jars: without build scripts, resources and tests.
+func sourcesOf(tree *source.Tree, modules []string) (*source.Tree, error) {
+	files := fstest.MapFS{}
+	for _, module := range modules {
+		err := fs.WalkDir(tree.FS, module+"/src/main", func(name string, d fs.DirEntry, err error) error {
+			language := strings.TrimPrefix(path.Ext(name), ".")
+			if err != nil || d.IsDir() || language != "java" && language != "scala" {
+				return err
+			}
+			text, err := fs.ReadFile(tree.FS, name)
+			files[name] = &fstest.MapFile{Data: text, Mode: 0o644}
+			return err
+		})
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the patch may add all files of a module
+			return nil, err
+		}
+	}
+	return &source.Tree{FS: files}, nil
+}
+
+// build runs Gradle once, in a workspace of its own.
+func (c *Compiler) build(ctx context.Context, in compile.Inputs, log *os.File) (_ *compile.Result, err error) {
+	w, err := newWorkspace(c, in.JDK, log)
 	if err != nil {
 		return nil, err
 	}
@@ -63,15 +112,16 @@ func (c *Compiler) Compile(ctx context.Context, in compile.Inputs) (_ *compile.R
 	if err := w.populate(ctx, in); err != nil {
 		return nil, err
 	}
-	launcher, version, err := w.firstUsable(ctx, launchers)
+	found, err := w.findLauncher(ctx)
 	if err != nil {
 		return nil, err
 	}
-	output, err := w.run(ctx, launcher, c.arguments(in)...)
+	output, err := w.launch(ctx, found, c.arguments(in)...)
 	if err != nil {
 		return nil, err
 	}
 
+	version := cmp.Or(versionIn(versionLine, string(output.Stdout)), found.version)
 	run := &compile.GradleRun{Version: version, Build: compile.GeneratedBuild, Unconfined: output.Unconfined}
 	if c.Tree.HasBuild {
 		run.Build = compile.TreeBuild
@@ -92,7 +142,7 @@ func (c *Compiler) online() bool { return c.Tree.HasBuild && !c.Offline }
 func (c *Compiler) arguments(in compile.Inputs) []string {
 	args := []string{
 		"--no-daemon", "--no-build-cache", "--no-configuration-cache", "--no-scan", "--no-watch-fs", "--rerun-tasks",
-		"--console=plain",
+		"--console=plain", "--show-version",
 		"-Dorg.gradle.java.home=" + in.JDK.Home,
 		"-PscalaVersion=" + in.Scala,
 	}
@@ -109,110 +159,6 @@ func (c *Compiler) arguments(in compile.Inputs) []string {
 		args = append(args, ":"+name+":classes")
 	}
 	return args
-}
-
-const (
-	wrapper      = "./gradlew"
-	howToInstall = "run 'make gradle' to install one, name one with --gradle, " +
-		"or use 'observer-patch build', which gives the same jars without Gradle"
-)
-
-// Launcher returns the command with which a user would run Gradle in the tree.
-func (c *Compiler) Launcher() string {
-	launchers, err := c.launchers()
-	if err != nil {
-		return "gradle"
-	}
-	return launchers[len(launchers)-1] // ours is installed only if the one on PATH is too old
-}
-
-// launchers returns the candidates in order of preference.
-func (c *Compiler) launchers() ([]string, error) {
-	if c.Path != "" {
-		found := executables(c.Path, filepath.Join(c.Path, "bin", "gradle"))
-		if len(found) == 0 {
-			return nil, errkind.Invalid.Errorf(
-				"--gradle %s: not found; expected the gradle executable or a directory with bin/gradle", c.Path)
-		}
-		return found[:1], nil
-	}
-	if _, err := fs.Stat(c.Tree.FS, path.Clean(wrapper)); err == nil && c.Tree.HasBuild {
-		return []string{wrapper}, nil
-	}
-	found := executables("gradle", filepath.Join(c.CacheDir, "tools", "gradle", "bin", "gradle"))
-	if len(found) == 0 {
-		return nil, errors.New("no Gradle on PATH, and the sources have no wrapper; " + howToInstall)
-	}
-	return found, nil
-}
-
-// executables returns the absolute paths of those names that can be executed.
-func executables(names ...string) (found []string) {
-	for _, name := range names {
-		file, err := exec.LookPath(name)
-		if err != nil {
-			continue
-		}
-		if absolute, err := filepath.Abs(file); err == nil {
-			found = append(found, absolute)
-		}
-	}
-	return found
-}
-
-// firstUsable returns the first launcher that is recent enough for the JDK, as a path that the sandbox can
-// execute, and its version. If there is none, it returns the error of the first.
-func (w *workspace) firstUsable(ctx context.Context, launchers []string) (staged, version string, err error) {
-	var errs []error
-	for _, launcher := range launchers {
-		if staged, err = w.stage(launcher); err != nil {
-			return "", "", err
-		}
-		output, err := w.run(ctx, staged, "--version")
-		if err == nil {
-			version, err = checkVersion(launcher, output.Stdout, w.jdk.Major)
-		}
-		if err == nil || ctx.Err() != nil {
-			return staged, version, err
-		}
-		errs = append(errs, err)
-	}
-	return "", "", errs[0]
-}
-
-var versionLine = regexp.MustCompile(`(?m)^Gradle (\d[\w.+-]*)\s*$`)
-
-// checkVersion returns the version in the output of 'gradle --version', or an error if it is too old for the JDK.
-func checkVersion(launcher string, output []byte, jdk int) (string, error) {
-	var text string
-	if m := versionLine.FindSubmatch(output); m != nil {
-		text = string(m[1])
-	}
-	version, err := semver.NewVersion(text)
-	if err != nil {
-		return "", fmt.Errorf("'%s --version' printed no Gradle version; %s", launcher, howToInstall)
-	}
-	oldest := oldestFor(jdk)
-	if !version.LessThan(semver.MustParse(oldest)) {
-		return text, nil
-	}
-	next := howToInstall
-	if launcher == wrapper {
-		next = "name an older JDK with --jdk, or build Maven's sources with --source maven"
-	}
-	return "", fmt.Errorf("%s is Gradle %s, which is too old: JDK %d needs %s or newer; %s",
-		launcher, text, jdk, oldest, next)
-}
-
-// oldestFor returns the oldest Gradle that we accept on a JDK, following Gradle's compatibility matrix.
-func oldestFor(jdk int) string {
-	switch {
-	case jdk >= 25:
-		return "9.1"
-	case jdk >= 21:
-		return "8.5"
-	}
-	return "8.0"
 }
 
 // classes returns the class files that Gradle compiled for a module, by jar entry name.

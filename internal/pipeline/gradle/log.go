@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"sync"
+	"syscall"
 )
 
 // curlUnreachable matches curl's errors for an unknown proxy or host, a refused connection and a timeout. Upstream's
@@ -15,6 +17,13 @@ var curlUnreachable = regexp.MustCompile(`(?m)^(curl: \((?:5|6|7|28)\) .*)\n`)
 
 // maxPartialLine bounds the memory for output without line breaks, in bytes.
 const maxPartialLine = 4096
+
+func createLog(file string) (*os.File, error) {
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW, 0o644)
+}
 
 // watchedLog writes Gradle's output to a file, and aborts a run that cannot succeed.
 type watchedLog struct {
@@ -35,8 +44,10 @@ func (l *watchedLog) Write(p []byte) (int, error) {
 	}
 	l.partial = append(l.partial, p...)
 	if m := curlUnreachable.FindSubmatch(l.partial); m != nil {
-		l.abort(fmt.Errorf("the Gradle wrapper could not be downloaded:\n  %s\n"+
-			"Set https_proxy, name an installed Gradle with --gradle, or add --source maven", m[1]))
+		l.abort(&unavailableError{
+			reason: "the Gradle wrapper could not be downloaded: " + string(m[1]),
+			advice: "Set https_proxy, name an installed Gradle with --gradle, or add --source maven",
+		})
 	}
 	lastLine := bytes.LastIndexByte(l.partial, '\n') + 1
 	l.partial = l.partial[max(lastLine, len(l.partial)-maxPartialLine):]

@@ -48,7 +48,7 @@ func WriteProject(ctx context.Context, tree *source.Tree, in compile.Inputs, dir
 	if err := in.Tree.Write(ctx, tree.FS, dir); err != nil || tree.HasBuild {
 		return err
 	}
-	if err := os.Mkdir(filepath.Join(dir, "libs"), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "libs"), 0o755); err != nil {
 		return err
 	}
 	names := in.Modules()

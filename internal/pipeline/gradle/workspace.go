@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/pipeline/compile"
 )
@@ -45,21 +47,20 @@ type workspace struct {
 	jdk toolchain.JDK
 	dir string
 	log *os.File
+	// noexec is set if nothing in dir can be executed, or loaded as a native library.
+	noexec bool
 }
 
-func newWorkspace(c *Compiler, jdk toolchain.JDK) (*workspace, error) {
-	if err := os.MkdirAll(filepath.Dir(c.LogFile), 0o755); err != nil {
-		return nil, err
-	}
-	log, err := os.OpenFile(c.LogFile, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW, 0o644)
-	if err != nil {
-		return nil, err
-	}
+func newWorkspace(c *Compiler, jdk toolchain.JDK, log *os.File) (*workspace, error) {
 	dir, err := toolchain.MkdirTemp("observer-patch-gradle-")
 	if err != nil {
-		return nil, errors.Join(err, log.Close())
+		return nil, err
 	}
-	return &workspace{Compiler: c, jdk: jdk, dir: dir, log: log}, nil
+	probe := filepath.Join(dir, "executable")
+	if err := os.WriteFile(probe, nil, 0o700); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return &workspace{Compiler: c, jdk: jdk, dir: dir, log: log, noexec: unix.Access(probe, unix.X_OK) != nil}, nil
 }
 
 func (w *workspace) path(elem ...string) string { return filepath.Join(w.dir, filepath.Join(elem...)) }
@@ -78,8 +79,10 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 	if err := WriteProject(ctx, w.Tree, in, w.path(projectDir)); err != nil || !w.Tree.HasBuild {
 		return err
 	}
-	// Behind a firewall that drops packets, the wrapper's curl would wait minutes for each attempt.
-	if err := os.WriteFile(w.path(sandboxDir, ".curlrc"), []byte("connect-timeout = 15\n"), 0o644); err != nil {
+	// Behind a firewall that drops packets, the wrapper's curl would wait minutes for each attempt. So it would
+	// for a server that throttles it.
+	const curlOptions = "connect-timeout = 15\nretry-max-time = 15\n"
+	if err := os.WriteFile(w.path(sandboxDir, ".curlrc"), []byte(curlOptions), 0o644); err != nil {
 		return err
 	}
 	home := cmp.Or(os.Getenv("GRADLE_USER_HOME"), filepath.Join(os.Getenv("HOME"), ".gradle"))
@@ -93,7 +96,11 @@ func (w *workspace) populate(ctx context.Context, in compile.Inputs) error {
 		// Moved rather than shared: concurrent builds run as different users. On failure Gradle downloads again.
 		_ = move(w.cachePath(name), w.path(userHomeDir, name))
 	}
-	return nil
+	w.restoreWrapperJar()
+	if !w.online() {
+		return nil
+	}
+	return w.configureProxy()
 }
 
 // close returns Gradle's downloads to the cache, as far as possible, and removes the workspace.
@@ -107,13 +114,14 @@ func (w *workspace) close() error {
 			}
 			return nil
 		})
+		w.saveWrapperJar(root)
 		for _, name := range downloads {
 			if w.Tree.HasBuild && root.Rename(path.Join(userHomeDir, name), path.Base(name)) == nil {
 				_ = move(w.path(path.Base(name)), w.cachePath(name))
 			}
 		}
 	}
-	return errors.Join(w.log.Close(), os.RemoveAll(w.dir))
+	return os.RemoveAll(w.dir)
 }
 
 // move renames a directory, or copies it between file systems. It follows no symbolic links, and the destination
@@ -142,27 +150,8 @@ func move(from, to string) error {
 	return os.RemoveAll(from)
 }
 
-// stage returns a path at which the sandbox's user can execute a launcher. A distribution in a private
-// directory, such as root's home, is linked into the workspace.
-func (w *workspace) stage(launcher string) (string, error) {
-	if launcher == wrapper {
-		staged := w.path(projectDir, wrapper)
-		return staged, os.Chmod(staged, 0o755)
-	}
-	resolved, err := filepath.EvalSymlinks(launcher)
-	if err != nil {
-		return "", err
-	}
-	home := filepath.Dir(filepath.Dir(resolved))
-	if jars, _ := fs.Glob(os.DirFS(home), "lib/gradle-launcher-*.jar"); len(jars) == 0 {
-		return launcher, nil // a shim of a version manager, for example
-	}
-	staged, err := toolchain.Expose(home, w.dir)
-	return staged + strings.TrimPrefix(resolved, home), err
-}
-
-// run runs a launcher in the sandbox.
-func (w *workspace) run(ctx context.Context, launcher string, args ...string) (toolchain.Result, error) {
+// run runs a program in the sandbox.
+func (w *workspace) run(ctx context.Context, program string, args ...string) (toolchain.Result, error) {
 	network := toolchain.Loopback // Gradle talks to its single-use daemon over TCP
 	if w.online() {
 		network = toolchain.Internet
@@ -170,7 +159,7 @@ func (w *workspace) run(ctx context.Context, launcher string, args ...string) (t
 	watched, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	result, err := toolchain.Run(watched, toolchain.Command{
-		Path:        launcher,
+		Path:        program,
 		Args:        args,
 		Dir:         w.path(projectDir),
 		Env:         w.environment(),
@@ -203,6 +192,12 @@ func (w *workspace) environment() []string {
 	env := toolchain.CompilerEnv()
 	jvmOptions := fmt.Sprintf(`-XX:-UsePerfData "-Djava.io.tmpdir=%s" "-Duser.home=%s"`,
 		w.path(tempDir), w.path(sandboxDir))
+	if w.noexec {
+		// Gradle and Zinc would unpack native libraries into the workspace, where they cannot be loaded.
+		jvmOptions += " -Dorg.gradle.native=false -Dsbt.io.jdktimestamps=true"
+	}
+	// The client only relays the daemon's output, and its optimizing JIT would compete with the compilers.
+	env = append(env, "GRADLE_OPTS=-XX:TieredStopAtLevel=1")
 	if w.Tree.HasBuild {
 		jvmOptions = os.Getenv("JAVA_TOOL_OPTIONS") + " " + jvmOptions
 		for _, entry := range os.Environ() {

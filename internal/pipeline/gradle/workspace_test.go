@@ -9,15 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/jvm/toolchain"
-	"observer-patch/internal/upstream/source"
 	"observer-patch/test/framework/tier"
 )
 
 // runScript runs a shell script in place of Gradle, and requires that its workspace can be removed.
 func runScript(t *testing.T, logFile, script string) error {
 	t.Helper()
-	c := &Compiler{Options: Options{LogFile: logFile}, Tree: &source.Tree{HasBuild: true}, CacheDir: t.TempDir()}
-	w, err := newWorkspace(c, toolchain.JDK{Home: "/"})
+	c := &Compiler{Options: Options{LogFile: logFile}, Tree: treeWithWrapper("9.1", ""), CacheDir: t.TempDir()}
+	log, err := createLog(logFile)
+	require.NoError(t, err)
+	defer log.Close()
+	w, err := newWorkspace(c, toolchain.JDK{Home: "/"}, log)
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(w.path(projectDir), 0o755))
 	_, err = w.run(t.Context(), "/bin/sh", "-c", script)

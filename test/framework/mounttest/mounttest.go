@@ -83,6 +83,14 @@ func Writable(t testing.TB, dir string, yes bool) {
 	}
 }
 
+// NoExec remounts a [Tmpfs] so that nothing on it can be executed.
+func NoExec(t testing.TB, dir string) {
+	t.Helper()
+	if err := unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_NOEXEC, ""); err != nil {
+		t.Fatalf("remount %s: %v", dir, err)
+	}
+}
+
 // Fill writes the file filler so that left bytes remain free on the file system of dir.
 func Fill(t testing.TB, dir, filler string, left int64) {
 	t.Helper()

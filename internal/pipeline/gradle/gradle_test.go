@@ -1,0 +1,259 @@
+package gradle
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/source"
+	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/mounttest"
+)
+
+func TestMain(m *testing.M) { os.Exit(mounttest.Main(m)) }
+
+// treeWithWrapper returns a tree with its own build. Its wrapper is a shell script that claims a version of Gradle.
+func treeWithWrapper(version, script string) *source.Tree {
+	url := "distributionUrl=https\\://gradle.invalid/distributions/gradle-" + version + "-all.zip\n"
+	return &source.Tree{HasBuild: true, FS: fstest.MapFS{
+		"gradlew":         {Mode: 0o644, Data: []byte("#!/bin/sh\n" + script)},
+		wrapperProperties: {Mode: 0o644, Data: []byte(url)},
+	}}
+}
+
+// newCompiler returns a compiler on a machine without Gradle, proxies and Gradle settings.
+func newCompiler(t *testing.T, tree *source.Tree) *Compiler {
+	t.Helper()
+	t.Setenv("PATH", t.TempDir())
+	isolateSettings(t)
+	return &Compiler{Options: Options{LogFile: filepath.Join(t.TempDir(), "log")}, Tree: tree, CacheDir: t.TempDir()}
+}
+
+func isolateSettings(t *testing.T) {
+	t.Helper()
+	t.Setenv("GRADLE_USER_HOME", t.TempDir())
+	for _, name := range []string{
+		"http_proxy", "https_proxy", "all_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY",
+		"JAVA_OPTS", "JAVA_TOOL_OPTIONS", "GRADLE_OPTS",
+	} {
+		t.Setenv(name, "")
+	}
+}
+
+// installGradle puts a distribution where 'make gradle' does. Its launcher succeeds without doing anything.
+func installGradle(c *Compiler, version string) error {
+	return os.CopyFS(filepath.Join(c.CacheDir, "tools", "gradle"), fstest.MapFS{
+		"bin/gradle": {Mode: 0o755, Data: []byte("#!/bin/sh\n")},
+		"lib/gradle-launcher-" + version + ".jar": {Mode: 0o644},
+	})
+}
+
+func fakeJDK(t *testing.T, major int) string {
+	t.Helper()
+	home := t.TempDir()
+	require.NoError(t, os.CopyFS(home, fstest.MapFS{
+		"bin/javac": {Mode: 0o755},
+		"release":   {Data: fmt.Appendf(nil, "JAVA_VERSION=\"%d.0.1\"\n", major)},
+	}))
+	return home
+}
+
+func TestFindJDK(t *testing.T) {
+	tests := []struct {
+		name       string
+		wrapper    string // its version; without one, the tree has no build
+		installed  string
+		only21     bool
+		noFallback bool
+		wantJDK    int
+		wantErr    string
+	}{
+		{name: "a recent wrapper takes the first JDK", wrapper: "8.10.2", wantJDK: 21},
+		{name: "an old wrapper takes the JDK that runs it", wrapper: "8.2.1", installed: "9.2.1", wantJDK: 17},
+		{name: "so does an old installed Gradle", installed: "8.2.1", wantJDK: 17},
+		{name: "without that JDK, the generated build runs", wrapper: "8.2.1", installed: "9.2.1", only21: true, wantJDK: 21},
+		{name: "which needs a Gradle", wrapper: "8.2.1", only21: true, wantErr: "make gradle"},
+		{
+			name:       "and may be forbidden",
+			wrapper:    "8.2.1",
+			installed:  "9.2.1",
+			only21:     true,
+			noFallback: true,
+			wantErr:    "Gradle 8.2.1, which is too old",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCompiler(t, &source.Tree{FS: fstest.MapFS{}})
+			c.NoFallback = test.noFallback
+			if test.wrapper != "" {
+				c.Tree = treeWithWrapper(test.wrapper, "")
+			}
+			if test.installed != "" {
+				require.NoError(t, installGradle(c, test.installed))
+			}
+			t.Setenv("JAVA_HOME", fakeJDK(t, 21))
+			t.Setenv("PATH", filepath.Join(fakeJDK(t, 17), "bin"))
+			var want toolchain.JDKRequirement
+			if test.only21 {
+				want.Home = os.Getenv("JAVA_HOME")
+			}
+
+			jdk, err := c.FindJDK(want)
+			if test.wantErr != "" {
+				require.ErrorContains(t, err, test.wantErr)
+				return
+			}
+			require.NoError(t, err)
+			assert.Equal(t, test.wantJDK, jdk.Major)
+		})
+	}
+}
+
+var onJDK21 = compile.Inputs{JDK: toolchain.JDK{Home: "/", Major: 21}}
+
+func TestFallback(t *testing.T) {
+	fails := func(output string) string { return "echo '" + output + "' >&2; exit 1" }
+	tests := []struct {
+		name     string
+		version  string
+		wrapper  string
+		fallback bool
+	}{
+		{name: "the wrapper is too old for the JDK", version: "8.2.1", fallback: true},
+		{name: "the wrapper's host is unknown", wrapper: fails("curl: (6) Could not resolve host"), fallback: true},
+		{
+			name:     "the wrapper jar is an error page",
+			wrapper:  fails("Error: Could not find or load main class org.gradle.wrapper.GradleWrapperMain"),
+			fallback: true,
+		},
+		{
+			name:     "the distribution is throttled",
+			wrapper:  fails("java.io.IOException: HTTP response code: 429\n at org.gradle.wrapper.Download.download"),
+			fallback: true,
+		},
+		{name: "a plugin is unavailable", wrapper: fails("Plugin [id: x] was not found in any"), fallback: true},
+		{name: "a failed task is not hidden", wrapper: fails("Execution failed for task :core:compileScala")},
+		{name: "nor is a wrong checksum", wrapper: fails("Verification of Gradle distribution failed!")},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCompiler(t, treeWithWrapper(cmp.Or(test.version, "8.10.2"), test.wrapper))
+			announced := false
+			c.OnFallback = func(string) { announced = true }
+			installed := false
+			c.Install = func(context.Context) error {
+				installed = true
+				return installGradle(c, "9.2.1")
+			}
+
+			c.NoFallback = true
+			_, err := c.Compile(t.Context(), onJDK21)
+			require.Error(t, err)
+
+			c.NoFallback = false
+			result, err := c.Compile(t.Context(), onJDK21)
+			assert.Equal(t, test.fallback, announced)
+			assert.Equal(t, test.fallback, installed)
+			if !test.fallback {
+				require.Error(t, err)
+				return
+			}
+			require.NoError(t, err)
+			assert.Equal(t, compile.GeneratedBuild, result.Gradle.Build)
+			assert.Equal(t, "9.2.1", result.Gradle.Version)
+		})
+	}
+}
+
+func TestInstallsNoGradleThatItWouldNotUse(t *testing.T) {
+	trees := map[string]*source.Tree{
+		"the wrapper works":        treeWithWrapper("8.10.2", ""),
+		"one is installed already": {FS: fstest.MapFS{}},
+	}
+	for name, tree := range trees {
+		t.Run(name, func(t *testing.T) {
+			c := newCompiler(t, tree)
+			if !tree.HasBuild {
+				require.NoError(t, installGradle(c, "9.2.1"))
+			}
+			c.Install = func(context.Context) error { return assert.AnError }
+			_, err := c.Compile(t.Context(), onJDK21)
+			require.NoError(t, err)
+		})
+	}
+}
+
+func TestWrapperJarIsDownloadedOnce(t *testing.T) {
+	var jar bytes.Buffer
+	require.NoError(t, zip.NewWriter(&jar).Close())
+	tree := treeWithWrapper("8.10.2", "[ -e "+wrapperJar+" ] || { echo downloading; /bin/cp response "+wrapperJar+"; }")
+	c := newCompiler(t, tree)
+	downloads := func(response []byte) bool {
+		tree.FS.(fstest.MapFS)["response"] = &fstest.MapFile{Data: response, Mode: 0o644}
+		_, err := c.Compile(t.Context(), onJDK21)
+		require.NoError(t, err)
+		log, err := os.ReadFile(c.LogFile)
+		require.NoError(t, err)
+		return bytes.Contains(log, []byte("downloading"))
+	}
+
+	assert.True(t, downloads([]byte("429: Too Many Requests")))
+	assert.True(t, downloads(jar.Bytes()), "an error page is not kept")
+	assert.False(t, downloads(jar.Bytes()))
+}
+
+// Real Gradle runs with a noexec temporary directory, and gets as far as asking the proxy for a plugin.
+func TestHardenedHost(t *testing.T) {
+	jdk := maventest.JDK(t)
+	cacheDir, err := cache.Dir()
+	require.NoError(t, err)
+	launcher := (&Compiler{Tree: &source.Tree{FS: fstest.MapFS{}}, CacheDir: cacheDir}).Launcher()
+	temp := mounttest.Tmpfs(t, "512m")
+	mounttest.NoExec(t, temp)
+	var credentials sync.Map
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		authorization := r.Header.Get("Proxy-Authorization")
+		if authorization == "" {
+			w.Header().Set("Proxy-Authenticate", `Basic realm="test"`)
+			w.WriteHeader(http.StatusProxyAuthRequired)
+			return
+		}
+		credentials.Store(r.Host, authorization)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer proxy.Close()
+	isolateSettings(t)
+	tree := treeWithWrapper("9.1.0", "exec '"+launcher+"' \"$@\"")
+	settings := "pluginManagement { repositories { maven { url = 'https://plugins.invalid' } } }\n" +
+		"plugins { id 'invalid.plugin' version '1' }\n"
+	tree.FS.(fstest.MapFS)["settings.gradle"] = &fstest.MapFile{Data: []byte(settings), Mode: 0o644}
+	c := &Compiler{Tree: tree, CacheDir: t.TempDir(), NoFallback: true}
+	c.LogFile = filepath.Join(t.TempDir(), "log")
+	t.Setenv("TMPDIR", temp)
+	t.Setenv("https_proxy", "http://me:s%5Cecret@"+proxy.Listener.Addr().String())
+
+	_, err = c.Compile(t.Context(), compile.Inputs{JDK: jdk})
+	require.NotEmpty(t, unavailableReason(err), "%v", err)
+	sent, _ := credentials.Load("plugins.invalid:443")
+	assert.Equal(t, "Basic "+base64.StdEncoding.EncodeToString([]byte(`me:s\ecret`)), sent)
+	log, err := os.ReadFile(c.LogFile)
+	require.NoError(t, err)
+	assert.NotContains(t, string(log), "ecret")
+}

@@ -1,0 +1,252 @@
+package gradle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/Masterminds/semver/v3"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/upstream/source"
+)
+
+const (
+	wrapper           = "./gradlew"
+	wrapperProperties = "gradle/wrapper/gradle-wrapper.properties"
+	howToInstall      = "run 'make gradle' to install one, name one with --gradle, " +
+		"or use 'observer-patch build', which gives the same jars without Gradle"
+)
+
+// launcher is a command that starts Gradle.
+type launcher struct {
+	path string
+	// version is empty if only running the command can tell, as for the shim of a version manager.
+	version string
+}
+
+// Launcher returns the command with which a user would run Gradle in the tree.
+func (c *Compiler) Launcher() string {
+	launchers, _ := c.launchers() // without --gradle, there is no error
+	if len(launchers) == 0 {
+		return "gradle"
+	}
+	return launchers[len(launchers)-1].path // ours is installed only if the one on PATH is too old
+}
+
+// launchers returns the candidates in order of preference. There may be none.
+func (c *Compiler) launchers() ([]launcher, error) {
+	if c.Path != "" {
+		found := installed(c.Path, filepath.Join(c.Path, "bin", "gradle"))
+		if len(found) == 0 {
+			return nil, errkind.Invalid.Errorf(
+				"--gradle %s: not found; expected the gradle executable or a directory with bin/gradle", c.Path)
+		}
+		return found[:1], nil
+	}
+	if c.usesWrapper() {
+		properties, _ := fs.ReadFile(c.Tree.FS, wrapperProperties) // the wrapper reports it if the file is unreadable
+		return []launcher{{path: wrapper, version: versionIn(distributionURL, string(properties))}}, nil
+	}
+	return installed("gradle", filepath.Join(c.CacheDir, "tools", "gradle", "bin", "gradle")), nil
+}
+
+func (c *Compiler) usesWrapper() bool {
+	_, err := fs.Stat(c.Tree.FS, path.Clean(wrapper))
+	return err == nil && c.Tree.HasBuild && c.Path == ""
+}
+
+// installed returns the launchers for those names that can be executed.
+func installed(names ...string) (found []launcher) {
+	for _, name := range names {
+		file, err := exec.LookPath(name)
+		if err != nil {
+			continue
+		}
+		if absolute, err := filepath.Abs(file); err == nil {
+			_, version := distributionOf(absolute)
+			found = append(found, launcher{path: absolute, version: version})
+		}
+	}
+	return found
+}
+
+// distributionOf returns the directory and version of the Gradle distribution that has a launcher in its bin
+// directory. Both are empty for any other program.
+func distributionOf(file string) (home, version string) {
+	resolved, err := filepath.EvalSymlinks(file)
+	if err != nil {
+		return "", ""
+	}
+	home = filepath.Dir(filepath.Dir(resolved))
+	jars, _ := fs.Glob(os.DirFS(home), "lib/gradle-launcher-*.jar") // the pattern is well formed
+	if len(jars) == 0 {
+		return "", ""
+	}
+	return home, versionIn(launcherJar, jars[0])
+}
+
+// The places that tell Gradle's version.
+var (
+	distributionURL = regexp.MustCompile(`(?m)^\s*distributionUrl\b.*/gradle-(\d[\w.+-]*)-(?:bin|all)\.zip\s*$`)
+	launcherJar     = regexp.MustCompile(`gradle-launcher-(\d.*)\.jar$`)
+	versionLine     = regexp.MustCompile(`(?m)^Gradle (\d[\w.+-]*)\s*$`)
+)
+
+// versionIn returns the first group of pattern in text, or "" if that is not a version.
+func versionIn(pattern *regexp.Regexp, text string) string {
+	match := pattern.FindStringSubmatch(text)
+	if match == nil {
+		return ""
+	}
+	if _, err := semver.NewVersion(match[1]); err != nil {
+		return ""
+	}
+	return match[1]
+}
+
+// checkJDK returns an error if the launcher is known to be too old for a major version of the JDK.
+func (l launcher) checkJDK(jdk int) error {
+	oldest := oldestFor(jdk)
+	if l.version == "" || !semver.MustParse(l.version).LessThan(semver.MustParse(oldest)) {
+		return nil
+	}
+	reason := fmt.Sprintf("%s is Gradle %s, which is too old: JDK %d needs %s or newer", l.path, l.version, jdk, oldest)
+	if l.path == wrapper {
+		return &unavailableError{reason: reason, advice: "Install JDK 17, or build Maven's sources with --source maven"}
+	}
+	return fmt.Errorf("%s; %s", reason, howToInstall)
+}
+
+// oldestFor returns the oldest Gradle that we accept on a JDK, following Gradle's compatibility matrix.
+func oldestFor(jdk int) string {
+	switch {
+	case jdk >= 25:
+		return "9.1"
+	case jdk >= 21:
+		return "8.5"
+	}
+	return "8.0"
+}
+
+// FindJDK is like [toolchain.FindJDK], but passes over JDKs that are too new for the Gradle that would run, as long as
+// another one is installed. It runs nothing, and fails if it can tell that [Compiler.Compile] would find no Gradle.
+func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error) {
+	launchers, err := c.launchers()
+	if err != nil {
+		return toolchain.JDK{}, err
+	}
+	want.Suits = func(jdk int) bool {
+		return slices.ContainsFunc(launchers, func(l launcher) bool { return l.checkJDK(jdk) == nil })
+	}
+	jdk, err := toolchain.FindJDK(want)
+	if err != nil || want.Suits(jdk.Major) || c.mayInstall() {
+		return jdk, err
+	}
+	if len(launchers) == 0 {
+		return jdk, errNoGradle
+	}
+	err = launchers[0].checkJDK(jdk.Major)
+	if c.mayFallBack(err) {
+		generated := *c
+		generated.Tree = &source.Tree{FS: c.Tree.FS}
+		jdk, fallbackErr := generated.FindJDK(want)
+		return jdk, fallbackError(err, fallbackErr)
+	}
+	return jdk, err
+}
+
+var errNoGradle = errors.New("no Gradle on PATH, and no wrapper to use; " + howToInstall)
+
+func (c *Compiler) mayInstall() bool { return c.Install != nil && c.Path == "" && !c.usesWrapper() }
+
+// findLauncher returns the first launcher that suits the JDK, with its version. If there is none, it has one
+// installed, where the options allow that.
+func (w *workspace) findLauncher(ctx context.Context) (launcher, error) {
+	found, err := w.firstUsable(ctx)
+	if err == nil || ctx.Err() != nil || !w.mayInstall() {
+		return found, err
+	}
+	if err := w.Install(ctx); err != nil {
+		return launcher{}, fmt.Errorf("install Gradle: %w", err)
+	}
+	return w.firstUsable(ctx)
+}
+
+// firstUsable returns the error of the first launcher if none is usable.
+func (w *workspace) firstUsable(ctx context.Context) (launcher, error) {
+	launchers, err := w.launchers()
+	if err != nil {
+		return launcher{}, err
+	}
+	var firstErr error
+	for _, l := range launchers {
+		var err error
+		if l.version == "" {
+			l.version, err = w.askVersion(ctx, l)
+		}
+		err = cmp.Or(err, l.checkJDK(w.jdk.Major))
+		if err == nil || ctx.Err() != nil {
+			return l, err
+		}
+		firstErr = cmp.Or(firstErr, err)
+	}
+	return launcher{}, cmp.Or(firstErr, errNoGradle)
+}
+
+func (w *workspace) askVersion(ctx context.Context, l launcher) (string, error) {
+	output, err := w.launch(ctx, l, "--version")
+	if err != nil {
+		return "", err
+	}
+	version := versionIn(versionLine, string(output.Stdout))
+	if version == "" {
+		return "", fmt.Errorf("'%s --version' printed no Gradle version; %s", l.path, howToInstall)
+	}
+	return version, nil
+}
+
+// launch runs a launcher in the sandbox. A distribution in a private directory, such as root's home, is first linked
+// into the workspace.
+func (w *workspace) launch(ctx context.Context, l launcher, args ...string) (toolchain.Result, error) {
+	if l.path == wrapper {
+		return w.runScript(ctx, w.path(projectDir, wrapper), args)
+	}
+	home, _ := distributionOf(l.path)
+	if home == "" {
+		return w.run(ctx, l.path, args...)
+	}
+	exposed, err := toolchain.Expose(home, w.dir)
+	if err != nil {
+		return toolchain.Result{}, err
+	}
+	if exposed == home {
+		return w.run(ctx, l.path, args...)
+	}
+	return w.runScript(ctx, filepath.Join(exposed, "bin", "gradle"), args)
+}
+
+// runScript runs a script in the workspace through its interpreter, because TMPDIR may be mounted with noexec.
+func (w *workspace) runScript(ctx context.Context, script string, args []string) (toolchain.Result, error) {
+	text, err := os.ReadFile(script)
+	if err != nil {
+		return toolchain.Result{}, err
+	}
+	firstLine, _, _ := strings.Cut(string(text), "\n")
+	interpreter, hasShebang := strings.CutPrefix(firstLine, "#!")
+	command := strings.Fields(interpreter)
+	if !hasShebang || len(command) == 0 {
+		command = []string{"/bin/sh"}
+	}
+	return w.run(ctx, command[0], slices.Concat(command[1:], []string{script}, args)...)
+}

@@ -1,0 +1,64 @@
+package gradle
+
+import (
+	"archive/zip"
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/google/renameio/v2"
+)
+
+// wrapperJar is not in upstream's repository: its wrapper script downloads the file if it is missing.
+const wrapperJar = "gradle/wrapper/gradle-wrapper.jar"
+
+// cachedWrapperJar returns where the download of the tree's wrapper script is kept, or "" if there is none to keep.
+func (w *workspace) cachedWrapperJar() string {
+	if _, err := fs.Stat(w.Tree.FS, wrapperJar); err == nil || !w.usesWrapper() {
+		return ""
+	}
+	script, err := fs.ReadFile(w.Tree.FS, path.Clean(wrapper))
+	if err != nil {
+		return ""
+	}
+	// The script has the URL.
+	return filepath.Join(w.cachePath("wrappers"), fmt.Sprintf("%x.jar", sha256.Sum256(script)))
+}
+
+// restoreWrapperJar spares the wrapper its download. If that fails, the wrapper downloads the jar again.
+func (w *workspace) restoreWrapperJar() {
+	content, err := os.ReadFile(w.cachedWrapperJar())
+	if err != nil {
+		return
+	}
+	root, err := os.OpenRoot(w.path(projectDir)) // the tree may have symbolic links
+	if err != nil {
+		return
+	}
+	defer root.Close()
+	_ = root.WriteFile(wrapperJar, content, 0o644)
+}
+
+// saveWrapperJar keeps the wrapper's download, as far as possible. root is the workspace.
+func (w *workspace) saveWrapperJar(root *os.Root) {
+	cached := w.cachedWrapperJar()
+	name := path.Join(projectDir, wrapperJar)
+	if info, err := root.Lstat(name); cached == "" || err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	content, err := root.ReadFile(name)
+	if err != nil {
+		return
+	}
+	// The script saves whatever it receives, also an error page or half of the file.
+	if _, err := zip.NewReader(bytes.NewReader(content), int64(len(content))); err != nil {
+		return
+	}
+	if os.MkdirAll(filepath.Dir(cached), 0o700) == nil {
+		_ = renameio.WriteFile(cached, content, 0o644)
+	}
+}
