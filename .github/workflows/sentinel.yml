@@ -1,4 +1,4 @@
-# The weekly sentinel: the whole matrix on amd64 and arm64, and upstream's new releases and trunk.
+# The weekly sentinel: the whole matrix on amd64 and arm64, upstream's downloads, and its new releases and trunk.
 # One issue lists the failures, and one pull request adds the new releases that work. Each run updates them,
 # and a green run closes the issue. docs/internals/sentinel.md lists the repository settings that this needs.
 name: sentinel
@@ -98,6 +98,58 @@ jobs:
           path: dist/${{ matrix.target }}
           overwrite: true
 
+  # What users download is not what Maven has: upstream compiles it separately, and bundles other libraries.
+  downloads:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        release: [3.7.1, 3.9.2, 4.1.0, latest] # 3.7 is the first with an image
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    defaults:
+      run:
+        shell: bash
+    env:
+      RELEASE: ${{ matrix.release }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: "17"
+      - name: Build
+        id: build
+        run: |
+          mkdir report
+          {
+            ci/prerequisites containers
+            make build GO_COMMAND=go
+            bin/observer-patch build "$RELEASE"
+          } 2>&1 | tee report/build.log
+          echo "KAFKA=$(bin/observer-patch versions --version "$RELEASE" -o json | jq -r '.[0].version')" >> "$GITHUB_ENV"
+      - name: A broker from upstream's archive
+        run: ci/sentinel-downloads tarball bin/observer-patch dist/* "$KAFKA" 2>&1 | tee report/tarball.log
+      - name: A broker from upstream's image
+        if: ${{ !cancelled() && steps.build.outcome == 'success' }}
+        run: ci/sentinel-downloads image bin/observer-patch dist/* "$KAFKA" 2>&1 | tee report/image.log
+      - name: Report
+        if: failure()
+        run: |
+          printf '## The downloads of %s failed on %s\n\n' "$RELEASE" "$RUNNER_ARCH" > report/report.md
+          tail -v -n 20 report/*.log | sed 's/^/    /' >> report/report.md
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: report-downloads-${{ matrix.runner }}-${{ matrix.release }}
+          path: report
+          overwrite: true
+
   discover:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
@@ -147,7 +199,7 @@ jobs:
           if-no-files-found: error
 
   issue:
-    needs: [watch, apply, discover]
+    needs: [watch, apply, downloads, discover]
     # A manual run on another branch says nothing about the default branch.
     if: >-
       !cancelled() &&
@@ -170,5 +222,8 @@ jobs:
           RUN_URL: ${{ github.server_url }}/${{ github.repository }}/actions/runs/${{ github.run_id }}
           WATCH: ${{ needs.watch.result }}
           APPLY: ${{ needs.apply.result }}
+          DOWNLOADS: ${{ needs.downloads.result }}
           DISCOVER: ${{ needs.discover.result }}
-        run: ci/sentinel-issue reports "$RUN_URL" "watch=$WATCH" "apply=$APPLY" "discover=$DISCOVER"
+        run: >-
+          ci/sentinel-issue reports "$RUN_URL"
+          "watch=$WATCH" "apply=$APPLY" "downloads=$DOWNLOADS" "discover=$DISCOVER"

@@ -1,0 +1,93 @@
+package image
+
+import (
+	"crypto/sha512"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+// Both tests rehearse the weekly job 'downloads', with upstream's servers replaced by ones on loopback. They are in
+// one package because the broker's port is that of upstream's image.
+
+func TestSentinelStartsPublishedImage(t *testing.T) {
+	tier.Long(t)
+	requireContainers(t)
+	name := startRegistry(t) + "/apache/kafka"
+	push(t, kafkaBase(t, framework.Release, runtime.GOARCH), name+":"+framework.Release)
+	t.Setenv("KAFKA_IMAGE", name)
+
+	out, err := sentinelDownloads(t, "image", framework.Tool(t))
+	require.NoError(t, err, out)
+}
+
+func TestSentinelStartsPublishedTarball(t *testing.T) {
+	tier.Long(t)
+	site := t.TempDir()
+	archive := publishDistribution(t, filepath.Join(site, framework.Release))
+	server := httptest.NewServer(http.FileServer(http.Dir(site)))
+	defer server.Close()
+	t.Setenv("KAFKA_ARCHIVE", server.URL)
+
+	out, err := sentinelDownloads(t, "tarball", framework.Tool(t))
+	require.NoError(t, err, out)
+
+	t.Run("a broker that is not patched fails", func(t *testing.T) {
+		copier := filepath.Join(t.TempDir(), "copier")
+		require.NoError(t, os.WriteFile(copier, []byte("#!/bin/sh\ncp \"$4\" \"$8\"\n"), 0o755))
+		t.Setenv("BROKER_TIMEOUT", "30")
+		out, err := sentinelDownloads(t, "tarball", copier)
+		require.Error(t, err)
+		assert.Contains(t, out, "does not show observer.broker.ids")
+	})
+
+	t.Run("a damaged download fails", func(t *testing.T) {
+		require.NoError(t, os.Truncate(archive, 1<<20))
+		out, err := sentinelDownloads(t, "tarball", framework.Tool(t))
+		require.Error(t, err, out)
+	})
+}
+
+func sentinelDownloads(t *testing.T, kind, tool string) (string, error) {
+	t.Helper()
+	script := framework.RepositoryPath(t, "ci/sentinel-downloads")
+	bundle := framework.Bundle(t, framework.Release)
+	out, err := exec.CommandContext(t.Context(), script, kind, tool, bundle, framework.Release).CombinedOutput()
+	return string(out), err
+}
+
+// publishDistribution writes an archive with the published jars and scripts of our own, and its checksum, to dir.
+func publishDistribution(t *testing.T, dir string) (archive string) {
+	t.Helper()
+	name := "kafka_2.13-" + framework.Release
+	home := filepath.Join(dir, name)
+	framework.CopyStockJars(t, framework.Release, filepath.Join(home, "libs"))
+	require.NoError(t, os.Mkdir(filepath.Join(home, "bin"), 0o755))
+	java := framework.Stock(t, framework.Release).JDK.Tool("java")
+	for script, class := range map[string]string{
+		"kafka-storage.sh":      "kafka.tools.StorageTool",
+		"kafka-server-start.sh": "kafka.Kafka",
+		"kafka-configs.sh":      "kafka.admin.ConfigCommand",
+	} {
+		text := "#!/bin/sh\nexec '" + java + `' -XX:TieredStopAtLevel=1 -cp "${0%/*}/../libs/*" ` + class + ` "$@"`
+		require.NoError(t, os.WriteFile(filepath.Join(home, "bin", script), []byte(text), 0o755))
+	}
+	archive = home + ".tgz"
+	framework.Exec(t, "tar", "-czf", archive, "-C", dir, name)
+	content, err := os.ReadFile(archive)
+	require.NoError(t, err)
+	checksum := fmt.Appendf(nil, "%s.tgz: %X\n", name, sha512.Sum512(content))
+	require.NoError(t, os.WriteFile(archive+".sha512", checksum, 0o644))
+	return archive
+}
