@@ -162,8 +162,10 @@ func (p *Pipeline) ForEach(ctx context.Context, targets []release.Target, fn fun
 		if previous != nil && previous.Target.Release.Version.Equal(target.Release.Version) {
 			b.Source = previous.Source
 		}
-		errs = append(errs, fn(b), b.Close())
-		if b.Source == nil || ctx.Err() != nil {
+		err := fn(b)
+		errs = append(errs, err, b.Close())
+		unfetched := b.Source == nil && err != nil
+		if unfetched || ctx.Err() != nil {
 			break
 		}
 		previous = b

@@ -28,6 +28,9 @@ type Candidate struct {
 	Published bool   `json:"published"`
 	// Changes compares the published jars with the previous release. It is nil unless Published is set.
 	Changes *drift.Changes `json:"changes,omitempty"`
+	// Breaks lists what the patch needs and the published jars no longer have. They are searched only if the sources
+	// cannot be fetched.
+	Breaks []drift.Finding `json:"breaks,omitempty"`
 	// Origin describes where the sources came from.
 	Origin string `json:"origin,omitempty"`
 	// Verdict is one sentence that begins with "would work as is", "anchors moved", "needs
@@ -161,6 +164,9 @@ func (c Candidate) markdown(b *strings.Builder) {
 			}
 			fmt.Fprintf(b, "- `%s`: %d methods differ, %s\n", f.Path, len(f.Methods), hooks)
 		}
+	}
+	for _, finding := range c.Breaks {
+		fmt.Fprintf(b, "\n- `%s`\n", escapeCode(finding.String()))
 	}
 	for _, d := range c.Drifts {
 		fmt.Fprintf(b, "\n- hook `%s`, `%s`: **%s**", d.Hook, d.Path, d.Cause)

@@ -23,6 +23,8 @@ type Discoverer struct {
 	New func(context.Context, *Candidate) (*source.Tree, error)
 	// Changes compares a release's published jars with its predecessor's.
 	Changes func(context.Context, release.Release) (drift.Changes, error)
+	// Bytecode checks the published jars of a target whose sources cannot be fetched.
+	Bytecode func(context.Context, release.Target) (drift.Bytecode, error)
 	// Checker returns the checker for a candidate. Its Open field is not used.
 	Checker func(Candidate) *Checker
 }
@@ -48,7 +50,7 @@ func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
 		c.Status = Failed
 		c.Verdict = "not tried: " + firstLine(err.Error())
 		if c.Published {
-			c.Verdict += "; 'observer-patch check " + c.Version + "' says why, and how to get them"
+			d.tryBytecode(ctx, c)
 		}
 		return ctx.Err()
 	}
@@ -79,6 +81,26 @@ func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
 		c.Entry, err = rel.Entry()
 	}
 	return err
+}
+
+// tryBytecode adds to the verdict of a release without sources what its jars show. They can show that the patch does
+// not fit, but never that it does.
+func (d *Discoverer) tryBytecode(ctx context.Context, c *Candidate) {
+	var result drift.Bytecode
+	target, err := d.Matrix.Target(c.Version, "", "")
+	if err == nil {
+		result, err = d.Bytecode(ctx, target)
+	}
+	c.Breaks = result.Breaks()
+	switch {
+	case err != nil:
+		c.Verdict += "; nor was the bytecode checked: " + firstLine(err.Error())
+	case len(c.Breaks) > 0:
+		c.Status = Drifted
+		c.Verdict = "needs work: no sources, and " + result.Summary()
+	default:
+		c.Verdict += "; " + result.Summary() + ", which is weaker than a build"
+	}
 }
 
 // explain adds one entry to c.Drifts per distinct mismatch.

@@ -172,7 +172,7 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 		Catalog: c.Pipeline.Catalog,
 		Known:   c.Open,
 		New: func(ctx context.Context, n *sentinel.Candidate) (*source.Tree, error) {
-			if n.Version == "4.3.0" {
+			if n.Version == "4.3.0" || n.Version == "4.4.0" {
 				return nil, errors.New("no sources\nanywhere")
 			}
 			rel, err := n.Release(m)
@@ -181,6 +181,10 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 		},
 		Changes: func(context.Context, release.Release) (drift.Changes, error) {
 			return drift.Changes{Since: "4.1.0", Of: 3}, nil
+		},
+		Bytecode: func(_ context.Context, target release.Target) (drift.Bytecode, error) {
+			outcomes := map[string]drift.Outcome{"4.3.0": drift.Present, "4.4.0": drift.Gone}
+			return drift.Bytecode{Since: "4.1.0", Findings: []drift.Finding{{Outcome: outcomes[target.Release.String()]}}}, nil
 		},
 		Checker: func(sentinel.Candidate) *sentinel.Checker { return c },
 	}
@@ -208,8 +212,13 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	assert.Zero(t, d.Added)
 
 	out := try("4.3.0")
-	assert.Equal(t, "not tried: no sources; 'observer-patch check 4.3.0' says why, and how to get them", out.Verdict)
-	assert.Equal(t, sentinel.Failed, out.Status)
+	assert.Contains(t, out.Verdict, "weaker than a build")
+	assert.Equal(t, sentinel.Failed, out.Status, "intact bytecode is no pass")
+	assert.False(t, out.Proven())
+
+	broken := try("4.4.0")
+	assert.Equal(t, sentinel.Drifted, broken.Status)
+	assert.Len(t, broken.Breaks, 1)
 }
 
 func TestBranchVersion(t *testing.T) {

@@ -3,6 +3,7 @@ package maintaincmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,13 +11,18 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
 )
 
 // anchorRow is the result of matching one anchor in one target.
@@ -30,6 +36,9 @@ type anchorRow struct {
 	Place string `json:"place"`
 	// Miss describes what happened when Count is not 1.
 	Miss *anchor.Mismatch `json:"miss,omitempty"`
+	// Bytecode is set if the row is not about an anchor, but about a symbol that the patch needs in a release whose
+	// sources were not read. Count is then 1 if the symbol is present, and 0 otherwise.
+	Bytecode *drift.Finding `json:"bytecode,omitempty"`
 }
 
 // NewCheck returns the check command.
@@ -37,73 +46,142 @@ func NewCheck(env *cmdutil.Env) *cobra.Command {
 	var sel cmdutil.TargetFlags
 	var src cmdutil.SourceFlags
 	var format cmdutil.Format
-	var verbose bool
+	var verbose, bytecode bool
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
 		Short: "Check that the patch applies to the sources of a release",
 		Long: `Match every anchor against upstream's sources. If one does not match exactly once, print the cause and the
-most similar lines, and exit with code 3.`,
+most similar lines, and exit with code 3.
+
+If a new release has jars but its sources cannot be fetched, compile the patch for the release before it, and
+report every class, method and field that it needs and that is gone or has changed its type in those jars. That
+needs a JDK, and is weaker than a build.`,
 		Example: `  observer-patch check all
   observer-patch check 4.1.0 --verbose
-  observer-patch check 4.1.0 --dir TREE`,
+  observer-patch check 4.1.0 --dir TREE
+  observer-patch check 4.4.0 --bytecode`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, targets, err := src.Open(env, &sel)
 			if err != nil {
 				return err
 			}
-			rows := []anchorRow{}
-			var plans []*patch.Plan
-			checkErr := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error {
-				err := b.Run(cmd.Context(), pipeline.Check)
-				if b.Plan != nil {
-					rows = append(rows, anchorRows(b.Plan)...)
-					plans = append(plans, b.Plan)
-				}
-				return err
-			})
+			if bytecode && (src.Dir != "" || len(src.ExtraPatches) > 0) {
+				return errkind.Invalid.Errorf("--bytecode reads no sources of the release; remove it, or --dir and --with-patch")
+			}
+			c := checker{pipeline: p, bytecode: bytecode, rows: []anchorRow{}}
+			checkErr := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error { return c.check(cmd.Context(), b) })
 			if format != "table" || verbose {
-				err = cmdutil.PrintRows(env.Out, format, rows, table.Row{"target", "hook", "count", "file", "line"}, anchorRow.row)
+				header := table.Row{"target", "hook", "count", "file", "line"}
+				err = cmdutil.PrintRows(env.Out, format, c.rows, header, anchorRow.row)
 			}
 			if format == "table" && err == nil {
-				err = writeCheckSummary(env.Out, plans, len(targets))
+				err = c.writeSummary(env.Out, len(targets))
 			}
-			return errors.Join(checkErr, err)
+			return errors.Join(append(c.breaks, checkErr, err)...)
 		},
 	}
 	sel.AddFlagsAndArgs(cmd)
 	src.AddFlags(cmd.Flags())
 	src.AddExtraPatchFlag(cmd.Flags())
 	format.AddFlag(cmd)
+	cmd.Flags().BoolVar(&bytecode, "bytecode", false, "check the published jars of a new release, even if it has sources")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the file and line of every anchor")
 	return cmd
 }
 
-// writeCheckSummary writes one line for each target, and a verdict if there are several.
-func writeCheckSummary(w io.Writer, plans []*patch.Plan, targets int) error {
-	var out strings.Builder
-	good := 0
-	for _, plan := range plans {
-		if len(plan.Mismatches) > 0 {
-			fmt.Fprintf(&out, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n",
-				plan.Target, len(plan.Mismatches), len(plan.Mismatches)+len(plan.Matches))
-			continue
-		}
-		good++
-		summary := plan.Tree.Summary()
-		verdict := "applies"
-		if len(plan.ExtraPatches) > 0 {
-			verdict += " with " + textutil.JoinAnd(plan.ExtraPatches.Names())
-		}
-		if len(plan.Skipped) > 0 {
-			verdict += "; skipped, as not part of the jars: " + textutil.JoinFirst(plan.Skipped)
-		}
-		fmt.Fprintf(&out, "✓ %-24s %s: %s in %s, %s\n", plan.Target, verdict, textutil.Count(len(plan.Matches), "hunk"),
-			textutil.Count(summary.Files-summary.Added, "file"), textutil.Count(summary.Added, "new file"))
+// checker collects the results of all targets.
+type checker struct {
+	pipeline *pipeline.Pipeline
+	bytecode bool
+
+	rows    []anchorRow
+	summary strings.Builder
+	// applies counts the targets whose anchors all match, and withoutSources those whose bytecode was checked instead.
+	applies        int
+	withoutSources int
+	// breaks are kept apart from the errors of check, which end the run if a target has no sources.
+	breaks []error
+}
+
+func (c *checker) check(ctx context.Context, b *pipeline.Build) error {
+	if c.bytecode {
+		return c.checkBytecode(ctx, b.Target, "")
 	}
-	if targets > 1 {
-		fmt.Fprintf(&out, "\nThe patch applies to %d of %d targets.\n", good, targets)
+	err := b.Run(ctx, pipeline.Check)
+	unavailable, ok := errors.AsType[*upstream.UnavailableError](err)
+	if ok && b.Target.Release.Status == release.Untested && len(b.ExtraPatches) == 0 {
+		if bytecodeErr := c.checkBytecode(ctx, b.Target, unavailable.Note); bytecodeErr != nil {
+			return errors.Join(err, bytecodeErr)
+		}
+		c.pipeline.Log.Warn("the sources could not be fetched, so only the bytecode was checked; name them with --dir "+
+			"or --git-url", "release", b.Target.Release.String(), "git", unavailable.Git)
+		return nil
 	}
-	_, err := io.WriteString(w, out.String())
+	if b.Plan != nil {
+		c.addPlan(b.Plan)
+	}
+	return err
+}
+
+// checkBytecode adds note, if any, to the summary.
+func (c *checker) checkBytecode(ctx context.Context, target release.Target, note string) error {
+	result, err := c.pipeline.CheckBytecode(ctx, target)
+	if err != nil {
+		return err
+	}
+	c.withoutSources++
+	for _, finding := range result.Findings {
+		c.rows = append(c.rows, anchorRow{
+			Target:   target.String(),
+			Hook:     finding.Hook,
+			Path:     finding.Path,
+			Count:    lo.Ternary(finding.Outcome == drift.Present, 1, 0),
+			Place:    finding.Title(),
+			Bytecode: &finding,
+		})
+	}
+	mark := "!"
+	if err := result.Err(); err != nil {
+		mark = "✗"
+		c.breaks = append(c.breaks, fmt.Errorf("%s:\n%w", target, err))
+	}
+	fmt.Fprintf(&c.summary, "%s %-24s sources not checked; %s\n", mark, target, result.Summary())
+	if note != "" {
+		fmt.Fprintf(&c.summary, "  %s\n", note)
+	}
+	return nil
+}
+
+func (c *checker) addPlan(plan *patch.Plan) {
+	c.rows = append(c.rows, anchorRows(plan)...)
+	if len(plan.Mismatches) > 0 {
+		fmt.Fprintf(&c.summary, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n",
+			plan.Target, len(plan.Mismatches), len(plan.Mismatches)+len(plan.Matches))
+		return
+	}
+	c.applies++
+	summary := plan.Tree.Summary()
+	verdict := "applies"
+	if len(plan.ExtraPatches) > 0 {
+		verdict += " with " + textutil.JoinAnd(plan.ExtraPatches.Names())
+	}
+	if len(plan.Skipped) > 0 {
+		verdict += "; skipped, as not part of the jars: " + textutil.JoinFirst(plan.Skipped)
+	}
+	fmt.Fprintf(&c.summary, "✓ %-24s %s: %s in %s, %s\n", plan.Target, verdict, textutil.Count(len(plan.Matches), "hunk"),
+		textutil.Count(summary.Files-summary.Added, "file"), textutil.Count(summary.Added, "new file"))
+}
+
+// writeSummary writes one line for each target, and a verdict if the sources of several were to be checked.
+func (c *checker) writeSummary(w io.Writer, targets int) error {
+	text := c.summary.String()
+	if c.withoutSources > 0 {
+		text += "\n" + drift.WeakerThanBuild + "\n"
+	}
+	if withSources := targets - c.withoutSources; withSources > 1 {
+		text += fmt.Sprintf("\nThe patch applies to %d of %d targets.\n", c.applies, withSources)
+	}
+	_, err := io.WriteString(w, text)
 	return err
 }
 

@@ -47,6 +47,8 @@ type operand struct {
 	text  string
 	shape string
 	refs  []string // name and descriptor
+	// symbols are the classes and members that the constant names.
+	symbols []Symbol
 }
 
 // pool is a constant pool together with the bootstrap methods it needs to be resolved.
@@ -184,7 +186,9 @@ func (p *pool) describe(i, depth int) (*operand, error) {
 		case tagString:
 			return plain("String " + strconv.Quote(text)), nil
 		case tagClass:
-			return plain("class " + symbol(text)), nil
+			o := plain("class " + symbol(text))
+			o.symbols = []Symbol{{Class: elementClass(text)}}
+			return o, nil
 		}
 		return plain("MethodType " + symbol(text)), nil
 	case tagField, tagMethod, tagInterface:
@@ -198,7 +202,7 @@ func (p *pool) describe(i, depth int) (*operand, error) {
 			return nil, fmt.Errorf("method handle %d: %w", i, err)
 		}
 		kind := "handle " + strconv.Itoa(c.a) + " "
-		return &operand{text: kind + o.text, shape: kind + o.shape, refs: o.refs}, nil
+		return &operand{text: kind + o.text, shape: kind + o.shape, refs: o.refs, symbols: o.symbols}, nil
 	case tagDynamic, tagInvokeDynamic:
 		return p.dynamic(c, depth)
 	}
@@ -239,6 +243,7 @@ func (p *pool) member(c constant) (*operand, error) {
 		kind = "InterfaceMethod "
 	}
 	o := plain(kind + symbol(owner) + "." + symbol(name) + ":" + symbol(desc))
+	o.symbols = []Symbol{{Class: owner, Name: name, Descriptor: desc}}
 	if c.tag != tagField && owner == p.this && p.synthetic[name+desc] {
 		o.shape = kind + symbol(owner) + "." + syntheticStem(name) + "*:" + symbol(desc)
 		o.refs = []string{name + desc}
@@ -263,6 +268,7 @@ func (p *pool) dynamic(c constant, depth int) (*operand, error) {
 	text.WriteString(head)
 	shape.WriteString(head)
 	var refs []string
+	var symbols []Symbol
 	for _, arg := range p.bootstraps[c.a] {
 		o, err := p.resolve(arg, depth-1)
 		if err != nil {
@@ -274,6 +280,7 @@ func (p *pool) dynamic(c constant, depth int) (*operand, error) {
 		text.WriteString(" {" + o.text + "}")
 		shape.WriteString(" {" + o.shape + "}")
 		refs = append(refs, o.refs...)
+		symbols = append(symbols, o.symbols...)
 	}
-	return &operand{text: text.String(), shape: shape.String(), refs: refs}, nil
+	return &operand{text: text.String(), shape: shape.String(), refs: refs, symbols: symbols}, nil
 }

@@ -1,0 +1,310 @@
+package drift
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/jvm/classfile"
+	"observer-patch/internal/jvm/jar"
+	"observer-patch/internal/pipeline/compile"
+)
+
+// WeakerThanBuild qualifies every [Bytecode] result that is shown to a person.
+const WeakerThanBuild = "A check of the bytecode is weaker than a build: it matches no anchor, compiles nothing for " +
+	"the new release, and sees no change in behavior, constants or local variables."
+
+// Bytecode says whether the published classes of a release have what the patch needs in an earlier one.
+type Bytecode struct {
+	// Since is the release for which the patch was compiled.
+	Since    string    `json:"since"`
+	Findings []Finding `json:"findings"`
+}
+
+// Finding is a [Need], and what has become of it.
+type Finding struct {
+	Need
+	Outcome Outcome `json:"outcome"`
+	// Was and Now are declarations in the notation of the JVM. They are set if the outcome is Changed; Now has every
+	// member of that name.
+	Was string   `json:"was,omitempty"`
+	Now []string `json:"now,omitempty"`
+}
+
+// Outcome classifies a [Finding].
+type Outcome string
+
+// The outcomes.
+const (
+	Present Outcome = "present"
+	Gone    Outcome = "gone"
+	Changed Outcome = "changed" // in its type, in being static, or in having become private
+)
+
+// CheckBytecode looks up what a compiled patch needs in the jars of a newer release. modules must have been compiled
+// with and without the patch, and without inlining, which replaces a call by the internals of the callee. oldJars and
+// newJars are the paths of Kafka's own jars in the release of modules, and in the newer one.
+func CheckBytecode(modules []compile.Module, oldJars, newJars []string) (findings []Finding, err error) {
+	needs, err := needsOf(modules)
+	if err != nil {
+		return nil, err
+	}
+	var old, now classpath
+	defer func() { err = errors.Join(err, old.close(), now.close()) }()
+	if err := errors.Join(old.open(oldJars), now.open(newJars)); err != nil {
+		return nil, err
+	}
+	for _, need := range needs {
+		if finding, isKafkas := find(need, &old, &now); isKafkas {
+			findings = append(findings, finding)
+		}
+	}
+	return findings, cmp.Or(old.err, now.err)
+}
+
+// find returns false for a symbol that the old release lacks, too: it belongs to the JDK, a library or the patch.
+func find(need Need, old, now *classpath) (_ Finding, isKafkas bool) {
+	finding := Finding{Need: need, Outcome: Present}
+	class := need.Class
+	if !need.inPackage {
+		class = now.successor(class, old)
+	}
+	if need.Name == "" {
+		if now.class(class) == nil {
+			finding.Outcome = Gone
+		}
+		return finding, old.class(need.Class) != nil
+	}
+	was, isKafkas := lo.Find(old.members(need.Class, need.Name), func(d classfile.Declaration) bool {
+		return d.Descriptor == need.Descriptor
+	})
+	if !isKafkas {
+		return finding, false
+	}
+	expected := was
+	expected.Descriptor = now.withSuccessors(was.Descriptor, old)
+	expected.Signature = now.withSuccessors(was.Signature, old)
+	candidates := now.members(class, need.Name)
+	switch {
+	case len(candidates) == 0:
+		finding.Outcome = Gone
+	case !slices.ContainsFunc(candidates, func(d classfile.Declaration) bool { return need.isMetBy(expected, d) }):
+		finding.Outcome = Changed
+		finding.Was = describe(was)
+		finding.Now = lo.Uniq(lo.Map(candidates, func(d classfile.Declaration, _ int) string { return describe(d) }))
+	}
+	return finding, true
+}
+
+// isMetBy reports whether the patch can use now as it has used was.
+func (n Need) isMetBy(was, now classfile.Declaration) bool {
+	if was.Static != now.Static {
+		return false
+	}
+	if n.Hooked {
+		return keepsTypes(was.Descriptor, now.Descriptor)
+	}
+	sameFile := path.Base(compile.Outermost(n.Class)) == strings.TrimSuffix(path.Base(n.Path), path.Ext(n.Path))
+	if now.Private && !was.Private && !sameFile {
+		return false
+	}
+	// Forwarders and bridges do not always repeat the signature.
+	sameSignature := was.Signature == now.Signature || was.Signature == "" || now.Signature == ""
+	return was.Descriptor == now.Descriptor && sameSignature
+}
+
+var fieldType = regexp.MustCompile(`\[*(L[^;]+;|[A-Z])`)
+
+// keepsTypes reports whether a method still has its result type and all of its parameters. Code that is inserted into
+// it does not notice further ones.
+func keepsTypes(was, now string) bool {
+	oldParameters, oldResult, _ := strings.Cut(was, ")")
+	newParameters, newResult, _ := strings.Cut(now, ")")
+	available := lo.CountValues(fieldType.FindAllString(newParameters, -1))
+	for parameter, count := range lo.CountValues(fieldType.FindAllString(oldParameters, -1)) {
+		if available[parameter] < count {
+			return false
+		}
+	}
+	return oldResult == newResult
+}
+
+func describe(d classfile.Declaration) string {
+	text := cmp.Or(d.Signature, d.Descriptor)
+	if d.Static {
+		text = "static " + text
+	}
+	if d.Private {
+		text = "private " + text
+	}
+	return text
+}
+
+// classpath reads the classes of jars on demand. A class that cannot be read counts as missing, and sets err.
+type classpath struct {
+	jars   []*jar.Jar
+	parsed map[string]*classfile.Symbols
+	// bySimpleName lists the classes of each name, without regard to their package.
+	bySimpleName map[string][]string
+	err          error
+}
+
+func (c *classpath) open(paths []string) error {
+	c.parsed = map[string]*classfile.Symbols{}
+	c.bySimpleName = map[string][]string{}
+	for _, file := range paths {
+		j, err := jar.Open(file)
+		if err != nil {
+			return err
+		}
+		c.jars = append(c.jars, j)
+		for _, entry := range j.Names() {
+			if class, ok := strings.CutSuffix(entry, ".class"); ok {
+				c.bySimpleName[path.Base(class)] = append(c.bySimpleName[path.Base(class)], class)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *classpath) close() (err error) {
+	for _, j := range c.jars {
+		err = errors.Join(err, j.Close())
+	}
+	return err
+}
+
+func (c *classpath) class(name string) *classfile.Symbols {
+	if symbols, seen := c.parsed[name]; seen {
+		return symbols
+	}
+	entry := name + ".class"
+	j, found := lo.Find(c.jars, func(j *jar.Jar) bool { return j.Has(entry) })
+	if !found {
+		return nil
+	}
+	data, readErr := j.Read(entry)
+	symbols, parseErr := classfile.ParseSymbols(data)
+	if err := cmp.Or(readErr, parseErr); err != nil {
+		c.err = fmt.Errorf("%s: %w", entry, err)
+		return nil
+	}
+	c.parsed[name] = &symbols
+	return &symbols
+}
+
+// successor returns the name that a class of old has in c. Upstream often moves a class to another package, and may
+// leave a stub behind. So of the classes with the same simple name, it is the one that has most of the old members.
+func (c *classpath) successor(class string, old *classpath) string {
+	namesakes := c.bySimpleName[path.Base(class)]
+	if len(namesakes) == 0 || old.class(class) == nil {
+		return class
+	}
+	kept := func(name string) int { return len(lo.Intersect(old.memberNames(class), c.memberNames(name))) }
+	return lo.MaxBy(namesakes, func(a, b string) bool { return kept(a) > kept(b) || kept(a) == kept(b) && a == class })
+}
+
+func (c *classpath) memberNames(class string) []string {
+	symbols := c.class(class)
+	if symbols == nil {
+		return nil
+	}
+	return lo.Uniq(lo.Map(symbols.Declarations, func(d classfile.Declaration, _ int) string { return d.Name }))
+}
+
+// withSuccessors replaces each class in a descriptor or signature by its successor.
+func (c *classpath) withSuccessors(types string, old *classpath) string {
+	return classInType.ReplaceAllStringFunc(types, func(match string) string {
+		end := len(match) - 1
+		return "L" + c.successor(match[1:end], old) + match[end:]
+	})
+}
+
+// members returns the fields and methods of a name that a class declares or inherits, its own first.
+func (c *classpath) members(class, name string) []classfile.Declaration {
+	var out []classfile.Declaration
+	hierarchy := []string{class}
+	for i := 0; i < len(hierarchy); i++ {
+		symbols := c.class(hierarchy[i])
+		if symbols == nil {
+			continue
+		}
+		for _, d := range symbols.Declarations {
+			inheritable := !d.Private && d.Name != "<init>"
+			if sourceName(d.Name) == sourceName(name) && (i == 0 || inheritable) {
+				out = append(out, d)
+			}
+		}
+		hierarchy = lo.Union(hierarchy, symbols.Supers)
+	}
+	return out
+}
+
+// sourceName removes the prefix that scalac gives to a private member once another class uses it, as in
+// kafka$cluster$Partition$$name.
+func sourceName(name string) string {
+	if _, after, expanded := strings.Cut(name, "$$"); expanded {
+		return after
+	}
+	return name
+}
+
+// Breaks returns the findings for symbols that are gone or have changed.
+func (b Bytecode) Breaks() []Finding {
+	return lo.Filter(b.Findings, func(f Finding, _ int) bool { return f.Outcome != Present })
+}
+
+// Summary counts the distinct symbols that the patch needs, and those that it would miss.
+func (b Bytecode) Summary() string {
+	count := func(findings []Finding) int {
+		return len(lo.UniqBy(findings, func(f Finding) classfile.Symbol { return f.Symbol }))
+	}
+	needed := fmt.Sprintf("%d classes, methods and fields that the patch needs in %s", count(b.Findings), b.Since)
+	if broken := count(b.Breaks()); broken > 0 {
+		return fmt.Sprintf("the bytecode lacks or has changed %d of the %s", broken, needed)
+	}
+	return "the bytecode has all " + needed
+}
+
+// Err lists the breaks in an [errkind.Drift] error. It returns nil if there are none.
+func (b Bytecode) Err() error {
+	breaks := b.Breaks()
+	if len(breaks) == 0 {
+		return nil
+	}
+	lines := lo.Map(breaks, func(f Finding, _ int) string { return f.String() })
+	return errkind.Drift.Errorf("%s\nChange the patch so that it fits both releases", strings.Join(lines, "\n"))
+}
+
+// Title returns the name of the symbol as a source has it, such as "kafka.log.LogManager.liveLogDirs".
+func (n Need) Title() string {
+	title := strings.ReplaceAll(n.Class, "/", ".")
+	if n.Name != "" {
+		title += "." + sourceName(n.Name)
+	}
+	return title
+}
+
+// String describes the finding in one line.
+func (f Finding) String() string {
+	user := path.Base(f.Path)
+	if f.Hook != "" {
+		user = "hook " + f.Hook + " in " + user
+	}
+	relation := "uses"
+	if f.Hooked {
+		relation = "is inserted into"
+	}
+	if f.Outcome == Changed {
+		return fmt.Sprintf("%s %s %s, which has changed from %s to %s",
+			user, relation, f.Title(), f.Was, strings.Join(f.Now, " or "))
+	}
+	return fmt.Sprintf("%s %s %s, which is %s", user, relation, f.Title(), f.Outcome)
+}
