@@ -54,7 +54,7 @@ func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 			continue
 		}
 		matches = append(matches, p.likelyMatch(src, hook, p.Mismatches[i], matches))
-		labels[hook.Pos] = fmt.Sprintf("hunk %s: %s (%s)", hook.Hunk, p.Mismatches[i].Cause, hook.Pos)
+		labels[hook.Pos] = fmt.Sprintf("hunk %s does not apply (%s)", hook.Hunk, hook.Pos)
 	}
 	after, edits, err := Apply(src, matches)
 	if err != nil {

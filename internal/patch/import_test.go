@@ -257,7 +257,7 @@ func TestImport(t *testing.T) {
 func TestRepair(t *testing.T) {
 	const (
 		opening  = "<<<<<<< upstream\n    val total = cows + hens\n=======\n"
-		closing  = ">>>>>>> hunk fox: renamed (anchors/Barn.yaml:4)\n"
+		closing  = ">>>>>>> hunk fox does not apply (anchors/Barn.yaml:4)\n"
 		javaBarn = "server/src/main/java/farm/Barn.java"
 	)
 	rename := []textEdit{{barnFile, "countAnimals", "countAllAnimals"}}
