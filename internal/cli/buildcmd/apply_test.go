@@ -116,13 +116,14 @@ func TestApplyFailures(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	const recentGradle = "[ $1 = --version ] && exec echo Gradle 9.9; "
+	oldGradle := filepath.Join(t.TempDir(), "gradle")
+	require.NoError(t, os.WriteFile(oldGradle, []byte("#!/bin/sh\necho Gradle 4.4.1"), 0o755))
 	tests := []struct {
 		name        string
 		buildScript string
 		classBody   string
 		wrapper     string // a shell script; without one, real Gradle runs
 		args        []string
-		long        bool // starts Gradle for what another row shows with a wrapper
 		wantCode    int
 		wantStderr  string // a regular expression
 	}{
@@ -135,14 +136,6 @@ func TestApplyFailures(t *testing.T) {
 			classBody:  `String s = "good";`,
 			wantCode:   exit.Integrity,
 			wantStderr: `small/Small.class differs`,
-		},
-		{
-			name:        "a plugin is unavailable",
-			buildScript: "plugins { id 'invalid.no-such-plugin' version '1' }",
-			args:        []string{"--offline", "--source", "git"},
-			long:        true,
-			wantCode:    exit.Failed,
-			wantStderr:  `(?s)invalid.no-such-plugin.*--source maven`,
 		},
 		{
 			name:       "nothing is compiled",
@@ -170,9 +163,8 @@ func TestApplyFailures(t *testing.T) {
 			wantStderr: `Small.java#1.*incompatible types`,
 		},
 		{
-			name:       "Gradle is too old",
-			wrapper:    "echo Gradle 4.4.1",
-			args:       []string{"--source", "git"},
+			name:       "--gradle is too old",
+			args:       []string{"--gradle", oldGradle},
 			wantCode:   exit.Failed,
 			wantStderr: `Gradle 4.4.1, which is too old`,
 		},
@@ -191,11 +183,7 @@ func TestApplyFailures(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if test.long {
-				tier.Long(t)
-			}
 			tree := newSmallTree(t, test.buildScript, test.classBody)
-			clitest.MustRun(t, tree.applyArgs("--dry-run")...) // fills the cache for --offline
 			if test.wrapper != "" {
 				script := []byte("#!/bin/sh\n" + test.wrapper)
 				require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "gradlew"), script, 0o755))
@@ -224,6 +212,16 @@ func TestApplyFallsBackToGeneratedBuild(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, compile.GeneratedBuild, applied.Statement.Predicate.BuildDefinition.Internal.Gradle.Build)
 	assert.Regexp(t, `(?s)Failed to connect.*BUILD SUCCESSFUL`, clitest.ReadFile(t, dir+"-gradle.log"))
+}
+
+// In 'make test', package gradle shows this with a script in place of Gradle.
+func TestApplyFallsBackWithoutPlugin(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	tree := newSmallTree(t, "plugins { id 'invalid.no-such-plugin' version '1' }", "")
+	clitest.MustRun(t, tree.applyArgs("--dry-run")...) // fills the cache for --offline
+
+	assert.Contains(t, clitest.MustRun(t, tree.applyArgs("--offline")...), "generated build")
 }
 
 // onOutput calls a function when a write contains a text.
