@@ -111,6 +111,7 @@ func applyOutput(t *testing.T) string {
 	var screen, errs bytes.Buffer
 	env := &cli.Env{Out: &screen, Err: &errs, Data: observerpatch.Data()}
 	args := []string{"apply", "--version", kraftRelease, "--source", "maven", "--dry-run", "--out", t.TempDir()}
+	args = append(args, "--install-gradle", "false") // a dry run never calls it, and then needs no Gradle
 	require.Zero(t, cli.Execute(t.Context(), env, cli.Commands, args), errs.String())
 
 	stages, _, _ := strings.Cut(screen.String(), "\n\n") // what follows says that nothing was written
