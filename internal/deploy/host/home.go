@@ -65,13 +65,14 @@ func Open(dir string) (*Home, error) {
 	if h.Libs, err = findLibs(home); err != nil {
 		return nil, errkind.Invalid.Errorf("%s is not a Kafka home: %w", dir, err)
 	}
-	if h.home, err = os.OpenRoot(home); err != nil {
+	if h.home, err = os.OpenRoot(home + "/."); err != nil {
 		return nil, err
 	}
+	// The final dot requires a directory: opening a named pipe would wait for a writer.
 	if relative, inside := h.libsInHome(); inside {
-		h.root, err = h.home.OpenRoot(relative)
+		h.root, err = h.home.OpenRoot(relative + "/.")
 	} else {
-		h.root, err = os.OpenRoot(h.Libs)
+		h.root, err = os.OpenRoot(h.Libs + "/.")
 	}
 	if err != nil {
 		return nil, errors.Join(err, h.home.Close())

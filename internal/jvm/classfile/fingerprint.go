@@ -10,7 +10,7 @@ import (
 // runs: the order of constants and members, debug attributes, the form of ldc, and the numbers of local variables
 // together with the stack map frames. Every other instruction counts. Data that cannot be parsed is hashed as it is.
 //
-// versions.lock has digests over fingerprints, so a change to them needs 'observer-patch lock --version all'.
+// versions.lock has digests over fingerprints, so a change to them invalidates those of every release.
 func Fingerprint(data []byte) string {
 	c, err := parse(data)
 	if err != nil {

@@ -43,8 +43,8 @@ func Release() map[string]Contents {
 		Core: {
 			"META-INF/MANIFEST.MF":            manifest,
 			"LICENSE":                         "licence",
-			"kafka/Kafka.class":               "main",
-			"kafka/cluster/Partition.class":   "partition",
+			"kafka/Kafka.class":               Class("kafka/Kafka", "main"),
+			"kafka/cluster/Partition.class":   Class("kafka/cluster/Partition", "isr"),
 			"kafka/cluster/Partition$1.class": "nested",
 			"bulk":                            padding,
 		},

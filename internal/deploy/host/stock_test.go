@@ -1,0 +1,34 @@
+package host_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/test/framework/hosttest"
+)
+
+// install and doctor agree on another compile of a class, whether or not the patch replaces it.
+func TestAnotherCompileIsStock(t *testing.T) {
+	for class, method := range map[string]string{"kafka/Kafka": "main", "kafka/cluster/Partition": "isr"} {
+		t.Run(strings.ReplaceAll(class, "/", "."), func(t *testing.T) {
+			with := func(methods ...string) *fixture {
+				s := newFixture(t)
+				core := hosttest.Release()[hosttest.Core]
+				core[class+".class"] = hosttest.Class(class, methods...)
+				require.NoError(t, hosttest.WriteJar(s.lib(hosttest.Core), core, repackTime))
+				return s
+			}
+			otherConstants := with("Unused.constant", method)
+			assert.Empty(t, codes(otherConstants.diagnose()))
+			assert.NoError(t, otherConstants.install())
+
+			forged := with(method, "backdoor")
+			assert.Equal(t, []string{"warning modified-jar"}, codes(forged.diagnose()))
+			assert.Equal(t, errkind.Refused, errkind.Of(forged.install()))
+		})
+	}
+}
