@@ -99,8 +99,8 @@ func inheritedOwners(d methodDiff, changes []Method) []string {
 				out = append(out, c.Owners...)
 			}
 		}
-		// The patched class no longer refers to a removed lambda.
-		if d.method.Name == "$deserializeLambda$" && c.Change == "removed" && strings.HasPrefix(c.Name, "$anonfun$") {
+		// Callers misses a removed lambda, and one that is reached through an $adapted method, which is not synthetic.
+		if d.method.Name == "$deserializeLambda$" && strings.HasPrefix(c.Name, "$anonfun$") {
 			out = append(out, c.Owners...)
 		}
 	}
