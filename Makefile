@@ -70,7 +70,7 @@ update: build
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
 	ci/bench-watch $(TOOL) $(GO)
-	$(GO) test -timeout 1h -run '^$$' -bench ObserverCheck -benchtime 1x ./test/patch
+	$(GO) test -timeout 1h -run '^$$' -bench 'ObserverCheck|Fencing' -benchtime 1x ./test/patch
 	$(GO) test -timeout 1h -count 1 -v -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'
 	@grep 'partitions led from' bin/switchover.log

@@ -1,5 +1,5 @@
 file: core/src/main/scala/kafka/zk/AdminZkClient.scala
-import: org.apache.kafka.controller.ObserverReplicas
+import: org.apache.kafka.metadata.observer.ObserverReplicas
 releases: "<4"
 modes: [zk]
 anchors:

@@ -1,8 +1,10 @@
 file: core/src/main/scala/kafka/server/DynamicBrokerConfig.scala
-import: org.apache.kafka.controller.ObserverConfig
-releases: "<4"
-modes: [zk]
 anchors:
 - hunk: zk-config
+  releases: "<4"
+  modes: [zk]
   in: "private[server] def updateDefaultConfig("
   before: "updateCurrentConfig(doLog)"
+- hunk: config-describe
+  before: "private[server] def currentDynamicDefaultConfigs"
+  older: [{releases: "<4.3", from: "inReadLock(lock, () => ", to: "CoreUtils.inReadLock(lock)("}]

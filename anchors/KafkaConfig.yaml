@@ -1,6 +1,5 @@
 file: core/src/main/scala/kafka/server/KafkaConfig.scala
-import: org.apache.kafka.controller.ObserverConfig
+import: org.apache.kafka.metadata.observer.ObserverConfig
 anchors:
 - hunk: config-type
-  in: "private def configTypeExact("
-  before: "val configType = typeOf(exactName).orNull"
+  after: "def configType(configName: String)"

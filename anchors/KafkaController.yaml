@@ -1,7 +1,13 @@
 file: core/src/main/scala/kafka/controller/KafkaController.scala
+import: org.apache.kafka.metadata.observer.{ObserverReplicas, ObserverRoles}
 releases: "<4"
 modes: [zk]
 anchors:
+- hunk: zk-reassignment/awaited
+  before: "private def isReassignmentComplete("
+- hunk: zk-reassignment-add
+  in: "private def onPartitionReassignment("
+  before: "// B1."
 - hunk: zk-reassignment
   in: "private def isReassignmentComplete("
   at: "val targetReplicas ="

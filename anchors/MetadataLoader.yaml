@@ -1,6 +1,12 @@
 file: metadata/src/main/java/org/apache/kafka/image/loader/MetadataLoader.java
+import:
+- org.apache.kafka.metadata.observer.ObserverConfig
+- org.apache.kafka.metadata.observer.ObserverWriteGate
 modes: [kraft]
 anchors:
 - hunk: config
   in: "private void maybePublishMetadata("
   after: "this.image = image;"
+- hunk: lease-clock
+  in: "private void maybePublishMetadata("
+  before: "metrics.updateLastAppliedImageProvenance("

@@ -1,18 +1,40 @@
 file: core/src/main/scala/kafka/cluster/Partition.scala
-import: org.apache.kafka.controller.ObserverReplicas
+import: org.apache.kafka.metadata.observer._
 anchors:
+- hunk: isr/roles
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+  older: [{releases: "<4.2", from: .asScala.map(_.toInt), to: ""}]
 - hunk: isr
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
-  older: [{releases: "<4.2", from: .asScala, to: ""}]
+- hunk: isr/demotion
+  before: "private def needsShrinkIsr("
+  older: [{releases: "<4.3", from: "Lock, () => ", to: "Lock)("}]
 - hunk: lag
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
 - hunk: lag/epoch
   before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: succession/leader
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: succession/follower
+  before: "// We must restart the fetchers when the leader epoch changed"
+- hunk: write-gate-epoch
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: write-gate-fetch
+  in: "def updateFollowerFetchState("
+  before: "val newLeaderLW ="
+- hunk: write-gate
+  before: "val info = leaderLog.appendAsLeader("
+- hunk: lease-commit
+  after: "private def maybeIncrementLeaderHW("
 - hunk: isr-prompt-eviction
   in: "def updateFollowerFetchState("
   after: "maybeExpandIsr(replica)"
+- hunk: isr-hold
+  in: "private def prepareIsrExpand("
+  before: "partitionState = updatedState"
 - hunk: under-replicated
   in: "class Partition(val topicPartition"
   at: "def isUnderReplicated: Boolean ="
@@ -23,14 +45,12 @@ anchors:
 - hunk: hw-wait
   in: ["private def maybeIncrementLeaderHW(", "def shouldWaitForReplicaToJoinIsr: Boolean ="]
   before: "replicaState.isCaughtUp("
-- hunk: isr-eviction
-  in: "def getOutOfSyncReplicas("
-  at: "candidateReplicaIds.filter(replicaId =>"
-  replace: "candidateReplicaIds.filter("
-- hunk: isr-handover
-  in: "private[cluster] def prepareIsrShrink("
-  at: "val isrToSend ="
-  replace: outOfSyncReplicaIds
+- hunk: read-stopped/fetched
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+- hunk: read-stopped
+  in: "def fetchRecords("
+  before: "def readFromLocalLog("
 - hunk: delete-records
   in: "def lowWatermarkIfLeader: Long ="
   at: "remoteReplicas.foreach { replica =>"

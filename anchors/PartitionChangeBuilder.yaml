@@ -1,4 +1,5 @@
 file: metadata/src/main/java/org/apache/kafka/controller/PartitionChangeBuilder.java
+import: org.apache.kafka.metadata.observer.ObserverReplicas
 modes: [kraft]
 anchors:
 - hunk: controller-config
@@ -6,7 +7,7 @@ anchors:
 - hunk: leader-preferred
   in: "private ElectionResult electPreferredLeader("
   at: "int preferredReplica ="
-  replace: targetReplicas
+  replace: targetReplicas.get(0)
 - hunk: leader-preferred/fallback
   in: "private ElectionResult electPreferredLeader("
   at: ".skip(1)"

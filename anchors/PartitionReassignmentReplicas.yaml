@@ -3,15 +3,10 @@ file: metadata/src/main/java/org/apache/kafka/controller/PartitionReassignmentRe
 releases: ">=3.8"
 modes: [kraft]
 anchors:
-- hunk: reassignment/before-4.3
-  releases: ">=3.8 <4.3"
-  in: "Optional<CompletedReassignment> maybeCompleteReassignment("
-  at: "if (!newTargetIsr.containsAll(newTargetReplicas)) return"
-  replace: (newTargetReplicas)
-- hunk: reassignment/since-4.3
-  releases: ">=4.3"
+- hunk: reassignment
+  before: "List<Integer> removing()"
+- hunk: reassignment/complete
   in: "Optional<CompletedReassignment> maybeCompleteReassignment("
   at: "if (adding.size() < removing.size() &&"
-  replace: " !newTargetIsr.containsAll(newTargetReplicas)"
-- hunk: reassignment/observers
-  after: "private final List<Integer> replicas;"
+  replace: "containsAll(newTargetReplicas)"
+  older: [{releases: "<4.3", from: "adding.size() < removing.size() &&", to: "!newTargetIsr.containsAll("}]

@@ -1,6 +1,6 @@
 # Every election of the ZooKeeper controller ends in PartitionLeaderElectionAlgorithms.
 file: core/src/main/scala/kafka/controller/PartitionStateMachine.scala
-import: org.apache.kafka.controller.ObserverReplicas
+import: org.apache.kafka.metadata.observer.ObserverReplicas
 releases: "<4"
 modes: [zk]
 anchors:

@@ -1,4 +1,7 @@
 file: core/src/main/scala/kafka/server/ReplicaFetcherThread.scala
+import:
+- org.apache.kafka.metadata.observer.ObserverFollower.Truncation
+- org.apache.kafka.metadata.observer.{ObserverReplicas, ObserverSavedRecords}
 anchors:
 - hunk: truncation-guard
   before: "override def doWork("
@@ -11,6 +14,6 @@ anchors:
   before: "partition.truncateTo(offsetTruncationState.offset, isFuture = false)"
 - hunk: salvage
   before: "override def doWork("
-  older:
-  - {releases: "<4.1", from: "toArray(Array.empty[LogSegment])", to: toList}
-  - {releases: "<3.7", from: org.apache.kafka.storage.internals.log, to: kafka.log}
+  older: [{releases: "<4.1", from: forEach, to: foreach}]
+- hunk: read-stopped
+  before: "override def doWork("

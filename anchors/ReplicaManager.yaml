@@ -1,4 +1,5 @@
 file: core/src/main/scala/kafka/server/ReplicaManager.scala
+import: org.apache.kafka.metadata.observer.{ObserverConfig, ObserverSavedRecords, ObserverState, ObserverWriteGate}
 anchors:
 - hunk: read-replica
   in: ["class ReplicaManager(", "def findPreferredReadReplica("]
@@ -8,9 +9,16 @@ anchors:
   in: ["class ReplicaManager(", "def shouldLeaderThrottle("]
   at: "!isReplicaInSync &&"
   replace: quota.isQuotaExceeded
+- hunk: isr-eviction
+  after: "onlinePartition(topicPartition).foreach(_.maybeShrinkIsr())"
 - hunk: gauges/names
   after: "private[server] val GaugeMetricNames = Set("
 - hunk: gauges
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
+  older: [{releases: "<4.1", from: logDirs.asScala, to: logDirs}]
+- hunk: state
+  after: "metricsGroup.newGauge(ProducerIdCountMetricName"
+- hunk: state/remove
+  after: "def removeMetrics("
 - hunk: config-static
   before: "metricsGroup.newGauge(LeaderCountMetricName"

@@ -1,4 +1,8 @@
 file: metadata/src/main/java/org/apache/kafka/controller/ReplicationControlManager.java
+import:
+- org.apache.kafka.metadata.observer.ObserverPlacement
+- org.apache.kafka.metadata.observer.ObserverReplicas
+- org.apache.kafka.metadata.placement.ReplicaPlacer
 modes: [kraft]
 anchors:
 - hunk: controller-config
@@ -41,14 +45,17 @@ anchors:
 - hunk: initial-isr
   in: "void createPartitions(ControllerRequestContext context,"
   before: "records.add("
+- hunk: reassignment-add
+  in: "Optional<ApiMessageAndVersion> changePartitionReassignment("
+  before: "PartitionChangeBuilder builder ="
 - hunk: reassignment-cancel
   after: "PartitionReassignmentRevert revert ="
 - hunk: placement
   before: "private static PartitionRegistration buildPartitionRegistration("
   older: [{releases: "<3.7", from: "(replicas, cluster)", to: "(replicas)"}]
-- hunk: placement/topic
+- hunk: placement/call
   at: "TopicAssignment topicAssignment = clusterControl"
-  replace: "clusterControl.replicaPlacer().place(new"
-- hunk: placement/partitions
+  replace: "clusterControl.replicaPlacer()"
+- hunk: placement/call
   at: "partitionAssignments = clusterControl"
-  replace: "clusterControl.replicaPlacer().place("
+  replace: "clusterControl.replicaPlacer()"

@@ -1,5 +1,5 @@
 file: core/src/main/scala/kafka/server/ZkAdminManager.scala
-import: org.apache.kafka.controller.ObserverConfig
+import: org.apache.kafka.metadata.observer.ObserverConfig
 releases: "<4"
 modes: [zk]
 anchors:

@@ -2,5 +2,5 @@
 // Hunks for upstream's KafkaConfig.scala; see anchors/KafkaConfig.yaml.
 
 // region config-type: kafka-configs hides the values of configs without a type
-if (exactName.startsWith(ObserverConfig.PREFIX)) return Some(ConfigDef.Type.STRING)
+if (configName.startsWith(ObserverConfig.PREFIX)) return Some(ConfigDef.Type.STRING)
 // endregion

@@ -1,15 +1,29 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's KafkaController.scala; see anchors/KafkaController.yaml.
 
-// region zk-reassignment: wait for the replicas that are added, but not for observers that were there before
-assignment.addingReplicas.toSet ++
-  PartitionLeaderElectionAlgorithms.withoutObservers(assignment.targetReplicas)
+// region zk-reassignment/awaited: the replicas that have to be in the ISR before a reassignment completes
+private def awaitedReplicas(assignment: ReplicaAssignment): Set[Int] = {
+  val roles = new ObserverRoles(ObserverReplicas.of(""),
+    assignment.replicas.toArray, assignment.addingReplicas.toArray, assignment.removingReplicas.toArray)
+  assignment.targetReplicas.filterNot(id => roles.isObserver(id) || roles.observersAddedAtOnce.contains(id)).toSet
+}
+
+// endregion
+
+// region zk-reassignment: do not wait for observers, unless they replace another replica
+awaitedReplicas(assignment)
+// endregion
+
+// region zk-reassignment-add: a reassignment that only adds observers skips phase A, which starts new replicas
+startNewReplicasForReassignedPartition(topicPartition, addingReplicas.filter { id =>
+  controllerContext.replicaStates.get(PartitionAndReplica(topicPartition, id)).forall(_ == NonExistentReplica)
+})
 // endregion
 
 // region zk-handover: an observer that leads hands over as soon as another in-sync replica can lead
 val ledByObserver = partitionResponses.toSeq.collect {
   case (tp, Right(state))
-    if !PartitionLeaderElectionAlgorithms.withoutObservers(state.isr).contains(state.leader) => tp
+    if !PartitionLeaderElectionAlgorithms.fullReplicasOrAll(state.isr).contains(state.leader) => tp
 }
 partitionStateMachine.handleStateChanges(ledByObserver, OnlinePartition,
   Some(OfflinePartitionLeaderElectionStrategy(allowUnclean = false)))
@@ -17,5 +31,5 @@ partitionStateMachine.handleStateChanges(ledByObserver, OnlinePartition,
 // endregion
 
 // region zk-leader-preferred: the preferred leader is the first replica that is not an observer
-PartitionLeaderElectionAlgorithms.withoutObservers(assignedReplicas).head
+PartitionLeaderElectionAlgorithms.fullReplicasOrAll(assignedReplicas).head
 // endregion

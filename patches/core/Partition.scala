@@ -1,56 +1,86 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's Partition.scala; see anchors/Partition.yaml.
 
-// region isr: a complete replica on a listed broker is an observer, unless the partition keeps no others
-private class Roles(val listed: ObserverReplicas, val assignment: AssignmentState) {
-  private val (original, target) = assignment match {
-    case s: OngoingReassignmentState =>
-      (s.replicas.asScala.diff(s.addingReplicas.asScala), s.replicas.asScala.diff(s.removingReplicas.asScala))
-    case s => (s.replicas.asScala, s.replicas.asScala)
-  }
-  val fullReplicas: Int = math.min(original.count(!listed.contains(_)), target.count(!listed.contains(_)))
-  val observers: Set[Int] =
-    if (target.forall(listed.contains(_))) Set.empty else original.map(_.toInt).filter(listed.contains).toSet
-}
+// region isr/roles: who is an observer, resolved again when the assignment or the configuration changes
+@volatile private var cachedRoles: Option[(AssignmentState, ObserverRoles)] = None
 
-@volatile private var cachedRoles: Option[Roles] = None
-
-private def roles: Roles = cachedRoles match {
-  case Some(cached) if cached.listed.isCurrent && (cached.assignment eq assignmentState) => cached
+def observerRoles: ObserverRoles = cachedRoles match {
+  case Some((assignment, roles)) if (assignment eq assignmentState) && roles.topic.isCurrent => roles
   case _ =>
-    val resolved = new Roles(ObserverReplicas.of(topic), assignmentState)
-    cachedRoles = Some(resolved)
-    resolved
+    val assignment = assignmentState
+    val replicas = assignment.replicas.asScala.map(_.toInt).toArray
+    val removing = assignment match {
+      case reassignment: OngoingReassignmentState => reassignment.removingReplicas.asScala.map(_.toInt).toArray
+      case _ => Array.empty[Int]
+    }
+    val adding = replicas.filter(assignment.isAddingReplica)
+    val roles = new ObserverRoles(ObserverReplicas.of(topic), replicas, adding, removing)
+    cachedRoles = Some((assignment, roles))
+    roles
 }
 
-def observers: Set[Int] = roles.observers
-def isObserver(replicaId: Int): Boolean = observers.contains(replicaId)
-private def minIsrConfig: Int = log.fold(1)(_.config.minInSyncReplicas)
-private def promoteBelow: Int = roles.listed.promoteBelow(roles.fullReplicas, minIsrConfig)
+def isObserver(replicaId: Int): Boolean = observerRoles.isObserver(replicaId)
 
-def isCaughtUpObserver(replicaId: Int): Boolean =
-  isObserver(replicaId) && isCaughtUp(replicaId) && metadataCache.hasAliveBroker(replicaId) &&
-    getReplica(replicaId).exists(_.stateSnapshot.lastFetchTimeMs >= time.milliseconds() - replicaLagTimeMaxMs)
+// endregion
 
-private def isCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exists { log =>
+// region isr: the rules for observers are in these classes, which see the partition through LeaderView
+private class LeaderView(clock: Time) extends ObserverIsr.Leader with ObserverWriteGate.Leader {
+  override def minIsr: Int = log.fold(1)(_.config.minInSyncReplicas)
+  override def isrSize: Int = partitionState.isr.size
+  override def isInIsr(replicaId: Int): Boolean = partitionState.isr.contains(replicaId)
+  override def isCaughtUp(replicaId: Int): Boolean = isFollowerCaughtUp(replicaId)
+  override def logEndOffset: Long = log.fold(Long.MaxValue)(_.logEndOffset)
+  override def nowMs: Long = clock.hiResClockMs
+}
+
+private val observerIsr = new ObserverIsr(localBrokerId, new LeaderView(time), replicaLagTimeMaxMs)
+val observerWriteGate = new ObserverWriteGate(topicPartition, localBrokerId, new LeaderView(time))
+val observerFollower = new ObserverFollower
+val savedRecords = new ObserverSavedRecords(topicPartition)
+
+private def mayJoinIsr(replicaId: Int): Boolean = observerIsr.mayJoin(observerRoles, replicaId)
+
+private def isFollowerCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exists { log =>
   !isFollowerOutOfSync(replicaId, log.logEndOffset, time.milliseconds(), replicaLagTimeMaxMs)
 }
 
-// While an observer leads, the first full replica to join becomes leader, so it needs the acks=1 records as well.
-private def mayJoinIsr(replicaId: Int): Boolean =
-  if (isObserver(replicaId)) partitionState.isr.size < promoteBelow
-  else !roles.listed.contains(localBrokerId) || isCaughtUp(replicaId)
+def isCaughtUpObserver(replicaId: Int): Boolean =
+  isObserver(replicaId) && isFollowerCaughtUp(replicaId) && metadataCache.hasAliveBroker(replicaId) &&
+    getReplica(replicaId).exists(_.stateSnapshot.lastFetchTimeMs >= time.milliseconds() - replicaLagTimeMaxMs)
 
-// Out-of-sync replicas leave the ISR, and so do the observers once it is large enough without them.
-private def toDrop(candidateReplicaIds: Set[Int], isOutOfSync: Int => Boolean): Set[Int] = {
-  val outOfSync = candidateReplicaIds.filter(isOutOfSync)
-  val all = outOfSync ++ inSyncReplicaIds.filter(isObserver)
-  if (all != outOfSync && inSyncReplicaIds.size - all.size >= minIsrConfig.max(promoteBelow)) all else outOfSync
+// endregion
+
+// region isr/demotion: observers leave the ISR when they are no longer needed, and give up the leadership when they can
+private def maybeDemoteObservers(handOver: Boolean): Unit = {
+  def surplus = observerIsr.surplus(observerRoles).toSet
+  def isDue = isLeader && (surplus.nonEmpty || handOver && observerIsr.shouldHandOver(observerRoles))
+  def prepare(): Option[PendingShrinkIsr] = partitionState match {
+    case currentState: CommittedPartitionState if isDue =>
+      val demoted = surplus
+      info(s"Demoting the observers in ISR ${partitionState.isr}, of which $demoted leave it")
+      Some(prepareIsrShrink(currentState, demoted))
+    case _ => None
+  }
+  if (!partitionState.isInflight && isDue) {
+    val change: Option[PendingShrinkIsr] = inWriteLock(leaderIsrUpdateLock, () => prepare())
+    change.foreach(submitAlterPartition)
+  }
+}
+
+/** The periodic work of a leader with observers. */
+def checkObservers(): Unit = if (isLeader && observerRoles.observers.nonEmpty) {
+  maybeDemoteObservers(handOver = true)
+  // An expired lease may have held the high watermark back.
+  def increment(): Boolean = leaderLogIfLocal.exists(maybeIncrementLeaderHW(_, time.milliseconds()))
+  val incremented: Boolean = inReadLock(leaderIsrUpdateLock, () => increment())
+  if (incremented) tryCompleteDelayedRequests()
 }
 
 // endregion
 
 // region lag: until a replica has fetched from this leader, its lag counts from the start of the leader epoch
+@volatile private var epochStartMs = 0L
+
 def lagRecords(replicaId: Int): Long = getReplica(replicaId).fold(0L) { replica =>
   val fetched = replica.stateSnapshot.logEndOffset
   log.fold(0L)(_.logEndOffset - (if (fetched < 0) leaderEpochStartOffsetOpt.getOrElse(0L) else fetched))
@@ -60,24 +90,52 @@ def lagMs(replicaId: Int): Long =
   if (lagRecords(replicaId) == 0) 0L
   else getReplica(replicaId).fold(0L)(time.milliseconds() - _.stateSnapshot.lastCaughtUpTimeMs.max(epochStartMs))
 
-@volatile private var epochStartMs = 0L
-// The leader epoch in which the truncation guard stopped the local replica.
-@volatile var divergedInEpoch: Option[Int] = None
-
 // endregion
 
 // region lag/epoch: see lagMs
 epochStartMs = currentTimeMs
 // endregion
 
+// region succession/leader: a replica that has seen only clean elections knows that its tail was never acknowledged
+observerFollower.onPartitionState(leaderEpoch, true, false, time.hiResClockMs)
+// endregion
+
+// region succession/follower: a replica that has seen only clean elections knows that its tail was never acknowledged
+observerFollower.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
+  this.partitionState.leaderRecoveryState == LeaderRecoveryState.RECOVERING, time.hiResClockMs)
+
+// endregion
+
+// region write-gate-epoch: what followers fetched from an earlier leader counts for neither the RPO bound nor the lease
+observerWriteGate.onNewLeaderEpoch()
+// endregion
+
+// region write-gate-fetch: fetches show how far the observers are, and that they still follow this leader
+observerWriteGate.onFetch(observerRoles, replica.brokerId, followerFetchOffsetMetadata.messageOffset)
+
+// endregion
+
+// region write-gate: observer.max.lag.ms and observer.lease.ms refuse writes
+observerWriteGate.checkAppend(observerRoles, requiredAcks == -1, origin == AppendOrigin.COORDINATOR)
+
+// endregion
+
+// region lease-commit: a leader without a lease does not commit what it has already appended, either
+if (observerWriteGate.isLeaseExpired(observerRoles)) return false
+// endregion
+
 // region isr-prompt-eviction: acks=all does not wait for a surplus observer until the next periodic ISR check
-if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId) &&
-    partitionState.isr.size > minIsrConfig.max(promoteBelow)) maybeShrinkIsr()
+if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId))
+  maybeDemoteObservers(handOver = false)
+// endregion
+
+// region isr-hold: promoted observers stay for a while after a full replica has returned
+observerIsr.onJoin(observerRoles, newInSyncReplicaId)
 // endregion
 
 // region under-replicated: a caught-up observer is not missing
 UPSTREAM -
-  observers.count(id => !inSyncReplicaIds.contains(id) && isCaughtUpObserver(id))
+  observerRoles.observers.count(id => !partitionState.isr.contains(id) && isCaughtUpObserver(id))
 // endregion
 
 // region isr-admission: an observer joins only when it is promoted
@@ -88,12 +146,16 @@ mayJoinIsr(followerReplicaId) &&
 mayJoinIsr(replica.brokerId) &&
 // endregion
 
-// region isr-eviction: observers leave the ISR when they are no longer needed
-toDrop(candidateReplicaIds, 
+// region read-stopped/fetched: the fetcher reports that the leader answers
+def onFetched(): Unit = observerFollower.onFetched(time.hiResClockMs)
+
 // endregion
 
-// region isr-handover: an observer that leads stays in the ISR that it proposes; the controller elects another leader
-(UPSTREAM - localBrokerId)
+// region read-stopped: an observer that no longer follows the leader sends consumers back to it
+if (fetchParams.replicaId == FetchRequest.CONSUMER_REPLICA_ID && !isLeader && isObserver(localBrokerId) &&
+    !observerFollower.isFollowing(time.hiResClockMs, replicaLagTimeMaxMs))
+  throw new NotLeaderOrFollowerException(s"Observer $localBrokerId does not follow the leader of $topicPartition")
+
 // endregion
 
 // region delete-records: deleting records does not wait for observers

@@ -2,7 +2,7 @@
 // Hunks for upstream's PartitionStateMachine.scala; see anchors/PartitionStateMachine.yaml.
 
 // region zk-initial-isr: a new partition starts without observers in its ISR
-PartitionLeaderElectionAlgorithms.withoutObservers(UPSTREAM)
+PartitionLeaderElectionAlgorithms.fullReplicasOrAll(UPSTREAM)
 // endregion
 
 // region zk-notify: tell observers about the new partition, too
@@ -11,9 +11,9 @@ PartitionLeaderElectionAlgorithms.withoutObservers(UPSTREAM)
 // endregion
 
 // region zk-leader/helpers: an observer leads only while no other in-sync replica can
-def withoutObservers(replicas: Seq[Int]): Seq[Int] = {
-  val others = replicas.filterNot(ObserverReplicas.of("").contains)
-  if (others.isEmpty) replicas else others
+def fullReplicasOrAll(replicas: Seq[Int]): Seq[Int] = {
+  import scala.jdk.CollectionConverters._
+  ObserverReplicas.of("").fullReplicasOrAll(replicas.map(Int.box).asJava).asScala.map(_.toInt).toList
 }
 
 private def ranked(replicas: Seq[Int]): Seq[Int] = replicas.sortBy(ObserverReplicas.of("").contains)
@@ -25,7 +25,7 @@ ranked(UPSTREAM)
 // endregion
 
 // region zk-leader-unclean: an unclean election never picks an observer
-withoutObservers(UPSTREAM)
+fullReplicasOrAll(UPSTREAM)
 // endregion
 
 // region zk-leader/reassignment: an observer is the last choice
@@ -33,7 +33,7 @@ ranked(UPSTREAM)
 // endregion
 
 // region zk-leader-preferred: the preferred leader is the first replica that is not an observer
-withoutObservers(UPSTREAM)
+fullReplicasOrAll(UPSTREAM)
 // endregion
 
 // region zk-leader/shutdown: an observer is the last choice

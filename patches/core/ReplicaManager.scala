@@ -11,31 +11,55 @@ UPSTREAM &&
   !(partition.isObserver(replicaId) && partition.lagMs(replicaId) <= config.replicaLagTimeMaxMs)
 // endregion
 
+// region isr-eviction: demote the observers that do not fetch, and those that lead
+onlinePartition(topicPartition).foreach(_.checkObservers())
+// endregion
+
 // region gauges/names: these gauges are removed with the others on shutdown
 "ObserverCount", "ObserverInIsrCount", "ObserverCaughtUpCount", "ObserverMaxLagRecords", "ObserverMaxLagMs",
-"ObserverDivergedCount", "ObserverSavedBytes", "ObserverPatchGeneration",
+"ObserverDivergedCount", "ObserverSavedBytes", "ObserverMaxLagRefusedCount", "ObserverLeaseRefusedCount",
+"ObserverPatchGeneration",
 // endregion
 
 // region gauges: a leader reports the observers of its partitions; an observer reports its diverged logs
 private def mapObservers[T](f: (Partition, Int) => T): Iterator[T] =
-  leaderPartitionsIterator.flatMap(partition => partition.observers.iterator.map(f(partition, _)))
+  leaderPartitionsIterator.flatMap(partition => partition.observerRoles.observers.iterator.map(f(partition, _)))
 
-def savedSegments(logDir: File): List[File] =
-  Option(logDir.listFiles).toList.flatten.filter(_.getName.endsWith(".saved.log"))
+private def savedFiles: Iterable[File] = config.logDirs.asScala
+  .map(new File(_).getAbsoluteFile)
+  .filterNot(dir => logDirFailureChannel.hasOfflineLogDir(dir.getPath))
+  .flatMap(ObserverSavedRecords.list(_).asScala)
 
-metricsGroup.newGauge("ObserverCount", () => leaderPartitionsIterator.map(_.observers.size).sum)
+metricsGroup.newGauge("ObserverCount", () => leaderPartitionsIterator.map(_.observerRoles.observers.length).sum)
 metricsGroup.newGauge("ObserverInIsrCount", () => mapObservers(_.inSyncReplicaIds.contains(_)).count(identity))
 metricsGroup.newGauge("ObserverCaughtUpCount",
   () => mapObservers((partition, id) => id == localBrokerId || partition.isCaughtUpObserver(id)).count(identity))
 metricsGroup.newGauge("ObserverMaxLagRecords", () => mapObservers(_.lagRecords(_)).foldLeft(0L)(math.max))
 metricsGroup.newGauge("ObserverMaxLagMs", () => mapObservers(_.lagMs(_)).foldLeft(0L)(math.max))
-metricsGroup.newGauge("ObserverDivergedCount",
-  () => onlinePartitionsIterator.count(partition => partition.divergedInEpoch.contains(partition.getLeaderEpoch)))
-metricsGroup.newGauge("ObserverSavedBytes", () => logManager.liveLogDirs.flatMap(savedSegments).map(_.length).sum)
-metricsGroup.newGauge("ObserverPatchGeneration", () => 2)
+metricsGroup.newGauge("ObserverDivergedCount", () => onlinePartitionsIterator.count(_.observerFollower.isStopped))
+metricsGroup.newGauge("ObserverSavedBytes", () => savedFiles.map(_.length).sum)
+metricsGroup.newGauge("ObserverMaxLagRefusedCount", () => ObserverWriteGate.Refusal.MAX_LAG.count())
+metricsGroup.newGauge("ObserverLeaseRefusedCount", () => ObserverWriteGate.Refusal.LEASE.count())
+metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
+
+// endregion
+
+// region state: clients can ask for saved records and refused writes; see ObserverState
+ObserverState.register(config.brokerId, state => {
+  savedFiles.foreach(state.addSavedFile)
+  leaderPartitionsIterator.foreach { partition =>
+    val refusal = partition.observerWriteGate.refusal(partition.observerRoles)
+    if (refusal != null) state.addRefusal(partition.topicPartition, refusal)
+  }
+})
+
+// endregion
+
+// region state/remove: see ObserverState
+ObserverState.unregister(config.brokerId)
 // endregion
 
 // region config-static: all nodes must agree on the observers, so they cannot be configured per node
-if (org.apache.kafka.controller.ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
+if (ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
   logger.warn("Ignoring observer.* in server.properties; set them with --entity-type brokers --entity-default")
 // endregion

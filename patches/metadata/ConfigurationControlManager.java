@@ -6,3 +6,23 @@ ObserverConfig.validate(configResource, alteredConfigsForAlterConfigPolicyCheck,
 ObserverConfig.validateRetained(getConfigs(configResource).keySet(), allConfigs.keySet(),
     alteredConfigsForAlterConfigPolicyCheck.keySet());
 // endregion
+
+// region config-cache: parse the observer configs once; in the timeline, which a controller reverts when it resigns
+private final TimelineObject<Optional<ObserverConfig>> observerConfig;
+
+ObserverConfig observerConfig(ClusterControlManager cluster) {
+    if (!observerConfig.get().isPresent()) {
+        observerConfig.set(Optional.of(new ObserverConfig(clusterConfig(), cluster.brokerRegistrations())));
+    }
+    return observerConfig.get().get();
+}
+
+// endregion
+
+// region config-cache/new: see observerConfig
+this.observerConfig = new TimelineObject<>(snapshotRegistry, Optional.empty());
+// endregion
+
+// region config-cache/replay: see observerConfig
+if (record.name().startsWith(ObserverConfig.PREFIX)) observerConfig.set(Optional.empty());
+// endregion

@@ -2,7 +2,11 @@
 // Hunks for upstream's MetadataLoader.java; see anchors/MetadataLoader.yaml.
 
 // region config: a broker learns the observers before it starts replica fetchers
-org.apache.kafka.controller.ObserverConfig.update(
+ObserverConfig.update(
     image.configs().configMapForResource(org.apache.kafka.controller.ConfigurationControlManager.DEFAULT_NODE),
     image.cluster().brokers());
+// endregion
+
+// region lease-clock: metadata renews the lease only now that the leaders which it deposes have stepped down
+ObserverWriteGate.onMetadataApplied(time, image.provenance().lastContainedLogTimeMs());
 // endregion

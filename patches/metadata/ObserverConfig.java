@@ -1,5 +1,5 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
-package org.apache.kafka.controller;
+package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.config.ConfigResource;
@@ -8,47 +8,142 @@ import org.apache.kafka.metadata.BrokerRegistration;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
+import java.util.Arrays;
 import java.util.Collections;
+import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /** The observer.* cluster defaults. For one topic, observer.topic.NAME.SETTING overrides observer.SETTING. */
 public final class ObserverConfig {
     public static final String PREFIX = "observer.";
     static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
+
+    /** The scope of the settings that are not overrides. No topic has this name. */
+    private static final String DEFAULTS = "";
+    private static final String SETTINGS =
+        Arrays.stream(Setting.values()).map(setting -> setting.key).collect(Collectors.joining("|"));
     private static final Pattern KEY =
-        Pattern.compile("observer\\.(topic\\.[\\w.-]{1,249}\\.)?(broker\\.ids|racks|count|promotion)");
+        Pattern.compile("observer\\.(?:topic\\.([\\w.-]{1,249})\\.)?(" + SETTINGS.replace(".", "\\.") + ")");
 
     /** What this node has applied. The KRaft controller uses its own state instead, which can be ahead. */
-    static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
+    private static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
+    private static Map<String, String> applied = Collections.emptyMap();
 
-    private final Map<String, String> configs;
+    enum Setting {
+        BROKER_IDS("broker.ids", " *(\\d{1,9} *(, *\\d{1,9} *)*+)?", "comma-separated broker ids"),
+        RACKS("racks", "[^\\[\\]]*", "comma-separated rack names, without brackets"),
+        COUNT("count", "\\d{1,4}", "a number of replicas"),
+        PROMOTION("promotion", "none|under-min-isr|under-replicated|always",
+            "none, under-min-isr, under-replicated or always"),
+        MAX_LAG_MS("max.lag.ms", "-1|[1-9]\\d{3,8}", "1000 to 999999999 milliseconds, or -1 for no bound"),
+        LEASE_MS("lease.ms", "-1|[1-9]\\d{3,8}", "1000 to 999999999 milliseconds, or -1 for no lease");
+
+        final String key;
+        private final Pattern valid;
+        private final String expected;
+
+        Setting(String key, String valid, String expected) {
+            this.key = key;
+            this.valid = Pattern.compile(valid);
+            this.expected = expected;
+        }
+
+        private static Setting of(String key) {
+            return Arrays.stream(values()).filter(setting -> setting.key.equals(key)).findFirst().get();
+        }
+
+        private boolean worksWithZooKeeper() {
+            return this == BROKER_IDS || this == PROMOTION || this == MAX_LAG_MS;
+        }
+    }
+
+    /** The valid settings, by topic or DEFAULTS. */
+    private final Map<String, Map<Setting, String>> scopes;
+    private final Map<String, ObserverReplicas> resolved = new ConcurrentHashMap<>();
     /** Null in ZooKeeper mode. */
     final Map<Integer, BrokerRegistration> brokers;
 
-    ObserverConfig(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
-        this.configs = configs;
+    /**
+     * An invalid key or value, which only an unpatched controller accepts, counts as unset.
+     *
+     * @param configs all cluster defaults
+     * @param brokers the registrations by id, which are looked up when needed; null in ZooKeeper mode
+     */
+    public ObserverConfig(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
         this.brokers = brokers;
-    }
-
-    /** Applies an immutable snapshot of the cluster defaults and the broker registrations. */
-    public static synchronized void update(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
-        if (brokers == current.brokers && configs.equals(current.configs)) return;
+        scopes = new HashMap<>();
         configs.forEach((key, value) -> {
-            if (!key.startsWith(PREFIX) || value.equals(current.configs.get(key))) return;
-            String problem = problem(key, value, brokers != null);
-            if (problem == null) LOG.info("Applying observer configuration {}={}", key, value);
-            else LOG.error("Ignoring invalid observer configuration {}={}: {}", key, value, problem);
+            Matcher parts = KEY.matcher(key);
+            if (parts.matches() && problem(key, value, brokers != null) == null) {
+                String scope = parts.group(1) == null ? DEFAULTS : parts.group(1);
+                scopes.computeIfAbsent(scope, name -> new EnumMap<>(Setting.class))
+                    .put(Setting.of(parts.group(2)), value);
+            }
         });
-        current = new ObserverConfig(configs, brokers);
     }
 
-    /** Returns the value of a key. An invalid one, which only an unpatched controller accepts, counts as unset. */
-    String get(String key, String fallback) {
-        String value = configs.get(key);
-        return value != null && problem(key, value, brokers != null) == null ? value : fallback;
+    private ObserverConfig(ObserverConfig parsed, Map<Integer, BrokerRegistration> brokers) {
+        this.brokers = brokers;
+        scopes = parsed.scopes;
+    }
+
+    public static ObserverConfig current() {
+        return current;
+    }
+
+    /** Makes immutable snapshots of the cluster defaults and the broker registrations this node's current ones. */
+    public static synchronized void update(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
+        boolean kraft = brokers != null;
+        if (kraft != current.isKRaft() || !configs.equals(applied)) {
+            configs.forEach((key, value) -> logIfChanged(key, value, kraft));
+            applied = configs;
+            current = new ObserverConfig(configs, brokers);
+        } else if (brokers != current.brokers) {
+            current = new ObserverConfig(current, brokers);
+        }
+    }
+
+    private static void logIfChanged(String key, String value, boolean kraft) {
+        if (!key.startsWith(PREFIX) || value.equals(applied.get(key))) return;
+        String problem = problem(key, value, kraft);
+        if (problem == null) {
+            LOG.info("Applying observer configuration {}={}", key, value);
+        } else {
+            LOG.error("Ignoring invalid observer configuration {}={}: {}", key, value, problem);
+        }
+    }
+
+    boolean isKRaft() {
+        return brokers != null;
+    }
+
+    /** Returns the settings of a topic. They are resolved once, and shared by all topics without an override. */
+    public ObserverReplicas forTopic(String topic) {
+        String scope = scopes.containsKey(topic) ? topic : DEFAULTS;
+        ObserverReplicas replicas = resolved.get(scope);
+        if (replicas == null || replicas.hasFileChanged()) {
+            replicas = new ObserverReplicas(this, settingsOf(scope));
+            resolved.put(scope, replicas);
+        }
+        return replicas;
+    }
+
+    private Map<Setting, String> settingsOf(String scope) {
+        Map<Setting, String> overrides = scopes.getOrDefault(scope, Collections.emptyMap());
+        Map<Setting, String> settings = new HashMap<>(scopes.getOrDefault(DEFAULTS, Collections.emptyMap()));
+        // Ids and racks form one list: overriding either replaces both.
+        if (overrides.containsKey(Setting.BROKER_IDS) || overrides.containsKey(Setting.RACKS)) {
+            settings.remove(Setting.BROKER_IDS);
+            settings.remove(Setting.RACKS);
+        }
+        settings.putAll(overrides);
+        return settings;
     }
 
     /** Throws a ConfigException if a request sets an invalid key or value. A null value deletes its key. */
@@ -63,28 +158,23 @@ public final class ObserverConfig {
 
     /** Legacy AlterConfigs deletes every key that it omits. Rejects that from clients unaware of observers. */
     public static void validateRetained(Set<String> before, Set<String> after, Set<String> altered) {
-        if (hasObserverKey(before) && !hasObserverKey(after) && !hasObserverKey(altered))
+        if (hasObserverKey(before) && !hasObserverKey(after) && !hasObserverKey(altered)) {
             throw new ConfigException("This request omits, and would delete, all observer.* configs. " +
                 "Include them, or use IncrementalAlterConfigs.");
+        }
     }
 
     public static boolean hasObserverKey(Set<String> keys) {
         return keys.stream().anyMatch(key -> key.startsWith(PREFIX));
     }
 
+    /** Returns why a config is invalid, or null. */
     private static String problem(String key, String value, boolean kraft) {
         Matcher parts = KEY.matcher(key);
-        if (!parts.matches()) return "Unknown key; expected observer.[topic.NAME.]{broker.ids,racks,count,promotion}";
-        if (!kraft && !key.equals("observer.broker.ids") && !key.equals("observer.promotion")) return "Requires KRaft";
-        switch (parts.group(2)) {
-            case "broker.ids": return require(value, " *(\\d{1,9} *(, *\\d{1,9} *)*+)?", "comma-separated broker ids");
-            case "racks": return require(value, "[^\\[\\]]*", "comma-separated rack names, without brackets");
-            case "count": return require(value, "\\d{1,4}", "a number of replicas");
-            default: return require(value, "none|under-(min-isr|replicated)", "none, under-min-isr, under-replicated");
-        }
-    }
-
-    private static String require(String value, String pattern, String description) {
-        return value.matches(pattern) ? null : "Expected " + description;
+        if (!parts.matches()) return "Unknown key; expected observer.[topic.NAME.]{" + SETTINGS + "}";
+        Setting setting = Setting.of(parts.group(2));
+        boolean isOverride = parts.group(1) != null;
+        if (!kraft && (isOverride || !setting.worksWithZooKeeper())) return "Requires KRaft";
+        return setting.valid.matcher(value).matches() ? null : "Expected " + setting.expected;
     }
 }

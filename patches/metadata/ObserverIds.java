@@ -1,5 +1,5 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
-package org.apache.kafka.controller;
+package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.server.util.KafkaScheduler;
 
@@ -12,8 +12,13 @@ import java.util.Set;
 
 /** The observer.ids file, used while neither ids nor racks are configured. A failed read keeps the previous ids. */
 final class ObserverIds {
+    private static final long INTERVAL_MS = 2000;
+    private static final long MAX_BYTES = 1 << 20;
+
+    /** Replaced when the ids change, and only then. */
     static volatile Set<Integer> last =
         ObserverReplicas.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
+    /** Null until a file has been read. */
     static volatile FileTime lastModified;
     private static String lastMessage;
 
@@ -22,7 +27,7 @@ final class ObserverIds {
         read();
         KafkaScheduler scheduler = new KafkaScheduler(1, true, "observer-ids-");
         scheduler.startup();
-        scheduler.schedule("observer-ids", ObserverIds::read, 2000, 2000);
+        scheduler.schedule("observer-ids", ObserverIds::read, INTERVAL_MS, INTERVAL_MS);
     }
 
     private static void read() {
@@ -30,13 +35,10 @@ final class ObserverIds {
         String problem = "";
         try {
             Path file = Paths.get(name);
-            if (!Files.isRegularFile(file) || Files.size(file) > 1 << 20) throw new IOException("no file or over 1 MB");
-            String text = String.join("\n", Files.readAllLines(file)).replaceAll("#.*", "");
-            Set<Integer> ids = ObserverReplicas.parseIds(text);
-            if (ids.isEmpty() && !text.matches("\\s*")) throw new IOException("no broker id in it");
+            Set<Integer> ids = parse(file);
             // A file that is being written may be cut short, so it has to stay the same for two reads.
             FileTime modified = Files.getLastModifiedTime(file);
-            if (modified.equals(lastModified)) last = ids;
+            if (modified.equals(lastModified) && !ids.equals(last)) last = ids;
             lastModified = modified;
         } catch (Exception e) {
             problem = ": " + e;
@@ -44,5 +46,13 @@ final class ObserverIds {
         String message = "Observer ids from " + name + ": " + last + problem;
         if (!message.equals(lastMessage)) ObserverConfig.LOG.info(message);
         lastMessage = message;
+    }
+
+    private static Set<Integer> parse(Path file) throws IOException {
+        if (!Files.isRegularFile(file) || Files.size(file) > MAX_BYTES) throw new IOException("no file or over 1 MB");
+        String text = String.join("\n", Files.readAllLines(file)).replaceAll("#.*", "");
+        Set<Integer> ids = ObserverReplicas.parseIds(text);
+        if (ids.isEmpty() && !text.matches("\\s*")) throw new IOException("no broker id in it");
+        return ids;
     }
 }

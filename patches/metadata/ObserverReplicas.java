@@ -1,52 +1,69 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
-package org.apache.kafka.controller;
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.metadata.BrokerRegistration;
+import org.apache.kafka.metadata.Replicas;
+import org.apache.kafka.metadata.observer.ObserverConfig.Setting;
 
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Locale;
+import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** The observer brokers of one topic. Their replicas fetch everything, but join the ISR only when promoted. */
+/**
+ * The settings of one topic, foremost its list of observer brokers. Their replicas fetch everything, but join the ISR
+ * only when promoted. {@link ObserverRoles} applies the list to a partition.
+ */
 public final class ObserverReplicas {
-    static final ObserverReplicas NONE =
-        new ObserverReplicas(new ObserverConfig(Collections.singletonMap("observer.broker.ids", ""), null), "");
+    public static final ObserverReplicas NONE =
+        new ObserverConfig(Collections.singletonMap("observer.broker.ids", ""), null).forTopic("");
 
-    private final ObserverConfig config;
+    /** The value of a number that is not set. */
+    static final int OFF = -1;
+
+    enum Promotion { NONE, UNDER_MIN_ISR, UNDER_REPLICATED, ALWAYS }
+
+    final ObserverConfig config;
+    final Promotion promotion;
+    /** How many replicas of a new partition are observers, or OFF. */
+    final int count;
+    /** See {@link ObserverWriteGate}. Either can be OFF. */
+    final int maxLagMs;
+    final int leaseMs;
+
     private final boolean fromFile;
     private final Set<Integer> brokerIds;
-    private final String promotion;
-    /** How many replicas of a new partition are observers; -1 if unset. */
-    final int count;
+    private final Set<String> racks;
 
-    ObserverReplicas(ObserverConfig config, String topic) {
+    ObserverReplicas(ObserverConfig config, Map<Setting, String> settings) {
         this.config = config;
-        String override = "observer.topic." + topic + ".";
-        promotion = config.get(override + "promotion", config.get("observer.promotion", "none"));
-        count = Integer.parseInt(config.get(override + "count", config.get("observer.count", "-1")));
-        // Ids and racks form one list: overriding either replaces both.
-        String scope = listsBrokers(override) ? override : ObserverConfig.PREFIX;
-        fromFile = !listsBrokers(scope);
-        brokerIds = fromFile ? ObserverIds.last : parseIds(config.get(scope + "broker.ids", ""));
-        for (String rack : config.get(scope + "racks", "").split(",")) {
-            if (rack.trim().isEmpty()) continue;
-            config.brokers.forEach((id, broker) -> {
-                if (rack.trim().equals(broker.rack().orElse(null))) brokerIds.add(id);
-            });
-        }
+        String policy = settings.getOrDefault(Setting.PROMOTION, "none");
+        promotion = Promotion.valueOf(policy.toUpperCase(Locale.ROOT).replace('-', '_'));
+        count = parseNumber(settings.get(Setting.COUNT));
+        maxLagMs = parseNumber(settings.get(Setting.MAX_LAG_MS));
+        leaseMs = parseNumber(settings.get(Setting.LEASE_MS));
+        fromFile = !settings.containsKey(Setting.BROKER_IDS) && !settings.containsKey(Setting.RACKS);
+        brokerIds = fromFile ? ObserverIds.last : parseIds(settings.getOrDefault(Setting.BROKER_IDS, ""));
+        racks = Arrays.stream(settings.getOrDefault(Setting.RACKS, "").split(","))
+            .map(String::trim)
+            .filter(rack -> !rack.isEmpty())
+            .collect(Collectors.toSet());
     }
 
-    private boolean listsBrokers(String scope) {
-        return config.get(scope + "broker.ids", config.get(scope + "racks", null)) != null;
-    }
-
-    /** Resolves a topic against this node's configuration. Keep the result while {@link #isCurrent}. */
+    /** Returns a topic's settings as this node has applied them. Keep the result while {@link #isCurrent}. */
     public static ObserverReplicas of(String topic) {
-        return new ObserverReplicas(ObserverConfig.current, topic);
+        return ObserverConfig.current().forTopic(topic);
     }
 
     public boolean isCurrent() {
-        return config == ObserverConfig.current && (!fromFile || brokerIds == ObserverIds.last);
+        return config == ObserverConfig.current() && !hasFileChanged();
+    }
+
+    boolean hasFileChanged() {
+        return fromFile && brokerIds != ObserverIds.last;
     }
 
     /** Whether the topic has a list of observers. After the last promotion, that list is empty. */
@@ -54,25 +71,50 @@ public final class ObserverReplicas {
         return !fromFile || !brokerIds.isEmpty() || ObserverIds.lastModified != null;
     }
 
+    /** Whether a broker is on the list, by id or by rack. */
     public boolean contains(int brokerId) {
-        return brokerIds.contains(brokerId);
+        if (!brokerIds.isEmpty() && brokerIds.contains(brokerId)) return true;
+        return !racks.isEmpty() && racks.contains(rackOf(brokerId));
     }
 
-    /** Returns the ISR size below which observers join. All join if the full replicas could never accept a write. */
-    public int promoteBelow(int fullReplicas, int minIsr) {
-        if (fullReplicas < minIsr) return Integer.MAX_VALUE;
-        if (promotion.equals("under-replicated")) return fullReplicas;
-        return promotion.equals("under-min-isr") ? minIsr : 0;
+    /** Whether a broker may have been listed by its rack until it was unregistered. */
+    boolean hasLostRack(int brokerId) {
+        return !racks.isEmpty() && !config.brokers.containsKey(brokerId);
     }
 
-    /** Returns the replicas that are not on observer brokers, or all of them if there are no such replicas. */
-    List<Integer> exclude(List<Integer> replicas) {
-        List<Integer> others = replicas.stream().filter(id -> !contains(id)).collect(Collectors.toList());
-        return others.isEmpty() ? replicas : others;
+    /** Returns null if the broker has no rack or no registration. */
+    String rackOf(int brokerId) {
+        BrokerRegistration broker = config.isKRaft() ? config.brokers.get(brokerId) : null;
+        return broker == null ? null : broker.rack().orElse(null);
+    }
+
+    /**
+     * Returns the replicas on brokers that are not listed, in order. If all are listed, none of them is an observer,
+     * and all are returned: elections rely on getting a candidate.
+     */
+    public List<Integer> fullReplicasOrAll(List<Integer> replicas) {
+        List<Integer> full = replicas.stream().filter(id -> !contains(id)).collect(Collectors.toList());
+        return full.isEmpty() ? replicas : full;
+    }
+
+    public int preferredLeader(List<Integer> replicas) {
+        return fullReplicasOrAll(replicas).get(0);
+    }
+
+    /** Applies the list to a partition. Its replicas include those that a reassignment adds and removes. */
+    public ObserverRoles roles(List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
+        return new ObserverRoles(this,
+            Replicas.toArray(replicas), Replicas.toArray(adding), Replicas.toArray(removing));
+    }
+
+    private static int parseNumber(String value) {
+        return value == null ? OFF : Integer.parseInt(value);
     }
 
     static Set<Integer> parseIds(String text) {
-        return Arrays.stream(text.split("[\\s,]+")).filter(word -> word.matches("\\d{1,9}"))
-            .map(Integer::valueOf).collect(Collectors.toSet());
+        return Arrays.stream(text.split("[\\s,]+"))
+            .filter(word -> word.matches("\\d{1,9}"))
+            .map(Integer::valueOf)
+            .collect(Collectors.toSet());
     }
 }

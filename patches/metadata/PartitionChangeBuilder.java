@@ -12,7 +12,7 @@ PartitionChangeBuilder setObservers(ObserverReplicas observers) {
 // endregion
 
 // region leader-preferred: the preferred leader is the first replica that is not an observer
-observers.exclude(UPSTREAM)
+observers.preferredLeader(targetReplicas)
 // endregion
 
 // region leader-preferred/fallback: the preferred leader is not always the first replica
@@ -20,12 +20,14 @@ observers.exclude(UPSTREAM)
 // endregion
 
 // region reassignment: a reassignment does not wait for existing observers, unless writes will depend on them
-if (targetReplicas.stream().filter(id -> !observers.contains(id) && !targetRemoving.contains(id)).count() >= minISR)
-    reassignmentReplicas.observers = observers;
+if (reassignmentReplicas.isReassignmentInProgress()) {
+    reassignmentReplicas.setNotAwaited(
+        observers.roles(targetReplicas, targetAdding, targetRemoving).observersNotAwaited(minISR));
+}
 // endregion
 
 // region leader-unclean: an unclean election never picks an observer
-.filter(observers.exclude(targetReplicas)::contains)
+.filter(observers.fullReplicasOrAll(targetReplicas)::contains)
 // endregion
 
 // region leader: an observer leads only while no other in-sync replica can

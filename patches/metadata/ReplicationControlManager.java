@@ -3,8 +3,7 @@
 
 // region controller-config: the controller resolves observers from its own state, never from the published image
 private ObserverReplicas observers(String topic) {
-    return new ObserverReplicas(
-        new ObserverConfig(configurationControl.clusterConfig(), clusterControl.brokerRegistrations()), topic);
+    return configurationControl.observerConfig(clusterControl).forTopic(topic);
 }
 
 // endregion
@@ -29,63 +28,54 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 
 // region leader-preferred: the preferred leader is the first replica that is not an observer
 
-    partition.leader == observers(topic).exclude(Replicas.toList(partition.replicas)).get(0)
+    partition.leader == observers(topic).preferredLeader(Replicas.toList(partition.replicas))
 // endregion
 
 // region initial-isr: a new partition starts without observers in its ISR
-isr = observers(topic.name()).exclude(isr);
+isr = observers(topic.name()).fullReplicasOrAll(isr);
+// endregion
+
+// region reassignment-add: an added observer is an observer at once, so that writes never wait for it
+reassignment.adding().removeAll(observers(topics.get(tp.topicId()).name)
+    .roles(reassignment.replicas(), reassignment.adding(), reassignment.removing())
+    .observersAddedAtOnce());
 // endregion
 
 // region reassignment-cancel: canceling a reassignment never makes an observer the leader
-if (revert.unclean()) revert.isr().set(0, observers(topicName).exclude(revert.replicas()).get(0));
+if (revert.unclean()) revert.isr().set(0, observers(topicName).preferredLeader(revert.replicas()));
 // endregion
 
-// region placement: full replicas first (three, unless observer.count is set), then observers
-private TopicAssignment place(String topic, PlacementSpec spec, ClusterDescriber cluster) {
-    ObserverReplicas observers = observers(topic);
-    List<UsableBroker> listed = new ArrayList<>();
-    List<UsableBroker> others = new ArrayList<>();
-    cluster.usableBrokers().forEachRemaining(b -> (observers.contains(b.id()) ? listed : others).add(b));
-    int total = spec.numReplicas();
-    if (listed.isEmpty() || others.stream().allMatch(UsableBroker::fenced) || total > listed.size() + others.size())
-        return clusterControl.replicaPlacer().place(spec, cluster);
-
-    int wantedFull = Math.min(others.size(), observers.count < 0 ? 3 : Math.max(1, total - observers.count));
-    int numObservers = Math.min(listed.size(), total - wantedFull);
-    if (numObservers <= 0) return placeOn(others, spec, total);
-
-    // Use fenced observers only where the live ones do not suffice. The placer refuses to start on a fenced one.
-    listed.sort(java.util.Comparator.comparing(UsableBroker::fenced));
-    while (listed.size() > numObservers && listed.get(listed.size() - 1).fenced()) listed.remove(listed.size() - 1);
-    listed.replaceAll(broker -> new UsableBroker(broker.id(), broker.rack(), false));
-
-    Iterator<PartitionAssignment> tails = placeOn(listed, spec, numObservers).assignments().iterator();
-    List<PartitionAssignment> assignments = new ArrayList<>();
-    for (PartitionAssignment full : placeOn(others, spec, total - numObservers).assignments()) {
-        List<Integer> replicas = new ArrayList<>(full.replicas());
-        replicas.addAll(tails.next().replicas());
-        assignments.add(new PartitionAssignment(replicas, cluster));
-    }
-    return new TopicAssignment(assignments);
+// region placement: full replicas first, then observers; see ObserverPlacement
+private ReplicaPlacer replicaPlacer(String topic) {
+    return (spec, cluster) -> {
+        ObserverPlacement placement =
+            new ObserverPlacement(observers(topic), cluster.usableBrokers(), spec.numReplicas());
+        if (placement.isLeftToKafka()) return clusterControl.replicaPlacer().place(spec, cluster);
+        List<PartitionAssignment> assignments = new ArrayList<>();
+        for (List<Integer> replicas : placement.place((brokers, count) -> placeOn(brokers, spec, count))) {
+            assignments.add(new PartitionAssignment(replicas, cluster));
+        }
+        return new TopicAssignment(assignments);
+    };
 }
 
-private TopicAssignment placeOn(List<UsableBroker> brokers, PlacementSpec spec, int numReplicas) {
+private List<List<Integer>> placeOn(List<UsableBroker> brokers, PlacementSpec spec, int numReplicas) {
     class Subset extends KRaftClusterDescriber {
         @Override
         public Iterator<UsableBroker> usableBrokers() {
             return brokers.iterator();
         }
     }
-    return clusterControl.replicaPlacer().place(
-        new PlacementSpec(spec.startPartition(), spec.numPartitions(), (short) numReplicas), new Subset());
+    PlacementSpec part = new PlacementSpec(spec.startPartition(), spec.numPartitions(), (short) numReplicas);
+    List<List<Integer>> replicas = new ArrayList<>();
+    for (PartitionAssignment assignment : clusterControl.replicaPlacer().place(part, new Subset()).assignments()) {
+        replicas.add(assignment.replicas());
+    }
+    return replicas;
 }
 
 // endregion
 
-// region placement/topic: place observers last
-place(topic.name(), new
-// endregion
-
-// region placement/partitions: place observers last
-place(topic.name(),
+// region placement/call: place observers last
+replicaPlacer(topic.name())
 // endregion

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,8 +66,8 @@ func BenchmarkObserverCheck(t *testing.B) {
 	text, err := os.ReadFile(resultFile)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &results))
-	require.Len(t, results, 6)
-	table := report.NewTable("Partition method (JMH)", "topics with an override",
+	require.Len(t, results, 12)
+	table := report.NewTable("check (JMH)", "topics with an override",
 		fmt.Sprintf("time; the bound is %.0f ns", maxNanos))
 	baseline := map[string]float64{}
 	for _, r := range results {
@@ -78,5 +79,33 @@ func BenchmarkObserverCheck(t *testing.B) {
 		}
 		assert.LessOrEqual(t, nanos, min(maxNanos, maxGrowth*baseline[name]), "%s, %s overrides", name, r.Params.Overrides)
 	}
+	fmt.Print(table)
+}
+
+// BenchmarkFencing fences a broker that is in 100,000 ISRs, on the stock and on the patched controller, and prints what
+// that costs.
+func BenchmarkFencing(t *testing.B) {
+	type cost struct{ CPUNanos, Bytes float64 }
+	patched := newMetadataHarness(t, brokerRelease, "")
+	patched.compileTests(t, "rules", "controller", "fencing")
+	stock := *patched
+	stock.classPath = slices.Delete(slices.Clone(patched.classPath), 1, 2) // the patched classes follow the tests
+	measure := func(h *harness) (c cost) {
+		cmd := exec.CommandContext(t.Context(), h.jdk.Tool("java"), "-Xms2g", "-Xmx2g", "-XX:+UseSerialGC",
+			"-cp", h.path(), "org.apache.kafka.controller.Fencing")
+		out, err := cmd.Output()
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(out, &c), "%s", out)
+		return c
+	}
+	before := measure(&stock)
+	after := measure(patched)
+	table := report.NewTable("fencing a broker in 100,000 ISRs", "stock", "patched", "ratio; the bound is 1.3")
+	row := func(name, unit string, before, after float64) {
+		table.Row(name, fmt.Sprintf("%.0f %s", before/1e6, unit), fmt.Sprintf("%.0f %s", after/1e6, unit),
+			fmt.Sprintf("%.2f", after/before))
+	}
+	row("CPU", "ms", before.CPUNanos, after.CPUNanos)
+	row("allocation", "MB", before.Bytes, after.Bytes)
 	fmt.Print(table)
 }

@@ -2,6 +2,7 @@ package patch_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"observer-patch/test/framework/tier"
@@ -39,7 +40,10 @@ func TestController(t *testing.T) {
 				h.classPath = append(ourTests, h.classPath...)
 			}
 			t.Run("Rules", func(t *testing.T) {
-				classes := []string{"ConfigTest", "ElectionTest", "ReassignmentTest"}
+				classes := []string{"ConfigTest", "ElectionTest", "ReassignmentTest", "SavedRecordsTest"}
+				if strings.HasPrefix(version, "4.") {
+					classes = append(classes, "ImageTest")
+				}
 				if slices.Contains(withTestJars, version) {
 					classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest")
 				}

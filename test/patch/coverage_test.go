@@ -53,8 +53,11 @@ var upstreamTests = map[string]string{
 	"PartitionReassignmentReplicas.java": `PartitionReassignmentReplicas`,
 	"ReplicationControlManager.java": `(Replication|Cluster)ControlManager|PartitionReassignment\w+|` +
 		`StripedReplicaPlacer|(Partition|Topic)Assignment`,
+	"TopicsDelta.java": `TopicsImage`,
 
+	"AbstractFetcherThread.scala": `AbstractFetcher\w*`,
 	"AdminZkClient.scala":         `AdminZkClient|AdminRackAware`,
+	"ConfigHelper.scala":          `ControllerApis|KafkaApis`,
 	"DynamicBrokerConfig.scala":   `DynamicBrokerConfig`,
 	"KafkaConfig.scala":           `Kafka|KafkaConfig`, // kafka.KafkaTest became kafka.KafkaConfigTest
 	"KafkaController.scala":       `KafkaController|ControllerIntegration|ReplicaStateMachine`,

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
@@ -123,13 +124,36 @@ func (h *harness) path() string { return strings.Join(h.classPath, string(os.Pat
 func (h *harness) compileTests(t testing.TB, directories ...string) {
 	t.Helper()
 	var files []string
-	for _, f := range directories {
-		found, err := filepath.Glob(filepath.Join("testdata/java", f, "org/apache/kafka/controller/*.java"))
-		require.NoError(t, err)
-		require.NotEmpty(t, found)
-		files = append(files, found...)
+	for _, dir := range directories {
+		files = append(files, javaFiles(t, dir)...)
 	}
 	tests := filepath.Join(h.dir, "tests")
 	h.javac(t, tests, files)
 	h.classPath = append([]string{tests}, h.classPath...)
+}
+
+// javaFiles returns the source files below a directory of testdata/java.
+func javaFiles(t testing.TB, dir string) []string {
+	t.Helper()
+	var files []string
+	root := filepath.Join("testdata/java", dir)
+	require.NoError(t, filepath.WalkDir(root, func(name string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(name) == ".java" {
+			files = append(files, name)
+		}
+		return err
+	}))
+	require.NotEmpty(t, files, dir)
+	return files
+}
+
+// findTestClass returns the source file and the qualified name of one of our test classes.
+func findTestClass(t testing.TB, simpleName string) (file, qualified string) {
+	t.Helper()
+	files := lo.Filter(javaFiles(t, "."), func(name string, _ int) bool {
+		return filepath.Base(name) == simpleName+".java"
+	})
+	require.Len(t, files, 1, simpleName)
+	_, inPackage, _ := strings.Cut(strings.TrimSuffix(files[0], ".java"), "/org/")
+	return files[0], "org." + strings.ReplaceAll(inPackage, "/", ".")
 }

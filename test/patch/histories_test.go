@@ -34,18 +34,11 @@ func historyCount() int {
 	return cmp.Or(*count, shortRun)
 }
 
-// compileHistories compiles the simulator and adds it to the class path.
+// compileHistories compiles the simulator and adds it to the class path. It needs the patch to compile, but not to run.
 func (h *harness) compileHistories(t testing.TB) {
 	t.Helper()
-	var files []string
-	for _, dir := range []string{"histories", "org/apache/kafka/controller"} {
-		found, err := filepath.Glob(filepath.Join("testdata/java/histories", dir, "*.java"))
-		require.NoError(t, err)
-		require.NotEmpty(t, found)
-		files = append(files, found...)
-	}
 	classes := filepath.Join(h.dir, "histories")
-	h.javac(t, classes, files)
+	h.javac(t, classes, javaFiles(t, "histories"))
 	h.classPath = append([]string{classes}, h.classPath...)
 }
 

@@ -80,7 +80,9 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 	})
 	for _, class := range classes {
 		if !strings.Contains(class, ".") {
-			class = "org.apache.kafka.controller." + class
+			simpleName, _, _ := strings.Cut(class, "#")
+			_, qualified := findTestClass(t, simpleName)
+			class = strings.Replace(class, simpleName, qualified, 1)
 		}
 		if strings.Contains(class, "#") {
 			args = append(args, "--select-method", class)

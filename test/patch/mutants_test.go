@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +46,8 @@ var mutants = map[string][]mutant{
 		{hook: "zk-leader-unclean", test: "ZooKeeperTest#uncleanElectionsSkipObservers"},
 		{hook: "zk-notify", test: "ZooKeeperTest#observersLearnOfNewPartitions"},
 		{hook: "zk-placement", test: "ZooKeeperTest#placementAvoidsObserverBrokers"},
-		{hook: "zk-reassignment", test: "ZooKeeperTest#reassignmentsWaitOnlyForAddedObservers"},
+		{hook: "zk-reassignment", test: "ZooKeeperTest#reassignmentsWaitOnlyForObserversThatReplaceAReplica"},
+		{hook: "zk-reassignment-add", test: "ZooKeeperTest#anAddedObserverIsOnlineAtOnce"},
 		{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"},
 	},
 	brokerRelease: {
@@ -63,9 +63,33 @@ var mutants = map[string][]mutant{
 		{
 			hook: "salvage",
 			test: "PartitionTest#aFormerObserverSavesCommittedRecordsAndTruncates",
-			from: "replaceWithCopy(file, segment)",
-			to:   "()",
+			from: "segments, from, cut",
+			to:   "segments, Long.MaxValue, cut",
 		},
+		{hook: "salvage-wait", test: "PartitionTest#aTruncationWaitsForTheCopiesWithoutBlockingTheFetcher"},
+		{
+			hook: "succession",
+			test: "PartitionTest#aLeaderAfterAnOutageMayHaveLostTheTail",
+			from: "leaderReplicaIdOpt.exists(_ >= 0)",
+			to:   "true",
+		},
+		{hook: "read-stopped", test: "PartitionTest#anObserverThatIsCutOffSendsConsumersBack"},
+		{hook: "isr-hold", test: "PartitionTest#aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned"},
+		{hook: "write-gate", test: "PartitionTest#writesNeedAnObserverWithinTheBound"},
+		{hook: "write-gate-fetch", test: "PartitionTest#anObserverThatIsOneFetchBehindIsWithinTheBound"},
+		{hook: "write-gate-epoch", test: "PartitionTest#aNewLeaderEpochNeedsNewEvidenceOfTheLag"},
+		{hook: "lease-commit", test: "PartitionTest#aLeaderWithoutALeaseCommitsNothing"},
+		{hook: "lease-clock", test: "NodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
+		{hook: "state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
+		{hook: "config-describe", test: "NodeTest#describingConfigsCopiesTheOverridesOnlyOnce"},
+		{
+			hook: "config-cache",
+			test: "ControllerTest#aControllerTakesTheListFromItsLog",
+			from: "observerConfig.set(Optional.empty())",
+			to:   "observerConfig.get()",
+		},
+		{hook: "reassignment-add", test: "ControllerTest#anAddedObserverDoesNotPassThroughTheIsr"},
+		{hook: "elr-deleted-topic", test: "ImageTest#theElrIsClearedAfterATopicWasCreatedAndDeleted"},
 		{
 			hook: "lag",
 			test: "PartitionTest#lagIsMeasuredInRecordsAndTime",
@@ -75,8 +99,8 @@ var mutants = map[string][]mutant{
 		{
 			hook: "isr",
 			test: "PartitionTest#aReplicaThatIsAddedIsNoObserverYet",
-			from: "original.map(_.toInt)",
-			to:   "target.map(_.toInt)",
+			from: "replicas.filter(assignment.isAddingReplica)",
+			to:   "Array.empty[Int]",
 		},
 		{hook: "isr-eviction", test: "PartitionTest#observersLeaveTheIsrWhenTheOthersAreEnough"},
 		{hook: "isr-prompt-eviction", test: "PartitionTest#aSurplusObserverLeavesAtItsNextFetch"},
@@ -98,7 +122,6 @@ var mutants = map[string][]mutant{
 		{hook: "reassignment-cancel", test: "OverrideTest#uncleanCancellation"},
 		{hook: "placement", test: "PlacementTest#observersComeLast"},
 		{hook: "isr-admission", test: "PartitionTest#anObserverStaysOutOfTheIsr"},
-		{hook: "isr-handover", test: "PartitionTest#anObserverThatLeadsAsksForAnotherLeader"},
 		{hook: "hw-wait", test: "PartitionTest#theHighWatermarkDoesNotWaitForAnObserver"},
 		{hook: "under-replicated", test: "PartitionTest#aCaughtUpObserverIsNotMissing"},
 		{hook: "delete-records", test: "PartitionTest#deletingRecordsDoesNotWaitForAnObserver"},
@@ -182,9 +205,8 @@ func TestEveryHookHasAMutant(t *testing.T) {
 		for _, m := range list {
 			m.apply(t, plan)
 			class, method, _ := strings.Cut(m.test, "#")
-			files, _ := filepath.Glob("testdata/java/*/org/apache/kafka/controller/" + class + ".java")
-			require.Len(t, files, 1, m.test)
-			text, err := os.ReadFile(files[0])
+			file, _ := findTestClass(t, class)
+			text, err := os.ReadFile(file)
 			require.NoError(t, err)
 			assert.Equal(t, 1, strings.Count(string(text), "void "+method+"()"), "no test %s", m.test)
 			delete(uncovered, m.hook)

@@ -16,7 +16,7 @@ import (
 // Also fails when a new release fixes or reintroduces a defect.
 func TestDocumentedUpstreamDefects(t *testing.T) {
 	tier.Long(t)
-	newest := newStockHarness(t, "4.3.1")
+	newest := newMetadataHarness(t, "4.3.1", "")
 	newest.compileHistories(t) // binary compatible with all releases
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -61,7 +60,7 @@ func parsePatch(text string) *Patch {
 		Scala:          v["scala"],
 		HooksSHA256:    v["hooks.sha256"],
 		Extra:          v["extra.patches"],
-		Artifacts:      cmp.Or(v["artifacts"], bundle.ImpliedArtifacts),
+		Artifacts:      v["artifacts"],
 		BuiltElsewhere: v["built"] == "elsewhere",
 	}
 }

@@ -13,16 +13,12 @@ import (
 // file of its own because upstream's build fills the entry NOTICE, and not every tree has the file behind that.
 const NoticeEntry = "META-INF/NOTICE-observer-patch"
 
-// ImpliedArtifacts is the value of the key "artifacts" where [PropertiesEntry] omits it. The key is younger than the
-// jars in outputs.lock, whose bytes must not change.
-const ImpliedArtifacts = "kafka,kafka-metadata"
-
 const resourceDir = "/src/main/resources/"
 
 // properties returns [PropertiesEntry] for a jar of the bundle.
 func (c Contents) properties() []byte {
 	// Rewording this line changes the bytes of every jar, and so every digest in outputs.lock.
-	const comment = "# observer-patch for upstream Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n"
+	const comment = "# observer-patch for Apache Kafka: this jar was changed, see NOTICE and CHANGES.md of its bundle\n"
 	return []byte(comment + c.describePatch("scala="+c.Target.Scala))
 }
 
@@ -44,9 +40,7 @@ func (c Contents) describePatch(build string) string {
 		artifacts = append(artifacts, release.ModuleAt(module).Artifact)
 	}
 	slices.Sort(artifacts)
-	if list := strings.Join(artifacts, ","); list != ImpliedArtifacts {
-		fmt.Fprintf(&b, "artifacts=%s\n", list)
-	}
+	fmt.Fprintf(&b, "artifacts=%s\n", strings.Join(artifacts, ","))
 	return b.String()
 }
 

@@ -16,7 +16,9 @@ import kafka.cluster.AbstractPartitionTest;
 import kafka.cluster.Partition;
 
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
-import org.apache.kafka.controller.ObserverConfig;
+import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverWriteGate;
 
 import org.openjdk.jmh.annotations.Benchmark;
 import org.openjdk.jmh.annotations.BenchmarkMode;
@@ -51,6 +53,8 @@ public class ObserverCheck {
     private int observer = 1004;
     private final AbstractPartitionTest fixture = new AbstractPartitionTest();
     private Partition partition;
+    /** Like the partition's own, but with the real clock, which is most of its cost. */
+    private ObserverWriteGate gate;
 
     private static MethodHandle findMayJoinIsr() {
         try {
@@ -66,7 +70,8 @@ public class ObserverCheck {
         fixture.setup();
         partition = fixture.partition();
         Map<String, String> configs =
-            new HashMap<>(Map.of("observer.broker.ids", "1004,1005", "observer.promotion", "under-min-isr"));
+            new HashMap<>(Map.of("observer.broker.ids", "1004,1005", "observer.promotion", "under-min-isr",
+                "observer.max.lag.ms", "999999999", "observer.lease.ms", "999999999"));
         for (int i = 0; i < overrides; i++) {
             configs.put("observer.topic." + (i == 0 ? partition.topic() : "topic-" + i) + ".broker.ids", "1004,1005");
         }
@@ -74,6 +79,19 @@ public class ObserverCheck {
         partition.makeLeader(new LeaderAndIsrRequest.PartitionState().setLeader(101).setLeaderEpoch(1).setIsNew(true)
             .setPartitionEpoch(1).setIsr(List.of(101, 1002, 1003)).setReplicas(List.of(101, 1002, 1003, 1004, 1005)),
             fixture.offsetCheckpoints(), fixture.topicId(), Option.empty());
+        ObserverWriteGate.onMetadataApplied(Time.SYSTEM, Time.SYSTEM.milliseconds());
+        gate = new ObserverWriteGate(partition.topicPartition(), 101, new ObserverWriteGate.Leader() {
+            @Override
+            public long logEndOffset() {
+                return partition.localLogOrException().logEndOffset();
+            }
+
+            @Override
+            public long nowMs() {
+                return Time.SYSTEM.hiResClockMs();
+            }
+        });
+        trackFetch();
         if (!isObserver() || mayJoinIsr()) {
             throw new IllegalStateException("Broker " + observer + " is not treated as an observer");
         }
@@ -93,5 +111,16 @@ public class ObserverCheck {
     @Benchmark
     public boolean mayJoinIsr() throws Throwable {
         return (boolean) MAY_JOIN_ISR.invokeExact(partition, observer);
+    }
+
+    /** With both observer.max.lag.ms and observer.lease.ms. */
+    @Benchmark
+    public void checkAppend() {
+        gate.checkAppend(partition.observerRoles(), true, false);
+    }
+
+    @Benchmark
+    public void trackFetch() {
+        gate.onFetch(partition.observerRoles(), observer, 0);
     }
 }

@@ -6,21 +6,27 @@ package histories;
 
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.BitSet;
 import java.util.HashSet;
 import java.util.List;
+import java.util.NavigableMap;
 import java.util.Set;
+import java.util.TreeMap;
 
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
 
 /**
- * A broker with its replica of the partition. It knows what the controller last told it. As a leader it decides what
- * Partition.scala decides with our hooks, and as a follower what ReplicaFetcherThread does.
+ * A broker with its replica of the partition. It knows what the controller last told it. This class models stock
+ * Kafka, and asks {@link PatchedReplica} where the patch has hooks.
  */
 final class Broker {
     private static final int UNKNOWN = -1;
 
     final int id;
+    final Cluster cluster;
+    /** Null on an unpatched release. */
+    private PatchedReplica patch;
     private final Settings settings;
     private final Set<LeaderHook> hooks;
     private final boolean avoidsStaleOffsets;
@@ -38,6 +44,10 @@ final class Broker {
 
     /** The ids of the records. */
     final List<Integer> log = new ArrayList<>();
+    /** Every record that has ever been in the log. */
+    final BitSet everHeld = new BitSet();
+    /** The newest leader epoch in the log. A leader's counts even without a record. */
+    private int lastEpoch;
     /** The records that a power loss or a new disk took. */
     final Set<Integer> lostRecords = new HashSet<>();
     /** The records in *.saved.log files, which are flushed and outlive the replica. */
@@ -50,19 +60,27 @@ final class Broker {
 
     PartitionRegistration partition;
     ObserverConfig observers = ObserverConfig.NONE;
+    long metadataTimeMs;
+    /** When the broker learned of each leader epoch. */
+    final NavigableMap<Integer, Long> epochTimes = new TreeMap<>();
 
     /** What a leader knows about its followers. */
     private final int[] followerEnd = new int[Cluster.BROKERS + 1];
     private final int[] followerIncarnation = new int[Cluster.BROKERS + 1];
     private int epochStart;
 
-    Broker(int id, Settings settings, Scope scope, PartitionRegistration partition) {
+    Broker(int id, Cluster cluster, Settings settings, Scope scope, PartitionRegistration partition) {
         this.id = id;
+        this.cluster = cluster;
         this.settings = settings;
         hooks = scope.hooks();
         avoidsStaleOffsets = scope.avoided().contains(UpstreamDefect.STALE_FOLLOWER_OFFSET);
         this.partition = partition;
         Arrays.fill(followerEnd, UNKNOWN);
+        if (!hooks.isEmpty()) {
+            patch = new PatchedReplica(this, settings, hooks);
+            patch.onPartitionState(true);
+        }
     }
 
     boolean leads() {
@@ -73,7 +91,7 @@ final class Broker {
         return isObserver(id);
     }
 
-    private boolean isObserver(int broker) {
+    boolean isObserver(int broker) {
         return observers.isObserver(broker, partition);
     }
 
@@ -89,6 +107,7 @@ final class Broker {
         restarted = false;
         partition = newPartition;
         observers = newObservers;
+        metadataTimeMs = cluster.nowMs;
         if (!Replicas.contains(partition.replicas, id)) {
             cut(0);
             lostRecords.clear();
@@ -97,6 +116,11 @@ final class Broker {
         if (newEpoch) {
             latched = false;
             epochStart = log.size();
+            epochTimes.putIfAbsent(partition.leaderEpoch, cluster.nowMs);
+            lastEpoch = leads() ? partition.leaderEpoch : lastEpoch;
+        }
+        if (patch != null) {
+            patch.onPartitionState(newEpoch);
         }
         for (int broker = 1; broker <= Cluster.BROKERS; broker++) {
             if (newEpoch && !led || !Replicas.contains(partition.replicas, broker)) {
@@ -107,8 +131,13 @@ final class Broker {
         return newEpoch && leads();
     }
 
+    boolean acceptsAcksAll() {
+        return !isUnderMinIsr() && (patch == null || patch.acceptsAcksAll());
+    }
+
     void append(int record) {
         log.add(record);
+        everHeld.set(record);
         advanceHighWatermark();
     }
 
@@ -121,7 +150,10 @@ final class Broker {
         for (int replica : partition.isr) {
             end = Math.min(end, replica == id ? log.size() : followerEnd[replica]);
         }
-        highWatermark = Math.max(highWatermark, end);
+        if (end > highWatermark && (patch == null || patch.mayCommit())) {
+            cluster.checker().commits(this);
+            highWatermark = end;
+        }
     }
 
     /** Answers a fetch request with up to limit records. Returns whether it changed anything. */
@@ -130,10 +162,15 @@ final class Broker {
             || followerIncarnation[follower.id] != follower.incarnation;
         followerEnd[follower.id] = follower.log.size();
         followerIncarnation[follower.id] = follower.incarnation;
+        if (patch != null) {
+            patch.onFetch(follower.id, follower.log.size());
+        }
         advanceHighWatermark();
         int from = follower.log.size();
         for (int record : log.subList(from, from + Math.min(limit, log.size() - from))) {
             follower.log.add(record);
+            follower.everHeld.set(record);
+            follower.lastEpoch = cluster.epochOf(record);
             follower.lostRecords.remove(record);
             news = true;
         }
@@ -149,36 +186,23 @@ final class Broker {
         return !Replicas.contains(partition.isr, follower.id)
             && followerIncarnation[follower.id] == follower.incarnation
             && end >= highWatermark && end >= epochStart && end != UNKNOWN
-            && mayJoinIsr(follower.id);
+            && (patch == null || patch.mayJoin(follower.id));
     }
 
-    private boolean mayJoinIsr(int follower) {
-        return !hooks.contains(LeaderHook.ADMISSION) || !isObserver(follower) || partition.isr.length < promoteBelow();
-    }
-
-    private int promoteBelow() {
-        return hooks.contains(LeaderHook.PROMOTION)
-            ? observers.resolved.promoteBelow(observers.fullReplicas(partition), settings.minIsr()) : 0;
-    }
-
-    /**
-     * Returns the replicas that a leader wants to leave the ISR when replica.lag.time.max.ms has passed. When that
-     * includes the leader, it hands over the leadership.
-     */
-    Set<Integer> leavingIsr() {
-        Set<Integer> outOfSync = new HashSet<>();
-        Set<Integer> withObservers = new HashSet<>();
-        for (int replica : partition.isr) {
-            if (replica != id && followerEnd[replica] != log.size()) {
-                outOfSync.add(replica);
-            }
-            if (isObserver(replica)) {
-                withObservers.add(replica);
-            }
+    void proposesToAdd(int follower) {
+        if (patch != null) {
+            patch.onJoin(follower);
         }
-        withObservers.addAll(outOfSync);
-        boolean enough = partition.isr.length - withObservers.size() >= Math.max(settings.minIsr(), promoteBelow());
-        return enough && hooks.contains(LeaderHook.EVICTION) ? withObservers : outOfSync;
+    }
+
+    /** The answer once replica.lag.time.max.ms has passed. */
+    boolean isCaughtUp(int follower) {
+        return followerEnd[follower] == log.size();
+    }
+
+    /** Returns the ISR that a leader proposes in order to demote observers or to hand over, or null. */
+    List<Integer> demotion() {
+        return patch == null ? null : patch.demotion();
     }
 
     /**
@@ -186,12 +210,8 @@ final class Broker {
      * records.
      */
     boolean truncateTo(int end, Checker checker) {
-        if (hooks.contains(LeaderHook.SALVAGE) && observers.resolved.isConfigured()
-            && (isObserver() || end < highWatermark)) {
-            savedRecords.addAll(log.subList(end, log.size()));
-        }
-        if (end < highWatermark && isObserver() && !settings.uncleanElection() && hooks.contains(LeaderHook.LATCH)) {
-            latched = true;
+        latched = patch != null && patch.guard(end, lastEpoch);
+        if (latched) {
             return false;
         }
         checker.truncates(this, end);
@@ -201,6 +221,7 @@ final class Broker {
 
     private void cut(int end) {
         log.subList(end, log.size()).clear();
+        lastEpoch = end == 0 ? UNKNOWN : cluster.epochOf(log.get(end - 1));
         highWatermark = Math.min(highWatermark, end);
         recoveryPoint = Math.min(recoveryPoint, end);
         highWatermarkCheckpoint = Math.min(highWatermarkCheckpoint, end);
@@ -230,5 +251,6 @@ final class Broker {
         incarnation++;
         restarted = true;
         highWatermark = highWatermarkCheckpoint;
+        patch = patch == null ? null : new PatchedReplica(this, settings, hooks);
     }
 }

@@ -39,6 +39,15 @@ final class Checker {
     /** Whether there was an unclean election since a leader last started. */
     private boolean uncleanElection;
 
+    /** Whether the partition has ever been without a leader. */
+    private boolean hadOutage;
+    /** The brokers that have ever been stopped, or cut off from the controller. */
+    private final BitSet missedMetadata = new BitSet();
+    /** By leader, the last return of a full replica for which observers stood in. */
+    private final Map<Integer, Return> returns = new HashMap<>();
+
+    private record Return(long timeMs, ObserverConfig observers, PartitionRegistration partition) { }
+
     Checker(Cluster cluster, Settings settings) {
         this.cluster = cluster;
         this.settings = settings;
@@ -62,6 +71,65 @@ final class Checker {
         }
     }
 
+    /** A leader accepts a write with acks=all. */
+    void acceptsAcksAll(Broker leader) {
+        int[] observers = observersOf(leader);
+        if (leader.observers.maxLagMs < 0 || observers.length == 0) {
+            return;
+        }
+        long oldestMs = cluster.nowMs - leader.observers.maxLagMs;
+        List<Integer> older = leader.log.stream().filter(record -> cluster.appendTimeOf(record) < oldestMs).toList();
+        if (Arrays.stream(observers).noneMatch(id -> older.stream().allMatch(cluster.broker(id).everHeld::get))) {
+            throw new Violation(Rule.MAX_LAG_EXCEEDED, "no observer has fetched all of " + older);
+        }
+    }
+
+    /** A leader is about to advance its high watermark. */
+    void commits(Broker leader) {
+        if (leader.observers.leaseMs < 0) {
+            return;
+        }
+        for (int id : observersOf(leader)) {
+            Map.Entry<Integer, Long> deposed = cluster.broker(id).epochTimes.higherEntry(leader.partition.leaderEpoch);
+            if (deposed != null && cluster.nowMs - deposed.getValue() > leader.observers.leaseMs) {
+                throw new Violation(Rule.LEASE_EXCEEDED, "leader " + leader.id + " commits " +
+                    (cluster.nowMs - deposed.getValue()) + " ms after observer " + id + " has learned of its successor");
+            }
+        }
+    }
+
+    private static int[] observersOf(Broker leader) {
+        return Arrays.stream(leader.partition.replicas).filter(leader::isObserver).toArray();
+    }
+
+    void missesMetadata(int broker) {
+        missedMetadata.set(broker);
+        returns.remove(broker);
+    }
+
+    void proposesToAdd(Broker leader, int follower) {
+        ObserverConfig observers = leader.observers;
+        boolean temporary = observers.promotion.startsWith("under-")
+            && observers.fullReplicas(leader.partition) >= settings.minIsr();
+        if (temporary && !leader.isObserver(follower) && observers.lacksFullReplicas(leader.partition, settings.minIsr())) {
+            returns.put(leader.id, new Return(cluster.nowMs, observers, leader.partition));
+        } else if (returns.containsKey(leader.id) && !isSameLayout(returns.get(leader.id), leader)) {
+            returns.remove(leader.id);
+        }
+    }
+
+    private static boolean isSameLayout(Return last, Broker leader) {
+        return last.observers() == leader.observers && Cluster.sameAssignment(last.partition(), leader.partition);
+    }
+
+    void demotes(Broker leader, List<Integer> isr) {
+        Return last = returns.get(leader.id);
+        if (last != null && isSameLayout(last, leader) && isr.size() < leader.partition.isr.length
+            && cluster.nowMs - last.timeMs() < Cluster.REPLICA_LAG_TIME_MAX_MS) {
+            throw new Violation(Rule.OBSERVER_FLAPS, "leader " + leader.id + " demotes observers already");
+        }
+    }
+
     void partitionChanged(
         PartitionRegistration before, List<Integer> proposedIsr, PartitionRegistration after, IntPredicate mayLead
     ) {
@@ -82,6 +150,7 @@ final class Checker {
             eligibleStay(before, after, mayLead);
         }
         if (after.leader == NOBODY) {
+            hadOutage = true;
             int[] members = after.isr.length > 0 ? after.isr : ReleasedController.elr(after);
             Arrays.stream(members).filter(id -> mayLead.test(id) && Replicas.contains(after.replicas, id)).findFirst().ifPresent(id -> {
                 throw new Violation(Rule.OFFLINE, "there is no leader, but broker " + id + " could lead");
@@ -103,7 +172,8 @@ final class Checker {
     private void joined(int replica, PartitionRegistration before, PartitionRegistration after) {
         ObserverConfig observers = cluster.controller().observers();
         boolean observer = observers.isObserver(replica, before) && observers.isObserver(replica, after);
-        boolean promoted = before.isr.length < observers.promisedIsr(before, settings.minIsr());
+        boolean promoted = before.isr.length < observers.promisedIsr(before, settings.minIsr())
+            || observers.restoresRack(replica, before, settings.minIsr());
         if (ReleasedController.IS_PATCHED && observer && !promoted) {
             throw new Violation(Rule.OBSERVER_JOINED, "observer " + replica + " joined the ISR");
         }
@@ -180,6 +250,10 @@ final class Checker {
             throw new Violation(Rule.OBSERVER_CUT, "observer " + follower.id + " cut its log at " + end
                 + ", below its high watermark " + follower.highWatermark);
         }
+        boolean routine = !hadOutage && !settings.uncleanElection() && !missedMetadata.get(follower.id) && lossEpoch == 0;
+        if (routine && !follower.savedRecords.isEmpty()) {
+            throw new Violation(Rule.NEEDLESS_SAVE, "broker " + follower.id + " saved " + follower.savedRecords);
+        }
         int protectedEnd = follower.isObserver() ? follower.log.size() : follower.highWatermark;
         for (int offset = end; offset < protectedEnd; offset++) {
             int record = follower.log.get(offset);
@@ -199,13 +273,19 @@ final class Checker {
         Controller controller = cluster.controller();
         PartitionRegistration partition = controller.partition();
         int promised = controller.observers().promisedIsr(partition, settings.minIsr());
-        if (partition.leader == NOBODY || partition.isr.length >= promised) {
+        if (partition.leader == NOBODY) {
             return;
         }
         for (int id : partition.replicas) {
-            if (controller.isActive(id) && !cluster.broker(id).latched && !Replicas.contains(partition.isr, id)) {
+            if (!controller.isActive(id) || cluster.broker(id).latched || Replicas.contains(partition.isr, id)) {
+                continue;
+            }
+            if (partition.isr.length < promised) {
                 throw new Violation(Rule.NOT_PROMOTED,
                     "broker " + id + " stays out of an ISR smaller than " + promised);
+            }
+            if (controller.observers().restoresRack(id, partition, settings.minIsr())) {
+                throw new Violation(Rule.RACK_NOT_RESTORED, "observer " + id + " stays out of the ISR");
             }
         }
     }
@@ -257,6 +337,9 @@ final class Checker {
         if (patched && others >= enough && others < partition.isr.length) {
             throw new Violation(Rule.STUCK_OBSERVER, "an observer stays in the ISR");
         }
+        if (patched && observers.isObserver(partition.leader, partition) && others > 0) {
+            throw new Violation(Rule.STUCK_HANDOVER, "observer " + partition.leader + " stays the leader");
+        }
         int preferred = Arrays.stream(partition.replicas).filter(id -> !observers.isObserver(id, partition))
             .findFirst().orElseThrow();
         boolean balanced = partition.leader == preferred || partition.leader == partition.replicas[0];
@@ -266,6 +349,9 @@ final class Checker {
         boolean latched = Arrays.stream(partition.replicas).anyMatch(id -> cluster.broker(id).latched);
         if (patched && !latched && partition.isr.length < Math.min(settings.minIsr(), partition.replicas.length)) {
             throw new Violation(Rule.STUCK_WRITES, "the ISR stays below min.insync.replicas");
+        }
+        if (patched && !latched && !cluster.broker(partition.leader).acceptsAcksAll()) {
+            throw new Violation(Rule.STUCK_REFUSAL, "leader " + partition.leader + " refuses writes");
         }
     }
 }

@@ -21,6 +21,7 @@ import org.apache.kafka.metadata.Replicas;
  */
 final class Cluster {
     static final int BROKERS = 5;
+    static final int REPLICA_LAG_TIME_MAX_MS = 2000;
     private static final int ALL = Integer.MAX_VALUE;
 
     private final Set<UpstreamDefect> avoided;
@@ -28,7 +29,11 @@ final class Cluster {
     private final Checker checker;
     private final Controller controller;
     private final Broker[] brokers = new Broker[BROKERS + 1];
-    private int records;
+    /** When, and in which leader epoch, each record was appended. The first record has the id 1. */
+    private final List<Append> appends = new ArrayList<>();
+    long nowMs;
+
+    private record Append(long timeMs, int leaderEpoch) { }
 
     Cluster(Settings settings, Scope scope) {
         this.settings = settings;
@@ -36,7 +41,7 @@ final class Cluster {
         checker = new Checker(this, settings);
         controller = new Controller(settings, checker);
         for (int id = 1; id <= BROKERS; id++) {
-            brokers[id] = new Broker(id, settings, scope, controller.partition());
+            brokers[id] = new Broker(id, this, settings, scope, controller.partition());
         }
     }
 
@@ -48,13 +53,47 @@ final class Cluster {
         return brokers[id];
     }
 
+    Checker checker() {
+        return checker;
+    }
+
+    int epochOf(int record) {
+        return appends.get(record - 1).leaderEpoch();
+    }
+
+    long appendTimeOf(int record) {
+        return appends.get(record - 1).timeMs();
+    }
+
+    static boolean sameAssignment(PartitionRegistration a, PartitionRegistration b) {
+        return Arrays.equals(a.replicas, b.replicas)
+            && Arrays.equals(a.addingReplicas, b.addingReplicas)
+            && Arrays.equals(a.removingReplicas, b.removingReplicas);
+    }
+
+    /** Appends a record that nothing refuses, as with acks=1. It counts as acknowledged once it is committed. */
     boolean produce(int id) {
         if (!brokers[id].leads()) {
             return false;
         }
-        brokers[id].append(++records);
+        appends.add(new Append(nowMs, brokers[id].partition.leaderEpoch));
+        brokers[id].append(appends.size());
         checker.acknowledged(brokers[id]);
         return true;
+    }
+
+    boolean produceWithAcksAll(int id) {
+        if (!brokers[id].leads() || !brokers[id].acceptsAcksAll()) {
+            return false;
+        }
+        checker.acceptsAcksAll(brokers[id]);
+        return produce(id);
+    }
+
+    /** The controllers keep writing metadata meanwhile, which reaches the brokers that are connected. */
+    boolean passTime(int ms) {
+        nowMs += ms;
+        return publish();
     }
 
     boolean fetch(int id) {
@@ -107,6 +146,8 @@ final class Cluster {
         }
         List<Integer> isr = new ArrayList<>(Replicas.toList(leader.partition.isr));
         isr.add(id);
+        leader.proposesToAdd(id);
+        checker.proposesToAdd(leader, id);
         return alterPartition(leader, isr);
     }
 
@@ -116,12 +157,19 @@ final class Cluster {
         if (!leader.leads()) {
             return false;
         }
-        Set<Integer> leaving = leader.leavingIsr();
-        if (leaving.isEmpty()) {
+        List<Integer> isr = Arrays.stream(leader.partition.isr).boxed()
+            .filter(replica -> replica == id || leader.isCaughtUp(replica)).toList();
+        return isr.size() < leader.partition.isr.length && alterPartition(leader, isr);
+    }
+
+    /** A leader demotes observers, or hands over because it is one. */
+    boolean demote(int id) {
+        List<Integer> isr = brokers[id].leads() ? brokers[id].demotion() : null;
+        if (isr == null) {
             return false;
         }
-        return alterPartition(leader, Arrays.stream(leader.partition.isr).boxed()
-            .filter(replica -> replica == id || !leaving.contains(replica)).toList());
+        checker.demotes(brokers[id], isr);
+        return alterPartition(brokers[id], isr);
     }
 
     private boolean alterPartition(Broker leader, List<Integer> isr) {
@@ -133,6 +181,7 @@ final class Cluster {
             return false;
         }
         brokers[id].running = false;
+        checker.missesMetadata(id);
         brokers[id].stoppedCleanly = false;
         return true;
     }
@@ -187,6 +236,9 @@ final class Cluster {
     boolean disconnect(int id) {
         boolean can = brokers[id].running && brokers[id].connected;
         brokers[id].connected &= !can;
+        if (can) {
+            checker.missesMetadata(id);
+        }
         return can;
     }
 
@@ -250,6 +302,18 @@ final class Cluster {
         return publish();
     }
 
+    /** Cuts the leader off from the controller, alone or together with its ISR. */
+    boolean isolate(boolean withIsr) {
+        PartitionRegistration partition = controller.partition();
+        if (partition.leader < 0 || !disconnect(partition.leader)) {
+            return false;
+        }
+        for (int id : withIsr ? partition.isr : Replicas.NONE) {
+            disconnect(id);
+        }
+        return true;
+    }
+
     boolean switchOver() {
         int leader = controller.partition().leader;
         return leader > 0 && configure(controller.observers().switchOverFrom(leader));
@@ -293,6 +357,8 @@ final class Cluster {
             publish();
             work();
         }
+        passTime(REPLICA_LAG_TIME_MAX_MS);
+        work();
         checker.atRest();
     }
 
@@ -302,7 +368,7 @@ final class Cluster {
         for (int round = 0; changed && round < 20; round++) {
             changed = electPreferredLeader() | electUncleanLeader();
             for (int id = 1; id <= BROKERS; id++) {
-                changed |= fetch(id) | expandIsr(id) | shrinkIsr(id);
+                changed |= fetch(id) | expandIsr(id) | shrinkIsr(id) | demote(id);
             }
         }
     }

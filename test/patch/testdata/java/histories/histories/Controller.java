@@ -132,6 +132,9 @@ final class Controller {
         List<Integer> adding = without(target, current);
         List<Integer> all = new ArrayList<>(target);
         all.addAll(removing);
+        if (ReleasedController.IS_PATCHED) { // as the hook reassignment-add does
+            adding = without(adding, observers.resolved.addedAtOnce(all, adding, removing));
+        }
         PartitionChangeBuilder change = change(this::isActive);
         if (!all.equals(current)) {
             change.setTargetReplicas(all);

@@ -4,16 +4,24 @@
  */
 package histories;
 
-/** The hooks in the broker. The histories cannot drive those, so the model does what they do. */
+/** The hooks in the broker, as {@link PatchedReplica} calls them. Leaving one out must break a rule. */
 enum LeaderHook {
     /** An observer does not join the ISR, except by promotion. */
     ADMISSION,
-    /** An observer joins while the ISR is smaller than ObserverReplicas.promoteBelow. */
+    /** An observer joins as the promotion policy allows. */
     PROMOTION,
-    /** A replica saves records before it truncates them. */
-    SALVAGE,
+    /** A promoted observer stays for a while after a full replica has returned. */
+    HOLD,
     /** An observer leaves the ISR, or hands over the leadership, when the others are enough. */
     EVICTION,
+    /** A replica saves records before it truncates them. */
+    SALVAGE,
+    /** A replica knows which leader changes were clean. */
+    SUCCESSION,
     /** An observer never truncates its log below its own high watermark. */
-    LATCH
+    LATCH,
+    /** A leader refuses acks=all for observer.max.lag.ms and observer.lease.ms. */
+    WRITE_GATE,
+    /** A leader without a lease does not advance its high watermark. */
+    LEASE
 }

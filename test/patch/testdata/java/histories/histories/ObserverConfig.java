@@ -8,6 +8,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.IntPredicate;
 import java.util.random.RandomGenerator;
 
 import org.apache.kafka.controller.ReleasedController;
@@ -20,7 +21,7 @@ import org.apache.kafka.metadata.Replicas;
  * The checker uses the methods of this class, which restate docs/configuration.md.
  */
 final class ObserverConfig {
-    private static final Map<Integer, String> RACKS = Map.of(1, "a", 2, "a", 3, "b", 4, "b", 5, "c");
+    static final Map<Integer, String> RACKS = Map.of(1, "a", 2, "a", 3, "b", 4, "b", 5, "c");
     private static final String TOPIC = "ledger";
     private static final String DEFAULT = "observer.";
     private static final String OVERRIDE = "observer.topic." + TOPIC + ".";
@@ -32,17 +33,26 @@ final class ObserverConfig {
     final TopicObservers resolved;
     private final Map<String, String> configs;
     private final boolean[] listed = new boolean[Cluster.BROKERS + 1];
-    private final String promotion;
+    final String promotion;
+    /** -1 if off. */
+    final int maxLagMs;
+    final int leaseMs;
     private final ObserverConfig[] switchovers = new ObserverConfig[Cluster.BROKERS + 1];
 
     private ObserverConfig(Map<String, String> configs) {
         this.configs = configs;
         resolved = ReleasedController.IS_PATCHED ? new TopicObservers(configs, RACKS, TOPIC) : null;
-        promotion = configs.getOrDefault(OVERRIDE + "promotion", configs.getOrDefault(DEFAULT + "promotion", "none"));
+        promotion = setting("promotion", "none");
+        maxLagMs = Integer.parseInt(setting("max.lag.ms", "-1"));
+        leaseMs = Integer.parseInt(setting("lease.ms", "-1"));
         String scope = hasList(OVERRIDE) ? OVERRIDE : DEFAULT;
         RACKS.forEach((id, rack) ->
             listed[id] = values(scope + "broker.ids").contains(id.toString())
                 || values(scope + "racks").contains(rack));
+    }
+
+    private String setting(String name, String fallback) {
+        return configs.getOrDefault(OVERRIDE + name, configs.getOrDefault(DEFAULT + name, fallback));
     }
 
     static ObserverConfig random(RandomGenerator random) {
@@ -56,7 +66,13 @@ final class ObserverConfig {
                 configs.put(scope + "racks", oneOf(random, "", "a", "b", "c", "b,c", "unknown"));
             }
             if (random.nextInt(100) < percent) {
-                configs.put(scope + "promotion", oneOf(random, "none", "under-min-isr", "under-replicated"));
+                configs.put(scope + "promotion", oneOf(random, "none", "under-min-isr", "under-replicated", "always"));
+            }
+            if (random.nextInt(100) < percent / 2) {
+                configs.put(scope + "max.lag.ms", oneOf(random, "-1", "1000", "2000"));
+            }
+            if (random.nextInt(100) < percent / 2) {
+                configs.put(scope + "lease.ms", oneOf(random, "-1", "1000", "2000"));
             }
         }
         return new ObserverConfig(configs);
@@ -107,10 +123,25 @@ final class ObserverConfig {
             return partition.replicas.length;
         }
         return switch (promotion) {
+            case "always" -> partition.replicas.length;
             case "under-replicated" -> full;
             case "under-min-isr" -> minIsr;
             default -> 0;
         };
+    }
+
+    /** Reports whether observers stand in, because the ISR has fewer other replicas than the policy promises. */
+    boolean lacksFullReplicas(PartitionRegistration partition, int minIsr) {
+        return Arrays.stream(partition.isr).filter(id -> !isObserver(id, partition)).count() < promisedIsr(partition, minIsr);
+    }
+
+    /** Reports whether an observer's rack has a full replica, but no member of an ISR that lacks full replicas. */
+    boolean restoresRack(int observer, PartitionRegistration partition, int minIsr) {
+        IntPredicate sameRack = id -> RACKS.get(id).equals(RACKS.get(observer));
+        return lacksFullReplicas(partition, minIsr)
+            && Arrays.stream(partition.isr).noneMatch(sameRack)
+            && Arrays.stream(partition.replicas).filter(sameRack)
+                .anyMatch(id -> !listed[id] && !Replicas.contains(partition.addingReplicas, id));
     }
 
     /** Returns the number of replicas on unlisted brokers before or after a reassignment, whichever is lower. */

@@ -19,6 +19,11 @@ enum Rule {
     OBSERVER_JOINED("An observer joins the ISR only by promotion, or if there are too few full replicas."),
     OBSERVER_CUT("An observer keeps what is below its high watermark, unless the topic allows unclean election."),
     NOT_PROMOTED("Available observers fill the ISR up to the size that the promotion policy promises."),
+    RACK_NOT_RESTORED("While observers stand in, every rack with a full replica and an available observer is in the ISR."),
+    OBSERVER_FLAPS("A leader keeps promoted observers for replica.lag.time.max.ms after a full replica has returned."),
+    MAX_LAG_EXCEEDED("A leader accepts acks=all only if an observer has fetched all that is older than observer.max.lag.ms."),
+    LEASE_EXCEEDED("A deposed leader commits nothing once one of its observers has known that for observer.lease.ms."),
+    NEEDLESS_SAVE("An observer that has seen only clean elections, and a leader at all times, saves nothing."),
     NOT_SAVED("A current or former observer saves acknowledged records before it truncates them."),
     GUARDED_RECORDS_LOST("Records for which an observer stopped fetching survive anything but the loss of its disk."),
     NEEDLESS_LATCH("An observer stops fetching only when the leader has lost records."),
@@ -27,6 +32,8 @@ enum Rule {
     STUCK_FOLLOWER("Once all brokers are back, all replicas but observers are in sync."),
     STUCK_OBSERVER("Once all brokers are back, observers are out of the ISR, if the others are enough."),
     STUCK_LEADER("Once all brokers are back, leader balancing elects the first replica that is not an observer."),
+    STUCK_HANDOVER("Once all brokers are back, no observer leads while a full replica is in sync."),
+    STUCK_REFUSAL("Once all brokers are back, neither observer.max.lag.ms nor observer.lease.ms refuses writes."),
     STUCK_WRITES("Once all brokers are back, the partition accepts writes under every promotion policy.");
 
     final String text;

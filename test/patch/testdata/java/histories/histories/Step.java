@@ -31,6 +31,22 @@ record Step(String text, Predicate<Cluster> action) {
         return new Step("a record is written to broker " + leader, c -> c.produce(leader));
     }
 
+    static Step writeWithAcksAll(int leader) {
+        return new Step("a record is written to broker " + leader + " with acks=all", c -> c.produceWithAcksAll(leader));
+    }
+
+    static Step passTime(int ms) {
+        return new Step(ms + " ms pass", c -> c.passTime(ms));
+    }
+
+    static Step demote(int leader) {
+        return new Step("leader " + leader + " demotes observers", c -> c.demote(leader));
+    }
+
+    static Step isolate(boolean withIsr) {
+        return new Step((withIsr ? "the ISR" : "the leader") + " is cut off from the controller", c -> c.isolate(withIsr));
+    }
+
     static Step fetch(int follower) {
         return new Step("broker " + follower + " fetches", c -> c.fetch(follower));
     }
@@ -126,8 +142,12 @@ record Step(String text, Predicate<Cluster> action) {
 
     private static Step generate(Random random) {
         int broker = 1 + random.nextInt(Cluster.BROKERS);
-        int percent = random.nextInt(98);
-        if ((percent -= 14) < 0) return write(broker);
+        int percent = random.nextInt(110);
+        if ((percent -= 8) < 0) return write(broker);
+        if ((percent -= 10) < 0) return writeWithAcksAll(broker);
+        if ((percent -= 3) < 0) return passTime(random.nextBoolean() ? 500 : 1500);
+        if ((percent -= 4) < 0) return demote(broker);
+        if ((percent -= 1) < 0) return random.nextInt(3) == 0 ? isolate(random.nextBoolean()) : demote(broker);
         if ((percent -= 22) < 0) return fetch(broker);
         if ((percent -= 4) < 0) return fetchOne(broker);
         if ((percent -= 10) < 0) return expandIsr(broker);

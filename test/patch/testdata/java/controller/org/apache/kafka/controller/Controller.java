@@ -26,6 +26,7 @@ import org.apache.kafka.common.message.AlterPartitionRequestData;
 import org.apache.kafka.common.message.AlterPartitionResponseData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
 import org.apache.kafka.common.message.CreatePartitionsResponseData.CreatePartitionsTopicResult;
+import org.apache.kafka.common.metadata.BrokerRegistrationChangeRecord;
 import org.apache.kafka.common.metadata.ConfigRecord;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.protocol.ApiKeys;
@@ -237,4 +238,30 @@ final class Controller {
         Reflect.call(context, "alterTopicConfig", topic, "min.insync.replicas", String.valueOf(count));
     }
 
+    /** Creates a topic with an assignment for each partition. */
+    void create(String topic, int[][] assignments) {
+        Reflect.call(context, "createTestTopic", topic, assignments, Errors.NONE.code());
+    }
+
+    /** Returns the records that would fence a broker, without applying them. */
+    List<ApiMessageAndVersion> planFencing(int broker) {
+        List<ApiMessageAndVersion> records = new ArrayList<>();
+        manager.handleBrokerFenced(broker, records);
+        return records;
+    }
+
+    /** A broker of {@link #inRacks} cordons both its log directories (KIP-1066). */
+    void cordon(int broker) {
+        var change = new BrokerRegistrationChangeRecord().setBrokerId(broker).setBrokerEpoch(100 + broker);
+        Reflect.call(change, "setCordonedLogDirs", List.of(new Uuid(broker, 1), new Uuid(broker, 2)));
+        replay(List.of(new ApiMessageAndVersion(change, (short) 3)));
+    }
+
+    /** Makes changes that are never committed, as a controller does that then loses its leadership. */
+    void revertAfter(Runnable changes) throws ReflectiveOperationException {
+        Object snapshots = field("snapshotRegistry");
+        Reflect.call(snapshots, "getOrCreateSnapshot", 1000L);
+        changes.run();
+        Reflect.call(snapshots, "revertToSnapshot", 1000L);
+    }
 }

@@ -88,6 +88,56 @@ class ControllerTest {
     }
 
     @Test
+    void anAddedObserverDoesNotPassThroughTheIsr() throws Exception {
+        Controller c = Controller.with(1, 2, 3, 4, 5);
+        c.set(IDS, "4,5");
+        c.create("foo", Errors.NONE, 1, 2);
+        assertEquals(List.of(), adding(c, 1, 2, 4));
+        assertEquals(List.of(1, 2, 4), Replicas.toList(c.partition("foo", 0).replicas));
+        assertEquals(List.of(3), adding(c, 1, 2, 3, 4, 5), "together with a full replica");
+        c.propose("foo", 1, 2, 3);
+        assertEquals(0, c.partition("foo", 0).addingReplicas.length, "only the full replica was awaited");
+    }
+
+    @Test
+    void anObserverThatReplacesAReplicaIsAwaited() throws Exception {
+        Controller c = Controller.with(1, 2, 4, 5);
+        c.set(IDS, "4,5");
+        c.create("foo", Errors.NONE, 1, 2, 4);
+        assertEquals(List.of(5), adding(c, 1, 2, 5));
+    }
+
+    @Test
+    void theFirstObserverIsAwaitedIfWritesDependOnItsLag() throws Exception {
+        Controller c = Controller.with(1, 2, 4, 5);
+        c.set(IDS, "4,5");
+        c.set("observer.max.lag.ms", "2000");
+        c.create("foo", Errors.NONE, 1, 2);
+        assertEquals(List.of(4), adding(c, 1, 2, 4));
+        c.propose("foo", 1, 2, 4);
+        assertEquals(List.of(), adding(c, 1, 2, 4, 5));
+    }
+
+    /** Reassigns foo, and returns the replicas that the reassignment waits for. */
+    private static List<Integer> adding(Controller c, Integer... replicas) {
+        assertEquals(Errors.NONE, c.reassign("foo", List.of(replicas)));
+        return Replicas.toList(c.partition("foo", 0).addingReplicas);
+    }
+
+    @Test
+    void aControllerThatResignsForgetsAnUncommittedList() throws Exception {
+        Controller c = Controller.with(1, 4);
+        c.set(IDS, "4");
+        c.revertAfter(() -> {
+            c.set(IDS, "1");
+            c.create("foo", Errors.NONE, 4, 1);
+            assertEquals(List.of(4), c.isr("foo", 0));
+        });
+        c.create("bar", Errors.NONE, 4, 1);
+        assertEquals(List.of(1), c.isr("bar", 0));
+    }
+
+    @Test
     void theFirstFullReplicaIsPreferred() throws Exception {
         Controller c = Controller.with(1, 2, 3, 4);
         c.set(IDS, "4");

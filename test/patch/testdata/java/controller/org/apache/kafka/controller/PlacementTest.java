@@ -16,6 +16,7 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.metadata.Replicas;
 
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -113,5 +114,38 @@ class PlacementTest {
         c.set("observer.topic.west.broker.ids", "1,2");
         assertEquals(Set.of(Set.of(1, 2)), tails(place(c, "west", 4), 2));
         c.place("too-wide", Errors.INVALID_REPLICATION_FACTOR, 1, 7);
+    }
+
+    @Test
+    void theCountLeavesTwoFullReplicas() throws Exception {
+        Controller c = Controller.inRacks("aabb");
+        c.set("observer.racks", "b");
+        c.set("observer.count", "2");
+        assertEquals(Set.of(Set.of(3), Set.of(4)), tails(place(c, "three", 3), 2));
+        assertEquals(Set.of(Set.of(1, 2)), heads(place(c, "also-three", 3), 2));
+        assertEquals(Set.of(Set.of(1, 2)), heads(place(c, "two", 2), 2));
+        c.set("observer.count", "9");
+        assertEquals(Set.of(Set.of(1, 2)), heads(place(c, "four", 4), 2));
+    }
+
+    private static Set<Set<Integer>> heads(List<List<Integer>> assignments, int length) {
+        return assignments.stream().map(r -> Set.copyOf(r.subList(0, length))).collect(Collectors.toSet());
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "kafka.version", matches = "4\\.3\\..*", disabledReason = "no cordons before 4.3")
+    void fullReplicasAvoidObserverBrokersWhateverIsCordoned() throws Exception {
+        Controller c = Controller.inRacks("abcdd");
+        c.set("observer.racks", "d");
+        c.cordon(4);
+        assertEquals(Set.of(Set.of(5)), tails(place(c, "one-left", 4), 3));
+        c.cordon(5);
+        assertEquals(Set.of(Set.of(1, 2, 3)), heads(place(c, "none-left", 3), 3));
+        c.place("too-wide", Errors.INVALID_REPLICATION_FACTOR, 1, 4);
+
+        c = Controller.inRacks("add");
+        c.set("observer.racks", "d");
+        c.cordon(1);
+        c.place("only-observers-left", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
     }
 }

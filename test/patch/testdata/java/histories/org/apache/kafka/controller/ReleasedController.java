@@ -18,6 +18,8 @@ import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
+import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.kafka.server.common.MetadataVersion;
 
 /**
@@ -26,7 +28,7 @@ import org.apache.kafka.server.common.MetadataVersion;
  */
 public final class ReleasedController {
     /** The class of the patch that holds the list of observers. */
-    private static final String OBSERVERS = "org.apache.kafka.controller.ObserverReplicas";
+    private static final String OBSERVERS = "org.apache.kafka.metadata.observer.ObserverReplicas";
 
     private static final Constructor<?> BUILDER = PartitionChangeBuilder.class.getConstructors()[0];
     private static final Method SET_ELR_ENABLED = find(PartitionChangeBuilder.class, "setEligibleLeaderReplicasEnabled");
@@ -60,44 +62,36 @@ public final class ReleasedController {
 
     private ReleasedController() { }
 
-    /** The patch's ObserverReplicas of one topic. Reflective, because the histories also run on unpatched releases. */
+    /** The patch's ObserverReplicas of one topic. An unpatched release never loads this class. */
     public static final class TopicObservers {
-        private static final Method SET_OBSERVERS = find(PartitionChangeBuilder.class, "setObservers");
-        private static final Class<?> TYPE = SET_OBSERVERS.getParameterTypes()[0];
-        private static final Method PROMOTE_BELOW = find(TYPE, "promoteBelow");
-        private static final Method IS_CONFIGURED = find(TYPE, "isConfigured");
-        private static final Method EXCLUDE = find(TYPE, "exclude");
-
-        private final Object observers;
+        private final ObserverReplicas topic;
 
         /** Resolves a topic against the cluster defaults and the rack of each broker. */
-        public TopicObservers(Map<String, String> configs, Map<Integer, String> racks, String topic) {
+        public TopicObservers(Map<String, String> configs, Map<Integer, String> racks, String name) {
             Map<Integer, BrokerRegistration> brokers = new HashMap<>();
             racks.forEach((id, rack) ->
                 brokers.put(id,
                     BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
-            Constructor<?> constructor = TYPE.getDeclaredConstructors()[0];
-            Object config = create(constructor.getParameterTypes()[0].getDeclaredConstructors()[0], configs, brokers);
-            observers = create(constructor, config, topic);
+            topic = new ObserverConfig(configs, brokers).forTopic(name);
+        }
+
+        public ObserverReplicas topic() {
+            return topic;
         }
 
         /** Passes an unset list as an empty one, so that histories need not avoid upstream's ELR defect. */
         public void passTo(PartitionChangeBuilder builder) {
-            if (isConfigured()) {
-                call(SET_OBSERVERS, builder, observers);
+            if (topic.isConfigured()) {
+                builder.setObservers(topic);
             }
         }
 
-        public int promoteBelow(int fullReplicas, int minIsr) {
-            return (int) call(PROMOTE_BELOW, observers, fullReplicas, minIsr);
-        }
-
-        public boolean isConfigured() {
-            return (boolean) call(IS_CONFIGURED, observers);
+        public List<Integer> addedAtOnce(List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
+            return topic.roles(replicas, adding, removing).observersAddedAtOnce();
         }
 
         private int firstFullReplica(List<Integer> replicas) {
-            return (Integer) ((List<?>) call(EXCLUDE, observers, replicas)).get(0);
+            return topic.preferredLeader(replicas);
         }
     }
 

@@ -15,20 +15,28 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicReference;
 
 import kafka.log.LogManager;
+import kafka.server.ConfigHelper;
+import kafka.server.DynamicBrokerConfig;
 import kafka.server.KafkaConfig;
 import kafka.server.ReplicaManager;
 import kafka.server.builders.ReplicaManagerBuilder;
 
 import org.apache.kafka.common.config.ConfigDef;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
 import org.apache.kafka.common.metadata.ConfigRecord;
 import org.apache.kafka.common.metadata.FeatureLevelRecord;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.utils.LogCaptureAppender;
+import org.apache.kafka.common.utils.MockTime;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.loader.LoaderManifest;
 import org.apache.kafka.image.loader.MetadataLoader;
 import org.apache.kafka.image.publisher.MetadataPublisher;
+import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverReplicas;
+import org.apache.kafka.metadata.observer.ObserverWriteGate;
 import org.apache.kafka.raft.Batch;
 import org.apache.kafka.raft.internals.MemoryBatchReader;
 import org.apache.kafka.server.common.ApiMessageAndVersion;
@@ -44,18 +52,25 @@ import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.Mockito.CALLS_REAL_METHODS;
 import static org.mockito.Mockito.doReturn;
 import static org.mockito.Mockito.mock;
+import static org.mockito.Mockito.mockingDetails;
+import static org.mockito.Mockito.spy;
+import static scala.jdk.javaapi.CollectionConverters.asScala;
 
 /** When a node learns who the observers are. */
 public class NodeTest {
     private static final ApiMessageAndVersion VERSION = new ApiMessageAndVersion(new FeatureLevelRecord()
         .setName(MetadataVersion.FEATURE_NAME).setFeatureLevel(MetadataVersion.latestProduction().featureLevel()), (short) 0);
 
+    /** The controller's wall clock in every batch. */
+    private static final long WRITTEN_MS = 1_000_000;
+
     private static void commit(MetadataLoader loader, long offset, String ids) {
         ConfigRecord list = new ConfigRecord().setResourceType((byte) 4).setResourceName("").setName("observer.broker.ids").setValue(ids);
         loader.handleCommit(MemoryBatchReader.of(List.of(
-            Batch.data(offset, 1, 0, 100, List.of(VERSION, new ApiMessageAndVersion(list, (short) 0)))), reader -> { }));
+            Batch.data(offset, 1, WRITTEN_MS, 100, List.of(VERSION, new ApiMessageAndVersion(list, (short) 0)))), reader -> { }));
     }
 
     @Test
@@ -111,6 +126,37 @@ public class NodeTest {
         }
         controller.create("foo", Errors.NONE, 4, 5);
         assertEquals(List.of(4), controller.isr("foo", 0));
+    }
+
+    @Test
+    public void metadataRenewsTheLeaseFromWhenItWasWritten() throws Exception {
+        MockTime time = new MockTime(0, WRITTEN_MS + 700, 50_000_000_000L);
+        ObserverWriteGate.Leader leader = mock(CALLS_REAL_METHODS);
+        try (MetadataLoader loader = new MetadataLoader.Builder().setFaultHandler(new MockFaultHandler("NodeTest"))
+            .setTime(time).setHighWaterMarkAccessor(() -> OptionalLong.of(2)).build()) {
+            commit(loader, 0, "4");
+            Reflect.call(loader, "waitForAllEventsToBeHandled");
+        }
+        assertEquals(time.hiResClockMs() - 700, leader.metadataTimeMs());
+    }
+
+    @Test
+    public void describingConfigsCopiesTheOverridesOnlyOnce() {
+        KafkaConfig config = spy(new KafkaConfig(Map.of("process.roles", "broker", "node.id", "1",
+            "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER")));
+        Properties defaults = new Properties();
+        defaults.putAll(Map.of("observer.topic.a.racks", "x", "observer.topic.b.racks", "y"));
+        config.dynamicConfig().initialize(Option.empty());
+        config.dynamicConfig().updateDefaultConfig(defaults, false);
+        DynamicBrokerConfig dynamic = spy(config.dynamicConfig());
+        doReturn(dynamic).when(config).dynamicConfig();
+
+        var resource = new DescribeConfigsResource().setResourceType(ConfigResource.Type.BROKER.id()).setResourceName("");
+        var entries = new ConfigHelper(mock(), config, mock())
+            .describeConfigs(asScala(List.of(resource)).toList(), true, false).head().configs();
+        assertEquals(List.of("x", "y"), entries.stream().map(entry -> entry.synonyms().get(0).value()).sorted().toList());
+        assertEquals(1, mockingDetails(dynamic).getInvocations().stream()
+            .filter(call -> call.getMethod().getName().equals("currentDynamicDefaultConfigs")).count());
     }
 
     @Test

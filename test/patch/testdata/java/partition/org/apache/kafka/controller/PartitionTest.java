@@ -14,12 +14,16 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 import kafka.cluster.AbstractPartitionTest;
+import kafka.server.ConfigHelper;
 import kafka.server.FailedPartitions;
 import kafka.server.HostedPartition;
+import kafka.server.InitialFetchState;
 import kafka.server.KafkaConfig;
 import kafka.server.OffsetTruncationState;
 import kafka.server.ReplicaFetcherThread;
@@ -33,20 +37,35 @@ import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.NotEnoughReplicasException;
+import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
+import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.common.replica.ClientMetadata.DefaultClientMetadata;
 import org.apache.kafka.common.replica.RackAwareReplicaSelector;
+import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
+import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverSavedRecords;
+import org.apache.kafka.metadata.observer.ObserverWriteGate.Refusal;
+import org.apache.kafka.metadata.observer.ObserverWriteGate;
 import org.apache.kafka.server.LeaderEndPoint;
+import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
+import org.apache.kafka.server.storage.log.FetchIsolation;
+import org.apache.kafka.server.storage.log.FetchParams;
+import org.apache.kafka.storage.internals.log.AppendOrigin;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogOffsetMetadata;
+import org.apache.kafka.storage.internals.log.VerificationGuard;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -59,12 +78,17 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.anyInt;
+import static org.mockito.Mockito.RETURNS_MOCKS;
+import static org.mockito.Mockito.doReturn;
 import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.when;
+import static scala.jdk.javaapi.CollectionConverters.asScala;
 
 /** What the leader of a partition does. The leader is 101, min.insync.replicas is 2, and the log has 10 records. */
 public class PartitionTest extends AbstractPartitionTest {
     private static final int LEADER = 101;
+
+    private final FailedPartitions failedPartitions = new FailedPartitions();
 
     @BeforeEach
     public void brokersAreAlive() {
@@ -77,9 +101,16 @@ public class PartitionTest extends AbstractPartitionTest {
         ObserverConfig.update(configs, Map.of());
     }
 
-    private static Map<Integer, BrokerRegistration> inRack(int broker, String rack) {
-        return Map.of(broker,
-            BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(broker).setRack(rack)));
+    /** Registers brokers 101, 102, ... Each letter names the rack of one; a blank leaves it unregistered. */
+    private static Map<Integer, BrokerRegistration> inRacks(String racks) {
+        Map<Integer, BrokerRegistration> brokers = new HashMap<>();
+        for (int i = 0; i < racks.length(); i++) {
+            if (racks.charAt(i) != ' ') {
+                var record = new RegisterBrokerRecord().setBrokerId(LEADER + i).setRack(racks.substring(i, i + 1));
+                brokers.put(LEADER + i, BrokerRegistration.fromRecord(record));
+            }
+        }
+        return brokers;
     }
 
     private String override(String setting) {
@@ -117,6 +148,11 @@ public class PartitionTest extends AbstractPartitionTest {
 
     private void fetch(int follower) {
         fetch(follower, 10, 0);
+    }
+
+    /** The periodic check of the replica manager. */
+    private void checkIsr() {
+        withReplicaManager(replicas -> Reflect.call(replicas, "maybeShrinkIsr"));
     }
 
     /** The ISRs that the leader proposed to the controller. */
@@ -179,7 +215,7 @@ public class PartitionTest extends AbstractPartitionTest {
     public void observersLeaveTheIsrWhenTheOthersAreEnough() {
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102, 104);
         fetch(102);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(isr(LEADER, 102), proposals());
     }
 
@@ -187,7 +223,7 @@ public class PartitionTest extends AbstractPartitionTest {
     public void anObserverStaysInTheIsrWhileItIsNeeded() {
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 104);
         fetch(104);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(List.of(), proposals());
     }
 
@@ -196,7 +232,7 @@ public class PartitionTest extends AbstractPartitionTest {
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102, 104);
         time().sleep(60_000);
         fetch(104);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(isr(LEADER, 104), proposals(), "102 is out of sync");
     }
 
@@ -206,7 +242,7 @@ public class PartitionTest extends AbstractPartitionTest {
         lead(List.of(LEADER, 102, 103), List.of(), List.of(), LEADER, 102, 103);
         fetch(102);
         fetch(103);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(isr(LEADER, 102, 103), proposals(), "the controller sees that another replica can lead");
     }
 
@@ -259,7 +295,7 @@ public class PartitionTest extends AbstractPartitionTest {
         assertEquals(isr(LEADER, 104, 105), proposals());
         alterPartitionManager().completeIsrUpdate(3);
         fetch(104);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(List.of(), proposals());
     }
 
@@ -277,7 +313,7 @@ public class PartitionTest extends AbstractPartitionTest {
         assertEquals(isr(LEADER, 102, 104), proposals());
         alterPartitionManager().completeIsrUpdate(2);
         fetch(104);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(List.of(), proposals());
     }
 
@@ -297,12 +333,228 @@ public class PartitionTest extends AbstractPartitionTest {
         alterPartitionManager().completeIsrUpdate(2);
         fetch(104);
         fetch(105);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(List.of(), proposals());
         fetch(103);
         alterPartitionManager().completeIsrUpdate(3);
+        time().sleep(partition().replicaLagTimeMaxMs());
         fetch(104);
         assertEquals(isr(LEADER, 102, 103), proposals());
+    }
+
+    @Test
+    public void aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned() {
+        configure(Map.of("observer.broker.ids", "104", "observer.promotion", "under-min-isr"));
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 104);
+        fetch(102);
+        alterPartitionManager().completeIsrUpdate(2);
+        time().sleep(partition().replicaLagTimeMaxMs() - 1);
+        fetch(104);
+        checkIsr();
+        assertEquals(List.of(), proposals());
+        time().sleep(1);
+        fetch(104);
+        assertEquals(isr(LEADER, 102), proposals());
+    }
+
+    @Test
+    public void aBrokerThatTheOperatorListsIsNotHeld() {
+        configure(Map.of("observer.broker.ids", "104", "observer.promotion", "under-min-isr"));
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 104);
+        fetch(102);
+        alterPartitionManager().completeIsrUpdate(2);
+        configure(Map.of("observer.broker.ids", "102", "observer.promotion", "under-min-isr"));
+        fetch(102);
+        assertEquals(isr(LEADER, 104), proposals());
+    }
+
+    @Test
+    public void promotionRestoresTheRackThatTheIsrHasLost() {
+        ObserverConfig.update(Map.of("observer.broker.ids", "103,104", "observer.promotion", "under-min-isr"), inRacks("abab"));
+        lead(List.of(LEADER, 102, 103, 104), List.of(), List.of(), LEADER, 103);
+        fetch(104);
+        assertEquals(isr(LEADER, 103, 104), proposals(), "the local observer was faster");
+    }
+
+    @Test
+    public void aSecondObserverIsNotPromotedForARackThatTheIsrHas() {
+        ObserverConfig.update(Map.of("observer.broker.ids", "103,104", "observer.promotion", "under-min-isr"), inRacks("abab"));
+        lead(List.of(LEADER, 102, 103, 104), List.of(), List.of(), LEADER, 104);
+        fetch(103);
+        assertEquals(List.of(), proposals());
+    }
+
+    @Test
+    public void anUnregisteredObserverIsNoMissingFullReplica() {
+        ObserverConfig.update(Map.of("observer.racks", "b", "observer.promotion", "under-replicated"), inRacks("aab "));
+        lead(List.of(LEADER, 102, 103, 104), List.of(), List.of(), LEADER, 102);
+        fetch(103);
+        assertEquals(List.of(), proposals());
+    }
+
+    @Test
+    public void underAlwaysObserversJoinAndStayButDoNotLead() {
+        configure(Map.of("observer.broker.ids", "104", "observer.promotion", "always"));
+        lead(List.of(LEADER, 102, 103, 104), List.of(), List.of(), LEADER, 102, 103);
+        fetch(104);
+        assertEquals(isr(LEADER, 102, 103, 104), proposals());
+        alterPartitionManager().completeIsrUpdate(2);
+        fetch(104);
+        checkIsr();
+        assertEquals(List.of(), proposals());
+        configure(Map.of("observer.broker.ids", "101", "observer.promotion", "always"));
+        checkIsr();
+        assertEquals(isr(LEADER, 102, 103, 104), proposals(), "the controller sees that another replica can lead");
+    }
+
+    /** Appends one record as a request does. Returns whether the leader has accepted it. */
+    private boolean accepts(AppendOrigin origin, int acks) {
+        try {
+            partition().appendRecordsToLeader(MemoryRecords.withRecords(Compression.NONE, new SimpleRecord(new byte[1])),
+                origin, acks, RequestLocal.noCaching(), VerificationGuard.SENTINEL);
+            return true;
+        } catch (NotEnoughReplicasException e) {
+            return false;
+        }
+    }
+
+    private boolean acceptsAcksAll() {
+        return accepts(AppendOrigin.CLIENT, -1);
+    }
+
+    private long logEnd() {
+        return partition().localLogOrException().logEndOffset();
+    }
+
+    private void leadWithBound() {
+        configure(Map.of("observer.broker.ids", "104,105", override("max.lag.ms"), "2000"));
+        lead(List.of(LEADER, 102, 104, 105), List.of(), List.of(), LEADER, 102);
+    }
+
+    @Test
+    public void writesNeedAnObserverWithinTheBound() {
+        leadWithBound();
+        long refused = Refusal.MAX_LAG.count();
+        assertFalse(acceptsAcksAll(), "no observer has fetched yet");
+        fetch(105);
+        time().sleep(2000);
+        assertTrue(acceptsAcksAll(), "one observer is enough");
+        time().sleep(1);
+        fetch(102, logEnd(), 0);
+        assertFalse(acceptsAcksAll());
+        assertTrue(accepts(AppendOrigin.CLIENT, 1));
+        assertEquals(refused + 2, Refusal.MAX_LAG.count());
+    }
+
+    @Test
+    public void anObserverThatIsOneFetchBehindIsWithinTheBound() {
+        leadWithBound();
+        fetch(104, 5, 0);
+        assertFalse(acceptsAcksAll(), "it has never caught up");
+        time().sleep(1500);
+        append();
+        fetch(104, 10, 0);
+        assertTrue(acceptsAcksAll(), "it has what the leader had 1500 ms ago");
+        time().sleep(501);
+        fetch(104, 15, 0);
+        assertFalse(acceptsAcksAll(), "it still fetches, but too slowly");
+    }
+
+    @Test
+    public void aNewLeaderEpochNeedsNewEvidenceOfTheLag() {
+        leadWithBound();
+        fetch(104);
+        partition().makeLeader(new LeaderAndIsrRequest.PartitionState().setLeader(LEADER).setLeaderEpoch(3)
+            .setPartitionEpoch(3).setIsr(List.of(LEADER, 102, 104)).setReplicas(List.of(LEADER, 102, 104, 105)),
+            offsetCheckpoints(), topicId(), Option.empty());
+        assertFalse(acceptsAcksAll(), "Kafka assumes that 104, being in the ISR, has just caught up");
+    }
+
+    @Test
+    public void aPartitionWithoutObserversHasNeitherBoundNorLease() {
+        configure(Map.of("observer.broker.ids", "104", "observer.max.lag.ms", "1000", "observer.lease.ms", "1000"));
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        applyMetadata(60_000);
+        assertTrue(acceptsAcksAll());
+    }
+
+    /** The broker applies metadata that the controllers wrote some time ago. */
+    private void applyMetadata(long ageMs) {
+        ObserverWriteGate.onMetadataApplied(time(), time().milliseconds() - ageMs);
+    }
+
+    private void leadWithLease() {
+        configure(Map.of("observer.broker.ids", "104,105", "observer.lease.ms", "9000"));
+        lead(List.of(LEADER, 102, 104, 105), List.of(), List.of(), LEADER, 102);
+        applyMetadata(0);
+    }
+
+    @Test
+    public void theLeaseNeedsTheControllersOrEveryObserver() {
+        leadWithLease();
+        time().sleep(9000);
+        assertTrue(acceptsAcksAll());
+        time().sleep(1);
+        assertFalse(acceptsAcksAll());
+        assertFalse(accepts(AppendOrigin.COORDINATOR, 1), "offset commits");
+        assertTrue(accepts(AppendOrigin.CLIENT, 1));
+        fetch(104);
+        fetch(104);
+        assertFalse(acceptsAcksAll(), "105 may lead by now");
+        fetch(105);
+        assertFalse(acceptsAcksAll(), "TCP may have held that fetch back");
+        fetch(105);
+        assertTrue(acceptsAcksAll(), "only the controllers are down");
+        time().sleep(9001);
+        applyMetadata(9001);
+        assertFalse(acceptsAcksAll(), "the start of a backlog");
+        applyMetadata(0);
+        assertTrue(acceptsAcksAll(), "only the observers are down");
+    }
+
+    @Test
+    public void aLeaderWithoutALeaseCommitsNothing() {
+        leadWithLease();
+        time().sleep(9001);
+        fetch(102);
+        assertEquals(0, partition().localLogOrException().highWatermark());
+        applyMetadata(0);
+        checkIsr();
+        assertEquals(10, partition().localLogOrException().highWatermark());
+    }
+
+    /** Returns the observer.state entries in this broker's answer to DescribeConfigs. */
+    private Map<String, String> describe(String... keys) {
+        var resource = new DescribeConfigsResource().setResourceType(ConfigResource.Type.BROKER.id())
+            .setResourceName(String.valueOf(LEADER)).setConfigurationKeys(List.of(keys));
+        Map<String, String> entries = new HashMap<>();
+        new ConfigHelper(metadataCache(), brokerConfig(), mock())
+            .describeConfigs(asScala(List.of(resource)).toList(), false, false).head().configs().stream()
+            .filter(entry -> entry.name().startsWith("observer.state.") && entry.readOnly())
+            .forEach(entry -> entries.put(entry.name().substring("observer.state.".length()), entry.value()));
+        return entries;
+    }
+
+    @Test
+    public void clientsLearnOfRefusedWrites() {
+        leadWithBound();
+        withReplicaManager(replicas -> {
+            assertEquals(Map.of("refused." + topicPartition(), "observer.max.lag.ms"), describe());
+            fetch(104);
+            assertEquals(Map.of(), describe());
+            assertEquals(Map.of("generation", System.getProperty("observer.generation")), describe("observer.state"));
+        });
+        assertEquals(Map.of(), describe("observer.state"), "removed on shutdown");
+    }
+
+    @Test
+    public void clientsLearnOfSavedRecords() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+        withReplicaManager(replicas -> {
+            assertEquals(Map.of("saved." + topicId().get() + "." + topicPartition(), String.valueOf(savedBytes())), describe());
+            assertEquals(Map.of(), describe("log.retention.ms"));
+        });
     }
 
     @Test
@@ -328,11 +580,11 @@ public class PartitionTest extends AbstractPartitionTest {
     @Test
     public void racksFollowTheBrokerRegistrations() {
         Map<String, String> configs = Map.of("observer.racks", "a", override("racks"), "b");
-        ObserverConfig.update(configs, inRack(104, "b"));
+        ObserverConfig.update(configs, inRacks("cccb"));
         lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
         fetch(104);
         assertEquals(List.of(), proposals());
-        ObserverConfig.update(configs, inRack(104, "a"));
+        ObserverConfig.update(configs, inRacks("ccca"));
         fetch(104);
         assertEquals(isr(LEADER, 102, 104), proposals());
     }
@@ -360,11 +612,15 @@ public class PartitionTest extends AbstractPartitionTest {
         assertEquals(List.of(0L, 0L), List.of(partition().lagRecords(104), partition().lagMs(104)));
     }
 
-    /** Runs a test with a replica manager that hosts the partition. */
-    private void withReplicaManager(Consumer<ReplicaManager> test) {
-        KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", LEADER,
+    private KafkaConfig brokerConfig() {
+        return new KafkaConfig(Map.of("process.roles", "broker", "node.id", LEADER, "log.dirs", logDir1() + "," + logDir2(),
             "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER",
             "replica.selector.class", RackAwareReplicaSelector.class.getName()));
+    }
+
+    /** Runs a test with a replica manager that hosts the partition. */
+    private void withReplicaManager(Consumer<ReplicaManager> test) {
+        KafkaConfig config = brokerConfig();
         ReplicaManager replicas = new ReplicaManagerBuilder().setConfig(config).setLogManager(logManager())
             .setMetadataCache(metadataCache()).setLogDirFailureChannel(mock()).setQuotaManagers(mock())
             .setAlterPartitionManager(alterPartitionManager()).setScheduler(mock()).build();
@@ -406,11 +662,11 @@ public class PartitionTest extends AbstractPartitionTest {
         });
     }
 
-    /** Returns the Observer* gauges, without that prefix. */
+    /** Returns the Observer* gauges, without that prefix. Those that count refusals outlive a test. */
     private static Map<String, Integer> gauges() {
         Map<String, Integer> values = new HashMap<>();
         KafkaYammerMetrics.defaultRegistry().allMetrics().forEach((name, metric) -> {
-            if (name.getName().startsWith("Observer") && metric instanceof Gauge<?> gauge) {
+            if (name.getName().startsWith("Observer") && !name.getName().endsWith("RefusedCount") && metric instanceof Gauge<?> gauge) {
                 values.put(name.getName().substring("Observer".length()), ((Number) gauge.value()).intValue());
             }
         });
@@ -454,10 +710,10 @@ public class PartitionTest extends AbstractPartitionTest {
         assertEquals(isr(LEADER, 102, 104), proposals());
         alterPartitionManager().completeIsrUpdate(2);
         fetch(104);
-        partition().maybeShrinkIsr();
+        checkIsr();
         assertEquals(List.of(), proposals());
         assertFalse(partition().isCaughtUpObserver(104));
-        assertTrue(partition().observers().isEmpty());
+        assertTrue(partition().observerRoles().observers().length == 0);
     }
 
     @Test
@@ -484,22 +740,177 @@ public class PartitionTest extends AbstractPartitionTest {
         assertTrue(savedBytes() > 0);
     }
 
+    @Test
+    public void aTruncationWaitsForTheCopiesWithoutBlockingTheFetcher() throws Exception {
+        configure(Map.of("observer.broker.ids", "101"));
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        follow(5, 102);
+        ReplicaFetcherThread fetcher = fetcher();
+        var leaderEnd = asScala(Map.of(topicPartition(), new EpochEndOffset().setLeaderEpoch(1).setEndOffset(0)));
+        CompletableFuture<Void> copying = new CompletableFuture<>();
+        copier().execute(copying::join);
+        try {
+            fetcher.truncateOnFetchResponse(leaderEnd);
+        } finally {
+            copying.complete(null);
+        }
+        assertEquals(10, logEnd());
+        assertFalse(failedPartitions.contains(topicPartition()));
+        assertFalse(partition().observerFollower().isStopped());
+        awaitCopies();
+        fetcher.truncateOnFetchResponse(leaderEnd);
+        assertEquals(0, logEnd());
+        assertTrue(savedBytes() > 0);
+    }
+
+    /** This broker has led as an observer, and has 10 records above its high watermark. Returns whether it saves them. */
+    private boolean savesItsTailAfter(Runnable leaderChanges) {
+        lead(List.of(LEADER, 102, 103), List.of(), List.of(), LEADER, 102);
+        leaderChanges.run();
+        truncate();
+        assertEquals(0, logEnd());
+        return savedBytes() > 0;
+    }
+
+    @Test
+    public void cleanLeaderChangesSaveNothing() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertFalse(savesItsTailAfter(() -> {
+            follow(2, 102);
+            follow(3, 103);
+        }));
+    }
+
+    @Test
+    public void aLeaderAfterAnOutageMayHaveLostTheTail() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertTrue(savesItsTailAfter(() -> {
+            follow(2, -1);
+            follow(3, 102);
+        }));
+    }
+
+    @Test
+    public void aLeaderChangeThatTheObserverHasMissedMayHaveLostTheTail() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertTrue(savesItsTailAfter(() -> follow(3, 102)));
+    }
+
+    @Test
+    public void anUncleanElectionMayHaveLostTheTail() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertTrue(savesItsTailAfter(() -> follow(2, 103, LeaderRecoveryState.RECOVERING)));
+    }
+
+    @Test
+    public void withZooKeeperEveryLeaderChangeMayHaveLostTheTail() {
+        ObserverConfig.update(Map.of("observer.broker.ids", "101"), null);
+        assertTrue(savesItsTailAfter(() -> follow(2, 102)));
+    }
+
+    private boolean servesConsumers() {
+        var client = new DefaultClientMetadata("remote", "consumer", null, null, "PLAINTEXT");
+        var params = new FetchParams(-1, -1, 0, 1, 1000, FetchIsolation.HIGH_WATERMARK, Optional.of(client));
+        var data = new FetchRequest.PartitionData(topicId().get(), 0, 0, 1000, Optional.empty());
+        try {
+            partition().fetchRecords(params, data, time().milliseconds(), 1000, true, false);
+            return true;
+        } catch (NotLeaderOrFollowerException e) {
+            return false;
+        }
+    }
+
+    /** A new fetcher sends one request. An idle partition is not in the response. */
+    private void fetchFromLeader(boolean answers) {
+        ReplicaFetcherThread fetcher = fetcher();
+        if (!answers) {
+            when(fetcher.leader().fetch(any())).thenThrow(new IllegalStateException("disconnected"));
+        }
+        var data = new FetchRequest.PartitionData(topicId().get(), 10, 0, 1000, Optional.of(2));
+        fetcher.processFetchRequest(Map.of(topicPartition(), data), null);
+    }
+
+    @Test
+    public void anObserverThatIsCutOffSendsConsumersBack() {
+        configure(Map.of("observer.broker.ids", "101"));
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        follow(2, 102);
+        assertTrue(servesConsumers());
+        time().sleep(partition().replicaLagTimeMaxMs() + 1);
+        fetchFromLeader(false);
+        assertFalse(servesConsumers());
+        fetchFromLeader(true);
+        assertTrue(servesConsumers());
+        time().sleep(partition().replicaLagTimeMaxMs() + 1);
+        configure(Map.of("observer.broker.ids", ""));
+        assertTrue(servesConsumers(), "a full replica behaves as in stock Kafka");
+    }
+
+    @Test
+    public void aDivergedObserverSendsConsumersBack() {
+        configure(Map.of("observer.broker.ids", "101"));
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+        assertFalse(servesConsumers());
+    }
+
+    private void follow(int leaderEpoch, int leader) {
+        follow(leaderEpoch, leader, LeaderRecoveryState.RECOVERED);
+    }
+
+    private void follow(int leaderEpoch, int leader, LeaderRecoveryState recovery) {
+        partition().makeFollower(new LeaderAndIsrRequest.PartitionState().setLeader(leader).setLeaderEpoch(leaderEpoch)
+            .setPartitionEpoch(leaderEpoch).setLeaderRecoveryState(recovery.value()).setReplicas(List.of(LEADER, 102, 103)),
+            offsetCheckpoints(), topicId(), Option.empty());
+    }
+
     /** Commits 10 records; then this broker's fetcher learns that a new leader has none. */
     private void truncateCommittedRecords() {
         lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
         fetch(102);
-        ReplicaManager replicas = mock(ReplicaManager.class);
-        when(replicas.getPartitionOrException(any(TopicPartition.class))).thenReturn(partition());
-        when(replicas.localLogOrException(any())).thenReturn(partition().localLogOrException());
-        when(replicas.savedSegments(any())).thenCallRealMethod();
+        follow(2, 102);
+        truncate();
+    }
+
+    /** Truncates the whole log, and retries as the fetcher does once the records have been saved. */
+    private void truncate() {
+        try {
+            fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
+        } catch (ObserverSavedRecords.InProgressException e) {
+            awaitCopies();
+            fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
+        } finally {
+            awaitCopies();
+        }
+    }
+
+    private static Executor copier() {
+        return (Executor) Reflect.invoke(() -> {
+            var field = ObserverSavedRecords.class.getDeclaredField("COPIER");
+            field.setAccessible(true);
+            return field.get(null);
+        });
+    }
+
+    private static void awaitCopies() {
+        CompletableFuture.runAsync(() -> { }, copier()).join();
+    }
+
+    /** Returns a fetcher for the partition, whose leader is a mock. */
+    private ReplicaFetcherThread fetcher() {
+        ReplicaManager replicas = mock(ReplicaManager.class, RETURNS_MOCKS);
+        doReturn(partition()).when(replicas).getPartitionOrException(any(TopicPartition.class));
+        doReturn(Option.apply(partition())).when(replicas).onlinePartition(any());
+        doReturn(partition().localLogOrException()).when(replicas).localLogOrException(any());
         LeaderEndPoint leader = mock(LeaderEndPoint.class);
-        when(leader.brokerEndPoint()).thenReturn(new BrokerEndPoint(102, "localhost", 9092));
+        BrokerEndPoint endPoint = new BrokerEndPoint(102, "localhost", 9092);
+        when(leader.brokerEndPoint()).thenReturn(endPoint);
+        when(leader.isTruncationOnFetchSupported()).thenReturn(true);
         // As after a failed request: the epoch and its end offset are undefined.
         when(leader.fetchEpochEndOffsets(any())).thenReturn(Map.of(topicPartition(), new EpochEndOffset()));
-        KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", LEADER,
-            "controller.quorum.bootstrap.servers", "localhost:9093", "controller.listener.names", "CONTROLLER"));
-        new ReplicaFetcherThread("fetcher", leader, config, new FailedPartitions(), replicas, null, "")
-            .truncate(topicPartition(), new OffsetTruncationState(0, false));
+        var fetcher = new ReplicaFetcherThread("fetcher", leader, brokerConfig(), failedPartitions, replicas, null, "");
+        var state = new InitialFetchState(topicId(), endPoint, partition().getLeaderEpoch(), logEnd());
+        fetcher.addPartitions(asScala(Map.of(topicPartition(), state)));
+        return fetcher;
     }
 
     private long savedBytes() {

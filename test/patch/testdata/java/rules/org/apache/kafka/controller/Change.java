@@ -17,6 +17,8 @@ import org.apache.kafka.metadata.LeaderConstants;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
+import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.kafka.server.common.MetadataVersion;
 
 /** A partition, and one change of it that goes through PartitionChangeBuilder; hides how releases differ. */
@@ -80,7 +82,7 @@ record Change(
     /** Returns the observers of a topic while observer.broker.ids lists these brokers. */
     static ObserverReplicas observers(List<Integer> brokers) {
         String ids = brokers.stream().map(String::valueOf).collect(Collectors.joining(","));
-        return new ObserverReplicas(new ObserverConfig(Map.of("observer.broker.ids", ids), Map.of()), "foo");
+        return new ObserverConfig(Map.of("observer.broker.ids", ids), Map.of()).forTopic("foo");
     }
 
     /** What is left behind, read from the record that the change leads to. */

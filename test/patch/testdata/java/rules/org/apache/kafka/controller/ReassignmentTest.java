@@ -9,6 +9,8 @@ package org.apache.kafka.controller;
 import java.util.ArrayList;
 import java.util.List;
 
+import org.apache.kafka.metadata.observer.ObserverReplicas;
+
 import org.junit.jupiter.api.Test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;

@@ -25,6 +25,8 @@ import kafka.controller.KafkaController;
 import kafka.controller.LeaderIsrAndControllerEpoch;
 import kafka.controller.NewPartition$;
 import kafka.controller.OnlinePartition$;
+import kafka.controller.OnlineReplica$;
+import kafka.controller.PartitionAndReplica;
 import kafka.controller.ReplicaAssignment;
 import kafka.controller.ReplicaLeaderElection;
 import kafka.controller.StateChangeLogger;
@@ -38,6 +40,7 @@ import kafka.zk.KafkaZkClient;
 import kafka.zk.TopicPartitionStateZNode;
 import kafka.zookeeper.CreateResponse;
 import kafka.zookeeper.GetDataResponse;
+import kafka.zookeeper.SetDataResponse;
 
 import org.apache.kafka.admin.BrokerMetadata;
 import org.apache.kafka.common.ElectionType;
@@ -48,6 +51,8 @@ import org.apache.kafka.common.message.CreateTopicsRequestData.CreatableTopic;
 import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.requests.AlterConfigsRequest;
 import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
 
@@ -206,18 +211,30 @@ public class ZooKeeperTest {
         assertEquals(2, expandIsr(4, 2));
     }
 
-    private boolean isReassignmentComplete(int adding, Object... isr) {
+    private boolean isReassignmentComplete(Seq<Object> adding, Seq<Object> removing, Object... isr) {
         setState(1, isr);
         return (boolean) Reflect.call(controller, "isReassignmentComplete", PARTITION,
-            ReplicaAssignment.apply(REPLICAS, seq(adding), seq()));
+            ReplicaAssignment.apply(REPLICAS, adding, removing));
     }
 
     @Test
-    void reassignmentsWaitOnlyForAddedObservers() {
-        assertFalse(isReassignmentComplete(2, 1));
-        assertTrue(isReassignmentComplete(2, 1, 2));
-        assertFalse(isReassignmentComplete(4, 1, 2));
-        assertTrue(isReassignmentComplete(4, 1, 2, 4));
+    void reassignmentsWaitOnlyForObserversThatReplaceAReplica() {
+        assertFalse(isReassignmentComplete(seq(2), seq(), 1));
+        assertTrue(isReassignmentComplete(seq(2), seq(), 1, 2));
+        assertTrue(isReassignmentComplete(seq(4), seq(), 1, 2));
+        assertFalse(isReassignmentComplete(seq(4), seq(2), 1, 2));
+        assertTrue(isReassignmentComplete(seq(4), seq(2), 1, 2, 4));
+    }
+
+    @Test
+    void anAddedObserverIsOnlineAtOnce() {
+        context.updatePartitionFullReplicaAssignment(PARTITION, ReplicaAssignment.apply(seq(1, 2)));
+        setState(1, 1, 2);
+        doReturn(new SetDataResponse(Code.OK, "", Option.empty(), new Stat(), null))
+            .when(zk).setTopicAssignmentRaw(any(), any(), any(), anyInt());
+        Reflect.call(controller, "onPartitionReassignment", PARTITION, ReplicaAssignment.apply(seq(1, 2, 4), seq(4), seq()));
+        assertEquals(ReplicaAssignment.apply(seq(1, 2, 4)), context.partitionFullReplicaAssignment(PARTITION));
+        assertEquals(OnlineReplica$.MODULE$, context.replicaState(new PartitionAndReplica(PARTITION, 4)));
     }
 
     /** Creates a topic with six partitions, and returns the brokers that have its replicas. */
@@ -256,7 +273,7 @@ public class ZooKeeperTest {
     @Test
     void clusterDefaultsSelectTheObservers() {
         applyObserverIds("2");
-        assertEquals(List.of(1, 4), ObserverReplicas.of("foo").exclude(List.of(1, 2, 4)));
+        assertEquals(List.of(1, 4), ObserverReplicas.of("foo").fullReplicasOrAll(List.of(1, 2, 4)));
     }
 
     private boolean accepts(String broker, String key, String value) {

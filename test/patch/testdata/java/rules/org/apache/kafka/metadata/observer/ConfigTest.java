@@ -4,7 +4,7 @@
  *
  * Part of observer-patch for Apache Kafka; not a file of upstream.
  */
-package org.apache.kafka.controller;
+package org.apache.kafka.metadata.observer;
 
 import java.io.File;
 import java.nio.file.Files;
@@ -12,13 +12,16 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 import org.apache.kafka.common.config.ConfigException;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.metadata.BrokerRegistration;
 
@@ -45,7 +48,7 @@ class ConfigTest {
 
     private static boolean isValid(String key, String value, boolean kraft) {
         try {
-            ObserverConfig.validate(ConfigurationControlManager.DEFAULT_NODE, Map.of(key, value), kraft);
+            ObserverConfig.validate(new ConfigResource(ConfigResource.Type.BROKER, ""), Map.of(key, value), kraft);
             return true;
         } catch (ConfigException e) {
             return false;
@@ -55,7 +58,7 @@ class ConfigTest {
     /** A row of the table that also tests the Go implementation. */
     record Case(
         String name, boolean zookeeper, Map<String, String> configs, Map<Integer, String> racks, String topic,
-        List<Integer> observers, String promotion, int count, Set<String> invalid
+        List<Integer> observers, String promotion, int count, Integer maxLagMs, Integer leaseMs, Set<String> invalid
     ) { }
 
     @TestFactory
@@ -72,8 +75,9 @@ class ConfigTest {
         ObserverConfig.update(c.configs(), c.zookeeper() ? null : brokers);
         ObserverReplicas got = ObserverReplicas.of(c.topic());
         assertEquals(c.observers(), brokers.keySet().stream().filter(got::contains).sorted().toList());
-        assertEquals(c.promotion(),
-            Map.of(0, "none", 2, "under-min-isr", 3, "under-replicated").get(got.promoteBelow(3, 2)));
+        assertEquals(c.promotion(), got.promotion.name().toLowerCase(Locale.ROOT).replace('_', '-'));
+        assertEquals(Objects.requireNonNullElse(c.maxLagMs(), ObserverReplicas.OFF), got.maxLagMs);
+        assertEquals(Objects.requireNonNullElse(c.leaseMs(), ObserverReplicas.OFF), got.leaseMs);
         assertEquals(c.count(), got.count);
         assertEquals(c.invalid(), c.configs().keySet().stream()
             .filter(key -> !isValid(key, c.configs().get(key), !c.zookeeper())).collect(Collectors.toSet()));

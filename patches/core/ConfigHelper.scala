@@ -1,0 +1,10 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+// Hunks for upstream's ConfigHelper.scala; see anchors/ConfigHelper.yaml.
+
+// region state: a broker's own configs include its saved records and refused writes
+ObserverState.describe(resource, configResult)
+// endregion
+
+// region config-describe: do not copy all cluster defaults, which include the overrides per topic, for every entry
+dynamicConfig.dynamicDefaultConfigsNamed(synonyms)
+// endregion

@@ -1,0 +1,87 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import java.util.function.BooleanSupplier;
+
+/**
+ * The rules for the local replica of a partition while it follows: what it does with records that its leader lacks,
+ * and whether consumers may read from it.
+ *
+ * <p>After a power loss or a disk replacement, a leader can return with fewer records than it acknowledged. An observer
+ * may then hold the last copy.
+ */
+public final class ObserverFollower {
+    public enum Truncation {
+        /** Truncate, as Kafka does. */
+        DISCARD,
+        /** Save the records, then truncate. */
+        SAVE,
+        /** Save the records, keep the log and stop fetching, so that an operator can elect this replica. */
+        SAVE_AND_STOP
+    }
+
+    private static final int NO_EPOCH = -1;
+
+    private volatile int leaderEpoch = NO_EPOCH;
+    private boolean hasLeader;
+    /** Since this epoch, the broker has seen every leader take over from its predecessor in a clean election. */
+    private int cleanSinceEpoch;
+    private volatile int stoppedInEpoch = Integer.MIN_VALUE;
+    private volatile long lastFetchMs;
+
+    /**
+     * Call with every state of the partition, also while the local replica leads.
+     *
+     * @param recovering whether the controller has marked the election as unclean (KIP-704)
+     */
+    public synchronized void onPartitionState(int newEpoch, boolean newHasLeader, boolean recovering, long nowMs) {
+        if (newEpoch == leaderEpoch) return;
+        boolean succeedsDirectly = newEpoch == leaderEpoch + 1 && hasLeader && newHasLeader;
+        if (!succeedsDirectly || recovering) cleanSinceEpoch = newEpoch;
+        leaderEpoch = newEpoch;
+        hasLeader = newHasLeader;
+        lastFetchMs = nowMs;
+    }
+
+    /**
+     * Decides about records that the leader lacks.
+     *
+     * @param committed whether some are below the local high watermark
+     * @param lastEpoch the leader epoch at the end of the local log
+     * @param uncleanElection the topic's unclean.leader.election.enable
+     * @param explainedByCompaction whether the leader lacks whole epochs, but no offset; asked only when it matters
+     */
+    public synchronized Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
+                                                boolean uncleanElection, BooleanSupplier explainedByCompaction) {
+        if (!roles.isObserver(brokerId)) {
+            // It may have been an observer until just now.
+            return committed && roles.topic.isConfigured() ? Truncation.SAVE : Truncation.DISCARD;
+        }
+        if (committed) {
+            return uncleanElection || explainedByCompaction.getAsBoolean() ? Truncation.SAVE : Truncation.SAVE_AND_STOP;
+        }
+        // An observer's high watermark trails the leader's, so the records may have been acknowledged. They were not if
+        // every leader since came straight from the ISR. With ZooKeeper, a broker can stay there across a power loss.
+        boolean routine = lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch && !uncleanElection;
+        return routine && roles.topic.config.isKRaft() ? Truncation.DISCARD : Truncation.SAVE;
+    }
+
+    /** Records whether the replica has stopped fetching to keep its log. That ends with the leader epoch. */
+    public void setStopped(boolean stopped) {
+        stoppedInEpoch = stopped ? leaderEpoch : Integer.MIN_VALUE;
+    }
+
+    public boolean isStopped() {
+        return stoppedInEpoch == leaderEpoch;
+    }
+
+    /** The leader has answered a fetch without an error. */
+    public void onFetched(long nowMs) {
+        lastFetchMs = nowMs;
+    }
+
+    /** Whether the replica still follows the leader. A consumer would otherwise wait here, or read lost records. */
+    public boolean isFollowing(long nowMs, long maxSilenceMs) {
+        return !isStopped() && nowMs - lastFetchMs <= maxSilenceMs;
+    }
+}

@@ -1,0 +1,73 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.metadata.placement.UsableBroker;
+
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.Iterator;
+import java.util.List;
+
+/** Places new partitions: full replicas first, then observers. Kafka's own placer picks the brokers of either kind. */
+public final class ObserverPlacement {
+    public interface Placer {
+        /** Returns the replicas of each new partition. */
+        List<List<Integer>> place(List<UsableBroker> brokers, int replicasPerPartition);
+    }
+
+    /** The number of full replicas unless observer.count is set. */
+    private static final int DEFAULT_FULL_REPLICAS = 3;
+    /** With fewer, stopping one broker leaves no leader. */
+    private static final int MIN_FULL_REPLICAS = 2;
+
+    private final ObserverReplicas topic;
+    private final int replicationFactor;
+    private final List<UsableBroker> listed = new ArrayList<>();
+    private final List<UsableBroker> others = new ArrayList<>();
+
+    /** @param usable the brokers that are neither shutting down nor cordoned */
+    public ObserverPlacement(ObserverReplicas topic, Iterator<UsableBroker> usable, int replicationFactor) {
+        this.topic = topic;
+        this.replicationFactor = replicationFactor;
+        usable.forEachRemaining(broker -> (topic.contains(broker.id()) ? listed : others).add(broker));
+    }
+
+    /** Whether Kafka's placer is to treat all brokers alike, or to reject the replication factor in its own words. */
+    public boolean isLeftToKafka() {
+        if (listed.isEmpty() || replicationFactor > listed.size() + others.size()) return true;
+        // Observers lead while all other brokers are down. They do not take the place of brokers that are cordoned.
+        if (others.isEmpty()) return topic.config.brokers.keySet().stream().allMatch(topic::contains);
+        return others.stream().allMatch(UsableBroker::fenced);
+    }
+
+    /** Returns the replicas of each new partition. */
+    public List<List<Integer>> place(Placer placer) {
+        int wantedFull = topic.count == ObserverReplicas.OFF
+            ? DEFAULT_FULL_REPLICAS
+            : Math.max(MIN_FULL_REPLICAS, replicationFactor - topic.count);
+        int observers = Math.min(listed.size(), replicationFactor - Math.min(others.size(), wantedFull));
+        if (observers <= 0 || others.isEmpty()) return placer.place(others, replicationFactor);
+
+        Iterator<List<Integer>> tails = placer.place(observerBrokers(observers), observers).iterator();
+        List<List<Integer>> assignments = new ArrayList<>();
+        for (List<Integer> fullReplicas : placer.place(others, replicationFactor - observers)) {
+            List<Integer> replicas = new ArrayList<>(fullReplicas);
+            replicas.addAll(tails.next());
+            assignments.add(replicas);
+        }
+        return assignments;
+    }
+
+    /** Returns the live listed brokers, and as many fenced ones as it takes to have count. */
+    private List<UsableBroker> observerBrokers(int count) {
+        listed.sort(Comparator.comparing(UsableBroker::fenced));
+        List<UsableBroker> brokers = new ArrayList<>();
+        for (UsableBroker broker : listed) {
+            // Kafka's placer refuses to start on a fenced broker, because it expects the first replica to lead.
+            if (!broker.fenced() || brokers.size() < count) {
+                brokers.add(new UsableBroker(broker.id(), broker.rack(), false));
+            }
+        }
+        return brokers;
+    }
+}

@@ -1,0 +1,228 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.utils.ThreadUtils;
+import org.apache.kafka.common.utils.Utils;
+
+import java.io.File;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.Paths;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
+
+import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.TRUNCATE_EXISTING;
+import static java.nio.file.StandardOpenOption.WRITE;
+
+/**
+ * Saves records of one partition before they are truncated. The files are log segments named
+ * FROM.UNTIL.EPOCH.TOPICID.TOPIC-PARTITION.saved.log in the log directory itself, where Kafka neither loads nor deletes
+ * files.
+ *
+ * <p>The fetcher holds a lock that leadership changes need, so it only creates hard links. They take no space, and
+ * already outlive retention and reassignment. Kafka modifies a few segments in place; a background thread replaces the
+ * links to those with copies, and the truncation waits for it.
+ */
+public final class ObserverSavedRecords {
+    /** The log cannot be truncated yet. Try again later. */
+    public static final class InProgressException extends RuntimeException {
+        private static final long serialVersionUID = 1L;
+
+        InProgressException(TopicPartition partition) {
+            super("The records of " + partition + " are being saved", null, false, false);
+        }
+    }
+
+    public static final class Segment {
+        private final Path file;
+        private final long baseOffset;
+        private final long nextOffset;
+
+        public Segment(File file, long baseOffset, long nextOffset) {
+            this.file = file.toPath();
+            this.baseOffset = baseOffset;
+            this.nextOffset = nextOffset;
+        }
+    }
+
+    private static final String SUFFIX = ".saved.log";
+    private static final int MAX_TOPIC_LENGTH = 120;
+    /** One thread, so that two copies never claim the same free space. */
+    private static final Executor COPIER =
+        Executors.newSingleThreadExecutor(ThreadUtils.createThreadFactory("observer-saved-records", true));
+
+    // The header of a record batch.
+    private static final int LENGTH_POSITION = 8;
+    private static final int LOG_OVERHEAD = 12;
+    private static final int MAGIC_POSITION = 16;
+    private static final int LAST_OFFSET_DELTA_POSITION = 23;
+    private static final int HEADER_BYTES = 27;
+
+    private final TopicPartition partition;
+    private final Executor executor;
+    /** The background work and what it was started for, or null. */
+    private CompletableFuture<Void> work;
+    private List<Object> workFor;
+
+    public ObserverSavedRecords(TopicPartition partition) {
+        this(partition, COPIER);
+    }
+
+    ObserverSavedRecords(TopicPartition partition, Executor executor) {
+        this.partition = partition;
+        this.executor = executor;
+    }
+
+    /**
+     * Starts to save the records from an offset on. Idempotent.
+     *
+     * @param segments those with records at or after from, in order
+     * @param cut where Kafka will truncate first; not below from
+     * @param lastEpoch the leader epoch at the end of the log
+     * @param leaderEpoch the current one. A new one starts a new attempt
+     */
+    public synchronized void save(String topicId, List<Segment> segments, long from, long cut, int lastEpoch,
+                                  int leaderEpoch) throws IOException {
+        if (segments.isEmpty()) return;
+        Segment first = segments.get(0);
+        Segment last = segments.get(segments.size() - 1);
+        Path logDir = first.file.toAbsolutePath().getParent().getParent();
+        String topic = partition.topic().substring(0, Math.min(partition.topic().length(), MAX_TOPIC_LENGTH));
+        String name = topicId + "." + topic + "-" + partition.partition() + SUFFIX;
+        boolean linked = false;
+        Set<Object> modifiable = new HashSet<>();
+        for (Segment segment : segments) {
+            long start = Math.max(from, segment.baseOffset);
+            Path link = logDir.resolve(start + "." + segment.nextOffset + "." + lastEpoch + "." + name);
+            if (start < segment.nextOffset && !Files.exists(link)) {
+                Files.createLink(link, segment.file);
+                linked = true;
+            }
+            // Kafka truncates in place, at the cut and below, and appends to the last segment.
+            if (segment == first || segment == last || segment.baseOffset <= cut) modifiable.add(inode(segment.file));
+        }
+        List<Object> attempt = Arrays.asList(leaderEpoch, cut);
+        if (linked || !attempt.equals(workFor)) {
+            workFor = attempt;
+            String range = from + " to " + (last.nextOffset - 1);
+            work = CompletableFuture.runAsync(() -> complete(logDir, name, modifiable, range), executor);
+        }
+    }
+
+    /**
+     * Returns if the log may be truncated.
+     *
+     * @throws InProgressException if the background work has not ended
+     * @throws java.util.concurrent.CompletionException if it has failed
+     */
+    public synchronized void requireComplete() {
+        if (work == null) return;
+        if (!work.isDone()) throw new InProgressException(partition);
+        CompletableFuture<Void> done = work;
+        work = null;
+        workFor = null;
+        done.join();
+    }
+
+    /** Returns the saved files in a log directory. */
+    public static List<File> list(File logDir) {
+        File[] files = logDir.listFiles((dir, name) -> name.endsWith(SUFFIX));
+        return files == null ? Collections.emptyList() : Arrays.asList(files);
+    }
+
+    /** Returns the TOPICID.TOPIC-PARTITION in the name of a saved file. */
+    static String partitionOf(File saved) {
+        String name = saved.getName();
+        return name.substring(0, name.length() - SUFFIX.length()).replaceFirst("^\\d+\\.\\d+\\.-?\\d+\\.", "");
+    }
+
+    /** Also covers the links of an earlier attempt that a crash has interrupted. */
+    private void complete(Path logDir, String name, Set<Object> modifiable, String range) {
+        try {
+            List<Path> toCopy = new ArrayList<>();
+            for (File file : list(logDir.toFile())) {
+                if (!file.getName().endsWith("." + name)) continue;
+                try (FileChannel channel = FileChannel.open(file.toPath())) {
+                    channel.force(true);
+                }
+                if (modifiable.contains(inode(file.toPath()))) toCopy.add(file.toPath());
+            }
+            Utils.flushDir(logDir);
+            for (Path link : toCopy) {
+                replaceWithCopy(link);
+            }
+            ObserverConfig.LOG.warn("Saved offsets {} of {}, which the leader lacks, in {}", range, partition, logDir);
+        } catch (IOException e) {
+            ObserverConfig.LOG.error("Failed to save offsets {} of {} in {}", range, partition, logDir, e);
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static Object inode(Path file) throws IOException {
+        Object key = Files.readAttributes(file, BasicFileAttributes.class).fileKey();
+        if (key == null) throw new IOException("The file system of " + file + " does not identify hard links");
+        return key;
+    }
+
+    private static void replaceWithCopy(Path link) throws IOException {
+        String[] offsets = link.getFileName().toString().split("\\.");
+        Path temp = Paths.get(link + ".tmp");
+        try (FileChannel in = FileChannel.open(link);
+             FileChannel out = FileChannel.open(temp, CREATE, WRITE, TRUNCATE_EXISTING)) {
+            long position = positionOf(in, 0, Long.parseLong(offsets[0]));
+            long end = positionOf(in, position, Long.parseLong(offsets[1]));
+            requireSpace(link.toFile(), end - position);
+            while (position < end) {
+                long copied = in.transferTo(position, end - position, out);
+                if (copied == 0) throw new IOException(link + " ends at byte " + position + ", not " + end);
+                position += copied;
+            }
+            out.force(true);
+            Utils.atomicMoveWithFallback(temp, link);
+        } finally {
+            Files.deleteIfExists(temp);
+        }
+    }
+
+    /** A full disk would take the log directory offline. */
+    private static void requireSpace(File file, long bytes) throws IOException {
+        long reserve = Math.min(file.getTotalSpace() / 20, (1L << 30) + 100 * bytes);
+        if (file.getUsableSpace() < bytes + reserve) {
+            throw new IOException("Saving " + file + " requires " + (bytes + reserve) + " free bytes");
+        }
+    }
+
+    /** Returns the position of the first batch that reaches an offset, or else the end of the last complete batch. */
+    private static long positionOf(FileChannel segment, long startPosition, long offset) throws IOException {
+        ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
+        long size = segment.size();
+        long position = startPosition;
+        while (position + LOG_OVERHEAD < size) {
+            header.clear();
+            Utils.readFully(segment, header, position);
+            int length = header.getInt(LENGTH_POSITION);
+            long next = position + LOG_OVERHEAD + length;
+            // A preallocated segment ends with zeros.
+            if (length <= 0 || next > size) break;
+            // Before format 2, a batch begins with its last offset.
+            int delta = header.get(MAGIC_POSITION) < 2 ? 0 : header.getInt(LAST_OFFSET_DELTA_POSITION);
+            if (header.getLong(0) + delta >= offset) break;
+            position = next;
+        }
+        return position;
+    }
+}
