@@ -25,16 +25,16 @@ public final class ObserverFollower {
     private volatile int leaderEpoch = NO_EPOCH;
     private boolean hasLeader;
     /** Since this epoch, the broker has seen every leader take over from its predecessor in a clean election. */
-    private int cleanSinceEpoch;
+    private volatile int cleanSinceEpoch;
     private volatile int stoppedInEpoch = Integer.MIN_VALUE;
     private volatile long lastFetchMs;
 
     /**
-     * Call with every state of the partition, also while the local replica leads.
+     * Call with every state of the partition, also while the local replica leads, under the partition's write lock.
      *
      * @param recovering whether the controller has marked the election as unclean (KIP-704)
      */
-    public synchronized void onPartitionState(int newEpoch, boolean newHasLeader, boolean recovering, long nowMs) {
+    public void onPartitionState(int newEpoch, boolean newHasLeader, boolean recovering, long nowMs) {
         if (newEpoch == leaderEpoch) return;
         boolean succeedsDirectly = newEpoch == leaderEpoch + 1 && hasLeader && newHasLeader;
         if (!succeedsDirectly || recovering) cleanSinceEpoch = newEpoch;
@@ -51,8 +51,8 @@ public final class ObserverFollower {
      * @param uncleanElection the topic's unclean.leader.election.enable
      * @param explainedByCompaction whether the leader lacks whole epochs, but no offset; asked only when it matters
      */
-    public synchronized Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
-                                                boolean uncleanElection, BooleanSupplier explainedByCompaction) {
+    public Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
+                                   boolean uncleanElection, BooleanSupplier explainedByCompaction) {
         if (!roles.isObserver(brokerId)) {
             // It may have been an observer until just now.
             return committed && roles.topic.isConfigured() ? Truncation.SAVE : Truncation.DISCARD;

@@ -2,7 +2,6 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.utils.ThreadUtils;
 import org.apache.kafka.common.utils.Utils;
 
 import java.io.File;
@@ -62,8 +61,11 @@ public final class ObserverSavedRecords {
     private static final String SUFFIX = ".saved.log";
     private static final int MAX_TOPIC_LENGTH = 120;
     /** One thread, so that two copies never claim the same free space. */
-    private static final Executor COPIER =
-        Executors.newSingleThreadExecutor(ThreadUtils.createThreadFactory("observer-saved-records", true));
+    private static final Executor COPIER = Executors.newSingleThreadExecutor(work -> {
+        Thread thread = new Thread(work, "observer-saved-records");
+        thread.setDaemon(true);
+        return thread;
+    });
 
     // The header of a record batch.
     private static final int LENGTH_POSITION = 8;

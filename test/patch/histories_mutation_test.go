@@ -35,7 +35,7 @@ func TestRandomHistoriesKillMutants(t *testing.T) {
 		{name: "an observer joins a healthy ISR", brokerHook: "ADMISSION", violates: "OBSERVER_JOINED"},
 		{name: "an observer stays in the ISR", brokerHook: "EVICTION", violates: "STUCK_OBSERVER"},
 		{name: "an observer follows a shorter log", brokerHook: "LATCH", violates: "OBSERVER_CUT"},
-		{name: "an observer keeps the leadership", brokerHook: "EVICTION", violates: "STUCK_HANDOVER"},
+		{name: "an observer keeps the leadership", controllerHook: "leader", violates: "STUCK_HANDOVER"},
 		{name: "an observer is demoted at once", brokerHook: "HOLD", violates: "OBSERVER_FLAPS"},
 		{name: "a routine leader change saves records", brokerHook: "SUCCESSION", violates: "NEEDLESS_SAVE"},
 		{name: "the RPO has no bound", brokerHook: "WRITE_GATE", violates: "MAX_LAG_EXCEEDED"},
