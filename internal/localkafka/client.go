@@ -86,7 +86,8 @@ func (c *Cluster) AuthOpts() []kgo.Opt {
 	return []kgo.Opt{kgo.SASL(plain.Auth{User: Admin, Pass: c.Spec.Users[Admin]}.AsMechanism())}
 }
 
-// Admin returns a shared admin client, which is closed with the cluster. It avoids paused brokers.
+// Admin returns a shared admin client, which is closed with the cluster. It avoids brokers that are paused or
+// cut off.
 func (c *Cluster) Admin() (*kadm.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,6 +112,9 @@ type adminConn struct {
 func (c adminConn) Write(p []byte) (int, error) {
 	if !c.broker.Responsive() {
 		return 0, fmt.Errorf("broker %d is paused or stopped: %w", c.broker.ID, net.ErrClosed)
+	}
+	if c.broker.link != nil && c.broker.link.isCut.Load() {
+		return 0, fmt.Errorf("broker %d is cut off: %w", c.broker.ID, net.ErrClosed)
 	}
 	return c.Conn.Write(p)
 }

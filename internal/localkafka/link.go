@@ -1,10 +1,13 @@
 package localkafka
 
 import (
+	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -26,6 +29,8 @@ type link struct {
 	isCut atomic.Bool
 	delay atomic.Int64 // one-way latency in nanoseconds
 	rate  atomic.Int64 // bits per second towards the broker, 0 for no limit
+	// onlyPort, if nonzero, is the only TCP port whose packets pass.
+	onlyPort atomic.Int64
 }
 
 // CanLink returns nil if this machine supports Spec.Linked, which requires root, ip(8) and /dev/net/tun.
@@ -44,13 +49,13 @@ func newLink() (*link, error) {
 	// A random name and subnet keep the links of concurrent clusters apart.
 	n := rand.IntN(1 << 14)
 	id := fmt.Sprintf("%x-%x", os.Getpid(), n)
-	net := fmt.Sprintf("10.%d.%d", 192+n>>8, n&0xff)
+	subnet := fmt.Sprintf("10.%d.%d", 192+n>>8, n&0xff)
 	l := &link{
 		namespace: "lab-" + id,
 		near:      "ln" + id,
 		far:       "lf" + id,
-		nearAddr:  net + ".1",
-		farAddr:   net + ".2",
+		nearAddr:  subnet + ".1",
+		farAddr:   subnet + ".2",
 	}
 	for _, name := range []string{l.near, l.far} {
 		end, err := openTUN(name)
@@ -96,7 +101,7 @@ func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
 	go func() {
 		for p := range inFlight {
 			time.Sleep(time.Until(p.due))
-			if !l.isCut.Load() {
+			if l.passes(p.data) {
 				_, _ = to.Write(p.data) // a failed write is packet loss
 			}
 		}
@@ -122,12 +127,27 @@ func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
 	}
 }
 
+// passes reports whether the link delivers an IP packet now.
+func (l *link) passes(packet []byte) bool {
+	if l.isCut.Load() {
+		return false
+	}
+	port := uint16(l.onlyPort.Load())
+	if port == 0 {
+		return true
+	}
+	// The TCP header follows that of IPv4, which has its length in words (RFC 791), and begins with the two ports.
+	tcp := packet[min(len(packet), 4*int(packet[0]&0xf)):]
+	return len(tcp) >= 4 && (binary.BigEndian.Uint16(tcp) == port || binary.BigEndian.Uint16(tcp[2:]) == port)
+}
+
 // attach assigns the node's address, and its namespace if it is behind the link.
 func (l *link) attach(n *Node, behind bool) {
 	n.host = l.nearAddr
 	if behind {
 		n.host = l.farAddr
 		n.prefix = l.execPrefix()
+		n.link = l
 	}
 }
 
@@ -156,6 +176,26 @@ func ip(args string) error {
 // reset or ICMP error.
 func (c *Cluster) SetPartitioned(cut bool) error {
 	return c.onLink(func(l *link) { l.isCut.Store(cut) })
+}
+
+// SetOutboundBlocked drops the packets of all connections that Spec.Linked opens, or lets them pass again. The broker
+// then reaches neither leaders nor controllers, but still serves clients.
+func (c *Cluster) SetOutboundBlocked(blocked bool) error {
+	return c.onLink(func(l *link) {
+		port := 0
+		if blocked {
+			port = c.byID[c.Spec.Linked].Port
+		}
+		l.onlyPort.Store(int64(port))
+	})
+}
+
+// DialLocally connects to a node from its own side of the link, like a client in the same site.
+func (c *Cluster) DialLocally(ctx context.Context, network, addr string) (net.Conn, error) {
+	if c.Spec.Linked != 0 && addr == c.byID[c.Spec.Linked].Addr() {
+		return dialInNamespace(ctx, "/var/run/netns/"+c.link.namespace, network, addr)
+	}
+	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
 // SetBandwidth limits the bandwidth toward Spec.Linked, in bits per second. Zero removes the limit.

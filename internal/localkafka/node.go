@@ -31,6 +31,7 @@ type Node struct {
 	quorumPort int // combined nodes only
 	host       string
 	prefix     []string // command prefix, e.g. ip netns exec
+	link       *link    // nil unless the node is behind it
 	classpath  []string
 	java       string
 	flags      []string

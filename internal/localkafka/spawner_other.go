@@ -3,7 +3,9 @@
 package localkafka
 
 import (
+	"context"
 	"errors"
+	"net"
 	"os"
 )
 
@@ -11,6 +13,10 @@ import (
 func dropFileOverride() error { return errors.New("the lab needs Linux") }
 
 func openTUN(string) (*os.File, error) { return nil, errors.New("links between brokers need Linux") }
+
+func dialInNamespace(context.Context, string, string, string) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
+}
 
 // IsolateCPU requires Linux.
 func (*Cluster) IsolateCPU(int32) error { return errors.ErrUnsupported }
