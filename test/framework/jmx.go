@@ -38,7 +38,8 @@ func (f Fixture) startJMXClient() *jmxClient {
 	return &jmxClient{in: in, out: bufio.NewReader(out)}
 }
 
-// Gauge reads an MBean of a cluster with Spec.JMX. A name without a domain is a gauge of ReplicaManager.
+// Gauge reads an MBean of a cluster with Spec.JMX. A name without a domain is one of ReplicaManager. For a
+// meter, such as IsrExpandsPerSec, it returns the total count.
 func (f Fixture) Gauge(t require.TestingT, broker int32, name string) int64 {
 	require.NotNil(t, f.jmx, "set Spec.JMX")
 	if !strings.Contains(name, ":") {

@@ -3,10 +3,12 @@ package framework
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/localkafka"
@@ -44,6 +46,26 @@ func (f Fixture) Defaults(t require.TestingT, broker int32) map[string]*string {
 		values[c.Name] = c.Value
 	}
 	return values
+}
+
+// ObserverState returns the observer.state.* entries of a broker, without that prefix.
+func (f Fixture) ObserverState(broker int32) map[string]string {
+	f.Helper()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		ResourceName: fmt.Sprint(broker),
+		ConfigNames:  []string{"observer.state"},
+	}}
+	resp, err := req.RequestWith(f.Context(), f.Broker(broker))
+	require.NoError(f, err)
+	require.NoError(f, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+	state := map[string]string{}
+	for _, c := range resp.Resources[0].Configs {
+		require.True(f, c.ReadOnly, c.Name)
+		state[strings.TrimPrefix(c.Name, "observer.state.")] = *c.Value
+	}
+	return state
 }
 
 // Create creates a topic with one partition. Each setting is NAME=VALUE.
@@ -100,14 +122,23 @@ func (f Fixture) AwaitLeader(topic string, leader int32) {
 	})
 }
 
-// Reassign changes the replicas of a topic's only partition, and waits until the reassignment has ended.
+// Reassign gives all partitions of a topic these replicas, and waits until the reassignment has ended.
 func (f Fixture) Reassign(topic string, replicas ...int32) {
 	f.Helper()
-	resp, err := f.Admin.AlterPartitionAssignments(f.Context(), kadm.AlterPartitionAssignmentsReq{topic: {0: replicas}})
+	var req kadm.AlterPartitionAssignmentsReq
+	var partitions kadm.TopicsSet
+	described, err := f.Admin.ListTopics(f.Context(), topic)
+	require.NoError(f, err)
+	require.NoError(f, described.Error())
+	for partition := range described[topic].Partitions {
+		req.Assign(topic, partition, replicas)
+		partitions.Add(topic, partition)
+	}
+	resp, err := f.Admin.AlterPartitionAssignments(f.Context(), req)
 	require.NoError(f, err)
 	require.NoError(f, resp.Error())
 	f.Await("the reassignment ends", func(t *assert.CollectT) {
-		ongoing, err := f.Admin.ListPartitionReassignments(f.Context(), kadm.TopicsSet{topic: {0: {}}})
+		ongoing, err := f.Admin.ListPartitionReassignments(f.Context(), partitions)
 		require.NoError(t, err)
 		require.Empty(t, ongoing[topic])
 	})

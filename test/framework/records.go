@@ -55,6 +55,8 @@ func (f Fixture) Produce(client *kgo.Client, topic, key string, size int) error 
 // Traffic writes up to 20 records a second, with keys 0, 1, 2 and so on.
 type Traffic struct {
 	Acknowledged atomic.Int64
+	// LongestWait is the longest time in nanoseconds that a write has taken, with the client's retries.
+	LongestWait atomic.Int64
 	// Stop waits for the write in flight. It also runs when the test ends.
 	Stop func()
 }
@@ -75,10 +77,12 @@ func (f Fixture) StartTraffic(topic string, size int) *Traffic {
 	})
 	writer.Go(func() {
 		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+			began := time.Now()
 			err := f.Produce(client, topic, fmt.Sprint(w.Acknowledged.Load()), size)
 			if f.Context().Err() != nil || !assert.NoError(f, err, "write to %s", topic) {
 				return
 			}
+			w.LongestWait.Store(max(w.LongestWait.Load(), int64(time.Since(began))))
 			w.Acknowledged.Add(1)
 		}
 	})

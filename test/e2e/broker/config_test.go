@@ -18,7 +18,8 @@ func requireRefused(f framework.Fixture, key, value, reason string) {
 func testInvalidConfigs(f framework.Fixture) {
 	requireRefused(f, "observer.broker.id", "3", "Unknown key")
 	requireRefused(f, "observer.topics", ".*", "Unknown key")
-	requireRefused(f, "observer.promotion", "always", "Expected none")
+	requireRefused(f, "observer.promotion", "sometimes", "Expected none")
+	requireRefused(f, "observer.max.lag.ms", "999", "Expected 1000")
 	resp, err := f.Admin.AlterBrokerConfigs(f.Context(),
 		[]kadm.AlterConfig{{Name: "observer.broker.ids", Value: new("3")}}, 1)
 	require.NoError(f, err)
@@ -33,9 +34,6 @@ func testStaticConfig(f framework.Fixture) {
 }
 
 // testLegacyAlterConfigs uses the request that replaces all cluster defaults. ids is the current list of observers.
-//
-// In KRaft mode, delete no topic before it: setting min.insync.replicas writes a ClearElrRecord, and a restarting
-// 4.1.0 broker fails to replay that record after the creation and deletion of a topic.
 func testLegacyAlterConfigs(f framework.Fixture, ids string) {
 	// With ELR, Kafka itself refuses a request that omits this key.
 	configs := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("1")}}

@@ -1,12 +1,17 @@
 package broker
 
 import (
+	"context"
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
@@ -98,4 +103,27 @@ func testSave(f framework.Fixture) {
 		size += info.Size()
 	}
 	f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 1, "ObserverSavedBytes": size})
+
+	f.Subtest("ClientsSeeSavedRecords", func(f framework.Fixture) {
+		want := map[string]string{"generation": fmt.Sprint(release.Generation)}
+		assert.Equal(f, want, f.ObserverState(1))
+		want["saved"+strings.TrimSuffix(l.Suffix, ".saved.log")] = fmt.Sprint(size)
+		assert.Equal(f, want, f.ObserverState(3))
+	})
+	f.Subtest("ConsumersLeaveDivergedObserver", func(f framework.Fixture) {
+		// The observer would answer with records that the leader has lost.
+		require.ErrorIs(f, f.Fetch(3, l.Topic, framework.Kept), kerr.NotLeaderForPartition)
+
+		f.Write(l.Topic, 3)
+		ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
+		defer cancel()
+		consumer := f.Client(kgo.ConsumeTopics(l.Topic), kgo.Rack(localkafka.Rack(3)))
+		read := 0
+		for read < framework.Kept+3 {
+			fetches := consumer.PollFetches(ctx)
+			require.NoError(f, fetches.Err())
+			read += fetches.NumRecords()
+		}
+		require.Equal(f, framework.Kept+3, read)
+	})
 }

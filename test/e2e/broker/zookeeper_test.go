@@ -24,18 +24,22 @@ func TestZooKeeper(t *testing.T) {
 	f.Set("observer.broker.ids", "3")
 	f.Subtest("InvalidConfigs", testInvalidConfigs)
 	f.Subtest("KRaftOnlyConfigs", func(f framework.Fixture) {
-		for _, key := range []string{"observer.racks", "observer.count", "observer.topic.orders.broker.ids"} {
-			requireRefused(f, key, "1", "Requires KRaft")
+		for _, key := range []string{
+			"observer.racks", "observer.count", "observer.lease.ms", "observer.topic.orders.broker.ids",
+		} {
+			requireRefused(f, key, "1000", "Requires KRaft")
 		}
 	})
 	f.Subtest("LegacyAlterConfigs", func(f framework.Fixture) { testLegacyAlterConfigs(f, "3") })
 	f.Subtest("PreferredElection", testPreferredElection)
-	f.Subtest("AddedObserverLeavesISR", func(f framework.Fixture) {
-		f.Create("added", []int32{1, 2})
-		f.Write("added", 3)
-		f.Reassign("added", 1, 2, 3)
-		f.AwaitLogLine(1, "[Partition added-0 broker=1] Shrinking ISR")
-		f.AwaitISR("added", 1, 2)
+	f.Subtest("AddedObserverSkipsISR", func(f framework.Fixture) {
+		testAddedObserver(f, "added", 3, func() { f.Reassign("added", 1, 2, 3) })
+	})
+	f.Subtest("ObserverThatReplacesAReplicaLeavesISR", func(f framework.Fixture) {
+		f.Create("replaced", []int32{1, 2})
+		f.Write("replaced", 3)
+		f.Reassign("replaced", 1, 3)
+		f.AwaitISR("replaced", 1)
 	})
 	f.Subtest("Save", testSave)
 }
