@@ -185,17 +185,22 @@ func TestObservers(t *testing.T) {
 		return view(at, history.Partition{Leader: leader, ISR: isr})
 	}
 	isr := func(at float64, isr ...int32) history.Event { return led(at, 1, isr...) }
+	with := func(at float64, replicas []int32, isr ...int32) history.Event {
+		return view(at, history.Partition{Leader: 1, ISR: isr, Replicas: replicas})
+	}
 	added := func(at float64, isr ...int32) history.Event { // a reassignment has added broker 5
-		return view(at, history.Partition{Leader: 1, ISR: isr, Replicas: []int32{1, 2, 4, 5}})
+		return with(at, []int32{1, 2, 4, 5}, isr...)
 	}
 	controlled := func(by int32, e history.Event) history.Event {
 		e.View.Controller = by
 		return e
 	}
 	for _, tc := range []struct {
-		name    string
-		history history.History
-		holds   bool
+		name       string
+		history    history.History
+		hold       float64
+		addsAtOnce bool
+		holds      bool
 	}{
 		{
 			name:    "stays out",
@@ -235,6 +240,38 @@ func TestObservers(t *testing.T) {
 		{
 			name:    "stays too long",
 			history: history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(1200, 1, 2, 4)},
+			holds:   false,
+		},
+		{
+			name:    "is held after a full replica has returned",
+			history: history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(3000, 1, 2, 4)},
+			hold:    2000,
+			holds:   true,
+		},
+		{
+			name:    "stays after the hold",
+			history: history.History{config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), isr(3200, 1, 2, 4)},
+			hold:    2000,
+			holds:   false,
+		},
+		{
+			name:    "is held although no full replica was missing",
+			history: history.History{config(1, true, 4), isr(50, 1, 2, 4), isr(90, 1, 2, 3, 4), isr(1200, 1, 2, 3, 4)},
+			hold:    2000,
+			holds:   false,
+		},
+		{
+			name: "is held although the list has changed",
+			history: history.History{
+				config(1, true, 4), isr(50, 1, 4), isr(90, 1, 2, 4), config(100, true, 3, 4), isr(1200, 1, 2, 4),
+			},
+			hold:  2000,
+			holds: false,
+		},
+		{
+			name:    "leads during the hold",
+			history: history.History{config(1, true, 4), led(50, 4, 4), led(90, 4, 1, 2, 4), led(1200, 4, 1, 2, 4)},
+			hold:    2000,
 			holds:   false,
 		},
 		{
@@ -291,6 +328,23 @@ func TestObservers(t *testing.T) {
 			holds: true,
 		},
 		{
+			name: "joins although it replaces nothing",
+			history: history.History{
+				config(1, false, 4, 5), with(50, []int32{1, 2, 4}, 1, 2), added(60, 1, 2), added(90, 1, 2, 5),
+			},
+			addsAtOnce: true,
+			holds:      false,
+		},
+		{
+			name: "joins to replace a replica",
+			history: history.History{
+				config(1, false, 4, 5), with(50, []int32{1, 2, 4}, 1, 2), added(60, 1, 2), added(90, 1, 2, 5),
+				with(900, []int32{1, 2, 5}, 1, 2),
+			},
+			addsAtOnce: true,
+			holds:      true,
+		},
+		{
 			name: "added, and joins again",
 			history: history.History{
 				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(900, 1, 2), added(950, 1, 2, 5),
@@ -312,7 +366,7 @@ func TestObservers(t *testing.T) {
 		{name: "nothing listed", history: history.History{isr(50, 1, 2)}, holds: false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			f := Observers(tc.history, topic, 2, 1000)
+			f := Observers(tc.history, topic, ObserverRules{MinISR: 2, Window: 1000, Hold: tc.hold, AddsAtOnce: tc.addsAtOnce})
 			require.Equal(t, tc.holds, f.Holds(), f.Detail)
 		})
 	}

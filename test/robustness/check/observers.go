@@ -11,20 +11,34 @@ import (
 // OutOfISR is the rule that Observers checks.
 const OutOfISR = "observers are in the ISR only while the others are too few for min.insync.replicas"
 
+// ObserverRules are the parameters of [Observers]. Times are in milliseconds.
+type ObserverRules struct {
+	MinISR int
+	// Window is the time that each leader has to remove an observer, or to hand off leadership if it is the observer.
+	Window float64
+	// Hold postpones the window of a promoted follower after a missing full replica has returned.
+	Hold float64
+	// AddsAtOnce forbids an added observer to join, unless its reassignment also removes a replica.
+	AddsAtOnce bool
+}
+
 // Observers checks the ISR membership of observers in topic. An observer may join only through automatic promotion,
-// while the other members number fewer than minISR. Once they suffice, each leader has window milliseconds to remove
-// the observer, or to hand off leadership if it is the observer.
+// while the other members number fewer than MinISR. Once they suffice, it must leave.
 //
 // Partitions with replicas only on observers are exempt. A replica added by a reassignment may join once.
-func Observers(h history.History, topic string, minISR int, window float64) Finding {
+func Observers(h history.History, topic string, rules ObserverRules) Finding {
 	c := observerChecker{
-		minISR:   minISR,
-		window:   window,
-		found:    violations{rule: OutOfISR},
-		down:     map[int32]bool{},
-		previous: map[partition]history.Sample{},
-		surplus:  map[replica]float64{},
-		added:    map[replica]bool{},
+		ObserverRules: rules,
+		found:         violations{rule: OutOfISR},
+		down:          map[int32]bool{},
+		previous:      map[partition]history.Sample{},
+		finalReplicas: map[partition][]int32{},
+		holds:         map[partition]hold{},
+		surplus:       map[replica]float64{},
+		added:         map[replica]bool{},
+	}
+	for _, s := range h.Samples(topic) {
+		c.finalReplicas[partition{s.Topic, s.ID}] = s.Replicas
 	}
 	for _, e := range h {
 		switch {
@@ -44,7 +58,7 @@ func Observers(h history.History, topic string, minISR int, window float64) Find
 	if c.samples == 0 {
 		c.found.add("no partition with an observer was sampled")
 	}
-	return c.found.finding("%d samples, observers joined %d times, %.1f s to leave", c.samples, c.joined, window/1000)
+	return c.found.finding("%d samples, observers joined %d times, %.1f s to leave", c.samples, c.joined, c.Window/1000)
 }
 
 type replica struct {
@@ -52,18 +66,25 @@ type replica struct {
 	broker int32
 }
 
+// hold keeps observers in an ISR until a time, as long as the list is the same.
+type hold struct {
+	observers []int32
+	until     float64
+}
+
 // observerChecker is the state of [Observers] at one point of the history. Times are in milliseconds.
 type observerChecker struct {
-	minISR int
-	window float64
+	ObserverRules
+	finalReplicas map[partition][]int32
 
 	config       history.Config
 	configuredAt float64
 	down         map[int32]bool
 	previous     map[partition]history.Sample
+	holds        map[partition]hold
 	// surplus has the time since which an observer could have been removed from the ISR.
 	surplus map[replica]float64
-	// added has the replicas that have not joined since a reassignment added them.
+	// added has the replicas that may still join because a reassignment has added them.
 	added map[replica]bool
 
 	found   violations
@@ -90,12 +111,18 @@ func (c *observerChecker) checkSample(s history.Sample, controller int32) {
 		c.samples++
 	}
 
+	stayed := len(lo.Intersect(c.full(s.ISR), last.ISR))
+	if seen && c.config.Promote && stayed < c.MinISR && stayed < len(c.full(s.ISR)) {
+		c.holds[p] = hold{observers: c.config.Observers, until: s.From + c.Hold}
+	}
+
 	// Shrinking the ISR requires a live leader and controller.
-	removable := len(c.full(s.ISR)) >= c.minISR && c.up(s.Leader) && c.up(controller)
+	removable := len(c.full(s.ISR)) >= c.MinISR && c.up(s.Leader) && c.up(controller)
 	for _, id := range c.config.Observers {
 		r := replica{partition: p, broker: id}
 		if seen && slices.Contains(s.Replicas, id) && !slices.Contains(last.Replicas, id) {
-			c.added[r] = true
+			removesNothing := lo.Every(c.finalReplicas[p], last.Replicas)
+			c.added[r] = !c.AddsAtOnce || !removesNothing
 		}
 		if !s.InISR(id) {
 			delete(c.surplus, r)
@@ -117,7 +144,7 @@ func (c *observerChecker) checkSample(s history.Sample, controller int32) {
 // checkJoin checks an observer that is in the ISR of s, but not in that of last.
 func (c *observerChecker) checkJoin(r replica, last, s history.Sample) {
 	c.joined++
-	tooFew := min(len(c.full(s.ISR)), len(c.full(last.ISR))) < c.minISR
+	tooFew := min(len(c.full(s.ISR)), len(c.full(last.ISR))) < c.MinISR
 	promoted := c.config.Promote && tooFew
 	if !promoted && !c.added[r] {
 		c.found.add("%v: observer %d joined at %.0f ms, ISR %v after %v", r.partition, r.broker, s.At, s.ISR, last.ISR)
@@ -131,7 +158,10 @@ func (c *observerChecker) checkStay(r replica, last, s history.Sample) {
 		since = max(s.From, c.configuredAt)
 		c.surplus[r] = since
 	}
-	if s.From > since+c.window {
+	if held := c.holds[r.partition]; r.broker != s.Leader && slices.Equal(held.observers, c.config.Observers) {
+		since = max(since, held.until)
+	}
+	if s.From > since+c.Window {
 		c.found.add("%v: observer %d is still in the ISR %v at %.0f ms, the others are enough since %.0f ms",
 			r.partition, r.broker, s.ISR, s.At, since)
 	}

@@ -98,7 +98,7 @@ func (e *Evaluation) checkInvariants(expected []string) {
 		check.WritesResume(h, outageLimit),
 	)
 	if !e.Plan.TextFile {
-		findings = append(findings, check.Observers(h, topic, e.Plan.MinISR, e.Plan.demotionWindow()))
+		findings = append(findings, check.Observers(h, topic, e.Plan.observerRules()))
 	}
 	for _, f := range findings {
 		if f.Violated() && slices.Contains(expected, f.Rule) {
@@ -192,14 +192,19 @@ func (o *Outcome) measure(name string, ms, bound float64) {
 	}
 }
 
-// demotionWindow returns the milliseconds an observer may take to leave the ISR: the shrink interval
-// (replica.lag.time.max.ms / 2) plus 3 s.
-func (p Plan) demotionWindow() float64 {
+// observerRules returns the rules of the plan's generation of the patch. An observer has the shrink interval
+// (replica.lag.time.max.ms / 2) plus 3 s to leave the ISR.
+func (p Plan) observerRules() check.ObserverRules {
 	lag, err := strconv.Atoi(p.Settings["replica.lag.time.max.ms"])
 	if err != nil {
 		lag = 10000
 	}
-	return float64(lag)/2 + 3000
+	rules := check.ObserverRules{MinISR: p.MinISR, Window: float64(lag)/2 + 3000}
+	if p.Generation >= 3 {
+		rules.Hold = float64(lag)
+		rules.AddsAtOnce = true
+	}
+	return rules
 }
 
 // measureUntil records the time until all partitions satisfied cond, and fails if one never did.
