@@ -66,7 +66,7 @@ update: build
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 	$(MAKE) build GO_COMMAND=$(GO) # again, because the binary embeds outputs.lock and the pages
 
-## bench: how long builds, status, watch, switchover and the broker's observer check take
+## bench: how long builds, status, watch, switchover, protect and the broker's observer check take
 bench: build gradle
 	ci/bench $(TOOL) $(GO)
 	ci/bench-watch $(TOOL) $(GO)
@@ -74,6 +74,8 @@ bench: build gradle
 	$(GO) test -timeout 1h -count 1 -v -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'
 	@grep 'partitions led from' bin/switchover.log
+	$(GO) test -timeout 1h -count 1 -v -run TestProtectLatency ./test/bench/protect -measure >bin/protect.log
+	@grep -e '^|' -e '^The bound' -e 'SKIP' bin/protect.log
 
 ## docs: the pages as a site with search, in bin/site; a broken link is an error
 docs:

@@ -82,7 +82,7 @@ func summarize(out io.Writer, results []result, took time.Duration) bool {
 // leftTo has the headings for tests that are skipped on purpose, by reason.
 var leftTo = map[string]string{
 	tier.OnlyInAll: "Left to 'make test-all':",
-	tier.OnRequest: "Left to 'make evidence':",
+	tier.OnRequest: "Left to 'make evidence' or 'make bench':",
 }
 
 // printSkipped names the tests that are left to another command, and gives the reason for every other skip.
