@@ -1,6 +1,7 @@
 package fakekafka
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -77,9 +78,43 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 				}
 			}
 		}
+		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeBroker && r.ResourceName != "" {
+			out.Configs = append(out.Configs, c.describeState(r)...)
+		}
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
+}
+
+// describeState is ObserverState.describe.
+func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.DescribeConfigsResponseResourceConfig {
+	id, _ := strconv.Atoi(r.ResourceName)
+	b := c.broker(int32(id))
+	selected := slices.Contains(r.ConfigNames, "observer.state")
+	if slices.Contains(c.spec.Stateless, b.id) || len(r.ConfigNames) > 0 && !selected {
+		return nil
+	}
+	var entries []kmsg.DescribeConfigsResponseResourceConfig
+	add := func(name, value string) {
+		entries = append(entries, kmsg.DescribeConfigsResponseResourceConfig{
+			Name:     "observer.state." + name,
+			Value:    &value,
+			ReadOnly: true,
+			Source:   kmsg.ConfigSourceDefaultConfig,
+		})
+	}
+	if selected {
+		add("generation", "3")
+	}
+	for p := range c.partitions() {
+		if bytes := b.saved[p]; bytes > 0 && !c.dirFailed(p, b.id) {
+			add(fmt.Sprintf("saved.%x.%.120s-%d", p.topic.id, p.topic.name, p.index), strconv.Itoa(bytes))
+		}
+		if p.Leader == b.id && c.refusal(p) != "" {
+			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), c.refusal(p))
+		}
+	}
+	return entries
 }
 
 func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
@@ -141,7 +176,8 @@ func alterResource(values map[string]string, r kmsg.IncrementalAlterConfigsReque
 // The grammars of ObserverConfig and ThrottledReplicaListValidator.
 var (
 	observerSetting = regexp.MustCompile(`^observer\.(topic\.[\w.-]+\.)?(broker\.ids= *(\d+ *(, *\d+ *)*)?|` +
-		`racks=[^\[\]]*|count=\d{1,4}|promotion=(none|under-min-isr|under-replicated))$`)
+		`racks=[^\[\]]*|count=\d{1,4}|promotion=(none|under-min-isr|under-replicated|always)|` +
+		`(max\.lag|lease)\.ms=(-1|[1-9]\d{3,8}))$`)
 	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)
 )
 

@@ -120,7 +120,7 @@ func (c *Cluster) describeCluster(to route, req *kmsg.DescribeClusterRequest) km
 	resp.ClusterID = clusterID
 	resp.ControllerID = to.broker
 	for _, b := range c.brokers {
-		if !b.fenced || req.IncludeFencedBrokers && c.spec.Release >= "4.0" {
+		if !b.fenced || req.IncludeFencedBrokers && !b.unregistered && c.spec.Release >= "4.0" {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
 				NodeID:   b.id,
 				Host:     host,

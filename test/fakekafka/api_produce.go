@@ -56,7 +56,7 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 	if !oneBatch || !numberedFromZero {
 		return none, kerr.InvalidRecord
 	}
-	if all && c.underMinISR(p) {
+	if all && (c.underMinISR(p) || c.refusal(p) != "") {
 		return none, kerr.NotEnoughReplicas
 	}
 	l := p.logs[p.Leader]

@@ -11,8 +11,9 @@
 //	client := kafka.NewClient(c)
 //
 // The model is deterministic and has no background activity: when a method or request returns, sessions have expired,
-// metadata has propagated and followers have caught up, unless they are paused or throttled. Only throttles and
-// timestamps read the clock, so it works with testing/synctest. Methods panic on an unknown node, topic or partition.
+// metadata has propagated and followers have caught up, unless they are paused or throttled; observer.max.lag.ms and
+// observer.lease.ms have run out. Only throttles, timestamps and the hold after a promotion read the clock, so it works
+// with testing/synctest. Methods panic on an unknown node, topic or partition.
 package fakekafka
 
 import (
@@ -47,6 +48,8 @@ type Spec struct {
 	LogDirs int
 	// ObserverFile is the content of observer.ids on every node.
 	ObserverFile []int32
+	// Stateless brokers do not answer observer.state, as before generation 3. They still follow its rules.
+	Stateless []int32
 }
 
 // Cluster is a simulated cluster. It implements kafka.Transport and is safe for concurrent use.
@@ -65,6 +68,7 @@ type Cluster struct {
 	written     int
 	producers   int64
 	throttledAt time.Time // when a replica last had to wait for its quota; zero if none does
+	holdEnds    time.Time // when the first hold of an observer ends; zero if there is none
 }
 
 // node is a broker, a controller or both.
@@ -73,6 +77,10 @@ type node struct {
 	rack    string
 	port    int32
 	configs map[string]string
+
+	unregistered bool
+	// saved has the bytes of saved records, by partition.
+	saved map[*partition]int
 
 	running    bool
 	serving    bool // the running process has registered, which needs a quorum
@@ -110,6 +118,11 @@ type partition struct {
 	topic *topic
 	index int32
 	logs  []*log // by broker id; nil where the broker has none
+
+	// held are the observers that the broker heldBy keeps in the ISR until heldUntil.
+	held      []int32
+	heldBy    int32
+	heldUntil time.Time
 }
 
 // New returns a running cluster without topics. The static min.insync.replicas is 2.
@@ -137,6 +150,7 @@ func New(spec Spec) *Cluster {
 			running: true,
 			serving: true,
 			configs: map[string]string{},
+			saved:   map[*partition]int{},
 			quotas:  map[string]time.Time{},
 		}
 		c.nodes[b.id] = b
@@ -215,10 +229,11 @@ func (c *Cluster) Records(topic string, partition, broker int32) []segment.Recor
 	return records
 }
 
-// lock acquires the mutex, lets throttled replicas use the time that has passed, and returns the unlock function.
+// lock acquires the mutex, lets throttles and holds use the time that has passed, and returns the unlock function.
 func (c *Cluster) lock() (unlock func()) {
 	c.mu.Lock()
-	if !c.throttledAt.IsZero() && time.Now().After(c.throttledAt) {
+	passed := func(t time.Time) bool { return !t.IsZero() && time.Now().After(t) }
+	if passed(c.throttledAt) || passed(c.holdEnds) {
 		c.replicateAll()
 	}
 	return c.mu.Unlock

@@ -38,18 +38,41 @@ func TestPromotionPolicies(t *testing.T) {
 		{name: "under-replicated", afterOneLoss: []int32{1, 2, 4}, afterTwoLosses: []int32{1, 4}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c := newCluster(fakekafka.Spec{})
-			c.SetDefault("observer.topic.orders.promotion", tc.name)
-			c.Kill(3)
-			assert.Equal(t, tc.afterOneLoss, c.Partition("orders", 0).ISR)
-			c.Kill(2)
-			assert.Equal(t, tc.afterTwoLosses, c.Partition("orders", 0).ISR)
-			acknowledged := len(c.Write("orders", 1)) == 1
-			assert.Equal(t, len(tc.afterTwoLosses) >= 2, acknowledged)
-			c.Start(2, 3)
-			assert.Equal(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR)
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(fakekafka.Spec{})
+				c.SetDefault("observer.topic.orders.promotion", tc.name)
+				c.Kill(3)
+				assert.Equal(t, tc.afterOneLoss, c.Partition("orders", 0).ISR)
+				c.Kill(2)
+				assert.Equal(t, tc.afterTwoLosses, c.Partition("orders", 0).ISR)
+				acknowledged := len(c.Write("orders", 1)) == 1
+				assert.Equal(t, len(tc.afterTwoLosses) >= 2, acknowledged)
+				c.Start(2, 3)
+				assert.Subset(t, c.Partition("orders", 0).ISR, tc.afterTwoLosses, "the hold")
+				time.Sleep(31 * time.Second)
+				assert.Equal(t, []int32{1, 2, 3}, c.Partition("orders", 0).ISR)
+			})
 		})
 	}
+}
+
+func TestStretchedPromotion(t *testing.T) {
+	newStretched := func(key, observers string) *fakekafka.Cluster {
+		c := fakekafka.New(fakekafka.Spec{Racks: []string{"east", "west", "east", "west"}})
+		c.SetDefault(key, observers)
+		c.SetDefault("observer.promotion", "under-replicated")
+		return c
+	}
+	c := newStretched("observer.broker.ids", "3,4")
+	c.CreateTopic("orders", 1, 1, 2, 3, 4)
+	c.Kill(2)
+	assert.Equal(t, []int32{1, 3, 4}, c.Partition("orders", 0).ISR, "4 restores its rack, although 3 was faster")
+
+	c = newStretched("observer.racks", "west")
+	c.CreateTopic("orders", 1, 1, 3, 2, 4)
+	c.Kill(4)
+	c.Unregister(4)
+	assert.Equal(t, []int32{1, 3}, c.Partition("orders", 0).ISR, "2 does not stand in for a former observer")
 }
 
 func TestTruncationGuard(t *testing.T) {

@@ -34,6 +34,8 @@ var topicDefaults = map[string]string{
 var brokerDefaults = map[string]string{
 	minISRKey:                                  "2",
 	uncleanKey:                                 "false",
+	"replica.fetch.wait.max.ms":                "500",
+	"metadata.max.idle.interval.ms":            "500",
 	"replica.lag.time.max.ms":                  "30000",
 	"default.replication.factor":               "3",
 	"offsets.topic.replication.factor":         "3",
@@ -83,7 +85,10 @@ func (c *Cluster) TopicConfigs(topic string) map[string]string {
 type settings struct {
 	listed     []int32
 	configured bool // there is an observer list, possibly empty
+	byRack     bool
 	promotion  string
+	bounded    bool // observer.max.lag.ms
+	leased     bool // observer.lease.ms
 	minISR     int
 	unclean    bool
 	compact    bool
@@ -111,7 +116,13 @@ func (c *Cluster) resolveSettings(t *topic) {
 	t.compact = strings.Contains(value(cleanupKey), "compact")
 
 	override := "observer.topic." + t.name + "."
-	t.promotion = cmp.Or(c.defaults[override+"promotion"], c.defaults["observer.promotion"])
+	setting := func(name, unset string) string {
+		return cmp.Or(c.defaults[override+name], c.defaults["observer."+name], unset)
+	}
+	t.promotion = setting("promotion", "none")
+	t.bounded = setting("max.lag.ms", "-1") != "-1"
+	t.leased = setting("lease.ms", "-1") != "-1"
+	t.byRack = false
 	t.listed = c.spec.ObserverFile
 	t.configured = c.spec.ObserverFile != nil
 	for _, scope := range []string{"observer.", override} {
@@ -122,15 +133,17 @@ func (c *Cluster) resolveSettings(t *topic) {
 		}
 		t.listed = nil
 		t.configured = true
+		t.byRack = len(splitList(racks)) > 0
 		for _, b := range c.brokers {
-			if slices.Contains(splitList(ids), strconv.Itoa(int(b.id))) || slices.Contains(splitList(racks), b.rack) {
+			inRack := !b.unregistered && slices.Contains(splitList(racks), b.rack)
+			if inRack || slices.Contains(splitList(ids), strconv.Itoa(int(b.id))) {
 				t.listed = append(t.listed, b.id)
 			}
 		}
 	}
 }
 
-// excludeListed is ObserverReplicas.exclude: the replicas that are not listed, or all if there are none.
+// excludeListed is ObserverReplicas.fullReplicasOrAll: the replicas that are not listed, or all if there are none.
 func (s *settings) excludeListed(replicas []int32) []int32 {
 	if others := lo.Without(replicas, s.listed...); len(others) > 0 {
 		return others

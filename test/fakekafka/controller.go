@@ -46,6 +46,10 @@ func (c *Cluster) removeFromISR(p *partition, broker int32) {
 func (c *Cluster) register(b *node) {
 	b.serving = true
 	b.fenced = false
+	if b.unregistered {
+		b.unregistered = false
+		c.applyConfigs()
+	}
 	for p := range c.partitions() {
 		if l := p.logs[b.id]; l != nil {
 			l.stoppedIn = none
@@ -202,7 +206,7 @@ func (c *Cluster) Reassign(topic string, partition int32, replicas ...int32) err
 // reassign is ReplicationControlManager.changePartitionReassignment. Like upstream, it keeps the adding or removing
 // replicas of an ongoing reassignment if the new one has none.
 func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
-	valid := len(target) > 0 && len(lo.Uniq(target)) == len(target) && lo.EveryBy(target, c.isBroker)
+	valid := len(target) > 0 && len(lo.Uniq(target)) == len(target) && lo.EveryBy(target, c.isRegistered)
 	switch {
 	case p == nil:
 		return kerr.UnknownTopicOrPartition
@@ -220,9 +224,21 @@ func (c *Cluster) reassign(p *partition, target []int32) *kerr.Error {
 	if adding := lo.Without(target, p.Replicas...); len(adding) > 0 {
 		next.Adding = slices.Sorted(slices.Values(adding))
 	}
+	next.Adding = lo.Without(next.Adding, p.topic.addedAtOnce(p.Replicas, target)...)
 	c.commit(p, next, onlineElection)
 	c.replicate(p)
 	return nil
+}
+
+func (c *Cluster) isRegistered(id int32) bool { return c.isBroker(id) && !c.broker(id).unregistered }
+
+// addedAtOnce is ObserverRoles.observersAddedAtOnce.
+func (s *settings) addedAtOnce(current, target []int32) []int32 {
+	firstUnderBound := s.bounded && !lo.Some(current, s.listed)
+	if !lo.Every(target, current) || lo.Every(s.listed, target) || firstUnderBound {
+		return nil
+	}
+	return lo.Intersect(lo.Without(target, current...), s.listed)
 }
 
 // cancelReassignment is ReplicationControlManager.cancelPartitionReassignment.

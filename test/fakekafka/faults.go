@@ -54,6 +54,13 @@ func (c *Cluster) Start(ids ...int32) {
 	}
 }
 
+// Unregister removes the registration of a stopped broker, as kafka-cluster.sh does. Its replicas stay assigned.
+func (c *Cluster) Unregister(broker int32) {
+	defer c.lock()()
+	c.broker(broker).unregistered = true
+	c.applyConfigs()
+}
+
 // Pause stops the fetchers of brokers until [Cluster.Resume] or a restart. The brokers keep serving requests.
 func (c *Cluster) Pause(brokers ...int32) { c.setPaused(brokers, true) }
 
@@ -93,6 +100,7 @@ func (c *Cluster) ReplaceDisk(brokers ...int32) {
 	defer c.lock()()
 	for _, id := range brokers {
 		c.broker(id).crashed = true // the clean shutdown marker is gone as well
+		clear(c.broker(id).saved)
 		for p := range c.partitions() {
 			p.logs[id] = nil
 		}

@@ -10,6 +10,7 @@ import (
 
 func (c *Cluster) replicateAll() {
 	c.throttledAt = time.Time{}
+	c.holdEnds = time.Time{}
 	for p := range c.partitions() {
 		c.replicate(p)
 	}
@@ -29,7 +30,7 @@ func (c *Cluster) replicate(p *partition) {
 		}
 		leader := p.logs[p.Leader]
 		leader.assignEpoch(p.LeaderEpoch, leader.end)
-		observers, promoteBelow := p.roles()
+		observers, promoteBelow := c.roles(p)
 		for _, id := range p.Replicas {
 			if l := p.logs[id]; l != nil {
 				l.caughtUp = id == p.Leader || c.follow(p, id, slices.Contains(observers, id))
@@ -60,7 +61,7 @@ func (c *Cluster) applyAssignment(p *partition) {
 }
 
 // roles returns the observers (rule 3), and the ISR size below which they join (rule 5).
-func (p *partition) roles() (observers []int32, promoteBelow int) {
+func (c *Cluster) roles(p *partition) (observers []int32, promoteBelow int) {
 	t := p.topic
 	original := 0
 	target := 0
@@ -70,18 +71,19 @@ func (p *partition) roles() (observers []int32, promoteBelow int) {
 		if listed && !adding {
 			observers = append(observers, id)
 		}
-		if !listed && !adding {
+		full := !listed && !(t.byRack && c.broker(id).unregistered)
+		if full && !adding {
 			original++
 		}
-		if !listed && !slices.Contains(p.Removing, id) {
+		if full && !slices.Contains(p.Removing, id) {
 			target++
 		}
 	}
 	full := min(original, target)
 	switch {
-	case target == 0:
+	case lo.Every(t.listed, lo.Without(p.Replicas, p.Removing...)):
 		return nil, 0
-	case full < t.minISR:
+	case full < t.minISR || t.promotion == "always":
 		return observers, math.MaxInt
 	case t.promotion == "under-replicated":
 		return observers, full
@@ -91,23 +93,75 @@ func (p *partition) roles() (observers []int32, promoteBelow int) {
 	return observers, 0
 }
 
-// proposeISR returns the leader's next AlterPartition request (rules 4 to 6), or nil.
+// lagTimeMax is replica.lag.time.max.ms.
+const lagTimeMax = 30 * time.Second
+
+// proposeISR returns the leader's next AlterPartition request (ObserverIsr), or nil. One that repeats the ISR makes the
+// controller replace an observer that leads.
 func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) []int32 {
+	fullInISR := lo.Without(p.ISR, observers...)
+	standingIn := len(fullInISR) < promoteBelow
 	for _, id := range p.Replicas {
-		ready := !slices.Contains(p.ISR, id) && c.online(p, id) && p.logs[id].caughtUp
-		admitted := !slices.Contains(observers, id) || len(p.ISR) < promoteBelow
-		if ready && admitted {
+		if slices.Contains(p.ISR, id) || !c.online(p, id) || !p.logs[id].caughtUp {
+			continue
+		}
+		observer := slices.Contains(observers, id)
+		if !observer && standingIn && promoteBelow != math.MaxInt {
+			p.held = observers
+			p.heldBy = p.Leader
+			p.heldUntil = time.Now().Add(lagTimeMax)
+		}
+		if !observer || len(p.ISR) < promoteBelow || standingIn && c.restoresRack(p, id) {
 			return append(slices.Clone(p.ISR), id)
 		}
 	}
 	if slices.ContainsFunc(p.ISR, p.lags) {
 		return slices.DeleteFunc(slices.Clone(p.ISR), p.lags)
 	}
-	surplus := lo.Filter(p.ISR, func(id int32, _ int) bool { return slices.Contains(observers, id) })
-	if len(surplus) > 0 && len(p.ISR)-len(surplus) >= max(p.topic.minISR, promoteBelow) {
-		return lo.Without(p.ISR, lo.Without(surplus, p.Leader)...)
+	surplus := lo.Without(lo.Intersect(p.ISR, observers), p.Leader)
+	if len(surplus) > 0 && len(fullInISR) >= max(p.topic.minISR, promoteBelow) && !c.holds(p, observers) {
+		return lo.Without(p.ISR, surplus...)
+	}
+	if slices.Contains(observers, p.Leader) && !lo.Every(p.topic.listed, p.ISR) {
+		return p.ISR
 	}
 	return nil
+}
+
+// restoresRack reports whether the observer's rack has a full replica, but no member of the ISR.
+func (c *Cluster) restoresRack(p *partition, observer int32) bool {
+	rack := c.broker(observer).rack
+	inRack := func(id int32) bool { return rack != "" && !c.broker(id).unregistered && c.broker(id).rack == rack }
+	full := lo.Without(p.Replicas, slices.Concat(p.topic.listed, p.Adding)...)
+	return slices.ContainsFunc(full, inRack) && !slices.ContainsFunc(p.ISR, inRack)
+}
+
+// holds reports whether the leader still keeps the observers in the ISR, and if so schedules the end of that.
+func (c *Cluster) holds(p *partition, observers []int32) bool {
+	if p.heldBy != p.Leader || !slices.Equal(p.held, observers) || time.Now().After(p.heldUntil) {
+		return false
+	}
+	if c.holdEnds.IsZero() || p.heldUntil.Before(c.holdEnds) {
+		c.holdEnds = p.heldUntil
+	}
+	return true
+}
+
+// refusal returns the setting for which the leader refuses acks=all (ObserverWriteGate), or "".
+func (c *Cluster) refusal(p *partition) string {
+	if !p.topic.leased && !p.topic.bounded {
+		return ""
+	}
+	observers, _ := c.roles(p)
+	silent := func(id int32) bool { return id != p.Leader && !c.fetching(p, id) }
+	caughtUp := func(id int32) bool { return !silent(id) && p.logs[id] != nil && p.logs[id].caughtUp }
+	switch {
+	case p.topic.leased && !c.hasQuorum() && slices.ContainsFunc(observers, silent):
+		return "observer.lease.ms"
+	case p.topic.bounded && len(observers) > 0 && !slices.ContainsFunc(observers, caughtUp):
+		return "observer.max.lag.ms"
+	}
+	return ""
 }
 
 func (p *partition) lags(broker int32) bool {
@@ -158,6 +212,7 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 		compacted := p.topic.compact && epochEnd >= l.highWatermark
 		if observer && committed && !compacted && !p.topic.unclean {
 			l.stoppedIn = p.LeaderEpoch
+			c.broker(broker).saved[p] = lo.SumBy(l.from(offset), func(b *batch) int { return len(b.raw) })
 			return false
 		}
 		l.truncate(offset)

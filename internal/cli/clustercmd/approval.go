@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 )
@@ -34,12 +35,15 @@ const (
 )
 
 // approve runs the safety check on a plan that the command has printed. It refuses to endanger records of an online
-// replica, and asks before it endangers an offline one. It returns the losses that the operator accepts. The command
-// must stop unless proceed is set.
+// replica or to stop writes through observer.max.lag.ms, and asks before it endangers an offline replica. It returns
+// the losses that the operator accepts. The command must stop unless proceed is set.
 func (a *approval) approve(
 	ctx context.Context, env *cmdutil.Env, s *kafka.Snapshot, p safety.Plan,
 ) (accepted []safety.Loss, proceed bool, err error) {
 	losses, err := safety.Review(s, p, false)
+	if err == nil {
+		err = operate.CheckMaxLag(s, s.Observers.With(p.Config))
+	}
 	if err != nil {
 		fmt.Fprintln(env.Out, refusalNotice)
 		return nil, false, err

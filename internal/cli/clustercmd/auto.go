@@ -8,7 +8,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -26,58 +28,102 @@ var policies = map[string]kafka.Policy{
 	"on":               kafka.UnderMinISR,
 	"under-min-isr":    kafka.UnderMinISR,
 	"under-replicated": kafka.UnderReplicated,
+	"always":           kafka.Always,
 }
 
 var policyText = map[kafka.Policy]string{
 	kafka.Manual:          "off: fail over manually with " + advice.Step{Kind: advice.Promote}.String(),
 	kafka.UnderMinISR:     "on: observers join when an ISR is smaller than min.insync.replicas",
 	kafka.UnderReplicated: "on: observers join when an ISR is smaller than the number of full replicas",
+	kafka.Always:          "always: observers stay in the ISRs, and acks=all waits for them",
+}
+
+// limitFlag is a duration that can be "off", which is 0. It implements pflag.Value.
+type limitFlag kafka.Value[time.Duration]
+
+func (*limitFlag) Type() string { return "duration" }
+
+func (f *limitFlag) String() string {
+	if !f.Known {
+		return ""
+	}
+	return f.Value.String()
+}
+
+func (f *limitFlag) Set(text string) error {
+	limit, err := time.ParseDuration(text)
+	valid := err == nil && kafka.MinLimit <= limit && limit <= kafka.MaxLimit && limit%time.Millisecond == 0
+	if !valid && text != "off" {
+		return errors.New("expected off, or whole milliseconds from 1s to 277h, such as 10s")
+	}
+	*f = limitFlag(kafka.Known(limit))
+	return nil
 }
 
 type autoOptions struct {
 	connection
 	approval
-	topics []string
-	racks  []string
+	topics  []string
+	racks   []string
+	request operate.SettingsRequest
 }
 
 // NewAuto returns the auto command.
 func NewAuto(env *cmdutil.Env) *cobra.Command {
 	var o autoOptions
 	cmd := &cobra.Command{
-		Use:   "auto [on | off | POLICY] [--rack RACK] [--topic TOPIC]",
-		Short: "Show or set automatic promotion of observers",
-		Long: `Show or set observer.promotion, which decides when caught-up observers join an ISR. They leave once enough
-full replicas are back in sync.
+		Use:   "auto [on | off | POLICY] [--max-lag DURATION] [--lease DURATION] [--topic TOPIC]",
+		Short: "Show or set automatic promotion, the RPO bound and the lease",
+		Long: `Show or set what brokers do by themselves. What you do not name stays as it is.
+
+The policy (observer.promotion) decides when caught-up observers join an ISR. They leave replica.lag.time.max.ms
+after enough full replicas are back in sync.
 
   none (off)           failover is manual, with 'observer-patch promote'
   under-min-isr (on)   when the ISR is smaller than min.insync.replicas
   under-replicated     when the ISR is smaller than the number of full replicas
+  always               for maintenance with tools that wait for a full ISR; acks=all waits for the observers
 
 Under any policy, all observers join a partition that has fewer full replicas than min.insync.replicas.
-A topic's own policy overrides the cluster default until 'observer-patch reset' removes it.
 
-Requires DESCRIBE_CONFIGS on the cluster, and ALTER_CONFIGS to change the setting.`,
+--max-lag (observer.max.lag.ms) bounds the RPO: leaders refuse acks=all while no observer has caught up within that
+time. Choose more than replica.fetch.wait.max.ms plus two round trips. With one observer, restarting it stops writes.
+
+--lease (observer.lease.ms, requires KRaft) fences an isolated leader: it refuses acks=all once it has heard from
+neither the controllers nor all of its observers for that long. Losing the quorum and one observer then stops writes.
+metadata.max.idle.interval.ms=0 on the controllers stops the lease's clock: then losing the observer is enough.
+
+A topic's own setting overrides the cluster default until 'observer-patch reset' removes it.
+
+Requires the ACLs of 'observer-patch status', and ALTER_CONFIGS on the cluster to change a setting.`,
 		Example: `  observer-patch auto on --bootstrap-server kafka-1:9092
-  observer-patch auto under-replicated --topic payments`,
+  observer-patch auto under-replicated --topic payments
+  observer-patch auto --max-lag 10s --lease 9s
+  observer-patch auto --max-lag off --topic clickstream`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && policies[args[0]] == "" {
-				return fmt.Errorf("expected on, off, none, under-min-isr or under-replicated, found %s", strings.Join(args, " "))
+				return fmt.Errorf("expected on, off, none, under-min-isr, under-replicated or always, found %s",
+					strings.Join(args, " "))
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runAuto(cmd.Context(), env, &o, args)
+			if len(args) == 1 {
+				o.request.Promotion = policies[args[0]]
+			}
+			return runAuto(cmd.Context(), env, &o)
 		},
 	}
 	o.connection.addFlags(cmd.Flags())
 	o.approval.addFlags(cmd.Flags())
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
 	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
+	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "bound of the RPO, such as 10s, or off")
+	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "how long an isolated leader accepts writes, or off")
 	return cmd
 }
 
-func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []string) error {
+func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions) error {
 	client, s, err := o.connectToChange(ctx, env)
 	if err != nil {
 		return err
@@ -98,32 +144,18 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 			return err
 		}
 	}
-	on := false
-	if len(args) == 1 {
-		on = policies[args[0]] != kafka.Manual
-		s, err = o.setPolicy(ctx, env, client, s, topics, policies[args[0]])
+	changes := o.request != operate.SettingsRequest{}
+	if changes {
+		s, err = o.apply(ctx, env, client, s, topics)
 		if err != nil || o.dryRun {
 			return err
 		}
 	}
-	if s.Observers.Unknown || len(args) == 0 && len(s.Missing) > 0 {
+	if s.Observers.Unknown || !changes && len(s.Missing) > 0 {
 		return errors.New(strings.Join(s.Missing, "; "))
 	}
-	shown := topics
-	if len(topics) == 0 {
-		inherits := func(topic string) bool { return s.Observers.Own(topic).Promotion == "" }
-		shown = append([]string{kafka.ClusterDefault}, slices.DeleteFunc(s.Observers.Overrides(), inherits)...)
-	}
-	var lines []string
-	for _, topic := range shown {
-		policy := s.Observers.Of(topic).Promotion
-		subject := "automatic promotion"
-		if topic != kafka.ClusterDefault {
-			subject += " of " + topic
-		}
-		on = on || policy != kafka.Manual
-		lines = append(lines, subject+" is "+policyText[policy])
-	}
+	lines, on := describeSettings(&s.Observers, topics)
+	on = on || o.request.Promotion != "" && o.request.Promotion != kafka.Manual
 	if err := operate.CheckPatched(s); err != nil && on {
 		return err
 	}
@@ -131,23 +163,64 @@ func runAuto(ctx context.Context, env *cmdutil.Env, o *autoOptions, args []strin
 	if on && risk != "" {
 		lines = append(lines, risk)
 	}
-	lines = append(lines, operate.Uncovered(s, topics)...)
-	_, err = fmt.Fprintln(env.Out, strings.Join(lines, "\n"))
-	return err
+	printLines(env, slices.Concat(lines, operate.Uncovered(s, topics), operate.SettingCosts(s, topics)))
+	return nil
 }
 
-// setPolicy returns a snapshot in which the brokers have applied the policy, unless this is a dry run.
-func (o *autoOptions) setPolicy(
-	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, topics []string, policy kafka.Policy,
-) (*kafka.Snapshot, error) {
-	if s.Observers.Unknown {
-		return nil, errors.New(strings.Join(s.Missing, "; "))
+// describeSettings has a line for each setting of the topics or, if there are none, for the defaults and all overrides.
+// promotes reports whether any of their policies is on.
+func describeSettings(o *kafka.Observers, topics []string) (lines []string, promotes bool) {
+	add := func(setting kafka.Setting, name string, describe func(kafka.ObserverSettings) string) {
+		shown := topics
+		if len(topics) == 0 {
+			overriding := lo.Filter(o.Overrides(), func(topic string, _ int) bool { return o.Sets(topic, setting) })
+			shown = append([]string{kafka.ClusterDefault}, overriding...)
+		}
+		for _, topic := range shown {
+			subject := name
+			if topic != kafka.ClusterDefault {
+				subject += " of " + topic
+			}
+			lines = append(lines, subject+" is "+describe(o.Of(topic)))
+		}
 	}
-	p := operate.PlanPolicy(topics, policy)
+	add(kafka.SettingPromotion, "automatic promotion", func(s kafka.ObserverSettings) string {
+		promotes = promotes || s.Promotion != kafka.Manual
+		return policyText[s.Promotion]
+	})
+	add(kafka.SettingMaxLag, "the RPO bound", func(s kafka.ObserverSettings) string {
+		return describeLimit(s.MaxLag.Value, "acks=all is refused while no observer has caught up within that time")
+	})
+	add(kafka.SettingLease, "the lease", func(s kafka.ObserverSettings) string {
+		return describeLimit(s.Lease.Value, "an isolated leader refuses acks=all after that time")
+	})
+	return lines, promotes
+}
+
+func describeLimit(limit time.Duration, effect string) string {
+	if limit == 0 {
+		return "off"
+	}
+	return limit.String() + ": " + effect
+}
+
+// apply returns the snapshot with the configuration that the brokers have applied, unless this is a dry run.
+func (o *autoOptions) apply(
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, topics []string,
+) (*kafka.Snapshot, error) {
+	p, err := operate.PlanSettings(s, topics, o.request)
+	if err != nil {
+		return nil, err
+	}
+	after := *s
+	after.Observers = s.Observers.With(p.Config)
 	if o.dryRun {
 		for _, key := range slices.Sorted(maps.Keys(p.Config)) {
-			fmt.Fprintf(env.Out, "%s: %s -> %s\n", key, cmp.Or(s.Observers.Configs[key], "not set"), policy)
+			const unset = "not set"
+			fmt.Fprintf(env.Out, "%s: %s -> %s\n", key, cmp.Or(s.Observers.Configs[key], unset),
+				lo.FromPtrOr(p.Config[key], unset))
 		}
+		printLines(env, operate.SettingCosts(&after, topics))
 	}
 	accepted, proceed, err := o.approve(ctx, env, s, p)
 	if !proceed {
@@ -156,5 +229,13 @@ func (o *autoOptions) setPolicy(
 	if err := safety.Apply(ctx, client, p, accepted); err != nil {
 		return nil, err
 	}
-	return safety.AwaitConfig(ctx, client, p.Config)
+	applied, err := safety.AwaitConfig(ctx, client, p.Config)
+	if err != nil {
+		return nil, err
+	}
+	// The costs depend on the logs, which only the first snapshot has. Unpatched brokers show only in the second.
+	after.Observers = applied.Observers
+	after.Brokers = applied.Brokers
+	after.Missing = applied.Missing
+	return &after, nil
 }

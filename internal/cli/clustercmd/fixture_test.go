@@ -134,6 +134,9 @@ func (c console) follow(outcome clustercmd.Outcome, goal advice.Goal) {
 			c.Start(step.Targets.Brokers...)
 		case advice.StopBrokers:
 			c.Stop(step.Targets.Brokers...)
+		case advice.RestartBrokers:
+			c.Stop(step.Targets.Brokers...)
+			c.Start(step.Targets.Brokers...)
 		default:
 			args := step.Args(advice.Connection{})
 			require.NotEmpty(c.t, args, "cannot perform %s", step)

@@ -3,6 +3,7 @@ package clustercmd_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,7 +31,21 @@ func fakeKafka(ts *testscript.TestScript, neg bool, args []string) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(2, "orders"), kfake.ClusterID("fake"))
 	ts.Check(err)
 	ts.Defer(c.Close)
+	reportGeneration(c)
 	ts.Setenv("KAFKA", strings.Join(c.ListenAddrs(), ","))
+}
+
+// reportGeneration makes the brokers answer observer.state like patched ones.
+func reportGeneration(c *kfake.Cluster) {
+	c.ControlKey(kmsg.DescribeConfigs.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		req := r.(*kmsg.DescribeConfigsRequest)
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "observer.state.generation", Value: new("3")}},
+		}}
+		return resp, nil, len(req.Resources) == 1 && slices.Contains(req.Resources[0].ConfigNames, "observer.state")
+	})
 }
 
 // fakeKRaft is like fakeKafka, but with racks, a controller quorum and cluster defaults: kraft [KEY=VALUE]...
@@ -44,6 +59,7 @@ func fakeKRaft(ts *testscript.TestScript, _ bool, args []string) {
 		kfake.ClusterID("fake"), kfake.BrokerConfigs(configs))
 	ts.Check(err)
 	ts.Defer(c.Close)
+	reportGeneration(c)
 	ts.Check(errors.Join(c.MoveTopicPartition("orders", 0, 0), c.MoveTopicPartition("orders.racks", 0, 0)))
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	ts.Check(err)

@@ -79,7 +79,7 @@ func (o *moveOptions) move(
 	progress.Clear()
 	if err != nil {
 		return false, advice.Errorf(
-			"%w. Submitted reassignments continue in Kafka. %s to finish the move, or run %s; both remove the throttle",
+			"%w. Submitted copies continue in Kafka. %s to finish the move and remove the throttle, or run %s",
 			operate.Interruption(err), again, advice.Step{Kind: advice.CancelReassignment})
 	}
 	if len(r.Moves) > 0 {

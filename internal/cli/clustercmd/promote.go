@@ -227,6 +227,7 @@ func printCost(env *cmdutil.Env, c operate.Cost) {
 	line(c.LeaderChanges, "leadership moves on %s")
 	line(c.NoObserver, "no observer on %s: all brokers that hold a replica are on the list")
 	line(c.Deferred, "nothing changes yet on %s: too few full replicas are in sync")
+	line(c.Maintenance, "observers stay in the ISR of %s: the promotion policy is always")
 	line(c.Permanent, "observers stay in the ISR of %s: there are fewer full replicas than min.insync.replicas")
 }
 

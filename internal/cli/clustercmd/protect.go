@@ -41,6 +41,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
   observer-patch protect clickstream --count 0`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.request.Count.Known = cmd.Flags().Changed("count")
+			o.request.Unthrottled = o.throttle == 0
 			return o.report(env, func(env *cmdutil.Env) error { return runProtect(cmd.Context(), env, &o) })
 		},
 	}

@@ -3,11 +3,13 @@ package clustercmd_test
 import (
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/tier"
 )
@@ -93,5 +95,45 @@ func TestProtectDoesNotUndoAnotherMove(t *testing.T) {
 		c.run(exit.Done, "protect --all")
 		c.requireReplicas("orders", 5, 2, 3, 4)
 		assert.Empty(t, c.TopicConfigs("orders"))
+	})
+}
+
+// Kafka reports no reassignment for an added observer.
+func TestProtectResumesTheCopyOfAnObserver(t *testing.T) {
+	for _, line := range []string{"protect --all", "protect --all --throttle 0"} {
+		withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
+			c.Pause(4)
+			c.run(exit.Failed, line, "0% of")
+			assert.Empty(t, c.Partition("orders", 0).Adding)
+			throttle := c.TopicConfigs("orders")
+			c.run(exit.Failed, line, "0% of")
+			assert.Equal(t, throttle, c.TopicConfigs("orders"))
+
+			time.AfterFunc(time.Minute, func() { c.Resume(4) })
+			c.run(exit.Done, line, "1 partition moved")
+			assert.Len(t, c.Records("orders", 0, 4), 5)
+			assert.Empty(t, c.TopicConfigs("orders"))
+		})
+	}
+}
+
+func TestProtectKeepsTwoFullReplicas(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 4, 5}, func(c *incident) {
+		c.SetDefault("min.insync.replicas", "1")
+		c.run(exit.Done, "protect --all --count 2", "default.replication.factor=4")
+		c.requireReplicas("orders", 1, 2, 4, 5)
+	})
+}
+
+func TestProtectAvoidsCordonedBrokers(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 3}, func(c *incident) {
+		c.SetBrokerConfig(4, "cordoned.log.dirs", "*")
+		c.SetBrokerConfig(5, "cordoned.log.dirs", "*")
+		steps := c.steps(c.advised(exit.Failed, "status"), advice.Repair)
+		assert.Equal(t, advice.Uncordon, steps[0].Kind)
+		c.runReadOnly(exit.Refused, "protect --all", "cordoned brokers 4 and 5")
+		c.SetBrokerConfig(5, "cordoned.log.dirs", "")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		c.requireReplicas("orders", 1, 2, 3, 5)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -39,7 +40,8 @@ becomes the topics' policy. Observers always go last, and one is removed only on
 
 Replication is throttled until the end. Throttles that others have set are never changed. If this command is
 interrupted, the reassignment continues in Kafka: run the same command again to finish it, or use --cancel.
-Interrupt a running reassign or protect before you cancel, or it submits its moves again.
+Interrupt a running reassign or protect before you cancel, or it submits its moves again. Kafka adds an observer
+at once, so --cancel cannot take it back: its copy continues, under the throttle unless you pass --throttle 0.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of
 'observer-patch status'.`,
@@ -99,7 +101,13 @@ func runCancel(ctx context.Context, env *cmdutil.Env, o *reassignOptions, topics
 	if !proceed {
 		return err
 	}
-	mover := operate.Mover{Client: client, Topics: r.Topics, Accepted: accepted}
+	mover := operate.Mover{
+		Client:   client,
+		Before:   s,
+		Topics:   r.Topics,
+		Rate:     o.throttle * humanize.MByte,
+		Accepted: accepted,
+	}
 	if err := mover.Cancel(ctx, r); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
 )
@@ -22,8 +23,7 @@ func TestForeignThrottlesStay(t *testing.T) {
 			c.run(exit.Failed, "protect --all", "9000000 bytes/s on broker 4", "Run the same command again")
 			c.Stop(3)
 			c.Write("orders", 10)
-			c.run(exit.Done, "reassign --cancel", "1 move cancelled", "Another tool's throttle stays on orders")
-			c.requireReplicas("orders", 1, 2, 3)
+			c.run(exit.Done, "reassign --cancel --throttle 0", "Another tool's throttle stays on orders")
 			assert.Equal(t, list, c.TopicConfigs("orders")[kafka.ThrottledReplicas])
 			assert.Equal(t, "9000000", c.BrokerConfigs(4)[kafka.FollowerRateKey])
 		})
@@ -38,12 +38,38 @@ func TestReassignCancelKeepsTheRateThatAnotherTopicNeeds(t *testing.T) {
 		}
 		c.Pause(4)
 		c.run(exit.Failed, "protect --all --observer 4")
-		c.run(exit.Done, "reassign --cancel orders")
+		c.run(exit.Done, "reassign --cancel orders --throttle 0")
 		assert.Empty(t, c.TopicConfigs("orders"))
 		assert.Equal(t, "0:04", c.TopicConfigs("payments")[kafka.ThrottledReplicas])
 		assert.Equal(t, "050000000", c.BrokerConfigs(4)[kafka.FollowerRateKey])
+		c.Resume(4)
 		c.run(exit.Done, "reassign --cancel")
 		assert.Empty(t, c.BrokerConfigs(4))
+	})
+}
+
+func TestReassignCancelLeavesAddedObservers(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2}, func(c *incident) {
+		c.Pause(3, 4)
+		c.run(exit.Failed, "protect --all")
+		c.run(exit.Done, "reassign --cancel", "1 move cancelled", "orders-0 on broker 4")
+		c.requireReplicas("orders", 1, 2, 4)
+		assert.Equal(t, "0:04", c.TopicConfigs("orders")[kafka.ThrottledReplicas], "the copy continues")
+		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
+		assert.Empty(t, c.TopicConfigs("orders"))
+	})
+}
+
+func TestReassignRemovesObserverOnlyOnceItsSuccessorHasCaughtUp(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		line := "reassign " + c.file(`{"partitions":[{"topic":"orders","replicas":[1,2,3,5]}]}`)
+		c.Pause(5)
+		c.run(exit.Failed, line, "0% of")
+		c.requireReplicas("orders", 1, 2, 3, 5, 4)
+		assert.Empty(t, c.Partition("orders", 0).Adding, "writes would wait for it")
+		c.Resume(5)
+		c.run(exit.Done, line)
+		c.requireReplicas("orders", 1, 2, 3, 5)
 	})
 }
 

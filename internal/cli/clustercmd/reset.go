@@ -11,10 +11,15 @@ import (
 
 // resettable maps the values of --only to settings.
 var resettable = map[string][]kafka.Setting{
-	"":          {kafka.SettingIDs, kafka.SettingRacks, kafka.SettingPromotion, kafka.SettingCount},
+	"": {
+		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingPromotion, kafka.SettingCount,
+		kafka.SettingMaxLag, kafka.SettingLease,
+	},
 	"list":      {kafka.SettingIDs, kafka.SettingRacks},
 	"promotion": {kafka.SettingPromotion},
 	"count":     {kafka.SettingCount},
+	"max-lag":   {kafka.SettingMaxLag},
+	"lease":     {kafka.SettingLease},
 }
 
 // NewReset returns the reset command.
@@ -34,7 +39,7 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if resettable[only] == nil {
-				return errkind.Invalid.Errorf("--only %s: expected list, promotion or count", only)
+				return errkind.Invalid.Errorf("--only %s: expected list, promotion, count, max-lag or lease", only)
 			}
 			byTopic := len(o.request.Topics) > 0
 			if invalid == byTopic || invalid && only != "" {
@@ -47,7 +52,8 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 		},
 	}
 	o.addFlags(cmd)
-	cmd.Flags().StringVar(&only, "only", "", "remove only this override: list (ids and racks), promotion or count")
+	cmd.Flags().StringVar(&only, "only", "",
+		"remove only this override: list (ids and racks), promotion, count, max-lag or lease")
 	cmd.Flags().BoolVar(&invalid, "invalid", false, "delete the observer.* keys that brokers ignore")
 	return cmd
 }

@@ -38,11 +38,11 @@ outages the controller quorum survives; then the cause of any failure, recovery 
 -v, also show the impact of losing each broker and rack. The command is read-only.
 
 The exit code is 0 if all nodes and replicas are healthy and every partition has an observer, and 1 otherwise. Risks of
-the topology are only warnings. To leave a topic unprotected, run 'observer-patch protect TOPIC --count 0', or pass
---ignore-topic.
+the topology and saved records are only warnings. To leave a topic unprotected, pass --ignore-topic, or run
+'observer-patch protect TOPIC --count 0'.
 
 --can-restart is a gate for rolling restarts. It exits with 0 only if every partition keeps its leader and
-min.insync.replicas, the quorum holds, and all other nodes have caught up.
+min.insync.replicas, a bounded RPO keeps an observer, the quorum holds, and all other nodes have caught up.
 
 Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics to compare leader
 epochs. No records are transferred.`,

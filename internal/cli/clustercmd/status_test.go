@@ -1,12 +1,14 @@
 package clustercmd_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -162,4 +164,131 @@ func TestStatusScreens(t *testing.T) {
 			golden.Assert(t, file, situation+separator+screen.String())
 		})
 	}
+}
+
+func (c console) status(code int) status.Report {
+	c.t.Helper()
+	var report status.Report
+	result := c.expect(code, []string{"status", "-o", "json"})
+	require.NoError(c.t, json.Unmarshal([]byte(result.Stdout), &report))
+	return report
+}
+
+// Each alternative that promises writes must bring them back by itself.
+func TestStatusAdviceEndsRefusals(t *testing.T) {
+	tests := []struct {
+		name  string
+		key   string
+		fault func(*incident)
+		want  []advice.Kind
+	}{
+		{
+			name:  "an offline observer",
+			key:   "observer.max.lag.ms",
+			fault: func(c *incident) { c.Stop(4) },
+			want:  []advice.Kind{advice.StartBrokers, advice.LiftMaxLag},
+		},
+		{
+			name:  "the bound is an override",
+			key:   "observer.topic.orders.max.lag.ms",
+			fault: func(c *incident) { c.Stop(4) },
+			want:  []advice.Kind{advice.StartBrokers, advice.LiftMaxLag},
+		},
+		{
+			name:  "a stopped fetcher with a complete log",
+			key:   "observer.max.lag.ms",
+			fault: func(c *incident) { c.Pause(4) },
+			want:  []advice.Kind{advice.RestartBrokers, advice.Lag, advice.LiftMaxLag},
+		},
+	}
+	for _, test := range tests {
+		for i, kind := range test.want {
+			t.Run(test.name+"/"+string(kind), func(t *testing.T) {
+				withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+					c.SetDefault(test.key, "5000")
+					test.fault(c)
+					require.Empty(c.t, c.Write("orders", 1))
+					report := c.status(exit.Failed)
+					require.Equal(c.t, status.Failing, report.Verdict)
+					require.Equal(c.t, status.Refusals{MaxLag: 2}, report.Refused)
+					require.Zero(c.t, report.Writable+report.Uncertain())
+					require.Len(c.t, report.Advice, len(test.want))
+					require.Equal(c.t, kind, report.Advice[i].Steps[0].Kind)
+					if kind != advice.Lag {
+						c.follow(clustercmd.Outcome{Advice: report.Advice[i:]}, advice.Repair)
+						require.Len(c.t, c.Write("orders", 1), 2)
+					}
+				})
+			})
+		}
+	}
+}
+
+// Promoting observer 4 would leave only the offline observer 5 to satisfy the bound.
+func TestStatusKeepsTheLastObserverOfABoundListed(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.Kill(2, 3, 5)
+		report := c.status(exit.Failed)
+		c.follow(clustercmd.Outcome{Advice: report.Advice[1:]}, advice.Repair)
+		require.Len(c.t, c.Write("orders", 1), 1)
+	})
+}
+
+func TestStatusIgnoresBriefRefusal(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.Pause(4)
+		time.AfterFunc(900*time.Millisecond, func() { c.Resume(4) })
+		c.run(exit.Done, "status")
+	})
+}
+
+func TestStatusReportsExpiredLease(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 2, twoObservers, func(c *incident) {
+		c.SetDefault("observer.lease.ms", "9000")
+		c.Kill(101, 102)
+		require.Equal(c.t, 2, c.status(exit.Failed).Writable)
+		c.Kill(5)
+		report := c.status(exit.Failed)
+		require.Equal(c.t, status.Refusals{Lease: 2}, report.Refused)
+		require.Equal(c.t, advice.StartControllers, report.Advice[0].Steps[0].Kind)
+	})
+}
+
+func TestStatusReportsSavedRecords(t *testing.T) {
+	withIncident(t, olderPatch, 1, oneObserver, func(c *incident) {
+		require.Equal(c.t, status.Unknown, c.status(exit.Failed).Verdict)
+		c.diverge()
+		c.Stop(3)
+		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
+			describe, ok := req.(*kmsg.DescribeConfigsRequest)
+			if ok && broker == 5 && describe.Resources[0].ResourceName == "5" {
+				return syscall.ECONNRESET
+			}
+			return nil
+		})
+		brokers := c.status(exit.Failed).Brokers
+		assert.Equal(c.t, kafka.Known([]kafka.SavedRecords{}), brokers[0].SavedRecords)
+		assert.False(c.t, brokers[1].SavedRecords.Known, "an older patch")
+		assert.False(c.t, brokers[2].SavedRecords.Known, "offline")
+		assert.False(c.t, brokers[4].SavedRecords.Known, "the request fails")
+		require.Len(c.t, brokers[3].SavedRecords.Value, 1)
+		assert.Equal(c.t, "orders-0", brokers[3].SavedRecords.Value[0].String())
+		assert.Positive(c.t, brokers[3].SavedRecords.Value[0].Bytes)
+	})
+}
+
+func TestCanRestartDoesNotCountOnHeldObserver(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+		c.run(exit.Done, "auto on")
+		c.Stop(2)
+		c.Start(2)
+		require.Len(c.t, c.Partition("orders", 0).ISR, 3)
+		require.Empty(c.t, c.status(exit.Done).DoNot)
+		c.run(exit.Failed, "status --can-restart 1")
+		c.run(exit.Done, "status --can-restart 4")
+		c.run(exit.Done, "auto always")
+		c.run(exit.Done, "status --can-restart 1")
+	})
 }

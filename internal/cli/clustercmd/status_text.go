@@ -64,6 +64,12 @@ func formatSettings(o status.ObserverSettings) string {
 	if o.Count.Known {
 		text += fmt.Sprintf("   count: %d", o.Count.Value)
 	}
+	if o.MaxLagMs > 0 {
+		text += "   max lag: " + status.FormatDelay(o.MaxLagMs)
+	}
+	if o.LeaseMs > 0 {
+		text += "   lease: " + status.FormatDelay(o.LeaseMs)
+	}
 	return text
 }
 

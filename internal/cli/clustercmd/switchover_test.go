@@ -1,11 +1,14 @@
 package clustercmd_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
@@ -96,6 +99,80 @@ func TestSwitchoverLeavesIgnoredTopics(t *testing.T) {
 			require.ElementsMatch(t, []int32{1, 2}, c.Partition("payments", 0).ISR)
 			c.run(exit.Done, "switchover --to east --all --ignore-topic payments")
 			assert.Equal(t, map[string]string{"observer.racks": "west"}, c.Defaults())
+		})
+	}
+}
+
+func TestSwitchoverDuringMaintenance(t *testing.T) {
+	withTwoRacks(t, func(c console) {
+		c.run(exit.Done, "auto always")
+		c.run(exit.Done, "switchover --to west --all")
+		assert.EqualValues(t, 3, c.Partition("orders", 0).Leader)
+		assert.Len(t, c.Partition("orders", 0).ISR, 4)
+	})
+}
+
+// Thousands of overrides slow down every broker.
+func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
+	tests := []struct {
+		name string
+		act  func(console)
+		// overrides are the topics that may get one.
+		overrides []string
+	}{
+		{name: "switchover", act: func(c console) { c.run(exit.Done, "switchover --to west --all") }},
+		{
+			name: "elect",
+			act: func(c console) {
+				c.Kill(1, 2)
+				c.run(exit.Done, "elect --yes")
+				assert.EqualValues(c.t, 4, c.Partition("topic-1", 0).Leader)
+				assert.Equal(c.t, map[string]string{"observer.racks": "west"}, c.Defaults())
+			},
+		},
+		{
+			name: "elect keeps the guard of a topic that it skips",
+			act: func(c console) {
+				c.Kill(1, 2)
+				c.run(exit.Done, "elect --yes orders topic-0 topic-1 topic-2 topic-3 topic-4 topic-5")
+				assert.EqualValues(c.t, -1, c.Partition("payments", 0).Leader)
+				assert.Equal(c.t, map[string]string{"observer.racks": "west"}, c.Defaults())
+			},
+			overrides: []string{"payments"},
+		},
+		{
+			name: "the advice of status, if one topic has an override",
+			act: func(c console) {
+				c.SetDefault("observer.topic.orders.count", "2")
+				c.Kill(2)
+				report := c.advised(exit.Failed, "status")
+				promote := report.Advice[1].Steps[0]
+				c.expect(exit.Done, promote.Args(advice.Connection{}), "writes work on all partitions")
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			withTwoRacks(t, func(c console) {
+				for i := range int32(6) {
+					c.CreateTopic(fmt.Sprint("topic-", i), 1, 1, 2, 3+i%2, 4-i%2)
+					c.Write(fmt.Sprint("topic-", i), 2)
+				}
+				var overrides []string
+				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					if alter, ok := req.(*kmsg.IncrementalAlterConfigsRequest); ok {
+						for _, op := range alter.Resources[0].Configs {
+							if key, found := strings.CutPrefix(op.Name, "observer.topic."); found {
+								overrides = append(overrides, strings.Split(key, ".")[0])
+							}
+						}
+					}
+					return nil
+				})
+				test.act(c)
+				assert.ElementsMatch(t, test.overrides, lo.Uniq(overrides))
+			})
 		})
 	}
 }

@@ -16,6 +16,8 @@ const (
 	AddReplicas      Kind = "add-replicas"
 	// LiftThrottle removes or raises a replication throttle that another tool has set on the topics.
 	LiftThrottle Kind = "lift-throttle"
+	// Uncordon removes cordoned.log.dirs from the brokers (KIP-1066).
+	Uncordon Kind = "uncordon"
 	// ChooseObserver picks a broker, and passes it to [Protect] with the same targets.
 	ChooseObserver Kind = "choose-observer"
 )
@@ -29,6 +31,8 @@ const (
 	Promote            Kind = "promote"
 	Demote             Kind = "demote"
 	SetPolicy          Kind = "set-policy"
+	LiftMaxLag         Kind = "lift-max-lag"
+	LiftLease          Kind = "lift-lease"
 	ResetTopics        Kind = "reset-topics"
 	ResetLists         Kind = "reset-lists"
 	ResetInvalid       Kind = "reset-invalid"
@@ -72,6 +76,8 @@ type Targets struct {
 	IgnoreFile bool `json:"ignoreFile,omitempty"`
 	// Policy is the argument of 'auto'.
 	Policy string `json:"policy,omitempty"`
+	// Unthrottled also lifts this tool's throttle from the copies that cannot be canceled.
+	Unthrottled bool `json:"unthrottled,omitempty"`
 	// Observers is the number of observers per partition, or 0 for the default.
 	Observers int `json:"observers,omitempty"`
 }

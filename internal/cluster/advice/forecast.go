@@ -50,6 +50,7 @@ type Condition string
 const (
 	IfDisksLost            Condition = "if-disks-lost"
 	IfStillStalled         Condition = "if-still-stalled"
+	IfCopyTooSlow          Condition = "if-copy-too-slow"
 	IfTopicsDeleted        Condition = "if-topics-deleted"
 	IfMeantToObserve       Condition = "if-meant-to-observe"
 	IfFileHasList          Condition = "if-file-has-list"
@@ -82,6 +83,9 @@ const (
 	RelistsObservers       Effect = "relists-observers"
 	FileObserversJoin      Effect = "file-observers-join"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"
+	UnboundsRPO            Effect = "unbounds-rpo"
+	UnfencesLeaders        Effect = "unfences-leaders"
+	AcceptsReplicas        Effect = "accepts-replicas"
 	RemovesOwnThrottle     Effect = "removes-own-throttle"
 	RemovesForeignThrottle Effect = "removes-foreign-throttle"
 )
@@ -98,6 +102,7 @@ const (
 // The effects of steps that inform.
 const (
 	ShowsProgress          Effect = "shows-progress"
+	ExplainsLostLease      Effect = "explains-lost-lease"
 	ComparesRemainingLogs  Effect = "compares-remaining-logs"
 	ComparesDivergedLogs   Effect = "compares-diverged-logs"
 	ExplainsQuorumRecovery Effect = "explains-quorum-recovery"

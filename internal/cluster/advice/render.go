@@ -92,6 +92,10 @@ func (s Step) arguments() arguments {
 		return command("demote").roleChange(t)
 	case SetPolicy:
 		return command("auto", t.Policy).flag("--topic", t.Topics...)
+	case LiftMaxLag:
+		return command("auto", "--max-lag", "off").flag("--topic", t.Topics...)
+	case LiftLease:
+		return command("auto", "--lease", "off").flag("--topic", t.Topics...)
 	case ResetTopics:
 		return command("reset").flag("--topic", t.Topics...)
 	case ResetLists:
@@ -107,7 +111,11 @@ func (s Step) arguments() arguments {
 	case Reassign:
 		return command("reassign").with(t.Path)
 	case CancelReassignment:
-		return command("reassign", "--cancel").with(t.Topics...)
+		args := command("reassign", "--cancel").with(t.Topics...)
+		if t.Unthrottled {
+			args = args.flag("--throttle", "0")
+		}
+		return args
 	case Switchover:
 		return command("switchover").flag("--to", t.Racks...).topicsOrAll(t)
 	case Elect:
@@ -150,6 +158,8 @@ func (s Step) Instruction(c Connection) string {
 		return "add replicas to " + textutil.JoinFirst(t.Topics)
 	case LiftThrottle:
 		return "remove or raise the replication throttle of " + textutil.JoinFirst(t.Topics)
+	case Uncordon:
+		return "clear cordoned.log.dirs on " + textutil.Brokers(t.Brokers)
 	case ChooseObserver:
 		return "choose or add an observer broker"
 	}
@@ -194,6 +204,9 @@ var effectTexts = map[Effect]string{
 	RelistsObservers:       "lists the cluster's observers again, as after a failover",
 	FileObserversJoin:      "lets the observers of the observer.ids file join the ISRs",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
+	UnboundsRPO:            "the RPO has no bound until you set it again",
+	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
+	AcceptsReplicas:        "or add another observer broker; then run status again",
 	RemovesOwnThrottle:     "removes the leftover throttle of this tool; no replica changes",
 	RemovesForeignThrottle: "another tool set it; use that tool, or kafka-configs.sh",
 
@@ -204,6 +217,7 @@ var effectTexts = map[Effect]string{
 	AppendsRecords:     "appends the exported records that the leaders lack",
 
 	ShowsProgress:          "shows the progress of each replica",
+	ExplainsLostLease:      "it gets no metadata: check its link to the controllers, and their metadata.max.idle.interval.ms",
 	ComparesRemainingLogs:  "compares the remaining logs, and asks for confirmation",
 	ComparesDivergedLogs:   "compares the diverged logs, and shows how to keep the records of both",
 	ExplainsQuorumRecovery: "explains recovery if their disks are lost",
@@ -225,6 +239,8 @@ func (s Step) Explanation() string {
 		return join(": ", "if observer.ids has that list", outcome)
 	case IfStillStalled:
 		return join("; ", "if it stays stalled; its server log has the cause", outcome)
+	case IfCopyTooSlow:
+		return join("; ", "if the copy is too slow: lets it continue without a throttle", outcome)
 	case IfTopicsDeleted:
 		return join("; ", "if these topics were deleted", outcome)
 	case IfMeantToObserve:

@@ -15,6 +15,8 @@ type State int
 const (
 	// Writable partitions accept writes with acks=all.
 	Writable State = iota
+	// Refused partitions have enough in-sync replicas, but reject writes with acks=all; see [kafka.Partition.RefusedBy].
+	Refused
 	// BelowMinISR partitions are readable, but reject writes with acks=all.
 	BelowMinISR
 	// Leaderless partitions can neither be written nor read.
@@ -29,6 +31,8 @@ type Event struct {
 	Started []int32
 	// Promoted brokers are no longer observers.
 	Promoted []int32
+	// KeepRoles lets the Promoted brokers join the ISR as observers, as automatic promotion does.
+	KeepRoles bool
 	// CatchUp assumes that lagging replicas catch up. Otherwise only healthy ones count.
 	CatchUp bool
 }
@@ -74,6 +78,8 @@ func (p Partition) State() State {
 		return Leaderless
 	case len(p.ISR) < p.MinISR():
 		return BelowMinISR
+	case p.RefusedBy != "":
+		return Refused
 	}
 	return Writable
 }
@@ -84,14 +90,16 @@ func (p Partition) StateAfter(e Event) State { return p.stateAfter(e, e.withoutQ
 // stateAfter takes withoutQuorum from its caller, because it is the same for all partitions.
 func (p Partition) stateAfter(e Event, withoutQuorum bool) State {
 	switch {
-	case !slices.ContainsFunc(p.Replicas, e.touches):
-		return p.State()
 	case withoutQuorum:
 		return p.frozenState(e)
+	case !slices.ContainsFunc(p.Replicas, e.touches):
+		return p.State()
 	case !p.hasLeaderAfter(e):
 		return Leaderless
 	case p.inSyncAfter(e) < p.MinISR():
 		return BelowMinISR
+	case p.ExceedsMaxLagAfter(e) || p.RefusedBy == kafka.SettingLease && p.losesLeaseAfter(e):
+		return Refused
 	}
 	return Writable
 }
@@ -103,6 +111,8 @@ func (p Partition) frozenState(e Event) State {
 		return Leaderless
 	case slices.ContainsFunc(p.ISR, e.loses):
 		return BelowMinISR
+	case p.State() == Writable && (p.ExceedsMaxLagAfter(e) || p.losesLeaseAfter(e)):
+		return Refused
 	}
 	return p.State()
 }
@@ -131,7 +141,7 @@ func (p Partition) inSyncAfter(e Event) int {
 		promoted := e.promotes(broker) && p.Lists(broker)
 		switch {
 		case !e.leavesOnline(p, broker) || p.Log(broker).Diverged:
-		case p.InISR(broker):
+		case p.InISR(broker) && !p.IsSurplus(broker):
 			inSync++
 		case !e.starts(broker) && !e.replicates(p, broker):
 		case !promoted && (p.TreatsAsObserver(broker) || p.roleUnknown(broker)):
@@ -191,12 +201,20 @@ func (p Partition) WaitsForUnresponsive() bool {
 // WritesFail reports whether acks=all writes are known to be rejected, or to wait for an unresponsive ISR member.
 func (p Partition) WritesFail() bool { return p.State() != Writable || p.WaitsForUnresponsive() }
 
+// WritesUnknown reports whether min.insync.replicas could not be read, or the leader may refuse writes and could not
+// be asked.
+func (p Partition) WritesUnknown() bool {
+	settings := p.Settings()
+	mayRefuse := settings.MaxLag.Value > 0 || settings.Lease.Value > 0
+	return !p.Topic.MinISR.Known || mayRefuse && p.Snapshot.States[p.Leader].Problem != ""
+}
+
 // Availability counts partitions by whether they accept writes with acks=all.
 type Availability struct {
 	Partitions int
 	// Failing counts those for which [Partition.WritesFail] holds.
 	Failing int
-	// Unknown counts the others whose min.insync.replicas could not be read.
+	// Unknown counts the others for which [Partition.WritesUnknown] holds.
 	Unknown int
 }
 
@@ -207,7 +225,7 @@ func AvailabilityOf(s *kafka.Snapshot) Availability {
 		a.Partitions++
 		if p.WritesFail() {
 			a.Failing++
-		} else if !p.Topic.MinISR.Known {
+		} else if p.WritesUnknown() {
 			a.Unknown++
 		}
 	}

@@ -142,17 +142,28 @@ func (p Partition) roleUnknown(broker int32) bool {
 // always is the result of promoteBelow for a partition whose observers join an ISR of any size.
 const always = math.MaxInt
 
-// promoteBelow returns the ISR size below which observers join once the given brokers are promoted; see
-// ObserverReplicas.promoteBelow in the patch. Unknown roles count as full replicas, which predicts no false recovery.
-func (p Partition) promoteBelow(promoted []int32) int {
-	isFull := func(broker int32) bool { return !p.Lists(broker) || slices.Contains(promoted, broker) }
+// fullReplicas counts the full replicas once the given brokers are promoted; see ObserverRoles in the patch. Unknown
+// roles count, which predicts no false recovery.
+func (p Partition) fullReplicas(promoted []int32) int {
+	byRack := len(p.Settings().List.Value.Racks) > 0
+	isFull := func(broker int32) bool {
+		mayHaveBeenListed := byRack && p.Snapshot.Broker(broker).Unregistered
+		return !mayHaveBeenListed && (!p.Lists(broker) || slices.Contains(promoted, broker))
+	}
 	// During a reassignment, the smaller of the old and the new assignment counts.
 	moving := max(lo.CountBy(p.Adding, isFull), lo.CountBy(p.Removing, isFull))
-	full := lo.CountBy(p.Replicas, isFull) - moving
+	return lo.CountBy(p.Replicas, isFull) - moving
+}
+
+// promoteBelow returns the ISR size below which observers join once the given brokers are promoted.
+func (p Partition) promoteBelow(promoted []int32) int {
+	full := p.fullReplicas(promoted)
 	if full < p.MinISR() {
 		return always
 	}
 	switch p.Settings().Promotion {
+	case kafka.Always:
+		return always
 	case kafka.UnderReplicated:
 		return full
 	case kafka.UnderMinISR:
@@ -163,7 +174,10 @@ func (p Partition) promoteBelow(promoted []int32) int {
 
 // HasTooFewFullReplicas reports whether the partition has fewer full replicas than min.insync.replicas, so that all of
 // its observers join the ISR under any policy.
-func (p Partition) HasTooFewFullReplicas() bool { return p.promoteBelow(nil) == always }
+func (p Partition) HasTooFewFullReplicas() bool { return p.fullReplicas(nil) < p.MinISR() }
+
+// AlwaysPromotes reports whether observers belong in the ISR even while all full replicas are in sync.
+func (p Partition) AlwaysPromotes() bool { return p.promoteBelow(nil) == always }
 
 // PromotesItself reports whether caught-up observers join when the ISR is below min.insync.replicas.
 func (p Partition) PromotesItself() bool { return p.promoteBelow(nil) > 0 }
@@ -171,6 +185,20 @@ func (p Partition) PromotesItself() bool { return p.promoteBelow(nil) > 0 }
 // NeedsObservers reports whether the leader keeps the observers that are in the ISR.
 func (p Partition) NeedsObservers() bool {
 	return p.FullInSync() < max(p.MinISR(), p.promoteBelow(nil))
+}
+
+// IsSurplus reports whether the replica is an observer that can leave the ISR at any moment. After a full replica has
+// returned, the leader holds it there for replica.lag.time.max.ms, and clients cannot see when that ends.
+func (p Partition) IsSurplus(broker int32) bool {
+	return p.HasLeader() && p.InISR(broker) && p.TreatsAsObserver(broker) && !p.NeedsObservers()
+}
+
+// LastingISR returns the ISR without its surplus observers.
+func (p Partition) LastingISR() []int32 {
+	if !slices.ContainsFunc(p.ISR, p.IsSurplus) {
+		return p.ISR
+	}
+	return slices.DeleteFunc(slices.Clone(p.ISR), p.IsSurplus)
 }
 
 // FullInSync counts the members of the ISR that are not observers.

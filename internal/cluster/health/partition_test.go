@@ -92,3 +92,16 @@ func TestHypotheticalViewsLeaveTheSnapshotAlone(t *testing.T) {
 	assert.True(t, p.HasObserver())
 	assert.Equal(t, []int32{1, 2, 4}, p.Target())
 }
+
+func TestUnregisteredBrokerIsNoFullReplica(t *testing.T) {
+	const cluster = `broker 1 east
+broker 2 east
+broker 3 west
+config racks=west promotion=under-replicated
+orders-0 replicas=1,2,3,4 isr=1,2
+broker 4 ? dead `
+	for state, needsObservers := range map[string]bool{"unregistered": false, "": true} {
+		p, _ := health.Find(kafkatest.Snapshot(t, cluster+state), kafka.PartitionID{Topic: "orders"})
+		assert.Equal(t, needsObservers, p.NeedsObservers(), state)
+	}
+}

@@ -39,10 +39,11 @@ func (p Partition) Protection() Protection {
 func (p Partition) OnlyInSync(broker int32) bool { return slices.Equal(p.ISR, []int32{broker}) }
 
 // HasNoSpareReplica reports whether the partition has observers, and exactly min.insync.replicas full replicas.
-// Restarting one of those fails writes, under automatic promotion until an observer has joined.
+// Restarting one of those fails writes, under automatic promotion until an observer has joined. It is false
+// if the observers are always in the ISR.
 func (p Partition) HasNoSpareReplica() bool {
 	observers := lo.CountBy(p.Replicas, p.IsObserver)
-	return observers > 0 && len(p.Replicas)-observers == p.MinISR()
+	return observers > 0 && len(p.Replicas)-observers == p.MinISR() && !p.AlwaysPromotes()
 }
 
 // PresumedObserver reports whether a replica is caught up but outside the ISR while the topic's observer list is

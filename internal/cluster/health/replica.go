@@ -75,6 +75,9 @@ func (p Partition) Replica(broker int32) Replica {
 		return Replica{Condition: Unknown, Cause: log.Problem}
 	case !leader.End.Known || leader.Problem != "":
 		return Replica{Condition: Unknown, Cause: "the leader's log is unknown: " + leader.Problem}
+	case log.End == leader.End && !log.Incomplete && p.RefusedBy == kafka.SettingMaxLag && p.TreatsAsObserver(broker):
+		// The refusal keeps the log from growing, so equal offsets prove nothing. The leader knows better.
+		log.Stalled = log.Trail == 0
 	case log.End == leader.End && !log.Stalled && !log.Incomplete:
 		return Replica{Condition: CaughtUp, Lag: kafka.Known(log.Trail), Delay: log.Delay}
 	}
@@ -96,6 +99,18 @@ func (p Partition) Replica(broker int32) Replica {
 
 // IsOffline reports whether the replica's broker or its log directory is offline.
 func (p Partition) IsOffline(broker int32) bool { return p.Replica(broker).Condition == Offline }
+
+// IsCatchingUp reports whether the replica is behind, and needs nothing but its fetcher to catch up.
+func (p Partition) IsCatchingUp(broker int32) bool {
+	r := p.Replica(broker)
+	return (r.Condition == Lagging || r.Condition == Stalled) && r.Cause != CauseIncomplete
+}
+
+// IsCopying reports whether a move has added the replica, and it has yet to catch up. Kafka reports no reassignment
+// for an observer that is added at once, so only this tool's throttle tells it from one that has fallen behind.
+func (p Partition) IsCopying(broker int32) bool {
+	return p.IsAdding(broker) || p.Topic.HasOwnThrottleOn(p.ID, broker) && p.IsCatchingUp(broker)
+}
 
 // throttles reports whether a replication throttle names the follower or its leader (KIP-73).
 func (p Partition) throttles(follower int32) bool {

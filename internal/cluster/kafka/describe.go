@@ -58,12 +58,12 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 			}
 		})
 	}
-	var fenced []Broker
+	var registry registry
 	read("observers", "DESCRIBE_CONFIGS on the cluster", func() error {
 		return c.observers(ctx, s, alive, !features.kraft)
 	})
 	read("fenced brokers", describeCluster, func() (err error) {
-		fenced, err = c.fencedBrokers(ctx)
+		registry, err = c.registry(ctx)
 		return err
 	})
 	read("min.insync.replicas", describeConfigs, func() error { return c.topicConfigs(ctx, s) })
@@ -87,7 +87,7 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	})
 	wg.Wait()
 	slices.Sort(s.Missing)
-	s.addOffline(fenced)
+	s.addOffline(registry)
 	for i, b := range s.Brokers {
 		if b.RackUnknown() {
 			s.Brokers[i].Rack = c.lastRacks[b.ID]
@@ -182,7 +182,7 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 }
 
 // addOffline adds the fenced brokers, and those that appear only in replica assignments.
-func (s *Snapshot) addOffline(fenced []Broker) {
+func (s *Snapshot) addOffline(r registry) {
 	known := map[int32]bool{}
 	for _, b := range s.Brokers {
 		known[b.ID] = true
@@ -193,32 +193,39 @@ func (s *Snapshot) addOffline(fenced []Broker) {
 			s.Brokers = append(s.Brokers, b)
 		}
 	}
-	for _, b := range fenced {
+	for _, b := range r.fenced {
 		add(b)
 	}
 	for _, p := range s.Partitions() {
 		for _, id := range p.Replicas {
-			add(Broker{ID: id})
+			add(Broker{ID: id, Unregistered: r.registered != nil && !r.registered[id]})
 		}
 	}
 	slices.SortFunc(s.Brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// fencedBrokers returns the registered but fenced brokers (KIP-1073). Before Kafka 4.0 there are none.
-func (c *Client) fencedBrokers(ctx context.Context) ([]Broker, error) {
+// registry is what DescribeCluster adds to the metadata (KIP-1073). Before Kafka 4.0 it is empty.
+type registry struct {
+	fenced     []Broker
+	registered map[int32]bool
+}
+
+func (c *Client) registry(ctx context.Context) (registry, error) {
+	const includesFenced = 2 // the version of DescribeCluster
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	resp, err := hedgedRequest(ctx, req, c.anyBroker, func(r *kmsg.DescribeClusterResponse) int16 { return r.ErrorCode })
-	if err != nil {
-		return nil, err
+	if err != nil || resp.Version < includesFenced {
+		return registry{}, err
 	}
-	var out []Broker
+	r := registry{registered: map[int32]bool{}}
 	for _, b := range resp.Brokers {
+		r.registered[b.NodeID] = true
 		if b.IsFenced {
-			out = append(out, Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: lo.FromPtr(b.Rack)})
+			r.fenced = append(r.fenced, Broker{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: lo.FromPtr(b.Rack)})
 		}
 	}
-	return out, nil
+	return r, nil
 }
 
 // features are the optional APIs that the cluster supports.

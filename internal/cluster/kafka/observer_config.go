@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/samber/lo"
 )
@@ -27,6 +28,14 @@ const (
 	SettingRacks     Setting = "racks"
 	SettingCount     Setting = "count"
 	SettingPromotion Setting = "promotion"
+	SettingMaxLag    Setting = "max.lag.ms"
+	SettingLease     Setting = "lease.ms"
+)
+
+// The range of [SettingMaxLag] and [SettingLease].
+const (
+	MinLimit = time.Second
+	MaxLimit = 999_999_999 * time.Millisecond
 )
 
 // Key returns observer.topic.TOPIC.SETTING, or observer.SETTING for [ClusterDefault].
@@ -45,10 +54,13 @@ const (
 	Manual          Policy = "none"
 	UnderMinISR     Policy = "under-min-isr"
 	UnderReplicated Policy = "under-replicated"
+	Always          Policy = "always"
 )
 
 var (
-	observerKey    = regexp.MustCompile(`^observer\.(?:topic\.([\w.-]{1,249})\.)?(broker\.ids|racks|count|promotion)$`)
+	observerKey = regexp.MustCompile(`^observer\.(?:topic\.([\w.-]{1,249})\.)?` +
+		`(broker\.ids|racks|count|promotion|max\.lag\.ms|lease\.ms)$`)
+	limitPattern   = regexp.MustCompile(`^(-1|[1-9]\d{3,8})$`)
 	observerValues = map[Setting]struct {
 		pattern  *regexp.Regexp
 		expected string
@@ -63,9 +75,11 @@ var (
 		},
 		SettingCount: {pattern: regexp.MustCompile(`^\d{1,4}$`), expected: "a number of replicas"},
 		SettingPromotion: {
-			pattern:  regexp.MustCompile(`^(none|under-min-isr|under-replicated)$`),
-			expected: "none, under-min-isr or under-replicated",
+			pattern:  regexp.MustCompile(`^(none|under-min-isr|under-replicated|always)$`),
+			expected: "none, under-min-isr, under-replicated or always",
 		},
+		SettingMaxLag: {pattern: limitPattern, expected: "1000 to 999999999 milliseconds, or -1 for no bound"},
+		SettingLease:  {pattern: limitPattern, expected: "1000 to 999999999 milliseconds, or -1 for no lease"},
 	}
 )
 
@@ -121,6 +135,9 @@ type ObserverSettings struct {
 	Promotion Policy
 	// Count is the number of observers among the replicas of a new partition.
 	Count Value[int]
+	// MaxLag bounds the RPO, and Lease fences an isolated leader. Each is known if it is set, and 0 if it is off.
+	MaxLag Value[time.Duration]
+	Lease  Value[time.Duration]
 }
 
 // set stores a valid value.
@@ -140,7 +157,16 @@ func (s *ObserverSettings) set(setting Setting, value string) {
 		s.Count = Known(n)
 	case SettingPromotion:
 		s.Promotion = Policy(value)
+	case SettingMaxLag:
+		s.MaxLag = parseLimit(value)
+	case SettingLease:
+		s.Lease = parseLimit(value)
 	}
+}
+
+func parseLimit(value string) Value[time.Duration] {
+	ms, _ := strconv.Atoi(value)
+	return Known(time.Duration(max(0, ms)) * time.Millisecond)
 }
 
 // splitTrimmed returns the non-empty elements of a comma-separated list, trimmed as by Java's String.trim.
@@ -159,7 +185,7 @@ func splitTrimmed(list string) []string {
 type Observers struct {
 	// Unknown reports that the configuration could not be read. It then appears empty.
 	Unknown bool
-	// ZooKeeper reports that only observer.broker.ids and observer.promotion are supported.
+	// ZooKeeper reports that racks, counts, leases and overrides are not supported.
 	ZooKeeper bool
 	// Configs holds all stored observer.* keys.
 	Configs map[string]string
@@ -188,7 +214,7 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 		}
 		topic := parts[1]
 		setting := Setting(parts[2])
-		needsKRaft := topic != ClusterDefault || setting == SettingRacks || setting == SettingCount
+		needsKRaft := topic != ClusterDefault || setting == SettingRacks || setting == SettingCount || setting == SettingLease
 		switch {
 		case zooKeeper && needsKRaft:
 			o.Invalid[key] = "requires KRaft"
@@ -206,6 +232,12 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 // Own returns the settings that are stored for exactly this topic. Those that it inherits are zero.
 func (o *Observers) Own(topic string) ObserverSettings { return o.settings[topic] }
 
+// Sets reports whether a valid value of the setting is stored for exactly this topic.
+func (o *Observers) Sets(topic string, setting Setting) bool {
+	_, stored := o.Configs[setting.Key(topic)]
+	return stored && o.Invalid[setting.Key(topic)] == ""
+}
+
 // Exempt reports whether the topic is intentionally unprotected: its own observer count is 0.
 func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Known(0) }
 
@@ -219,6 +251,8 @@ func (o *Observers) Of(topic string) ObserverSettings {
 	}
 	s.Promotion = cmp.Or(s.Promotion, defaults.Promotion, Manual)
 	s.Count = cmp.Or(s.Count, defaults.Count)
+	s.MaxLag = cmp.Or(s.MaxLag, defaults.MaxLag)
+	s.Lease = cmp.Or(s.Lease, defaults.Lease)
 	return s
 }
 

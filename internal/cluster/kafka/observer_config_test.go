@@ -24,6 +24,8 @@ func TestObserverResolution(t *testing.T) {
 		Observers []int32
 		Promotion Policy
 		Count     int
+		MaxLagMs  int64
+		LeaseMs   int64
 		Invalid   []string
 	}
 	require.NoError(t, json.Unmarshal(text, &cases))
@@ -40,6 +42,8 @@ func TestObserverResolution(t *testing.T) {
 			}
 			assert.Equal(t, c.Promotion, settings.Promotion)
 			assert.Equal(t, Value[int]{max(c.Count, 0), c.Count >= 0}, settings.Count)
+			assert.Equal(t, c.MaxLagMs, settings.MaxLag.Value.Milliseconds())
+			assert.Equal(t, c.LeaseMs, settings.Lease.Value.Milliseconds())
 			assert.ElementsMatch(t, c.Invalid, slices.Collect(maps.Keys(o.Invalid)))
 		})
 	}

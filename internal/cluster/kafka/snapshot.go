@@ -47,6 +47,8 @@ type Snapshot struct {
 	Brokers []Broker
 	// Topics are ordered by name.
 	Topics []Topic
+	// States has what the responsive brokers report about themselves, by broker ID; see [Client.ReadStates].
+	States map[int32]BrokerState
 	// Missing describes what could not be read, and why.
 	Missing []string
 }
@@ -61,6 +63,8 @@ type Broker struct {
 	Port int32
 	// Alive reports whether the broker is registered and not fenced.
 	Alive bool
+	// Unregistered reports that the broker is known to have no registration, which needs Kafka 4.0 (KIP-1073).
+	Unregistered bool
 	// Unresponsive reports that the broker is not fenced yet, but does not respond.
 	Unresponsive bool
 	// Unpatched reports that the broker runs stock jars. This is detectable only once an observer.* key is set.
@@ -148,6 +152,8 @@ type Partition struct {
 	// (KIP-966). Both are empty where the feature is off.
 	ELR        []int32
 	LastLeader []int32
+	// RefusedBy is [SettingMaxLag] or [SettingLease] while the leader refuses acks=all for it; see [Client.ReadStates].
+	RefusedBy Setting
 	// Logs are the results of [Client.Inspect], sorted by broker ID.
 	Logs []Log
 }

@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Replication throttles (KIP-73) are shared with other tools, and Kafka does not record who set them. Ours are written
@@ -27,6 +28,11 @@ func IsForeignRate(rate string) bool { return rate == "0" || rate != "" && rate[
 
 // HasOwnThrottle reports whether this tool has throttled replicas of the topic.
 func (t Topic) HasOwnThrottle() bool { return t.hasThrottleEntry(true) }
+
+// HasOwnThrottleOn reports whether this tool has throttled one replica of the topic.
+func (t Topic) HasOwnThrottleOn(partition, broker int32) bool {
+	return t.Throttled != "" && strings.Contains(","+t.Throttled+",", ","+OwnThrottleEntry(partition, broker)+",")
+}
 
 // HasForeignThrottle reports whether another tool has throttled replicas of the topic.
 func (t Topic) HasForeignThrottle() bool { return t.LeaderThrottled != "" || t.hasThrottleEntry(false) }

@@ -14,7 +14,6 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
@@ -91,6 +90,8 @@ type Cost struct {
 	Deferred int
 	// Permanent counts those that keep it because they have fewer full replicas than min.insync.replicas.
 	Permanent int
+	// Maintenance counts those that keep it because their promotion policy is always.
+	Maintenance int
 	// LeaderChanges counts the partitions whose leadership moves.
 	LeaderChanges int
 	// NoObserver counts the partitions that get no observer because all their replicas would be listed.
@@ -120,6 +121,8 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 		case !p.HasLeader() || !slices.ContainsFunc(p.ISR, demoted):
 		case p.HasTooFewFullReplicas():
 			cost.Permanent++
+		case p.AlwaysPromotes():
+			cost.Maintenance++
 		case p.NeedsObservers():
 			cost.Deferred++
 		default:
@@ -216,15 +219,6 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 		case <-time.After(max(pollInterval, pollBackoff*time.Since(start))):
 		}
 	}
-}
-
-// PlanPolicy plans to set the promotion policy of the topics, or the cluster default.
-func PlanPolicy(topics []string, policy kafka.Policy) safety.Plan {
-	updates := kafka.ConfigUpdates{}
-	for _, topic := range scopes(topics) {
-		updates[kafka.SettingPromotion.Key(topic)] = new(string(policy))
-	}
-	return safety.Plan{Config: updates}
 }
 
 // Interruption replaces a cancellation with a plain error, for a message that says how to resume. The command line

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,8 +19,17 @@ const propagationTimeout = 5 * time.Second
 
 // SnapshotAfterChange returns a snapshot for reporting the result of a change that one broker has confirmed. Other
 // brokers may still serve the old metadata, so partitions that appear to reject writes are read again once all
-// responsive brokers agree on them, or after 5 s.
+// responsive brokers agree on them, or after 5 s. It includes the writes that leaders refuse.
 func SnapshotAfterChange(ctx context.Context, client *kafka.Client) (*kafka.Snapshot, error) {
+	s, err := agreedSnapshot(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	client.ReadStates(ctx, s)
+	return s, ctx.Err()
+}
+
+func agreedSnapshot(ctx context.Context, client *kafka.Client) (*kafka.Snapshot, error) {
 	s, err := client.Snapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -52,7 +62,7 @@ func AvailabilityAfterChange(ctx context.Context, client *kafka.Client) (health.
 	a := health.AvailabilityOf(s)
 	if a.Failing == 0 && a.Unknown > 0 {
 		return a, fmt.Errorf("it is not known whether writes work on %s: %s",
-			textutil.Count(a.Unknown, "partition"), strings.Join(s.Missing, "; "))
+			textutil.Count(a.Unknown, "partition"), cmp.Or(strings.Join(s.Missing, "; "), "a leader cannot be asked"))
 	}
 	return a, nil
 }

@@ -113,6 +113,7 @@ func rankLogs(p health.Partition, logs []kafka.Log) {
 
 // PlanUnclean returns the plan for elections that have a candidate. The controller never elects an observer, so the
 // plan unlists those that win: with KRaft for their topics, with ZooKeeper for all. The caller lists them again.
+// Where the cluster default can do that with fewer keys, as after the loss of a site, the plan changes the default.
 // Where no list is stored, an empty one supersedes the observer.ids file, which may name the winner.
 //
 // It unlists a winner's whole rack with wholeRack, and when an offline broker's unknown rack prevents splitting it.
@@ -151,7 +152,49 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (safet
 		}
 	}
 	p.Config = c.Updates
+	if viaDefault := unlistByDefault(s, p, requests); viaDefault != nil && len(viaDefault) < len(p.Config) {
+		p.Config = viaDefault
+	}
 	return p, nil
+}
+
+// unlistByDefault restates the overrides of p, which result from the requests by topic, as one change of the default
+// list. Topics that have no election, or would risk more records, keep their list in an override. It returns nil if the
+// default cannot be changed.
+func unlistByDefault(s *kafka.Snapshot, p safety.Plan, requests map[string]Request) kafka.ConfigUpdates {
+	if s.Observers.ZooKeeper || !s.Observers.Of(kafka.ClusterDefault).List.Known {
+		return nil
+	}
+	c := newChange()
+	var all Request
+	for topic, r := range requests {
+		if inherits(s, topic) {
+			all.Brokers = lo.Union(all.Brokers, r.Brokers)
+			all.Racks = lo.Union(all.Racks, r.Racks)
+		} else if c.unlist(s, topic, r) != nil {
+			return nil
+		}
+	}
+	if c.unlist(s, kafka.ClusterDefault, all) != nil {
+		return nil
+	}
+	byTopic := s.Observers.With(p.Config)
+	lossesByTopic := func(p safety.Plan) map[string]int {
+		return lo.CountValuesBy(safety.Losses(s, p), func(l safety.Loss) string { return l.Topic })
+	}
+	needed := lossesByTopic(p)
+	p.Config = c.Updates
+	caused := lossesByTopic(p)
+	unlisted := func(broker int32) bool { return all.selects(s.Broker(broker)) }
+	hostsUnlisted := func(p kafka.Partition) bool { return slices.ContainsFunc(p.Replicas, unlisted) }
+	for _, t := range s.Topics {
+		_, elected := requests[t.Name]
+		bystander := !elected && slices.ContainsFunc(t.Partitions, hostsUnlisted)
+		if inherits(s, t.Name) && (bystander || caused[t.Name] > needed[t.Name]) {
+			maps.Copy(c.Updates, s.Observers.ListUpdates(t.Name, byTopic.Of(t.Name).List.Value))
+		}
+	}
+	return c.Updates
 }
 
 // AwaitLeaders waits until the elections of p have taken effect. It fails if a planned leader did not win.

@@ -71,7 +71,10 @@ func (m *Mover) Run(ctx context.Context, moves []Move) (moved int, err error) {
 		}
 	}
 	moved = lo.CountBy(moves, func(move Move) bool { return slices.Contains(m.Topics, move.Topic) })
-	return moved, m.finish(ctx, moves)
+	if err := m.verify(ctx, moves); err != nil {
+		return moved, err
+	}
+	return moved, setThrottle(ctx, m.Client, m.Topics, moves, 0)
 }
 
 // Throttle limits the copies of the moves to m.Rate. [Mover.Run] does so itself, and removes the limit.
@@ -159,7 +162,7 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 			continue
 		}
 		progress.Left++
-		for _, b := range p.Adding {
+		for _, b := range lo.Intersect(m.Copies, p.Replicas) {
 			if r := p.Replica(b); r.Condition == health.Stalled && r.Cause == "" {
 				progress.Waiting = fmt.Sprintf("%s: broker %d is not fetching", m, b)
 			}
@@ -173,16 +176,26 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 	return next, progress
 }
 
-// Cancel carries out the result of [PlanCancel], and removes our throttle.
+// Cancel carries out the result of [PlanCancel], and removes our throttle. Copies that continue keep it, unless m.Rate
+// is 0.
 func (m *Mover) Cancel(ctx context.Context, r Reassignment) error {
 	if err := safety.Apply(ctx, m.Client, r.Plan(), m.Accepted); err != nil {
 		return err
 	}
-	return m.finish(ctx, r.Moves)
+	if err := m.verify(ctx, r.Moves); err != nil {
+		return err
+	}
+	var lifted []Move
+	for p := range health.Partitions(m.Before) {
+		if m.Rate == 0 && p.Topic.Throttled != "" {
+			lifted = append(lifted, Move{PartitionID: p.PartitionID()})
+		}
+	}
+	return setThrottle(ctx, m.Client, m.Topics, lifted, 0)
 }
 
-// finish verifies the assignments, and removes our throttle.
-func (m *Mover) finish(ctx context.Context, moves []Move) error {
+// verify waits until all brokers report the assignments.
+func (m *Mover) verify(ctx context.Context, moves []Move) error {
 	want := map[kafka.PartitionID][]int32{}
 	for _, move := range moves {
 		want[move.PartitionID] = move.To
@@ -191,8 +204,5 @@ func (m *Mover) finish(ctx context.Context, moves []Move) error {
 		replicas, moved := want[p.PartitionID()]
 		return !moved || slices.Equal(replicas, p.Replicas)
 	}
-	if err := awaitAgreement(ctx, m.Client, m.Topics, arrived); err != nil {
-		return err
-	}
-	return setThrottle(ctx, m.Client, m.Topics, nil, 0)
+	return awaitAgreement(ctx, m.Client, m.Topics, arrived)
 }

@@ -42,6 +42,8 @@ type ProtectRequest struct {
 	// Count is the number of observers per partition. It defaults to the topic's observer.count, or else 1. Zero marks
 	// named topics as intentionally unprotected.
 	Count kafka.Value[int]
+	// Unthrottled copies leave no mark in the cluster, so a second run then waits for every observer that is behind.
+	Unthrottled bool
 }
 
 // Protection is the plan for a [ProtectRequest].
@@ -85,7 +87,10 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 				return Protection{}, advice.Refusef("topic %s: %w, or with --observer or --rack", t.Name, err)
 			}
 			changed := !slices.Equal(to, p.Target())
-			resumed := len(p.Adding) > 0 && len(p.Removing) == 0
+			unfinished := func(broker int32) bool {
+				return p.IsCopying(broker) || r.Unthrottled && p.IsObserver(broker) && p.IsCatchingUp(broker)
+			}
+			resumed := slices.ContainsFunc(p.Replicas, unfinished) && len(p.Removing) == 0
 			if changed && len(p.Removing) > 0 {
 				return Protection{}, advice.Refusef("%s is being reassigned to %v; wait until that is complete",
 					p.Name(), p.Target())

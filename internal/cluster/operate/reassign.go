@@ -114,11 +114,18 @@ func (r *Reassignment) setPolicy(s *kafka.Snapshot, name string) error {
 	return nil
 }
 
-// PlanCancel reverts the reassignments that Kafka reports as ongoing. It refuses if only new replicas are in sync.
+// PlanCancel reverts the reassignments that Kafka reports as ongoing. It refuses if only new replicas are in sync. Its
+// notes name the observers that stay, because Kafka has added them at once.
 func PlanCancel(s *kafka.Snapshot) (Reassignment, error) {
 	r := newReassignment(s)
 	r.cancel = true
+	var added []string
 	for p := range health.Partitions(s) {
+		for _, broker := range p.Replicas {
+			if p.TreatsAsObserver(broker) && p.IsCatchingUp(broker) {
+				added = append(added, fmt.Sprintf("%s on broker %d", p.Name(), broker))
+			}
+		}
 		if !p.IsReassigning() {
 			continue
 		}
@@ -130,6 +137,12 @@ func PlanCancel(s *kafka.Snapshot) (Reassignment, error) {
 			From:        p.Replicas,
 			To:          lo.Without(p.Replicas, p.Adding...),
 		})
+	}
+	if len(added) > 0 {
+		r.Notes = append(r.Notes,
+			"Kafka adds observers at once, so these stay and continue to catch up: "+textutil.JoinFirst(added)+".",
+			fmt.Sprintf("Remove them with %s. Meanwhile they keep this tool's throttle, unless you pass --throttle 0.",
+				advice.Step{Kind: advice.Reassign}))
 	}
 	foreign := lo.Filter(r.Topics, func(topic string, _ int) bool { return s.Topic(topic).HasForeignThrottle() })
 	if len(foreign) > 0 {
@@ -176,8 +189,13 @@ func replicaCounts(s *kafka.Snapshot) map[int32]int {
 func brokerPool(s *kafka.Snapshot, topic string, load map[int32]int) placement.Pool {
 	pool := placement.Pool{Load: load}
 	for _, b := range s.Brokers {
-		pool.Brokers = append(pool.Brokers,
-			placement.Broker{ID: b.ID, Rack: b.Rack, Observer: s.Listed(topic, b.ID), Offline: !b.Alive})
+		pool.Brokers = append(pool.Brokers, placement.Broker{
+			ID:       b.ID,
+			Rack:     b.Rack,
+			Observer: s.Listed(topic, b.ID),
+			Offline:  !b.Alive,
+			Cordoned: s.States[b.ID].Cordoned,
+		})
 	}
 	return pool
 }
@@ -251,6 +269,9 @@ func moveBlocker(p health.Partition, to []int32) error {
 		if !p.Snapshot.Broker(broker).Alive {
 			return fmt.Errorf("broker %d is not running, and the move would wait for it", broker)
 		}
+		if p.Snapshot.States[broker].Cordoned && !slices.Contains(p.Replicas, broker) {
+			return fmt.Errorf("broker %d accepts no new replicas; clear its %s", broker, kafka.CordonedKey)
+		}
 		if r := p.Replica(broker); r.Condition == health.Offline {
 			return fmt.Errorf("the move would wait for the replica on broker %d: %s", broker, r.Cause)
 		}
@@ -306,12 +327,24 @@ func nextAssignment(p health.Partition, to []int32) []int32 {
 	next := slices.Clone(to)
 	for _, broker := range lo.Without(p.Target(), to...) {
 		useful := p.IsObserver(broker) || retainFull && caughtUp(p, broker)
-		// An offline replica would block the reassignment.
-		if useful && p.Snapshot.Broker(broker).Alive {
+		// An offline replica would block the reassignment, unless it is an observer that is known to be registered.
+		host := p.Snapshot.Broker(broker)
+		if useful && (host.Alive || retainFull && !host.RackUnknown()) {
 			next = append(next, broker)
 		}
 	}
-	return next
+	if lo.Every(next, p.Replicas) || !retainFull {
+		return next
+	}
+	// Writes would wait for an observer that is added together with a removal, so it gets a later step of its own.
+	removal := slices.DeleteFunc(slices.Clone(next), func(broker int32) bool {
+		return after.IsObserver(broker) && !slices.Contains(p.Replicas, broker)
+	})
+	liftsBound := p.Settings().MaxLag.Value > 0 && !p.AssignedTo(removal).HasObserver()
+	if liftsBound {
+		return next
+	}
+	return removal
 }
 
 // hasAssignment reports whether the partition has exactly these replicas and no ongoing reassignment.

@@ -75,8 +75,11 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 	}
 	sw.SiteHasQuorum = s.Quorum != nil && health.QuorumSurvives(s, lo.Without(s.Quorum.Alive(), sw.site...))
 	sw.planLists(s, racks, sel)
-	err = sw.pinSkipped(s)
-	return sw, err
+	if err := sw.pinSkipped(s); err != nil {
+		return Switchover{}, err
+	}
+	between := s.Observers.With(sw.Promote.Config)
+	return sw, CheckMaxLag(s, between.With(sw.Demote.Config))
 }
 
 // checkQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
@@ -221,13 +224,17 @@ func (sw *Switchover) inherit(topic string) {
 	sw.Demote.Config[kafka.SettingRacks.Key(topic)] = nil
 }
 
-// Run carries out both steps, and returns once the site alone forms every ISR. progress receives what it is waiting
-// for. If ctx ends first, writes continue, possibly with both sites in the ISRs.
+// Run carries out both steps, and returns once the site leads and, unless the policy is always, alone forms every ISR.
+// progress receives what it is waiting for. If ctx ends first, writes continue, possibly with both sites in the
+// ISRs.
 func (sw *Switchover) Run(
 	ctx context.Context, client *kafka.Client, accepted []safety.Loss, progress func(string),
 ) error {
 	joined := func(p health.Partition) bool { return lo.Every(p.ISR, sw.replicasInSite(p)) }
-	alone := func(p health.Partition) bool { return sw.inSite(p.Leader) && lo.Every(sw.site, p.ISR) }
+	alone := func(p health.Partition) bool {
+		othersStay := sw.Change.After.Of(p.Topic.Name).Promotion == kafka.Always
+		return sw.inSite(p.Leader) && (othersStay || lo.Every(sw.site, p.ISR))
+	}
 	steps := []struct {
 		plan safety.Plan
 		done func(health.Partition) bool

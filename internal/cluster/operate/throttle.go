@@ -9,12 +9,13 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
 
 // throttledReplicas returns the topic's list of throttled replicas with entries for the moves, if limited is set. Of
-// our earlier entries, it keeps those of other partitions that are still being reassigned.
+// our earlier entries, it keeps those of other partitions that are still being copied.
 func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited bool) string {
 	if strings.TrimSpace(t.Throttled) == "*" {
 		return t.Throttled
@@ -25,8 +26,8 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 		if !own {
 			return entry != ""
 		}
-		p := s.Partition(t.Name, id)
-		return p != nil && slices.Contains(p.Adding, broker) &&
+		p, exists := health.Find(s, kafka.PartitionID{Topic: t.Name, Partition: id})
+		return exists && slices.Contains(p.Replicas, broker) && p.IsCopying(broker) &&
 			!slices.ContainsFunc(moves, func(m Move) bool { return m.Partition == id })
 	})
 	for _, m := range moves {
@@ -44,6 +45,9 @@ func throttledReplicas(s *kafka.Snapshot, t *kafka.Topic, moves []Move, limited 
 // only followers, because a leader throttle would also slow down existing observers.
 func setThrottle(ctx context.Context, client *kafka.Client, topics []string, moves []Move, rate int64) error {
 	s, err := client.Snapshot(ctx)
+	if err == nil && slices.ContainsFunc(s.Topics, kafka.Topic.HasOwnThrottle) {
+		s, err = client.InspectHealth(ctx) // only its log shows whether an observer is still being copied
+	}
 	if err != nil {
 		return err
 	}

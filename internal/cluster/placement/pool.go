@@ -11,12 +11,13 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// Broker is a broker with its role in one topic. An offline one gets no new replicas.
+// Broker is a broker with its role in one topic. An offline one gets no replicas, and a cordoned one no new ones.
 type Broker struct {
 	ID       int32
 	Rack     string
 	Observer bool
 	Offline  bool
+	Cordoned bool
 }
 
 // Pool places the partitions of one topic. It spreads each over racks, then prefers current replicas, then the least
@@ -27,9 +28,9 @@ type Pool struct {
 	Load map[int32]int
 }
 
-// FullBrokers returns the number of online brokers that are not observers.
+// FullBrokers returns the number of online brokers that are neither observers nor cordoned.
 func (p Pool) FullBrokers() int {
-	return lo.CountBy(p.Brokers, func(b Broker) bool { return !b.Observer && !b.Offline })
+	return lo.CountBy(p.Brokers, func(b Broker) bool { return !b.Observer && !b.Offline && !b.Cordoned })
 }
 
 // Assign returns an assignment that satisfies the file's constraints. Retained replicas keep their order, with
@@ -69,7 +70,7 @@ func (p Pool) place(current []int32, chosen []Broker, f *File) ([]int32, error) 
 			for found := range c.Count {
 				b, ok := p.best(current, chosen, c.Constraints.Rack, observer)
 				if !ok {
-					return nil, shortage(c.Constraints.Rack, c.Count-found, observer)
+					return nil, p.shortage(c.Constraints.Rack, c.Count-found, observer)
 				}
 				chosen = append(chosen, b)
 			}
@@ -104,7 +105,8 @@ func (p Pool) ObserversLast(replicas []int32) []int32 {
 func (p Pool) best(current []int32, chosen []Broker, rack string, observer bool) (Broker, bool) {
 	free := lo.Filter(p.Brokers, func(b Broker, _ int) bool {
 		matches := b.Observer == observer && (rack == "" || b.Rack == rack)
-		return matches && !b.Offline && !slices.Contains(chosen, b)
+		usable := !b.Offline && (!b.Cordoned || slices.Contains(current, b.ID))
+		return matches && usable && !slices.Contains(chosen, b)
 	})
 	if len(free) == 0 {
 		return Broker{}, false
@@ -136,10 +138,16 @@ func position(replicas []int32, id int32) int {
 	return len(replicas)
 }
 
-func shortage(rack string, missing int, observers bool) error {
+func (p Pool) shortage(rack string, missing int, observers bool) error {
 	where := "the cluster"
 	if rack != "" {
 		where = fmt.Sprintf("rack %q", rack)
+	}
+	cordoned := lo.FilterMap(p.Brokers, func(b Broker, _ int) (int32, bool) {
+		return b.ID, b.Cordoned && b.Observer == observers && (rack == "" || b.Rack == rack)
+	})
+	if len(cordoned) > 0 {
+		where += ", apart from cordoned " + textutil.Brokers(cordoned) + ","
 	}
 	if observers {
 		return advice.Errorf("%s needs %s; make brokers observers with %s", where,

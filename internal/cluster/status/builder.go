@@ -35,8 +35,12 @@ type builder struct {
 	// These name partitions.
 	leaderless  []string
 	reassigning []string
+	copying     []string // see [health.Partition.IsCopying]; only those that Kafka does not report as reassigning
+	maintenance []string // with observers, under observer.promotion=always
 	tooFewFull  []string // see [health.Partition.HasTooFewFullReplicas]
 	noSpare     []string // see [health.Partition.HasNoSpareReplica]
+
+	gates gates
 
 	// fromFile are the brokers that behave as observers of topics for which the cluster stores no list.
 	fromFile []int32
@@ -84,11 +88,15 @@ func newBuilder(s *kafka.Snapshot, o Options) *builder {
 	}
 	for i, b := range s.Brokers {
 		rb.Brokers[i] = Broker{ID: b.ID, Rack: b.Rack, Alive: b.Alive, Conditions: map[health.Condition]int{}}
+		if state := s.States[b.ID]; state.Reported() {
+			rb.Brokers[i].SavedRecords = kafka.Known(append([]kafka.SavedRecords{}, state.Saved...))
+		}
 		rb.byID[b.ID] = &rb.Brokers[i]
 	}
 	for p := range health.Partitions(s) {
 		rb.countAvailability(p)
 		rb.countProtection(p)
+		rb.countGates(p)
 		rb.ObserverLag.add(p)
 		for _, id := range p.Replicas {
 			rb.countReplica(p, rb.byID[id])
@@ -116,6 +124,8 @@ func (rb *builder) countAvailability(p health.Partition) {
 	case health.BelowMinISR:
 		problem = "below min.insync.replicas"
 		rb.BelowMinISR++
+	case health.Refused:
+		problem = "refused by " + p.RefusedBy.Key(kafka.ClusterDefault)
 	}
 	if i := slices.IndexFunc(p.Logs, func(l kafka.Log) bool { return l.Diverged }); i >= 0 {
 		problem = cmp.Or(problem, fmt.Sprintf("broker %d keeps records that the leader has lost", p.Logs[i].Broker))
@@ -138,6 +148,8 @@ func (rb *builder) countAvailability(p health.Partition) {
 	}
 	if p.IsReassigning() {
 		rb.reassigning = append(rb.reassigning, p.Name())
+	} else if slices.ContainsFunc(p.Replicas, p.IsCopying) {
+		rb.copying = append(rb.copying, p.Name())
 	}
 }
 
@@ -172,10 +184,12 @@ func (rb *builder) countReplica(p health.Partition, b *Broker) {
 	}
 	if p.InISR(b.ID) {
 		b.InSync++
-		if len(p.ISR) == p.MinISR() {
+		if p.IsSurplus(b.ID) {
+			b.surplus++
+		} else if len(p.LastingISR()) == p.MinISR() {
 			b.AtMinISR++
 		}
-		if observer && !p.HasTooFewFullReplicas() && p.NeedsObservers() {
+		if observer && !p.AlwaysPromotes() && p.NeedsObservers() {
 			b.backfilling++
 		}
 	}
@@ -187,7 +201,7 @@ func (rb *builder) countReplica(p health.Partition, b *Broker) {
 		kind := faultKind{
 			broker:    b.ID,
 			observer:  observer,
-			adding:    p.IsAdding(b.ID),
+			adding:    p.IsCopying(b.ID),
 			condition: r.Condition,
 			cause:     r.Cause,
 		}

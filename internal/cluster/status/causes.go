@@ -3,6 +3,10 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -13,6 +17,7 @@ import (
 func (rb *builder) addCauses() {
 	rb.addOfflineNodes()
 	rb.addBrokerCauses()
+	rb.addRefusalCauses()
 	for _, f := range rb.faults {
 		if f.condition == health.Unknown {
 			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the log of %s %d for %s: %s",
@@ -21,17 +26,28 @@ func (rb *builder) addCauses() {
 			rb.addCause("%s", f)
 		}
 	}
-	var helping []int32
+	var helping, held []int32
 	helped := 0
 	for _, b := range rb.Brokers {
 		if b.Alive && b.backfilling > 0 {
 			helping = append(helping, b.ID)
 			helped += b.backfilling
 		}
+		if b.Alive && b.surplus > 0 {
+			held = append(held, b.ID)
+		}
 	}
 	if len(helping) > 0 {
 		rb.addCause("%s %s.", subject("Observer", helping, "replaces", "replace"),
 			textutil.Count(helped, "missing in-sync replica"))
+	}
+	if len(held) > 0 {
+		rb.addCause("%s in ISRs that are complete again, for up to replica.lag.time.max.ms.",
+			subject("Observer", held, "stays", "stay"))
+	}
+	if len(rb.maintenance) > 0 {
+		rb.addCause("acks=all waits for the observers of %s: the promotion policy is always.",
+			textutil.JoinFirst(rb.maintenance))
 	}
 	if len(rb.tooFewFull) > 0 {
 		rb.addCause("acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.",
@@ -40,9 +56,40 @@ func (rb *builder) addCauses() {
 	if len(rb.reassigning) > 0 {
 		rb.addCause("A reassignment of %s is in progress.", textutil.JoinFirst(rb.reassigning))
 	}
+	if len(rb.copying) > 0 {
+		rb.addCause("A throttled copy of %s is in progress.", textutil.JoinFirst(rb.copying))
+	}
+	if ids := rb.cordonedObservers(); len(ids) > 0 {
+		rb.addCause("%s cordoned (%s), so new partitions get no observer.",
+			subject("Observer", ids, "is", "are"), kafka.CordonedKey)
+	}
+	rb.addSavedRecords()
 	if len(rb.fromFile) > 0 {
 		rb.Unknown = append(rb.Unknown, "the observers: the cluster stores no list, but "+
 			subject("broker", rb.fromFile, "stays", "stay")+" outside the ISR as if listed in observer.ids")
+	}
+}
+
+// addSavedRecords names the brokers that hold saved records, and the running ones that cannot tell.
+func (rb *builder) addSavedRecords() {
+	for _, b := range rb.Brokers {
+		state, asked := rb.s.States[b.ID]
+		reason := state.Problem
+		// Without any observer setting, this may be a stock cluster. Unpatched brokers have a finding of their own.
+		if asked && !state.Reported() && len(rb.s.Observers.Configs) > 0 && !rb.s.Broker(b.ID).Unpatched {
+			reason = cmp.Or(reason, "its patch is too old to report them")
+		}
+		if reason != "" {
+			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the saved records and refusals of broker %d: %s", b.ID, reason))
+		}
+		if len(state.Saved) == 0 {
+			continue
+		}
+		names := lo.Map(state.Saved, func(r kafka.SavedRecords, _ int) string { return r.String() })
+		bytes := lo.SumBy(state.Saved, func(r kafka.SavedRecords) uint64 { return uint64(max(0, r.Bytes)) })
+		rb.addCause("Broker %d holds %s of saved records of %s, which may have been acknowledged: "+
+			"run 'observer-patch salvage list --log-dir DIR' on its host.",
+			b.ID, humanize.Bytes(bytes), textutil.JoinFirst(slices.Compact(names)))
 	}
 }
 

@@ -18,6 +18,9 @@ type ObserverSettings struct {
 	Racks     []string         `json:"racks"`
 	Promotion kafka.Policy     `json:"promotion"`
 	Count     kafka.Value[int] `json:"count"`
+	// MaxLagMs and LeaseMs are absent if they are off.
+	MaxLagMs int64 `json:"maxLagMs,omitempty"`
+	LeaseMs  int64 `json:"leaseMs,omitempty"`
 }
 
 func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
@@ -27,6 +30,8 @@ func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 		Set:       o.List.Known,
 		Promotion: o.Promotion,
 		Count:     o.Count,
+		MaxLagMs:  o.MaxLag.Value.Milliseconds(),
+		LeaseMs:   o.Lease.Value.Milliseconds(),
 		Brokers:   append([]int32{}, o.List.Value.IDs...),
 		Racks:     append([]string{}, o.List.Value.Racks...),
 	}

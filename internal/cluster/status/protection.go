@@ -71,6 +71,8 @@ func (rb *builder) countProtection(p health.Partition) {
 	}
 	if p.HasTooFewFullReplicas() && p.HasObserver() {
 		rb.tooFewFull = append(rb.tooFewFull, p.Name())
+	} else if p.AlwaysPromotes() && p.HasObserver() {
+		rb.maintenance = append(rb.maintenance, p.Name())
 	}
 }
 
@@ -91,11 +93,25 @@ func (rb *builder) addProtection() {
 		rb.suggest(advice.Demote, r.Targets(), advice.Forecast{Condition: advice.IfFileHasList, Effect: advice.StoresList})
 	case len(unlisted) > 0:
 		rb.suggestObservers(unlisted)
+	case len(rb.cordonedObservers()) > 0: // protect could not add a replica there
+		rb.suggest(advice.Uncordon, onBrokers(rb.cordonedObservers()...), advice.Forecast{Effect: advice.AcceptsReplicas})
 	case rb.Protection.Unprotected > 0:
 		rb.suggest(advice.Protect, rb.topicsToProtect(), advice.Forecast{GainObserver: rb.Protection.Unprotected})
 	case len(rb.noSpare) > 0 && rb.canAddSpare():
 		rb.suggest(advice.Protect, rb.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
 	}
+}
+
+// cordonedObservers returns the online observer brokers of the unprotected topics for which all of them are cordoned.
+func (rb *builder) cordonedObservers() []int32 {
+	var cordoned []int32
+	for _, topic := range rb.Protection.UnprotectedTopics {
+		listed := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && rb.s.Listed(topic, b.ID) })
+		if lo.EveryBy(listed, func(id int32) bool { return rb.s.States[id].Cordoned }) {
+			cordoned = sortedUnion(cordoned, listed)
+		}
+	}
+	return cordoned
 }
 
 // topicsToProtect selects all topics but the ignored ones. Unlike status, protect rejects names that do not exist.
@@ -113,7 +129,7 @@ func (rb *builder) listsBroker(topic string) bool {
 func (rb *builder) canAddSpare() bool {
 	for p := range health.Partitions(rb.s) {
 		free := func(b kafka.Broker) bool {
-			return b.Alive && !p.Lists(b.ID) && !slices.Contains(p.Replicas, b.ID)
+			return b.Alive && !rb.s.States[b.ID].Cordoned && !p.Lists(b.ID) && !slices.Contains(p.Replicas, b.ID)
 		}
 		exempt := slices.Contains(rb.options.IgnoreTopics, p.Topic.Name) || rb.s.Observers.Exempt(p.Topic.Name)
 		if p.HasNoSpareReplica() && !exempt && slices.ContainsFunc(rb.s.Brokers, free) {

@@ -18,13 +18,13 @@ func (rb *builder) addRecovery() {
 		rb.suggest(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.ExplainsQuorumRecovery})
 		return
 	}
-	if rb.BelowMinISR+rb.Leaderless == 0 {
+	if rb.rejecting() == 0 {
 		rb.startOfflineNodes()
 	} else {
 		rb.suggestStart()
 		rb.suggestPromotion()
 		rb.suggestLowerMinISR()
-		if len(rb.steps) == 0 || len(rb.faulty(failedDirectory)) > 0 {
+		if len(rb.steps) == 0 || len(rb.faulty(failedDirectory)) > 0 || rb.Refused.MaxLag > 0 {
 			rb.repairReplicas()
 		}
 	}
@@ -38,6 +38,7 @@ func (rb *builder) addRecovery() {
 	case len(rb.steps) == 0:
 		rb.startOfflineNodes()
 	}
+	rb.suggestLiftingRefusals()
 }
 
 // suggestUncleanElection covers the loss of the last in-sync replicas. The other offline replicas must start first:
@@ -116,32 +117,60 @@ func (rb *builder) suggestPromotion() {
 	observers := rb.s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && rb.byID[b.ID].Observer && rb.byID[b.ID].Diverged == 0
 	})
-	if joining, forecast := rb.bestPromotion(rb.belowMinISR(true), observers); len(joining) > 0 {
+	if joining, forecast := rb.bestPromotion(rb.belowMinISR(true), observers, true); len(joining) > 0 {
 		rb.addCause("Observers join automatically: %s.", forecast.WritesText())
 	}
 	manual := rb.belowMinISR(false)
-	promote, forecast := rb.bestPromotion(manual, observers)
-	if len(promote) == 0 {
-		if len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
-			rb.suggest(advice.SetPolicy, advice.Targets{Policy: "on"},
-				advice.Forecast{Lossless: true, Effect: advice.FileObserversJoin})
+	_, unlisting := rb.bestPromotion(manual, observers, false)
+	joining, automatic := rb.bestPromotion(manual, observers, true)
+	if len(joining) == 0 && len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
+		rb.suggest(advice.SetPolicy, advice.Targets{Policy: "on"},
+			advice.Forecast{Lossless: true, Effect: advice.FileObserversJoin})
+		return
+	}
+	// A broker that is no longer listed cannot satisfy observer.max.lag.ms.
+	byPolicy := rb.Leaderless > 0 || automatic.WritesResume > unlisting.WritesResume
+	overrides := func(topic string) bool {
+		if byPolicy {
+			return rb.s.Observers.Sets(topic, kafka.SettingPromotion)
 		}
+		return rb.s.Observers.Own(topic).List.Known
+	}
+	inheriting := *manual
+	named := *manual
+	named.Topics, inheriting.Topics = lo.FilterReject(manual.Topics, func(t kafka.Topic, _ int) bool {
+		return overrides(t.Name)
+	})
+	// Where topics differ, leave the healthy ones alone, unless that takes an override for most topics.
+	allInheriting := lo.CountBy(rb.s.Topics, func(t kafka.Topic) bool { return !overrides(t.Name) })
+	most := len(inheriting.Topics) > max(1, allInheriting/2)
+	if !most && len(rb.s.Observers.Overrides()) > 0 {
+		rb.suggestPromotionOf(manual, observers, byPolicy, true)
+		return
+	}
+	rb.suggestPromotionOf(&inheriting, observers, byPolicy, false)
+	rb.suggestPromotionOf(&named, observers, byPolicy, true)
+}
+
+// suggestPromotionOf covers the partitions of s, either through overrides of their topics or through the default.
+func (rb *builder) suggestPromotionOf(s *kafka.Snapshot, observers []int32, byPolicy, byTopic bool) {
+	promote, forecast := rb.bestPromotion(s, observers, byPolicy)
+	if len(promote) == 0 {
 		return
 	}
 	forecast.Lossless = true
 	var targets advice.Targets
-	if len(rb.s.Observers.Overrides()) > 0 { // topics differ, so leave the healthy ones alone
-		for _, t := range manual.Topics {
-			if slices.ContainsFunc(promote, func(b int32) bool { return rb.s.Listed(t.Name, b) }) {
-				targets.Topics = append(targets.Topics, t.Name)
-			}
+	for _, t := range s.Topics {
+		if byTopic && slices.ContainsFunc(promote, func(b int32) bool { return rb.s.Listed(t.Name, b) }) {
+			targets.Topics = append(targets.Topics, t.Name)
 		}
 	}
-	if rb.Leaderless > 0 {
+	if byPolicy {
 		targets.Policy = "on"
 		rb.suggest(advice.SetPolicy, targets, forecast)
 		return
 	}
+	targets.DefaultOnly = !byTopic && len(rb.s.Observers.Overrides()) > 0
 	// A listed rack cannot be split while any broker's rack is unknown.
 	indivisible := slices.ContainsFunc(rb.s.Brokers, kafka.Broker.RackUnknown)
 	listedRacks := rb.s.Observers.Union().Racks
@@ -178,10 +207,12 @@ func (rb *builder) belowMinISR(automatic bool) *kafka.Snapshot {
 
 // bestPromotion returns the fewest observers that recover the most partitions of s, and the effect on writes. Lagging
 // observers are chosen only if they add to the healthy ones, and the forecast does not count on them.
-func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32) ([]int32, advice.Forecast) {
-	healthy, now := minimalSet(s, observers, func(b []int32) health.Event { return health.Event{Promoted: b} })
+func (rb *builder) bestPromotion(s *kafka.Snapshot, observers []int32, keepRoles bool) ([]int32, advice.Forecast) {
+	healthy, now := minimalSet(s, observers, func(b []int32) health.Event {
+		return health.Event{Promoted: b, KeepRoles: keepRoles}
+	})
 	lagging, later := minimalSet(s, observers, func(b []int32) health.Event {
-		return health.Event{Promoted: slices.Concat(healthy, b), CatchUp: true}
+		return health.Event{Promoted: slices.Concat(healthy, b), KeepRoles: keepRoles, CatchUp: true}
 	})
 	forecast := advice.Forecast{WritesAwaitCatchUp: max(0, later.Resumes-now.Resumes)}
 	// On an idle partition, a stalled observer looks caught up.

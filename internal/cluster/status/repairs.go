@@ -73,7 +73,11 @@ func (rb *builder) quorumNeeds(id int32) bool {
 func (rb *builder) removeThrottles() {
 	// 'reassign --cancel' would also cancel any reassignment, including one that could not be read.
 	if len(rb.reassigning)+len(rb.s.Missing) == 0 && slices.ContainsFunc(rb.s.Topics, kafka.Topic.HasOwnThrottle) {
-		rb.suggest(advice.CancelReassignment, advice.Targets{}, advice.Forecast{Effect: advice.RemovesOwnThrottle})
+		forecast := advice.Forecast{Effect: advice.RemovesOwnThrottle}
+		if len(rb.copying) > 0 {
+			forecast = advice.Forecast{Condition: advice.IfCopyTooSlow}
+		}
+		rb.suggest(advice.CancelReassignment, advice.Targets{Unthrottled: len(rb.copying) > 0}, forecast)
 	}
 	var topics []string
 	for _, f := range rb.faults {

@@ -32,6 +32,8 @@ type Report struct {
 	BelowMinISR int `json:"belowMinIsr"`
 	// Leaderless counts those without a leader.
 	Leaderless int `json:"leaderless"`
+	// Refused counts the others whose leader refuses acks=all because of an observer setting.
+	Refused Refusals `json:"refused"`
 	// Writable counts the partitions that are known to accept writes with acks=all.
 	Writable int `json:"writable"`
 	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.
@@ -81,6 +83,10 @@ type Broker struct {
 	AtMinISR int `json:"atMinIsr"`
 	// Conditions counts the broker's replicas by their health.
 	Conditions map[health.Condition]int `json:"conditions"`
+	// SavedRecords are those that the broker has saved before a truncation. They are unknown if it cannot report them.
+	SavedRecords kafka.Value[[]kafka.SavedRecords] `json:"savedRecords"`
+	// surplus counts the observer replicas that are still in an ISR which no longer needs them.
+	surplus int
 	// backfilling counts the observer replicas that an ISR needs in place of full replicas.
 	backfilling int
 	// listed counts the replicas of topics that list the broker.
@@ -142,7 +148,7 @@ func (rb *builder) suggest(kind advice.Kind, targets advice.Targets, forecast ad
 // procedures arranges the steps. During an outage each is a way out of it; otherwise all are needed.
 func (rb *builder) procedures() []advice.Procedure {
 	stepsPerProcedure := max(1, len(rb.steps))
-	if rb.BelowMinISR+rb.Leaderless > 0 || rb.s.NoController {
+	if rb.rejecting() > 0 || rb.s.NoController {
 		stepsPerProcedure = 1
 	}
 	procedures := []advice.Procedure{}

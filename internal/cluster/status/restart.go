@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -24,8 +25,9 @@ type RestartCheck struct {
 }
 
 // CanRestart is the gate of a rolling restart: without the broker or controller, every partition must keep its leader
-// and min.insync.replicas, and the quorum must hold; and all other nodes must have recovered. The snapshot must come
-// from [kafka.Client.Inspect]. An unknown node is an [errkind.Invalid] error.
+// and min.insync.replicas, a bounded RPO an observer, and the quorum must hold; and all other nodes must have
+// recovered. The snapshot must come from [kafka.Client.Inspect]. An unknown node is an
+// [errkind.Invalid] error.
 func CanRestart(s *kafka.Snapshot, node int32) (*RestartCheck, error) {
 	rb := newBuilder(s, Options{})
 	voter := slices.ContainsFunc(rb.Quorum.Controllers, func(c Controller) bool { return c.ID == node })
@@ -46,6 +48,9 @@ func CanRestart(s *kafka.Snapshot, node int32) (*RestartCheck, error) {
 		c.block("The controller quorum is %s.", rb.Quorum.State)
 	default:
 		c.block("The controller quorum would be lost.")
+	}
+	if rb.Refused.Lease > 0 {
+		c.block("The leaders of %s have lost their lease.", textutil.JoinFirst(rb.gates.withoutLease))
 	}
 	c.checkOtherNodes(rb)
 	if s.Broker(node).Alive {
@@ -78,7 +83,8 @@ func (c *RestartCheck) checkOtherNodes(rb *builder) {
 	}
 }
 
-// checkPartitions does not count on automatic promotion, because writes fail until an observer has joined.
+// checkPartitions does not count on automatic promotion, because writes fail until an observer has joined, nor on
+// an observer that may leave the ISR before the node stops.
 func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
 	blocked := map[string][]string{} // by the format of the message
 	var unprotected []string
@@ -91,10 +97,14 @@ func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
 			unprotected = append(unprotected, p.Name())
 		}
 		var format string
+		isr := p.LastingISR()
 		switch {
 		case !p.HasLeader():
 			format = "There is no leader for %s."
-		case !p.InISR(c.Node) || len(p.ISR) > p.MinISR():
+		case p.BoundRestsOn(c.Node):
+			format = "Writes would fail on %s: no other observer satisfies observer.max.lag.ms. Add one, or lift the " +
+				"bound meanwhile with " + operate.LiftMaxLag(p).String() + "."
+		case !slices.Contains(isr, c.Node) || len(isr) > p.MinISR():
 			continue
 		case len(p.ISR) == 1:
 			format = "It is the only in-sync replica of %s."

@@ -14,6 +14,11 @@ import (
 const brokers = "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d observer\n"
 
 func TestCanRestart(t *testing.T) {
+	const (
+		bound          = "\nconfig max.lag.ms=5000"
+		secondObserver = "replicas=1,2,3,4,5 "
+		withFive       = "\nbroker 5 e observer"
+	)
 	tests := []struct {
 		name    string
 		node    int32
@@ -23,6 +28,18 @@ func TestCanRestart(t *testing.T) {
 		{name: "healthy", node: 1},
 		{name: "the only observer", node: 4},
 		{name: "a stalled observer itself", node: 4, change: "ends=1:9,4:1 stalled=4"},
+		{name: "the only observer of a bound", node: 4, change: bound, blocker: "observer.max.lag.ms"},
+		{name: "a full replica under a bound", node: 1, change: bound},
+		{name: "one of two observers of a bound", node: 4, change: secondObserver + "ends=1:9,4:9,5:9" + withFive + bound},
+		{
+			name:    "the other observer of a bound is still being copied",
+			node:    4,
+			change:  secondObserver + "ends=1:9,4:9,5:1 throttled=0:05" + withFive + bound,
+			blocker: "observer.max.lag.ms",
+		},
+		{name: "a restart is the remedy for a refusal", node: 4, change: "refused=max.lag.ms" + bound},
+		{name: "another node during a refusal", node: 1, change: "refused=max.lag.ms" + bound, blocker: "Observer 4"},
+		{name: "an expired lease", node: 2, change: "refused=lease.ms\nconfig lease.ms=9000", blocker: "lease"},
 		{name: "a controller", node: 101},
 		{name: "the only controller", node: 1, change: "\ncontrollers 1", blocker: "quorum would be lost"},
 		{name: "a controller is down", node: 1, change: "\ncontrollers 101 102 103!", blocker: "Controller 103 is offline"},

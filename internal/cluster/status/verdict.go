@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/samber/lo"
 
@@ -22,7 +23,7 @@ func (r *Report) Availability() string {
 }
 
 // Uncertain counts the partitions that are known neither to accept writes nor to reject them.
-func (r *Report) Uncertain() int { return r.Partitions - r.Writable - r.BelowMinISR - r.Leaderless }
+func (r *Report) Uncertain() int { return r.Partitions - r.Writable - r.rejecting() }
 
 func (rb *builder) survivesRackLoss() bool {
 	harmless := func(r RackImpact) bool { return r.Stops == 0 && r.LosesQuorum == kafka.Known(false) }
@@ -57,15 +58,23 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 // failure returns the headline of an outage or a loss of records, or "".
 func (rb *builder) failure() string {
 	const failing = "WRITES ARE FAILING   "
-	below := fraction(rb.BelowMinISR, rb.Partitions) + plural(rb.BelowMinISR, " is", " are") + " below min.insync.replicas"
-	noLeader := plural(rb.Leaderless, " has", " have") + " no leader"
+	var outages []string
+	add := func(n int, one, more, problem string) {
+		count := number(n)
+		if len(outages) == 0 {
+			count = fraction(n, rb.Partitions)
+		}
+		if n > 0 {
+			outages = append(outages, count+" "+plural(n, one, more)+" "+problem)
+		}
+	}
+	add(rb.BelowMinISR, "is", "are", "below min.insync.replicas")
+	add(rb.Leaderless, "has", "have", "no leader")
+	add(rb.Refused.MaxLag, "has", "have", "no observer within observer.max.lag.ms")
+	add(rb.Refused.Lease, "has", "have", "a leader whose observer.lease.ms has expired")
 	switch {
-	case rb.BelowMinISR > 0 && rb.Leaderless > 0:
-		return failing + below + ", " + number(rb.Leaderless) + noLeader
-	case rb.BelowMinISR > 0:
-		return failing + below
-	case rb.Leaderless > 0:
-		return failing + fraction(rb.Leaderless, rb.Partitions) + noLeader
+	case len(outages) > 0:
+		return failing + strings.Join(outages, ", ")
 	case rb.s.NoController && rb.unresponsive > 0:
 		return "NO CONTROLLER   writes fail on " + partitions(rb.unresponsive)
 	case rb.s.NoController:
@@ -82,6 +91,7 @@ func (rb *builder) degradation() string {
 	unhealthy := rb.faulty(func(f *fault) bool { return f.observer && f.condition != health.Unknown })
 	down := rb.s.BrokersWhere(unavailable)
 	stale := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched || b.Outdated })
+	stale = sortedUnion(stale, rb.gates.ignoring)
 	unprotected := rb.Protection.Unprotected
 	switch {
 	case rb.UnderReplicated > 0:
@@ -96,6 +106,8 @@ func (rb *builder) degradation() string {
 		return subject("controller", rb.Quorum.offline(), "is", "are") + " offline"
 	case len(stale) > 0:
 		return subject("broker", stale, "does", "do") + " not apply the observer configuration"
+	case len(rb.gates.nearMaxLag) > 0:
+		return "no observer keeps up with observer.max.lag.ms"
 	case rb.misconfigured:
 		return "part of the observer configuration has no effect"
 	case unprotected > 0:

@@ -34,6 +34,10 @@ func (rb *builder) addRisks() {
 		}
 		rb.addRisk("A restart fails writes on %s: there is no spare full replica. %s", textutil.JoinFirst(rb.noSpare), fix)
 	}
+	if len(rb.gates.oneObserver) > 0 {
+		rb.addRisk("Restarting an observer stops writes on %s: no other one satisfies observer.max.lag.ms.",
+			textutil.JoinFirst(rb.gates.oneObserver))
+	}
 	rb.addTopicRisks()
 }
 
@@ -45,7 +49,10 @@ func (rb *builder) addTopicRisks() {
 			unguarded = append(unguarded, t.Name)
 		}
 		hasThrottle := t.Throttled != "" || t.LeaderThrottled != ""
-		if hasThrottle && !slices.ContainsFunc(health.PartitionsOf(rb.s, &t), health.Partition.IsReassigning) {
+		moving := func(p health.Partition) bool {
+			return p.IsReassigning() || slices.ContainsFunc(p.Replicas, p.IsCopying)
+		}
+		if hasThrottle && !slices.ContainsFunc(health.PartitionsOf(rb.s, &t), moving) {
 			throttled = append(throttled, t.Name)
 		}
 	}
@@ -109,7 +116,7 @@ func (rb *builder) warnAgainstRestarts() {
 			rb.addWarning("Do not restart broker %d: it is the only in-sync replica of %s.", b.ID, partitions(b.Leaderless))
 		}
 	}
-	if rb.BelowMinISR+rb.Leaderless+rb.diverged == 0 && rb.UnderReplicated > 0 {
+	if rb.rejecting()+rb.diverged == 0 && rb.UnderReplicated > 0 {
 		var stopping []int32
 		stops := 0
 		for _, b := range rb.Brokers {

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -43,6 +44,7 @@ var (
 	lagSeconds      = gauge("observer_lag_seconds", "Lag of the best observer of the worst partition.")
 	brokerUp        = gauge("broker_up", "Whether the broker is unfenced and responds.", "broker", "rack")
 	replicas        = gauge("replicas", "Replicas by role and condition.", "broker", "role", "condition")
+	savedBytes      = gauge("saved_bytes", "Size of the records that the broker has saved before a truncation.", "broker")
 	quorumAvailable = gauge("quorum_available", "Whether there is an active KRaft controller.")
 	quorumVoters    = gauge("quorum_voters", "KRaft controllers.", "state")
 	spareVoters     = gauge("quorum_spare_voters", "Further controllers that can fail without loss of the quorum.")
@@ -176,8 +178,10 @@ func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
 	all.count(partitions, r.Writable, "writable")
 	all.count(partitions, r.BelowMinISR, "below_min_isr")
 	all.count(partitions, r.Leaderless, "leaderless")
+	all.count(partitions, r.Refused.MaxLag, "max_lag_exceeded")
+	all.count(partitions, r.Refused.Lease, "lease_expired")
 	availability := health.AvailabilityOf(s)
-	all.count(partitions, availability.Failing-r.BelowMinISR-r.Leaderless, "unresponsive")
+	all.count(partitions, availability.Failing-r.BelowMinISR-r.Leaderless-r.Refused.Total(), "unresponsive")
 	all.count(partitions, availability.Unknown, "unknown")
 	all.count(underReplicated, r.UnderReplicated)
 	all.count(protection, r.Protection.Protected, "protected")
@@ -220,6 +224,10 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 	}
 	for _, b := range s.Brokers {
 		all.flag(brokerUp, b.Alive && !b.Unresponsive, label(b.ID), strings.ToValidUTF8(b.Rack, "?"))
+		if state := s.States[b.ID]; state.Reported() {
+			bytes := lo.SumBy(state.Saved, func(r kafka.SavedRecords) int64 { return r.Bytes })
+			all.add(savedBytes, float64(bytes), label(b.ID))
+		}
 		for _, c := range health.Conditions {
 			condition := strings.ReplaceAll(string(c), " ", "_")
 			all.count(replicas, counts[group{b.ID, true, c}], label(b.ID), "observer", condition)
@@ -230,7 +238,7 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 
 func (all *series) addPartitions(s *kafka.Snapshot) {
 	for p := range health.Partitions(s) {
-		if fail := p.WritesFail(); fail || p.Topic.MinISR.Known {
+		if fail := p.WritesFail(); fail || !p.WritesUnknown() {
 			all.flag(partitionWritable, !fail, p.Topic.Name, label(p.ID))
 		}
 		for _, b := range p.Replicas {

@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
 
@@ -21,6 +22,7 @@ func TestIncidents(t *testing.T) {
 	o := newOperator(t, release.KRaft)
 	o.commonIncidents()
 	o.discardDivergedRecords()
+	o.Subtest("bounded RPO", func(f framework.Fixture) { operator{f}.boundRPO() })
 	o.racksAndOverrides()
 }
 
@@ -133,6 +135,31 @@ func (o operator) discardDivergedRecords() {
 	require.Equal(o, kafka.Known[int64](0), o.lagOf(isObserver).LogEnd)
 	o.Command(exit.Done, "salvage", "replay", "export", "--yes")
 	require.EqualValues(o, 300, o.lagOf(isLeader).LogEnd.Value)
+}
+
+// boundRPO stops the only observer under a bound, and follows the advice that gives up the bound.
+func (o operator) boundRPO() {
+	report := o.awaitVerdict(status.OK, 2)
+	require.NotEmpty(o, broker(report, 4).SavedRecords.Value, "from the divergence before")
+	require.Equal(o, "orders", broker(report, 4).SavedRecords.Value[0].Topic)
+
+	o.Command(exit.Done, "status", "--can-restart", "4")
+	o.Command(exit.Done, "auto", "--max-lag", "5s", "--lease", "1m")
+	require.EqualValues(o, 5000, o.awaitVerdict(status.OK, 2).Observers.MaxLagMs)
+	o.Command(exit.Failed, "status", "--can-restart", "4")
+
+	o.Stop(4)
+	o.awaitStatus("the refusal", func(t *assert.CollectT, r status.Report) {
+		require.Equal(t, status.Refusals{MaxLag: 2}, r.Refused)
+	})
+	report = o.awaitOutage(advice.StartBrokers, 4)
+	require.False(o, broker(report, 4).SavedRecords.Known)
+	lift := report.Advice[len(report.Advice)-1].Steps[0]
+	o.Command(exit.Done, lift.Args(advice.Connection{})...)
+	o.produce(1)
+	o.Command(exit.Refused, "auto", "--max-lag", "5s")
+	o.Restart(4)
+	o.awaitVerdict(status.OK, 2)
 }
 
 // racksAndOverrides switches orders over to other observers and back, while a second topic follows the default.

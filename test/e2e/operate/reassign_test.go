@@ -35,14 +35,14 @@ func (o operator) reassign() {
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	o.interrupt("% of", "reassign", before, "--throttle", "1")
 	o.stallMove(3)
-	require.Regexp(o, `orders-0 +1 2 3 4 +1 2 4`, o.Command(exit.Done, "reassign", "--cancel"),
+	require.Contains(o, o.Command(exit.Done, "reassign", "--cancel"), "orders-0 on broker 3")
+	require.Regexp(o, `orders-0 +1 2 3 4 +1 2 4`, o.Command(exit.Done, "reassign", placement, "orders"),
 		"the old observer stays while the new one copies")
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	require.Contains(o, o.Command(exit.Done, "reassign", placement, "orders"), "every partition is where it should be")
 }
 
 // awaitAssignments waits until the assignments have propagated, no observer is in the ISR, and throttles are removed.
-// A new observer joins the ISR briefly, which completes the reassignment.
 func (o operator) awaitAssignments(assignments ...[]int32) {
 	o.Helper()
 	o.AwaitPartitions("orders", fmt.Sprint("replicas ", assignments, " and ISR [1 2]"), func(p localkafka.Partition) bool {

@@ -19,6 +19,8 @@ import (
 //	broker 2 b dead
 //	broker 4 d observer
 //	broker 5 ? dead                                   (its rack is unknown)
+//	broker 6 e cordoned                               (or unregistered, unpatched, outdated, silent, generation-2)
+//	saved 4 orders 1200                               (bytes of orders-0 on broker 4)
 //	config topic.orders.racks=c,d count=1             (keys below observer.)
 //	zookeeper
 //	listed 9                                          (an observer that is not in the cluster)
@@ -31,11 +33,11 @@ import (
 //
 // By default min is 2, isr equals replicas, and the leader is the first ISR member; leader=none means no leader. Each
 // element of ends is BROKER:OFFSET or BROKER:OFFSET/EPOCH. Further keys of a partition are stalled=BROKERS,
-// offline=BROKERS (a failed log directory), delay=DURATION (of the logs that are behind), leader-throttled=LIST and
-// strict=true (Kafka 3.6).
+// offline=BROKERS (a failed log directory), delay=DURATION (of the logs that are behind), leader-throttled=LIST,
+// refused=SETTING and strict=true (Kafka 3.6).
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
-	s := &kafka.Snapshot{ClusterID: "test"}
+	s := &kafka.Snapshot{ClusterID: "test", States: map[int32]kafka.BrokerState{}}
 	configs := map[string]string{}
 	var listed []string
 	var textFile, zooKeeper, unknown bool
@@ -57,12 +59,25 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 				Unresponsive: slices.Contains(words, "silent"),
 			}
 			if b.Rack == "?" {
-				b = kafka.Broker{ID: b.ID}
+				b = kafka.Broker{ID: b.ID, Unregistered: slices.Contains(words, "unregistered")}
+			}
+			if b.Alive && !b.Unresponsive {
+				state := kafka.BrokerState{Cordoned: slices.Contains(words, "cordoned")}
+				if !b.Unpatched && !slices.Contains(words, "generation-2") {
+					state.Generation = kafka.StateGeneration
+				}
+				s.States[b.ID] = state
 			}
 			s.Brokers = append(s.Brokers, b)
 			if slices.Contains(words, "observer") {
 				listed = append(listed, words[1])
 			}
+		case "saved":
+			broker := ids(t, words[1])[0]
+			state := s.States[broker]
+			state.Saved = append(state.Saved,
+				kafka.SavedRecords{PartitionID: kafka.PartitionID{Topic: words[2]}, Bytes: int64(ids(t, words[3])[0])})
+			s.States[broker] = state
 		case "listed":
 			listed = append(listed, words[1])
 		case "controllers":
@@ -121,6 +136,7 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 		LastLeader: ids(t, values["last"]),
 		Offline:    ids(t, values["offline"]),
 		Leader:     kafka.None,
+		RefusedBy:  kafka.Setting(values["refused"]),
 	}
 	p.ISR = p.Replicas
 	if isr, found := values["isr"]; found {

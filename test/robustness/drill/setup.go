@@ -65,6 +65,19 @@ func (d *drill) configureObservers() {
 		d.note("cluster", "promotion "+policy)
 		d.cluster.SetDefault("observer.promotion", policy)
 	}
+	// On real brokers these take effect after a time that Settle does not wait for.
+	if _, simulated := d.cluster.(Model); !simulated {
+		return
+	}
+	if d.seed%5 == 3 {
+		d.note("cluster", "bounded RPO and lease")
+		d.cluster.SetDefault("observer.max.lag.ms", "5000")
+		d.cluster.SetDefault("observer.lease.ms", "9000")
+	}
+	if d.seed%11 == 7 {
+		d.note("cluster", "maintenance")
+		d.cluster.SetDefault("observer.promotion", "always")
+	}
 }
 
 func (d *drill) createTopics() {

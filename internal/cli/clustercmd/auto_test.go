@@ -1,0 +1,107 @@
+package clustercmd_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/test/fakekafka"
+)
+
+func TestAutoSetsAndShows(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.runReadOnly(exit.Done, "auto", "the RPO bound is off", "the lease is off")
+		c.runReadOnly(exit.Done, "auto --max-lag 10s --dry-run", "not set -> 10000", "no second one: orders")
+		c.run(exit.Done, "auto always --max-lag 10s --lease 9s", "no second one: orders", "metadata.max.idle.interval.ms=0")
+		c.run(exit.Done, "auto --max-lag off --lease 1m --topic orders")
+		assert.Equal(t, map[string]string{
+			"observer.broker.ids":              "4,5",
+			"observer.promotion":               "always",
+			"observer.max.lag.ms":              "10000",
+			"observer.lease.ms":                "9000",
+			"observer.topic.orders.max.lag.ms": "-1",
+			"observer.topic.orders.lease.ms":   "60000",
+		}, c.Defaults())
+		c.runReadOnly(exit.Done, "auto", "promotion is always", "bound is 10s", "bound of orders is off", "orders is 1m0s")
+
+		c.run(exit.Done, "reset --topic orders")
+		c.run(exit.Done, "auto off --max-lag off --lease off")
+		assert.Equal(t, map[string]string{"observer.broker.ids": "4,5", "observer.promotion": "none"}, c.Defaults())
+	})
+}
+
+func TestAutoRejectsDurations(t *testing.T) {
+	withConsole(t, "a", func(c console) {
+		for _, value := range []string{"5000", "0", "0s", "-1", "999ms", "1000500us", "278h", "on"} {
+			c.runReadOnly(exit.Usage, "auto --max-lag="+value, "expected off")
+			c.runReadOnly(exit.Usage, "auto --lease="+value, "expected off")
+		}
+	})
+}
+
+func TestAutoRefusals(t *testing.T) {
+	tests := []struct {
+		name  string
+		spec  fakekafka.Spec
+		fault func(*incident)
+		line  string
+		want  string
+	}{
+		{name: "an offline observer", fault: func(c *incident) { c.Stop(4) }, line: "--max-lag 1h", want: "stop writes"},
+		{
+			name: "a stalled observer",
+			fault: func(c *incident) {
+				c.Pause(4)
+				c.write(1)
+			},
+			line: "--max-lag 10s --topic orders",
+			want: "stop writes",
+		},
+		{
+			name:  "a bound that an idle fetch outlasts",
+			fault: func(c *incident) { c.SetBrokerConfig(4, "replica.fetch.wait.max.ms", "2000") },
+			line:  "--max-lag 2s",
+			want:  "replica.fetch.wait.max.ms",
+		},
+		{name: "a lease that two idle fetches outlast", line: "--lease 1s", want: "replica.fetch.wait.max.ms"},
+		{
+			name:  "a lease without a clock",
+			spec:  fakekafka.Spec{Controllers: []int32{1, 2, 3}},
+			fault: func(c *incident) { c.SetBrokerConfig(2, "metadata.max.idle.interval.ms", "0") },
+			line:  "--lease 9s",
+			want:  "metadata.max.idle.interval.ms",
+		},
+		{name: "a bound on an older patch", spec: olderPatch, line: "--max-lag 10s", want: "broker 2 would ignore"},
+		{name: "a lease on an older patch", spec: olderPatch, line: "--lease 9s", want: "broker 2 would ignore"},
+		{name: "always on an older patch", spec: olderPatch, line: "always", want: "broker 2 would ignore"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, test.spec, 1, oneObserver, func(c *incident) {
+				if test.fault != nil {
+					test.fault(c)
+				}
+				c.runReadOnly(exit.Refused, "auto --yes "+test.line, test.want)
+				c.run(exit.Done, "auto on --max-lag off --lease off")
+			})
+		})
+	}
+}
+
+var olderPatch = fakekafka.Spec{Stateless: []int32{2}}
+
+func TestNoCommandStopsWritesThroughTheBound(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.run(exit.Done, "auto --max-lag 10s")
+		c.Stop(5)
+		c.runReadOnly(exit.Refused, "promote 4 --yes", "stop writes to orders-0")
+	})
+	withTwoRacks(t, func(c console) {
+		c.SetDefault("min.insync.replicas", "1")
+		c.run(exit.Done, "auto --max-lag 10s")
+		c.Stop(2)
+		c.run(exit.Done, "promote --rack west")
+		c.runReadOnly(exit.Refused, "demote 2 --yes", "stop writes")
+	})
+}

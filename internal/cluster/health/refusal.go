@@ -1,0 +1,58 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// This file predicts ObserverWriteGate.java of the patch.
+
+// observersAfter returns the replicas that the leader treats as observers after e.
+func (p Partition) observersAfter(e Event) []int32 {
+	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
+		unlisted := e.promotes(broker) && !e.KeepRoles
+		return !unlisted && (p.TreatsAsObserver(broker) || p.PresumedObserver(broker))
+	})
+}
+
+// follows reports whether an observer can be expected to keep up with the leader after e.
+func (e Event) follows(p Partition, observer int32) bool {
+	if !e.leavesOnline(p, observer) || p.Log(observer).Diverged {
+		return false
+	}
+	return e.starts(observer) || e.replicates(p, observer) || !p.HasLeader() && p.InISR(observer)
+}
+
+// ExceedsMaxLagAfter predicts whether the partition has observer.max.lag.ms and observers, none of which keeps up after
+// e. Its leader then refuses acks=all, at the latest once that time has passed.
+func (p Partition) ExceedsMaxLagAfter(e Event) bool {
+	bound := p.Settings().MaxLag.Value
+	if bound == 0 {
+		return false
+	}
+	observers := p.observersAfter(e)
+	return len(observers) > 0 && !slices.ContainsFunc(observers, func(observer int32) bool {
+		recovers := e.CatchUp || e.starts(observer)
+		withinBound := p.RefusedBy != kafka.SettingMaxLag && p.Replica(observer).Delay < bound
+		return e.follows(p, observer) && (recovers || withinBound)
+	})
+}
+
+// losesLeaseAfter predicts whether observer.lease.ms stops a leader that gets no metadata. One silent observer suffices.
+func (p Partition) losesLeaseAfter(e Event) bool {
+	if p.Settings().Lease.Value == 0 {
+		return false
+	}
+	observers := lo.Without(p.observersAfter(e), p.Leader)
+	// An observer can look healthy to a client although its fetches do not reach the leader.
+	staysExpired := p.RefusedBy == kafka.SettingLease && !slices.ContainsFunc(observers, e.starts)
+	return slices.ContainsFunc(observers, func(observer int32) bool { return staysExpired || !e.follows(p, observer) })
+}
+
+// BoundRestsOn reports whether the broker is the last observer that satisfies observer.max.lag.ms.
+func (p Partition) BoundRestsOn(broker int32) bool {
+	return p.ExceedsMaxLagAfter(Event{Lost: []int32{broker}}) && !p.ExceedsMaxLagAfter(Event{})
+}

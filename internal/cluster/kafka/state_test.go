@@ -1,0 +1,36 @@
+package kafka
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestParseState(t *testing.T) {
+	state := parseState(map[string]string{
+		"observer.state.generation":                            "3",
+		"observer.state.saved.none.a.b-1-20":                   "7",
+		"observer.state.saved.x-Yz_0123456789abcdefg.orders-0": "5000000000",
+		"observer.state.refused.a.b-1-2":                       "observer.lease.ms",
+		"observer.state.refused.orders-0":                      "observer.max.lag.ms",
+	})
+	assert.True(t, state.Reported())
+	assert.Equal(t, []SavedRecords{
+		{PartitionID: PartitionID{Topic: "a.b-1", Partition: 20}, Bytes: 7},
+		{PartitionID: PartitionID{Topic: "orders"}, Bytes: 5_000_000_000},
+	}, state.Saved)
+	assert.Equal(t, map[PartitionID]Setting{
+		{Topic: "a.b-1", Partition: 2}: SettingLease,
+		{Topic: "orders"}:              SettingMaxLag,
+	}, state.refused)
+
+	renamed := parseState(map[string]string{"observer.state.generation": "3", "observer.state.saved.copy": "7"})
+	assert.False(t, renamed.Reported(), "it must not appear to have no saved records")
+}
+
+func TestCordoned(t *testing.T) {
+	for cordoned, want := range map[string]bool{"": false, "/a": false, "/b, /a": true, "*": true} {
+		state := parseState(map[string]string{CordonedKey: cordoned, logDirsKey: "/a,/b", logDirKey: "/c"})
+		assert.Equal(t, want, state.Cordoned, cordoned)
+	}
+}

@@ -1,0 +1,163 @@
+package operate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
+)
+
+// SettingsRequest changes what brokers do by themselves. An empty policy and an unknown duration change nothing, and a
+// duration of 0 turns its setting off.
+type SettingsRequest struct {
+	Promotion kafka.Policy
+	MaxLag    kafka.Value[time.Duration]
+	Lease     kafka.Value[time.Duration]
+}
+
+// PlanSettings plans to change the settings of the topics, or the cluster defaults. It returns an [errkind.Refused]
+// error for a setting that a broker would ignore, or that cannot hold on a healthy cluster. See also [CheckMaxLag].
+func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety.Plan, error) {
+	if s.Observers.Unknown {
+		return safety.Plan{}, errors.New(strings.Join(s.Missing, "; "))
+	}
+	if err := r.check(s); err != nil {
+		return safety.Plan{}, err
+	}
+	updates := kafka.ConfigUpdates{}
+	for _, topic := range scopes(topics) {
+		setLimit := func(setting kafka.Setting, limit kafka.Value[time.Duration]) {
+			switch key := setting.Key(topic); {
+			case !limit.Known:
+			case limit.Value > 0:
+				updates[key] = new(fmt.Sprint(limit.Value.Milliseconds()))
+			case topic != kafka.ClusterDefault:
+				updates[key] = new("-1")
+			default:
+				updates[key] = nil
+			}
+		}
+		setLimit(kafka.SettingMaxLag, r.MaxLag)
+		setLimit(kafka.SettingLease, r.Lease)
+		if r.Promotion != "" {
+			updates[kafka.SettingPromotion.Key(topic)] = new(string(r.Promotion))
+		}
+	}
+	return safety.Plan{Config: updates}, nil
+}
+
+func (r SettingsRequest) check(s *kafka.Snapshot) error {
+	bound := r.MaxLag.Value
+	lease := r.Lease.Value
+	if lease > 0 && s.Observers.ZooKeeper {
+		return advice.Refusef("a lease requires KRaft; with ZooKeeper, fence a lost site by hand")
+	}
+	if bound == 0 && lease == 0 && r.Promotion != kafka.Always {
+		return nil
+	}
+	for _, id := range s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive }) {
+		state, asked := s.States[id]
+		isVoter := s.Quorum != nil && slices.ContainsFunc(s.Quorum.Voters, func(v kafka.Voter) bool { return v.ID == id })
+		idle := state.MetadataIdle
+		switch {
+		case !asked || state.Problem != "":
+			return advice.Refusef("broker %d cannot be asked whether it supports this setting: %s; %s shows the next steps",
+				id, cmp.Or(state.Problem, "it does not respond"), advice.Step{Kind: advice.Status})
+		case !state.Reported():
+			return advice.Refusef("broker %d would ignore this setting, which needs generation %d of the patch; "+
+				"see 'observer-patch install --help'", id, kafka.StateGeneration)
+		case bound > 0 && bound <= state.FetchWait:
+			return advice.Refusef("a bound of %s would stop writes to idle partitions: %s is %s on broker %d. "+
+				"Choose more than that plus two round trips", bound, kafka.FetchWaitKey, state.FetchWait, id)
+		case lease > 0 && lease <= 2*state.FetchWait: // it counts from an observer's second-to-last fetch
+			return advice.Refusef("healthy observers cannot renew a lease of %s: %s is %s on broker %d. "+
+				"Choose more than twice that plus two round trips", lease, kafka.FetchWaitKey, state.FetchWait, id)
+		case lease > 0 && isVoter && idle.Known && (idle.Value == 0 || idle.Value >= lease):
+			return advice.Refusef("an idle quorum cannot renew a lease of %s: %s is %d on controller %d. "+
+				"Set that above 0 and well below the lease", lease, kafka.MetadataIdleKey, idle.Value.Milliseconds(), id)
+		}
+	}
+	return nil
+}
+
+// CheckMaxLag returns an [errkind.Refused] error if the configuration would leave a writable partition without an
+// observer that satisfies its observer.max.lag.ms. The snapshot must come from [kafka.Client.Inspect].
+func CheckMaxLag(s *kafka.Snapshot, after kafka.Observers) error {
+	changed := *s
+	changed.Observers = after
+	var stopped []string
+	var lift advice.Step
+	for then := range health.Partitions(&changed) {
+		now := then
+		now.Snapshot = s
+		if now.State() != health.Writable || !then.ExceedsMaxLagAfter(health.Event{}) {
+			continue
+		}
+		// A change is not to blame for an observer that is already falling behind, and must be able to relax the bound.
+		tightened := then.Settings().MaxLag.Value < now.Settings().MaxLag.Value
+		if tightened || !now.ExceedsMaxLagAfter(health.Event{}) {
+			stopped = append(stopped, now.Name())
+			lift = LiftMaxLag(then)
+		}
+	}
+	if len(stopped) == 0 {
+		return nil
+	}
+	return advice.Refusef("this would stop writes to %s: no observer would be within observer.max.lag.ms. "+
+		"Wait until %s shows one that has caught up, or do without the bound: %s",
+		textutil.JoinFirst(stopped), advice.Step{Kind: advice.Lag}, lift)
+}
+
+// LiftMaxLag returns the step that turns the partition's observer.max.lag.ms off where it is stored.
+func LiftMaxLag(p health.Partition) advice.Step {
+	step := advice.Step{Kind: advice.LiftMaxLag}
+	if p.Snapshot.Observers.Sets(p.Topic.Name, kafka.SettingMaxLag) {
+		step.Targets.Topics = []string{p.Topic.Name}
+	}
+	return step
+}
+
+// SettingCosts describes what the bound and the lease of the selected topics cost, and where they have no effect.
+func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
+	var bounded, leased bool
+	var oneObserver, unobserved []string
+	for p := range health.Partitions(s) {
+		settings := p.Settings()
+		if !topics.Matches(p.Topic.Name, "") || settings.MaxLag.Value+settings.Lease.Value == 0 {
+			continue
+		}
+		bounded = bounded || settings.MaxLag.Value > 0
+		leased = leased || settings.Lease.Value > 0
+		if slices.ContainsFunc(p.Replicas, p.BoundRestsOn) {
+			oneObserver = append(oneObserver, p.Topic.Name)
+		}
+		if settings.List.Known && !p.HasObserver() {
+			unobserved = append(unobserved, p.Topic.Name)
+		}
+	}
+	var lines []string
+	if bounded {
+		lines = append(lines, "The bound must exceed "+kafka.FetchWaitKey+" plus two round trips. acks=1 bypasses it.")
+	}
+	if len(oneObserver) > 0 {
+		lines = append(lines, "Restarting an observer stops writes to topics that have no second one: "+
+			textutil.JoinFirst(slices.Compact(oneObserver)))
+	}
+	if leased {
+		lines = append(lines, "With a lease, losing the quorum and one observer stops writes. "+
+			"With "+kafka.MetadataIdleKey+"=0 on the controllers, losing the observer does.")
+	}
+	if len(unobserved) > 0 {
+		lines = append(lines, "Neither a bound nor a lease applies to partitions without an observer, as in: "+
+			textutil.JoinFirst(slices.Compact(unobserved)))
+	}
+	return lines
+}

@@ -1,0 +1,119 @@
+package status
+
+import (
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// Refusals counts partitions by the setting for which their leader refuses acks=all.
+type Refusals struct {
+	// MaxLag is observer.max.lag.ms: no observer has caught up within that time.
+	MaxLag int `json:"maxLag"`
+	// Lease is observer.lease.ms: the leader has heard from neither the controllers nor all observers.
+	Lease int `json:"lease"`
+}
+
+// Total counts all refused partitions.
+func (r Refusals) Total() int { return r.MaxLag + r.Lease }
+
+// gates has the findings on observer.max.lag.ms and observer.lease.ms.
+type gates struct {
+	// These name partitions.
+	overMaxLag   []string
+	withoutLease []string
+	nearMaxLag   []string // not refused yet, but no observer keeps up
+	oneObserver  []string // one observer's failure would stop writes
+	// leaders are those of withoutLease.
+	leaders []int32
+	// ignoring are the brokers whose patch is too old for the settings of a partition that they may lead.
+	ignoring []int32
+}
+
+// rejecting counts the partitions that are known to reject writes with acks=all.
+func (r *Report) rejecting() int { return r.BelowMinISR + r.Leaderless + r.Refused.Total() }
+
+func (rb *builder) countGates(p health.Partition) {
+	g := &rb.gates
+	switch state := p.State(); {
+	case state == health.Refused && p.RefusedBy == kafka.SettingLease:
+		rb.Refused.Lease++
+		g.withoutLease = append(g.withoutLease, p.Name())
+		g.leaders = insert(g.leaders, p.Leader)
+	case state == health.Refused:
+		rb.Refused.MaxLag++
+		g.overMaxLag = append(g.overMaxLag, p.Name())
+	case state == health.Writable && p.ExceedsMaxLagAfter(health.Event{}):
+		g.nearMaxLag = append(g.nearMaxLag, p.Name())
+	}
+	settings := p.Settings()
+	if settings.MaxLag.Value+settings.Lease.Value == 0 && settings.Promotion != kafka.Always {
+		return
+	}
+	for _, id := range p.Replicas {
+		if p.BoundRestsOn(id) {
+			g.oneObserver = append(g.oneObserver, p.Name())
+		}
+		if state, asked := rb.s.States[id]; asked && state.Problem == "" && !state.Reported() {
+			g.ignoring = insert(g.ignoring, id)
+		}
+	}
+}
+
+func (rb *builder) addRefusalCauses() {
+	g := &rb.gates
+	if len(g.overMaxLag) > 0 {
+		rb.addCause("acks=all is refused on %s: no observer has caught up within observer.max.lag.ms.",
+			textutil.JoinFirst(g.overMaxLag))
+	}
+	if len(g.withoutLease) > 0 {
+		rb.addCause("acks=all is refused on %s: %s heard from neither the controllers nor all observers within "+
+			"observer.lease.ms.", textutil.JoinFirst(g.withoutLease), subject("broker", g.leaders, "has", "have"))
+	}
+	if len(g.nearMaxLag) > 0 {
+		rb.addCause("Writes will stop on %s, unless an observer catches up within observer.max.lag.ms.",
+			textutil.JoinFirst(g.nearMaxLag))
+	}
+	if len(g.ignoring) > 0 {
+		rb.addCause("%s observer.max.lag.ms, observer.lease.ms and the policy always: install the current patch.",
+			subject("Broker", g.ignoring, "ignores", "ignore"))
+	}
+}
+
+// suggestLiftingRefusals comes after all repairs, because it gives up a guarantee.
+func (rb *builder) suggestLiftingRefusals() {
+	if len(rb.gates.leaders) > 0 {
+		rb.suggest(advice.CheckServerLog, onBrokers(rb.gates.leaders...), advice.Forecast{Effect: advice.ExplainsLostLease})
+	}
+	rb.suggestLifting(kafka.SettingMaxLag, advice.LiftMaxLag, advice.UnboundsRPO)
+	rb.suggestLifting(kafka.SettingLease, advice.LiftLease, advice.UnfencesLeaders)
+}
+
+// suggestLifting turns a setting off where it is stored: in the cluster default, or in overrides.
+func (rb *builder) suggestLifting(setting kafka.Setting, kind advice.Kind, effect advice.Effect) {
+	var inherited, overridden int
+	var topics []string
+	for p := range health.Partitions(rb.s) {
+		switch {
+		case p.State() != health.Refused || p.RefusedBy != setting:
+		case rb.s.Observers.Sets(p.Topic.Name, setting):
+			topics = insert(topics, p.Topic.Name)
+			overridden++
+		default:
+			inherited++
+		}
+	}
+	suggest := func(refused int, targets advice.Targets) {
+		forecast := advice.Forecast{Effect: effect}
+		// A leader that has lost its lease may not learn of the change.
+		if setting == kafka.SettingMaxLag {
+			forecast.WritesResume = refused
+		}
+		if refused > 0 {
+			rb.suggest(kind, targets, forecast)
+		}
+	}
+	suggest(inherited, advice.Targets{})
+	suggest(overridden, advice.Targets{Topics: topics})
+}
