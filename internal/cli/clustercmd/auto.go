@@ -41,7 +41,7 @@ var policyText = map[kafka.Policy]string{
 // limitFlag is a duration that can be "off", which is 0. It implements pflag.Value.
 type limitFlag kafka.Value[time.Duration]
 
-func (*limitFlag) Type() string { return "duration" }
+func (*limitFlag) Type() string { return "limit" }
 
 func (f *limitFlag) String() string {
 	if !f.Known {
@@ -118,8 +118,8 @@ Requires the ACLs of 'observer-patch status', and ALTER_CONFIGS on the cluster t
 	o.approval.addFlags(cmd.Flags())
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "show or change only this topic; repeatable, requires KRaft")
 	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
-	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "bound of the RPO, such as 10s, or off")
-	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "how long an isolated leader accepts writes, or off")
+	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "bound the RPO to this `DURATION`, or off")
+	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "fence an isolated leader after this `DURATION`, or off")
 	return cmd
 }
 

@@ -15,7 +15,7 @@ import (
 func (rb *builder) addRisks() {
 	for _, r := range rb.Racks {
 		switch {
-		case len(rb.Racks) == 1 || rb.UnderReplicated > 0: // obvious, or temporary
+		case len(rb.Racks) == 1 || rb.UnderReplicated+len(rb.gates.nearMaxLag) > 0: // obvious, or temporary
 		case r.LosesQuorum.Value:
 			rb.addRisk("The loss of rack %s would break the controller quorum.", r.Rack)
 		case r.Stops > 0:
