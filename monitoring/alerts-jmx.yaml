@@ -21,6 +21,25 @@ groups:
           description: "Writes with acks=all fail on {{ $value }} partition(s)."
           runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkapartitionsunderminisr
 
+      # A new leader refuses writes for a moment. With irate, that counts for one scrape and not for the whole range.
+      - alert: KafkaObserverMaxLagExceeded
+        expr: sum by (cluster) (irate(kafka_server_replicamanager_observermaxlagrefusedcount[5m])) > 0
+        for: 2m
+        labels: {severity: critical, source: jmx}
+        annotations:
+          summary: Writes are refused because no observer is within the RPO bound
+          description: "Leaders refuse {{ $value | humanize }} append(s) per second with acks=all."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobservermaxlagexceeded
+
+      - alert: KafkaObserverLeaseExpired
+        expr: irate(kafka_server_replicamanager_observerleaserefusedcount[5m]) > 0
+        for: 2m
+        labels: {severity: critical, source: jmx}
+        annotations:
+          summary: Writes are refused because a leader has lost its lease
+          description: "{{ $labels.instance }} hears from neither the controllers nor all observers."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverleaseexpired
+
       # Not "== 0": the series is absent when all dedicated controllers are down.
       - alert: KafkaQuorumLost
         expr: |
@@ -48,7 +67,7 @@ groups:
         labels: {severity: warning, source: jmx}
         annotations:
           summary: An observer has saved records from truncation
-          description: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of saved records."
+          description: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B that a leader may have acknowledged and lost."
           runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverrecordssaved
 
       - alert: KafkaBrokerOffline

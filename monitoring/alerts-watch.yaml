@@ -21,6 +21,24 @@ groups:
           description: "Writes with acks=all fail on {{ $value }} partition(s)."
           runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkapartitionsunderminisr
 
+      - alert: KafkaObserverMaxLagExceeded
+        expr: max by (cluster) (observer_patch_partitions{state="max_lag_exceeded"}) > 0
+        for: 2m
+        labels: {severity: critical, source: watch}
+        annotations:
+          summary: Writes are refused because no observer is within the RPO bound
+          description: "Writes with acks=all fail on {{ $value }} partition(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobservermaxlagexceeded
+
+      - alert: KafkaObserverLeaseExpired
+        expr: max by (cluster) (observer_patch_partitions{state="lease_expired"}) > 0
+        for: 2m
+        labels: {severity: critical, source: watch}
+        annotations:
+          summary: Writes are refused because a leader has lost its lease
+          description: "Writes with acks=all fail on {{ $value }} partition(s)."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverleaseexpired
+
       - alert: KafkaQuorumLost
         expr: max by (cluster) (observer_patch_quorum_available) == 0
         for: 1m
@@ -38,6 +56,15 @@ groups:
           summary: An observer has records that its leader lacks
           description: "{{ $value }} replica(s) on broker {{ $labels.broker }} may hold lost records."
           runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverdiverged
+
+      - alert: KafkaObserverRecordsSaved
+        expr: max by (cluster, broker) (observer_patch_saved_bytes) > 0
+        for: 1m
+        labels: {severity: warning, source: watch}
+        annotations:
+          summary: An observer has saved records from truncation
+          description: "Broker {{ $labels.broker }} holds {{ $value | humanize1024 }}B that a leader may have acknowledged and lost."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverrecordssaved
 
       - alert: KafkaBrokerOffline
         expr: min by (cluster, broker) (observer_patch_broker_up) == 0

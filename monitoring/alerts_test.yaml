@@ -1,5 +1,5 @@
 # Run by 'make test'. Each check lists all firing alerts, so it also proves that the others are silent.
-# Samples are one minute apart. Cluster a has the fault; cluster b must neither fire nor mask it.
+# Cluster a has the fault; cluster b must neither fire nor mask it.
 rule_files: [alerts-watch.yaml, alerts-jmx.yaml]
 
 tests:
@@ -35,6 +35,40 @@ tests:
           - {labels: '{alertname="KafkaPartitionsOffline", cluster="a", source="jmx"}', value: 1}
           - {labels: '{alertname="KafkaPartitionsUnderMinIsr", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="KafkaPartitionsUnderMinIsr", cluster="a", source="jmx"}', value: 1}
+
+  - name: lasting refusals fire, those of leader changes in a rolling restart do not
+    interval: 15s
+    input_series:
+      - series: observer_patch_partitions{cluster="a", state="max_lag_exceeded"}
+        values: 0 1x19 0x20
+      - series: observer_patch_partitions{cluster="b", state="max_lag_exceeded"}
+        values: 0x3 1 0x40
+      - series: kafka_server_replicamanager_observermaxlagrefusedcount{cluster="a"}
+        values: 0+15x20 300x20
+      - series: kafka_server_replicamanager_observermaxlagrefusedcount{cluster="b"}
+        values: 0x3 900x4 1800x4 2700x4 0x4 900x20
+      - series: observer_patch_partitions{cluster="a", state="lease_expired"}
+        values: 0 1x19 0x20
+      - series: observer_patch_partitions{cluster="b", state="lease_expired"}
+        values: 0x3 1 0x40
+      - series: kafka_server_replicamanager_observerleaserefusedcount{cluster="a"}
+        values: 0+15x20 300x20
+      - series: kafka_server_replicamanager_observerleaserefusedcount{cluster="b"}
+        values: 0x3 900x4 1800x4 2700x4 0x4 900x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="KafkaObserverMaxLagExceeded", cluster="a", source="watch"}', value: 1}
+          - {labels: '{alertname="KafkaObserverMaxLagExceeded", cluster="a", source="jmx"}', value: 1}
+          - {labels: '{alertname="KafkaObserverLeaseExpired", cluster="a", source="watch"}', value: 1}
+          - {labels: '{alertname="KafkaObserverLeaseExpired", cluster="a", source="jmx"}', value: 1}
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: []
 
   - name: an offline broker fires, a restart does not
     interval: 1m
@@ -169,6 +203,10 @@ tests:
         values: 1 1 0
       - series: kafka_server_replicamanager_observerdivergedcount{cluster="b"}
         values: 0x40
+      - series: observer_patch_saved_bytes{cluster="a"}
+        values: 100x40
+      - series: observer_patch_saved_bytes{cluster="b"}
+        values: 0x40
       - series: kafka_server_replicamanager_observersavedbytes{cluster="a"}
         values: 100x40
       - series: kafka_server_replicamanager_observersavedbytes{cluster="b"}
@@ -179,10 +217,12 @@ tests:
         exp_samples:
           - {labels: '{alertname="KafkaObserverDiverged", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="KafkaObserverDiverged", cluster="a", source="jmx"}', value: 1}
+          - {labels: '{alertname="KafkaObserverRecordsSaved", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="KafkaObserverRecordsSaved", cluster="a", source="jmx"}', value: 1}
       - expr: *firing
         eval_time: 2m
         exp_samples:
+          - {labels: '{alertname="KafkaObserverRecordsSaved", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="KafkaObserverRecordsSaved", cluster="a", source="jmx"}', value: 1}
 
   - name: unprotected partitions fire, exempt ones do not

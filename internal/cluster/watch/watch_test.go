@@ -376,3 +376,19 @@ func playHistory(f *fixture, r *rand.Rand) {
 	settle()
 	require.Equal(f, before, f.Defaults())
 }
+
+func TestMetricsOfRefusalsAndSavedRecords(t *testing.T) {
+	withFixture(t, "4.1", func(f *fixture) {
+		f.Kill(1, 2, 3)
+		f.LoseTail(2, 1, 2, 3)
+		f.Start(1, 2, 3)
+		f.SetDefault("observer.max.lag.ms", "5000")
+		f.Stop(5)
+		f.scan(0, "4,5")
+		require.Contains(f, f.metrics(), `observer_patch_partitions{state="max_lag_exceeded"} 2`)
+		require.Contains(f, f.metrics(), `observer_patch_partitions{state="unresponsive"} 0`)
+		require.Contains(f, f.metrics(), `observer_patch_saved_bytes{broker="1"} 0`)
+		require.Regexp(f, `observer_patch_saved_bytes{broker="4"} [1-9]`, f.metrics())
+		require.NotContains(f, f.metrics(), `observer_patch_saved_bytes{broker="5"}`)
+	})
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
@@ -96,6 +97,8 @@ func TestMonitoring(t *testing.T) {
 	m.Restart(3)
 	m.awaitHealthy()
 
+	m.injectRefusals()
+
 	// From here on, the faults accumulate.
 	m.inject("unwritable audit log", func() {
 		require.NoError(t, os.Symlink(t.TempDir(), m.auditLog+".new"))
@@ -107,7 +110,8 @@ func TestMonitoring(t *testing.T) {
 	m.inject("automatic promotion", func() { m.Set("observer.promotion", "under-min-isr") },
 		"watch/KafkaObserverPromoted", "jmx/KafkaObserverPromoted")
 	m.inject("leader returns without its last records", func() { m.Restart(1) },
-		"watch/KafkaObserverDiverged", "jmx/KafkaObserverDiverged", "jmx/KafkaObserverRecordsSaved")
+		"watch/KafkaObserverDiverged", "jmx/KafkaObserverDiverged",
+		"watch/KafkaObserverRecordsSaved", "jmx/KafkaObserverRecordsSaved")
 	m.inject("stock jars", func() { m.RestartOnStockJars(4) }, "jmx/KafkaObserverPatchMissing")
 	m.inject("two offline controllers", func() { m.Kill(1, 2) },
 		"watch/KafkaQuorumLost", "jmx/KafkaQuorumLost", "watch/ObserverWatchScanIncomplete")
@@ -136,6 +140,29 @@ func (m *monitored) inject(name string, fault func(), alerts ...string) {
 	})
 	m.Logf("%s: %v fired within %s", name, alerts, time.Since(start).Round(time.Second))
 	m.tested = append(m.tested, alerts...)
+}
+
+// injectRefusals stops the observer under a bound, and then also the quorum under a lease. Leader 2 keeps running.
+func (m *monitored) injectRefusals() {
+	m.MoveLeader("orders", 2, 1, 4)
+	m.Set("observer.topic.orders.max.lag.ms", "2000")
+	m.Set("observer.topic.orders.lease.ms", "5000")
+	const backoff = 100 * time.Millisecond // the refusals must recur in every scrape
+	producer := m.Client(kgo.MetadataMinAge(backoff), kgo.RetryBackoffFn(func(int) time.Duration { return backoff }))
+	m.inject("offline observer under a bound", func() {
+		m.Stop(4)
+		m.Await("the bound runs out", func(t *assert.CollectT) {
+			require.NotEmpty(t, m.query(t, `observer_patch_partitions{state="max_lag_exceeded"} > 0`))
+		})
+		producer.Produce(m.Context(), &kgo.Record{Topic: "orders"}, nil)
+	}, "watch/KafkaObserverMaxLagExceeded", "jmx/KafkaObserverMaxLagExceeded")
+	m.inject("offline observer and quorum under a lease", func() { m.Kill(1, 3) },
+		"watch/KafkaObserverLeaseExpired", "jmx/KafkaObserverLeaseExpired")
+	producer.Close()
+	m.Restart(1, 3, 4)
+	m.Set("observer.topic.orders.max.lag.ms", "-1")
+	m.Set("observer.topic.orders.lease.ms", "-1")
+	m.awaitHealthy()
 }
 
 func (m *monitored) throttleLeader(broker int32, bytesPerSecond string) {
