@@ -72,7 +72,7 @@ type autoOptions struct {
 func NewAuto(env *cmdutil.Env) *cobra.Command {
 	var o autoOptions
 	cmd := &cobra.Command{
-		Use:   "auto [on | off | POLICY] [--max-lag DURATION] [--lease DURATION] [--topic TOPIC]",
+		Use:   "auto [on | off | POLICY] [--topic TOPIC]",
 		Short: "Show or set automatic promotion, the RPO bound and the lease",
 		Long: `Show or set what brokers do by themselves. What you do not name stays as it is.
 
@@ -82,7 +82,7 @@ after enough full replicas are back in sync.
   none (off)           failover is manual, with 'observer-patch promote'
   under-min-isr (on)   when the ISR is smaller than min.insync.replicas
   under-replicated     when the ISR is smaller than the number of full replicas
-  always               for maintenance with tools that wait for a full ISR; acks=all waits for the observers
+  always               for maintenance, with tools that wait for a full ISR
 
 Under any policy, all observers join a partition that has fewer full replicas than min.insync.replicas.
 

@@ -217,7 +217,7 @@ var effectTexts = map[Effect]string{
 	AppendsRecords:     "appends the exported records that the leaders lack",
 
 	ShowsProgress:          "shows the progress of each replica",
-	ExplainsLostLease:      "it gets no metadata: check its link to the controllers, and their metadata.max.idle.interval.ms",
+	ExplainsLostLease:      "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
 	ComparesRemainingLogs:  "compares the remaining logs, and asks for confirmation",
 	ComparesDivergedLogs:   "compares the diverged logs, and shows how to keep the records of both",
 	ExplainsQuorumRecovery: "explains recovery if their disks are lost",
@@ -287,7 +287,7 @@ func (f Forecast) WritesText() string {
 		parts = append(parts, "writes resume on "+partitions(f.WritesResume))
 	}
 	if f.WritesAwaitCatchUp > 0 {
-		parts = append(parts, partitions(f.WritesAwaitCatchUp)+" must wait until a lagging observer catches up")
+		parts = append(parts, partitions(f.WritesAwaitCatchUp)+" can take writes once an observer has caught up")
 	}
 	if f.WritesPause > 0 {
 		parts = append(parts, "meanwhile, writes stop on "+partitions(f.WritesPause))

@@ -14,7 +14,9 @@ import (
 func (p Partition) observersAfter(e Event) []int32 {
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
 		unlisted := e.promotes(broker) && !e.KeepRoles
-		return !unlisted && (p.TreatsAsObserver(broker) || p.PresumedObserver(broker))
+		// A refusal shows that there is an observer, even if a client cannot tell which replica it is.
+		suspected := p.RefusedBy != "" && !p.InISR(broker) && (p.roleUnknown(broker) || !p.Settings().List.Known)
+		return !unlisted && (p.TreatsAsObserver(broker) || p.PresumedObserver(broker) || suspected)
 	})
 }
 
@@ -41,7 +43,7 @@ func (p Partition) ExceedsMaxLagAfter(e Event) bool {
 	})
 }
 
-// losesLeaseAfter predicts whether observer.lease.ms stops a leader that gets no metadata. One silent observer suffices.
+// losesLeaseAfter predicts whether observer.lease.ms stops a leader without metadata. One silent observer suffices.
 func (p Partition) losesLeaseAfter(e Event) bool {
 	if p.Settings().Lease.Value == 0 {
 		return false

@@ -90,6 +90,14 @@ func (rb *builder) suggestStart() {
 		return
 	}
 	forecast := advice.Forecast{WritesResume: impact.Resumes}
+	// Nothing shows how far an offline observer is behind, or whether it has diverged.
+	for p := range health.Partitions(rb.s) {
+		needsObserver := p.Settings().MaxLag.Value > 0 && (p.RefusedBy != "" || p.Protection() == health.Impaired)
+		if needsObserver && p.State() != health.Writable && p.StateAfter(health.Event{Started: start}) == health.Writable {
+			forecast.WritesResume--
+			forecast.WritesAwaitCatchUp++
+		}
+	}
 	if impact.Led > 0 {
 		forecast.LeadersReturn = rb.ofLeaderless(impact.Led)
 		forecast.LosslessIfDisksIntact = !rb.uncleanElection

@@ -168,6 +168,10 @@ func (d *drill) throttleObserver(id int32) error {
 	p := d.active[0]
 	d.settle()
 	d.throttle(p.Topic, "*", "1", id)
+	if bound, set := d.cluster.Defaults()[maxLagKey]; set { // the model's bound has no time in which a backlog could grow
+		d.cluster.SetDefault(maxLagKey, "-1")
+		defer d.cluster.SetDefault(maxLagKey, bound)
+	}
 	resume := d.cluster.Suspend(id)
 	for range 6 {
 		d.produce([]Partition{p}, "", strings.Repeat(".", 8<<10))

@@ -14,6 +14,7 @@ var (
 const (
 	throttledReplicas = "follower.replication.throttled.replicas"
 	throttledRate     = "follower.replication.throttled.rate"
+	maxLagKey         = "observer.max.lag.ms"
 	ampleRate         = "10000000" // bytes per second
 )
 
@@ -71,7 +72,7 @@ func (d *drill) configureObservers() {
 	}
 	if d.seed%5 == 3 {
 		d.note("cluster", "bounded RPO and lease")
-		d.cluster.SetDefault("observer.max.lag.ms", "5000")
+		d.cluster.SetDefault(maxLagKey, "5000")
 		d.cluster.SetDefault("observer.lease.ms", "9000")
 	}
 	if d.seed%11 == 7 {
