@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
 )
 
@@ -49,6 +50,28 @@ func TestAutoRefusals(t *testing.T) {
 		want  string
 	}{
 		{name: "an offline observer", fault: func(c *incident) { c.Stop(4) }, line: "--max-lag 1h", want: "stop writes"},
+		{
+			name: "an offline observer whose rack is unknown",
+			spec: fakekafka.Spec{Release: "3.9"},
+			fault: func(c *incident) {
+				c.SetDefault("observer.broker.ids", "")
+				c.SetDefault("observer.racks", "d")
+				c.Stop(4)
+			},
+			line: "--max-lag 10s",
+			want: "stop writes",
+		},
+		{
+			name: "an offline observer of the observer.ids file",
+			spec: fakekafka.Spec{ObserverFile: []int32{4}},
+			fault: func(c *incident) {
+				deleteList := kafka.ConfigUpdates{"observer.broker.ids": nil}
+				assert.NoError(c.t, kafka.NewClient(c).UpdateObservers(c.t.Context(), deleteList))
+				c.Stop(4)
+			},
+			line: "--max-lag 10s",
+			want: "stop writes",
+		},
 		{
 			name: "a stalled observer",
 			fault: func(c *incident) {

@@ -292,3 +292,14 @@ func TestCanRestartDoesNotCountOnHeldObserver(t *testing.T) {
 		c.run(exit.Done, "status --can-restart 1")
 	})
 }
+
+// Promoting observer 4 would help orders, and leave payments with only the offline observer 5 to satisfy its bound.
+func TestStatusAdviceStopsNoOtherTopic(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 2, 4}, func(c *incident) {
+		c.CreateTopic("payments", 1, 1, 3, 4, 5)
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.Kill(2, 5)
+		c.follow(clustercmd.Outcome{Advice: c.status(exit.Failed).Advice[1:]}, advice.Repair)
+		require.Equal(c.t, 2, c.status(exit.Failed).Writable)
+	})
+}

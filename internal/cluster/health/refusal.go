@@ -10,13 +10,14 @@ import (
 
 // This file predicts ObserverWriteGate.java of the patch.
 
-// observersAfter returns the replicas that the leader treats as observers after e.
+// observersAfter returns the replicas that the leader may treat as observers after e.
 func (p Partition) observersAfter(e Event) []int32 {
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
 		unlisted := e.promotes(broker) && !e.KeepRoles
-		// A refusal shows that there is an observer, even if a client cannot tell which replica it is.
-		suspected := p.RefusedBy != "" && !p.InISR(broker) && (p.roleUnknown(broker) || !p.Settings().List.Known)
-		return !unlisted && (p.TreatsAsObserver(broker) || p.PresumedObserver(broker) || suspected)
+		// A client may be unable to tell the role of a replica that does not follow. Assume the one that stops writes.
+		unknown := p.roleUnknown(broker) || !p.Settings().List.Known
+		suspected := unknown && !p.InISR(broker) && !p.IsAdding(broker)
+		return !unlisted && (p.TreatsAsObserver(broker) || suspected)
 	})
 }
 

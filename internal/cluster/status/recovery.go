@@ -129,7 +129,7 @@ func (rb *builder) suggestPromotion() {
 		rb.addCause("Observers join automatically: %s.", forecast.WritesText())
 	}
 	manual := rb.belowMinISR(false)
-	_, unlisting := rb.bestPromotion(manual, observers, false)
+	promote, unlisting := rb.bestPromotion(manual, observers, false)
 	joining, automatic := rb.bestPromotion(manual, observers, true)
 	if len(joining) == 0 && len(manual.Topics) > 0 && len(rb.fromFile) > 0 {
 		rb.suggest(advice.SetPolicy, advice.Targets{Policy: "on"},
@@ -137,7 +137,8 @@ func (rb *builder) suggestPromotion() {
 		return
 	}
 	// A broker that is no longer listed cannot satisfy observer.max.lag.ms.
-	byPolicy := rb.Leaderless > 0 || automatic.WritesResume > unlisting.WritesResume
+	stopsOthers := health.ImpactOf(rb.s, health.Event{Promoted: promote}).Stops > 0
+	byPolicy := rb.Leaderless > 0 || stopsOthers || automatic.WritesResume > unlisting.WritesResume
 	overrides := func(topic string) bool {
 		if byPolicy {
 			return rb.s.Observers.Sets(topic, kafka.SettingPromotion)

@@ -179,6 +179,9 @@ func checkTopic(s *kafka.Snapshot, t *kafka.Topic, broker int32) error {
 		if r := p.Replica(broker); !r.Condition.Healthy() {
 			return fmt.Errorf("its replica of %s is not caught up: %s", p.Name(), cmp.Or(r.Cause, string(r.Condition)))
 		}
+		if p.State() == health.Writable && p.ExceedsMaxLagAfter(health.Event{Promoted: []int32{broker}}) {
+			return fmt.Errorf("no other observer of %s would satisfy observer.max.lag.ms", p.Name())
+		}
 	}
 	return nil
 }

@@ -392,3 +392,15 @@ func TestMetricsOfRefusalsAndSavedRecords(t *testing.T) {
 		require.NotContains(f, f.metrics(), `observer_patch_saved_bytes{broker="5"}`)
 	})
 }
+
+func TestPromotionStopsNoOtherTopic(t *testing.T) {
+	withFixture(t, "4.1", func(f *fixture) {
+		f.CreateTopic("logs", 1, 3, 4, 5)
+		f.SetTopicConfig("logs", "min.insync.replicas", "1")
+		f.SetDefault("observer.max.lag.ms", "5000")
+		f.Kill(1, 2, 5)
+		f.scan(0, "4,5")
+		require.NotEmpty(f, f.Write("logs", 1))
+		require.NotEmpty(f, f.Write("orders", 1))
+	})
+}
