@@ -76,6 +76,8 @@ bench: build gradle
 	@grep 'partitions led from' bin/switchover.log
 	$(GO) test -timeout 1h -count 1 -v -run TestProtectLatency ./test/bench/protect -measure >bin/protect.log
 	@grep -e '^|' -e '^The bound' -e 'SKIP' bin/protect.log
+	$(GO) test -timeout 1h -count 1 -v -run TestLatencyOverhead ./test/bench/overhead -measure >bin/overhead.log
+	@grep -e '^|' -e 'SKIP' bin/overhead.log
 
 ## docs: the pages as a site with search, in bin/site; a broken link is an error
 docs:
