@@ -1,9 +1,10 @@
 file: core/src/main/scala/kafka/server/AbstractFetcherThread.scala
-import: org.apache.kafka.metadata.observer.ObserverSavedRecords
 anchors:
+- hunk: salvage-wait/declare
+  before: "private def doTruncate("
 - hunk: salvage-wait
   in: "private def doTruncate("
-  before: "case e: KafkaStorageException =>"
+  before: "truncate(topicPartition, truncationState)"
 - hunk: read-stopped/declare
   before: "private def maybeFetch("
 - hunk: read-stopped/call

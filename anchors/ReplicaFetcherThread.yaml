@@ -12,6 +12,8 @@ anchors:
 - hunk: truncation-guard/call
   in: "override def truncate("
   before: "partition.truncateTo(offsetTruncationState.offset, isFuture = false)"
+- hunk: truncation-guard/prepare
+  before: "override def doWork("
 - hunk: salvage
   before: "override def doWork("
   older: [{releases: "<4.1", from: forEach, to: foreach}]

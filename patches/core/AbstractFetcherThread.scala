@@ -1,10 +1,16 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's AbstractFetcherThread.scala; see anchors/AbstractFetcherThread.yaml.
 
-// region salvage-wait: a truncation waits, without holding the lock, until the records have been saved
-case _: ObserverSavedRecords.InProgressException =>
+// region salvage-wait/declare: prepares a truncation; if that takes time, it is asked again later
+protected def isReadyToTruncate(topicPartition: TopicPartition, state: OffsetTruncationState): Boolean = true
+
+// endregion
+
+// region salvage-wait: do not hold the lock, which leadership changes need, while records are being saved
+if (!isReadyToTruncate(topicPartition, truncationState)) {
   delayPartitions(List(topicPartition), fetchBackOffMs)
-  false
+  return false
+}
 // endregion
 
 // region read-stopped/declare: reports the partitions of a fetch session, and for which of them the fetch succeeded

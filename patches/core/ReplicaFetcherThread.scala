@@ -1,31 +1,33 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
-// region truncation-guard: saves what may be the last copy of acknowledged records; see ObserverFollower
-private def guardTruncation(tp: TopicPartition, offset: Long, isLastRound: Boolean): Unit = {
+// region truncation-guard: saves what may be the last copy of records; returns whether the log may be truncated now
+private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, mayDelay: Boolean): Boolean = {
   val partition = replicaMgr.getPartitionOrException(tp)
   val log = partition.localLogOrException
   val lastEpoch: Int = latestEpoch(tp).orElse(-1)
-  val committed = offset < log.highWatermark && log.size > 0
+  val committed = state.offset < log.highWatermark && log.size > 0
   // A leader that replicated a compacted log can lack whole epochs without having lost an offset.
   def explainedByCompaction = log.config.compact && leaderEpochEnd(tp, lastEpoch).endOffset >= log.highWatermark
   val action =
-    if (offset >= log.logEndOffset) Truncation.DISCARD
+    if (state.offset >= log.logEndOffset) Truncation.DISCARD
     else partition.observerFollower.onDivergence(partition.observerRoles, brokerConfig.brokerId, committed, lastEpoch,
       log.config.uncleanLeaderElectionEnable, () => explainedByCompaction)
   val stop = action == Truncation.SAVE_AND_STOP
   // A replica that stops sees no further round of truncation.
-  val from = if (stop && !isLastRound) divergenceOffset(tp, lastEpoch).min(offset) else offset
+  val from = if (stop && !state.truncationCompleted) divergenceOffset(tp, lastEpoch).min(state.offset) else state.offset
   try {
-    if (action != Truncation.DISCARD) saveRecords(partition, from, offset, lastEpoch)
+    if (action != Truncation.DISCARD) saveRecords(partition, from, state.offset, lastEpoch)
     if (stop)
       throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
         s"its own up to ${log.highWatermark}, and stops fetching. Run 'observer-patch elect' to resolve this.")
-    partition.savedRecords.requireComplete()
-    partition.observerFollower.setStopped(false)
+    val delay =
+      mayDelay && partition.savedRecords.isInProgress && partition.observerFollower.mayDelayTruncation(lastEpoch)
+    if (!delay) partition.savedRecords.await(partition.getLeaderEpoch)
+    !delay
   } catch {
     case e: Exception =>
-      partition.observerFollower.setStopped(!e.isInstanceOf[ObserverSavedRecords.InProgressException])
+      partition.observerFollower.onStop()
       throw e
   }
 }
@@ -47,8 +49,13 @@ private def leaderEpochEnd(tp: TopicPartition, epoch: Int) = {
 // endregion
 
 // region truncation-guard/call: this may be the last copy of acknowledged records
-if (ObserverReplicas.of(tp.topic).isConfigured)
-  guardTruncation(tp, offsetTruncationState.offset, offsetTruncationState.truncationCompleted)
+if (ObserverReplicas.of(tp.topic).isConfigured) guardTruncation(tp, offsetTruncationState, mayDelay = false)
+// endregion
+
+// region truncation-guard/prepare: starts saving early, so that truncate itself does not have to wait
+override protected def isReadyToTruncate(tp: TopicPartition, state: OffsetTruncationState): Boolean =
+  !ObserverReplicas.of(tp.topic).isConfigured || guardTruncation(tp, state, mayDelay = true)
+
 // endregion
 
 // region salvage: hands the segments from an offset on to ObserverSavedRecords

@@ -33,6 +33,8 @@ public final class ObserverConfig {
 
     /** What this node has applied. The KRaft controller uses its own state instead, which can be ahead. */
     private static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
+    /** What the metadata that is being published replaces, or null. Partitions may still be in its state. */
+    private static volatile ObserverConfig superseded;
     private static Map<String, String> applied = Collections.emptyMap();
 
     enum Setting {
@@ -100,13 +102,25 @@ public final class ObserverConfig {
     /** Makes immutable snapshots of the cluster defaults and the broker registrations this node's current ones. */
     public static synchronized void update(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
         boolean kraft = brokers != null;
-        if (kraft != current.isKRaft() || !configs.equals(applied)) {
+        boolean changed = kraft != current.isKRaft() || !configs.equals(applied);
+        if (!changed && brokers == current.brokers) return;
+        if (kraft && superseded == null) superseded = current;
+        if (changed) {
             configs.forEach((key, value) -> logIfChanged(key, value, kraft));
             applied = configs;
             current = new ObserverConfig(configs, brokers);
-        } else if (brokers != current.brokers) {
+        } else {
             current = new ObserverConfig(current, brokers);
         }
+    }
+
+    /** In KRaft mode, call once the partitions have the state from the same metadata as the last update. */
+    static void onPublished() {
+        superseded = null;
+    }
+
+    static ObserverConfig superseded() {
+        return superseded;
     }
 
     private static void logIfChanged(String key, String value, boolean kraft) {

@@ -21,12 +21,13 @@ public final class ObserverFollower {
     }
 
     private static final int NO_EPOCH = -1;
+    private static final int NOT_STOPPED = Integer.MIN_VALUE;
 
     private volatile int leaderEpoch = NO_EPOCH;
     private boolean hasLeader;
     /** Since this epoch, the broker has seen every leader take over from its predecessor in a clean election. */
     private volatile int cleanSinceEpoch;
-    private volatile int stoppedInEpoch = Integer.MIN_VALUE;
+    private volatile int stoppedInEpoch = NOT_STOPPED;
     private volatile long lastFetchMs;
 
     /**
@@ -66,9 +67,17 @@ public final class ObserverFollower {
         return routine && roles.topic.config.isKRaft() ? Truncation.DISCARD : Truncation.SAVE;
     }
 
-    /** Records whether the replica has stopped fetching to keep its log. That ends with the leader epoch. */
-    public void setStopped(boolean stopped) {
-        stoppedInEpoch = stopped ? leaderEpoch : Integer.MIN_VALUE;
+    /**
+     * Whether the fetcher may go on with other partitions while the records are saved. It may not if the logs diverge
+     * at the leader's log end: once that has passed this replica's, nothing would reveal the divergence any more.
+     */
+    public boolean mayDelayTruncation(int lastEpoch) {
+        return lastEpoch != NO_EPOCH && lastEpoch < leaderEpoch;
+    }
+
+    /** The replica stops fetching to keep its log. The next leader epoch starts the fetcher again. */
+    public void onStop() {
+        stoppedInEpoch = leaderEpoch;
     }
 
     public boolean isStopped() {
@@ -78,6 +87,7 @@ public final class ObserverFollower {
     /** The leader has answered a fetch without an error. */
     public void onFetched(long nowMs) {
         lastFetchMs = nowMs;
+        stoppedInEpoch = NOT_STOPPED;
     }
 
     /** Whether the replica still follows the leader. A consumer would otherwise wait here, or read lost records. */

@@ -46,6 +46,11 @@ public final class ObserverRoles {
         fullAfter = countFull(after);
     }
 
+    /** Returns the roles in the same assignment under other settings. */
+    ObserverRoles under(ObserverReplicas settings) {
+        return new ObserverRoles(settings, replicas, adding, removing);
+    }
+
     // An unregistered broker does not return. If it counted, an observer would stand in for a former observer.
     private int countFull(int[] brokers) {
         return (int) Arrays.stream(brokers).filter(id -> !topic.contains(id) && !topic.hasLostRack(id)).count();

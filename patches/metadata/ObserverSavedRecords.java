@@ -37,15 +37,6 @@ import static java.nio.file.StandardOpenOption.WRITE;
  * links to those with copies, and the truncation waits for it.
  */
 public final class ObserverSavedRecords {
-    /** The log cannot be truncated yet. Try again later. */
-    public static final class InProgressException extends RuntimeException {
-        private static final long serialVersionUID = 1L;
-
-        InProgressException(TopicPartition partition) {
-            super("The records of " + partition + " are being saved", null, false, false);
-        }
-    }
-
     public static final class Segment {
         private final Path file;
         private final long baseOffset;
@@ -59,6 +50,7 @@ public final class ObserverSavedRecords {
     }
 
     private static final String SUFFIX = ".saved.log";
+    private static final String TEMP_SUFFIX = ".tmp";
     private static final int MAX_TOPIC_LENGTH = 120;
     /** One thread, so that two copies never claim the same free space. */
     private static final Executor COPIER = Executors.newSingleThreadExecutor(work -> {
@@ -76,9 +68,10 @@ public final class ObserverSavedRecords {
 
     private final TopicPartition partition;
     private final Executor executor;
-    /** The background work and what it was started for, or null. */
-    private CompletableFuture<Void> work;
-    private List<Object> workFor;
+    /** The latest background work, and what it was started for. */
+    private CompletableFuture<Void> work = CompletableFuture.completedFuture(null);
+    private int workEpoch = -1;
+    private long workCut = -1;
 
     public ObserverSavedRecords(TopicPartition partition) {
         this(partition, COPIER);
@@ -117,32 +110,34 @@ public final class ObserverSavedRecords {
             // Kafka truncates in place, at the cut and below, and appends to the last segment.
             if (segment == first || segment == last || segment.baseOffset <= cut) modifiable.add(inode(segment.file));
         }
-        List<Object> attempt = Arrays.asList(leaderEpoch, cut);
-        if (linked || !attempt.equals(workFor)) {
-            workFor = attempt;
+        if (linked || leaderEpoch != workEpoch || cut != workCut) {
+            workEpoch = leaderEpoch;
+            workCut = cut;
             String range = from + " to " + (last.nextOffset - 1);
             work = CompletableFuture.runAsync(() -> complete(logDir, name, modifiable, range), executor);
         }
     }
 
+    public synchronized boolean isInProgress() {
+        return !work.isDone();
+    }
+
     /**
-     * Returns if the log may be truncated.
+     * Waits until the log may be truncated.
      *
-     * @throws InProgressException if the background work has not ended
-     * @throws java.util.concurrent.CompletionException if it has failed
+     * @throws java.util.concurrent.CompletionException if saving has failed in this leader epoch
      */
-    public synchronized void requireComplete() {
-        if (work == null) return;
-        if (!work.isDone()) throw new InProgressException(partition);
-        CompletableFuture<Void> done = work;
-        work = null;
-        workFor = null;
-        done.join();
+    public synchronized void await(int leaderEpoch) {
+        (leaderEpoch == workEpoch ? work : work.exceptionally(failure -> null)).join();
     }
 
     /** Returns the saved files in a log directory. */
     public static List<File> list(File logDir) {
-        File[] files = logDir.listFiles((dir, name) -> name.endsWith(SUFFIX));
+        return list(logDir, SUFFIX);
+    }
+
+    private static List<File> list(File logDir, String suffix) {
+        File[] files = logDir.listFiles((dir, name) -> name.endsWith(suffix));
         return files == null ? Collections.emptyList() : Arrays.asList(files);
     }
 
@@ -152,12 +147,14 @@ public final class ObserverSavedRecords {
         return name.substring(0, name.length() - SUFFIX.length()).replaceFirst("^\\d+\\.\\d+\\.-?\\d+\\.", "");
     }
 
-    /** Also covers the links of an earlier attempt that a crash has interrupted. */
+    /** Also covers the files of an earlier attempt that a crash has interrupted. */
     private void complete(Path logDir, String name, Set<Object> modifiable, String range) {
         try {
+            for (File partialCopy : list(logDir.toFile(), SUFFIX + TEMP_SUFFIX)) {
+                Files.delete(partialCopy.toPath());
+            }
             List<Path> toCopy = new ArrayList<>();
-            for (File file : list(logDir.toFile())) {
-                if (!file.getName().endsWith("." + name)) continue;
+            for (File file : list(logDir.toFile(), "." + name)) {
                 try (FileChannel channel = FileChannel.open(file.toPath())) {
                     channel.force(true);
                 }
@@ -182,7 +179,7 @@ public final class ObserverSavedRecords {
 
     private static void replaceWithCopy(Path link) throws IOException {
         String[] offsets = link.getFileName().toString().split("\\.");
-        Path temp = Paths.get(link + ".tmp");
+        Path temp = Paths.get(link + TEMP_SUFFIX);
         try (FileChannel in = FileChannel.open(link);
              FileChannel out = FileChannel.open(temp, CREATE, WRITE, TRUNCATE_EXISTING)) {
             long position = positionOf(in, 0, Long.parseLong(offsets[0]));

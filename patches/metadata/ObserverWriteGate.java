@@ -1,6 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.NotEnoughReplicasException;
 import org.apache.kafka.common.utils.Time;
 
@@ -33,6 +34,11 @@ public final class ObserverWriteGate {
         /** When, on that clock, the controllers wrote the newest metadata that this broker has applied. */
         default long metadataTimeMs() {
             return appliedMetadataTimeMs;
+        }
+
+        /** The previous configuration while this broker is publishing metadata that changes it; otherwise null. */
+        default ObserverConfig supersededConfig() {
+            return ObserverConfig.superseded();
         }
     }
 
@@ -70,13 +76,12 @@ public final class ObserverWriteGate {
     private static final Progress NO_PROGRESS = new Progress();
     private static volatile long appliedMetadataTimeMs = NEVER;
 
-    private final Object partition;
+    private final TopicPartition partition;
     private final int leaderId;
     private final Leader leader;
     private final Map<Integer, Progress> followers = new ConcurrentHashMap<>();
 
-    /** @param partition the name in error messages */
-    public ObserverWriteGate(Object partition, int leaderId, Leader leader) {
+    public ObserverWriteGate(TopicPartition partition, int leaderId, Leader leader) {
         this.partition = partition;
         this.leaderId = leaderId;
         this.leader = leader;
@@ -90,6 +95,7 @@ public final class ObserverWriteGate {
      */
     public static void onMetadataApplied(Time time, long writtenMs) {
         appliedMetadataTimeMs = time.hiResClockMs() - Math.max(0, time.milliseconds() - writtenMs);
+        ObserverConfig.onPublished();
     }
 
     public void onNewLeaderEpoch() {
@@ -98,7 +104,7 @@ public final class ObserverWriteGate {
 
     /** Tracks full replicas too, because they can become observers at any time. */
     public void onFetch(ObserverRoles roles, int follower, long fetchOffset) {
-        if (isOff(roles)) return;
+        if (isOff(roles.topic)) return;
         Progress progress = followers.computeIfAbsent(follower, id -> new Progress());
         // In this order, the log had no more than logEnd at nowMs.
         long nowMs = leader.nowMs();
@@ -131,15 +137,27 @@ public final class ObserverWriteGate {
 
     /** Returns why an acks=all write would be refused now, or null. */
     public Refusal refusal(ObserverRoles roles) {
-        if (isOff(roles)) return null;
-        long nowMs = leader.nowMs();
-        if (isLeaseExpired(roles, nowMs)) return Refusal.LEASE;
-        return exceedsMaxLag(roles, nowMs) ? Refusal.MAX_LAG : null;
+        Refusal refusal = refusalUnder(roles);
+        ObserverConfig superseded = leader.supersededConfig();
+        if (refusal == Refusal.LEASE || superseded == null) return refusal;
+        // A broker applies configs before partition states. After a failover, the same metadata both changes the
+        // observers and deposes this leader, which must not resume in between.
+        ObserverReplicas before = superseded.forTopic(partition.topic());
+        Refusal refusalBefore = isOff(before) ? null : refusalUnder(roles.under(before));
+        return refusalBefore != null ? refusalBefore : refusal;
     }
 
     /** While this holds, the high watermark must not advance. */
     public boolean isLeaseExpired(ObserverRoles roles) {
-        return roles.topic.leaseMs != OFF && isLeaseExpired(roles, leader.nowMs());
+        boolean mayHaveLease = roles.topic.leaseMs != OFF || leader.supersededConfig() != null;
+        return mayHaveLease && refusal(roles) == Refusal.LEASE;
+    }
+
+    private Refusal refusalUnder(ObserverRoles roles) {
+        if (isOff(roles.topic)) return null;
+        long nowMs = leader.nowMs();
+        if (isLeaseExpired(roles, nowMs)) return Refusal.LEASE;
+        return exceedsMaxLag(roles, nowMs) ? Refusal.MAX_LAG : null;
     }
 
     private boolean isLeaseExpired(ObserverRoles roles, long nowMs) {
@@ -160,8 +178,8 @@ public final class ObserverWriteGate {
         return true;
     }
 
-    private static boolean isOff(ObserverRoles roles) {
-        return roles.topic.maxLagMs == OFF && roles.topic.leaseMs == OFF;
+    private static boolean isOff(ObserverReplicas topic) {
+        return topic.maxLagMs == OFF && topic.leaseMs == OFF;
     }
 
     private Progress progressOf(int follower) {

@@ -66,7 +66,12 @@ var mutants = map[string][]mutant{
 			from: "segments, from, cut",
 			to:   "segments, Long.MaxValue, cut",
 		},
-		{hook: "salvage-wait", test: "PartitionTest#aTruncationWaitsForTheCopiesWithoutBlockingTheFetcher"},
+		{
+			hook: "salvage-wait",
+			test: "PartitionTest#aTruncationWaitsForTheCopiesWithoutBlockingTheFetcher",
+			from: "!isReadyToTruncate(topicPartition, truncationState)",
+			to:   "truncationState.offset < 0",
+		},
 		{
 			hook: "succession",
 			test: "PartitionTest#aLeaderAfterAnOutageMayHaveLostTheTail",

@@ -60,6 +60,8 @@ final class Broker {
 
     PartitionRegistration partition;
     ObserverConfig observers = ObserverConfig.NONE;
+    /** The previous configuration, while the broker has a new one but not yet the partition that goes with it. */
+    ObserverConfig superseded;
     long metadataTimeMs;
     /** When the broker learned of each leader epoch. */
     final NavigableMap<Integer, Long> epochTimes = new TreeMap<>();
@@ -107,6 +109,7 @@ final class Broker {
         restarted = false;
         partition = newPartition;
         observers = newObservers;
+        superseded = null;
         metadataTimeMs = cluster.nowMs;
         if (!Replicas.contains(partition.replicas, id)) {
             cut(0);

@@ -73,7 +73,7 @@ final class Checker {
 
     /** A leader accepts a write with acks=all. */
     void acceptsAcksAll(Broker leader) {
-        int[] observers = observersOf(leader);
+        int[] observers = observersOf(leader, leader.observers);
         if (leader.observers.maxLagMs < 0 || observers.length == 0) {
             return;
         }
@@ -86,20 +86,21 @@ final class Checker {
 
     /** A leader is about to advance its high watermark. */
     void commits(Broker leader) {
-        if (leader.observers.leaseMs < 0) {
+        ObserverConfig config = leader.superseded != null ? leader.superseded : leader.observers;
+        if (config.leaseMs < 0) {
             return;
         }
-        for (int id : observersOf(leader)) {
+        for (int id : observersOf(leader, config)) {
             Map.Entry<Integer, Long> deposed = cluster.broker(id).epochTimes.higherEntry(leader.partition.leaderEpoch);
-            if (deposed != null && cluster.nowMs - deposed.getValue() > leader.observers.leaseMs) {
+            if (deposed != null && cluster.nowMs - deposed.getValue() > config.leaseMs) {
                 throw new Violation(Rule.LEASE_EXCEEDED, "leader " + leader.id + " commits " +
                     (cluster.nowMs - deposed.getValue()) + " ms after observer " + id + " has learned of its successor");
             }
         }
     }
 
-    private static int[] observersOf(Broker leader) {
-        return Arrays.stream(leader.partition.replicas).filter(leader::isObserver).toArray();
+    private static int[] observersOf(Broker leader, ObserverConfig config) {
+        return Arrays.stream(leader.partition.replicas).filter(id -> config.isObserver(id, leader.partition)).toArray();
     }
 
     void missesMetadata(int broker) {

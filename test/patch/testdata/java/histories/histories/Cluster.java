@@ -246,7 +246,18 @@ final class Cluster {
         if (!brokers[id].running || brokers[id].connected) {
             return false;
         }
-        brokers[id].connected = true;
+        Broker broker = brokers[id];
+        broker.connected = true;
+        // A broker applies configs before partition states, and serves requests in between.
+        if (broker.leads() && broker.observers != controller.observers()) {
+            broker.superseded = broker.observers;
+            broker.observers = controller.observers();
+            produceWithAcksAll(id);
+            for (int follower : broker.partition.isr) {
+                fetch(follower);
+                fetch(follower);
+            }
+        }
         return publish();
     }
 

@@ -22,7 +22,7 @@ import org.apache.kafka.metadata.Replicas;
  */
 final class ObserverConfig {
     static final Map<Integer, String> RACKS = Map.of(1, "a", 2, "a", 3, "b", 4, "b", 5, "c");
-    private static final String TOPIC = "ledger";
+    static final String TOPIC = "ledger";
     private static final String DEFAULT = "observer.";
     private static final String OVERRIDE = "observer.topic." + TOPIC + ".";
     private static final String OTHER_TOPIC = "observer.topic." + TOPIC + ".eu.";

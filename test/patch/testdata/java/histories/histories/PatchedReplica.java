@@ -8,6 +8,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.NotEnoughReplicasException;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
@@ -35,7 +36,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Lead
         this.settings = settings;
         this.hooks = hooks;
         isr = new ObserverIsr(broker.id, this, Cluster.REPLICA_LAG_TIME_MAX_MS);
-        gate = new ObserverWriteGate("ledger-0", broker.id, this);
+        gate = new ObserverWriteGate(new TopicPartition(ObserverConfig.TOPIC, 0), broker.id, this);
     }
 
     private ObserverRoles roles() {
@@ -143,5 +144,10 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Lead
     @Override
     public long metadataTimeMs() {
         return broker.metadataTimeMs;
+    }
+
+    @Override
+    public org.apache.kafka.metadata.observer.ObserverConfig supersededConfig() {
+        return broker.superseded == null ? null : broker.superseded.resolved.config();
     }
 }

@@ -64,6 +64,7 @@ public final class ReleasedController {
 
     /** The patch's ObserverReplicas of one topic. An unpatched release never loads this class. */
     public static final class TopicObservers {
+        private final ObserverConfig config;
         private final ObserverReplicas topic;
 
         /** Resolves a topic against the cluster defaults and the rack of each broker. */
@@ -72,7 +73,12 @@ public final class ReleasedController {
             racks.forEach((id, rack) ->
                 brokers.put(id,
                     BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
-            topic = new ObserverConfig(configs, brokers).forTopic(name);
+            config = new ObserverConfig(configs, brokers);
+            topic = config.forTopic(name);
+        }
+
+        public ObserverConfig config() {
+            return config;
         }
 
         public ObserverReplicas topic() {

@@ -7,6 +7,7 @@
 package org.apache.kafka.controller;
 
 import java.io.File;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -75,6 +76,7 @@ import scala.Option;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.anyInt;
@@ -97,8 +99,9 @@ public class PartitionTest extends AbstractPartitionTest {
         configure(Map.of("observer.broker.ids", "104,105"));
     }
 
-    private static void configure(Map<String, String> configs) {
+    private void configure(Map<String, String> configs) {
         ObserverConfig.update(configs, Map.of());
+        applyMetadata(0);
     }
 
     /** Registers brokers 101, 102, ... Each letter names the rack of one; a blank leaves it unregistered. */
@@ -486,7 +489,6 @@ public class PartitionTest extends AbstractPartitionTest {
     private void leadWithLease() {
         configure(Map.of("observer.broker.ids", "104,105", "observer.lease.ms", "9000"));
         lead(List.of(LEADER, 102, 104, 105), List.of(), List.of(), LEADER, 102);
-        applyMetadata(0);
     }
 
     @Test
@@ -521,6 +523,25 @@ public class PartitionTest extends AbstractPartitionTest {
         applyMetadata(0);
         checkIsr();
         assertEquals(10, partition().localLogOrException().highWatermark());
+    }
+
+    /** When the link heals after a failover, the new list arrives a moment before the partition's new leader. */
+    @Test
+    public void aConfigRelaxesTheLeaseOnlyOnceItsMetadataIsPublished() {
+        leadWithLease();
+        time().sleep(9001);
+        for (Map<String, String> configs : List.of(
+            Map.of("observer.broker.ids", "", "observer.lease.ms", "9000"),
+            Map.of("observer.broker.ids", "101,102", "observer.lease.ms", "9000"),
+            Map.of("observer.broker.ids", "104,105"))) {
+            ObserverConfig.update(configs, Map.of());
+            fetch(102, 5, 0);
+            fetch(102);
+            assertFalse(acceptsAcksAll(), configs.toString());
+            assertEquals(0, partition().localLogOrException().highWatermark(), configs.toString());
+        }
+        applyMetadata(60_000);
+        assertTrue(acceptsAcksAll());
     }
 
     /** Returns the observer.state entries in this broker's answer to DescribeConfigs. */
@@ -750,7 +771,7 @@ public class PartitionTest extends AbstractPartitionTest {
         CompletableFuture<Void> copying = new CompletableFuture<>();
         copier().execute(copying::join);
         try {
-            fetcher.truncateOnFetchResponse(leaderEnd);
+            assertTimeoutPreemptively(Duration.ofSeconds(30), () -> fetcher.truncateOnFetchResponse(leaderEnd));
         } finally {
             copying.complete(null);
         }
@@ -759,6 +780,18 @@ public class PartitionTest extends AbstractPartitionTest {
         assertFalse(partition().observerFollower().isStopped());
         awaitCopies();
         fetcher.truncateOnFetchResponse(leaderEnd);
+        assertEquals(0, logEnd());
+        assertTrue(savedBytes() > 0);
+    }
+
+    /** The leader's log end, where the logs diverge, moves on. Once it has passed this replica's, the fetch succeeds. */
+    @Test
+    public void aLossWithinTheLeaderEpochIsTruncatedAtOnce() {
+        configure(Map.of("observer.broker.ids", "101"));
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        follow(1, 102);
+        fetcher().truncateOnFetchResponse(
+            asScala(Map.of(topicPartition(), new EpochEndOffset().setLeaderEpoch(1).setEndOffset(0))));
         assertEquals(0, logEnd());
         assertTrue(savedBytes() > 0);
     }
@@ -871,12 +904,9 @@ public class PartitionTest extends AbstractPartitionTest {
         truncate();
     }
 
-    /** Truncates the whole log, and retries as the fetcher does once the records have been saved. */
+    /** Truncates the whole log. */
     private void truncate() {
         try {
-            fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
-        } catch (ObserverSavedRecords.InProgressException e) {
-            awaitCopies();
             fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
         } finally {
             awaitCopies();

@@ -18,7 +18,6 @@ import java.util.Queue;
 import java.util.concurrent.CompletionException;
 
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.metadata.observer.ObserverSavedRecords.InProgressException;
 import org.apache.kafka.metadata.observer.ObserverSavedRecords.Segment;
 
 import org.junit.jupiter.api.BeforeEach;
@@ -93,12 +92,12 @@ class SavedRecordsTest {
         save(14, 14, 8);
         assertTrue(Files.isSameFile(segment(10), savedFile(14, 20)));
         assertTrue(Files.isSameFile(segment(30), savedFile(30, 40)));
-        assertThrows(InProgressException.class, saved::requireComplete);
+        assertTrue(saved.isInProgress());
         save(14, 14, 8);
         assertEquals(1, background.size(), "the fetcher's retry starts nothing new");
         runBackground();
         save(14, 14, 8);
-        saved.requireComplete();
+        saved.await(8);
         assertTrue(Files.isSameFile(segment(20), savedFile(20, 30)), "Kafka only deletes this one");
         assertSurvivesTruncation();
         assertEquals(List.of("ID.t-0"),
@@ -127,17 +126,19 @@ class SavedRecordsTest {
         save(14, 14, 8);
         Files.delete(segment(10));
         runBackground();
-        saved.requireComplete();
+        saved.await(8);
         assertSurvivesTruncation();
     }
 
     @Test
     void aLinkFromBeforeACrashIsCopiedToo() throws IOException {
         Files.createLink(savedFile(12, 20), segment(10));
+        Path partialCopy = Files.createFile(Path.of(savedFile(2, 10) + ".tmp"));
         save(14, 14, 8);
         runBackground();
         assertSurvivesTruncation();
         assertArrayEquals(batches(12, 20), Files.readAllBytes(savedFile(12, 20)));
+        assertTrue(Files.notExists(partialCopy));
     }
 
     @Test
@@ -146,7 +147,7 @@ class SavedRecordsTest {
         runBackground();
         ObserverSavedRecords.list(logDir.toFile()).forEach(File::delete);
         save(14, 14, 8);
-        assertThrows(InProgressException.class, saved::requireComplete);
+        assertTrue(saved.isInProgress());
         runBackground();
         assertSurvivesTruncation();
     }
@@ -156,14 +157,13 @@ class SavedRecordsTest {
         Path obstacle = Files.createDirectories(Path.of(savedFile(14, 20) + ".tmp", "obstacle"));
         save(14, 14, 8);
         runBackground();
-        assertThrows(CompletionException.class, saved::requireComplete);
-        save(14, 14, 9);
-        runBackground();
+        assertThrows(CompletionException.class, () -> saved.await(8));
+        saved.await(9); // a later truncation that saves nothing
         Files.delete(obstacle);
         Files.delete(obstacle.getParent());
-        save(14, 14, 10);
+        save(14, 14, 9);
         runBackground();
-        saved.requireComplete();
+        saved.await(9);
         assertSurvivesTruncation();
     }
 }
