@@ -144,7 +144,7 @@ func (m *monitored) inject(name string, fault func(), alerts ...string) {
 
 // injectRefusals stops the observer under a bound, and then also the quorum under a lease. Leader 2 keeps running.
 func (m *monitored) injectRefusals() {
-	m.MoveLeader("orders", 2, 1, 4)
+	m.AwaitLeader("orders", 2)
 	m.Set("observer.topic.orders.max.lag.ms", "2000")
 	m.Set("observer.topic.orders.lease.ms", "5000")
 	const backoff = 100 * time.Millisecond // the refusals must recur in every scrape
