@@ -2,6 +2,7 @@ package operate_test
 
 import (
 	"cmp"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -150,11 +151,39 @@ func TestUncovered(t *testing.T) {
 			name:    "under-replicated",
 			cluster: racks + "config topic.logs.promotion=under-replicated\nlogs-0 replicas=1,2,4 min=1",
 		},
+		{
+			name:    "no list, and every replica is in sync",
+			cluster: racks + "text-file\norders-0 replicas=1,2,3 isr=1,2,3",
+			want: []string{
+				"It does not help topics that have partitions without an observer: orders",
+			},
+		},
+		{name: "the observer.ids file may list a replica", cluster: racks + "text-file\n" + fine},
 		{name: "nobody knows", cluster: racks + "missing observers: REQUEST_TIMED_OUT\n" + fine},
 	}
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
 			assert.Equal(t, c.want, operate.Uncovered(kafkatest.Snapshot(t, "auto-promotion\n"+c.cluster), nil))
+		})
+	}
+}
+
+func TestSettingCostsNameTopicsWithoutObservers(t *testing.T) {
+	const warning = "Neither a bound nor a lease applies to partitions without an observer, as in: orders"
+	tests := []struct {
+		name    string
+		cluster string
+		warns   bool
+	}{
+		{name: "an observer", cluster: "orders-0 replicas=1,2,3,4 isr=1,2,3"},
+		{name: "no observer", cluster: "orders-0 replicas=1,2,3 isr=1,2,3", warns: true},
+		{name: "no list, and every replica is in sync", cluster: "text-file\norders-0 replicas=1,2,3 isr=1,2,3", warns: true},
+		{name: "the observer.ids file may list a replica", cluster: "text-file\norders-0 replicas=1,2,3,4 isr=1,2,3"},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			costs := operate.SettingCosts(kafkatest.Snapshot(t, racks+"config max.lag.ms=2000\n"+c.cluster), nil)
+			assert.Equal(t, c.warns, slices.Contains(costs, warning), costs)
 		})
 	}
 }

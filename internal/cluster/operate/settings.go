@@ -139,7 +139,7 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 		if slices.ContainsFunc(p.Replicas, p.BoundRestsOn) {
 			oneObserver = append(oneObserver, p.Topic.Name)
 		}
-		if settings.List.Known && !p.HasObserver() {
+		if lacksObserver(p) {
 			unobserved = append(unobserved, p.Topic.Name)
 		}
 	}
