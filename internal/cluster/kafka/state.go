@@ -108,11 +108,16 @@ func (c *Client) brokerState(ctx context.Context, broker int32) BrokerState {
 	const acl = "DESCRIBE_CONFIGS on the cluster"
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	resp, err := c.Ask(ctx, broker, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: fmt.Sprint(broker),
 		ConfigNames:  []string{stateKey, FetchWaitKey, MetadataIdleKey, CordonedKey, logDirsKey, logDirKey},
-	}}})
+	}}}
+	resp, err := c.Ask(ctx, broker, req)
+	// Giving up on a lost quorum closes a connection under this request, just when leases expire.
+	if isRetriable(err) && ctx.Err() == nil {
+		resp, err = c.Ask(ctx, broker, req)
+	}
 	if err != nil {
 		return BrokerState{Problem: Reason(err, acl)}
 	}

@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestParseState(t *testing.T) {
@@ -33,4 +36,20 @@ func TestCordoned(t *testing.T) {
 		state := parseState(map[string]string{CordonedKey: cordoned, logDirsKey: "/a,/b", logDirKey: "/c"})
 		assert.Equal(t, want, state.Cordoned, cordoned)
 	}
+}
+
+// Giving up on a lost quorum closes a connection, and fails the request that follows on it.
+func TestReadStatesSurvivesAClosedConnection(t *testing.T) {
+	fake, c := newFakeCluster(t, 1)
+	s, err := c.Snapshot(t.Context())
+	require.NoError(t, err)
+	closed := make(chan struct{})
+	fake.ControlKey(kmsg.DescribeConfigs.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		close(closed)
+		return nil, io.EOF, true
+	})
+	c.ReadStates(t.Context(), s)
+	<-closed
+	require.Len(t, s.States, 1)
+	assert.Empty(t, s.States[0].Problem)
 }
