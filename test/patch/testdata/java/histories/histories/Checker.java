@@ -28,8 +28,8 @@ final class Checker {
     private final Settings settings;
     /** The acknowledged records, without those that the history was allowed to lose. */
     private final List<Integer> acknowledged = new ArrayList<>();
-    /** All records that were acknowledged, including lost ones. */
-    private final BitSet everAcknowledged = new BitSet();
+    /** The leader epoch in which each record was first acknowledged, including lost ones. */
+    private final Map<Integer, Integer> acknowledgedIn = new HashMap<>();
     /** Per broker, the records for which it stopped fetching. */
     private final Map<Integer, Set<Integer>> guarded = new HashMap<>();
     /** The epoch of the last leader that was allowed to lose records. What older leaders acknowledge does not count. */
@@ -63,7 +63,7 @@ final class Checker {
             int record = leader.log.get(offset);
             if (offset == acknowledged.size()) {
                 acknowledged.add(record);
-                everAcknowledged.set(record);
+                acknowledgedIn.putIfAbsent(record, leader.partition.leaderEpoch);
             } else if (acknowledged.get(offset) != record) {
                 throw new Violation(Rule.TWO_LEADERS, "leader " + leader.id + " acknowledged record " + record
                     + " at the offset of record " + acknowledged.get(offset));
@@ -157,7 +157,7 @@ final class Checker {
                 throw new Violation(Rule.OFFLINE, "there is no leader, but broker " + id + " could lead");
             });
         } else if (after.leader != before.leader) {
-            elected(before, clean, after, mayLead);
+            elected(before, proposedIsr, clean, after, mayLead);
         }
     }
 
@@ -180,7 +180,9 @@ final class Checker {
         }
     }
 
-    private void elected(PartitionRegistration before, Set<Integer> clean, PartitionRegistration after, IntPredicate mayLead) {
+    private void elected(
+        PartitionRegistration before, List<Integer> proposedIsr, Set<Integer> clean, PartitionRegistration after, IntPredicate mayLead
+    ) {
         int leader = after.leader;
         if (!mayLead.test(leader)) {
             throw new Violation(Rule.LEADER_DOWN, "broker " + leader + " was elected, but it is not available");
@@ -200,7 +202,8 @@ final class Checker {
         }
         candidates = clean.stream().filter(mayLead::test).collect(Collectors.toSet());
         if (observer) {
-            boolean fromElr = Replicas.contains(ReleasedController.elr(before), leader);
+            // One change can move a replica from the ELR into the ISR, and elect it from there.
+            boolean fromElr = Replicas.contains(ReleasedController.elr(before), leader) && !proposedIsr.contains(leader);
             IntStream.concat(Arrays.stream(after.isr), Arrays.stream(fromElr ? ReleasedController.elr(after) : new int[0]))
                 .filter(id -> mayLead.test(id) && !cluster.controller().observers().isListed(id, after))
                 .findFirst().ifPresent(id -> {
@@ -258,8 +261,9 @@ final class Checker {
         int protectedEnd = follower.isObserver() ? follower.log.size() : follower.highWatermark;
         for (int offset = end; offset < protectedEnd; offset++) {
             int record = follower.log.get(offset);
-            if (everAcknowledged.get(record) && !follower.savedRecords.contains(record)
-                && follower.observers.hasList()) {
+            // What a leader commits that the follower has not heard of is like a record that it has yet to fetch.
+            boolean wasAcknowledged = acknowledgedIn.getOrDefault(record, Integer.MAX_VALUE) <= follower.partition.leaderEpoch;
+            if (wasAcknowledged && !follower.savedRecords.contains(record) && follower.observers.hasList()) {
                 throw new Violation(Rule.NOT_SAVED, "broker " + follower.id + " deleted record " + record);
             }
         }
