@@ -222,9 +222,10 @@ func (s *buildScreen) printOutputs(b *pipeline.Build, paths outputPaths) error {
 
 func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	if s.flags.partial {
-		return fmt.Sprintf("edit the tree, then run with the same --source or --dir:\n"+
-			"  observer-patch --data . anchors import %s --mode %s --from %s",
-			b.Target.Release, b.Target.Mode, textutil.ShellQuote(filepath.Join(paths.Tree, "source")))
+		return fmt.Sprintf("edit the tree, then run:\n"+
+			"  observer-patch --data . anchors import %s --mode %s --from %s%s",
+			b.Target.Release, b.Target.Mode, textutil.ShellQuote(filepath.Join(paths.Tree, "source")),
+			s.flags.src.OriginFlags())
 	}
 	if paths.Bundle == "" {
 		return fmt.Sprintf("cd %s && %s", textutil.ShellQuote(filepath.Join(paths.Tree, "source")), b.GradleCommand())

@@ -74,6 +74,25 @@ type SourceFlags struct {
 	CustomPatch  string
 }
 
+// OriginFlags returns the shell-quoted flags that make another command read the same sources, each after a space.
+func (s *SourceFlags) OriginFlags() string {
+	switch {
+	case s.Dir != "":
+		return " --dir " + textutil.ShellQuote(s.Dir)
+	case s.Policy == upstream.OnlyMaven:
+		return " --source maven"
+	}
+	var flags string
+	if s.Policy == upstream.OnlyGit {
+		flags = " --source git"
+	}
+	if s.GitURL != "" {
+		// Not the URL itself, which may hold credentials.
+		flags += " --git-url URL"
+	}
+	return flags
+}
+
 // AddFlags registers --source, --dir, --git-url and --offline.
 func (s *SourceFlags) AddFlags(f *pflag.FlagSet) {
 	f.Func("source", "take upstream's sources only from this `origin`: git or maven", func(value string) error {

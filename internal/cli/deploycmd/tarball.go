@@ -27,7 +27,8 @@ func NewTarball(env *cmdutil.Env) *cobra.Command {
 		Use:   "tarball BUNDLE --base FILE --out FILE",
 		Short: "Put patched jars into a Kafka tarball",
 		Long: `Replace Kafka's jars in upstream's binary distribution with those of BUNDLE, and write a reproducible .tgz
-file and its .sha512 file. NOTICE, SBOM, provenance and proof are added in the directory observer-patch.
+file and its .sha512 file. The result serves arm64 and amd64. NOTICE, provenance, proof and the SBOM,
+sbom.cdx.json, are added in the directory observer-patch.
 
 Nothing is written if the base is corrupt or fails --sha512 (exit code 4), or if it has other jars than BUNDLE
 was built for, a native library that does not load on arm64, or a path or link that escapes it (exit code 5).

@@ -68,7 +68,10 @@ needs a JDK, and is weaker than a build.`,
 			if bytecode && (src.Dir != "" || len(src.ExtraPatches) > 0) {
 				return errkind.Invalid.Errorf("--bytecode reads no sources of the release; remove it, or --dir and --with-patch")
 			}
-			c := checker{pipeline: p, bytecode: bytecode, rows: []anchorRow{}}
+			c := checker{pipeline: p, bytecode: bytecode, originFlags: src.OriginFlags(), rows: []anchorRow{}}
+			if env.DataDir != "" {
+				c.dataFlag = " --data " + textutil.ShellQuote(env.DataDir)
+			}
 			checkErr := p.ForEach(cmd.Context(), targets, func(b *pipeline.Build) error { return c.check(cmd.Context(), b) })
 			if format != "table" || verbose {
 				header := table.Row{"target", "hook", "count", "file", "line"}
@@ -93,9 +96,14 @@ needs a JDK, and is weaker than a build.`,
 type checker struct {
 	pipeline *pipeline.Pipeline
 	bytecode bool
+	// dataFlag and originFlags repeat the user's flags in a suggested command.
+	dataFlag    string
+	originFlags string
 
 	rows    []anchorRow
 	summary strings.Builder
+	// explain is the command that explains the first target with drift, if there is one.
+	explain string
 	// applies counts the targets whose anchors all match, and withoutSources those whose bytecode was checked instead.
 	applies        int
 	withoutSources int
@@ -119,6 +127,11 @@ func (c *checker) check(ctx context.Context, b *pipeline.Build) error {
 	}
 	if b.Plan != nil {
 		c.addPlan(b.Plan)
+	}
+	// explain knows nothing of extra patches, so it might not see the same drift.
+	if errkind.Of(err) == errkind.Drift && len(b.ExtraPatches) == 0 && c.explain == "" {
+		c.explain = fmt.Sprintf("observer-patch%s anchors explain --version %s --mode %s%s",
+			c.dataFlag, b.Target.Release, b.Target.Mode, c.originFlags)
 	}
 	return err
 }
@@ -180,6 +193,10 @@ func (c *checker) writeSummary(w io.Writer, targets int) error {
 	}
 	if withSources := targets - c.withoutSources; withSources > 1 {
 		text += fmt.Sprintf("\nThe patch applies to %d of %d targets.\n", c.applies, withSources)
+	}
+	if c.explain != "" {
+		text += "\nNext: compare with the last release that matched; a renamed method can look deleted here:\n  " +
+			c.explain + "\n"
 	}
 	_, err := io.WriteString(w, text)
 	return err

@@ -217,7 +217,8 @@ func (r *Report) checkBackups(h *Home, installed *installation) error {
 			r.addFinding(Note, "built-elsewhere", "for jars with a proof, use 'observer-patch build'",
 				"the jars declare the patch, but somebody else built them from patched sources; nothing about them is proven")
 		} else if r.Patched {
-			r.addFinding(Note, "not-installed", "nothing, if the jars came with an image; 'rollback' cannot undo it",
+			r.addFinding(Note, "not-installed",
+				"nothing, if the jars came with an image or a tarball; 'rollback' cannot undo it",
 				"the jars are patched, but 'observer-patch install' did not do it here")
 			r.checkProvenance(h)
 		}

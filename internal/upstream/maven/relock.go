@@ -19,6 +19,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	jarfile "observer-patch/internal/jvm/jar"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/release"
 )
@@ -125,7 +126,7 @@ func (r *Resolver) classpaths(
 func (r *Resolver) pinArtifacts(ctx context.Context, dir string, files []Coordinates, lock *release.Lock) error {
 	paths, err := r.copyWithProgress(ctx, filepath.Join(dir, "copy"), files, 0, false)
 	if err != nil {
-		return fmt.Errorf("fetch %d files: %w", len(files), err)
+		return fmt.Errorf("fetch %s: %w", textutil.Count(len(files), "file"), err)
 	}
 	var conflicts []error
 	for i, c := range files {

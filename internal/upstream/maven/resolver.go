@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/release"
 )
@@ -149,7 +150,7 @@ func (r *Resolver) download(
 	}
 	copied, err := r.copyWithProgress(ctx, dir, files, bytes, fresh)
 	if err != nil {
-		return nil, nil, fmt.Errorf("fetch %d files, beginning with %s: %w", len(files), files[0], err)
+		return nil, nil, fmt.Errorf("fetch %s, beginning with %s: %w", textutil.Count(len(files), "file"), files[0], err)
 	}
 	paths = make([]string, len(files))
 	for i, artifact := range locked {

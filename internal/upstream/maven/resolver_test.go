@@ -208,7 +208,7 @@ func TestResolvePersistentMismatch(t *testing.T) {
 
 func TestResolveReportsMvnError(t *testing.T) {
 	for mode, want := range map[string]string{
-		"refused": "fetch 1 files, beginning with g:one:1: mvn: Failed to execute goal: " +
+		"refused": "fetch 1 file, beginning with g:one:1: mvn: Failed to execute goal: " +
 			"Could not find artifact g:a:jar:1 in mirror",
 		"silent":    "mvn exited with status 3",
 		"forgetful": "mvn succeeded, but the file is missing",
