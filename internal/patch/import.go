@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing/fstest"
@@ -97,7 +98,7 @@ func (im *importer) readTree(edited fs.FS) error {
 	return walkFiles(edited, func(name string) error {
 		src, err := fs.ReadFile(im.upstream, name)
 		isNew := errors.Is(err, fs.ErrNotExist)
-		if name == suppressions || isNew && !anchor.IsMainSource(name) {
+		if name == suppressions || isNew && !anchor.IsMainSource(name) && !isHandwritten(name) {
 			return nil // the tool, a build or an editor wrote it
 		}
 		if err != nil && !isNew {
@@ -112,7 +113,7 @@ func (im *importer) readTree(edited fs.FS) error {
 		}
 		switch {
 		case !anchor.IsMainSource(name):
-			return fmt.Errorf("%s differs from upstream's; the patch changes only Java and Scala below src/main", name)
+			return fmt.Errorf("%s is new or differs from upstream's; the patch has only Java and Scala below src/main", name)
 		case isNew && !exists(im.upstream, sourceRoot(name)):
 			return fmt.Errorf("%s: upstream's sources lack %s; pass the same --source or --dir as to 'apply'",
 				name, sourceRoot(name))
@@ -124,6 +125,18 @@ func (im *importer) readTree(edited fs.FS) error {
 		im.files = append(im.files, f)
 		return f.findBlocks(im.plan.Matches)
 	})
+}
+
+// handwritten matches the directories of resources and tests. incidental matches what this tool, editors and patch put
+// there.
+var (
+	handwritten = regexp.MustCompile(`/src/(main|test)/`)
+	incidental  = regexp.MustCompile(`/META-INF/[^/]*observer-patch[^/]*$|/[.#][^/]*$|(~|\.(orig|rej|bak|iml|class))$`)
+)
+
+// isHandwritten reports whether a new file is a maintainer's work, which an import must not drop in silence.
+func isHandwritten(name string) bool {
+	return handwritten.MatchString(name) && !incidental.MatchString(name)
 }
 
 func walkFiles(tree fs.FS, visit func(name string) error) error {
@@ -196,6 +209,11 @@ func (im *importer) identifyBlocks() error {
 
 func (im *importer) importFile(f *editedFile) error {
 	if len(f.blocks) == 0 {
+		hadHooks := slices.ContainsFunc(im.hooks, func(h *knownHook) bool { return h.path == f.path })
+		if !hadHooks && len(f.imports) > 0 {
+			return fmt.Errorf("%s has the new %q, but no hunk; remove it, or add the hunk that needs it",
+				f.path, f.imports[0])
+		}
 		return nil // only imports are left of hunks that have moved
 	}
 	for _, statement := range f.imports {

@@ -222,6 +222,24 @@ func TestImport(t *testing.T) {
 			edits:   []textEdit{{gateFile, "swing", "// OBSERVER PATCH: it creaks\n        oil();\n        swing"}},
 			wantErr: gateFile + ":5: no further hunk has this reason",
 		},
+		{
+			name:    "a new resource",
+			edits:   []textEdit{{file: "core/src/main/resources/META-INF/services/farm.Animal", new: "farm.Fox\n"}},
+			wantErr: "farm.Animal is new",
+		},
+		{
+			name: "files of the tool, a build and an editor",
+			edits: []textEdit{
+				{file: "core/src/main/resources/META-INF/NOTICE-observer-patch", new: "x"},
+				{file: "core/build/tmp/list.txt", new: "x"},
+				{file: barnFile + "~", new: "x"},
+			},
+		},
+		{
+			name:    "an import in a file without hunks",
+			edits:   []textEdit{{gateFile, "class Gate", "import farm.tools.Bolt;\nclass Gate"}},
+			wantErr: "but no hunk",
+		},
 		{name: "a hunk is dropped", edits: []textEdit{{barnFile, lockBlock, ""}}, wantErr: "the tree lacks hunk lock"},
 		{name: "a class is dropped", edits: []textEdit{{file: foxFile}}, wantErr: foxFile + " is missing"},
 		{
