@@ -25,6 +25,7 @@ type Declaration struct {
 	Signature string
 	Static    bool
 	Private   bool
+	Public    bool
 	// Lines are the source lines that a method was compiled from, sorted.
 	Lines []int
 	// References has one element for each time that an instruction names a class or a member.
@@ -61,6 +62,7 @@ func ParseSymbols(data []byte) (Symbols, error) {
 			Signature:  m.signature(),
 			Static:     m.access&Static != 0,
 			Private:    m.access&private != 0,
+			Public:     m.access&Public != 0,
 			Lines:      m.lines(),
 			References: m.references(),
 		})

@@ -45,7 +45,7 @@ type Outcome string
 const (
 	Present Outcome = "present"
 	Gone    Outcome = "gone"
-	Changed Outcome = "changed" // in its type, in being static, or in having become private
+	Changed Outcome = "changed" // in its type, in being static, or in who may use it
 )
 
 // CheckBytecode looks up what a compiled patch needs in the jars of a newer release. modules must have been compiled
@@ -92,6 +92,9 @@ func find(need Need, old, now *classpath) (_ Finding, isKafkas bool) {
 	expected.Descriptor = now.withSuccessors(was.Descriptor, old)
 	expected.Signature = now.withSuccessors(was.Signature, old)
 	candidates := now.members(class, need.Name)
+	if need.Hooked { // a hunk cannot follow its method into a supertype
+		candidates = lo.Filter(candidates, func(d classfile.Declaration, _ int) bool { return now.declares(class, d) })
+	}
 	switch {
 	case len(candidates) == 0:
 		finding.Outcome = Gone
@@ -113,6 +116,10 @@ func (n Need) isMetBy(was, now classfile.Declaration) bool {
 	}
 	sameFile := path.Base(compile.Outermost(n.Class)) == strings.TrimSuffix(path.Base(n.Path), path.Ext(n.Path))
 	if now.Private && !was.Private && !sameFile {
+		return false
+	}
+	samePackage := strings.HasSuffix(path.Dir(n.Path), "/"+path.Dir(n.Class))
+	if was.Public && !now.Public && !samePackage && !sameFile {
 		return false
 	}
 	// Forwarders and bridges do not always repeat the signature.
@@ -143,6 +150,8 @@ func describe(d classfile.Declaration) string {
 	}
 	if d.Private {
 		text = "private " + text
+	} else if !d.Public {
+		text = "non-public " + text
 	}
 	return text
 }
@@ -245,6 +254,14 @@ func (c *classpath) members(class, name string) []classfile.Declaration {
 		hierarchy = lo.Union(hierarchy, symbols.Supers)
 	}
 	return out
+}
+
+// declares reports whether a class itself has a member with the name and descriptor of d.
+func (c *classpath) declares(class string, d classfile.Declaration) bool {
+	symbols := c.class(class)
+	return symbols != nil && slices.ContainsFunc(symbols.Declarations, func(own classfile.Declaration) bool {
+		return own.Name == d.Name && own.Descriptor == d.Descriptor
+	})
 }
 
 // sourceName removes the prefix that scalac gives to a private member once another class uses it, as in

@@ -97,6 +97,12 @@ func TestCheckBytecode(t *testing.T) {
 			wantOutcome: drift.Gone,
 		},
 		{
+			name:        "the hooked method moves to a superclass",
+			replace:     []string{"class Barn {", "class Barn extends Hut { }\nclass Hut {"},
+			wantSymbol:  "farm.Barn.sleep",
+			wantOutcome: drift.Gone,
+		},
+		{
 			name:        "the hooked method has another result",
 			replace:     []string{"int sleep", "long sleep"},
 			wantSymbol:  "farm.Barn.sleep",
@@ -189,6 +195,19 @@ func TestCheckBytecode(t *testing.T) {
 		breaks := drift.Bytecode{Findings: findings}.Breaks()
 		require.Len(t, breaks, 1)
 		assert.Equal(t, "farm.Fox", breaks[0].Title())
+	})
+
+	t.Run("a method in another package is no longer public", func(t *testing.T) {
+		public := build(t, strings.Replace(barn, "void lock", "public void lock", 1))
+		user := module
+		user.Files = []patch.File{module.Files[0]}
+		user.Files[0].Path = "metadata/src/main/java/other/Barn.java"
+
+		findings, err := drift.CheckBytecode([]compile.Module{user}, jarOf(t, public), jarOf(t, unpatched))
+		require.NoError(t, err)
+		breaks := drift.Bytecode{Findings: findings}.Breaks()
+		require.Len(t, breaks, 1)
+		assert.Equal(t, "farm.Shed.lock", breaks[0].Title())
 	})
 
 	t.Run("a corrupt class is an error, not a finding", func(t *testing.T) {
