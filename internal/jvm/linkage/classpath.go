@@ -66,6 +66,12 @@ func (p *classPath) hierarchy(name string) (classes []*classfile.Linkage, extern
 	return classes, external
 }
 
+// absentSupertypes returns the supertypes of a class that neither a jar nor the JDK has. With any, it cannot be loaded.
+func (p *classPath) absentSupertypes(name string) []string {
+	_, external := p.hierarchy(name)
+	return slices.DeleteFunc(external, func(super string) bool { return super == name || isJDK(super) })
+}
+
 // state is the outcome of resolving a reference.
 type state int
 

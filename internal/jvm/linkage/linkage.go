@@ -1,7 +1,7 @@
 // Package linkage finds the LinkageErrors that an exchange of jars would cause (JLS chapter 13), without a JVM.
 //
 // Every class path has references that do not resolve, to optional dependencies. So only those count that the exchange
-// breaks or brings. Reflection, and classes for other Java releases in a multi-release jar, are not examined.
+// breaks or brings. Reflection is not examined. The versioned classes of a multi-release jar count as users only.
 package linkage
 
 import (
@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -66,7 +67,7 @@ type Report struct {
 	Absent []string
 	// Unreadable lists the kept jars with classes that could not be checked.
 	Unreadable []string
-	// JavaBefore and JavaAfter are the Java releases that the newest class needs, such as 11.
+	// JavaBefore and JavaAfter are the Java releases that the newest jar needs, such as 11.
 	JavaBefore int
 	JavaAfter  int
 }
@@ -83,6 +84,20 @@ type archive struct {
 	jar.Reader
 	name    string
 	classes []string
+	// versioned maps the entries for later Java releases (JEP 238), without ".class", to their class names.
+	versioned map[string]string
+}
+
+var versionedEntry = regexp.MustCompile(`^(META-INF/versions/\d+/([^-]+))\.class$`)
+
+func newArchive(j jar.Reader, name string) *archive {
+	a := &archive{Reader: j, name: name, classes: Classes(j), versioned: map[string]string{}}
+	for _, entry := range j.Names() {
+		if m := versionedEntry.FindStringSubmatch(entry); m != nil {
+			a.versioned[m[1]] = m[2]
+		}
+	}
+	return a
 }
 
 // Classes returns the internal names of the classes that every Java release finds in a jar.
@@ -106,6 +121,8 @@ type checker struct {
 	report Report
 	// jdkUses has the members of the JDK that some class uses, which is evidence that they exist.
 	jdkUses map[classfile.Use]bool
+	// releases has the Java release of each class of a jar, except for the versioned ones.
+	releases map[*archive][]int
 }
 
 // Check compares a class path before and after an exchange. A file that is not a jar, or an unreadable class in an
@@ -122,15 +139,17 @@ func Check(ctx context.Context, e Exchange) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, &archive{Reader: j, name: filepath.Base(name), classes: Classes(j)})
+		all = append(all, newArchive(j, filepath.Base(name)))
 	}
 	kept := all[:len(e.Kept)]
 	removed := all[len(kept):][:len(e.Removed)]
 	added := all[len(kept)+len(removed):]
+	// A kept jar may have a copy of the same classes. It must not hide a break, because it may be loaded second.
 	c := &checker{
-		before:  newClassPath(slices.Concat(kept, removed)),
-		after:   newClassPath(slices.Concat(kept, added)),
-		jdkUses: map[classfile.Use]bool{},
+		before:   newClassPath(slices.Concat(removed, kept)),
+		after:    newClassPath(slices.Concat(added, kept)),
+		jdkUses:  map[classfile.Use]bool{},
+		releases: map[*archive][]int{},
 	}
 	if err := c.checkAdded(ctx, removed, added); err != nil {
 		return nil, err
@@ -139,11 +158,22 @@ func Check(ctx context.Context, e Exchange) (*Report, error) {
 		return nil, err
 	}
 	r := &c.report
+	r.JavaBefore = c.javaOf(slices.Concat(kept, removed))
+	r.JavaAfter = c.javaOf(slices.Concat(kept, added))
 	slices.SortFunc(r.Problems, func(a, b Problem) int { return cmp.Compare(a.String(), b.String()) })
 	r.Problems = slices.Compact(r.Problems)
 	r.Absent = slices.Compact(slices.Sorted(slices.Values(r.Absent)))
 	r.Unreadable = slices.Compact(slices.Sorted(slices.Values(r.Unreadable)))
 	return r, nil
+}
+
+// javaOf returns the Java release that the jars need. A jar counts by its median class: JLine, which every Kafka has,
+// brings a few optional classes for the newest Java.
+func (c *checker) javaOf(jars []*archive) int {
+	return lo.Max(lo.Map(jars, func(a *archive, _ int) int {
+		releases := slices.Sorted(slices.Values(c.releases[a]))
+		return lo.NthOrEmpty(releases, len(releases)/2)
+	}))
 }
 
 // scan parses all classes of the jars in parallel, and calls visit for one at a time. err is that of reading the class.
@@ -155,11 +185,18 @@ func (c *checker) scan(
 	group.SetLimit(min(runtime.GOMAXPROCS(0), 4)) // more would only wait for the mutex
 	for _, a := range jars {
 		group.Go(func() error {
-			for _, name := range a.classes {
+			own := lo.Keyify(lo.Values(a.versioned))
+			for _, name := range slices.Concat(a.classes, lo.Keys(a.versioned)) {
 				class, err := a.read(name)
+				if err == nil && a.versioned[name] != "" {
+					class.Uses = lo.Reject(class.Uses, func(u classfile.Use, _ int) bool { return lo.HasKey(own, u.Class) })
+				}
 				mutex.Lock()
 				if err == nil {
 					c.note(class)
+				}
+				if err == nil && a.versioned[name] == "" {
+					c.releases[a] = append(c.releases[a], class.Java)
 				}
 				err = cmp.Or(visit(a, class, err), ctx.Err())
 				mutex.Unlock()
@@ -200,8 +237,6 @@ func (c *checker) checkKept(ctx context.Context, kept, removed []*archive) error
 			c.report.Unreadable = append(c.report.Unreadable, a.name)
 			return nil
 		}
-		c.report.JavaBefore = max(c.report.JavaBefore, class.Java)
-		c.report.JavaAfter = max(c.report.JavaAfter, class.Java)
 		for _, super := range supertypes(class) {
 			subtypes[super] = append(subtypes[super], class.Name)
 		}
@@ -271,6 +306,11 @@ func (c *checker) compare(u site) {
 	before := c.before.resolve(u.class, u.Use)
 	after := c.after.resolve(u.class, u.Use)
 	wasBroken := before.state == missing || before.state == inaccessible
+	if !wasBroken {
+		for _, super := range lo.Without(c.after.absentSupertypes(u.Class), c.before.absentSupertypes(u.Class)...) {
+			c.add(u.jar, u.class, Cause{Kind: Missing, Target: classfile.Use{Class: super}})
+		}
+	}
 	switch {
 	case wasBroken, before == after:
 	case after.state == inaccessible:
@@ -298,7 +338,6 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 		if err != nil {
 			return nil // it tolerated nothing
 		}
-		c.report.JavaBefore = max(c.report.JavaBefore, class.Java)
 		for _, cause := range c.before.needs(a, class) {
 			tolerated[cause] = true
 			optional[path.Dir(cause.Target.Class)] = true
@@ -318,7 +357,6 @@ func (c *checker) checkAdded(ctx context.Context, removed, added []*archive) err
 		if err != nil {
 			return fmt.Errorf("%s: %w", a.name, err)
 		}
-		c.report.JavaAfter = max(c.report.JavaAfter, class.Java)
 		for _, cause := range c.after.needs(a, class) {
 			target := cause.Target.Class
 			name := path.Dir(target)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/jvm/linkage"
 	"observer-patch/test/framework/hosttest"
 	"observer-patch/test/framework/maventest"
@@ -165,6 +166,72 @@ func TestCheckAgreesWithTheJVM(t *testing.T) {
 	}
 }
 
+func TestCheckSeesEveryUser(t *testing.T) {
+	class := hosttest.Class
+	user := class("user/U", "lib/L.m")
+	old := hosttest.Contents{"lib/L.class": class("lib/L", "m")}
+	tests := []struct {
+		name string
+		kept hosttest.Contents
+		now  string
+		want classfile.Use
+	}{
+		{
+			name: "a class for a later Java release",
+			kept: hosttest.Contents{"META-INF/versions/11/user/U.class": user},
+			now:  class("lib/L"),
+			want: classfile.Use{Class: "lib/L", Member: classfile.Member{Name: "m", Descriptor: "()V"}},
+		},
+		{
+			name: "a jar that has its own copy of the old class",
+			kept: lo.Assign(old, hosttest.Contents{"user/U.class": user}),
+			now:  class("lib/L"),
+			want: classfile.Use{Class: "lib/L", Member: classfile.Member{Name: "m", Descriptor: "()V"}},
+		},
+		{
+			name: "a new superclass from a dependency that is not there",
+			kept: hosttest.Contents{"user/U.class": user},
+			now:  strings.Replace(class("lib/L", "m"), "java/lang/Object", "other/dep/Parent", 1), // of the same length
+			want: classfile.Use{Class: "other/dep/Parent"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			report, err := linkage.Check(t.Context(), linkage.Exchange{
+				Kept:    jarWith(t, test.kept),
+				Removed: jarWith(t, old),
+				Added:   jarWith(t, hosttest.Contents{"lib/L.class": test.now}),
+			})
+			require.NoError(t, err)
+			require.Len(t, report.Problems, 1)
+			assert.Equal(t, linkage.Cause{Kind: linkage.Missing, Target: test.want}, report.Problems[0].Cause)
+		})
+	}
+}
+
+func TestOptionalClassesHideNoNewerJava(t *testing.T) {
+	class := func(name string, java byte) string {
+		file := []byte(hosttest.Class(name))
+		file[7] = 44 + java // the major version
+		return string(file)
+	}
+	report, err := linkage.Check(t.Context(), linkage.Exchange{
+		Kept:    jarWith(t, hosttest.Contents{"A.class": class("A", 8), "B.class": class("B", 8), "C.class": class("C", 22)}),
+		Removed: jarWith(t, hosttest.Contents{"L.class": class("L", 11)}),
+		Added:   jarWith(t, hosttest.Contents{"L.class": class("L", 17)}),
+	})
+	require.NoError(t, err)
+	assert.Equal(t, &linkage.Report{JavaBefore: 11, JavaAfter: 17}, report)
+}
+
+// jarWith returns a class path with one jar.
+func jarWith(t *testing.T, contents hosttest.Contents) []string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "a.jar")
+	require.NoError(t, hosttest.WriteJar(file, contents, time.Unix(1600000000, 0)))
+	return []string{file}
+}
+
 var className = regexp.MustCompile(`(?:class|interface) (\w+)`)
 
 func writeSources(t *testing.T, dir, header, classes string) {
@@ -188,7 +255,5 @@ func pack(t *testing.T, dir, part string) []string {
 		require.NoError(t, err)
 		contents[name] = string(class)
 	}
-	file := filepath.Join(dir, part+".jar")
-	require.NoError(t, hosttest.WriteJar(file, contents, time.Unix(1600000000, 0)))
-	return []string{file}
+	return jarWith(t, contents)
 }
