@@ -92,6 +92,8 @@ func TestBuildReplacesLibraries(t *testing.T) {
 }
 
 func TestBuildRefusesLibraries(t *testing.T) {
+	yaml := hosttest.Contents{"yaml/B.class": hosttest.Class("yaml/B")}
+	stub := lo.OmitByKeys(hosttest.Library("old:app:2", "app/App"), []string{"app/App.class"})
 	codec := hosttest.Library("new:codec:2", "codec/Codec", "used")
 	tests := []struct {
 		name         string
@@ -150,6 +152,31 @@ func TestBuildRefusesLibraries(t *testing.T) {
 			want:         "k/plugins/codec.jar is a link",
 		},
 		{
+			name:         "a link to a link would dangle",
+			replacements: map[string]hosttest.Contents{"codec-2.jar": codec},
+			extra: []entry{
+				jarFile(t, "k/share/codec-0.jar", hosttest.Library("old:codec:0", "codec/Codec")),
+				link(tar.TypeSymlink, "k/libs/codec-0.jar", "../share/codec-0.jar"),
+				link(tar.TypeSymlink, "k/plugins/codec.jar", "../libs/codec-0.jar"),
+			},
+			kind: errkind.Refused,
+			want: "k/plugins/codec.jar is a link",
+		},
+		{
+			name:         "it is only shaded into a plugin",
+			replacements: map[string]hosttest.Contents{"yaml-2.jar": lo.Assign(yaml, hosttest.Library("y:yaml:2", "yaml/A"))},
+			extra: []entry{jarFile(t, "k/libs/plugin.jar", lo.Assign(yaml, hosttest.Library("y:yaml:1", "yaml/A"),
+				hosttest.Contents{"acme/Authorizer.class": hosttest.Class("acme/Authorizer")}))},
+			kind: errkind.Refused,
+			want: "matches no jar",
+		},
+		{
+			name:         "a stub without classes",
+			replacements: map[string]hosttest.Contents{"app-2.jar": stub},
+			kind:         errkind.Refused,
+			want:         "matches no jar",
+		},
+		{
 			name:         "its name is that of another jar",
 			replacements: map[string]hosttest.Contents{"app-1.jar": codec},
 			kind:         errkind.Refused,
@@ -171,6 +198,22 @@ func TestBuildRefusesLibraries(t *testing.T) {
 			assert.NoFileExists(t, s.Out)
 		})
 	}
+}
+
+func TestBuildRefusesLibrariesOfOneName(t *testing.T) {
+	s := specWithLibraries(t, map[string]hosttest.Contents{"fix.jar": hosttest.Library("new:app:2", "app/App")})
+	other := specWithLibraries(t, map[string]hosttest.Contents{"fix.jar": hosttest.Library("new:codec:2", "codec/Codec")})
+	s.Libraries = append(s.Libraries, other.Libraries...)
+	_, err := archive.Build(t.Context(), s)
+	assert.ErrorContains(t, err, "two libraries are named fix.jar")
+}
+
+func TestBuildWarnsAboutUndeclaredCopies(t *testing.T) {
+	codec := hosttest.Library("new:codec:2", "codec/Codec", "used")
+	fat := jarFile(t, "k/libs/agent-1.jar", hosttest.Library("x:agent:1", "codec/Codec", "used"))
+	r, err := archive.Build(t.Context(), specWithLibraries(t, map[string]hosttest.Contents{"codec-2.jar": codec}, fat))
+	require.NoError(t, err)
+	assert.Contains(t, strings.Join(r.Warnings, "\n"), "k/libs/agent-1.jar")
 }
 
 func TestARM64ExceptionCoversOneJar(t *testing.T) {

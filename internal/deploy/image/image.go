@@ -215,6 +215,9 @@ func (s Spec) replaceJars(ctx context.Context, top layerBuilder, report *Platfor
 	if err == nil && report.Platform == "linux/arm64" {
 		err = plan.CheckARM64()
 	}
+	if err == nil && report.Platform == "linux/amd64" {
+		err = plan.CheckAMD64()
+	}
 	if err != nil {
 		return fmt.Errorf("base image: %w", err)
 	}

@@ -1,10 +1,12 @@
 package image_test
 
 import (
+	"debug/elf"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -70,6 +72,44 @@ func TestBuildChecksNativeCodeForARM64(t *testing.T) {
 	assert.ErrorContains(t, build("linux/arm64"), "/libs/fips.jar fails the arm64 check")
 	assert.NoError(t, build("linux/arm64", "fips.jar"))
 	assert.NoError(t, build("linux/amd64"))
+}
+
+func TestReplacementKeepsNativeCode(t *testing.T) {
+	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
+	x86 := hosttest.Contents{"linux/amd64/a.so": hosttest.SharedObject(elf.EM_X86_64)}
+	mac := hosttest.Contents{"darwin/aarch64/a.dylib": "\xcf\xfa\xed\xfe"}
+	tests := []struct {
+		name       string
+		natives    hosttest.Contents
+		platform   string
+		exceptions []string
+		wantErr    string
+	}{
+		{name: "for macOS on arm64", natives: mac, platform: "linux/arm64", wantErr: "no library for Linux on aarch64"},
+		{name: "for arm64 on arm64", natives: arm, platform: "linux/arm64"},
+		{name: "for arm64 on amd64", natives: arm, platform: "linux/amd64", wantErr: "no library for Linux on x86-64"},
+		{name: "none on amd64", platform: "linux/amd64"},
+		{name: "none on arm64", platform: "linux/arm64", wantErr: "--arm64-exception codec-2.jar"},
+		{name: "none, with an exception", platform: "linux/arm64", exceptions: []string{"codec-*"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			old := repackJar(t, lo.Assign(hosttest.Library("g:codec:1", "codec/Codec"), arm, x86))
+			now := repackJar(t, lo.Assign(hosttest.Library("g:codec:2", "codec/Codec"), test.natives))
+			library := filepath.Join(t.TempDir(), "codec-2.jar")
+			require.NoError(t, os.WriteFile(library, now, 0o600))
+			spec := image.Spec{Bundle: newBundle(t), Platforms: []string{test.platform}, Temp: t.TempDir()}
+			spec.Base = baseWith(t, append(stockFiles(t, "libs"), file{name: "libs/codec-1.jar", content: old}))
+			spec.Libraries = []libs.Library{{File: library}}
+			spec.ARM64Exceptions = test.exceptions
+			_, err := image.Build(t.Context(), spec)
+			if test.wantErr == "" {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorContains(t, err, test.wantErr)
+			}
+		})
+	}
 }
 
 func TestBuildExplainsUnpatchableBases(t *testing.T) {

@@ -4,6 +4,7 @@ package libs
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -75,6 +76,9 @@ type Plan struct {
 	files map[string]string
 	// outdated has the coordinates of the replaced libraries.
 	outdated []bundle.Coordinates
+	// lostARM64 and lostAMD64 say, by path, which replacements lack native code that the old jar had.
+	lostARM64 map[string]error
+	lostAMD64 map[string]error
 }
 
 // Report is the part of a result that images and tarballs share. Paths begin with [Base.Root].
@@ -96,7 +100,13 @@ func IsJar(name string) bool { return strings.EqualFold(path.Ext(name), ".jar") 
 // Otherwise the error is [errkind.Refused], and wraps [host.ErrPatched] if the base is patched already.
 func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) (*Plan, error) {
 	options.Catalog = options.Catalog.With(b)
-	p := &Plan{base: base, options: options, files: map[string]string{}}
+	p := &Plan{
+		base:      base,
+		options:   options,
+		files:     map[string]string{},
+		lostARM64: map[string]error{},
+		lostAMD64: map[string]error{},
+	}
 	for name, file := range base.Files {
 		if IsJar(name) {
 			p.files[name] = file
@@ -180,14 +190,15 @@ func (p *Plan) Overwrite(name, file string) {
 	}
 }
 
-// CheckARM64 checks every jar of the result with [bundle.CheckJarARM64]. A failure without an exception is an
-// [errkind.Refused] error.
+// CheckARM64 checks every jar of the result with [bundle.CheckJarARM64], and that no replacement has lost its code for
+// arm64. A failure without an exception is an [errkind.Refused] error.
 func (p *Plan) CheckARM64() error {
 	p.ARM64 = []string{}
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(p.files)) {
 		file := path.Base(name)
 		natives, err := bundle.CheckJarARM64(p.files[name])
+		err = cmp.Or(err, p.lostARM64[name])
 		isExcepted := slices.ContainsFunc(p.options.ARM64Exceptions, func(pattern string) bool {
 			matches, _ := path.Match(pattern, file) // a malformed pattern excepts nothing
 			return matches
@@ -202,6 +213,16 @@ func (p *Plan) CheckARM64() error {
 		case slices.ContainsFunc(natives, jar.Native.ARM64):
 			p.ARM64 = append(p.ARM64, p.base.Root+name)
 		}
+	}
+	return errors.Join(problems...)
+}
+
+// CheckAMD64 returns an [errkind.Refused] error if a replacement has native code, but no longer for x86-64.
+func (p *Plan) CheckAMD64() error {
+	var problems []error
+	for _, name := range slices.Sorted(maps.Keys(p.lostAMD64)) {
+		problems = append(problems, errkind.Refused.Errorf("%s%s: %w; choose a build for all platforms, or pass "+
+			"--platform linux/arm64", p.base.Root, name, p.lostAMD64[name]))
 	}
 	return errors.Join(problems...)
 }

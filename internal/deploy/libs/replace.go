@@ -77,6 +77,16 @@ func (c contents) shared(other contents) int {
 	return lo.CountBy(lo.Keys(c.classes), func(class string) bool { return other.classes[class] })
 }
 
+// hasOtherCode reports whether c has a class outside the namespaces of library, such as org/yaml.
+func (c contents) hasOtherCode(library contents) bool {
+	namespaces := func(of contents) []string {
+		return lo.UniqMap(lo.Keys(of.classes), func(class string, _ int) string {
+			return path.Join(lo.Slice(strings.Split(path.Dir(class), "/"), 0, 2)...)
+		})
+	}
+	return !lo.Every(namespaces(library), namespaces(c))
+}
+
 // replaceLibraries plans the replacements in each class path. Every library must match a jar in one of them.
 func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) error {
 	if len(p.options.Libraries) == 0 {
@@ -87,6 +97,9 @@ func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) err
 		library, err := p.load(l)
 		if err != nil {
 			return fmt.Errorf("library %s: %w", l.name(), err)
+		}
+		if slices.ContainsFunc(libraries, func(other contents) bool { return other.name == library.name }) {
+			return errkind.Invalid.Errorf("two libraries are named %s; pass one, or rename the other", library.name)
 		}
 		libraries = append(libraries, library)
 	}
@@ -174,6 +187,7 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 			replacedBy[old.name] = library.name
 			exchange.Removed = append(exchange.Removed, old.file)
 			p.record(old, library)
+			p.compareNatives(old, library)
 		}
 		exchange.Added = append(exchange.Added, library.file)
 		added = append(added, library)
@@ -185,6 +199,7 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 	if err := checkOverlap(kept, removed, added); err != nil {
 		return err
 	}
+	p.warnAboutShadows(kept, added)
 	exchange.Kept = lo.Map(kept, func(c contents, _ int) string { return c.file })
 	return p.checkLinkage(ctx, exchange)
 }
@@ -194,11 +209,18 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 func match(library contents, jars []contents) ([]contents, error) {
 	matches := lo.Filter(jars, func(old contents, _ int) bool {
 		sameGroup := old.Evidence != "" && old.Coordinates.Group == library.Coordinates.Group
-		noClasses := len(old.classes)+len(library.classes) == 0
-		return old.artifact() == library.artifact() && (sameGroup || noClasses || old.shared(library) > 0)
+		related := old.shared(library) > 0 || sameGroup
+		if len(library.classes) == 0 { // the stub of a relocated artifact replaces no code
+			related = len(old.classes) == 0
+		}
+		return old.artifact() == library.artifact() && related
 	})
 	if len(matches) == 0 {
 		matches = lo.Filter(jars, func(old contents, _ int) bool { return 2*old.shared(library) > len(old.classes) })
+		// A plugin may consist mostly of a library that is shaded into it. Its own code must not go with that.
+		matches = lo.Reject(matches, func(old contents, _ int) bool {
+			return old.Coordinates.Group != bundle.KafkaGroup && old.hasOtherCode(library)
+		})
 		if len(matches) > 1 {
 			return nil, errkind.Refused.Errorf("%s has the classes of both %s and %s; pass one library for each",
 				library.name, matches[0].Path, matches[1].Path)
@@ -223,6 +245,38 @@ func (p *Plan) record(old, library contents) {
 	p.outdated = append(p.outdated, old.Coordinates)
 	delete(p.files, old.name)
 	p.files[name] = library.file
+}
+
+// compareNatives notes the platforms for which old has native code and library has none. On its own, a jar for macOS
+// passes the arm64 check like one that needs no native code.
+func (p *Plan) compareNatives(old, library contents) {
+	name := path.Join(path.Dir(old.name), library.name)
+	before, _ := jar.Natives(old.file) // what cannot be read is not known to be lost
+	after, _ := jar.Natives(library.file)
+	isLost := func(isFor func(jar.Native) bool) bool {
+		return slices.ContainsFunc(before, isFor) && !slices.ContainsFunc(after, isFor)
+	}
+	if isLost(jar.Native.ARM64) {
+		p.lostARM64[name] = fmt.Errorf("unlike %s, it has no library for Linux on aarch64", path.Base(old.name))
+	}
+	if isLost(jar.Native.AMD64) {
+		lost := fmt.Errorf("unlike %s, it has no library for Linux on x86-64", path.Base(old.name))
+		p.warnf("%s: %v", library.name, lost)
+		if len(after) > 0 { // otherwise it may be written in Java
+			p.lostAMD64[name] = lost
+		}
+	}
+}
+
+// warnAboutShadows reports the jars that keep their own copy of a library's classes. Few of them declare it.
+func (p *Plan) warnAboutShadows(kept, added []contents) {
+	for _, library := range added {
+		for _, other := range kept {
+			if library.shared(other) > 0 {
+				p.warnf("%s also has classes of %s, and a broker may load those instead", other.Path, library.name)
+			}
+		}
+	}
 }
 
 // checkOverlap refuses a library that brings a second copy of a class: class path order would decide which one runs.
@@ -282,11 +336,13 @@ func (p *Plan) checkLinks() error {
 				p.base.Root+c.Path)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(tree)) {
-		isLink := tree[name].Typeflag == tar.TypeLink || tree[name].Typeflag == tar.TypeSymlink
-		if isLink && !removed[name] && removed[tree.Resolve(name)] {
+	// In this tree a chain of links ends at the first jar that is replaced, which may be a link itself.
+	rest := lo.OmitByKeys(tree, lo.Keys(removed))
+	for _, name := range slices.Sorted(maps.Keys(rest)) {
+		isLink := rest[name].Typeflag == tar.TypeLink || rest[name].Typeflag == tar.TypeSymlink
+		if isLink && removed[rest.Resolve(name)] {
 			return errkind.Refused.Errorf("%s is a link to %s, which is to be replaced; remove the link from the base",
-				p.base.Root+name, p.base.Root+tree.Resolve(name))
+				p.base.Root+name, p.base.Root+rest.Resolve(name))
 		}
 	}
 	return nil

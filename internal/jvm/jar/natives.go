@@ -187,17 +187,20 @@ func parseVersion(version string) []int {
 	return parts
 }
 
-// Linux reports whether n is an ELF library under a Linux path. It excludes Android libraries, which some jars
-// store there.
-func (n Native) Linux() bool { return n.Format == "elf" && n.isOnLinuxPath() }
+// Linux reports whether n is an ELF library that needs glibc, or is under a Linux path. Netty's paths name no system.
+// It excludes Android libraries, which some jars store under a Linux path.
+func (n Native) Linux() bool { return n.Format == "elf" && (n.Libc == "glibc" || n.isOnLinuxPath()) }
+
+// AMD64 reports whether n is for Linux on x86-64.
+func (n Native) AMD64() bool { return n.Linux() && n.Machine == "EM_X86_64" }
 
 func (n Native) isOnLinuxPath() bool {
 	return strings.Contains(strings.ToLower(n.Path), "linux") && n.Libc != "android"
 }
 
-// ARM64 reports whether both the path and the ELF header of n indicate linux/aarch64.
+// ARM64 reports whether the ELF header of n indicates linux/aarch64, and so does its path if that names Linux.
 func (n Native) ARM64() bool {
-	return n.Linux() && isARM64Path(n.Path) && n.Machine == "EM_AARCH64" && n.Bits == 64
+	return n.Linux() && (isARM64Path(n.Path) || !n.isOnLinuxPath()) && n.Machine == "EM_AARCH64" && n.Bits == 64
 }
 
 // CheckARM64 returns an error unless the libraries of one jar load on linux/aarch64 with the given glibc version,

@@ -92,6 +92,12 @@ func TestCheckARM64(t *testing.T) {
 		{name: "good", natives: []Native{amd64, good}, want: ""},
 		{name: "no native library at all", natives: nil, want: ""},
 		{name: "Windows only", natives: []Native{{Path: "win/x.dll", Format: "pe"}}, want: ""},
+		{
+			name:    "x86 only, and the path names no system",
+			natives: []Native{{Path: "META-INF/native/libx_x86_64.so", Format: "elf", Machine: "EM_X86_64", Libc: "glibc"}},
+			want:    "none of them for aarch64",
+		},
+		{name: "aarch64, and the path names no system", natives: with(func(n *Native) { n.Path = "libx.so" }), want: ""},
 		{name: "aarch64 is missing", natives: []Native{amd64}, want: "none of them for aarch64"},
 		{
 			name: "only Android has aarch64",

@@ -81,8 +81,10 @@ func (c Catalog) Identify(l *Library, j jar.Reader) error {
 	name := path.Base(l.Path)
 	artifact, version := SplitJarName(name)
 	own := lo.Filter(declared, func(d Coordinates, _ int) bool { return d.Artifact == artifact })
-	if len(own) == 0 && version == "" {
-		own = declared // a renamed jar
+	// A renamed jar looks like a plugin that has one library shaded into it, except for the manifest.
+	if len(own) == 0 && len(declared) == 1 && version == "" && len(statedVersions(j)) > 0 &&
+		manifestAllows(j, declared[0].Version) {
+		own = declared
 	}
 	if known, ok := c[l.SHA256]; ok {
 		l.Coordinates = known
@@ -156,12 +158,17 @@ var (
 
 // manifestAllows reports whether the manifest states no version, or one that begins with the same three numbers.
 func manifestAllows(j jar.Reader, version string) bool {
-	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest states nothing
 	leading := func(text string) []string { return append(numbers.FindAllString(text, 3), "0", "0", "0")[:3] }
-	stated := manifestVersion.FindAllStringSubmatch(string(manifest), -1)
-	return len(stated) == 0 || slices.ContainsFunc(stated, func(m []string) bool {
-		return slices.Equal(leading(m[1]), leading(version))
+	stated := lo.Map(statedVersions(j), func(text string, _ int) []string { return leading(text) })
+	return len(stated) == 0 || slices.ContainsFunc(stated, func(n []string) bool {
+		return slices.Equal(n, leading(version))
 	})
+}
+
+func statedVersions(j jar.Reader) []string {
+	manifest, _ := j.Read(jar.ManifestEntry) // a missing manifest states nothing
+	matches := manifestVersion.FindAllStringSubmatch(string(manifest), -1)
+	return lo.Map(matches, func(m []string, _ int) string { return m[1] })
 }
 
 // declaredArtifacts returns the valid coordinates in a jar's META-INF/maven/GROUP/ARTIFACT/pom.properties files.

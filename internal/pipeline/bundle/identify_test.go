@@ -41,7 +41,14 @@ func TestIdentify(t *testing.T) {
 	}{
 		{name: "the digest beats the name", file: "lz4-java-1.8.0.jar", digest: "b", want: "at.yawk.lz4:lz4-java:1.10.1"},
 		{name: "the POM beats the name", file: "lz4-java-1.8.0.jar", entries: pom("lz4-java", "2"), want: "g:lz4-java:2"},
-		{name: "a jar without a version", file: "x.jar", entries: pom("a", "2"), want: "g:a:2"},
+		{name: "a jar without a version", file: "a.jar", entries: pom("a", "2"), want: "g:a:2"},
+		{
+			name:    "a renamed jar",
+			file:    "x.jar",
+			entries: lo.Assign(pom("a", "2"), entryMap{"META-INF/MANIFEST.MF": "Bundle-Version: 2.0.0\r\n"}),
+			want:    "g:a:2",
+		},
+		{name: "a plugin with one shaded library", file: "plugin.jar", entries: pom("a", "2"), embedded: 1},
 		{name: "a classifier", file: "a-2-linux.jar", entries: pom("a", "2"), want: "g:a:2:jar:linux"},
 		{name: "a number in the id", file: "l-1.2-api-2.4.jar", entries: pom("l-1.2-api", "2.4"), want: "g:l-1.2-api:2.4"},
 		{name: "a shaded POM is not the jar's", file: "agent-1.0.jar", entries: pom("a", "2"), embedded: 1},

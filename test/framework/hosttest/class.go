@@ -1,6 +1,7 @@
 package hosttest
 
 import (
+	"debug/elf"
 	"encoding/binary"
 	"strings"
 )
@@ -44,6 +45,23 @@ func Class(name string, methods ...string) string {
 	file := append(u2(nil, 0xcafe, 0xbabe, 0, java8, constants+1), pool...)
 	file = append(u2(append(file, header...), count), declared...)
 	return string(u2(file, 0))
+}
+
+// SharedObject returns a 64-bit ELF file that needs no library and fits any page size.
+func SharedObject(machine elf.Machine) string {
+	header := elf.Header64{
+		Type:      uint16(elf.ET_DYN),
+		Machine:   uint16(machine),
+		Version:   1,
+		Phoff:     64,
+		Ehsize:    64,
+		Phentsize: 56,
+		Phnum:     1,
+	}
+	copy(header.Ident[:], "\x7fELF\x02\x01\x01")
+	file, _ := binary.Append(nil, binary.LittleEndian, header) // both have a fixed size
+	file, _ = binary.Append(file, binary.LittleEndian, elf.Prog64{Type: uint32(elf.PT_LOAD), Align: 0x10000})
+	return string(file)
 }
 
 // Library returns a jar whose pom.properties declares GROUP:ARTIFACT:VERSION, with one class that has those methods.
