@@ -46,7 +46,11 @@ running broker.`,
 			if err != nil {
 				return err
 			}
-			report, err := home.Diagnose(ids, lock.ClassDigests())
+			stock := host.Stock{}
+			for name, digest := range lock.ClassDigests() {
+				stock[name] = host.StockJar{File: digest.SHA256, Classes: digest.Classes}
+			}
+			report, err := home.Diagnose(ids, stock)
 			if err != nil {
 				return err
 			}

@@ -83,14 +83,14 @@ func writeFixtureLock(dir string) error {
 		return err
 	}
 	lock := release.NewLock()
-	for file, classes := range stock {
+	for file, published := range stock {
 		jar := release.Coordinates{
 			Group:     "org.apache.kafka",
 			Artifact:  strings.TrimSuffix(file, "-4.1.0.jar"),
 			Version:   "4.1.0",
 			Extension: "jar",
 		}
-		lock.Digests[jar] = release.Digest{SHA256: classes, Classes: classes}
+		lock.Digests[jar] = release.Digest{SHA256: digest(file), Classes: published.Classes}
 	}
 	return os.WriteFile(filepath.Join(dir, "versions.lock"), lock.Format(), 0o644)
 }

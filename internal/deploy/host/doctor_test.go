@@ -325,8 +325,9 @@ func TestDoctorReportsStockJarOfAnotherRelease(t *testing.T) {
 		require.NoError(t, hosttest.WriteJar(s.lib(name), contents, repackTime))
 		stock, err := hosttest.Stock(t.TempDir())
 		require.NoError(t, err)
-		stock[older], err = jar.ClassesDigestAt(s.lib(name))
+		classes, err := jar.ClassesDigestAt(s.lib(name))
 		require.NoError(t, err)
+		stock[older] = host.StockJar{Classes: classes}
 		h, err := host.Open(s.home)
 		require.NoError(t, err)
 		r, err := h.Diagnose("", stock)

@@ -10,8 +10,33 @@ import (
 	"observer-patch/internal/jvm/jar"
 )
 
-// Stock maps the file names of published Kafka jars to their [jar.ClassesDigest].
-type Stock map[string]string
+// Stock maps the file names of published Kafka jars to their digests.
+type Stock map[string]StockJar
+
+// StockJar has the hex digests of a published jar: the SHA-256 of the file, and its [jar.ClassesDigest].
+type StockJar struct {
+	File    string
+	Classes string
+}
+
+// classesDigest returns the [jar.ClassesDigest] of f. Hashing a file is far cheaper than parsing its classes, so that
+// of a published file is looked up.
+func (s Stock) classesDigest(h *Home, f *libFile) (digest string, err error) {
+	sum, err := h.digest(f.name)
+	if err != nil {
+		return "", err
+	}
+	for _, published := range s {
+		if published.File == sum {
+			return published.Classes, nil
+		}
+	}
+	err = h.inspect(f, func(j jar.Reader) (err error) {
+		digest, err = jar.ClassesDigest(j)
+		return err
+	})
+	return digest, err
+}
 
 // versionedJar captures the artifact and the version of a file name, without a suffix such as -SNAPSHOT.
 var versionedJar = regexp.MustCompile(`^(.+?)-(\d+\.\d+\.\d+).*\.jar$`)
@@ -19,7 +44,7 @@ var versionedJar = regexp.MustCompile(`^(.+?)-(\d+\.\d+\.\d+).*\.jar$`)
 // releasesOf returns the releases that have a jar with the given digest.
 func (s Stock) releasesOf(digest string) (releases []string) {
 	for name, published := range s {
-		if m := versionedJar.FindStringSubmatch(name); m != nil && published == digest {
+		if m := versionedJar.FindStringSubmatch(name); m != nil && published.Classes == digest {
 			releases = append(releases, m[2])
 		}
 	}
@@ -31,7 +56,7 @@ func (s Stock) releasesOf(digest string) (releases []string) {
 func (r *Report) checkStock(h *Home, stock Stock) {
 	const remedy = "take it from the release's archive; add changes of your own with 'observer-patch build --with-patch'"
 	version, _, _ := strings.Cut(r.Release, "-")
-	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == ""
+	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == StockJar{}
 	if unknownRelease {
 		vendor := h.explainVendor()
 		remedy := lo.Ternary(vendor == "", "update observer-patch", "nothing, unless you want to patch this home")
@@ -49,11 +74,7 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		if !isKafka || f.patch != nil || f.readErr != nil || f.directory {
 			continue
 		}
-		var digest string
-		err := h.inspect(&f, func(j jar.Reader) (err error) {
-			digest, err = jar.ClassesDigest(j)
-			return err
-		})
+		digest, err := stock.classesDigest(h, &f)
 		releases := stock.releasesOf(digest)
 		switch {
 		case err != nil:
@@ -61,7 +82,7 @@ func (r *Report) checkStock(h *Home, stock Stock) {
 		case version != "" && len(releases) > 0 && !slices.Contains(releases, version):
 			r.addFinding(Error, "other-release", "take it from the release's archive",
 				"%s is from Kafka %s, but the core jar is named for %s", f.name, strings.Join(releases, " or "), version)
-		case known && digest != want, len(releases) == 0: // a stock jar may have been renamed
+		case known && digest != want.Classes, len(releases) == 0: // a stock jar may have been renamed
 			r.Modified = append(r.Modified, f.name)
 			r.addFinding(Warning, "modified-jar", remedy,
 				"%s is not the release's jar: its classes differ, and observer-patch did not build it", f.name)

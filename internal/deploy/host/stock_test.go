@@ -1,12 +1,16 @@
 package host_test
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/hosttest"
 )
@@ -31,4 +35,21 @@ func TestAnotherCompileIsStock(t *testing.T) {
 			assert.Equal(t, errkind.Refused, errkind.Of(forged.install()))
 		})
 	}
+}
+
+// No parser could arrive at these digests of the classes.
+func TestDoctorDoesNotParsePublishedFiles(t *testing.T) {
+	s := newFixture(t)
+	stock := host.Stock{}
+	for name := range hosttest.Release() {
+		content, err := os.ReadFile(s.lib(name))
+		require.NoError(t, err)
+		stock[name] = host.StockJar{File: fmt.Sprintf("%x", sha256.Sum256(content)), Classes: "of " + name}
+	}
+	h, err := host.Open(s.home)
+	require.NoError(t, err)
+	defer h.Close()
+	r, err := h.Diagnose("", stock)
+	require.NoError(t, err)
+	assert.Empty(t, codes(r))
 }

@@ -214,12 +214,12 @@ func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	return out, nil
 }
 
-// ClassDigests returns the [Digest.Classes] of Kafka's jars, by file name.
-func (l *Lock) ClassDigests() map[string]string {
-	digests := map[string]string{}
+// ClassDigests returns the digests that have [Digest.Classes], those of Kafka's jars, by file name.
+func (l *Lock) ClassDigests() map[string]Digest {
+	digests := map[string]Digest{}
 	for c, d := range l.Digests {
 		if d.Classes != "" {
-			digests[c.File()] = d.Classes
+			digests[c.File()] = d
 		}
 	}
 	return digests

@@ -139,7 +139,7 @@ func Stock(dir string) (host.Stock, error) {
 		if err != nil {
 			return nil, err
 		}
-		stock[name] = digest
+		stock[name] = host.StockJar{Classes: digest}
 	}
 	return stock, nil
 }
