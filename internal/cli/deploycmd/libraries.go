@@ -135,7 +135,8 @@ func printLibraries(w io.Writer, format string, r libs.Report) {
 			replaced.New.Name, path.Base(replaced.Old.Name), replaced.New.Digest["sha256"]))
 	}
 	if r.ARM64 != nil {
-		fmt.Fprintf(w, format, "arm64", fmt.Sprintf("all jars checked, %d with native libraries", len(r.ARM64)))
+		fmt.Fprintf(w, format, "arm64",
+			fmt.Sprintf("all jars of the Kafka home checked, %d with native libraries", len(r.ARM64)))
 	}
 	for _, name := range r.Excepted {
 		fmt.Fprintf(w, format, "excepted", name+" fails the arm64 check")

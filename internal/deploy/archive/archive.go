@@ -218,7 +218,7 @@ func (d *distribution) replaceLibraries(plan *libs.Plan) error {
 	return nil
 }
 
-// documents returns the bundle's files, with the SBOM, NOTICE and provenance of the tarball.
+// documents returns the bundle's files, with the SBOM, NOTICE, native libraries and provenance of the tarball.
 func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte, error) {
 	jars, err := plan.Inventory()
 	if err != nil {
@@ -235,6 +235,9 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 		Replacements: plan.Replacements,
 	})
 	if err != nil {
+		return nil, err
+	}
+	if documents[bundle.NativesFile], err = bundle.DistributionNatives(jars); err != nil {
 		return nil, err
 	}
 	base := bundle.Resource{Name: "base tarball", Digest: map[string]string{"sha512": d.sha512}}

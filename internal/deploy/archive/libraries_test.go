@@ -2,6 +2,8 @@ package archive_test
 
 import (
 	"archive/tar"
+	"debug/elf"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +17,7 @@ import (
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
 )
 
@@ -229,4 +232,62 @@ func TestARM64ExceptionCoversOneJar(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"k/libs/fips-2.jar", "k/libs/other.jar"}, r.Excepted)
 	assert.Contains(t, r.Unidentified, "k/libs/other.jar")
+}
+
+func TestBuildWarnsAboutVersions(t *testing.T) {
+	const binder = "org/slf4j/impl/StaticLoggerBinder"
+	const provider = "org/slf4j/spi/SLF4JServiceProvider"
+	tests := []struct {
+		name     string
+		old, now string
+		// other is the GROUP:ARTIFACT:VERSION of a jar that stays, and class its class.
+		other, class string
+		want         string
+	}{
+		{name: "an upgrade by number, not by text", old: "1.5.6-4", now: "1.5.6-10"},
+		{name: "the same version with a zero", old: "2.0.0", now: "2.0"},
+		{name: "a downgrade", old: "9.4.57.v20241219", now: "9.4.9.v20180320", want: "downgrade"},
+		{name: "back to a candidate", old: "2.0.0", now: "2.0.0-RC1", want: "downgrade"},
+		{name: "a sibling stays", old: "1.7", now: "2.0", other: "g:io:1.7", class: "g/Io", want: "other.jar"},
+		{name: "one in a subgroup stays", old: "1.7", now: "2.0", other: "g.ee:io:1.7", class: "g/Io", want: "other.jar"},
+		{name: "the group has other versions", old: "1.7", now: "2.0", other: "g:io:3.1", class: "g/Io"},
+		{name: "another group has that version", old: "1.7", now: "2.0", other: "gg:io:1.7", class: "g/Io"},
+		{name: "a binding of another group", old: "1.7", now: "2.0", other: "x:impl:2.24", class: binder, want: "SLF4J"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			extra := []entry{jarFile(t, "k/libs/api-"+test.old+".jar", hosttest.Library("g:api:"+test.old, "g/Api"))}
+			if test.other != "" {
+				other := hosttest.Library(test.other, test.class)
+				other["META-INF/MANIFEST.MF"] = "Implementation-Version: " + strings.Split(test.other, ":")[2] + "\n"
+				extra = append(extra, jarFile(t, "k/libs/other.jar", other))
+			}
+			library := hosttest.Library("g:api:"+test.now, "g/Api")
+			library[provider+".class"] = hosttest.Class(provider)
+			replacements := map[string]hosttest.Contents{"api-" + test.now + ".jar": library}
+			r, err := archive.Build(t.Context(), specWithLibraries(t, replacements, extra...))
+			require.NoError(t, err)
+			const ofFixture = 1 // its Kafka classes are unreadable
+			if test.want == "" {
+				assert.Len(t, r.Warnings, ofFixture)
+				return
+			}
+			require.Len(t, r.Warnings, ofFixture+1)
+			assert.Contains(t, r.Warnings[0], test.want)
+		})
+	}
+}
+
+func TestNativesDescribeTheResult(t *testing.T) {
+	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
+	s := specWithLibraries(t, map[string]hosttest.Contents{"zip-2.jar": lo.Assign(arm, hosttest.Library("g:zip:2", "Zip"))},
+		jarFile(t, "k/libs/zip-1.jar", lo.Assign(arm, hosttest.Library("g:zip:1", "Zip"))))
+	s.Bundle.Files[bundle.NativesFile] = []byte(`{"g:zip:1": []}`)
+	_, err := archive.Build(t.Context(), s)
+	require.NoError(t, err)
+	text, err := exec.Command("tar", "-xzOf", s.Out, "k/observer-patch/"+bundle.NativesFile).Output()
+	require.NoError(t, err)
+	var natives map[string]any
+	require.NoError(t, json.Unmarshal(text, &natives))
+	assert.Equal(t, []string{"k/libs/zip-2.jar"}, lo.Keys(natives))
 }

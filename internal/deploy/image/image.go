@@ -197,9 +197,7 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 		return nil, err
 	}
 	replaceCDSArchives(top, report, stale, config.Config)
-	if err := s.checkLibc(below, report); err != nil {
-		return nil, err
-	}
+	checkLibc(below, stock.Dirs, report)
 	if err := s.addBinary(ctx, top, report); err != nil {
 		return nil, err
 	}

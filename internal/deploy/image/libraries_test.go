@@ -2,10 +2,19 @@ package image_test
 
 import (
 	"debug/elf"
+	"encoding/json"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
+	cdx "github.com/CycloneDX/cyclonedx-go"
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -13,6 +22,7 @@ import (
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/tier"
 )
 
 // attached returns the files that are attached to the only image of r, by name.
@@ -120,4 +130,78 @@ func TestBuildExplainsUnpatchableBases(t *testing.T) {
 		_, err := makeImage(t, baseWith(t, []file{{name: name}}), newBundle(t))
 		assert.ErrorContains(t, err, want)
 	}
+}
+
+func TestBuildDescribesEveryJar(t *testing.T) {
+	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
+	codec := func(version string) []byte {
+		manifest := hosttest.Contents{"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\n"}
+		return repackJar(t, lo.Assign(arm, manifest, hosttest.Library("g:codec:"+version, "codec/Codec")))
+	}
+	library := filepath.Join(t.TempDir(), "codec-3.jar")
+	require.NoError(t, os.WriteFile(library, codec("3"), 0o600))
+	outdated := []file{
+		{name: "opt/cruise-control/libs/codec-2.jar", content: codec("2")},
+		{name: "opt/exporter/codec-1.jar", content: codec("1")},
+		{name: "opt/exporter/fat.jar", content: repackJar(t, hosttest.Library("x:fat:1", "codec/Codec"))},
+		{name: "opt/kafka/plugins/codec-0.jar", link: "/store/blob"},
+	}
+	others := []file{
+		{name: "opt/newer/codec-4.jar", content: codec("4")},
+		{name: "opt/tool/not-for-arm64.jar", content: repackJar(t, hosttest.Contents{"linux/aarch64/a.so": "MZ"})},
+		{name: "opt/tool/core.jar", link: "../kafka/libs/" + hosttest.Core},
+	}
+	base := baseWith(t, slices.Concat(stockFiles(t, "opt/kafka/libs"), outdated, others, []file{
+		{name: "opt/kafka/bin/kafka-server-start.sh"},
+		{name: "opt/kafka/libs/codec-2.jar", content: codec("2")},
+		{name: "opt/tool/dangling.jar", link: "nowhere"},
+		{name: "store/blob", content: codec("0")},
+	}))
+	spec := image.Spec{Bundle: newBundle(t), Base: base, Platforms: []string{"linux/arm64"}, Temp: t.TempDir()}
+	spec.Libraries = []libs.Library{{File: library}}
+	r, err := image.Build(t.Context(), spec)
+	require.NoError(t, err)
+
+	documents := attached(t, r)
+	var bom cdx.BOM
+	require.NoError(t, json.Unmarshal([]byte(documents["sbom.cdx.json"]), &bom))
+	listed := lo.KeyBy(*bom.Components, func(c cdx.Component) string { return c.BOMRef })
+	for _, f := range slices.Concat(outdated, others) {
+		require.Contains(t, listed, "/"+f.name)
+	}
+	assert.NotContains(t, listed, "/opt/tool/dangling.jar")
+	assert.Equal(t, listed["/opt/kafka/libs/"+hosttest.Core].Hashes, listed["/opt/tool/core.jar"].Hashes)
+
+	t.Run("syft finds no other jar", func(t *testing.T) {
+		tier.Long(t)
+		syft, err := exec.LookPath("../../../bin/tools/syft")
+		if err != nil {
+			tier.Requires(t, fmt.Errorf("run 'ci/prerequisites sbom': %w", err))
+		}
+		archive := filepath.Join(t.TempDir(), "image.tar")
+		hashable := &struct{ v1.Image }{Image: images(t, r.Index)[0]}
+		require.NoError(t, tarball.WriteToFile(archive, name.MustParseReference("kafka:1"), hashable))
+		scan := exec.Command(syft, "scan", "docker-archive:"+archive, "-o", "syft-json")
+		scan.Env = append(os.Environ(), "SYFT_CHECK_FOR_APP_UPDATE=false")
+		text, err := scan.Output()
+		require.NoError(t, err)
+		var found struct {
+			Artifacts []struct{ Locations []struct{ AccessPath string } }
+		}
+		require.NoError(t, json.Unmarshal(text, &found))
+		require.NotEmpty(t, found.Artifacts)
+		for _, artifact := range found.Artifacts {
+			assert.Contains(t, lo.Keys(listed), artifact.Locations[0].AccessPath)
+		}
+	})
+
+	warnings := strings.Join(r.Images[0].Warnings, "\n")
+	for _, f := range outdated {
+		assert.Contains(t, warnings, f.name)
+	}
+	assert.NotContains(t, warnings, "opt/newer")
+
+	assert.NotContains(t, documents, "natives.json")
+	assert.Contains(t, documents["image.natives.json"], "/opt/kafka/libs/codec-3.jar")
+	assert.NotContains(t, documents["image.natives.json"], "/opt/kafka/libs/codec-2.jar")
 }

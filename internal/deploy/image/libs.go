@@ -18,8 +18,8 @@ import (
 // maxExtractedBytes limits the bytes extracted from a base image. Kafka's jars total about 150 MB.
 const maxExtractedBytes = 2 << 30
 
-// extractJars copies the files that [libs.NewPlan] needs into temp: everything below dirs, and the other jars of their
-// Kafka homes. It also returns the CDS archives that reference a changed jar.
+// extractJars copies the files that [libs.NewPlan] needs into temp: everything below dirs, and every other jar.
+// It also returns the CDS archives that reference a changed jar.
 func extractJars(
 	ctx context.Context, tree tartree.Tree, img v1.Image, dirs, changed []string, temp string,
 ) (base libs.Base, archives []string, err error) {
@@ -33,14 +33,14 @@ func extractJars(
 		for _, source := range files {
 			wanted[source] = true
 		}
-		home := path.Dir(dir)
-		if tree[tree.Resolve(path.Join(home, serverScript))] == nil {
-			continue
+		base.Homes = append(base.Homes, dir)
+		if home := path.Dir(dir); tree[tree.Resolve(path.Join(home, serverScript))] != nil {
+			base.Homes = append(base.Homes, home)
 		}
-		for name := range tree {
-			if strings.HasPrefix(name, home+"/") && libs.IsJar(name) {
-				wanted[name] = true
-			}
+	}
+	for name := range tree {
+		if libs.IsJar(name) {
+			wanted[tree.Resolve(name)] = true
 		}
 	}
 	if err := os.MkdirAll(temp, 0o755); err != nil {
@@ -55,7 +55,7 @@ func extractJars(
 		if wanted[h.Name] {
 			remaining -= h.Size
 			if remaining < 0 {
-				return refusef("the directory with Kafka's jars has more than %d GB of files", maxExtractedBytes>>30)
+				return refusef("its jars and the files beside Kafka's have more than %d GB", maxExtractedBytes>>30)
 			}
 			out, err := os.CreateTemp(temp, "")
 			if err != nil {

@@ -25,8 +25,12 @@ const (
 	plainType      = "text/plain; charset=utf-8"
 )
 
-const sbomScope = "Covers the jars of the Kafka home, and the artifacts that they declare as embedded. It omits the " +
-	"base image's operating system, JDK and other jars, and the observer-patch binary: scan the image itself for those."
+const sbomScope = "Covers every .jar file of the image, and the artifacts that they declare as embedded. It omits " +
+	"the base image's operating system and JDK, jars inside other archives, and the observer-patch binary: scan the " +
+	"image itself for those."
+
+// imageNatives takes the place of the bundle's list. Under that name, it would contradict SHA256SUMS.
+const imageNatives = "image." + bundle.NativesFile
 
 // bundleNotice names the bundle's NOTICE, which SHA256SUMS covers, if that of the image differs.
 const bundleNotice = "bundle." + bundle.NoticeFile
@@ -63,6 +67,9 @@ func (s Spec) attach(r *Result) error {
 	files := maps.Clone(s.Bundle.Files)
 	files[bundle.SBOMFile] = sbom
 	files[imageProvenance] = statement
+	if files[imageNatives], err = bundle.DistributionNatives(report.inventory); err != nil {
+		return err
+	}
 	if addition := bundle.ReplacementNotice(report.Replacements); addition != nil {
 		files[bundleNotice] = files[bundle.NoticeFile]
 		files[bundle.NoticeFile] = slices.Concat(files[bundleNotice], addition)
@@ -81,10 +88,10 @@ func (s Spec) attach(r *Result) error {
 	return nil
 }
 
-// documents are the files of a bundle that the referrer of type DocumentsType holds.
+// documents are the files that the referrer of type DocumentsType holds.
 var documents = []string{
 	bundle.NoticeFile, bundle.LicenseFile, bundle.ChangesFile, bundle.DiffFile, bundle.ProofPage, bundle.ProofFile,
-	bundle.NativesFile, bundle.SumsFile, bundle.SignatureFile, bundleNotice,
+	imageNatives, bundle.SumsFile, bundle.SignatureFile, bundleNotice,
 }
 
 // referrer describes an artifact that is attached to an image.

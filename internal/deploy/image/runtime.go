@@ -2,9 +2,7 @@ package image
 
 import (
 	"archive/tar"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -61,33 +59,32 @@ func defaultCDSArchive(files tartree.Tree, env []string) string {
 	return ""
 }
 
-// checkLibc warns about native libraries that need glibc if the base has only musl. gcompat counts as glibc, because
-// it installs that loader.
-func (s Spec) checkLibc(files tartree.Tree, report *PlatformImage) error {
+// checkLibc warns about native libraries in dirs that need glibc if the base has only musl. gcompat counts as glibc,
+// because it installs that loader.
+func checkLibc(files tartree.Tree, dirs []string, report *PlatformImage) {
 	var musl, glibc bool
 	for name := range files {
 		musl = musl || strings.HasPrefix(path.Base(name), "ld-musl-")
 		glibc = glibc || strings.HasPrefix(path.Base(name), "ld-linux")
 	}
 	if !musl || glibc {
-		return nil
+		return
 	}
-	var natives bundle.Natives
-	if err := json.Unmarshal(s.Bundle.Files[bundle.NativesFile], &natives); err != nil {
-		return fmt.Errorf("%s of %s: %w", bundle.NativesFile, s.Bundle.Dir, err)
-	}
-	maps.DeleteFunc(natives, func(coordinates string, libraries []jar.Native) bool {
+	var artifacts []string
+	for _, l := range report.inventory {
 		has := func(libc string) bool {
-			return slices.ContainsFunc(libraries, func(n jar.Native) bool {
+			return slices.ContainsFunc(l.Natives, func(n jar.Native) bool {
 				return n.Libc == libc && n.Machine == machines[report.Platform].String()
 			})
 		}
-		return !has("glibc") || has("musl") || !strings.Contains(coordinates, ":")
-	})
-	if len(natives) > 0 {
+		if has("glibc") && !has("musl") && slices.Contains(dirs, path.Dir(l.Path[1:])) {
+			artifact, _ := bundle.SplitJarName(path.Base(l.Path))
+			artifacts = append(artifacts, artifact)
+		}
+	}
+	if len(artifacts) > 0 {
 		report.Warnings = append(report.Warnings, fmt.Sprintf(
 			"the base has musl, but the native libraries of %s need glibc and may fail to load; "+
-				"add gcompat to the base, or use one with glibc", strings.Join(natives.Artifacts(), ", ")))
+				"add gcompat to the base, or use one with glibc", strings.Join(artifacts, ", ")))
 	}
-	return nil
 }

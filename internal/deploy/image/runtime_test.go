@@ -1,6 +1,7 @@
 package image_test
 
 import (
+	"debug/elf"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/deploy/image"
-	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
 )
 
@@ -26,10 +26,13 @@ func TestBuildLinksDefaultCDSArchive(t *testing.T) {
 
 func TestBuildWarnsAboutMusl(t *testing.T) {
 	b := newBundle(t)
-	b.Files[bundle.NativesFile] = []byte(`{"org.lz4:lz4-java:1.8.0": [
-		{"machine": "EM_AARCH64", "libc": "glibc"},
-		{"machine": "EM_X86_64", "libc": "glibc"}, {"machine": "EM_X86_64", "libc": "musl"}]}`)
-	files := append(stockFiles(t, "libs"), file{name: "lib/ld-musl-aarch64.so.1"})
+	lz4 := repackJar(t, hosttest.Contents{
+		"aarch64/a.so":    hosttest.LinkedSharedObject(elf.EM_AARCH64, "libc.so.6"),
+		"amd64/a.so":      hosttest.LinkedSharedObject(elf.EM_X86_64, "libc.so.6"),
+		"amd64-musl/a.so": hosttest.LinkedSharedObject(elf.EM_X86_64, "libc.musl-x86_64.so.1"),
+	})
+	files := append(stockFiles(t, "libs"), file{name: "libs/lz4-java-1.8.0.jar", content: lz4},
+		file{name: "lib/ld-musl-aarch64.so.1"})
 	r, err := makeImage(t, baseWith(t, files), b)
 	require.NoError(t, err)
 	require.Empty(t, r.Images[0].Warnings)

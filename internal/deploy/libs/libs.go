@@ -41,10 +41,12 @@ type Options struct {
 // Base is the stock image or tarball.
 type Base struct {
 	Tree tartree.Tree
-	// Files maps regular files of Tree to local copies: all those below Dirs, and any other jars to describe.
+	// Files maps regular files of Tree to local copies: all those below Dirs, and the content of every other jar.
 	Files map[string]string
 	// Dirs are the directories to patch, with links resolved.
 	Dirs []string
+	// Homes are the directories whose jars must pass the arm64 check. Nil means all jars.
+	Homes []string
 	// Root precedes paths in messages and results: "/" for an image.
 	Root string
 	// Temp is a scratch directory on the file system of Files. It must outlive the Plan.
@@ -74,8 +76,8 @@ type Plan struct {
 	options Options
 	// files maps the path of each jar of the result, including links, to its content.
 	files map[string]string
-	// outdated has the coordinates of the replaced libraries.
-	outdated []bundle.Coordinates
+	// swaps has the jars of Libraries, before and after.
+	swaps []swap
 	// lostARM64 and lostAMD64 say, by path, which replacements lack native code that the old jar had.
 	lostARM64 map[string]error
 	lostAMD64 map[string]error
@@ -120,7 +122,30 @@ func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) 
 		}
 		classPaths = append(classPaths, jars)
 	}
+	p.addLinks()
 	return p, p.replaceLibraries(ctx, classPaths)
+}
+
+// addLinks adds the jars that are links. A symbolic link leads to a patched jar; a hard link keeps its content.
+func (p *Plan) addLinks() {
+	symlinks := tartree.Tree(lo.PickBy(p.base.Tree, func(_ string, h *tar.Header) bool {
+		return h.Typeflag == tar.TypeSymlink
+	}))
+	for name := range p.base.Tree {
+		if !IsJar(name) || p.files[name] != "" {
+			continue
+		}
+		if file := cmp.Or(p.files[symlinks.Resolve(name)], p.base.Files[p.base.Tree.Resolve(name)]); file != "" {
+			p.files[name] = file
+		}
+	}
+}
+
+// isInHome reports whether a jar belongs to Kafka, and not to the JDK or another application of an image.
+func (p *Plan) isInHome(name string) bool {
+	return p.base.Homes == nil || slices.ContainsFunc(p.base.Homes, func(home string) bool {
+		return home == "." || strings.HasPrefix(name, home+"/")
+	})
 }
 
 // classPath has the paths of the jars that a broker loads from one directory.
@@ -190,12 +215,15 @@ func (p *Plan) Overwrite(name, file string) {
 	}
 }
 
-// CheckARM64 checks every jar of the result with [bundle.CheckJarARM64], and that no replacement has lost its code for
-// arm64. A failure without an exception is an [errkind.Refused] error.
+// CheckARM64 checks the jars of [Base.Homes] with [bundle.CheckJarARM64], and that no replacement has lost its code
+// for arm64. A failure without an exception is an [errkind.Refused] error.
 func (p *Plan) CheckARM64() error {
 	p.ARM64 = []string{}
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(p.files)) {
+		if !p.isInHome(name) {
+			continue
+		}
 		file := path.Base(name)
 		natives, err := bundle.CheckJarARM64(p.files[name])
 		err = cmp.Or(err, p.lostARM64[name])
@@ -235,10 +263,18 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 		if err != nil {
 			return nil, err
 		}
+		if target := p.base.Tree.Resolve(name); l.Evidence == "" && target != name && p.base.Tree[name] != nil {
+			// A link often lacks the version that its target has in its name.
+			if l, err = p.identify(target, p.files[name]); err != nil {
+				return nil, err
+			}
+			l.Path = p.base.Root + name
+		}
+		l.Natives, _ = jar.Natives(p.files[name]) // the arm64 check reports what cannot be read
+		p.warnAboutCopies(name, l)
 		jars = append(jars, l)
 	}
 	p.Unidentified = lo.FilterMap(jars, func(l bundle.Library, _ int) (string, bool) { return l.Path, l.Evidence == "" })
-	p.warnAboutCopies(jars)
 	return jars, nil
 }
 

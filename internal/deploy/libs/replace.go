@@ -172,6 +172,7 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 	var exchange linkage.Exchange
 	var added []contents
 	replacedBy := map[string]string{}
+	earlier := len(p.swaps)
 	for _, library := range libraries {
 		matches, err := match(library, jars)
 		if err != nil {
@@ -200,6 +201,9 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 		return err
 	}
 	p.warnAboutShadows(kept, added)
+	for _, s := range p.swaps[earlier:] {
+		p.warnAboutVersions(s, kept)
+	}
 	exchange.Kept = lo.Map(kept, func(c contents, _ int) string { return c.file })
 	return p.checkLinkage(ctx, exchange)
 }
@@ -242,7 +246,7 @@ func (p *Plan) record(old, library contents) {
 	change := Change{Path: name, Old: old.name, File: library.file, Before: old.SHA256, After: library.SHA256}
 	p.Libraries = append(p.Libraries, change)
 	p.Replacements = append(p.Replacements, bundle.Replacement{Old: old.Resource(), New: library.Resource()})
-	p.outdated = append(p.outdated, old.Coordinates)
+	p.swaps = append(p.swaps, swap{old: old, library: library})
 	delete(p.files, old.name)
 	p.files[name] = library.file
 }
@@ -348,18 +352,8 @@ func (p *Plan) checkLinks() error {
 	return nil
 }
 
-// warnAboutCopies reports where a replaced library is still present: in a plugin, or shaded into another jar.
-func (p *Plan) warnAboutCopies(jars []bundle.Library) {
-	for _, l := range jars {
-		isNew := slices.ContainsFunc(p.Replacements, func(r bundle.Replacement) bool { return r.New.Name == l.Path })
-		for _, c := range append([]bundle.Coordinates{l.Coordinates}, l.Embedded...) {
-			if !isNew && c.Artifact != "" && slices.Contains(p.outdated, c) {
-				p.warnf("%s still has the replaced %s", l.Path, c)
-			}
-		}
-	}
-}
-
 func (p *Plan) warnf(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, warning) {
+		p.Warnings = append(p.Warnings, warning)
+	}
 }

@@ -32,6 +32,8 @@ type Library struct {
 	Evidence    string
 	// Embedded lists other artifacts whose pom.properties the jar has, usually because they are shaded into it.
 	Embedded []Coordinates
+	// Natives are its native libraries, as far as they can be read.
+	Natives []jar.Native
 }
 
 // Catalog maps the hex SHA-256 of published artifacts to their coordinates.

@@ -26,6 +26,18 @@ func (n Natives) Artifacts() []string {
 	return ids
 }
 
+// DistributionNatives renders the [NativesFile] of an image or tarball. Its keys are paths, because not every jar
+// there has coordinates.
+func DistributionNatives(jars []Library) ([]byte, error) {
+	byPath := map[string][]jar.Native{}
+	for _, l := range jars {
+		if len(l.Natives) > 0 {
+			byPath[l.Path] = l.Natives
+		}
+	}
+	return marshalJSON(byPath)
+}
+
 // CheckARM64 lists the native libraries on a class path. It returns an error if a jar has Linux libraries but no
 // usable one for aarch64; see [jar.CheckARM64].
 func CheckARM64(classpath []maven.Artifact) (Natives, error) {

@@ -79,12 +79,12 @@ func TestRegistryInterop(t *testing.T) {
 	}
 }
 
-// writeMuslBase writes an OCI layout with Kafka's published jars for both platforms.
+// writeMuslBase writes an OCI layout with Kafka's published jars and lz4-java for both platforms.
 func writeMuslBase(t *testing.T, dir, version string) {
 	t.Helper()
 	files := map[string][]byte{"lib/ld-musl-aarch64.so.1": nil}
-	isKafka := func(c maven.Coordinates) bool { return c.Group == "org.apache.kafka" }
-	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", isKafka) {
+	isWanted := func(c maven.Coordinates) bool { return c.Group == "org.apache.kafka" || c.Artifact == "lz4-java" }
+	for _, a := range maventest.Resolve(t.Context(), t, version, "lab/2.13", isWanted) {
 		files["opt/kafka/libs/"+a.Coordinates.File()] = []byte(clitest.ReadFile(t, a.Path))
 	}
 	content, err := crane.Image(files)

@@ -64,6 +64,25 @@ func SharedObject(machine elf.Machine) string {
 	return string(file)
 }
 
+// LinkedSharedObject returns a [SharedObject] that needs a library, such as libc.so.6.
+func LinkedSharedObject(machine elf.Machine, library string) string {
+	order := binary.LittleEndian
+	file := []byte(SharedObject(machine))
+	var header elf.Header64
+	_, _ = binary.Decode(file, order, &header) // all of these types have a fixed size
+	names := "\x00" + library + "\x00"
+	stringTable := elf.Section64{Type: uint32(elf.SHT_STRTAB), Off: uint64(len(file)), Size: uint64(len(names))}
+	file = append(file, names...)
+	dynamic := elf.Section64{Type: uint32(elf.SHT_DYNAMIC), Off: uint64(len(file)), Size: 16, Link: 1}
+	file, _ = binary.Append(file, order, elf.Dyn64{Tag: int64(elf.DT_NEEDED), Val: 1})
+	header.Shoff = uint64(len(file))
+	header.Shentsize = 64
+	header.Shnum = 3
+	file, _ = binary.Append(file, order, []elf.Section64{{}, stringTable, dynamic})
+	_, _ = binary.Encode(file, order, header)
+	return string(file)
+}
+
 // Library returns a jar whose pom.properties declares GROUP:ARTIFACT:VERSION, with one class that has those methods.
 func Library(coordinates, class string, methods ...string) Contents {
 	parts := strings.Split(coordinates, ":")

@@ -1,0 +1,116 @@
+package libs
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/pipeline/bundle"
+)
+
+// swap is a jar of the base, and the library that takes its place.
+type swap struct {
+	old     contents
+	library contents
+}
+
+// version returns the version of the coordinates, or else that in the file name. It may be empty.
+func (c contents) version() string {
+	_, named := bundle.SplitJarName(path.Base(c.name))
+	return cmp.Or(c.Coordinates.Version, named)
+}
+
+// SLF4J 1.7 looks for the first of these classes. Version 2 has the second, and ignores the first.
+const (
+	slf4jBinder   = "org/slf4j/impl/StaticLoggerBinder"
+	slf4jProvider = "org/slf4j/spi/SLF4JServiceProvider"
+)
+
+// warnAboutVersions reports a downgrade, and the jars of a class path that belong with the old version.
+func (p *Plan) warnAboutVersions(s swap, kept []contents) {
+	was := s.old.version()
+	now := s.library.version()
+	if isOlder(now, was) {
+		p.warnf("%s is a downgrade from %s to %s", s.library.name, was, now)
+	}
+	group := s.old.Coordinates.Group
+	behind := lo.FilterMap(kept, func(c contents, _ int) (string, bool) {
+		other := c.Coordinates.Group
+		sameProject := strings.HasPrefix(other+".", group+".") || strings.HasPrefix(group, other+".")
+		return path.Base(c.name), group != "" && sameProject && c.Coordinates.Version == was
+	})
+	if len(behind) > 0 && now != was {
+		p.warnf("%s leaves other artifacts of %s at %s: %s; they are released together, so replace them as well",
+			s.library.name, group, was, strings.Join(behind, ", "))
+	}
+	// A binding may come from any group, and still links.
+	for _, c := range kept {
+		if c.classes[slf4jBinder] && s.library.classes[slf4jProvider] && !s.old.classes[slf4jProvider] {
+			p.warnf("%s ignores %s, a binding for SLF4J 1.7; without a provider for SLF4J 2, a broker logs nothing",
+				s.library.name, path.Base(c.name))
+		}
+	}
+}
+
+// warnAboutCopies reports if a jar of the result is, or contains, a replaced library: in the replaced version, in
+// another one before the replacement, or in an unknown one.
+func (p *Plan) warnAboutCopies(name string, l bundle.Library) {
+	if len(p.swaps) == 0 || slices.ContainsFunc(p.swaps, func(s swap) bool { return s.library.SHA256 == l.SHA256 }) {
+		return
+	}
+	content, _ := p.read(name, p.files[name]) // an unreadable jar has no classes
+	for _, s := range p.swaps {
+		declared := lo.Filter(append([]bundle.Coordinates{l.Coordinates}, l.Embedded...),
+			func(c bundle.Coordinates, _ int) bool {
+				return isSameArtifact(c, s.old.Coordinates) || isSameArtifact(c, s.library.Coordinates)
+			})
+		for _, c := range declared {
+			if c.Version == s.old.version() || isOlder(c.Version, s.library.version()) {
+				p.warnf("%s still has %s, which %s does not replace there", l.Path, c, s.library.name)
+			}
+		}
+		isLoaded := path.Dir(name) == path.Dir(s.old.name) // see warnAboutShadows
+		if len(declared) == 0 && !isLoaded && content.shared(s.old) > 0 {
+			p.warnf("%s still has classes of the replaced %s, in an unknown version", l.Path, path.Base(s.old.name))
+		}
+	}
+}
+
+func isSameArtifact(a, b bundle.Coordinates) bool {
+	return a.Artifact != "" && a.Group == b.Group && a.Artifact == b.Artifact
+}
+
+var (
+	// numbered splits a version into its leading numbers and its qualifier.
+	numbered   = regexp.MustCompile(`^(\d+(?:[.-]\d+)*)(.*)$`)
+	digits     = regexp.MustCompile(`\d+`)
+	preRelease = regexp.MustCompile(`(?i)^[.-]?(alpha|beta|milestone|rc|cr|snapshot|[abm]\d)`)
+)
+
+// isOlder reports whether the Maven version a is known to precede b. Versions such as 9.4.57.v20241219 and 1.5.6-10
+// are not semantic versions.
+func isOlder(a, b string) bool {
+	x := numbered.FindStringSubmatch(a)
+	y := numbered.FindStringSubmatch(b)
+	if x == nil || y == nil {
+		return false
+	}
+	if order := slices.Compare(numbersOf(x[1]), numbersOf(y[1])); order != 0 {
+		return order < 0
+	}
+	return preRelease.MatchString(x[2]) && !preRelease.MatchString(y[2])
+}
+
+// numbersOf returns the numbers in a text, without trailing zeros.
+func numbersOf(text string) []int {
+	numbers := lo.Map(digits.FindAllString(text, -1), func(digits string, _ int) int {
+		n, _ := strconv.Atoi(digits) // too large a number becomes the largest
+		return n
+	})
+	return lo.DropRightWhile(numbers, func(n int) bool { return n == 0 })
+}
