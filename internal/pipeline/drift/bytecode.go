@@ -32,7 +32,7 @@ type Bytecode struct {
 type Finding struct {
 	Need
 	Outcome Outcome `json:"outcome"`
-	// Was and Now are declarations in the notation of the JVM. They are set if the outcome is Changed; Now has every
+	// Was and Now are declarations in the notation of Java. They are set if the outcome is Changed; Now has every
 	// member of that name.
 	Was string   `json:"was,omitempty"`
 	Now []string `json:"now,omitempty"`
@@ -144,7 +144,7 @@ func keepsTypes(was, now string) bool {
 }
 
 func describe(d classfile.Declaration) string {
-	text := cmp.Or(d.Signature, d.Descriptor)
+	text := d.Java(sourceName(d.Name))
 	if d.Static {
 		text = "static " + text
 	}
@@ -211,21 +211,40 @@ func (c *classpath) class(name string) *classfile.Symbols {
 
 // successor returns the name that a class of old has in c. Upstream often moves a class to another package, and may
 // leave a stub behind. So of the classes with the same simple name, it is the one that has most of the old members.
+// One in another package must have gained half of them since old; otherwise it is unrelated.
 func (c *classpath) successor(class string, old *classpath) string {
-	namesakes := c.bySimpleName[path.Base(class)]
-	if len(namesakes) == 0 || old.class(class) == nil {
+	if old.class(class) == nil {
 		return class
 	}
-	kept := func(name string) int { return len(lo.Intersect(old.memberNames(class), c.memberNames(name))) }
-	return lo.MaxBy(namesakes, func(a, b string) bool { return kept(a) > kept(b) || kept(a) == kept(b) && a == class })
+	members := old.memberNames(class)
+	kept := func(name string) int { return len(lo.Intersect(members, c.memberNames(name))) }
+	candidates := lo.Filter(c.bySimpleName[path.Base(class)], func(name string, _ int) bool {
+		if name == class {
+			return true
+		}
+		if len(members) == 0 {
+			return old.class(name) == nil && len(c.memberNames(name)) == 0
+		}
+		gained := lo.Without(lo.Intersect(members, c.memberNames(name)), old.memberNames(name)...)
+		return 2*len(gained) >= len(members)
+	})
+	best := lo.MaxBy(candidates, func(a, b string) bool { return kept(a) > kept(b) || kept(a) == kept(b) && a == class })
+	return cmp.Or(best, class)
 }
 
+// commonMember matches the names that say nothing about a class: those of Object, and those that compilers generate.
+var commonMember = regexp.MustCompile(
+	`[<$]|^(toString|equals|hashCode|canEqual|copy|apply|unapply|tupled|curried|product[A-Z]\w*|values|valueOf)$`)
+
+// memberNames returns the distinctive names that a class declares.
 func (c *classpath) memberNames(class string) []string {
 	symbols := c.class(class)
 	if symbols == nil {
 		return nil
 	}
-	return lo.Uniq(lo.Map(symbols.Declarations, func(d classfile.Declaration, _ int) string { return d.Name }))
+	return lo.Uniq(lo.FilterMap(symbols.Declarations, func(d classfile.Declaration, _ int) (string, bool) {
+		return d.Name, !commonMember.MatchString(d.Name)
+	}))
 }
 
 // withSuccessors replaces each class in a descriptor or signature by its successor.
@@ -320,8 +339,8 @@ func (f Finding) String() string {
 		relation = "is inserted into"
 	}
 	if f.Outcome == Changed {
-		return fmt.Sprintf("%s %s %s, which has changed from %s to %s",
-			user, relation, f.Title(), f.Was, strings.Join(f.Now, " or "))
+		return fmt.Sprintf("%s %s %s, which has changed from '%s' to '%s'",
+			user, relation, f.Title(), f.Was, strings.Join(f.Now, "' or '"))
 	}
 	return fmt.Sprintf("%s %s %s, which is %s", user, relation, f.Title(), f.Outcome)
 }

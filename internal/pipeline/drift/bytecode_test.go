@@ -49,7 +49,10 @@ interface Alarm { default void ring() { } }
 func TestCheckBytecode(t *testing.T) {
 	server, err := compile.Start(t.Context(), maventest.JDK(t), nil)
 	require.NoError(t, err)
-	defer server.Stop()
+	defer func() {
+		_, err := server.Stop()
+		assert.NoError(t, err)
+	}()
 	build := func(t *testing.T, text string) compile.Output {
 		t.Helper()
 		out, err := server.Compile(t.Context(), compile.Unit{
@@ -195,6 +198,39 @@ func TestCheckBytecode(t *testing.T) {
 		breaks := drift.Bytecode{Findings: findings}.Breaks()
 		require.Len(t, breaks, 1)
 		assert.Equal(t, "farm.Fox", breaks[0].Title())
+	})
+
+	t.Run("another class with the same simple name is no successor", func(t *testing.T) {
+		twin := build(t, strings.Replace(barn, "package farm", "package field", 1))
+		stranger := build(t, "package field; class Shed { void lock() { } void paint() { } }")
+		with := func(out, namesake compile.Output) compile.Output {
+			classes := maps.Clone(out.Classes)
+			classes["field/Shed.class"] = namesake.Classes["field/Shed.class"]
+			return compile.Output{Classes: classes}
+		}
+		deleted := compile.Output{Classes: maps.Clone(unpatched.Classes)}
+		delete(deleted.Classes, "farm/Shed.class")
+		for name, releases := range map[string][2]compile.Output{
+			"it has other members": {unpatched, with(deleted, stranger)},
+			"it had them before":   {with(unpatched, twin), with(deleted, twin)},
+		} {
+			findings, err := drift.CheckBytecode([]compile.Module{module}, jarOf(t, releases[0]), jarOf(t, releases[1]))
+			require.NoError(t, err)
+			var gone []string
+			for _, finding := range (drift.Bytecode{Findings: findings}).Breaks() {
+				gone = append(gone, finding.Title())
+			}
+			assert.Contains(t, gone, "farm.Shed.lock", name)
+		}
+	})
+
+	t.Run("a change is shown as Java", func(t *testing.T) {
+		next := build(t, strings.Replace(barn, "<String>", "<Long>", 1))
+		findings, err := drift.CheckBytecode([]compile.Module{module}, jarOf(t, unpatched), jarOf(t, next))
+		require.NoError(t, err)
+		breaks := drift.Bytecode{Findings: findings}.Breaks()
+		require.Len(t, breaks, 1)
+		assert.Equal(t, []string{"non-public java.util.List<Long> names()"}, breaks[0].Now)
 	})
 
 	t.Run("a method in another package is no longer public", func(t *testing.T) {
