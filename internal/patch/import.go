@@ -108,6 +108,10 @@ func (im *importer) readTree(edited fs.FS) error {
 		if err != nil || !isNew && bytes.Equal(src, text) {
 			return err
 		}
+		if crlf := []byte("\r\n"); bytes.Contains(text, crlf) && !bytes.Contains(src, crlf) {
+			return fmt.Errorf("%s has CRLF line ends, but upstream and the patch use LF; convert it, for example "+
+				"with dos2unix", name)
+		}
 		if err := requireResolved(name, anchor.SplitLines(text)); err != nil {
 			return err
 		}

@@ -361,3 +361,12 @@ func TestReleasesLimitClassesAndImports(t *testing.T) {
 	assert.Contains(t, current[foxFile], "Option den")
 	assert.Contains(t, current[barnFile], "import farm.tools.Fox\n")
 }
+
+func TestImportNamesLineEnds(t *testing.T) {
+	for _, name := range []string{barnFile, foxFile} {
+		plan, tree := planFarm(t, farmSources, farmData, "4.1.0")
+		tree[name] = strings.ReplaceAll(tree[name], "\n", "\r\n")
+		_, err := plan.Import(farmSources.fs(), tree.fs(), farmData.fs())
+		assert.ErrorContains(t, err, name+" has CRLF line ends")
+	}
+}

@@ -195,7 +195,7 @@ func (c *checker) writeSummary(w io.Writer, targets int) error {
 		text += fmt.Sprintf("\nThe patch applies to %d of %d targets.\n", c.applies, withSources)
 	}
 	if c.explain != "" {
-		text += "\nNext: compare with the last release that matched; a renamed method can look deleted here:\n  " +
+		text += "\nNext: compare with the last release that matched, which tells more about each change:\n  " +
 			c.explain + "\n"
 	}
 	_, err := io.WriteString(w, text)

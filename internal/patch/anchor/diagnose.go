@@ -43,6 +43,46 @@ func (s search) diagnoseAnchor(at []int, scope span) *Mismatch {
 	return s.diagnose(s.place.Anchor, at, scope)
 }
 
+// diagnoseHeader is like diagnose, for the header at a depth. However unlike its new name is, a method counts as
+// renamed if it is the only one that is declared in the same way and has the anchor.
+func (s search) diagnoseHeader(depth int, at []int, scope span) *Mismatch {
+	header := s.place.In[depth]
+	m := s.diagnose(header, at, scope)
+	if m.Cause != Deleted && m.Cause != Renamed {
+		return m
+	}
+	var found []Candidate
+	for i := scope.from; i < scope.to; i++ {
+		name := nameIn(s.trimmed[i])
+		renamed := slices.Clone(header)
+		renamed[0] = strings.Replace(header[0], nameIn(header[0]), name, 1)
+		if name == s.trimmed[i] || !strings.HasPrefix(s.trimmed[i], renamed[0]) {
+			continue
+		}
+		if s.hasAnchor(slices.Concat([]Lines{renamed}, s.place.In[depth+1:]), scope) {
+			likeness := similarity(header[0], s.trimmed[i])
+			found = append(found, Candidate{Line: i + 1, Similarity: likeness, Excerpt: Excerpt(s.trimmed[i])})
+		}
+	}
+	if len(found) == 1 && (m.Cause == Deleted || m.Candidates[0].Line != found[0].Line) {
+		m.Cause = Renamed
+		m.Candidates = found
+	}
+	return m
+}
+
+// hasAnchor reports whether each of the nested headers, and then the anchor, matches exactly once in a scope.
+func (s search) hasAnchor(headers []Lines, scope span) bool {
+	for _, header := range headers {
+		at := s.matches(header, scope)
+		if len(at) != 1 {
+			return false
+		}
+		scope = s.scopeOf(span{from: at[0], to: at[0] + len(header)}, scope)
+	}
+	return len(s.matches(s.place.Anchor, scope)) == 1
+}
+
 // diagnose explains why a header or an anchor does not match exactly once in a scope. at has its matches there.
 func (s search) diagnose(wanted Lines, at []int, scope span) *Mismatch {
 	if len(at) > 0 {

@@ -67,10 +67,10 @@ func (s search) locate() (Match, *Mismatch) {
 		return s.locateImport()
 	}
 	scope := s.whole()
-	for _, header := range s.place.In {
+	for depth, header := range s.place.In {
 		at := s.matches(header, scope)
 		if len(at) != 1 {
-			return Match{}, s.diagnose(header, at, scope)
+			return Match{}, s.diagnoseHeader(depth, at, scope)
 		}
 		scope = s.scopeOf(span{from: at[0], to: at[0] + len(header)}, scope)
 	}

@@ -237,6 +237,17 @@ func TestMismatchCause(t *testing.T) {
 			count:   0,
 			nearest: 13,
 		},
+		"method renamed beyond recognition": {
+			place:   `{in: "def extractDairyProducts(", before: "kick()"}`,
+			body:    "bark()",
+			cause:   anchor.Renamed,
+			nearest: 13,
+		},
+		"method deleted with its anchor": {
+			place: `{in: "def extractDairyProducts(", before: "churn()"}`,
+			body:  "bark()",
+			cause: anchor.Deleted,
+		},
 		"deleted": {
 			place:   `{in: "class Shed", before: "while (raining) drip()"}`,
 			body:    "bark()",

@@ -21,7 +21,7 @@ const (
 	Present Cause = "already upstream"
 	// Moved means that the anchor matches outside its scope, or that its lines are no longer consecutive.
 	Moved Cause = "moved"
-	// Renamed means that the scope has a similar line.
+	// Renamed means that the scope has a similar line, or the anchor in a method of another name.
 	Renamed Cause = "renamed"
 	// Duplicated means that the anchor matches more than once.
 	Duplicated Cause = "duplicated"
