@@ -119,7 +119,7 @@ func applyGlobalFlags(env *Env, logLevel string) error {
 	if err := level.UnmarshalText([]byte(logLevel)); err != nil {
 		return errkind.Invalid.Errorf("--log-level %q: expected debug, info, warn or error", logLevel)
 	}
-	env.Log = slog.New(slog.NewTextHandler(env.Err, &slog.HandlerOptions{Level: level}))
+	env.Log = newLogger(env.Err, level)
 	if env.DataDir != "" {
 		info, err := os.Stat(env.DataDir)
 		if err == nil && !info.IsDir() {

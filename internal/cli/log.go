@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+)
+
+// newLogger returns a logger whose lines read like the tool's other messages: "warning: TEXT (key=value)". At the
+// debug level, where times matter, it has slog's own format.
+func newLogger(w io.Writer, level slog.Level) *slog.Logger {
+	if level <= slog.LevelDebug {
+		return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
+	}
+	out := &logOutput{w: w}
+	onlyAttributes := func(groups []string, a slog.Attr) slog.Attr {
+		if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
+			return slog.Attr{}
+		}
+		return a
+	}
+	options := &slog.HandlerOptions{Level: level, ReplaceAttr: onlyAttributes}
+	return slog.New(plainHandler{Handler: slog.NewTextHandler(&out.attributes, options), out: out})
+}
+
+// plainHandler leaves the attributes to its Handler, which writes them to out.attributes.
+type plainHandler struct {
+	slog.Handler
+	out *logOutput
+}
+
+type logOutput struct {
+	mu         sync.Mutex
+	w          io.Writer
+	attributes bytes.Buffer
+}
+
+func (h plainHandler) Handle(ctx context.Context, r slog.Record) error {
+	h.out.mu.Lock()
+	defer h.out.mu.Unlock()
+	h.out.attributes.Reset()
+	if err := h.Handler.Handle(ctx, r); err != nil {
+		return err
+	}
+	line := r.Message
+	if r.Level >= slog.LevelError {
+		line = "error: " + line
+	} else if r.Level >= slog.LevelWarn {
+		line = "warning: " + line
+	}
+	if attributes := strings.TrimSpace(h.out.attributes.String()); attributes != "" {
+		line += " (" + attributes + ")"
+	}
+	_, err := io.WriteString(h.out.w, line+"\n")
+	return err
+}
+
+func (h plainHandler) WithAttrs(attributes []slog.Attr) slog.Handler {
+	return plainHandler{Handler: h.Handler.WithAttrs(attributes), out: h.out}
+}
+
+func (h plainHandler) WithGroup(name string) slog.Handler {
+	return plainHandler{Handler: h.Handler.WithGroup(name), out: h.out}
+}
