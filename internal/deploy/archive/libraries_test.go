@@ -280,7 +280,8 @@ func TestBuildWarnsAboutVersions(t *testing.T) {
 
 func TestNativesDescribeTheResult(t *testing.T) {
 	arm := hosttest.Contents{"linux/aarch64/a.so": hosttest.SharedObject(elf.EM_AARCH64)}
-	s := specWithLibraries(t, map[string]hosttest.Contents{"zip-2.jar": lo.Assign(arm, hosttest.Library("g:zip:2", "Zip"))},
+	library := lo.Assign(arm, hosttest.Library("g:zip:2", "Zip"))
+	s := specWithLibraries(t, map[string]hosttest.Contents{"zip-2.jar": library},
 		jarFile(t, "k/libs/zip-1.jar", lo.Assign(arm, hosttest.Library("g:zip:1", "Zip"))))
 	s.Bundle.Files[bundle.NativesFile] = []byte(`{"g:zip:1": []}`)
 	_, err := archive.Build(t.Context(), s)

@@ -128,9 +128,7 @@ func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) 
 
 // addLinks adds the jars that are links. A symbolic link leads to a patched jar; a hard link keeps its content.
 func (p *Plan) addLinks() {
-	symlinks := tartree.Tree(lo.PickBy(p.base.Tree, func(_ string, h *tar.Header) bool {
-		return h.Typeflag == tar.TypeSymlink
-	}))
+	symlinks := lo.PickBy(p.base.Tree, func(_ string, h *tar.Header) bool { return h.Typeflag == tar.TypeSymlink })
 	for name := range p.base.Tree {
 		if !IsJar(name) || p.files[name] != "" {
 			continue
