@@ -197,9 +197,7 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 		return nil, err
 	}
 	replaceCDSArchives(top, report, stale, config.Config)
-	if err := s.checkLibc(below, report); err != nil {
-		return nil, err
-	}
+	checkLibc(below, stock.Dirs, report)
 	if err := s.addBinary(ctx, top, report); err != nil {
 		return nil, err
 	}
@@ -214,6 +212,9 @@ func (s Spec) replaceJars(ctx context.Context, top layerBuilder, report *Platfor
 	}
 	if err == nil && report.Platform == "linux/arm64" {
 		err = plan.CheckARM64()
+	}
+	if err == nil && report.Platform == "linux/amd64" {
+		err = plan.CheckAMD64()
 	}
 	if err != nil {
 		return fmt.Errorf("base image: %w", err)

@@ -32,7 +32,7 @@ type Bytecode struct {
 type Finding struct {
 	Need
 	Outcome Outcome `json:"outcome"`
-	// Was and Now are declarations in the notation of the JVM. They are set if the outcome is Changed; Now has every
+	// Was and Now are declarations in the notation of Java. They are set if the outcome is Changed; Now has every
 	// member of that name.
 	Was string   `json:"was,omitempty"`
 	Now []string `json:"now,omitempty"`
@@ -45,7 +45,7 @@ type Outcome string
 const (
 	Present Outcome = "present"
 	Gone    Outcome = "gone"
-	Changed Outcome = "changed" // in its type, in being static, or in having become private
+	Changed Outcome = "changed" // in its type, in being static, or in who may use it
 )
 
 // CheckBytecode looks up what a compiled patch needs in the jars of a newer release. modules must have been compiled
@@ -92,6 +92,9 @@ func find(need Need, old, now *classpath) (_ Finding, isKafkas bool) {
 	expected.Descriptor = now.withSuccessors(was.Descriptor, old)
 	expected.Signature = now.withSuccessors(was.Signature, old)
 	candidates := now.members(class, need.Name)
+	if need.Hooked { // a hunk cannot follow its method into a supertype
+		candidates = lo.Filter(candidates, func(d classfile.Declaration, _ int) bool { return now.declares(class, d) })
+	}
 	switch {
 	case len(candidates) == 0:
 		finding.Outcome = Gone
@@ -113,6 +116,10 @@ func (n Need) isMetBy(was, now classfile.Declaration) bool {
 	}
 	sameFile := path.Base(compile.Outermost(n.Class)) == strings.TrimSuffix(path.Base(n.Path), path.Ext(n.Path))
 	if now.Private && !was.Private && !sameFile {
+		return false
+	}
+	samePackage := strings.HasSuffix(path.Dir(n.Path), "/"+path.Dir(n.Class))
+	if was.Public && !now.Public && !samePackage && !sameFile {
 		return false
 	}
 	// Forwarders and bridges do not always repeat the signature.
@@ -137,12 +144,14 @@ func keepsTypes(was, now string) bool {
 }
 
 func describe(d classfile.Declaration) string {
-	text := cmp.Or(d.Signature, d.Descriptor)
+	text := d.Java(sourceName(d.Name))
 	if d.Static {
 		text = "static " + text
 	}
 	if d.Private {
 		text = "private " + text
+	} else if !d.Public {
+		text = "non-public " + text
 	}
 	return text
 }
@@ -202,21 +211,40 @@ func (c *classpath) class(name string) *classfile.Symbols {
 
 // successor returns the name that a class of old has in c. Upstream often moves a class to another package, and may
 // leave a stub behind. So of the classes with the same simple name, it is the one that has most of the old members.
+// One in another package must have gained half of them since old; otherwise it is unrelated.
 func (c *classpath) successor(class string, old *classpath) string {
-	namesakes := c.bySimpleName[path.Base(class)]
-	if len(namesakes) == 0 || old.class(class) == nil {
+	if old.class(class) == nil {
 		return class
 	}
-	kept := func(name string) int { return len(lo.Intersect(old.memberNames(class), c.memberNames(name))) }
-	return lo.MaxBy(namesakes, func(a, b string) bool { return kept(a) > kept(b) || kept(a) == kept(b) && a == class })
+	members := old.memberNames(class)
+	kept := func(name string) int { return len(lo.Intersect(members, c.memberNames(name))) }
+	candidates := lo.Filter(c.bySimpleName[path.Base(class)], func(name string, _ int) bool {
+		if name == class {
+			return true
+		}
+		if len(members) == 0 {
+			return old.class(name) == nil && len(c.memberNames(name)) == 0
+		}
+		gained := lo.Without(lo.Intersect(members, c.memberNames(name)), old.memberNames(name)...)
+		return 2*len(gained) >= len(members)
+	})
+	best := lo.MaxBy(candidates, func(a, b string) bool { return kept(a) > kept(b) || kept(a) == kept(b) && a == class })
+	return cmp.Or(best, class)
 }
 
+// commonMember matches the names that say nothing about a class: those of Object, and those that compilers generate.
+var commonMember = regexp.MustCompile(
+	`[<$]|^(toString|equals|hashCode|canEqual|copy|apply|unapply|tupled|curried|product[A-Z]\w*|values|valueOf)$`)
+
+// memberNames returns the distinctive names that a class declares.
 func (c *classpath) memberNames(class string) []string {
 	symbols := c.class(class)
 	if symbols == nil {
 		return nil
 	}
-	return lo.Uniq(lo.Map(symbols.Declarations, func(d classfile.Declaration, _ int) string { return d.Name }))
+	return lo.Uniq(lo.FilterMap(symbols.Declarations, func(d classfile.Declaration, _ int) (string, bool) {
+		return d.Name, !commonMember.MatchString(d.Name)
+	}))
 }
 
 // withSuccessors replaces each class in a descriptor or signature by its successor.
@@ -245,6 +273,14 @@ func (c *classpath) members(class, name string) []classfile.Declaration {
 		hierarchy = lo.Union(hierarchy, symbols.Supers)
 	}
 	return out
+}
+
+// declares reports whether a class itself has a member with the name and descriptor of d.
+func (c *classpath) declares(class string, d classfile.Declaration) bool {
+	symbols := c.class(class)
+	return symbols != nil && slices.ContainsFunc(symbols.Declarations, func(own classfile.Declaration) bool {
+		return own.Name == d.Name && own.Descriptor == d.Descriptor
+	})
 }
 
 // sourceName removes the prefix that scalac gives to a private member once another class uses it, as in
@@ -303,8 +339,8 @@ func (f Finding) String() string {
 		relation = "is inserted into"
 	}
 	if f.Outcome == Changed {
-		return fmt.Sprintf("%s %s %s, which has changed from %s to %s",
-			user, relation, f.Title(), f.Was, strings.Join(f.Now, " or "))
+		return fmt.Sprintf("%s %s %s, which has changed from '%s' to '%s'",
+			user, relation, f.Title(), f.Was, strings.Join(f.Now, "' or '"))
 	}
 	return fmt.Sprintf("%s %s %s, which is %s", user, relation, f.Title(), f.Outcome)
 }

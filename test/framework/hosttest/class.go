@@ -1,6 +1,7 @@
 package hosttest
 
 import (
+	"debug/elf"
 	"encoding/binary"
 	"strings"
 )
@@ -44,6 +45,42 @@ func Class(name string, methods ...string) string {
 	file := append(u2(nil, 0xcafe, 0xbabe, 0, java8, constants+1), pool...)
 	file = append(u2(append(file, header...), count), declared...)
 	return string(u2(file, 0))
+}
+
+// SharedObject returns a 64-bit ELF file that needs no library and fits any page size.
+func SharedObject(machine elf.Machine) string {
+	header := elf.Header64{
+		Type:      uint16(elf.ET_DYN),
+		Machine:   uint16(machine),
+		Version:   1,
+		Phoff:     64,
+		Ehsize:    64,
+		Phentsize: 56,
+		Phnum:     1,
+	}
+	copy(header.Ident[:], "\x7fELF\x02\x01\x01")
+	file, _ := binary.Append(nil, binary.LittleEndian, header) // both have a fixed size
+	file, _ = binary.Append(file, binary.LittleEndian, elf.Prog64{Type: uint32(elf.PT_LOAD), Align: 0x10000})
+	return string(file)
+}
+
+// LinkedSharedObject returns a [SharedObject] that needs a library, such as libc.so.6.
+func LinkedSharedObject(machine elf.Machine, library string) string {
+	order := binary.LittleEndian
+	file := []byte(SharedObject(machine))
+	var header elf.Header64
+	_, _ = binary.Decode(file, order, &header) // all of these types have a fixed size
+	names := "\x00" + library + "\x00"
+	stringTable := elf.Section64{Type: uint32(elf.SHT_STRTAB), Off: uint64(len(file)), Size: uint64(len(names))}
+	file = append(file, names...)
+	dynamic := elf.Section64{Type: uint32(elf.SHT_DYNAMIC), Off: uint64(len(file)), Size: 16, Link: 1}
+	file, _ = binary.Append(file, order, elf.Dyn64{Tag: int64(elf.DT_NEEDED), Val: 1})
+	header.Shoff = uint64(len(file))
+	header.Shentsize = 64
+	header.Shnum = 3
+	file, _ = binary.Append(file, order, []elf.Section64{{}, stringTable, dynamic})
+	_, _ = binary.Encode(file, order, header)
+	return string(file)
 }
 
 // Library returns a jar whose pom.properties declares GROUP:ARTIFACT:VERSION, with one class that has those methods.
