@@ -130,21 +130,22 @@ func TestUncovered(t *testing.T) {
 			name:    "nobody observes",
 			cluster: "broker 1 a\nbroker 2 b\norders-0 replicas=1,2 isr=1,2",
 			want: []string{
-				"It does not help topics that have partitions without an observer: orders",
+				"Promotion cannot help topics that have partitions without an observer: orders",
 			},
 		},
 		{
 			name:    "no observer",
 			cluster: racks + fine + "__consumer_offsets-0 replicas=1,2,3 isr=1,2,3",
 			want: []string{
-				"It does not help topics that have partitions without an observer: __consumer_offsets",
+				"Promotion cannot help topics that have partitions without an observer: __consumer_offsets",
 			},
 		},
 		{
 			name:    "one is enough",
 			cluster: racks + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1",
 			want: []string{
-				"It does not help topics that have min.insync.replicas=1, so that a single broker acknowledges writes: logs",
+				"Promotion cannot help topics that have min.insync.replicas=1, " +
+					"so that a single broker acknowledges writes: logs",
 			},
 		},
 		{
@@ -155,7 +156,7 @@ func TestUncovered(t *testing.T) {
 			name:    "no list, and every replica is in sync",
 			cluster: racks + "text-file\norders-0 replicas=1,2,3 isr=1,2,3",
 			want: []string{
-				"It does not help topics that have partitions without an observer: orders",
+				"Promotion cannot help topics that have partitions without an observer: orders",
 			},
 		},
 		{name: "the observer.ids file may list a replica", cluster: racks + "text-file\n" + fine},

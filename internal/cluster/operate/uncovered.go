@@ -32,7 +32,7 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 	var lines []string
 	add := func(topics []string, why string) {
 		if len(topics) > 0 {
-			lines = append(lines, fmt.Sprintf("It does not help topics that %s: %s", why, textutil.JoinFirst(topics)))
+			lines = append(lines, fmt.Sprintf("Promotion cannot help topics that %s: %s", why, textutil.JoinFirst(topics)))
 		}
 	}
 	add(unobserved, "have partitions without an observer")
