@@ -9,8 +9,8 @@ import (
 	"os"
 )
 
-// dropFileOverride always fails: without a parent-death signal, a crashed lab would leak its children.
-func dropFileOverride() error { return errors.New("the lab needs Linux") }
+// dropDACOverride always fails: without a parent-death signal, a crashed lab would leak its children.
+func dropDACOverride() error { return errors.New("the lab needs Linux") }
 
 func openTUN(string) (*os.File, error) { return nil, errors.New("links between brokers need Linux") }
 
