@@ -52,7 +52,7 @@ func TestRoutineWork(t *testing.T) {
 	f.Subtest("RollingRestartSavesNothing", testRollingRestartUnderLoad)
 	f.Subtest("SwitchoverSavesNothing", testSwitchoverUnderLoad)
 	f.Subtest("Promotion", testPromotion)
-	f.Subtest("LeadersChangeWhileSaving", testPendingCopy)
+	f.Subtest("LeadersChangeWhileSaving", testPendingSave)
 	f.Subtest("RestartAfterMinISRChange", testRestartAfterMinISRChange)
 }
 
@@ -288,40 +288,39 @@ func testPromotion(f framework.Fixture) {
 	})
 }
 
-// testPendingCopy holds up the copy of a save on observer 2, as a slow disk would, and moves a leader to and from it.
-func testPendingCopy(f framework.Fixture) {
+// testPendingSave holds up a save on observer 2, as a slow disk would, and moves a leader to and from it.
+func testPendingSave(f framework.Fixture) {
 	f.Set("observer.topic.slow.broker.ids", "2")
 	// With unclean election, the observer truncates as soon as it has saved.
 	l := f.NewLedger("slow", 2, "unclean.leader.election.enable=true")
 	f.Create("other", []int32{2, 1})
 
-	// Whoever opens a file for writing waits until a read lease on it is released; see fcntl(2).
-	path := f.Path(2, "15.20.0"+l.Suffix+".tmp")
-	require.NoError(f, os.WriteFile(path, nil, 0o644))
-	leased, err := os.Open(path)
+	// A save flushes the partition's earlier files, and opening one waits for the holder of a lease; see fcntl(2).
+	leased, err := os.Create(f.Path(2, "0.0.0"+l.Suffix))
 	require.NoError(f, err)
 	defer leased.Close()
-	_, err = unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_RDLCK)
+	_, err = unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 	require.NoError(f, err)
 
 	f.PowerLoss(framework.Kept, l)
 	f.Restart(1)
-	f.Await("the copy waits", func(t *assert.CollectT) {
+	f.Await("the save waits", func(t *assert.CollectT) {
 		lease, err := unix.FcntlInt(leased.Fd(), unix.F_GETLEASE, 0)
 		require.NoError(t, err)
-		require.Equal(t, unix.F_UNLCK, lease)
+		require.NotEqual(t, unix.F_WRLCK, lease)
 	})
 	awaitISRs(f, "other", 1, 2)
 	for _, replicas := range [][]int32{{1, 2}, {2, 1}} {
 		f.MoveLeader("other", replicas...)
 		f.Write("other", 1)
 	}
-	// The kernel breaks a lease after 45 s, and the copy then ends.
-	require.FileExists(f, path, "the leaders must have changed while the copy was pending")
-	require.Equal(f, l.Acknowledged, f.Replica(f, 2, l.Topic), "the truncation waits for the copy")
+	// The kernel breaks a lease after 45 s. If the leaders have waited for that, the log is truncated by now.
+	require.Equal(f, l.Acknowledged, f.Replica(f, 2, l.Topic), "the truncation waits for the save")
 	assert.Zero(f, f.Gauge(f, 2, "ObserverDivergedCount"))
 
 	require.NoError(f, leased.Close())
+	f.AwaitReplicated(2, l.Topic, 0)
+	require.NoError(f, os.Remove(leased.Name()))
 	f.AwaitOverwritten(l, framework.Kept)
 }
 
