@@ -45,12 +45,9 @@ anchors:
 - hunk: hw-wait
   in: ["private def maybeIncrementLeaderHW(", "def shouldWaitForReplicaToJoinIsr: Boolean ="]
   before: "replicaState.isCaughtUp("
-- hunk: read-stopped/fetched
+- hunk: read-stopped
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
-- hunk: read-stopped
-  in: "def fetchRecords("
-  before: "def readFromLocalLog("
 - hunk: delete-records
   in: "def lowWatermarkIfLeader: Long ="
   at: "remoteReplicas.foreach { replica =>"

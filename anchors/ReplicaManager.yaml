@@ -5,6 +5,9 @@ anchors:
   in: ["class ReplicaManager(", "def findPreferredReadReplica("]
   at: "if (partition.inSyncReplicaIds.contains(replica.brokerId) &&"
   replace: "partition.inSyncReplicaIds.contains(replica.brokerId)"
+- hunk: read-stopped
+  in: ["class ReplicaManager(", "def findPreferredReadReplica("]
+  before: "partition.leaderIdIfLocal.flatMap"
 - hunk: throttle
   in: ["class ReplicaManager(", "def shouldLeaderThrottle("]
   at: "!isReplicaInSync &&"

@@ -146,15 +146,12 @@ mayJoinIsr(followerReplicaId) &&
 mayJoinIsr(replica.brokerId) &&
 // endregion
 
-// region read-stopped/fetched: the fetcher reports that the leader answers
+// region read-stopped: the fetcher reports that the leader answers
 def onFetched(): Unit = observerFollower.onFetched(time.hiResClockMs)
 
-// endregion
-
-// region read-stopped: an observer that no longer follows the leader sends consumers back to it
-if (fetchParams.replicaId == FetchRequest.CONSUMER_REPLICA_ID && !isLeader && isObserver(localBrokerId) &&
-    !observerFollower.isFollowing(time.hiResClockMs, replicaLagTimeMaxMs))
-  throw new NotLeaderOrFollowerException(s"Observer $localBrokerId does not follow the leader of $topicPartition")
+def sendsConsumersToLeader: Boolean =
+  !isLeader && isObserver(localBrokerId) && leaderReplicaIdOpt.exists(_ >= 0) &&
+    !observerFollower.isFollowing(time.hiResClockMs, replicaLagTimeMaxMs)
 
 // endregion
 

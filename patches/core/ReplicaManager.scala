@@ -6,6 +6,11 @@
     partition.isCaughtUpObserver(replica.brokerId))
 // endregion
 
+// region read-stopped: an observer that no longer follows sends consumers to the leader; some clients ignore an error
+if (replicaId == FetchRequest.CONSUMER_REPLICA_ID && partition.sendsConsumersToLeader)
+  return partition.leaderReplicaIdOpt
+// endregion
+
 // region throttle: an observer that keeps up is exempt from replication throttles, like the ISR
 UPSTREAM &&
   !(partition.isObserver(replicaId) && partition.lagMs(replicaId) <= config.replicaLagTimeMaxMs)
@@ -41,7 +46,6 @@ metricsGroup.newGauge("ObserverSavedBytes", () => savedFiles.map(_.length).sum)
 metricsGroup.newGauge("ObserverMaxLagRefusedCount", () => ObserverWriteGate.Refusal.MAX_LAG.count())
 metricsGroup.newGauge("ObserverLeaseRefusedCount", () => ObserverWriteGate.Refusal.LEASE.count())
 metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
-
 // endregion
 
 // region state: clients can ask for saved records and refused writes; see ObserverState
@@ -52,7 +56,6 @@ ObserverState.register(config.brokerId, state => {
     if (refusal != null) state.addRefusal(partition.topicPartition, refusal)
   }
 })
-
 // endregion
 
 // region state/remove: see ObserverState

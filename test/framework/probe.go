@@ -26,8 +26,9 @@ func (f Fixture) Broker(id int32) kmsg.Requestor {
 	return client.SeedBrokers()[0]
 }
 
-// Fetch sends a broker a consumer's fetch for a topic's first partition, and returns that partition's error.
-func (f Fixture) Fetch(broker int32, topic string, offset int64) error {
+// PreferredReadReplica sends a broker a consumer's fetch for a topic's first partition. It returns the broker that the
+// answer refers to, or -1 if this one serves the consumer.
+func (f Fixture) PreferredReadReplica(broker int32, topic string, offset int64) int32 {
 	f.Helper()
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.FetchOffset = offset
@@ -41,7 +42,9 @@ func (f Fixture) Fetch(broker int32, topic string, offset int64) error {
 	resp, err := req.RequestWith(f.Context(), f.Broker(broker))
 	require.NoError(f, err)
 	require.NoError(f, kerr.ErrorForCode(resp.ErrorCode))
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	answer := resp.Topics[0].Partitions[0]
+	require.NoError(f, kerr.ErrorForCode(answer.ErrorCode))
+	return answer.PreferredReadReplica
 }
 
 // Attempt is one request of a [Probe]. The broker has handled it between Sent and Answered.

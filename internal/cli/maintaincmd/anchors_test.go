@@ -116,7 +116,7 @@ func testImportOfTheRealPatch(t *testing.T, version string) {
 
 	catalog, err := anchor.ReadCatalog(os.DirFS(data))
 	require.NoError(t, err)
-	ourClass := regexp.MustCompile(`\bObserver[A-Z]\w+\.`)
+	ourClass := regexp.MustCompile(`[ (!]Observer[A-Z]\w+\.`) // not in an import
 	edited := 0
 	for _, file := range catalog.For(maventest.Target(t, version)) {
 		path := filepath.Join(tree, file.Path)

@@ -169,7 +169,9 @@ func (r *Report) checkModules(h *Home) {
 
 // checkAllPatched reports the modules that the patch changes and that have no patched jar.
 func (r *Report) checkAllPatched() {
-	missing := slices.DeleteFunc(strings.Split(r.Patch.Artifacts, ","), func(artifact string) bool {
+	// Markers before generation 3 name none.
+	artifacts := strings.FieldsFunc(r.Patch.Artifacts, func(c rune) bool { return c == ',' })
+	missing := slices.DeleteFunc(artifacts, func(artifact string) bool {
 		named := regexp.MustCompile(`^` + regexp.QuoteMeta(artifact) + `(_|-\d)`)
 		return slices.ContainsFunc(r.Jars, func(j PatchedJar) bool { return named.MatchString(j.Name) })
 	})

@@ -294,7 +294,8 @@ func TestDoctorReportsHandBuiltJars(t *testing.T) {
 func (s *fixture) patchClients() {
 	s.t.Helper()
 	contents := hosttest.Release()[hosttest.Clients]
-	contents[bundle.PropertiesEntry] = "generation=1\nmode=kraft\nrelease=4.1.0\nextra.patches=a.diff,b.diff\n"
+	contents[bundle.PropertiesEntry] = "generation=1\nmode=kraft\nrelease=4.1.0\nextra.patches=a.diff,b.diff\n" +
+		"artifacts=kafka,kafka-metadata\n"
 	require.NoError(s.t, hosttest.WriteJar(s.lib(hosttest.Clients), contents, repackTime))
 }
 

@@ -19,17 +19,17 @@ import (
 func TestExplainDiff(t *testing.T) {
 	target := maventest.Target(t, "4.3.1")
 	all := subjects(t, maventest.Sources(t, "4.3.1"), target)
-	s := all[slices.IndexFunc(all, func(s *subject) bool { return s.found.Hook == "isr-eviction" })]
+	s := all[slices.IndexFunc(all, func(s *subject) bool { return s.found.Hook == "isr-prompt-eviction" })]
 	c := s.clone()
-	c.lines[c.anchorLine()].text = strings.Replace(c.lines[c.anchorLine()].text, "candidateReplicaIds",
-		"unfit = candidateReplicaIds", 1)
+	c.lines[c.anchorLine()].text = strings.Replace(c.lines[c.anchorLine()].text, "maybeExpandIsr",
+		"maybeExpandTheIsr", 1)
 	h := s.found.Source
 	_, mismatches := anchor.Locate(c.path, c.text(), []anchor.Hook{h}, target)
 	require.Len(t, mismatches, 1)
 	change := drift.Explain(mismatches[0], h, drift.Source{Target: target, Text: s.text()},
 		drift.Source{Target: target, Text: c.text()})
 	assert.Equal(t, anchor.Renamed, change.Miss.Cause)
-	assert.Contains(t, change.Member, "getOutOfSyncReplicas")
+	assert.Contains(t, change.Member, "updateFollowerFetchState")
 	changed := 0
 	for _, l := range strings.Split(string(change.Diff), "\n") {
 		if (strings.HasPrefix(l, "-") || strings.HasPrefix(l, "+")) && !strings.HasPrefix(l, "---") &&
@@ -47,7 +47,7 @@ func TestElsewhereFindsMovedFile(t *testing.T) {
 	text, err := fs.ReadFile(tree, old)
 	require.NoError(t, err)
 	i := slices.IndexFunc(catalog(t).For(target), func(f anchor.FileHooks) bool { return f.Path == old })
-	h := catalog(t).For(target)[i].Hooks[0]
+	h := catalog(t).For(target)[i].Hooks[1] // the one inside a method
 	const moved = "server/src/main/java/org/apache/kafka/server/Reassignment.java"
 	got, err := drift.Elsewhere(fstest.MapFS{
 		moved: {Data: text},

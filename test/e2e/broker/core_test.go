@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
@@ -112,7 +111,7 @@ func testSave(f framework.Fixture) {
 	})
 	f.Subtest("ConsumersLeaveDivergedObserver", func(f framework.Fixture) {
 		// The observer would answer with records that the leader has lost.
-		require.ErrorIs(f, f.Fetch(3, l.Topic, framework.Kept), kerr.NotLeaderForPartition)
+		require.EqualValues(f, 1, f.PreferredReadReplica(3, l.Topic, framework.Kept))
 
 		f.Write(l.Topic, 3)
 		ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
@@ -142,8 +141,8 @@ func testAddedObserver(f framework.Fixture, topic string, observer int32, add fu
 	require.Equal(f, expansions, f.Gauge(f, 1, "IsrExpandsPerSec"), "ISR expansions")
 }
 
-// testCutOffObserver runs Kafka's own consumer in the rack of observer 4, which then loses the leader but not its
-// clients. Left alone, that consumer would return to the leader after metadata.max.age.ms.
+// testCutOffObserver runs Kafka's consumer and franz-go's in the rack of observer 4, which then loses the leader but
+// not its clients. Left alone, they would return to the leader after 5 and 30 minutes.
 func testCutOffObserver(f framework.Fixture) {
 	const topic = "nearby"
 	f.Create(topic, []int32{1, 4})
@@ -153,8 +152,17 @@ func testCutOffObserver(f framework.Fixture) {
 	consumer := framework.StartDaemon(f, f.Cluster.Spec.Java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
 		"-cp", strings.Join(f.Cluster.Spec.Jars[framework.StockJars], ":"),
 		"testdata/Consume.java", f.Bootstrap(), topic, "west")
+	goConsumer := f.Client(kgo.ConsumeTopics(topic), kgo.Rack("west"))
 	awaitConsumed := func() {
-		want := fmt.Sprintf("\n%d\n", w.Acknowledged.Load()+10)
+		offset := w.Acknowledged.Load() + 10
+		ctx, cancel := context.WithTimeout(f.Context(), framework.Patience)
+		defer cancel()
+		for read := int64(0); read < offset; {
+			fetches := goConsumer.PollFetches(ctx)
+			require.NoError(f, fetches.Err(), "franz-go reads new records")
+			fetches.EachRecord(func(r *kgo.Record) { read = r.Offset })
+		}
+		want := fmt.Sprintf("\n%d\n", offset)
 		f.Await("the consumer reads new records", func(t *assert.CollectT) {
 			keys, err := os.ReadFile(consumer.LogPath)
 			require.NoError(t, err)
@@ -169,7 +177,7 @@ func testCutOffObserver(f framework.Fixture) {
 	defer f.Converge()
 	defer func() { assert.NoError(f, f.Cluster.SetOutboundBlocked(false)) }()
 	awaitConsumed()
-	assert.ErrorIs(f, f.Fetch(4, topic, 0), kerr.NotLeaderForPartition)
+	assert.EqualValues(f, 1, f.PreferredReadReplica(4, topic, 0))
 }
 
 // testRollingRestartUnderLoad makes the distant broker a full replica, and the successor of each leader. Observer 3

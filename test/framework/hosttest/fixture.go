@@ -64,7 +64,7 @@ func Changed(generation, hooks string) map[string]Contents {
 	out := Release()
 	delete(out, Clients)
 	properties := fmt.Sprintf("# changed\ngeneration=%s\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
-		"hooks.sha256=%s\n", generation, sum([]byte(hooks)))
+		"hooks.sha256=%s\nartifacts=kafka,kafka-metadata\n", generation, sum([]byte(hooks)))
 	for _, c := range out {
 		c[bundle.PropertiesEntry] = properties
 	}

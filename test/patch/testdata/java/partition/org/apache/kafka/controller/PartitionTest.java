@@ -40,7 +40,6 @@ import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEnd
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.NotEnoughReplicasException;
-import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.record.MemoryRecords;
@@ -61,8 +60,6 @@ import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
-import org.apache.kafka.server.storage.log.FetchIsolation;
-import org.apache.kafka.server.storage.log.FetchParams;
 import org.apache.kafka.storage.internals.log.AppendOrigin;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogOffsetMetadata;
@@ -841,16 +838,13 @@ public class PartitionTest extends AbstractPartitionTest {
         assertTrue(savesItsTailAfter(() -> follow(2, 102)));
     }
 
+    /** Whether this follower answers a consumer itself. Otherwise it must name its leader, 102. */
     private boolean servesConsumers() {
         var client = new DefaultClientMetadata("remote", "consumer", null, null, "PLAINTEXT");
-        var params = new FetchParams(-1, -1, 0, 1, 1000, FetchIsolation.HIGH_WATERMARK, Optional.of(client));
-        var data = new FetchRequest.PartitionData(topicId().get(), 0, 0, 1000, Optional.empty());
-        try {
-            partition().fetchRecords(params, data, time().milliseconds(), 1000, true, false);
-            return true;
-        } catch (NotLeaderOrFollowerException e) {
-            return false;
-        }
+        List<Option<Object>> preferred = new ArrayList<>();
+        withReplicaManager(replicas -> preferred.add(replicas.findPreferredReadReplica(partition(), client, -1, 0, 0)));
+        assertTrue(preferred.get(0).forall(id -> id.equals(102)), preferred.toString());
+        return preferred.get(0).isEmpty();
     }
 
     /** A new fetcher sends one request. An idle partition is not in the response. */
