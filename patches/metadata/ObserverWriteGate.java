@@ -63,8 +63,9 @@ public final class ObserverWriteGate {
 
     /** What the fetches of one follower in the current leader epoch have shown. */
     private static final class Progress {
-        volatile long lastFetchMs = NEVER;
-        volatile long logEndAtLastFetch = Long.MAX_VALUE;
+        // Only the follower's next fetch reads these two.
+        long lastFetchMs = NEVER;
+        long logEndAtLastFetch = Long.MAX_VALUE;
         /** The follower has everything that the leader had at this time. */
         volatile long caughtUpMs = NEVER;
         /** The follower still followed this leader after this time. */
@@ -105,7 +106,8 @@ public final class ObserverWriteGate {
     /** Tracks full replicas too, because they can become observers at any time. */
     public void onFetch(ObserverRoles roles, int follower, long fetchOffset) {
         if (isOff(roles.topic)) return;
-        Progress progress = followers.computeIfAbsent(follower, id -> new Progress());
+        Progress progress = followers.get(follower);
+        if (progress == null) progress = followers.computeIfAbsent(follower, id -> new Progress());
         // In this order, the log had no more than logEnd at nowMs.
         long nowMs = leader.nowMs();
         long logEnd = leader.logEndOffset();

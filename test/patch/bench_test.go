@@ -1,6 +1,7 @@
 package patch_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -98,8 +99,19 @@ func BenchmarkFencing(t *testing.B) {
 		require.NoError(t, json.Unmarshal(out, &c), "%s", out)
 		return c
 	}
-	before := measure(&stock)
-	after := measure(patched)
+	// JVMs differ from each other by more than their own rounds do.
+	var stockRuns, patchedRuns []cost
+	for range 5 {
+		stockRuns = append(stockRuns, measure(&stock))
+		patchedRuns = append(patchedRuns, measure(patched))
+	}
+	t.Log("stock:", stockRuns, "patched:", patchedRuns)
+	median := func(runs []cost) cost {
+		slices.SortFunc(runs, func(a, b cost) int { return cmp.Compare(a.CPUNanos, b.CPUNanos) })
+		return runs[len(runs)/2]
+	}
+	before := median(stockRuns)
+	after := median(patchedRuns)
 	table := report.NewTable("fencing a broker in 100,000 ISRs", "stock", "patched", "ratio; the bound is 1.3")
 	row := func(name, unit string, before, after float64) {
 		table.Row(name, fmt.Sprintf("%.0f %s", before/1e6, unit), fmt.Sprintf("%.0f %s", after/1e6, unit),
