@@ -144,7 +144,8 @@ func (c Catalog) byName(name string) (Coordinates, bool) {
 			groups[known.Group] = true
 		}
 	}
-	if exact = lo.Uniq(exact); len(exact) == 1 {
+	exact = lo.Uniq(exact)
+	if len(exact) == 1 {
 		return exact[0], true
 	}
 	if len(groups) != 1 || !plainVersion.MatchString(version) {
