@@ -113,7 +113,7 @@ func (c adminConn) Write(p []byte) (int, error) {
 	if !c.broker.Responsive() {
 		return 0, fmt.Errorf("broker %d is paused or stopped: %w", c.broker.ID, net.ErrClosed)
 	}
-	if c.broker.link != nil && c.broker.link.isCut.Load() {
+	if c.broker.isCutOff() {
 		return 0, fmt.Errorf("broker %d is cut off: %w", c.broker.ID, net.ErrClosed)
 	}
 	return c.Conn.Write(p)

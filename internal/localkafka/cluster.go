@@ -103,7 +103,7 @@ func (c *Cluster) prepareNodes() (err error) {
 	if c.ports, err = newPorts(); err != nil {
 		return err
 	}
-	if c.Spec.Linked != 0 {
+	if len(c.Spec.Linked) > 0 {
 		if c.link, err = newLink(); err != nil {
 			return err
 		}
@@ -131,9 +131,6 @@ func (c *Cluster) prepareNode(node *Node) (err error) {
 	node.spawner = c.spawner
 	node.host = "127.0.0.1"
 	node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])
-	if c.link != nil {
-		c.link.attach(node, node.ID == c.Spec.Linked)
-	}
 	if node.classpath, err = c.Spec.classpath(c.Spec.NodeJars[node.ID]); err != nil {
 		return err
 	}
@@ -144,6 +141,9 @@ func (c *Cluster) prepareNode(node *Node) (err error) {
 		if node.quorumPort, err = c.ports.reserve(); err != nil {
 			return err
 		}
+	}
+	if c.link != nil {
+		c.link.attach(node, slices.Contains(c.Spec.Linked, node.ID))
 	}
 	if c.Spec.JMX && node.IsBroker() {
 		node.JMXPort, err = c.ports.reserve()
@@ -225,10 +225,10 @@ func (c *Cluster) Node(id int32) *Node { return c.byID[id] }
 // BrokerIDs returns the ids of all brokers, running or not.
 func (c *Cluster) BrokerIDs() []int32 { return c.ids((*Node).IsBroker) }
 
-// LiveBrokers returns the running, unpaused brokers. Recently started or resumed brokers come last, because
-// their metadata may be stale.
+// LiveBrokers returns the brokers that are running, unpaused and not cut off by [CutInbound]. Recently started or
+// resumed brokers come last, because their metadata may be stale.
 func (c *Cluster) LiveBrokers() []int32 {
-	ids := c.ids(func(n *Node) bool { return n.IsBroker() && n.Responsive() })
+	ids := c.ids(func(n *Node) bool { return n.IsBroker() && n.Responsive() && !n.isCutOff() })
 	slices.SortStableFunc(ids, func(a, b int32) int {
 		return c.byID[a].responsiveSince().Compare(c.byID[b].responsiveSince())
 	})

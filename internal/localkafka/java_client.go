@@ -12,12 +12,24 @@ import (
 // class path on the command line. Like a node, it never outlives the calling process. kill sends SIGKILL and waits; it
 // is idempotent, and must be called before the cluster is closed.
 func (c *Cluster) StartClient(logPath string, classpath []string, args ...string) (kill func(), err error) {
+	return c.startClient([]string{c.Spec.Java}, logPath, classpath, args)
+}
+
+// StartClientBeside is like [Cluster.StartClient], on the same side of the link as a node.
+func (c *Cluster) StartClientBeside(
+	node int32, logPath string, classpath []string, args ...string,
+) (kill func(), err error) {
+	return c.startClient(c.byID[node].Beside(c.Spec.Java), logPath, classpath, args)
+}
+
+func (c *Cluster) startClient(java []string, logPath string, classpath, args []string) (kill func(), err error) {
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("log of a client: %w", err)
 	}
 	defer log.Close() // the child has its own descriptor
-	cmd := exec.Command(c.Spec.Java, slices.Concat(jvmFlags(), runtimeFlags(c.Nodes[0].Dir, classpath), args)...)
+	line := slices.Concat(java, jvmFlags(), runtimeFlags(c.Nodes[0].Dir, classpath), args)
+	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := c.spawner.start(cmd); err != nil {

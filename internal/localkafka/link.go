@@ -10,12 +10,14 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// link connects the host to a network namespace that holds one broker. This process forwards all packets between two
+// link connects the host to a network namespace that holds some nodes. This process forwards all packets between two
 // TUN devices, and can delay or drop them. Other nodes listen on the host side, so they stay connected when the link
 // is cut.
 type link struct {
@@ -26,12 +28,31 @@ type link struct {
 	farAddr   string
 	ends      []*os.File
 
-	isCut atomic.Bool
+	// brokerPorts are the client ports of the brokers in the namespace, and controllerPorts those of all controllers
+	// and of ZooKeeper. Neither is ever the ephemeral port of a connection.
+	brokerPorts     sync.Map
+	controllerPorts sync.Map
+
+	cut   atomic.Int64 // a Cut
 	delay atomic.Int64 // one-way latency in nanoseconds
-	rate  atomic.Int64 // bits per second towards the broker, 0 for no limit
-	// onlyPort, if nonzero, is the only TCP port whose packets pass.
-	onlyPort atomic.Int64
+	rate  atomic.Int64 // bits per second towards the namespace, 0 for no limit
 }
+
+// Cut is a set of the kinds of connections that cross the link of Spec.Linked.
+type Cut int
+
+// The kinds of connections. Those between two nodes on the same side of the link are never cut.
+const (
+	// CutInbound are connections to linked brokers, from brokers and clients. See also [Cluster.DialLocally].
+	CutInbound Cut = 1 << iota
+	// CutOutbound are connections from linked nodes to the other brokers.
+	CutOutbound
+	// CutControllers are connections to controllers and to ZooKeeper, in either direction.
+	CutControllers
+
+	CutNothing Cut = 0
+	CutAll         = CutInbound | CutOutbound | CutControllers
+)
 
 // CanLink returns nil if this machine supports Spec.Linked, which requires root, ip(8) and /dev/net/tun.
 func CanLink() error {
@@ -128,20 +149,30 @@ func (l *link) forward(from io.Reader, to io.Writer, rate *atomic.Int64) {
 }
 
 // passes reports whether the link delivers an IP packet now.
-func (l *link) passes(packet []byte) bool {
-	if l.isCut.Load() {
-		return false
-	}
-	port := uint16(l.onlyPort.Load())
-	if port == 0 {
-		return true
-	}
+func (l *link) passes(packet []byte) bool { return !l.drops(l.kindOf(packet)) }
+
+func (l *link) drops(kind Cut) bool { return Cut(l.cut.Load())&kind != 0 }
+
+// kindOf classifies an IP packet by the port on which its connection was accepted.
+func (l *link) kindOf(packet []byte) Cut {
 	// The TCP header follows that of IPv4, which has its length in words (RFC 791), and begins with the two ports.
 	tcp := packet[min(len(packet), 4*int(packet[0]&0xf)):]
-	return len(tcp) >= 4 && (binary.BigEndian.Uint16(tcp) == port || binary.BigEndian.Uint16(tcp[2:]) == port)
+	if len(tcp) < 4 {
+		return CutAll
+	}
+	for _, field := range [][]byte{tcp, tcp[2:]} {
+		port := int(binary.BigEndian.Uint16(field))
+		if _, found := l.controllerPorts.Load(port); found {
+			return CutControllers
+		}
+		if _, found := l.brokerPorts.Load(port); found {
+			return CutInbound
+		}
+	}
+	return CutOutbound
 }
 
-// attach assigns the node's address, and its namespace if it is behind the link.
+// attach assigns the address of a node that has its ports, and its namespace if it is behind the link.
 func (l *link) attach(n *Node, behind bool) {
 	n.host = l.nearAddr
 	if behind {
@@ -149,7 +180,19 @@ func (l *link) attach(n *Node, behind bool) {
 		n.prefix = l.execPrefix()
 		n.link = l
 	}
+	switch {
+	case !n.IsBroker():
+		l.controllerPorts.Store(n.Port, true)
+	case behind:
+		l.brokerPorts.Store(n.Port, true)
+	}
+	if n.role == roleCombined {
+		l.controllerPorts.Store(n.quorumPort, true)
+	}
 }
+
+// isCutOff reports whether this process cannot connect to the broker, because of [Cluster.SetCut].
+func (n *Node) isCutOff() bool { return n.link != nil && n.link.drops(CutInbound) }
 
 func (l *link) execPrefix() []string { return []string{"ip", "netns", "exec", l.namespace} }
 
@@ -172,31 +215,22 @@ func ip(args string) error {
 	return nil
 }
 
-// SetPartitioned partitions Spec.Linked from the network, or reconnects it. Packets are dropped silently, with no TCP
-// reset or ICMP error.
-func (c *Cluster) SetPartitioned(cut bool) error {
-	return c.onLink(func(l *link) { l.isCut.Store(cut) })
+// SetCut cuts these connections of Spec.Linked, and heals all others. Packets are dropped silently, with no TCP reset
+// or ICMP error.
+func (c *Cluster) SetCut(cut Cut) error {
+	return c.onLink(func(l *link) { l.cut.Store(int64(cut)) })
 }
 
-// SetOutboundBlocked drops the packets of all connections that Spec.Linked opens, or lets them pass again. The broker
-// then reaches neither leaders nor controllers, but still serves clients.
-func (c *Cluster) SetOutboundBlocked(blocked bool) error {
-	return c.onLink(func(l *link) {
-		port := 0
-		if blocked {
-			port = c.byID[c.Spec.Linked].Port
-		}
-		l.onlyPort.Store(int64(port))
-	})
-}
-
-// DialLocally connects to a node from its own side of the link, like a client in the same site.
+// DialLocally connects to a node from its own side of the link, like a client that no cut affects.
 func (c *Cluster) DialLocally(ctx context.Context, network, addr string) (net.Conn, error) {
-	if c.Spec.Linked != 0 && addr == c.byID[c.Spec.Linked].Addr() {
+	if c.link != nil && strings.HasPrefix(addr, c.link.farAddr+":") {
 		return dialInNamespace(ctx, "/var/run/netns/"+c.link.namespace, network, addr)
 	}
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
+
+// Beside returns a command line that runs on the same side of the link as a node.
+func (n *Node) Beside(command ...string) []string { return slices.Concat(n.prefix, command) }
 
 // SetBandwidth limits the bandwidth toward Spec.Linked, in bits per second. Zero removes the limit.
 func (c *Cluster) SetBandwidth(bits int) error {
@@ -210,7 +244,7 @@ func (c *Cluster) SetLatency(d time.Duration) error {
 
 func (c *Cluster) onLink(do func(*link)) error {
 	if c.link == nil {
-		return errors.New("no broker of this cluster is behind a link")
+		return errors.New("no node of this cluster is behind a link")
 	}
 	do(c.link)
 	return nil

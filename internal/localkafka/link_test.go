@@ -15,9 +15,9 @@ import (
 )
 
 // reachable reports whether addr responds within a second. A refused connection counts; a routing error fails the test.
-func reachable(t *testing.T, addr string) bool {
+func reachable(t *testing.T, addr, port string) bool {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", net.JoinHostPort(addr, "1"), time.Second)
+	c, err := net.DialTimeout("tcp", net.JoinHostPort(addr, port), time.Second)
 	if err == nil {
 		require.NoError(t, c.Close())
 		t.Fatalf("unexpected listener on %s", addr)
@@ -32,11 +32,11 @@ func reachable(t *testing.T, addr string) bool {
 }
 
 // reachableFromNamespace probes the host from inside the namespace.
-func reachableFromNamespace(t *testing.T, l *link) bool {
+func reachableFromNamespace(t *testing.T, l *link, port string) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	args := append(l.execPrefix(), "bash", "-c", "exec 3<>/dev/tcp/"+l.nearAddr+"/1")
+	args := append(l.execPrefix(), "bash", "-c", "exec 3<>/dev/tcp/"+l.nearAddr+"/"+port)
 	err := exec.CommandContext(ctx, args[0], args[1:]...).Run()
 	require.Error(t, err, "unexpected listener on %s", l.nearAddr)
 	return ctx.Err() == nil
@@ -48,16 +48,27 @@ func TestLinkPartition(t *testing.T) {
 	l, err := newLink()
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.remove()) })
-	both := func(want bool, when string) {
-		t.Helper()
-		require.Equal(t, want, reachable(t, l.farAddr), when)
-		require.Equal(t, want, reachableFromNamespace(t, l), when)
+	l.attach(&Node{role: roleCombined, Port: 1, quorumPort: 2}, true)
+	l.attach(&Node{role: roleBroker, Port: 3}, false)
+	l.attach(&Node{role: roleController, Port: 4}, false)
+	for _, tt := range []struct {
+		name string
+		cut  Cut
+	}{
+		{name: "site from site", cut: CutAll},
+		{name: "nobody reaches the linked brokers", cut: CutInbound},
+		{name: "the linked brokers reach no others", cut: CutOutbound},
+		{name: "site from the controllers", cut: CutControllers},
+		{name: "healed", cut: CutNothing},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l.cut.Store(int64(tt.cut))
+			require.Equal(t, tt.cut&CutInbound == 0, reachable(t, l.farAddr, "1"), "the linked broker")
+			require.Equal(t, tt.cut&CutControllers == 0, reachable(t, l.farAddr, "2"), "the linked controller")
+			require.Equal(t, tt.cut&CutOutbound == 0, reachableFromNamespace(t, l, "3"), "the other broker")
+			require.Equal(t, tt.cut&CutControllers == 0, reachableFromNamespace(t, l, "4"), "the other controller")
+		})
 	}
-	both(true, "at first")
-	l.isCut.Store(true)
-	both(false, "when it is cut")
-	l.isCut.Store(false)
-	both(true, "after reconnecting")
 }
 
 func TestLinkLatency(t *testing.T) {
@@ -68,7 +79,7 @@ func TestLinkLatency(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, l.remove()) })
 	answer := func() time.Duration {
 		begin := time.Now()
-		require.True(t, reachable(t, l.farAddr))
+		require.True(t, reachable(t, l.farAddr, "1"))
 		return time.Since(begin)
 	}
 	l.delay.Store(int64(100 * time.Millisecond))

@@ -108,7 +108,7 @@ func (n *Node) Start() error {
 	if err != nil {
 		return fmt.Errorf("log of node %d: %w", n.ID, err)
 	}
-	line := slices.Concat(n.prefix, []string{n.java}, n.arguments())
+	line := append(n.Beside(n.java), n.arguments()...)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = n.Dir
 	cmd.Stdout = log

@@ -42,6 +42,9 @@ func (c *Cluster) Relocate(id int32) error {
 		return err
 	}
 	c.byID[id].Port = port
+	if c.link != nil {
+		c.link.controllerPorts.Store(port, true)
+	}
 	return nil
 }
 

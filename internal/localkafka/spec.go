@@ -46,8 +46,9 @@ type Spec struct {
 	NodeJars  map[int32]string
 	// First, if nonzero, is the broker that registers first. In ZooKeeper mode it becomes the controller.
 	First int32
-	// Linked, if nonzero, is the broker subject to network faults. See [CanLink].
-	Linked int32
+	// Linked are the nodes behind a link that is subject to network faults: one broker, or a site with or without its
+	// controllers. See [CanLink] and [Cluster.SetCut].
+	Linked []int32
 	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
 	Users map[string]string
 	// Racks overrides broker.rack by broker ID. The default is [Rack].

@@ -36,7 +36,7 @@ type Launcher struct {
 func (l Launcher) Launch(
 	ctx context.Context, spec localkafka.Spec, dir string, log *slog.Logger,
 ) (*localkafka.Cluster, error) {
-	if spec.Linked != 0 {
+	if len(spec.Linked) > 0 {
 		if err := localkafka.CanLink(); err != nil {
 			return nil, fmt.Errorf("network faults: %w", err)
 		}

@@ -76,7 +76,7 @@ var (
 
 // runLatency records milliseconds by link and layout.
 func runLatency(s *session) {
-	c := s.start(localkafka.Spec{Brokers: 4, Controllers: 1, Linked: farBroker},
+	c := s.start(localkafka.Spec{Brokers: 4, Controllers: 1, Linked: []int32{farBroker}},
 		"observer.broker.ids=4", "observer.topic.stretched.broker.ids=")
 	for _, l := range layouts {
 		check(c.CreateTopic(s.ctx, l.topic, [][]int32{l.replicas}))

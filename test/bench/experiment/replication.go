@@ -73,7 +73,8 @@ func runReplication(s *session) {
 	settings := map[string]string{"min.insync.replicas": "1"}
 	for _, t := range tunings {
 		maps.Copy(settings, t.settings)
-		c := s.start(localkafka.Spec{Brokers: 2, Voters: 1, Linked: observer, Properties: settings}, "observer.broker.ids=2")
+		spec := localkafka.Spec{Brokers: 2, Voters: 1, Linked: []int32{observer}, Properties: settings}
+		c := s.start(spec, "observer.broker.ids=2")
 		check(c.CreateTopic(s.ctx, ledger, slices.Repeat([][]int32{{1, observer}}, backlogPartitions)))
 		check(c.Node(observer).Stop(s.ctx))
 		s.writeBacklog(c)

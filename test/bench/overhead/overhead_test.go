@@ -46,7 +46,7 @@ type block struct {
 func TestLatencyOverhead(t *testing.T) {
 	tier.Requested(t, *measure, "make bench")
 	tier.Requires(t, localkafka.CanLink())
-	f := framework.Start(t, localkafka.Spec{Brokers: 3, Controllers: 1, Linked: observer})
+	f := framework.Start(t, localkafka.Spec{Brokers: 3, Controllers: 1, Linked: []int32{observer}})
 	f.Set("observer.broker.ids", fmt.Sprint(observer))
 	f.Create("without", []int32{leader, follower})
 	f.Create("with", []int32{leader, follower, observer})

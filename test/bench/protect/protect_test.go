@@ -33,7 +33,7 @@ func TestProtectLatency(t *testing.T) {
 	tier.Requires(t, localkafka.CanLink())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    3,
-		Linked:     3,
+		Linked:     []int32{3},
 		Properties: map[string]string{"min.insync.replicas": "1"},
 	})
 	f.Set("observer.broker.ids", "3")

@@ -35,7 +35,7 @@ func TestGuarantees(t *testing.T) {
 	tier.Requires(t, localkafka.CanLink())
 	f := start(t, localkafka.Spec{
 		Brokers:    3,
-		Linked:     3,
+		Linked:     []int32{3},
 		Properties: map[string]string{"offsets.topic.num.partitions": "1"},
 	})
 	milliseconds := fmt.Sprint(limit.Milliseconds())
@@ -79,7 +79,7 @@ func TestGuarantees(t *testing.T) {
 		assert.NotContains(f, f.ObserverState(1), "refused.bounded-0")
 	})
 
-	require.NoError(f, f.Cluster.SetPartitioned(true))
+	require.NoError(f, f.Cluster.SetCut(localkafka.CutAll))
 	cut := time.Now()
 	// A new leader that began a window of its own would exceed the bound by this second.
 	f.Await("a second has passed", func(t *assert.CollectT) {
@@ -113,7 +113,7 @@ func TestGuarantees(t *testing.T) {
 		assert.Equal(f, "observer.lease.ms", f.ObserverState(3)["refused.leased-0"])
 	})
 
-	require.NoError(f, f.Cluster.SetPartitioned(false))
+	require.NoError(f, f.Cluster.SetCut(localkafka.CutNothing))
 	healed := time.Now()
 	f.Subtest("NoAcknowledgmentAfterTheLease", func(f framework.Fixture) {
 		f.AwaitAnswer(leased, healed, kerr.NotLeaderForPartition)

@@ -31,7 +31,7 @@ func TestRoutineWork(t *testing.T) {
 	tier.Requires(t, localkafka.CanLink())
 	f := start(t, localkafka.Spec{
 		Brokers: 4,
-		Linked:  4,
+		Linked:  []int32{4},
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 	})
 	f.Set("observer.broker.ids", "4")
@@ -173,9 +173,9 @@ func testCutOffObserver(f framework.Fixture) {
 	awaitConsumed()
 	require.Zero(f, f.Gauge(f, 1, servedBytes), "the consumer must read from the observer")
 
-	require.NoError(f, f.Cluster.SetOutboundBlocked(true))
+	require.NoError(f, f.Cluster.SetCut(localkafka.CutOutbound|localkafka.CutControllers))
 	defer f.Converge()
-	defer func() { assert.NoError(f, f.Cluster.SetOutboundBlocked(false)) }()
+	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }()
 	awaitConsumed()
 	assert.EqualValues(f, 1, f.PreferredReadReplica(4, topic, 0))
 }

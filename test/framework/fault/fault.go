@@ -164,16 +164,16 @@ func FailLogDir(node int32, dir string) Fault {
 	}
 }
 
-// Partition drops all packets to and from node, which must be localkafka.Spec.Linked.
+// Partition drops all packets to and from node, which must be in localkafka.Spec.Linked.
 func Partition(node int32) Fault {
 	return Fault{
 		Name:  "cut link",
 		Nodes: []int32{node},
 		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
-			return c.SetPartitioned(true)
+			return c.SetCut(localkafka.CutAll)
 		},
 		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
-			return c.SetPartitioned(false)
+			return c.SetCut(localkafka.CutNothing)
 		},
 	}
 }

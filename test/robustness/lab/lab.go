@@ -84,12 +84,14 @@ func clusterSpec(p scenario.Plan, next []string) localkafka.Spec {
 		LogDirs:     p.LogDirs,
 		Migratable:  p.Migrate,
 		Properties:  p.Settings,
-		Linked:      p.Linked,
 		Jars:        map[string][]string{scenario.Next: next},
 		NodeJars:    map[int32]string{},
 	}
 	for _, id := range p.Stock {
 		spec.NodeJars[id] = framework.StockJars
+	}
+	if p.Linked != 0 {
+		spec.Linked = []int32{p.Linked}
 	}
 	if p.Linked != 0 && p.Mode == release.ZK {
 		spec.First = 1 // the controller, which must not be the broker behind the link
