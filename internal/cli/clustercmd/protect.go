@@ -17,6 +17,7 @@ import (
 type protectOptions struct {
 	moveOptions
 	request operate.ProtectRequest
+	verbose bool
 }
 
 // NewProtect returns the protect command.
@@ -52,6 +53,7 @@ Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, an
 	f.Int32SliceVar(&o.request.Demote.Brokers, "observer", nil, "first demote this broker to an observer; repeatable")
 	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
 	f.BoolVar(&o.request.Demote.IgnoreFile, "ignore-file", false, ignoreFileUsage)
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show the settings with which new topics get observers")
 	return cmd
 }
 
@@ -110,14 +112,18 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 	}
 	fmt.Fprintf(env.Out, "%s protected: every partition has an observer that keeps up\n",
 		textutil.Count(len(protection.Topics), "topic"))
-	printNewTopicDefaults(env, s, protection)
+	printNewTopicDefaults(env, s, protection, o.verbose)
 	return nil
 }
 
 // printNewTopicDefaults names the settings under which Kafka places observers by itself.
-func printNewTopicDefaults(env *cmdutil.Env, s *kafka.Snapshot, p operate.Protection) {
+func printNewTopicDefaults(env *cmdutil.Env, s *kafka.Snapshot, p operate.Protection, verbose bool) {
 	if s.Observers.ZooKeeper {
 		fmt.Fprintln(env.Out, "\nWith ZooKeeper, Kafka does not place observers. Run this command again for new topics.")
+		return
+	}
+	if !verbose {
+		fmt.Fprintln(env.Out, "\nRun this command again for new topics. With -v, it shows the settings that spare you that.")
 		return
 	}
 	fmt.Fprintf(env.Out, `

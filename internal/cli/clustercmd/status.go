@@ -35,14 +35,15 @@ func NewStatus(env *cmdutil.Env) *cobra.Command {
 		Short: "Show availability, protection, observer lag and quorum",
 		Long: `Report whether writes work, which topics observers protect, how far the observers lag, and which rack
 outages the controller quorum survives; then the cause of any failure, recovery steps and operations to avoid. With
--v, also show the impact of losing each broker and rack. The command is read-only.
+-v, also show the risks of the topology, and the impact of losing each broker and rack. The command is read-only.
 
 The exit code is 0 if all nodes and replicas are healthy and every partition has an observer, and 1 otherwise. Risks of
 the topology and saved records are only warnings. To leave a topic unprotected, pass --ignore-topic, or run
 'observer-patch protect TOPIC --count 0'.
 
 --can-restart is a gate for rolling restarts. It exits with 0 only if every partition keeps its leader and
-min.insync.replicas, a bounded RPO keeps an observer, the quorum holds, and all other nodes have caught up.
+min.insync.replicas, a bounded RPO keeps an observer, the quorum holds, and all other nodes have caught up. An
+unprotected topic without a spare replica does not block it, if that is intentional.
 
 Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics to compare leader
 epochs. No records are transferred.`,
@@ -57,7 +58,7 @@ epochs. No records are transferred.`,
 	}
 	f := cmd.Flags()
 	o.connection.addFlags(f)
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show brokers, racks and unhealthy partitions")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show risks, brokers, racks and unhealthy partitions")
 	f.Int32Var(&o.restart.Value, "can-restart", 0,
 		"only check whether the broker or controller with this `ID` can restart")
 	addTopologyFlags(f, &o.ignoreTopics, &o.controllerRacks)
@@ -85,10 +86,11 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 	if err != nil {
 		return err
 	}
+	options := status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks}
 	if o.restart.Known {
-		return checkRestart(env.Out, o, s)
+		return checkRestart(env.Out, o, s, options)
 	}
-	r := status.NewReport(s, status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks})
+	r := status.NewReport(s, options)
 	if err := printStatus(env.Out, o, r); err != nil {
 		return err
 	}
@@ -123,8 +125,8 @@ func parseControllerRacks(quorum *kafka.Quorum, pairs []string) (health.Controll
 	return racks, nil
 }
 
-func checkRestart(w io.Writer, o *statusOptions, s *kafka.Snapshot) error {
-	check, err := status.CanRestart(s, o.restart.Value)
+func checkRestart(w io.Writer, o *statusOptions, s *kafka.Snapshot, options status.Options) error {
+	check, err := status.CanRestart(s, o.restart.Value, options)
 	if err != nil {
 		return err
 	}

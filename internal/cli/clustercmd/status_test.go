@@ -1,6 +1,7 @@
 package clustercmd_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -119,7 +120,7 @@ func TestStatusAdvisesOnlyWhatProtectDoes(t *testing.T) {
 func TestStatusWarnsOfUnguardedTopics(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetTopicConfig("orders", "unclean.leader.election.enable", "true")
-		c.run(exit.Done, "status", "disables the truncation guard of orders")
+		c.run(exit.Done, "status -v", "disables the truncation guard of orders")
 	})
 }
 
@@ -146,7 +147,7 @@ func TestStatusLargeCluster(t *testing.T) {
 	t.Logf("%v of processor time, %d MB", used, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
 }
 
-// Each golden file has a snapshot and, after a line of dashes, the expected output.
+// Each golden file has a snapshot and, after a line of dashes, the expected output. A first line "-v" sets that flag.
 func TestStatusScreens(t *testing.T) {
 	const separator = "---\n"
 	files, err := filepath.Glob("testdata/status/*.txt")
@@ -158,9 +159,10 @@ func TestStatusScreens(t *testing.T) {
 			require.NoError(t, err)
 			situation, _, found := strings.Cut(string(text), separator)
 			require.True(t, found)
-			report := status.NewReport(kafkatest.Snapshot(t, situation), status.Options{})
+			snapshot, verbose := strings.CutPrefix(situation, "-v\n")
+			report := status.NewReport(kafkatest.Snapshot(t, snapshot), status.Options{})
 			var screen strings.Builder
-			require.NoError(t, clustercmd.WriteStatus(&screen, report, advice.Connection{}, false))
+			require.NoError(t, clustercmd.WriteStatus(&screen, report, advice.Connection{}, verbose))
 			golden.Assert(t, file, situation+separator+screen.String())
 		})
 	}
@@ -301,5 +303,93 @@ func TestStatusAdviceStopsNoOtherTopic(t *testing.T) {
 		c.Kill(2, 5)
 		c.follow(clustercmd.Outcome{Advice: c.status(exit.Failed).Advice[1:]}, advice.Repair)
 		require.Equal(c.t, 2, c.status(exit.Failed).Writable)
+	})
+}
+
+func TestCanRestartRemediesWork(t *testing.T) {
+	tests := []struct {
+		name  string
+		racks string
+		setup string
+		want  advice.Kind
+	}{
+		{name: "two sites have no broker to spare", racks: "east east west west", want: advice.SetPolicy},
+		{
+			name:  "the topic overrides the policy",
+			racks: "east east west west",
+			setup: "auto on --topic orders",
+			want:  advice.SetPolicy,
+		},
+		{name: "a broker is free", racks: "east east west west east", want: advice.Protect},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withConsole(t, test.racks, func(c console) {
+				c.input = "yes\n"
+				c.SetDefault("observer.racks", "west")
+				c.CreateTopic("orders", 2, 1, 2, 3, 4)
+				c.run(exit.Done, cmp.Or(test.setup, "status"))
+				var check status.RestartCheck
+				result := c.expect(exit.Failed, strings.Fields("status --can-restart 1 -o json"))
+				require.NoError(t, json.Unmarshal([]byte(result.Stdout), &check))
+				require.Len(t, check.Remedies, 1)
+				require.Equal(t, test.want, check.Remedies[0].Kind)
+				c.expect(exit.Done, check.Remedies[0].Args(advice.Connection{}))
+				c.run(exit.Done, "status --can-restart 1")
+			})
+		})
+	}
+}
+
+func TestCanRestartHonorsIgnoredTopics(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.CreateTopic("scratch", 1, 1)
+		c.run(exit.Failed, "status --can-restart 1")
+		c.run(exit.Done, "status --can-restart 1 --ignore-topic scratch")
+	})
+}
+
+func TestStatusRepairsSingleFullReplica(t *testing.T) {
+	for name, racks := range map[string]string{"a broker is free": "east west west east", "none is": "east west west"} {
+		t.Run(name, func(t *testing.T) {
+			withConsole(t, racks, func(c console) {
+				c.input = "yes\n"
+				c.SetDefault("observer.racks", "west")
+				c.CreateTopic("orders", 1, 1, 2, 3)
+				c.SetTopicConfig("orders", "min.insync.replicas", "1")
+				report := c.status(exit.Failed)
+				require.Equal(t, status.Degraded, report.Verdict)
+				c.follow(clustercmd.Outcome{Advice: report.Advice}, advice.Repair)
+				c.run(exit.Done, "status")
+			})
+		})
+	}
+}
+
+func TestStatusExtendsTheObserverOfOtherTopics(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.CreateTopic("orders", 1, 1, 2, 3)
+		c.CreateTopic("payments", 1, 1, 2, 3)
+		c.run(exit.Done, "protect orders --observer 4")
+		outcome := c.advised(exit.Failed, "status")
+		require.Equal(t, advice.Protect, c.steps(outcome, advice.Repair)[0].Kind)
+		c.follow(outcome, advice.Repair)
+		c.run(exit.Done, "status")
+	})
+}
+
+// Brokers that have just died are still in the metadata. Those that remain must be found, however many are not.
+func TestStatusFindsTheBrokersThatRespond(t *testing.T) {
+	withConsole(t, "a a a a b b b", func(c console) {
+		c.CreateTopic("orders", 1, 5, 6, 7)
+		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
+			_, forwarded := req.(*kmsg.DescribeQuorumRequest)
+			// Broker 5 responds, but is cut off from the controllers.
+			if broker >= 1 && broker <= 4 || forwarded && broker != 6 && broker != 7 {
+				return os.ErrDeadlineExceeded
+			}
+			return nil
+		})
+		require.Equal(t, status.QuorumAvailable, c.status(exit.Failed).Quorum.State)
 	})
 }

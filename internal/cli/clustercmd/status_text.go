@@ -19,7 +19,7 @@ import (
 var marks = map[status.Verdict]string{status.OK: "✓", status.Unknown: "?", status.Degraded: "!", status.Failing: "✗"}
 
 // WriteStatus renders the report as text, with commands for the given connection. If verbose is set, it adds
-// tables of brokers, racks and unhealthy partitions.
+// the risks, and tables of brokers, racks and unhealthy partitions.
 func WriteStatus(w io.Writer, r *status.Report, c advice.Connection, verbose bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", marks[r.Verdict], r.Headline)
@@ -33,7 +33,14 @@ func WriteStatus(w io.Writer, r *status.Report, c advice.Connection, verbose boo
 	for _, line := range advice.Render(r.Advice, c) {
 		fmt.Fprintln(&b, strings.TrimRight("  "+line, " "))
 	}
-	writeParagraph(&b, slices.Concat(r.DoNot, r.Risks))
+	warnings := r.DoNot
+	switch {
+	case verbose:
+		warnings = slices.Concat(r.DoNot, r.Risks)
+	case r.Verdict == status.OK && len(r.Risks) > 0: // otherwise, there is something more urgent
+		warnings = append(slices.Clone(r.DoNot), "-v shows "+textutil.Count(len(r.Risks), "risk")+" of this setup.")
+	}
+	writeParagraph(&b, warnings)
 	if _, err := io.WriteString(w, b.String()); err != nil || !verbose {
 		return err
 	}

@@ -47,6 +47,9 @@ const (
 	Replay             Kind = "replay"
 )
 
+// RecoverQuorum is a command of this tool that runs on the host of a surviving controller, not against a broker.
+const RecoverQuorum Kind = "recover-quorum"
+
 // Step is one thing to do.
 type Step struct {
 	Kind     Kind     `json:"kind"`

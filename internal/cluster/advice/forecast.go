@@ -49,6 +49,7 @@ type Condition string
 // The conditions.
 const (
 	IfDisksLost            Condition = "if-disks-lost"
+	IfMajorityLost         Condition = "if-majority-lost"
 	IfStillStalled         Condition = "if-still-stalled"
 	IfCopyTooSlow          Condition = "if-copy-too-slow"
 	IfTopicsDeleted        Condition = "if-topics-deleted"
@@ -73,6 +74,8 @@ const (
 	AddsSpareReplicas    Effect = "adds-spare-replicas"
 	ReachesMinISR        Effect = "reaches-min-isr"
 	AvoidsQuorumLoss     Effect = "avoids-quorum-loss"
+	ForcesQuorum         Effect = "forces-quorum"
+	MovesLeadership      Effect = "moves-leadership"
 	RestoresQuorum       Effect = "restores-quorum"
 )
 
@@ -81,6 +84,7 @@ const (
 	Unlists                Effect = "unlists"
 	StoresList             Effect = "stores-list"
 	RelistsObservers       Effect = "relists-observers"
+	ObserversStayInSync    Effect = "observers-stay-in-sync"
 	FileObserversJoin      Effect = "file-observers-join"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"
 	UnboundsRPO            Effect = "unbounds-rpo"
@@ -101,9 +105,9 @@ const (
 
 // The effects of steps that inform.
 const (
-	ShowsProgress          Effect = "shows-progress"
-	ExplainsLostLease      Effect = "explains-lost-lease"
-	ComparesRemainingLogs  Effect = "compares-remaining-logs"
-	ComparesDivergedLogs   Effect = "compares-diverged-logs"
-	ExplainsQuorumRecovery Effect = "explains-quorum-recovery"
+	ShowsProgress         Effect = "shows-progress"
+	ExplainsLostLease     Effect = "explains-lost-lease"
+	ComparesRemainingLogs Effect = "compares-remaining-logs"
+	ComparesDivergedLogs  Effect = "compares-diverged-logs"
+	ExplainsUnfetched     Effect = "explains-unfetched"
 )

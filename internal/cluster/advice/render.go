@@ -63,7 +63,7 @@ func digits(ids []int32) []string {
 // Args returns the arguments of observer-patch that perform the step, or nil if it is performed by hand.
 func (s Step) Args(c Connection) []string {
 	args := s.arguments()
-	if args == nil || s.Kind == HelpControllers {
+	if args == nil || s.Kind == HelpControllers || s.Kind == RecoverQuorum {
 		return args
 	}
 	// A context has the addresses of all brokers, and needs no other.
@@ -86,6 +86,8 @@ func (s Step) arguments() arguments {
 		return command("lag")
 	case HelpControllers:
 		return command("help", "controllers")
+	case RecoverQuorum:
+		return command("quorum", "recover", "--config", "controller.properties")
 	case Promote:
 		return command("promote").roleChange(t)
 	case Demote:
@@ -197,11 +199,14 @@ var effectTexts = map[Effect]string{
 	AddsSpareReplicas:    "adds full replicas, so that a broker can restart without failed writes",
 	ReachesMinISR:        "or lower min.insync.replicas, which exceeds the replication factor",
 	AvoidsQuorumLoss:     "a restart would break the controller quorum",
+	ForcesQuorum:         "run it on the host of a surviving controller, once the others are fenced",
+	MovesLeadership:      "an in-sync replica takes over",
 	RestoresQuorum:       "a quorum needs a majority",
 
 	Unlists:                "removes it from the list",
 	StoresList:             "stores it in the cluster",
 	RelistsObservers:       "lists the cluster's observers again, as after a failover",
+	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	FileObserversJoin:      "lets the observers of the observer.ids file join the ISRs",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
 	UnboundsRPO:            "the RPO has no bound until you set it again",
@@ -216,11 +221,11 @@ var effectTexts = map[Effect]string{
 	ExportsAndRebuilds: "exports them, and rebuilds the replicas",
 	AppendsRecords:     "appends the exported records that the leaders lack",
 
-	ShowsProgress:          "shows the progress of each replica",
-	ExplainsLostLease:      "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
-	ComparesRemainingLogs:  "compares the remaining logs, and asks for confirmation",
-	ComparesDivergedLogs:   "compares the diverged logs, and shows how to keep the records of both",
-	ExplainsQuorumRecovery: "explains recovery if their disks are lost",
+	ShowsProgress:         "shows the progress of each replica",
+	ExplainsLostLease:     "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
+	ComparesRemainingLogs: "compares the remaining logs, and asks for confirmation",
+	ComparesDivergedLogs:  "compares the diverged logs, and shows how to keep the records of both",
+	ExplainsUnfetched:     "and whether the other brokers can connect to its inter-broker listener",
 }
 
 // Explanation puts the step's forecast into words. It is empty if there is none.
@@ -235,6 +240,8 @@ func (s Step) Explanation() string {
 	case IfDisksLost:
 		lost := english.PluralWord(len(f.LostDisks), "has lost its disk", "have lost their disks")
 		return fmt.Sprintf("if %s %s: %s", textutil.Brokers(f.LostDisks), lost, outcome)
+	case IfMajorityLost:
+		return join(": ", "if a majority is lost for good", outcome)
 	case IfFileHasList:
 		return join(": ", "if observer.ids has that list", outcome)
 	case IfStillStalled:
@@ -320,11 +327,23 @@ func Render(alternatives []Procedure, c Connection) []string {
 			lines = append(lines, "", "Do one of these:")
 		}
 		for _, s := range p.Steps {
-			line := fmt.Sprintf("  %-32s   %s", s.Instruction(c), s.Explanation())
-			lines = append(lines, strings.TrimRight(line, " "))
+			lines = append(lines, s.render(c)...)
 		}
 	}
 	return lines
+}
+
+// render keeps the explanations in one column. A longer instruction gets a line of its own, which is also easy to copy.
+func (s Step) render(c Connection) []string {
+	const width = 32
+	row := func(left, right string) string {
+		return strings.TrimRight(fmt.Sprintf("  %-*s   %s", width, left, right), " ")
+	}
+	instruction := s.Instruction(c)
+	if len(instruction) <= width {
+		return []string{row(instruction, s.Explanation())}
+	}
+	return lo.Compact([]string{row(instruction, ""), row("", s.Explanation())})
 }
 
 func (p Procedure) heading() string {

@@ -198,8 +198,10 @@ func (p Partition) WaitsForUnresponsive() bool {
 	return slices.ContainsFunc(p.ISR, func(broker int32) bool { return p.Snapshot.Broker(broker).Unresponsive })
 }
 
-// WritesFail reports whether acks=all writes are known to be rejected, or to wait for an unresponsive ISR member.
-func (p Partition) WritesFail() bool { return p.State() != Writable || p.WaitsForUnresponsive() }
+// WritesFail reports whether acks=all writes are known to be rejected, or to wait for an ISR member in vain.
+func (p Partition) WritesFail() bool {
+	return p.State() != Writable || p.WaitsForUnresponsive() || p.Hangs()
+}
 
 // WritesUnknown reports whether min.insync.replicas could not be read, or the leader may refuse writes and could not
 // be asked.

@@ -13,7 +13,7 @@ type Protection int
 const (
 	Unprotected Protection = iota // no replica is known to be an observer
 	Exempt                        // the same, on purpose: the topic's own observer count is 0
-	Impaired                      // it has observers, but each is unhealthy or the only in-sync replica
+	Impaired                      // it has observers, but each is unhealthy or a primary copy
 	Protected                     // it has a healthy observer
 )
 
@@ -26,7 +26,7 @@ func (p Partition) Protection() Protection {
 	for _, broker := range p.Replicas {
 		observer := p.IsObserver(broker)
 		switch {
-		case observer && p.Replica(broker).Condition.Healthy() && !p.OnlyInSync(broker):
+		case observer && p.Replica(broker).Condition.Healthy() && !p.IsPrimaryCopy(broker):
 			return Protected
 		case observer || p.roleUnknown(broker):
 			protection = Impaired
@@ -35,8 +35,29 @@ func (p Partition) Protection() Protection {
 	return protection
 }
 
-// OnlyInSync reports whether the broker is the whole ISR. Such an observer is the primary copy, and backs up nothing.
-func (p Partition) OnlyInSync(broker int32) bool { return slices.Equal(p.ISR, []int32{broker}) }
+// IsPrimaryCopy reports whether the broker is in an ISR that has only observers. Such an observer backs up nothing.
+func (p Partition) IsPrimaryCopy(broker int32) bool { return p.InISR(broker) && p.FullInSync() == 0 }
+
+// HasOneFullReplica reports whether the partition has observers, and acknowledges records that only one broker has.
+func (p Partition) HasOneFullReplica() bool { return p.MinISR() == 1 && p.HasNoSpareReplica() }
+
+// RackHoldsISR reports whether all full replicas are in one rack, and an observer is in another. Cut off from the rest
+// of the cluster, that rack goes on acknowledging writes unless it has a lease.
+func (p Partition) RackHoldsISR() bool {
+	var home string
+	for _, broker := range p.Replicas {
+		if p.IsObserver(broker) {
+			continue
+		}
+		rack := p.Snapshot.Broker(broker).Rack
+		if rack == "" || home != "" && rack != home {
+			return false
+		}
+		home = rack
+	}
+	elsewhere := func(broker int32) bool { return p.Snapshot.Broker(broker).Rack != home }
+	return slices.ContainsFunc(p.Replicas, elsewhere) && !p.AlwaysPromotes()
+}
 
 // HasNoSpareReplica reports whether the partition has observers, and exactly min.insync.replicas full replicas.
 // Restarting one of those fails writes, under automatic promotion until an observer has joined. It is false

@@ -20,6 +20,11 @@ func TestProtection(t *testing.T) {
 		{name: "an observer in the ISR", partition: "isr=1,4", want: health.Protected},
 		{name: "a lagging observer", partition: "ends=1:9,4:8", want: health.Impaired},
 		{name: "the observer is the whole ISR", partition: "isr=4", want: health.Impaired},
+		{
+			name:      "two observers are the whole ISR",
+			partition: "replicas=1,2,4,5 isr=4,5\nbroker 5 e observer",
+			want:      health.Impaired,
+		},
 		{name: "only full replicas", partition: "replicas=1,2,3", want: health.Unprotected},
 		{name: "on purpose", partition: "replicas=1,2,3\nconfig topic.orders.count=0", want: health.Exempt},
 		{name: "an unknown rack may be listed", partition: unknownRack + "\nconfig racks=d", want: health.Impaired},

@@ -3,6 +3,7 @@
 package health
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -68,6 +69,8 @@ func (p Partition) Replica(broker int32) Replica {
 		return Replica{Condition: Unknown, Cause: "no leader"}
 	case log.Diverged:
 		return Replica{Condition: Diverged, Cause: "it has records that the leader lost"}
+	case p.holdsBack(broker):
+		return Replica{Condition: Stalled, Lag: kafka.Known(log.Trail), Delay: max(log.Delay, kafka.CatchUpWindow)}
 	case p.InISR(broker):
 		lag := kafka.Value[int64]{Value: log.Trail, Known: log.End.Known && leader.End.Known}
 		return Replica{Condition: InSync, Lag: lag, Delay: log.Delay}
@@ -95,6 +98,38 @@ func (p Partition) Replica(broker int32) Replica {
 		r.Cause = CauseThrottle
 	}
 	return r
+}
+
+// holdsBack reports whether the replica is a member of the ISR that has stopped fetching, so that acks=all hangs.
+func (p Partition) holdsBack(broker int32) bool {
+	return p.Uncommitted && p.InISR(broker) && p.Log(broker).Stalled
+}
+
+// Hangs reports whether the leader accepts writes with acks=all, but waits in vain for a running member of the ISR.
+func (p Partition) Hangs() bool {
+	return p.State() == Writable && slices.ContainsFunc(p.ISR, p.holdsBack)
+}
+
+// NobodyFetches reports whether the leader is the likely cause of stalled followers: there are several, not only
+// observers, and none that runs is in another condition.
+func (p Partition) NobodyFetches() bool {
+	var stalled, full int
+	for _, broker := range p.Replicas {
+		if broker == p.Leader {
+			continue
+		}
+		switch r := p.Replica(broker); {
+		case r.Condition == Offline:
+		case r.Condition != Stalled || r.Cause != "":
+			return false
+		case p.IsObserver(broker):
+			stalled++
+		default:
+			stalled++
+			full++
+		}
+	}
+	return stalled > 1 && full > 0
 }
 
 // IsOffline reports whether the replica's broker or its log directory is offline.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -34,6 +35,9 @@ type Client struct {
 	seeds     []string
 	settings  Settings
 	lastRacks map[int32]string
+	// reached is the broker that [Client.reach] has found last, and brokerCount the number that it had to choose from.
+	reached     atomic.Pointer[int32]
+	brokerCount atomic.Int64
 }
 
 // Connect returns a client for the cluster, without dialing yet. It fails on invalid or unsupported security settings,
@@ -105,6 +109,16 @@ func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
 	return resp, nil
+}
+
+// askTwice is like [Client.Ask], but repeats a request once. Giving up on another request, as on one for a lost quorum,
+// closes the connection that the two share.
+func (c *Client) askTwice(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.Ask(ctx, broker, req)
+	if isRetriable(err) && ctx.Err() == nil {
+		return c.Ask(ctx, broker, req)
+	}
+	return resp, err
 }
 
 // isRetriable reports whether err is a network error or a retriable Kafka error. Authentication and TLS failures are

@@ -34,13 +34,14 @@ const (
 //
 // It needs DESCRIBE and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the cluster.
 func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, error) {
-	s := &Snapshot{}
-	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
+	reached, err := c.reach(ctx)
+	if err != nil {
 		return nil, err
 	}
-	features, err := c.features(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("ask the cluster for its features: %w", err)
+	features := reached.features
+	s := &Snapshot{Quorum: reached.quorum, NoController: isRetriable(reached.quorumErr)}
+	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
+		return nil, err
 	}
 	for i := range s.Topics {
 		s.Topics[i].StrictMinISR = features.strictMinISR
@@ -71,19 +72,14 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 		read("eligible leader replicas", describeTopics, func() error { return c.elr(ctx, len(topics) > 0, s) })
 	}
 	wg.Wait()
-	// These go last: a broker serves a connection in order, so a lost quorum would block the requests behind them.
+	// This goes last: a broker serves a connection in order, so a lost quorum would block the requests behind it.
 	read("controllers", describeCluster, func() error {
-		ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
-		defer cancel()
-		var err error
-		if features.kraft {
-			s.Quorum, err = c.quorum(ctx, c.viaBroker(alive, true))
-			s.NoController = err != nil && isRetriable(err)
-		}
 		if s.NoController {
 			return nil
 		}
-		return cmp.Or(err, c.reassignments(ctx, len(topics) > 0, s, c.viaBroker(alive, features.kraft)))
+		ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+		defer cancel()
+		return cmp.Or(reached.quorumErr, c.reassignments(ctx, len(topics) > 0, s, c.viaBroker(alive, features.kraft)))
 	})
 	wg.Wait()
 	slices.Sort(s.Missing)
@@ -124,12 +120,7 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		t.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := hedgedRequest(ctx, req, pick, func(r *kmsg.MetadataResponse) int16 {
-		if len(r.Brokers) == 0 { // a ZooKeeper-mode broker before its first UpdateMetadata
-			return kerr.LeaderNotAvailable.Code
-		}
-		return 0
-	})
+	resp, err := hedgedRequest(ctx, req, pick, metadataCode)
 	if err != nil {
 		return c.explainUnreachable(err)
 	}
@@ -235,11 +226,17 @@ type features struct {
 	strictMinISR bool
 }
 
-// features issues ApiVersions. Only KRaft brokers advertise DescribeQuorum.
-func (c *Client) features(ctx context.Context) (features, error) {
+// readFeatures issues ApiVersions. Only KRaft brokers advertise DescribeQuorum.
+func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) {
 	var f features
-	resp, err := hedgedRequest(ctx, kmsg.NewPtrApiVersionsRequest(), c.anyBroker,
-		func(r *kmsg.ApiVersionsResponse) int16 { return r.ErrorCode })
+	req := kmsg.NewPtrApiVersionsRequest()
+	// Brokers require both (KIP-511), and kgo adds them only to requests that it routes.
+	req.ClientSoftwareName = "observer-patch"
+	req.ClientSoftwareVersion = "unknown"
+	resp, err := req.RequestWith(ctx, broker)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
 	if err != nil {
 		return f, err
 	}
@@ -267,13 +264,11 @@ func DescribeQuorumRequest() *kmsg.DescribeQuorumRequest {
 	return req
 }
 
-func (c *Client) quorum(ctx context.Context, pick func(int) kmsg.Requestor) (*Quorum, error) {
-	resp, err := hedgedRequest(ctx, DescribeQuorumRequest(), pick, func(r *kmsg.DescribeQuorumResponse) int16 {
-		if r.ErrorCode == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
-			return r.Topics[0].Partitions[0].ErrorCode
-		}
-		return r.ErrorCode
-	})
+func readQuorum(ctx context.Context, broker kmsg.Requestor) (*Quorum, error) {
+	resp, err := DescribeQuorumRequest().RequestWith(ctx, broker)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -281,6 +276,9 @@ func (c *Client) quorum(ctx context.Context, pick func(int) kmsg.Requestor) (*Qu
 		return nil, fmt.Errorf("the response has %d topics, expected one with one partition", len(resp.Topics))
 	}
 	p := resp.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+		return nil, err
+	}
 	q := &Quorum{Leader: p.LeaderID}
 	for _, v := range p.CurrentVoters {
 		voter := Voter{ID: v.ReplicaID}

@@ -39,6 +39,9 @@ func TestSnapshotRejectsIllegalTopicName(t *testing.T) {
 	fake, c := newFakeCluster(t, 1)
 	fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
+		if allTopics := req.(*kmsg.MetadataRequest).Topics == nil; !allTopics {
+			return nil, nil, false
+		}
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
 		topic := kmsg.NewMetadataResponseTopic()
 		topic.Topic = kmsg.StringPtr("orders;reboot")
@@ -53,12 +56,13 @@ func TestSnapshotRejectsIllegalTopicName(t *testing.T) {
 // A starting ZooKeeper-mode broker serves empty metadata, which must not be taken for deleted topics.
 func TestSnapshotRetriesEmptyMetadata(t *testing.T) {
 	fake, c := newFakeCluster(t, 2)
+	answered := false
 	fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		asked := req.(*kmsg.MetadataRequest).Topics
-		if len(asked) == 0 {
-			fake.KeepControl()
+		if len(asked) == 0 || answered {
 			return nil, nil, false
 		}
+		answered = true
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
 		topic := kmsg.NewMetadataResponseTopic()
 		topic.Topic = asked[0].Topic

@@ -22,7 +22,7 @@ func hedgedRequest[Q, R any, P interface {
 	*Q
 	RequestWith(context.Context, kmsg.Requestor) (R, error)
 }](ctx context.Context, req P, pick func(n int) kmsg.Requestor, code func(R) int16) (R, error) {
-	return hedged(ctx, func(ctx context.Context, n int) (R, error) {
+	return hedged(ctx, hedgeAttempts, 1, func(ctx context.Context, n int) (R, error) {
 		attempt := *req
 		resp, err := P(&attempt).RequestWith(ctx, pick(n))
 		if err == nil {
@@ -35,30 +35,40 @@ func hedgedRequest[Q, R any, P interface {
 // noCode is for responses without a top-level error code.
 func noCode[R any](R) int16 { return 0 }
 
-// anyBroker leaves the choice to kgo, which rotates through the brokers.
-func (c *Client) anyBroker(int) kmsg.Requestor { return c.transport }
+// anyBroker first picks the broker that [Client.reach] has found, and then leaves the choice to kgo, which rotates.
+func (c *Client) anyBroker(n int) kmsg.Requestor {
+	if id := c.reached.Load(); n == 0 && id != nil {
+		return c.transport.Broker(*id)
+	}
+	return c.transport
+}
 
 // viaBroker routes requests for the active controller. In KRaft mode any broker forwards them, but kgo sticks to one,
 // so retries rotate explicitly. In ZooKeeper mode kgo locates the controller.
 func (c *Client) viaBroker(alive []int32, kraft bool) func(n int) kmsg.Requestor {
 	return func(n int) kmsg.Requestor {
-		if n == 0 || !kraft || len(alive) == 0 {
+		switch {
+		case !kraft:
 			return c.transport
+		case n == 0 || len(alive) == 0:
+			return c.anyBroker(n)
 		}
 		return c.transport.Broker(alive[n%len(alive)])
 	}
 }
 
-// hedged calls try, and starts another attempt after a retriable error or hedgeDelay, up to hedgeAttempts. It returns
-// the first success, or the first error once all attempts have failed.
-func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R, error)) (R, error) {
+// hedged calls try, and starts up to burst more attempts after a retriable error or hedgeDelay, until there were as
+// many as attempts. It returns the first success, or the first error once all attempts have failed.
+func hedged[R any](
+	ctx context.Context, attempts, burst int, try func(ctx context.Context, n int) (R, error),
+) (R, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
 		response R
 		err      error
 	}
-	results := make(chan result, hedgeAttempts)
+	results := make(chan result, attempts)
 	started := 0
 	start := func() {
 		n := started
@@ -68,6 +78,11 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 			results <- result{response: response, err: err}
 		}()
 	}
+	startMore := func() {
+		for range min(burst, attempts-started) {
+			start()
+		}
+	}
 	start()
 	tick := time.NewTicker(hedgeDelay)
 	defer tick.Stop()
@@ -76,9 +91,7 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 	for {
 		select {
 		case <-tick.C:
-			if started < hedgeAttempts {
-				start()
-			}
+			startMore()
 		case attempt := <-results:
 			if attempt.err == nil {
 				return attempt.response, nil
@@ -88,10 +101,10 @@ func hedged[R any](ctx context.Context, try func(ctx context.Context, n int) (R,
 			if failed < started {
 				continue
 			}
-			if started == hedgeAttempts || !isRetriable(attempt.err) {
+			if started == attempts || !isRetriable(attempt.err) {
 				return attempt.response, first
 			}
-			start() // another broker may succeed
+			startMore() // another broker may succeed
 		}
 	}
 }

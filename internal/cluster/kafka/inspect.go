@@ -25,8 +25,8 @@ var errChanged = errors.New("the partition changed while it was read")
 
 // Inspect is like [Client.Snapshot], but also fills [Partition.Logs], from which package health classifies replicas. It
 // queries each broker directly and in batches, and transfers no records. If a replica outside the ISR does not reach
-// its leader's offset, it takes [CatchUpWindow] longer. If a leader changes meanwhile, it starts over, at most twice.
-// It ends with [Client.ReadStates].
+// its leader's offset, it takes [CatchUpWindow] longer, and again if a high watermark does not. If a leader changes
+// meanwhile, it starts over, at most twice. It ends with [Client.ReadStates].
 //
 // It also needs READ on the topics. Failures to read a log are recorded in [Log.Problem].
 func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
@@ -128,6 +128,7 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.compareEpochs(ctx, s)
 	in.findIncomplete(ctx, s)
 	in.readTimestamps(ctx, s)
+	in.findUncommitted(ctx, s)
 }
 
 // resetLogs creates the logs to read, with a problem if they cannot be queried.
@@ -195,6 +196,59 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot) {
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return r.trusted || !differs(r) })
 		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return
+		}
+	}
+}
+
+// findUncommitted sets [Partition.Uncommitted]. Until replica.lag.time.max.ms has passed, nothing else shows that a
+// member of the ISR has stopped fetching, and acks=all hangs meanwhile.
+func (in *inspection) findUncommitted(ctx context.Context, s *Snapshot) {
+	leaders := s.replicas(func(r replica) bool {
+		// Below min.insync.replicas, the high watermark rests on purpose (KIP-966).
+		return r.leads() && !r.Empty() && len(r.partition.ISR) >= max(2, int(r.topic.MinISR.Value))
+	})
+	var followers []replica
+	for _, leader := range in.watchWatermarks(ctx, leaders) {
+		p := leader.partition
+		p.Uncommitted = true
+		for _, id := range p.ISR {
+			if !slices.ContainsFunc(p.Logs, func(l Log) bool { return l.Broker == id }) {
+				p.Logs = append(p.Logs, Log{Broker: id, trusted: true})
+			}
+		}
+		slices.SortFunc(p.Logs, func(a, b Log) int { return cmp.Compare(a.Broker, b.Broker) })
+		for i := range p.Logs {
+			r := replica{Log: &p.Logs[i], topic: leader.topic, partition: p}
+			if r.trusted && r.comparable() && !s.Broker(r.Broker).Unresponsive {
+				followers = append(followers, r)
+			}
+		}
+	}
+	in.readOffsets(ctx, followers, latestOffset, func(r replica, offset int64) {
+		target := r.leader().End.Value
+		r.End = Known(min(offset, target))
+		r.Trail = target - r.End.Value
+		r.Stalled = r.Trail > 0
+	})
+}
+
+// watchWatermarks returns the leaders whose high watermark is below their End, and does not move during CatchUpWindow.
+// One that cannot be read is left out: a new leader withholds it (KIP-207).
+func (in *inspection) watchWatermarks(ctx context.Context, leaders []replica) []replica {
+	began := time.Now()
+	for wait := firstPause; ; wait *= 2 {
+		last := time.Since(began) >= CatchUpWindow
+		record := func(r replica, offset, _ int64, err error) {
+			moved := wait > firstPause && offset != r.watermark
+			r.watermark = offset
+			if err != nil || moved {
+				r.watermark = r.End.Value
+			}
+		}
+		in.listOffsetsAs(ctx, consumerReplica, leaders, itself, always(latestOffset), record)
+		leaders = slices.DeleteFunc(leaders, func(r replica) bool { return r.watermark >= r.End.Value })
+		if len(leaders) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
+			return leaders
 		}
 	}
 }

@@ -23,10 +23,12 @@ type stubLog struct {
 	start  int
 	led    int32 // the last epoch in which the broker led, if above 0
 	// ends are successive answers for the log end offset, of which the last repeats; by default len(epochs).
-	ends     []int64
-	deposed  bool
-	fetchErr int16
-	requests atomic.Int32
+	ends []int64
+	// watermark answers consumers, if it is set.
+	watermark *stubLog
+	deposed   bool
+	fetchErr  int16
+	requests  atomic.Int32
 }
 
 // logCreated is one hour before the start of synctest's clock.
@@ -66,9 +68,12 @@ func (l *stubLog) lookUp(timestamp int64) int64 {
 	return end
 }
 
-func (l *stubLog) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (l *stubLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	l.requests.Add(1)
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
+		if req.ReplicaID == consumerReplica && l.watermark != nil {
+			return l.watermark.Request(ctx, req)
+		}
 		topic := kmsg.ListOffsetsResponseTopic{Topic: "t"}
 		for _, p := range req.Topics[0].Partitions {
 			r := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: l.lookUp(p.Timestamp)}
@@ -260,4 +265,35 @@ func TestExpiredLogDoesNotOutrankLongerOne(t *testing.T) {
 	partitions, _ := readStubs(t, 1, None, 8,
 		&stubLog{epochs: []int32{5}, start: 1, led: 7}, &stubLog{epochs: []int32{5, 5}})
 	assert.Equal(t, Known[int32](5), partitions[0].Log(0).LastEpoch)
+}
+
+func TestInspectFindsInSyncReplicasThatDoNotFetch(t *testing.T) {
+	tests := []struct {
+		name       string
+		watermarks []int64
+		minISR     int32
+		want       bool
+	}{
+		{name: "everything is committed", watermarks: []int64{5}},
+		{name: "the high watermark is behind, but moves", watermarks: []int64{2, 2, 2, 3}},
+		{name: "it rests", watermarks: []int64{3}, want: true},
+		{name: "it rests below min.insync.replicas", watermarks: []int64{3}, minISR: 4},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			logs := []*stubLog{
+				{epochs: make([]int32, 5), watermark: &stubLog{ends: test.watermarks}},
+				{epochs: make([]int32, 5)},
+				{epochs: make([]int32, 3)},
+			}
+			s := &Snapshot{Brokers: []Broker{{ID: 0, Alive: true}, {ID: 1, Alive: true}, {ID: 2, Alive: true}}}
+			partitions := []Partition{{Replicas: s.alive(), ISR: s.alive()}}
+			s.Topics = []Topic{{Name: "t", MinISR: Known(test.minISR), Partitions: partitions}}
+			in := inspection{Client: NewClient(stubBrokers{logs: logs}), skipTrusted: true}
+			synctest.Test(t, func(t *testing.T) { in.readLogs(t.Context(), s) })
+			assert.Equal(t, test.want, partitions[0].Uncommitted)
+			assert.False(t, partitions[0].Log(1).Stalled)
+			assert.Equal(t, test.want, partitions[0].Log(2).Stalled)
+		})
+	}
 }

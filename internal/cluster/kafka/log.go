@@ -20,6 +20,8 @@ type Log struct {
 	Incomplete bool
 	// trusted caches [Snapshot.trusted].
 	trusted bool
+	// watermark is the last sample of a leader's high watermark.
+	watermark int64
 	// Start is the log start offset, tiered records included. For in-sync followers, it is read with Epochs.
 	Start Value[int64]
 	// End is the log end offset. That of a fetching follower is capped at the leader's, so that the two are comparable

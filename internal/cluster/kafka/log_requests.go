@@ -17,6 +17,7 @@ import (
 // debugging ID, and Fetch serves the future replica ID past the high watermark (FetchRequest.isConsumer and
 // FetchIsolation, 3.6.2 to 4.3.1).
 const (
+	consumerReplica    int32 = -1 // gets the high watermark instead
 	debuggingReplica   int32 = -2
 	futureLocalReplica int32 = -3
 )
@@ -113,9 +114,15 @@ func always(timestamp int64) func(replica) int64 {
 func (c *Client) listOffsets(ctx context.Context, replicas []replica, to target, timestamp func(replica) int64,
 	done func(r replica, offset, timestamp int64, err error),
 ) {
+	c.listOffsetsAs(ctx, debuggingReplica, replicas, to, timestamp, done)
+}
+
+func (c *Client) listOffsetsAs(ctx context.Context, replicaID int32, replicas []replica, to target,
+	timestamp func(replica) int64, done func(r replica, offset, timestamp int64, err error),
+) {
 	send := func(broker int32, batch []replica) error {
 		req := kmsg.NewPtrListOffsetsRequest()
-		req.ReplicaID = debuggingReplica
+		req.ReplicaID = replicaID
 		req.TimeoutMillis = int32(CatchUpWindow.Milliseconds())
 		for t, run := range byTopic(batch) {
 			partitions := make([]kmsg.ListOffsetsRequestTopicPartition, len(run))

@@ -40,7 +40,8 @@ type Snapshot struct {
 	ClusterID string
 	// Quorum describes the KRaft controllers. It is nil in ZooKeeper mode, and when it is unknown.
 	Quorum *Quorum
-	// NoController reports that brokers respond but no KRaft controller does: the quorum is lost.
+	// NoController reports that brokers respond but that none of them reaches a KRaft controller: the quorum is lost, or
+	// on the other side of a network partition.
 	NoController bool
 	Observers    Observers
 	// Brokers lists the brokers that are registered or hold replicas, sorted by ID.
@@ -154,6 +155,9 @@ type Partition struct {
 	LastLeader []int32
 	// RefusedBy is [SettingMaxLag] or [SettingLease] while the leader refuses acks=all for it; see [Client.ReadStates].
 	RefusedBy Setting
+	// Uncommitted reports that the high watermark stayed below the leader's log end, without moving, for [CatchUpWindow].
+	// The members of the ISR that it waits for have [Log.Stalled]. It is a result of [Client.Inspect].
+	Uncommitted bool
 	// Logs are the results of [Client.Inspect], sorted by broker ID.
 	Logs []Log
 }

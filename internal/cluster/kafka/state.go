@@ -113,11 +113,7 @@ func (c *Client) brokerState(ctx context.Context, broker int32) BrokerState {
 		ResourceName: fmt.Sprint(broker),
 		ConfigNames:  []string{stateKey, FetchWaitKey, MetadataIdleKey, CordonedKey, logDirsKey, logDirKey},
 	}}}
-	resp, err := c.Ask(ctx, broker, req)
-	// Giving up on a lost quorum closes a connection under this request, just when leases expire.
-	if isRetriable(err) && ctx.Err() == nil {
-		resp, err = c.Ask(ctx, broker, req)
-	}
+	resp, err := c.askTwice(ctx, broker, req)
 	if err != nil {
 		return BrokerState{Problem: Reason(err, acl)}
 	}

@@ -25,6 +25,8 @@ type builder struct {
 	diverged int
 	// unresponsive counts the partitions with an unresponsive ISR member.
 	unresponsive int
+	// unfetched are the leaders of unfetchedPartitions; see [health.Partition.NobodyFetches].
+	unfetched []int32
 	// lastInSync are the clean election candidates of leaderless partitions that are offline.
 	lastInSync []int32
 	// notElected are the candidates that are online, but ineligible after an unclean shutdown.
@@ -33,12 +35,18 @@ type builder struct {
 	uncleanElection bool
 
 	// These name partitions.
-	leaderless  []string
-	reassigning []string
-	copying     []string // see [health.Partition.IsCopying]; only those that Kafka does not report as reassigning
-	maintenance []string // with observers, under observer.promotion=always
-	tooFewFull  []string // see [health.Partition.HasTooFewFullReplicas]
-	noSpare     []string // see [health.Partition.HasNoSpareReplica]
+	leaderless          []string
+	reassigning         []string
+	copying             []string // see [health.Partition.IsCopying]; only those that Kafka does not report as reassigning
+	maintenance         []string // with observers, under observer.promotion=always
+	tooFewFull          []string // see [health.Partition.HasTooFewFullReplicas]
+	noSpare             []string // see [health.Partition.HasNoSpareReplica]
+	oneFull             []string // see [health.Partition.HasOneFullReplica]; unless the topic is exempt
+	onlyObservers       []string // whose ISR has no full replica
+	unleased            []string // see [health.Partition.RackHoldsISR]
+	unfetchedPartitions []string
+
+	oneFullTopics []string
 
 	gates gates
 
@@ -126,6 +134,14 @@ func (rb *builder) countAvailability(p health.Partition) {
 		rb.BelowMinISR++
 	case health.Refused:
 		problem = "refused by " + p.RefusedBy.Key(kafka.ClusterDefault)
+	}
+	if p.Hangs() {
+		problem = "an in-sync replica does not fetch"
+		rb.Hanging++
+	}
+	if p.NobodyFetches() {
+		rb.unfetched = insert(rb.unfetched, p.Leader)
+		rb.unfetchedPartitions = append(rb.unfetchedPartitions, p.Name())
 	}
 	if i := slices.IndexFunc(p.Logs, func(l kafka.Log) bool { return l.Diverged }); i >= 0 {
 		problem = cmp.Or(problem, fmt.Sprintf("broker %d keeps records that the leader has lost", p.Logs[i].Broker))
@@ -215,6 +231,9 @@ func (rb *builder) addFault(p health.Partition, kind faultKind, lag int64) {
 	if down(kind.broker) || kind.condition == health.Unknown && down(p.Leader) {
 		return
 	}
+	if kind.condition == health.Stalled && p.NobodyFetches() {
+		return
+	}
 	i := slices.IndexFunc(rb.faults, func(f *fault) bool { return f.faultKind == kind })
 	if i < 0 {
 		i = len(rb.faults)
@@ -227,6 +246,11 @@ func (rb *builder) addFault(p health.Partition, kind faultKind, lag int64) {
 	if l := p.Log(kind.broker); l.Diverged && l.Common.Known {
 		f.records += l.End.Value - max(l.Common.Value, l.Start.Value)
 	}
+}
+
+// unreachable returns the brokers that are not fenced, but do not respond.
+func (rb *builder) unreachable() []int32 {
+	return rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive })
 }
 
 func unavailable(b kafka.Broker) bool { return !b.Alive || b.Unresponsive }

@@ -53,6 +53,13 @@ func (rb *builder) addCauses() {
 		rb.addCause("acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.",
 			textutil.JoinFirst(rb.tooFewFull))
 	}
+	if len(rb.onlyObservers) > 0 {
+		rb.addCause("Observers are the whole ISR of %s, so nothing backs them up.", textutil.JoinFirst(rb.onlyObservers))
+	}
+	if len(rb.oneFull) > 0 {
+		rb.addCause("One broker alone acknowledges the writes to %s: its failure takes an unclean election.",
+			textutil.JoinFirst(rb.oneFull))
+	}
 	if len(rb.reassigning) > 0 {
 		rb.addCause("A reassignment of %s is in progress.", textutil.JoinFirst(rb.reassigning))
 	}
@@ -110,6 +117,10 @@ func (rb *builder) addOfflineNodes() {
 	if len(offline) > 0 {
 		rb.addCause("offline: %s.", joinTruncated(offline))
 	}
+	if ids := rb.unreachable(); len(ids) > 0 && rb.s.NoController {
+		rb.addCause("%s down, or this is a network partition, and writes may continue on its other side. "+
+			"Run this command there too.", subject("Broker", ids, "is", "are"))
+	}
 	if rb.s.NoController {
 		rb.addCause("Until the quorum is restored, no leader can be elected, no broker can start, " +
 			"and no configuration can change.")
@@ -121,12 +132,14 @@ func (rb *builder) addBrokerCauses() {
 		rb.addCause("%s running, but Kafka elects no leader there: records may have been lost in a crash.",
 			subject("Broker", rb.notElected, "is", "are"))
 	}
-	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive }); len(ids) > 0 {
-		hint := " Kafka detects broker failures within seconds: run this command again."
-		if rb.s.NoController {
-			hint = ""
-		}
-		rb.addCause("%s not respond.%s", subject("Broker", ids, "does", "do"), hint)
+	if ids := rb.unreachable(); len(ids) > 0 && !rb.s.NoController {
+		rb.addCause("%s not respond. Kafka detects broker failures within seconds: run this command again. "+
+			"If this persists, it is a network partition that the controllers do not see.",
+			subject("Broker", ids, "does", "do"))
+	}
+	if len(rb.unfetched) > 0 {
+		rb.addCause("No replica fetches from %s, the %s of %s.", textutil.Brokers(rb.unfetched),
+			plural(len(rb.unfetched), "leader", "leaders"), textutil.JoinFirst(rb.unfetchedPartitions))
 	}
 	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched }); len(ids) > 0 {
 		rb.addCause("%s without the patch: %s not know which brokers are observers.",

@@ -91,7 +91,7 @@ func (l *ObserverLag) add(p health.Partition) {
 			observed = true
 			r := p.Replica(id)
 			better := !best.Lag.Known || r.Lag.Value < best.Lag.Value
-			if r.Lag.Known && !p.OnlyInSync(id) && better {
+			if r.Lag.Known && !p.IsPrimaryCopy(id) && better {
 				best = r
 			}
 		}

@@ -60,7 +60,7 @@ func (rb *builder) countProtection(p health.Partition) {
 		total.Protected++
 	case protection == health.Impaired:
 		total.Impaired++
-	case protection == health.Exempt || slices.Contains(rb.options.IgnoreTopics, p.Topic.Name):
+	case rb.exempt(p):
 		total.Exempt++
 	default:
 		total.Unprotected++
@@ -69,11 +69,26 @@ func (rb *builder) countProtection(p health.Partition) {
 	if p.HasNoSpareReplica() {
 		rb.noSpare = append(rb.noSpare, p.Name())
 	}
+	if p.HasOneFullReplica() && !rb.exempt(p) {
+		rb.oneFull = append(rb.oneFull, p.Name())
+		rb.oneFullTopics = insert(rb.oneFullTopics, p.Topic.Name)
+	}
+	if p.HasLeader() && p.IsPrimaryCopy(p.Leader) {
+		rb.onlyObservers = append(rb.onlyObservers, p.Name())
+	}
+	if !rb.s.Observers.ZooKeeper && p.Settings().Lease.Value == 0 && p.RackHoldsISR() {
+		rb.unleased = append(rb.unleased, p.Name())
+	}
 	if p.HasTooFewFullReplicas() && p.HasObserver() {
 		rb.tooFewFull = append(rb.tooFewFull, p.Name())
 	} else if p.AlwaysPromotes() && p.HasObserver() {
 		rb.maintenance = append(rb.maintenance, p.Name())
 	}
+}
+
+// exempt reports whether the partition's topic is intentionally unprotected.
+func (rb *builder) exempt(p health.Partition) bool {
+	return slices.Contains(rb.options.IgnoreTopics, p.Topic.Name) || rb.s.Observers.Exempt(p.Topic.Name)
 }
 
 // addProtection lists the steps that give every partition an observer and a spare full replica.
@@ -99,6 +114,8 @@ func (rb *builder) addProtection() {
 		rb.suggest(advice.Protect, rb.topicsToProtect(), advice.Forecast{GainObserver: rb.Protection.Unprotected})
 	case len(rb.noSpare) > 0 && rb.canAddSpare():
 		rb.suggest(advice.Protect, rb.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
+	case len(rb.oneFull) > 0: // no broker is free
+		rb.suggest(advice.SetPolicy, rb.alwaysFor(rb.oneFullTopics), advice.Forecast{Effect: advice.ObserversStayInSync})
 	}
 }
 
@@ -125,18 +142,30 @@ func (rb *builder) listsBroker(topic string) bool {
 	return slices.ContainsFunc(rb.s.Brokers, rb.s.Observers.Of(topic).List.Value.MayContain)
 }
 
-// canAddSpare reports whether a broker is available for a partition that has no spare full replica.
+// canAddSpare reports whether protect helps any partition that has no spare full replica.
 func (rb *builder) canAddSpare() bool {
 	for p := range health.Partitions(rb.s) {
-		free := func(b kafka.Broker) bool {
-			return b.Alive && !rb.s.States[b.ID].Cordoned && !p.Lists(b.ID) && !slices.Contains(p.Replicas, b.ID)
-		}
-		exempt := slices.Contains(rb.options.IgnoreTopics, p.Topic.Name) || rb.s.Observers.Exempt(p.Topic.Name)
-		if p.HasNoSpareReplica() && !exempt && slices.ContainsFunc(rb.s.Brokers, free) {
+		if p.HasNoSpareReplica() && rb.canAddSpareTo(p) {
 			return true
 		}
 	}
 	return false
+}
+
+// canAddSpareTo reports whether 'protect --all' selects the partition, and finds a broker for a full replica.
+func (rb *builder) canAddSpareTo(p health.Partition) bool {
+	free := func(b kafka.Broker) bool {
+		return b.Alive && !rb.s.States[b.ID].Cordoned && !p.Lists(b.ID) && !slices.Contains(p.Replicas, b.ID)
+	}
+	return !rb.exempt(p) && slices.ContainsFunc(rb.s.Brokers, free)
+}
+
+// alwaysFor returns the targets that keep the observers of the topics in the ISR. ZooKeeper has no overrides.
+func (rb *builder) alwaysFor(topics []string) advice.Targets {
+	if rb.s.Observers.ZooKeeper {
+		topics = nil
+	}
+	return advice.Targets{Policy: string(kafka.Always), Topics: topics}
 }
 
 // suggestObservers fills the empty observer list of the topics. They never had one, or a promotion was not undone.
@@ -148,7 +177,15 @@ func (rb *builder) suggestObservers(topics []string) {
 		rb.suggest(advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers})
 		return
 	}
-	if best, found := lo.Last(rb.observerCandidates()); found {
+	candidates := rb.observerCandidates()
+	// Such brokers are known to be meant as observers, but may hold no replica of these topics.
+	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return rb.byID[id].Observer }); len(observing) > 0 {
+		targets := rb.topicsToProtect()
+		targets.Brokers = slices.Sorted(slices.Values(observing))
+		rb.suggest(advice.Protect, targets, advice.Forecast{GainObserver: rb.Protection.Unprotected})
+		return
+	}
+	if best, found := lo.Last(candidates); found {
 		rb.suggest(advice.Demote, onBrokers(best), advice.Forecast{Condition: advice.IfMeantToObserve})
 		return
 	}

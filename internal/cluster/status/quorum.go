@@ -78,7 +78,7 @@ func (q Quorum) offline() []int32 { return q.where(func(c Controller) bool { ret
 func (q Quorum) String() string {
 	switch q.State {
 	case QuorumLost:
-		return "lost: no controller responds"
+		return "no controller responds"
 	case QuorumUnknown:
 		return "unknown"
 	case QuorumZooKeeper:
@@ -128,6 +128,14 @@ func (q Quorum) FailoverRisk() string {
 			needs, plural(n.Value+1, "one lost rack", "two lost racks"), advice.Step{Kind: advice.HelpControllers})
 	}
 	return ""
+}
+
+// suggestQuorumRecovery lists the ways back to a quorum. Nothing else can be done before that.
+func (rb *builder) suggestQuorumRecovery() {
+	rb.suggest(advice.StartControllers, advice.Targets{},
+		advice.Forecast{Condition: advice.AfterCopyingLogs, Effect: advice.RestoresQuorum})
+	rb.suggest(advice.RecoverQuorum, advice.Targets{},
+		advice.Forecast{Condition: advice.IfMajorityLost, Effect: advice.ForcesQuorum})
 }
 
 // offlineControllers returns the dedicated controllers that are offline. Combined ones are reported as brokers.

@@ -13,9 +13,7 @@ import (
 // addRecovery lists the alternative ways out of a failure, the safest first.
 func (rb *builder) addRecovery() {
 	if rb.s.NoController {
-		rb.suggest(advice.StartControllers, advice.Targets{},
-			advice.Forecast{Condition: advice.AfterCopyingLogs, Effect: advice.RestoresQuorum})
-		rb.suggest(advice.HelpControllers, advice.Targets{}, advice.Forecast{Effect: advice.ExplainsQuorumRecovery})
+		rb.suggestQuorumRecovery()
 		return
 	}
 	if rb.rejecting() == 0 {

@@ -16,6 +16,34 @@ func (rb *builder) addRepairs() {
 	rb.repairReplicas()
 }
 
+// repairLeaders covers the leaders from which nobody fetches. Restarting their followers would not help.
+func (rb *builder) repairLeaders() {
+	if rb.s.NoController {
+		return
+	}
+	suspects := rb.unfetched
+	// An unresponsive leader that has shrunk an ISR may still reach the controller, which then does not replace it.
+	for p := range health.Partitions(rb.s) {
+		if rb.s.Broker(p.Leader).Unresponsive && len(p.ISR) == 1 && slices.ContainsFunc(p.Replicas, rb.responds) {
+			suspects = sortedUnion(suspects, []int32{p.Leader})
+		}
+	}
+	if len(suspects) > 0 {
+		rb.suggest(advice.CheckServerLog, onBrokers(suspects...), advice.Forecast{Effect: advice.ExplainsUnfetched})
+	}
+	for _, id := range rb.unfetched {
+		if rb.byID[id].Leaderless == 0 && !rb.quorumNeeds(id) {
+			rb.suggest(advice.RestartBrokers, onBrokers(id), advice.Forecast{
+				Condition:   advice.IfStillStalled,
+				Effect:      advice.MovesLeadership,
+				WritesPause: rb.byID[id].Stops,
+			})
+		}
+	}
+}
+
+func (rb *builder) responds(id int32) bool { return !unavailable(rb.s.Broker(id)) }
+
 func (rb *builder) startOfflineNodes() {
 	if offline := rb.s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive }); len(offline) > 0 {
 		effect := advice.HasNoReplicas

@@ -34,6 +34,8 @@ type Report struct {
 	Leaderless int `json:"leaderless"`
 	// Refused counts the others whose leader refuses acks=all because of an observer setting.
 	Refused Refusals `json:"refused"`
+	// Hanging counts the others whose writes wait for an in-sync replica that has stopped fetching.
+	Hanging int `json:"hanging"`
 	// Writable counts the partitions that are known to accept writes with acks=all.
 	Writable int `json:"writable"`
 	// SurvivesRackLoss reports that the cluster is healthy, and that all writes continue after any one rack is lost.
@@ -47,7 +49,8 @@ type Report struct {
 	// Advice has alternatives, the safest first, while writes fail or the quorum is lost, else at most one procedure.
 	Advice []advice.Procedure `json:"advice"`
 	DoNot  []string           `json:"doNot"`
-	// Risks are weaknesses of the topology or configuration. They do not affect the verdict.
+	// Risks are weaknesses of the topology or configuration. They do not affect the verdict, and 'status' prints them
+	// only with -v.
 	Risks []string `json:"risks"`
 	// Unknown describes what could not be read, and why.
 	Unknown   []string         `json:"unknown"`
@@ -126,9 +129,13 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	rb.addCauses()
 	fixes := rb.checkConfig()
 	rb.Verdict, rb.Headline = rb.verdict()
-	if rb.Verdict == Failing {
+	rb.repairLeaders()
+	switch {
+	case rb.Hanging > 0 && rb.rejecting()+rb.diverged == 0 && !s.NoController:
+		rb.addRepairs()
+	case rb.Verdict == Failing:
 		rb.addRecovery()
-	} else {
+	default:
 		rb.addRepairs()
 		rb.addProtection()
 		rb.steps = append(rb.steps, fixes...)

@@ -22,20 +22,22 @@ type RestartCheck struct {
 	Blockers []string `json:"blockers"`
 	// Risks are costs of the restart that no amount of waiting avoids.
 	Risks []string `json:"risks"`
+	// Remedies remove the blockers that waiting does not.
+	Remedies []advice.Step `json:"remedies"`
 }
 
 // CanRestart is the gate of a rolling restart: without the broker or controller, every partition must keep its leader
 // and min.insync.replicas, a bounded RPO an observer, and the quorum must hold; and all other nodes must have
-// recovered. The snapshot must come from [kafka.Client.Inspect]. An unknown node is an
-// [errkind.Invalid] error.
-func CanRestart(s *kafka.Snapshot, node int32) (*RestartCheck, error) {
-	rb := newBuilder(s, Options{})
+// recovered. The snapshot must come from [kafka.Client.Inspect]. An unknown node is an [errkind.Invalid] error.
+// An intentionally unprotected topic does not block if it has too few replicas to survive any restart.
+func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error) {
+	rb := newBuilder(s, o)
 	voter := slices.ContainsFunc(rb.Quorum.Controllers, func(c Controller) bool { return c.ID == node })
 	if rb.byID[node] == nil && !voter && !s.NoController {
 		return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", node,
 			textutil.Brokers(slices.Sorted(maps.Keys(rb.byID))))
 	}
-	c := &RestartCheck{Node: node, Blockers: []string{}, Risks: []string{}}
+	c := &RestartCheck{Node: node, Blockers: []string{}, Risks: []string{}, Remedies: []advice.Step{}}
 	for _, missing := range s.Missing {
 		c.block("unknown: %s", missing)
 	}
@@ -54,7 +56,7 @@ func CanRestart(s *kafka.Snapshot, node int32) (*RestartCheck, error) {
 	}
 	c.checkOtherNodes(rb)
 	if s.Broker(node).Alive {
-		c.checkPartitions(s)
+		c.checkPartitions(rb)
 	}
 	c.Safe = len(c.Blockers) == 0
 	return c, nil
@@ -75,6 +77,9 @@ func (c *RestartCheck) checkOtherNodes(rb *builder) {
 	if down := rb.Quorum.where(func(v Controller) bool { return v.ID != c.Node && !v.Alive }); len(down) > 0 {
 		c.block("%s offline.", subject("Controller", down, "is", "are"))
 	}
+	if len(rb.unfetched) > 0 && !slices.Equal(rb.unfetched, []int32{c.Node}) {
+		c.block("No replica fetches from %s.", textutil.Brokers(rb.unfetched))
+	}
 	for _, f := range rb.faults {
 		unrecovered := f.broker != c.Node && !f.adding
 		if unrecovered || f.condition == health.Diverged {
@@ -85,10 +90,10 @@ func (c *RestartCheck) checkOtherNodes(rb *builder) {
 
 // checkPartitions does not count on automatic promotion, because writes fail until an observer has joined, nor on
 // an observer that may leave the ISR before the node stops.
-func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
+func (c *RestartCheck) checkPartitions(rb *builder) {
 	blocked := map[string][]string{} // by the format of the message
-	var unprotected []string
-	for p := range health.Partitions(s) {
+	var unprotected, sacrificed []string
+	for p := range health.Partitions(rb.s) {
 		if !slices.Contains(p.Replicas, c.Node) {
 			continue
 		}
@@ -98,19 +103,24 @@ func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
 		}
 		var format string
 		isr := p.LastingISR()
+		tooFewReplicas := len(p.Replicas) <= p.MinISR()
 		switch {
+		case tooFewReplicas && rb.exempt(p):
+			sacrificed = append(sacrificed, p.Name())
+			continue
 		case !p.HasLeader():
 			format = "There is no leader for %s."
 		case p.BoundRestsOn(c.Node):
 			format = "Writes would fail on %s: no other observer satisfies observer.max.lag.ms. Add one, or lift the " +
-				"bound meanwhile with " + operate.LiftMaxLag(p).String() + "."
+				"bound meanwhile with " + c.remedy(operate.LiftMaxLag(p)) + "."
 		case !slices.Contains(isr, c.Node) || len(isr) > p.MinISR():
 			continue
+		case tooFewReplicas:
+			format = "Writes would fail on %s: no replica is spare. Add one, or accept that with --ignore-topic."
+		case p.HasNoSpareReplica():
+			format = "Writes would fail on %s: there is no spare full replica. " + c.remedyNoSpare(rb, p)
 		case len(p.ISR) == 1:
 			format = "It is the only in-sync replica of %s."
-		case p.HasNoSpareReplica():
-			format = "Writes would fail on %s: there is no spare full replica. " +
-				advice.Step{Kind: advice.Protect}.String() + " adds one."
 		default:
 			format = "Writes would fail on %s: the ISR would be below min.insync.replicas."
 		}
@@ -119,8 +129,34 @@ func (c *RestartCheck) checkPartitions(s *kafka.Snapshot) {
 	for _, format := range slices.Sorted(maps.Keys(blocked)) {
 		c.block(format, textutil.JoinFirst(blocked[format]))
 	}
+	if len(sacrificed) > 0 {
+		c.Risks = append(c.Risks, fmt.Sprintf("Writes stop on %s until it is back: intentionally unprotected, "+
+			"and without a spare replica.", textutil.JoinFirst(sacrificed)))
+	}
 	if len(unprotected) > 0 {
 		c.Risks = append(c.Risks,
 			fmt.Sprintf("It is the only observer of %s: protection pauses until it is back.", textutil.JoinFirst(unprotected)))
 	}
+}
+
+// remedyNoSpare returns the sentence that says how the partition gets through a restart.
+func (c *RestartCheck) remedyNoSpare(rb *builder, p health.Partition) string {
+	if rb.canAddSpareTo(p) {
+		return c.remedy(advice.Step{Kind: advice.Protect, Targets: rb.topicsToProtect()}) + " adds one."
+	}
+	var overriding []string
+	if rb.s.Observers.Sets(p.Topic.Name, kafka.SettingPromotion) {
+		overriding = []string{p.Topic.Name}
+	}
+	always := advice.Step{Kind: advice.SetPolicy, Targets: rb.alwaysFor(overriding)}
+	return "Keep the observers in the ISR with " + c.remedy(always) + ", and set the policy back afterwards."
+}
+
+// remedy records a step once, and returns it in quotes.
+func (c *RestartCheck) remedy(step advice.Step) string {
+	text := step.String()
+	if !slices.ContainsFunc(c.Remedies, func(other advice.Step) bool { return other.String() == text }) {
+		c.Remedies = append(c.Remedies, step)
+	}
+	return text
 }

@@ -53,7 +53,18 @@ func TestCanRestart(t *testing.T) {
 		{name: "it has not joined yet", node: 1, change: "min=1 isr=1,2 ends=1:9,3:9,4:9", blocker: "has not joined"},
 		{name: "two plus one", node: 1, change: "replicas=1,2,4 isr=1,2\nauto-promotion", blocker: "no spare full replica"},
 		{name: "two plus one, promoted", node: 1, change: "replicas=1,2,5 isr=1,2,5 ends=1:9\nbroker 5 e"},
-		{name: "a single replica", node: 1, change: "replicas=1 isr=1", blocker: "only in-sync replica"},
+		{name: "a single replica", node: 1, change: "replicas=1 isr=1", blocker: "--ignore-topic"},
+		{name: "the last in-sync replica", node: 1, change: "min=1 isr=1", blocker: "only in-sync replica"},
+		{name: "a single replica, exempt", node: 1, change: "replicas=1 isr=1\nconfig topic.orders.count=0"},
+		{name: "a single replica, ignored", node: 1, change: "\nignored-0 replicas=1"},
+		{name: "two of two replicas, ignored", node: 1, change: "\nignored-0 replicas=1,2"},
+		{name: "an ignored topic that can recover", node: 1, change: "\nignored-0 replicas=1,2,3 isr=1,2", blocker: "below"},
+		{
+			name:    "nobody fetches from another leader",
+			node:    2,
+			change:  "min=1 isr=1 ends=1:9,2:5,3:5,4:5 stalled=2,3,4",
+			blocker: "No replica fetches from broker 1",
+		},
 		{
 			name:    "the last healthy observer",
 			node:    4,
@@ -67,7 +78,8 @@ func TestCanRestart(t *testing.T) {
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
 			const healthy = "controllers 101 102 103\norders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,4:9 "
-			check, err := status.CanRestart(kafkatest.Snapshot(t, brokers+healthy+c.change), c.node)
+			check, err := status.CanRestart(kafkatest.Snapshot(t, brokers+healthy+c.change), c.node,
+				status.Options{IgnoreTopics: []string{"ignored"}})
 			require.NoError(t, err)
 			assert.Equal(t, c.blocker == "", check.Safe, check.Blockers)
 			assert.Contains(t, strings.Join(check.Blockers, "\n"), c.blocker)

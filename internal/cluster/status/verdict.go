@@ -8,6 +8,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
 )
 
 // Availability summarizes in one line which partitions accept writes.
@@ -23,7 +24,7 @@ func (r *Report) Availability() string {
 }
 
 // Uncertain counts the partitions that are known neither to accept writes nor to reject them.
-func (r *Report) Uncertain() int { return r.Partitions - r.Writable - r.rejecting() }
+func (r *Report) Uncertain() int { return r.Partitions - r.Writable - r.rejecting() - r.Hanging }
 
 func (rb *builder) survivesRackLoss() bool {
 	harmless := func(r RackImpact) bool { return r.Stops == 0 && r.LosesQuorum == kafka.Known(false) }
@@ -75,8 +76,11 @@ func (rb *builder) failure() string {
 	switch {
 	case len(outages) > 0:
 		return failing + strings.Join(outages, ", ")
-	case rb.s.NoController && rb.unresponsive > 0:
-		return "NO CONTROLLER   writes fail on " + partitions(rb.unresponsive)
+	case rb.Hanging > 0:
+		return fmt.Sprintf("WRITES ARE HANGING   %s %s for in-sync replicas that do not fetch",
+			fraction(rb.Hanging, rb.Partitions), plural(rb.Hanging, "waits", "wait"))
+	case rb.s.NoController && len(rb.unreachable()) > 0:
+		return fmt.Sprintf("CANNOT REACH   any controller, or %s", textutil.Brokers(rb.unreachable()))
 	case rb.s.NoController:
 		return "NO CONTROLLER   writes work until the next broker fails"
 	case rb.diverged > 0:
@@ -110,6 +114,8 @@ func (rb *builder) degradation() string {
 		return "no observer keeps up with observer.max.lag.ms"
 	case rb.misconfigured:
 		return "part of the observer configuration has no effect"
+	case len(rb.oneFull) > 0:
+		return partitions(len(rb.oneFull)) + plural(len(rb.oneFull), " has", " have") + " only one full replica"
 	case unprotected > 0:
 		return fraction(unprotected, rb.Partitions) + plural(unprotected, " has", " have") + " no observer"
 	}

@@ -28,7 +28,8 @@ func (rb *builder) addRisks() {
 	}
 	if len(rb.noSpare) > 0 {
 		protect := advice.Step{Kind: advice.Protect}
-		fix := fmt.Sprintf("Add a broker, then run %s.", protect)
+		fix := fmt.Sprintf("Add a broker and run %s, or use %s during maintenance.", protect,
+			advice.Step{Kind: advice.SetPolicy, Targets: rb.alwaysFor(nil)})
 		if rb.canAddSpare() {
 			fix = fmt.Sprintf("%s adds one.", protect)
 		}
@@ -37,6 +38,11 @@ func (rb *builder) addRisks() {
 	if len(rb.gates.oneObserver) > 0 {
 		rb.addRisk("Restarting an observer stops writes on %s: no other one satisfies observer.max.lag.ms.",
 			textutil.JoinFirst(rb.gates.oneObserver))
+	}
+	if len(rb.unleased) > 0 {
+		rb.addRisk("One rack holds the whole ISR of %s, and would go on acknowledging writes if it were cut off. "+
+			"A lease stops it, so that a failover needs no fencing by hand: 'observer-patch auto --lease 9s'.",
+			textutil.JoinFirst(rb.unleased))
 	}
 	rb.addTopicRisks()
 }

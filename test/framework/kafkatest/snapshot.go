@@ -34,7 +34,7 @@ import (
 // By default min is 2, isr equals replicas, and the leader is the first ISR member; leader=none means no leader. Each
 // element of ends is BROKER:OFFSET or BROKER:OFFSET/EPOCH. Further keys of a partition are stalled=BROKERS,
 // offline=BROKERS (a failed log directory), delay=DURATION (of the logs that are behind), leader-throttled=LIST,
-// refused=SETTING and strict=true (Kafka 3.6).
+// refused=SETTING, uncommitted=true and strict=true (Kafka 3.6).
 func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 	t.Helper()
 	s := &kafka.Snapshot{ClusterID: "test", States: map[int32]kafka.BrokerState{}}
@@ -128,15 +128,16 @@ func partition(t testing.TB, s *kafka.Snapshot, words []string) {
 	dash := strings.LastIndex(words[0], "-")
 	require.Positive(t, dash, "expected TOPIC-NUMBER, found %s", words[0])
 	p := kafka.Partition{
-		ID:         ids(t, words[0][dash+1:])[0],
-		Replicas:   ids(t, values["replicas"]),
-		Adding:     ids(t, values["adding"]),
-		Removing:   ids(t, values["removing"]),
-		ELR:        ids(t, values["elr"]),
-		LastLeader: ids(t, values["last"]),
-		Offline:    ids(t, values["offline"]),
-		Leader:     kafka.None,
-		RefusedBy:  kafka.Setting(values["refused"]),
+		ID:          ids(t, words[0][dash+1:])[0],
+		Replicas:    ids(t, values["replicas"]),
+		Adding:      ids(t, values["adding"]),
+		Removing:    ids(t, values["removing"]),
+		ELR:         ids(t, values["elr"]),
+		LastLeader:  ids(t, values["last"]),
+		Offline:     ids(t, values["offline"]),
+		Leader:      kafka.None,
+		RefusedBy:   kafka.Setting(values["refused"]),
+		Uncommitted: values["uncommitted"] == "true",
 	}
 	p.ISR = p.Replicas
 	if isr, found := values["isr"]; found {

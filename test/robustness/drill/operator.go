@@ -108,7 +108,7 @@ func (d *drill) possible(s advice.Step) bool {
 	case startsNodes(s):
 		return len(d.inReach(d.nodesOf(s))) > 0
 	}
-	return s.Kind != advice.HelpControllers // controllers never lose their disks
+	return s.Kind != advice.RecoverQuorum // controllers never lose their disks
 }
 
 func (d *drill) inReach(ids []int32) []int32 { return lo.Without(ids, d.stranded...) }
