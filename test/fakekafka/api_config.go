@@ -39,9 +39,10 @@ func (c *Cluster) configLayers(to route, kind kmsg.ConfigResourceType, name stri
 	if !to.sharded && int32(id) != to.broker {
 		return nil, kerr.InvalidRequest
 	}
-	if !c.isBroker(int32(id)) || !c.broker(int32(id)).serving {
+	if c.dial(int32(id)) != nil {
 		return nil, kerr.BrokerNotAvailable
 	}
+	defaults.values = c.viewOf(int32(id)).defaults
 	return []configLayer{
 		{kmsg.ConfigSourceDynamicBrokerConfig, c.broker(int32(id)).configs},
 		defaults,
@@ -106,12 +107,18 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 	if selected {
 		add("generation", "3")
 	}
-	for p := range c.partitions() {
-		if bytes := b.saved[p]; bytes > 0 && !c.dirFailed(p, b.id) {
-			add(fmt.Sprintf("saved.%x.%.120s-%d", p.topic.id, p.topic.name, p.index), strconv.Itoa(bytes))
+	for _, f := range b.savedFiles() {
+		if !slices.Contains(b.failedDirs, f.dir) {
+			add("saved."+f.name, strconv.Itoa(len(f.content())))
 		}
-		if p.Leader == b.id && c.refusal(p) != "" {
-			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), c.refusal(p))
+	}
+	view := c.viewOf(b.id)
+	for p := range view.partitions() {
+		if p.Leader == b.id && view.refusal(p) != "" {
+			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), view.refusal(p))
+		}
+		if remaining, known := view.remainingLease(p, b.id); known {
+			add(fmt.Sprintf("lease.%s-%d", p.topic.name, p.index), fmt.Sprint(remaining.Milliseconds()))
 		}
 	}
 	return entries
@@ -193,6 +200,8 @@ func validConfig(r kmsg.IncrementalAlterConfigsRequestResource, key, value strin
 		return throttledReplicas.MatchString(value)
 	case r.ResourceType == kmsg.ConfigResourceTypeTopic:
 		return known
+	case strings.HasPrefix(key, "observer.note."):
+		return r.ResourceName == ""
 	case strings.HasPrefix(key, "observer."):
 		return r.ResourceName == "" && observerSetting.MatchString(key+"="+value)
 	}

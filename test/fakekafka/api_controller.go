@@ -11,13 +11,13 @@ import (
 const detectionTime = time.Minute
 
 func (c *Cluster) describeQuorum() kmsg.Response {
-	p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: none}
+	p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: c.activeController()}
 	for _, id := range c.spec.Controllers {
 		fetched := time.Now()
 		if n := c.nodes[id]; !n.running {
 			fetched = n.stoppedAt.Add(-detectionTime)
-		} else if p.LeaderID == none {
-			p.LeaderID = id
+		} else if n.stale != nil {
+			fetched = n.stale.frozenAt.Add(-detectionTime)
 		}
 		p.CurrentVoters = append(p.CurrentVoters, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
 			ReplicaID:             id,

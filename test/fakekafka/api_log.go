@@ -2,7 +2,6 @@ package fakekafka
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,16 +19,20 @@ const (
 	earliestLocalTimestamp = -4
 )
 
+// readCommitted is an isolation level.
+const readCommitted = 1
+
 // localLog is Partition.getLocalLog.
 func (c *Cluster) localLog(to route, p *partition, currentEpoch int32, leaderOnly bool) (*log, *kerr.Error) {
 	if p == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	if to.sharded {
-		to.broker = p.Leader
-		if !c.online(p, p.Leader) {
-			return nil, kerr.LeaderNotAvailable
+		leader, err := c.leaderFor(to, p.name())
+		if err != nil {
+			return nil, err
 		}
+		return leader.view.localLog(route{broker: leader.Leader}, leader.partition, currentEpoch, leaderOnly)
 	}
 	switch {
 	case !slices.Contains(p.Replicas, to.broker):
@@ -62,7 +65,7 @@ func (c *Cluster) listOffsets(to route, req *kmsg.ListOffsetsRequest) kmsg.Respo
 			switch {
 			case err != nil:
 			case q.Timestamp == latestTimestamp && req.ReplicaID == none:
-				out.Offset = l.highWatermark
+				out.Offset = l.visibleEnd(req.IsolationLevel == readCommitted)
 				out.LeaderEpoch = p.LeaderEpoch
 			case q.Timestamp == latestTimestamp:
 				out.Offset = l.end
@@ -116,7 +119,7 @@ func (c *Cluster) offsetForLeaderEpoch(to route, req *kmsg.OffsetForLeaderEpochR
 	return resp
 }
 
-// fetch never waits, and has neither sessions nor read_committed isolation.
+// fetch never waits, and has no sessions.
 func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 	resp := kmsg.NewPtrFetchResponse()
 	toLogEnd := req.ReplicaID == futureLocalReplica || req.ReplicaState.ID == futureLocalReplica
@@ -138,11 +141,17 @@ func (c *Cluster) fetch(broker int32, req *kmsg.FetchRequest) kmsg.Response {
 				continue
 			}
 			out.HighWatermark = l.highWatermark
-			out.LastStableOffset = l.highWatermark
+			out.LastStableOffset = l.lastStableOffset()
 			out.LogStartOffset = l.start
 			if out.DivergingEpoch.Epoch == none {
 				limit := min(int(q.PartitionMaxBytes), int(req.MaxBytes)-sent)
-				out.RecordBatches = l.read(q.FetchOffset, limit, toLogEnd, sent == 0)
+				end := l.visibleEnd(req.IsolationLevel == readCommitted)
+				if toLogEnd {
+					end = l.end
+				} else if req.IsolationLevel == readCommitted {
+					out.AbortedTransactions = l.abortedSince(q.FetchOffset)
+				}
+				out.RecordBatches = l.read(q.FetchOffset, end, limit, sent == 0)
 				sent += len(out.RecordBatches)
 			}
 		}
@@ -168,14 +177,13 @@ func (l *log) validateFetch(q kmsg.FetchRequestTopicPartition, out *kmsg.FetchRe
 
 // read returns up to limit bytes, which can end within a batch. A first batch above the limit is returned whole if
 // atLeastOne is set, and omitted otherwise (KIP-74).
-func (l *log) read(offset int64, limit int, toLogEnd, atLeastOne bool) (data []byte) {
+func (l *log) read(offset, end int64, limit int, atLeastOne bool) (data []byte) {
 	for i, b := range l.from(offset) {
 		if i == 0 && atLeastOne {
 			limit = max(limit, len(b.raw))
 		}
 		full := len(data) >= limit || i == 0 && len(b.raw) > limit
-		visible := toLogEnd || b.end <= l.highWatermark
-		if full || !visible {
+		if full || b.end > end {
 			break
 		}
 		data = append(data, b.raw[:min(len(b.raw), limit-len(data))]...)
@@ -193,7 +201,7 @@ func (c *Cluster) describeLogDirs(broker int32, req *kmsg.DescribeLogDirsRequest
 		requested[t.Topic] = t.Partitions
 	}
 	for i := range c.spec.LogDirs {
-		dir := kmsg.DescribeLogDirsResponseDir{Dir: fmt.Sprint("/data/", i), TotalBytes: diskBytes, UsableBytes: diskBytes}
+		dir := kmsg.DescribeLogDirsResponseDir{Dir: c.broker(broker).logDir(i), TotalBytes: diskBytes, UsableBytes: diskBytes}
 		if slices.Contains(c.broker(broker).failedDirs, i) {
 			dir.ErrorCode = kerr.KafkaStorageError.Code
 			dir.TotalBytes = none

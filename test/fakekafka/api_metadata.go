@@ -56,7 +56,7 @@ func (c *Cluster) metadata(to route, req *kmsg.MetadataRequest) kmsg.Response {
 	resp.ClusterID = new(clusterID)
 	resp.ControllerID = to.broker
 	for _, b := range c.brokers {
-		if !b.fenced {
+		if !c.fenced[b.id] {
 			resp.Brokers = append(resp.Brokers,
 				kmsg.MetadataResponseBroker{NodeID: b.id, Host: host, Port: b.port, Rack: b.nullableRack()})
 		}
@@ -93,7 +93,7 @@ func (c *Cluster) topicMetadata(name string) kmsg.MetadataResponseTopic {
 		Topic:      &name,
 		TopicID:    t.id,
 		Partitions: make([]kmsg.MetadataResponseTopicPartition, len(t.partitions)),
-		IsInternal: slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state"}, name),
+		IsInternal: slices.Contains([]string{OffsetsTopic, TransactionsTopic, "__share_group_state"}, name),
 	}
 	for i, p := range t.partitions {
 		out.Partitions[i] = kmsg.MetadataResponseTopicPartition{
@@ -120,13 +120,13 @@ func (c *Cluster) describeCluster(to route, req *kmsg.DescribeClusterRequest) km
 	resp.ClusterID = clusterID
 	resp.ControllerID = to.broker
 	for _, b := range c.brokers {
-		if !b.fenced || req.IncludeFencedBrokers && !b.unregistered && c.spec.Release >= "4.0" {
+		if !c.fenced[b.id] || req.IncludeFencedBrokers && !b.unregistered && c.spec.Release >= "4.0" {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{
 				NodeID:   b.id,
 				Host:     host,
 				Port:     b.port,
 				Rack:     b.nullableRack(),
-				IsFenced: b.fenced,
+				IsFenced: c.fenced[b.id],
 			})
 		}
 	}

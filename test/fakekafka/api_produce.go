@@ -2,6 +2,7 @@ package fakekafka
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -11,8 +12,19 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// leaderEpochAt is the position of the leader epoch in a batch. Like the base offset, it is outside the checksum.
-const leaderEpochAt = 12
+// Positions in a batch. The checksum covers everything from the attributes on.
+const (
+	lengthAt      = 8
+	leaderEpochAt = 12
+	checksumAt    = 17
+	attributesAt  = 21
+)
+
+// Attributes of a batch.
+const (
+	transactionalBit = 0x10
+	controlBit       = 0x20
+)
 
 // produce accepts transactional and control batches without a coordinator, so that tests can build any log.
 func (c *Cluster) produce(broker int32, req *kmsg.ProduceRequest) kmsg.Response {
@@ -37,12 +49,49 @@ func (c *Cluster) produce(broker int32, req *kmsg.ProduceRequest) kmsg.Response 
 	return resp
 }
 
-func (c *Cluster) write(p *partition, records ...segment.Record) error {
-	if !c.online(p, p.Leader) {
-		return kerr.LeaderNotAvailable
+func (c *Cluster) write(near int32, name TopicPartition, records ...segment.Record) *kerr.Error {
+	leader, err := c.leaderNear(near, name)
+	if err != nil {
+		return err
 	}
-	_, err := c.appendAsLeader(p, segment.Encode(time.Now(), records...), slices.Clone(records), true)
-	return kerr.ErrorForCode(code(err))
+	return leader.append(plainBatch(time.Now().UnixMilli()), records...)
+}
+
+// plainBatch is the header of a batch without a producer id.
+func plainBatch(timestamp int64) kmsg.RecordBatch {
+	return kmsg.RecordBatch{ProducerID: none, ProducerEpoch: none, FirstSequence: none, MaxTimestamp: timestamp}
+}
+
+// append writes one batch with acks=all.
+func (l leader) append(header kmsg.RecordBatch, records ...segment.Record) *kerr.Error {
+	raw := encodeBatch(header, records)
+	if header.Attributes&controlBit != 0 {
+		records = nil
+	}
+	_, err := l.view.appendAsLeader(l.partition, raw, slices.Clone(records), true)
+	return err
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// encodeBatch completes a header with uncompressed records.
+func encodeBatch(header kmsg.RecordBatch, records []segment.Record) []byte {
+	header.Magic = 2
+	header.FirstTimestamp = header.MaxTimestamp
+	header.NumRecords = int32(len(records))
+	header.LastOffsetDelta = header.NumRecords - 1
+	for i, r := range records {
+		record := kmsg.Record{OffsetDelta: int32(i), Value: []byte(r.Value)}
+		if r.Key != "" {
+			record.Key = []byte(r.Key)
+		}
+		body := record.AppendTo(make([]byte, 0, 64))[1:] // without the length, which is still 0
+		header.Records = append(binary.AppendVarint(header.Records, int64(len(body))), body...)
+	}
+	raw := header.AppendTo(make([]byte, 0, 64+len(header.Records)))
+	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-leaderEpochAt))
+	binary.BigEndian.PutUint32(raw[checksumAt:], crc32.Checksum(raw[attributesAt:], castagnoli))
+	return raw
 }
 
 // appendAsLeader appends exactly one batch, replicates it and returns its base offset.
@@ -56,7 +105,11 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 	if !oneBatch || !numberedFromZero {
 		return none, kerr.InvalidRecord
 	}
-	if all && (c.underMinISR(p) || c.refusal(p) != "") {
+	refusal := c.refusal(p)
+	if refusal == maxLagKey && p.topic.name == OffsetsTopic && c.spec.Release >= "4.0" {
+		refusal = "" // this coordinator appends with acks=1, and then waits for the high watermark
+	}
+	if all && (c.underMinISR(p) || refusal != "") {
 		return none, kerr.NotEnoughReplicas
 	}
 	l := p.logs[p.Leader]
@@ -68,14 +121,16 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 		binary.BigEndian.PutUint64(raw, uint64(l.end))
 		binary.BigEndian.PutUint32(raw[leaderEpochAt:], uint32(p.LeaderEpoch))
 		b = &batch{
-			base:      l.end,
-			end:       l.end + int64(header.NumRecords),
-			epoch:     p.LeaderEpoch,
-			timestamp: header.MaxTimestamp,
-			producer:  header.ProducerID,
-			sequence:  header.FirstSequence,
-			records:   records,
-			raw:       raw,
+			base:          l.end,
+			end:           l.end + int64(header.NumRecords),
+			epoch:         p.LeaderEpoch,
+			timestamp:     header.MaxTimestamp,
+			producer:      producer{producerID: header.ProducerID, producerEpoch: header.ProducerEpoch},
+			transactional: header.Attributes&transactionalBit != 0,
+			marker:        decodeMarker(&header),
+			sequence:      header.FirstSequence,
+			records:       records,
+			raw:           raw,
 		}
 		l.append(b)
 		c.replicate(p)
@@ -96,7 +151,13 @@ func (l *log) findDuplicate(header *kmsg.RecordBatch) (*batch, *kerr.Error) {
 	}
 	seen := 0
 	for _, b := range slices.Backward(l.batches) {
-		if b.producer != header.ProducerID || b.sequence == none {
+		if b.producerID != header.ProducerID {
+			continue
+		}
+		if b.producerEpoch > header.ProducerEpoch {
+			return nil, kerr.InvalidProducerEpoch
+		}
+		if b.producerEpoch < header.ProducerEpoch || b.sequence == none {
 			continue
 		}
 		count := int32(b.end - b.base)

@@ -11,9 +11,13 @@
 //	client := kafka.NewClient(c)
 //
 // The model is deterministic and has no background activity: when a method or request returns, sessions have expired,
-// metadata has propagated and followers have caught up, unless they are paused or throttled; observer.max.lag.ms and
-// observer.lease.ms have run out. Only throttles, timestamps and the hold after a promotion read the clock, so it works
-// with testing/synctest. Methods panic on an unknown node, topic or partition.
+// metadata has propagated and followers have caught up, unless they are paused, throttled or cut off;
+// observer.max.lag.ms has run out. Only throttles, timestamps, transaction timeouts, the hold after a promotion and the
+// lease of a leader that is cut off read the clock, so it works with testing/synctest. Methods panic on an unknown
+// node, topic or partition.
+//
+// [Cluster.Isolate] and [Cluster.Cut] partition the network. [Consumer] and [Producer] are applications, whose
+// coordinators keep their state in [OffsetsTopic] and [TransactionsTopic]. [Cluster.Mount] makes saved files real.
 package fakekafka
 
 import (
@@ -53,22 +57,51 @@ type Spec struct {
 }
 
 // Cluster is a simulated cluster. It implements kafka.Transport and is safe for concurrent use.
+//
+// Internally, a Cluster is the world as one version of the metadata describes it. The one that [New] returns has the
+// controllers' version, and a node that is cut off from them has a copy; see [Cluster.viewOf].
 type Cluster struct {
+	*world
+	image
+}
+
+// world is what exists once, whatever the metadata says.
+type world struct {
 	mu       sync.Mutex
 	spec     Spec
 	versions *kversion.Versions
+	current  *Cluster
 	nodes    map[int32]*node
-	brokers  []*node  // by id
-	topics   []*topic // by name
-	topicIDs map[[16]byte]*topic
-	defaults map[string]string
+	brokers  []*node // by id
+	cuts     map[link]bool
+	quorate  bool // there was a quorum after the last change
 
 	hook        Hook
+	bootstrap   int32
 	requests    int
 	written     int
 	producers   int64
+	members     int
+	timestamp   int64     // the last one that was handed out, in milliseconds
 	throttledAt time.Time // when a replica last had to wait for its quota; zero if none does
 	holdEnds    time.Time // when the first hold of an observer ends; zero if there is none
+
+	changed     bool      // something has happened since the transaction coordinators last ran
+	nextTimeout time.Time // when the first transaction times out; zero if none is open
+	deliveries  map[decision]*delivery
+}
+
+// image is a version of the metadata.
+type image struct {
+	topics   []*topic // by name
+	topicIDs map[[16]byte]*topic
+	defaults map[string]string
+	fenced   map[int32]bool
+
+	// frozenAt is when the controllers wrote the last record of a copy.
+	frozenAt time.Time
+	// rival marks the copy of a site that still has the old quorum, after another one was recovered.
+	rival bool
 }
 
 // node is a broker, a controller or both.
@@ -79,14 +112,16 @@ type node struct {
 	configs map[string]string
 
 	unregistered bool
-	// saved has the bytes of saved records, by partition.
-	saved map[*partition]int
+	saved        []savedFile
+	mountedAt    string
+	// stale is the metadata of a node that has lost contact with the controllers, or nil.
+	stale *Cluster
 
 	running    bool
 	serving    bool // the running process has registered, which needs a quorum
-	fenced     bool
 	crashed    bool // the last shutdown was unclean
 	paused     bool
+	pausedOn   []string // topics
 	stoppedAt  time.Time
 	failedDirs []int
 	quotas     map[string]time.Time // by rate key and value: the time up to which the quota is spent
@@ -123,6 +158,9 @@ type partition struct {
 	held      []int32
 	heldBy    int32
 	heldUntil time.Time
+
+	// silentSince is when the first observer stopped fetching from a leader that is cut off.
+	silentSince time.Time
 }
 
 // New returns a running cluster without topics. The static min.insync.replicas is 2.
@@ -133,12 +171,17 @@ func New(spec Spec) *Cluster {
 		spec.Controllers = []int32{101, 102, 103}
 	}
 	c := &Cluster{
-		spec:     spec,
-		versions: releases()[spec.Release],
-		nodes:    map[int32]*node{},
-		topicIDs: map[[16]byte]*topic{},
-		defaults: map[string]string{},
+		world: &world{
+			spec:       spec,
+			versions:   releases()[spec.Release],
+			nodes:      map[int32]*node{},
+			cuts:       map[link]bool{},
+			quorate:    true,
+			deliveries: map[decision]*delivery{},
+		},
+		image: image{topicIDs: map[[16]byte]*topic{}, defaults: map[string]string{}, fenced: map[int32]bool{}},
 	}
+	c.current = c
 	for _, id := range spec.Controllers {
 		c.nodes[id] = &node{id: id, running: true}
 	}
@@ -150,7 +193,6 @@ func New(spec Spec) *Cluster {
 			running: true,
 			serving: true,
 			configs: map[string]string{},
-			saved:   map[*partition]int{},
 			quotas:  map[string]time.Time{},
 		}
 		c.nodes[b.id] = b
@@ -174,7 +216,7 @@ func (c *Cluster) CreateAssigned(name string, assignments ...[]int32) {
 	c.topicIDs[t.id] = t
 	c.resolveSettings(t)
 	for i, replicas := range assignments {
-		unfenced := lo.Filter(replicas, func(id int32, _ int) bool { return !c.broker(id).fenced })
+		unfenced := lo.Filter(replicas, func(id int32, _ int) bool { return !c.fenced[id] })
 		isr := t.excludeListed(unfenced)
 		p := &partition{
 			Partition: Partition{Replicas: slices.Clone(replicas), ISR: isr, Leader: isr[0], LastKnownLeader: none},
@@ -189,8 +231,13 @@ func (c *Cluster) CreateAssigned(name string, assignments ...[]int32) {
 
 // Produce writes one batch with acks=all. The error is a [kerr.Error].
 func (c *Cluster) Produce(topic string, partition int32, records ...segment.Record) error {
+	return c.ProduceNear(Anywhere, topic, partition, records...)
+}
+
+// ProduceNear is [Cluster.Produce] for a producer that has the metadata of a broker, and reaches what that reaches.
+func (c *Cluster) ProduceNear(broker int32, topic string, partition int32, records ...segment.Record) error {
 	defer c.lock()()
-	return c.write(c.partition(topic, partition), records...)
+	return asError(c.write(broker, TopicPartition{Topic: topic, Partition: partition}, records...))
 }
 
 // Write produces n single-record batches with unique keys and values to each partition of a topic, and returns the
@@ -201,7 +248,7 @@ func (c *Cluster) Write(topic string, n int) (acknowledged []segment.Record) {
 		for range n {
 			c.written++
 			r := segment.Record{Key: fmt.Sprint("key-", c.written), Value: fmt.Sprint("value-", c.written)}
-			if c.write(p, r) == nil {
+			if c.write(Anywhere, p.name(), r) == nil {
 				acknowledged = append(acknowledged, r)
 			}
 		}
@@ -229,14 +276,35 @@ func (c *Cluster) Records(topic string, partition, broker int32) []segment.Recor
 	return records
 }
 
-// lock acquires the mutex, lets throttles and holds use the time that has passed, and returns the unlock function.
+// lock acquires the mutex, lets throttles, holds and transactions use the time that has passed, and returns the unlock
+// function.
 func (c *Cluster) lock() (unlock func()) {
 	c.mu.Lock()
 	passed := func(t time.Time) bool { return !t.IsZero() && time.Now().After(t) }
-	if passed(c.throttledAt) || passed(c.holdEnds) {
+	if passed(c.throttledAt) || passed(c.holdEnds) || passed(c.nextTimeout) {
 		c.replicateAll()
+		c.coordinateTransactions()
 	}
-	return c.mu.Unlock
+	return func() {
+		defer c.mu.Unlock()
+		c.coordinateTransactions()
+	}
+}
+
+// now returns the time in milliseconds. No two calls return the same, even if the clock stands still.
+func (w *world) now() int64 {
+	w.timestamp = max(w.timestamp+1, time.Now().UnixMilli())
+	return w.timestamp
+}
+
+// TopicPartition names a partition.
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
+
+func (p *partition) name() TopicPartition {
+	return TopicPartition{Topic: p.topic.name, Partition: p.index}
 }
 
 func (c *Cluster) broker(id int32) *node { return c.brokers[id-1] }

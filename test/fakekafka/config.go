@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/samber/lo"
 )
@@ -14,6 +15,8 @@ const (
 	minISRKey  = "min.insync.replicas"
 	uncleanKey = "unclean.leader.election.enable"
 	cleanupKey = "cleanup.policy"
+	leaseKey   = "observer.lease.ms"
+	maxLagKey  = "observer.max.lag.ms"
 )
 
 // topicDefaults has every topic configuration that the model accepts.
@@ -87,8 +90,8 @@ type settings struct {
 	configured bool // there is an observer list, possibly empty
 	byRack     bool
 	promotion  string
-	bounded    bool // observer.max.lag.ms
-	leased     bool // observer.lease.ms
+	bounded    bool          // observer.max.lag.ms
+	lease      time.Duration // negative if there is none
 	minISR     int
 	unclean    bool
 	compact    bool
@@ -121,7 +124,8 @@ func (c *Cluster) resolveSettings(t *topic) {
 	}
 	t.promotion = setting("promotion", "none")
 	t.bounded = setting("max.lag.ms", "-1") != "-1"
-	t.leased = setting("lease.ms", "-1") != "-1"
+	leaseMs, _ := strconv.Atoi(setting("lease.ms", "-1"))
+	t.lease = time.Duration(leaseMs) * time.Millisecond
 	t.byRack = false
 	t.listed = c.spec.ObserverFile
 	t.configured = c.spec.ObserverFile != nil

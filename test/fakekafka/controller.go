@@ -7,22 +7,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func (c *Cluster) hasQuorum() bool {
-	running := lo.CountBy(c.spec.Controllers, func(id int32) bool { return c.nodes[id].running })
-	return 2*running > len(c.spec.Controllers)
+// hasQuorum reports whether this metadata can change.
+func (c *Cluster) hasQuorum() bool { return c == c.current && c.activeController() != none }
+
+// activeController returns the first running voter that a majority can fetch from, or none.
+func (w *world) activeController() int32 {
+	for _, leader := range w.spec.Controllers {
+		follows := func(id int32) bool { return w.nodes[id].running && w.reaches(id, leader) && w.reaches(leader, id) }
+		if w.nodes[leader].running && 2*lo.CountBy(w.spec.Controllers, follows) > len(w.spec.Controllers) {
+			return leader
+		}
+	}
+	return none
 }
 
 // reconcile expires sessions and registers started brokers. Without a quorum the metadata is frozen.
 func (c *Cluster) reconcile() {
-	if c.hasQuorum() {
+	c.freezeDisconnected()
+	c.quorate = c.hasQuorum()
+	if c.quorate {
+		c.thawConnected()
 		for _, b := range c.brokers {
-			if !b.serving && !b.fenced {
+			if (!b.serving || b.stale != nil) && !c.fenced[b.id] {
 				c.fence(b)
 			}
 		}
 		for _, b := range c.brokers {
-			if b.running && !b.serving {
+			switch {
+			case !b.running || b.stale != nil:
+			case !b.serving:
 				c.register(b)
+			case c.fenced[b.id]:
+				c.unfence(b)
 			}
 		}
 	}
@@ -30,7 +46,7 @@ func (c *Cluster) reconcile() {
 }
 
 func (c *Cluster) fence(b *node) {
-	b.fenced = true
+	c.fenced[b.id] = true
 	for p := range c.partitions() {
 		c.removeFromISR(p, b.id)
 	}
@@ -45,7 +61,6 @@ func (c *Cluster) removeFromISR(p *partition, broker int32) {
 // register is ReplicationControlManager.handleBrokerShutdown, followed by handleBrokerUnfenced.
 func (c *Cluster) register(b *node) {
 	b.serving = true
-	b.fenced = false
 	if b.unregistered {
 		b.unregistered = false
 		c.applyConfigs()
@@ -53,11 +68,22 @@ func (c *Cluster) register(b *node) {
 	for p := range c.partitions() {
 		if l := p.logs[b.id]; l != nil {
 			l.stoppedIn = none
-			l.caughtUp = false
+			l.renewedLease = 0
 			l.truncate(l.end) // LogLoader drops the epochs without records
 		}
 		if b.crashed {
 			p.ELR = lo.Without(p.ELR, b.id)
+		}
+	}
+	c.unfence(b)
+}
+
+func (c *Cluster) unfence(b *node) {
+	c.fenced[b.id] = false
+	for p := range c.partitions() {
+		if l := p.logs[b.id]; l != nil {
+			l.missedElection = true
+			l.caughtUp = false
 		}
 		if p.Leader == none {
 			c.alterISR(p, p.ISR)
@@ -172,7 +198,7 @@ func (c *Cluster) chooseLeader(p *partition, next Partition, kind election) (lea
 
 // acceptable is LeaderAcceptor: the controller considers the replica online.
 func (c *Cluster) acceptable(p *partition, broker int32) bool {
-	return !c.broker(broker).fenced && !c.dirFailed(p, broker)
+	return !c.fenced[broker] && !c.dirFailed(p, broker)
 }
 
 // elect is ReplicationControlManager.electLeader.
@@ -200,7 +226,7 @@ func (c *Cluster) elect(p *partition, kind election) *kerr.Error {
 // [kerr.Error].
 func (c *Cluster) Reassign(topic string, partition int32, replicas ...int32) error {
 	defer c.lock()()
-	return kerr.ErrorForCode(code(c.reassign(c.partition(topic, partition), replicas)))
+	return asError(c.reassign(c.partition(topic, partition), replicas))
 }
 
 // reassign is ReplicationControlManager.changePartitionReassignment. Like upstream, it keeps the adding or removing

@@ -9,7 +9,7 @@ import (
 func (c *Cluster) Stop(ids ...int32) {
 	defer c.lock()()
 	for _, id := range ids {
-		if n := c.nodes[id]; n.serving && c.hasQuorum() {
+		if n := c.nodes[id]; n.serving && n.stale == nil && c.hasQuorum() {
 			c.fence(n) // a controlled shutdown precedes that of the node's own controller
 		}
 		c.nodes[id].halt(false)
@@ -23,6 +23,7 @@ func (c *Cluster) Kill(ids ...int32) {
 	for _, id := range ids {
 		c.nodes[id].halt(true)
 	}
+	c.freezeDisconnected() // another controller may have taken over
 	for _, id := range ids {
 		if c.isBroker(id) && c.hasQuorum() {
 			c.fence(c.broker(id))
@@ -48,6 +49,7 @@ func (c *Cluster) Start(ids ...int32) {
 		if n := c.nodes[id]; !n.running {
 			n.running = true
 			n.paused = false
+			n.pausedOn = nil
 			n.failedDirs = nil
 			c.reconcile()
 		}
@@ -64,13 +66,21 @@ func (c *Cluster) Unregister(broker int32) {
 // Pause stops the fetchers of brokers until [Cluster.Resume] or a restart. The brokers keep serving requests.
 func (c *Cluster) Pause(brokers ...int32) { c.setPaused(brokers, true) }
 
-// Resume undoes [Cluster.Pause].
+// PauseTopics is [Cluster.Pause] for some topics, so that a broker lags on them and is current on the others.
+func (c *Cluster) PauseTopics(broker int32, topics ...string) {
+	defer c.lock()()
+	c.broker(broker).pausedOn = append(c.broker(broker).pausedOn, topics...)
+	c.replicateAll()
+}
+
+// Resume undoes [Cluster.Pause] and [Cluster.PauseTopics].
 func (c *Cluster) Resume(brokers ...int32) { c.setPaused(brokers, false) }
 
 func (c *Cluster) setPaused(brokers []int32, paused bool) {
 	defer c.lock()()
 	for _, id := range brokers {
 		c.broker(id).paused = paused
+		c.broker(id).pausedOn = nil
 	}
 	c.replicateAll()
 }
@@ -100,7 +110,7 @@ func (c *Cluster) ReplaceDisk(brokers ...int32) {
 	defer c.lock()()
 	for _, id := range brokers {
 		c.broker(id).crashed = true // the clean shutdown marker is gone as well
-		clear(c.broker(id).saved)
+		c.broker(id).deleteSaved()
 		for p := range c.partitions() {
 			p.logs[id] = nil
 		}
@@ -138,7 +148,7 @@ func (c *Cluster) eachOnlineLog(topic string, change func(*log)) {
 	defer c.lock()()
 	for _, p := range c.topic(topic).partitions {
 		for _, id := range p.Replicas {
-			if c.online(p, id) {
+			if c.online(p, id) && p.logs[id] != nil {
 				change(p.logs[id])
 			}
 		}

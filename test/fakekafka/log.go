@@ -3,6 +3,7 @@ package fakekafka
 import (
 	"slices"
 	"sort"
+	"time"
 
 	"observer-patch/test/framework/segment"
 )
@@ -13,10 +14,25 @@ type batch struct {
 	end       int64 // exclusive
 	epoch     int32
 	timestamp int64
-	producer  int64
-	sequence  int32
-	records   []segment.Record
-	raw       []byte
+	producer
+	sequence int32
+	// transactional is set on the records of a transaction, and on its marker.
+	transactional bool
+	marker        *marker
+	records       []segment.Record
+	raw           []byte
+}
+
+// producer is an incarnation of an idempotent producer. Its id is none for any other.
+type producer struct {
+	producerID    int64
+	producerEpoch int16
+}
+
+// marker is the content of a control batch that ends a transaction.
+type marker struct {
+	commit           bool
+	coordinatorEpoch int32
 }
 
 type epochEntry struct {
@@ -31,15 +47,23 @@ type log struct {
 	start         int64
 	end           int64
 	highWatermark int64
+	transactional bool // it has had such a batch
 
 	stoppedIn int32 // the leader epoch in which the truncation guard stopped the fetcher, or none
 	caughtUp  bool  // the last fetch reached the leader's log end
+	// missedElection is set unless the replica has seen every leader since its last fetch take over cleanly.
+	missedElection bool
+	// renewedLease is the lease that the last fetch of an observer has renewed, or not positive.
+	renewedLease time.Duration
+	// leaderlessSince is zero while the replica knows of a leader.
+	leaderlessSince time.Time
 }
 
 func (l *log) append(b *batch) {
 	l.assignEpoch(b.epoch, b.base)
 	l.batches = append(l.batches, b)
 	l.end = b.end
+	l.transactional = l.transactional || b.transactional
 }
 
 // from returns the batches that end after offset.
@@ -104,20 +128,24 @@ func (l *log) advanceStart(offset int64) {
 	}
 }
 
-// compact removes the batches whose keys all recur in later committed batches.
+// compact removes the batches whose keys all recur in later committed batches. It leaves transactions alone.
 func (l *log) compact() {
 	latest := map[string]int64{}
-	uncommitted := len(l.from(l.highWatermark))
-	for _, b := range l.batches[:len(l.batches)-uncommitted] {
+	for _, b := range l.below(l.highWatermark) {
 		for _, r := range b.records {
-			latest[r.Key] = b.base
+			if !b.transactional {
+				latest[r.Key] = b.base
+			}
 		}
 	}
 	l.batches = slices.DeleteFunc(l.batches, func(b *batch) bool {
-		return len(b.records) > 0 &&
+		return len(b.records) > 0 && !b.transactional &&
 			!slices.ContainsFunc(b.records, func(r segment.Record) bool { return latest[r.Key] <= b.base })
 	})
 }
+
+// below returns the batches that end at or before offset.
+func (l *log) below(offset int64) []*batch { return l.batches[:len(l.batches)-len(l.from(offset))] }
 
 func (l *log) size() (bytes int64) {
 	for _, b := range l.batches {

@@ -1,6 +1,7 @@
 package fakekafka
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -11,8 +12,10 @@ import (
 func (c *Cluster) replicateAll() {
 	c.throttledAt = time.Time{}
 	c.holdEnds = time.Time{}
-	for p := range c.partitions() {
-		c.replicate(p)
+	for _, view := range c.views() {
+		for p := range view.partitions() {
+			view.replicate(p)
+		}
 	}
 }
 
@@ -23,18 +26,24 @@ func (c *Cluster) online(p *partition, broker int32) bool {
 
 // replicate runs the leader and the followers of a partition until nothing changes.
 func (c *Cluster) replicate(p *partition) {
+	c.changed = true
 	for {
-		c.applyAssignment(p)
-		if !c.online(p, p.Leader) {
+		c.applyMetadata(p)
+		if !c.online(p, p.Leader) || c.viewOf(p.Leader) != c {
 			return
 		}
 		leader := p.logs[p.Leader]
 		leader.assignEpoch(p.LeaderEpoch, leader.end)
 		observers, promoteBelow := c.roles(p)
 		for _, id := range p.Replicas {
-			if l := p.logs[id]; l != nil {
+			if l := p.logs[id]; l != nil && c.agrees(p, id) {
 				l.caughtUp = id == p.Leader || c.follow(p, id, slices.Contains(observers, id))
 			}
+		}
+		if c == c.current || !c.hasSilentObserver(p) {
+			p.silentSince = time.Time{}
+		} else if p.silentSince.IsZero() {
+			p.silentSince = time.Now()
 		}
 		c.advanceHighWatermark(p)
 		before := p.Partition
@@ -47,17 +56,33 @@ func (c *Cluster) replicate(p *partition) {
 	}
 }
 
-// applyAssignment creates and deletes logs. An offline broker does so when it returns.
-func (c *Cluster) applyAssignment(p *partition) {
+// applyMetadata creates and deletes logs. An offline broker does so when it returns.
+func (c *Cluster) applyMetadata(p *partition) {
 	for _, b := range c.brokers {
 		switch {
-		case !c.online(p, b.id):
+		case !c.online(p, b.id) || c.viewOf(b.id) != c:
 		case !slices.Contains(p.Replicas, b.id):
 			p.logs[b.id] = nil
 		case p.logs[b.id] == nil:
 			p.logs[b.id] = &log{stoppedIn: none}
+		case p.Leader != none:
+			p.logs[b.id].leaderlessSince = time.Time{}
+		default:
+			l := p.logs[b.id]
+			l.missedElection = true
+			l.leaderlessSince = cmp.Or(l.leaderlessSince, time.Now())
 		}
 	}
+}
+
+// agrees reports whether a broker's metadata has the same leader, in the same epoch.
+func (c *Cluster) agrees(p *partition, broker int32) bool {
+	view := c.viewOf(broker)
+	if view == c {
+		return true
+	}
+	known := view.partition(p.topic.name, p.index)
+	return known != nil && known.Leader == p.Leader && known.LeaderEpoch == p.LeaderEpoch
 }
 
 // roles returns the observers (rule 3), and the ISR size below which they join (rule 5).
@@ -102,7 +127,7 @@ func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) 
 	fullInISR := lo.Without(p.ISR, observers...)
 	standingIn := len(fullInISR) < promoteBelow
 	for _, id := range p.Replicas {
-		if slices.Contains(p.ISR, id) || !c.online(p, id) || !p.logs[id].caughtUp {
+		if slices.Contains(p.ISR, id) || c.fenced[id] || !c.online(p, id) || p.logs[id] == nil || !p.logs[id].caughtUp {
 			continue
 		}
 		observer := slices.Contains(observers, id)
@@ -149,19 +174,46 @@ func (c *Cluster) holds(p *partition, observers []int32) bool {
 
 // refusal returns the setting for which the leader refuses acks=all (ObserverWriteGate), or "".
 func (c *Cluster) refusal(p *partition) string {
-	if !p.topic.leased && !p.topic.bounded {
+	if c.leaseExpired(p) {
+		return leaseKey
+	}
+	if !p.topic.bounded {
 		return ""
 	}
 	observers, _ := c.roles(p)
-	silent := func(id int32) bool { return id != p.Leader && !c.fetching(p, id) }
-	caughtUp := func(id int32) bool { return !silent(id) && p.logs[id] != nil && p.logs[id].caughtUp }
-	switch {
-	case p.topic.leased && !c.hasQuorum() && slices.ContainsFunc(observers, silent):
-		return "observer.lease.ms"
-	case p.topic.bounded && len(observers) > 0 && !slices.ContainsFunc(observers, caughtUp):
-		return "observer.max.lag.ms"
+	caughtUp := func(id int32) bool { return id == p.Leader || c.fetching(p, id) && p.logs[id].caughtUp }
+	if len(observers) > 0 && !slices.ContainsFunc(observers, caughtUp) {
+		return maxLagKey
 	}
 	return ""
+}
+
+// leaseExpired is rule 22. The lease of a leader that is cut off takes its time; without a quorum it ends at once.
+func (c *Cluster) leaseExpired(p *partition) bool {
+	switch {
+	case p.topic.lease < 0 || c.rival || c.hasQuorum() || !c.hasSilentObserver(p):
+		return false
+	case c.frozenAt.IsZero():
+		return true
+	}
+	return min(time.Since(c.frozenAt), time.Since(p.silentSince)) >= p.topic.lease
+}
+
+// fetcherShutdown is the time in which a follower may send one more fetch to a leader that is gone.
+const fetcherShutdown = 500 * time.Millisecond
+
+// remainingLease is ObserverFollower.remainingLeaseMs.
+func (c *Cluster) remainingLease(p *partition, broker int32) (remaining time.Duration, known bool) {
+	l := p.logs[broker]
+	if p.Leader != none || !c.online(p, broker) || l == nil || l.renewedLease <= 0 || p.topic.lease < 0 {
+		return 0, false
+	}
+	return max(0, fetcherShutdown+max(l.renewedLease, p.topic.lease)-time.Since(l.leaderlessSince)), true
+}
+
+func (c *Cluster) hasSilentObserver(p *partition) bool {
+	observers, _ := c.roles(p)
+	return slices.ContainsFunc(observers, func(id int32) bool { return id != p.Leader && !c.fetching(p, id) })
 }
 
 func (p *partition) lags(broker int32) bool {
@@ -176,7 +228,8 @@ func (c *Cluster) underMinISR(p *partition) bool {
 
 func (c *Cluster) advanceHighWatermark(p *partition) {
 	leader := p.logs[p.Leader]
-	if !slices.ContainsFunc(p.ISR, p.lags) && (!c.underMinISR(p) || c.spec.Release < "3.7") {
+	awaited := func(id int32) bool { return p.lags(id) || !c.agrees(p, id) }
+	if !slices.ContainsFunc(p.ISR, awaited) && (!c.underMinISR(p) || c.spec.Release < "3.7") && !c.leaseExpired(p) {
 		leader.highWatermark = leader.end
 	}
 	for _, id := range p.Replicas {
@@ -189,7 +242,12 @@ func (c *Cluster) advanceHighWatermark(p *partition) {
 }
 
 func (c *Cluster) fetching(p *partition, broker int32) bool {
-	return c.online(p, broker) && !c.broker(broker).paused && p.logs[broker].stoppedIn != p.LeaderEpoch
+	b := c.broker(broker)
+	l := p.logs[broker]
+	if !c.online(p, broker) || l == nil || b.paused || slices.Contains(b.pausedOn, p.topic.name) {
+		return false
+	}
+	return l.stoppedIn != p.LeaderEpoch && c.reaches(broker, p.Leader) && c.agrees(p, broker)
 }
 
 // follow is ReplicaFetcherThread, with the truncation guard (rule 14). It reports whether the replica has caught up.
@@ -199,6 +257,8 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	}
 	l := p.logs[broker]
 	leader := p.logs[p.Leader]
+	defer func() { l.renewedLease = lo.Ternary(observer, p.topic.lease, 0) }()
+	_, recovering := c.viewOf(broker).defaults["observer.note.recovery.0"]
 	for {
 		if l.end < leader.start {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}
@@ -210,13 +270,17 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 		_, epochEnd := leader.epochEnd(l.latestEpoch())
 		committed := offset < l.highWatermark && len(l.batches) > 0
 		compacted := p.topic.compact && epochEnd >= l.highWatermark
+		routine := !l.missedElection && !p.topic.unclean
+		if p.topic.configured && (committed || (observer || recovering) && !routine) {
+			c.save(p, broker, offset)
+		}
 		if observer && committed && !compacted && !p.topic.unclean {
 			l.stoppedIn = p.LeaderEpoch
-			c.broker(broker).saved[p] = lo.SumBy(l.from(offset), func(b *batch) int { return len(b.raw) })
 			return false
 		}
 		l.truncate(offset)
 	}
+	l.missedElection = false
 	for _, b := range leader.from(l.end) {
 		if !l.caughtUp && !c.spendQuota(p, broker, len(b.raw)) {
 			c.throttledAt = time.Now()

@@ -50,7 +50,7 @@ func (c *Cluster) serveConnection(ctx context.Context, broker int32, conn net.Co
 		if err != nil {
 			return
 		}
-		resp, err := c.Broker(broker).Request(ctx, req)
+		resp, err := requestor{cluster: c, broker: broker, connected: true}.Request(ctx, req)
 		if err != nil {
 			return
 		}

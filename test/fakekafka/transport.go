@@ -29,18 +29,56 @@ func (c *Cluster) Intercept(hook Hook) {
 func Mutates(req kmsg.Request) bool {
 	return slices.Contains([]kmsg.Key{
 		kmsg.IncrementalAlterConfigs, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.Produce,
+		kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers,
 	}, kmsg.Key(req.Key()))
 }
 
-// Request routes a request as kgo does: offset queries to the leaders, broker configurations to their broker, and
-// everything else, Fetch and Produce included, to any broker. Without a quorum, requests for the controller fail at
-// once with [os.ErrDeadlineExceeded].
+// Request routes a request as kgo does: offset queries and markers to the leaders, group requests to their
+// coordinators, broker configurations to their broker, and everything else, Fetch and Produce included, to any broker;
+// see [Cluster.SetBootstrap]. Requests for a controller or broker that is out of reach fail at once with
+// [os.ErrDeadlineExceeded].
 func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return c.Broker(AnyBroker).Request(ctx, req)
 }
 
-// Broker returns a requestor for one broker. While that is down, requests fail with [syscall.ECONNREFUSED].
-func (c *Cluster) Broker(id int32) kmsg.Requestor { return requestor{c, id} }
+// Broker returns a requestor for one broker. While that is down, requests fail with [syscall.ECONNREFUSED]. So
+// they do while the metadata omits it, because a client then has no address.
+func (c *Cluster) Broker(id int32) kmsg.Requestor { return requestor{cluster: c, broker: id} }
+
+// SetBootstrap selects the broker that serves requests for any broker, if the [Tool] reaches it. The default, and
+// the choice for [AnyBroker], is the first one in contact with the controllers, and failing that the first one.
+func (c *Cluster) SetBootstrap(broker int32) {
+	defer c.lock()()
+	c.bootstrap = broker
+}
+
+// anyBroker returns the broker from which the tool has its metadata, or none.
+func (c *Cluster) anyBroker() int32 {
+	chosen := int32(none)
+	for _, b := range c.brokers {
+		switch {
+		case !b.serving || !c.reaches(Tool, b.id):
+		case b.id == c.bootstrap:
+			return b.id
+		case chosen == none, b.stale == nil && c.broker(chosen).stale != nil:
+			chosen = b.id
+		}
+	}
+	return chosen
+}
+
+// dial returns the error with which a request of the tool for a broker fails.
+func (c *Cluster) dial(broker int32) error {
+	switch {
+	case !c.reaches(Tool, broker):
+		return fmt.Errorf("unable to dial: %w", os.ErrDeadlineExceeded)
+	case !c.isBroker(broker) || !c.broker(broker).serving:
+		return errRefused
+	}
+	return nil
+}
+
+var errRefused = fmt.Errorf("unable to dial: %w", syscall.ECONNREFUSED)
 
 // Close does nothing, so that successive clients can share a cluster.
 func (c *Cluster) Close() {}
@@ -48,6 +86,8 @@ func (c *Cluster) Close() {}
 type requestor struct {
 	cluster *Cluster
 	broker  int32
+	// connected is set if the client has the address of the broker.
+	connected bool
 }
 
 // route is the broker that serves a request. If sharded is set, each entry goes to the broker responsible for it.
@@ -72,18 +112,22 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return nil, err
 	}
 	defer c.lock()()
-	i := slices.IndexFunc(c.brokers, func(b *node) bool {
-		return b.serving && (r.broker == AnyBroker || r.broker == b.id)
-	})
-	if i < 0 {
-		return nil, fmt.Errorf("unable to dial: %w", syscall.ECONNREFUSED)
+	to := route{broker: r.broker, sharded: r.broker == AnyBroker}
+	if to.sharded {
+		to.broker = c.anyBroker()
 	}
-	if slices.Contains(forwarded, kmsg.Key(req.Key())) && !c.hasQuorum() {
+	if err := c.dial(to.broker); err != nil {
+		return nil, err
+	}
+	if !r.connected && !to.sharded && c.viewOf(c.anyBroker()).fenced[to.broker] {
+		return nil, errRefused
+	}
+	view := c.viewOf(to.broker)
+	if slices.Contains(forwarded, kmsg.Key(req.Key())) && !view.hasQuorum() {
 		return nil, os.ErrDeadlineExceeded
 	}
 	if version, ok := c.versions.LookupMaxKeyVersion(req.Key()); ok {
-		to := route{broker: c.brokers[i].id, sharded: r.broker == AnyBroker}
-		if resp := c.serve(to, req); resp != nil {
+		if resp := view.serve(to, req); resp != nil {
 			resp.SetVersion(version)
 			return resp, nil
 		}
@@ -132,9 +176,36 @@ func (c *Cluster) serve(to route, req kmsg.Request) kmsg.Response {
 		return &kmsg.InitProducerIDResponse{ProducerID: c.producers}
 	case *kmsg.ProduceRequest:
 		return c.produce(to.broker, req)
+	case *kmsg.DescribeProducersRequest:
+		return c.describeProducers(to, req)
+	case *kmsg.WriteTxnMarkersRequest:
+		return c.writeTxnMarkers(to, req)
+	}
+	return c.serveGroups(to, req)
+}
+
+func (c *Cluster) serveGroups(to route, req kmsg.Request) kmsg.Response {
+	switch req := req.(type) {
+	case *kmsg.FindCoordinatorRequest:
+		return c.findCoordinator(req)
+	case *kmsg.ListGroupsRequest:
+		return c.listGroups(to, req)
+	case *kmsg.DescribeGroupsRequest:
+		return c.describeGroups(to, req)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		return c.consumerGroupDescribe(to, req)
+	case *kmsg.LeaveGroupRequest:
+		return c.leaveGroup(to, req)
+	case *kmsg.OffsetFetchRequest:
+		return c.offsetFetch(to, req)
+	case *kmsg.OffsetCommitRequest:
+		return c.offsetCommit(to, req)
 	}
 	return nil
 }
+
+// asError avoids an interface that holds a nil pointer.
+func asError(err *kerr.Error) error { return kerr.ErrorForCode(code(err)) }
 
 func code(err *kerr.Error) int16 {
 	if err == nil {

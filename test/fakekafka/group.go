@@ -1,0 +1,163 @@
+package fakekafka
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/framework/segment"
+)
+
+// The key versions in [OffsetsTopic].
+const (
+	offsetKey = 1
+	groupKey  = 2
+)
+
+// The model stores a group of the consumer protocol (KIP-848) like a classic one, and knows it by its assignor.
+const (
+	classicAssignor = "range"
+	serverAssignor  = "uniform"
+)
+
+// position is the next offset to consume, and the leader epoch of the record before it, or none.
+type position struct {
+	offset int64
+	epoch  int32
+}
+
+type group struct {
+	kmsg.GroupMetadataValue
+	name    string
+	offsets map[TopicPartition]kmsg.OffsetCommitValue
+	// pending are the partitions with an offset in an open transaction.
+	pending []TopicPartition
+}
+
+func (g *group) isClassic() bool { return g.Protocol == nil || *g.Protocol != serverAssignor }
+
+func (g *group) state() string {
+	if len(g.Members) == 0 {
+		return "Empty"
+	}
+	return "Stable"
+}
+
+func (g *group) hasMember(id string) bool {
+	return slices.ContainsFunc(g.Members, func(m kmsg.GroupMetadataValueMember) bool { return m.MemberID == id })
+}
+
+// groups is what a group coordinator loads, by name.
+func (l leader) groups() map[string]*group {
+	loaded := map[string]*group{}
+	named := func(name string) *group {
+		if loaded[name] == nil {
+			loaded[name] = &group{name: name, offsets: map[TopicPartition]kmsg.OffsetCommitValue{}}
+		}
+		return loaded[name]
+	}
+	for _, b := range l.log().batches {
+		for _, r := range b.records {
+			var metadataKey kmsg.GroupMetadataKey
+			var metadata kmsg.GroupMetadataValue
+			if decodeRecord(r, groupKey, &metadataKey, &metadata) {
+				named(metadataKey.Group).GroupMetadataValue = metadata
+			}
+			var key kmsg.OffsetCommitKey
+			var value kmsg.OffsetCommitValue
+			if !decodeRecord(r, offsetKey, &key, &value) || l.log().isAborted(b) {
+				continue
+			}
+			g := named(key.Group)
+			name := TopicPartition{Topic: key.Topic, Partition: key.Partition}
+			if b.transactional && l.log().markerOf(b) == nil {
+				g.pending = append(g.pending, name)
+			} else {
+				g.offsets[name] = value
+			}
+		}
+	}
+	return loaded
+}
+
+// group returns an empty group for an unknown name.
+func (l leader) group(name string) (g *group, known bool) {
+	g, known = l.groups()[name]
+	return cmp.Or(g, &group{name: name}), known
+}
+
+// rebalance stores the next generation of a group.
+func (l leader) rebalance(g *group, members ...kmsg.GroupMetadataValueMember) *kerr.Error {
+	g.Version = 3
+	g.ProtocolType = "consumer"
+	g.Generation++
+	g.CurrentStateTimestamp = l.view.now()
+	g.Members = members
+	return l.store(encodeRecord(&kmsg.GroupMetadataKey{Version: groupKey, Group: g.name}, &g.GroupMetadataValue))
+}
+
+// acceptsCommit is ClassicGroup.validateOffsetCommit.
+func (g *group) acceptsCommit(member string, generation int32) *kerr.Error {
+	switch {
+	case generation < 0 && len(g.Members) == 0:
+		return nil
+	case !g.hasMember(member):
+		return kerr.UnknownMemberID
+	case generation != g.Generation:
+		return kerr.IllegalGeneration
+	}
+	return nil
+}
+
+func offsetRecord(group string, name TopicPartition, at position, timestamp int64) segment.Record {
+	return encodeCommit(group, name, kmsg.OffsetCommitValue{
+		Offset:          at.offset,
+		LeaderEpoch:     at.epoch,
+		CommitTimestamp: timestamp,
+	})
+}
+
+func encodeCommit(group string, name TopicPartition, value kmsg.OffsetCommitValue) segment.Record {
+	value.Version = 3
+	key := kmsg.OffsetCommitKey{Version: offsetKey, Group: group, Topic: name.Topic, Partition: name.Partition}
+	return encodeRecord(&key, &value)
+}
+
+func sortedPartitions[V any](m map[TopicPartition]V) []TopicPartition {
+	return slices.SortedFunc(maps.Keys(m), func(a, b TopicPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// CommitOffset commits an offset for a group without members, as kafka-consumer-groups does. An epoch of -1 means none.
+// The error is a [kerr.Error].
+func (c *Cluster) CommitOffset(group, topic string, partition int32, offset int64, epoch int32) error {
+	defer c.lock()()
+	l, err := c.coordinatorNear(Anywhere, OffsetsTopic, group)
+	if err != nil {
+		return err
+	}
+	g, _ := l.group(group)
+	if err := g.acceptsCommit("", none); err != nil {
+		return err
+	}
+	name := TopicPartition{Topic: topic, Partition: partition}
+	return asError(l.store(offsetRecord(group, name, position{offset: offset, epoch: epoch}, c.now())))
+}
+
+// CommittedOffset returns the offset that the coordinator has for a group, or -1 if it has none or is unavailable.
+func (c *Cluster) CommittedOffset(group, topic string, partition int32) int64 {
+	defer c.lock()()
+	l, err := c.coordinatorNear(Anywhere, OffsetsTopic, group)
+	if err != nil {
+		return none
+	}
+	g, _ := l.group(group)
+	if value, ok := g.offsets[TopicPartition{Topic: topic, Partition: partition}]; ok {
+		return value.Offset
+	}
+	return none
+}

@@ -1,0 +1,355 @@
+package fakekafka
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/framework/segment"
+)
+
+// transaction is the last record of a transactional id.
+type transaction struct {
+	kmsg.TxnMetadataValue
+	id string
+	// record is its batch, or nil for an unknown id.
+	record *batch
+}
+
+func (t *transaction) producer() producer {
+	return producer{producerID: t.ProducerID, producerEpoch: t.ProducerEpoch}
+}
+
+func (t *transaction) isPrepared() bool {
+	return t.State == kmsg.TransactionStatePrepareCommit || t.State == kmsg.TransactionStatePrepareAbort
+}
+
+func (t *transaction) partitions() (names []TopicPartition) {
+	for _, topic := range t.Topics {
+		for _, index := range topic.Partitions {
+			names = append(names, TopicPartition{Topic: topic.Topic, Partition: index})
+		}
+	}
+	return names
+}
+
+func (t *transaction) add(name TopicPartition) {
+	i := slices.IndexFunc(t.Topics, func(topic kmsg.TxnMetadataValueTopic) bool { return topic.Topic == name.Topic })
+	if i < 0 {
+		i = len(t.Topics)
+		t.Topics = append(t.Topics, kmsg.TxnMetadataValueTopic{Topic: name.Topic})
+	}
+	t.Topics[i].Partitions = append(t.Topics[i].Partitions, name.Partition)
+}
+
+// transactions is TransactionStateManager.loadTransactionMetadata, by transactional id.
+func (l leader) transactions() map[string]transaction {
+	loaded := map[string]transaction{}
+	for _, b := range l.log().batches {
+		for _, r := range b.records {
+			var key kmsg.TxnMetadataKey
+			t := transaction{record: b}
+			if decodeRecord(r, 0, &key, &t.TxnMetadataValue) {
+				t.id = key.TransactionalID
+				loaded[t.id] = t
+			}
+		}
+	}
+	return loaded
+}
+
+func (l leader) transition(t transaction, state kmsg.TransactionState) *kerr.Error {
+	t.State = state
+	t.LastUpdateTimestamp = l.view.now()
+	return l.store(encodeRecord(&kmsg.TxnMetadataKey{TransactionalID: t.id}, &t.TxnMetadataValue))
+}
+
+// fence aborts an ongoing transaction with a new epoch, so that its producer cannot continue.
+func (l leader) fence(t transaction) *kerr.Error {
+	t.ProducerEpoch++
+	return l.transition(t, kmsg.TransactionStatePrepareAbort)
+}
+
+// decision is a prepared transaction under one coordinator. The next coordinator sends all markers again.
+type decision struct {
+	record           *batch
+	coordinatorEpoch int32
+}
+
+// delivery is the progress of TransactionMarkerChannelManager.
+type delivery struct {
+	done []TopicPartition
+	// canceled is set once a leader has rejected a marker as outdated.
+	canceled bool
+}
+
+// coordinateTransactions lets all coordinators send pending markers and abort expired transactions.
+func (c *Cluster) coordinateTransactions() {
+	for c.changed {
+		c.changed = false
+		c.nextTimeout = time.Time{}
+		for _, view := range c.views() {
+			t := view.topic(TransactionsTopic)
+			if t == nil {
+				continue
+			}
+			for _, p := range t.partitions {
+				if view.online(p, p.Leader) && c.viewOf(p.Leader) == view {
+					leader{partition: p, view: view}.coordinate()
+				}
+			}
+		}
+	}
+}
+
+func (l leader) coordinate() {
+	loaded := l.transactions()
+	for _, id := range slices.Sorted(maps.Keys(loaded)) {
+		t := loaded[id]
+		timeout := time.UnixMilli(t.StartTimestamp + int64(t.TimeoutMillis))
+		switch {
+		case t.record.epoch == l.LeaderEpoch && t.record.end > l.log().highWatermark: // it is still being written
+		case t.isPrepared():
+			l.complete(t)
+		case t.State != kmsg.TransactionStateOngoing:
+		case time.Now().After(timeout):
+			_ = l.fence(t) // it tries again after the next change
+		case l.view.nextTimeout.IsZero() || timeout.Before(l.view.nextTimeout):
+			l.view.nextTimeout = timeout
+		}
+	}
+}
+
+// complete sends the markers that are still due, and then records that the transaction has ended.
+func (l leader) complete(t transaction) {
+	key := decision{record: t.record, coordinatorEpoch: l.LeaderEpoch}
+	progress := cmp.Or(l.view.deliveries[key], &delivery{})
+	l.view.deliveries[key] = progress
+	m := marker{commit: t.State == kmsg.TransactionStatePrepareCommit, coordinatorEpoch: l.LeaderEpoch}
+	for _, name := range t.partitions() {
+		if progress.canceled || slices.Contains(progress.done, name) {
+			continue
+		}
+		destination, err := l.view.leaderFrom(l.Leader, name)
+		if err != nil || destination.log().highWatermark < destination.log().end {
+			continue // a marker would time out, and every retry would add another
+		}
+		switch destination.appendMarker(t.producer(), m) {
+		case nil:
+			progress.done = append(progress.done, name)
+		case kerr.InvalidProducerEpoch, kerr.TransactionCoordinatorFenced:
+			progress.canceled = true
+		}
+	}
+	if len(progress.done) < len(t.partitions()) {
+		return
+	}
+	t.Topics = nil // TransactionMetadata.prepareComplete
+	if m.commit {
+		_ = l.transition(t, kmsg.TransactionStateCompleteCommit)
+	} else {
+		_ = l.transition(t, kmsg.TransactionStateCompleteAbort)
+	}
+}
+
+// ProducerSpec describes a transactional producer.
+type ProducerSpec struct {
+	TransactionalID string
+	// Timeout is transaction.timeout.ms, by default a minute.
+	Timeout time.Duration
+	// V2 ends each transaction with a new epoch (KIP-890), as Java clients do from Kafka 4.0 on.
+	V2 bool
+	// Near is the broker whose metadata and links the producer has, by default [Anywhere].
+	Near int32
+}
+
+// Producer is a transactional producer. It does not retry, and its errors are [kerr.Error]s. After any of them, its
+// transaction is in doubt, and its next write starts over with InitProducerId, as a restarted application does.
+//
+//	p := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+//	p.Send("orders", 0, record)
+//	c.PauseTopics(4, "orders")
+//	p.Commit() // broker 4 has the record and the decision, but no marker
+type Producer struct {
+	cluster *Cluster
+	spec    ProducerSpec
+	producer
+	sequences map[TopicPartition]int32 // nil until it is initialized
+	added     []TopicPartition
+}
+
+// NewProducer returns a producer that has not yet contacted the cluster.
+func (c *Cluster) NewProducer(spec ProducerSpec) *Producer {
+	spec.Timeout = cmp.Or(spec.Timeout, time.Minute)
+	return &Producer{cluster: c, spec: spec}
+}
+
+// Send writes one batch, and begins a transaction if there is none.
+func (p *Producer) Send(topic string, partition int32, records ...segment.Record) error {
+	defer p.cluster.lock()()
+	return p.check(p.send(TopicPartition{Topic: topic, Partition: partition}, records...))
+}
+
+// SendOffset commits an offset of a group, without a leader epoch, as part of the transaction.
+func (p *Producer) SendOffset(group, topic string, partition int32, offset int64) error {
+	defer p.cluster.lock()()
+	name := TopicPartition{Topic: topic, Partition: partition}
+	record := offsetRecord(group, name, position{offset: offset, epoch: none}, p.cluster.now())
+	return p.check(p.send(p.cluster.partitionFor(OffsetsTopic, group), record))
+}
+
+// Commit returns once the coordinator has stored the decision. It sends the markers as soon as it can.
+func (p *Producer) Commit() error {
+	defer p.cluster.lock()()
+	return p.check(p.end(kmsg.TransactionStatePrepareCommit))
+}
+
+// Abort is the opposite of [Producer.Commit].
+func (p *Producer) Abort() error {
+	defer p.cluster.lock()()
+	return p.check(p.end(kmsg.TransactionStatePrepareAbort))
+}
+
+func (p *Producer) check(err *kerr.Error) error {
+	if err != nil {
+		p.sequences = nil
+		p.added = nil
+	}
+	return asError(err)
+}
+
+func (p *Producer) coordinator() (leader, transaction, *kerr.Error) {
+	l, err := p.cluster.coordinatorNear(p.spec.Near, TransactionsTopic, p.spec.TransactionalID)
+	if err != nil {
+		return l, transaction{}, err
+	}
+	return l, l.transactions()[p.spec.TransactionalID], nil
+}
+
+// initialize is TransactionCoordinator.handleInitProducerId.
+func (p *Producer) initialize() *kerr.Error {
+	l, t, err := p.coordinator()
+	if err == nil && t.State == kmsg.TransactionStateOngoing {
+		if err := l.fence(t); err != nil {
+			return err
+		}
+		p.cluster.coordinateTransactions()
+		l, t, err = p.coordinator()
+	}
+	switch {
+	case err != nil:
+		return err
+	case t.isPrepared():
+		return kerr.ConcurrentTransactions
+	case t.record == nil:
+		p.cluster.producers++
+		t.Default()
+		t.id = p.spec.TransactionalID
+		t.ProducerID = p.cluster.producers
+	default:
+		t.ProducerEpoch++
+	}
+	if p.spec.V2 {
+		t.Version = 1
+	}
+	t.TimeoutMillis = int32(p.spec.Timeout.Milliseconds())
+	t.StartTimestamp = none
+	p.producer = t.producer()
+	p.sequences = map[TopicPartition]int32{}
+	return l.transition(t, kmsg.TransactionStateEmpty)
+}
+
+// ownTransaction returns the coordinator's state, if that belongs to this incarnation of the producer.
+func (p *Producer) ownTransaction() (leader, transaction, *kerr.Error) {
+	l, t, err := p.coordinator()
+	switch {
+	case err != nil:
+	case t.record == nil || t.ProducerID != p.producerID:
+		err = kerr.InvalidProducerIDMapping
+	case t.ProducerEpoch != p.producerEpoch:
+		err = kerr.ProducerFenced
+	case t.isPrepared():
+		err = kerr.ConcurrentTransactions
+	}
+	return l, t, err
+}
+
+// addPartition is TransactionCoordinator.handleAddPartitionsToTransaction.
+func (p *Producer) addPartition(name TopicPartition) *kerr.Error {
+	l, t, err := p.ownTransaction()
+	if err != nil {
+		return err
+	}
+	if t.State != kmsg.TransactionStateOngoing {
+		t.StartTimestamp = p.cluster.now()
+	}
+	if !slices.Contains(t.partitions(), name) {
+		t.add(name)
+	}
+	if p.spec.V2 {
+		t.ClientTransactionVersion = 2
+	}
+	p.added = append(p.added, name)
+	return l.transition(t, kmsg.TransactionStateOngoing)
+}
+
+func (p *Producer) send(name TopicPartition, records ...segment.Record) *kerr.Error {
+	if p.sequences == nil {
+		if err := p.initialize(); err != nil {
+			return err
+		}
+	}
+	if !slices.Contains(p.added, name) {
+		if err := p.addPartition(name); err != nil {
+			return err
+		}
+	}
+	l, err := p.cluster.leaderNear(p.spec.Near, name)
+	if err != nil {
+		return err
+	}
+	if err := p.verify(l); err != nil {
+		return err
+	}
+	header := transactionalBatch(p.producer, p.sequences[name], p.cluster.now())
+	p.sequences[name] += int32(len(records))
+	return l.append(header, records...)
+}
+
+// verify is the leader's question whether the coordinator knows a transaction that is new to the log (KIP-890).
+func (p *Producer) verify(l leader) *kerr.Error {
+	entry, known := producerState(l.log().batches)[p.producerID]
+	if known && entry.CurrentTxnStartOffset != none && entry.ProducerEpoch == int32(p.producerEpoch) {
+		return nil
+	}
+	_, t, err := p.ownTransaction()
+	if err == nil && !slices.Contains(t.partitions(), l.name()) {
+		return kerr.InvalidTxnState
+	}
+	return err
+}
+
+// end is TransactionCoordinator.handleEndTransaction.
+func (p *Producer) end(state kmsg.TransactionState) *kerr.Error {
+	if len(p.added) == 0 {
+		return kerr.InvalidTxnState
+	}
+	l, t, err := p.ownTransaction()
+	if err != nil {
+		return err
+	}
+	if t.State != kmsg.TransactionStateOngoing {
+		return kerr.InvalidTxnState
+	}
+	if p.spec.V2 {
+		t.ProducerEpoch++
+		p.producerEpoch++
+		clear(p.sequences)
+	}
+	p.added = nil
+	return l.transition(t, state)
+}
