@@ -147,7 +147,9 @@ mayJoinIsr(replica.brokerId) &&
 // endregion
 
 // region read-stopped: the fetcher reports that the leader answers
-def onFetched(): Unit = observerFollower.onFetched(time.hiResClockMs)
+def onFetched(): Unit = observerFollower.onFetched(observerRoles, localBrokerId, time.hiResClockMs)
+
+def remainingLeaseMs: java.util.OptionalLong = observerFollower.remainingLeaseMs(observerRoles, time.hiResClockMs)
 
 def sendsConsumersToLeader: Boolean =
   !isLeader && isObserver(localBrokerId) && leaderReplicaIdOpt.exists(_ >= 0) &&

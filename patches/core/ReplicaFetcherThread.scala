@@ -20,7 +20,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
     if (action != Truncation.DISCARD) saveRecords(partition, from, state.offset, lastEpoch)
     if (stop)
       throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
-        s"its own up to ${log.highWatermark}, and stops fetching. Run 'observer-patch elect' to resolve this.")
+        s"its own up to ${log.highWatermark}, and stops fetching. Run 'observer-patch salvage' to resolve this.")
     val delay =
       mayDelay && partition.savedRecords.isInProgress && partition.observerFollower.mayDelayTruncation(lastEpoch)
     if (!delay) partition.savedRecords.await(partition.getLeaderEpoch)

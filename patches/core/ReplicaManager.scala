@@ -48,12 +48,16 @@ metricsGroup.newGauge("ObserverLeaseRefusedCount", () => ObserverWriteGate.Refus
 metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 // endregion
 
-// region state: clients can ask for saved records and refused writes; see ObserverState
+// region state: clients can ask for saved records, refused writes and leases; see ObserverState
 ObserverState.register(config.brokerId, state => {
   savedFiles.foreach(state.addSavedFile)
   leaderPartitionsIterator.foreach { partition =>
     val refusal = partition.observerWriteGate.refusal(partition.observerRoles)
     if (refusal != null) state.addRefusal(partition.topicPartition, refusal)
+  }
+  onlinePartitionsIterator.foreach { partition =>
+    val remainingMs = partition.remainingLeaseMs
+    if (remainingMs.isPresent) state.addLease(partition.topicPartition, remainingMs.getAsLong)
   }
 })
 // endregion

@@ -31,6 +31,11 @@ public final class ObserverConfig {
     private static final Pattern KEY =
         Pattern.compile("observer\\.(?:topic\\.([\\w.-]{1,249})\\.)?(" + SETTINGS.replace(".", "\\.") + ")");
 
+    /** Tools keep their state in notes, because cluster metadata is available when no topic is. */
+    private static final Pattern NOTE = Pattern.compile("observer\\.note\\.[\\w.-]+");
+    /** The only note that brokers look at: it exists from an unclean election until its recovery is finished. */
+    private static final String RECOVERY_NOTE = "observer.note.recovery.0";
+
     /** What this node has applied. The KRaft controller uses its own state instead, which can be ahead. */
     private static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
     /** What the metadata that is being published replaces, or null. Partitions may still be in its state. */
@@ -70,6 +75,7 @@ public final class ObserverConfig {
     private final Map<String, ObserverReplicas> resolved = new ConcurrentHashMap<>();
     /** Null in ZooKeeper mode. */
     final Map<Integer, BrokerRegistration> brokers;
+    final boolean recovering;
 
     /**
      * An invalid key or value, which only an unpatched controller accepts, counts as unset.
@@ -79,6 +85,7 @@ public final class ObserverConfig {
      */
     public ObserverConfig(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
         this.brokers = brokers;
+        recovering = configs.containsKey(RECOVERY_NOTE);
         scopes = new HashMap<>();
         configs.forEach((key, value) -> {
             Matcher parts = KEY.matcher(key);
@@ -92,6 +99,7 @@ public final class ObserverConfig {
 
     private ObserverConfig(ObserverConfig parsed, Map<Integer, BrokerRegistration> brokers) {
         this.brokers = brokers;
+        recovering = parsed.recovering;
         scopes = parsed.scopes;
     }
 
@@ -124,7 +132,7 @@ public final class ObserverConfig {
     }
 
     private static void logIfChanged(String key, String value, boolean kraft) {
-        if (!key.startsWith(PREFIX) || value.equals(applied.get(key))) return;
+        if (!key.startsWith(PREFIX) || NOTE.matcher(key).matches() || value.equals(applied.get(key))) return;
         String problem = problem(key, value, kraft);
         if (problem == null) {
             LOG.info("Applying observer configuration {}={}", key, value);
@@ -184,6 +192,7 @@ public final class ObserverConfig {
 
     /** Returns why a config is invalid, or null. */
     private static String problem(String key, String value, boolean kraft) {
+        if (NOTE.matcher(key).matches()) return null;
         Matcher parts = KEY.matcher(key);
         if (!parts.matches()) return "Unknown key; expected observer.[topic.NAME.]{" + SETTINGS + "}";
         Setting setting = Setting.of(parts.group(2));

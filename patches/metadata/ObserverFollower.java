@@ -1,6 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import java.util.OptionalLong;
 import java.util.function.BooleanSupplier;
 
 /**
@@ -22,9 +23,13 @@ public final class ObserverFollower {
 
     private static final int NO_EPOCH = -1;
     private static final int NOT_STOPPED = Integer.MIN_VALUE;
+    /** The fetcher outlives its leader for a moment, and may send one more request. */
+    private static final long FETCHER_SHUTDOWN_MS = 500;
 
     private volatile int leaderEpoch = NO_EPOCH;
-    private boolean hasLeader;
+    private volatile boolean hasLeader;
+    /** The lease that this replica renewed when a leader last answered it. Later settings may not have reached that. */
+    private volatile int renewedLeaseMs = ObserverReplicas.OFF;
     /** Since this epoch, the broker has seen every leader take over from its predecessor in a clean election. */
     private volatile int cleanSinceEpoch;
     private volatile int stoppedInEpoch = NOT_STOPPED;
@@ -54,17 +59,19 @@ public final class ObserverFollower {
      */
     public Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
                                    boolean uncleanElection, BooleanSupplier explainedByCompaction) {
+        // A follower's high watermark trails the leader's, so records above it may have been acknowledged. They were not
+        // if every leader since came straight from the ISR. With ZooKeeper, a broker can stay there across a power loss.
+        boolean routine = lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch && !uncleanElection
+            && roles.topic.config.isKRaft();
         if (!roles.isObserver(brokerId)) {
-            // It may have been an observer until just now.
-            return committed && roles.topic.isConfigured() ? Truncation.SAVE : Truncation.DISCARD;
+            // It may have been an observer until just now, or return from a site that a recovery waits for.
+            boolean needed = committed || roles.topic.config.recovering && !routine;
+            return needed && roles.topic.isConfigured() ? Truncation.SAVE : Truncation.DISCARD;
         }
         if (committed) {
             return uncleanElection || explainedByCompaction.getAsBoolean() ? Truncation.SAVE : Truncation.SAVE_AND_STOP;
         }
-        // An observer's high watermark trails the leader's, so the records may have been acknowledged. They were not if
-        // every leader since came straight from the ISR. With ZooKeeper, a broker can stay there across a power loss.
-        boolean routine = lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch && !uncleanElection;
-        return routine && roles.topic.config.isKRaft() ? Truncation.DISCARD : Truncation.SAVE;
+        return routine ? Truncation.DISCARD : Truncation.SAVE;
     }
 
     /**
@@ -85,9 +92,23 @@ public final class ObserverFollower {
     }
 
     /** The leader has answered a fetch without an error. */
-    public void onFetched(long nowMs) {
+    public void onFetched(ObserverRoles roles, int brokerId, long nowMs) {
         lastFetchMs = nowMs;
         stoppedInEpoch = NOT_STOPPED;
+        renewedLeaseMs = roles.isObserver(brokerId) ? roles.topic.leaseMs : ObserverReplicas.OFF;
+    }
+
+    /**
+     * Returns the milliseconds until the last leader of a partition without one commits nothing, wherever it is. Empty
+     * if there is a leader, or this replica has not renewed a lease since the broker started.
+     */
+    public OptionalLong remainingLeaseMs(ObserverRoles roles, long nowMs) {
+        if (hasLeader || renewedLeaseMs == ObserverReplicas.OFF || roles.topic.leaseMs == ObserverReplicas.OFF) {
+            return OptionalLong.empty();
+        }
+        // The leader may have learned of a change that followed the last fetch.
+        long leaseMs = Math.max(renewedLeaseMs, roles.topic.leaseMs);
+        return OptionalLong.of(Math.max(0, lastFetchMs + FETCHER_SHUTDOWN_MS + leaseMs - nowMs));
     }
 
     /** Whether the replica still follows the leader. A consumer would otherwise wait here, or read lost records. */

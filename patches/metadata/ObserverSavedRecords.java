@@ -141,10 +141,10 @@ public final class ObserverSavedRecords {
         return files == null ? Collections.emptyList() : Arrays.asList(files);
     }
 
-    /** Returns the TOPICID.TOPIC-PARTITION in the name of a saved file. */
-    static String partitionOf(File saved) {
+    /** Returns the name of a saved file without its suffix. */
+    static String nameOf(File saved) {
         String name = saved.getName();
-        return name.substring(0, name.length() - SUFFIX.length()).replaceFirst("^\\d+\\.\\d+\\.-?\\d+\\.", "");
+        return name.substring(0, name.length() - SUFFIX.length());
     }
 
     /** Also covers the files of an earlier attempt that a crash has interrupted. */

@@ -18,15 +18,16 @@ import java.util.function.Consumer;
 
 /**
  * What only a broker knows, as read-only entries in its own DescribeConfigs answer. That needs no new request type.
- * There is one entry per partition, because the protocol limits the length of a value.
+ * There is one entry per partition or file, because the protocol limits the length of a value.
  *
  * <pre>
- * observer.state.saved.TOPICID.TOPIC-PARTITION   the bytes in its saved files
- * observer.state.refused.TOPIC-PARTITION         the setting for which its leader refuses acks=all
- * observer.state.generation                      the revision of the patch
+ * observer.state.saved.FILE                the bytes in a saved file, whose name lacks the suffix
+ * observer.state.refused.TOPIC-PARTITION   the setting for which its leader refuses acks=all
+ * observer.state.lease.TOPIC-PARTITION     without a leader: the milliseconds until its last leader has stopped
+ * observer.state.generation                the revision of the patch
  * </pre>
  *
- * <p>The key observer.state selects all of them. A request without keys gets the first two kinds.
+ * <p>The key observer.state selects all of them. A request without keys gets all but the last.
  */
 public final class ObserverState {
     public static final int GENERATION = 3;
@@ -47,8 +48,11 @@ public final class ObserverState {
     }
 
     public void addSavedFile(File file) {
-        entries.merge(KEY + ".saved." + ObserverSavedRecords.partitionOf(file), String.valueOf(file.length()),
-            (sum, bytes) -> String.valueOf(Long.parseLong(sum) + Long.parseLong(bytes)));
+        entries.put(KEY + ".saved." + ObserverSavedRecords.nameOf(file), String.valueOf(file.length()));
+    }
+
+    public void addLease(TopicPartition partition, long remainingMs) {
+        entries.put(KEY + ".lease." + partition, String.valueOf(remainingMs));
     }
 
     public void addRefusal(TopicPartition partition, ObserverWriteGate.Refusal refusal) {

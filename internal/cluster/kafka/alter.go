@@ -24,6 +24,11 @@ type PartitionID struct {
 // String formats the partition as Kafka does, such as "orders-0".
 func (id PartitionID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Partition) }
 
+// Compare orders partitions by topic and number.
+func (id PartitionID) Compare(other PartitionID) int {
+	return cmp.Or(cmp.Compare(id.Topic, other.Topic), cmp.Compare(id.Partition, other.Partition))
+}
+
 // Assignment is the target of a reassignment, the preferred leader first. Nil Replicas cancel an ongoing one.
 type Assignment struct {
 	PartitionID

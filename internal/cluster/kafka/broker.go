@@ -69,3 +69,25 @@ func (c *Client) LogSizes(ctx context.Context, s *Snapshot) LogSizes {
 	}
 	return sizes
 }
+
+// LogDirs returns the absolute paths of a broker's online log directories, on its own host.
+//
+// It needs DESCRIBE on the cluster.
+func (c *Client) LogDirs(ctx context.Context, broker int32) ([]string, error) {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would ask for the size of every log
+	resp, err := req.RequestWith(ctx, c.transport.Broker(broker))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the log directories of broker %d: %s", broker, Reason(err, describeCluster))
+	}
+	var dirs []string
+	for _, dir := range resp.Dirs {
+		if dir.ErrorCode == 0 {
+			dirs = append(dirs, dir.Dir)
+		}
+	}
+	return dirs, nil
+}

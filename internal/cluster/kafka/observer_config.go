@@ -207,6 +207,9 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			continue
 		}
 		o.Configs[key] = value
+		if noteKey.MatchString(key) {
+			continue
+		}
 		parts := observerKey.FindStringSubmatch(key)
 		if parts == nil {
 			o.Invalid[key] = "unknown key"

@@ -33,9 +33,14 @@ const (
 	logDirKey       = "log.dir"
 )
 
+// entryPartition ends the name of an entry.
+const entryPartition = `([\w.-]+)-(\d{1,9})$`
+
 var (
-	savedEntry   = regexp.MustCompile(`^observer\.state\.saved\.[^.]+\.([\w.-]+)-(\d{1,9})$`)
-	refusedEntry = regexp.MustCompile(`^observer\.state\.refused\.([\w.-]+)-(\d{1,9})$`)
+	savedEntry = regexp.MustCompile(
+		`^observer\.state\.saved\.(\d{1,18})\.(\d{1,18})\.(-?\d{1,9})\.([\w-]+)\.` + entryPartition)
+	refusedEntry = regexp.MustCompile(`^observer\.state\.refused\.` + entryPartition)
+	leaseEntry   = regexp.MustCompile(`^observer\.state\.lease\.` + entryPartition)
 )
 
 // BrokerState is what only a broker itself knows.
@@ -52,6 +57,9 @@ type BrokerState struct {
 	FetchWait time.Duration
 	// MetadataIdle is the value of [MetadataIdleKey], which has an effect only if the node is also a controller.
 	MetadataIdle Value[time.Duration]
+	// Leases has, for leaderless partitions, the time until their last leader commits nothing; 0 if that has passed. A
+	// partition is missing unless this broker has renewed its leader's [SettingLease] as an observer.
+	Leases map[PartitionID]time.Duration
 
 	refused map[PartitionID]Setting
 }
@@ -59,11 +67,22 @@ type BrokerState struct {
 // Reported tells whether the broker has reported its saved records and its refusals.
 func (b BrokerState) Reported() bool { return b.Generation >= StateGeneration }
 
-// SavedRecords are the files in which a broker has saved records of one partition before truncating them. The topic
-// may have been deleted, and its name is cut to 120 characters.
+// SavedRecords are one file in which a broker has saved records before truncating them. The topic may have been
+// deleted, and its name is cut to 120 characters.
 type SavedRecords struct {
 	PartitionID
+	// TopicID is in Kafka's base64 form, or "none".
+	TopicID string `json:"topicId"`
+	// [From, Until) are the saved offsets, and Epoch is the last leader epoch of the replica's log.
+	From  int64 `json:"from"`
+	Until int64 `json:"until"`
+	Epoch int32 `json:"epoch"`
 	Bytes int64 `json:"bytes"`
+}
+
+// State asks one broker about itself. Unlike [Client.ReadStates], it does not wait for refusals to end.
+func (c *Client) State(ctx context.Context, broker int32) BrokerState {
+	return c.brokerState(ctx, broker)
 }
 
 // ReadStates fills [Snapshot.States] and [Partition.RefusedBy]. Every new leader refuses writes until an observer has
@@ -140,17 +159,20 @@ func parseState(entries map[string]string) BrokerState {
 		Cordoned:     slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
 		FetchWait:    milliseconds(FetchWaitKey).Value,
 		MetadataIdle: milliseconds(MetadataIdleKey),
+		Leases:       map[PartitionID]time.Duration{},
 		refused:      map[PartitionID]Setting{},
 	}
 	state.Generation, _ = strconv.Atoi(entries[stateKey+".generation"])
 	for name, value := range entries {
-		id, isSaved := matchPartition(savedEntry, name)
-		bytes, err := strconv.ParseInt(value, 10, 64)
+		saved, isSaved := parseSaved(name, value)
 		switch {
-		case isSaved && err == nil:
-			state.Saved = append(state.Saved, SavedRecords{PartitionID: id, Bytes: bytes})
+		case isSaved:
+			state.Saved = append(state.Saved, saved)
 		case strings.HasPrefix(name, stateKey+".saved."): // skipping it would hide records
 			return BrokerState{Problem: fmt.Sprintf("its entry %q is malformed", name+"="+value)}
+		}
+		if id, isLease := matchPartition(leaseEntry, name); isLease && milliseconds(name).Known {
+			state.Leases[id] = milliseconds(name).Value
 		}
 		if id, isRefused := matchPartition(refusedEntry, name); isRefused {
 			state.refused[id] = SettingMaxLag
@@ -160,9 +182,21 @@ func parseState(entries map[string]string) BrokerState {
 		}
 	}
 	slices.SortFunc(state.Saved, func(a, b SavedRecords) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Bytes, b.Bytes))
+		return cmp.Or(a.Compare(b.PartitionID), cmp.Compare(a.From, b.From), cmp.Compare(a.Until, b.Until))
 	})
 	return state
+}
+
+func parseSaved(name, value string) (SavedRecords, bool) {
+	id, isSaved := matchPartition(savedEntry, name)
+	if !isSaved {
+		return SavedRecords{}, false
+	}
+	saved := SavedRecords{PartitionID: id}
+	fields := append(savedEntry.FindStringSubmatch(name)[1:5:5], value)
+	_, err := fmt.Sscanf(strings.Join(fields, " "), "%d %d %d %s %d",
+		&saved.From, &saved.Until, &saved.Epoch, &saved.TopicID, &saved.Bytes)
+	return saved, err == nil
 }
 
 func matchPartition(entry *regexp.Regexp, name string) (PartitionID, bool) {
@@ -170,6 +204,6 @@ func matchPartition(entry *regexp.Regexp, name string) (PartitionID, bool) {
 	if parts == nil {
 		return PartitionID{}, false
 	}
-	number, _ := strconv.ParseInt(parts[2], 10, 32)
-	return PartitionID{Topic: parts[1], Partition: int32(number)}, true
+	number, _ := strconv.ParseInt(parts[len(parts)-1], 10, 32)
+	return PartitionID{Topic: parts[len(parts)-2], Partition: int32(number)}, true
 }

@@ -3,6 +3,7 @@ package kafka
 import (
 	"io"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -11,21 +12,23 @@ import (
 
 func TestParseState(t *testing.T) {
 	state := parseState(map[string]string{
-		"observer.state.generation":                            "3",
-		"observer.state.saved.none.a.b-1-20":                   "7",
-		"observer.state.saved.x-Yz_0123456789abcdefg.orders-0": "5000000000",
-		"observer.state.refused.a.b-1-2":                       "observer.lease.ms",
-		"observer.state.refused.orders-0":                      "observer.max.lag.ms",
+		"observer.state.generation":                                  "3",
+		"observer.state.saved.3.9.-1.none.a.b-1-20":                  "7",
+		"observer.state.saved.0.5.2.x-Yz_0123456789abcdefg.orders-0": "5000000000",
+		"observer.state.refused.a.b-1-2":                             "observer.lease.ms",
+		"observer.state.lease.orders-1":                              "1500",
+		"observer.state.refused.orders-0":                            "observer.max.lag.ms",
 	})
 	assert.True(t, state.Reported())
 	assert.Equal(t, []SavedRecords{
-		{PartitionID: PartitionID{Topic: "a.b-1", Partition: 20}, Bytes: 7},
-		{PartitionID: PartitionID{Topic: "orders"}, Bytes: 5_000_000_000},
+		{PartitionID: PartitionID{Topic: "a.b-1", Partition: 20}, TopicID: "none", From: 3, Until: 9, Epoch: -1, Bytes: 7},
+		{PartitionID: PartitionID{Topic: "orders"}, TopicID: "x-Yz_0123456789abcdefg", Until: 5, Epoch: 2, Bytes: 5e9},
 	}, state.Saved)
 	assert.Equal(t, map[PartitionID]Setting{
 		{Topic: "a.b-1", Partition: 2}: SettingLease,
 		{Topic: "orders"}:              SettingMaxLag,
 	}, state.refused)
+	assert.Equal(t, map[PartitionID]time.Duration{{Topic: "orders", Partition: 1}: 1500 * time.Millisecond}, state.Leases)
 
 	renamed := parseState(map[string]string{"observer.state.generation": "3", "observer.state.saved.copy": "7"})
 	assert.False(t, renamed.Reported(), "it must not appear to have no saved records")

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -96,17 +97,19 @@ func testSave(f framework.Fixture) {
 	f.AwaitStopped(l)
 	f.AwaitSaved(l, framework.Kept)
 	var size int64
+	entries := map[string]string{}
 	for _, file := range f.Glob(3, "*.saved.log") {
 		info, err := os.Stat(file)
 		require.NoError(f, err)
 		size += info.Size()
+		entries["saved."+strings.TrimSuffix(info.Name(), ".saved.log")] = fmt.Sprint(info.Size())
 	}
 	f.AwaitGauges(3, framework.Gauges{"ObserverDivergedCount": 1, "ObserverSavedBytes": size})
 
 	f.Subtest("ClientsSeeSavedRecords", func(f framework.Fixture) {
 		want := map[string]string{"generation": fmt.Sprint(release.Generation)}
 		assert.Equal(f, want, f.ObserverState(1))
-		want["saved"+strings.TrimSuffix(l.Suffix, ".saved.log")] = fmt.Sprint(size)
+		maps.Copy(want, entries)
 		assert.Equal(f, want, f.ObserverState(3))
 	})
 	f.Subtest("ConsumersLeaveDivergedObserver", func(f framework.Fixture) {

@@ -570,7 +570,9 @@ public class PartitionTest extends AbstractPartitionTest {
         configure(Map.of("observer.broker.ids", "101"));
         assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
         withReplicaManager(replicas -> {
-            assertEquals(Map.of("saved." + topicId().get() + "." + topicPartition(), String.valueOf(savedBytes())), describe());
+            assertEquals(List.of(String.valueOf(savedBytes())), List.copyOf(describe().values()));
+            String name = describe().keySet().iterator().next();
+            assertTrue(name.matches("saved(\\.-?\\d+){3}\\." + topicId().get() + "\\." + topicPartition()), name);
             assertEquals(Map.of(), describe("log.retention.ms"));
         });
     }

@@ -100,8 +100,8 @@ class SavedRecordsTest {
         saved.await(8);
         assertTrue(Files.isSameFile(segment(20), savedFile(20, 30)), "Kafka only deletes this one");
         assertSurvivesTruncation();
-        assertEquals(List.of("ID.t-0"),
-            ObserverSavedRecords.list(logDir.toFile()).stream().map(ObserverSavedRecords::partitionOf).distinct().toList());
+        assertEquals(List.of("ID.t-0"), ObserverSavedRecords.list(logDir.toFile()).stream()
+            .map(file -> ObserverSavedRecords.nameOf(file).split("\\.", 4)[3]).distinct().toList());
     }
 
     @Test

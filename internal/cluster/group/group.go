@@ -1,0 +1,234 @@
+// Package group repairs the offsets of consumer groups after a loss of records. A partition reuses the offsets that it
+// has lost, so a group that has committed one of them would skip the new records. Where the right offset is uncertain,
+// the group reads records twice.
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
+)
+
+// OffsetsTopic is the log of the group coordinators.
+const OffsetsTopic = "__consumer_offsets"
+
+// parallelism is the number of groups that are repaired at once.
+const parallelism = 16
+
+// Key names the offset of a group in a partition.
+type Key struct {
+	Group string `json:"group"`
+	kafka.PartitionID
+}
+
+// Commit is a committed offset: that of the next record to read.
+type Commit struct {
+	Offset   int64
+	Metadata string
+}
+
+// Lost is the last commit among the records that [OffsetsTopic] has lost.
+type Lost struct {
+	Commit
+	// Sole is set if no earlier commit survived. The group has then started over from its auto.offset.reset.
+	Sole bool
+}
+
+// Change is a new committed offset.
+type Change struct {
+	Key
+	// From is unknown if the group had no offset.
+	From kafka.Value[int64] `json:"from"`
+	To   int64              `json:"to"`
+
+	metadata string
+}
+
+// Repair describes a loss of records, as it concerns groups.
+type Repair struct {
+	// Resume maps an offset from before the loss to the one at which a consumer skips nothing. affected is false if the
+	// partition needs no repair.
+	Resume func(id kafka.PartitionID, offset int64) (resume int64, affected bool)
+	// Lost has commits to restore, whose offsets are valid now.
+	Lost map[Key]Lost
+	// Pending has the commits of open transactions.
+	Pending map[Key]Commit
+	// Skip names groups that are left alone.
+	Skip []string
+}
+
+// Result is what a repair changes.
+type Result struct {
+	// Changes are sorted by group and partition.
+	Changes []Change `json:"changes,omitempty"`
+	// Evicted counts the members that were removed from their groups.
+	Evicted int `json:"evicted,omitempty"`
+	// Unavailable counts the partitions of [OffsetsTopic] that accept no writes. Their groups are not repaired.
+	Unavailable int `json:"unavailable,omitempty"`
+}
+
+// Groups counts the groups with a change.
+func (r Result) Groups() int { return len(lo.UniqBy(r.Changes, func(c Change) string { return c.Group })) }
+
+// Plan returns what [Repair.Apply] would change now.
+//
+// It needs DESCRIBE on the cluster and on all groups.
+func (r Repair) Plan(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) (Result, error) {
+	return r.run(ctx, client, s, true)
+}
+
+// Apply repairs the groups that have an offset in an affected partition, or a lost one. It removes their members
+// first, even if the commits are right, because a member's position in memory may not be. Consumers that assign
+// partitions themselves cannot be reached. Repeating it is harmless until those partitions have new records.
+//
+// It also needs READ on the groups and on their topics.
+func (r Repair) Apply(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) (Result, error) {
+	return r.run(ctx, client, s, false)
+}
+
+func (r Repair) run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, dryRun bool) (Result, error) {
+	var result Result
+	topic := s.Topic(OffsetsTopic)
+	if topic == nil {
+		return result, nil
+	}
+	c := coordinators{client: client, s: s, partitions: health.PartitionsOf(s, topic)}
+	result.Unavailable = lo.CountBy(c.partitions, func(p health.Partition) bool { return p.State() != health.Writable })
+	if err := c.awaitLoaded(ctx); err != nil {
+		return result, err
+	}
+	types, err := c.list(ctx)
+	if err != nil {
+		return result, err
+	}
+	keys := map[string][]Key{}
+	for _, key := range slices.Concat(lo.Keys(r.Lost), lo.Keys(r.Pending)) {
+		if c.of(key.Group) != kafka.None && s.Partition(key.Topic, key.Partition) != nil {
+			keys[key.Group] = append(keys[key.Group], key)
+		}
+	}
+	names := lo.Without(lo.Union(lo.Keys(types), lo.Keys(keys)), r.Skip...)
+	slices.Sort(names)
+
+	repairs := make([]groupRepair, len(names))
+	var g errgroup.Group
+	g.SetLimit(parallelism)
+	for i, name := range names {
+		repairs[i] = groupRepair{Repair: r, coordinators: c, name: name, groupType: types[name], extra: keys[name]}
+		g.Go(func() error { return repairs[i].run(ctx, dryRun) })
+	}
+	err = g.Wait()
+	for _, repair := range repairs {
+		result.Changes = append(result.Changes, repair.changes...)
+		result.Evicted += repair.evicted
+	}
+	return result, err
+}
+
+// groupRepair is the repair of one group.
+type groupRepair struct {
+	Repair
+	coordinators
+	name, groupType string
+	// extra are its keys in Lost and Pending.
+	extra []Key
+
+	changes []Change
+	evicted int
+}
+
+func (g *groupRepair) run(ctx context.Context, dryRun bool) error {
+	err := safety.Await(ctx, func() (string, error) {
+		err := g.attempt(ctx, dryRun)
+		// A commit succeeds only while the group is empty, so every later member starts from it.
+		rejoined := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) ||
+			errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch)
+		if rejoined || kerr.IsRetriable(err) {
+			return "it to be empty, and accept a commit: " + kafka.Reason(err, ""), nil
+		}
+		return "", err
+	})
+	if err != nil {
+		return fmt.Errorf("repair the offsets of group %q: %w", g.name, err)
+	}
+	return nil
+}
+
+func (g *groupRepair) attempt(ctx context.Context, dryRun bool) error {
+	changes, affected, err := g.plan(ctx)
+	if dryRun {
+		g.changes = changes
+	}
+	if err != nil || dryRun || !affected {
+		return err
+	}
+	evicted, err := g.evict(ctx, g.name, g.groupType)
+	g.evicted = max(g.evicted, evicted)
+	if err == nil && evicted > 0 { // they may have committed meanwhile
+		changes, _, err = g.plan(ctx)
+	}
+	if err == nil && len(changes) > 0 {
+		err = g.commit(ctx, g.name, changes)
+	}
+	if err == nil {
+		g.changes = changes
+	}
+	return err
+}
+
+func (g *groupRepair) plan(ctx context.Context) (changes []Change, affected bool, err error) {
+	commits, err := g.offsets(ctx, g.of(g.name), g.name)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, key := range lo.Union(slices.Collect(maps.Keys(commits)), g.extra) {
+		current, committed := commits[key]
+		change, needed := g.change(key, kafka.Value[Commit]{Value: current, Known: committed})
+		if needed {
+			changes = append(changes, change)
+		}
+		_, reused := g.Resume(key.PartitionID, current.Offset)
+		affected = affected || needed || committed && reused
+	}
+	slices.SortFunc(changes, func(a, b Change) int { return a.Compare(b.PartitionID) })
+	return changes, affected, nil
+}
+
+// change returns the offset that a group must commit, if any.
+func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, needed bool) {
+	change = Change{
+		Key:      key,
+		From:     kafka.Value[int64]{Value: current.Value.Offset, Known: current.Known},
+		To:       current.Value.Offset,
+		metadata: current.Value.Metadata,
+	}
+	if resume, affected := r.Resume(key.PartitionID, change.To); affected && current.Known {
+		change.To = min(change.To, resume)
+	}
+	lost, hasLost := r.Lost[key]
+	if hasLost && (!current.Known || lost.Sole && lost.Offset < change.To) {
+		change.To = lost.Offset
+		change.metadata = cmp.Or(lost.Metadata, change.metadata)
+		return change, true
+	}
+	// A later commit wins over a pending one, even if its transaction commits afterwards.
+	pending, isPending := r.Pending[key]
+	if resume, affected := r.Resume(key.PartitionID, pending.Offset); isPending && affected && resume < pending.Offset {
+		if !current.Known {
+			change.To = resume
+		}
+		return change, true
+	}
+	return change, change.To < current.Value.Offset
+}
