@@ -288,6 +288,7 @@ func groups(env *Env) []group {
 				clustercmd.NewReset(env),
 				clustercmd.NewElect(env),
 				clustercmd.NewSalvage(env),
+				clustercmd.NewQuorum(env),
 				clustercmd.NewReassign(env),
 				clustercmd.NewContext(env),
 			},

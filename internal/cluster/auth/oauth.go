@@ -70,7 +70,7 @@ func newOAuthBearer(p, login Properties, warn func(string)) (sasl.Mechanism, err
 func retrievedTokens(p, login Properties, warn func(string)) (tokenSource, error) {
 	const allowlist = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 	system := systemProperties()
-	if system.has(allowlist) && !slices.Contains(system.list(allowlist), p.Get(endpointKey)) {
+	if system.has(allowlist) && !slices.Contains(system.List(allowlist), p.Get(endpointKey)) {
 		return nil, fmt.Errorf("%s is not allowed; add it to -D%s", endpointKey, allowlist)
 	}
 	address, err := url.Parse(p.Get(endpointKey))

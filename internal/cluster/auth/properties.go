@@ -59,7 +59,8 @@ func (p Properties) optional(key string) *string {
 	return new(p.Get(key))
 }
 
-func (p Properties) list(key string) []string { return splitCommas(p.Get(key)) }
+// List returns the items of a comma-separated value.
+func (p Properties) List(key string) []string { return splitCommas(p.Get(key)) }
 
 func splitCommas(text string) (items []string) {
 	for item := range strings.SplitSeq(text, ",") {

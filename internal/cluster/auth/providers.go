@@ -24,7 +24,7 @@ type provider func(path, key string) (value string, found bool, err error)
 func resolveVariables(written map[string]string) (Properties, error) {
 	p := Properties{written: written, values: maps.Clone(written)}
 	providers := map[string]provider{}
-	for _, name := range p.list("config.providers") {
+	for _, name := range p.List("config.providers") {
 		if prefix := "config.providers." + name; p.has(prefix + ".class") {
 			var err error
 			if providers[name], err = newProvider(p, prefix); err != nil {
@@ -61,7 +61,7 @@ func newProvider(p Properties, prefix string) (provider, error) {
 		allowlist = "org.apache.kafka.automatic.config.providers"
 	)
 	class := p.Get(prefix + ".class")
-	if system := systemProperties(); system.has(allowlist) && !slices.Contains(system.list(allowlist), class) {
+	if system := systemProperties(); system.has(allowlist) && !slices.Contains(system.List(allowlist), class) {
 		return nil, p.errorf(prefix+".class", "not allowed; add it to -D%s", allowlist)
 	}
 	switch class {
@@ -77,7 +77,7 @@ func newProvider(p Properties, prefix string) (provider, error) {
 
 // restrictPaths applies allowed.paths (KIP-993).
 func restrictPaths(p Properties, key string, lookup provider) (provider, error) {
-	allowed := p.list(key)
+	allowed := p.List(key)
 	for _, path := range allowed {
 		if _, err := os.Stat(path); err != nil || !filepath.IsAbs(path) {
 			return nil, p.errorf(key, "expected absolute paths that exist")

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -102,4 +103,20 @@ func readStore(p Properties, key string, parse func([]byte) (*keystore.Store, er
 		return nil, p.errorf(key, "%w", err)
 	}
 	return store, nil
+}
+
+// ListenerKeyPairs reads the key store of a server's listener, whose keys with the prefix listener.name.NAME override
+// the others. It fails if there is none.
+func (p Properties) ListenerKeyPairs(listener string) ([]tls.Certificate, error) {
+	prefix := "listener.name." + strings.ToLower(listener) + "."
+	own := Properties{written: maps.Clone(p.written), values: maps.Clone(p.values)}
+	for key, value := range p.withPrefix(prefix) {
+		own.written[key] = p.written[prefix+key]
+		own.values[key] = value
+	}
+	pairs, err := loadKeyPairs(own)
+	if err == nil && len(pairs) == 0 {
+		err = fmt.Errorf("listener %s has no key store", listener)
+	}
+	return pairs, err
 }

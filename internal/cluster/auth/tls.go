@@ -72,7 +72,7 @@ func newTLSClient(p Properties, warn func(string)) (*tlsClient, error) {
 func protocolConfig(p Properties) (*tls.Config, error) {
 	config := &tls.Config{}
 	versions := []uint16{tls.VersionTLS12, tls.VersionTLS13}
-	if names := p.list("ssl.cipher.suites"); names != nil {
+	if names := p.List("ssl.cipher.suites"); names != nil {
 		versions = nil
 		for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 			disabledInJava := strings.Contains(suite.Name, "RC4") || strings.Contains(suite.Name, "3DES")
@@ -87,7 +87,7 @@ func protocolConfig(p Properties) (*tls.Config, error) {
 	} else if strings.EqualFold(p.Get("ssl.protocol"), "TLSv1.2") {
 		versions = []uint16{tls.VersionTLS12}
 	}
-	if enabled := p.list("ssl.enabled.protocols"); enabled != nil {
+	if enabled := p.List("ssl.enabled.protocols"); enabled != nil {
 		versions = slices.DeleteFunc(versions, func(version uint16) bool {
 			return !slices.Contains(enabled, strings.Replace(tls.VersionName(version), " ", "v", 1))
 		})

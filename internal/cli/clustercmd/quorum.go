@@ -1,0 +1,158 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/quorum"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// NewQuorum returns the quorum command.
+func NewQuorum(env *cmdutil.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "quorum",
+		Short:   "Recover a controller quorum that has lost its majority",
+		Example: "  observer-patch quorum recover --config controller.properties --fenced",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newQuorumRecover(env))
+	return cmd
+}
+
+// QuorumOutcome is what 'quorum recover' prints with -o json, whether it succeeds or fails.
+type QuorumOutcome struct {
+	// Plan is absent if a check has failed, and Result unless the recovery was applied.
+	Plan   *quorum.Plan   `json:"plan,omitempty"`
+	Result *quorum.Result `json:"result,omitempty"`
+	// Next has the steps that restore writes.
+	Next []advice.Step `json:"next,omitempty"`
+	// Newer is the log of a running node that the command needs a copy of.
+	Newer *quorum.Log `json:"newer,omitempty"`
+	Error *Failure    `json:"error,omitempty"`
+}
+
+type quorumOptions struct {
+	approval
+	connection
+	recovery quorum.Options
+	fenced   bool
+	format   cmdutil.Format
+	outcome  QuorumOutcome
+}
+
+func newQuorumRecover(env *cmdutil.Env) *cobra.Command {
+	var o quorumOptions
+	cmd := &cobra.Command{
+		Use:   "recover --config FILE",
+		Short: "Make this host's controller the only voter",
+		Long: `Run this on the host of a surviving controller or, if there is none, on a host with the address of a lost
+one. Stop the surviving controllers first, and leave the brokers running.
+
+It finds the newest metadata or refuses, keeps a backup, and replaces the controller's metadata log. In a static
+quorum it also changes controller.quorum.voters in FILE. It can be repeated after any failure.
+
+With --bootstrap-server or a context, it also asks the brokers whether the quorum has a leader.
+'observer-patch help controllers' describes the whole procedure.`,
+		Example: `  observer-patch quorum recover --config controller.properties --dry-run
+  observer-patch quorum recover --config controller.properties --fenced
+  observer-patch quorum recover --config controller.properties --fenced --from copy-of-broker-4`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.report(cmd.Context(), env) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.recovery.Config, "config", "", "the properties `file` with which the controller starts")
+	f.StringArrayVar(&o.recovery.From, "from", nil,
+		"a `directory` with copies of another node's meta.properties and "+quorum.LogName+"; repeatable")
+	f.BoolVar(&o.fenced, "fenced", false,
+		"confirm that the unreachable nodes are powered off, or cut off from all clients and surviving nodes")
+	f.DurationVar(&o.recovery.Timeout, "timeout", time.Minute,
+		"how long running brokers may take to report their metadata")
+	o.approval.addFlags(f)
+	o.connection.addFlags(f)
+	o.format.AddFlag(cmd)
+	return cmd
+}
+
+// report runs the command. With -o json, the text goes to standard error, because a confirmation still needs the plan.
+func (o *quorumOptions) report(ctx context.Context, env *cmdutil.Env) error {
+	textEnv := *env
+	if o.format == "json" {
+		textEnv.Out = textutil.SanitizingWriter{Writer: env.Err, Allowed: "\n\t"}
+	}
+	err := o.run(ctx, &textEnv)
+	if err != nil {
+		o.outcome.Error = &Failure{Kind: errkind.Of(err), Message: err.Error()}
+	}
+	if stale, ok := errors.AsType[*quorum.StaleError](err); ok {
+		o.outcome.Newer = &stale.Newest
+	}
+	_, encodeErr := o.format.EncodeJSON(env.Out, o.outcome)
+	return cmp.Or(err, encodeErr)
+}
+
+func (o *quorumOptions) run(ctx context.Context, env *cmdutil.Env) error {
+	if o.recovery.Config == "" {
+		return errkind.Invalid.Errorf("--config is required; name the properties file of this host's controller")
+	}
+	if o.recovery.Timeout <= 0 {
+		return errkind.Invalid.Errorf("--timeout %v: expected a positive duration", o.recovery.Timeout)
+	}
+	// A controller's host may have neither a context nor a client's credentials.
+	client, err := o.connect(env)
+	switch {
+	case err == nil:
+		defer client.Close()
+		o.recovery.Client = client
+	case len(o.settings.Bootstrap) > 0 || o.settings.Context != "" || o.settings.CommandConfig != "":
+		return err
+	}
+
+	fmt.Fprintln(env.Err, "comparing the metadata of the surviving nodes")
+	recovery, err := quorum.Prepare(ctx, o.recovery)
+	if err != nil {
+		return err
+	}
+	defer recovery.Close()
+	plan := recovery.Plan
+	o.outcome.Plan = &plan
+	if err := printQuorumPlan(env, plan, o.recovery.Config); err != nil {
+		return err
+	}
+	if o.dryRun {
+		fmt.Fprintln(env.Out, dryRunNotice)
+		return nil
+	}
+	if !o.fenced {
+		fmt.Fprintln(env.Out, refusalNotice)
+		return errkind.Refused.Errorf("the unreachable nodes may still form a quorum and acknowledge writes; " +
+			"power them off, or cut them off from all clients and surviving nodes, then add --fenced")
+	}
+	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Make controller %d the only voter?", plan.Voter.ID)); err != nil {
+		return err
+	}
+	result, err := recovery.Apply()
+	if err != nil {
+		return err
+	}
+	o.outcome.Result = &result
+	o.outcome.Next = stepsAfterRecovery(plan)
+	o.printResult(env)
+	return nil
+}
+
+func stepsAfterRecovery(plan quorum.Plan) []advice.Step {
+	return []advice.Step{
+		{Kind: advice.StartControllers, Targets: advice.Targets{Controllers: []int32{plan.Voter.ID}}},
+		{Kind: advice.Status},
+	}
+}

@@ -1,0 +1,153 @@
+package quorum
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"observer-patch/internal/errkind"
+)
+
+// beforeChange is called before each change to the file system. Tests crash there.
+var beforeChange = func() {}
+
+// dirLock is the lock that Kafka holds on a log directory while it runs.
+type dirLock struct {
+	file *os.File
+	// created reports that the file did not exist, as after a clean shutdown.
+	created bool
+}
+
+// lockDir takes the lock, or refuses. It returns nil if dir does not exist.
+func lockDir(dir string) (*dirLock, error) {
+	path := filepath.Join(dir, ".lock")
+	_, err := os.Lstat(path)
+	lock := &dirLock{created: err != nil}
+	lock.file, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o644)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Java's FileLock is a POSIX record lock, which flock(2) does not see.
+	err = syscall.FcntlFlock(lock.file.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK})
+	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) {
+		err = errkind.Refused.Errorf("a running process has locked %s; stop the controller first", dir)
+	}
+	if err != nil {
+		_ = lock.file.Close() // nothing was written
+		return nil, err
+	}
+	if lock.created { // after kill -9 it stays, and Kafka must be able to open it
+		if err := ownLikeParent(lock.file); err != nil {
+			lock.release()
+			return nil, err
+		}
+	}
+	return lock, nil
+}
+
+func (l *dirLock) release() {
+	if l == nil {
+		return
+	}
+	if l.created {
+		_ = os.Remove(l.file.Name()) // Kafka accepts the file, too
+	}
+	_ = l.file.Close() // nothing was written
+}
+
+// ownLike gives f the owner of another file, because Kafka rarely runs as the user who repairs it.
+func ownLike(f *os.File, model fs.FileInfo) error {
+	owner := model.Sys().(*syscall.Stat_t)
+	err := f.Chown(int(owner.Uid), int(owner.Gid))
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		return nil // this user may write here without being root, and so is taken to be Kafka's
+	}
+	return err
+}
+
+func ownLikeParent(f *os.File) error {
+	parent, err := os.Stat(filepath.Dir(f.Name()))
+	if err != nil {
+		return err
+	}
+	return ownLike(f, parent)
+}
+
+// makeDir creates a directory and its parents durably, with the owner of the nearest one that exists.
+func makeDir(path string) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := makeDir(filepath.Dir(path)); err != nil {
+		return err
+	}
+	beforeChange()
+	if err := os.Mkdir(path, 0o755); err != nil {
+		return err
+	}
+	dir, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return errors.Join(ownLikeParent(dir), syncDir(filepath.Dir(path)))
+}
+
+func writeBytes(path string, content []byte) error {
+	return writeFile(path, 0o644, func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	})
+}
+
+// writeFile is [replaceFile] with the owner of the directory.
+func writeFile(path string, mode fs.FileMode, write func(io.Writer) error) error {
+	parent, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return replaceFile(path, mode, parent, write)
+}
+
+// replaceFile writes a file atomically and durably. The temporary file has the suffix of Kafka's partial snapshots,
+// which Kafka deletes when it starts.
+func replaceFile(path string, mode fs.FileMode, owner fs.FileInfo, write func(io.Writer) error) error {
+	partial := path + ".part"
+	if err := os.Remove(partial); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	beforeChange()
+	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	buffered := bufio.NewWriter(f)
+	err = write(buffered)
+	if err == nil {
+		err = errors.Join(buffered.Flush(), ownLike(f, owner), f.Chmod(mode), f.Sync())
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		beforeChange()
+		err = os.Rename(partial, path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(partial))
+	}
+	return syncDir(filepath.Dir(path))
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}

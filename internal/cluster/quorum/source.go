@@ -1,0 +1,93 @@
+package quorum
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs"
+)
+
+// source is a log directory with a metadata log: the controller's own, or a copy of another node's.
+type source struct {
+	identity
+	dir string
+	log *metadataLog
+	// origin is where the log ends. For a recovery that has not been started, it is where its source ended, so that
+	// the command can be repeated with a newer one.
+	origin origin
+	// quorumEpoch is the Raft epoch in quorum-state, which elections raise beyond that of the log.
+	quorumEpoch int32
+}
+
+// origin is stored beside a recovered snapshot. Kafka ignores the file.
+type origin struct {
+	End     Position  `json:"end"`
+	Written time.Time `json:"written"`
+	// Voters are those of the lost quorum.
+	Voters []Member `json:"voters"`
+}
+
+const (
+	originSuffix = ".origin"
+	// StateName is the file in the metadata log's directory that has a node's epoch and vote.
+	StateName = "quorum-state"
+)
+
+// readCopy reads a directory that has meta.properties and the metadata log. It also accepts the log's own directory.
+func readCopy(dir string) (*source, error) {
+	dir = filepath.Clean(dir)
+	if filepath.Base(dir) == LogName {
+		dir = filepath.Dir(dir)
+	}
+	for _, name := range []string{identityName, LogName} {
+		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
+			return nil, errkind.Invalid.Errorf("%s has no %s; copy both %s and %s from the node's metadata.log.dir",
+				dir, name, identityName, LogName)
+		}
+	}
+	return readSource(dir)
+}
+
+func readSource(dir string) (*source, error) {
+	id, err := readIdentity(dir)
+	if err != nil {
+		return nil, err
+	}
+	logDir := filepath.Join(dir, LogName)
+	log, err := readLog(logDir)
+	if err != nil {
+		return nil, err
+	}
+	s := &source{identity: id, dir: dir, log: log, origin: origin{End: log.end, Written: log.written, Voters: log.voters}}
+
+	var state struct {
+		LeaderEpoch int32 `json:"leaderEpoch"`
+	}
+	// The margin of the new epoch makes up for a file that is missing or unreadable.
+	if readJSON(filepath.Join(logDir, StateName), &state) == nil {
+		s.quorumEpoch = state.LeaderEpoch
+	}
+
+	path := filepath.Join(logDir, log.end.fileName()+originSuffix)
+	var stored origin
+	switch err := readJSON(path, &stored); {
+	case err == nil:
+		s.origin = stored
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, explainUnreadable(path, err)
+	}
+	return s, nil
+}
+
+func readJSON(path string, value any) error {
+	content, err := safefs.ReadFollowing(path, smallFile)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(content, value)
+}

@@ -1,0 +1,82 @@
+package quorum
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// probeTimeout is how long a node may take to accept a connection and to respond.
+const probeTimeout = 2 * time.Second
+
+// running returns the IDs of the members that respond on any endpoint, in ascending order.
+func running(ctx context.Context, members []Member) []int32 {
+	var ids []int32
+	var mu sync.Mutex
+	var probes sync.WaitGroup
+	for _, member := range members {
+		for _, endpoint := range member.Endpoints {
+			probes.Go(func() {
+				if responds(ctx, endpoint.Address()) {
+					mu.Lock()
+					defer mu.Unlock()
+					ids = append(ids, member.ID)
+				}
+			})
+		}
+	}
+	probes.Wait()
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// responds reports whether a server runs at the address. That needs no credentials, because ApiVersions and the
+// server's certificate precede authentication. A connection alone proves nothing: a proxy accepts it for a dead node.
+func responds(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	// In this order, because a plaintext listener takes a TLS handshake for the size of a huge request.
+	for _, probe := range []func(net.Conn) bool{answersAPIVersions, presentsCertificate} {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return false
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		if probe(conn) {
+			return true
+		}
+	}
+	return false
+}
+
+func answersAPIVersions(conn net.Conn) bool {
+	const correlationID = 0x6f627376
+	request := kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), correlationID)
+	if _, err := conn.Write(request); err != nil {
+		return false
+	}
+	var header [8]byte // the size and the correlation ID
+	_, err := io.ReadFull(conn, header[:])
+	return err == nil && binary.BigEndian.Uint32(header[4:]) == correlationID
+}
+
+func presentsCertificate(conn net.Conn) bool {
+	var presented atomic.Bool
+	_ = tls.Client(conn, &tls.Config{
+		InsecureSkipVerify: true, // the handshake ends here, and nothing is sent
+		VerifyConnection: func(tls.ConnectionState) error {
+			presented.Store(true)
+			return errors.ErrUnsupported
+		},
+	}).Handshake()
+	return presented.Load()
+}
