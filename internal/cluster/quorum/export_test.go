@@ -1,0 +1,4 @@
+package quorum
+
+// HighestVersions is for the test that imports the framework, which imports this package.
+var HighestVersions = highestVersions

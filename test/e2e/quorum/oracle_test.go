@@ -1,0 +1,96 @@
+package quorum
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/quorum"
+)
+
+// dumped is a metadata record as kafka-dump-log.sh decodes it.
+type dumped struct {
+	Type    string
+	Version int
+	Data    map[string]any
+}
+
+// recoverAndCompare recovers the quorum, and compares the snapshot with its source, both as Kafka decodes them.
+func (s *sites) recoverAndCompare() clustercmd.QuorumOutcome {
+	planned, from := s.commandWithCopies("--dry-run")
+	before := s.dump(planned.Plan.Source.Dir)
+	outcome, code := s.command(append(from, "--fenced", "--yes")...)
+	require.Equal(s, exit.Done, code)
+	require.Empty(s, outcome.Result.ConfigError)
+	after := s.dump(outcome.Plan.Dir)
+	start := outcome.Result.Start
+
+	producerIDs := after[len(after)-2]
+	note := after[len(after)-1]
+	require.EqualValues(s, start.ProducerID, producerIDs.Data["nextProducerId"])
+	require.Equal(s, quorum.RecoveredNote, note.Data["name"])
+	after = after[:len(after)-2]
+
+	// Kafka counts on from a PartitionRecord. Every topic has one partition.
+	leaderEpochs := map[any]float64{}
+	for _, r := range after {
+		if r.Type == "PARTITION_RECORD" {
+			leaderEpochs[r.Data["topicId"]] = r.Data["leaderEpoch"].(float64)
+		}
+		if r.Type == "PARTITION_CHANGE_RECORD" && r.Data["leader"] != nil {
+			leaderEpochs[r.Data["topicId"]]++
+		}
+	}
+	require.Equal(s, []float64{float64(start.Epoch)}, lo.Uniq(lo.Values(leaderEpochs)))
+
+	for _, r := range slices.Concat(before, after) {
+		delete(r.Data, "leaderEpoch")
+		delete(r.Data, "partitionEpoch")
+	}
+	require.Equal(s, withoutObsolete(before), after)
+	return outcome
+}
+
+// withoutObsolete returns the records that a recovery must keep.
+func withoutObsolete(records []dumped) []dumped {
+	obsolete := []string{
+		"NO_OP_RECORD", "BEGIN_TRANSACTION_RECORD", "END_TRANSACTION_RECORD", "REGISTER_CONTROLLER_RECORD",
+		"PRODUCER_IDS_RECORD",
+	}
+	removal, removed := lo.Find(records, func(r dumped) bool { return r.Type == "REMOVE_TOPIC_RECORD" })
+	return lo.Reject(records, func(r dumped, _ int) bool {
+		ofDeleted := r.Data["topicId"] == removal.Data["topicId"] || r.Data["resourceName"] == "deleted" ||
+			r.Data["topicName"] == "deleted"
+		return slices.Contains(obsolete, r.Type) || removed && ofDeleted
+	})
+}
+
+// dump decodes the metadata log below dir. The tests are too short for Kafka to take a snapshot of its own.
+func (s *sites) dump(dir string) (records []dumped) {
+	snapshots, err := filepath.Glob(filepath.Join(dir, quorum.LogName, "*.checkpoint"))
+	require.NoError(s, err)
+	snapshots = slices.DeleteFunc(snapshots, func(path string) bool {
+		return filepath.Base(path) == "00000000000000000000-0000000000.checkpoint" // from formatting
+	})
+	segments, err := filepath.Glob(filepath.Join(dir, quorum.LogName, "*.log"))
+	require.NoError(s, err)
+	class := lo.Ternary(s.version >= "4.3", "org.apache.kafka.tools.DumpLogSegments", "kafka.tools.DumpLogSegments")
+	out, err := s.Cluster.Node(s.recovered).RunTool(s.Context(), class,
+		"--cluster-metadata-decoder", "--files", strings.Join(slices.Concat(snapshots, segments), ","))
+	require.NoError(s, err)
+	for line := range strings.Lines(out) {
+		if _, payload, found := strings.Cut(line, " payload: "); found {
+			var r dumped
+			require.NoError(s, json.Unmarshal([]byte(payload), &r), line)
+			records = append(records, r)
+		}
+	}
+	require.NotEmpty(s, records, out)
+	return records
+}

@@ -1,0 +1,322 @@
+package quorum
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/clustercmd"
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/quorum"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/tier"
+)
+
+const topic = "orders"
+
+// layout describes a cluster in two sites, and how east is lost.
+type layout struct {
+	// version is the release of the stock jars. Without it, the jars are patched, and west has an observer.
+	version     string
+	dynamic     bool
+	combined    bool
+	controllers int
+	// survivors is the number of controllers in west.
+	survivors int
+	// secure puts SASL and TLS on the controllers' listeners.
+	secure bool
+	// stale makes the surviving controllers miss the creation of a topic.
+	stale bool
+	// keepsRunning cuts east off instead of killing it. It then changes a leader, and accepts writes.
+	keepsRunning bool
+	twice        bool
+}
+
+// sites is a running layout.
+type sites struct {
+	framework.Fixture
+	layout
+	// east has all nodes of that site, and west is the surviving broker with a replica.
+	east []int32
+	west int32
+	// replicas are those of the topic, and diverged is the last one to lead in east.
+	replicas []int32
+	diverged int32
+	// voters are the controllers at the start. recovered is the last of them, or a new one with its address.
+	voters    []int32
+	recovered int32
+	// written is the number of records that consumers must read.
+	written int64
+}
+
+func start(t *testing.T, l layout) *sites {
+	t.Setenv(kafka.ConfigVariable, filepath.Join(t.TempDir(), "no-contexts.yaml"))
+	s := &sites{layout: l, replicas: []int32{1, 2}}
+	if l.keepsRunning {
+		s.replicas = []int32{1, 2, 3}
+	}
+	spec := localkafka.Spec{
+		Brokers:       len(s.replicas),
+		Controllers:   l.controllers,
+		DynamicQuorum: l.dynamic,
+		Properties:    map[string]string{"min.insync.replicas": "1"},
+		Racks:         map[int32]string{},
+	}
+	s.voters = lo.RangeFrom[int32](localkafka.FirstController, l.controllers)
+	if l.combined {
+		spec.Brokers = l.controllers
+		spec.Voters = l.controllers
+		spec.Controllers = 0
+		s.voters = lo.RangeFrom[int32](1, l.controllers)
+		s.replicas = []int32{1, int32(l.controllers)}
+	}
+	s.recovered = s.voters[len(s.voters)-1]
+	s.west = s.replicas[len(s.replicas)-1]
+	s.diverged = s.replicas[len(s.replicas)-2]
+	s.east = lo.Union(s.voters[:l.controllers-l.survivors], lo.Without(s.replicas, s.west))
+	for _, id := range lo.RangeFrom[int32](1, spec.Brokers) {
+		spec.Racks[id] = lo.Ternary(slices.Contains(s.east, id), "east", "west")
+	}
+	if l.keepsRunning {
+		tier.Requires(t, localkafka.CanLink())
+		spec.Linked = s.east
+	}
+	if l.secure {
+		secureControllers(t, spec.Properties)
+	}
+	if l.version != "" {
+		spec.Classpath = framework.Stock(t, l.version).Stock
+	}
+	s.Fixture = framework.Start(t, spec)
+	if l.version == "" {
+		s.Set("observer.racks", "west")
+	}
+	s.Create("deleted", s.replicas, "retention.ms=3600000")
+	s.Delete("deleted")
+	s.Create(topic, s.replicas, "retention.ms=7200000")
+	s.write(50)
+	s.AwaitReplicated(s.west, topic, 0)
+	return s
+}
+
+// loseEast ends with all controllers of west stopped.
+func (s *sites) loseEast() {
+	survivors := lo.Without(s.voters, s.east...)
+	if s.stale {
+		for _, id := range survivors {
+			require.NoError(s, s.Cluster.Node(id).Pause())
+		}
+		s.awaitVoters(s.voters...) // a paused controller may have been the leader
+		s.Create("late", s.replicas)
+	}
+	if s.keepsRunning {
+		require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
+		s.Kill(survivors...)
+		s.divergeEast()
+		return
+	}
+	s.Kill(s.east...)
+	s.Kill(survivors...)
+	if s.survivors == 0 {
+		for _, id := range s.voters {
+			require.NoError(s, os.RemoveAll(s.Cluster.Node(id).DataDir()))
+		}
+	}
+}
+
+// divergeEast makes east elect another leader, and write in its epoch. West's first election would use the same one.
+func (s *sites) divergeEast() {
+	client := s.Client(kgo.SeedBrokers(s.Cluster.Node(s.diverged).Addr()), kgo.Dialer(s.Cluster.DialLocally))
+	defer client.Close()
+	s.Kill(1)
+	s.Await("east has a new leader", func(t *assert.CollectT) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(topic)}}
+		resp, err := req.RequestWith(s.Context(), client.SeedBrokers()[0])
+		require.NoError(t, err)
+		require.Len(t, resp.Brokers, 1)
+		require.Equal(t, []int32{s.diverged}, resp.Topics[0].Partitions[0].ISR)
+	})
+	for i := range 30 {
+		require.NoError(s, s.Produce(client, topic, fmt.Sprint("east-", i), 0))
+	}
+}
+
+// command runs 'quorum recover'. Only with patched jars does it get the brokers' addresses, so that both ways are used.
+func (s *sites) command(args ...string) (outcome clustercmd.QuorumOutcome, code int) {
+	config := s.Cluster.Node(s.recovered).ConfigPath()
+	args = append([]string{"quorum", "recover", "--config", config, "-o", "json"}, args...)
+	if s.version == "" {
+		args = append(args, s.Connection...)
+	}
+	result := clitest.Run(s, args...)
+	s.Logf("$ observer-patch %v\n%s", args, result.Stderr)
+	require.NoError(s, json.Unmarshal([]byte(result.Stdout), &outcome))
+	return outcome, result.Code
+}
+
+// commandWithCopies runs 'quorum recover' with the copies that it asks for, and returns their flags. Any broker may
+// have got one more record than the controller before the quorum was lost.
+func (s *sites) commandWithCopies(args ...string) (outcome clustercmd.QuorumOutcome, from []string) {
+	for _, id := range lo.Without(s.voters, append(slices.Clone(s.east), s.recovered)...) {
+		from = append(from, "--from", s.copyMetadata(id))
+	}
+	if s.survivors == 0 {
+		from = append(from, "--from", s.copyMetadata(s.west))
+	}
+	outcome, code := s.command(slices.Concat(from, args)...)
+	if s.stale {
+		require.NotNil(s, outcome.Newer, "a stale log must be refused")
+	}
+	if outcome.Newer != nil {
+		require.Equal(s, exit.Refused, code)
+		from = append(from, "--from", s.copyMetadata(outcome.Newer.Node))
+		outcome, code = s.command(slices.Concat(from, args)...)
+	}
+	require.Equal(s, exit.Done, code)
+	require.Equal(s, s.dynamic, outcome.Plan.Dynamic)
+	require.Equal(s, []string{"west"}, outcome.Plan.Racks)
+	require.Empty(s, outcome.Plan.Warnings)
+	return outcome, from
+}
+
+func (s *sites) copyMetadata(id int32) string {
+	// Not TempDir, which has the commas of the test's name: kafka-dump-log.sh splits paths at them.
+	dir, err := os.MkdirTemp(s.Cluster.Dir, "copy-")
+	require.NoError(s, err)
+	framework.Exec(s, "cp", "-R", s.Path(id, "meta.properties"), s.Path(id, quorum.LogName), dir)
+	return dir
+}
+
+// startRecovered starts the recovered controller, and waits until west's broker has its metadata.
+func (s *sites) startRecovered() {
+	require.NoError(s, s.Cluster.Node(s.recovered).Start())
+	s.awaitVoters(s.recovered)
+	s.Await("the broker has loaded the snapshot", func(t *assert.CollectT) {
+		require.Contains(t, s.Defaults(t, s.west), quorum.RecoveredNote)
+	})
+	if s.stale {
+		s.AwaitLeader("late", s.west)
+	}
+}
+
+// electWest makes west the leader on stock jars. A combined node has restarted, and may have left the ISR.
+func (s *sites) electWest() {
+	s.Converge()
+	if s.Describe(s, s.west, topic).Partitions[0].Leader == -1 {
+		_, err := s.Admin.ElectLeaders(s.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{topic: {0: {}}})
+		require.NoError(s, err)
+	}
+	s.AwaitLeader(topic, s.west)
+}
+
+// returnEast follows the printed steps for the old site and for redundancy.
+func (s *sites) returnEast() {
+	s.Kill(s.east...)
+	if s.keepsRunning {
+		require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
+	}
+	others := lo.Without(s.voters, s.recovered)
+	for _, id := range others {
+		if s.survivors > 0 {
+			require.NoError(s, os.Rename(s.Path(id, quorum.LogName), filepath.Join(s.Cluster.Node(id).Dir, "old-log")))
+		} else {
+			flags := lo.Ternary(s.dynamic, []string{"--no-initial-controllers"}, nil)
+			require.NoError(s, s.Cluster.Format(s.Context(), id, flags...))
+		}
+	}
+	if s.dynamic {
+		s.Restart(others...)
+		for _, id := range others {
+			s.addController(id)
+		}
+	} else {
+		s.Kill(s.recovered)
+		require.NoError(s, os.Remove(s.Path(s.recovered, filepath.Join(quorum.LogName, quorum.StateName))))
+		require.NoError(s, s.Cluster.SetControllers(s.recovered, s.voters...))
+		half := len(s.voters) / 2
+		s.Restart(append(slices.Clone(others[:half]), s.recovered)...)
+		s.awaitNewTopic("majority", s.west)
+		s.Restart(others[half:]...)
+	}
+	s.awaitVoters(s.voters...)
+	s.Restart(lo.Without(s.east, s.voters...)...)
+}
+
+// addController runs kafka-metadata-quorum.sh until the quorum accepts the change. It refuses while the previous
+// change is uncommitted, and until the new controller has caught up (KIP-853).
+func (s *sites) addController(id int32) {
+	node := s.Cluster.Node(s.recovered)
+	s.Await(fmt.Sprintf("controller %d is added", id), func(t *assert.CollectT) {
+		_, err := node.RunTool(s.Context(), "org.apache.kafka.tools.MetadataQuorumCommand",
+			"--command-config", s.Cluster.Node(id).ConfigPath(), "--bootstrap-controller", node.QuorumAddr(),
+			"add-controller")
+		require.NoError(t, err)
+	})
+}
+
+// requireNewProducerIDs asks a restarted broker, which needs a new block of IDs.
+func (s *sites) requireNewProducerIDs(outcome clustercmd.QuorumOutcome) {
+	s.Await("a producer gets an ID", func(t *assert.CollectT) {
+		resp, err := s.Cluster.RequestBroker(s.Context(), s.diverged, kmsg.NewPtrInitProducerIDRequest())
+		require.NoError(t, err)
+		producer := resp.(*kmsg.InitProducerIDResponse)
+		require.NoError(t, kerr.ErrorForCode(producer.ErrorCode))
+		require.GreaterOrEqual(t, producer.ProducerID, outcome.Result.Start.ProducerID)
+	})
+}
+
+func (s *sites) requireRedundancy() {
+	s.Kill(s.recovered)
+	s.awaitNewTopic("after", s.diverged)
+}
+
+// awaitVoters waits until a responsive controller leads exactly these voters, and the brokers have found it.
+func (s *sites) awaitVoters(voters ...int32) {
+	s.Helper()
+	s.Await(fmt.Sprint("the voters are ", voters), func(t *assert.CollectT) {
+		described, err := s.Cluster.DescribeQuorum(s.Context())
+		require.NoError(t, err)
+		require.Equal(t, voters, described.Voters)
+		require.True(t, s.Cluster.Node(described.Leader).Responsive())
+	})
+}
+
+// awaitNewTopic shows that the quorum commits changes. Creation fails until it has elected a leader.
+func (s *sites) awaitNewTopic(name string, broker int32) {
+	s.Await("a topic can be created", func(t *assert.CollectT) {
+		require.NoError(t, s.Cluster.CreateTopic(s.Context(), name, [][]int32{{broker}}))
+	})
+}
+
+// write appends the next numbered records with acks=all, one per batch.
+func (s *sites) write(count int) {
+	var live []string
+	for _, id := range s.Cluster.LiveBrokers() {
+		live = append(live, s.Cluster.Node(id).Addr())
+	}
+	client := s.Client(kgo.SeedBrokers(live...))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(s.Context(), framework.Patience)
+	defer cancel()
+	for range count {
+		record := &kgo.Record{Topic: topic, Key: fmt.Append(nil, s.written)}
+		require.NoError(s, client.ProduceSync(ctx, record).FirstErr())
+		s.written++
+	}
+}
