@@ -35,7 +35,7 @@ type report struct {
 }
 
 // listener stands in for the stopped controller on its port. Brokers do not serve the metadata log, but without a
-// leader they ask every controller for it, and so tell where their own ends. It answers no Fetch, so it changes nothing.
+// leader they ask every controller for it, and so tell where their own ends. It answers no Fetch, and changes nothing.
 type listener struct {
 	socket    net.Listener
 	clusterID string
