@@ -96,7 +96,7 @@ func (p Partition) stateAfter(e Event, withoutQuorum bool) State {
 		return p.State()
 	case !p.hasLeaderAfter(e):
 		return Leaderless
-	case p.inSyncAfter(e) < p.MinISR():
+	case !p.keepsMinISR(e) && p.inSyncAfter(e) < p.MinISR():
 		return BelowMinISR
 	case p.ExceedsMaxLagAfter(e) || p.RefusedBy == kafka.SettingLease && p.losesLeaseAfter(e):
 		return Refused
@@ -134,6 +134,12 @@ func (p Partition) hasLeaderAfter(e Event) bool {
 	return !usesELR || online == len(candidates)
 }
 
+// keepsMinISR is a shortcut for the common case of [Partition.inSyncAfter]: enough full replicas stay in the ISR.
+func (p Partition) keepsMinISR(e Event) bool {
+	stays := func(broker int32) bool { return e.leavesOnline(p, broker) && !p.Log(broker).Diverged && !p.Lists(broker) }
+	return lo.CountBy(p.ISR, stays) >= p.MinISR()
+}
+
 // inSyncAfter predicts the size of the ISR, provided that the partition has a leader.
 func (p Partition) inSyncAfter(e Event) int {
 	var inSync, observers int
@@ -150,7 +156,7 @@ func (p Partition) inSyncAfter(e Event) int {
 			inSync++ // it catches up and joins the ISR
 		}
 	}
-	if inSync < p.promoteBelow(e.Promoted) {
+	if observers > 0 && inSync < p.promoteBelow(e.Promoted) {
 		return inSync + observers
 	}
 	return inSync

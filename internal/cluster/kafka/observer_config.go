@@ -249,14 +249,20 @@ func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Kno
 func (o *Observers) Of(topic string) ObserverSettings {
 	s := o.settings[topic]
 	defaults := o.settings[ClusterDefault]
-	if !s.List.Known {
-		s.List = defaults.List
-	}
+	s.List = o.listOf(topic)
 	s.Promotion = cmp.Or(s.Promotion, defaults.Promotion, Manual)
 	s.Count = cmp.Or(s.Count, defaults.Count)
 	s.MaxLag = cmp.Or(s.MaxLag, defaults.MaxLag)
 	s.Lease = cmp.Or(s.Lease, defaults.Lease)
 	return s
+}
+
+// listOf is the List of [Observers.Of], which a report looks up dozens of times for each partition.
+func (o *Observers) listOf(topic string) Value[ObserverList] {
+	if own := o.settings[topic].List; own.Known {
+		return own
+	}
+	return o.settings[ClusterDefault].List
 }
 
 // Overrides returns the sorted names of the topics that override any setting. They need not exist.

@@ -15,7 +15,7 @@ import (
 
 // Listed reports whether the broker is known to be on the topic's observer list.
 func (s *Snapshot) Listed(topic string, broker int32) bool {
-	return s.Observers.Of(topic).List.Value.Contains(s.Broker(broker))
+	return s.Observers.listOf(topic).Value.Contains(s.Broker(broker))
 }
 
 // Observer reports whether the partition's replica on the broker is an observer, or becomes one when the reassignment

@@ -171,8 +171,9 @@ func (s *Snapshot) Broker(id int32) Broker {
 }
 
 func (s *Snapshot) broker(id int32) *Broker {
-	i, found := slices.BinarySearchFunc(s.Brokers, id, func(b Broker, id int32) int { return cmp.Compare(b.ID, id) })
-	if !found {
+	// By index, because copying each broker to compare it would dominate the time of a report.
+	i := sort.Search(len(s.Brokers), func(i int) bool { return s.Brokers[i].ID >= id })
+	if i == len(s.Brokers) || s.Brokers[i].ID != id {
 		return nil
 	}
 	return &s.Brokers[i]
