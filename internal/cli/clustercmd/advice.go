@@ -8,7 +8,7 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/elect"
+	"observer-patch/internal/cluster/failover"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -22,8 +22,8 @@ type adviser struct {
 
 // Outcome is what a command other than status prints with -o json, whether it succeeds or fails.
 type Outcome struct {
-	// Result is that of elect, and empty otherwise.
-	elect.Result
+	// Result is that of failover, elect and salvage, and empty otherwise.
+	failover.Result
 	// Advice has alternative procedures.
 	Advice []advice.Procedure `json:"advice"`
 	Error  *Failure           `json:"error,omitempty"`

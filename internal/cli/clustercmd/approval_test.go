@@ -21,7 +21,7 @@ func TestRecoveryDryRuns(t *testing.T) {
 		c.forbidChanges()
 		c.run(exit.Done, "salvage export --export-dir x")
 		for _, line := range []string{
-			"promote 5", "demote 3", "auto on", "reset --topic orders", "elect --discard-diverged 4", "salvage export",
+			"promote 5", "demote 3", "auto on", "reset --topic orders", "salvage", "salvage export",
 			"salvage replay x",
 		} {
 			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/golden"
+	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
 
@@ -32,7 +33,7 @@ func TestElectAdviceKeepsBothSides(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 2, test.replicas, func(c *incident) {
 				c.diverge()
 				c.run(exit.Refused, "promote 4")
-				c.follow(c.advised(exit.Done, "elect --export-dir incident"), test.goal)
+				c.follow(c.advised(exit.Done, "salvage --dry-run --export-dir incident"), test.goal)
 				c.requireRecovered()
 			})
 		})
@@ -43,8 +44,8 @@ func TestElectAdviceOnManyPartitionsFitsAScreen(t *testing.T) {
 	tier.Full(t)
 	withIncident(t, fakekafka.Spec{}, 1200, oneObserver, func(c *incident) {
 		c.diverge()
-		require.Less(c.t, len(c.run(exit.Done, "elect --export-dir incident")), 3000)
-		c.follow(c.advised(exit.Done, "elect --export-dir incident"), advice.RestoreOffsets)
+		require.Less(c.t, len(c.run(exit.Done, "salvage --dry-run --export-dir incident")), 3000)
+		c.follow(c.advised(exit.Done, "salvage --dry-run --export-dir incident"), advice.RestoreOffsets)
 		c.requireRecovered()
 	})
 }
@@ -58,9 +59,10 @@ func TestElectScreens(t *testing.T) {
 		incident func(*incident)
 		line     string
 	}{
-		{name: "diverged", incident: (*incident).diverge, line: "elect --export-dir incident --bootstrap-server a:9092"},
-		{name: "discard", incident: (*incident).diverge, line: "elect --discard-diverged 4 --export-dir incident --yes"},
-		{name: "last-observer", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "elect --yes"},
+		{name: "diverged", incident: (*incident).diverge, line: "salvage --dry-run --export-dir incident --bootstrap-server a:9092"},
+		{name: "salvage", incident: (*incident).diverge, line: "salvage --export-dir incident --yes"},
+		{name: "last-observer", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "elect --fenced --yes"},
+		{name: "failover", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "failover --to d --fenced --yes"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -77,7 +79,7 @@ func TestRestoreOffsetsAfterReplay(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.follow(c.advised(exit.Done, "salvage export"), advice.Continue)
-		c.follow(c.advised(exit.Done, "elect"), advice.RestoreOffsets)
+		c.follow(c.advised(exit.Done, "salvage --dry-run"), advice.RestoreOffsets)
 		c.requireRecovered()
 	})
 }
@@ -89,14 +91,14 @@ func TestElectLastObserver(t *testing.T) {
 		require.Contains(c.t, c.run(exit.Refused, "promote 4"), "lift its truncation guard")
 		c.answer = strings.NewReader("y\n")
 		require.Regexp(c.t, `(?m)^orders-0 +4 +5 +2000-01-01 00:00:00 +1 2 3 +records held only by offline replicas$`,
-			c.run(exit.Refused, "elect"))
+			c.run(exit.Refused, "elect --fenced"))
 
 		ctx, interrupt := context.WithCancel(c.t.Context())
 		c.answer = atPrompt(interrupt)
-		require.Contains(c.t, c.try(ctx, "elect").Stderr, "observer-patch: interrupted")
+		require.Contains(c.t, c.try(ctx, "elect --fenced").Stderr, "observer-patch: interrupted")
 
 		c.Intercept(nil)
-		c.follow(c.advised(exit.Done, "elect --yes", "writes still fail on 2 partitions"), advice.Continue)
+		c.follow(c.advised(exit.Done, "elect --fenced --yes", "work on 0 of 2 partitions"), advice.Continue)
 		c.requireRecovered()
 	})
 }
@@ -114,7 +116,7 @@ func TestElectChecksAgainAfterPrompt(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.ReplaceDisk(1, 2, 3)
 		c.answer = atPrompt(func() { c.Start(1, 2, 3) })
-		require.Contains(c.t, c.run(exit.Refused, "elect"), "the cluster has changed")
+		require.Contains(c.t, c.run(exit.Refused, "elect --fenced"), "the cluster has changed")
 		require.Equal(c.t, c.acknowledged, c.Records("orders", 0, 4))
 	})
 }
@@ -124,7 +126,7 @@ func TestElectLeavesOtherPartitionsGuarded(t *testing.T) {
 		c.diverge()
 		kept := c.Records("orders", 1, 4)
 		c.Stop(1, 2, 3)
-		c.run(exit.Done, "elect orders-0 --export-dir x")
+		c.run(exit.Done, "elect --fenced orders-0 --export-dir x")
 		c.Start(1, 2, 3)
 		require.Equal(c.t, kept, c.Records("orders", 1, 4))
 		require.Contains(c.t, c.run(exit.Done, "salvage show x/precaution"), kept[4].Value)
@@ -136,7 +138,7 @@ func TestElectExportsLogOfLowerEpoch(t *testing.T) {
 		c.diverge()
 		c.Kill(1, 2, 3)
 		c.Start(1)
-		c.follow(c.advised(exit.Done, "elect"), advice.Continue)
+		c.follow(c.advised(exit.Done, "elect --fenced"), advice.Continue)
 		require.ElementsMatch(c.t, c.acknowledged, c.Records("orders", 0, 1))
 	})
 }
@@ -145,7 +147,7 @@ func TestElectExpiredLog(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Expire("orders")
 		c.Kill(1, 2, 3)
-		c.run(exit.Done, "elect")
+		c.run(exit.Done, "elect --fenced")
 		require.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
 	})
 }
@@ -154,7 +156,7 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
 		c.Start(1, 2)
-		outcome := c.advised(exit.Done, "elect --dry-run", "unless a live replica lost its tail")
+		outcome := c.advised(exit.Done, "elect --fenced --dry-run", "unless a live replica lost its tail")
 		require.True(c.t, outcome.Elections[0].LosslessIfDisksIntact)
 	})
 }
@@ -162,7 +164,7 @@ func TestElectStatesConditionOfNoLoss(t *testing.T) {
 func TestElectNeverStopsQuorum(t *testing.T) {
 	withIncident(t, fakekafka.Spec{Controllers: []int32{1, 2, 3}}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		outcome := c.advised(exit.Done, "elect", "which the controller quorum may not survive")
+		outcome := c.advised(exit.Done, "salvage --dry-run", "which the controller quorum may not survive")
 		require.Len(c.t, outcome.Advice, 1)
 		require.Equal(c.t, advice.RecoverAtNewOffsets, outcome.Advice[0].Goal)
 	})
@@ -179,8 +181,11 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 			interrupt()
 			return ctx.Err()
 		})
-		require.Contains(c.t, c.try(ctx, "elect").Stderr, "interrupted")
+		require.Contains(c.t, c.try(ctx, "elect --fenced").Stderr, "interrupted")
+		c.Intercept(nil)
+		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
 		c.Start(1, 2, 3)
+		c.run(exit.Done, "salvage")
 		c.requireRecovered()
 	})
 }
@@ -189,23 +194,17 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 	tier.Full(t)
 	run := func(line string) func(*incident) { return func(c *incident) { c.run(exit.Done, line) } }
-	const discard = "elect --discard-diverged 4,5 --export-dir x"
+	finish := func(c *incident) {
+		c.Start(1, 2, 3)
+		c.run(exit.Done, "salvage")
+	}
 	tests := []struct {
 		name          string
 		line          string
 		before, after func(*incident)
 	}{
-		{name: "election", line: "elect", before: crossLogs, after: func(c *incident) { c.Start(1, 2, 3) }},
-		{name: "rebuild", line: discard, before: (*incident).diverge, after: run("salvage replay x")},
-		{
-			name: "replay",
-			line: "salvage replay x",
-			before: func(c *incident) {
-				c.diverge()
-				c.run(exit.Done, discard)
-			},
-			after: run("status"),
-		},
+		{name: "election", line: "elect --fenced", before: crossLogs, after: finish},
+		{name: "salvage", line: "salvage", before: (*incident).diverge, after: run("status")},
 		{name: "demotion", line: "demote 4", before: run("promote 4"), after: run("status")},
 	}
 	for _, test := range tests {
@@ -223,25 +222,27 @@ func TestRecoveryResumesAfterAnyRequest(t *testing.T) {
 	}
 }
 
-// A write before the replay would be overwritten by an older value on a compacted topic.
+// The export then has newer values than the leader, unlike after a failover.
 func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.SetTopicConfig("orders", "cleanup.policy", "compact")
 		c.diverge()
-		outcome := c.advised(exit.Done, "elect --export-dir x")
+		newer := segment.Record{Key: c.acknowledged[4].Key, Value: "newer"}
+		require.NoError(c.t, c.Produce("orders", 0, newer))
+		outcome := c.advised(exit.Done, "salvage --dry-run --export-dir x")
 		first := c.steps(outcome, advice.RestoreOffsets)[0]
 		require.Equal(c.t, advice.AfterStoppingProducers, first.Forecast.Condition)
 		c.follow(outcome, advice.RestoreOffsets)
-		c.requireRecovered()
-		require.Contains(c.t, c.run(exit.Done, "salvage replay x --dry-run"), "after 'elect --exported'")
+		records := c.Records("orders", 0, 1)
+		require.Equal(c.t, newer, records[len(records)-1])
 	})
 }
 
 func TestElectBestLogOfEachPartition(t *testing.T) {
 	onEachCluster(t, twoObservers, func(c *incident) {
 		crossLogs(c)
-		c.run(exit.Done, "elect orders-1")
-		c.follow(c.advised(exit.Done, "elect"), advice.Continue)
+		c.run(exit.Done, "elect --fenced orders-1")
+		c.follow(c.advised(exit.Done, "elect --fenced"), advice.Continue)
 		c.requireRecovered()
 	})
 }

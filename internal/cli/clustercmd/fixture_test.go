@@ -208,10 +208,15 @@ func (c *incident) diverge() {
 	c.write(3)
 }
 
+// settings returns the cluster defaults without the notes.
+func (c console) settings() map[string]string {
+	return lo.OmitBy(c.Defaults(), func(key, _ string) bool { return strings.HasPrefix(key, "observer.note.") })
+}
+
 // requireRecovered requires the original configuration, and each acknowledged record exactly once on each replica.
 func (c *incident) requireRecovered() {
 	c.t.Helper()
-	require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.Defaults())
+	require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
 	byKey := func(a, b segment.Record) int { return cmp.Compare(a.Key, b.Key) }
 	slices.SortFunc(c.acknowledged, byKey)
 	for _, broker := range c.replicas {

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/failover"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/errkind"
@@ -21,19 +24,48 @@ const (
 
 // NewSalvage returns the salvage command.
 func NewSalvage(env *cmdutil.Env) *cobra.Command {
+	var o recoveryOptions
+	var request failover.SalvageOptions
+	var throttle int64
 	cmd := &cobra.Command{
-		Use:   "salvage",
-		Short: "List, export and replay records that a leader has lost",
-		Long: `Recover records that a partition's leader does not have. They come from the log of a diverged observer, over
-the network, or with --log-dir from the *.saved.log files that a broker writes before it truncates.
+		Use:   "salvage [TOPIC | PARTITION]...",
+		Short: "Bring back the records that leaders have lost, and finish a recovery",
+		Long: `Do what is left after a failover, an election, or a leader's loss of records. The command shows its plan, asks
+once, and then:
 
-An export is a private directory of plain log segments, which kafka-dump-log.sh can also read.`,
-		Example: `  observer-patch salvage list
-  observer-patch salvage export --export-dir incident
-  observer-patch salvage replay incident`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+  1. exports the records of diverged observers, and of the saved files on this host;
+  2. ends hanging transactions, as their coordinators had decided;
+  3. appends the records that the leaders lack, at new offsets;
+  4. restores lost commits, and rewinds the groups that may have skipped records;
+  5. rebuilds the diverged replicas, and restores the settings that a failover has relaxed.
+
+It can be repeated or interrupted, and continued on any machine. Saved files are readable only on their broker's
+host; 'observer-patch status' says where to run it. The subcommands do single steps by hand.
+
+Requires WRITE on the topics, and the ACLs of 'observer-patch failover'.`,
+		Example: `  observer-patch salvage --dry-run
+  observer-patch salvage --export-dir incident
+  observer-patch salvage --write-off`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkThrottle(throttle); err != nil {
+				return err
+			}
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen failover.Operator) (
+				failover.Result, error,
+			) {
+				request.Options = o.request
+				request.Rate = throttle * humanize.MByte
+				return failover.Salvage(cmd.Context(), c, s, request, screen)
+			})
+		},
 	}
+	f := cmd.Flags()
+	o.addFlags(cmd)
+	f.StringSliceVar(&request.LogDirs, "log-dir", nil,
+		"also use the saved files in this log `directory`, if it is not where its broker has it; repeatable")
+	f.BoolVar(&request.WriteOff, "write-off", false, "give up all missing records instead of replaying any")
+	f.Int64Var(&throttle, "throttle", 0, "limit the rebuild to this many MB/s per broker, and wait for it")
 	cmd.AddCommand(newSalvageList(env), newSalvageExport(env), newSalvageShow(env), newSalvageReplay(env),
 		newSalvageDelete(env))
 	return cmd
@@ -60,7 +92,7 @@ the others are marked "committed" or "open".`,
 
 func needsExport(_ *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return errors.New("which export? Name the directory that 'salvage export' or 'elect' has printed")
+		return errors.New("which export? Name the directory that 'salvage' or 'failover' has printed")
 	}
 	return nil
 }

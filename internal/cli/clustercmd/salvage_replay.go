@@ -89,16 +89,15 @@ func (o *replayOptions) confirmCompacted(
 		case salvage.IsInternal(t.Name):
 		case !t.MinISR.Known:
 			return errkind.Refused.Errorf("cannot read the configuration of %s: %s", t.Name, strings.Join(s.Missing, "; "))
-		case t.Compacted:
+		case t.Compacted && t != segment.Find(s):
 			compacted = append(compacted, t.Name)
 		}
 	}
+	// In their own partitions, records with a newer value are left out.
 	if len(compacted) == 0 {
 		return nil
 	}
-	fmt.Fprintf(env.Out, "Compacted: %s. A replayed value or tombstone overwrites any newer value of its key.\n"+
-		"The export has the newest values after 'elect --exported', if the producers have stayed stopped.\n"+
-		"Otherwise, name only the other topics, and merge these with --to-topic or 'observer-patch salvage show'.\n",
+	fmt.Fprintf(env.Out, "Compacted: %s. A replayed value or tombstone overwrites any newer value of its key.\n",
 		textutil.JoinFirst(slices.Compact(compacted)))
 	return confirm(ctx, env, o.yes || o.dryRun, "Replay into compacted topics?")
 }
@@ -114,6 +113,10 @@ var replayNotes = []struct {
 			"if the application committed them, run this command again with --include-open.",
 	},
 	{
+		applies: func(r salvage.Result) bool { return r.Superseded > 0 },
+		text:    "Records of %s were left out, because the topic is compacted and their keys have newer values.",
+	},
+	{
 		applies: func(r salvage.Result) bool { return r.Spanning > 0 },
 		text: "Transactions of %s began before the divergence. " +
 			"Their earlier records, read from the leader, are included.",
@@ -125,7 +128,7 @@ var replayNotes = []struct {
 	{
 		applies: func(r salvage.Result) bool { return r.Blocked > 0 },
 		text: "Records of %s are blocked: the leader has them, or part of their transaction, uncommitted.\n" +
-			"If that persists, run 'kafka-transactions.sh find-hanging' and 'abort'; replay then restores the transaction.",
+			"'observer-patch salvage' with this --export-dir ends a hanging transaction, and then restores it.",
 	},
 	{
 		applies: func(r salvage.Result) bool { return r.Expired },
@@ -133,9 +136,8 @@ var replayNotes = []struct {
 	},
 	{
 		applies: func(r salvage.Result) bool { return r.Internal },
-		text: "Skipped %s: clients cannot produce to internal topics. Check group offsets with\n" +
-			"'kafka-consumer-groups.sh --describe', restart transactional producers, and run " +
-			"'kafka-transactions.sh find-hanging'.",
+		text: "Skipped %s: clients cannot produce to internal topics.\n" +
+			"'observer-patch salvage' with this --export-dir restores group offsets and transactions from them.",
 	},
 }
 

@@ -37,8 +37,8 @@ func NewStatus(env *cmdutil.Env) *cobra.Command {
 outages the controller quorum survives; then the cause of any failure, recovery steps and operations to avoid. With
 -v, also show the risks of the topology, and the impact of losing each broker and rack. The command is read-only.
 
-The exit code is 0 if all nodes and replicas are healthy and every partition has an observer, and 1 otherwise. Risks of
-the topology and saved records are only warnings. To leave a topic unprotected, pass --ignore-topic, or run
+The exit code is 0 if all nodes and replicas are healthy, every partition has an observer and no recovery is open,
+and 1 otherwise. Risks of the topology are only warnings. To leave a topic unprotected, pass --ignore-topic, or run
 'observer-patch protect TOPIC --count 0'.
 
 --can-restart is a gate for rolling restarts. It exits with 0 only if every partition keeps its leader and

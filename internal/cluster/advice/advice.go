@@ -40,8 +40,10 @@ const (
 	Reassign           Kind = "reassign"
 	CancelReassignment Kind = "cancel-reassignment"
 	Switchover         Kind = "switchover"
+	Failover           Kind = "failover"
 	Elect              Kind = "elect"
-	DiscardDiverged    Kind = "discard-diverged"
+	Salvage            Kind = "salvage"
+	WriteOff           Kind = "write-off"
 	Export             Kind = "export"
 	ExportBothSides    Kind = "export-both-sides"
 	Replay             Kind = "replay"
@@ -72,7 +74,11 @@ type Targets struct {
 	Path string `json:"path,omitempty"`
 	// Via is the HOST:PORT of a broker to connect to, because an earlier step stops others.
 	Via string `json:"via,omitempty"`
+	// Host is the machine to run the command on. With Brokers instead, [Salvage] runs on the host of each.
+	Host string `json:"host,omitempty"`
 
+	// Fenced confirms that the offline brokers have stopped, because an earlier step stops them.
+	Fenced bool `json:"fenced,omitempty"`
 	// DefaultOnly skips the topics that have their own observer list.
 	DefaultOnly bool `json:"defaultOnly,omitempty"`
 	// IgnoreFile lets a first observer list supersede the brokers' observer.ids file.

@@ -49,6 +49,7 @@ type Condition string
 // The conditions.
 const (
 	IfDisksLost            Condition = "if-disks-lost"
+	IfSiteLost             Condition = "if-site-lost"
 	IfMajorityLost         Condition = "if-majority-lost"
 	IfStillStalled         Condition = "if-still-stalled"
 	IfCopyTooSlow          Condition = "if-copy-too-slow"
@@ -96,11 +97,17 @@ const (
 
 // The effects on logs and records.
 const (
-	OffersMoreLogs     Effect = "offers-more-logs"
-	ElectsBestLog      Effect = "elects-best-log"
-	ElectsObservers    Effect = "elects-observers"
-	ExportsAndRebuilds Effect = "exports-and-rebuilds"
-	AppendsRecords     Effect = "appends-records"
+	OffersMoreLogs      Effect = "offers-more-logs"
+	ElectsBestLog       Effect = "elects-best-log"
+	ElectsObservers     Effect = "elects-observers"
+	RecoversRecords     Effect = "recovers-records"
+	FinishesRecovery    Effect = "finishes-recovery"
+	RepairsApplications Effect = "repairs-applications"
+	ResumesRecovery     Effect = "resumes-recovery"
+	GivesUpRecords      Effect = "gives-up-records"
+	FailsBack           Effect = "fails-back"
+	RestoresMinISR      Effect = "restores-min-isr"
+	AppendsRecords      Effect = "appends-records"
 )
 
 // The effects of steps that inform.
@@ -108,6 +115,5 @@ const (
 	ShowsProgress         Effect = "shows-progress"
 	ExplainsLostLease     Effect = "explains-lost-lease"
 	ComparesRemainingLogs Effect = "compares-remaining-logs"
-	ComparesDivergedLogs  Effect = "compares-diverged-logs"
 	ExplainsUnfetched     Effect = "explains-unfetched"
 )

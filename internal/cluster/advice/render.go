@@ -121,10 +121,13 @@ func (s Step) arguments() arguments {
 	case Switchover:
 		return command("switchover").flag("--to", t.Racks...).topicsOrAll(t)
 	case Elect:
-		return command("elect").flag("--exported", t.Path).with(t.Partitions...)
-	case DiscardDiverged:
-		args := command("elect").flag("--discard-diverged", digits(t.Brokers)...)
-		return args.flag("--export-dir", t.Path).with(t.Partitions...)
+		return command("elect").flagIf(t.Fenced, "--fenced").flag("--export-dir", t.Path).with(t.Partitions...)
+	case Failover:
+		return command("failover").flag("--to", t.Racks...).with(t.Topics...)
+	case Salvage:
+		return command("salvage").flag("--export-dir", t.Path).with(t.Partitions...)
+	case WriteOff:
+		return command("salvage", "--write-off")
 	case Export:
 		return command("salvage", "export").flag("--export-dir", t.Path).with(t.Partitions...)
 	case ExportBothSides:
@@ -215,16 +218,21 @@ var effectTexts = map[Effect]string{
 	RemovesOwnThrottle:     "removes the leftover throttle of this tool; no replica changes",
 	RemovesForeignThrottle: "another tool set it; use that tool, or kafka-configs.sh",
 
-	OffersMoreLogs:     "gives elect more logs to choose from",
-	ElectsBestLog:      "elects the best log",
-	ElectsObservers:    "elects the observers",
-	ExportsAndRebuilds: "exports them, and rebuilds the replicas",
-	AppendsRecords:     "appends the exported records that the leaders lack",
+	OffersMoreLogs:      "gives elect more logs to choose from",
+	ElectsBestLog:       "elects the best log",
+	ElectsObservers:     "elects the observers",
+	RecoversRecords:     "replays the records that the leaders lack, and repairs groups and transactions",
+	FinishesRecovery:    "finishes the recovery",
+	RepairsApplications: "repairs groups and transactions, as soon as writes work",
+	ResumesRecovery:     "resumes where it stopped, unless it is still running",
+	GivesUpRecords:      "gives up the missing records",
+	FailsBack:           "whenever you want the leaders back",
+	RestoresMinISR:      "in place of the lost ones; the recovery stays open until min.insync.replicas can be restored",
+	AppendsRecords:      "appends the exported records that the leaders lack",
 
 	ShowsProgress:         "shows the progress of each replica",
 	ExplainsLostLease:     "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
 	ComparesRemainingLogs: "compares the remaining logs, and asks for confirmation",
-	ComparesDivergedLogs:  "compares the diverged logs, and shows how to keep the records of both",
 	ExplainsUnfetched:     "and whether the other brokers can connect to its inter-broker listener",
 }
 
@@ -236,10 +244,19 @@ func (s Step) Explanation() string {
 	}
 	f := s.Forecast
 	outcome := join("; ", s.recordsText(), effectTexts[f.Effect], f.WritesText())
+	switch t := s.Targets; {
+	case t.Host != "":
+		outcome = join(": ", "on "+t.Host, outcome)
+	case s.Kind == Salvage && len(t.Brokers) > 0:
+		outcome = join(": ", english.PluralWord(len(t.Brokers), "on the host of ", "on the hosts of ")+
+			textutil.Brokers(t.Brokers), outcome)
+	}
 	switch f.Condition {
 	case IfDisksLost:
 		lost := english.PluralWord(len(f.LostDisks), "has lost its disk", "have lost their disks")
 		return fmt.Sprintf("if %s %s: %s", textutil.Brokers(f.LostDisks), lost, outcome)
+	case IfSiteLost:
+		return join(": ", "if the offline brokers cannot return in time", outcome)
 	case IfMajorityLost:
 		return join(": ", "if a majority is lost for good", outcome)
 	case IfFileHasList:
@@ -255,7 +272,7 @@ func (s Step) Explanation() string {
 	case AfterDirectoryRepair:
 		return join("; ", "once its log directory is repaired", outcome)
 	case AfterStoppingProducers:
-		return join("; ", "stop the producers first, until after the replay", outcome)
+		return join("; ", "stop the producers first", outcome)
 	case AfterCopyingLogs:
 		return join("; ", outcome, "if a broker lost data, first copy the log directories of the other full replicas")
 	}

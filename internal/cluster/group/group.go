@@ -79,7 +79,9 @@ type Result struct {
 }
 
 // Groups counts the groups with a change.
-func (r Result) Groups() int { return len(lo.UniqBy(r.Changes, func(c Change) string { return c.Group })) }
+func (r Result) Groups() int {
+	return len(lo.UniqBy(r.Changes, func(c Change) string { return c.Group }))
+}
 
 // Plan returns what [Repair.Apply] would change now.
 //

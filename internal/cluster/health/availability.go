@@ -136,7 +136,9 @@ func (p Partition) hasLeaderAfter(e Event) bool {
 
 // keepsMinISR is a shortcut for the common case of [Partition.inSyncAfter]: enough full replicas stay in the ISR.
 func (p Partition) keepsMinISR(e Event) bool {
-	stays := func(broker int32) bool { return e.leavesOnline(p, broker) && !p.Log(broker).Diverged && !p.Lists(broker) }
+	stays := func(broker int32) bool {
+		return e.leavesOnline(p, broker) && !p.Log(broker).Diverged && !p.Lists(broker)
+	}
 	return lo.CountBy(p.ISR, stays) >= p.MinISR()
 }
 

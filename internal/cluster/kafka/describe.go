@@ -325,7 +325,7 @@ func (c *Client) reassignments(ctx context.Context, filtered bool, s *Snapshot, 
 
 // Topic configuration keys. Throttled replicas are "*" or a comma-separated list of PARTITION:BROKER (KIP-73).
 const (
-	minISR                  = "min.insync.replicas"
+	MinISRKey               = "min.insync.replicas"
 	cleanupPolicy           = "cleanup.policy"
 	retentionMs             = "retention.ms"
 	retentionBytes          = "retention.bytes"
@@ -349,7 +349,7 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 			r.ResourceType = kmsg.ConfigResourceTypeTopic
 			r.ResourceName = s.Topics[i].Name
 			r.ConfigNames = []string{
-				minISR, cleanupPolicy, retentionMs, retentionBytes, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas,
+				MinISRKey, cleanupPolicy, retentionMs, retentionBytes, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas,
 			}
 			req.Resources = append(req.Resources, r)
 		}
@@ -369,6 +369,9 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 			for _, config := range r.Configs {
 				if config.Value == nil {
 					continue
+				}
+				if config.Name == MinISRKey {
+					t.OwnMinISR = config.Source == kmsg.ConfigSourceDynamicTopicConfig
 				}
 				if err := t.setConfig(config.Name, *config.Value); err != nil {
 					return fmt.Errorf("topic %s: %s: %w", r.ResourceName, config.Name, err)
@@ -393,7 +396,7 @@ func (t *Topic) setConfig(key, value string) error {
 		t.retentionBytes, _ = strconv.ParseInt(value, 10, 64)
 	case uncleanElection:
 		t.UncleanElection = strings.EqualFold(strings.TrimSpace(value), "true")
-	case minISR:
+	case MinISRKey:
 		n, err := strconv.ParseInt(value, 10, 32)
 		if err != nil {
 			return err

@@ -119,6 +119,8 @@ type Topic struct {
 	ID [16]byte
 	// MinISR is the effective min.insync.replicas.
 	MinISR Value[int32]
+	// OwnMinISR reports that the topic overrides the brokers' min.insync.replicas.
+	OwnMinISR bool
 	// Throttled is the value of [ThrottledReplicas].
 	Throttled string
 	// LeaderThrottled is the value of [LeaderThrottledReplicas].

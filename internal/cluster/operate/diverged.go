@@ -124,18 +124,14 @@ func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
 // PlanDiscard plans to delete diverged replicas by removing them from the assignments. The caller adds them again.
 // It returns an [errkind.Refused] error if Kafka would leave the removal pending.
 func PlanDiscard(s *kafka.Snapshot, diverged []DivergedReplica) (safety.Plan, error) {
-	const meanwhile = "Meanwhile, %s and %s recover the records"
-	export := advice.Step{Kind: advice.Export}
-	replay := advice.Step{Kind: advice.Replay}
 	for _, d := range diverged {
 		if p, _ := health.Find(s, d.PartitionID); p.IsReassigning() {
-			return safety.Plan{}, advice.Refusef("%s is being reassigned; wait for that, or cancel it. "+meanwhile,
-				d, export, replay)
+			return safety.Plan{}, advice.Refusef("%s is being reassigned; wait for that, or cancel it", d)
 		}
 	}
 	if blocking := BlockingBrokers(s, diverged); len(blocking) > 0 {
 		return safety.Plan{}, advice.Refusef("Kafka rebuilds a replica only while the full replicas are in sync; "+
-			"start or replace %s, and wait for the ISRs. "+meanwhile, textutil.Brokers(blocking), export, replay)
+			"start or replace %s, and wait for the ISRs", textutil.Brokers(blocking))
 	}
 	return safety.Plan{Assignments: removals(s, diverged)}, nil
 }

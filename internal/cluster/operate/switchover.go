@@ -143,11 +143,7 @@ func (sw *Switchover) add(p health.Partition) {
 // planLists plans both updates of the observer lists. Without named topics the cluster default changes too, so that new
 // topics start on the site. A topic that ends up with the default's observers inherits them again.
 func (sw *Switchover) planLists(s *kafka.Snapshot, racks []string, sel TopicSelection) {
-	outside := kafka.ObserverList{Racks: lo.Without(s.Racks(), racks...)}
-	if s.Observers.ZooKeeper {
-		outside.Racks = nil // listing a rack requires KRaft
-	}
-	outside.IDs = s.BrokersWhere(func(b kafka.Broker) bool { return !sw.inSite(b.ID) && !outside.Contains(b) })
+	outside := outsideOf(s, racks)
 	lists := sw.topics
 	fallback := s.Observers.Of(kafka.ClusterDefault).List
 	if len(sel.Named) == 0 {

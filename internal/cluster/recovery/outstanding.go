@@ -112,7 +112,9 @@ func unsettled(s *kafka.Snapshot, settled Settled) map[int32][]kafka.SavedRecord
 func (o *Outstanding) SavingBrokers() []int32 { return slices.Sorted(maps.Keys(o.Saved)) }
 
 // NeedsRepair reports whether there is work that neither a broker's return nor a particular host is needed for.
-func (o *Outstanding) NeedsRepair() bool { return o.Diverged > 0 || o.Groups || o.Transactions || o.Detours }
+func (o *Outstanding) NeedsRepair() bool {
+	return o.Diverged > 0 || o.Groups || o.Transactions || o.Detours
+}
 
 // MissesRecords reports whether acknowledged records may exist that the leaders lack.
 func (o *Outstanding) MissesRecords() bool {

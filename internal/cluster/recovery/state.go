@@ -26,6 +26,9 @@ type State struct {
 	Owner string `json:"owner,omitempty"`
 	// Running is the failover or the election that has not reached its end.
 	Running *Command `json:"running,omitempty"`
+	// From are the brokers that a failover has left, and Topics those that it was limited to. They are the way back.
+	From   []int32  `json:"from,omitempty"`
+	Topics []string `json:"topics,omitempty"`
 
 	// Brokers were offline during an election, and may hold acknowledged records.
 	Brokers []int32 `json:"brokers,omitempty"`

@@ -33,7 +33,7 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 		assignments[a.PartitionID] = a.Replicas
 	}
 	elected := map[kafka.PartitionID]kafka.Value[int32]{}
-	for _, e := range plan.Unclean {
+	for _, e := range slices.Concat(plan.Unclean, plan.Deferred) {
 		elected[e.PartitionID] = kafka.Known(e.Leader)
 	}
 	return func(yield func(change) bool) {

@@ -183,7 +183,7 @@ func Refuse(losses []Loss) error {
 	}
 	finding := Describe(losses)[0]
 	if losses[0].Reason == Diverged {
-		return advice.Refusef("%s; %s shows how to keep these records", finding, advice.Step{Kind: advice.Elect})
+		return advice.Refusef("%s; %s recovers these records", finding, advice.Step{Kind: advice.Salvage})
 	}
 	return advice.Refusef("%s; %s shows the next steps", finding, advice.Step{Kind: advice.Status})
 }

@@ -18,6 +18,8 @@ type Plan struct {
 	Config      kafka.ConfigUpdates
 	Assignments []kafka.Assignment
 	Unclean     []Election
+	// Deferred are unclean elections that the caller submits later. The plan prepares them, so it is checked with them.
+	Deferred []Election
 	// Preferred lists the partitions that get a preferred leader election.
 	Preferred []kafka.PartitionID
 }
@@ -99,7 +101,7 @@ func (p Plan) scope() (topics []string, harmless bool) {
 	for _, a := range p.Assignments {
 		topics = append(topics, a.Topic)
 	}
-	for _, e := range p.Unclean {
+	for _, e := range slices.Concat(p.Unclean, p.Deferred) {
 		topics = append(topics, e.Topic)
 	}
 	slices.Sort(topics)

@@ -37,9 +37,9 @@ func newIndex() *index { return &index{byID: map[digest]*entry{}, byContent: map
 // add reads and thereby verifies a part of one log.
 func (x *index) add(batches stream) error {
 	x.streams = append(x.streams, batches)
-	open := transactions{}
+	ts := newTransactions()
 	return batches(func(b recordbatch.Batch) error {
-		t, err := open.track(b)
+		t, err := ts.track(b)
 		if err != nil || b.Count() == 0 {
 			return err
 		}
@@ -47,7 +47,7 @@ func (x *index) add(batches stream) error {
 		if e := x.byID[id]; e != nil {
 			e.stream = len(x.streams)
 			if e.transaction.outcome == Undecided { // this stream may reach the marker
-				open[b.Header.ProducerID] = e.transaction
+				ts.open[b.Header.ProducerID] = e.transaction
 			}
 			return nil
 		}

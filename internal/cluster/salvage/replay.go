@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 )
 
@@ -22,6 +23,8 @@ type ReplayOptions struct {
 	IgnoreIDs bool
 	// IncludeOpen treats transactions without a marker as committed.
 	IncludeOpen bool
+	// Ledger, unless it is nil, decides the transactions without a marker; see [Export.OpenProducers].
+	Ledger *txn.Ledger
 	// DryRun counts the records, but neither produces nor writes anything.
 	DryRun bool
 }
@@ -33,8 +36,13 @@ type Result struct {
 	Replayed, Present int64
 	// Aborted and Open count the records of such transactions that were left out.
 	Aborted, Open int64
-	// Blocked records were left out because the target has them, or part of their transaction, uncommitted.
+	// Blocked records were left out because the target has them, or part of their transaction, uncommitted; or because
+	// that transaction is ongoing.
 	Blocked int64
+	// Superseded records were left out because the partition is compacted, and their keys have newer values.
+	Superseded int64
+	// Translation is valid if the records were replayed into their original partition.
+	Translation Translation
 	// Spanning counts the transactions that began before the exported offsets. Their earlier records are read from the
 	// leader and included above. Unverified counts those for which the leader's log cannot tell.
 	Spanning, Unverified int

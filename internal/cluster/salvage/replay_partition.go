@@ -24,6 +24,8 @@ type partitionReplay struct {
 	target, original *replica
 	// epochs maps the leader epochs in the compared part of the target to the offsets of their batches.
 	epochs map[int32]offsetRange
+	// newer is set if the target is the original, and compacted.
+	newer *newerValues
 }
 
 // offsetRange is the offsets [from, until).
@@ -39,7 +41,11 @@ func (r *partitionReplay) run(ctx context.Context) error {
 		return err
 	}
 	x := newIndex()
-	from := r.target.end
+	if r.topic.Compacted && r.target == r.original {
+		r.newer = newNewerValues()
+	}
+	r.result.Translation = Translation{From: firstOffset(r.segments), next: firstOffset(r.segments)}
+	from := r.target.End
 	for _, s := range r.segments {
 		batches, first, err := r.withBeginnings(ctx, s)
 		if err != nil {
@@ -48,7 +54,15 @@ func (r *partitionReplay) run(ctx context.Context) error {
 		if err := x.add(batches); err != nil {
 			return err
 		}
+		if r.newer != nil {
+			if err := batches(r.newer.addExported); err != nil {
+				return err
+			}
+		}
 		from = min(from, first)
+	}
+	if err := r.decide(ctx, x); err != nil {
+		return err
 	}
 	if r.target != r.original {
 		from = 0 // the offsets of another topic say nothing about where a copy may be
@@ -127,16 +141,17 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 		transaction *transaction
 	}
 	var candidates []candidate
-	open := transactions{}
+	var values []targetRecord
+	ts := newTransactions()
 	r.epochs = map[int32]offsetRange{}
-	err := r.target.read(ctx, from, r.target.end)(func(b recordbatch.Batch) error {
+	err := r.target.read(ctx, from, r.target.End)(func(b recordbatch.Batch) error {
 		offsets, seen := r.epochs[b.Header.PartitionLeaderEpoch]
 		offsets.until = b.LastOffset + 1
 		if !seen {
 			offsets.from = b.BaseOffset
 		}
 		r.epochs[b.Header.PartitionLeaderEpoch] = offsets
-		t, err := open.track(b)
+		t, err := ts.track(b)
 		if err != nil || b.Count() == 0 {
 			return err
 		}
@@ -144,10 +159,23 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 		if content := fingerprint(records); x.byContent[content] != nil {
 			candidates = append(candidates, candidate{content: content, at: positionOf(b), transaction: t})
 		}
+		for _, record := range records {
+			if r.newer != nil {
+				values = append(values, targetRecord{
+					print:       recordPrint(record, record.CreateTime),
+					key:         keyOf(record),
+					epoch:       b.Header.PartitionLeaderEpoch,
+					transaction: t,
+				})
+			}
+		}
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("compare with the leader's log: %w", err)
+	}
+	for _, value := range values {
+		r.newer.addTarget(value)
 	}
 	for _, c := range candidates {
 		if c.transaction.outcome == Aborted {
@@ -155,7 +183,7 @@ func (r *partitionReplay) findCopies(ctx context.Context, x *index, from int64) 
 				e.transaction.revoked = true
 			}
 		} else if e := x.claim(c.content); e != nil {
-			e.present = c.transaction.outcome != Undecided && c.at.offset < r.target.highWatermark
+			e.present = c.transaction.outcome != Undecided && c.at.offset < r.target.HighWatermark
 			e.at = c.at
 			e.transaction.blocked = e.transaction.blocked || !e.present
 		}
@@ -175,8 +203,8 @@ func (r *partitionReplay) cleanedUp(j *journal, b recordbatch.Batch, t *transact
 			return false
 		}
 	}
-	expired := at.offset < r.target.start
-	mayBeCompacted := r.topic.Compacted && at.offset < r.target.end
+	expired := at.offset < r.target.Start
+	mayBeCompacted := r.topic.Compacted && at.offset < r.target.End
 	return had && (expired || mayBeCompacted)
 }
 
@@ -184,34 +212,63 @@ func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordb
 	switch t := e.transaction; {
 	case t.outcome == Aborted:
 		r.result.Aborted += b.Count()
+		return nil
 	case e.present || !t.blocked && r.cleanedUp(j, b, t):
 		r.result.Present += b.Count()
-	case t.outcome == Undecided && !r.options.IncludeOpen:
+	case t.outcome == Undecided && !t.ongoing && !r.options.IncludeOpen:
 		r.result.Open += b.Count()
-	case t.blocked:
+		return nil
+	case t.blocked || t.ongoing:
 		r.result.Blocked += b.Count()
 	default:
 		if err := r.produce(ctx, b, e); err != nil {
 			return fmt.Errorf("replay offset %d: %w", b.BaseOffset, err)
 		}
-		r.result.Replayed += b.Count()
-		if r.target == r.original && b.BaseOffset < r.target.start {
+		if r.target == r.original && b.BaseOffset < r.target.Start {
 			r.result.Expired = true
 		}
 	}
-	if !e.present || r.options.DryRun {
+	if !e.present {
+		r.result.Translation.add(b, -1)
+		return nil
+	}
+	r.result.Translation.add(b, e.at.offset)
+	if r.options.DryRun {
 		return nil
 	}
 	return j.record(identify(b), e.at)
 }
 
 func (r *partitionReplay) produce(ctx context.Context, b recordbatch.Batch, e *entry) error {
-	detached, err := b.Detach()
-	if err != nil || r.options.DryRun {
+	detached, err := r.detach(b)
+	if err != nil || detached.Count() == 0 {
 		return err
 	}
-	e.at.epoch = r.snapshot.Partition(r.topic.Name, r.target.partition).LeaderEpoch
-	e.at.offset, err = r.target.produce(ctx, detached)
-	e.present = err == nil
-	return err
+	if !r.options.DryRun {
+		e.at.epoch = r.snapshot.Partition(r.topic.Name, r.target.Partition).LeaderEpoch
+		if e.at.offset, err = r.target.Append(ctx, detached); err != nil {
+			return err
+		}
+		e.present = detached.Count() == b.Count()
+	}
+	r.result.Replayed += detached.Count()
+	return nil
+}
+
+// detach returns what to produce for a batch, which may be nothing.
+func (r *partitionReplay) detach(b recordbatch.Batch) (recordbatch.Batch, error) {
+	detached, err := b.Detach()
+	if err != nil || r.newer == nil {
+		return detached, err
+	}
+	records, present, err := r.newer.current(b)
+	if err != nil || int64(len(records)) == b.Count() {
+		return detached, err
+	}
+	r.result.Present += present
+	r.result.Superseded += b.Count() - present - int64(len(records))
+	if len(records) == 0 {
+		return recordbatch.Batch{}, nil
+	}
+	return recordbatch.Encode(detached.Header, records)
 }

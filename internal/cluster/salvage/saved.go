@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"observer-patch/internal/cluster/auth/javaconf"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
 	"observer-patch/internal/errkind"
 )
@@ -26,6 +28,8 @@ var savedName = regexp.MustCompile(`^(\d+)\.(\d+)\.(-?\d+)\.([\w-]+)\.([\w.-]+)-
 type SavedFile struct {
 	Origin
 	Path string `json:"path"`
+	// Broker is -1 for a file that was copied without its meta.properties.
+	Broker int32 `json:"broker"`
 	// From and Until delimit the saved offsets. A hard link to a whole segment has others too, which are ignored.
 	From  int64 `json:"from"`
 	Until int64 `json:"until"`
@@ -36,6 +40,17 @@ type SavedFile struct {
 	Damage string `json:"damage,omitempty"`
 	// Leftover marks an unfinished copy of a saved file that is intact.
 	Leftover bool `json:"leftover,omitempty"`
+}
+
+// Reported returns the file as its broker reports it, without the size.
+func (f SavedFile) Reported() kafka.SavedRecords {
+	return kafka.SavedRecords{
+		PartitionID: kafka.PartitionID{Topic: f.Topic, Partition: f.Partition},
+		TopicID:     f.TopicID,
+		From:        f.From,
+		Until:       f.Until,
+		Epoch:       f.Epoch,
+	}
 }
 
 // FindSaved reads and verifies the saved files of the partitions that selected accepts, and sorts them by partition and
@@ -60,7 +75,7 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 	if err != nil {
 		return nil, errkind.Invalid.Wrap(err)
 	}
-	cluster, err := readClusterID(dir)
+	cluster, broker, err := OwnerOf(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +88,7 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 			continue
 		}
 		recognized = true
-		f := SavedFile{Origin: Origin{ClusterID: cluster}, Path: filepath.Join(dir, entry.Name())}
+		f := SavedFile{Origin: Origin{ClusterID: cluster}, Path: filepath.Join(dir, entry.Name()), Broker: broker}
 		_, err := fmt.Sscanf(strings.Join(parts[1:], " "), "%d %d %d %s %s %d",
 			&f.From, &f.Until, &f.Epoch, &f.TopicID, &f.Topic, &f.Partition)
 		if err != nil {
@@ -102,25 +117,29 @@ func findSaved(ctx context.Context, dir string, selected func(Origin) bool) ([]S
 	return files, nil
 }
 
-// readClusterID returns the cluster of a log directory, or "" for any other directory.
-func readClusterID(dir string) (string, error) {
+// OwnerOf returns the cluster and the broker of a log directory, or "" and -1 for any other directory.
+func OwnerOf(dir string) (cluster string, broker int32, err error) {
 	f, err := openFile(filepath.Join(dir, metaProperties))
 	if errors.Is(err, os.ErrNotExist) {
-		return "", nil
+		return "", kafka.None, nil
 	}
 	if err != nil {
-		return "", err
+		return "", kafka.None, err
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, 1<<20))
 	if err != nil {
-		return "", err
+		return "", kafka.None, err
 	}
 	meta, err := javaconf.ReadProperties(data)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", f.Name(), err)
+		return "", kafka.None, fmt.Errorf("%s: %w", f.Name(), err)
 	}
-	return meta["cluster.id"], nil
+	broker = kafka.None
+	if id, err := strconv.ParseInt(cmp.Or(meta["node.id"], meta["broker.id"]), 10, 32); err == nil {
+		broker = int32(id)
+	}
+	return meta["cluster.id"], broker, nil
 }
 
 // read visits the saved batches up to the first damage, which it describes.

@@ -220,6 +220,19 @@ func (e *Export) normalize() {
 	e.Segments = slices.Compact(e.Segments)
 }
 
+// Where returns the segments that satisfy f.
+func (e Export) Where(f func(Segment) bool) Export {
+	e.Segments = lo.Filter(e.Segments, func(s Segment, _ int) bool { return f(s) })
+	return e
+}
+
+// With returns the segments of both exports, and the directory of e, in which a replay keeps its journal.
+func (e Export) With(other Export) Export {
+	e.Segments = slices.Concat(e.Segments, other.Segments)
+	e.normalize()
+	return e
+}
+
 // partitions groups the segments by partition.
 func (e Export) partitions() [][]Segment { return lo.PartitionBy(e.Segments, Segment.key) }
 

@@ -2,11 +2,13 @@ package salvage
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/internal/cluster/txn"
 )
 
 // Outcome is what a log says about the transaction of a batch.
@@ -27,38 +29,103 @@ type transaction struct {
 	blocked bool
 	// revoked is set if the target has aborted some.
 	revoked bool
+	// ongoing is set if it has no marker, and its coordinator may still commit it.
+	ongoing bool
+	// identity finds the coordinator's decision, if the log ends before the marker. Its partition is not set.
+	identity txn.Transaction
 }
 
-// transactions tracks the open transaction of each producer ID in one log.
-type transactions map[int64]*transaction
+// transactions tracks the open transaction and the last marker of each producer ID in one log.
+type transactions struct {
+	open    map[int64]*transaction
+	markers map[int64]kafka.Value[txn.Marker]
+}
+
+func newTransactions() transactions {
+	return transactions{open: map[int64]*transaction{}, markers: map[int64]kafka.Value[txn.Marker]{}}
+}
 
 // track takes the next batch of the log, and returns its transaction. A plain batch gets one of its own.
-func (open transactions) track(b recordbatch.Batch) (*transaction, error) {
+func (ts transactions) track(b recordbatch.Batch) (*transaction, error) {
 	if !b.Is(recordbatch.Transactional) {
 		return &transaction{}, nil
 	}
 	producer := b.Header.ProducerID
-	if open[producer] == nil {
-		open[producer] = &transaction{outcome: Undecided}
+	if ts.open[producer] == nil {
+		ts.open[producer] = &transaction{outcome: Undecided, identity: txn.Transaction{
+			ProducerID:    producer,
+			ProducerEpoch: b.Header.ProducerEpoch,
+			FirstOffset:   b.BaseOffset,
+			FirstOfEpoch:  b.Header.FirstSequence == 0,
+			Previous:      ts.markers[producer],
+		}}
 	}
-	t := open[producer]
+	t := ts.open[producer]
 	if !b.Is(recordbatch.Control) {
 		return t, nil
 	}
-	delete(open, producer)
-	records, err := b.Records()
-	if err != nil || len(records) == 0 { // compaction empties a marker once its records are gone
-		return t, err
-	}
-	var key kmsg.ControlRecordKey
-	if err := key.ReadFrom(records[0].Key); err != nil {
-		return nil, fmt.Errorf("%w: marker at offset %d: %w", recordbatch.ErrCorrupt, b.BaseOffset, err)
-	}
-	t.outcome = Aborted
-	if key.Type == kmsg.ControlRecordKeyTypeCommit {
+	delete(ts.open, producer)
+	marker, err := txn.MarkerOf(b)
+	ts.markers[producer] = marker
+	switch {
+	case !marker.Known:
+	case marker.Value.Committed:
 		t.outcome = Committed
+	default:
+		t.outcome = Aborted
 	}
-	return t, nil
+	return t, err
+}
+
+// OpenProducers returns the producers with a transaction whose marker a segment lacks.
+func (e Export) OpenProducers(ctx context.Context) ([]int64, error) {
+	var producers []int64
+	for _, s := range e.Segments {
+		ts := newTransactions()
+		err := s.read(ctx)(func(b recordbatch.Batch) error {
+			_, err := ts.track(b)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		producers = append(producers, lo.Keys(ts.open)...)
+	}
+	slices.Sort(producers)
+	return slices.Compact(producers), nil
+}
+
+// decide gives the transactions without a marker the outcome that their coordinator has recorded.
+func (r *partitionReplay) decide(ctx context.Context, x *index) (err error) {
+	if r.options.Ledger == nil || r.original == nil {
+		return nil
+	}
+	undecided := map[*transaction]bool{}
+	for _, e := range x.byID {
+		if e.transaction.outcome == Undecided {
+			undecided[e.transaction] = true
+		}
+	}
+	for t := range undecided {
+		id := t.identity
+		id.PartitionID = r.original.PartitionID
+		if !id.FirstOfEpoch && !id.Previous.Known {
+			before := min(id.FirstOffset, firstOffset(r.segments))
+			if id.Previous, err = txn.PreviousMarker(ctx, r.original.ReplicaLog, id.ProducerID, before); err != nil {
+				return err
+			}
+		}
+		switch r.options.Ledger.Outcome(id) {
+		case txn.Committed:
+			t.outcome = Committed
+		case txn.Aborted:
+			t.outcome = Aborted
+		case txn.Ongoing:
+			t.ongoing = true
+		case txn.Unknown:
+		}
+	}
+	return nil
 }
 
 // continuingProducers returns the producers whose first transaction in a segment may have begun before it.
@@ -98,7 +165,7 @@ func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]
 			}
 			return nil
 		})
-		if err != nil || len(bounded) == len(producers) || offset-window <= r.start {
+		if err != nil || len(bounded) == len(producers) || offset-window <= r.Start {
 			return first, err
 		}
 	}
@@ -108,7 +175,7 @@ func (r *replica) openAt(ctx context.Context, offset int64, producers map[int64]
 // precedes reports whether the log reaches the segment's first offset without a newer leader epoch. It is then taken
 // for the history that the segment continues, and nothing of the segment can have been replayed below that offset.
 func (r *replica) precedes(ctx context.Context, s Segment) (bool, error) {
-	if s.From > r.end {
+	if s.From > r.End {
 		return false, nil
 	}
 	precedes := s.From == 0

@@ -2,9 +2,11 @@ package salvage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
+	"slices"
 	"unicode"
 	"unicode/utf8"
 
@@ -46,13 +48,11 @@ type line struct {
 func (e Export) WriteJSON(ctx context.Context, w io.Writer) error {
 	out := json.NewEncoder(w)
 	for _, segments := range e.partitions() {
-		x := newIndex()
-		for _, s := range segments {
-			if err := x.add(s.read(ctx)); err != nil {
-				return err
-			}
+		x, err := indexOf(ctx, segments)
+		if err != nil {
+			return err
 		}
-		err := x.drain(func(b recordbatch.Batch, e *entry) error {
+		err = x.drain(func(b recordbatch.Batch, e *entry) error {
 			return writeLines(out, segments[0].Origin, b, e.transaction.outcome)
 		})
 		if err != nil {
@@ -85,4 +85,45 @@ func writeLines(out *json.Encoder, o Origin, b recordbatch.Batch, outcome Outcom
 		}
 	}
 	return nil
+}
+
+// ReadTopic visits the distinct batches of a topic's partitions, in order, without those of aborted and open
+// transactions. visitorOf is called once for each partition, with the first exported offset.
+func (e Export) ReadTopic(
+	ctx context.Context, topic string, visitorOf func(partition int32, from int64) func(recordbatch.Batch) error,
+) error {
+	for _, segments := range e.partitions() {
+		if segments[0].Topic != topic {
+			continue
+		}
+		x, err := indexOf(ctx, segments)
+		if err != nil {
+			return err
+		}
+		visit := visitorOf(segments[0].Partition, firstOffset(segments))
+		err = x.drain(func(b recordbatch.Batch, e *entry) error {
+			if outcome := e.transaction.outcome; outcome == Aborted || outcome == Undecided {
+				return nil
+			}
+			return visit(b)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func indexOf(ctx context.Context, segments []Segment) (*index, error) {
+	x := newIndex()
+	for _, s := range segments {
+		if err := x.add(s.read(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+func firstOffset(segments []Segment) int64 {
+	return slices.MinFunc(segments, func(a, b Segment) int { return cmp.Compare(a.From, b.From) }).From
 }

@@ -3,13 +3,10 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"slices"
-
-	"github.com/dustin/go-humanize"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/textutil"
 )
 
@@ -70,15 +67,16 @@ func (rb *builder) addCauses() {
 		rb.addCause("%s cordoned (%s), so new partitions get no observer.",
 			subject("Observer", ids, "is", "are"), kafka.CordonedKey)
 	}
-	rb.addSavedRecords()
+	rb.addOpenRecovery()
+	rb.addSilentBrokers()
 	if len(rb.fromFile) > 0 {
 		rb.Unknown = append(rb.Unknown, "the observers: the cluster stores no list, but "+
 			subject("broker", rb.fromFile, "stays", "stay")+" outside the ISR as if listed in observer.ids")
 	}
 }
 
-// addSavedRecords names the brokers that hold saved records, and the running ones that cannot tell.
-func (rb *builder) addSavedRecords() {
+// addSilentBrokers names the running brokers that cannot tell whether they hold saved records.
+func (rb *builder) addSilentBrokers() {
 	for _, b := range rb.Brokers {
 		state, asked := rb.s.States[b.ID]
 		reason := state.Problem
@@ -89,14 +87,17 @@ func (rb *builder) addSavedRecords() {
 		if reason != "" {
 			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the saved records and refusals of broker %d: %s", b.ID, reason))
 		}
-		if len(state.Saved) == 0 {
-			continue
-		}
-		names := lo.Map(state.Saved, func(r kafka.SavedRecords, _ int) string { return r.String() })
-		bytes := lo.SumBy(state.Saved, func(r kafka.SavedRecords) uint64 { return uint64(max(0, r.Bytes)) })
-		rb.addCause("Broker %d holds %s of saved records of %s, which may have been acknowledged: "+
-			"run 'observer-patch salvage list --log-dir DIR' on its host.",
-			b.ID, humanize.Bytes(bytes), textutil.JoinFirst(slices.Compact(names)))
+	}
+}
+
+// addOpenRecovery explains what an election or a loss of records has left to do.
+func (rb *builder) addOpenRecovery() {
+	var err error
+	if rb.Recovery, err = recovery.Assess(rb.s); err != nil {
+		rb.Unknown = append(rb.Unknown, "the open recovery: "+err.Error())
+	}
+	if rb.Recovery != nil {
+		rb.Cause = append(rb.Cause, rb.Recovery.Findings()...)
 	}
 }
 

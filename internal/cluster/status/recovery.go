@@ -16,6 +16,9 @@ func (rb *builder) addRecovery() {
 		rb.suggestQuorumRecovery()
 		return
 	}
+	if rb.Recovery != nil && rb.Recovery.Interrupted != nil {
+		rb.steps = append(rb.steps, rb.Recovery.Interrupted.Step())
+	}
 	if rb.rejecting() == 0 {
 		rb.startOfflineNodes()
 	} else {
@@ -32,7 +35,7 @@ func (rb *builder) addRecovery() {
 	case rb.Leaderless > 0:
 		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
 	case rb.diverged > 0:
-		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesDivergedLogs})
+		rb.suggest(advice.Salvage, advice.Targets{}, advice.Forecast{Effect: advice.RecoversRecords})
 	case len(rb.steps) == 0:
 		rb.startOfflineNodes()
 	}
@@ -57,11 +60,39 @@ func (rb *builder) suggestUncleanElection() {
 			Effect:    advice.OffersMoreLogs,
 		})
 	}
+	if racks := rb.observerSite(); len(racks) > 0 {
+		rb.suggest(advice.Failover, advice.Targets{Racks: racks},
+			advice.Forecast{Condition: advice.IfSiteLost, MayLoseRecords: rb.ofLeaderless(rb.Leaderless)})
+	}
 	rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{
 		Condition:      advice.IfDisksLost,
 		LostDisks:      sortedUnion(rb.lastInSync, others),
 		MayLoseRecords: rb.ofLeaderless(rb.Leaderless),
 	})
+}
+
+// observerSite returns the racks of the running observers of leaderless partitions, if no full replica of those runs.
+func (rb *builder) observerSite() []string {
+	var racks []string
+	for p := range health.Partitions(rb.s) {
+		for _, id := range p.Replicas {
+			switch rack := rb.s.Broker(id).Rack; {
+			case p.HasLeader() || p.IsOffline(id):
+			case !p.IsObserver(id) || rack == "":
+				return nil
+			default:
+				racks = insert(racks, rack)
+			}
+		}
+	}
+	return racks
+}
+
+// suggestFinishingRecovery covers an open recovery while writes work.
+func (rb *builder) suggestFinishingRecovery() {
+	if rb.Recovery != nil {
+		rb.steps = append(rb.steps, rb.Recovery.Steps(rb.s)...)
+	}
 }
 
 // ofLeaderless refers to n of the leaderless partitions.

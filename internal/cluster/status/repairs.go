@@ -66,8 +66,8 @@ func (rb *builder) repairReplicas() {
 	for _, id := range failed {
 		rb.suggestRestart(id, advice.AfterDirectoryRepair)
 	}
-	for _, id := range rb.faulty(func(f *fault) bool { return f.cause == health.CauseIncomplete }) {
-		rb.suggest(advice.DiscardDiverged, onBrokers(id), advice.Forecast{Effect: advice.RebuildsIncomplete})
+	if len(rb.faulty(func(f *fault) bool { return f.cause == health.CauseIncomplete })) > 0 {
+		rb.suggest(advice.Salvage, advice.Targets{}, advice.Forecast{Effect: advice.RebuildsIncomplete})
 	}
 	stalled := rb.faulty(func(f *fault) bool {
 		// A broker that is catching up may not get to each of its partitions while it is watched.

@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
 )
 
 // Verdict is the overall health of a cluster.
@@ -45,7 +46,9 @@ type Report struct {
 	Protection      Protection  `json:"protection"`
 	ObserverLag     ObserverLag `json:"observerLag"`
 	Quorum          Quorum      `json:"quorum"`
-	Cause           []string    `json:"cause"`
+	// Recovery is what a failover, an election or a loss of records has left to do, or null.
+	Recovery *recovery.Outstanding `json:"recovery"`
+	Cause    []string              `json:"cause"`
 	// Advice has alternatives, the safest first, while writes fail or the quorum is lost, else at most one procedure.
 	Advice []advice.Procedure `json:"advice"`
 	DoNot  []string           `json:"doNot"`
@@ -137,6 +140,7 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 		rb.addRecovery()
 	default:
 		rb.addRepairs()
+		rb.suggestFinishingRecovery()
 		rb.addProtection()
 		rb.steps = append(rb.steps, fixes...)
 		rb.addRisks()

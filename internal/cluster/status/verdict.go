@@ -42,6 +42,8 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 	case rb.unresponsive > 0:
 		return Degraded, fmt.Sprintf("WRITES MAY FAIL   %s %s for an unresponsive broker",
 			partitions(rb.unresponsive), plural(rb.unresponsive, "waits", "wait"))
+	case rb.Recovery != nil:
+		return Degraded, "RECOVERY IS OPEN   " + rb.recoveryHeadline()
 	case degradation != "" && rb.Writable == rb.Partitions:
 		return Degraded, "DEGRADED   writes work, but " + degradation
 	case degradation != "":
@@ -54,6 +56,22 @@ func (rb *builder) verdict() (verdict Verdict, headline string) {
 		return OK, "HEALTHY   writes work; all topics are intentionally unprotected"
 	}
 	return OK, "HEALTHY   writes work, and all observers are caught up"
+}
+
+func (rb *builder) recoveryHeadline() string {
+	left := "it is not finished"
+	switch open := rb.Recovery; {
+	case open.Groups || open.Transactions:
+		left = "consumers may skip records, or hang"
+	case open.MissesRecords():
+		left = "acknowledged records may be missing"
+	case open.Relaxed():
+		left = "durability is lowered"
+	}
+	if rb.Writable < rb.Partitions {
+		return left
+	}
+	return "writes work, but " + left
 }
 
 // failure returns the headline of an outage or a loss of records, or "".

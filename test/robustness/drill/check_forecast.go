@@ -8,7 +8,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/elect"
+	"observer-patch/internal/cluster/failover"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -95,7 +95,7 @@ func (d *drill) expectCleanElections() func() error {
 }
 
 // checkElections verifies the completed elections that promise to lose no acknowledged record.
-func (d *drill) checkElections(elections []elect.Candidate) error {
+func (d *drill) checkElections(elections []failover.Candidate) error {
 	for _, e := range elections {
 		if !e.LosslessIfDisksIntact || d.damaged {
 			continue
@@ -112,7 +112,7 @@ func (d *drill) checkElections(elections []elect.Candidate) error {
 // checkReplay verifies that the leaders have the acknowledged records of a replayed export.
 func (d *drill) checkReplay(dir string) error {
 	d.fire(CheckReplay)
-	exported, err := readExports(dir, elect.PrecautionDir)
+	exported, err := readExports(dir, failover.PrecautionDir)
 	for _, p := range d.partitions {
 		values := slices.DeleteFunc(slices.Clone(d.acknowledged[p]), func(value string) bool { return !exported[value] })
 		if err == nil && len(values) > 0 {

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/elect"
+	"observer-patch/internal/cluster/failover"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 )
@@ -36,17 +36,17 @@ type outcome struct {
 // listed reports whether elect has compared the logs of the partition.
 func (o *outcome) listed(p Partition) bool {
 	id := kafka.PartitionID{Topic: p.Topic, Partition: p.Index}
-	return slices.ContainsFunc(o.Elections, func(c elect.Candidate) bool { return c.PartitionID == id }) ||
-		slices.ContainsFunc(o.Diverged, func(d elect.Divergence) bool { return d.PartitionID == id })
+	return slices.ContainsFunc(o.Elections, func(c failover.Candidate) bool { return c.PartitionID == id }) ||
+		slices.ContainsFunc(o.Diverged, func(d failover.Divergence) bool { return d.PartitionID == id })
 }
 
 // nothingElectable reports whether elect has found leaderless partitions, but no candidate for any.
 func (o *outcome) nothingElectable() bool {
-	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, func(c elect.Candidate) bool { return c.Leader == kafka.None })
+	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, func(c failover.Candidate) bool { return c.Leader == kafka.None })
 }
 
 // runsElect reports whether the step's command is elect, whose advice the operator follows next.
-func runsElect(s advice.Step) bool { return s.Kind == advice.Elect || s.Kind == advice.DiscardDiverged }
+func runsElect(s advice.Step) bool { return s.Kind == advice.Elect || s.Kind == advice.Salvage }
 
 // status returns the report and the exit code of status. The report is nil if the command could not make one.
 func (d *drill) status(ctx context.Context) (*status.Report, int, error) {

@@ -14,58 +14,42 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-func TestElectDiscardWithOfflineBroker(t *testing.T) {
+func TestRebuildWithOfflineBroker(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
 		c.answer = atPrompt(func() { c.Kill(3) })
-		require.Contains(c.t, c.run(exit.Failed, "elect --discard-diverged 4"), "broker 4 to delete its log")
+		require.Contains(c.t, c.run(exit.Failed, "salvage"), "broker 4 to delete its log")
 		require.Empty(c.t, c.Partition("orders", 0).Removing)
 
 		c.answer = nil
-		require.Contains(c.t, c.run(exit.Refused, "elect --discard-diverged 4"), "start or replace broker 3")
-		c.follow(c.advised(exit.Done, "elect"), advice.RecoverAtNewOffsets)
+		c.follow(c.advised(exit.Done, "salvage", "start or replace broker 3"), advice.Continue)
 		c.requireRecovered()
 	})
 }
 
-func TestElectDiscardNeedsExport(t *testing.T) {
+func TestRebuildNeedsExport(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.forbidChanges()
 		require.NoError(c.t, os.WriteFile("meta.properties", nil, 0o600))
-		require.Contains(c.t, c.run(exit.Refused, "elect --discard-diverged 4"), "would be in a log directory")
+		require.Contains(c.t, c.run(exit.Refused, "salvage"), "would be in a log directory")
 	})
 }
 
-func TestElectDiscardAfterBrokerIsLostForGood(t *testing.T) {
+func TestRebuildAfterBrokerIsLostForGood(t *testing.T) {
 	onEachCluster(t, oneObserver, func(c *incident) {
 		c.run(exit.Done, "promote 5")
 		c.diverge()
 		c.Kill(3)
-		c.run(exit.Refused, "elect --discard-diverged 4", "start or replace broker 3")
+		c.run(exit.Done, "salvage", "start or replace broker 3")
 		c.runReadOnly(exit.Refused, "reassign "+c.file(`{"replicas":[{"count":3}]}`)+" orders")
 		c.run(exit.Done, "reassign "+c.file(threePlusOne)+" orders")
-		c.follow(c.advised(exit.Done, "elect"), advice.RecoverAtNewOffsets)
+		c.run(exit.Done, "salvage")
 		require.ElementsMatch(c.t, c.acknowledged, append(c.Records("orders", 0, 5), c.Records("orders", 1, 5)...))
 	})
 }
 
-func TestElectDiscardWarnsOfInternalTopics(t *testing.T) {
-	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
-		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-			c.CreateTopic(topic, 1, oneObserver...)
-			c.Write(topic, 5)
-			c.diverge()
-			warning := topic + " can be exported, but not replayed"
-			c.runReadOnly(exit.Done, "elect --discard-diverged 4 --dry-run", warning)
-			c.follow(c.advised(exit.Done, "elect", warning), advice.RecoverAtNewOffsets)
-			c.requireRecovered()
-			c.run(exit.Done, "status")
-		})
-	}
-}
-
-func TestElectDiscardThrottlesRebuild(t *testing.T) {
+func TestRebuildThrottlesRebuild(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
 		c.Pause(4)
@@ -77,7 +61,7 @@ func TestElectDiscardThrottlesRebuild(t *testing.T) {
 			}
 			return nil
 		})
-		c.follow(c.advised(exit.Done, "elect --discard-diverged 4 --throttle 7"), advice.Continue)
+		c.run(exit.Done, "salvage --throttle 7")
 		require.Equal(c.t, "0:04,1:04 07000000", throttle)
 		require.Empty(c.t, c.TopicConfigs("orders"))
 		require.Empty(c.t, c.BrokerConfigs(4))
@@ -85,8 +69,8 @@ func TestElectDiscardThrottlesRebuild(t *testing.T) {
 	})
 }
 
-func TestElectDiscardFailureRestoresAssignments(t *testing.T) {
-	const discard = "elect --discard-diverged 4 --export-dir x"
+func TestRebuildFailureRestoresAssignments(t *testing.T) {
+	const line = "salvage --export-dir x"
 	type removal = kmsg.AlterPartitionAssignmentsRequest
 	tests := []struct {
 		name  string
@@ -118,11 +102,11 @@ func TestElectDiscardFailureRestoresAssignments(t *testing.T) {
 					}
 					return nil
 				})
-				c.run(exit.Failed, discard, test.want)
+				c.run(exit.Failed, line, test.want)
 				c.requireReplicas("orders", oneObserver...)
 				c.Stop(4)
 				c.Start(3, 4)
-				c.follow(c.advised(exit.Done, discard), advice.Continue)
+				c.run(exit.Done, line)
 				c.requireRecovered()
 			})
 		})
@@ -146,8 +130,8 @@ func TestIncompleteObserver(t *testing.T) {
 		c.SetTopicConfig("orders", "retention.ms", "1000")
 		c.run(exit.Done, "status") // retention explains the gap
 		c.SetTopicConfig("orders", "retention.ms", "-1")
-		c.run(exit.Failed, "status", "skipped the leader's first records", "elect --discard-diverged 4")
-		c.run(exit.Done, "elect --discard-diverged 4 --yes --export-dir "+t.TempDir())
+		c.run(exit.Failed, "status", "skipped the leader's first records", "observer-patch salvage")
+		c.run(exit.Done, "salvage --yes --export-dir "+t.TempDir())
 		require.Len(t, c.Records("orders", 0, 4), 8)
 		c.run(exit.Done, "status")
 	})

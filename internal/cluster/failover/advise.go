@@ -1,4 +1,4 @@
-package elect
+package failover
 
 import (
 	"net"
@@ -11,8 +11,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/salvage"
-	"observer-patch/internal/errkind"
 )
 
 func (r *run) advise(alternatives ...advice.Procedure) {
@@ -20,15 +18,53 @@ func (r *run) advise(alternatives ...advice.Procedure) {
 	r.operator.Notify(Advised{Alternatives: alternatives})
 }
 
-// adviseToContinue advises the steps, and then the replay of whatever was exported.
 func (r *run) adviseToContinue(steps ...advice.Step) {
-	_, err := salvage.Open(r.dir)
-	// A damaged export still counts: the replay explains what is wrong with it.
-	if errkind.Of(err) != errkind.Invalid {
-		steps = append(steps, advice.ReplayStep(r.dir))
-	}
 	if len(steps) > 0 {
 		r.advise(advice.Procedure{Goal: advice.Continue, Steps: steps})
+	}
+}
+
+// salvageStep returns the step that continues with the run's selection and directory.
+func (r *run) salvageStep(forecast advice.Forecast) advice.Step {
+	targets := advice.Targets{Partitions: r.Selection, Path: r.ExportDir}
+	return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: forecast}
+}
+
+func (e *election) adviseAfterElection(done Done) {
+	if e.result.Recovery == nil {
+		return
+	}
+	steps := e.startStopped(e.state.Brokers, advice.ReplicatesNewLeaders)
+	if done.Writable < done.Partitions && len(steps) == 0 {
+		steps = append(steps, advice.Step{Kind: advice.Status})
+	}
+	finish := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}}
+	e.adviseToContinue(append(steps, finish)...)
+}
+
+func (s *salvaging) adviseAfterSalvage(src sources) {
+	if open := s.result.Recovery; open != nil {
+		needed := slices.Concat(open.Awaited, operate.BlockingBrokers(s.snapshot, src.diverged))
+		s.adviseToContinue(slices.Concat(s.startStopped(needed, advice.ReplicatesNewLeaders), open.Steps(s.snapshot))...)
+		return
+	}
+	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
+	s.operator.Notify(Closed{Saving: saving})
+	// After a failover, the lost site has come back as observers.
+	var racks []string
+	for _, b := range s.snapshot.Brokers {
+		listed := s.snapshot.Observers.Union().Contains(b)
+		if slices.Contains(s.state.From, b.ID) && b.Alive && listed && b.Rack != "" {
+			racks = append(racks, b.Rack)
+		}
+	}
+	if len(racks) > 0 {
+		slices.Sort(racks)
+		s.adviseToContinue(advice.Step{
+			Kind:     advice.Switchover,
+			Targets:  advice.Targets{Racks: slices.Compact(racks), Topics: s.state.Topics},
+			Forecast: advice.Forecast{Effect: advice.FailsBack},
+		})
 	}
 }
 
@@ -70,7 +106,7 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 	}
 	election := advice.Step{
 		Kind:     advice.Elect,
-		Targets:  advice.Targets{Via: r.connectionVia(first.Logs[0].Broker)},
+		Targets:  advice.Targets{Via: r.connectionVia(first.Logs[0].Broker), Fenced: len(first.Offline) == 0},
 		Forecast: advice.Forecast{Effect: advice.ElectsBestLog},
 	}
 	// One of these brokers may have the best log of another partition, which must not be elected while it is stopped.
@@ -84,9 +120,10 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 
 // adviseOnDiverged advises the ways to end up with the records of both sides.
 func (r *run) adviseOnDiverged(diverged []operate.DivergedReplica) {
-	r.operator.Notify(DivergenceFound{Replicas: r.compare(diverged)})
-	atNewOffsets := r.recoverAtNewOffsets(diverged)
-	observers := observersOf(diverged)
+	steps := r.startStopped(operate.BlockingBrokers(r.snapshot, diverged), advice.EnablesRebuild)
+	steps = append(steps, r.salvageStep(advice.Forecast{Effect: advice.RecoversRecords}))
+	atNewOffsets := advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: steps}
+	observers := sortedSet(lo.Map(diverged, func(d operate.DivergedReplica, _ int) int32 { return d.Observer.Broker }))
 	outage := operate.CompetingBrokers(r.snapshot, diverged)
 	losesQuorum := !health.QuorumSurvives(r.snapshot, outage)
 	if losesQuorum || lo.Some(outage, observers) {
@@ -97,29 +134,19 @@ func (r *run) adviseOnDiverged(diverged []operate.DivergedReplica) {
 	r.advise(atNewOffsets, r.restoreOffsets(outage, observers[0]))
 }
 
-func (r *run) recoverAtNewOffsets(diverged []operate.DivergedReplica) advice.Procedure {
-	steps := r.startStopped(operate.BlockingBrokers(r.snapshot, diverged), advice.EnablesRebuild)
-	discard := advice.Step{
-		Kind:     advice.DiscardDiverged,
-		Targets:  advice.Targets{Brokers: observersOf(diverged), Partitions: r.Partitions, Path: r.dir},
-		Forecast: advice.Forecast{Effect: advice.ExportsAndRebuilds},
-	}
-	return advice.Procedure{Goal: advice.RecoverAtNewOffsets, Steps: append(steps, discard, advice.ReplayStep(r.dir))}
-}
-
 func (r *run) restoreOffsets(outage []int32, observer int32) advice.Procedure {
 	export := advice.Step{
 		Kind:     advice.ExportBothSides,
-		Targets:  advice.Targets{Partitions: r.Partitions, Path: r.dir},
+		Targets:  advice.Targets{Partitions: r.Selection, Path: r.dir},
 		Forecast: advice.Forecast{Condition: advice.AfterStoppingProducers},
 	}
 	election := advice.Step{
 		Kind:     advice.Elect,
-		Targets:  advice.Targets{Path: r.dir, Via: r.connectionVia(observer)},
+		Targets:  advice.Targets{Partitions: r.Selection, Path: r.dir, Via: r.connectionVia(observer), Fenced: true},
 		Forecast: advice.Forecast{Effect: advice.ElectsObservers},
 	}
+	finish := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.FinishesRecovery}}
 	steps := []advice.Step{export}
 	steps = append(steps, duringOutage(outage, election)...)
-	steps = append(steps, advice.ReplayStep(r.dir))
-	return advice.Procedure{Goal: advice.RestoreOffsets, Steps: steps}
+	return advice.Procedure{Goal: advice.RestoreOffsets, Steps: append(steps, finish)}
 }

@@ -1,0 +1,107 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/failover"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// recoveryOptions are those of failover, elect and salvage.
+type recoveryOptions struct {
+	adviser
+	approval
+	request failover.Options
+	verbose bool
+}
+
+// recoveryCommand is one of the runs of package failover.
+type recoveryCommand func(*kafka.Client, *kafka.Snapshot, failover.Operator) (failover.Result, error)
+
+func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	o.adviser.addFlags(cmd)
+	o.approval.addFlags(f)
+	f.StringVar(&o.request.ExportDir, "export-dir", "", exportDirUsage)
+	f.BoolVar(&o.request.SkipExport, "skip-export", false, "do not export the records that replicas lose (risks data loss)")
+	f.StringArrayVar(&o.request.SkipGroups, "skip-group", nil,
+		"leave this consumer `GROUP` alone, although it may skip records; repeatable")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition and group")
+}
+
+func addFencedFlag(cmd *cobra.Command, request *failover.ElectionOptions) {
+	cmd.Flags().BoolVar(&request.Fenced, "fenced", false,
+		"confirm that the offline brokers are stopped, or cut off from all clients; --yes does not imply it")
+}
+
+func (o *recoveryOptions) run(ctx context.Context, env *cmdutil.Env, selection []string, command recoveryCommand) error {
+	o.request.Selection = selection
+	o.request.DryRun = o.dryRun
+	return o.report(env, func(env *cmdutil.Env) error {
+		client, s, err := o.connectToChange(ctx, env)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		screen := &recoveryScreen{recoveryOptions: o, env: env, progress: textutil.Progress{Out: env.Err}}
+		defer screen.progress.Clear()
+		o.outcome.Result, err = command(client, s, screen)
+		return cmp.Or(err, screen.err)
+	})
+}
+
+// NewFailover returns the failover command.
+func NewFailover(env *cmdutil.Env) *cobra.Command {
+	var o recoveryOptions
+	var request failover.ElectionOptions
+	var racks []string
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "failover --to RACK [TOPIC...]",
+		Short: "Restore writes in other racks after the loss of a site",
+		Long: `Make the given racks the active site of every topic that has lost its own, or of the named topics. The command
+shows its plan, asks once, and then:
+
+  1. makes sure that the old leaders have stopped: it waits for observer.lease.ms, or needs --fenced;
+  2. lists all other brokers as observers, so that leadership stays until 'observer-patch switchover';
+  3. lowers min.insync.replicas and lifts observer.max.lag.ms where they would stop writes;
+  4. restarts the consumer groups of these topics from offsets that the remaining logs have;
+  5. elects the best log of each partition, and ends the transactions whose markers were lost.
+
+Records that only the old site has are missing until it returns. The cluster stores this as an open recovery:
+'observer-patch status' reports it, and 'observer-patch salvage' finishes it. After an interruption, run the same
+command again, on any machine. While the old site works, use 'observer-patch switchover', which loses nothing.
+
+Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all groups,
+and the ACLs of 'observer-patch status'.`,
+		Example: `  observer-patch failover --to west --dry-run
+  observer-patch failover --to west --fenced orders payments`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(racks) == 0 {
+				return errkind.Invalid.Wrap(
+					advice.Errorf("which racks? Name them with --to; %s lists them", advice.Step{Kind: advice.StatusDetails}))
+			}
+			if all && len(args) > 0 {
+				return errkind.Invalid.Errorf("--all and the topic %s exclude each other", args[0])
+			}
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen failover.Operator) (
+				failover.Result, error,
+			) {
+				request.Options = o.request
+				return failover.Failover(cmd.Context(), c, s, racks, request, screen)
+			})
+		},
+	}
+	o.addFlags(cmd)
+	addFencedFlag(cmd, &request)
+	cmd.Flags().StringSliceVar(&racks, "to", nil, "the broker.rack values of the brokers that take over")
+	cmd.Flags().BoolVar(&all, "all", false, "all topics, as without any name")
+	return cmd
+}

@@ -1,0 +1,389 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cli/cmdutil"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/failover"
+	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/cluster/salvage"
+	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/textutil"
+)
+
+// recoveryScreen is the [failover.Operator] at a terminal.
+type recoveryScreen struct {
+	*recoveryOptions
+	env      *cmdutil.Env
+	progress textutil.Progress
+	// err is the first failure to print a table.
+	err error
+}
+
+// Confirm does not ask for a plan that the operator could not see.
+func (s *recoveryScreen) Confirm(ctx context.Context, p failover.Proposal) error {
+	if s.err != nil {
+		return s.err
+	}
+	question := "Elect " + textutil.Count(p.Elections, "leader") + "?"
+	switch {
+	case p.Site != nil:
+		question = fmt.Sprintf("Fail over %s to %s?",
+			textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks))
+	case p.Salvage != nil && p.Salvage.WriteOff:
+		question = "Give up these records?"
+	case p.Salvage != nil:
+		question = "Go ahead?"
+	}
+	return confirm(ctx, s.env, s.yes, question)
+}
+
+func (s *recoveryScreen) Notify(event failover.Event) {
+	switch e := event.(type) {
+	case failover.AwaitingSessions:
+		s.progress.Show("waiting for the controller to fence " + textutil.Brokers(e.Brokers))
+	case failover.AwaitingLeases:
+		s.progress.Show(fmt.Sprintf("waiting %s for the leases of %s", seconds(e.Remaining), textutil.Brokers(e.Brokers)))
+	case failover.AwaitingISRs:
+		s.progress.Show("waiting for the ISRs of " + textutil.Count(e.Partitions, "partition"))
+	case failover.Copying:
+		s.progress.Show(formatProgress(e.Progress))
+	default:
+		s.progress.Clear()
+		s.printPlanning(event)
+		s.printOutcome(event)
+	}
+}
+
+// printPlanning prints the events up to the confirmation.
+func (s *recoveryScreen) printPlanning(event failover.Event) {
+	switch e := event.(type) {
+	case failover.Resuming:
+		s.printf("An earlier run was interrupted. Its temporary lists and assignments are restored first.")
+	case failover.NothingToElect:
+		s.printNothingToElect(e)
+	case failover.NothingToSalvage:
+		s.printf("no recovery is open, and no online replica has records that its leader lacks")
+	case failover.Unreadable:
+		s.printf("Saved files on this host may be left out: %s. Run this command as the broker's user.", e.Err)
+	case failover.LogsCompared:
+		printTable(s, e.Elections, electionHeader, electionRow)
+		s.printf("")
+	case failover.PlanRefused:
+		s.printf(refusalNotice)
+	case failover.Fenced:
+		s.printFenced(e)
+	case failover.Proposal:
+		s.printProposal(e)
+	case failover.OffsetsUnrestorable:
+		s.printUnrestorable(e)
+	}
+}
+
+// printOutcome prints the events after the confirmation.
+func (s *recoveryScreen) printOutcome(event failover.Event) {
+	switch e := event.(type) {
+	case failover.Exported:
+		partitions, records := e.Export.Size()
+		s.printStep(true, "export", "%s of %s in %s",
+			textutil.Count(records, "record"), textutil.Count(partitions, "partition"), e.Export.Dir)
+	case failover.GroupsRepaired:
+		s.printGroups(e.Result)
+	case failover.TransactionsEnded:
+		s.printTransactions(e)
+	case failover.Done:
+		s.printStep(true, "leaders", "%d elected", e.Leaders)
+		s.printStep(e.Writable == e.Partitions, "writes", "work on %d of %s, after %s",
+			e.Writable, textutil.Count(e.Partitions, "partition"), seconds(e.Took))
+	case failover.Replayed:
+		s.printReplays(e)
+	case failover.RebuildDeferred:
+		s.printStep(false, "replicas", "%s", e.Reason)
+	case failover.Rebuilding:
+		s.printStep(true, "replicas", "rebuilding %s; %s shows the progress",
+			textutil.Count(e.Replicas, "replica"), s.quote(advice.Lag))
+	case failover.SettingsRestored:
+		s.printSettings(e)
+	case failover.LeftOpen:
+		s.printLeftOpen(e)
+	case failover.Closed:
+		s.printf("\nThe recovery is finished.")
+		if len(e.Saving) > 0 {
+			s.printf("Saved files remain on %s until 'observer-patch salvage delete'.", textutil.Brokers(e.Saving))
+		}
+	case failover.Advised:
+		s.advise(s.env, e.Alternatives...)
+	}
+}
+
+// printf prints a line.
+func (s *recoveryScreen) printf(format string, args ...any) {
+	fmt.Fprintf(s.env.Out, format+"\n", args...)
+}
+
+// printStep prints one line of the checklist.
+func (s *recoveryScreen) printStep(complete bool, name, format string, args ...any) {
+	s.printf("%s %-13s %s", lo.Ternary(complete, "✓", "!"), name, fmt.Sprintf(format, args...))
+}
+
+func printTable[T any](s *recoveryScreen, rows []T, header table.Row, row func(T) table.Row) {
+	s.err = cmp.Or(s.err, printFirstRows(s.env, s.verbose, rows, header, row))
+}
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+func (s *recoveryScreen) printNothingToElect(e failover.NothingToElect) {
+	switch {
+	case len(e.Racks) > 0:
+		s.printf("%s is the active site already; %s shows what is left to do",
+			textutil.JoinAnd(e.Racks), s.quote(advice.Status))
+	case e.Narrowed:
+		s.printf("every partition that you named has a leader")
+	default:
+		s.printf("every partition has a leader")
+	}
+}
+
+var electionHeader = table.Row{
+	"partition", "leader", "log end", "last record (UTC)", "other live logs", "offline", "loss",
+}
+
+func electionRow(e operate.Election) table.Row {
+	if e.Leader == kafka.None {
+		return table.Row{e, "none", "", "", "", cmdutil.Join(e.Offline), e.Problem}
+	}
+	best := e.Logs[0]
+	var others []string
+	for _, l := range e.Logs[1:] {
+		others = append(others, fmt.Sprintf("%d: %d", l.Broker, l.End.Value))
+	}
+	var last string
+	if !best.LastTime.IsZero() {
+		last = best.LastTime.UTC().Format(time.DateTime)
+	}
+	loss := "records held only by offline replicas"
+	if e.Safe {
+		loss = "none with acks=all, unless a live replica lost its tail"
+	}
+	return table.Row{e, e.Leader, best.End.Value, last, strings.Join(others, ", "), cmdutil.Join(e.Offline), loss}
+}
+
+func (s *recoveryScreen) printFenced(e failover.Fenced) {
+	switch brokers := textutil.Brokers(e.Brokers); {
+	case !e.ByLease:
+		s.printStep(true, "fenced", "%s, on your word (--fenced)", brokers)
+	case e.Remaining > 0:
+		s.printStep(false, "fenced", "the leases of %s expire in %s", brokers, seconds(e.Remaining))
+	default:
+		s.printStep(true, "fenced", "the leases of %s have expired", brokers)
+	}
+}
+
+func (s *recoveryScreen) printProposal(p failover.Proposal) {
+	if p.Salvage != nil {
+		s.printSalvagePlan(p.Salvage, p.ExportDir)
+	} else {
+		s.printElectionPlan(p)
+	}
+	if s.dryRun {
+		s.printf(dryRunNotice)
+	}
+}
+
+func (s *recoveryScreen) printElectionPlan(p failover.Proposal) {
+	if len(p.Offline) > 0 {
+		s.printf("Records held only by %s will be missing until 'observer-patch salvage'.", textutil.Brokers(p.Offline))
+		s.printf("If these brokers can return in time with their disks, start them instead.")
+	}
+	// The offline replicas of an election are covered above.
+	printLines(s.env, safety.Describe(lo.Reject(p.Losses, func(l safety.Loss, _ int) bool {
+		return l.Reason == safety.Offline && l.Effect == safety.Truncated
+	})))
+	exportNotice := "exported to " + p.ExportDir + " first"
+	if p.ExportDir == "" {
+		exportNotice = "protected only by the brokers' saved files (--skip-export)"
+	}
+	if records := lo.SumBy(p.Losses, safety.Loss.RecordCount); records > 0 {
+		s.printf("Up to %s of live replicas will be %s.", textutil.Count(records, "record"), exportNotice)
+	}
+	if p.Elections > 0 {
+		s.printf("Consumer groups of these partitions rebalance, and may read records twice.")
+	}
+	if p.Site != nil {
+		s.printSite(p.Site)
+	}
+}
+
+func (s *recoveryScreen) printSite(site *failover.Site) {
+	racks := textutil.JoinAnd(site.Racks)
+	s.printf("All brokers outside %s become observers of %s, until a switchover.", racks, textutil.JoinFirst(site.Topics))
+	for _, same := range lo.PartitionBy(site.MinISR, func(m recovery.MinISR) int32 { return m.Lowered }) {
+		topics := lo.Map(same, func(m recovery.MinISR, _ int) string { return m.Topic })
+		s.printf("min.insync.replicas is lowered to %d on %s, until more replicas are back.",
+			same[0].Lowered, textutil.JoinFirst(topics))
+	}
+	if len(site.MaxLag) > 0 {
+		s.printf("observer.max.lag.ms is lifted, until an observer is back.")
+	}
+	if len(site.Stranded) > 0 {
+		s.printf("Not restored, because %s has no replica: %s.", racks, textutil.JoinFirst(site.Stranded))
+	}
+}
+
+func (s *recoveryScreen) printSalvagePlan(p *failover.SalvagePlan, dir string) {
+	if len(p.Diverged) > 0 {
+		s.printf("These observers have stopped replicating, because they have records that the leaders have lost:")
+		printTable(s, p.Diverged, divergenceHeader, divergenceRow)
+		s.printf("")
+	}
+	if d, found := lo.Find(p.Diverged, func(d failover.Divergence) bool { return !d.OnlyObserver.Known }); found {
+		s.printf("The number of records is not known: %s", d.Problem)
+	}
+	if len(p.Files) > 0 {
+		records := lo.SumBy(p.Files, func(f salvage.SavedFile) int64 { return f.Records })
+		s.printf("This host has %s in %s. They may include writes that were never acknowledged.",
+			textutil.Count(records, "record"), textutil.Count(len(p.Files), "saved file"))
+	}
+	for _, export := range p.Exports {
+		_, records := export.Size()
+		s.printf("The export %s has %s.", export.Dir, textutil.Count(records, "record"))
+	}
+	if p.WriteOff || len(p.Diverged)+len(p.Files)+len(p.Exports) == 0 {
+		printLines(s.env, p.Outstanding.Findings())
+	}
+	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
+		s.printf("The records are exported to %s.", dir)
+	}
+	switch {
+	case p.WriteOff:
+		s.printf("Nothing is replayed: the records that the leaders lack are given up.")
+	case len(p.Diverged)+len(p.Files)+len(p.Exports) > 0:
+		s.printf("Those that the leaders lack are appended at new offsets, after any newer records.")
+	}
+	if replicas := len(p.Diverged) + p.Incomplete; replicas > 0 {
+		s.printf("Then %s will be deleted, and copied from the leaders again.", textutil.Count(replicas, "replica"))
+	}
+	if len(p.Groups.Changes) > 0 {
+		s.printf("\nThese groups may have skipped records at reused offsets. They rebalance, and go back at most to:")
+		printTable(s, p.Groups.Changes, groupHeader, groupRow)
+	}
+}
+
+var divergenceHeader = table.Row{"partition", "observer", "only the observer has", "leader", "only the leader has"}
+
+func divergenceRow(d failover.Divergence) table.Row {
+	records := func(n kafka.Value[int64]) string {
+		if !n.Known {
+			return "some records"
+		}
+		return textutil.Count(n.Value, "record")
+	}
+	return table.Row{d, d.Observer, records(d.OnlyObserver), d.Leader, records(d.OnlyLeader)}
+}
+
+var groupHeader = table.Row{"group", "partition", "committed", "new offset"}
+
+func groupRow(c group.Change) table.Row {
+	return table.Row{textutil.Sanitize(c.Group), c.PartitionID, lo.Ternary[any](c.From.Known, c.From.Value, "none"), c.To}
+}
+
+func (s *recoveryScreen) printGroups(r group.Result) {
+	text := "none had an offset beyond the remaining logs"
+	if len(r.Changes) > 0 {
+		text = fmt.Sprintf("%s of %s set", textutil.Count(len(r.Changes), "offset"), textutil.Count(r.Groups(), "group"))
+	}
+	if r.Evicted > 0 {
+		text += "; " + textutil.Count(r.Evicted, "member") + " made to rejoin"
+	}
+	if r.Unavailable > 0 {
+		text = fmt.Sprintf("not all repaired yet: writes fail on %s of %s",
+			textutil.Count(r.Unavailable, "partition"), group.OffsetsTopic)
+	}
+	s.printStep(r.Unavailable == 0, "groups", "%s", text)
+	if s.verbose && len(r.Changes) > 0 {
+		printTable(s, r.Changes, groupHeader, groupRow)
+	}
+}
+
+func (s *recoveryScreen) printTransactions(e failover.TransactionsEnded) {
+	outcomes := lo.CountValuesBy(e.Ended, func(o txn.Open) txn.Outcome { return o.Outcome })
+	var parts []string
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			parts = append(parts, fmt.Sprintf(format, args...))
+		}
+	}
+	add(outcomes[txn.Committed] > 0, "%d committed, as the coordinator had decided", outcomes[txn.Committed])
+	add(outcomes[txn.Aborted] > 0, "%d aborted, as the coordinator had decided", outcomes[txn.Aborted])
+	add(outcomes[txn.Unknown] > 0, "%d aborted, because no decision survived", outcomes[txn.Unknown])
+	add(e.Left, "some may hang until all partitions accept writes")
+	add(len(parts) == 0, "none was hanging")
+	s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
+}
+
+func (s *recoveryScreen) printReplays(e failover.Replayed) {
+	var parts []string
+	add := func(count func(failover.Replay) int64, text string) int64 {
+		n := lo.SumBy(e.Partitions, count)
+		if n > 0 || len(parts) == 0 {
+			parts = append(parts, textutil.Count(n, "record")+" "+text)
+		}
+		return n
+	}
+	add(func(r failover.Replay) int64 { return r.Replayed }, "replayed")
+	add(func(r failover.Replay) int64 { return r.Present }, "already present")
+	add(func(r failover.Replay) int64 { return r.Aborted }, "aborted")
+	add(func(r failover.Replay) int64 { return r.Open }, "never committed")
+	add(func(r failover.Replay) int64 { return r.Superseded }, "superseded by newer values")
+	blocked := add(func(r failover.Replay) int64 { return r.Blocked }, "blocked")
+	s.printStep(blocked == 0, "records", "%s", strings.Join(parts, ", "))
+	if s.verbose {
+		header := table.Row{"partition", "replayed", "already present", "aborted", "open", "superseded", "blocked"}
+		printTable(s, e.Partitions, header, func(r failover.Replay) table.Row {
+			return table.Row{r, r.Replayed, r.Present, r.Aborted, r.Open, r.Superseded, r.Blocked}
+		})
+	}
+}
+
+func (s *recoveryScreen) printSettings(e failover.SettingsRestored) {
+	var restored []string
+	if e.Topics > 0 {
+		restored = append(restored, "min.insync.replicas of "+textutil.Count(e.Topics, "topic"))
+	}
+	if e.MaxLag {
+		restored = append(restored, "observer.max.lag.ms")
+	}
+	s.printStep(true, "settings", "restored %s", textutil.JoinAnd(restored))
+}
+
+func (s *recoveryScreen) printLeftOpen(e failover.LeftOpen) {
+	if e.Durable {
+		s.printf("\nThe recovery is open; %s tracks it.", s.quote(advice.Status))
+	} else {
+		s.printf("\nThe recovery is open, but nothing tracks it: these brokers do not run the current patch.")
+	}
+	for _, finding := range e.Outstanding.Findings() {
+		s.printf("  %s", finding)
+	}
+}
+
+func (s *recoveryScreen) printUnrestorable(e failover.OffsetsUnrestorable) {
+	reason := "including a diverged observer. Name fewer partitions"
+	if e.LosesQuorum {
+		reason = "which the controller quorum may not survive"
+	}
+	s.printf("\nTheir original offsets cannot be restored: that takes an outage of %s, %s.",
+		textutil.Brokers(e.Outage), reason)
+}

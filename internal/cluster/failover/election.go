@@ -1,0 +1,342 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// ElectionOptions control [Elect] and [Failover].
+type ElectionOptions struct {
+	Options
+	// Fenced is a person's word that the offline leaders have stopped, which replaces waiting for their leases.
+	Fenced bool
+	// WholeRack unlists the whole rack of an observer that wins, if the rack is listed.
+	WholeRack bool
+}
+
+// Candidate is the outcome of comparing the logs of a leaderless partition.
+type Candidate struct {
+	kafka.PartitionID
+	// Leader is the broker with the best log, or -1 if none can be elected, for the reason in Problem.
+	Leader  int32  `json:"leader"`
+	Problem string `json:"problem,omitempty"`
+	// Offline are the replicas that could not be compared.
+	Offline []int32 `json:"offline,omitempty"`
+	// LosslessIfDisksIntact promises that the leader has every record acknowledged with acks=all, unless a live replica
+	// has lost some from its disk.
+	LosslessIfDisksIntact bool `json:"losslessIfDisksIntact"`
+}
+
+// election is a run of [Elect], and of [Failover], which adds a site.
+type election struct {
+	*run
+	options ElectionOptions
+	// site has the lasting changes of a failover. It is zero for an election alone.
+	site site
+	// possible and blocked are the leaderless partitions with and without a candidate.
+	possible, blocked []operate.Election
+	// winners has the leaders of possible.
+	winners map[kafka.PartitionID]int32
+	// elected counts the elections that have been submitted.
+	elected int
+	began   time.Time
+}
+
+// Elect elects the best log of each selected partition that has no leader, and leaves observer lists, assignments and
+// min.insync.replicas as they were. It repairs groups and transactions as far as partitions accept writes, and leaves
+// the rest to [Salvage]. The snapshot must come from [kafka.Client.Inspect].
+//
+// The result is valid even with an error. An [errkind.Refused] error means that no leader was elected.
+func Elect(
+	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o ElectionOptions, operator Operator,
+) (Result, error) {
+	r, err := newRun(client, s, o.Options, operator)
+	if err == nil {
+		err = r.resume(ctx)
+	}
+	if err == nil {
+		err = (&election{run: r, options: o}).perform(ctx)
+	}
+	return r.result, err
+}
+
+func (e *election) isFailover() bool { return len(e.site.Racks) > 0 }
+
+func (e *election) selects(p health.Partition) bool {
+	if e.isFailover() {
+		return e.site.moves(p.Topic.Name)
+	}
+	return e.Selection.Selects(p)
+}
+
+func (e *election) perform(ctx context.Context) error {
+	// Elections are planned as if the lists of the site were stored, so that their detours return to those.
+	moved := *e.snapshot
+	moved.Observers = e.snapshot.Observers.With(e.site.Config)
+	e.compareLogs(&moved)
+	resuming := e.state.Running != nil && e.isFailover() == (len(e.state.Running.Racks) > 0)
+	switch {
+	case len(e.possible) == 0 && len(e.blocked) > 0 && !resuming:
+		e.adviseOnBlocked(e.blocked)
+		return errkind.Refused.Errorf("no replica is electable: see the last column")
+	case len(e.possible) == 0 && !resuming && !e.site.changesAnything():
+		return e.reportNothingToDo()
+	}
+	detours, err := operate.PlanUnclean(&moved, e.possible, e.options.WholeRack)
+	if err != nil {
+		return err
+	}
+	plan := detours
+	plan.Config = lo.Assign(e.site.Config, detours.Config)
+	losses, err := safety.Review(e.snapshot, plan, true)
+	if err != nil {
+		e.operator.Notify(PlanRefused{})
+		return err
+	}
+	if err := e.establishFencing(ctx); err != nil {
+		return err
+	}
+	if proceed, err := e.approve(ctx, e.proposal(losses)); !proceed {
+		return err
+	}
+	e.began = time.Now()
+	if !e.SkipExport {
+		if err := e.exportLosses(ctx, losses); err != nil {
+			return err
+		}
+	}
+	e.record(newDetours(&moved, detours))
+	if err := e.store.Save(ctx); err != nil {
+		return err
+	}
+	err = e.carryOut(ctx, plan, losses)
+	// Even an interrupted run must not leave an observer unlisted.
+	if err := errors.Join(err, e.rollBack(context.WithoutCancel(ctx))); err != nil {
+		return err
+	}
+	return e.finish(ctx)
+}
+
+func (e *election) compareLogs(s *kafka.Snapshot) {
+	e.winners = map[kafka.PartitionID]int32{}
+	for _, planned := range operate.PlanElections(s) {
+		switch p, _ := health.Find(s, planned.PartitionID); {
+		case !e.selects(p):
+		case planned.Leader == kafka.None:
+			e.blocked = append(e.blocked, planned)
+		default:
+			e.possible = append(e.possible, planned)
+			e.winners[planned.PartitionID] = planned.Leader
+		}
+	}
+	all := slices.Concat(e.blocked, e.possible)
+	for _, planned := range all {
+		e.result.Elections = append(e.result.Elections, Candidate{
+			PartitionID:           planned.PartitionID,
+			Leader:                planned.Leader,
+			Problem:               planned.Problem,
+			Offline:               planned.Offline,
+			LosslessIfDisksIntact: planned.Safe,
+		})
+	}
+	if len(all) > 0 {
+		e.operator.Notify(LogsCompared{Elections: all})
+	}
+}
+
+func (e *election) reportNothingToDo() error {
+	e.operator.Notify(NothingToElect{Narrowed: len(e.Selection) > 0, Racks: e.site.Racks})
+	diverged, incomplete := operate.DivergedReplicas(e.snapshot, e.Selection)
+	if len(diverged) > 0 {
+		e.adviseToContinue(e.salvageStep(advice.Forecast{Effect: advice.RecoversRecords}))
+	}
+	return incomplete
+}
+
+// offline returns the brokers whose records the run gives up for now.
+func (e *election) offline() []int32 {
+	brokers := lo.FlatMap(e.possible, func(planned operate.Election, _ int) []int32 { return planned.Offline })
+	return sortedSet(brokers)
+}
+
+func (e *election) proposal(losses []safety.Loss) Proposal {
+	p := Proposal{Elections: len(e.possible), Offline: e.offline(), Losses: losses}
+	if e.isFailover() {
+		p.Site = &e.site.Site
+	}
+	if !e.SkipExport {
+		p.ExportDir = e.dir
+	}
+	return p
+}
+
+// record adds the plan to the state.
+func (e *election) record(detours recovery.Detours) {
+	state := e.state
+	if e.isFailover() || state.Running == nil {
+		state.Running = &recovery.Command{Racks: e.site.Racks, Selection: e.Selection}
+	}
+	state.Brokers = sortedSet(slices.Concat(state.Brokers, e.offline()))
+	state.Detours = detours
+	e.site.record(state)
+	if e.isFailover() && len(state.From) == 0 {
+		state.From = e.formerSite()
+		state.Topics = e.Selection
+	}
+	for _, planned := range e.possible {
+		cut := planned.Logs[0].End.Value
+		state.Cuts.Set(planned.PartitionID, cut)
+		state.Rewinds.Lower(planned.PartitionID, cut)
+		state.Transactions = true
+	}
+}
+
+// carryOut elects in three waves, so that applications find everything repaired when they can write again.
+//
+//  1. The group coordinators. Groups are rewound before a producer can reuse the lost offsets.
+//  2. The applications' topics. Their lost markers are written at once.
+//  3. The transaction coordinators. Theirs would otherwise end the wrong transactions, as they time out later ones.
+func (e *election) carryOut(ctx context.Context, plan safety.Plan, accepted []safety.Loss) error {
+	waves := lo.GroupBy(plan.Unclean, func(planned safety.Election) string {
+		if planned.Topic == group.OffsetsTopic || planned.Topic == txn.StateTopic {
+			return planned.Topic
+		}
+		return ""
+	})
+	open, complete, err := e.findTransactions(ctx)
+	if err != nil {
+		return err
+	}
+	inOffsets, inOthers := lo.FilterReject(open, func(o txn.Open, _ int) bool { return o.Topic == group.OffsetsTopic })
+
+	plan.Unclean = waves[group.OffsetsTopic]
+	plan.Deferred = slices.Concat(waves[""], waves[txn.StateTopic])
+	if err := e.elect(ctx, plan, accepted); err != nil {
+		return err
+	}
+	if err := e.site.lowerMinISR(ctx, e.client); err != nil {
+		return err
+	}
+	s, err := e.awaitWritable(ctx, func(p health.Partition) bool { return p.Topic.Name == group.OffsetsTopic })
+	if err != nil {
+		return err
+	}
+	unended, err := e.endTransactions(ctx, s, inOffsets)
+	if err != nil {
+		return err
+	}
+	if err := e.repairGroups(ctx, s, group.Repair{}, inOffsets); err != nil {
+		return err
+	}
+	if err := e.store.Save(ctx); err != nil {
+		return err
+	}
+
+	if err := e.elect(ctx, safety.Plan{Unclean: waves[""]}, accepted); err != nil {
+		return err
+	}
+	hangs := func(p health.Partition) bool {
+		return slices.ContainsFunc(inOthers, func(o txn.Open) bool { return o.Hanging && o.PartitionID == p.PartitionID() })
+	}
+	// A replica that is far behind must not keep the transaction coordinators offline.
+	if s, err = e.awaitWritable(ctx, hangs); s == nil || ctx.Err() != nil {
+		return err
+	}
+	alsoUnended, err := e.endTransactions(ctx, s, inOthers)
+	if err != nil {
+		return err
+	}
+	if err := e.elect(ctx, safety.Plan{Unclean: waves[txn.StateTopic]}, accepted); err != nil {
+		return err
+	}
+	e.state.Transactions = !complete || unended+alsoUnended > 0
+	e.operator.Notify(TransactionsEnded{Ended: e.result.Transactions, Left: e.state.Transactions})
+	return nil
+}
+
+// findTransactions judges the open transactions before any leader is elected, from the logs that will win.
+func (e *election) findTransactions(ctx context.Context) (open []txn.Open, complete bool, err error) {
+	if !e.state.Transactions {
+		return nil, true, nil
+	}
+	search := e.search(func(id kafka.PartitionID) int32 {
+		if winner, elected := e.winners[id]; elected {
+			return winner
+		}
+		return e.leaderOf(id)
+	})
+	open, complete, err = search.Find(ctx, e.mayHang())
+	e.noteInDoubt(open)
+	return open, complete, err
+}
+
+func (e *election) elect(ctx context.Context, plan safety.Plan, accepted []safety.Loss) error {
+	if err := safety.Apply(ctx, e.client, plan, accepted); err != nil {
+		if errkind.Of(err) == errkind.Refused && e.elected > 0 {
+			return errors.New(err.Error()) // a refusal would promise that nothing has changed
+		}
+		return err
+	}
+	e.elected += len(plan.Unclean)
+	if len(plan.Unclean) == 0 {
+		_, err := safety.AwaitConfig(ctx, e.client, plan.Config)
+		return err
+	}
+	return operate.AwaitLeaders(ctx, e.client, plan)
+}
+
+// finish reports whether writes work, and what is left.
+func (e *election) finish(ctx context.Context) error {
+	if e.isFailover() || len(e.state.Running.Racks) == 0 {
+		e.state.Running = nil
+	}
+	_, waitErr := e.awaitWritable(ctx, e.selects)
+	s, err := operate.SnapshotAfterChange(ctx, e.client)
+	if err != nil {
+		return err
+	}
+	done := Done{Leaders: len(e.possible), Racks: e.site.Racks, Took: time.Since(e.began)}
+	for p := range health.Partitions(s) {
+		if e.selects(p) {
+			done.Partitions++
+			if !p.WritesFail() && !p.WritesUnknown() {
+				done.Writable++
+			}
+		}
+	}
+	e.operator.Notify(done)
+	e.snapshot = s
+	if err := e.conclude(ctx); err != nil {
+		return err
+	}
+	e.adviseAfterElection(done)
+	switch {
+	case len(e.blocked) > 0:
+		return fmt.Errorf("no leader was elected for %s; run the command again for details",
+			textutil.Count(len(e.blocked), "partition"))
+	case e.isFailover() && done.Writable < done.Partitions:
+		return advice.Errorf("%w; %s shows the next steps", cmp.Or(waitErr, errors.New("writes still fail on "+
+			textutil.Count(done.Partitions-done.Writable, "partition"))), advice.Step{Kind: advice.Status})
+	}
+	return nil
+}
+
+func sortedKeys[V any](m map[int32]V) []int32 { return slices.Sorted(maps.Keys(m)) }

@@ -1,0 +1,102 @@
+package operate
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
+)
+
+// CheckSite returns an error unless the racks and the topics exist, and the topics can move on their own.
+func CheckSite(s *kafka.Snapshot, racks, topics []string) error {
+	if len(topics) > 0 && s.Observers.ZooKeeper {
+		return advice.Refusef("with ZooKeeper all topics share one observer list, and move together; name none")
+	}
+	return checkRequest(s, Request{Racks: racks, Topics: topics}, kafka.ObserverList{})
+}
+
+// outsideOf returns the list of all brokers that are not in the racks.
+func outsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
+	outside := kafka.ObserverList{Racks: lo.Without(s.Racks(), racks...)}
+	if s.Observers.ZooKeeper {
+		outside.Racks = nil // listing a rack requires KRaft
+	}
+	outside.IDs = s.BrokersWhere(func(b kafka.Broker) bool {
+		return !slices.Contains(racks, b.Rack) && !outside.Contains(b)
+	})
+	return outside
+}
+
+// PlanSiteLists returns the updates after which the topics, which must be sorted, have their full replicas in the racks
+// and observers everywhere else. A list that already has that effect stays. With all, the cluster default changes too,
+// so that new topics start there, and other topics keep the old default as their own list if it matters to them.
+func PlanSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.ConfigUpdates, error) {
+	outside := outsideOf(s, racks)
+	onSite := func(broker int32) bool { return slices.Contains(racks, s.Broker(broker).Rack) }
+	agrees := func(list kafka.Value[kafka.ObserverList], brokers []int32) bool {
+		return list.Known && lo.EveryBy(brokers, func(b int32) bool { return list.Value.Contains(s.Broker(b)) != onSite(b) })
+	}
+	updates := kafka.ConfigUpdates{}
+	defaults := s.Observers.Of(kafka.ClusterDefault).List
+	newDefault := all && !agrees(defaults, s.BrokersWhere(func(kafka.Broker) bool { return true }))
+	if newDefault {
+		maps.Copy(updates, s.Observers.ListUpdates(kafka.ClusterDefault, outside))
+	}
+	for _, t := range s.Topics {
+		_, moves := slices.BinarySearch(topics, t.Name)
+		brokers := lo.Uniq(lo.FlatMap(t.Partitions, func(p kafka.Partition, _ int) []int32 { return p.Replicas }))
+		spansSites := slices.ContainsFunc(brokers, onSite) && !lo.EveryBy(brokers, onSite)
+		followsDefault := all && inherits(s, t.Name)
+		switch {
+		case moves && !followsDefault && !agrees(s.Observers.Of(t.Name).List, brokers):
+			maps.Copy(updates, s.Observers.ListUpdates(t.Name, outside))
+		case moves || !newDefault || !followsDefault || !spansSites || agrees(defaults, brokers):
+		case s.Observers.ZooKeeper:
+			return nil, advice.Refusef("%s still has its site, and with ZooKeeper all topics move together; "+
+				"%s elects leaders for the others", t.Name, advice.Step{Kind: advice.Elect})
+		default:
+			maps.Copy(updates, s.Observers.ListUpdates(t.Name, defaults.Value))
+		}
+	}
+	return updates, nil
+}
+
+// SetMinISR sets the min.insync.replicas of topics, or removes it where the value is unknown, and waits until a broker
+// reports that.
+//
+// It needs ALTER_CONFIGS on the topics.
+func SetMinISR(ctx context.Context, client *kafka.Client, values map[string]kafka.Value[int32]) error {
+	if len(values) == 0 {
+		return nil
+	}
+	var changes []kafka.ConfigChange
+	for _, topic := range slices.Sorted(maps.Keys(values)) {
+		text := ""
+		if values[topic].Known {
+			text = strconv.Itoa(int(values[topic].Value))
+		}
+		changes = append(changes, setConfig(kmsg.ConfigResourceTypeTopic, topic, kafka.MinISRKey, text))
+	}
+	if err := client.AlterConfigs(ctx, changes...); err != nil {
+		return err
+	}
+	return safety.Await(ctx, func() (string, error) {
+		s, err := client.Snapshot(ctx)
+		if err != nil {
+			return "", err
+		}
+		for topic, value := range values {
+			if t := s.Topic(topic); t != nil && (t.OwnMinISR != value.Known || value.Known && t.MinISR != value) {
+				return "the new min.insync.replicas of " + topic, nil
+			}
+		}
+		return "", nil
+	})
+}

@@ -1,0 +1,90 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// Step returns the step that resumes the command.
+func (c *Command) Step() advice.Step {
+	forecast := advice.Forecast{Effect: advice.ResumesRecovery}
+	if len(c.Racks) == 0 {
+		return advice.Step{Kind: advice.Elect, Targets: advice.Targets{Partitions: c.Selection}, Forecast: forecast}
+	}
+	return advice.Step{Kind: advice.Failover, Targets: advice.Targets{Racks: c.Racks, Topics: c.Selection}, Forecast: forecast}
+}
+
+// Steps returns what advances the recovery, other than starting brokers. Writing records off comes only after all else.
+func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
+	salvage := func(targets advice.Targets, effect advice.Effect) advice.Step {
+		return advice.Step{Kind: advice.Salvage, Targets: targets, Forecast: advice.Forecast{Effect: effect}}
+	}
+	var steps []advice.Step
+	switch {
+	case o.Interrupted != nil:
+		return []advice.Step{o.Interrupted.Step()}
+	case o.Diverged > 0: // that also covers the files which these replicas have saved
+		return []advice.Step{salvage(advice.Targets{}, advice.RecoversRecords)}
+	case o.NeedsRepair():
+		steps = append(steps, salvage(advice.Targets{}, advice.RepairsApplications))
+	}
+	for _, host := range lo.Uniq(lo.Map(o.Exports, func(e Export, _ int) string { return e.Host })) {
+		steps = append(steps, salvage(advice.Targets{Host: host}, advice.RecoversRecords))
+	}
+	if len(o.Saved) > 0 {
+		steps = append(steps, salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords))
+	}
+	restorable, short := lo.FilterReject(o.MinISR, func(m MinISR, _ int) bool { return m.Restorable(s) })
+	switch {
+	case len(steps) > 0:
+		return steps
+	case len(o.Awaited) > 0:
+		return []advice.Step{{
+			Kind:     advice.WriteOff,
+			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.GivesUpRecords},
+		}}
+	case len(short) > 0 && len(restorable) == 0:
+		topics := lo.Map(short, func(m MinISR, _ int) string { return m.Topic })
+		return []advice.Step{{
+			Kind:     advice.AddReplicas,
+			Targets:  advice.Targets{Topics: topics},
+			Forecast: advice.Forecast{Effect: advice.RestoresMinISR},
+		}}
+	}
+	return []advice.Step{salvage(advice.Targets{}, advice.FinishesRecovery)}
+}
+
+// Findings describes what is outstanding in sentences, the most urgent first. It leaves out the diverged replicas.
+func (o *Outstanding) Findings() []string {
+	var lines []string
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			lines = append(lines, fmt.Sprintf(format, args...))
+		}
+	}
+	add(o.Interrupted != nil, "A failover or an election has not reached its end.")
+	add(o.Groups, "Consumer groups may skip records: their offsets have not been rewound yet.")
+	add(o.Transactions, "Transactions may hang, and block read_committed consumers.")
+	add(o.Detours, "Observer lists or assignments have temporary values.")
+	add(len(o.Awaited) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Awaited))
+	for _, broker := range o.SavingBrokers() {
+		names := lo.Map(o.Saved[broker], func(r kafka.SavedRecords, _ int) string { return r.PartitionID.String() })
+		bytes := lo.SumBy(o.Saved[broker], func(r kafka.SavedRecords) uint64 { return uint64(max(0, r.Bytes)) })
+		add(o.Diverged == 0, "Broker %d holds %s of saved records of %s, which may have been acknowledged.",
+			broker, humanize.Bytes(bytes), textutil.JoinFirst(slices.Compact(names)))
+	}
+	for _, e := range o.Exports {
+		add(true, "The export %s on %s awaits its replay.", e.Dir, e.Host)
+	}
+	topics := lo.Map(o.MinISR, func(m MinISR, _ int) string { return m.Topic })
+	add(len(topics) > 0, "min.insync.replicas is lowered on %s.", textutil.JoinFirst(topics))
+	add(o.MaxLag, "observer.max.lag.ms is lifted, so the RPO has no bound.")
+	return lines
+}

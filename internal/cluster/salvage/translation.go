@@ -1,0 +1,54 @@
+package salvage
+
+import (
+	"sort"
+
+	"observer-patch/internal/cluster/recordbatch"
+)
+
+// Translation maps the offsets that a partition has lost to those of their replayed records, for as long as these
+// directly follow the loss, in their original order.
+type Translation struct {
+	// From is the first lost offset.
+	From int64
+	// next is the offset in the target after the last of the runs.
+	next int64
+	runs []copiedRun
+	// ended is set once a batch is missing, or something else precedes its copy.
+	ended bool
+}
+
+// copiedRun is consecutive offsets [from, until) of the export, whose copies begin at the offset to.
+type copiedRun struct{ from, until, to int64 }
+
+// add takes the next batch that consumers have seen, and the offset of its copy unless that is negative.
+func (t *Translation) add(b recordbatch.Batch, copyAt int64) {
+	if b.LastOffset < t.From || t.ended {
+		return
+	}
+	last := len(t.runs) - 1
+	dense := b.Count() == b.LastOffset-b.BaseOffset+1
+	inOrder := last < 0 || b.BaseOffset >= t.runs[last].until
+	if copyAt != t.next || !dense || !inOrder {
+		t.ended = true
+		return
+	}
+	t.next += b.Count()
+	if last >= 0 && t.runs[last].until == b.BaseOffset {
+		t.runs[last].until = b.LastOffset + 1
+		return
+	}
+	t.runs = append(t.runs, copiedRun{from: b.BaseOffset, until: b.LastOffset + 1, to: copyAt})
+}
+
+// Resume returns where a consumer that had reached an offset before the loss continues without skipping a record.
+func (t *Translation) Resume(offset int64) int64 {
+	if offset <= t.From {
+		return offset
+	}
+	i := sort.Search(len(t.runs), func(i int) bool { return t.runs[i].until > offset })
+	if i == len(t.runs) {
+		return t.next
+	}
+	return t.runs[i].to + max(0, offset-t.runs[i].from)
+}
