@@ -16,7 +16,8 @@ import (
 func TestRecoveryDryRuns(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
-		c.SetTopicConfig("orders", "cleanup.policy", "compact")
+		c.CreateTopic("copy", 1, 1, 2, 3)
+		c.SetTopicConfig("copy", "cleanup.policy", "compact")
 		c.SetDefault("observer.topic.orders.promotion", "none")
 		c.forbidChanges()
 		c.run(exit.Done, "salvage export --export-dir x")
@@ -27,7 +28,7 @@ func TestRecoveryDryRuns(t *testing.T) {
 			require.Contains(c.t, c.run(exit.Done, line+" --dry-run"), "dry run: nothing was changed")
 		}
 		c.answer = strings.NewReader("no\n")
-		require.Contains(c.t, c.run(exit.Refused, "salvage replay x"), "overwrites any newer value")
+		require.Contains(c.t, c.run(exit.Refused, "salvage replay x --to-topic copy"), "overwrites any newer value")
 		entries, err := os.ReadDir(".")
 		require.NoError(c.t, err)
 		require.Len(c.t, entries, 1)
@@ -48,6 +49,6 @@ func TestRefusalSuggestsAStep(t *testing.T) {
 		failure := c.advised(exit.Refused, "promote 4").Error
 		require.NotNil(c.t, failure)
 		require.Equal(c.t, errkind.Refused, failure.Kind)
-		require.Equal(c.t, []advice.Step{{Kind: advice.Elect}}, failure.Suggested)
+		require.Equal(c.t, []advice.Step{{Kind: advice.Salvage}}, failure.Suggested)
 	})
 }

@@ -95,7 +95,7 @@ func TestElectLastObserver(t *testing.T) {
 
 		ctx, interrupt := context.WithCancel(c.t.Context())
 		c.answer = atPrompt(interrupt)
-		require.Contains(c.t, c.try(ctx, "elect --fenced").Stderr, "observer-patch: interrupted")
+		require.Contains(c.t, c.try(ctx, "elect", "--fenced").Stderr, "observer-patch: interrupted")
 
 		c.Intercept(nil)
 		c.follow(c.advised(exit.Done, "elect --fenced --yes", "work on 0 of 2 partitions"), advice.Continue)
@@ -181,7 +181,7 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 			interrupt()
 			return ctx.Err()
 		})
-		require.Contains(c.t, c.try(ctx, "elect --fenced").Stderr, "interrupted")
+		require.Contains(c.t, c.try(ctx, "elect", "--fenced").Stderr, "interrupted")
 		c.Intercept(nil)
 		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
 		c.Start(1, 2, 3)

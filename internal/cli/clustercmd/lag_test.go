@@ -65,8 +65,8 @@ func TestLagReportsProblems(t *testing.T) {
 		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		return resp, nil, true
 	})
-	result = clitest.Run(t, "elect", "--bootstrap-server", c.ListenAddrs()[0])
-	require.Equal(t, exit.Done, result.Code, result.Output())
+	result = clitest.Run(t, "salvage", "--dry-run", "--bootstrap-server", c.ListenAddrs()[0])
+	require.Equal(t, exit.Failed, result.Code, result.Output())
 	assert.Contains(t, result.Stdout,
 		"The number of records is not known: TOPIC_AUTHORIZATION_FAILED: you need READ on the topics")
 }

@@ -33,9 +33,9 @@ func TestObserversOfTextFile(t *testing.T) {
 		},
 		"elect": func(c console) {
 			c.Kill(1, 2, 3)
-			c.follow(c.advised(exit.Done, "elect --yes"), advice.Continue)
+			c.follow(c.advised(exit.Done, "elect --fenced --yes"), advice.Continue)
 			require.Len(c.t, c.Records("orders", 0, 1), 5)
-			require.Empty(c.t, c.Defaults())
+			require.Empty(c.t, c.settings())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -17,11 +17,16 @@ import (
 func TestRebuildWithOfflineBroker(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.diverge()
-		c.answer = atPrompt(func() { c.Kill(3) })
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() == kmsg.AlterPartitionAssignments.Int16() {
+				c.Intercept(nil)
+				c.Kill(3)
+			}
+			return nil
+		})
 		require.Contains(c.t, c.run(exit.Failed, "salvage"), "broker 4 to delete its log")
 		require.Empty(c.t, c.Partition("orders", 0).Removing)
 
-		c.answer = nil
 		c.follow(c.advised(exit.Done, "salvage", "start or replace broker 3"), advice.Continue)
 		c.requireRecovered()
 	})

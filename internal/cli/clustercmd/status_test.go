@@ -42,7 +42,7 @@ func TestStatusSuggestsProtectForFirstObserver(t *testing.T) {
 func TestLastReplicaDoesNotProtectItself(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
 		c.Kill(1, 2, 3)
-		c.run(exit.Done, "elect")
+		c.run(exit.Done, "elect --fenced")
 		out := c.run(exit.Failed, "status")
 		require.Contains(c.t, out, "Protection    0 of 2 partitions")
 		require.NotContains(c.t, out, "your RPO")

@@ -42,7 +42,7 @@ func TestSwitchover(t *testing.T) {
 				undo := c.steps(c.advised(exit.Done, back), advice.Undo)
 				assert.Equal(t, strings.Fields(there), undo[0].Args(advice.Connection{}))
 				assert.EqualValues(t, 1, c.Partition("orders", 0).Leader)
-				assert.Equal(t, map[string]string{"observer.racks": "west"}, c.Defaults())
+				assert.Equal(t, map[string]string{"observer.racks": "west"}, c.settings())
 			})
 		}
 	}
@@ -98,7 +98,7 @@ func TestSwitchoverLeavesIgnoredTopics(t *testing.T) {
 			c.run(exit.Done, there)
 			require.ElementsMatch(t, []int32{1, 2}, c.Partition("payments", 0).ISR)
 			c.run(exit.Done, "switchover --to east --all --ignore-topic payments")
-			assert.Equal(t, map[string]string{"observer.racks": "west"}, c.Defaults())
+			assert.Equal(t, map[string]string{"observer.racks": "west"}, c.settings())
 		})
 	}
 }
@@ -125,18 +125,18 @@ func TestSiteChangesNeedNoOverridePerTopic(t *testing.T) {
 			name: "elect",
 			act: func(c console) {
 				c.Kill(1, 2)
-				c.run(exit.Done, "elect --yes")
+				c.run(exit.Done, "elect --fenced --yes")
 				assert.EqualValues(c.t, 4, c.Partition("topic-1", 0).Leader)
-				assert.Equal(c.t, map[string]string{"observer.racks": "west"}, c.Defaults())
+				assert.Equal(c.t, map[string]string{"observer.racks": "west"}, c.settings())
 			},
 		},
 		{
 			name: "elect keeps the guard of a topic that it skips",
 			act: func(c console) {
 				c.Kill(1, 2)
-				c.run(exit.Done, "elect --yes orders topic-0 topic-1 topic-2 topic-3 topic-4 topic-5")
+				c.run(exit.Done, "elect --fenced --yes orders topic-0 topic-1 topic-2 topic-3 topic-4 topic-5")
 				assert.EqualValues(c.t, -1, c.Partition("payments", 0).Leader)
-				assert.Equal(c.t, map[string]string{"observer.racks": "west"}, c.Defaults())
+				assert.Equal(c.t, map[string]string{"observer.racks": "west"}, c.settings())
 			},
 			overrides: []string{"payments"},
 		},

@@ -99,7 +99,7 @@ func (e *election) refuseUnfenced(brokers []int32, unleased []health.Partition) 
 	default:
 		reason = "no running observer of " + names + " has fetched under the present lease"
 	}
-	return errkind.Refused.Errorf("%s may only be cut off, and still acknowledge writes that an election would lose: "+
-		"%s. Power off or stop what is left there, or block its clients; then add --fenced",
+	return errkind.Refused.Errorf("%s may still be running behind a network partition, and acknowledge writes that "+
+		"an election would lose: %s. Power off or stop what is left there, or block its clients; then add --fenced",
 		textutil.Brokers(brokers), reason)
 }

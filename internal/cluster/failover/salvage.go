@@ -97,7 +97,7 @@ func (s *salvaging) perform(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if open, _ := recovery.Assess(s.snapshot); open == nil && !src.hasRecords() && len(src.incomplete) == 0 {
+	if open, _ := recovery.Assess(s.snapshot); open == nil && src.isEmpty() {
 		s.operator.Notify(NothingToSalvage{})
 		return src.uncompared
 	}

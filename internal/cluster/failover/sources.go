@@ -43,7 +43,9 @@ type sources struct {
 	uncompared error
 }
 
-func (src sources) hasRecords() bool { return len(src.ranges)+len(src.files)+len(src.earlier) > 0 }
+func (src sources) isEmpty() bool {
+	return len(src.diverged)+len(src.incomplete)+len(src.files)+len(src.earlier) == 0
+}
 
 func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
 	src.diverged, _ = operate.DivergedReplicas(s.snapshot, s.Selection)
