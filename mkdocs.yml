@@ -38,6 +38,7 @@ nav:
   - Operate:
       - Connecting: connecting.md
       - Runbook: runbook.md
+      - A site is lost: lost-site.md
       - Quorum recovery: controllers.md
       - Watching a cluster: watch.md
       - Monitoring: monitoring.md

@@ -32,6 +32,7 @@ func TestObserversOfTextFile(t *testing.T) {
 			c.run(exit.Done, "status")
 		},
 		"elect": func(c console) {
+			c.input = "yes\n"
 			c.Kill(1, 2, 3)
 			c.follow(c.advised(exit.Done, "elect --fenced --yes"), advice.Continue)
 			require.Len(c.t, c.Records("orders", 0, 1), 5)

@@ -263,6 +263,9 @@ func (s *recoveryScreen) printSalvagePlan(p *failover.SalvagePlan, dir string) {
 	if p.WriteOff || len(p.Diverged)+len(p.Files)+len(p.Exports) == 0 {
 		printLines(s.env, p.Outstanding.Findings())
 	}
+	if p.Outstanding.Finished() && len(p.Files)+len(p.Exports)+p.Incomplete == 0 {
+		s.printf("Nothing is missing any more, so the recovery can be closed.")
+	}
 	if len(p.Diverged)+len(p.Files) > 0 && dir != "" {
 		s.printf("The records are exported to %s.", dir)
 	}

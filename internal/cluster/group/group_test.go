@@ -1,0 +1,56 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/cluster/kafka"
+)
+
+// The expected partitions follow from Java's String.hashCode.
+func TestPartitionOf(t *testing.T) {
+	assert.EqualValues(t, 99162322%50, partitionOf("hello", 50))
+	assert.EqualValues(t, 0, partitionOf("polygenelubricants", 50), "its hash is Integer.MIN_VALUE")
+	assert.EqualValues(t, (31*0xD83D+0xDE00)%50, partitionOf("😀", 50), "a surrogate pair")
+}
+
+func TestChange(t *testing.T) {
+	const cut = 100
+	key := Key{Group: "billing", PartitionID: kafka.PartitionID{Topic: "orders"}}
+	at := func(offset int64) kafka.Value[Commit] { return kafka.Known(Commit{Offset: offset}) }
+	lost := func(offset int64, sole bool) map[Key]Lost {
+		return map[Key]Lost{key: {Commit: Commit{Offset: offset}, Sole: sole}}
+	}
+	tests := []struct {
+		name    string
+		repair  Repair
+		current kafka.Value[Commit]
+		want    kafka.Value[int64]
+	}{
+		{name: "beyond the cut", current: at(150), want: kafka.Known[int64](cut)},
+		{name: "at the cut", current: at(cut)},
+		{name: "no commit"},
+		{name: "the only commit is lost", repair: Repair{Lost: lost(40, true)}, want: kafka.Known[int64](40)},
+		{name: "and the group has jumped ahead", repair: Repair{Lost: lost(40, true)}, current: at(90), want: kafka.Known[int64](40)},
+		{name: "and the group has started over", repair: Repair{Lost: lost(40, true)}, current: at(10)},
+		{name: "the group has continued from an earlier commit", repair: Repair{Lost: lost(40, false)}, current: at(90)},
+		{
+			name:    "an open transaction would commit beyond the cut",
+			repair:  Repair{Pending: Commits{key: {Offset: 150}}},
+			current: at(60),
+			want:    kafka.Known[int64](60),
+		},
+		{name: "or below it", repair: Repair{Pending: Commits{key: {Offset: 80}}}, current: at(60)},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			test.repair.Resume = func(_ kafka.PartitionID, offset int64) (int64, bool) { return min(offset, cut), true }
+			var got kafka.Value[int64]
+			if change, needed := test.repair.change(key, test.current); needed {
+				got = kafka.Known(change.To)
+			}
+			assert.Equal(t, test.want, got)
+		})
+	}
+}
