@@ -69,11 +69,11 @@ func NewFailover(env *cmdutil.Env) *cobra.Command {
 		Long: `Make the given racks the active site of every topic that has lost its own, or of the named topics. The command
 shows its plan, asks once, and then:
 
-  1. makes sure that the old leaders have stopped: it waits for observer.lease.ms, or needs --fenced;
-  2. lists all other brokers as observers, so that leadership stays until 'observer-patch switchover';
-  3. lowers min.insync.replicas and lifts observer.max.lag.ms where they would stop writes;
-  4. restarts the consumer groups of these topics from offsets that the remaining logs have;
-  5. elects the best log of each partition, and ends the transactions whose markers were lost.
+  1. waits for the leases of the old leaders, unless you add --fenced;
+  2. lists all other brokers as observers, until a switchover;
+  3. relaxes min.insync.replicas and observer.max.lag.ms if it must;
+  4. restarts consumer groups from offsets that the remaining logs have;
+  5. elects the best logs, and ends the transactions that would hang.
 
 Records that only the old site has are missing until it returns. The cluster stores this as an open recovery:
 'observer-patch status' reports it, and 'observer-patch salvage' finishes it. After an interruption, run the same

@@ -33,11 +33,11 @@ func NewSalvage(env *cmdutil.Env) *cobra.Command {
 		Long: `Do what is left after a failover, an election, or a leader's loss of records. The command shows its plan, asks
 once, and then:
 
-  1. exports the records of diverged observers, and of the saved files on this host;
+  1. exports diverged observers' records, and the saved files on this host;
   2. ends hanging transactions, as their coordinators had decided;
   3. appends the records that the leaders lack, at new offsets;
-  4. restores lost commits, and rewinds the groups that may have skipped records;
-  5. rebuilds the diverged replicas, and restores the settings that a failover has relaxed.
+  4. restores lost commits, and rewinds groups that may have skipped records;
+  5. rebuilds the diverged replicas, and restores what a failover has relaxed.
 
 It can be repeated or interrupted, and continued on any machine. Saved files are readable only on their broker's
 host; 'observer-patch status' says where to run it. The subcommands do single steps by hand.

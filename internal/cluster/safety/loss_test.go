@@ -233,7 +233,7 @@ func TestReview(t *testing.T) {
 		suggests advice.Kind
 	}{
 		{name: "an offline replica", partition: "offline=4"},
-		{name: "a diverged replica", partition: "ends=1:7,4:9 diverged=4:5", suggests: advice.Elect},
+		{name: "a diverged replica", partition: "ends=1:7,4:9 diverged=4:5", suggests: advice.Salvage},
 		{name: "a diverged replica with an export", partition: "ends=1:7,4:9 diverged=4:5", exports: true},
 		{name: "no leader", partition: "leader=none ends=4:9", suggests: advice.Status},
 		{name: "no leader with an export", partition: "leader=none ends=4:9", exports: true},

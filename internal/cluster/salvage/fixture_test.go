@@ -23,6 +23,9 @@ func script(t testing.TB, words string) (batches [][]byte) {
 	for _, word := range strings.Fields(words) {
 		h := kmsg.RecordBatch{ProducerID: -1, FirstSequence: -1}
 		r := recordbatch.Record{Timestamp: 1000, Key: []byte("key"), Value: []byte(word)}
+		if word == "another-key" {
+			r.Key = r.Value
+		}
 		if len(word) == 2 {
 			h.ProducerID = int64(word[0])
 			h.Attributes = recordbatch.Transactional
@@ -110,6 +113,7 @@ func (f *fixture) replay(e salvage.Export, o salvage.ReplayOptions) (string, sal
 		values = append(values, r.Value)
 	}
 	results[0].Origin = salvage.Origin{}
+	results[0].Translation = salvage.Translation{}
 	return strings.Join(values, " "), results[0]
 }
 

@@ -114,12 +114,12 @@ func TestJournalSpeaksOnlyForCleanedOffsets(t *testing.T) {
 	e := f.export(1, 3)
 	f.requireReplay("b c", e, defaults)
 	f.lose(1)
-	f.write("d")
+	f.write("another-key")
 	f.requireReplay("c", e, defaults)
 
 	f.s.Topic("orders").Compacted = true
 	f.lose(1)
-	f.write("d")
+	f.write("another-key")
 	f.requireReplay("c", e, defaults)
 	f.write("e")
 	f.Compact("orders")
