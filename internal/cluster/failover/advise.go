@@ -51,10 +51,11 @@ func (s *salvaging) adviseAfterSalvage(src sources) {
 	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
 	s.operator.Notify(Closed{Saving: saving})
 	// After a failover, the lost site has come back as observers.
+	back := s.state.Failback
 	var racks []string
 	for _, b := range s.snapshot.Brokers {
 		listed := s.snapshot.Observers.Union().Contains(b)
-		if slices.Contains(s.state.From, b.ID) && b.Alive && listed && b.Rack != "" {
+		if slices.Contains(back.Brokers, b.ID) && b.Alive && listed && b.Rack != "" {
 			racks = append(racks, b.Rack)
 		}
 	}
@@ -62,7 +63,7 @@ func (s *salvaging) adviseAfterSalvage(src sources) {
 		slices.Sort(racks)
 		s.adviseToContinue(advice.Step{
 			Kind:     advice.Switchover,
-			Targets:  advice.Targets{Racks: slices.Compact(racks), Topics: s.state.Topics},
+			Targets:  advice.Targets{Racks: slices.Compact(racks), Topics: back.Topics, IgnoredTopics: back.IgnoredTopics},
 			Forecast: advice.Forecast{Effect: advice.FailsBack},
 		})
 	}

@@ -197,9 +197,8 @@ func (e *election) record(detours recovery.Detours) {
 	state.Brokers = sortedSet(slices.Concat(state.Brokers, e.offline()))
 	state.Detours = detours
 	e.site.record(state)
-	if e.isFailover() && len(state.From) == 0 {
-		state.From = e.formerSite()
-		state.Topics = e.Selection
+	if e.isFailover() && len(state.Failback.Brokers) == 0 {
+		state.Failback = e.failback()
 	}
 	for _, planned := range e.possible {
 		cut := planned.Logs[0].End.Value
@@ -289,7 +288,22 @@ func (e *election) findTransactions(ctx context.Context) (open []txn.Open, compl
 }
 
 func (e *election) elect(ctx context.Context, plan safety.Plan, accepted []safety.Loss) error {
-	if err := safety.Apply(ctx, e.client, plan, accepted); err != nil {
+	// The fencing holds only for the leaders that were known when it was established.
+	sameEpochs := func(now *kafka.Snapshot) error {
+		for _, planned := range slices.Concat(plan.Unclean, plan.Deferred) {
+			before := e.snapshot.Partition(planned.Topic, planned.Partition)
+			p := now.Partition(planned.Topic, planned.Partition)
+			// A new order of the replicas may take one epoch, but a leader that came and went takes two.
+			if p != nil && p.LeaderEpoch > before.LeaderEpoch+1 {
+				return errkind.Refused.Errorf("%s has had another leader since the plan was made; run the command again", planned)
+			}
+		}
+		return nil
+	}
+	if len(plan.Unclean)+len(plan.Deferred) == 0 {
+		sameEpochs = nil
+	}
+	if err := safety.ApplyIf(ctx, e.client, plan, accepted, sameEpochs); err != nil {
 		if errkind.Of(err) == errkind.Refused && e.elected > 0 {
 			return errors.New(err.Error()) // a refusal would promise that nothing has changed
 		}

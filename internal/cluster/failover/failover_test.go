@@ -241,6 +241,31 @@ func TestNamedTopicsTakeTheCoordinatorsAlong(t *testing.T) {
 	})
 }
 
+func TestFailbackLeavesOutTheTopicsOfWest(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetDefault("observer.topic.local.racks", "east")
+		c.CreateTopic("local", 1, 3, 4, 1, 2)
+		c.killEast()
+		c.run(toWest(fenced))
+		c.Start(east...)
+		assert.Equal(c.t, []string{"local"}, c.run(salvage).Advice[0].Steps[0].Targets.IgnoredTopics)
+	})
+}
+
+func TestFencingDoesNotCoverALaterLeader(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.cutOffEast()
+		c.answer = func() error {
+			c.Heal()
+			c.cutOffEast()
+			return nil
+		}
+		_, err := c.try(toWest(fenced))
+		assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
+		assert.EqualValues(c.t, -1, c.Partition(orders, 0).Leader)
+	})
+}
+
 func TestNothingChangesWithoutApproval(t *testing.T) {
 	declined := errors.New("declined")
 	withSites(t, func(c *sites) {

@@ -47,9 +47,9 @@ func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn
 		p, exists := health.Find(s, o.PartitionID)
 		return exists && p.State() == health.Writable
 	})
-	ended, err := txn.End(ctx, r.client, writable)
+	ended, grown, err := txn.End(ctx, r.client, writable)
 	r.result.Transactions = append(r.result.Transactions, ended...)
-	return len(hanging) - len(ended), err
+	return len(hanging) - len(writable) + grown, err
 }
 
 // rewind is [group.Repair.Resume] for the cuts that groups have yet to be rewound to.

@@ -159,8 +159,9 @@ func (r *run) exportLosses(ctx context.Context, losses []safety.Loss) error {
 
 // rememberExport makes the recovery wait for the replay of the run's directory, if that has records.
 func (r *run) rememberExport() error {
-	export, found, err := openExport(r.dir)
-	if !found {
+	export, err := openExport(r.dir)
+	export = export.Where(func(segment salvage.Segment) bool { return !segment.Salvaged() })
+	if len(export.Segments) == 0 {
 		return err
 	}
 	dir, dirErr := filepath.Abs(r.dir)

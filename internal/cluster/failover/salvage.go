@@ -112,7 +112,7 @@ func (s *salvaging) perform(ctx context.Context) error {
 			s.result.Groups = proposal.Salvage.Groups.Changes
 		}
 		// The other way would undo a failover.
-		if len(src.diverged) > 0 && s.DryRun && len(s.state.From) == 0 {
+		if len(src.diverged) > 0 && s.DryRun && len(s.state.Failback.Brokers) == 0 {
 			s.adviseOnDiverged(src.diverged)
 		}
 		return cmp.Or(err, src.uncompared)
@@ -138,6 +138,10 @@ func (s *salvaging) perform(ctx context.Context) error {
 	}
 	s.account(src, export)
 	if err := s.store.Save(ctx); err != nil {
+		return err
+	}
+	finished := export.Where(func(e salvage.Segment) bool { return s.isFinished(e) || s.options.WriteOff })
+	if err := finished.MarkSalvaged(); err != nil {
 		return err
 	}
 	if !rebuilt {
@@ -270,6 +274,10 @@ func (s *salvaging) isDone(id kafka.PartitionID) bool {
 		return len(s.unfinished) == 0 && !s.state.Transactions && len(s.state.Rewinds) == 0
 	}
 	return s.unfinished[id] == nil
+}
+
+func (s *salvaging) isFinished(segment salvage.Segment) bool {
+	return segment.Find(s.snapshot) != nil && s.selectsOrigin(segment.Origin) && s.isDone(s.partitionOf(segment.Origin))
 }
 
 // restore brings back what applications see. Transactions go first, because an open one blocks the replay of its
@@ -454,10 +462,7 @@ func (s *salvaging) account(src sources, export salvage.Export) {
 		}
 	}
 	s.state.Brokers = lo.Filter(s.state.Brokers, func(broker int32, _ int) bool { return slices.Contains(needed, broker) })
-	done := lo.EveryBy(export.Segments, func(segment salvage.Segment) bool {
-		return segment.Find(s.snapshot) != nil && s.selectsOrigin(segment.Origin) && s.isDone(s.partitionOf(segment.Origin))
-	})
-	if done {
+	if lo.EveryBy(export.Segments, s.isFinished) {
 		s.state.Exports = slices.DeleteFunc(s.state.Exports, func(e recovery.Export) bool { return holds(export, e) })
 	}
 }

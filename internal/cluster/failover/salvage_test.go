@@ -66,13 +66,13 @@ func TestGroupsAreRewoundToReusedOffsetsOnce(t *testing.T) {
 		require.NoError(c.t, c.CommitOffset("spared", orders, 0, 5, -1))
 		c.loseTail(3)
 		c.write(4)
-		c.run(salvageWith(failover.SalvageOptions{Options: failover.Options{SkipGroups: []string{"spared"}}}))
+		c.run(salvageWith(failover.SalvageOptions{Options: failover.Options{ExportDir: "x", SkipGroups: []string{"spared"}}}))
 		assert.EqualValues(c.t, 2, c.CommittedOffset("billing", orders, 0))
 		assert.EqualValues(c.t, 5, c.CommittedOffset("spared", orders, 0))
 
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 9, -1))
 		c.forbidChanges()
-		c.run(salvage)
+		c.run(salvageWith(failover.SalvageOptions{Options: failover.Options{ExportDir: "x"}}))
 	})
 }
 

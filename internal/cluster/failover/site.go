@@ -135,6 +135,9 @@ func (e *election) planSite(racks []string) error {
 		return advice.Refusef("no site is lost: writes work, and brokers outside %s are online. "+
 			"%s moves the leaders without losing a record", textutil.JoinAnd(racks), e.switchoverStep(racks))
 	}
+	if len(e.site.Topics) == 0 { // the site has returned before an interrupted run got far
+		return nil
+	}
 	var err error
 	if e.site.Config, err = operate.PlanSiteLists(s, racks, e.site.Topics, len(e.Selection) == 0); err != nil {
 		return err
@@ -172,17 +175,26 @@ func (e *election) selectTopic(t *kafka.Topic) {
 	}
 }
 
-// formerSite returns the brokers whose full replicas become observers.
-func (e *election) formerSite() []int32 {
-	var brokers []int32
-	for p := range health.Partitions(e.snapshot) {
-		for _, broker := range lo.Without(p.Replicas, e.site.brokers...) {
-			if e.selects(p) && !p.Lists(broker) && !slices.Contains(brokers, broker) {
-				brokers = append(brokers, broker)
-			}
+// failback returns what a switchover needs to undo the failover: the brokers whose full replicas become observers, and
+// the topics that had none there.
+func (e *election) failback() recovery.Failback {
+	back := recovery.Failback{Topics: e.Selection}
+	for _, topic := range e.site.Topics {
+		var left []int32
+		for _, p := range health.PartitionsOf(e.snapshot, e.snapshot.Topic(topic)) {
+			left = lo.Union(left, lo.Reject(lo.Without(p.Replicas, e.site.brokers...), func(b int32, _ int) bool {
+				return p.Lists(b)
+			}))
+		}
+		back.Brokers = sortedSet(slices.Concat(back.Brokers, left))
+		switch {
+		case len(e.Selection) == 0 && len(left) == 0:
+			back.IgnoredTopics = append(back.IgnoredTopics, topic)
+		case len(e.Selection) > 0 && len(left) > 0:
+			back.Topics = lo.Union(back.Topics, []string{topic})
 		}
 	}
-	return sortedSet(brokers)
+	return back
 }
 
 // relax plans what lets a topic accept writes with the replicas that are left. s has the lists of the site.

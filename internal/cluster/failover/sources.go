@@ -122,8 +122,8 @@ func (s *salvaging) selectsOrigin(o salvage.Origin) bool {
 // findExports opens the exports that are on this machine.
 func (s *salvaging) findExports() ([]salvage.Export, error) {
 	var exports []salvage.Export
-	own, found, err := openExport(s.dir)
-	if found {
+	own, err := openExport(s.dir)
+	if len(own.Segments) > 0 {
 		exports = append(exports, own)
 	}
 	for _, awaited := range s.state.Exports {
@@ -131,20 +131,27 @@ func (s *salvaging) findExports() ([]salvage.Export, error) {
 			continue
 		}
 		var export salvage.Export
-		if export, _, err = openExport(awaited.Dir); holds(export, awaited) {
+		if export, err = openExport(awaited.Dir); holds(export, awaited) {
 			exports = append(exports, export)
 		}
 	}
-	return exports, err
+	// What an earlier salvage has finished would rewind the groups again.
+	for i, export := range exports {
+		exports[i] = export.Where(func(segment salvage.Segment) bool {
+			awaited := slices.ContainsFunc(s.state.Exports, func(e recovery.Export) bool { return e.Digest == segment.SHA256 })
+			return awaited || !segment.Salvaged()
+		})
+	}
+	return slices.DeleteFunc(exports, func(e salvage.Export) bool { return len(e.Segments) == 0 }), err
 }
 
 // openExport is like [salvage.Open], but a directory without records is no error.
-func openExport(dir string) (export salvage.Export, found bool, err error) {
-	export, err = salvage.Open(dir)
+func openExport(dir string) (salvage.Export, error) {
+	export, err := salvage.Open(dir)
 	if errkind.Of(err) == errkind.Invalid {
-		return salvage.Export{}, false, nil
+		return salvage.Export{}, nil
 	}
-	return export, err == nil, err
+	return export, err
 }
 
 // firstLost returns the first offset that any source has of each partition.

@@ -26,9 +26,8 @@ type State struct {
 	Owner string `json:"owner,omitempty"`
 	// Running is the failover or the election that has not reached its end.
 	Running *Command `json:"running,omitempty"`
-	// From are the brokers that a failover has left, and Topics those that it was limited to. They are the way back.
-	From   []int32  `json:"from,omitempty"`
-	Topics []string `json:"topics,omitempty"`
+	// Failback is the way back from a failover.
+	Failback Failback `json:"failback,omitzero"`
 
 	// Brokers were offline during an election, and may hold acknowledged records.
 	Brokers []int32 `json:"brokers,omitempty"`
@@ -61,6 +60,13 @@ type State struct {
 type Command struct {
 	Racks     []string `json:"racks,omitempty"`
 	Selection []string `json:"selection,omitempty"`
+}
+
+// Failback has the brokers that a failover has left, and the topics for the switchover back to them.
+type Failback struct {
+	Brokers       []int32  `json:"brokers,omitempty"`
+	Topics        []string `json:"topics,omitempty"`
+	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
 }
 
 // Export is a directory that awaits its replay.

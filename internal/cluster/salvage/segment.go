@@ -120,6 +120,25 @@ func (s Segment) read(ctx context.Context) stream {
 	}
 }
 
+// markPath is the file that exists once the segment has been salvaged.
+func (s Segment) markPath() string { return strings.TrimSuffix(s.path, ".log") + ".salvaged" }
+
+// Salvaged reports whether [Export.MarkSalvaged] has covered the segment.
+func (s Segment) Salvaged() bool {
+	_, err := os.Lstat(s.markPath())
+	return err == nil
+}
+
+// MarkSalvaged records beside each segment that a recovery no longer needs it. A replay by hand still reads it.
+func (e Export) MarkSalvaged() error {
+	for _, s := range e.Segments {
+		if err := os.WriteFile(s.markPath(), nil, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // writeSegment stores batches in dir, which the caller must sync. If there are none, it writes nothing.
 func writeSegment(dir string, origin Origin, batches stream) (Segment, error) {
 	s := Segment{Origin: origin}

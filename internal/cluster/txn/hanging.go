@@ -218,15 +218,20 @@ func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kaf
 
 // End writes the markers of the hanging transactions, and returns those that it has ended. Their sources must lead by
 // now; it waits up to a minute for them to accept writes. It leaves out a transaction that has ended or grown since it
-// was found, because the marker would then decide about other records.
+// was found, because the marker would then decide about other records. grown counts the latter, which may still hang.
 //
 // It needs ALTER on the cluster, or CLUSTER_ACTION before Kafka 3.8.
-func End(ctx context.Context, client *kafka.Client, open []Open) (ended []Open, err error) {
+func End(ctx context.Context, client *kafka.Client, open []Open) (ended []Open, grown int, err error) {
 	pending := lo.Filter(open, func(o Open, _ int) bool { return o.Hanging })
 	err = safety.Await(ctx, func() (string, error) {
 		var again []Open
 		for broker, group := range lo.GroupBy(pending, func(o Open) int32 { return o.broker }) {
-			done, retry, err := endOn(ctx, client, broker, group)
+			unchanged, stillOpen, err := recheck(ctx, client, broker, group)
+			if err != nil {
+				return "", err
+			}
+			grown += stillOpen - len(unchanged)
+			done, retry, err := endOn(ctx, client, broker, unchanged)
 			ended = append(ended, done...)
 			again = append(again, retry...)
 			if err != nil {
@@ -239,30 +244,34 @@ func End(ctx context.Context, client *kafka.Client, open []Open) (ended []Open, 
 		}
 		return "", nil
 	})
-	return ended, err
+	return ended, grown, err
+}
+
+// recheck returns the transactions that are as they were found, and counts those that are still open.
+func recheck(
+	ctx context.Context, client *kafka.Client, broker int32, open []Open,
+) (unchanged []Open, stillOpen int, err error) {
+	ids := lo.Uniq(lo.Map(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID }))
+	now, err := describe(ctx, client, broker, ids)
+	type start struct {
+		kafka.PartitionID
+		offset int64
+	}
+	startOf := func(o Open) start { return start{PartitionID: o.PartitionID, offset: o.FirstOffset} }
+	byStart := lo.KeyBy(now, startOf)
+	for _, o := range open {
+		current, isOpen := byStart[startOf(o)]
+		if isOpen {
+			stillOpen++
+		}
+		if isOpen && current.lastSequence == o.lastSequence {
+			unchanged = append(unchanged, o)
+		}
+	}
+	return unchanged, stillOpen, err
 }
 
 func endOn(ctx context.Context, client *kafka.Client, broker int32, open []Open) (done, retry []Open, err error) {
-	ids := lo.Uniq(lo.Map(open, func(o Open, _ int) kafka.PartitionID { return o.PartitionID }))
-	now, err := describe(ctx, client, broker, ids)
-	if err != nil {
-		return nil, nil, err
-	}
-	type extent struct {
-		kafka.PartitionID
-		producer, firstOffset int64
-		lastSequence          int32
-	}
-	extentOf := func(o Open) extent {
-		return extent{
-			PartitionID:  o.PartitionID,
-			producer:     o.ProducerID,
-			firstOffset:  o.FirstOffset,
-			lastSequence: o.lastSequence,
-		}
-	}
-	unchanged := lo.KeyBy(now, extentOf)
-	open = lo.Filter(open, func(o Open, _ int) bool { return lo.HasKey(unchanged, extentOf(o)) })
 	// A response has one result for each producer, so a request can have only one of its markers.
 	type decision struct {
 		producer         int64
