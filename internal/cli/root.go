@@ -297,7 +297,7 @@ func groups(env *Env) []group {
 		{
 			title: tryIt,
 			commands: []*cobra.Command{
-				democmd.New(env),
+				democmd.New(env, Run),
 			},
 		},
 		{

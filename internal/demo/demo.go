@@ -17,8 +17,22 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
+// Scenario is what the demo loses.
+type Scenario string
+
+// The scenarios.
+const (
+	// Racks loses two of three in-sync replicas. The observer joins the ISR by itself.
+	Racks Scenario = "racks"
+	// Site loses all in-sync replicas, and runs the commands failover, salvage and switchover.
+	Site Scenario = "site"
+)
+
 // Options configures [Run].
 type Options struct {
+	Scenario Scenario
+	// Command runs observer-patch with these arguments, and fails unless it exits with 0. Only [Site] needs it.
+	Command func(ctx context.Context, args []string) error
 	Release string
 	// Mode is release.KRaft or release.ZK.
 	Mode  release.Mode
@@ -36,7 +50,7 @@ const (
 	patience = 4 * time.Minute
 )
 
-// Run starts a cluster, fails two of its racks, and recovers them. All processes are stopped on return. On failure
+// Run starts a cluster, fails a part of it, and recovers that. All processes are stopped on return. On failure
 // the cluster's files are kept, and the error names their directory.
 func Run(ctx context.Context, opt Options) (err error) {
 	dir, err := os.MkdirTemp("", "observer-patch-demo-")
@@ -51,15 +65,19 @@ func Run(ctx context.Context, opt Options) (err error) {
 		err = errors.Join(ctx.Err(), os.RemoveAll(dir)) // cancellation supersedes the step's error
 	}()
 
-	d := &demo{out: opt.Out, began: time.Now()}
-	d.say("Starting Kafka %s: a controller and 4 brokers, each in a separate rack.", opt.Release)
+	d := &demo{out: opt.Out, began: time.Now(), mode: opt.Mode, run: opt.Command}
+	s := d.racksScenario()
+	if opt.Scenario == Site {
+		s = d.siteScenario()
+	}
+	d.say("Starting Kafka %s: a controller and %s.", opt.Release, s.layout)
 	d.say("Failure detection is tuned; with Kafka's defaults, failover takes longer.")
-	d.cluster, err = localkafka.Start(ctx, spec(opt), dir, slog.New(slog.DiscardHandler))
+	d.cluster, err = localkafka.Start(ctx, spec(opt, s.racks), dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Close()) }()
-	if err := d.createTopic(ctx); err != nil {
+	if err := d.createTopic(ctx, s.defaults); err != nil {
 		return err
 	}
 	d.producer, err = startProducer(ctx, d.cluster)
@@ -72,7 +90,7 @@ func Run(ctx context.Context, opt Options) (err error) {
 		defer func() { err = errors.Join(err, stop()) }()
 	}
 
-	for _, step := range []func(context.Context) error{d.observe, d.loseRacks, d.recoverRacks, d.verify} {
+	for _, step := range s.steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -80,10 +98,33 @@ func Run(ctx context.Context, opt Options) (err error) {
 	return nil
 }
 
-func spec(opt Options) localkafka.Spec {
+type step func(context.Context) error
+
+type scenario struct {
+	// layout describes the brokers.
+	layout string
+	// racks overrides the rack of its own that each broker has.
+	racks    map[int32]string
+	defaults map[string]*string
+	steps    []step
+}
+
+func (d *demo) racksScenario() scenario {
+	return scenario{
+		layout: "4 brokers, each in a separate rack",
+		defaults: map[string]*string{
+			"observer.broker.ids": new(fmt.Sprint(observer)),
+			"observer.promotion":  new("under-min-isr"),
+		},
+		steps: []step{d.observe, d.loseRacks, d.recoverRacks, d.verifyOrder},
+	}
+}
+
+func spec(opt Options, racks map[int32]string) localkafka.Spec {
 	s := localkafka.Spec{
 		Mode:      opt.Mode,
 		Brokers:   4,
+		Racks:     racks,
 		Classpath: opt.Kafka.Patched,
 		Java:      opt.Kafka.JDK.Tool("java"),
 		Properties: map[string]string{
@@ -94,6 +135,8 @@ func spec(opt Options) localkafka.Spec {
 	}
 	if opt.Mode == release.KRaft {
 		s.Controllers = 1
+	} else {
+		s.First = observer // the controller must survive
 	}
 	return s
 }
@@ -101,16 +144,14 @@ func spec(opt Options) localkafka.Spec {
 type demo struct {
 	out      io.Writer
 	began    time.Time
+	mode     release.Mode
+	run      func(ctx context.Context, args []string) error
 	cluster  *localkafka.Cluster
 	producer *producer
 }
 
-func (d *demo) createTopic(ctx context.Context) error {
-	err := d.cluster.Configure(ctx, map[string]*string{
-		"observer.broker.ids": new(fmt.Sprint(observer)),
-		"observer.promotion":  new("under-min-isr"),
-	})
-	if err != nil {
+func (d *demo) createTopic(ctx context.Context, defaults map[string]*string) error {
+	if err := d.cluster.Configure(ctx, defaults); err != nil {
 		return err
 	}
 	if err := d.cluster.AwaitConvergence(ctx); err != nil {
@@ -144,12 +185,16 @@ func (d *demo) loseRacks(ctx context.Context) error {
 	return d.show(ctx)
 }
 
-func (d *demo) recoverRacks(ctx context.Context) error {
+func (d *demo) restart(ctx context.Context, brokers ...int32) error {
 	var restarts errgroup.Group
-	for _, id := range []int32{1, 2} {
+	for _, id := range brokers {
 		restarts.Go(func() error { return d.cluster.Restart(ctx, id) })
 	}
-	if err := restarts.Wait(); err != nil {
+	return restarts.Wait()
+}
+
+func (d *demo) recoverRacks(ctx context.Context) error {
+	if err := d.restart(ctx, 1, 2); err != nil {
 		return err
 	}
 	d.say("Both racks are back, and catch up.")
@@ -160,7 +205,10 @@ func (d *demo) recoverRacks(ctx context.Context) error {
 	return d.show(ctx)
 }
 
-func (d *demo) verify(ctx context.Context) error {
+func (d *demo) verifyOrder(ctx context.Context) error { return d.verify(ctx, checkLog) }
+
+// verify stops the producer, and checks the partition's directory on every broker.
+func (d *demo) verify(ctx context.Context, check func(dir string, count int64) error) error {
 	if err := d.producer.flush(ctx); err != nil {
 		return err
 	}
@@ -172,7 +220,7 @@ func (d *demo) verify(ctx context.Context) error {
 		}
 		// The observer replicates asynchronously, so its log may be incomplete at first.
 		what := fmt.Sprintf("broker %d has every acknowledged record", id)
-		err = d.cluster.Await(ctx, patience, what, func(context.Context) error { return checkLog(dir, count) })
+		err = d.cluster.Await(ctx, patience, what, func(context.Context) error { return check(dir, count) })
 		if err != nil {
 			return err
 		}
@@ -186,10 +234,13 @@ func (d *demo) awaitWrites(ctx context.Context, isr ...int32) error {
 	if err := d.cluster.AwaitISR(ctx, topic, isr...); err != nil {
 		return err
 	}
-	sent := d.producer.sent.Load()
+	return d.awaitAcknowledged(ctx, d.producer.sent.Load()+1)
+}
+
+func (d *demo) awaitAcknowledged(ctx context.Context, count int64) error {
 	return d.cluster.Await(ctx, patience, "writes are acknowledged", func(context.Context) error {
-		if acknowledged := d.producer.acknowledged.Load(); acknowledged <= sent {
-			return errors.Join(fmt.Errorf("%d of %d records", acknowledged, sent+1), d.producer.err())
+		if acknowledged := d.producer.acknowledged.Load(); acknowledged < count {
+			return errors.Join(fmt.Errorf("%d of %d records", acknowledged, count), d.producer.err())
 		}
 		return nil
 	})

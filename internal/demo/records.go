@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cluster/recordbatch"
@@ -20,7 +21,7 @@ import (
 )
 
 // producer writes the values 0, 1, 2 and so on, 100 per second. It is idempotent and retries without a limit, so the
-// record at offset N must have the value N.
+// record at offset N must have the value N, unless the leader loses records.
 type producer struct {
 	client       *kgo.Client
 	sent         atomic.Int64
@@ -101,6 +102,21 @@ func checkLog(dir string, count int64) error {
 	}
 	if int64(len(values)) != count {
 		return fmt.Errorf("the log has %d records, and %d were acknowledged", len(values), count)
+	}
+	return nil
+}
+
+// checkPresent returns nil if the segments in a partition's directory hold each of the values 0 to count-1.
+func checkPresent(dir string, count int64) error {
+	values, err := readValues(dir)
+	if err != nil {
+		return err
+	}
+	present := lo.Keyify(values)
+	for i := range count {
+		if _, found := present[strconv.FormatInt(i, 10)]; !found {
+			return fmt.Errorf("the log lacks the record with the value %d", i)
+		}
 	}
 	return nil
 }

@@ -26,46 +26,71 @@ const (
 	dist           = "dist"
 )
 
-// New returns the demo command.
-func New(env *cmdutil.Env) *cobra.Command {
-	var events string
+// Runner runs observer-patch with the arguments, and returns its exit code.
+type Runner func(ctx context.Context, env *cmdutil.Env, args []string) int
+
+type options struct {
+	runner   Runner
+	scenario string
+	events   string
+}
+
+// New returns the demo command, which shows other commands through runner.
+func New(env *cmdutil.Env, runner Runner) *cobra.Command {
+	o := options{runner: runner}
 	cmd := &cobra.Command{
 		Use:   "demo [VERSION]",
-		Short: "Lose two racks of a local cluster, and watch the failover",
-		Long: `Start a local cluster of four patched brokers, take two racks offline, and watch the failover to the
-observer. Timeouts are shorter than Kafka's defaults. Allow 2 GB of memory.
+		Short: "Lose part of a local cluster, and watch the failover",
+		Long: `Start a local cluster of four patched brokers, take some of them offline under traffic, and recover.
+
+  racks   two of three in-sync replicas are lost, and the observer joins the ISR by itself
+  site    all in-sync replicas are lost, and failover, salvage and switchover bring every record back
+
+Timeouts are shorter than Kafka's defaults. Allow 2 GB of memory.
 The cluster is deleted afterwards, even on Ctrl-C.
 
 The jars are taken from dist/, and built first if they are missing.`,
-		Example: "  observer-patch demo",
+		Example: "  observer-patch demo\n  observer-patch demo --scenario site",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if runtime.GOOS != "linux" {
 				return errkind.Refused.Errorf("the demo needs Linux, this is %s", runtime.GOOS)
 			}
+			if s := demo.Scenario(o.scenario); s != demo.Racks && s != demo.Site {
+				return errkind.Invalid.Errorf("--scenario %q: expected %s or %s", s, demo.Racks, demo.Site)
+			}
 			version := defaultVersion
 			if len(args) > 0 {
 				version = args[0]
 			}
-			return run(cmd.Context(), env, version, events)
+			return run(cmd.Context(), env, version, o)
 		},
 	}
-	cmd.Flags().StringVar(&events, "events", "", "write the partition's state over time to this file, as JSON Lines")
+	cmd.Flags().StringVar(&o.scenario, "scenario", string(demo.Racks), "what is lost: racks or site")
+	cmd.Flags().StringVar(&o.events, "events", "", "write the partition's state over time to this file, as JSON Lines")
 	return cmd
 }
 
-func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) error {
+func run(ctx context.Context, env *cmdutil.Env, version string, o options) error {
 	opt, err := prepare(ctx, env, version)
 	if err != nil {
 		return err
 	}
+	opt.Scenario = demo.Scenario(o.scenario)
+	opt.Command = func(ctx context.Context, args []string) error {
+		commandEnv := *env // a command sets up its own logging and output
+		if code := o.runner(ctx, &commandEnv, args); code != 0 {
+			return fmt.Errorf("%s has exited with code %d", args[0], code)
+		}
+		return nil
+	}
 	var events bytes.Buffer
-	if eventsFile != "" {
+	if o.events != "" {
 		opt.Events = &events
 	}
 	err = demo.Run(ctx, opt)
 	if events.Len() > 0 { // also after a failure, which they help to explain
-		err = errors.Join(err, os.WriteFile(eventsFile, events.Bytes(), 0o644))
+		err = errors.Join(err, os.WriteFile(o.events, events.Bytes(), 0o644))
 	}
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted; the cluster is stopped and deleted")
