@@ -74,6 +74,8 @@ bench: build gradle
 	$(GO) test -timeout 1h -count 1 -v -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The bound is 5 s.'
 	@grep 'partitions led from' bin/switchover.log
+	$(GO) test -timeout 1h -count 1 -v -run TestFailoverTime ./test/bench/failover -measure >bin/failover.log
+	@grep -e '^|' -e '^The bound' bin/failover.log
 	$(GO) test -timeout 1h -count 1 -v -run TestProtectLatency ./test/bench/protect -measure >bin/protect.log
 	@grep -e '^|' -e '^The bound' -e 'SKIP' bin/protect.log
 	$(GO) test -timeout 1h -count 1 -v -run TestLatencyOverhead ./test/bench/overhead -measure >bin/overhead.log

@@ -1,0 +1,95 @@
+// Package failover_test measures how long 'observer-patch failover' takes on a large site.
+package failover_test
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/report"
+	"observer-patch/test/framework/tier"
+)
+
+var measure = flag.Bool("measure", false, "measure the failover of 3,000 partitions")
+
+const (
+	topics     = 30
+	partitions = 100 // of each topic
+	groups     = 100
+	lease      = 9 * time.Second
+)
+
+func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
+
+// TestFailoverTime kills east. Every group has committed beyond the log ends of one topic, so all must be rewound.
+func TestFailoverTime(t *testing.T) {
+	tier.Requested(t, *measure, "make bench")
+	f := framework.Start(t, localkafka.Spec{
+		Brokers:    4,
+		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
+		Properties: map[string]string{"log.index.size.max.bytes": "4096", "replica.lag.time.max.ms": "30000"},
+	})
+	t.Chdir(t.TempDir())
+	f.Set("observer.racks", "west")
+	f.Set("observer.lease.ms", fmt.Sprint(lease.Milliseconds()))
+	assignment := slices.Repeat([][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}, partitions/2)
+	f.CreatePartitions("__consumer_offsets", assignment[:50], "cleanup.policy=compact")
+	for i := range topics {
+		f.CreatePartitions(topic(i), assignment)
+	}
+	writeEverywhere(f)
+	for i := range groups {
+		var offsets kadm.Offsets
+		for p := range int32(partitions) {
+			offsets.AddOffset(topic(i), p, 2, -1)
+		}
+		require.NoError(f, f.Admin.CommitAllOffsets(f.Context(), fmt.Sprint("group-", i), offsets))
+	}
+	f.Await("the observers have caught up", func(t *assert.CollectT) {
+		require.Equal(t, exit.Done, f.TryCommand("status").Code)
+	})
+
+	f.Kill(1, 2)
+	for _, name := range []string{"__consumer_offsets", topic(topics - 1)} {
+		f.AwaitLeader(name, -1)
+	}
+	// The command cannot know for how long the partitions have had no leader, so its lease begins now.
+	expiry := time.Now().Add(lease)
+	result := f.TryCommand("failover", "--to", "west", "--yes")
+	require.Equal(f, exit.Done, result.Code, result.Output())
+	returned := time.Since(expiry)
+	writeEverywhere(f)
+	written := time.Since(expiry)
+	f.Log(result.Output())
+
+	for i := range groups {
+		offsets, err := f.Admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))
+		require.NoError(f, err)
+		require.Len(f, offsets[topic(i)], partitions)
+		offsets.Each(func(o kadm.OffsetResponse) { require.EqualValues(f, 1, o.At, "group-%d", i) })
+	}
+	table := report.NewTable("failover: partitions", "groups", "lease expired to exit", "to a write on every partition")
+	table.Row(topics*partitions, groups, returned.Round(100*time.Millisecond), written.Round(100*time.Millisecond))
+	fmt.Printf("%sThe bound: 10 s.\n", table)
+}
+
+// writeEverywhere waits for one acknowledgment from every partition.
+func writeEverywhere(f framework.Fixture) {
+	client := f.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.SeedBrokers(f.Cluster.Node(3).Addr()))
+	defer client.Close()
+	var records []*kgo.Record
+	for i := range topics * partitions {
+		records = append(records, &kgo.Record{Topic: topic(i), Partition: int32(i / topics)})
+	}
+	require.NoError(f, client.ProduceSync(f.Context(), records...).FirstErr())
+}
