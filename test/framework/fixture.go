@@ -50,6 +50,17 @@ func Start(t *testing.T, spec localkafka.Spec) Fixture {
 // StartIn is like [Start], in a directory from [ClusterDir] that the test has prepared.
 func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
 	t.Helper()
+	return start(t, dir, ReleaseFor(spec.Mode), spec)
+}
+
+// StartRelease is like [Start], on the given release.
+func StartRelease(t *testing.T, version string, spec localkafka.Spec) Fixture {
+	t.Helper()
+	return start(t, ClusterDir(t), version, spec)
+}
+
+func start(t *testing.T, dir, version string, spec localkafka.Spec) Fixture {
+	t.Helper()
 	if spec.Mode == "" {
 		spec.Mode = release.KRaft
 	}
@@ -59,9 +70,9 @@ func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
 	if spec.Mode == release.ZK && spec.First == 0 {
 		spec.First = 1
 	}
-	launcher := Launcher{Distribution: Stock(t, ReleaseFor(spec.Mode))}
+	launcher := Launcher{Distribution: Stock(t, version)}
 	if spec.Classpath == nil {
-		launcher = Patched(t, ReleaseFor(spec.Mode))
+		launcher = Patched(t, version)
 	}
 	c, err := launcher.Launch(t.Context(), spec, dir, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	require.NoError(t, err)

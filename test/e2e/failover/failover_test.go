@@ -1,0 +1,262 @@
+// Package failover loses a site of a real cluster under Kafka's Java clients, and recovers it with the commands of the
+// runbook. It judges by what the applications see, and by the exit code of status.
+package failover
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+// The pauses of a producer between two records, in milliseconds.
+const (
+	slowly  = "20"
+	quickly = "4"
+)
+
+// variant is how a failover differs from that of [TestSiteFailover].
+type variant struct {
+	name    string
+	mode    release.Mode
+	version string
+	// member has further settings of the consumer that keeps running.
+	member []string
+	// killed are the brokers that crash. The link is cut unless they include those of east.
+	killed []int32
+	// args are further arguments of failover.
+	args []string
+	// interrupted kills the first failover, and runs the second in another directory.
+	interrupted bool
+}
+
+// TestSiteFailover cuts east off from west and from the controller, but not from its producers.
+func TestSiteFailover(t *testing.T) { run(t, variant{}) }
+
+func TestSiteFailoverVariants(t *testing.T) {
+	tier.Long(t)
+	for _, v := range []variant{
+		{name: "one observer survives", killed: []int32{4}},
+		{name: "ZooKeeper", mode: release.ZK, killed: east, args: []string{"--fenced"}},
+		{name: "one producer epoch has several transactions", version: "3.9.2"},
+		{name: "the consumer protocol of KIP-848", member: []string{"group.protocol=consumer"}},
+		{name: "east crashes under a static member", killed: east, member: []string{"group.instance.id=static"}},
+		{name: "named topics", args: slices.Concat(dataTopics, internalTopics)},
+		{name: "the command is killed", interrupted: true},
+	} {
+		t.Run(v.name, func(t *testing.T) { run(t, v) })
+	}
+}
+
+func run(t *testing.T, v variant) {
+	s := startSites(t, v.mode, v.version)
+	s.startApplications(v)
+	s.fallBehind()
+	s.loseEast(v)
+	s.failOver(v)
+	s.requireServiceInWest()
+	s.regainEast(v)
+	s.salvage()
+	s.switchBack()
+}
+
+// startApplications starts the producer "east", the groups "live" and "stopped" on its records, and two groups that
+// read committed transactions.
+func (s sites) startApplications(v variant) {
+	s.exhaustQuota()
+	s.inWest.do(append([]string{"consume", "live", "orders"}, v.member...)...)
+	s.inWest.do("consume", "stopped", "orders")
+	for _, topic := range []string{"payments", "refunds"} {
+		s.inWest.do("consume", topic, topic, "isolation.level=read_committed", "auto.offset.reset=earliest")
+	}
+	s.inWest.awaitTotal(committed, "live", 1)
+	s.inWest.awaitTotal(committed, "stopped", 1)
+	s.inEast.do("produce", "east", "orders", slowly)
+	s.inEast.transact("payer", "payments", "replicated")
+	s.inEast.awaitTotal(acknowledged, "east", 20)
+	s.awaitExit(exit.Done)
+	s.Command(exit.Refused, "failover", "--to", "west", "--yes")
+}
+
+// fallBehind lets the observers miss records and transaction markers, but nothing that the coordinators write.
+func (s sites) fallBehind() {
+	// A reader that had seen these transactions end would not notice if they hung.
+	s.inWest.do("stop", "payments")
+	s.inWest.do("stop", "refunds")
+	s.inEast.do("begin", "payer", "payments", "marker-lost")
+	s.inEast.do("begin", "refunder", "refunds", "aborted")
+	s.awaitReplicated("payments", "refunds")
+	s.stopReplication()
+	s.inEast.do("commit", "payer")
+	s.inEast.do("abort", "refunder")
+	s.inEast.transact("payer", "payments", "lost")
+	s.inEast.awaitMore(acknowledged, "east", 50)
+	written := s.inEast.values(s, acknowledged, "east")
+	s.inWest.awaitConsumed("stopped", written...)
+	s.inWest.do("stop", "stopped")
+	s.inWest.awaitMore(committed, "live", 1)
+}
+
+func (s sites) loseEast(v variant) {
+	if !lo.Every(v.killed, east) {
+		require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
+		s.inEast.awaitMore(acknowledged, "east", 1)
+	}
+	s.Kill(v.killed...)
+	s.Converge()
+	s.resumeReplication()
+	for _, topic := range dataTopics {
+		require.Less(s, len(s.Replica(s, 3, topic)), len(s.Replica(s, 1, topic)), "west must lack batches of %s", topic)
+	}
+	s.Command(exit.Failed, "status")
+}
+
+func (s sites) failOver(v variant) {
+	// It waits for leaders, so that it writes as soon as the command allows it.
+	s.inWest.do("produce", "west", "orders", quickly)
+	args := append([]string{"failover", "--to", "west", "--yes"}, v.args...)
+	if slices.Contains(args, "--fenced") {
+		s.Command(exit.Refused, lo.Without(args, "--fenced")...)
+	}
+	if v.interrupted {
+		command := framework.StartDaemon(s, framework.Tool(s), slices.Concat(args, s.Connection)...)
+		require.Eventually(s, func() bool {
+			return s.Describe(s, 3, "__consumer_offsets").Partitions[0].Leader >= 0
+		}, framework.Patience, 5*time.Millisecond, "the first election")
+		command.Kill()
+		s.Command(exit.Failed, "status")
+		s.Chdir(s.TempDir())
+	}
+	s.Command(exit.Done, args...)
+	s.Command(exit.Failed, "status")
+}
+
+func (s sites) requireServiceInWest() {
+	// West's log must pass the offsets that the groups have committed in east, or they could not skip anything.
+	s.inWest.awaitTotal(acknowledged, "west", len(s.inWest.events(s, consumed, "stopped")))
+	s.inWest.do("stop", "west")
+	inWest := s.inWest.events(s, acknowledged, "west")
+	inEast := s.inEast.events(s, acknowledged, "east")
+	require.Less(s, inEast[len(inEast)-1].at, inWest[0].at, "two leaders have acknowledged records")
+
+	s.inWest.do("consume", "stopped", "orders")
+	for _, topic := range []string{"payments", "refunds"} {
+		s.inWest.do("consume", topic, topic, "isolation.level=read_committed", "auto.offset.reset=earliest")
+		s.inWest.transact("west-"+topic, topic, "new")
+	}
+	s.inWest.awaitConsumed("payments", "replicated", "marker-lost", "new")
+	s.inWest.awaitConsumed("refunds", "new")
+	for _, group := range []string{"stopped", "live"} {
+		s.inWest.awaitConsumed(group, s.inWest.values(s, acknowledged, "west")...)
+	}
+}
+
+func (s sites) regainEast(v variant) {
+	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
+	s.Restart(v.killed...)
+	s.inEast.do("stop", "east") // it first delivers what the old leader has refused
+	s.Command(exit.Failed, "status")
+}
+
+// salvage must give a new group, which knows nothing from before the failover, every acknowledged record.
+func (s sites) salvage() {
+	s.succeed("salvage --yes")
+	s.awaitExit(exit.Done)
+	s.requireLeaders(west, slices.Concat(dataTopics, internalTopics)...)
+	s.requireMinISR()
+
+	s.inWest.do("consume", "audit", "orders", "auto.offset.reset=earliest")
+	s.inWest.do("produce", "salvaged", "orders", slowly)
+	s.inWest.awaitTotal(acknowledged, "salvaged", 1)
+	s.inWest.do("stop", "salvaged")
+	all := slices.Concat(s.inEast.values(s, acknowledged, ""), s.inWest.values(s, acknowledged, ""))
+	for _, group := range []string{"audit", "stopped", "live"} {
+		s.inWest.awaitConsumed(group, all...)
+	}
+	s.inWest.awaitConsumed("payments", "lost")
+}
+
+func (s sites) switchBack() {
+	s.succeed("switchover --to east --all")
+	s.requireLeaders(east, slices.Concat(dataTopics, internalTopics)...)
+	s.awaitExit(exit.Done)
+	s.inEast.transact("back-in-east", "payments", "last")
+	s.inWest.awaitConsumed("payments", "last")
+	assert.Subset(s, []string{"new"}, s.inWest.values(s, consumed, "refunds"), "an aborted record is visible")
+	s.inEast.requireNoFailure()
+}
+
+// TestFullReplicasReturnEmpty loses records and committed offsets without any failover: Kafka elects the empty brokers.
+func TestFullReplicasReturnEmpty(t *testing.T) {
+	tier.Long(t)
+	s := startSites(t, release.KRaft, "")
+	s.inWest.do("consume", "stopped", "orders")
+	s.inWest.awaitTotal(committed, "stopped", 1)
+	s.inEast.do("produce", "east", "orders", slowly)
+	s.inWest.awaitTotal(consumed, "stopped", 50)
+	s.inWest.do("stop", "stopped")
+	s.inEast.awaitMore(acknowledged, "east", 50)
+	s.inEast.do("stop", "east")
+	s.awaitReplicated("orders")
+	s.awaitExit(exit.Done)
+
+	s.Kill(east...)
+	s.Converge()
+	for _, id := range east {
+		require.NoError(s, s.Cluster.ReplaceDisk(id))
+	}
+	s.Restart(east...)
+	for _, topic := range slices.Concat(dataTopics, internalTopics) {
+		s.AwaitISR(topic, east...)
+	}
+	s.Command(exit.Failed, "status")
+	s.succeed("salvage --yes")
+	s.awaitExit(exit.Done)
+
+	s.inWest.do("consume", "stopped", "orders")
+	s.inWest.awaitMore(committed, "stopped", 1)
+	s.inWest.do("produce", "west", "orders", quickly)
+	s.inWest.awaitTotal(acknowledged, "west", 1)
+	s.inWest.awaitConsumed("stopped", append(s.inEast.values(s, acknowledged, "east"), "west-0")...)
+}
+
+// TestNobodyFetches lets a leader reach the controller, while the other brokers cannot connect to it.
+func TestNobodyFetches(t *testing.T) {
+	tier.Long(t)
+	tier.Requires(t, localkafka.CanLink())
+	f := framework.Start(t, localkafka.Spec{
+		Brokers:    4,
+		Linked:     []int32{1},
+		Properties: map[string]string{"replica.lag.time.max.ms": fmt.Sprint(framework.Patience.Milliseconds())},
+	})
+	f.Set("observer.broker.ids", "4")
+	f.Create("orders", []int32{1, 2, 3, 4})
+	f.AwaitAnswer(f.ProbeWrites(1, "orders"), time.Time{}, nil)
+	require.NoError(f, f.Cluster.SetCut(localkafka.CutInbound))
+	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }() // the probe waits for its answer
+
+	// Only from the leader's side of the link do all brokers respond.
+	line := f.Cluster.Node(1).Beside(framework.Tool(f), "status", "-o", "json", "--bootstrap-server", f.Bootstrap())
+	f.Await("status names the leader", func(t *assert.CollectT) {
+		output, _ := exec.CommandContext(f.Context(), line[0], line[1:]...).Output() // it exits with 1
+		var report status.Report
+		require.NoError(t, json.Unmarshal(output, &report))
+		require.Equal(t, 1, report.Hanging)
+		for _, step := range report.Advice[0].Steps {
+			require.Equal(t, []int32{1}, step.Targets.Brokers)
+		}
+	})
+}

@@ -1,0 +1,159 @@
+package failover
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+var (
+	east = []int32{1, 2}
+	west = []int32{3, 4}
+
+	dataTopics     = []string{"orders", "payments", "refunds"}
+	internalTopics = []string{"__consumer_offsets", "__transaction_state"}
+)
+
+// sites is a cluster with full replicas in east, behind a link, and with observers and the controller in west.
+type sites struct {
+	framework.Fixture
+	// inEast and inWest are the applications of each site.
+	inEast *applications
+	inWest *applications
+}
+
+// startSites defaults to KRaft, and to the release of the mode. With KRaft, leaders have a lease.
+func startSites(t *testing.T, mode release.Mode, version string) sites {
+	tier.Full(t)
+	tier.Requires(t, localkafka.CanLink())
+	mode = cmp.Or(mode, release.KRaft)
+	version = cmp.Or(version, framework.ReleaseFor(mode))
+	spec := localkafka.Spec{
+		Mode:    mode,
+		Brokers: 4,
+		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
+		Linked:  east,
+		Properties: map[string]string{
+			// Kafka would move leadership back at once, if it were allowed to.
+			"auto.leader.rebalance.enable":            "true",
+			"leader.imbalance.check.interval.seconds": "1",
+			"replication.quota.window.size.seconds":   "3600", // see exhaustQuota
+			"zookeeper.session.timeout.ms":            "9000",
+		},
+	}
+	if mode == release.ZK {
+		spec.First = 4 // the controller
+	}
+	s := sites{Fixture: framework.StartRelease(t, version, spec)}
+	s.inEast = startApplications(s.Fixture, version, "east", 1)
+	s.inWest = startApplications(s.Fixture, version, "west", 3)
+	t.Chdir(t.TempDir()) // for exports
+
+	if mode == release.KRaft {
+		s.Set("observer.racks", "west")
+		s.Set("observer.lease.ms", "4000")
+	} else {
+		s.Set("observer.broker.ids", "3,4")
+	}
+	for _, topic := range internalTopics {
+		s.CreatePartitions(topic, [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}, {1, 2, 4, 3}}, "cleanup.policy=compact")
+	}
+	for _, topic := range dataTopics {
+		s.Create(topic, []int32{2, 1, 3, 4})
+	}
+	return s
+}
+
+// exhaustQuota makes the observers stop fetching a throttled partition, for hours.
+func (s sites) exhaustQuota() {
+	s.SetOnBrokers(kafka.FollowerRateKey, "1", west...)
+	s.Create("ballast", slices.Concat(east, west), kafka.ThrottledReplicas+"=*")
+	s.Write("ballast", 1)
+	s.awaitReplicated("ballast")
+	s.Delete("ballast")
+}
+
+// stopReplication keeps the data topics from reaching west. A throttle spares a follower that is caught up, but a new
+// leader epoch makes it forget that.
+func (s sites) stopReplication() {
+	s.Helper()
+	s.alterDataTopics(kadm.AlterConfig{Op: kadm.SetConfig, Name: kafka.ThrottledReplicas, Value: new("0:3,0:4")})
+	for _, topic := range dataTopics {
+		s.Reassign(topic, slices.Concat(east, west)...)
+	}
+	for _, topic := range dataTopics {
+		s.AwaitLeader(topic, 1) // by auto.leader.rebalance.enable
+	}
+}
+
+func (s sites) resumeReplication() {
+	s.Helper()
+	s.alterDataTopics(kadm.AlterConfig{Op: kadm.DeleteConfig, Name: kafka.ThrottledReplicas})
+}
+
+func (s sites) alterDataTopics(change kadm.AlterConfig) {
+	s.Helper()
+	results, err := s.Admin.AlterTopicConfigs(s.Context(), []kadm.AlterConfig{change}, dataTopics...)
+	require.NoError(s, err)
+	for _, result := range results {
+		require.NoError(s, result.Err)
+	}
+}
+
+// awaitReplicated waits until the observers have what broker 1 has of the topics' first partitions.
+func (s sites) awaitReplicated(topics ...string) {
+	s.Helper()
+	for _, topic := range topics {
+		for _, observer := range west {
+			s.AwaitReplicated(observer, topic, 0)
+		}
+	}
+}
+
+// awaitExit waits until status exits with a code. The brokers take a moment to follow a change of roles.
+func (s sites) awaitExit(code int) {
+	s.Helper()
+	s.Await("the exit code of status", func(t *assert.CollectT) {
+		result := s.TryCommand("status")
+		require.Equal(t, code, result.Code, result.Output())
+	})
+}
+
+// requireLeaders requires that the brokers of one site lead all partitions of the topics.
+func (s sites) requireLeaders(site []int32, topics ...string) {
+	s.Helper()
+	for _, topic := range topics {
+		for _, p := range s.Describe(s, 3, topic).Partitions {
+			require.Contains(s, site, p.Leader, "the leader of %s-%d", topic, p.Partition)
+		}
+	}
+}
+
+// requireMinISR requires the value with which all topics began.
+func (s sites) requireMinISR() {
+	s.Helper()
+	described, err := s.Admin.DescribeTopicConfigs(s.Context(), slices.Concat(dataTopics, internalTopics)...)
+	require.NoError(s, err)
+	for _, topic := range described {
+		i := slices.IndexFunc(topic.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
+		require.Equal(s, "2", topic.Configs[i].MaybeValue(), topic.Name)
+	}
+}
+
+// succeed runs a command line, which must exit with 0.
+func (s sites) succeed(line string, more ...string) {
+	s.Helper()
+	s.Command(exit.Done, append(strings.Fields(line), more...)...)
+}
