@@ -66,6 +66,15 @@ groups:
           description: "Broker {{ $labels.broker }} holds {{ $value | humanize1024 }}B that a leader may have acknowledged and lost."
           runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkaobserverrecordssaved
 
+      - alert: KafkaRecoveryOpen
+        expr: max by (cluster) (observer_patch_recovery_open) > 0
+        for: 1m
+        labels: {severity: warning, source: watch}
+        annotations:
+          summary: A recovery is not finished
+          description: "Acknowledged records may be missing, or durability lowered; 'observer-patch status' says what is left."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/monitoring.md#kafkarecoveryopen
+
       - alert: KafkaBrokerOffline
         expr: min by (cluster, broker) (observer_patch_broker_up) == 0
         for: 5m

@@ -225,6 +225,22 @@ tests:
           - {labels: '{alertname="KafkaObserverRecordsSaved", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="KafkaObserverRecordsSaved", cluster="a", source="jmx"}', value: 1}
 
+  - name: a recovery fires until it is closed
+    interval: 1m
+    input_series:
+      - series: observer_patch_recovery_open{cluster="a"}
+        values: 1x9 0
+      - series: observer_patch_recovery_open{cluster="b"}
+        values: 0x40
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="KafkaRecoveryOpen", cluster="a", source="watch"}', value: 1}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+
   - name: unprotected partitions fire, exempt ones do not
     interval: 1m
     input_series:

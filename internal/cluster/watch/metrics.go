@@ -15,6 +15,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -45,6 +46,8 @@ var (
 	brokerUp        = gauge("broker_up", "Whether the broker is unfenced and responds.", "broker", "rack")
 	replicas        = gauge("replicas", "Replicas by role and condition.", "broker", "role", "condition")
 	savedBytes      = gauge("saved_bytes", "Size of the records that the broker has saved before a truncation.", "broker")
+	unsettledBytes  = gauge("unsettled_saved_bytes", "Saved records that are neither replayed nor written off.", "broker")
+	recoveryOpen    = gauge("recovery_open", "Whether a failover or a loss of records has left something to do.")
 	quorumAvailable = gauge("quorum_available", "Whether there is an active KRaft controller.")
 	quorumVoters    = gauge("quorum_voters", "KRaft controllers.", "state")
 	spareVoters     = gauge("quorum_spare_voters", "Further controllers that can fail without loss of the quorum.")
@@ -115,6 +118,7 @@ func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Repor
 	all.addReport(s, r)
 	all.addQuorum(s, r.Quorum)
 	all.addBrokers(s)
+	all.addRecovery(s)
 	if m.options.PartitionMetrics {
 		all.addPartitions(s)
 	}
@@ -225,8 +229,7 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 	for _, b := range s.Brokers {
 		all.flag(brokerUp, b.Alive && !b.Unresponsive, label(b.ID), strings.ToValidUTF8(b.Rack, "?"))
 		if state := s.States[b.ID]; state.Reported() {
-			bytes := lo.SumBy(state.Saved, func(r kafka.SavedRecords) int64 { return r.Bytes })
-			all.add(savedBytes, float64(bytes), label(b.ID))
+			all.add(savedBytes, sizeOf(state.Saved), label(b.ID))
 		}
 		for _, c := range health.Conditions {
 			condition := strings.ReplaceAll(string(c), " ", "_")
@@ -234,6 +237,26 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 			all.count(replicas, counts[group{b.ID, false, c}], label(b.ID), "full", condition)
 		}
 	}
+}
+
+func (all *series) addRecovery(s *kafka.Snapshot) {
+	if s.Observers.Unknown {
+		return
+	}
+	open, err := recovery.Assess(s)
+	all.flag(recoveryOpen, open != nil || err != nil) // only an open recovery has a state that can be damaged
+	if err != nil {
+		return
+	}
+	for id, state := range s.States {
+		if state.Reported() {
+			all.add(unsettledBytes, sizeOf(lo.FromPtr(open).Saved[id]), label(id))
+		}
+	}
+}
+
+func sizeOf(saved []kafka.SavedRecords) float64 {
+	return float64(lo.SumBy(saved, func(r kafka.SavedRecords) int64 { return r.Bytes }))
 }
 
 func (all *series) addPartitions(s *kafka.Snapshot) {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/watch"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/tier"
@@ -391,6 +392,43 @@ func TestMetricsOfRefusalsAndSavedRecords(t *testing.T) {
 		require.Regexp(f, `observer_patch_saved_bytes{broker="4"} [1-9]`, f.metrics())
 		require.NotContains(f, f.metrics(), `observer_patch_saved_bytes{broker="5"}`)
 	})
+}
+
+func TestMetricsOfARecovery(t *testing.T) {
+	tests := []struct {
+		name      string
+		fault     func(*fixture)
+		open      string
+		unsettled string
+	}{
+		{name: "nothing was lost", fault: func(*fixture) {}, open: "0", unsettled: "0"},
+		{
+			name:      "the cluster stores a recovery",
+			fault:     func(f *fixture) { f.SetDefault(recovery.QuorumRecoveredKey, "2000-01-01T00:00:00Z") },
+			open:      "1",
+			unsettled: "0",
+		},
+		{
+			name: "an observer has saved records",
+			fault: func(f *fixture) {
+				f.Kill(1, 2, 3)
+				f.LoseTail(2, 1, 2, 3)
+				f.Start(1, 2, 3)
+			},
+			open:      "1",
+			unsettled: "[1-9]",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withFixture(t, "4.1", func(f *fixture) {
+				test.fault(f)
+				f.scan(0, "4,5")
+				require.Contains(f, f.metrics(), "\nobserver_patch_recovery_open "+test.open)
+				require.Regexp(f, `observer_patch_unsettled_saved_bytes{broker="4"} `+test.unsettled, f.metrics())
+			})
+		})
+	}
 }
 
 func TestPromotionStopsNoOtherTopic(t *testing.T) {

@@ -111,7 +111,7 @@ func TestMonitoring(t *testing.T) {
 		"watch/KafkaObserverPromoted", "jmx/KafkaObserverPromoted")
 	m.inject("leader returns without its last records", func() { m.Restart(1) },
 		"watch/KafkaObserverDiverged", "jmx/KafkaObserverDiverged",
-		"watch/KafkaObserverRecordsSaved", "jmx/KafkaObserverRecordsSaved")
+		"watch/KafkaObserverRecordsSaved", "jmx/KafkaObserverRecordsSaved", "watch/KafkaRecoveryOpen")
 	m.inject("stock jars", func() { m.RestartOnStockJars(4) }, "jmx/KafkaObserverPatchMissing")
 	m.inject("two offline controllers", func() { m.Kill(1, 2) },
 		"watch/KafkaQuorumLost", "jmx/KafkaQuorumLost", "watch/ObserverWatchScanIncomplete")
