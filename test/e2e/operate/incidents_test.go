@@ -21,7 +21,7 @@ import (
 func TestIncidents(t *testing.T) {
 	o := newOperator(t, release.KRaft)
 	o.commonIncidents()
-	o.discardDivergedRecords()
+	o.salvageDivergedRecords()
 	o.Subtest("bounded RPO", func(f framework.Fixture) { operator{f}.boundRPO() })
 	o.racksAndOverrides()
 }
@@ -85,7 +85,7 @@ func (o operator) replaceLastInSyncDisk() {
 	o.awaitDiverged()
 	require.Contains(o, o.Command(exit.Failed, "status"), "Do not promote observer 4")
 	o.Command(exit.Refused, "promote", "4")
-	out := o.Command(exit.Done, "elect")
+	out := o.Command(exit.Done, "salvage", "--dry-run")
 	require.Contains(o, out, "4  200 records")
 	require.Contains(o, out, "stop brokers 1 and 2")
 }
@@ -93,14 +93,16 @@ func (o operator) replaceLastInSyncDisk() {
 func (o operator) failOverAndBack() {
 	o.lose(1, 2)
 	require.Equal(o, 2, o.awaitOutage(advice.Elect, 1, 2).Leaderless)
-	require.Contains(o, o.Command(exit.Done, "elect", "orders-0", "--yes"),
-		"observer lists and assignments are as before")
+	o.Command(exit.Refused, "elect", "orders-0", "--yes")
+	o.Command(exit.Done, "elect", "orders-0", "--yes", "--fenced")
 	leader := o.lagOf(isLeader)
 	require.EqualValues(o, 4, leader.Broker)
 	require.EqualValues(o, 200, leader.LogEnd.Value)
-	o.Command(exit.Done, "elect", "--yes")
+	o.Command(exit.Done, "elect", "--yes", "--fenced")
 	o.Restart(1, 2)
 	o.AwaitISR("orders", 1, 2)
+	o.awaitVerdict(status.Degraded, 2)
+	o.Command(exit.Done, "salvage", "--yes")
 	o.awaitVerdict(status.OK, 2)
 	require.Equal(o, slices.Repeat([]int64{200}, 6), o.logEnds("orders"), "every replica has every record again")
 }
@@ -119,8 +121,8 @@ func (o operator) promoteAutomatically() {
 	o.Command(exit.Done, "auto", "off")
 }
 
-// discardDivergedRecords diverges again, and this time keeps the leader's log and replays the observer's records.
-func (o operator) discardDivergedRecords() {
+// salvageDivergedRecords diverges again, and this time keeps the leader's log and replays the observer's records.
+func (o operator) salvageDivergedRecords() {
 	o.lose(2)
 	o.awaitOutage(advice.Promote, 2)
 	o.lose(1)
@@ -129,11 +131,10 @@ func (o operator) discardDivergedRecords() {
 	o.Restart(2)
 	o.AwaitISR("orders", 1, 2)
 	o.awaitDiverged()
-	o.Command(exit.Done, "elect", "--discard-diverged", "4", "--export-dir", "export", "--yes")
+	o.Command(exit.Done, "salvage", "--yes")
 	o.awaitAssignments([]int32{1, 2, 4}, []int32{2, 1, 4})
 	o.awaitVerdict(status.OK, 2)
-	require.Equal(o, kafka.Known[int64](0), o.lagOf(isObserver).LogEnd)
-	o.Command(exit.Done, "salvage", "replay", "export", "--yes")
+	require.Equal(o, kafka.Known[int64](300), o.lagOf(isObserver).LogEnd)
 	require.EqualValues(o, 300, o.lagOf(isLeader).LogEnd.Value)
 }
 

@@ -37,14 +37,16 @@ func newOperator(t *testing.T, mode release.Mode) operator {
 sasl.mechanism=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`))
 	o.grantACLs()
-	t.Chdir(t.TempDir()) // elect exports below the working directory
+	t.Chdir(t.TempDir()) // salvage exports below the working directory
 	return o
 }
 
 func (o operator) grantACLs() {
 	created := 0
 	for _, acls := range []*kadm.ACLBuilder{
-		kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpAlter, kadm.OpAlterConfigs),
+		kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpAlter, kadm.OpAlterConfigs,
+			kadm.OpClusterAction),
+		kadm.NewACLs().Groups("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead),
 		kadm.NewACLs().Topics("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe,
 			kadm.OpDescribeConfigs, kadm.OpRead, kadm.OpWrite, kadm.OpAlterConfigs),
 	} {

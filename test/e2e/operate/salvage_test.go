@@ -61,7 +61,8 @@ func testSalvage(f framework.Fixture) {
 	logDir := "--log-dir=" + f.Path(2, "")
 	fromBroker := filepath.Join(f.TempDir(), "broker")
 	fromFiles := filepath.Join(f.TempDir(), "files")
-	f.Command(exit.Done, "elect", "--discard-diverged=2", "--yes", "--export-dir", fromBroker)
+	// A write-off exports the records and rebuilds the observer, and leaves the replay to the subcommands.
+	f.Command(exit.Done, "salvage", "--write-off", "--yes", "--export-dir", fromBroker)
 	clitest.MustRun(f, "salvage", "export", logDir, "--export-dir", fromFiles)
 	require.Regexp(f, `orders-0 +14 +0 +1 +1 +0`, f.Command(exit.Done, "salvage", "replay", fromBroker))
 	require.Contains(f, f.Command(exit.Done, "salvage", "replay", fromFiles), "replayed 0 records")
@@ -77,7 +78,7 @@ func testSalvage(f framework.Fixture) {
 	f.Kill(1)
 	f.AwaitLeader("orders", -1)
 	configs := f.Defaults(f, 2)
-	f.Command(exit.Done, "elect", "orders", "--yes", "--export-dir", f.TempDir())
+	f.Command(exit.Done, "elect", "orders", "--yes", "--fenced", "--export-dir", f.TempDir())
 	require.Equal(f, configs, f.Defaults(f, 2))
 	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the rebuilt observer")
 }
