@@ -43,8 +43,8 @@ func New(env *cmdutil.Env, runner Runner) *cobra.Command {
 		Short: "Lose part of a local cluster, and watch the failover",
 		Long: `Start a local cluster of four patched brokers, take some of them offline under traffic, and recover.
 
-  racks   two of three in-sync replicas are lost, and the observer joins the ISR by itself
-  site    all in-sync replicas are lost, and failover, salvage and switchover bring every record back
+  racks   two of three in-sync replicas are lost; the observer joins the ISR
+  site    all are lost; failover, salvage and switchover lose no record
 
 Timeouts are shorter than Kafka's defaults. Allow 2 GB of memory.
 The cluster is deleted afterwards, even on Ctrl-C.
