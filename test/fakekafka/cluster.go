@@ -77,6 +77,7 @@ type world struct {
 	quorate  bool // there was a quorum after the last change
 
 	hook        Hook
+	afterChange func()
 	bootstrap   int32
 	requests    int
 	written     int
@@ -274,6 +275,12 @@ func (c *Cluster) Records(topic string, partition, broker int32) []segment.Recor
 		records = append(records, b.records...)
 	}
 	return records
+}
+
+// LogEnd returns the log end offset of a replica, or 0 if the broker has none.
+func (c *Cluster) LogEnd(topic string, partition, broker int32) int64 {
+	defer c.lock()()
+	return lo.FromPtr(c.partition(topic, partition).logs[broker]).end
 }
 
 // lock acquires the mutex, lets throttles, holds and transactions use the time that has passed, and returns the unlock

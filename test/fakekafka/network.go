@@ -40,6 +40,13 @@ func (c *Cluster) Isolate(ids ...int32) {
 	c.reconcile()
 }
 
+// Connect undoes [Cluster.Cut].
+func (c *Cluster) Connect(from, to []int32) {
+	defer c.lock()()
+	maps.DeleteFunc(c.cuts, func(l link, _ bool) bool { return slices.Contains(from, l.from) && slices.Contains(to, l.to) })
+	c.reconcile()
+}
+
 // Heal restores all links.
 func (c *Cluster) Heal() {
 	defer c.lock()()
@@ -151,6 +158,13 @@ func (c *Cluster) RecoverQuorum(controller int32) {
 	c.spec.Controllers = []int32{controller}
 	survivor.running = true
 	c.reconcile()
+}
+
+// Leads reports whether a broker considers itself the leader of a partition.
+func (c *Cluster) Leads(topic string, partition, broker int32) bool {
+	defer c.lock()()
+	p := c.viewOf(broker).partition(topic, partition)
+	return p != nil && p.Leader == broker && c.online(p, broker)
 }
 
 // leader is a partition as the broker knows it that considers itself its leader.

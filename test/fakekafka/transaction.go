@@ -74,6 +74,40 @@ func (l leader) fence(t transaction) *kerr.Error {
 	return l.transition(t, kmsg.TransactionStatePrepareAbort)
 }
 
+// initProducer is TransactionCoordinator.handleInitProducerId.
+func (l leader) initProducer(id string, timeoutMs int32) (producer, *kerr.Error) {
+	t := l.transactions()[id]
+	switch {
+	case t.State == kmsg.TransactionStateOngoing:
+		return producer{}, cmp.Or(l.fence(t), kerr.ConcurrentTransactions)
+	case t.isPrepared():
+		return producer{}, kerr.ConcurrentTransactions
+	case t.record == nil:
+		l.view.producers++
+		t.Default()
+		t.id = id
+		t.ProducerID = l.view.producers
+	default:
+		t.ProducerEpoch++
+	}
+	t.TimeoutMillis = timeoutMs
+	t.StartTimestamp = none
+	return t.producer(), l.transition(t, kmsg.TransactionStateEmpty)
+}
+
+func (c *Cluster) initProducerID(to route, req *kmsg.InitProducerIDRequest) kmsg.Response {
+	if req.TransactionalID == nil {
+		c.producers++
+		return &kmsg.InitProducerIDResponse{ProducerID: c.producers}
+	}
+	l, err := c.leaderFor(to, c.partitionFor(TransactionsTopic, *req.TransactionalID))
+	if err != nil {
+		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.NotCoordinator.Code}
+	}
+	p, err := l.initProducer(*req.TransactionalID, req.TransactionTimeoutMillis)
+	return &kmsg.InitProducerIDResponse{ProducerID: p.producerID, ProducerEpoch: p.producerEpoch, ErrorCode: code(err)}
+}
+
 // decision is a prepared transaction under one coordinator. The next coordinator sends all markers again.
 type decision struct {
 	record           *batch
@@ -230,37 +264,19 @@ func (p *Producer) coordinator() (leader, transaction, *kerr.Error) {
 	return l, l.transactions()[p.spec.TransactionalID], nil
 }
 
-// initialize is TransactionCoordinator.handleInitProducerId.
+// initialize retries once, because the first attempt may only abort the transaction of an earlier incarnation.
 func (p *Producer) initialize() *kerr.Error {
-	l, t, err := p.coordinator()
-	if err == nil && t.State == kmsg.TransactionStateOngoing {
-		if err := l.fence(t); err != nil {
-			return err
-		}
-		p.cluster.coordinateTransactions()
-		l, t, err = p.coordinator()
-	}
-	switch {
-	case err != nil:
+	l, _, err := p.coordinator()
+	if err != nil {
 		return err
-	case t.isPrepared():
-		return kerr.ConcurrentTransactions
-	case t.record == nil:
-		p.cluster.producers++
-		t.Default()
-		t.id = p.spec.TransactionalID
-		t.ProducerID = p.cluster.producers
-	default:
-		t.ProducerEpoch++
 	}
-	if p.spec.V2 {
-		t.Version = 1
+	timeoutMs := int32(p.spec.Timeout.Milliseconds())
+	if p.producer, err = l.initProducer(p.spec.TransactionalID, timeoutMs); err == kerr.ConcurrentTransactions {
+		p.cluster.coordinateTransactions()
+		p.producer, err = l.initProducer(p.spec.TransactionalID, timeoutMs)
 	}
-	t.TimeoutMillis = int32(p.spec.Timeout.Milliseconds())
-	t.StartTimestamp = none
-	p.producer = t.producer()
 	p.sequences = map[TopicPartition]int32{}
-	return l.transition(t, kmsg.TransactionStateEmpty)
+	return err
 }
 
 // ownTransaction returns the coordinator's state, if that belongs to this incarnation of the producer.
@@ -291,6 +307,7 @@ func (p *Producer) addPartition(name TopicPartition) *kerr.Error {
 		t.add(name)
 	}
 	if p.spec.V2 {
+		t.Version = 1
 		t.ClientTransactionVersion = 2
 	}
 	p.added = append(p.added, name)

@@ -25,8 +25,18 @@ func (c *Cluster) Intercept(hook Hook) {
 	c.requests = 0
 }
 
+// AfterChange sets a function that runs between serving each request that [Mutates] and returning its response. It may
+// call the cluster's methods, and runs concurrently if requests do. Nil removes it.
+func (c *Cluster) AfterChange(f func()) {
+	defer c.lock()()
+	c.afterChange = f
+}
+
 // Mutates reports whether a request changes metadata or records.
 func Mutates(req kmsg.Request) bool {
+	if init, ok := req.(*kmsg.InitProducerIDRequest); ok {
+		return init.TransactionalID != nil
+	}
 	return slices.Contains([]kmsg.Key{
 		kmsg.IncrementalAlterConfigs, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.Produce,
 		kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers,
@@ -101,6 +111,7 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 	c.mu.Lock()
 	c.requests++
 	hook := c.hook
+	afterChange := c.afterChange
 	n := c.requests
 	c.mu.Unlock()
 	if hook != nil {
@@ -110,6 +121,9 @@ func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
+	}
+	if afterChange != nil && Mutates(req) {
+		defer afterChange()
 	}
 	defer c.lock()()
 	to := route{broker: r.broker, sharded: r.broker == AnyBroker}
@@ -172,8 +186,7 @@ func (c *Cluster) serve(to route, req kmsg.Request) kmsg.Response {
 	case *kmsg.DescribeLogDirsRequest:
 		return c.describeLogDirs(to.broker, req)
 	case *kmsg.InitProducerIDRequest:
-		c.producers++
-		return &kmsg.InitProducerIDResponse{ProducerID: c.producers}
+		return c.initProducerID(to, req)
 	case *kmsg.ProduceRequest:
 		return c.produce(to.broker, req)
 	case *kmsg.DescribeProducersRequest:
