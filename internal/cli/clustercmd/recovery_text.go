@@ -221,6 +221,9 @@ func (s *recoveryScreen) printElectionPlan(p failover.Proposal) {
 	if p.Elections > 0 {
 		s.printf("Consumer groups of these partitions rebalance, and may read records twice.")
 	}
+	if p.MayLowerMinISR {
+		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
+	}
 	if p.Site != nil {
 		s.printSite(p.Site)
 	}
@@ -334,6 +337,17 @@ func (s *recoveryScreen) printTransactions(e failover.TransactionsEnded) {
 	add(e.Left, "some may hang until all partitions accept writes")
 	add(len(parts) == 0, "none was hanging")
 	s.printStep(!e.Left, "transactions", "%s", strings.Join(parts, "; "))
+	if len(e.Fenced) > 0 {
+		s.printStep(true, "producers", "fenced, and must restart: %s", textutil.JoinFirst(e.Fenced))
+	}
+	if len(e.Denied) > 0 {
+		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: fencing needs WRITE on them",
+			textutil.JoinFirst(e.Denied))
+	}
+	if len(e.Stuck) > 0 {
+		s.printStep(false, "producers", "need another transactional.id, because the coordinator has lost their epochs: %s",
+			strings.Join(e.Stuck, ", "))
+	}
 }
 
 func (s *recoveryScreen) printReplays(e failover.Replayed) {

@@ -276,7 +276,7 @@ func TestStatusReportsSavedRecords(t *testing.T) {
 		assert.False(c.t, brokers[2].SavedRecords.Known, "offline")
 		assert.False(c.t, brokers[4].SavedRecords.Known, "the request fails")
 		require.Len(c.t, brokers[3].SavedRecords.Value, 1)
-		assert.Contains(c.t, brokers[3].SavedRecords.Value[0].String(), "orders-0")
+		assert.Equal(c.t, "orders-0", brokers[3].SavedRecords.Value[0].String())
 		assert.Positive(c.t, brokers[3].SavedRecords.Value[0].Bytes)
 	})
 }

@@ -227,7 +227,7 @@ var effectTexts = map[Effect]string{
 	ResumesRecovery:     "resumes where it stopped, unless it is still running",
 	GivesUpRecords:      "gives up the missing records",
 	FailsBack:           "whenever you want the leaders back",
-	RestoresMinISR:      "in place of the lost ones; the recovery stays open until min.insync.replicas can be restored",
+	RestoresMinISR:      "in place of the lost ones; the recovery stays open until the relaxed settings can be restored",
 	AppendsRecords:      "appends the exported records that the leaders lack",
 
 	ShowsProgress:         "shows the progress of each replica",

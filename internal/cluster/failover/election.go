@@ -181,6 +181,8 @@ func (e *election) proposal(losses []safety.Loss) Proposal {
 	p := Proposal{Elections: len(e.possible), Offline: e.offline(), Losses: losses}
 	if e.isFailover() {
 		p.Site = &e.site.Site
+	} else {
+		p.MayLowerMinISR = e.snapshot.Topic(txn.StateTopic) != nil
 	}
 	if !e.SkipExport {
 		p.ExportDir = e.dir
@@ -238,7 +240,7 @@ func (e *election) carryOut(ctx context.Context, plan safety.Plan, accepted []sa
 	if err != nil {
 		return err
 	}
-	unended, err := e.endTransactions(ctx, s, inOffsets)
+	unended, err := e.endHanging(ctx, s, inOffsets)
 	if err != nil {
 		return err
 	}
@@ -259,16 +261,95 @@ func (e *election) carryOut(ctx context.Context, plan safety.Plan, accepted []sa
 	if s, err = e.awaitWritable(ctx, hangs); s == nil || ctx.Err() != nil {
 		return err
 	}
-	alsoUnended, err := e.endTransactions(ctx, s, inOthers)
+	alsoUnended, err := e.endHanging(ctx, s, inOthers)
 	if err != nil {
 		return err
 	}
-	if err := e.elect(ctx, safety.Plan{Unclean: waves[txn.StateTopic]}, accepted); err != nil {
+	unfenced, err := e.electCoordinators(ctx, waves[txn.StateTopic], accepted, open)
+	if err != nil {
 		return err
 	}
-	e.state.Transactions = !complete || unended+alsoUnended > 0
-	e.operator.Notify(TransactionsEnded{Ended: e.result.Transactions, Left: e.state.Transactions})
+	e.state.Transactions = !complete || unended+alsoUnended+unfenced > 0
+	e.reportTransactions()
 	return nil
+}
+
+// electCoordinators elects the transaction coordinators, and at once has them fence the producers that are ahead of
+// them. It counts those that are left. A producer that is already retrying can be faster.
+func (e *election) electCoordinators(
+	ctx context.Context, wave []safety.Election, accepted []safety.Loss, open []txn.Open,
+) (left int, err error) {
+	var outdated []txn.Outdated
+	if e.state.Transactions {
+		outdated, err = e.search(e.futureLeader).FindOutdated(ctx, open)
+	}
+	if err == nil {
+		err = e.elect(ctx, safety.Plan{Unclean: wave}, accepted)
+	}
+	if err != nil || len(outdated) == 0 {
+		return 0, err
+	}
+	ids := lo.Map(outdated, func(t txn.Outdated, _ int) kafka.PartitionID { return t.PartitionID })
+	s, err := e.awaitWritable(ctx, func(p health.Partition) bool { return slices.Contains(ids, p.PartitionID()) })
+	if s == nil || ctx.Err() != nil {
+		return 0, err
+	}
+	return e.whileWritable(ctx, s, ids, func(s *kafka.Snapshot) (int, error) {
+		return e.fenceProducers(ctx, s, outdated)
+	})
+}
+
+func (e *election) endHanging(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (unended int, err error) {
+	ids := lo.FilterMap(open, func(o txn.Open, _ int) (kafka.PartitionID, bool) { return o.PartitionID, o.Hanging })
+	return e.whileWritable(ctx, s, ids, func(s *kafka.Snapshot) (int, error) { return e.endTransactions(ctx, s, open) })
+}
+
+// whileWritable ends transactions, and lowers min.insync.replicas meanwhile where that would reject a write to one of
+// the partitions. They cannot be left to [Salvage]: as soon as writes work, a producer's next commit would publish its
+// hanging transaction, even an aborted one.
+func (e *election) whileWritable(
+	ctx context.Context, s *kafka.Snapshot, ids []kafka.PartitionID, end func(*kafka.Snapshot) (int, error),
+) (unended int, err error) {
+	inSync := map[string]int32{}
+	for _, id := range ids {
+		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR {
+			inSync[id.Topic] = min(int32(len(p.ISR)), lo.ValueOr(inSync, id.Topic, p.Topic.MinISR.Value))
+		}
+	}
+	if len(inSync) == 0 || e.isFailover() {
+		return end(s)
+	}
+	var lowered site
+	originals := map[string]kafka.Value[int32]{}
+	for topic, count := range inSync {
+		t := s.Topic(topic)
+		lowered.MinISR = append(lowered.MinISR,
+			recovery.MinISR{Topic: topic, Original: t.MinISR.Value, Inherited: !t.OwnMinISR, Lowered: count})
+		originals[topic] = kafka.Value[int32]{Value: t.MinISR.Value, Known: t.OwnMinISR}
+	}
+	before := e.state.MinISR
+	lowered.record(e.state)
+	if err := e.store.Save(ctx); err != nil {
+		return 0, err
+	}
+	if err = lowered.lowerMinISR(ctx, e.client); err == nil {
+		s, err = e.client.Snapshot(ctx)
+	}
+	if err == nil {
+		unended, err = end(s)
+	}
+	if restoreErr := operate.SetMinISR(context.WithoutCancel(ctx), e.client, originals); restoreErr != nil {
+		return 0, errors.Join(err, restoreErr)
+	}
+	e.state.MinISR = before
+	return unended, err
+}
+
+func (e *election) futureLeader(id kafka.PartitionID) int32 {
+	if winner, elected := e.winners[id]; elected {
+		return winner
+	}
+	return e.leaderOf(id)
 }
 
 // findTransactions judges the open transactions before any leader is elected, from the logs that will win.
@@ -276,13 +357,7 @@ func (e *election) findTransactions(ctx context.Context) (open []txn.Open, compl
 	if !e.state.Transactions {
 		return nil, true, nil
 	}
-	search := e.search(func(id kafka.PartitionID) int32 {
-		if winner, elected := e.winners[id]; elected {
-			return winner
-		}
-		return e.leaderOf(id)
-	})
-	open, complete, err = search.Find(ctx, e.mayHang())
+	open, complete, err = e.search(e.futureLeader).Find(ctx, e.mayHang())
 	e.noteInDoubt(open)
 	return open, complete, err
 }

@@ -64,6 +64,8 @@ type Proposal struct {
 	Losses []safety.Loss
 	// ExportDir receives the exportable ones first. It is empty with [Options.SkipExport].
 	ExportDir string
+	// MayLowerMinISR is set if an election would do so for the moment that it takes to end a hanging transaction.
+	MayLowerMinISR bool
 	// Site is set by [Failover], and Salvage by [Salvage].
 	Site    *Site
 	Salvage *SalvagePlan
@@ -103,6 +105,8 @@ type GroupsRepaired struct{ Result group.Result }
 type TransactionsEnded struct {
 	Ended []txn.Open
 	Left  bool
+	// Fenced and Stuck are those of [Result]. Denied are the transactional IDs that the run may not fence.
+	Fenced, Stuck, Denied []string
 }
 
 // Done reports that the leaders are elected, and how many of the selected partitions accept writes.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/samber/lo"
 
@@ -42,14 +43,44 @@ func (r *run) mayHang() []kafka.PartitionID {
 
 // endTransactions ends the hanging transactions of the partitions that accept writes in s, and counts the others.
 func (r *run) endTransactions(ctx context.Context, s *kafka.Snapshot, open []txn.Open) (unended int, err error) {
+	for _, o := range open {
+		if o.Stuck != "" && !slices.Contains(r.result.Stuck, o.Stuck) {
+			r.result.Stuck = append(r.result.Stuck, o.Stuck)
+		}
+	}
 	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
 	writable := lo.Filter(hanging, func(o txn.Open, _ int) bool {
 		p, exists := health.Find(s, o.PartitionID)
 		return exists && p.State() == health.Writable
 	})
 	ended, grown, err := txn.End(ctx, r.client, writable)
-	r.result.Transactions = append(r.result.Transactions, ended...)
+	transactions := lo.Reject(ended, func(o txn.Open, _ int) bool { return o.IsEmpty() })
+	r.result.Transactions = append(r.result.Transactions, transactions...)
 	return len(hanging) - len(writable) + grown, err
+}
+
+// fenceProducers fences those whose coordinators accept writes in s, and counts the others.
+func (r *run) fenceProducers(ctx context.Context, s *kafka.Snapshot, all []txn.Outdated) (left int, err error) {
+	writable := lo.Filter(all, func(t txn.Outdated, _ int) bool {
+		p, exists := health.Find(s, t.PartitionID)
+		return exists && p.State() == health.Writable
+	})
+	if r.denied, err = txn.Fence(ctx, r.client, writable); err != nil {
+		return 0, err
+	}
+	ids := lo.Map(writable, func(t txn.Outdated, _ int) string { return t.TransactionalID })
+	r.result.Fenced = lo.Without(ids, r.denied...)
+	return len(all) - len(writable), nil
+}
+
+func (r *run) reportTransactions() {
+	r.operator.Notify(TransactionsEnded{
+		Ended:  r.result.Transactions,
+		Left:   r.state.Transactions,
+		Fenced: r.result.Fenced,
+		Stuck:  r.result.Stuck,
+		Denied: r.denied,
+	})
 }
 
 // rewind is [group.Repair.Resume] for the cuts that groups have yet to be rewound to.
@@ -100,7 +131,7 @@ func (r *run) pendingCommits(ctx context.Context, s *kafka.Snapshot, open []txn.
 	pending := group.Commits{}
 	for _, o := range open {
 		p, exists := health.Find(s, o.PartitionID)
-		if o.Topic != group.OffsetsTopic || o.Hanging || !exists || !p.HasLeader() {
+		if o.Topic != group.OffsetsTopic || o.Hanging || o.IsEmpty() || !exists || !p.HasLeader() {
 			continue
 		}
 		ended := false

@@ -64,6 +64,10 @@ type Result struct {
 	Groups []group.Change `json:"groups,omitempty"`
 	// Transactions are the hanging ones that were ended.
 	Transactions []txn.Open `json:"transactions,omitempty"`
+	// Fenced are the transactional IDs whose producers must restart; see [txn.Outdated].
+	Fenced []string `json:"fencedTransactionalIds,omitempty"`
+	// Stuck are the transactional IDs that producers cannot use any more; see [txn.Open.Stuck].
+	Stuck []string `json:"stuckTransactionalIds,omitempty"`
 	// Recovery is what the run has left open. It is nil after an error or a dry run, and if nothing is left.
 	Recovery *recovery.Outstanding `json:"recovery,omitempty"`
 	// Advice has alternative procedures.
@@ -82,6 +86,8 @@ type run struct {
 	// dir receives exports.
 	dir    string
 	result Result
+	// denied are the transactional IDs that the run may not fence.
+	denied []string
 }
 
 func newRun(client *kafka.Client, s *kafka.Snapshot, o Options, operator Operator) (*run, error) {

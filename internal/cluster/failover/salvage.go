@@ -301,9 +301,17 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 		if err != nil {
 			return err
 		}
+		outdated, err := search.FindOutdated(ctx, open)
+		if err != nil {
+			return err
+		}
+		unfenced, err := s.fenceProducers(ctx, s.snapshot, outdated)
+		if err != nil {
+			return err
+		}
 		unreachable := slices.ContainsFunc(s.mayHang(), func(id kafka.PartitionID) bool { return s.leaderOf(id) == kafka.None })
-		s.state.Transactions = (!complete || unended > 0 || unreachable) && !s.options.WriteOff
-		s.operator.Notify(TransactionsEnded{Ended: s.result.Transactions, Left: s.state.Transactions})
+		s.state.Transactions = (!complete || unended+unfenced > 0 || unreachable) && !s.options.WriteOff
+		s.reportTransactions()
 	}
 	if !s.options.WriteOff {
 		if err := s.replay(ctx, search, export, hasDecisions); err != nil {
@@ -332,7 +340,7 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 // noteInDoubt adds the transactions that are about to be aborted for want of a decision.
 func (r *run) noteInDoubt(open []txn.Open) {
 	for _, o := range open {
-		if o.Outcome != txn.Committed && (o.Hanging || len(r.state.Cuts[txn.StateTopic]) > 0) {
+		if !o.IsEmpty() && o.Outcome != txn.Committed && (o.Hanging || len(r.state.Cuts[txn.StateTopic]) > 0) {
 			r.state.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}
 	}

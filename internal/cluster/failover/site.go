@@ -194,6 +194,11 @@ func (e *election) failback() recovery.Failback {
 			back.Topics = lo.Union(back.Topics, []string{topic})
 		}
 	}
+	// The other topics may have no replica on these brokers.
+	if len(e.Selection) == 0 && len(e.site.Topics)+len(e.site.Stranded) < len(e.snapshot.Topics) {
+		back.Topics = lo.Without(e.site.Topics, back.IgnoredTopics...)
+		back.IgnoredTopics = nil
+	}
 	return back
 }
 

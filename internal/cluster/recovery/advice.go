@@ -8,6 +8,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
@@ -42,6 +43,12 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		steps = append(steps, salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords))
 	}
 	restorable, short := lo.FilterReject(o.MinISR, func(m MinISR, _ int) bool { return m.Restorable(s) })
+	lacking := lo.Map(short, func(m MinISR, _ int) string { return m.Topic })
+	unobserved := unobservedTopics(s)
+	if o.MaxLag {
+		lacking = lo.Union(lacking, unobserved)
+	}
+	canRestore := len(restorable) > 0 || o.MaxLag && len(unobserved) == 0
 	switch {
 	case len(steps) > 0:
 		return steps
@@ -50,15 +57,25 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 			Kind:     advice.WriteOff,
 			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.GivesUpRecords},
 		}}
-	case len(short) > 0 && len(restorable) == 0:
-		topics := lo.Map(short, func(m MinISR, _ int) string { return m.Topic })
+	case len(lacking) > 0 && !canRestore:
 		return []advice.Step{{
 			Kind:     advice.AddReplicas,
-			Targets:  advice.Targets{Topics: topics},
+			Targets:  advice.Targets{Topics: lacking},
 			Forecast: advice.Forecast{Effect: advice.RestoresMinISR},
 		}}
 	}
 	return []advice.Step{salvage(advice.Targets{}, advice.FinishesRecovery)}
+}
+
+// unobservedTopics returns those that a bound on the RPO would stop, because all observers of a partition are offline.
+func unobservedTopics(s *kafka.Snapshot) (topics []string) {
+	for p := range health.Partitions(s) {
+		online := func(broker int32) bool { return p.IsObserver(broker) && !p.IsOffline(broker) }
+		if p.HasObserver() && !slices.ContainsFunc(p.Replicas, online) {
+			topics = append(topics, p.Topic.Name)
+		}
+	}
+	return slices.Compact(topics)
 }
 
 // Findings describes what is outstanding in sentences, the most urgent first. It leaves out the diverged replicas.

@@ -16,6 +16,8 @@ type Translation struct {
 	runs []copiedRun
 	// ended is set once a batch is missing, or something else precedes its copy.
 	ended bool
+	// seen is the end of the last batch.
+	seen int64
 }
 
 // copiedRun is consecutive offsets [from, until) of the export, whose copies begin at the offset to.
@@ -23,13 +25,20 @@ type copiedRun struct{ from, until, to int64 }
 
 // add takes the next batch that consumers have seen, and the offset of its copy unless that is negative.
 func (t *Translation) add(b recordbatch.Batch, copyAt int64) {
-	if b.LastOffset < t.From || t.ended {
+	if b.LastOffset < t.From {
+		return
+	}
+	// With both sides of a divergence, an offset does not tell which records a consumer has read.
+	if b.BaseOffset < t.seen {
+		*t = Translation{From: t.From, next: t.From, ended: true}
+	}
+	t.seen = b.LastOffset + 1
+	if t.ended {
 		return
 	}
 	last := len(t.runs) - 1
 	dense := b.Count() == b.LastOffset-b.BaseOffset+1
-	inOrder := last < 0 || b.BaseOffset >= t.runs[last].until
-	if copyAt != t.next || !dense || !inOrder {
+	if copyAt != t.next || !dense {
 		t.ended = true
 		return
 	}

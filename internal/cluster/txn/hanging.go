@@ -32,10 +32,28 @@ type Open struct {
 	// Hanging is set if no coordinator will end it correctly. [End] commits it if its outcome is [Committed], and
 	// aborts it otherwise.
 	Hanging bool `json:"hanging"`
+	// Stuck is the transactional ID, if the partition has a later producer epoch than the marker that the coordinator
+	// still has to write. The leader rejects that marker, so the coordinator never starts another transaction for the ID.
+	Stuck string `json:"-"`
 
 	broker           int32
 	lastSequence     int32
 	coordinatorEpoch int32
+	// forgottenEpoch is set if the coordinator has lost the producer's epoch, and will hand it out again.
+	forgottenEpoch bool
+	// needsNextEpoch is set if the leader would then take the first batches for retries, and acknowledge them without
+	// writing them. A marker of the next epoch prevents that.
+	needsNextEpoch bool
+}
+
+// IsEmpty reports that the producer has no records in a transaction, and is listed only for its epoch.
+func (o Open) IsEmpty() bool { return o.FirstOffset < 0 }
+
+func (o Open) markerEpoch() int16 {
+	if o.needsNextEpoch {
+		return o.ProducerEpoch + 1
+	}
+	return o.ProducerEpoch
 }
 
 // Search finds open transactions.
@@ -51,7 +69,8 @@ type Search struct {
 }
 
 // Find returns the open transactions of the partitions, sorted. None is hanging unless it is certain that no
-// coordinator will end it, which needs all partitions of [StateTopic]; complete reports that they could be read.
+// coordinator will end it, which needs all partitions of [StateTopic]; complete reports that they could be read. If
+// that topic has lost records, the result can also have empty ones; see [Open.IsEmpty].
 //
 // It needs READ on the topics, and on [StateTopic] if there is an open transaction.
 func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open []Open, complete bool, err error) {
@@ -67,6 +86,9 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 			return nil, false, err
 		}
 		open = append(open, found...)
+	}
+	if !s.coordinatorsLostRecords() {
+		open = slices.DeleteFunc(open, Open.IsEmpty)
 	}
 	if len(open) == 0 {
 		return nil, true, nil
@@ -84,11 +106,29 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) (open 
 	for i := range open {
 		g.Go(func() error { return s.judge(ctx, ledger, complete, &open[i]) })
 	}
-	return open, complete, g.Wait()
+	err = g.Wait()
+	return slices.DeleteFunc(open, func(o Open) bool { return o.IsEmpty() && !o.forgottenEpoch }), complete, err
+}
+
+func (s Search) coordinatorsLostRecords() bool {
+	return slices.ContainsFunc(lo.FromPtr(s.Snapshot.Topic(StateTopic)).Partitions, func(p kafka.Partition) bool {
+		_, isCut := s.Cut(kafka.PartitionID{Topic: StateTopic, Partition: p.ID})
+		return isCut
+	})
 }
 
 func (s Search) judge(ctx context.Context, ledger *Ledger, complete bool, o *Open) error {
 	h := ledger.producers[o.ProducerID]
+	markerFollows := h.active != nil && h.active.partitions[o.PartitionID]
+	if markerFollows && h.markerEpoch < int(o.ProducerEpoch) {
+		o.Stuck = h.id
+	}
+	o.forgottenEpoch = h.epoch.Known && h.epoch.Value < o.ProducerEpoch
+	o.needsNextEpoch = o.forgottenEpoch && !markerFollows && o.lastSequence >= 0
+	if o.IsEmpty() {
+		o.Hanging = o.needsNextEpoch
+		return nil
+	}
 	cut, isCut := s.Cut(o.PartitionID)
 	mayHaveLostMarker := isCut && o.FirstOffset < cut
 	if h.willEnd(o.Transaction) && !mayHaveLostMarker {
@@ -176,7 +216,8 @@ func MarkerOf(b recordbatch.Batch) (kafka.Value[Marker], error) {
 	return kafka.Value[Marker]{Value: Marker{Time: b.Header.MaxTimestamp, Committed: commits}, Known: known}, err
 }
 
-// describe asks one broker for the open transactions of its replicas (KIP-664).
+// describe asks one broker for the open transactions of its replicas (KIP-664), and adds an empty one for each other
+// transactional producer that the replica knows.
 func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kafka.PartitionID) ([]Open, error) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	byTopic := lo.GroupByMap(ids, func(id kafka.PartitionID) (string, int32) { return id.Topic, id.Partition })
@@ -196,7 +237,7 @@ func describe(ctx context.Context, client *kafka.Client, broker int32, ids []kaf
 					id, broker, kafka.Reason(err, "READ on the topics"))
 			}
 			for _, producer := range p.ActiveProducers {
-				if producer.CurrentTxnStartOffset < 0 {
+				if producer.CurrentTxnStartOffset < 0 && producer.CoordinatorEpoch < 0 {
 					continue
 				}
 				open = append(open, Open{
@@ -255,12 +296,17 @@ func recheck(
 	now, err := describe(ctx, client, broker, ids)
 	type start struct {
 		kafka.PartitionID
-		offset int64
+		producer, offset int64
 	}
-	startOf := func(o Open) start { return start{PartitionID: o.PartitionID, offset: o.FirstOffset} }
+	startOf := func(o Open) start {
+		return start{PartitionID: o.PartitionID, producer: o.ProducerID, offset: o.FirstOffset}
+	}
 	byStart := lo.KeyBy(now, startOf)
 	for _, o := range open {
 		current, isOpen := byStart[startOf(o)]
+		if isOpen && o.IsEmpty() && current.ProducerEpoch != o.ProducerEpoch {
+			continue // the producer has passed the forgotten epoch
+		}
 		if isOpen {
 			stillOpen++
 		}
@@ -282,7 +328,7 @@ func endOn(ctx context.Context, client *kafka.Client, broker int32, open []Open)
 	markers := lo.PartitionBy(open, func(o Open) decision {
 		return decision{
 			producer:         o.ProducerID,
-			epoch:            o.ProducerEpoch,
+			epoch:            o.markerEpoch(),
 			coordinatorEpoch: o.coordinatorEpoch,
 			commit:           o.Outcome == Committed,
 		}
@@ -313,7 +359,7 @@ func writeMarker(
 ) (map[kafka.PartitionID]error, error) {
 	marker := kmsg.WriteTxnMarkersRequestMarker{
 		ProducerID:       same[0].ProducerID,
-		ProducerEpoch:    same[0].ProducerEpoch,
+		ProducerEpoch:    same[0].markerEpoch(),
 		Committed:        same[0].Outcome == Committed,
 		CoordinatorEpoch: same[0].coordinatorEpoch,
 	}

@@ -69,10 +69,16 @@ type attempt struct {
 
 // history is what is known about one producer ID.
 type history struct {
+	// id is the transactional ID.
+	id string
 	// attempts are indexed by their start.
 	attempts map[int64]*attempt
 	// active is the transaction for which the coordinator will still write markers, or nil.
 	active *attempt
+	// epoch is the last one that the present coordinator has handed out.
+	epoch kafka.Value[int16]
+	// markerEpoch is that of the markers for active. The abort of an ongoing transaction takes a new one.
+	markerEpoch int
 	// completeFrom is the first producer epoch of which compaction has removed no transaction.
 	completeFrom int
 }
@@ -98,28 +104,42 @@ func (l *Ledger) Reader(lost bool) func(recordbatch.Batch) error {
 	next := int64(0)
 	compacted := false
 	return func(b recordbatch.Batch) error {
-		records, err := b.Records()
-		if err != nil || b.Is(recordbatch.Control) {
-			return err
-		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		for _, r := range records {
+		return eachState(b, func(r recordbatch.Record, id string, state *kmsg.TxnMetadataValue) {
 			compacted = compacted || r.Offset != next
 			next = r.Offset + 1
-			if r.Value == nil { // the transactional ID has expired
-				continue
-			}
-			var state kmsg.TxnMetadataValue
-			if err := state.ReadFrom(r.Value); err != nil {
-				return fmt.Errorf("%w: the transaction state at offset %d: %w", recordbatch.ErrCorrupt, r.Offset, err)
+			if state == nil {
+				return
 			}
 			if h := l.producers[state.ProducerID]; h != nil {
-				h.add(state, r.Timestamp, lost, compacted)
+				h.id = id
+				h.add(*state, r.Timestamp, lost, compacted)
 			}
-		}
-		return nil
+		})
 	}
+}
+
+// eachState decodes a batch of [StateTopic]. state is nil once the transactional ID has expired.
+func eachState(b recordbatch.Batch, visit func(r recordbatch.Record, id string, state *kmsg.TxnMetadataValue)) error {
+	records, err := b.Records()
+	if err != nil || b.Is(recordbatch.Control) {
+		return err
+	}
+	for _, r := range records {
+		var key kmsg.TxnMetadataKey
+		var state *kmsg.TxnMetadataValue
+		err := key.ReadFrom(r.Key)
+		if err == nil && r.Value != nil {
+			state = &kmsg.TxnMetadataValue{}
+			err = state.ReadFrom(r.Value)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: the transaction state at offset %d: %w", recordbatch.ErrCorrupt, r.Offset, err)
+		}
+		visit(r, key.TransactionalID, state)
+	}
+	return nil
 }
 
 func (h *history) add(state kmsg.TxnMetadataValue, timestamp int64, lost, compacted bool) {
@@ -128,6 +148,11 @@ func (h *history) add(state kmsg.TxnMetadataValue, timestamp int64, lost, compac
 	}
 	if !lost {
 		h.active = nil
+		h.epoch = kafka.Known(state.ProducerEpoch)
+		h.markerEpoch = int(state.ProducerEpoch)
+		if state.State == kmsg.TransactionStateOngoing {
+			h.markerEpoch++
+		}
 	}
 	epoch := state.ProducerEpoch
 	if state.State == kmsg.TransactionStateEmpty || state.State == kmsg.TransactionStateDead {

@@ -53,7 +53,8 @@ func add(t *testing.T, ledger *Ledger, lost bool, offset int64, logs ...[]record
 			if r.topic != "" {
 				value.Topics = []kmsg.TxnMetadataValueTopic{{Topic: r.topic, Partitions: []int32{0}}}
 			}
-			encoded := []recordbatch.Record{{Timestamp: r.at, Value: value.AppendTo(nil)}}
+			key := kmsg.TxnMetadataKey{TransactionalID: "payments"}
+			encoded := []recordbatch.Record{{Timestamp: r.at, Key: key.AppendTo(nil), Value: value.AppendTo(nil)}}
 			b, err := recordbatch.Encode(kmsg.RecordBatch{FirstOffset: offset}, encoded)
 			require.NoError(t, err)
 			require.NoError(t, read(b))

@@ -1,0 +1,168 @@
+package failover_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/failover"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	exports "observer-patch/internal/cluster/salvage"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+// The drills have found the cases in this file.
+
+// publish commits one record, and restarts the producer after an error.
+func (c *sites) publish(producer *fakekafka.Producer, value string) {
+	record := segment.Record{Value: value}
+	for range 2 {
+		if producer.Send(orders, 0, record) == nil && producer.Commit() == nil {
+			c.acknowledged = append(c.acknowledged, record)
+			return
+		}
+	}
+	c.t.Fatal("the producer cannot commit")
+}
+
+func TestElectEndsTransactionsBeforeWritesWork(t *testing.T) {
+	withSites(t, func(c *sites) {
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "aborted"}))
+		c.lagOn(orders)
+		require.NoError(c.t, producer.Abort())
+		c.killEast()
+		result := c.run(elect(fenced))
+		assert.Empty(c.t, result.Recovery.MinISR)
+		assert.Empty(c.t, c.TopicConfigs(orders))
+
+		c.Start(east...)
+		c.publish(producer, "next")
+		assert.Equal(c.t, c.acknowledged, c.committed())
+	})
+}
+
+func TestAForgottenEpochSwallowsNoRecords(t *testing.T) {
+	tests := []struct {
+		name string
+		v2   bool
+		// lost is what the coordinator in west misses.
+		lost func(c *sites, producer *fakekafka.Producer)
+	}{
+		{
+			name: "a restart of the producer",
+			lost: func(c *sites, _ *fakekafka.Producer) {
+				c.publish(c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"}), "lost epoch")
+			},
+		},
+		{
+			name: "many transactions, with an epoch each",
+			v2:   true,
+			lost: func(c *sites, producer *fakekafka.Producer) {
+				for _, value := range []string{"a", "b", "c", "d"} {
+					c.publish(producer, value)
+				}
+			},
+		},
+		{
+			name: "a transaction before an open one, with an epoch each",
+			v2:   true,
+			lost: func(c *sites, producer *fakekafka.Producer) {
+				c.publish(producer, "lost epoch")
+				require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "open"}))
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				spec := fakekafka.ProducerSpec{TransactionalID: "payments", V2: test.v2}
+				producer := c.NewProducer(spec)
+				c.publish(producer, "first")
+				c.lagOn(fakekafka.TransactionsTopic)
+				test.lost(c, producer)
+				c.killEast()
+				c.run(toWest(fenced))
+				c.publish(c.NewProducer(spec), "next")
+				assert.Equal(c.t, c.acknowledged, c.committed())
+			})
+		})
+	}
+}
+
+func TestALaterCommitDoesNotPublishAnAbortedTransaction(t *testing.T) {
+	for name, run := range map[string]command{"failover": toWest(fenced), "elect": elect(fenced)} {
+		t.Run(name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments", Timeout: time.Hour})
+				require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "aborted"}))
+				c.lagOn(orders, fakekafka.TransactionsTopic)
+				require.NoError(c.t, producer.Abort())
+				require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "lost"}))
+				c.killEast()
+				assert.Equal(c.t, []string{"payments"}, c.run(run).Fenced)
+				c.Start(east...)
+				assert.ErrorIs(c.t, producer.Commit(), kerr.ProducerFenced)
+				c.publish(producer, "next")
+				assert.Equal(c.t, c.acknowledged, c.committed())
+			})
+		})
+	}
+}
+
+func TestAStuckTransactionalIDIsNamed(t *testing.T) {
+	for lostEnds, want := range map[int][]string{1: nil, 2: {"payments"}} {
+		withSites(t, func(c *sites) {
+			spec := fakekafka.ProducerSpec{TransactionalID: "payments", V2: true}
+			producer := c.NewProducer(spec)
+			record := segment.Record{Value: "record"}
+			require.NoError(c.t, producer.Send(orders, 0, record))
+			c.lagOn(fakekafka.TransactionsTopic)
+			for range lostEnds {
+				require.NoError(c.t, producer.Commit())
+				require.NoError(c.t, producer.Send(orders, 0, record))
+			}
+			c.killEast()
+			assert.Equal(c.t, want, c.run(toWest(fenced)).Stuck)
+			assert.Equal(c.t, want != nil, c.NewProducer(spec).Send(orders, 0, record) != nil)
+		})
+	}
+}
+
+func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.Kill(4)
+		c.loseTail(1)
+		c.write(2)
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 6, -1))
+		client := kafka.NewClient(c.Cluster)
+		s, err := client.Inspect(c.t.Context())
+		require.NoError(c.t, err)
+		bothSides, err := operate.DivergedRanges(s, nil, true)
+		require.NoError(c.t, err)
+		_, err = exports.FromBrokers(c.t.Context(), client, s, bothSides, "both")
+		require.NoError(c.t, err)
+
+		c.Stop(east...)
+		c.run(elect(failover.ElectionOptions{Fenced: true, Options: failover.Options{ExportDir: "both"}}))
+		c.Start(east...)
+		c.run(salvage)
+		assert.EqualValues(c.t, 4, c.CommittedOffset("billing", orders, 0), "it has never read the observer's offset 4")
+	})
+}
+
+func TestALiftedBoundWaitsForObservers(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetDefault("observer.max.lag.ms", "5000")
+		c.killEast()
+		c.run(toWest(fenced))
+		result := c.run(salvageWith(failover.SalvageOptions{WriteOff: true}))
+		assert.Equal(c.t, advice.AddReplicas, result.Advice[0].Steps[0].Kind, "another salvage would change nothing")
+	})
+}

@@ -1,0 +1,146 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/internal/cluster/safety"
+)
+
+// Outdated is a transactional ID whose coordinator has lost records, and may be behind its producer in two ways:
+//
+//   - Its transaction was ongoing at the cut, and still is. The producer may be in a later one, whose commit would
+//     succeed, but apply to this one.
+//   - Partitions have seen later epochs. They would reject a restarted producer, and then the markers that abort its
+//     transaction, after which the ID is [Open.Stuck].
+type Outdated struct {
+	// PartitionID is that of the coordinator.
+	kafka.PartitionID
+	TransactionalID string
+
+	broker    int32
+	timeoutMs int32
+	// epoch is the one that the coordinator must reach, or 0 if it only has to abort.
+	epoch int16
+}
+
+// FindOutdated reads the partitions of [StateTopic] that have lost records, and have a source. open is the result of
+// [Search.Find].
+func (s Search) FindOutdated(ctx context.Context, open []Open) ([]Outdated, error) {
+	epochs := map[int64]int16{}
+	stuck := map[string]bool{}
+	for _, o := range open {
+		stuck[o.Stuck] = true
+		if o.forgottenEpoch {
+			epochs[o.ProducerID] = max(epochs[o.ProducerID], o.markerEpoch())
+		}
+	}
+	var found []Outdated
+	for _, p := range lo.FromPtr(s.Snapshot.Topic(StateTopic)).Partitions {
+		id := kafka.PartitionID{Topic: StateTopic, Partition: p.ID}
+		states, err := s.lastStates(ctx, id)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", id, err)
+		}
+		for _, name := range slices.Sorted(maps.Keys(states)) {
+			state := states[name]
+			t := Outdated{PartitionID: id, TransactionalID: name, broker: s.Source(id), timeoutMs: state.TimeoutMillis}
+			if !stuck[name] && epochs[state.ProducerID] > state.ProducerEpoch {
+				t.epoch = epochs[state.ProducerID]
+			}
+			if state.interrupted || t.epoch > 0 {
+				found = append(found, t)
+			}
+		}
+	}
+	return found, nil
+}
+
+type lastState struct {
+	kmsg.TxnMetadataValue
+	// interrupted is set if the transaction has been ongoing since before the cut.
+	interrupted bool
+}
+
+// lastStates returns what a coordinator has or will load, by transactional ID. It is empty without a cut or a source.
+func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[string]lastState, error) {
+	cut, isCut := s.Cut(id)
+	if !isCut || s.Source(id) == kafka.None {
+		return nil, nil
+	}
+	log, err := s.Client.OpenLog(ctx, s.Snapshot.Topic(id.Topic), id.Partition, s.Source(id))
+	if err != nil {
+		return nil, err
+	}
+	states := map[string]lastState{}
+	return states, log.Read(ctx, log.Start, log.End, func(b recordbatch.Batch) error {
+		return eachState(b, func(r recordbatch.Record, name string, state *kmsg.TxnMetadataValue) {
+			if state == nil {
+				delete(states, name)
+				return
+			}
+			ongoing := state.State == kmsg.TransactionStateOngoing
+			interrupted := ongoing && (r.Offset < cut || states[name].interrupted)
+			states[name] = lastState{TxnMetadataValue: *state, interrupted: interrupted}
+		})
+	})
+}
+
+// Fence makes the coordinators abort the transactions and catch up with the epochs, which fences the producers. Their
+// sources must lead by now; it waits up to a minute for them to load their state.
+//
+// It needs WRITE on the transactional IDs, and returns those for which that is denied.
+func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denied []string, err error) {
+	err = safety.Await(ctx, func() (string, error) {
+		var again []Outdated
+		for _, t := range pending {
+			switch err := t.fence(ctx, client); {
+			case err == nil:
+			case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+				denied = append(denied, t.TransactionalID)
+			case kerr.IsRetriable(err), errors.Is(err, kerr.ConcurrentTransactions):
+				again = append(again, t)
+			default:
+				return "", fmt.Errorf("fence the producer of %q: %w", t.TransactionalID, err)
+			}
+		}
+		pending = again
+		if len(pending) > 0 {
+			return fmt.Sprintf("the coordinator of %q to fence its producer", pending[0].TransactionalID), nil
+		}
+		return "", nil
+	})
+	return denied, err
+}
+
+// fence acts as new incarnations of the producer, each of which takes one epoch.
+func (t Outdated) fence(ctx context.Context, client *kafka.Client) error {
+	for previous := int16(-1); ; {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID = &t.TransactionalID
+		req.TransactionTimeoutMillis = t.timeoutMs
+		answer, err := client.Ask(ctx, t.broker, req)
+		if err != nil {
+			return err
+		}
+		resp := answer.(*kmsg.InitProducerIDResponse)
+		err = kerr.ErrorForCode(resp.ErrorCode)
+		if t.epoch == 0 && errors.Is(err, kerr.ConcurrentTransactions) { // the abort is under way
+			return nil
+		}
+		// After the last epoch, the coordinator starts over with another producer ID.
+		if err != nil || resp.ProducerEpoch >= t.epoch || resp.ProducerEpoch < previous {
+			return err
+		}
+		previous = resp.ProducerEpoch
+	}
+}
