@@ -66,7 +66,7 @@ histories:
 	$(LONG_TEST) -parallel 3 -run 'TestController/./Histories|RandomHistories|Defects' ./test/patch \
 	  -histories $(or $(COUNT),3400000) -seed $(or $(SEED),$(shell date +%s))
 
-## drills: follow the advice of status and elect in random incidents, on the model (make drills COUNT=1000 SEED=7)
+## drills: follow the advice of status in random incidents, on the model (make drills COUNT=1000 SEED=7)
 drills:
 	$(ON_TMPFS) $(LONG_TEST) -cpu 1 -run TestModel ./test/robustness/drill \
 	  -seed $(or $(SEED),0) -drills $(or $(COUNT),100000) $(ARGS)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,13 +30,18 @@ import (
 type realCluster struct {
 	t       *testing.T
 	cluster *localkafka.Cluster
+	layout  drill.Layout
 	voters  []int32
-	// partitions is the metadata as of the last call of Settle.
+	cut     drill.Cut
+	// partitions and ends are as of the last call of Settle.
 	partitions map[drill.Partition]fakekafka.Partition
+	ends       map[drill.Partition]map[int32]int64
 }
 
 // failedSuffix marks a log directory that was moved away from under its broker.
 const failedSuffix = ".failed"
+
+const savedSuffix = ".saved.log"
 
 func (r *realCluster) await(what string, condition func(context.Context) error) {
 	require.NoError(r.t, r.cluster.Await(r.t.Context(), 2*time.Minute, what, condition))
@@ -50,7 +56,15 @@ func (r *realCluster) request(broker int32, req kmsg.Request) (resp kmsg.Respons
 	return resp
 }
 
-func (r *realCluster) anyBroker() int32 { return r.cluster.LiveBrokers()[0] }
+// live returns the running brokers that this process reaches, and that reach the controllers.
+func (r *realCluster) live() []int32 {
+	if r.cut&drill.CutControllers != 0 {
+		return lo.Without(r.cluster.LiveBrokers(), r.layout.Linked...)
+	}
+	return r.cluster.LiveBrokers()
+}
+
+func (r *realCluster) anyBroker() int32 { return r.live()[0] }
 
 func (r *realCluster) CreateAssigned(topic string, assignments ...[]int32) {
 	require.NoError(r.t, r.cluster.CreateTopic(r.t.Context(), topic, assignments))
@@ -78,11 +92,11 @@ type resource struct {
 
 func (r *realCluster) defaults() resource {
 	source := kmsg.ConfigSourceDynamicDefaultBrokerConfig
-	return resource{kmsg.ConfigResourceTypeBroker, "", source, r.cluster.LiveBrokers()}
+	return resource{kmsg.ConfigResourceTypeBroker, "", source, r.live()}
 }
 
 func (r *realCluster) topic(name string) resource {
-	return resource{kmsg.ConfigResourceTypeTopic, name, kmsg.ConfigSourceDynamicTopicConfig, r.cluster.LiveBrokers()}
+	return resource{kmsg.ConfigResourceTypeTopic, name, kmsg.ConfigSourceDynamicTopicConfig, r.live()}
 }
 
 func brokerResource(id int32) resource {
@@ -167,7 +181,7 @@ func (r *realCluster) Start(ids ...int32) {
 
 // Stop kills the nodes if a controlled shutdown would lack the quorum to finish.
 func (r *realCluster) Stop(ids ...int32) {
-	if !r.hasQuorum(ids...) {
+	if !r.hasQuorum(ids...) || r.cut != drill.CutNothing {
 		r.Kill(ids...)
 		return
 	}
@@ -182,6 +196,44 @@ func (r *realCluster) Suspend(broker int32) (resume func()) {
 	require.NoError(r.t, r.cluster.Node(broker).Pause())
 	return func() { require.NoError(r.t, r.cluster.Node(broker).Resume()) }
 }
+
+// HoldBack cannot stop single fetchers. Instead, the broker restarts without what it should have missed.
+func (r *realCluster) HoldBack(broker int32, topics ...string) (release func()) {
+	ends := r.ends
+	return func() {
+		if len(topics) == 0 {
+			return
+		}
+		r.Kill(broker)
+		for p, end := range ends {
+			if slices.Contains(topics, p.Topic) {
+				r.Truncate(p.Topic, p.Index, broker, end[broker])
+			}
+		}
+		r.Start(broker)
+	}
+}
+
+func (r *realCluster) SetCut(cut drill.Cut) {
+	r.cut = cut
+	kinds := map[drill.Cut]localkafka.Cut{
+		drill.CutInbound:     localkafka.CutInbound,
+		drill.CutOutbound:    localkafka.CutOutbound,
+		drill.CutControllers: localkafka.CutControllers,
+	}
+	var links localkafka.Cut
+	for kind, link := range kinds {
+		if cut&kind != 0 {
+			links |= link
+		}
+	}
+	require.NoError(r.t, r.cluster.SetCut(links))
+}
+
+// Visit has nothing to do, because all brokers run on this host.
+func (r *realCluster) Visit(int32) (leave func()) { return func() {} }
+
+func (r *realCluster) RecoverQuorum(int32) { r.t.Skip("e2e/quorum recovers real quorums") }
 
 func (r *realCluster) Truncate(topic string, partition, broker int32, offset int64) {
 	for _, dir := range r.cluster.Node(broker).LogDirs() {
@@ -222,33 +274,71 @@ func (r *realCluster) Partition(topic string, partition int32) fakekafka.Partiti
 	return r.partitions[drill.Partition{Topic: topic, Index: partition}]
 }
 
+func (r *realCluster) LogEnd(topic string, partition, broker int32) int64 {
+	return r.ends[drill.Partition{Topic: topic, Index: partition}][broker]
+}
+
 // Records reads the segments in the partition's directory. Saved records and deleted replicas lie elsewhere.
-func (r *realCluster) Records(topic string, partition, broker int32) (records []segment.Record) {
+func (r *realCluster) Records(topic string, partition, broker int32) []segment.Record {
+	return r.decode(r.glob(broker, fmt.Sprint(topic, "-", partition, "/*.log")))
+}
+
+func (r *realCluster) SavedRecords(topic string, partition, broker int32) []segment.Record {
+	return r.decode(r.glob(broker, fmt.Sprint("*.", topic, "-", partition, savedSuffix)))
+}
+
+// glob searches all log directories of a broker, also failed ones.
+func (r *realCluster) glob(broker int32, pattern string) (files []string) {
 	for _, dir := range r.cluster.Node(broker).LogDirs() {
 		for _, dir := range []string{dir, dir + failedSuffix} {
-			files, err := filepath.Glob(filepath.Join(dir, fmt.Sprint(topic, "-", partition), "*.log"))
-			require.NoError(r.t, err)
-			for _, file := range files {
-				data, err := os.ReadFile(file)
-				if errors.Is(err, fs.ErrNotExist) {
-					continue // the broker has just deleted it
-				}
-				require.NoError(r.t, err)
-				decoded, err := segment.Decode(data)
-				require.NoError(r.t, err, file)
-				records = append(records, decoded...)
-			}
+			files = append(files, lo.Must(filepath.Glob(filepath.Join(dir, pattern)))...)
 		}
+	}
+	return files
+}
+
+func (r *realCluster) decode(files []string) (records []segment.Record) {
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // the broker has just deleted it
+		}
+		require.NoError(r.t, err)
+		decoded, err := segment.Decode(data)
+		require.NoError(r.t, err, file)
+		records = append(records, decoded...)
 	}
 	return records
 }
 
-// ProduceAll backdates the records, as if the operator arrived some minutes later.
-func (r *realCluster) ProduceAll(records map[drill.Partition]segment.Record) (acknowledged []drill.Partition) {
+func (r *realCluster) ProduceAll(records map[drill.Partition]segment.Record) []drill.Partition {
+	timeout := 20 * time.Second
+	if !r.hasQuorum() {
+		timeout = 500 * time.Millisecond // the ISRs cannot shrink, so waiting does not help
+	} else if r.cut != drill.CutNothing {
+		timeout = 2 * time.Second // they may wait for a replica that cannot fetch
+	}
+	return r.produce(records, timeout, r.leader)
+}
+
+func (r *realCluster) ProduceAllAt(broker int32, records map[drill.Partition]segment.Record) []drill.Partition {
+	return r.produce(records, 500*time.Millisecond, func(drill.Partition) (int32, bool) { return broker, true })
+}
+
+// leader reports false unless the applications reach it.
+func (r *realCluster) leader(p drill.Partition) (int32, bool) {
+	id := r.partitions[p].Leader
+	return id, slices.Contains(r.live(), id)
+}
+
+// produce backdates the records, as if the operator arrived some minutes later.
+func (r *realCluster) produce(
+	records map[drill.Partition]segment.Record, timeout time.Duration, route func(drill.Partition) (int32, bool),
+) (acknowledged []drill.Partition) {
 	byLeader := map[int32]map[string][]kmsg.ProduceRequestTopicPartition{}
 	for p, record := range records {
-		leader := r.partitions[p].Leader
-		if !slices.Contains(r.cluster.LiveBrokers(), leader) {
+		leader, found := route(p)
+		if !found {
 			continue
 		}
 		if byLeader[leader] == nil {
@@ -259,15 +349,11 @@ func (r *realCluster) ProduceAll(records map[drill.Partition]segment.Record) (ac
 			Records:   segment.Encode(time.Now().Add(-5*time.Minute), record),
 		})
 	}
-	timeout := 20 * time.Second
-	if !r.hasQuorum() {
-		timeout = 500 * time.Millisecond // the ISRs cannot shrink, so waiting does not help
-	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for leader, topics := range byLeader {
 		client, err := kgo.NewClient(kgo.SeedBrokers(r.cluster.Node(leader).Addr()), kgo.ProduceRequestTimeout(timeout),
-			kgo.MaxVersions(kversion.V3_6_0())) // responses have topic names
+			kgo.Dialer(r.cluster.DialLocally), kgo.MaxVersions(kversion.V3_6_0())) // responses have topic names
 		require.NoError(r.t, err)
 		req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(timeout.Milliseconds())}
 		for topic, partitions := range topics {

@@ -15,6 +15,14 @@ const (
 	CheckSurvivors       Check = "records: all survivors are kept"
 	CheckExportedOnly    Check = "records: some are only in an export"
 	CheckHealthy         Check = "exit 0: observers replicate"
+	CheckSavedOnly       Check = "records: some are only in a saved file"
+	CheckReturned        Check = "exit 0: lost records are readable again"
+	CheckLeadershipStays Check = "exit 0: leadership stays at the new site"
+	CheckOneLeader       Check = "applications: one leader acknowledges"
+	CheckLease           Check = "applications: the lease stops a site that is running"
+	CheckGroups          Check = "applications: no group skips a record"
+	CheckTransactions    Check = "applications: no transaction hangs or leaks"
+	CheckFailover        Check = "forecast: a failover restores writes"
 	CheckForeignThrottle Check = "foreign throttles are kept"
 	CheckWritable        Check = "forecast: N partitions accept writes"
 	CheckWritesResume    Check = "forecast: writes resume on N partitions"
@@ -22,20 +30,20 @@ const (
 	CheckLossless        Check = "forecast: no data loss"
 	CheckIntactDisks     Check = "forecast: intact disks lose nothing"
 	CheckElection        Check = "forecast: an election loses nothing"
-	CheckReplay          Check = "forecast: a replay restores the records"
 	CheckRackLoss        Check = "forecast: writes survive a lost rack"
 )
 
 var allChecks = []Check{
 	CheckSurvivors, CheckExportedOnly, CheckHealthy, CheckForeignThrottle, CheckWritable, CheckWritesResume,
-	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckReplay, CheckRackLoss,
+	CheckLeadersReturn, CheckLossless, CheckIntactDisks, CheckElection, CheckRackLoss, CheckSavedOnly, CheckReturned,
+	CheckLeadershipStays, CheckOneLeader, CheckLease, CheckGroups, CheckTransactions, CheckFailover,
 }
 
 // FullRun is the number of drills from which on a run must fire every check. The rarest fires in about 3 % of them.
 const FullRun = 300
 
 // divergenceSeed is a seed with a foreign throttle, in which all full replicas return with empty disks and their
-// offsets are reused. Each way to recover the observer's records ends with a replay, whatever the timing.
+// offsets are reused. The observer's records must return, whatever the timing.
 const divergenceSeed = 1
 
 // RequiredChecks returns the checks that must fire in a run of count consecutive seeds. Below [FullRun], these are only
@@ -46,7 +54,7 @@ func RequiredChecks(firstSeed, count uint64) []Check {
 	}
 	required := []Check{CheckSurvivors, CheckHealthy} // every drill ends with them
 	if firstSeed <= divergenceSeed && divergenceSeed < firstSeed+count {
-		required = append(required, CheckForeignThrottle, CheckReplay)
+		required = append(required, CheckForeignThrottle, CheckReturned)
 	}
 	return required
 }

@@ -21,7 +21,7 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 	}
 	var checks []func() error
 	if promised := forecast.WritesResume; promised > 0 {
-		checks = append(checks, d.expectGain(CheckWritesResume, promised, d.countWritable))
+		checks = append(checks, d.expectGain(CheckWritesResume, promised-len(d.internal), d.countWritable))
 	}
 	if promised := forecast.LeadersReturn.Count; promised > 0 {
 		checks = append(checks, d.expectGain(CheckLeadersReturn, promised, d.countLed))
@@ -41,8 +41,8 @@ func (d *drill) expect(s advice.Step) (verify func(outcome) error) {
 		switch {
 		case o.code == exit.Done && s.Kind == advice.Elect:
 			return d.checkElections(o.Elections)
-		case o.code == exit.Done && s.Kind == advice.Replay:
-			return d.checkReplay(s.Targets.Path)
+		case o.code == exit.Done && s.Kind == advice.Failover && len(s.Targets.Topics) == 0:
+			return d.checkFailover()
 		}
 		return nil
 	}
@@ -60,20 +60,20 @@ func (d *drill) expectGain(check Check, promised int, count func() int) func() e
 	}
 }
 
-// countWritable writes to every partition.
+// countWritable writes to every partition but the internal ones, which its callers must allow for.
 func (d *drill) countWritable() int { return len(d.write(d.partitions, 1)) }
 
-func (d *drill) countLed() int { return len(d.partitions) - len(d.leaderless()) }
+func (d *drill) countLed() int { return len(d.partitions) + len(d.internal) - len(d.leaderless()) }
 
 func (d *drill) leaderless() []Partition {
-	return slices.DeleteFunc(slices.Clone(d.partitions), func(p Partition) bool {
+	return slices.DeleteFunc(slices.Concat(d.partitions, d.internal), func(p Partition) bool {
 		return d.cluster.Partition(p.Topic, p.Index).Leader >= 0
 	})
 }
 
-// expectNoLoss is stricter than checkRecords: it also counts the records of brokers that were out of reach.
+// expectNoLoss is stricter than checkRecords: it also counts records that were written off.
 func (d *drill) expectNoLoss() func() error {
-	before := d.heldBy(brokers)
+	before := d.heldBy(d.acknowledged, brokers, d.cluster.Records)
 	return func() error {
 		d.fire(CheckLossless)
 		return d.requireKept(before)
@@ -109,26 +109,13 @@ func (d *drill) checkElections(elections []failover.Candidate) error {
 	return nil
 }
 
-// checkReplay verifies that the leaders have the acknowledged records of a replayed export.
-func (d *drill) checkReplay(dir string) error {
-	d.fire(CheckReplay)
-	exported, err := readExports(dir, failover.PrecautionDir)
-	for _, p := range d.partitions {
-		values := slices.DeleteFunc(slices.Clone(d.acknowledged[p]), func(value string) bool { return !exported[value] })
-		if err == nil && len(values) > 0 {
-			err = d.requireOnLeader(p, values)
-		}
-	}
-	return err
-}
-
 func (d *drill) requireOnLeader(p Partition, values []string) error {
 	leader := d.cluster.Partition(p.Topic, p.Index).Leader
 	if leader < 0 {
 		return fmt.Errorf("%w: %s has no leader", ErrWrongForecast, p)
 	}
-	if missing := d.missingFrom(p, values, leader); len(missing) > 0 {
-		return fmt.Errorf("%w: leader %d of %s lacks %d records", ErrWrongForecast, leader, p, len(missing))
+	if absent := d.missingFrom(p, values, leader); len(absent) > 0 {
+		return fmt.Errorf("%w: leader %d of %s lacks %d records", ErrWrongForecast, leader, p, len(absent))
 	}
 	return nil
 }
@@ -140,7 +127,7 @@ func (d *drill) checkAvailability(r *status.Report) error {
 	}
 	d.fire(CheckWritable)
 	writable := d.countWritable()
-	if writable < r.Writable || writable > r.Writable+r.Uncertain() {
+	if writable+len(d.internal) < r.Writable || writable > r.Writable+r.Uncertain() {
 		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, r.Writable, writable)
 	}
 	return nil
@@ -149,10 +136,10 @@ func (d *drill) checkAvailability(r *status.Report) error {
 // checkRackLoss takes a rack down, and requires that writes survive it.
 func (d *drill) checkRackLoss() error {
 	d.fire(CheckRackLoss)
-	id := pick(d, fullBrokers...)
-	d.kill(id)
+	rack := d.layout.rackOf(pick(d, d.full...))
+	d.kill(lo.Filter(brokers, func(id int32, _ int) bool { return d.layout.rackOf(id) == rack })...)
 	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
-		return fmt.Errorf("%w: without broker %d, %s rejects writes", ErrWrongForecast, id, failed[0])
+		return fmt.Errorf("%w: without rack %s, %s rejects writes", ErrWrongForecast, rack, failed[0])
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // checkHealthy verifies an exit code of 0: every partition accepts a write and has observers, which then hold the same
-// acknowledged records as the leader.
+// acknowledged records as the leader; the applications have missed nothing; every survivor is readable.
 func (d *drill) checkHealthy(r *status.Report) error {
 	d.fire(CheckHealthy)
 	if failed := lo.Without(d.partitions, d.write(d.partitions, 1)...); len(failed) > 0 {
@@ -33,11 +33,16 @@ func (d *drill) checkHealthy(r *status.Report) error {
 			}
 		}
 	}
-	if err := d.checkRecords(); err != nil {
-		return err
+	if d.lostByLeaders {
+		d.fire(CheckReturned)
 	}
-	if err := d.checkThrottles(); err != nil {
-		return err
+	checks := []func() error{
+		d.checkRecords, d.checkApplications, d.checkReadable, d.checkProducer, d.checkRestored, d.checkThrottles,
+	}
+	for _, check := range checks {
+		if err := check(); err != nil {
+			return err
+		}
 	}
 	if r.SurvivesRackLoss && d.random.IntN(4) == 0 {
 		return d.checkRackLoss()
@@ -52,7 +57,7 @@ func (d *drill) listed(defaults map[string]string, topic string, id int32) bool 
 		racks, hasRacks := defaults[scope+"racks"]
 		if hasIDs || hasRacks {
 			byID := slices.Contains(strings.Split(ids, ","), fmt.Sprint(id))
-			byRack := slices.Contains(strings.Split(racks, ","), d.layout.Racks[id-1])
+			byRack := slices.Contains(strings.Split(racks, ","), d.layout.rackOf(id))
 			return byID || byRack
 		}
 	}

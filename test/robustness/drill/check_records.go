@@ -13,26 +13,48 @@ import (
 	"observer-patch/test/framework/segment"
 )
 
-// findSurvivors determines the acknowledged records that are on the disk of a broker within the operator's reach.
-func (d *drill) findSurvivors() {
-	d.settle()
-	d.survivors = d.heldBy(d.inReach(brokers))
+// reader is [Cluster.Records] or [Cluster.SavedRecords].
+type reader func(topic string, partition, broker int32) []segment.Record
+
+// onDisk reads the log and the saved files.
+func (d *drill) onDisk(topic string, partition, broker int32) []segment.Record {
+	return append(d.cluster.Records(topic, partition, broker), d.cluster.SavedRecords(topic, partition, broker)...)
 }
 
-// heldBy returns the acknowledged records that any of the brokers has.
-func (d *drill) heldBy(ids []int32) recordSets {
+// findSurvivors determines the acknowledged records that are on the disk of any broker.
+func (d *drill) findSurvivors() {
+	d.settle()
+	d.survivors = d.heldBy(d.acknowledged, brokers, d.onDisk)
+	d.noticeLoss()
+}
+
+// writeOff gives up the survivors that are in no log of a broker that the operator can ask.
+func (d *drill) writeOff() {
+	d.survivors = d.heldBy(d.survivors, d.running(d.inReach(brokers)), d.cluster.Records)
+}
+
+// heldBy returns the records that any of the brokers has. One of a transaction counts only with the decision to commit.
+func (d *drill) heldBy(records recordSets, ids []int32, read reader) recordSets {
+	decided := lo.Keyify(d.transactionLog(ids, read))
 	held := recordSets{}
-	for p, values := range d.acknowledged {
-		held[p] = lo.Without(values, d.missingFrom(p, values, ids...)...)
+	for p, values := range records {
+		held[p] = slices.DeleteFunc(lo.Without(values, missing(p, values, ids, read)...), func(value string) bool {
+			decision, transactional := d.decisions[value]
+			return transactional && !lo.HasKey(decided, decision)
+		})
 	}
 	return held
 }
 
 // missingFrom returns the values that none of the brokers has in its log of the partition.
 func (d *drill) missingFrom(p Partition, values []string, ids ...int32) []string {
+	return missing(p, values, ids, d.cluster.Records)
+}
+
+func missing(p Partition, values []string, ids []int32, read reader) []string {
 	for _, id := range ids {
 		if len(values) > 0 {
-			values = lo.Without(values, valuesOf(d.cluster.Records(p.Topic, p.Index, id))...)
+			values = lo.Without(values, valuesOf(read(p.Topic, p.Index, id))...)
 		}
 	}
 	return values
@@ -46,14 +68,23 @@ func valuesOf(records []segment.Record) []string {
 	return values
 }
 
-// checkRecords requires every survivor in the log of a replica, or in an export.
+// checkRecords requires every survivor in the log of a replica, in a saved file or in an export.
 func (d *drill) checkRecords() error {
 	d.settle()
 	d.fire(CheckSurvivors)
+	d.noticeLoss()
 	if err := d.requireKept(d.survivors); err != nil {
 		return fmt.Errorf("%w: %w", ErrRecordsLost, err)
 	}
 	return nil
+}
+
+// noticeLoss notes whether a leader lacks survivors, so that [CheckReturned] counts only real recoveries.
+func (d *drill) noticeLoss() {
+	d.lostByLeaders = d.lostByLeaders || slices.ContainsFunc(d.partitions, func(p Partition) bool {
+		leader := d.cluster.Partition(p.Topic, p.Index).Leader
+		return leader >= 0 && len(d.missingFrom(p, d.survivors[p], leader)) > 0
+	})
 }
 
 func (d *drill) requireKept(records recordSets) (err error) {
@@ -61,33 +92,38 @@ func (d *drill) requireKept(records recordSets) (err error) {
 	var affected []Partition
 	lost := 0
 	for _, p := range d.partitions {
-		missing := d.missingFrom(p, records[p], brokers...)
-		if len(missing) > 0 && exported == nil {
-			d.fire(CheckExportedOnly)
-			if exported, err = readExports("."); err != nil {
+		absent := d.missingFrom(p, records[p], brokers...)
+		if len(absent) == 0 {
+			continue
+		}
+		if exported == nil {
+			if exported, err = readExports(d.root); err != nil {
 				return err
 			}
 		}
-		missing = slices.DeleteFunc(missing, func(value string) bool { return exported[value] })
-		if len(missing) > 0 {
+		unexported := lo.Reject(absent, func(value string, _ int) bool { return exported[value] })
+		if len(unexported) < len(absent) {
+			d.fire(CheckExportedOnly)
+		}
+		if len(unexported) > 0 {
+			d.fire(CheckSavedOnly)
+		}
+		if gone := missing(p, unexported, brokers, d.cluster.SavedRecords); len(gone) > 0 {
 			affected = append(affected, p)
-			lost = lost + len(missing)
+			lost += len(gone)
 		}
 	}
 	if lost > 0 {
-		return fmt.Errorf("%d records of %d partitions, such as %s, are in no log and no export",
+		return fmt.Errorf("%d records of %d partitions, such as %s, are in no log, saved file or export",
 			lost, len(affected), affected[0])
 	}
 	return nil
 }
 
-// readExports returns the record values in all segments below dir, except in subdirectories with a skipped name.
-func readExports(dir string, skipped ...string) (map[string]bool, error) {
+// readExports returns the record values in all segments below dir.
+func readExports(dir string) (map[string]bool, error) {
 	values := map[string]bool{}
 	return values, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if slices.Contains(skipped, filepath.Base(path)) {
-			return fs.SkipDir
-		}
 		if err != nil || !strings.HasSuffix(path, ".log") {
 			return err
 		}

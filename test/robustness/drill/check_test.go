@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
@@ -24,15 +26,17 @@ import (
 const (
 	dedicated = 0
 	combined  = layoutSeeds
+	sites     = 2 * layoutSeeds
 	orders    = "orders.0"
 )
 
 // newHistory returns one partition with four records on brokers 1 to 3 and observer 4. Commands have no effect.
 func newHistory(t *testing.T, seed uint64) (*drill, *fakekafka.Cluster) {
 	t.Chdir(t.TempDir())
-	c := fakekafka.New(Layout(seed))
+	model := NewModel(seed)
+	c := model.Cluster
 	c.SetDefault("observer.broker.ids", "4")
-	d := newDrill(seed, Model{Cluster: c}, prints(status.Report{Partitions: 1, Writable: 1}, exit.Done))
+	d := newDrill(seed, model, prints(status.Report{Partitions: 1, Writable: 1}, exit.Done))
 	d.active = d.createTopic("orders", 1, fullBrokers, []int32{4})
 	d.write(d.active, 4)
 	return d, c
@@ -57,19 +61,21 @@ func diverge(c *fakekafka.Cluster) {
 	c.Start(1, 2, 3)
 }
 
-func TestRecordsMustBeInALogOrAnExport(t *testing.T) {
+func TestRecordsMustBeKeptSomewhere(t *testing.T) {
 	d, c := newHistory(t, dedicated)
 	diverge(c)
 	require.NoError(t, d.checkRecords())
 	tail := c.Records(orders, 0, 4)[2:]
 	require.NoError(t, c.Reassign(orders, 0, 1, 2, 3))
+	require.NoError(t, d.checkRecords(), "they are in a saved file")
+	c.Kill(4)
+	c.ReplaceDisk(4)
 	assert.ErrorIs(t, d.checkRecords(), ErrRecordsLost)
 
 	require.NoError(t, os.WriteFile("2.log", segment.Encode(time.Now(), tail[0]), 0o600))
 	assert.ErrorIs(t, d.checkRecords(), ErrRecordsLost, "a partial export")
 	require.NoError(t, os.WriteFile("3.log", segment.Encode(time.Now(), tail[1]), 0o600))
 	assert.NoError(t, d.checkRecords())
-	assert.ErrorIs(t, d.checkReplay("."), ErrWrongForecast, "nothing was replayed")
 }
 
 func TestFalselyGreenStatusIsRejected(t *testing.T) {
@@ -170,6 +176,197 @@ func TestChangedForeignThrottleIsRejected(t *testing.T) {
 	assert.ErrorContains(t, d.operate(t.Context()), "foreign throttle")
 }
 
+// newSites returns a healthy cluster with applications, whose observers are brokers 4 and 5. Commands have no effect.
+func newSites(t *testing.T) *drill {
+	t.Chdir(t.TempDir())
+	model := NewModel(sites)
+	model.SetDefault("observer.racks", west)
+	d := newDrill(sites, model, prints(status.Report{}, exit.Done))
+	d.layout.Release = "3.9" // so that a producer keeps its epoch
+	d.observers = []int32{4, 5}
+	d.active = d.createTopic("orders", 1, d.full, d.observers)
+	d.startApplications()
+	d.write(d.active, 2)
+	d.work()
+	require.NoError(t, d.checkHealthy(&status.Report{}))
+	return d
+}
+
+// electWest is an election that repairs nothing. The old site returns with the given list of observers.
+func electWest(d *drill, observers string) {
+	model := d.cluster.(Model)
+	model.SetDefault("observer.racks", east)
+	lo.Must(model.Request(context.Background(), &kmsg.ElectLeadersRequest{ElectionType: 1}))
+	model.Resume(d.observers...)
+	model.SetDefault("observer.racks", observers)
+}
+
+// loseEast makes the observers miss what happens on a topic, and elects them.
+func loseEast(d *drill, topic string, missed func()) {
+	d.cluster.HoldBack(4, topic)
+	d.cluster.HoldBack(5, topic)
+	missed()
+	d.kill(d.full...)
+	electWest(d, east)
+}
+
+func TestApplicationsJudgeARecovery(t *testing.T) {
+	// Brokers that return as full replicas save their records, and follow.
+	returnWithSavedFiles := func(d *drill) {
+		loseEast(d, d.active[0].Topic, func() { d.write(d.active, 1) })
+		d.cluster.SetDefault("observer.racks", "")
+		d.start(d.full...)
+	}
+	tests := []struct {
+		name    string
+		history func(d *drill)
+		check   func(d *drill) error
+		want    error
+	}{
+		{
+			name:    "a leader behind the link is alone",
+			history: func(d *drill) { d.cutLink(partitionKinds[0]) },
+			check:   func(d *drill) error { return d.violation },
+		},
+		{
+			name: "a leader behind the link has a successor",
+			history: func(d *drill) {
+				d.cutLink(partitionKinds[0])
+				electWest(d, east)
+				d.writeBehindLink()
+			},
+			check: func(d *drill) error { return d.violation },
+			want:  ErrTwoLeaders,
+		},
+		{
+			name: "a group is beyond the log end",
+			history: func(d *drill) {
+				spec := fakekafka.ConsumerSpec{Group: "old", Topics: d.groups[0].spec.Topics, Earliest: true, NoEpochs: true}
+				d.groups = []*group{{Consumer: d.cluster.Consumer(spec), spec: spec, seen: map[string]bool{}}}
+				loseEast(d, d.active[0].Topic, func() {
+					d.write(d.active, 1)
+					d.consume()
+				})
+				d.write(d.active, 1)
+			},
+			check: (*drill).checkApplications,
+			want:  ErrSkipped,
+		},
+		{
+			name: "a commit marker is lost",
+			history: func(d *drill) {
+				d.send(d.payments)
+				loseEast(d, d.ledger[0].Topic, func() { d.commit(d.payments) })
+			},
+			check: (*drill).checkApplications,
+			want:  ErrBlocked,
+		},
+		{
+			name: "an abort marker is lost, and the next transaction commits",
+			history: func(d *drill) {
+				d.send(d.payments)
+				loseEast(d, d.ledger[0].Topic, func() { d.abort(d.payments) })
+				d.work()
+			},
+			check: func(d *drill) error { return d.violation },
+			want:  ErrAbortedVisible,
+		},
+		{
+			name: "a committed transaction is aborted",
+			history: func(d *drill) {
+				d.send(d.payments)
+				loseEast(d, d.ledger[0].Topic, func() { d.commit(d.payments) })
+				d.wipe(d.full...)
+				d.findSurvivors()
+				d.send(d.payments)
+				d.abort(d.payments)
+			},
+			check: (*drill).checkReadable,
+			want:  ErrUnreadable,
+		},
+		{
+			name: "the coordinator hands out an epoch again",
+			history: func(d *drill) {
+				loseEast(d, fakekafka.TransactionsTopic, func() {
+					d.restartProducer()
+					d.work()
+				})
+				d.repaired = true
+				d.restartProducer()
+			},
+			check: (*drill).checkProducer,
+			want:  ErrRecordsLost,
+		},
+		{
+			name: "the leaders reject the coordinator's markers",
+			history: func(d *drill) {
+				d.send(d.payments)
+				loseEast(d, fakekafka.TransactionsTopic, func() {
+					d.restartProducer()
+					d.work()
+				})
+			},
+			check: (*drill).checkProducer,
+			want:  ErrFalselyGreen,
+		},
+		{
+			name:    "records are only in saved files",
+			history: returnWithSavedFiles,
+			check:   (*drill).checkReadable,
+			want:    ErrUnreadable,
+		},
+		{
+			name: "they are written off",
+			history: func(d *drill) {
+				returnWithSavedFiles(d)
+				d.writeOff()
+			},
+			check: (*drill).checkReadable,
+		},
+		{
+			name: "a failover leaves too few replicas",
+			history: func(d *drill) {
+				d.kill(5, 1, 2, 3)
+				electWest(d, east)
+			},
+			check: (*drill).checkFailover,
+			want:  ErrWrongForecast,
+		},
+		{
+			name:    "min.insync.replicas stays lowered",
+			history: func(d *drill) { d.cluster.SetTopicConfig(fakekafka.OffsetsTopic, minISRKey, "1") },
+			check:   (*drill).checkRestored,
+			want:    ErrFalselyGreen,
+		},
+		{
+			name: "leadership returns unasked",
+			history: func(d *drill) {
+				d.kill(d.full...)
+				electWest(d, west)
+				d.failedOver = true
+				d.start(d.full...)
+			},
+			check: (*drill).checkRestored,
+			want:  ErrBadAdvice,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newSites(t)
+				test.history(d)
+				assert.ErrorIs(t, test.check(d), test.want)
+			})
+		})
+	}
+}
+
+func TestHealthyStatusBehindTheLinkIsRejected(t *testing.T) {
+	d := newSites(t)
+	d.cutLink(partitionKinds[0])
+	assert.ErrorIs(t, d.askOldSite(t.Context()), ErrFalselyGreen)
+}
+
 func TestUnfiredChecksFailARun(t *testing.T) {
 	summary := Summary{}
 	for _, c := range lo.Without(allChecks, CheckLossless) {
@@ -177,7 +374,7 @@ func TestUnfiredChecksFailARun(t *testing.T) {
 	}
 	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, FullRun)), string(CheckLossless))
 	assert.NoError(t, summary.Verify(RequiredChecks(0, 3)))
-	delete(summary, CheckReplay.event())
-	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, 3)), string(CheckReplay))
+	delete(summary, CheckReturned.event())
+	assert.ErrorContains(t, summary.Verify(RequiredChecks(0, 3)), string(CheckReturned))
 	assert.NoError(t, summary.Verify(RequiredChecks(2, 3)))
 }

@@ -2,14 +2,6 @@ package drill
 
 import (
 	"fmt"
-	"maps"
-	"math/rand/v2"
-	"slices"
-	"sync"
-	"syscall"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
@@ -22,6 +14,19 @@ type Partition struct {
 }
 
 func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
+
+// Cut is a set of the kinds of connections between [Layout.Linked] and everything else.
+type Cut int
+
+// The kinds of connections.
+const (
+	CutInbound     Cut = 1 << iota // to the linked brokers
+	CutOutbound                    // from them to the other brokers
+	CutControllers                 // to controllers, in either direction
+
+	CutNothing Cut = 0
+	CutAll         = CutInbound | CutOutbound | CutControllers
+)
 
 // Cluster is what a drill runs on: [Model], or real brokers. Methods without a comment are those of
 // [fakekafka.Cluster]. An implementation that cannot perform an operation ends the test.
@@ -40,78 +45,48 @@ type Cluster interface {
 	Truncate(topic string, partition, broker int32, offset int64)
 	ReplaceDisk(brokers ...int32)
 	FailLogDir(broker int32, dir int)
+	RecoverQuorum(controller int32)
 
 	Defaults() map[string]string
 	TopicConfigs(topic string) map[string]string
 	Partition(topic string, partition int32) fakekafka.Partition
+	LogEnd(topic string, partition, broker int32) int64
 	Records(topic string, partition, broker int32) []segment.Record
+	SavedRecords(topic string, partition, broker int32) []segment.Record
+	ReadCommitted(topic string, partition int32) (records []fakekafka.Consumed, blocked bool, err error)
 
 	// ProduceAll writes one record per partition with acks=all, and returns the partitions that acknowledged theirs.
 	ProduceAll(records map[Partition]segment.Record) []Partition
+	// ProduceAllAt is ProduceAll from a broker's own host, to that broker only.
+	ProduceAllAt(broker int32, records map[Partition]segment.Record) []Partition
+	// Consumer and Producer return applications. They are not behind the link, unless the spec names such a broker.
+	Consumer(spec fakekafka.ConsumerSpec) Consumer
+	Producer(spec fakekafka.ProducerSpec) Producer
+
+	// SetCut cuts these connections, and heals all others.
+	SetCut(cut Cut)
 	// Suspend keeps a broker from fetching for less than a session timeout.
 	Suspend(broker int32) (resume func())
+	// HoldBack makes a broker miss what is written to the topics. Release must follow the loss of their leaders.
+	HoldBack(broker int32, topics ...string) (release func())
+	// Visit puts the operator on the host of a broker.
+	Visit(broker int32) (leave func())
 	// Settle returns when elections, ISR changes and replication have come to rest.
 	Settle()
 	// Interrupt calls cancel during the next command, the later the larger point is, unless disarm is called first.
 	Interrupt(point int, cancel func()) (disarm func())
 }
 
-// layoutSeeds is the number of consecutive seeds that share a layout, so that they can share a real cluster.
-const layoutSeeds = 10
-
-// Layout returns the nodes for a seed: five brokers in a rack each, with combined or dedicated controllers.
-func Layout(seed uint64) fakekafka.Spec {
-	block := seed / layoutSeeds
-	random := rand.New(rand.NewPCG(block, 0))
-	spec := fakekafka.Spec{
-		Racks:       []string{"zone-1", "zone-2", "zone-3", "zone-4", "zone-5"},
-		Controllers: [][]int32{{101}, {1, 2, 3}, {101}}[block%3],
-		LogDirs:     2 - int(block%2),
-		Release:     []string{"3.9", "4.0", "4.1", "4.1"}[random.IntN(4)],
-	}
-	spec.ELR = spec.Release == "4.1"
-	return spec
+// Consumer is the only member of a group; see [fakekafka.Consumer].
+type Consumer interface {
+	Poll() []fakekafka.Consumed
+	Commit() error
+	Close()
 }
 
-// Model adapts a simulated cluster.
-type Model struct {
-	*fakekafka.Cluster
-	// Delay is the time that passes between two steps. It costs nothing under testing/synctest.
-	Delay time.Duration
-}
-
-// ProduceAll implements [Cluster].
-func (m Model) ProduceAll(records map[Partition]segment.Record) []Partition {
-	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(records), comparePartitions), func(p Partition) bool {
-		return m.Produce(p.Topic, p.Index, records[p]) != nil
-	})
-}
-
-// Suspend implements [Cluster].
-func (m Model) Suspend(broker int32) (resume func()) {
-	m.Pause(broker)
-	return func() { m.Resume(broker) }
-}
-
-// Settle implements [Cluster].
-func (m Model) Settle() { time.Sleep(m.Delay) }
-
-// Interrupt implements [Cluster]. Even points lie just before a mutating request, and odd ones just after it. No later
-// request arrives, as after SIGKILL.
-func (m Model) Interrupt(point int, cancel func()) (disarm func()) {
-	var mu sync.Mutex
-	m.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if point < 0 || point == 0 && fakekafka.Mutates(req) {
-			point = -1
-			cancel()
-			return syscall.ECONNRESET
-		}
-		if fakekafka.Mutates(req) {
-			point -= 2
-		}
-		return nil
-	})
-	return func() { m.Intercept(nil) }
+// Producer is a transactional producer; see [fakekafka.Producer].
+type Producer interface {
+	Send(topic string, partition int32, records ...segment.Record) error
+	Commit() error
+	Abort() error
 }

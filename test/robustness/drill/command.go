@@ -1,11 +1,14 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/samber/lo"
 
@@ -27,17 +30,49 @@ type Output struct {
 	Stderr string
 }
 
+// step has the command line as the tool has printed it, so that the operator can follow another version's advice.
+type step struct {
+	advice.Step
+	Args []string `json:"args"`
+}
+
+func (s step) String() string { return lo.CoalesceOrEmpty(strings.Join(s.Args, " "), string(s.Kind)) }
+
+func (s step) runs(commands ...string) bool {
+	return len(s.Args) > 0 && slices.Contains(commands, s.Args[0])
+}
+
+// recovers reports whether the operator reads the step's output, and follows its advice next.
+func (s step) recovers() bool {
+	return s.runs("elect", "failover") || s.Kind == advice.Salvage || s.Kind == advice.WriteOff
+}
+
+type procedure struct {
+	Goal  advice.Goal `json:"goal"`
+	Steps []step      `json:"steps"`
+}
+
+// report is the output of status.
+type report struct {
+	status.Report
+	Advice []procedure `json:"advice"`
+}
+
 // outcome is the exit code and the data of a step. It is empty for a manual one.
 type outcome struct {
-	clustercmd.Outcome
-	code int
+	Elections []failover.Candidate `json:"elections"`
+	Replays   []failover.Replay    `json:"replays"`
+	Stuck     []string             `json:"stuckTransactionalIds"`
+	Advice    []procedure          `json:"advice"`
+	code      int
 }
+
+const fencedFlag = "--fenced"
 
 // listed reports whether elect has compared the logs of the partition.
 func (o *outcome) listed(p Partition) bool {
 	id := kafka.PartitionID{Topic: p.Topic, Partition: p.Index}
-	return slices.ContainsFunc(o.Elections, func(c failover.Candidate) bool { return c.PartitionID == id }) ||
-		slices.ContainsFunc(o.Diverged, func(d failover.Divergence) bool { return d.PartitionID == id })
+	return slices.ContainsFunc(o.Elections, func(c failover.Candidate) bool { return c.PartitionID == id })
 }
 
 // nothingElectable reports whether elect has found leaderless partitions, but no candidate for any.
@@ -45,31 +80,28 @@ func (o *outcome) nothingElectable() bool {
 	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, func(c failover.Candidate) bool { return c.Leader == kafka.None })
 }
 
-// runsElect reports whether the step's command is elect, whose advice the operator follows next.
-func runsElect(s advice.Step) bool { return s.Kind == advice.Elect || s.Kind == advice.Salvage }
-
 // status returns the report and the exit code of status. The report is nil if the command could not make one.
-func (d *drill) status(ctx context.Context) (*status.Report, int, error) {
+func (d *drill) status(ctx context.Context) (*report, int, error) {
 	output := d.command(ctx, "status", "-o", "json")
 	d.unsettled = false // it changes nothing
 	if output.Stdout == "" && output.Code != exit.Done {
 		return nil, output.Code, nil
 	}
-	report := &status.Report{}
-	if err := json.Unmarshal([]byte(output.Stdout), report); err != nil {
+	r := &report{}
+	stdout := []byte(output.Stdout)
+	if err := cmp.Or(json.Unmarshal(stdout, r), json.Unmarshal(stdout, &r.Report)); err != nil {
 		return nil, output.Code, fmt.Errorf("%w: status prints no report: %w", ErrBadAdvice, err)
 	}
-	return report, output.Code, clustercmd.WriteStatus(&d.transcript, report, advice.Connection{}, false)
+	return r, output.Code, clustercmd.WriteStatus(&d.transcript, &r.Report, advice.Connection{}, false)
 }
 
-// runStep runs the command of a step. The operator reads the data of elect, and only the exit code of the others.
-func (d *drill) runStep(ctx context.Context, s advice.Step) (outcome, error) {
-	var connection advice.Connection
+// runStep runs the command of a step. The operator reads the data of a recovery, and only the exit code of the others.
+func (d *drill) runStep(ctx context.Context, s step) (outcome, error) {
+	args := slices.Clone(s.Args)
 	if s.Targets.Via != "" {
-		connection.Bootstrap = []string{s.Targets.Via}
+		args = append(args, "--bootstrap-server", s.Targets.Via)
 	}
-	args := s.Args(connection)
-	if !runsElect(s) {
+	if !s.recovers() {
 		output := d.command(ctx, args...)
 		d.transcript.WriteString(output.Stdout)
 		return outcome{code: output.Code}, nil
@@ -79,17 +111,54 @@ func (d *drill) runStep(ctx context.Context, s advice.Step) (outcome, error) {
 	if output.Code == exit.Usage {
 		return o, nil // the command has not started
 	}
-	if err := json.Unmarshal([]byte(output.Stdout), &o.Outcome); err != nil {
-		return o, fmt.Errorf("%w: elect prints no outcome: %w", ErrBadAdvice, err)
+	if err := json.Unmarshal([]byte(output.Stdout), &o); err != nil {
+		return o, fmt.Errorf("%w: it prints no outcome: %w", ErrBadAdvice, err)
 	}
 	return o, nil
 }
 
 func (d *drill) command(ctx context.Context, args ...string) Output {
 	d.settle()
+	stop := d.interleave()
 	output := d.run(ctx, args)
+	stop()
 	d.logf("$ observer-patch %s (exit %d)", strings.Join(args, " "), output.Code)
 	d.transcript.WriteString(output.Stderr)
 	d.unsettled = true
 	return output
+}
+
+// interleave lets the applications run between the changes that a command makes to the model.
+func (d *drill) interleave() (stop func()) {
+	model, simulated := d.cluster.(Model)
+	if !simulated || d.payments == nil {
+		return func() {}
+	}
+	// The number of requests can vary, and must not change the operator's choices.
+	random := rand.New(rand.NewPCG(d.seed, uint64(len(d.events))))
+	odds := 3 + len(d.active)/2
+	var mu sync.Mutex
+	d.inCommand = true
+	model.AfterChange(func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !d.inCommand {
+			return // the request has outlived its command
+		}
+		d.writeBehindLink()
+		if d.traffic && random.IntN(odds) == 0 {
+			d.write(d.active, 1)
+			// No tool can keep a transaction that spans the loss from being committed before it is fenced.
+			if d.payments.open == nil {
+				d.work()
+			}
+			d.consume()
+		}
+	})
+	return func() {
+		model.AfterChange(nil)
+		mu.Lock()
+		defer mu.Unlock()
+		d.inCommand = false
+	}
 }

@@ -1,6 +1,6 @@
-// Package drill tests the advice of status and elect. A seed determines a cluster and an incident; an operator then
-// performs the steps in their JSON output, and checks compare the forecasts with the replicas' logs. See
-// docs/internals/drills.md.
+// Package drill tests the tool's advice and its recoveries. A seed determines a cluster, its applications and an
+// incident; an operator then performs the steps in the JSON output of status, and checks judge what the applications
+// see and the replicas hold. See docs/internals/drills.md.
 package drill
 
 import (
@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,15 +16,14 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/advice"
-	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
 
-// Run performs the drill of a seed on a cluster that has its [Layout] and no topics. Commands write their exports to
-// the current directory, which must be empty.
+// Run performs the drill of a seed on a cluster that has its [Layout] and no topics. The current directory must be
+// empty. Commands run in it or below it, and write their exports there.
 func Run(ctx context.Context, seed uint64, cluster Cluster, run Runner) Result {
 	d := newDrill(seed, cluster, run)
+	defer func() { lo.Must0(os.Chdir(d.root)) }()
 	d.setUp()
 	err := d.causeIncident()
 	if err == nil {
@@ -38,18 +38,26 @@ type recordSets map[Partition][]string
 
 type drill struct {
 	seed    uint64
-	layout  fakekafka.Spec
+	layout  Layout
 	random  *rand.Rand
 	cluster Cluster
 	run     Runner
+	root    string
+	applications
 
-	observers  []int32
+	full      []int32
+	observers []int32
+	// partitions are all but the internal ones.
 	partitions []Partition
 	// active are the partitions that producers write to.
 	active           []Partition
 	foreignThrottles map[string]string
+	minISR           map[string]string
 	down             []int32
-	// stranded brokers are down, and cannot be started.
+	cut              Cut
+	// stalled is the observer that does not replicate, or 0.
+	stalled int32
+	// stranded nodes are down or cut off, and cannot be started.
 	stranded []int32
 	// damaged is set once a replica has lost records from its disk.
 	damaged bool
@@ -60,13 +68,25 @@ type drill struct {
 	// listing is the outcome of the elect whose advice is being followed, or nil.
 	listing *outcome
 	// followed is the previous advice of status, unless the operator followed only a part of it.
-	followed []advice.Procedure
+	followed []procedure
+	// An impatient operator writes records off as soon as that is offered. One who failsBack takes up the switchover.
+	impatient bool
+	failsBack bool
+	// failedOver is set from a completed failover until a switchover.
+	failedOver bool
+	// repaired is set once a failover has been completed.
+	repaired bool
+	// inCommand is set while a command runs.
+	inCommand bool
 
 	written      int
 	ends         map[Partition]int64
 	acknowledged recordSets
 	// survivors are the acknowledged records that the recovery must keep.
-	survivors recordSets
+	survivors     recordSets
+	lostByLeaders bool
+	// violation is the first failure that an application has seen.
+	violation error
 
 	events     []Event
 	transcript strings.Builder
@@ -75,10 +95,14 @@ type drill struct {
 func newDrill(seed uint64, cluster Cluster, run Runner) *drill {
 	return &drill{
 		seed:             seed,
-		layout:           Layout(seed),
+		layout:           NewLayout(seed),
 		random:           rand.New(rand.NewPCG(seed, 1)),
 		cluster:          cluster,
 		run:              run,
+		root:             lo.Must(os.Getwd()),
+		applications:     applications{uncommitted: map[string]bool{}, decisions: map[string]segment.Record{}},
+		full:             fullBrokers,
+		minISR:           map[string]string{},
 		foreignThrottles: map[string]string{},
 		ends:             map[Partition]int64{},
 		acknowledged:     recordSets{},
@@ -111,11 +135,18 @@ func (d *drill) shuffled(ids []int32) []int32 {
 }
 
 func (d *drill) settle() {
-	if d.unsettled {
+	if d.unsettled && !d.inCommand {
 		d.cluster.Settle()
 		d.unsettled = false
 	}
 }
+
+func (d *drill) isSimulated() bool {
+	_, simulated := d.cluster.(Model)
+	return simulated
+}
+
+func (d *drill) hasSimulatedClock() bool { return d.isSimulated() && d.cluster.(Model).Delay > 0 }
 
 func (d *drill) running(ids []int32) []int32 { return lo.Without(ids, d.down...) }
 
@@ -146,6 +177,7 @@ func (d *drill) start(ids ...int32) {
 }
 
 func (d *drill) wipe(ids ...int32) {
+	ids = lo.Intersect(brokers, ids) // controllers keep theirs
 	d.logf("# replace the disks of %v", ids)
 	d.cluster.ReplaceDisk(ids...)
 	d.damaged = true
@@ -163,19 +195,28 @@ func (d *drill) write(partitions []Partition, n int) (writable []Partition) {
 // produce writes one record to each partition. Without a key, each gets a unique one.
 func (d *drill) produce(partitions []Partition, key, padding string) (writable []Partition) {
 	d.settle()
-	records := make(map[Partition]segment.Record, len(partitions))
+	records := d.newRecords(partitions, key, padding)
+	return d.acknowledge(records, d.cluster.ProduceAll(records))
+}
+
+func (d *drill) newRecord(key, padding string) segment.Record {
+	d.written++
+	id := strconv.Itoa(d.written)
+	return segment.Record{Key: cmp.Or(key, id), Value: id + padding}
+}
+
+func (d *drill) newRecords(partitions []Partition, key, padding string) map[Partition]segment.Record {
+	return lo.SliceToMap(partitions, func(p Partition) (Partition, segment.Record) { return p, d.newRecord(key, padding) })
+}
+
+// acknowledge notes the records of some partitions, which it returns.
+func (d *drill) acknowledge(records map[Partition]segment.Record, partitions []Partition) []Partition {
 	for _, p := range partitions {
-		d.written++
-		id := strconv.Itoa(d.written)
-		records[p] = segment.Record{Key: cmp.Or(key, id), Value: id + padding}
-	}
-	writable = d.cluster.ProduceAll(records)
-	for _, p := range writable {
 		d.ends[p]++
 		d.acknowledged[p] = append(d.acknowledged[p], records[p].Value)
 		d.survivors[p] = append(d.survivors[p], records[p].Value)
 	}
-	return writable
+	return partitions
 }
 
 func comparePartitions(a, b Partition) int {

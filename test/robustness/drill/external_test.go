@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
@@ -29,10 +28,10 @@ func TestExternalBinary(t *testing.T) {
 	eachSeed(t, *realCount, func(seed uint64) drill.Result {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		c := fakekafka.New(drill.Layout(seed))
-		bootstrap, err := c.Listen(ctx)
+		model := drill.NewModel(seed)
+		bootstrap, err := model.Listen(ctx)
 		require.NoError(t, err)
-		return drill.Run(ctx, seed, drill.Model{Cluster: c}, func(ctx context.Context, args []string) drill.Output {
+		return drill.Run(ctx, seed, model, func(ctx context.Context, args []string) drill.Output {
 			var stdout, stderr strings.Builder
 			cmd := exec.CommandContext(ctx, binary, withBootstrap(args, bootstrap)...)
 			cmd.Stdin = strings.NewReader(answers)

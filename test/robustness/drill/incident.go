@@ -8,7 +8,10 @@ import (
 )
 
 // pauser is a cluster whose fetchers can be stopped from outside, which those of real brokers cannot.
-type pauser interface{ Pause(brokers ...int32) }
+type pauser interface {
+	Pause(brokers ...int32)
+	Resume(brokers ...int32)
+}
 
 // unflushed is the number of records per partition that a power loss can destroy.
 const unflushed = 4
@@ -18,6 +21,12 @@ func (d *drill) causeIncident() error {
 	// Every second drill with many partitions must have them diverge.
 	largePowerLoss := d.seed%(2*largeEvery) == firstLarge
 	switch n := d.random.IntN(20); {
+	case d.layout.hasSites():
+		d.loseSite()
+		return nil
+	case len(d.layout.Linked) > 0 && d.random.IntN(3) == 0:
+		d.isolateBroker()
+		return nil
 	case n < 6 || largePowerLoss:
 		d.losePower()
 		if len(d.down) == 0 && d.vary(8, "incident", "second power loss") {
@@ -51,8 +60,11 @@ func (d *drill) causeIncident() error {
 func (d *drill) losePower() {
 	d.note("incident", "power loss")
 	flushed := maps.Clone(d.ends)
+	loseWork := d.workUnflushed()
 	d.write(d.active, unflushed)
+	d.consume()
 	d.kill(d.shuffled(fullBrokers)...)
+	loseWork()
 	lost := 2 + d.random.IntN(unflushed-1)
 	uneven := len(d.active) < largePartitions && d.vary(3, "incident", "uneven tails")
 	for _, p := range d.active {
@@ -74,6 +86,36 @@ func (d *drill) losePower() {
 	d.refill(max(lost, 2))
 }
 
+// workUnflushed commits a transaction, and returns a function that makes the full replicas lose that, or only its
+// markers, and the groups' latest commits, each on some topics. It aborts none: without its marker, the next commit
+// would publish an aborted transaction before any operator could act.
+func (d *drill) workUnflushed() (lose func()) {
+	if d.payments == nil {
+		return func() {}
+	}
+	if d.random.IntN(2) == 0 {
+		d.send(d.payments)
+	}
+	topics := d.someApplicationTopics()
+	d.cluster.Settle()
+	flushed := map[Partition]int64{}
+	for _, p := range slices.Concat(d.ledger, d.internal) {
+		if slices.Contains(topics, p.Topic) {
+			flushed[p] = d.cluster.LogEnd(p.Topic, p.Index, fullBrokers[0])
+		}
+	}
+	d.commit(d.payments)
+	d.work()
+	return func() {
+		d.logf("# the full replicas fall back to %v", flushed)
+		for p, end := range flushed {
+			for _, id := range fullBrokers {
+				d.cluster.Truncate(p.Topic, p.Index, id, end)
+			}
+		}
+	}
+}
+
 // refill lets producers write on, so that the leaders' logs end before, at or after their former ends.
 func (d *drill) refill(lost int) {
 	type refill struct {
@@ -88,6 +130,10 @@ func (d *drill) refill(lost int) {
 	)
 	d.note("incident", chosen.name)
 	d.write(d.active, chosen.records)
+	if d.payments != nil && d.vary(2, "incident", "the applications carry on") {
+		d.restartConsumers()
+		d.work()
+	}
 }
 
 func (d *drill) replaceDisks() {
@@ -119,6 +165,7 @@ func (d *drill) loseInSyncReplicas() {
 		absent = d.observers
 	}
 	d.write(d.active, 2)
+	d.work()
 	lost := d.shuffled(d.running(fullBrokers))
 	d.kill(slices.Concat(lost, d.running(absent))...)
 	if len(absent) == 2 {
@@ -141,6 +188,7 @@ func (d *drill) loseInSyncReplicas() {
 // stallObserver keeps an observer from replicating while its broker looks healthy.
 func (d *drill) stallObserver() error {
 	id := pick(d, d.observers...)
+	d.stalled = id
 	fetchers, canPause := d.cluster.(pauser)
 	switch n := d.random.IntN(3); {
 	case n == 0 && canPause:
@@ -160,6 +208,19 @@ func (d *drill) stallObserver() error {
 		d.loseRacks()
 	}
 	return nil
+}
+
+// unstallIfLeading ends the stall of an observer that has been elected, after which status could not notice it.
+func (d *drill) unstallIfLeading() {
+	leads := func(p Partition) bool { return d.cluster.Partition(p.Topic, p.Index).Leader == d.stalled }
+	if d.stalled == 0 || !slices.ContainsFunc(d.active, leads) {
+		return
+	}
+	if fetchers, canPause := d.cluster.(pauser); canPause {
+		fetchers.Resume(d.stalled)
+	}
+	d.cluster.SetBrokerConfig(d.stalled, throttledRate, ampleRate)
+	d.stalled = 0
 }
 
 // throttleObserver also builds up a backlog, without which a follower is exempt from its throttle.
@@ -191,7 +252,7 @@ func (d *drill) loseOnlyFullReplica() error {
 	id := pick(d, fullBrokers...)
 	single := d.createTopic("single", 1, []int32{id}, nil)
 	topic := single[0].Topic
-	d.cluster.SetTopicConfig(topic, "min.insync.replicas", "1")
+	d.lowerMinISR(topic)
 	d.throttle(topic, "0:4", ampleRate, id, 4)
 	if err := d.cluster.Reassign(topic, 0, id, 4); err != nil {
 		return err

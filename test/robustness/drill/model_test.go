@@ -17,7 +17,6 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
 )
@@ -32,8 +31,9 @@ func TestModel(t *testing.T) {
 	tier.Full(t)
 	eachSeed(t, *count, func(seed uint64) (result drill.Result) {
 		synctest.Test(t, func(t *testing.T) {
-			c := fakekafka.New(drill.Layout(seed))
-			result = drill.Run(t.Context(), seed, drill.Model{Cluster: c, Delay: 10 * time.Second}, inProcess(c, ""))
+			model := drill.NewModel(seed)
+			model.Delay = 10 * time.Second
+			result = drill.Run(t.Context(), seed, model, inProcess(model, ""))
 		})
 		return result
 	})

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -11,6 +12,8 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/failover"
+	"observer-patch/test/fakekafka"
 )
 
 // An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times.
@@ -25,6 +28,13 @@ const stepTimeout = 5 * time.Minute
 // operate follows the advice of status until it exits with 0.
 func (d *drill) operate(ctx context.Context) error {
 	traffic := d.vary(2, "operator", "producers keep writing")
+	d.impatient = d.random.IntN(4) == 0
+	d.failsBack = d.seed%3 == 0
+	if d.cut&CutControllers != 0 && d.random.IntN(4) == 0 && d.isSimulated() {
+		if err := d.askOldSite(ctx); err != nil {
+			return err
+		}
+	}
 	for range maxRounds {
 		d.traffic = traffic
 		d.listing = nil
@@ -33,17 +43,21 @@ func (d *drill) operate(ctx context.Context) error {
 			return err
 		}
 		if code == exit.Done {
-			return d.checkHealthy(report)
+			return d.checkHealthy(&report.Report)
 		}
 		if report == nil { // no broker is reachable
 			d.reconsider(nil)
-			d.start(d.down...)
+			d.start(d.inReach(d.down)...)
 			continue
 		}
-		if err := d.checkAvailability(report); err != nil {
+		if err := d.checkAvailability(&report.Report); err != nil {
 			return err
 		}
+		cut := d.cut
 		d.reconsider(report.Advice)
+		if cut != d.cut {
+			continue // the advice is outdated
+		}
 		if err := d.follow(ctx, report.Advice, 0); err != nil {
 			return err
 		}
@@ -51,31 +65,41 @@ func (d *drill) operate(ctx context.Context) error {
 	return fmt.Errorf("%w: the cluster is not healthy after %d rounds", ErrBadAdvice, maxRounds)
 }
 
-// reconsider brings the stranded brokers back in reach once status has nothing new that can be done without them.
-func (d *drill) reconsider(alternatives []advice.Procedure) {
+// askOldSite begins on the wrong side of the link, where the brokers believe that all is well.
+func (d *drill) askOldSite(ctx context.Context) error {
+	d.note("operator", "begins behind the link")
+	defer d.cluster.(Model).moveBehindLink(d.cut)()
+	if _, code, err := d.status(ctx); err != nil || code == exit.Done {
+		return cmp.Or(err, fmt.Errorf("%w: behind the link", ErrFalselyGreen))
+	}
+	d.command(ctx, "failover", "--to", d.layout.rackOf(d.observers[0]), "--yes")
+	return d.violation
+}
+
+// reconsider brings the stranded nodes back in reach once status has nothing new that can be done without them.
+func (d *drill) reconsider(alternatives []procedure) {
 	stuck := !slices.ContainsFunc(alternatives, d.applicable) || reflect.DeepEqual(alternatives, d.followed)
 	if stuck && len(d.stranded) > 0 {
-		d.logf("# back in reach: %v", d.stranded)
-		d.stranded = nil
+		d.bringBack()
 	}
 	d.followed = alternatives
 }
 
-// follow performs one of the alternatives, and then the advice of elect if that was its last step.
-func (d *drill) follow(ctx context.Context, alternatives []advice.Procedure, depth int) error {
-	alternatives = lo.Filter(alternatives, func(p advice.Procedure, _ int) bool { return d.applicable(p) })
+// follow performs one of the alternatives, and then the advice of a recovery if that was its last step.
+func (d *drill) follow(ctx context.Context, alternatives []procedure, depth int) error {
+	alternatives = lo.Filter(alternatives, func(p procedure, _ int) bool { return d.applicable(p) })
 	if len(alternatives) == 0 {
 		return nil
 	}
 	if depth > maxDepth {
 		return fmt.Errorf("%w: the commands refer to each other endlessly", ErrBadAdvice)
 	}
-	procedure := pick(d, alternatives...)
+	chosen := pick(d, alternatives...)
 	var last *outcome
-	for _, s := range procedure.Steps {
-		// The steps of elect build on each other; those of status do not.
-		if procedure.Goal != advice.Repair && d.startsStranded(s) {
-			d.start(d.inReach(d.nodesOf(s))...)
+	for _, s := range chosen.Steps {
+		// The steps of a recovery build on each other; those of a repair do not.
+		if chosen.Goal != advice.Repair && d.startsStranded(s.Step) {
+			d.start(d.inReach(d.nodesOf(s.Step))...)
 			return d.checkRecords()
 		}
 		if !d.possible(s) {
@@ -98,17 +122,26 @@ func (d *drill) follow(ctx context.Context, alternatives []advice.Procedure, dep
 	return d.follow(ctx, last.Advice, depth+1)
 }
 
-func (d *drill) applicable(p advice.Procedure) bool { return slices.ContainsFunc(p.Steps, d.possible) }
+func (d *drill) applicable(p procedure) bool { return slices.ContainsFunc(p.Steps, d.possible) }
 
 // possible reports whether a step can be done, and its condition holds.
-func (d *drill) possible(s advice.Step) bool {
+func (d *drill) possible(s step) bool {
 	switch {
 	case s.Forecast.Condition == advice.IfDisksLost && len(d.inReach(s.Forecast.LostDisks)) > 0:
 		return false
-	case startsNodes(s):
-		return len(d.inReach(d.nodesOf(s))) > 0
+	case startsNodes(s.Step), s.Kind == advice.RestartBrokers:
+		return len(d.inReach(d.nodesOf(s.Step))) > 0
+	case s.Kind == advice.WriteOff:
+		return d.impatient
+	case s.Kind == advice.AddReplicas:
+		return false // the operator waits for the lost brokers instead
+	case s.Forecast.Effect == advice.FailsBack:
+		return d.failsBack
+	case s.Kind == advice.RecoverQuorum, s.Kind == advice.HelpControllers:
+		_, found := d.survivingController()
+		return found && s.Kind == advice.RecoverQuorum
 	}
-	return s.Kind != advice.RecoverQuorum // controllers never lose their disks
+	return true
 }
 
 func (d *drill) inReach(ids []int32) []int32 { return lo.Without(ids, d.stranded...) }
@@ -131,21 +164,45 @@ func (d *drill) nodesOf(s advice.Step) []int32 {
 	return lo.Without(d.layout.Controllers, d.running(d.layout.Controllers)...)
 }
 
-func (d *drill) performAndCheck(ctx context.Context, s advice.Step) (outcome, error) {
+func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 	if s.Forecast.Condition == advice.AfterStoppingProducers {
 		d.traffic = false
+		d.restartProducer()
 	}
 	if d.traffic {
 		d.write(d.active, 1)
+		d.work()
 	}
-	verify := d.expect(s)
+	verify := d.expect(s.Step)
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	o, err := d.perform(ctx, s)
+	if s.runs("elect", "failover") && !slices.Contains(s.Args, fencedFlag) {
+		if o.code == exit.Refused && !o.nothingElectable() {
+			d.note("step", fmt.Sprintf("%s needs %s", s.Kind, fencedFlag))
+			s.Args = append(slices.Clone(s.Args), fencedFlag)
+			o, err = d.perform(ctx, s)
+		} else if o.code == exit.Done && d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
+			d.fire(CheckLease)
+		}
+	}
+	timedOut := ctx.Err() != nil
+	d.settle()
+	d.writeBehindLink()
+	if slices.ContainsFunc(o.Replays, func(r failover.Replay) bool { return r.Blocked > 0 }) {
+		d.note("operator", "waits for a transaction")
+		d.commit(d.payments)
+		time.Sleep(d.timeout)
+	}
+	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
+		d.note("operator", "replaces a transactional ID")
+		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
+	}
+	d.unstallIfLeading()
 	switch {
-	case err != nil:
-		return outcome{}, err
-	case ctx.Err() != nil:
+	case err != nil || d.violation != nil:
+		return outcome{}, cmp.Or(err, d.violation)
+	case timedOut:
 		return outcome{}, fmt.Errorf("%w: it does not finish within %s", ErrBadAdvice, stepTimeout)
 	case o.code == exit.Usage:
 		return outcome{}, fmt.Errorf("%w: the command line is invalid", ErrBadAdvice)

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -16,8 +16,8 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
 )
 
@@ -25,19 +25,23 @@ var realCount = flag.Uint64("real-drills", 3, "number of consecutive seeds on re
 
 // properties shorten every wait that a drill depends on.
 var properties = map[string]string{
-	"broker.session.timeout.ms":                     "2000",
-	"broker.heartbeat.interval.ms":                  "200",
-	"replica.fetch.backoff.ms":                      "50",
-	"replica.fetch.wait.max.ms":                     "50",
-	"replica.high.watermark.checkpoint.interval.ms": "50",
-	"log.flush.offset.checkpoint.interval.ms":       "500",
-	"log.initial.task.delay.ms":                     "100",
-	"log.retention.check.interval.ms":               "300",
-	"log.segment.delete.delay.ms":                   "1000",
-	"log.cleaner.backoff.ms":                        "200",
-	"log.cleaner.min.cleanable.ratio":               "1", // only on request
-	"log.index.size.max.bytes":                      "4096",
-	"metadata.log.max.snapshot.interval.ms":         "20000",
+	"broker.session.timeout.ms":                                   "2000",
+	"broker.heartbeat.interval.ms":                                "200",
+	"replica.fetch.backoff.ms":                                    "50",
+	"replica.fetch.wait.max.ms":                                   "50",
+	"replica.high.watermark.checkpoint.interval.ms":               "50",
+	"log.flush.offset.checkpoint.interval.ms":                     "500",
+	"log.initial.task.delay.ms":                                   "100",
+	"log.retention.check.interval.ms":                             "300",
+	"log.segment.delete.delay.ms":                                 "1000",
+	"log.cleaner.backoff.ms":                                      "200",
+	"log.cleaner.min.cleanable.ratio":                             "1", // only on request
+	"log.index.size.max.bytes":                                    "4096",
+	"metadata.log.max.snapshot.interval.ms":                       "20000",
+	"offsets.topic.num.partitions":                                fmt.Sprint(drill.CoordinatorPartitions),
+	"transaction.state.log.num.partitions":                        fmt.Sprint(drill.CoordinatorPartitions),
+	"transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
+	"offsets.commit.timeout.ms":                                   "1000",
 	// A throttled follower gets one small fetch, and no second one during the drill.
 	"replica.fetch.max.bytes":      "4096",
 	"replication.quota.window.num": "600",
@@ -59,15 +63,18 @@ func TestRealBrokers(t *testing.T) {
 	}
 	defer discard(false)
 	for seed := *firstSeed; seed < *firstSeed+*realCount; seed++ {
-		layout := drill.Layout(seed)
+		layout := drill.NewLayout(seed)
 		began := time.Now()
-		if shared != nil && (!slices.Equal(shared.voters, layout.Controllers) ||
-			shared.cluster.Spec.LogDirs != layout.LogDirs) {
+		// Coordinators do not expect their topics to be deleted, so a drill with applications needs its own cluster.
+		if shared != nil && (layout.Applications || !reflect.DeepEqual(shared.layout, layout)) {
 			discard(false)
 		}
 		var result drill.Result
 		verdict := "ok"
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if len(layout.Linked) > 0 {
+				tier.Requires(t, localkafka.CanLink())
+			}
 			if shared == nil {
 				shared = startCluster(t, launcher, layout)
 			}
@@ -78,7 +85,9 @@ func TestRealBrokers(t *testing.T) {
 			if t.Failed() {
 				t.Fatal("logs and data are in", shared.cluster.Dir)
 			}
-			shared.reset()
+			if !layout.Applications {
+				shared.reset()
+			}
 		}) {
 			verdict = "FAILED"
 			discard(true)
@@ -91,12 +100,17 @@ func TestRealBrokers(t *testing.T) {
 }
 
 // startCluster uses the launcher directly, because the cluster outlives the subtest that starts it.
-func startCluster(t *testing.T, launcher framework.Launcher, layout fakekafka.Spec) *realCluster {
+func startCluster(t *testing.T, launcher framework.Launcher, layout drill.Layout) *realCluster {
 	spec := localkafka.Spec{
 		Mode:       release.KRaft,
 		Brokers:    len(layout.Racks),
 		LogDirs:    layout.LogDirs,
 		Properties: properties,
+		Linked:     layout.Linked,
+		Racks:      map[int32]string{},
+	}
+	for i, rack := range layout.Racks {
+		spec.Racks[int32(i+1)] = rack
 	}
 	if layout.Controllers[0] == localkafka.FirstController {
 		spec.Controllers = len(layout.Controllers)
@@ -107,7 +121,7 @@ func startCluster(t *testing.T, launcher framework.Launcher, layout fakekafka.Sp
 	require.NoError(t, err)
 	c, err := launcher.Launch(t.Context(), spec, dir, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	return &realCluster{cluster: c, voters: layout.Controllers}
+	return &realCluster{cluster: c, layout: layout, voters: layout.Controllers}
 }
 
 // reset removes what a successful drill leaves behind.
@@ -129,6 +143,9 @@ func (r *realCluster) reset() {
 		if failed, _ := filepath.Glob(filepath.Join(n.Dir, "*"+failedSuffix)); len(failed) > 0 || !n.Running() {
 			require.NoError(r.t, n.Kill()) // it had no affected replica, so status had no reason to mention it
 			r.Start(id)
+		}
+		for _, file := range r.glob(id, "*"+savedSuffix) {
+			require.NoError(r.t, os.Remove(file))
 		}
 		for key := range r.describe(id, brokerResource(id)) {
 			r.configure(brokerResource(id), key, nil)

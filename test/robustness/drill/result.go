@@ -11,10 +11,15 @@ import (
 
 // The ways in which a drill fails. [Result.Err] wraps one of them, unless the incident could not be set up.
 var (
-	ErrRecordsLost   = errors.New("acknowledged records were lost")
-	ErrWrongForecast = errors.New("a forecast did not come true")
-	ErrFalselyGreen  = errors.New("status exits with 0, but observers do not replicate")
-	ErrBadAdvice     = errors.New("bad advice")
+	ErrRecordsLost    = errors.New("acknowledged records were lost")
+	ErrWrongForecast  = errors.New("a forecast did not come true")
+	ErrFalselyGreen   = errors.New("status exits with 0, but the cluster is not healthy")
+	ErrUnreadable     = errors.New("status exits with 0, but acknowledged records that have survived are not readable")
+	ErrTwoLeaders     = errors.New("two leaders")
+	ErrSkipped        = errors.New("a group has skipped records")
+	ErrBlocked        = errors.New("read_committed consumers stay blocked")
+	ErrAbortedVisible = errors.New("a record of an aborted transaction is visible")
+	ErrBadAdvice      = errors.New("bad advice")
 )
 
 // Event is something that a drill exercised. Kind is "cluster", "incident", "operator", "step" or "check".

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +23,8 @@ const quietPeriod = 500 * time.Millisecond
 // hasQuorum reports whether a majority of the voters runs, not counting the given nodes.
 func (r *realCluster) hasQuorum(except ...int32) bool {
 	running := slices.DeleteFunc(slices.Clone(r.voters), func(id int32) bool {
-		return !r.cluster.Node(id).Running() || slices.Contains(except, id)
+		cutOff := r.cut&drill.CutControllers != 0 && slices.Contains(r.layout.Linked, id)
+		return !r.cluster.Node(id).Running() || cutOff || slices.Contains(except, id)
 	})
 	return 2*len(running) > len(r.voters)
 }
@@ -34,10 +36,10 @@ type state struct {
 }
 
 func (r *realCluster) Settle() {
-	if !r.hasQuorum() || len(r.cluster.LiveBrokers()) == 0 {
+	if !r.hasQuorum() || len(r.live()) == 0 {
 		return // the metadata is frozen
 	}
-	require.NoError(r.t, r.cluster.AwaitBrokers(r.t.Context(), r.cluster.LiveBrokers()...))
+	require.NoError(r.t, r.cluster.AwaitBrokers(r.t.Context(), r.live()...))
 	var last state
 	var since time.Time
 	r.await("the cluster is at rest", func(ctx context.Context) error {
@@ -53,6 +55,7 @@ func (r *realCluster) Settle() {
 		return nil
 	})
 	r.partitions = last.partitions
+	r.ends = last.ends
 }
 
 // replicated reports whether all live replicas are level with their leaders, and ISRs have their usual size.
@@ -69,7 +72,11 @@ func (s state) replicated() bool {
 
 func (r *realCluster) readState(ctx context.Context) (state, error) {
 	s := state{ends: map[drill.Partition]map[int32]int64{}}
-	live := r.cluster.LiveBrokers()
+	live := r.live()
+	unfenced := len(live)
+	if r.cut == drill.CutInbound {
+		unfenced = lo.CountBy(r.cluster.BrokerIDs(), func(id int32) bool { return r.cluster.Node(id).Running() })
+	}
 	for _, broker := range live {
 		resp, err := r.cluster.RequestBroker(ctx, broker, kmsg.NewPtrMetadataRequest())
 		if err != nil {
@@ -87,7 +94,7 @@ func (r *realCluster) readState(ctx context.Context) (state, error) {
 				}
 			}
 		}
-		if len(metadata.Brokers) != len(live) || s.partitions != nil && !reflect.DeepEqual(partitions, s.partitions) {
+		if len(metadata.Brokers) != unfenced || s.partitions != nil && !reflect.DeepEqual(partitions, s.partitions) {
 			return state{}, fmt.Errorf("broker %d has other metadata", broker)
 		}
 		s.partitions = partitions

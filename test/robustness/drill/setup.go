@@ -2,10 +2,13 @@ package drill
 
 import (
 	"fmt"
-	"slices"
+	"strings"
+
+	"github.com/samber/lo"
 )
 
-// Brokers 1 to 3 hold the full replicas, and 4 is an observer. Broker 5 is a second observer or a spare.
+// Brokers 1 to 3 hold the full replicas, at two sites sometimes only 1 and 2, and 4 is an observer. Broker 5 is a
+// second observer or a spare.
 var (
 	brokers     = []int32{1, 2, 3, 4, 5}
 	fullBrokers = brokers[:3:3]
@@ -15,19 +18,22 @@ const (
 	throttledReplicas = "follower.replication.throttled.replicas"
 	throttledRate     = "follower.replication.throttled.rate"
 	maxLagKey         = "observer.max.lag.ms"
+	minISRKey         = "min.insync.replicas"
+	promotionKey      = "observer.promotion"
 	ampleRate         = "10000000" // bytes per second
 )
 
-// One seed in largeEvery, starting with firstLarge, has a topic with largePartitions.
+// Two seeds in largeEvery, starting with firstLarge and firstLargeSites, have a topic with largePartitions.
 const (
 	largeEvery      = 5000
 	firstLarge      = 50
+	firstLargeSites = 520
 	largePartitions = 1200
 )
 
 // setUp creates a healthy cluster with some history.
 func (d *drill) setUp() {
-	if slices.Contains(brokers, d.layout.Controllers[0]) {
+	if d.layout.hasCombinedNodes() {
 		d.note("cluster", "combined controllers")
 	} else {
 		d.note("cluster", "dedicated controllers")
@@ -37,9 +43,13 @@ func (d *drill) setUp() {
 	}
 	d.configureObservers()
 	d.createTopics()
+	if d.layout.Applications {
+		d.startApplications()
+	}
 	d.write(d.active, 2)
+	d.work()
 	if d.vary(5, "cluster", "earlier leader change") {
-		id := pick(d, fullBrokers...)
+		id := pick(d, d.full...)
 		d.stop(id)
 		d.start(id)
 	}
@@ -51,12 +61,18 @@ func (d *drill) setUp() {
 func (d *drill) configureObservers() {
 	d.observers = []int32{4}
 	ids := "4"
-	racks := "zone-4"
-	if d.vary(3, "cluster", "two observers") {
+	twoObservers := d.random.IntN(3) == 0
+	if d.layout.hasSites() {
+		d.note("cluster", "two sites")
+		twoObservers = !twoObservers
+		d.full = fullBrokers[:pick(d, 2, 3)]
+	}
+	if twoObservers {
+		d.note("cluster", "two observers")
 		d.observers = []int32{4, 5}
 		ids = "4,5"
-		racks = "zone-4,zone-5"
 	}
+	racks := strings.Join(lo.Uniq(lo.Map(d.observers, func(id int32, _ int) string { return d.layout.rackOf(id) })), ",")
 	if d.vary(4, "cluster", "observers listed by rack") {
 		d.cluster.SetDefault("observer.racks", racks)
 	} else {
@@ -64,10 +80,13 @@ func (d *drill) configureObservers() {
 	}
 	if policy := pick(d, "", "", "", "under-min-isr", "under-replicated"); policy != "" {
 		d.note("cluster", "promotion "+policy)
-		d.cluster.SetDefault("observer.promotion", policy)
+		d.cluster.SetDefault(promotionKey, policy)
+	}
+	if len(d.layout.Linked) > 0 && d.vary(2, "cluster", "lease") {
+		d.cluster.SetDefault("observer.lease.ms", pick(d, "3000", lo.Ternary(d.hasSimulatedClock(), "60000", "3000")))
 	}
 	// On real brokers these take effect after a time that Settle does not wait for.
-	if _, simulated := d.cluster.(Model); !simulated {
+	if !d.isSimulated() {
 		return
 	}
 	if d.seed%5 == 3 {
@@ -77,30 +96,30 @@ func (d *drill) configureObservers() {
 	}
 	if d.seed%11 == 7 {
 		d.note("cluster", "maintenance")
-		d.cluster.SetDefault("observer.promotion", "always")
+		d.cluster.SetDefault(promotionKey, "always")
 	}
 }
 
 func (d *drill) createTopics() {
 	count := 1 + d.random.IntN(3)
-	if d.seed%largeEvery == firstLarge {
+	if d.seed%largeEvery == firstLarge || d.seed%largeEvery == firstLargeSites {
 		d.note("cluster", "more than 1,000 partitions")
 		count = largePartitions
 	}
-	d.active = d.createTopic("orders", count, fullBrokers, d.observers)
+	d.active = d.createTopic("orders", count, d.full, d.observers)
 	if d.vary(4, "cluster", "min.insync.replicas=1") {
-		logs := d.createTopic("logs", 1, fullBrokers, d.observers)
-		d.cluster.SetTopicConfig(logs[0].Topic, "min.insync.replicas", "1")
+		logs := d.createTopic("logs", 1, d.full, d.observers)
+		d.lowerMinISR(logs[0].Topic)
 		d.active = append(d.active, logs...)
 	}
 	if d.vary(8, "cluster", "unprotected topic") {
-		d.active = append(d.active, d.createTopic("unprotected", 1, fullBrokers, nil)...)
+		d.active = append(d.active, d.createTopic("unprotected", 1, d.full, nil)...)
 	}
 	if d.vary(5, "cluster", "empty topic") {
-		d.createTopic("empty", 1, fullBrokers, d.observers)
+		d.createTopic("empty", 1, d.full, d.observers)
 	}
 	if d.vary(5, "cluster", "expired topic") {
-		expired := d.createTopic("expired", 1, fullBrokers, d.observers)
+		expired := d.createTopic("expired", 1, d.full, d.observers)
 		d.write(expired, 2)
 		d.settle()
 		d.cluster.Expire(expired[0].Topic)
@@ -113,7 +132,7 @@ func (d *drill) createTopics() {
 
 // createCompactedTopic leaves a log with a gap. Later records have unique keys, so that none of them may disappear.
 func (d *drill) createCompactedTopic() {
-	compacted := d.createTopic("compacted", 1, fullBrokers, d.observers)
+	compacted := d.createTopic("compacted", 1, d.full, d.observers)
 	p := compacted[0]
 	d.cluster.SetTopicConfig(p.Topic, "cleanup.policy", "compact")
 	d.cluster.SetTopicConfig(p.Topic, "segment.ms", "1")
@@ -127,15 +146,24 @@ func (d *drill) createCompactedTopic() {
 	d.active = append(d.active, p)
 }
 
-func (d *drill) createTopic(prefix string, count int, full, observers []int32) (created []Partition) {
-	name := fmt.Sprintf("%s.%d", prefix, d.seed)
+func (d *drill) lowerMinISR(topic string) {
+	d.minISR[topic] = "1"
+	d.cluster.SetTopicConfig(topic, minISRKey, "1")
+}
+
+func (d *drill) createTopic(prefix string, count int, full, observers []int32) []Partition {
+	created := d.createAssigned(fmt.Sprintf("%s.%d", prefix, d.seed), count, full, observers)
+	d.partitions = append(d.partitions, created...)
+	return created
+}
+
+func (d *drill) createAssigned(name string, count int, full, observers []int32) (created []Partition) {
 	assignments := make([][]int32, count)
 	for i := range assignments {
 		assignments[i] = append(d.shuffled(full), observers...)
 		created = append(created, Partition{Topic: name, Index: int32(i)})
 	}
 	d.cluster.CreateAssigned(name, assignments...)
-	d.partitions = append(d.partitions, created...)
 	return created
 }
 

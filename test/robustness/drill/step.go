@@ -1,17 +1,21 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/segment"
 )
 
-func (d *drill) perform(ctx context.Context, s advice.Step) (outcome, error) {
+func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	switch s.Kind {
 	case advice.StartBrokers, advice.StartControllers:
 		if d.damaged && s.Forecast.Condition == advice.AfterCopyingLogs {
@@ -19,7 +23,7 @@ func (d *drill) perform(ctx context.Context, s advice.Step) (outcome, error) {
 				return outcome{}, err
 			}
 		}
-		d.start(d.shuffled(d.inReach(d.nodesOf(s)))...)
+		d.start(d.shuffled(d.inReach(d.nodesOf(s.Step)))...)
 	case advice.StopBrokers, advice.RestartBrokers:
 		d.stop(d.shuffled(s.Targets.Brokers)...)
 		if !d.hasQuorum() {
@@ -31,11 +35,15 @@ func (d *drill) perform(ctx context.Context, s advice.Step) (outcome, error) {
 	case advice.LiftThrottle:
 		d.liftThrottles(s.Targets.Topics)
 	case advice.ChooseObserver:
+		s.Kind = advice.Protect
 		s.Targets.Brokers = []int32{4}
-		return d.performCommand(ctx, advice.Step{Kind: advice.Protect, Targets: s.Targets})
+		s.Args = s.Step.Args(advice.Connection{})
+		return d.performCommand(ctx, s)
+	case advice.RecoverQuorum:
+		d.recoverQuorum()
 	case advice.CheckServerLog:
 	default:
-		if s.Args(advice.Connection{}) == nil {
+		if s.Args == nil {
 			return outcome{}, fmt.Errorf("%w: the operator does not understand it", ErrBadAdvice)
 		}
 		return d.performCommand(ctx, s)
@@ -67,25 +75,57 @@ func (d *drill) copyFullReplicas() error {
 	return os.WriteFile(fmt.Sprintf("copy-%d.log", len(d.events)), segment.Encode(time.Now(), records...), 0o600)
 }
 
-// performCommand sometimes narrows an election to one partition, and sometimes interrupts the first attempt.
-func (d *drill) performCommand(ctx context.Context, s advice.Step) (outcome, error) {
+// performCommand does what a command presumes, and sometimes narrows an election to one partition.
+func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	d.note("step", string(s.Kind))
-	if runsElect(s) && d.vary(5, "operator", "one partition first") {
-		s.Targets.Partitions = d.narrow(s.Targets.Partitions)
+	if s.runs("elect") && d.vary(5, "operator", "one partition first") {
+		s.Args = append(lo.Without(s.Args, s.Targets.Partitions...), d.narrow(s.Targets.Partitions)...)
 		d.followed = nil
 	}
-	if d.random.IntN(4) == 0 {
-		d.settle()
-		attempt, cancel := context.WithCancel(ctx)
-		defer cancel()
-		point := d.random.IntN(1 + d.random.IntN(10)) // early points are more likely, because most commands are short
-		disarm := d.cluster.Interrupt(point, cancel)
-		o, err := d.runStep(attempt, s)
-		disarm()
-		if attempt.Err() == nil {
-			return o, err
+	if slices.Contains(s.Args, fencedFlag) {
+		d.fence()
+	}
+	switch s.Kind {
+	case advice.Switchover:
+		d.failedOver = false
+	case advice.WriteOff:
+		d.writeOff()
+	case advice.Salvage:
+		if hosts := d.inReach(s.Targets.Brokers); len(hosts) > 0 {
+			host := pick(d, hosts...)
+			d.logf("# on the host of broker %d", host)
+			defer d.cluster.Visit(host)()
+		} else if d.listing == nil && d.vary(3, "operator", "a dry run of salvage") {
+			s.Args = append(slices.Clone(s.Args), "--dry-run") // it can offer to restore the offsets
+			d.followed = nil
 		}
-		d.note("operator", "interrupted and repeated")
+	}
+	return d.runInterrupted(ctx, s)
+}
+
+// runInterrupted sometimes kills the first attempt, and then repeats it from the same or from another directory.
+func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
+	if d.random.IntN(4) > 0 {
+		return d.runStep(ctx, s)
+	}
+	d.settle()
+	attempt, cancel := context.WithCancel(ctx)
+	defer cancel()
+	points := lo.Ternary(s.recovers(), 60, 10)
+	point := d.random.IntN(1 + d.random.IntN(points)) // early points are more likely, because most commands are short
+	disarm := d.cluster.Interrupt(point, cancel)
+	o, err := d.runStep(attempt, s)
+	disarm()
+	if attempt.Err() == nil {
+		return o, err
+	}
+	d.note("operator", "interrupted and repeated")
+	if s.recovers() && s.Targets.Path == "" && d.vary(2, "operator", "resumed from another directory") {
+		dir := filepath.Join(d.root, fmt.Sprint("elsewhere-", len(d.events)))
+		if err := cmp.Or(os.Mkdir(dir, 0o700), os.Chdir(dir)); err != nil {
+			return outcome{}, err
+		}
+		d.logf("# cd %s", dir)
 	}
 	return d.runStep(ctx, s)
 }

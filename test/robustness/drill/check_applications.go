@@ -1,0 +1,153 @@
+package drill
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/test/fakekafka"
+)
+
+// violate notes a failure that an application has seen. The operator stops at the end of the step.
+func (d *drill) violate(err error) { d.violation = cmp.Or(d.violation, err) }
+
+// writeBehindLink lets producers write to the brokers that have lost the controllers. None of them may acknowledge once
+// the partition has another leader.
+func (d *drill) writeBehindLink() {
+	if d.cut&CutControllers == 0 {
+		return
+	}
+	for _, id := range d.running(lo.Intersect(brokers, d.layout.Linked)) {
+		d.fire(CheckOneLeader)
+		records := d.newRecords(d.active[:min(len(d.active), 5)], "", "")
+		for _, p := range d.acknowledge(records, d.cluster.ProduceAllAt(id, records)) {
+			if leader := d.cluster.Partition(p.Topic, p.Index).Leader; leader >= 0 && !d.layout.isLinked(leader) {
+				d.violate(fmt.Errorf("%w: broker %d acknowledges a write to %s, which %d leads", ErrTwoLeaders, id, p, leader))
+			}
+		}
+	}
+}
+
+// readAll returns what a new read_committed consumer gets from a partition. It waits for transactions to time out.
+func (d *drill) readAll(p Partition) ([]string, error) {
+	records, blocked, err := d.cluster.ReadCommitted(p.Topic, p.Index)
+	for began := time.Now(); blocked && time.Since(began) < 2*d.timeout; {
+		time.Sleep(d.timeout / 8)
+		records, blocked, err = d.cluster.ReadCommitted(p.Topic, p.Index)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %s cannot be read: %w", ErrFalselyGreen, p, err)
+	case blocked:
+		return nil, fmt.Errorf("%w: on %s, after twice the transaction timeout", ErrBlocked, p)
+	}
+	values := lo.Map(records, func(r fakekafka.Consumed, _ int) string { return r.Value })
+	if value, found := lo.Find(values, func(value string) bool { return d.uncommitted[value] }); found {
+		return nil, fmt.Errorf("%w: %q in %s", ErrAbortedVisible, value, p)
+	}
+	return values, nil
+}
+
+// checkApplications requires that no transaction hangs, and that each group gets every record that is in the logs.
+func (d *drill) checkApplications() error {
+	if d.payments == nil {
+		return nil
+	}
+	d.fire(CheckTransactions)
+	d.fire(CheckGroups)
+	d.commit(d.payments)
+	readable := recordSets{}
+	for _, p := range d.consumed {
+		values, err := d.readAll(p)
+		if err != nil {
+			return err
+		}
+		readable[p] = values
+	}
+	d.consume()
+	for _, g := range d.groups {
+		for _, p := range d.consumed {
+			skipped := slices.DeleteFunc(slices.Clone(readable[p]), func(value string) bool { return g.seen[value] })
+			if len(skipped) > 0 {
+				return fmt.Errorf("%w: %s has missed %d of %s, such as %.20q", ErrSkipped, g.spec.Group, len(skipped), p, skipped[0])
+			}
+		}
+	}
+	return d.violation
+}
+
+// maxRestarts exceeds the number of epochs that a coordinator loses in any drill.
+const maxRestarts = 20
+
+// checkProducer requires that transactions can be committed again.
+func (d *drill) checkProducer() error {
+	if d.payments == nil {
+		return nil
+	}
+	before := d.payments.commits
+	for range maxRestarts {
+		d.work()
+		if d.payments.commits > before {
+			return d.violation
+		}
+	}
+	return fmt.Errorf("%w: %s cannot commit after %d restarts", ErrFalselyGreen, d.payments.id, maxRestarts)
+}
+
+// checkReadable requires that a consumer gets every survivor. Exports and saved files do not count.
+func (d *drill) checkReadable() error {
+	for _, p := range d.partitions {
+		values, err := d.readAll(p)
+		if err != nil {
+			return err
+		}
+		if absent := lo.Without(d.survivors[p], values...); len(absent) > 0 {
+			return fmt.Errorf("%w: %d of %s, such as %.20q", ErrUnreadable, len(absent), p, absent[0])
+		}
+	}
+	return nil
+}
+
+// checkFailover verifies a completed failover of all topics, long before the old site is back.
+func (d *drill) checkFailover() error {
+	d.fire(CheckFailover)
+	d.repaired = true
+	d.failedOver = d.layout.hasSites()
+	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
+		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, d.running(d.observers))
+	})
+	if failed := lo.Without(protected, d.write(protected, 1)...); len(failed) > 0 {
+		return fmt.Errorf("%w: after the failover, %s rejects writes", ErrWrongForecast, failed[0])
+	}
+	if d.random.IntN(2) == 0 {
+		return nil // the check ends all transactions, and those that stay open are a case of their own
+	}
+	return d.checkApplications()
+}
+
+// checkRestored requires that a recovery leaves nothing changed but the site that leads.
+func (d *drill) checkRestored() error {
+	for _, p := range slices.Concat(d.partitions, d.internal) {
+		if p.Index > 0 {
+			continue
+		}
+		if got := d.cluster.TopicConfigs(p.Topic)[minISRKey]; got != d.minISR[p.Topic] {
+			return fmt.Errorf("%w: %s of %s is %q instead of %q", ErrFalselyGreen, minISRKey, p.Topic, got, d.minISR[p.Topic])
+		}
+	}
+	if !d.failedOver {
+		return nil
+	}
+	d.fire(CheckLeadershipStays)
+	defaults := d.cluster.Defaults()
+	for _, p := range slices.Concat(d.consumed, d.internal) {
+		leader := d.cluster.Partition(p.Topic, p.Index).Leader
+		if d.layout.rackOf(leader) != west || d.listed(defaults, p.Topic, leader) {
+			return fmt.Errorf("%w: the leadership of %s returns to the old site without a switchover", ErrBadAdvice, p)
+		}
+	}
+	return nil
+}

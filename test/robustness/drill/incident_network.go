@@ -1,0 +1,149 @@
+package drill
+
+import (
+	"github.com/samber/lo"
+)
+
+// partitionKind is a way to cut the link.
+type partitionKind struct {
+	name string
+	cut  Cut
+}
+
+var partitionKinds = []partitionKind{
+	{name: "cut off from everything", cut: CutAll},
+	{name: "cut off from the controllers", cut: CutControllers},
+	{name: "cut off outbound only", cut: CutOutbound | CutControllers},
+	{name: "cut off inbound only", cut: CutInbound},
+}
+
+// loseSite takes the east away while its observers lag on some topics, in the middle of the applications' work.
+func (d *drill) loseSite() {
+	d.note("incident", "lost site")
+	if d.random.IntN(3) > 0 {
+		d.send(d.payments) // so that the observers have the records of a transaction, and may miss its marker
+	}
+	releases := d.holdObserversBack()
+	d.write(d.active, 3)
+	for range d.random.IntN(3) {
+		if d.vary(3, "incident", "an aborted transaction") {
+			d.abort(d.payments)
+		}
+		d.commit(d.payments)
+		d.send(d.payments)
+	}
+	if !d.vary(3, "incident", "an open transaction") {
+		d.commit(d.payments)
+	}
+	d.consume()
+	if d.vary(3, "incident", "the site is down") {
+		d.kill(d.shuffled(d.layout.Linked)...)
+		d.strand(d.layout.Linked...)
+	} else {
+		d.cutLink(partitionKinds[pick(d, 0, 0, 0, 1, 1, 2, 3)])
+	}
+	for _, release := range releases {
+		release()
+	}
+	d.unsettled = true
+	if d.payments.open != nil && d.vary(2, "incident", "an abandoned transaction") {
+		d.payments = d.newProducer("successor", applicationHost)
+	}
+	d.restartConsumers()
+	d.consume()
+}
+
+// holdObserversBack lets the observers lag, sometimes each on other topics.
+func (d *drill) holdObserversBack() (releases []func()) {
+	if d.random.IntN(4) == 0 {
+		return nil
+	}
+	d.note("incident", "lagging observers")
+	d.cluster.Settle()
+	topics := d.someApplicationTopics()
+	for _, id := range d.observers {
+		if d.random.IntN(4) == 0 {
+			topics = d.someApplicationTopics()
+		}
+		d.logf("# broker %d falls behind on %v", id, topics)
+		releases = append(releases, d.cluster.HoldBack(id, topics...))
+	}
+	return releases
+}
+
+// isolateBroker cuts one full replica off, which leads some partitions.
+func (d *drill) isolateBroker() {
+	d.note("incident", "one broker cut off")
+	kind := pick(d, partitionKinds...)
+	if d.layout.hasCombinedNodes() {
+		kind = partitionKinds[0] // the model cannot cut the two roles separately
+	}
+	d.cutLink(kind)
+	d.write(d.active, 2)
+	d.work()
+}
+
+// cutLink leaves the linked nodes running, with producers of their own.
+func (d *drill) cutLink(kind partitionKind) {
+	d.note("incident", kind.name)
+	d.settle()
+	d.logf("# %v: %s", d.layout.Linked, kind.name)
+	d.cut = kind.cut
+	d.cluster.SetCut(d.cut)
+	d.stranded = lo.Union(d.stranded, d.layout.Linked)
+	d.unsettled = true
+	d.writeBehindLink()
+	if d.isSimulated() && d.layout.hasSites() && d.random.IntN(2) == 0 {
+		local := d.newProducer(east, d.full[0])
+		d.unsettled = false // within the lease
+		d.send(local)
+		d.commit(local)
+		d.unsettled = true
+	}
+}
+
+// bringBack heals the link, and puts the stranded nodes within reach.
+func (d *drill) bringBack() {
+	d.logf("# back in reach: %v", d.stranded)
+	d.stranded = nil
+	if d.cut != CutNothing {
+		d.note("operator", "the link is healed")
+		d.cut = CutNothing
+		d.cluster.SetCut(d.cut)
+		d.unsettled = true
+	}
+}
+
+// fence cuts the power of the nodes behind a link that is cut, which is what --fenced asserts.
+func (d *drill) fence() {
+	if d.cut != CutNothing && len(d.running(d.layout.Linked)) > 0 {
+		d.note("operator", "stops the old site")
+		d.writeBehindLink()
+		d.kill(d.layout.Linked...)
+	}
+}
+
+// survivingController returns the controller on which a lost quorum can be recovered.
+func (d *drill) survivingController() (id int32, found bool) {
+	survivors := d.inReach(d.layout.Controllers)
+	if !d.layout.hasSites() || len(survivors) == 0 || 2*len(survivors) > len(d.layout.Controllers) {
+		return 0, false
+	}
+	return survivors[0], true
+}
+
+// recoverQuorum sometimes leaves the old site running, with its quorum, if no replica in the west can take over by
+// itself.
+func (d *drill) recoverQuorum() {
+	if d.random.IntN(2) == 0 || d.cluster.Defaults()[promotionKey] != "" {
+		d.fence()
+	}
+	id, _ := d.survivingController()
+	d.logf("# recover the quorum on %d", id)
+	d.cluster.RecoverQuorum(id)
+	retired := lo.Without(d.layout.Controllers, id)
+	d.down = lo.Without(d.down, retired...)
+	d.layout.Linked = lo.Without(d.layout.Linked, retired...)
+	d.layout.Controllers = []int32{id}
+	d.unsettled = true
+}

@@ -1,0 +1,69 @@
+package drill
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"observer-patch/test/fakekafka"
+)
+
+// Layout is what a seed determines before the cluster starts.
+type Layout struct {
+	fakekafka.Spec
+	// Linked are the nodes that a [Cut] separates from the others, from the applications and from the operator.
+	Linked []int32
+	// Applications is set if the drill has consumer groups and transactions.
+	Applications bool
+}
+
+// layoutSeeds is the number of consecutive seeds that share a layout, so that they can share a real cluster.
+const layoutSeeds = 10
+
+// The racks of a layout with two sites.
+const (
+	east = "east"
+	west = "west"
+)
+
+// NewLayout returns five brokers, in a rack each or at two sites, with combined or dedicated controllers.
+func NewLayout(seed uint64) Layout {
+	block := seed / layoutSeeds
+	random := rand.New(rand.NewPCG(block, 0))
+	l := Layout{
+		Spec: fakekafka.Spec{
+			Racks:       []string{"zone-1", "zone-2", "zone-3", "zone-4", "zone-5"},
+			Controllers: [][]int32{{101}, {1, 2, 3}, {101}}[block%3],
+			LogDirs:     2 - int(block%2),
+			Release:     []string{"3.9", "4.0", "4.1", "4.1"}[random.IntN(4)],
+		},
+		Applications: true,
+	}
+	l.ELR = l.Release == "4.1"
+	switch block % 8 {
+	case 0, 5:
+		l.Applications = false
+	case 2, 3:
+		l.spanSites([]int32{101})
+	case 4:
+		l.Linked = []int32{1}
+	case 6:
+		l.spanSites([]int32{101, 102, 103}, 101)
+	case 7:
+		l.spanSites([]int32{101, 102, 103}, 101, 102)
+	}
+	return l
+}
+
+func (l *Layout) spanSites(controllers []int32, inTheEast ...int32) {
+	l.Racks = []string{east, east, east, west, west}
+	l.Controllers = controllers
+	l.Linked = append([]int32{1, 2, 3}, inTheEast...)
+}
+
+func (l *Layout) hasSites() bool { return l.Racks[0] == east }
+
+func (l *Layout) rackOf(broker int32) string { return l.Racks[broker-1] }
+
+func (l *Layout) isLinked(id int32) bool { return slices.Contains(l.Linked, id) }
+
+func (l *Layout) hasCombinedNodes() bool { return slices.Contains(brokers, l.Controllers[0]) }

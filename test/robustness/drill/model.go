@@ -1,0 +1,142 @@
+package drill
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+// Model adapts a simulated cluster.
+type Model struct {
+	*fakekafka.Cluster
+	layout Layout
+	// Delay is the time that passes between two steps. It costs nothing under testing/synctest.
+	Delay time.Duration
+}
+
+// NewModel returns the cluster for a seed.
+func NewModel(seed uint64) Model {
+	layout := NewLayout(seed)
+	return Model{Cluster: fakekafka.New(layout.Spec), layout: layout}
+}
+
+// applicationHost is a broker that is never behind the link.
+const applicationHost = 4
+
+// ProduceAll implements [Cluster].
+func (m Model) ProduceAll(records map[Partition]segment.Record) []Partition {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(records), comparePartitions), func(p Partition) bool {
+		return m.ProduceNear(applicationHost, p.Topic, p.Index, records[p]) != nil
+	})
+}
+
+// ProduceAllAt implements [Cluster].
+func (m Model) ProduceAllAt(broker int32, records map[Partition]segment.Record) []Partition {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(records), comparePartitions), func(p Partition) bool {
+		return !m.Leads(p.Topic, p.Index, broker) || m.ProduceNear(broker, p.Topic, p.Index, records[p]) != nil
+	})
+}
+
+// Consumer implements [Cluster].
+func (m Model) Consumer(spec fakekafka.ConsumerSpec) Consumer {
+	spec.Near = cmp.Or(spec.Near, applicationHost)
+	return m.NewConsumer(spec)
+}
+
+// Producer implements [Cluster].
+func (m Model) Producer(spec fakekafka.ProducerSpec) Producer {
+	spec.Near = cmp.Or(spec.Near, applicationHost)
+	return m.NewProducer(spec)
+}
+
+// SetCut implements [Cluster]. It cannot tell the two roles of a combined node apart.
+func (m Model) SetCut(cut Cut) {
+	linked := m.layout.Linked
+	linkedBrokers := lo.Intersect(brokers, linked)
+	otherBrokers := lo.Without(brokers, linked...)
+	if cut == CutNothing {
+		m.Heal()
+	}
+	if cut&CutControllers != 0 {
+		others := lo.Without(slices.Concat(brokers, m.layout.Controllers), linked...)
+		m.Cut(linked, lo.Without(m.layout.Controllers, linked...))
+		m.Cut(others, lo.Intersect(m.layout.Controllers, linked))
+	}
+	if cut&CutInbound != 0 {
+		m.Cut(append(otherBrokers, fakekafka.Tool), linkedBrokers)
+	}
+	if cut&CutOutbound != 0 {
+		m.Cut(linkedBrokers, otherBrokers)
+	}
+}
+
+// moveBehindLink gives the operator the view and the links of the first linked broker.
+func (m Model) moveBehindLink(cut Cut) (back func()) {
+	tool := []int32{fakekafka.Tool}
+	linked := m.layout.Linked
+	m.SetBootstrap(linked[0])
+	m.Connect(tool, linked)
+	if cut&CutOutbound != 0 {
+		m.Cut(tool, lo.Without(brokers, linked...))
+	}
+	return func() {
+		m.SetBootstrap(fakekafka.AnyBroker)
+		m.Connect(tool, brokers)
+		m.SetCut(cut)
+	}
+}
+
+// Suspend implements [Cluster].
+func (m Model) Suspend(broker int32) (resume func()) {
+	m.Pause(broker)
+	return func() { m.Resume(broker) }
+}
+
+// HoldBack implements [Cluster].
+func (m Model) HoldBack(broker int32, topics ...string) (release func()) {
+	m.PauseTopics(broker, topics...)
+	return func() { m.Resume(broker) }
+}
+
+// Visit implements [Cluster].
+func (m Model) Visit(broker int32) (leave func()) {
+	root := lo.Must(os.MkdirTemp("", "observer-patch-host-"))
+	m.Mount(broker, root)
+	return func() {
+		m.Unmount(broker)
+		lo.Must0(os.Remove(root))
+	}
+}
+
+// Settle implements [Cluster].
+func (m Model) Settle() { time.Sleep(m.Delay) }
+
+// Interrupt implements [Cluster]. Even points lie just before a mutating request, and odd ones just after it. No later
+// request arrives, as after SIGKILL.
+func (m Model) Interrupt(point int, cancel func()) (disarm func()) {
+	var mu sync.Mutex
+	m.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if point < 0 || point == 0 && fakekafka.Mutates(req) {
+			point = -1
+			cancel()
+			return syscall.ECONNRESET
+		}
+		if fakekafka.Mutates(req) {
+			point -= 2
+		}
+		return nil
+	})
+	return func() { m.Intercept(nil) }
+}
