@@ -72,12 +72,21 @@ func ownLike(f *os.File, model fs.FileInfo) error {
 	return err
 }
 
+// modelIn returns a file whose owner new files in dir get. A log directory may be a mount point that belongs to root,
+// but Kafka's user has written its meta.properties.
+func modelIn(dir string) (fs.FileInfo, error) {
+	if info, err := os.Stat(filepath.Join(dir, identityName)); err == nil {
+		return info, nil
+	}
+	return os.Stat(dir)
+}
+
 func ownLikeParent(f *os.File) error {
-	parent, err := os.Stat(filepath.Dir(f.Name()))
+	model, err := modelIn(filepath.Dir(f.Name()))
 	if err != nil {
 		return err
 	}
-	return ownLike(f, parent)
+	return ownLike(f, model)
 }
 
 // makeDir creates a directory and its parents durably, with the owner of the nearest one that exists.
@@ -107,13 +116,13 @@ func writeBytes(path string, content []byte) error {
 	})
 }
 
-// writeFile is [replaceFile] with the owner of the directory.
+// writeFile is [replaceFile] with the owner from [modelIn].
 func writeFile(path string, mode fs.FileMode, write func(io.Writer) error) error {
-	parent, err := os.Stat(filepath.Dir(path))
+	owner, err := modelIn(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	return replaceFile(path, mode, parent, write)
+	return replaceFile(path, mode, owner, write)
 }
 
 // replaceFile writes a file atomically and durably. The temporary file has the suffix of Kafka's partial snapshots,

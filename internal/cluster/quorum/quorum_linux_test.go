@@ -272,7 +272,7 @@ func TestFilesBelongToKafka(t *testing.T) {
 	const kafka = 1234
 	h := newHost(t)
 	require.NoError(t, os.RemoveAll(filepath.Join(h.dir, LogName)))
-	require.NoError(t, os.Chown(h.dir, kafka, kafka))
+	require.NoError(t, os.Chown(filepath.Join(h.dir, identityName), kafka, kafka))
 	require.NoError(t, os.Chown(h.options.Config, kafka, kafka))
 	h.addCopy(h.nodeFiles(4))
 	_, result := h.recover()

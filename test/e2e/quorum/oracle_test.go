@@ -1,10 +1,13 @@
 package quorum
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
@@ -12,6 +15,7 @@ import (
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/quorum"
+	"observer-patch/test/framework"
 )
 
 // dumped is a metadata record as kafka-dump-log.sh decodes it.
@@ -71,26 +75,49 @@ func withoutObsolete(records []dumped) []dumped {
 	})
 }
 
-// dump decodes the metadata log below dir. The tests are too short for Kafka to take a snapshot of its own.
+// newestSnapshot returns the path and the end offset of the newest snapshot below dir, or offset 0.
+func newestSnapshot(t require.TestingT, dir string) (path string, offset int64) {
+	paths, err := filepath.Glob(filepath.Join(dir, quorum.LogName, "*.checkpoint"))
+	require.NoError(t, err)
+	if len(paths) == 0 {
+		return "", 0
+	}
+	path = slices.Max(paths)
+	_, err = fmt.Sscanf(filepath.Base(path), "%d-", &offset)
+	require.NoError(t, err)
+	return path, offset
+}
+
+var dumpedLine = regexp.MustCompile(`(?m)^\| offset: (\d+) .* payload: (.*)$`)
+
+// dump decodes the newest snapshot below dir, and the log after it.
 func (s *sites) dump(dir string) (records []dumped) {
-	snapshots, err := filepath.Glob(filepath.Join(dir, quorum.LogName, "*.checkpoint"))
-	require.NoError(s, err)
-	snapshots = slices.DeleteFunc(snapshots, func(path string) bool {
-		return filepath.Base(path) == "00000000000000000000-0000000000.checkpoint" // from formatting
-	})
+	snapshot, end := newestSnapshot(s, dir)
+	if end > 0 {
+		records = s.dumpFile(snapshot, 0)
+	}
 	segments, err := filepath.Glob(filepath.Join(dir, quorum.LogName, "*.log"))
 	require.NoError(s, err)
-	class := lo.Ternary(s.version >= "4.3", "org.apache.kafka.tools.DumpLogSegments", "kafka.tools.DumpLogSegments")
-	out, err := s.Cluster.Node(s.recovered).RunTool(s.Context(), class,
-		"--cluster-metadata-decoder", "--files", strings.Join(slices.Concat(snapshots, segments), ","))
+	for _, segment := range segments {
+		records = append(records, s.dumpFile(segment, end)...)
+	}
+	require.NotEmpty(s, records)
+	return records
+}
+
+func (s *sites) dumpFile(path string, from int64) (records []dumped) {
+	release := cmp.Or(s.version, framework.Release)
+	class := lo.Ternary(release >= "4.3", "org.apache.kafka.tools.DumpLogSegments", "kafka.tools.DumpLogSegments")
+	out, err := s.Cluster.Node(s.recovered).RunTool(s.Context(), class, "--cluster-metadata-decoder", "--files", path)
 	require.NoError(s, err)
-	for line := range strings.Lines(out) {
-		if _, payload, found := strings.Cut(line, " payload: "); found {
-			var r dumped
-			require.NoError(s, json.Unmarshal([]byte(payload), &r), line)
+	for _, line := range dumpedLine.FindAllStringSubmatch(out, -1) {
+		offset, err := strconv.ParseInt(line[1], 10, 64)
+		require.NoError(s, err)
+		var r dumped
+		require.NoError(s, json.Unmarshal([]byte(line[2]), &r), line[0])
+		if offset >= from {
 			records = append(records, r)
 		}
 	}
-	require.NotEmpty(s, records, out)
 	return records
 }

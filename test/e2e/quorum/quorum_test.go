@@ -2,12 +2,60 @@
 package quorum
 
 import (
+	"fmt"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cli/exit"
 	"observer-patch/test/framework/tier"
 )
+
+// TestRecovery loses the site that has two of three controllers and the whole ISR, and restores writes on the observer.
+// 'make bench' quotes the time.
+func TestRecovery(t *testing.T) {
+	s := start(t, layout{controllers: 3, survivors: 1, snapshots: true})
+	s.loseEast()
+
+	began := time.Now()
+	s.commandWithCopies("--fenced", "--yes")
+	recovered := time.Since(began)
+	s.startRecovered()
+	started := time.Since(began)
+	s.failOver()
+	s.write(1)
+	t.Logf("first acknowledgment after %.1f s (command done after %.1f s, controller up after %.1f s)",
+		time.Since(began).Seconds(), recovered.Seconds(), started.Seconds())
+
+	s.RequireSequence(topic, s.written)
+}
+
+// TestOldSiteReturns recovers in west while east, which is cut off, keeps its quorum, changes the leader and
+// acknowledges writes. In the end, consumers must read from east what either site has acknowledged.
+func TestOldSiteReturns(t *testing.T) {
+	tier.Long(t)
+	s := start(t, layout{dynamic: true, controllers: 3, survivors: 1, keepsRunning: true})
+	s.loseEast()
+	s.recoverAndCompare()
+	s.startRecovered()
+	s.failOver()
+	s.write(80)
+
+	s.returnEast()
+	require.NotEqual(t, exit.Done, s.TryCommand("status").Code, "east's records are not back yet")
+	s.Command(exit.Done, "salvage", "--yes", "--export-dir", filepath.Join(s.Cluster.Dir, "export"))
+	s.Command(exit.Done, "switchover", "--to", "east", "--all", "--yes")
+	s.MoveLeader(topic, s.diverged, 1, s.west)
+
+	var want []string
+	for i := range s.written {
+		want = append(want, fmt.Sprint(i))
+	}
+	want = append(want, eastKeys()...)
+	require.Equal(t, want, s.readKeys(len(want)))
+}
 
 // TestVariants loses the quorum and a site, recovers, brings the site back, and restores redundancy. No topic or record
 // may be lost, and the new quorum must tolerate the failure of the recovered controller.
@@ -19,7 +67,7 @@ func TestVariants(t *testing.T) {
 	}{
 		{
 			name:   "3.7.1 static, the old site keeps running",
-			layout: layout{version: "3.7.1", controllers: 3, survivors: 1, keepsRunning: true},
+			layout: layout{version: "3.7.1", controllers: 3, survivors: 1, snapshots: true, keepsRunning: true},
 		},
 		{
 			name:   "3.9.2 static with SASL and TLS, the survivor is stale",
@@ -43,7 +91,7 @@ func TestVariants(t *testing.T) {
 		},
 		{
 			name:   "4.3.1 dynamic and combined",
-			layout: layout{version: "4.3.1", dynamic: true, combined: true, controllers: 3, survivors: 1},
+			layout: layout{version: "4.3.1", dynamic: true, combined: true, controllers: 3, survivors: 1, snapshots: true},
 		},
 	}
 	for _, test := range tests {

@@ -40,6 +40,8 @@ type layout struct {
 	survivors int
 	// secure puts SASL and TLS on the controllers' listeners.
 	secure bool
+	// snapshots makes Kafka take snapshots of the metadata, as it does in a cluster that has run for an hour.
+	snapshots bool
 	// stale makes the surviving controllers miss the creation of a topic.
 	stale bool
 	// keepsRunning cuts east off instead of killing it. It then changes a leader, and accepts writes.
@@ -96,6 +98,9 @@ func start(t *testing.T, l layout) *sites {
 		tier.Requires(t, localkafka.CanLink())
 		spec.Linked = s.east
 	}
+	if l.snapshots {
+		spec.Properties["metadata.log.max.record.bytes.between.snapshots"] = "1024"
+	}
 	if l.secure {
 		secureControllers(t, spec.Properties)
 	}
@@ -111,6 +116,12 @@ func start(t *testing.T, l layout) *sites {
 	s.Create(topic, s.replicas, "retention.ms=7200000")
 	s.write(50)
 	s.AwaitReplicated(s.west, topic, 0)
+	if l.snapshots {
+		s.Await("Kafka has taken a snapshot", func(t *assert.CollectT) {
+			_, offset := newestSnapshot(t, s.Cluster.Node(s.recovered).DataDir())
+			require.Positive(t, offset)
+		})
+	}
 	return s
 }
 
@@ -152,9 +163,14 @@ func (s *sites) divergeEast() {
 		require.Len(t, resp.Brokers, 1)
 		require.Equal(t, []int32{s.diverged}, resp.Topics[0].Partitions[0].ISR)
 	})
-	for i := range 30 {
-		require.NoError(s, s.Produce(client, topic, fmt.Sprint("east-", i), 0))
+	for _, key := range eastKeys() {
+		require.NoError(s, s.Produce(client, topic, key, 0))
 	}
+}
+
+// eastKeys are those of the records that east acknowledges while it is cut off.
+func eastKeys() []string {
+	return lo.Times(30, func(i int) string { return fmt.Sprint("east-", i) })
 }
 
 // command runs 'quorum recover'. Only with patched jars does it get the brokers' addresses, so that both ways are used.
@@ -215,6 +231,12 @@ func (s *sites) startRecovered() {
 	}
 }
 
+// failOver makes the observer the leader, once the sessions of east's brokers have expired.
+func (s *sites) failOver() {
+	s.AwaitLeader(topic, -1)
+	s.Command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
+}
+
 // electWest makes west the leader on stock jars. A combined node has restarted, and may have left the ISR.
 func (s *sites) electWest() {
 	s.Converge()
@@ -227,7 +249,7 @@ func (s *sites) electWest() {
 
 // returnEast follows the printed steps for the old site and for redundancy.
 func (s *sites) returnEast() {
-	s.Kill(s.east...)
+	s.Kill(lo.Without(s.east, s.recovered)...)
 	if s.keepsRunning {
 		require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
 	}
@@ -319,4 +341,20 @@ func (s *sites) write(count int) {
 		require.NoError(s, client.ProduceSync(ctx, record).FirstErr())
 		s.written++
 	}
+}
+
+// readKeys consumes at least count records.
+func (s *sites) readKeys(count int) (keys []string) {
+	client := s.Client(kgo.ConsumeTopics(topic))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(s.Context(), framework.Patience)
+	defer cancel()
+	for len(keys) < count {
+		fetches := client.PollFetches(ctx)
+		require.NoError(s, fetches.Err(), "after %v", keys)
+		for _, record := range fetches.Records() {
+			keys = append(keys, string(record.Key))
+		}
+	}
+	return keys
 }
