@@ -23,8 +23,6 @@ type Cluster struct {
 	Nodes []*Node
 	// ID is the cluster ID. In ZooKeeper mode it is empty until a migration starts.
 	ID string
-	// InitialControllers is the argument of --initial-controllers with which a dynamic quorum was formatted.
-	InitialControllers string
 
 	byID    map[int32]*Node
 	ports   *ports

@@ -49,15 +49,12 @@ func (c *Cluster) format(ctx context.Context) error {
 func (c *Cluster) formatDynamicQuorum(ctx context.Context) error {
 	var voters []string
 	for _, id := range c.ControllerIDs() {
-		n := c.byID[id]
-		n.DirectoryID = uuid()
-		voters = append(voters, fmt.Sprintf("%d@%s:%s", id, n.QuorumAddr(), n.DirectoryID))
+		voters = append(voters, fmt.Sprintf("%d@%s:%s", id, c.byID[id].QuorumAddr(), uuid()))
 	}
-	c.InitialControllers = strings.Join(voters, ",")
 	for _, n := range c.Nodes {
 		var args []string
 		if n.IsController() {
-			args = []string{"--initial-controllers", c.InitialControllers}
+			args = []string{"--initial-controllers", strings.Join(voters, ",")}
 		}
 		if err := c.Format(ctx, n.ID, args...); err != nil {
 			return err

@@ -25,8 +25,6 @@ type Node struct {
 	Port int
 	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
 	JMXPort int
-	// DirectoryID identifies an initial voter of a dynamic quorum. It is empty for other nodes.
-	DirectoryID string
 
 	quorumPort int // combined nodes only
 	host       string

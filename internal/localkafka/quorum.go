@@ -34,20 +34,6 @@ func (c *Cluster) SetControllers(id int32, controllers ...int32) error {
 	return c.writeFiles(n)
 }
 
-// Relocate gives a stopped dedicated controller another port, as if it had moved to another host. Nodes learn of the
-// port through [Cluster.SetControllers].
-func (c *Cluster) Relocate(id int32) error {
-	port, err := c.ports.reserve()
-	if err != nil {
-		return err
-	}
-	c.byID[id].Port = port
-	if c.link != nil {
-		c.link.controllerPorts.Store(port, true)
-	}
-	return nil
-}
-
 // quorumProperties returns the properties with which a node finds the controller quorum.
 func (c *Cluster) quorumProperties(n *Node) map[string]string {
 	controllers := n.controllers
