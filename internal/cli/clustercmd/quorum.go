@@ -118,12 +118,12 @@ func (o *quorumOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	}
 
 	fmt.Fprintln(env.Err, "comparing the metadata of the surviving nodes")
-	recovery, err := quorum.Prepare(ctx, o.recovery)
+	prepared, err := quorum.Prepare(ctx, o.recovery)
 	if err != nil {
 		return err
 	}
-	defer recovery.Close()
-	plan := recovery.Plan
+	defer prepared.Close()
+	plan := prepared.Plan
 	o.outcome.Plan = &plan
 	if err := printQuorumPlan(env, plan, o.recovery.Config); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (o *quorumOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	if err := confirm(ctx, env, o.yes, fmt.Sprintf("Make controller %d the only voter?", plan.Voter.ID)); err != nil {
 		return err
 	}
-	result, err := recovery.Apply()
+	result, err := prepared.Apply()
 	if err != nil {
 		return err
 	}
@@ -151,8 +151,13 @@ func (o *quorumOptions) run(ctx context.Context, env *cmdutil.Env) error {
 }
 
 func stepsAfterRecovery(plan quorum.Plan) []advice.Step {
+	// Without racks, status says what to do.
+	restoreWrites := advice.Step{Kind: advice.Status}
+	if len(plan.Racks) > 0 {
+		restoreWrites = advice.Step{Kind: advice.Failover, Targets: advice.Targets{Racks: plan.Racks, Fenced: true}}
+	}
 	return []advice.Step{
 		{Kind: advice.StartControllers, Targets: advice.Targets{Controllers: []int32{plan.Voter.ID}}},
-		{Kind: advice.Status},
+		restoreWrites,
 	}
 }

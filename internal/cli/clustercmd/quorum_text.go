@@ -62,6 +62,9 @@ func (o *quorumOptions) printResult(env *cmdutil.Env) {
 	} else if !p.Dynamic {
 		fmt.Fprintf(env.Out, "  if something generates %s, set %s there too\n", o.recovery.Config, setting)
 	}
+	if p.Combined && len(p.Logs) > 1 {
+		fmt.Fprintln(env.Out, "  if other combined nodes survive, add them as described below before any failover")
+	}
 	for _, step := range o.outcome.Next {
 		fmt.Fprintln(env.Out, " ", step.Instruction(o.flags()))
 	}

@@ -123,7 +123,7 @@ func (s Step) arguments() arguments {
 	case Elect:
 		return command("elect").flagIf(t.Fenced, "--fenced").flag("--export-dir", t.Path).with(t.Partitions...)
 	case Failover:
-		return command("failover").flag("--to", t.Racks...).with(t.Topics...)
+		return command("failover").flag("--to", t.Racks...).flagIf(t.Fenced, "--fenced").with(t.Topics...)
 	case Salvage:
 		return command("salvage").flag("--export-dir", t.Path).with(t.Partitions...)
 	case WriteOff:

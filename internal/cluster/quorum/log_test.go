@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/errkind"
 )
 
@@ -186,7 +187,7 @@ func TestSnapshot(t *testing.T) {
 			for _, r := range l.records {
 				got = append(got, r.value)
 			}
-			note := encodeConfig(kmsg.ConfigResourceTypeBroker, "", RecoveredNote, "2026-03-01T00:00:00Z")
+			note := encodeConfig(kmsg.ConfigResourceTypeBroker, "", recovery.QuorumRecoveredKey, "2026-03-01T00:00:00Z")
 			assert.Equal(t, append(test.want, note), got)
 			assert.Equal(t, start.ProducerID, l.nextProducerID)
 		})

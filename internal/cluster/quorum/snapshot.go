@@ -11,11 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/errkind"
 )
-
-// RecoveredNote is the cluster default that marks a recovered quorum. Its value is a time in RFC 3339.
-const RecoveredNote = "observer.note.quorum-recovered"
 
 // Start has the first values of the recovered cluster's counters.
 type Start struct {
@@ -135,7 +133,8 @@ func (s snapshot) values() (values [][]byte) {
 		}
 		values = append(values, value)
 	}
-	note := encodeConfig(kmsg.ConfigResourceTypeBroker, "", RecoveredNote, s.time.UTC().Format(time.RFC3339))
+	recoveredAt := s.time.UTC().Format(time.RFC3339)
+	note := encodeConfig(kmsg.ConfigResourceTypeBroker, "", recovery.QuorumRecoveredKey, recoveredAt)
 	return append(values, encodeProducerIDs(s.start.ProducerID), note)
 }
 

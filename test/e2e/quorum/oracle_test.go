@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/quorum"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/test/framework"
 )
 
@@ -38,7 +39,7 @@ func (s *sites) recoverAndCompare() clustercmd.QuorumOutcome {
 	producerIDs := after[len(after)-2]
 	note := after[len(after)-1]
 	require.EqualValues(s, start.ProducerID, producerIDs.Data["nextProducerId"])
-	require.Equal(s, quorum.RecoveredNote, note.Data["name"])
+	require.Equal(s, recovery.QuorumRecoveredKey, note.Data["name"])
 	after = after[:len(after)-2]
 
 	// Kafka counts on from a PartitionRecord. Every topic has one partition.

@@ -20,11 +20,11 @@ func TestRecovery(t *testing.T) {
 	s.loseEast()
 
 	began := time.Now()
-	s.commandWithCopies("--fenced", "--yes")
+	outcome, _ := s.commandWithCopies("--fenced", "--yes")
 	recovered := time.Since(began)
 	s.startRecovered()
 	started := time.Since(began)
-	s.failOver()
+	s.failOver(outcome)
 	s.write(1)
 	t.Logf("first acknowledgment after %.1f s (command done after %.1f s, controller up after %.1f s)",
 		time.Since(began).Seconds(), recovered.Seconds(), started.Seconds())
@@ -38,9 +38,9 @@ func TestOldSiteReturns(t *testing.T) {
 	tier.Long(t)
 	s := start(t, layout{dynamic: true, controllers: 3, survivors: 1, keepsRunning: true})
 	s.loseEast()
-	s.recoverAndCompare()
+	outcome := s.recoverAndCompare()
 	s.startRecovered()
-	s.failOver()
+	s.failOver(outcome)
 	s.write(80)
 
 	s.returnEast()

@@ -19,8 +19,10 @@ import (
 
 	"observer-patch/internal/cli/clustercmd"
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/quorum"
+	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
@@ -224,17 +226,21 @@ func (s *sites) startRecovered() {
 	require.NoError(s, s.Cluster.Node(s.recovered).Start())
 	s.awaitVoters(s.recovered)
 	s.Await("the broker has loaded the snapshot", func(t *assert.CollectT) {
-		require.Contains(t, s.Defaults(t, s.west), quorum.RecoveredNote)
+		require.Contains(t, s.Defaults(t, s.west), recovery.QuorumRecoveredKey)
 	})
 	if s.stale {
 		s.AwaitLeader("late", s.west)
 	}
 }
 
-// failOver makes the observer the leader, once the sessions of east's brokers have expired.
-func (s *sites) failOver() {
-	s.AwaitLeader(topic, -1)
-	s.Command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
+// failOver runs the command that the recovery has printed. Like an operator, it does not wait for east to be fenced.
+func (s *sites) failOver(outcome clustercmd.QuorumOutcome) {
+	step := outcome.Next[len(outcome.Next)-1]
+	require.Equal(s, advice.Failover, step.Kind)
+	s.Chdir(s.Cluster.Dir) // for any export
+	result := s.TryCommand(append(step.Args(advice.Connection{}), "--yes")...)
+	s.Logf("$ %s\n%s", step.Instruction(advice.Connection{}), result.Output())
+	require.Equal(s, exit.Done, result.Code)
 }
 
 // electWest makes west the leader on stock jars. A combined node has restarted, and may have left the ISR.
