@@ -50,6 +50,34 @@ func (g *group) hasMember(id string) bool {
 	return slices.ContainsFunc(g.Members, func(m kmsg.GroupMetadataValueMember) bool { return m.MemberID == id })
 }
 
+// groupRecord is a record of [OffsetsTopic]: the metadata of a group, or else a commit.
+type groupRecord struct {
+	group     string
+	metadata  *kmsg.GroupMetadataValue
+	partition TopicPartition
+	commit    kmsg.OffsetCommitValue
+}
+
+// groupRecords decodes a batch only once, because every request loads the whole log.
+func (b *batch) groupRecords() []groupRecord {
+	if b.decoded != nil {
+		return b.decoded
+	}
+	for _, r := range b.records {
+		var metadataKey kmsg.GroupMetadataKey
+		var metadata kmsg.GroupMetadataValue
+		var key kmsg.OffsetCommitKey
+		var commit kmsg.OffsetCommitValue
+		if decodeRecord(r, groupKey, &metadataKey, &metadata) {
+			b.decoded = append(b.decoded, groupRecord{group: metadataKey.Group, metadata: &metadata})
+		} else if decodeRecord(r, offsetKey, &key, &commit) {
+			name := TopicPartition{Topic: key.Topic, Partition: key.Partition}
+			b.decoded = append(b.decoded, groupRecord{group: key.Group, partition: name, commit: commit})
+		}
+	}
+	return b.decoded
+}
+
 // groups is what a group coordinator loads, by name.
 func (l leader) groups() map[string]*group {
 	loaded := map[string]*group{}
@@ -60,23 +88,16 @@ func (l leader) groups() map[string]*group {
 		return loaded[name]
 	}
 	for _, b := range l.log().batches {
-		for _, r := range b.records {
-			var metadataKey kmsg.GroupMetadataKey
-			var metadata kmsg.GroupMetadataValue
-			if decodeRecord(r, groupKey, &metadataKey, &metadata) {
-				named(metadataKey.Group).GroupMetadataValue = metadata
-			}
-			var key kmsg.OffsetCommitKey
-			var value kmsg.OffsetCommitValue
-			if !decodeRecord(r, offsetKey, &key, &value) || l.log().isAborted(b) {
-				continue
-			}
-			g := named(key.Group)
-			name := TopicPartition{Topic: key.Topic, Partition: key.Partition}
-			if b.transactional && l.log().markerOf(b) == nil {
-				g.pending = append(g.pending, name)
-			} else {
-				g.offsets[name] = value
+		for _, r := range b.groupRecords() {
+			g := named(r.group)
+			switch {
+			case r.metadata != nil:
+				g.GroupMetadataValue = *r.metadata
+			case l.log().isAborted(b):
+			case b.transactional && l.log().markerOf(b) == nil:
+				g.pending = append(g.pending, r.partition)
+			default:
+				g.offsets[r.partition] = r.commit
 			}
 		}
 	}

@@ -21,6 +21,8 @@ type batch struct {
 	marker        *marker
 	records       []segment.Record
 	raw           []byte
+	// decoded caches [batch.groupRecords].
+	decoded []groupRecord
 }
 
 // producer is an incarnation of an idempotent producer. Its id is none for any other.

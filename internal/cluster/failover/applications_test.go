@@ -116,6 +116,17 @@ func TestALaterCommitDoesNotPublishAnAbortedTransaction(t *testing.T) {
 	}
 }
 
+func TestElectDoesNotWaitForAnAbortThatCannotEnd(t *testing.T) {
+	withSites(t, func(c *sites) {
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments", V2: true})
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "record"}))
+		c.lagOn(fakekafka.TransactionsTopic)
+		require.NoError(c.t, producer.Commit())
+		c.killEast()
+		assert.True(c.t, c.run(elect(fenced)).Recovery.Transactions, "orders accepts no marker")
+	})
+}
+
 func TestAStuckTransactionalIDIsNamed(t *testing.T) {
 	for lostEnds, want := range map[int][]string{1: nil, 2: {"payments"}} {
 		withSites(t, func(c *sites) {

@@ -65,12 +65,12 @@ func (r *run) fenceProducers(ctx context.Context, s *kafka.Snapshot, all []txn.O
 		p, exists := health.Find(s, t.PartitionID)
 		return exists && p.State() == health.Writable
 	})
-	if r.denied, err = txn.Fence(ctx, r.client, writable); err != nil {
+	if r.denied, left, err = txn.Fence(ctx, r.client, writable); err != nil {
 		return 0, err
 	}
 	ids := lo.Map(writable, func(t txn.Outdated, _ int) string { return t.TransactionalID })
 	r.result.Fenced = lo.Without(ids, r.denied...)
-	return len(all) - len(writable), nil
+	return left + len(all) - len(writable), nil
 }
 
 func (r *run) reportTransactions() {

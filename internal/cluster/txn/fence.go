@@ -1,15 +1,18 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recordbatch"
@@ -95,22 +98,44 @@ func (s Search) lastStates(ctx context.Context, id kafka.PartitionID) (map[strin
 	})
 }
 
+// abortTimeout is how long [Fence] waits for the markers of an abort, which a partition may not accept for much longer.
+const abortTimeout = 3 * time.Second
+
 // Fence makes the coordinators abort the transactions and catch up with the epochs, which fences the producers. Their
-// sources must lead by now; it waits up to a minute for them to load their state.
+// sources must lead by now; it waits up to a minute for them to load their state. behind counts the IDs that cannot
+// catch up before their transaction has ended.
 //
 // It needs WRITE on the transactional IDs, and returns those for which that is denied.
-func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denied []string, err error) {
+func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denied []string, behind int, err error) {
+	abortingSince := map[string]time.Time{}
 	err = safety.Await(ctx, func() (string, error) {
+		results := make([]error, len(pending))
+		var g errgroup.Group
+		g.SetLimit(parallelism)
+		for i, t := range pending {
+			g.Go(func() error {
+				results[i] = t.fence(ctx, client)
+				return nil
+			})
+		}
+		_ = g.Wait() // the errors are in results
 		var again []Outdated
-		for _, t := range pending {
-			switch err := t.fence(ctx, client); {
+		for i, t := range pending {
+			id := t.TransactionalID
+			aborting := errors.Is(results[i], kerr.ConcurrentTransactions)
+			if aborting {
+				abortingSince[id] = cmp.Or(abortingSince[id], time.Now())
+			}
+			switch err := results[i]; {
 			case err == nil:
 			case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-				denied = append(denied, t.TransactionalID)
-			case kerr.IsRetriable(err), errors.Is(err, kerr.ConcurrentTransactions):
+				denied = append(denied, id)
+			case aborting && time.Since(abortingSince[id]) >= abortTimeout:
+				behind++
+			case aborting || kerr.IsRetriable(err):
 				again = append(again, t)
 			default:
-				return "", fmt.Errorf("fence the producer of %q: %w", t.TransactionalID, err)
+				return "", fmt.Errorf("fence the producer of %q: %w", id, err)
 			}
 		}
 		pending = again
@@ -119,7 +144,7 @@ func Fence(ctx context.Context, client *kafka.Client, pending []Outdated) (denie
 		}
 		return "", nil
 	})
-	return denied, err
+	return denied, behind, err
 }
 
 // fence acts as new incarnations of the producer, each of which takes one epoch.

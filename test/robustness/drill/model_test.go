@@ -23,7 +23,7 @@ import (
 
 var (
 	firstSeed  = flag.Uint64("seed", 0, "first seed")
-	count      = flag.Uint64("drills", 500, "number of consecutive seeds")
+	count      = flag.Uint64("drills", drill.FullRun, "number of consecutive seeds")
 	transcript = flag.Bool("transcript", false, "also print the transcripts of successful drills")
 )
 
