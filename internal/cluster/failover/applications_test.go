@@ -127,6 +127,32 @@ func TestElectDoesNotWaitForAnAbortThatCannotEnd(t *testing.T) {
 	})
 }
 
+func TestSalvageReplaysACommitThatALiveCoordinatorHasAborted(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetDefault("observer.topic."+fakekafka.TransactionsTopic+".racks", "east")
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		record := segment.Record{Value: "committed"}
+		require.NoError(c.t, producer.Send(orders, 0, record))
+		c.lagOn(orders)
+		require.NoError(c.t, producer.Commit())
+		c.acknowledged = append(c.acknowledged, record)
+		c.killEast()
+		c.ReplaceDisk(east...)
+		c.AfterChange(func() {
+			if producer.Send(orders, 0, segment.Record{Value: "aborted"}) == nil {
+				assert.NoError(c.t, producer.Abort())
+			}
+		})
+		c.run(toWest(fenced))
+		c.AfterChange(nil)
+		require.NotContains(c.t, c.committed(), record)
+
+		c.Start(east...)
+		c.run(salvage)
+		c.requireRecovered()
+	})
+}
+
 func TestAStuckTransactionalIDIsNamed(t *testing.T) {
 	for lostEnds, want := range map[int][]string{1: nil, 2: {"payments"}} {
 		withSites(t, func(c *sites) {

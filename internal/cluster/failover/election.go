@@ -222,6 +222,7 @@ func (e *election) carryOut(ctx context.Context, plan safety.Plan, accepted []sa
 		}
 		return ""
 	})
+	contested := e.state.Contested
 	open, complete, err := e.findTransactions(ctx)
 	if err != nil {
 		return err
@@ -265,6 +266,7 @@ func (e *election) carryOut(ctx context.Context, plan safety.Plan, accepted []sa
 	if err != nil {
 		return err
 	}
+	e.state.Contested = contested || !e.committedAll(open)
 	unfenced, err := e.electCoordinators(ctx, waves[txn.StateTopic], accepted, open)
 	if err != nil {
 		return err

@@ -296,11 +296,13 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 		if open, complete, err = search.Find(ctx, s.mayHang()); err != nil {
 			return err
 		}
+		contested := s.state.Contested
 		s.noteInDoubt(open)
 		unended, err := s.endTransactions(ctx, s.snapshot, open)
 		if err != nil {
 			return err
 		}
+		s.state.Contested = contested || !s.committedAll(open)
 		outdated, err := search.FindOutdated(ctx, open)
 		if err != nil {
 			return err
@@ -337,13 +339,24 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 	return nil
 }
 
-// noteInDoubt adds the transactions that are about to be aborted for want of a decision.
+// noteInDoubt adds the transactions that are about to be aborted for want of a decision, or could be by accident.
 func (r *run) noteInDoubt(open []txn.Open) {
 	for _, o := range open {
 		if !o.IsEmpty() && o.Outcome != txn.Committed && (o.Hanging || len(r.state.Cuts[txn.StateTopic]) > 0) {
 			r.state.InDoubt.Lower(o.PartitionID, o.FirstOffset)
 		}
+		if lacksCommitMarker(o) {
+			r.state.InDoubt.Lower(o.PartitionID, o.FirstOffset)
+			r.state.Contested = true
+		}
 	}
+}
+
+func lacksCommitMarker(o txn.Open) bool { return o.Hanging && o.Outcome == txn.Committed }
+
+// committedAll reports whether the run has written all missing commit markers.
+func (r *run) committedAll(open []txn.Open) bool {
+	return lo.CountBy(open, lacksCommitMarker) == lo.CountBy(r.result.Transactions, lacksCommitMarker)
 }
 
 // noteRestored records which coordinators have their lost commits again, and keeps the sources of the others.
@@ -379,7 +392,7 @@ func (s *salvaging) translate(id kafka.PartitionID, offset int64) int64 {
 func (s *salvaging) replay(ctx context.Context, search txn.Search, export salvage.Export, hasDecisions bool) error {
 	lost := s.replayable(export)
 	all := lost
-	if hasDecisions {
+	if hasDecisions || s.state.Contested {
 		inDoubt, err := s.exportInDoubt(ctx, export.Dir)
 		if err != nil {
 			return err

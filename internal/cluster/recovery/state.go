@@ -45,6 +45,9 @@ type State struct {
 	// InDoubt has the first offsets of the transactions that were open at a cut, and not known to be committed. The lost
 	// site's coordinator may have committed them.
 	InDoubt Offsets `json:"inDoubt,omitempty"`
+	// Contested is set if InDoubt also has committed transactions. A coordinator that has survived may have aborted them
+	// before their markers were written again.
+	Contested bool `json:"contested,omitempty"`
 
 	// Detours last only for an election or a rebuild.
 	Detours Detours `json:"detours,omitzero"`
