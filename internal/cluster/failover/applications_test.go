@@ -143,10 +143,11 @@ func TestSalvageReplaysACommitThatALiveCoordinatorHasAborted(t *testing.T) {
 				assert.NoError(c.t, producer.Abort())
 			}
 		})
-		c.run(toWest(fenced))
+		assert.True(c.t, c.run(toWest(fenced)).Recovery.Transactions)
 		c.AfterChange(nil)
 		require.NotContains(c.t, c.committed(), record)
 
+		assert.False(c.t, c.run(salvage).Recovery.Transactions)
 		c.Start(east...)
 		c.run(salvage)
 		c.requireRecovered()

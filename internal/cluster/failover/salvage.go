@@ -464,6 +464,7 @@ func (s *salvaging) account(src sources, export salvage.Export) {
 		s.state.Exports = nil
 		s.state.Rewinds = nil
 		s.state.Transactions = false
+		s.state.Contested = false
 		for broker, state := range s.snapshot.States {
 			for _, f := range state.Saved {
 				s.store.Settled.Add(broker, f)
@@ -472,6 +473,9 @@ func (s *salvaging) account(src sources, export salvage.Export) {
 		return
 	}
 	s.settle(src, s.isDone)
+	if len(s.unfinished) == 0 && len(s.Selection) == 0 && !s.state.Transactions {
+		s.state.Contested = false
+	}
 	// A broker that has shown everything may go offline again.
 	open := s.state.Outstanding(s.snapshot, s.store.Settled)
 	needed := slices.Concat(open.Awaited, open.SavingBrokers())

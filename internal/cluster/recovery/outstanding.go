@@ -62,7 +62,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Saved:        unsettled(s, settled),
 		Exports:      state.Exports,
 		Groups:       len(state.Rewinds) > 0,
-		Transactions: state.Transactions,
+		Transactions: state.Transactions || state.Contested,
 		Detours:      !state.Detours.IsZero(),
 		MinISR:       state.MinISR,
 		MaxLag:       len(state.MaxLag) > 0,

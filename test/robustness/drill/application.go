@@ -51,6 +51,7 @@ type producer struct {
 	// open are the records of its transaction.
 	open    recordSets
 	commits int
+	aborts  int
 }
 
 func (d *drill) startApplications() {
@@ -175,6 +176,7 @@ func (d *drill) commit(p *producer) {
 func (d *drill) abort(p *producer) {
 	if p.open != nil {
 		d.logf("# %s aborts %v: %v", p.id, p.open, p.Abort())
+		p.aborts++
 		p.open = nil
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/cluster/failover"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/test/fakekafka"
 )
 
 // Runner runs observer-patch against the drill's cluster, and answers every prompt with yes.
@@ -128,6 +129,16 @@ func (d *drill) command(ctx context.Context, args ...string) Output {
 	return output
 }
 
+// producerOutrunsRepair reports the two races that docs/runbook.md admits: the commit of a transaction that spans the
+// loss, and one through a coordinator that has survived, while an abort marker may be missing.
+func (d *drill) producerOutrunsRepair() bool {
+	leaderless := d.leaderless()
+	coordinated := slices.ContainsFunc(lo.Without(d.internal, leaderless...), func(p Partition) bool {
+		return p.Topic == fakekafka.TransactionsTopic
+	})
+	return d.payments.open != nil || coordinated && lo.Some(leaderless, d.ledger) && d.payments.aborts > 0
+}
+
 // interleave lets the applications run between the changes that a command makes to the model.
 func (d *drill) interleave() (stop func()) {
 	model, simulated := d.cluster.(Model)
@@ -137,6 +148,7 @@ func (d *drill) interleave() (stop func()) {
 	// The number of requests can vary, and must not change the operator's choices.
 	random := rand.New(rand.NewPCG(d.seed, uint64(len(d.events))))
 	odds := 3 + len(d.active)/2
+	producerOutrunsRepair := d.producerOutrunsRepair()
 	var mu sync.Mutex
 	d.inCommand = true
 	model.AfterChange(func() {
@@ -148,8 +160,7 @@ func (d *drill) interleave() (stop func()) {
 		d.writeBehindLink()
 		if d.traffic && random.IntN(odds) == 0 {
 			d.write(d.active, 1)
-			// No tool can keep a transaction that spans the loss from being committed before it is fenced.
-			if d.payments.open == nil {
+			if !producerOutrunsRepair {
 				d.work()
 			}
 			d.consume()
