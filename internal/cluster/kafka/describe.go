@@ -112,18 +112,8 @@ func (c *Client) Metadata(ctx context.Context, broker int32, topics ...string) (
 // topicName matches legal topic names (Topic.validate). They end up in commands that operators paste into a shell.
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
-// metadata reads the cluster ID, brokers and topics into s.
-func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pick func(int) kmsg.Requestor) error {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range topics {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = kmsg.StringPtr(name)
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := hedgedRequest(ctx, req, pick, metadataCode)
-	if err != nil {
-		return c.explainUnreachable(err)
-	}
+// readBrokers copies the cluster ID and the brokers into s.
+func (c *Client) readBrokers(resp *kmsg.MetadataResponse, s *Snapshot) error {
 	if resp.ClusterID != nil {
 		s.ClusterID = *resp.ClusterID
 	}
@@ -137,6 +127,24 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		s.Brokers = append(s.Brokers, broker)
 	}
 	slices.SortFunc(s.Brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
+	return nil
+}
+
+// metadata reads the cluster ID, brokers and topics into s.
+func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pick func(int) kmsg.Requestor) error {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		t := kmsg.NewMetadataRequestTopic()
+		t.Topic = kmsg.StringPtr(name)
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := hedgedRequest(ctx, req, pick, metadataCode)
+	if err != nil {
+		return c.explainUnreachable(err)
+	}
+	if err := c.readBrokers(resp, s); err != nil {
+		return err
+	}
 	s.Topics = make([]Topic, 0, len(resp.Topics))
 	for _, t := range resp.Topics {
 		if t.Topic == nil {

@@ -36,8 +36,10 @@ func hedgedRequest[Q, R any, P interface {
 func noCode[R any](R) int16 { return 0 }
 
 // anyBroker first picks the broker that [Client.reach] has found, and then leaves the choice to kgo, which rotates.
+// Every other attempt returns to that broker: giving up on a lost quorum has just closed the connection to it, and
+// kgo may pick only brokers of the lost site, which are not fenced then.
 func (c *Client) anyBroker(n int) kmsg.Requestor {
-	if id := c.reached.Load(); n == 0 && id != nil {
+	if id := c.reached.Load(); n%2 == 0 && id != nil {
 		return c.transport.Broker(*id)
 	}
 	return c.transport

@@ -5,26 +5,44 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // reachability is what the first requests of a snapshot find out.
 type reachability struct {
+	// cluster has no topics.
+	cluster  *kmsg.MetadataResponse
 	features features
 	// quorum is nil in ZooKeeper mode, and if quorumErr is set.
 	quorum    *Quorum
 	quorumErr error
 }
 
+// Overview is like [Client.Snapshot], but reads only the cluster's ID, the live brokers and the quorum. It does not
+// wait for brokers that do not respond.
+func (c *Client) Overview(ctx context.Context) (*Snapshot, error) {
+	reached, err := c.reach(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Snapshot{Quorum: reached.quorum, NoController: isRetriable(reached.quorumErr)}
+	if reached.quorumErr != nil && !s.NoController {
+		s.Missing = []string{"controllers: " + Reason(reached.quorumErr, describeCluster)}
+	}
+	return s, c.readBrokers(reached.cluster, s)
+}
+
 // reach finds the broker from which a snapshot is read: one that responds and, if any does, one that reaches the
 // active controller. On the other side of a network partition, a broker's metadata is stale. These requests are small,
 // so all other brokers are asked at once if the first one is slow.
 func (c *Client) reach(ctx context.Context) (r reachability, err error) {
-	brokers, err := c.discover(ctx)
-	if err != nil {
+	if r.cluster, err = c.discover(ctx); err != nil {
 		return r, c.explainUnreachable(err)
 	}
+	brokers := lo.Map(r.cluster.Brokers, func(b kmsg.MetadataResponseBroker, _ int) int32 { return b.NodeID })
+	slices.Sort(brokers)
 	if r.features, err = askUntilAnswered(ctx, c, brokers, readFeatures); err != nil {
 		return r, fmt.Errorf("ask the cluster for its features: %w", err)
 	}
@@ -36,10 +54,10 @@ func (c *Client) reach(ctx context.Context) (r reachability, err error) {
 	return r, nil
 }
 
-// discover returns the sorted IDs of the live brokers, as any of them knows them. It also updates kgo's addresses.
-func (c *Client) discover(ctx context.Context) ([]int32, error) {
+// discover returns the live brokers, as any of them knows them. It also updates kgo's addresses.
+func (c *Client) discover(ctx context.Context) (*kmsg.MetadataResponse, error) {
 	attempts := max(hedgeAttempts, len(c.seeds), int(c.brokerCount.Load()))
-	return hedged(ctx, attempts, attempts, func(ctx context.Context, _ int) ([]int32, error) {
+	return hedged(ctx, attempts, attempts, func(ctx context.Context, _ int) (*kmsg.MetadataResponse, error) {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{} // nil means all
 		resp, err := req.RequestWith(ctx, c.transport)
@@ -49,13 +67,8 @@ func (c *Client) discover(ctx context.Context) ([]int32, error) {
 		if err := kerr.ErrorForCode(metadataCode(resp)); err != nil {
 			return nil, err
 		}
-		var ids []int32
-		for _, b := range resp.Brokers {
-			ids = append(ids, b.NodeID)
-		}
-		slices.Sort(ids)
-		c.brokerCount.Store(int64(len(ids)))
-		return ids, nil
+		c.brokerCount.Store(int64(len(resp.Brokers)))
+		return resp, nil
 	})
 }
 

@@ -324,7 +324,7 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	s, err := client.Snapshot(ctx)
+	s, err := client.Overview(ctx)
 	switch {
 	case err != nil: // no broker may be running, as with combined nodes
 		r.warn("no broker was asked whether the quorum has a leader: %v", err)
@@ -339,10 +339,8 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 		r.warn("the brokers did not tell whether the quorum has a leader: %s", textutil.JoinAnd(s.Missing))
 	}
 	for _, b := range s.Brokers {
-		if b.Host != "" {
-			endpoint := Endpoint{Host: b.Host, Port: uint16(b.Port)}
-			brokers = append(brokers, Member{ID: b.ID, Rack: b.Rack, Endpoints: []Endpoint{endpoint}})
-		}
+		endpoint := Endpoint{Host: b.Host, Port: uint16(b.Port)}
+		brokers = append(brokers, Member{ID: b.ID, Rack: b.Rack, Endpoints: []Endpoint{endpoint}})
 	}
 	return brokers, nil
 }

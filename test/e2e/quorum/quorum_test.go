@@ -4,12 +4,15 @@ package quorum
 import (
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/tier"
 )
 
@@ -38,6 +41,9 @@ func TestOldSiteReturns(t *testing.T) {
 	tier.Long(t)
 	s := start(t, layout{dynamic: true, controllers: 3, survivors: 1, keepsRunning: true})
 	s.loseEast()
+	// East's brokers are still in the metadata, and drop all packets.
+	status := s.TryCommand("status", "-o", "json")
+	assert.Contains(t, status.Stdout, strconv.Quote(string(advice.RecoverQuorum)), status.Output())
 	outcome := s.recoverAndCompare()
 	s.startRecovered()
 	s.failOver(outcome)
