@@ -43,7 +43,9 @@ func (c *Cluster) Isolate(ids ...int32) {
 // Connect undoes [Cluster.Cut].
 func (c *Cluster) Connect(from, to []int32) {
 	defer c.lock()()
-	maps.DeleteFunc(c.cuts, func(l link, _ bool) bool { return slices.Contains(from, l.from) && slices.Contains(to, l.to) })
+	maps.DeleteFunc(c.cuts, func(l link, _ bool) bool {
+		return slices.Contains(from, l.from) && slices.Contains(to, l.to)
+	})
 	c.reconcile()
 }
 

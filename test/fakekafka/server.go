@@ -42,6 +42,13 @@ func (c *Cluster) Listen(ctx context.Context) (bootstrap string, err error) {
 	return strings.Join(addresses, ","), nil
 }
 
+// Bootstrap returns the address at which [Cluster.Listen] serves the broker that [Cluster.SetBootstrap] selects, or
+// broker 1 if none is within reach. Unlike a real one, the port of a stopped broker accepts connections.
+func (c *Cluster) Bootstrap() string {
+	defer c.lock()()
+	return fmt.Sprintf("%s:%d", host, c.broker(max(1, c.anyBroker())).port)
+}
+
 func (c *Cluster) serveConnection(ctx context.Context, broker int32, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()

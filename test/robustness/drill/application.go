@@ -140,7 +140,8 @@ func (d *drill) send(p *producer) {
 		}
 		// A leader takes a batch for a retry if a coordinator that has lost records hands out an epoch again.
 		if d.repaired && len(d.missingFrom(partition, []string{record.Value}, brokers...)) > 0 {
-			d.violate(fmt.Errorf("%w: the leader of %s acknowledges %q without writing it", ErrRecordsLost, partition, record.Value))
+			d.violate(fmt.Errorf("%w: the leader of %s acknowledges %q without writing it",
+				ErrRecordsLost, partition, record.Value))
 		}
 		p.open[partition] = append(p.open[partition], record.Value)
 	}

@@ -72,7 +72,8 @@ func (d *drill) checkApplications() error {
 		for _, p := range d.consumed {
 			skipped := slices.DeleteFunc(slices.Clone(readable[p]), func(value string) bool { return g.seen[value] })
 			if len(skipped) > 0 {
-				return fmt.Errorf("%w: %s has missed %d of %s, such as %.20q", ErrSkipped, g.spec.Group, len(skipped), p, skipped[0])
+				return fmt.Errorf("%w: %s has missed %d of %s, such as %.20q",
+					ErrSkipped, g.spec.Group, len(skipped), p, skipped[0])
 			}
 		}
 	}

@@ -277,12 +277,14 @@ func (c *realConsumer) join(ctx context.Context, client *kgo.Client) error {
 		}
 	}
 	sync := kmsg.SyncGroupRequest{
-		Group:           c.spec.Group,
-		Generation:      c.generation,
-		ProtocolType:    joined.ProtocolType,
-		Protocol:        joined.Protocol,
-		MemberID:        c.member,
-		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: c.member, MemberAssignment: assignment.AppendTo(nil)}},
+		Group:        c.spec.Group,
+		Generation:   c.generation,
+		ProtocolType: joined.ProtocolType,
+		Protocol:     joined.Protocol,
+		MemberID:     c.member,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{
+			{MemberID: c.member, MemberAssignment: assignment.AppendTo(nil)},
+		},
 	}
 	if synced, err := sync.RequestWith(ctx, client); err != nil || synced.ErrorCode != 0 {
 		return fmt.Errorf("SyncGroup: %w", cmp.Or(err, kerr.ErrorForCode(lo.FromPtr(synced).ErrorCode)))
@@ -305,8 +307,10 @@ func (c *realConsumer) Commit() error {
 	for p, at := range c.positions {
 		if at.Offset >= 0 {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{
-				Topic:      p.Topic,
-				Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.Index, Offset: at.Offset, LeaderEpoch: at.Epoch}},
+				Topic: p.Topic,
+				Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+					{Partition: p.Index, Offset: at.Offset, LeaderEpoch: at.Epoch},
+				},
 			})
 		}
 	}

@@ -78,7 +78,8 @@ func (o *outcome) listed(p Partition) bool {
 
 // nothingElectable reports whether elect has found leaderless partitions, but no candidate for any.
 func (o *outcome) nothingElectable() bool {
-	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, func(c failover.Candidate) bool { return c.Leader == kafka.None })
+	blocked := func(c failover.Candidate) bool { return c.Leader == kafka.None }
+	return len(o.Elections) > 0 && lo.EveryBy(o.Elections, blocked)
 }
 
 // status returns the report and the exit code of status. The report is nil if the command could not make one.

@@ -29,11 +29,11 @@ func TestExternalBinary(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		model := drill.NewModel(seed)
-		bootstrap, err := model.Listen(ctx)
+		_, err := model.Listen(ctx)
 		require.NoError(t, err)
 		return drill.Run(ctx, seed, model, func(ctx context.Context, args []string) drill.Output {
 			var stdout, stderr strings.Builder
-			cmd := exec.CommandContext(ctx, binary, withBootstrap(args, bootstrap)...)
+			cmd := exec.CommandContext(ctx, binary, withBootstrap(args, model.Bootstrap())...)
 			cmd.Stdin = strings.NewReader(answers)
 			cmd.Stdout = &stdout
 			cmd.Stderr = &stderr

@@ -11,6 +11,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/test/framework/segment"
 )
@@ -118,6 +119,11 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 	disarm()
 	if attempt.Err() == nil {
 		return o, err
+	}
+	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
+		d.bringBack()
+		d.start(d.down...)
+		return outcome{code: exit.Failed}, nil
 	}
 	d.note("operator", "interrupted and repeated")
 	if s.recovers() && s.Targets.Path == "" && d.vary(2, "operator", "resumed from another directory") {
