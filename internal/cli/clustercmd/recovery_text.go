@@ -39,6 +39,8 @@ func (s *recoveryScreen) Confirm(ctx context.Context, p failover.Proposal) error
 	}
 	question := "Elect " + textutil.Count(p.Elections, "leader") + "?"
 	switch {
+	case p.Site != nil && len(p.Site.Topics) == 0:
+		question = "The site is back. End the interrupted failover?"
 	case p.Site != nil:
 		question = fmt.Sprintf("Fail over %s to %s?",
 			textutil.Count(len(p.Site.Topics), "topic"), textutil.JoinAnd(p.Site.Racks))
@@ -224,7 +226,7 @@ func (s *recoveryScreen) printElectionPlan(p failover.Proposal) {
 	if p.MayLowerMinISR {
 		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
 	}
-	if p.Site != nil {
+	if p.Site != nil && len(p.Site.Topics) > 0 {
 		s.printSite(p.Site)
 	}
 }

@@ -195,6 +195,20 @@ func TestRestoredOffsetsRewindGroupsToTheDivergence(t *testing.T) {
 	})
 }
 
+func TestTheReplayDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("small", 1, 1, 2, 3)
+		c.lagOn("small")
+		lost := c.Write("small", 1)
+		c.killEast()
+		c.run(toWest(fenced))
+		c.SetTopicConfig("small", "min.insync.replicas", "2") // as if the failover had not got that far
+		c.Start(east...)
+		c.run(salvage)
+		assert.Equal(c.t, lost, c.Records("small", 0, 3))
+	})
+}
+
 func TestALiftedBoundWaitsForObservers(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.max.lag.ms", "5000")

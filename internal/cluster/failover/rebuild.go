@@ -15,10 +15,11 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-func (s *salvaging) boundStopsWrites(src sources) bool {
+func (s *salvaging) writesNeedRebuild(src sources) bool {
 	return slices.ContainsFunc(src.diverged, func(d operate.DivergedReplica) bool {
 		p, _ := health.Find(s.snapshot, d.PartitionID)
-		return p.RefusedBy == kafka.SettingMaxLag || p.ExceedsMaxLagAfter(health.Event{})
+		neededInISR := p.State() == health.BelowMinISR && p.HasTooFewFullReplicas()
+		return neededInISR || p.RefusedBy == kafka.SettingMaxLag || p.ExceedsMaxLagAfter(health.Event{})
 	})
 }
 
@@ -93,7 +94,7 @@ func (s *salvaging) rebuild(ctx context.Context, src sources, done func(kafka.Pa
 		return false, err
 	}
 	s.operator.Notify(Rebuilding{Replicas: len(replicas)})
-	if mover.Rate == 0 && len(s.state.MinISR)+len(s.state.MaxLag) == 0 && !s.boundStopsWrites(src) {
+	if mover.Rate == 0 && len(s.state.MinISR)+len(s.state.MaxLag) == 0 && !s.writesNeedRebuild(src) {
 		return true, nil
 	}
 	if _, err := mover.Run(ctx, copies.Moves); err != nil {

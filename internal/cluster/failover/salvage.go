@@ -124,10 +124,10 @@ func (s *salvaging) perform(ctx context.Context) error {
 	if err := s.record(ctx, src, export, newCuts); err != nil {
 		return err
 	}
-	// The diverged replicas go last, because any machine can resume from them. But a bound on the RPO stops writes, and
-	// thus the replay, until they are gone.
+	// The diverged replicas go last, because any machine can resume from them. But writes, and thus the replay, may
+	// depend on them: through a bound on the RPO, or because the ISR needs observers.
 	rebuilt := false
-	if s.boundStopsWrites(src) {
+	if s.writesNeedRebuild(src) {
 		if rebuilt, err = s.rebuildFirst(ctx, src); err != nil {
 			return err
 		}

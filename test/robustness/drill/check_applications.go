@@ -116,7 +116,7 @@ func (d *drill) checkReadable() error {
 func (d *drill) checkFailover() error {
 	d.fire(CheckFailover)
 	d.repaired = true
-	d.failedOver = d.layout.hasSites()
+	d.failedOver = d.layout.hasSites() && len(d.stranded) > 0 // otherwise, the site may have returned in time
 	protected := lo.Filter(d.partitions, func(p Partition, _ int) bool {
 		return lo.Some(d.cluster.Partition(p.Topic, p.Index).Replicas, d.running(d.observers))
 	})

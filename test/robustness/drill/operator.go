@@ -173,7 +173,8 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		d.write(d.active, 1)
 		d.work()
 	}
-	if s.Kind == advice.Failover && len(s.Targets.Topics) == 0 && d.vary(8, "operator", "one topic first") {
+	failsOverAll := s.Kind == advice.Failover && len(s.Targets.Topics) == 0
+	if failsOverAll && slices.Contains(d.leaderless(), d.active[0]) && d.vary(8, "operator", "one topic first") {
 		s.Targets.Topics = []string{d.active[0].Topic}
 		s.Args = slices.Concat(s.Args, s.Targets.Topics)
 		d.followed = nil
