@@ -34,6 +34,10 @@ func (e *election) adviseAfterElection(done Done) {
 	if e.result.Recovery == nil {
 		return
 	}
+	if e.state.Running != nil { // an interrupted failover comes first
+		e.adviseToContinue(e.state.Running.Step())
+		return
+	}
 	steps := e.startStopped(e.state.Brokers, advice.ReplicatesNewLeaders)
 	if done.Writable < done.Partitions && len(steps) == 0 {
 		steps = append(steps, advice.Step{Kind: advice.Status})
@@ -59,7 +63,8 @@ func (s *salvaging) adviseAfterSalvage(src sources) {
 			racks = append(racks, b.Rack)
 		}
 	}
-	if len(racks) > 0 {
+	// A switchover refuses while a broker of the site is offline.
+	if len(racks) > 0 && lo.EveryBy(back.Brokers, func(b int32) bool { return s.snapshot.Broker(b).Alive }) {
 		slices.Sort(racks)
 		s.adviseToContinue(advice.Step{
 			Kind:     advice.Switchover,

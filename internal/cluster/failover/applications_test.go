@@ -209,6 +209,18 @@ func TestTheReplayDoesNotWaitForTheReplicasThatWaitForIt(t *testing.T) {
 	})
 }
 
+func TestAdviceThatWouldBeRefusedIsWithheld(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.killEast()
+		require.True(c.t, c.killAfter(1, toWest(fenced)))
+		one := failover.ElectionOptions{Fenced: true, Options: failover.Options{Selection: []string{orders}}}
+		assert.Equal(c.t, advice.Failover, c.run(elect(one)).Advice[0].Steps[0].Kind, "salvage would wait for it")
+		c.run(toWest(fenced))
+		c.Start(1)
+		assert.Empty(c.t, c.run(salvageWith(failover.SalvageOptions{WriteOff: true})).Advice, "broker 2 is still offline")
+	})
+}
+
 func TestALiftedBoundWaitsForObservers(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.SetDefault("observer.max.lag.ms", "5000")

@@ -165,7 +165,9 @@ func (e *election) compareLogs(s *kafka.Snapshot) {
 func (e *election) reportNothingToDo() error {
 	e.operator.Notify(NothingToElect{Narrowed: len(e.Selection) > 0, Racks: e.site.Racks})
 	diverged, incomplete := operate.DivergedReplicas(e.snapshot, e.Selection)
-	if len(diverged) > 0 {
+	if e.state.Running != nil {
+		e.adviseToContinue(e.state.Running.Step())
+	} else if len(diverged) > 0 {
 		e.adviseToContinue(e.salvageStep(advice.Forecast{Effect: advice.RecoversRecords}))
 	}
 	return incomplete

@@ -232,7 +232,11 @@ func (r *partitionReplay) replayBatch(ctx context.Context, j *journal, b recordb
 		r.result.Translation.add(b, -1)
 		return nil
 	}
-	r.result.Translation.add(b, e.at.offset)
+	if e.at == positionOf(b) {
+		r.result.Translation.addOriginal(b)
+	} else {
+		r.result.Translation.add(b, e.at.offset)
+	}
 	if r.options.DryRun {
 		return nil
 	}

@@ -16,8 +16,6 @@ type Translation struct {
 	runs []copiedRun
 	// ended is set once a batch is missing, or something else precedes its copy.
 	ended bool
-	// seen is the end of the last batch.
-	seen int64
 }
 
 // copiedRun is consecutive offsets [from, until) of the export, whose copies begin at the offset to.
@@ -25,20 +23,13 @@ type copiedRun struct{ from, until, to int64 }
 
 // add takes the next batch that consumers have seen, and the offset of its copy unless that is negative.
 func (t *Translation) add(b recordbatch.Batch, copyAt int64) {
-	if b.LastOffset < t.From {
-		return
-	}
-	// With both sides of a divergence, an offset does not tell which records a consumer has read.
-	if b.BaseOffset < t.seen {
-		*t = Translation{From: t.From, next: t.From, ended: true}
-	}
-	t.seen = b.LastOffset + 1
-	if t.ended {
+	if b.LastOffset < t.From || t.ended {
 		return
 	}
 	last := len(t.runs) - 1
 	dense := b.Count() == b.LastOffset-b.BaseOffset+1
-	if copyAt != t.next || !dense {
+	inOrder := last < 0 || b.BaseOffset >= t.runs[last].until
+	if copyAt != t.next || !dense || !inOrder {
 		t.ended = true
 		return
 	}
@@ -48,6 +39,14 @@ func (t *Translation) add(b recordbatch.Batch, copyAt int64) {
 		return
 	}
 	t.runs = append(t.runs, copiedRun{from: b.BaseOffset, until: b.LastOffset + 1, to: copyAt})
+}
+
+// addOriginal takes a batch that the partition has never lost. The export then has both sides of a divergence, and an
+// offset does not tell which of them a consumer has read.
+func (t *Translation) addOriginal(b recordbatch.Batch) {
+	if b.LastOffset >= t.From {
+		*t = Translation{From: t.From, next: t.From, ended: true}
+	}
 }
 
 // Resume returns where a consumer that had reached an offset before the loss continues without skipping a record.

@@ -218,6 +218,14 @@ func (d *drill) restartProducer() {
 	}
 }
 
+// replaceStuckProducer takes another transactional ID if a command has asked for that.
+func (d *drill) replaceStuckProducer(o outcome) {
+	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
+		d.note("operator", "replaces a transactional ID")
+		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
+	}
+}
+
 // restartConsumers makes some groups forget their positions.
 func (d *drill) restartConsumers() {
 	for _, g := range d.groups {

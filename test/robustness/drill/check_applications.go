@@ -123,8 +123,10 @@ func (d *drill) checkFailover() error {
 	if failed := lo.Without(protected, d.write(protected, 1)...); len(failed) > 0 {
 		return fmt.Errorf("%w: after the failover, %s rejects writes", ErrWrongForecast, failed[0])
 	}
-	if d.random.IntN(2) == 0 {
-		return nil // the check ends all transactions, and those that stay open are a case of their own
+	// The check ends all transactions, and those that stay open are a case of their own. A site that has returned during
+	// the failover may lead with empty disks, which only salvage repairs.
+	if d.random.IntN(2) == 0 || len(d.stranded) == 0 {
+		return nil
 	}
 	return d.checkApplications()
 }

@@ -127,7 +127,11 @@ func (d *drill) checkAvailability(r *status.Report) error {
 	}
 	d.fire(CheckWritable)
 	writable := d.countWritable()
-	if writable+len(d.internal) < r.Writable || writable > r.Writable+r.Uncertain() {
+	unjudged := len(d.internal)
+	if d.stalled != 0 {
+		unjudged += len(d.partitions) - len(d.active) // on an idle partition, a stalled member of the ISR looks healthy
+	}
+	if writable+unjudged < r.Writable || writable > r.Writable+r.Uncertain() {
 		return fmt.Errorf("%w: status reports %d writable partitions, but %d are", ErrWrongForecast, r.Writable, writable)
 	}
 	return nil

@@ -93,7 +93,8 @@ func (d *drill) workUnflushed() (lose func()) {
 	if d.payments == nil {
 		return func() {}
 	}
-	if d.random.IntN(2) == 0 {
+	// After an earlier loss, the observer would not have the marker either, and nothing would tell of its loss.
+	if d.random.IntN(2) == 0 && !d.damaged {
 		d.send(d.payments)
 	}
 	topics := d.someApplicationTopics()

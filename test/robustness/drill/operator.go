@@ -13,7 +13,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/failover"
-	"observer-patch/test/fakekafka"
 )
 
 // An operator gives up after maxRounds runs of status, or when commands refer to each other maxDepth times.
@@ -200,10 +199,7 @@ func (d *drill) performAndCheck(ctx context.Context, s step) (outcome, error) {
 		d.commit(d.payments)
 		time.Sleep(d.timeout)
 	}
-	if d.payments != nil && slices.Contains(o.Stuck, d.payments.id) {
-		d.note("operator", "replaces a transactional ID")
-		d.payments = d.newProducer(d.payments.id+"-2", fakekafka.Anywhere)
-	}
+	d.replaceStuckProducer(o)
 	d.unstallIfLeading()
 	switch {
 	case err != nil || d.violation != nil:
