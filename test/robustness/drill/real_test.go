@@ -72,6 +72,11 @@ func TestRealBrokers(t *testing.T) {
 		var result drill.Result
 		verdict := "ok"
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			defer func() {
+				if t.Skipped() {
+					verdict = "skipped"
+				}
+			}()
 			if len(layout.Linked) > 0 {
 				tier.Requires(t, localkafka.CanLink())
 			}
