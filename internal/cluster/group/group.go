@@ -195,6 +195,10 @@ func (g *groupRepair) plan(ctx context.Context) (changes []Change, affected bool
 		return nil, false, err
 	}
 	for _, key := range lo.Union(slices.Collect(maps.Keys(commits)), g.extra) {
+		// Kafka keeps the commits of a topic that was deleted while their coordinator was offline.
+		if g.s.Partition(key.Topic, key.Partition) == nil {
+			continue
+		}
 		current, committed := commits[key]
 		change, needed := g.change(key, kafka.Value[Commit]{Value: current, Known: committed})
 		if needed {
