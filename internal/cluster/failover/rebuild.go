@@ -109,6 +109,10 @@ func (s *salvaging) restoreSettings(ctx context.Context) error {
 	if err := s.inspect(ctx); err != nil {
 		return err
 	}
+	// Settings that cannot be read would pass for restored.
+	if err := operate.CheckTopics(s.snapshot, nil); err != nil {
+		return err
+	}
 	restorable, kept := lo.FilterReject(s.state.MinISR, func(m recovery.MinISR, _ int) bool {
 		return m.Restorable(s.snapshot)
 	})

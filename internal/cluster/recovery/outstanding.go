@@ -135,6 +135,9 @@ func (m MinISR) Restorable(s *kafka.Snapshot) bool {
 	if t == nil {
 		return true
 	}
+	if !t.MinISR.Known { // it may still be lowered
+		return false
+	}
 	original := *t
 	original.MinISR = kafka.Known(m.Original)
 	return lo.EveryBy(health.PartitionsOf(s, &original), func(p health.Partition) bool {
