@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
@@ -115,6 +116,9 @@ func (r *run) repairGroups(ctx context.Context, s *kafka.Snapshot, repair group.
 	r.result.Groups = append(r.result.Groups, result.Changes...)
 	if errors.Is(err, context.Canceled) {
 		return err
+	}
+	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("%w. Run the command again with DESCRIBE and READ on all groups and on their topics", err)
 	}
 	if err != nil {
 		return fmt.Errorf("%w. Run the command again; first stop that group's consumers, or add --skip-group", err)
