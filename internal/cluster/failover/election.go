@@ -201,14 +201,24 @@ func (e *election) record(detours recovery.Detours) {
 	state.Brokers = sortedSet(slices.Concat(state.Brokers, e.offline()))
 	state.Detours = detours
 	e.site.record(state)
-	if e.isFailover() && len(state.Failback.Brokers) == 0 {
-		state.Failback = e.failback()
+	if e.isFailover() {
+		state.Failback = e.extendFailback(state.Failback)
 	}
 	for _, planned := range e.possible {
-		cut := planned.Logs[0].End.Value
-		state.Cuts.Set(planned.PartitionID, cut)
-		state.Rewinds.Lower(planned.PartitionID, cut)
+		id := planned.PartitionID
+		winner := planned.Logs[0]
+		// A log that has followed no leader since an earlier election has other records than groups have read since.
+		epoch, elected := state.Epochs.Get(id)
+		if earlier, _ := state.Cuts.Get(id); elected && int64(winner.LastEpoch.Value) <= epoch {
+			state.Rewinds.Lower(id, earlier)
+		}
+		state.Epochs.Set(id, int64(e.snapshot.Partition(id.Topic, id.Partition).LeaderEpoch))
+		state.Cuts.Set(id, winner.End.Value)
+		state.Rewinds.Lower(id, winner.End.Value)
 		state.Transactions = true
+		if id.Topic == group.OffsetsTopic {
+			state.Restored = lo.Without(state.Restored, id.Partition)
+		}
 	}
 }
 

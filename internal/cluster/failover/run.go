@@ -8,12 +8,16 @@ package failover
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
@@ -172,15 +176,20 @@ func (r *run) rememberExport() error {
 	}
 	dir, dirErr := filepath.Abs(r.dir)
 	host, hostErr := os.Hostname()
-	r.state.Exports = slices.DeleteFunc(r.state.Exports, func(e recovery.Export) bool { return holds(export, e) })
-	last := export.Segments[len(export.Segments)-1]
-	r.state.Exports = append(r.state.Exports, recovery.Export{Host: host, Dir: dir, Digest: last.SHA256})
+	ids := segmentIDs(export)
+	r.state.ForgetSegments(ids)
+	r.state.Exports = append(r.state.Exports, recovery.Export{Host: host, Dir: dir, Segments: ids})
 	return errors.Join(dirErr, hostErr)
 }
 
-// holds reports whether an export is the one that the recovery waits for, or a copy of it.
-func holds(export salvage.Export, awaited recovery.Export) bool {
-	return slices.ContainsFunc(export.Segments, func(s salvage.Segment) bool { return s.SHA256 == awaited.Digest })
+// segmentID is the same for all copies of a segment. It is short, because the cluster stores one for each.
+func segmentID(s salvage.Segment) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s", s.TopicID, s.Partition, s.SHA256))
+	return base64.RawURLEncoding.EncodeToString(sum[:9])
+}
+
+func segmentIDs(export salvage.Export) []string {
+	return lo.UniqMap(export.Segments, func(s salvage.Segment, _ int) string { return segmentID(s) })
 }
 
 // awaitWritable waits until those of the partitions that have enough live replicas accept writes, and returns a

@@ -30,7 +30,8 @@ type SalvageOptions struct {
 	Options
 	// LogDirs have saved files. Those of the brokers on this host are found without it.
 	LogDirs []string
-	// WriteOff gives up all missing records. Those within reach are still exported, but not replayed.
+	// WriteOff gives up all missing records. Those within reach are still exported, but not replayed. Groups and
+	// transactions are still repaired, and keep the recovery open until they can be.
 	WriteOff bool
 	// Rate throttles the rebuild of diverged replicas, in bytes per second per broker. Unless it is 0, the run waits.
 	Rate int64
@@ -312,7 +313,7 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 			return err
 		}
 		unreachable := slices.ContainsFunc(s.mayHang(), func(id kafka.PartitionID) bool { return s.leaderOf(id) == kafka.None })
-		s.state.Transactions = (!complete || unended+unfenced > 0 || unreachable) && !s.options.WriteOff
+		s.state.Transactions = !complete || unended > 0 || (unfenced > 0 || unreachable) && !s.givesUpTransactions()
 		s.reportTransactions()
 	}
 	if !s.options.WriteOff {
@@ -337,6 +338,17 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 	}
 	s.noteRestored(export, partitions)
 	return nil
+}
+
+// givesUpTransactions reports whether a write-off covers the transactions that the run could not reach. It does not
+// while a leader rejects writes: that ends without an election, so nothing would look for them again.
+func (s *salvaging) givesUpTransactions() bool {
+	for p := range health.Partitions(s.snapshot) {
+		if p.HasLeader() && p.WritesFail() {
+			return false
+		}
+	}
+	return s.options.WriteOff
 }
 
 // noteInDoubt adds the transactions that are about to be aborted for want of a decision, or could be by accident.
@@ -462,8 +474,6 @@ func (s *salvaging) account(src sources, export salvage.Export) {
 		clear(s.unfinished)
 		s.state.Brokers = nil
 		s.state.Exports = nil
-		s.state.Rewinds = nil
-		s.state.Transactions = false
 		s.state.Contested = false
 		for broker, state := range s.snapshot.States {
 			for _, f := range state.Saved {
@@ -487,9 +497,7 @@ func (s *salvaging) account(src sources, export salvage.Export) {
 		}
 	}
 	s.state.Brokers = lo.Filter(s.state.Brokers, func(broker int32, _ int) bool { return slices.Contains(needed, broker) })
-	if lo.EveryBy(export.Segments, s.isFinished) {
-		s.state.Exports = slices.DeleteFunc(s.state.Exports, func(e recovery.Export) bool { return holds(export, e) })
-	}
+	s.state.ForgetSegments(segmentIDs(export.Where(s.isFinished)))
 }
 
 // unfinishedError explains the first source within reach that the run could not restore.

@@ -133,7 +133,6 @@ func TestWriteOff(t *testing.T) {
 		lost := c.Write(orders, 3)
 		c.cutOffEast()
 		c.run(toWest(fenced))
-		writeOff := salvageWith(failover.SalvageOptions{WriteOff: true})
 		assert.Nil(c.t, c.run(writeOff).Recovery)
 		assert.Nil(c.t, c.status().Recovery)
 

@@ -202,6 +202,22 @@ func (e *election) failback() recovery.Failback {
 	return back
 }
 
+// extendFailback adds this failover to the way back from the earlier ones, or replaces it if it leads there.
+func (e *election) extendFailback(earlier recovery.Failback) recovery.Failback {
+	back := e.failback()
+	switch {
+	case len(earlier.Brokers) == 0 || lo.Some(earlier.Brokers, e.site.brokers):
+		return back
+	case len(earlier.Topics) == 0 || len(back.Brokers) == 0:
+		return earlier
+	case len(back.Topics) > 0:
+		back.Topics = lo.Union(earlier.Topics, back.Topics)
+	}
+	back.IgnoredTopics = lo.Without(back.IgnoredTopics, earlier.Topics...)
+	back.Brokers = sortedSet(slices.Concat(earlier.Brokers, back.Brokers))
+	return back
+}
+
 // relax plans what lets a topic accept writes with the replicas that are left. s has the lists of the site.
 func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	if !t.MinISR.Known {

@@ -126,20 +126,25 @@ func (s *salvaging) findExports() ([]salvage.Export, error) {
 	if len(own.Segments) > 0 {
 		exports = append(exports, own)
 	}
-	for _, awaited := range s.state.Exports {
-		if err != nil || slices.ContainsFunc(exports, func(e salvage.Export) bool { return holds(e, awaited) }) {
+	found := segmentIDs(own)
+	var awaited []string
+	for _, e := range s.state.Exports {
+		awaited = append(awaited, e.Segments...)
+		missing := lo.Without(e.Segments, found...)
+		if err != nil || len(missing) == 0 {
 			continue
 		}
 		var export salvage.Export
-		if export, err = openExport(awaited.Dir); holds(export, awaited) {
+		if export, err = openExport(e.Dir); lo.Some(segmentIDs(export), missing) {
 			exports = append(exports, export)
+			found = append(found, segmentIDs(export)...)
 		}
 	}
 	// What an earlier salvage has finished would rewind the groups again.
+	isAwaited := lo.Keyify(awaited)
 	for i, export := range exports {
 		exports[i] = export.Where(func(segment salvage.Segment) bool {
-			awaited := slices.ContainsFunc(s.state.Exports, func(e recovery.Export) bool { return e.Digest == segment.SHA256 })
-			return awaited || !segment.Salvaged()
+			return lo.HasKey(isAwaited, segmentID(segment)) || !segment.Salvaged()
 		})
 	}
 	return slices.DeleteFunc(exports, func(e salvage.Export) bool { return len(e.Segments) == 0 }), err

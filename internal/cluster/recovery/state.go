@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/kafka"
 )
 
@@ -36,6 +38,8 @@ type State struct {
 
 	// Cuts are the offsets from which partitions have lost records.
 	Cuts Offsets `json:"cuts,omitempty"`
+	// Epochs are the partitions' leader epochs before their last unclean elections.
+	Epochs Offsets `json:"epochs,omitempty"`
 	// Rewinds are the cuts to which groups have yet to be rewound.
 	Rewinds Offsets `json:"rewinds,omitempty"`
 	// Restored lists the partitions of __consumer_offsets whose lost commits have been restored.
@@ -76,8 +80,16 @@ type Failback struct {
 type Export struct {
 	Host string `json:"host"`
 	Dir  string `json:"dir"`
-	// Digest is the SHA-256 of one of its segments, by which a copy of it is recognized.
-	Digest string `json:"digest"`
+	// Segments identify the contents that have not been replayed yet, from this directory or from any other.
+	Segments []string `json:"segments"`
+}
+
+// ForgetSegments stops waiting for segments, and for the exports that have no others.
+func (state *State) ForgetSegments(ids []string) {
+	state.Exports = lo.FilterMap(state.Exports, func(e Export, _ int) (Export, bool) {
+		e.Segments = lo.Without(e.Segments, ids...)
+		return e, len(e.Segments) > 0
+	})
 }
 
 // Detours are the temporary changes to observer lists and assignments. Kafka does not remember the originals.
@@ -148,7 +160,8 @@ func Load(s *kafka.Snapshot) (*State, error) {
 		return nil, nil
 	}
 	state.Began, _ = time.Parse(time.RFC3339, recoveredAt) // only displayed
-	state.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
+	// The recovered metadata has the lost brokers as alive, until their sessions expire.
+	state.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive || b.Unresponsive })
 	return state, nil
 }
 

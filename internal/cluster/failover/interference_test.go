@@ -1,0 +1,181 @@
+package failover_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/failover"
+	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
+)
+
+// In these cases, something else happens while a recovery is open.
+
+var writeOff = salvageWith(failover.SalvageOptions{WriteOff: true})
+
+func (c *sites) inspect() *kafka.Snapshot {
+	s, err := kafka.NewClient(c.Cluster).Inspect(c.t.Context())
+	require.NoError(c.t, err)
+	return s
+}
+
+func TestAWriteOffDoesNotGiveUpTheGroups(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.lagOn(orders)
+		c.Write(orders, 3)
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
+		c.killEast()
+		c.run(elect(fenced))
+		assert.NotNil(c.t, c.run(writeOff).Recovery, "the coordinator accepts no commit yet")
+
+		c.ReplaceDisk(east...)
+		c.Start(east...)
+		c.run(salvage)
+		c.requireRecovered()
+		assert.EqualValues(c.t, 5, c.CommittedOffset("billing", orders, 0))
+	})
+}
+
+func TestAWriteOffDoesNotGiveUpTheTransactions(t *testing.T) {
+	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 1, 2))
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "open"}))
+		c.killEast()
+		c.run(toWest(fenced))
+		assert.NotNil(c.t, c.run(writeOff).Recovery, "without its coordinator, the transaction cannot be judged")
+
+		c.ReplaceDisk(east...)
+		c.Start(east...)
+		assert.Nil(c.t, c.run(salvage).Recovery)
+		assert.Equal(c.t, c.acknowledged, c.committed())
+	})
+}
+
+// Kafka keeps the commits of a topic that is deleted while their coordinator is offline.
+func TestCommitsOfADeletedTopicAreLeftAlone(t *testing.T) {
+	withSites(t, func(c *sites) {
+		before := c.inspect()
+		c.CreateTopic("deleted", 1, 1, 2, 3, 4)
+		require.NoError(c.t, c.CommitOffset("billing", "deleted", 0, 8, -1))
+		repair := group.Repair{Resume: func(kafka.PartitionID, int64) (int64, bool) { return 0, true }}
+		result, err := repair.Apply(c.t.Context(), kafka.NewClient(c.Cluster), before)
+		require.NoError(c.t, err)
+		assert.Empty(c.t, result.Changes)
+	})
+}
+
+func TestAFailoverBackToTheLostSite(t *testing.T) {
+	toEast := func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op failover.Operator) (failover.Result, error) {
+		return failover.Failover(ctx, c, s, []string{"east"}, fenced, op)
+	}
+	tests := []struct {
+		name string
+		// onlyInEast is the number of records that the first failover loses.
+		onlyInEast int
+		want       int64
+	}{
+		{name: "east has other records at the offsets that the group has read", onlyInEast: 4, want: 5},
+		{name: "east has followed west", want: 7},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.lagOn(orders)
+				c.write(test.onlyInEast)
+				c.killEast()
+				c.run(toWest(fenced))
+				c.write(2)
+				require.NoError(c.t, c.CommitOffset("billing", orders, 0, 7, -1))
+				c.Start(east...)
+				c.Kill(3, 4)
+				c.run(toEast)
+				assert.Equal(c.t, test.want, c.CommittedOffset("billing", orders, 0))
+
+				c.Start(3, 4)
+				c.Mount(1, c.t.TempDir())
+				result := c.run(salvage)
+				c.requireRecovered()
+				require.NotEmpty(c.t, result.Advice)
+				assert.Equal(c.t, west, result.Advice[0].Steps[0].Targets.Racks)
+			})
+		})
+	}
+}
+
+func TestPartOfAnExportDoesNotSettleTheRest(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("audit", 1, 1, 2, 3, 4)
+		c.Write("audit", 2)
+		c.SetDefault("observer.max.lag.ms", "1000") // so the replicas are rebuilt before the replay
+		c.Kill(east...)
+		c.LoseTail(1, east...)
+		c.Start(east...)
+		into := func(dir string, topics ...string) command {
+			return salvageWith(failover.SalvageOptions{Options: failover.Options{ExportDir: dir, Selection: topics}})
+		}
+		require.True(c.t, c.killAfter(1, into("part", orders)))
+		for n := int32(1); c.LogEnd("audit", 0, 3) == 2; n++ {
+			require.True(c.t, c.killAfter(n, into("whole")))
+		}
+		elsewhere := filepath.Join(c.t.TempDir(), "whole")
+		require.NoError(c.t, os.Rename("whole", elsewhere))
+		require.NotNil(c.t, c.run(into("part")).Recovery, "only the other export has the record of audit")
+
+		assert.Nil(c.t, c.run(into(elsewhere)).Recovery)
+		c.requireRecovered()
+		assert.Len(c.t, c.Records("audit", 0, 1), 2)
+	})
+}
+
+// The recovered metadata has the lost brokers as alive, until their sessions expire.
+func TestAQuorumRecoveryAwaitsTheSilentBrokers(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetDefault(recovery.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
+		s := c.inspect()
+		s.Brokers[0].Unresponsive = true
+		state, err := recovery.Load(s)
+		require.NoError(c.t, err)
+		assert.Equal(c.t, []int32{1}, state.Brokers)
+	})
+}
+
+func TestAnUnreadableMinISRIsNotTakenForRestored(t *testing.T) {
+	withSites(t, func(c *sites) {
+		s := c.inspect()
+		lowered := recovery.MinISR{Topic: orders, Original: 2, Lowered: 1}
+		require.True(c.t, lowered.Restorable(s))
+		s.Topic(orders).MinISR = kafka.Value[int32]{}
+		assert.False(c.t, lowered.Restorable(s))
+	})
+}
+
+func TestTheFailbackCoversEveryFailover(t *testing.T) {
+	for name, second := range map[string][]string{"another topic": {"audit"}, "all topics": nil} {
+		t.Run(name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.CreateTopic("audit", 1, 1, 2, 3, 4)
+				c.killEast()
+				for _, selection := range [][]string{{orders}, second} {
+					options := fenced
+					options.Selection = selection
+					c.run(toWest(options))
+				}
+				c.Start(east...)
+				targets := c.run(salvage).Advice[0].Steps[0].Targets
+				assert.Empty(c.t, targets.IgnoredTopics)
+				if second != nil || len(targets.Topics) > 0 {
+					assert.Subset(c.t, targets.Topics, []string{orders, "audit"})
+				}
+			})
+		})
+	}
+}
