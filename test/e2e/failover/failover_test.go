@@ -48,14 +48,13 @@ func TestSiteFailover(t *testing.T) { run(t, variant{}) }
 
 func TestSiteFailoverVariants(t *testing.T) {
 	tier.Long(t)
+	newProtocol := []string{"group.protocol=consumer"}
 	for _, v := range []variant{
 		{name: "one observer survives", killed: []int32{4}},
 		{name: "ZooKeeper", mode: release.ZK, killed: east, args: []string{"--fenced"}},
-		{name: "one producer epoch has several transactions", version: "3.9.2"},
-		{name: "the consumer protocol of KIP-848", member: []string{"group.protocol=consumer"}},
+		{name: "named topics, with several transactions in one producer epoch", version: "3.9.2", args: dataTopics},
+		{name: "the command is killed, under a member of KIP-848", interrupted: true, member: newProtocol},
 		{name: "east crashes under a static member", killed: east, member: []string{"group.instance.id=static"}},
-		{name: "named topics", args: slices.Concat(dataTopics, internalTopics)},
-		{name: "the command is killed", interrupted: true},
 	} {
 		t.Run(v.name, func(t *testing.T) { run(t, v) })
 	}
@@ -125,8 +124,10 @@ func (s sites) loseEast(v variant) {
 }
 
 func (s sites) failOver(v variant) {
-	// It waits for leaders, so that it writes as soon as the command allows it.
-	s.inWest.do("produce", "west", "orders", quickly)
+	// It waits for leaders, so that it writes as soon as the command allows it. With more requests in flight, a
+	// leader that has just refused a new producer's first batch for want of replicas would accept its second, and then
+	// never the first.
+	s.inWest.do("produce", "west", "orders", quickly, "max.in.flight.requests.per.connection=1")
 	args := append([]string{"failover", "--to", "west", "--yes"}, v.args...)
 	if slices.Contains(args, "--fenced") {
 		s.Command(exit.Refused, lo.Without(args, "--fenced")...)

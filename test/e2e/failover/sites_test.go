@@ -79,7 +79,12 @@ func startSites(t *testing.T, mode release.Mode, version string) sites {
 // exhaustQuota makes the observers stop fetching a throttled partition, for hours.
 func (s sites) exhaustQuota() {
 	s.SetOnBrokers(kafka.FollowerRateKey, "1", west...)
-	s.Create("ballast", slices.Concat(east, west), kafka.ThrottledReplicas+"=*")
+	s.Create("ballast", slices.Concat(east, west))
+	// With ZooKeeper, brokers ignore the throttle that a topic is created with.
+	s.alter(kadm.AlterConfig{Op: kadm.SetConfig, Name: kafka.ThrottledReplicas, Value: new("*")}, "ballast")
+	for _, observer := range west {
+		s.AwaitLogLine(observer, kafka.ThrottledReplicas+" -> *")
+	}
 	s.Write("ballast", 1)
 	s.awaitReplicated("ballast")
 	s.Delete("ballast")
@@ -89,7 +94,7 @@ func (s sites) exhaustQuota() {
 // leader epoch makes it forget that.
 func (s sites) stopReplication() {
 	s.Helper()
-	s.alterDataTopics(kadm.AlterConfig{Op: kadm.SetConfig, Name: kafka.ThrottledReplicas, Value: new("0:3,0:4")})
+	s.alter(kadm.AlterConfig{Op: kadm.SetConfig, Name: kafka.ThrottledReplicas, Value: new("0:3,0:4")}, dataTopics...)
 	for _, topic := range dataTopics {
 		s.Reassign(topic, slices.Concat(east, west)...)
 	}
@@ -100,12 +105,12 @@ func (s sites) stopReplication() {
 
 func (s sites) resumeReplication() {
 	s.Helper()
-	s.alterDataTopics(kadm.AlterConfig{Op: kadm.DeleteConfig, Name: kafka.ThrottledReplicas})
+	s.alter(kadm.AlterConfig{Op: kadm.DeleteConfig, Name: kafka.ThrottledReplicas}, dataTopics...)
 }
 
-func (s sites) alterDataTopics(change kadm.AlterConfig) {
+func (s sites) alter(change kadm.AlterConfig, topics ...string) {
 	s.Helper()
-	results, err := s.Admin.AlterTopicConfigs(s.Context(), []kadm.AlterConfig{change}, dataTopics...)
+	results, err := s.Admin.AlterTopicConfigs(s.Context(), []kadm.AlterConfig{change}, topics...)
 	require.NoError(s, err)
 	for _, result := range results {
 		require.NoError(s, result.Err)

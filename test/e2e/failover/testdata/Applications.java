@@ -50,8 +50,9 @@ public class Applications {
 
     private static void run(String verb, String name, List<String> args) throws Exception {
         switch (verb) {
-            case "produce" -> start(name, () -> produce(name, args.get(0), Long.parseLong(args.get(1))));
-            case "consume" -> start(name, () -> consume(name, args.get(0), args.subList(1, args.size())));
+            case "produce" ->
+                start(name, () -> produce(name, args.get(0), Long.parseLong(args.get(1)), settings(args, 2)));
+            case "consume" -> start(name, () -> consume(name, args.get(0), settings(args, 1)));
             case "stop" -> {
                 STOPPING.add(name);
                 THREADS.remove(name).join();
@@ -69,8 +70,8 @@ public class Applications {
     }
 
     /** Writes NAME-0, NAME-1 and so on with an idempotent producer that never gives up. */
-    private static void produce(String name, String topic, long pauseMs) throws InterruptedException {
-        try (KafkaProducer<String, String> producer = producer(settings())) {
+    private static void produce(String name, String topic, long pauseMs, Properties settings) throws Exception {
+        try (KafkaProducer<String, String> producer = producer(settings)) {
             for (int i = 0; !STOPPING.contains(name); i++) {
                 String value = name + "-" + i;
                 producer.send(new ProducerRecord<>(topic, value), (metadata, error) -> {
@@ -86,15 +87,11 @@ public class Applications {
     }
 
     /** Commits offsets without leader epochs, so that only the tool can tell that the log was cut below them. */
-    private static void consume(String group, String topic, List<String> overrides) {
-        Properties settings = settings();
+    private static void consume(String group, String topic, Properties settings) {
         settings.put("group.id", group);
         settings.put("enable.auto.commit", "false");
-        settings.put("auto.offset.reset", "latest");
+        settings.putIfAbsent("auto.offset.reset", "latest");
         settings.put("default.api.timeout.ms", "5000");
-        for (String override : overrides) {
-            settings.put(override.split("=")[0], override.split("=")[1]);
-        }
         TopicPartition partition = new TopicPartition(topic, 0);
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(topic));
@@ -118,7 +115,7 @@ public class Applications {
     }
 
     private static KafkaProducer<String, String> transactional(String id) {
-        Properties settings = settings();
+        Properties settings = settings(List.of(), 0);
         settings.put("transactional.id", id);
         settings.put("transaction.timeout.ms", "900000"); // no timeout may end a transaction in the tool's place
         KafkaProducer<String, String> producer = producer(settings);
@@ -132,14 +129,17 @@ public class Applications {
         return new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
     }
 
-    /** Only shortens the time that clients wait for a silent broker. */
-    private static Properties settings() {
+    /** Shortens the time that clients wait for a silent broker, and adds the arguments KEY=VALUE from an index on. */
+    private static Properties settings(List<String> args, int from) {
         Properties settings = new Properties();
         settings.put("bootstrap.servers", bootstrap);
         settings.put("request.timeout.ms", "5000");
         settings.put("socket.connection.setup.timeout.ms", "1000");
         settings.put("socket.connection.setup.timeout.max.ms", "1000");
         settings.put("metadata.max.age.ms", "2000");
+        for (String arg : args.subList(from, args.size())) {
+            settings.put(arg.split("=")[0], arg.split("=")[1]);
+        }
         return settings;
     }
 
