@@ -43,6 +43,8 @@ type variant struct {
 	interrupted bool
 }
 
+func (v variant) cutsLink() bool { return !lo.Every(v.killed, east) }
+
 // TestSiteFailover cuts east off from west and from the controller, but not from its producers.
 func TestSiteFailover(t *testing.T) { run(t, variant{}) }
 
@@ -66,7 +68,7 @@ func run(t *testing.T, v variant) {
 	s.fallBehind()
 	s.loseEast(v)
 	s.failOver(v)
-	s.requireServiceInWest()
+	s.requireServiceInWest(v)
 	s.regainEast(v)
 	s.salvage()
 	s.switchBack()
@@ -110,7 +112,7 @@ func (s sites) fallBehind() {
 }
 
 func (s sites) loseEast(v variant) {
-	if !lo.Every(v.killed, east) {
+	if v.cutsLink() {
 		require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
 		s.inEast.awaitMore(acknowledged, "east", 1)
 	}
@@ -145,13 +147,15 @@ func (s sites) failOver(v variant) {
 	s.Command(exit.Failed, "status")
 }
 
-func (s sites) requireServiceInWest() {
+func (s sites) requireServiceInWest(v variant) {
 	// West's log must pass the offsets that the groups have committed in east, or they could not skip anything.
 	s.inWest.awaitTotal(acknowledged, "west", len(s.inWest.events(s, consumed, "stopped")))
 	s.inWest.do("stop", "west")
-	inWest := s.inWest.events(s, acknowledged, "west")
-	inEast := s.inEast.events(s, acknowledged, "east")
-	require.Less(s, inEast[len(inEast)-1].at, inWest[0].at, "two leaders have acknowledged records")
+	if v.cutsLink() { // otherwise, the producer in east follows the new leader
+		inWest := s.inWest.events(s, acknowledged, "west")
+		inEast := s.inEast.events(s, acknowledged, "east")
+		require.Less(s, inEast[len(inEast)-1].at, inWest[0].at, "two leaders have acknowledged records")
+	}
 
 	s.inWest.do("consume", "stopped", "orders")
 	for _, topic := range []string{"payments", "refunds"} {
