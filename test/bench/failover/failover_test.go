@@ -23,10 +23,11 @@ import (
 var measure = flag.Bool("measure", false, "measure the failover of 3,000 partitions")
 
 const (
-	topics     = 30
-	partitions = 100 // of each topic
-	groups     = 100
-	lease      = 9 * time.Second
+	topics       = 30
+	partitions   = 100 // of each topic
+	groups       = 100
+	coordinators = 50 // partitions of __consumer_offsets
+	lease        = 9 * time.Second
 )
 
 func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
@@ -35,15 +36,20 @@ func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
 func TestFailoverTime(t *testing.T) {
 	tier.Requested(t, *measure, "make bench")
 	f := framework.Start(t, localkafka.Spec{
-		Brokers:    4,
-		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
-		Properties: map[string]string{"log.index.size.max.bytes": "4096", "replica.lag.time.max.ms": "30000"},
+		Brokers: 4,
+		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
+		Properties: map[string]string{
+			"log.index.size.max.bytes": "4096",
+			"replica.lag.time.max.ms":  "30000",
+			// Brokers that start before the topic exists route groups by this number, not by the topic's.
+			"offsets.topic.num.partitions": fmt.Sprint(coordinators),
+		},
 	})
 	t.Chdir(t.TempDir())
 	f.Set("observer.racks", "west")
 	f.Set("observer.lease.ms", fmt.Sprint(lease.Milliseconds()))
 	assignment := slices.Repeat([][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}, partitions/2)
-	f.CreatePartitions("__consumer_offsets", assignment[:50], "cleanup.policy=compact")
+	f.CreatePartitions("__consumer_offsets", assignment[:coordinators], "cleanup.policy=compact")
 	for i := range topics {
 		f.CreatePartitions(topic(i), assignment)
 	}
