@@ -23,9 +23,12 @@ func (e *election) establishFencing(ctx context.Context) error {
 		p, _ := health.Find(e.snapshot, planned.PartitionID)
 		// Every leader since needed one of these in its ISR, and those that are online follow the controller.
 		unseen := lo.Reject(p.LastInSync(), func(broker int32, _ int) bool { return e.snapshot.Broker(broker).Alive })
-		if len(unseen) > 0 {
+		offline := lo.Reject(planned.Offline, e.isAlive)
+		// A change of min.insync.replicas makes the controller forget them all (ClearElrRecord).
+		forgotten := len(p.LastInSync()) == 0 && len(offline) > 0
+		if len(unseen) > 0 || forgotten {
 			partitions = append(partitions, p)
-			fencing.Brokers = append(fencing.Brokers, lo.Reject(planned.Offline, e.isAlive)...)
+			fencing.Brokers = append(fencing.Brokers, offline...)
 		}
 	}
 	fencing.Brokers = sortedSet(fencing.Brokers)
