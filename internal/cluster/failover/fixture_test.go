@@ -42,10 +42,13 @@ type sites struct {
 	answer func() error
 }
 
-func withSites(t *testing.T, test func(c *sites)) {
+func withSites(t *testing.T, test func(c *sites)) { withSpec(t, fakekafka.Spec{}, test) }
+
+func withSpec(t *testing.T, spec fakekafka.Spec, test func(c *sites)) {
+	spec.Racks = []string{"east", "east", "west", "west"}
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
-		c := &sites{Cluster: fakekafka.New(fakekafka.Spec{Racks: []string{"east", "east", "west", "west"}}), t: t}
+		c := &sites{Cluster: fakekafka.New(spec), t: t}
 		c.SetDefault("observer.racks", "west")
 		for _, topic := range []string{orders, fakekafka.OffsetsTopic, fakekafka.TransactionsTopic} {
 			c.CreateTopic(topic, 1, 1, 2, 3, 4)

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -175,6 +176,62 @@ func TestTheFailbackCoversEveryFailover(t *testing.T) {
 				if second != nil || len(targets.Topics) > 0 {
 					assert.Subset(c.t, targets.Topics, []string{orders, "audit"})
 				}
+			})
+		})
+	}
+}
+
+// Any change of min.insync.replicas makes the controller forget the ELR and the last leader (ClearElrRecord).
+func TestAForgottenLeaderMustBeFenced(t *testing.T) {
+	withSpec(t, fakekafka.Spec{ELR: true}, func(c *sites) {
+		c.cutOffEast()
+		c.SetDefault("min.insync.replicas", "1")
+		require.NoError(c.t, c.ProduceNear(1, orders, 0, segment.Record{Value: "east still leads"}))
+		_, err := c.try(toWest(failover.ElectionOptions{}))
+		assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
+	})
+}
+
+// A producer is told that its transaction has committed before the markers are written.
+func TestARecordAndItsCommitReturnOnDifferentBrokers(t *testing.T) {
+	tests := []struct {
+		name  string
+		order []int32
+		// westKnowsIt makes the coordinator in west abort the transaction.
+		westKnowsIt bool
+	}{
+		{name: "the record first", order: []int32{1, 2}},
+		{name: "the record first, after an abort in west", order: []int32{1, 2}, westKnowsIt: true},
+		{name: "the commit first", order: []int32{2, 1}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.SetDefault("min.insync.replicas", "1")
+				c.SetTopicConfig(fakekafka.TransactionsTopic, "min.insync.replicas", "1")
+				require.NoError(c.t, c.Reassign(orders, 0, 1, 3, 4))
+				require.NoError(c.t, c.Reassign(fakekafka.TransactionsTopic, 0, 2, 3, 4))
+				c.lagOn(orders)
+				if !test.westKnowsIt {
+					c.lagOn(orders, fakekafka.TransactionsTopic)
+				}
+				producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+				record := segment.Record{Value: "committed"}
+				require.NoError(c.t, producer.Send(orders, 0, record))
+				c.lagOn(orders, fakekafka.TransactionsTopic)
+				c.Kill(1)
+				require.NoError(c.t, producer.Commit())
+				c.acknowledged = append(c.acknowledged, record)
+				c.Kill(2)
+				c.Resume(3, 4)
+				c.run(toWest(fenced))
+
+				c.Start(test.order[0])
+				_, err := c.try(salvage)
+				assert.Error(c.t, err)
+				c.Start(test.order[1])
+				c.run(salvage)
+				c.requireRecovered()
 			})
 		})
 	}

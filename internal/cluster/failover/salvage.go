@@ -320,6 +320,9 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 		if err := s.replay(ctx, search, export, hasDecisions); err != nil {
 			return err
 		}
+		if err := s.keepForAbsent(ctx, export); err != nil {
+			return err
+		}
 	}
 	lost, partitions, err := s.lostCommits(ctx, export, s.translate)
 	if err != nil {

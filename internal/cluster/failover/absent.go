@@ -1,0 +1,76 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/recordbatch"
+	"observer-patch/internal/cluster/salvage"
+	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/textutil"
+)
+
+// keepForAbsent leaves the sources unfinished that have one half of a transaction without a marker, its records or its
+// commit, while a broker that may have the other half has not returned. Only a run that sees both can replay it.
+func (s *salvaging) keepForAbsent(ctx context.Context, export salvage.Export) error {
+	keep := func(id kafka.PartitionID, brokers []int32, half string) {
+		if s.unfinished[id] == nil {
+			s.unfinished[id] = advice.Errorf("%s may have the %s of one of its transactions; if the disks are gone, use %s",
+				textutil.Brokers(brokers), half, advice.Step{Kind: advice.WriteOff})
+		}
+	}
+	withCommits, withRecords := s.absentBrokers()
+	for _, r := range s.result.Replays {
+		if len(withCommits) == 0 || r.Open+r.Aborted == 0 {
+			continue
+		}
+		ofPartition := export.Where(func(e salvage.Segment) bool { return s.partitionOf(e.Origin) == r.PartitionID })
+		producers, err := ofPartition.OpenProducers(ctx)
+		if err != nil {
+			return err
+		}
+		if len(producers) > 0 {
+			keep(r.PartitionID, withCommits, "commit")
+		}
+	}
+	if len(withRecords) == 0 {
+		return nil
+	}
+	commits := map[int32]txn.Commits{}
+	err := export.ReadTopic(ctx, txn.StateTopic, func(partition int32, _ int64) func(recordbatch.Batch) error {
+		commits[partition] = txn.Commits{}
+		return commits[partition].Add
+	})
+	if err != nil {
+		return fmt.Errorf("read the lost commits: %w", err)
+	}
+	for partition, found := range commits {
+		if !found.AllMarked() {
+			keep(kafka.PartitionID{Topic: txn.StateTopic, Partition: partition}, withRecords, "records")
+		}
+	}
+	return nil
+}
+
+// absentBrokers returns those that have not returned yet, and may have lost records of the transaction coordinators, or
+// of applications.
+func (s *salvaging) absentBrokers() (withCommits, withRecords []int32) {
+	absent := lo.Reject(s.state.Brokers, func(broker int32, _ int) bool { return s.snapshot.States[broker].Reported() })
+	for p := range health.Partitions(s.snapshot) {
+		_, isCut := s.state.Cuts.Get(p.PartitionID())
+		brokers := lo.Filter(p.Replicas, func(broker int32, _ int) bool { return isCut && slices.Contains(absent, broker) })
+		switch {
+		case p.Topic.Name == txn.StateTopic:
+			withCommits = append(withCommits, brokers...)
+		case !salvage.IsInternal(p.Topic.Name):
+			withRecords = append(withRecords, brokers...)
+		}
+	}
+	return sortedSet(withCommits), sortedSet(withRecords)
+}
