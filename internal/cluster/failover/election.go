@@ -209,7 +209,8 @@ func (e *election) record(detours recovery.Detours) {
 		winner := planned.Logs[0]
 		// A log that has followed no leader since an earlier election has other records than groups have read since.
 		epoch, elected := state.Epochs.Get(id)
-		if earlier, _ := state.Cuts.Get(id); elected && int64(winner.LastEpoch.Value) <= epoch {
+		earlier, _ := state.Cuts.Get(id)
+		if elected && int64(winner.LastEpoch.Value) <= epoch {
 			state.Rewinds.Lower(id, earlier)
 		}
 		state.Epochs.Set(id, int64(e.snapshot.Partition(id.Topic, id.Partition).LeaderEpoch))

@@ -75,7 +75,9 @@ func TestCommitsOfADeletedTopicAreLeftAlone(t *testing.T) {
 }
 
 func TestAFailoverBackToTheLostSite(t *testing.T) {
-	toEast := func(ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op failover.Operator) (failover.Result, error) {
+	toEast := func(
+		ctx context.Context, c *kafka.Client, s *kafka.Snapshot, op failover.Operator,
+	) (failover.Result, error) {
 		return failover.Failover(ctx, c, s, []string{"east"}, fenced, op)
 	}
 	tests := []struct {
