@@ -106,6 +106,8 @@ const (
 	RecoverAtNewOffsets Goal = "recover-at-new-offsets"
 	// RestoreOffsets elects diverged observers, and appends the records of the former leaders.
 	RestoreOffsets Goal = "restore-offsets"
+	// GiveUp ends a recovery without the records of brokers that will not return.
+	GiveUp Goal = "give-up"
 	// Undo reverts a command.
 	Undo Goal = "undo"
 	// UndoAfterOutage reverts a failover, once the offline brokers are back.
@@ -116,6 +118,18 @@ const (
 type Procedure struct {
 	Goal  Goal   `json:"goal"`
 	Steps []Step `json:"steps"`
+}
+
+// SplitWriteOff separates the step that gives records up, which is an alternative to the others and not their sequel.
+func SplitWriteOff(steps []Step) (others []Step, giveUp []Procedure) {
+	for _, step := range steps {
+		if step.Kind == WriteOff {
+			giveUp = []Procedure{{Goal: GiveUp, Steps: []Step{step}}}
+		} else {
+			others = append(others, step)
+		}
+	}
+	return others, giveUp
 }
 
 // ReplayStep returns the step that replays the export in dir.

@@ -333,12 +333,13 @@ func (p Partitions) String() string {
 // Render returns the lines that present alternative procedures. An empty line precedes each heading.
 func Render(alternatives []Procedure, c Connection) []string {
 	var lines []string
+	repairs := lo.CountBy(alternatives, func(p Procedure) bool { return p.Goal == Repair })
 	for i, p := range alternatives {
 		switch {
 		case p.Goal == Undo || p.Goal == UndoAfterOutage:
 			lines = append(lines, p.renderUndo(c)...)
 			continue
-		case p.Goal != Repair || len(alternatives) == 1:
+		case p.Goal != Repair || repairs == 1:
 			lines = append(lines, "", p.heading())
 		case i == 0: // alternative repairs have one step each, and share a heading
 			lines = append(lines, "", "Do one of these:")
@@ -367,6 +368,8 @@ func (p Procedure) heading() string {
 	switch p.Goal {
 	case Continue:
 		return "Next:"
+	case GiveUp:
+		return "As a last resort:"
 	case RecoverAtNewOffsets:
 		return "To recover them at new offsets, without downtime:"
 	case RestoreOffsets:

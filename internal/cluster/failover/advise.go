@@ -19,8 +19,12 @@ func (r *run) advise(alternatives ...advice.Procedure) {
 }
 
 func (r *run) adviseToContinue(steps ...advice.Step) {
+	steps, alternatives := advice.SplitWriteOff(steps)
 	if len(steps) > 0 {
-		r.advise(advice.Procedure{Goal: advice.Continue, Steps: steps})
+		alternatives = slices.Insert(alternatives, 0, advice.Procedure{Goal: advice.Continue, Steps: steps})
+	}
+	if len(alternatives) > 0 {
+		r.advise(alternatives...)
 	}
 }
 

@@ -93,6 +93,9 @@ func TestLeadershipStaysAndTheRecoveryIsOpenUntilSalvage(t *testing.T) {
 		assert.Len(c.t, c.acknowledged, 9)
 
 		assert.NotNil(c.t, c.run(salvage).Recovery, "east has not returned")
+		alternatives := c.status().Advice
+		require.Len(c.t, alternatives, 2)
+		assert.Equal(c.t, advice.GiveUp, alternatives[1].Goal, "a write-off is no sequel to starting east")
 		c.Heal()
 		assert.NotEqual(c.t, status.OK, c.status().Verdict)
 		result := c.run(salvage)

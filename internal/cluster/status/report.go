@@ -158,13 +158,14 @@ func (rb *builder) suggest(kind advice.Kind, targets advice.Targets, forecast ad
 
 // procedures arranges the steps. During an outage each is a way out of it; otherwise all are needed.
 func (rb *builder) procedures() []advice.Procedure {
-	stepsPerProcedure := max(1, len(rb.steps))
+	all, giveUp := advice.SplitWriteOff(rb.steps)
+	stepsPerProcedure := max(1, len(all))
 	if rb.rejecting() > 0 || rb.s.NoController {
 		stepsPerProcedure = 1
 	}
 	procedures := []advice.Procedure{}
-	for steps := range slices.Chunk(rb.steps, stepsPerProcedure) {
+	for steps := range slices.Chunk(all, stepsPerProcedure) {
 		procedures = append(procedures, advice.Procedure{Goal: advice.Repair, Steps: steps})
 	}
-	return procedures
+	return append(procedures, giveUp...)
 }
