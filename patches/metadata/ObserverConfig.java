@@ -33,8 +33,9 @@ public final class ObserverConfig {
 
     /** Tools keep their state in notes, because cluster metadata is available when no topic is. */
     private static final Pattern NOTE = Pattern.compile("observer\\.note\\.[\\w.-]+");
-    /** The only note that brokers look at: it exists from an unclean election until its recovery is finished. */
+    /** The only notes that brokers look at. Each exists from an unclean election until its recovery is finished. */
     private static final String RECOVERY_NOTE = "observer.note.recovery.0";
+    private static final String QUORUM_RECOVERY_NOTE = "observer.note.quorum-recovered";
 
     /** What this node has applied. The KRaft controller uses its own state instead, which can be ahead. */
     private static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
@@ -85,7 +86,7 @@ public final class ObserverConfig {
      */
     public ObserverConfig(Map<String, String> configs, Map<Integer, BrokerRegistration> brokers) {
         this.brokers = brokers;
-        recovering = configs.containsKey(RECOVERY_NOTE);
+        recovering = configs.containsKey(RECOVERY_NOTE) || configs.containsKey(QUORUM_RECOVERY_NOTE);
         scopes = new HashMap<>();
         configs.forEach((key, value) -> {
             Matcher parts = KEY.matcher(key);

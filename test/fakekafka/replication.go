@@ -258,7 +258,8 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	l := p.logs[broker]
 	leader := p.logs[p.Leader]
 	defer func() { l.renewedLease = lo.Ternary(observer, p.topic.lease, 0) }()
-	_, recovering := c.viewOf(broker).defaults["observer.note.recovery.0"]
+	defaults := c.viewOf(broker).defaults
+	recovering := lo.HasKey(defaults, "observer.note.recovery.0") || lo.HasKey(defaults, "observer.note.quorum-recovered")
 	for {
 		if l.end < leader.start {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}

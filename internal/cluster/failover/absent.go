@@ -17,15 +17,17 @@ import (
 )
 
 // keepForAbsent leaves the sources unfinished that have one half of a transaction without a marker, its records or its
-// commit, while a broker that may have the other half has not returned. Only a run that sees both can replay it.
+// commit, while the other half may be on a broker that has not returned, or saved on another host. Only a run that
+// sees both can replay it.
 func (s *salvaging) keepForAbsent(ctx context.Context, export salvage.Export) error {
 	keep := func(id kafka.PartitionID, brokers []int32, half string) {
 		if s.unfinished[id] == nil {
-			s.unfinished[id] = advice.Errorf("%s may have the %s of one of its transactions; if the disks are gone, use %s",
-				textutil.Brokers(brokers), half, advice.Step{Kind: advice.WriteOff})
+			s.unfinished[id] = advice.Errorf("%s may have the %s of one of its transactions. Start what is offline, and "+
+				"salvage there with a copy of %s as --export-dir; if the disks are gone, use %s",
+				textutil.Brokers(brokers), half, export.Dir, advice.Step{Kind: advice.WriteOff})
 		}
 	}
-	withCommits, withRecords := s.absentBrokers()
+	withCommits, withRecords := s.absentBrokers(export)
 	for _, r := range s.result.Replays {
 		if len(withCommits) == 0 || r.Open+r.Aborted == 0 {
 			continue
@@ -58,13 +60,23 @@ func (s *salvaging) keepForAbsent(ctx context.Context, export salvage.Export) er
 	return nil
 }
 
-// absentBrokers returns those that have not returned yet, and may have lost records of the transaction coordinators, or
-// of applications.
-func (s *salvaging) absentBrokers() (withCommits, withRecords []int32) {
+// absentBrokers returns those that may have lost records of the transaction coordinators, or of applications, which are
+// out of this run's reach. One replica's saved files suffice, because every in-sync one has the acknowledged records.
+func (s *salvaging) absentBrokers(export salvage.Export) (withCommits, withRecords []int32) {
 	absent := lo.Reject(s.state.Brokers, func(broker int32, _ int) bool { return s.snapshot.States[broker].Reported() })
+	exported := lo.KeyBy(export.Segments, func(e salvage.Segment) kafka.PartitionID { return s.partitionOf(e.Origin) })
+	savedElsewhere := map[kafka.PartitionID][]int32{}
+	for broker, files := range s.state.Outstanding(s.snapshot, s.store.Settled).Saved {
+		for _, f := range files {
+			if !lo.HasKey(exported, f.PartitionID) {
+				savedElsewhere[f.PartitionID] = append(savedElsewhere[f.PartitionID], broker)
+			}
+		}
+	}
 	for p := range health.Partitions(s.snapshot) {
 		_, isCut := s.state.Cuts.Get(p.PartitionID())
 		brokers := lo.Filter(p.Replicas, func(broker int32, _ int) bool { return isCut && slices.Contains(absent, broker) })
+		brokers = append(brokers, savedElsewhere[p.PartitionID()]...)
 		switch {
 		case p.Topic.Name == txn.StateTopic:
 			withCommits = append(withCommits, brokers...)

@@ -194,6 +194,15 @@ func TestAForgottenLeaderMustBeFenced(t *testing.T) {
 	})
 }
 
+func TestAWriteOffDoesNotRestoreTheTrustInLeases(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.cutOffEast()
+		c.SetDefault(recovery.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
+		_, err := c.try(salvageWith(failover.SalvageOptions{WriteOff: true}))
+		assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
+	})
+}
+
 // A producer is told that its transaction has committed before the markers are written.
 func TestARecordAndItsCommitReturnOnDifferentBrokers(t *testing.T) {
 	tests := []struct {
@@ -201,10 +210,14 @@ func TestARecordAndItsCommitReturnOnDifferentBrokers(t *testing.T) {
 		order []int32
 		// westKnowsIt makes the coordinator in west abort the transaction.
 		westKnowsIt bool
+		// saved makes both brokers truncate when they return, so that only their hosts have the halves.
+		saved bool
 	}{
 		{name: "the record first", order: []int32{1, 2}},
 		{name: "the record first, after an abort in west", order: []int32{1, 2}, westKnowsIt: true},
 		{name: "the commit first", order: []int32{2, 1}},
+		{name: "saved files, the record first", order: []int32{1, 2}, saved: true},
+		{name: "saved files, the commit first", order: []int32{2, 1}, saved: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -226,6 +239,19 @@ func TestARecordAndItsCommitReturnOnDifferentBrokers(t *testing.T) {
 				c.acknowledged = append(c.acknowledged, record)
 				c.Kill(2)
 				c.Resume(3, 4)
+				if test.saved {
+					c.run(elect(fenced))
+					c.Start(east...)
+					shared := salvageWith(failover.SalvageOptions{Options: failover.Options{ExportDir: "shared"}})
+					c.Mount(test.order[0], c.t.TempDir())
+					_, err := c.try(shared)
+					assert.Error(c.t, err)
+					c.Unmount(test.order[0])
+					c.Mount(test.order[1], c.t.TempDir())
+					c.run(shared)
+					assert.ElementsMatch(c.t, c.acknowledged, c.committed())
+					return
+				}
 				c.run(toWest(fenced))
 
 				c.Start(test.order[0])

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/salvage"
 	"observer-patch/internal/cluster/txn"
@@ -163,6 +164,12 @@ func (s *salvaging) perform(ctx context.Context) error {
 
 // checkNotInterrupted refuses while a failover has partitions left to elect. Otherwise this run does what it has left.
 func (s *salvaging) checkNotInterrupted() error {
+	// Closing the recovery would let a later election trust the leases again.
+	electable := func(e operate.Election) bool { return e.Leader != kafka.None }
+	if s.state.QuorumRecovered && s.options.WriteOff && slices.ContainsFunc(operate.PlanElections(s.snapshot), electable) {
+		return advice.Refusef("the quorum was recovered, and partitions have no leader yet; first do what %s shows",
+			advice.Step{Kind: advice.Status})
+	}
 	if s.state.Running == nil {
 		return nil
 	}

@@ -58,6 +58,9 @@ func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
 		return src, err
 	}
 	src.earlier, err = s.findExports()
+	if errkind.Of(err) == errkind.Integrity && s.options.WriteOff { // a damaged export can be given up too
+		err = nil
+	}
 	return src, err
 }
 
