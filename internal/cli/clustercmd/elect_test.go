@@ -59,7 +59,11 @@ func TestElectScreens(t *testing.T) {
 		incident func(*incident)
 		line     string
 	}{
-		{name: "diverged", incident: (*incident).diverge, line: "salvage --dry-run --export-dir incident --bootstrap-server a:9092"},
+		{
+			name:     "diverged",
+			incident: (*incident).diverge,
+			line:     "salvage --dry-run --export-dir incident --bootstrap-server a:9092",
+		},
 		{name: "salvage", incident: (*incident).diverge, line: "salvage --export-dir incident --yes"},
 		{name: "last-observer", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "elect --fenced --yes"},
 		{name: "failover", incident: func(c *incident) { c.Kill(1, 2, 3) }, line: "failover --to d --fenced --yes"},

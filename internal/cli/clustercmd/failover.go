@@ -30,7 +30,8 @@ func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 	o.adviser.addFlags(cmd)
 	o.approval.addFlags(f)
 	f.StringVar(&o.request.ExportDir, "export-dir", "", exportDirUsage)
-	f.BoolVar(&o.request.SkipExport, "skip-export", false, "do not export the records that replicas lose (risks data loss)")
+	f.BoolVar(&o.request.SkipExport, "skip-export", false,
+		"do not export the records that replicas lose (risks data loss)")
 	f.StringArrayVar(&o.request.SkipGroups, "skip-group", nil,
 		"leave this consumer `GROUP` alone, although it may skip records; repeatable")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition and group")
@@ -41,7 +42,9 @@ func addFencedFlag(cmd *cobra.Command, request *failover.ElectionOptions) {
 		"confirm that the offline brokers are stopped, or cut off from all clients; --yes does not imply it")
 }
 
-func (o *recoveryOptions) run(ctx context.Context, env *cmdutil.Env, selection []string, command recoveryCommand) error {
+func (o *recoveryOptions) run(
+	ctx context.Context, env *cmdutil.Env, selection []string, command recoveryCommand,
+) error {
 	o.request.Selection = selection
 	o.request.DryRun = o.dryRun
 	return o.report(env, func(env *cmdutil.Env) error {

@@ -194,6 +194,18 @@ func TestAForgottenLeaderMustBeFenced(t *testing.T) {
 	})
 }
 
+// While a candidate is unlisted, the other replicas of a partition that lists them all are observers.
+func TestElectingAPartitionWhoseReplicasAreAllListed(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.Kill(4)
+		c.write(1)
+		c.killEast()
+		c.SetDefault("observer.racks", "east,west")
+		c.run(elect(fenced))
+		assert.Equal(c.t, map[string]string{"observer.racks": "east,west"}, c.settings())
+	})
+}
+
 func TestAWriteOffDoesNotRestoreTheTrustInLeases(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.cutOffEast()

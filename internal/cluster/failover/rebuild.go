@@ -39,9 +39,8 @@ func (s *salvaging) rebuildFirst(ctx context.Context, src sources) (rebuilt bool
 // those that Kafka would not delete now. It waits for the copies if a throttle or a setting depends on them.
 func (s *salvaging) rebuild(ctx context.Context, src sources, done func(kafka.PartitionID) bool) (bool, error) {
 	exported := lo.Filter(src.diverged, func(d operate.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
-	candidates := lo.PartitionBy(slices.Concat(exported, src.incomplete), func(d operate.DivergedReplica) kafka.PartitionID {
-		return d.PartitionID
-	})
+	partitionOf := func(d operate.DivergedReplica) kafka.PartitionID { return d.PartitionID }
+	candidates := lo.PartitionBy(slices.Concat(exported, src.incomplete), partitionOf)
 	slices.SortFunc(candidates, func(a, b []operate.DivergedReplica) int { return a[0].Compare(b[0].PartitionID) })
 	var replicas []operate.DivergedReplica
 	var refusal error

@@ -79,7 +79,11 @@ func (r *run) rollBack(ctx context.Context) error {
 		if len(p.Config)+len(p.Assignments) == 0 {
 			return "", nil
 		}
-		return "the original observer lists and assignments", safety.Apply(ctx, r.client, p, nil)
+		// Offline replicas only get back the roles that they had when they left.
+		offline := lo.Filter(safety.Losses(s, p), func(l safety.Loss, _ int) bool {
+			return l.Reason == safety.Offline && l.Effect == safety.Unguarded
+		})
+		return "the original observer lists and assignments", safety.Apply(ctx, r.client, p, offline)
 	})
 	if err != nil {
 		return fmt.Errorf("roll back the temporary lists and assignments: %w; run the same command again to finish", err)

@@ -61,8 +61,8 @@ type salvaging struct {
 
 // Salvage works off a recovery, as far as this machine can. It exports the records of diverged replicas and of saved
 // files; ends hanging transactions; replays the records; restores and rewinds the offsets of groups; rebuilds the
-// diverged replicas; restores what a failover has relaxed; and closes the recovery if nothing is left. The snapshot must
-// come from [kafka.Client.Inspect].
+// diverged replicas; restores what a failover has relaxed; and closes the recovery if nothing is left. The snapshot
+// must come from [kafka.Client.Inspect].
 //
 // The result is valid even with an error. That the recovery stays open is no error; see [Result.Recovery].
 func Salvage(
@@ -319,7 +319,9 @@ func (s *salvaging) restore(ctx context.Context, export salvage.Export) error {
 		if err != nil {
 			return err
 		}
-		unreachable := slices.ContainsFunc(s.mayHang(), func(id kafka.PartitionID) bool { return s.leaderOf(id) == kafka.None })
+		unreachable := slices.ContainsFunc(s.mayHang(), func(id kafka.PartitionID) bool {
+			return s.leaderOf(id) == kafka.None
+		})
 		s.state.Transactions = !complete || unended > 0 || (unfenced > 0 || unreachable) && !s.givesUpTransactions()
 		s.reportTransactions()
 	}
@@ -529,7 +531,9 @@ func (s *salvaging) unfinishedError(src sources) error {
 		origins = append(origins, f.Origin)
 	}
 	for _, export := range src.earlier {
-		origins = append(origins, lo.Map(export.Segments, func(e salvage.Segment, _ int) salvage.Origin { return e.Origin })...)
+		for _, segment := range export.Segments {
+			origins = append(origins, segment.Origin)
+		}
 	}
 	for _, o := range origins {
 		if o.Find(s.snapshot) == nil {

@@ -221,7 +221,8 @@ func (e *election) extendFailback(earlier recovery.Failback) recovery.Failback {
 // relax plans what lets a topic accept writes with the replicas that are left. s has the lists of the site.
 func (e *election) relax(s *kafka.Snapshot, t *kafka.Topic) error {
 	if !t.MinISR.Known {
-		return errkind.Refused.Errorf("the min.insync.replicas of %s cannot be read: %s", t.Name, textutil.JoinFirst(s.Missing))
+		return errkind.Refused.Errorf("the min.insync.replicas of %s cannot be read: %s",
+			t.Name, textutil.JoinFirst(s.Missing))
 	}
 	lowered := t.MinISR.Value
 	unobserved := false

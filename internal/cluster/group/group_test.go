@@ -32,7 +32,12 @@ func TestChange(t *testing.T) {
 		{name: "at the cut", current: at(cut)},
 		{name: "no commit"},
 		{name: "the only commit is lost", repair: Repair{Lost: lost(40, true)}, want: kafka.Known[int64](40)},
-		{name: "and the group has jumped ahead", repair: Repair{Lost: lost(40, true)}, current: at(90), want: kafka.Known[int64](40)},
+		{
+			name:    "and the group has jumped ahead",
+			repair:  Repair{Lost: lost(40, true)},
+			current: at(90),
+			want:    kafka.Known[int64](40),
+		},
 		{name: "and the group has started over", repair: Repair{Lost: lost(40, true)}, current: at(10)},
 		{name: "the group has continued from an earlier commit", repair: Repair{Lost: lost(40, false)}, current: at(90)},
 		{

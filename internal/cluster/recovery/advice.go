@@ -19,7 +19,8 @@ func (c *Command) Step() advice.Step {
 	if len(c.Racks) == 0 {
 		return advice.Step{Kind: advice.Elect, Targets: advice.Targets{Partitions: c.Selection}, Forecast: forecast}
 	}
-	return advice.Step{Kind: advice.Failover, Targets: advice.Targets{Racks: c.Racks, Topics: c.Selection}, Forecast: forecast}
+	targets := advice.Targets{Racks: c.Racks, Topics: c.Selection}
+	return advice.Step{Kind: advice.Failover, Targets: targets, Forecast: forecast}
 }
 
 // Steps returns what advances the recovery, other than starting brokers. Writing records off comes only after all else.

@@ -129,7 +129,7 @@ func (o *Outstanding) Finished() bool {
 	return o.Interrupted == nil && !o.NeedsRepair() && !o.MissesRecords() && !o.Relaxed()
 }
 
-// Restorable reports whether the topic would accept writes with its original min.insync.replicas. It does if it is gone.
+// Restorable reports whether the topic would accept writes with its original min.insync.replicas, or is gone.
 func (m MinISR) Restorable(s *kafka.Snapshot) bool {
 	t := s.Topic(m.Topic)
 	if t == nil {

@@ -18,8 +18,16 @@ func TestTranslation(t *testing.T) {
 		// want maps old offsets to new ones. The partition has lost those from 10 on.
 		want map[int64]int64
 	}{
-		{name: "the same offsets", batches: []copied{{10, 13, 10}, {13, 15, 13}}, want: map[int64]int64{4: 4, 12: 12, 15: 15}},
-		{name: "a marker is left out", batches: []copied{{10, 13, 10}, {14, 16, 13}}, want: map[int64]int64{13: 13, 15: 14, 17: 15}},
+		{
+			name:    "the same offsets",
+			batches: []copied{{10, 13, 10}, {13, 15, 13}},
+			want:    map[int64]int64{4: 4, 12: 12, 15: 15},
+		},
+		{
+			name:    "a marker is left out",
+			batches: []copied{{10, 13, 10}, {14, 16, 13}},
+			want:    map[int64]int64{13: 13, 15: 14, 17: 15},
+		},
 		{name: "a newer record comes first", batches: []copied{{10, 13, 11}}, want: map[int64]int64{12: 10, 13: 10}},
 		{name: "one comes between", batches: []copied{{10, 13, 10}, {13, 15, 14}}, want: map[int64]int64{12: 12, 15: 13}},
 		{name: "a batch is missing", batches: []copied{{10, 13, -1}, {13, 15, 10}}, want: map[int64]int64{14: 10}},
