@@ -3,6 +3,7 @@ package quorum
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"io"
 	"net"
 	"net/http/httptest"
@@ -185,7 +186,7 @@ func TestStaticRecovery(t *testing.T) {
 	require.NoError(t, err)
 	saved := files{}
 	archive := tar.NewReader(bytes.NewReader(content))
-	for header, err := archive.Next(); err != io.EOF; header, err = archive.Next() {
+	for header, err := archive.Next(); !errors.Is(err, io.EOF); header, err = archive.Next() {
 		require.NoError(t, err)
 		saved[header.Name], err = io.ReadAll(archive)
 		require.NoError(t, err)

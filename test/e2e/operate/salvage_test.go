@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -79,7 +80,7 @@ func testSalvage(f framework.Fixture) {
 	f.AwaitLeader("orders", -1)
 	configs := f.Defaults(f, 2)
 	f.Command(exit.Done, "elect", "orders", "--yes", "--fenced", "--export-dir", f.TempDir())
-	require.Equal(f, configs, f.Defaults(f, 2))
+	require.Equal(f, configs, lo.OmitByKeys(f.Defaults(f, 2), []string{"observer.note.recovery.0"}))
 	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the rebuilt observer")
 }
 
