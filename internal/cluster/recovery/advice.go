@@ -32,8 +32,8 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	switch {
 	case o.Interrupted != nil:
 		return []advice.Step{o.Interrupted.Step()}
-	case o.Diverged > 0: // that also covers the files which these replicas have saved
-		return []advice.Step{salvage(advice.Targets{}, advice.RecoversRecords)}
+	case o.Diverged > 0:
+		return []advice.Step{o.DivergenceStep(s)}
 	case o.NeedsRepair():
 		steps = append(steps, salvage(advice.Targets{}, advice.RepairsApplications))
 	}
@@ -66,6 +66,25 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		}}
 	}
 	return []advice.Step{salvage(advice.Targets{}, advice.FinishesRecovery)}
+}
+
+// DivergenceStep returns the step for diverged replicas. Their logs have what they have saved, so it runs anywhere,
+// unless other partitions have saved files: those may hold the other half of a transaction. o may be nil.
+func (o *Outstanding) DivergenceStep(s *kafka.Snapshot) advice.Step {
+	step := advice.Step{Kind: advice.Salvage, Forecast: advice.Forecast{Effect: advice.RecoversRecords}}
+	if o == nil {
+		return step
+	}
+	onlySaved := func(f kafka.SavedRecords) bool {
+		p := s.Partition(f.Topic, f.Partition)
+		return p != nil && !slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return l.Diverged })
+	}
+	for _, broker := range o.SavingBrokers() {
+		if slices.ContainsFunc(o.Saved[broker], onlySaved) {
+			step.Targets.Brokers = append(step.Targets.Brokers, broker)
+		}
+	}
+	return step
 }
 
 // unobservedTopics returns those that a bound on the RPO would stop, because all observers of a partition are offline.

@@ -35,7 +35,7 @@ func (rb *builder) addRecovery() {
 	case rb.Leaderless > 0:
 		rb.suggest(advice.Elect, advice.Targets{}, advice.Forecast{Effect: advice.ComparesRemainingLogs})
 	case rb.diverged > 0:
-		rb.suggest(advice.Salvage, advice.Targets{}, advice.Forecast{Effect: advice.RecoversRecords})
+		rb.steps = append(rb.steps, rb.Recovery.DivergenceStep(rb.s))
 	case len(rb.steps) == 0:
 		rb.startOfflineNodes()
 	}
