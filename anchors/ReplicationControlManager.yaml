@@ -50,6 +50,10 @@ anchors:
   before: "PartitionChangeBuilder builder ="
 - hunk: reassignment-cancel
   after: "PartitionReassignmentRevert revert ="
+- hunk: elr-index
+  releases: ">=4.0"
+  in: "int removeTopicElrs("
+  before: "numRemoved++;"
 - hunk: placement
   before: "private static PartitionRegistration buildPartitionRegistration("
   older: [{releases: "<3.7", from: "(replicas, cluster)", to: "(replicas)"}]

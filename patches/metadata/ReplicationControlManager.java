@@ -79,3 +79,7 @@ private List<List<Integer>> placeOn(List<UsableBroker> brokers, PlacementSpec sp
 // region placement/call: place observers last
 replicaPlacer(topic.name())
 // endregion
+
+// region elr-index: upstream forgets this, and cannot register such a broker again once the topic is deleted
+brokersToElrs.update(topic.id, partitionId, partition.elr, Replicas.NONE);
+// endregion

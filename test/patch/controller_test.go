@@ -40,12 +40,15 @@ func TestController(t *testing.T) {
 				h.classPath = append(ourTests, h.classPath...)
 			}
 			t.Run("Rules", func(t *testing.T) {
-				classes := []string{"ConfigTest", "ElectionTest", "ReassignmentTest", "SavedRecordsTest"}
+				classes := []string{"ConfigTest", "ElectionTest", "FollowerTest", "ReassignmentTest", "SavedRecordsTest"}
 				if strings.HasPrefix(version, "4.") {
 					classes = append(classes, "ImageTest")
 				}
 				if slices.Contains(withTestJars, version) {
 					classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest")
+				}
+				if strings.HasPrefix(version, "4.") && slices.Contains(withTestJars, version) {
+					classes = append(classes, "ElrTest")
 				}
 				h.requirePass(t, classes...)
 			})

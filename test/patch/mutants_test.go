@@ -94,6 +94,7 @@ var mutants = map[string][]mutant{
 			to:   "observerConfig.get()",
 		},
 		{hook: "reassignment-add", test: "ControllerTest#anAddedObserverDoesNotPassThroughTheIsr"},
+		{hook: "elr-index", test: "ElrTest#aFormerMemberOfAClearedElrRegistersAfterTheTopicIsDeleted"},
 		{hook: "elr-deleted-topic", test: "ImageTest#theElrIsClearedAfterATopicWasCreatedAndDeleted"},
 		{
 			hook: "lag",

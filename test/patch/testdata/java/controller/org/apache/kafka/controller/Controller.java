@@ -234,6 +234,18 @@ final class Controller {
         Reflect.call(context, "handleBrokersShutdown", false, brokers);
     }
 
+    /** Replays a record that upstream's test context does not know. */
+    void replayDirectly(Object record) throws ReflectiveOperationException {
+        ReplicationControlManager.class.getMethod("replay", record.getClass()).invoke(manager, record);
+    }
+
+    void delete(String topic) {
+        List<ApiMessageAndVersion> records = new ArrayList<>();
+        manager.deleteTopic(ControllerRequestContextUtil.anonymousContextFor(ApiKeys.DELETE_TOPICS),
+            manager.getTopicId(topic), records);
+        replay(records);
+    }
+
     void setMinIsr(String topic, int count) {
         Reflect.call(context, "alterTopicConfig", topic, "min.insync.replicas", String.valueOf(count));
     }
