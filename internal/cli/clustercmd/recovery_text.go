@@ -121,10 +121,7 @@ func (s *recoveryScreen) printOutcome(event failover.Event) {
 	case failover.LeftOpen:
 		s.printLeftOpen(e)
 	case failover.Closed:
-		s.printf("\nThe recovery is finished.")
-		if len(e.Saving) > 0 {
-			s.printf("Saved files remain on %s until 'observer-patch salvage delete'.", textutil.Brokers(e.Saving))
-		}
+		s.printClosed(e)
 	case failover.Advised:
 		s.advise(s.env, e.Alternatives...)
 	}
@@ -222,6 +219,7 @@ func (s *recoveryScreen) printElectionPlan(p failover.Proposal) {
 	}
 	if p.Elections > 0 {
 		s.printf("Consumer groups of these partitions rebalance, and may read records twice.")
+		s.printf("Transactional producers may be fenced, and must then restart.")
 	}
 	if p.MayLowerMinISR {
 		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
@@ -279,6 +277,7 @@ func (s *recoveryScreen) printSalvagePlan(p *failover.SalvagePlan, dir string) {
 		s.printf("Nothing is replayed: the records that the leaders lack are given up.")
 	case len(p.Diverged)+len(p.Files)+len(p.Exports) > 0:
 		s.printf("Those that the leaders lack are appended at new offsets, after any newer records.")
+		s.printf("Consumers that read them before they were lost see them again.")
 	}
 	if replicas := len(p.Diverged) + p.Incomplete; replicas > 0 {
 		s.printf("Then %s will be deleted, and copied from the leaders again.", textutil.Count(replicas, "replica"))
@@ -395,6 +394,18 @@ func (s *recoveryScreen) printLeftOpen(e failover.LeftOpen) {
 	}
 	for _, finding := range e.Outstanding.Findings() {
 		s.printf("  %s", finding)
+	}
+}
+
+func (s *recoveryScreen) printClosed(e failover.Closed) {
+	s.printf("\nThe recovery is finished.")
+	if e.OneController {
+		s.printf("The quorum still has one controller. Restore its redundancy now; see %s.",
+			advice.Step{Kind: advice.HelpControllers})
+	}
+	if len(e.Saving) > 0 {
+		s.printf("Saved files remain on %s. To free their space, see 'observer-patch help runbook'.",
+			textutil.Brokers(e.Saving))
 	}
 }
 

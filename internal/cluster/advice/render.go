@@ -202,7 +202,7 @@ var effectTexts = map[Effect]string{
 	AddsSpareReplicas:    "adds full replicas, so that a broker can restart without failed writes",
 	ReachesMinISR:        "or lower min.insync.replicas, which exceeds the replication factor",
 	AvoidsQuorumLoss:     "a restart would break the controller quorum",
-	ForcesQuorum:         "run it on the host of a surviving controller, once the others are fenced",
+	ForcesQuorum:         "fence the others, stop a surviving controller, and run it on that host with --fenced",
 	MovesLeadership:      "an in-sync replica takes over",
 	RestoresQuorum:       "a quorum needs a majority",
 
@@ -258,7 +258,7 @@ func (s Step) Explanation() string {
 	case IfSiteLost:
 		return join(": ", "if the offline brokers cannot return in time", outcome)
 	case IfMajorityLost:
-		return join(": ", "if a majority is lost for good", outcome)
+		return join(": ", "if a majority cannot return in time", outcome)
 	case IfFileHasList:
 		return join(": ", "if observer.ids has that list", outcome)
 	case IfStillStalled:

@@ -57,7 +57,8 @@ func (s *salvaging) adviseAfterSalvage(src sources) {
 		return
 	}
 	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
-	s.operator.Notify(Closed{Saving: saving})
+	alone := s.snapshot.Quorum != nil && len(s.snapshot.Quorum.Voters) == 1
+	s.operator.Notify(Closed{Saving: saving, OneController: s.state.QuorumRecovered && alone})
 	// After a failover, the lost site has come back as observers.
 	back := s.state.Failback
 	var racks []string

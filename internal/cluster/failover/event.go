@@ -146,7 +146,11 @@ type LeftOpen struct {
 }
 
 // Closed reports that [Salvage] has finished the recovery. Saving brokers still have files, which are no longer needed.
-type Closed struct{ Saving []int32 }
+type Closed struct {
+	Saving []int32
+	// OneController is set if a recovered quorum has no redundancy yet.
+	OneController bool
+}
 
 // Advised has the run's [Result.Advice].
 type Advised struct{ Alternatives []advice.Procedure }

@@ -117,6 +117,10 @@ func (s *salvaging) perform(ctx context.Context) error {
 		if len(src.diverged) > 0 && s.DryRun && len(s.state.Failback.Brokers) == 0 {
 			s.adviseOnDiverged(src.diverged)
 		}
+		if open := proposal.Salvage.Outstanding; s.DryRun && src.isEmpty() {
+			start := s.startStopped(open.Awaited, advice.ReplicatesNewLeaders)
+			s.adviseToContinue(append(start, open.Steps(s.snapshot)...)...)
+		}
 		return cmp.Or(err, src.uncompared)
 	}
 	export, err := s.export(ctx, src)

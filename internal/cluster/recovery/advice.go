@@ -37,11 +37,12 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 	case o.NeedsRepair():
 		steps = append(steps, salvage(advice.Targets{}, advice.RepairsApplications))
 	}
-	for _, host := range lo.Uniq(lo.Map(o.Exports, func(e Export, _ int) string { return e.Host })) {
-		steps = append(steps, salvage(advice.Targets{Host: host}, advice.RecoversRecords))
-	}
+	// Saved files come first, because the replay of an export may wait for the commits in them.
 	if len(o.Saved) > 0 {
 		steps = append(steps, salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords))
+	}
+	for _, host := range lo.Uniq(lo.Map(o.Exports, func(e Export, _ int) string { return e.Host })) {
+		steps = append(steps, salvage(advice.Targets{Host: host}, advice.RecoversRecords))
 	}
 	restorable, short := lo.FilterReject(o.MinISR, func(m MinISR, _ int) bool { return m.Restorable(s) })
 	lacking := lo.Map(short, func(m MinISR, _ int) string { return m.Topic })
@@ -107,6 +108,8 @@ func (o *Outstanding) Findings() []string {
 		}
 	}
 	add(o.Interrupted != nil, "A failover or an election has not reached its end.")
+	add(o.QuorumRecovered, "The quorum was recovered, and the old controllers could replace it: stop all nodes of the "+
+		"lost site and clear its controllers before it reconnects; see %s.", advice.Step{Kind: advice.HelpControllers})
 	add(o.Groups, "Consumer groups may skip records: their offsets have not been rewound yet.")
 	add(o.Transactions, "Transactions may hang, and block read_committed consumers.")
 	add(o.Detours, "Observer lists or assignments have temporary values.")

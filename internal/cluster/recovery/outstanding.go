@@ -17,6 +17,8 @@ type Outstanding struct {
 	Began kafka.Value[time.Time] `json:"began"`
 	// Interrupted is a failover or an election that has not reached its end. It may still be running.
 	Interrupted *Command `json:"interrupted,omitempty"`
+	// QuorumRecovered is set if the controllers of the lost site must not start as they are.
+	QuorumRecovered bool `json:"quorumRecovered,omitempty"`
 	// Awaited brokers may hold acknowledged records, and cannot be compared with the leaders yet.
 	Awaited []int32 `json:"awaited,omitempty"`
 	// Diverged counts the replicas that keep records which their leaders have lost.
@@ -55,17 +57,18 @@ func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 // Outstanding compares the state with a snapshot from [kafka.Client.Inspect].
 func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding {
 	return &Outstanding{
-		Began:        kafka.Known(state.Began),
-		Interrupted:  state.Running,
-		Awaited:      state.Awaited(s),
-		Diverged:     countDiverged(s),
-		Saved:        unsettled(s, settled),
-		Exports:      state.Exports,
-		Groups:       len(state.Rewinds) > 0,
-		Transactions: state.Transactions || state.Contested,
-		Detours:      !state.Detours.IsZero(),
-		MinISR:       state.MinISR,
-		MaxLag:       len(state.MaxLag) > 0,
+		Began:           kafka.Known(state.Began),
+		Interrupted:     state.Running,
+		QuorumRecovered: state.QuorumRecovered,
+		Awaited:         state.Awaited(s),
+		Diverged:        countDiverged(s),
+		Saved:           unsettled(s, settled),
+		Exports:         state.Exports,
+		Groups:          len(state.Rewinds) > 0,
+		Transactions:    state.Transactions || state.Contested,
+		Detours:         !state.Detours.IsZero(),
+		MinISR:          state.MinISR,
+		MaxLag:          len(state.MaxLag) > 0,
 	}
 }
 
