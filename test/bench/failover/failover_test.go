@@ -69,7 +69,7 @@ func TestFailoverTime(t *testing.T) {
 	for _, name := range []string{"__consumer_offsets", topic(topics - 1)} {
 		f.AwaitLeader(name, -1)
 	}
-	// The command cannot know for how long the partitions have had no leader, so its lease begins now.
+	// The lease runs from the moment at which the observers saw the partitions without a leader.
 	expiry := time.Now().Add(lease)
 	result := f.TryCommand("failover", "--to", "west", "--yes")
 	require.Equal(f, exit.Done, result.Code, result.Output())
