@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 
@@ -106,9 +107,9 @@ func (s *recoveryScreen) printOutcome(event failover.Event) {
 	case failover.TransactionsEnded:
 		s.printTransactions(e)
 	case failover.Done:
-		s.printStep(true, "leaders", "%d elected", e.Leaders)
-		s.printStep(e.Writable == e.Partitions, "writes", "work on %d of %s, after %s",
-			e.Writable, textutil.Count(e.Partitions, "partition"), seconds(e.Took))
+		s.printStep(true, "leaders", "%s elected", humanize.Comma(int64(e.Leaders)))
+		s.printStep(e.Writable == e.Partitions, "writes", "work on %s of %s, after %s",
+			humanize.Comma(int64(e.Writable)), textutil.Count(e.Partitions, "partition"), seconds(e.Took))
 	case failover.Replayed:
 		s.printReplays(e)
 	case failover.RebuildDeferred:

@@ -419,7 +419,8 @@ func (e *election) finish(ctx context.Context) error {
 	}
 	done := Done{Leaders: len(e.possible), Racks: e.site.Racks, Took: time.Since(e.began)}
 	for p := range health.Partitions(s) {
-		if e.selects(p) {
+		// If the site has returned during an interruption, nothing has moved, and that must not pass for restored writes.
+		if e.selects(p) || len(e.site.Topics) == 0 && e.Selection.Selects(p) {
 			done.Partitions++
 			if !p.WritesFail() && !p.WritesUnknown() {
 				done.Writable++

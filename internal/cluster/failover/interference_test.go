@@ -194,6 +194,20 @@ func TestAForgottenLeaderMustBeFenced(t *testing.T) {
 	})
 }
 
+func TestAResumedFailoverThatMovesNothingReportsFailingWrites(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetDefault("observer.max.lag.ms", "1000")
+		c.killEast()
+		require.True(c.t, c.killAfter(1, toWest(fenced)))
+		c.ReplaceDisk(east...)
+		c.Start(east...)
+		_, err := c.try(toWest(fenced))
+		assert.Error(c.t, err)
+		c.run(salvage)
+		c.requireRecovered()
+	})
+}
+
 // While a candidate is unlisted, the other replicas of a partition that lists them all are observers.
 func TestElectingAPartitionWhoseReplicasAreAllListed(t *testing.T) {
 	withSites(t, func(c *sites) {

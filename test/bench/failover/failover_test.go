@@ -78,8 +78,10 @@ func TestFailoverTime(t *testing.T) {
 	written := time.Since(expiry)
 	f.Log(result.Output())
 
+	// The fixture's client remembers the coordinators in east.
+	admin := kadm.NewClient(f.Client(kgo.SeedBrokers(f.Cluster.Node(3).Addr())))
 	for i := range groups {
-		offsets, err := f.Admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))
+		offsets, err := admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))
 		require.NoError(f, err)
 		require.Len(f, offsets[topic(i)], partitions)
 		offsets.Each(func(o kadm.OffsetResponse) { require.EqualValues(f, 1, o.At, "group-%d", i) })
