@@ -117,7 +117,8 @@ func (s *salvaging) perform(ctx context.Context) error {
 		if len(src.diverged) > 0 && s.DryRun && len(s.state.Failback.Brokers) == 0 {
 			s.adviseOnDiverged(src.diverged)
 		}
-		if open := proposal.Salvage.Outstanding; s.DryRun && src.isEmpty() {
+		if s.DryRun && src.isEmpty() {
+			open := proposal.Salvage.Outstanding
 			start := s.startStopped(open.Awaited, advice.ReplicatesNewLeaders)
 			s.adviseToContinue(append(start, open.Steps(s.snapshot)...)...)
 		}

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -92,25 +94,26 @@ func (rb *builder) suggestLiftingRefusals() {
 
 // suggestLifting turns a setting off where it is stored: in the cluster default, or in overrides.
 func (rb *builder) suggestLifting(setting kafka.Setting, kind advice.Kind, effect advice.Effect) {
-	var inherited, overridden int
+	var inherited, overridden []health.Partition
 	var topics []string
 	for p := range health.Partitions(rb.s) {
 		switch {
 		case p.State() != health.Refused || p.RefusedBy != setting:
 		case rb.s.Observers.Sets(p.Topic.Name, setting):
 			topics = insert(topics, p.Topic.Name)
-			overridden++
+			overridden = append(overridden, p)
 		default:
-			inherited++
+			inherited = append(inherited, p)
 		}
 	}
-	suggest := func(refused int, targets advice.Targets) {
+	suggest := func(refused []health.Partition, targets advice.Targets) {
 		forecast := advice.Forecast{Effect: effect}
 		// A leader that has lost its lease may not learn of the change.
 		if setting == kafka.SettingMaxLag {
-			forecast.WritesResume = refused
+			// An observer that is in the ISR and still exceeds the bound has stopped fetching. Writes would wait for it.
+			forecast.WritesResume = lo.CountBy(refused, func(p health.Partition) bool { return p.FullInSync() == len(p.ISR) })
 		}
-		if refused > 0 {
+		if len(refused) > 0 {
 			rb.suggest(kind, targets, forecast)
 		}
 	}
