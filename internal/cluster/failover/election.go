@@ -186,6 +186,9 @@ func (e *election) proposal(losses []safety.Loss) Proposal {
 	} else {
 		p.MayLowerMinISR = e.snapshot.Topic(txn.StateTopic) != nil
 	}
+	if coordinators := e.snapshot.Topic(txn.StateTopic); coordinators != nil && p.Elections > 0 {
+		p.CoordinatorsRun = slices.ContainsFunc(health.PartitionsOf(e.snapshot, coordinators), health.Partition.HasLeader)
+	}
 	if !e.SkipExport {
 		p.ExportDir = e.dir
 	}

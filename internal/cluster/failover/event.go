@@ -66,6 +66,9 @@ type Proposal struct {
 	ExportDir string
 	// MayLowerMinISR is set if an election would do so for the moment that it takes to end a hanging transaction.
 	MayLowerMinISR bool
+	// CoordinatorsRun is set if a producer can commit as soon as a partition has a leader, before its lost marker is
+	// written.
+	CoordinatorsRun bool
 	// Site is set by [Failover], and Salvage by [Salvage].
 	Site    *Site
 	Salvage *SalvagePlan
