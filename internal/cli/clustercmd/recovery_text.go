@@ -222,6 +222,10 @@ func (s *recoveryScreen) printElectionPlan(p failover.Proposal) {
 		s.printf("Consumer groups of these partitions rebalance, and may read records twice.")
 		s.printf("Transactional producers may be fenced, and must then restart.")
 	}
+	if p.CoordinatorsRun {
+		s.printf("Stop the transactional producers of these partitions first: their coordinators are running, so their")
+		s.printf("next commit could publish the records of an aborted transaction.")
+	}
 	if p.MayLowerMinISR {
 		s.printf("To end a hanging transaction, min.insync.replicas of its topic may be lowered for a moment.")
 	}
