@@ -405,8 +405,8 @@ func (s *recoveryScreen) printLeftOpen(e failover.LeftOpen) {
 
 func (s *recoveryScreen) printClosed(e failover.Closed) {
 	s.printf("\nThe recovery is finished.")
-	if e.OneController {
-		s.printf("The quorum still has one controller. Restore its redundancy now; see %s.",
+	if e.LacksVoters {
+		s.printf("The quorum still survives no failure. Restore its redundancy now; see %s.",
 			advice.Step{Kind: advice.HelpControllers})
 	}
 	if len(e.Saving) > 0 {

@@ -63,7 +63,7 @@ func (s *salvaging) adviseAfterSalvage(src sources) {
 		return
 	}
 	saving := s.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(s.snapshot.States[b.ID].Saved) > 0 })
-	s.operator.Notify(Closed{Saving: saving, OneController: recovery.LacksVoters(s.snapshot)})
+	s.operator.Notify(Closed{Saving: saving, LacksVoters: recovery.LacksVoters(s.snapshot)})
 	// After a failover, the lost site has come back as observers.
 	back := s.state.Failback
 	var racks []string

@@ -149,8 +149,8 @@ type LeftOpen struct {
 // Closed reports that [Salvage] has finished the recovery. Saving brokers still have files, which are no longer needed.
 type Closed struct {
 	Saving []int32
-	// OneController is set if a recovered quorum has no redundancy yet.
-	OneController bool
+	// LacksVoters is set if a recovered quorum has no redundancy yet.
+	LacksVoters bool
 }
 
 // Advised has the run's [Result.Advice].

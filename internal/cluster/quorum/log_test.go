@@ -194,6 +194,17 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
+func TestSecondRecoveryKeepsTheFormerVoters(t *testing.T) {
+	note := func(voters string) []byte {
+		return encodeConfig(kmsg.ConfigResourceTypeBroker, "", recovery.FormerVotersKey, voters)
+	}
+	m := newMetadata()
+	require.NoError(t, m.replay(note("3")))
+	values := snapshot{metadata: m, formerVoters: 2}.values()
+	assert.Contains(t, values, note("3"))
+	assert.NotContains(t, values, note("2"))
+}
+
 func TestStartExceedsWhatAnotherSiteCanHaveUsed(t *testing.T) {
 	const high = 900_000_000
 	tests := []struct {

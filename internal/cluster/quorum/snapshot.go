@@ -136,7 +136,8 @@ func (s snapshot) values() (values [][]byte) {
 		}
 		values = append(values, value)
 	}
-	if s.formerVoters > 1 {
+	// A quorum that is lost again before it is redundant keeps the note of its first recovery.
+	if s.formerVoters >= recovery.MinRedundantVoters {
 		count := strconv.Itoa(s.formerVoters)
 		values = append(values, encodeConfig(kmsg.ConfigResourceTypeBroker, "", recovery.FormerVotersKey, count))
 	}

@@ -24,6 +24,9 @@ const (
 	FormerVotersKey = kafka.NotePrefix + "former-voters"
 )
 
+// MinRedundantVoters is the size of the smallest quorum that survives a failure. The majority of two is both.
+const MinRedundantVoters = 3
+
 // State is an open recovery. Each part is stored before the change that needs it, and removed after its repair.
 type State struct {
 	Began time.Time `json:"began"`
@@ -170,10 +173,10 @@ func Load(s *kafka.Snapshot) (*State, error) {
 	return state, nil
 }
 
-// LacksVoters reports whether a quorum recovery has left one controller of several, and none has been added since.
+// LacksVoters reports whether a quorum recovery has left a redundant quorum with too few voters to survive a failure.
 func LacksVoters(s *kafka.Snapshot) bool {
 	_, wasRedundant := s.Observers.Configs[FormerVotersKey]
-	return wasRedundant && s.Quorum != nil && len(s.Quorum.Voters) == 1
+	return wasRedundant && s.Quorum != nil && len(s.Quorum.Voters) < MinRedundantVoters
 }
 
 // Settled has the saved files that were replayed or written off, by [fileID]. It outlives recoveries, because only a

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
@@ -19,6 +20,8 @@ func TestRecoveredQuorum(t *testing.T) {
 		want    status.Verdict
 	}{
 		{name: "one controller is left", cluster: "controllers 103" + recovered, want: status.Degraded},
+		{name: "two survive no failure either", cluster: "controllers 102 103" + recovered, want: status.Degraded},
+		{name: "three of five are enough", cluster: "controllers 1 2 3\nconfig note.former-voters=5", want: status.OK},
 		{name: "the others are back", cluster: "controllers 101 102 103" + recovered, want: status.OK},
 		{name: "there never were others", cluster: "controllers 103", want: status.OK},
 	}
@@ -26,8 +29,9 @@ func TestRecoveredQuorum(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, brokers+"orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9\n"+test.cluster)
 			report := status.NewReport(s, status.Options{})
-			assert.Equal(t, test.want, report.Verdict, report.Headline)
+			require.Equal(t, test.want, report.Verdict, report.Headline)
 			if test.want == status.Degraded {
+				require.NotEmpty(t, report.Advice)
 				assert.Equal(t, advice.HelpControllers, report.Advice[0].Steps[0].Kind)
 			}
 		})

@@ -128,7 +128,7 @@ func (rb *builder) degradation() string {
 	case len(rb.Quorum.offline()) > 0:
 		return subject("controller", rb.Quorum.offline(), "is", "are") + " offline"
 	case recovery.LacksVoters(rb.s):
-		return "the recovered quorum has only one controller"
+		return "the recovered quorum has only " + textutil.Count(len(rb.Quorum.Controllers), "controller")
 	case len(stale) > 0:
 		return subject("broker", stale, "does", "do") + " not apply the observer configuration"
 	case len(rb.gates.nearMaxLag) > 0:

@@ -36,13 +36,16 @@ func (s *sites) recoverAndCompare() clustercmd.QuorumOutcome {
 	after := s.dump(outcome.Plan.Dir)
 	start := outcome.Result.Start
 
-	formerVoters := after[len(after)-3]
 	producerIDs := after[len(after)-2]
 	note := after[len(after)-1]
 	require.EqualValues(s, start.ProducerID, producerIDs.Data["nextProducerId"])
 	require.Equal(s, recovery.QuorumRecoveredKey, note.Data["name"])
-	require.Equal(s, recovery.FormerVotersKey, formerVoters.Data["name"])
-	after = after[:len(after)-3]
+	after = after[:len(after)-2]
+	// A second recovery starts from one voter, and only copies the note of the first.
+	if len(outcome.Plan.FormerVoters) >= recovery.MinRedundantVoters {
+		require.Equal(s, recovery.FormerVotersKey, after[len(after)-1].Data["name"])
+		after = after[:len(after)-1]
+	}
 
 	// Kafka counts on from a PartitionRecord. Every topic has one partition.
 	leaderEpochs := map[any]float64{}
