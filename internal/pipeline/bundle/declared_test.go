@@ -48,6 +48,39 @@ func TestDeclaredLicenses(t *testing.T) {
 	}
 }
 
+func TestReviewOfAGroupDoesNotOverruleAnotherJar(t *testing.T) {
+	bridge := jarCoordinates("org.slf4j", "jcl-over-slf4j", "1")
+	declared := []string{"Apache License"}
+	quoted := &cdx.Licenses{{License: &cdx.License{Name: declared[0]}}}
+	tests := []struct {
+		name string
+		jar  Library
+		want *cdx.Licenses
+	}{
+		{name: "a plugin's jar", jar: Library{Coordinates: bridge, Evidence: "file-name", Licenses: declared}, want: quoted},
+		{
+			name: "a shaded library",
+			jar:  Library{Embedded: []Coordinates{bridge}, EmbeddedLicenses: map[Coordinates][]string{bridge: declared}},
+			want: quoted,
+		},
+		{
+			name: "a jar that declares nothing",
+			jar:  Library{Coordinates: jarCoordinates("org.slf4j", "slf4j-api", "1"), Evidence: "file-name"},
+			want: &cdx.Licenses{{Expression: "MIT"}},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			b := Bundle{Files: map[string][]byte{SBOMFile: []byte("{}")}}
+			text, _, err := b.DistributionSBOM(Distribution{Jars: []Library{test.jar}})
+			require.NoError(t, err)
+			var bom cdx.BOM
+			require.NoError(t, json.Unmarshal(text, &bom))
+			assert.Equal(t, test.want, lo.LastOrEmpty(*bom.Components).Licenses)
+		})
+	}
+}
+
 func TestDistributionSBOMQuotesDeclaredLicenses(t *testing.T) {
 	declaring := Library{Path: "a-1.jar"}
 	entries := lo.Assign(licensedPOM("a", "A"), licensedPOM("b", "B"), licensedPOM("c", ""))

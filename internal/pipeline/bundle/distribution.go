@@ -86,7 +86,7 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 			embedded := licensedComponent(coordinates, "")
 			embedded.BOMRef = l.Path + "#" + embedded.BOMRef
 			embedded.Hashes = nil
-			embedded.Licenses = cmp.Or(embedded.Licenses, quotedLicenses(l.EmbeddedLicenses[coordinates]))
+			embedded.Licenses = cmp.Or(quotedLicenses(l.EmbeddedLicenses[coordinates]), embedded.Licenses)
 			embedded.Properties = &[]cdx.Property{{Name: "observer-patch:embedded-in", Value: l.Path}}
 			parts = append(parts, embedded)
 		}
@@ -109,7 +109,10 @@ func (l Library) component(built []cdx.Component) cdx.Component {
 		part = cdx.Component{Type: cdx.ComponentTypeFile, Name: path.Base(l.Path), Hashes: &[]cdx.Hash{hash}}
 	}
 	part.BOMRef = l.Path
-	part.Licenses = cmp.Or(part.Licenses, quotedLicenses(l.Licenses))
+	// A review names whole groups, but saw only Kafka's jars: org.slf4j is MIT, except for a plugin's jcl-over-slf4j.
+	if part.Licenses == nil || l.Evidence != "digest" {
+		part.Licenses = cmp.Or(quotedLicenses(l.Licenses), part.Licenses)
+	}
 	part.Evidence = &cdx.Evidence{Occurrences: &[]cdx.EvidenceOccurrence{{Location: l.Path}}}
 	part.Properties = &[]cdx.Property{{Name: "observer-patch:identified-by", Value: cmp.Or(l.Evidence, "nothing")}}
 	return part
