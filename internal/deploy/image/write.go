@@ -35,7 +35,8 @@ func (r *Result) Write(ctx context.Context, file, name string) (err error) {
 	if err := a.writeResult(r, name); err != nil {
 		return fmt.Errorf("output %s: %w", file, err)
 	}
-	if err := a.tar.Close(); err != nil {
+	// Syncing is slow, and can find the disk full. Any later, it could leave new documents next to the old archive.
+	if err := errors.Join(a.tar.Close(), out.Sync()); err != nil {
 		return fmt.Errorf("output %s: %w", file, err)
 	}
 	if err := r.writeDocuments(ctx, file+documentsSuffix); err != nil {
