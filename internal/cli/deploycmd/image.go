@@ -168,6 +168,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 		if result.Pushed, err = img.Push(ctx, o.push, o.registry, key); err != nil {
 			return err
 		}
+		result.plainHTTP = o.registry.IsPlainHTTP(ctx, o.push)
 	}
 	return result.print(env, o)
 }
@@ -180,18 +181,24 @@ type imageResult struct {
 	File    string                `json:"file,omitempty"`
 	Pushed  string                `json:"pushed,omitempty"`
 	Images  []image.PlatformImage `json:"images"`
+
+	plainHTTP bool
 }
 
 // printDocuments says how to get the documents of each platform as files.
 func (r imageResult) printDocuments(b *strings.Builder) {
 	b.WriteString("\nSBOM, NOTICE and provenance of the image (those in the bundle describe only the bundle):\n")
 	repository, _, _ := strings.Cut(r.Pushed, "@")
+	pull := "oras pull"
+	if r.plainHTTP {
+		pull += " --plain-http" // oras does not fall back to it
+	}
 	for _, img := range r.Images {
 		if r.File != "" {
 			fmt.Fprintf(b, "  %s/\n", image.DocumentsDir(r.File, img.Platform))
 		} else {
-			fmt.Fprintf(b, "  oras pull -o %s %s@%s\n",
-				textutil.ShellQuote(image.DocumentsDir("image", img.Platform)), repository, img.Documents)
+			fmt.Fprintf(b, "  %s -o %s %s@%s\n",
+				pull, textutil.ShellQuote(image.DocumentsDir("image", img.Platform)), repository, img.Documents)
 		}
 	}
 }

@@ -4,12 +4,16 @@ import (
 	"archive/tar"
 	"crypto/sha256"
 	"fmt"
+	"io"
+	"log"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -24,7 +28,23 @@ import (
 func TestMain(m *testing.M) { clitest.Main(m, clitest.Programs{"attacker": swapJar}) }
 
 func TestScripts(t *testing.T) {
-	clitest.Scripts(t, clitest.ScriptCommands{"kafka-home": kafkaHome, "kafka-base": kafkaBase})
+	clitest.Scripts(t, clitest.ScriptCommands{
+		"kafka-home": kafkaHome,
+		"kafka-base": kafkaBase,
+		"registry":   startRegistry,
+	})
+}
+
+// startRegistry serves an empty registry by plain HTTP until the script ends, and sets REGISTRY to its host and port:
+//
+//	registry
+func startRegistry(ts *testscript.TestScript, negated bool, args []string) {
+	if negated || len(args) != 0 {
+		ts.Fatalf("usage: registry")
+	}
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	ts.Defer(server.Close)
+	ts.Setenv("REGISTRY", server.Listener.Addr().String())
 }
 
 // kafkaHome makes a small Kafka home and a bundle that fits it:

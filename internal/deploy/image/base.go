@@ -63,6 +63,16 @@ func (r Registry) Check(ref string) error {
 	return err
 }
 
+// IsPlainHTTP reports whether the registry of ref responds only to plain HTTP. It is false if it does not respond.
+func (r Registry) IsPlainHTTP(ctx context.Context, ref string) bool {
+	parsed, err := r.parse(ref)
+	if err != nil {
+		return false
+	}
+	challenge, err := transport.Ping(ctx, parsed.Context().Registry, r.transport())
+	return err == nil && challenge.Insecure
+}
+
 // parse parses a fully qualified reference.
 func (r Registry) parse(ref string) (name.Reference, error) {
 	var options []name.Option
