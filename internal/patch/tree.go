@@ -2,7 +2,11 @@
 // renders the result as a unified diff.
 package patch
 
-import "strings"
+import (
+	"strings"
+
+	"observer-patch/internal/patch/anchor"
+)
 
 // Lines is a range of lines. First is 1-based; an empty range is the insertion point before First.
 type Lines struct {
@@ -17,7 +21,7 @@ type Edit struct {
 	NewLines Lines
 	// Pos and HunkPos are those of the [anchor.Hook]; both are empty for a user's diff.
 	Pos     string
-	HunkPos string
+	HunkPos anchor.Position
 }
 
 // File is one changed file, with upstream's path.

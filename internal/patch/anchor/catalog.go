@@ -5,6 +5,7 @@
 package anchor
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -83,10 +84,19 @@ type Hook struct {
 	Older Substitutions
 	// Pos is the location of the anchor's definition: "anchors/Partition.yaml:12".
 	Pos string
-	// Hunk is the name of the region with the code, and HunkPos its location: "patches/core/Partition.scala:4".
+	// Hunk is the name of the region with the code, and HunkPos the location of its header.
 	Hunk    string
-	HunkPos string
+	HunkPos Position
 }
+
+// Position is a 1-based line in a file of the catalog.
+type Position struct {
+	File string
+	Line int
+}
+
+// String returns the form that editors follow: "patches/core/Partition.scala:4".
+func (p Position) String() string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
 
 // PlaceIn returns h.Place with the substitutions for the target's release.
 func (h Hook) PlaceIn(t release.Target) Place {

@@ -214,10 +214,10 @@ func (r *reader) document(name string, doc document) []Hook {
 		r.errorf(name, "%w", err)
 		return nil
 	}
-	hunkPos := func(h hunk) string { return fmt.Sprintf("%s:%d", hunkFile, h.first+1) }
+	hunkPos := func(h hunk) Position { return Position{File: hunkFile, Line: h.first + 1} }
 	for _, h := range hunks {
 		if !slices.ContainsFunc(doc.Anchors, func(entry anchorEntry) bool { return entry.Hunk == h.name }) {
-			r.errorf(hunkPos(h), "no anchor refers to hunk %s; add one to %s", h.name, name)
+			r.errorf(hunkPos(h).String(), "no anchor refers to hunk %s; add one to %s", h.name, name)
 		}
 	}
 	defaults := Hook{Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
@@ -268,7 +268,7 @@ func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 			entry.Hunk, entry.Replace)
 	}
 	if err := checkBody(h.Place.Body, h.Place.Op); err != nil {
-		r.errorf(h.HunkPos, "hunk %s: %w", entry.Hunk, err)
+		r.errorf(h.HunkPos.String(), "hunk %s: %w", entry.Hunk, err)
 	}
 	r.older(h, "hunk "+entry.Hunk, entry.Older)
 }

@@ -1,11 +1,17 @@
 package compile
 
 import (
+	"slices"
+	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/test/framework/maventest"
 )
 
 func TestParseDiagnostics(t *testing.T) {
@@ -158,6 +164,26 @@ func TestNewDiagnostics(t *testing.T) {
 			assert.Equal(t, test.lines, lines)
 		})
 	}
+}
+
+// A contributor's editor must open the line that is wrong.
+func TestDiagnosticNamesTheLineInPatches(t *testing.T) {
+	const path = "core/src/main/scala/B.scala"
+	const hunks = "// a comment\n\n// region in: why\nright()\nwrong()\n// endregion\n"
+	catalog, err := anchor.ReadCatalog(fstest.MapFS{
+		"anchors/B.yaml":       {Data: []byte("file: " + path + "\nanchors:\n- {hunk: in, after: first}\n")},
+		"patches/core/B.scala": {Data: []byte(hunks)},
+	})
+	require.NoError(t, err)
+	plan, err := patch.NewPlan(fstest.MapFS{path: {Data: []byte("first\nlast\n")}}, catalog, maventest.Target(t, "4.1.0"))
+	require.NoError(t, err)
+	require.NoError(t, plan.Err())
+	file := plan.Tree.Files[0]
+	lineOf := func(text string) int { return slices.Index(strings.Split(text, "\n"), "wrong()") + 1 }
+
+	got := attribute(file, Diagnostic{Path: path, Line: lineOf(string(file.After))})
+
+	assert.Equal(t, anchor.Position{File: "patches/core/B.scala", Line: lineOf(hunks)}, got.Origin)
 }
 
 func TestModuleOf(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
 )
 
 // HunkDiagnostic is a compile error or a new warning, attributed to the hunk that contains it.
@@ -17,8 +18,8 @@ type HunkDiagnostic struct {
 	Owner string
 	// BodyLine is the 1-based line within the hunk; 0 is the marker comment above it.
 	BodyLine int
-	// Hint is the position of the hook's definition. It is empty for a user's patch.
-	Hint string
+	// Origin is the line in patches/ that the compiler objects to. It is zero for a new class and a user's patch.
+	Origin anchor.Position
 }
 
 // String formats the diagnostic on one line, with its hook if it has one.
@@ -26,8 +27,8 @@ func (d HunkDiagnostic) String() string {
 	switch {
 	case d.Owner == "":
 		return fmt.Sprintf("%s:%d: %s", d.Path, d.Line, d.Message)
-	case d.Hint != "":
-		return fmt.Sprintf("%s: hook %s, line %d: %s (%s:%d)", d.Hint, d.Owner, d.BodyLine, d.Message, d.Path, d.Line)
+	case d.Origin.File != "":
+		return fmt.Sprintf("%s: hook %s: %s (%s:%d)", d.Origin, d.Owner, d.Message, d.Path, d.Line)
 	}
 	return fmt.Sprintf("hook %s, line %d: %s (%s:%d)", d.Owner, d.BodyLine, d.Message, d.Path, d.Line)
 }
@@ -41,8 +42,7 @@ type Error struct {
 // Error lists the diagnostics.
 func (e *Error) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: the compiler reports %d errors or new warnings, and upstream's build fails on both:",
-		e.Module, len(e.Diagnostics))
+	fmt.Fprintf(&b, "%s does not compile; as in upstream's build, a new warning counts as an error:", e.Module)
 	for _, m := range e.Diagnostics {
 		fmt.Fprintf(&b, "\n  %s: %s", m.Severity, m)
 		if m.Detail != "" {
@@ -76,7 +76,7 @@ func newDiagnostics(m Module) []HunkDiagnostic {
 			k := key{path: d.Path, severity: d.Severity, message: d.Message}
 			switch {
 			case !inHunk && m.Unpatched == nil: // it may be upstream's
-			case m.Extra[d.Path] != nil && attributed.Hint == "": // our lint options are not binding for an extra patch
+			case m.Extra[d.Path] != nil && attributed.Origin.File == "": // our lint options do not bind an extra patch
 			case known[k] > 0:
 				known[k]--
 			default:
@@ -99,10 +99,13 @@ func attribute(f patch.File, d Diagnostic) HunkDiagnostic {
 	for _, e := range f.Edits {
 		if e.NewLines.First <= d.Line && d.Line < e.NewLines.First+e.NewLines.Count {
 			attributed.Owner = e.Owner
-			attributed.Hint = e.HunkPos
 			attributed.BodyLine = d.Line - e.NewLines.First
 			if f.Before == nil {
 				attributed.BodyLine++ // a new file has no marker comment
+			}
+			if e.HunkPos.File != "" {
+				// The marker comment stands where the region has its header.
+				attributed.Origin = anchor.Position{File: e.HunkPos.File, Line: e.HunkPos.Line + attributed.BodyLine}
 			}
 		}
 	}
