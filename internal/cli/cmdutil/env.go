@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"os"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/patch/anchor"
@@ -46,9 +47,23 @@ func (e *Env) Matrix() (*release.Matrix, error) {
 func (e *Env) catalog() (*anchor.Catalog, error) {
 	c, err := anchor.ReadCatalog(e.Data)
 	if err != nil {
-		err = fmt.Errorf("invalid hook catalog:\n%w", err)
+		return nil, fmt.Errorf("invalid hook catalog:\n%w", err)
 	}
-	return c, err
+	if e.DataDir == "" && hasOtherPatch(os.DirFS("."), c) {
+		e.Log.Warn("using the built-in patch, which differs from anchors/ and patches/ here; add '--data .' to use those")
+	}
+	return c, nil
+}
+
+// hasOtherPatch reports whether dir is a checkout of this project whose hooks are not those of c.
+func hasOtherPatch(dir fs.FS, c *anchor.Catalog) bool {
+	for _, name := range []string{"anchors", "patches"} {
+		if _, err := fs.Stat(dir, name); err != nil {
+			return false
+		}
+	}
+	local, err := anchor.ReadCatalog(dir)
+	return err != nil || local.Digest() != c.Digest()
 }
 
 // ErrReported makes a command exit with code 1 and no further message, because its output explains the failure.
