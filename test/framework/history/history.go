@@ -1,6 +1,9 @@
 package history
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // History is the chronological list of a run's events.
 type History []Event
@@ -57,6 +60,40 @@ func (h History) Faults(name, phase string) []Event {
 		matches := e.Fault != nil && e.Fault.Phase == phase && (name == "" || e.Fault.Name == name)
 		return !matches
 	})
+}
+
+// Span is the time for which one node had a fault, in milliseconds: from the start of the injection to the end of the
+// healing. To is infinite if the fault was never healed.
+type Span struct {
+	Fault string
+	Node  int32
+	From  float64
+	To    float64
+}
+
+// Overlaps reports whether the fault was active at any time within [from, to].
+func (s Span) Overlaps(from, to float64) bool { return s.From <= to && from <= s.To }
+
+// Spans returns a span for each target of each fault, in the order of injection.
+func (h History) Spans() []Span {
+	var spans []Span
+	latest := map[int32]int{}
+	for _, e := range h {
+		if e.Fault == nil {
+			continue
+		}
+		for _, node := range e.Fault.Targets {
+			i, injected := latest[node]
+			switch {
+			case e.Fault.Phase == Inject:
+				latest[node] = len(spans)
+				spans = append(spans, Span{Fault: e.Fault.Name, Node: node, From: e.Fault.Began, To: math.Inf(1)})
+			case injected:
+				spans[i].To = e.At
+			}
+		}
+	}
+	return spans
 }
 
 // Sample is the state of one partition in one View.

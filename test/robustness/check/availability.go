@@ -3,7 +3,6 @@ package check
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/samber/lo"
@@ -161,36 +160,19 @@ func NoFalseElection(h history.History) Finding {
 	return found.finding("%d controller changes", changes).Exercised(compared > 0)
 }
 
-type interval struct{ from, to float64 }
-
-// nodeFaults holds the intervals in which each node had a fault.
-type nodeFaults map[int32][]interval
+// nodeFaults holds the times at which nodes had a fault.
+type nodeFaults []history.Span
 
 // explains reports whether a fault of node accounts for a change that happened between from and to.
 func (f nodeFaults) explains(node int32, from, to float64) bool {
-	return slices.ContainsFunc(f[node], func(d interval) bool { return d.from <= to && from <= d.to+propagationDelay })
+	return slices.ContainsFunc(f, func(s history.Span) bool {
+		return s.Node == node && s.Overlaps(from-propagationDelay, to)
+	})
 }
 
-// downtimes returns, by node, the intervals from the start of a fault's injection to the end of its healing. It
-// omits pauses of less than tolerated milliseconds.
+// downtimes returns the faults of all nodes, except pauses of less than tolerated milliseconds.
 func downtimes(h history.History, tolerated float64) nodeFaults {
-	out := nodeFaults{}
-	for _, e := range h {
-		if e.Fault == nil {
-			continue
-		}
-		for _, id := range e.Fault.Targets {
-			last := len(out[id]) - 1
-			switch {
-			case e.Fault.Phase == history.Inject:
-				out[id] = append(out[id], interval{from: e.Fault.Began, to: math.Inf(1)})
-			case last < 0:
-			case e.Fault.Name == "pause" && e.At-out[id][last].from < tolerated:
-				out[id] = out[id][:last]
-			default:
-				out[id][last].to = e.At
-			}
-		}
-	}
-	return out
+	return slices.DeleteFunc(h.Spans(), func(s history.Span) bool {
+		return s.Fault == "pause" && s.To-s.From < tolerated
+	})
 }

@@ -128,9 +128,10 @@ func longestGap(ends map[int32][]float64, from, to float64) float64 {
 }
 
 // measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
-// timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Shrinks that leave too few
-// live replicas are left to check.WritesResume. An outage that never ends lasts until the last sample or write.
-// Results overestimate by up to one sampling interval.
+// timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Two kinds of shrink are left to
+// check.WritesResume: one that leaves too few live replicas, and one whose leader has a fault within failoverLimit,
+// which must be detected first. An outage that never ends lasts until the last sample or write. Results overestimate by
+// up to one sampling interval.
 func (e *Evaluation) measureFailover(bound float64) {
 	times := []float64{}
 	acks := ackTimes(e.History, e.Plan.Topic)
@@ -140,6 +141,7 @@ func (e *Evaluation) measureFailover(bound float64) {
 			end = event.At
 		}
 	}
+	faults := disruptions(e.History)
 	previous := map[int32]history.Sample{}
 	waiting := map[int32]float64{}
 	for _, s := range e.History.Samples(e.Plan.Topic) {
@@ -151,14 +153,17 @@ func (e *Evaluation) measureFailover(bound float64) {
 		}
 		live := lo.CountBy(s.Brokers, func(id int32) bool { return lo.HasKey(s.LEO, id) })
 		shrank := seen && len(lo.Without(last.ISR, s.ISR...)) > 0
-		if !shrank || live < e.Plan.MinISR {
+		leaderFails := slices.ContainsFunc(faults, func(f history.Span) bool {
+			return f.Node == s.Leader && f.Overlaps(s.From, last.At+failoverLimit)
+		})
+		if !shrank || live < e.Plan.MinISR || leaderFails {
 			continue
 		}
 		i, _ := slices.BinarySearch(acks[s.ID], s.From)
 		switch {
 		case i == len(acks[s.ID]):
 			times = append(times, end-last.At)
-		case pausedBetween(e.History, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
+		case pausedBetween(faults, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
 			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
 		default:
 			times = append(times, acks[s.ID][i]-last.At)
@@ -175,29 +180,22 @@ func (e *Evaluation) measureFailover(bound float64) {
 	}
 }
 
+// disruptions returns the faults, each for as long as it takes effect. TCP doubles its retransmission timeout
+// (RFC 6298), so a connection that a cut has caught can stay silent for as long again after the link is healed.
+func disruptions(h history.History) []history.Span {
+	return lo.Map(h.Spans(), func(s history.Span, _ int) history.Span {
+		if s.Fault == fault.CutName {
+			s.To += s.To - s.From
+		}
+		return s
+	})
+}
+
 // pausedBetween reports whether any broker was paused or cut off within [from, to].
-func pausedBetween(h history.History, from, to float64) bool {
-	since := map[int32]float64{}
-	for _, e := range h {
-		if e.Fault == nil || e.Fault.Name != "pause" && e.Fault.Name != fault.CutName {
-			continue
-		}
-		for _, id := range e.Fault.Targets {
-			if e.Fault.Phase == history.Inject {
-				since[id] = e.Fault.Began
-			} else if since[id] < to && e.At > from {
-				return true
-			} else {
-				delete(since, id)
-			}
-		}
-	}
-	for _, began := range since {
-		if began < to {
-			return true
-		}
-	}
-	return false
+func pausedBetween(faults []history.Span, from, to float64) bool {
+	return slices.ContainsFunc(faults, func(f history.Span) bool {
+		return (f.Fault == "pause" || f.Fault == fault.CutName) && f.Overlaps(from, to)
+	})
 }
 
 // ackSpan returns the times of the first and the last acknowledgment, or zeros.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
 )
@@ -60,9 +61,12 @@ func TestMeasureFailover(t *testing.T) {
 	two := []int32{1, 4}
 	healthy := isr(100, all, 1, 2)
 	shrunk := isr(300, two, 1)
-	pause := func(began float64) history.Event {
-		return history.Event{Fault: &history.Fault{Name: "pause", Phase: history.Inject, Began: began, Targets: []int32{1}}}
+	faultAt := func(at float64, phase, name string, node int32) history.Event {
+		return history.Event{At: at, Fault: &history.Fault{Name: name, Phase: phase, Began: at, Targets: []int32{node}}}
 	}
+	pause := func(began float64) history.Event { return faultAt(began, history.Inject, "pause", 3) }
+	cutLeader := func(began float64) history.Event { return faultAt(began, history.Inject, fault.CutName, 1) }
+	healLeader := func(at float64) history.Event { return faultAt(at, history.Heal, fault.CutName, 1) }
 	recovered := history.History{healthy, shrunk, write(400), isr(500, all, 1, 2)}
 	observerBehind := isr(700, two, 1)
 	observerBehind.View.Partitions[0].LEO[4]--
@@ -107,6 +111,26 @@ func TestMeasureFailover(t *testing.T) {
 		{
 			name:    "a pause does not excuse an outage that was already too long",
 			history: history.History{healthy, shrunk, isr(600, two, 1, 4), pause(8000), write(9000)},
+			want:    Fail,
+		},
+		{
+			name:    "the leader is cut off before it can promote",
+			history: history.History{healthy, shrunk, cutLeader(400), isr(4900, two, 1, 4), write(9000)},
+			want:    Inconclusive,
+		},
+		{
+			name:    "the leader had time to promote before it was cut off",
+			history: history.History{healthy, shrunk, cutLeader(2500), isr(4900, two, 1, 4), write(9000)},
+			want:    Fail,
+		},
+		{
+			name:    "the connections of a healed leader still back off",
+			history: history.History{cutLeader(0), healthy, healLeader(200), shrunk, write(9000)},
+			want:    Inconclusive,
+		},
+		{
+			name:    "the connections of a healed leader have recovered",
+			history: history.History{cutLeader(0), healLeader(40), healthy, shrunk, write(9000)},
 			want:    Fail,
 		},
 		{
