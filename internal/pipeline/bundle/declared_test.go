@@ -31,6 +31,16 @@ func TestDeclaredLicenses(t *testing.T) {
 		{name: "nothing"},
 		{name: "the POM comes first", entries: lo.Assign(licensedPOM("a", "MIT"), header("X")), want: []string{"MIT"}},
 		{name: "a property in the POM", entries: lo.Assign(licensedPOM("a", "${l}"), header("X")), want: []string{"X"}},
+		{
+			name:    "licenses with only a URL",
+			entries: licensedPOM("a", "MIT</name></license><license><url>http://a</url><name>"),
+			want:    []string{"MIT", "http://a"},
+		},
+		{
+			name:    "a property with a URL",
+			entries: licensedPOM("a", "MIT</name></license><license><url>http://a</url><name>${l}"),
+			want:    []string{"MIT", "http://a"},
+		},
 		{name: "a malformed POM", entries: licensedPOM("a", "<")},
 		{name: "the POM of a shaded library", entries: licensedPOM("b", "MIT")},
 		{name: "folded URLs", entries: header("http://a, htt\r\n p://b, http://a"), want: []string{"http://a", "http://b"}},

@@ -2,6 +2,7 @@ package maven
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -18,7 +19,12 @@ const maxParents = 16
 
 type pom struct {
 	Parent   *dependency `xml:"parent"`
-	Licenses []string    `xml:"licenses>license>name"`
+	Licenses []license   `xml:"licenses>license"`
+}
+
+type license struct {
+	Name string `xml:"name"`
+	URL  string `xml:"url"`
 }
 
 func parsePOM(text []byte) (p pom, err error) {
@@ -29,10 +35,16 @@ func parsePOM(text []byte) (p pom, err error) {
 	return p, err
 }
 
+// licenseNames gives the URL of a license whose name is missing or a property, so that a list does not look complete
+// without it.
 func (p pom) licenseNames() (names []string) {
-	for _, name := range p.Licenses {
-		if words := strings.Fields(name); len(words) > 0 {
-			names = append(names, strings.Join(words, " "))
+	for _, l := range p.Licenses {
+		name := strings.Join(strings.Fields(l.Name), " ")
+		if name == "" || strings.Contains(name, "${") {
+			name = cmp.Or(strings.TrimSpace(l.URL), name)
+		}
+		if name != "" {
+			names = append(names, name)
 		}
 	}
 	return names
