@@ -115,7 +115,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) (e
 		return err
 	}
 	if o.out != "" {
-		if err := image.CheckOutput(o.out); err != nil {
+		if err := cmp.Or(checkOutsideBundle(dir, o.out), image.CheckOutput(o.out)); err != nil {
 			return err
 		}
 	}

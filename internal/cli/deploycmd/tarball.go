@@ -73,6 +73,9 @@ func (o *tarballOptions) run(ctx context.Context, env *cmdutil.Env, dir string) 
 	if o.Bundle, err = o.signature.Open(ctx, dir); err != nil {
 		return err
 	}
+	if err := checkOutsideBundle(dir, o.Out); err != nil {
+		return err
+	}
 	o.signature.WarnUnsigned(env)
 	if o.Options, err = o.libraries.resolve(ctx, env); err != nil {
 		return err

@@ -1,0 +1,31 @@
+package deploycmd
+
+import (
+	"path/filepath"
+
+	"observer-patch/internal/errkind"
+)
+
+// checkOutsideBundle refuses an output file in the bundle, which every later command would take for tampering.
+func checkOutsideBundle(bundle, out string) error {
+	relative, err := filepath.Rel(resolved(bundle), resolved(filepath.Dir(out)))
+	if err == nil && filepath.IsLocal(relative) {
+		return errkind.Invalid.Errorf(
+			"--out %s is inside the bundle %s, which must hold only its own files; name another directory", out, bundle)
+	}
+	return nil
+}
+
+// resolved returns the absolute path of dir, without symbolic links in the part of it that exists.
+func resolved(dir string) string {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	if target, err := filepath.EvalSymlinks(dir); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(dir); parent != dir {
+		return filepath.Join(resolved(parent), filepath.Base(dir))
+	}
+	return dir
+}
