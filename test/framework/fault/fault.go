@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/segment"
 )
 
@@ -83,7 +84,7 @@ func Stop(nodes ...int32) Fault {
 // Pause sends SIGSTOP, which resembles a long GC pause.
 func Pause(nodes ...int32) Fault {
 	return Fault{
-		Name:   "pause",
+		Name:   history.PauseFault,
 		Nodes:  nodes,
 		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Pause() },
 		heal:   func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Resume() },
@@ -167,13 +168,10 @@ func FailLogDir(node int32, dir string) Fault {
 // Partition drops all packets to and from node, which must be in localkafka.Spec.Linked.
 func Partition(node int32) Fault { return Cut(localkafka.CutAll, node) }
 
-// CutName is the name of every [Cut].
-const CutName = "cut link"
-
 // Cut drops the packets of some kinds of connections of the nodes, which must be in localkafka.Spec.Linked.
 func Cut(kinds localkafka.Cut, nodes ...int32) Fault {
 	return Fault{
-		Name:  CutName,
+		Name:  history.CutFault,
 		Nodes: nodes,
 		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
 			return c.SetCut(kinds)

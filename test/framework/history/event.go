@@ -94,9 +94,15 @@ type Fault struct {
 	Detail string  `json:"detail,omitempty"`
 }
 
+// The names of the faults during which a node keeps its connections open, but does not respond.
+const (
+	PauseFault = "pause"
+	CutFault   = "cut link"
+)
+
 // Stops reports whether the fault halts its targets.
 func (f Fault) Stops() bool {
-	return slices.Contains([]string{"kill -9", "stop", "pause", "power loss", "disk replaced"}, f.Name)
+	return slices.Contains([]string{"kill -9", "stop", PauseFault, "power loss", "disk replaced"}, f.Name)
 }
 
 // Run is N records of one producer with consecutive sequence numbers at consecutive offsets.

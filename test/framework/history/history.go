@@ -74,6 +74,15 @@ type Span struct {
 // Overlaps reports whether the fault was active at any time within [from, to].
 func (s Span) Overlaps(from, to float64) bool { return s.From <= to && from <= s.To }
 
+// WithBackoff extends a cut to the time for which it takes effect. TCP doubles its retransmission timeout (RFC 6298),
+// so a connection that the cut has caught can stay silent for as long again after the link is healed.
+func (s Span) WithBackoff() Span {
+	if s.Fault == CutFault {
+		s.To += s.To - s.From
+	}
+	return s
+}
+
 // Spans returns a span for each target of each fault, in the order of injection.
 func (h History) Spans() []Span {
 	var spans []Span

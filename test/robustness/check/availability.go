@@ -173,6 +173,6 @@ func (f nodeFaults) explains(node int32, from, to float64) bool {
 // downtimes returns the faults of all nodes, except pauses of less than tolerated milliseconds.
 func downtimes(h history.History, tolerated float64) nodeFaults {
 	return slices.DeleteFunc(h.Spans(), func(s history.Span) bool {
-		return s.Fault == "pause" && s.To-s.From < tolerated
+		return s.Fault == history.PauseFault && s.To-s.From < tolerated
 	})
 }

@@ -181,6 +181,12 @@ func TestObservers(t *testing.T) {
 	fault := func(at float64, phase string, nodes ...int32) history.Event {
 		return history.Event{At: at, Fault: &history.Fault{Name: "kill -9", Phase: phase, Targets: nodes}}
 	}
+	cut := func(at float64, phase string, node int32) history.Event {
+		e := fault(at, phase, node)
+		e.Fault.Name = history.CutFault
+		e.Fault.Began = at
+		return e
+	}
 	led := func(at float64, leader int32, isr ...int32) history.Event {
 		return view(at, history.Partition{Leader: leader, ISR: isr})
 	}
@@ -355,6 +361,25 @@ func TestObservers(t *testing.T) {
 			name: "added, and stays too long",
 			history: history.History{
 				config(1, false, 4, 5), isr(50, 1, 2), added(60, 1, 2), added(90, 1, 2, 5), added(1200, 1, 2, 5),
+			},
+			holds: false,
+		},
+		{
+			name: "a member may have left and rejoined between two samples",
+			history: history.History{
+				config(1, true, 4), cut(100, history.Inject, 2), cut(200, history.Heal, 2), isr(250, 1, 2), isr(400, 1, 4, 2),
+			},
+			holds: true,
+		},
+		{
+			name:    "a member that is still cut off cannot have rejoined",
+			history: history.History{config(1, true, 4), cut(100, history.Inject, 2), isr(250, 1, 2), isr(400, 1, 4, 2)},
+			holds:   false,
+		},
+		{
+			name: "the member had recovered before both samples",
+			history: history.History{
+				config(1, true, 4), cut(100, history.Inject, 2), cut(200, history.Heal, 2), isr(350, 1, 2), isr(400, 1, 4, 2),
 			},
 			holds: false,
 		},

@@ -30,6 +30,7 @@ func Observers(h history.History, topic string, rules ObserverRules) Finding {
 	c := observerChecker{
 		ObserverRules: rules,
 		found:         violations{rule: OutOfISR},
+		faults:        h.Spans(),
 		down:          map[int32]bool{},
 		previous:      map[partition]history.Sample{},
 		finalReplicas: map[partition][]int32{},
@@ -76,6 +77,7 @@ type hold struct {
 type observerChecker struct {
 	ObserverRules
 	finalReplicas map[partition][]int32
+	faults        []history.Span
 
 	config       history.Config
 	configuredAt float64
@@ -147,11 +149,20 @@ func (c *observerChecker) checkSample(s history.Sample, controller int32) {
 // checkJoin checks an observer that is in the ISR of s, but not in that of last.
 func (c *observerChecker) checkJoin(r replica, last, s history.Sample) {
 	c.joined++
-	tooFew := min(len(c.full(s.ISR)), len(c.full(last.ISR))) < c.MinISR
+	// A member that has recovered from a fault may have left and rejoined between the two samples.
+	steady := lo.Reject(c.full(s.ISR), func(id int32, _ int) bool { return c.recovered(id, last.From, s.At) })
+	tooFew := min(len(steady), len(c.full(last.ISR))) < c.MinISR
 	promoted := c.config.Promote && tooFew
 	if !promoted && !c.added[r] {
 		c.found.add("%v: observer %d joined at %.0f ms, ISR %v after %v", r.partition, r.broker, s.At, s.ISR, last.ISR)
 	}
+}
+
+// recovered reports whether the effect of a fault of broker may have ended within [from, to].
+func (c *observerChecker) recovered(broker int32, from, to float64) bool {
+	return slices.ContainsFunc(c.faults, func(f history.Span) bool {
+		return f.Node == broker && f.To <= to && from <= f.WithBackoff().To
+	})
 }
 
 // checkStay checks an observer that the leader could remove from the ISR of s.

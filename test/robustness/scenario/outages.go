@@ -8,7 +8,6 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/traffic"
 )
@@ -38,7 +37,7 @@ func (e *Evaluation) checkHealthyWrites() {
 			}
 			active += len(event.Fault.Targets)
 			// TCP backs off, so a request that a cut has caught can stay unanswered after the link is healed.
-			if event.Fault.Name == fault.CutName {
+			if event.Fault.Name == history.CutFault {
 				stuckUntil = event.At + float64(traffic.RequestTimeout.Milliseconds())
 			}
 		}
@@ -141,7 +140,7 @@ func (e *Evaluation) measureFailover(bound float64) {
 			end = event.At
 		}
 	}
-	faults := disruptions(e.History)
+	faults := e.History.Spans()
 	previous := map[int32]history.Sample{}
 	waiting := map[int32]float64{}
 	for _, s := range e.History.Samples(e.Plan.Topic) {
@@ -154,7 +153,7 @@ func (e *Evaluation) measureFailover(bound float64) {
 		live := lo.CountBy(s.Brokers, func(id int32) bool { return lo.HasKey(s.LEO, id) })
 		shrank := seen && len(lo.Without(last.ISR, s.ISR...)) > 0
 		leaderFails := slices.ContainsFunc(faults, func(f history.Span) bool {
-			return f.Node == s.Leader && f.Overlaps(s.From, last.At+failoverLimit)
+			return f.Node == s.Leader && f.WithBackoff().Overlaps(s.From, last.At+failoverLimit)
 		})
 		if !shrank || live < e.Plan.MinISR || leaderFails {
 			continue
@@ -180,21 +179,10 @@ func (e *Evaluation) measureFailover(bound float64) {
 	}
 }
 
-// disruptions returns the faults, each for as long as it takes effect. TCP doubles its retransmission timeout
-// (RFC 6298), so a connection that a cut has caught can stay silent for as long again after the link is healed.
-func disruptions(h history.History) []history.Span {
-	return lo.Map(h.Spans(), func(s history.Span, _ int) history.Span {
-		if s.Fault == fault.CutName {
-			s.To += s.To - s.From
-		}
-		return s
-	})
-}
-
 // pausedBetween reports whether any broker was paused or cut off within [from, to].
 func pausedBetween(faults []history.Span, from, to float64) bool {
 	return slices.ContainsFunc(faults, func(f history.Span) bool {
-		return (f.Fault == "pause" || f.Fault == fault.CutName) && f.Overlaps(from, to)
+		return (f.Fault == history.PauseFault || f.Fault == history.CutFault) && f.WithBackoff().Overlaps(from, to)
 	})
 }
 

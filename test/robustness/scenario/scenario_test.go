@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/release"
-	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
 )
@@ -65,8 +64,8 @@ func TestMeasureFailover(t *testing.T) {
 		return history.Event{At: at, Fault: &history.Fault{Name: name, Phase: phase, Began: at, Targets: []int32{node}}}
 	}
 	pause := func(began float64) history.Event { return faultAt(began, history.Inject, "pause", 3) }
-	cutLeader := func(began float64) history.Event { return faultAt(began, history.Inject, fault.CutName, 1) }
-	healLeader := func(at float64) history.Event { return faultAt(at, history.Heal, fault.CutName, 1) }
+	cutLeader := func(began float64) history.Event { return faultAt(began, history.Inject, history.CutFault, 1) }
+	healLeader := func(at float64) history.Event { return faultAt(at, history.Heal, history.CutFault, 1) }
 	recovered := history.History{healthy, shrunk, write(400), isr(500, all, 1, 2)}
 	observerBehind := isr(700, two, 1)
 	observerBehind.View.Partitions[0].LEO[4]--
