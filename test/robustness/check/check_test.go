@@ -146,6 +146,13 @@ func TestWatermarks(t *testing.T) {
 		"grows, once unknown")
 	require.True(t, Watermarks(history.History{hw(20, 5), hw(30, 4)}, topic).Violated(), "goes back")
 	require.True(t, Watermarks(nil, topic).Violated(), "nothing sampled")
+
+	in := func(epoch int32, w int64) history.Event { return view(0, history.Partition{Epoch: epoch, HW: w}) }
+	require.True(t, Watermarks(history.History{in(2, 5), in(1, 9), in(2, 5), in(2, 9)}, topic).Holds(),
+		"a deposed leader was asked")
+	require.True(t, Watermarks(history.History{in(2, 5), in(1, 9), in(2, 5), in(2, 8)}, topic).Violated(),
+		"goes back on the real leader")
+	require.True(t, Watermarks(history.History{in(1, 9), in(2, 9), in(2, 5)}, topic).Violated(), "goes back in a failover")
 }
 
 func TestEpochs(t *testing.T) {

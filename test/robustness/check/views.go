@@ -13,7 +13,8 @@ import (
 // HighWatermark is the rule that Watermarks checks.
 const HighWatermark = "the high watermark never goes back"
 
-// Watermarks checks that each partition's high watermark is monotonic. It fails if none was sampled.
+// Watermarks checks that each partition's high watermark is monotonic. It fails if none was sampled. Like a consumer
+// (KIP-320), it ignores a leader whose epoch is older than one that it has seen.
 func Watermarks(h history.History, topic string) Finding {
 	return watermarks(h, topic, HighWatermark, func(history.Sample) int32 { return 0 })
 }
@@ -33,13 +34,20 @@ type term struct {
 func watermarks(h history.History, topic, rule string, epoch func(history.Sample) int32) Finding {
 	found := violations{rule: rule}
 	high := map[term]int64{}
+	previous := map[partition]int32{}
+	newest := map[partition]int32{}
 	n := 0
 	for _, s := range h.Samples(topic) {
-		if s.HW < 0 {
+		p := partition{s.Topic, s.ID}
+		// A sample has the watermark of the leader in the sample before it.
+		deposed := previous[p] < newest[p]
+		previous[p] = s.Epoch
+		newest[p] = max(newest[p], s.Epoch)
+		if s.HW < 0 || deposed {
 			continue
 		}
 		n++
-		k := term{partition{s.Topic, s.ID}, epoch(s)}
+		k := term{p, epoch(s)}
 		if s.HW < high[k] {
 			found.add("%v: %d after %d, at %.0f ms", k.partition, s.HW, high[k], s.At)
 		}
