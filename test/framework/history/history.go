@@ -147,6 +147,32 @@ func (h History) Samples(topic string) []Sample {
 	return out
 }
 
+// WithoutStaleSamples returns a copy of h without the samples whose leader epoch is older than one that was sampled
+// before. A broker that was cut off reports those until it has caught up with the metadata.
+func (h History) WithoutStaleSamples() History {
+	type partition struct {
+		topic string
+		id    int32
+	}
+	newest := map[partition]int32{}
+	out := slices.Clone(h)
+	for i, e := range out {
+		if e.View == nil {
+			continue
+		}
+		view := *e.View
+		view.Partitions = nil
+		for _, p := range e.View.Partitions {
+			if key := (partition{p.Topic, p.ID}); p.Epoch >= newest[key] {
+				newest[key] = p.Epoch
+				view.Partitions = append(view.Partitions, p)
+			}
+		}
+		out[i].View = &view
+	}
+	return out
+}
+
 // WhenAllPartitions returns the time by which every partition of topic had satisfied cond at least once since from. It
 // returns false if one never did.
 func (h History) WhenAllPartitions(topic string, from float64, cond func(Sample) bool) (float64, bool) {

@@ -79,7 +79,7 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 	compared := 0
 	fencings := 0
 	changes := 0
-	for _, e := range h {
+	for _, e := range h.WithoutStaleSamples() {
 		if e.View == nil {
 			continue
 		}
@@ -95,9 +95,6 @@ func NoFalseFailover(h history.History, topic string, observers []int32, tolerat
 		previous = e.View
 		for _, s := range e.Samples(topic) {
 			last, seen := leaders[s.ID]
-			if seen && s.Epoch < last.Epoch { // this broker's metadata is behind
-				continue
-			}
 			leaders[s.ID] = s
 			stayed := last.Leader == s.Leader && s.Epoch < last.Epoch+2 // away and back takes two epochs
 			if !seen || last.Leader < 0 || stayed {

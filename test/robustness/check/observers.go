@@ -41,7 +41,7 @@ func Observers(h history.History, topic string, rules ObserverRules) Finding {
 	for _, s := range h.Samples(topic) {
 		c.finalReplicas[partition{s.Topic, s.ID}] = s.Replicas
 	}
-	for _, e := range h {
+	for _, e := range h.WithoutStaleSamples() {
 		switch {
 		case e.Config != nil:
 			c.config = *e.Config
@@ -104,9 +104,6 @@ func (c *observerChecker) up(node int32) bool { return node >= 0 && !c.down[node
 func (c *observerChecker) checkSample(s history.Sample, controller int32) {
 	p := partition{s.Topic, s.ID}
 	last, seen := c.previous[p]
-	if seen && s.Epoch < last.Epoch { // a broker that was cut off still has its old metadata
-		return
-	}
 	c.previous[p] = s
 	fullReplicas := len(c.full(s.Replicas))
 	if fullReplicas == 0 {

@@ -143,10 +143,11 @@ func (e *Evaluation) measureFailover(bound float64) {
 	faults := e.History.Spans()
 	previous := map[int32]history.Sample{}
 	waiting := map[int32]float64{}
-	for _, s := range e.History.Samples(e.Plan.Topic) {
+	for _, s := range e.History.WithoutStaleSamples().Samples(e.Plan.Topic) {
 		last, seen := previous[s.ID]
 		previous[s.ID] = s
-		if from, ok := waiting[s.ID]; ok && s.Leader >= 0 && len(s.ISR) >= e.Plan.MinISR {
+		sufficient := s.Leader >= 0 && len(s.ISR) >= e.Plan.MinISR
+		if from, ok := waiting[s.ID]; ok && sufficient {
 			times = append(times, s.At-from)
 			delete(waiting, s.ID)
 		}
@@ -162,10 +163,12 @@ func (e *Evaluation) measureFailover(bound float64) {
 		switch {
 		case i == len(acks[s.ID]):
 			times = append(times, end-last.At)
-		case pausedBetween(faults, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
-			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
-		default:
+		case !pausedBetween(faults, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
 			times = append(times, acks[s.ID][i]-last.At)
+		case sufficient:
+			times = append(times, s.At-last.At)
+		default:
+			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
 		}
 	}
 	for _, from := range waiting {

@@ -179,7 +179,7 @@ func flaps(h history.History, p Plan) []string {
 	var causes int
 	joined := map[string]int{}
 	in := map[string]bool{}
-	for _, e := range h {
+	for _, e := range h.WithoutStaleSamples() {
 		switch {
 		case e.Mark != nil && e.Mark.Name == cycleMark:
 			causes = 0

@@ -88,6 +88,11 @@ func TestMeasureFailover(t *testing.T) {
 			want:    Pass,
 		},
 		{
+			name:    "the ISR is sufficient at once, and the next sample is late",
+			history: history.History{pause(0), healthy, isr(300, two, 1, 4), isr(4000, two, 1, 4), write(9000)},
+			want:    Pass,
+		},
+		{
 			name:    "late promotion",
 			history: history.History{pause(0), healthy, isr(300, two, 2), isr(2900, two, 2, 4), write(9000)},
 			want:    Fail,
@@ -155,6 +160,10 @@ func TestFlaps(t *testing.T) {
 	require.Empty(t, flaps(history.History{cycle, lost, out, in, out, cycle, lost, in, out}, p))
 	require.Empty(t, flaps(history.History{cycle, lost, out, in, out, lost, in}, p), "two losses")
 	require.Len(t, flaps(history.History{cycle, lost, out, in, out, in}, p), 1)
+
+	elected := isr(1, nil, 1, 4)
+	elected.View.Partitions[0].Epoch = 1
+	require.Empty(t, flaps(history.History{cycle, lost, out, elected, out, elected}, p), "a stale sample")
 }
 
 func TestCheckRecovery(t *testing.T) {
