@@ -55,7 +55,7 @@ var upstreamTests = map[string]string{
 		`StripedReplicaPlacer|(Partition|Topic)Assignment`,
 	"TopicsDelta.java": `TopicsImage`,
 
-	"AbstractFetcherThread.scala": `AbstractFetcher\w*`,
+	"AbstractFetcherThread.scala": `AbstractFetcherThread\w*`,
 	"AdminZkClient.scala":         `AdminZkClient|AdminRackAware`,
 	"ConfigHelper.scala":          `ControllerApis|KafkaApis`,
 	"DynamicBrokerConfig.scala":   `DynamicBrokerConfig`,
