@@ -78,7 +78,12 @@ var mutants = map[string][]mutant{
 			from: "leaderReplicaIdOpt.exists(_ >= 0)",
 			to:   "true",
 		},
-		{hook: "read-stopped", test: "PartitionTest#anObserverThatIsCutOffSendsConsumersBack"},
+		{
+			hook: "read-stopped",
+			test: "PartitionTest#anObserverThatIsCutOffSendsConsumersBack",
+			from: "!observerFollower.isFollowing(time.hiResClockMs, replicaLagTimeMaxMs)",
+			to:   "false",
+		},
 		{hook: "isr-hold", test: "PartitionTest#aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned"},
 		{hook: "write-gate", test: "PartitionTest#writesNeedAnObserverWithinTheBound"},
 		{hook: "write-gate-fetch", test: "PartitionTest#anObserverThatIsOneFetchBehindIsWithinTheBound"},

@@ -12,6 +12,7 @@ import org.apache.kafka.common.metadata.ClearElrRecord;
 import org.apache.kafka.common.protocol.Errors;
 import org.junit.jupiter.api.Test;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 /** A failover lowers min.insync.replicas, which clears the ELR while the lost brokers are in it. */
@@ -27,6 +28,6 @@ public class ElrTest {
         c.replayDirectly(new ClearElrRecord().setTopicName("t"));
         assertEquals(Set.of(1), c.electable("t"));
         c.delete("t");
-        c.crash(2);
+        assertDoesNotThrow(() -> c.crash(2));
     }
 }
