@@ -29,7 +29,7 @@ that are not stale also cut one broker off. KRaft runs use the recommended failo
 - An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
   faults and the timeouts of the lab's producer, which does not use the recommended client settings.
 - **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient
-  ISR. It excludes failure detection, and thus a shrink whose leader has a fault at that time or within 2 s.`
+  ISR. It excludes failure detection, and thus a shrink whose leader has a fault at that time or just after it.`
 
 const legend = `A rule **holds**, is **violated**, or is **not exercised** if the run lacks the situation that it is
 about. A run **fails** if a rule is violated. It is **inconclusive** if a precondition was not met or a rule specific to
