@@ -114,6 +114,11 @@ func runUpstream(t *testing.T, h harness, classes []string) []outcome {
 		t.Log(result.output)
 	}
 	require.NotEmpty(t, result.cases, result.output)
+	// A test that lacks a class fails on stock jars too, and would count as unaffected without having run.
+	for _, c := range result.failures() {
+		assert.NotEqual(t, "java.lang.NoClassDefFoundError", c.exception().Type,
+			"%s %s: %s; add its jar to the release's test class path", c.Class, c.Name, c.exception().Message)
+	}
 	return lo.Map(result.cases, func(c testCase, _ int) outcome {
 		return outcome{Class: c.Class, Test: c.Name, Result: resultOf(c)}
 	})

@@ -102,11 +102,13 @@ func testRoots(r release.Release) []Coordinates {
 	}
 	// The console launcher must match the JUnit version of upstream's test utilities.
 	console := "1.10.2"
-	if r.Version.Major() >= 4 {
-		modules = append(modules, "kafka-test-common-runtime", "kafka-test-common-internal-api")
-		console = "1.13.1"
-	}
 	var out []Coordinates
+	if r.Version.Major() >= 4 {
+		modules = append(modules, "kafka-test-common-runtime", "kafka-test-common-internal-api", "kafka-share-coordinator")
+		console = "1.13.1"
+		// This module has its test utilities in the main jar.
+		out = append(out, jar(kafka, "kafka-test-common-runtime", v))
+	}
 	for _, m := range modules {
 		out = append(out, classified(m, v, "test"))
 	}
