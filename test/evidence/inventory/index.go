@@ -20,16 +20,17 @@ Each result names the patch that it measured. It is **stale** if the patch, or t
 since. Stale results stay here, labeled as such; a release has none.`
 
 const soakIntroduction = `Random faults against automatic promotion (` + scenario.Soak + `). The totals include runs
-that did not pass. Brokers and KRaft controllers are killed, frozen and stopped; ZooKeeper is only killed. Runs
-that are not stale also cut one broker off. KRaft runs use the recommended failover profile.
+that did not pass. Brokers and KRaft controllers are killed, frozen and stopped, and a broker is cut off; ZooKeeper is
+only killed. KRaft runs use the recommended failover profile.
 
 - **False failovers** counts the fencings, leader changes and KRaft controller changes that no fault of that node
   explains. They are sampled; in KRaft mode, fencings are also read from the controllers' logs. A broker's pause of less
   than half a session timeout is no fault.
 - An **outage** is the time between two acknowledgments in a partition. It includes failure detection, overlapping
   faults and the timeouts of the lab's producer, which does not use the recommended client settings.
-- **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen, to a sufficient
-  ISR. It excludes failure detection, and thus a shrink whose leader has a fault at that time or just after it.`
+- **Recovery** is the time from an ISR shrink to the next acknowledgment or, while a broker is frozen or cut off, to a
+  sufficient ISR if that is seen first. It excludes failure detection, and thus a shrink whose leader has a fault
+  at that time or just after it.`
 
 const legend = `A rule **holds**, is **violated**, or is **not exercised** if the run lacks the situation that it is
 about. A run **fails** if a rule is violated. It is **inconclusive** if a precondition was not met or a rule specific to

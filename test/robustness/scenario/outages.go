@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -127,10 +126,10 @@ func longestGap(ends map[int32][]float64, from, to float64) float64 {
 }
 
 // measureFailover measures the time from each ISR shrink to the next acknowledgement. While a broker is paused, client
-// timeouts dominate, so it measures until the ISR reaches min.insync.replicas instead. Two kinds of shrink are left to
-// check.WritesResume: one that leaves too few live replicas, and one whose leader has a fault within failoverLimit,
-// which must be detected first. An outage that never ends lasts until the last sample or write. Results overestimate by
-// up to one sampling interval.
+// timeouts can delay that, so a sample with min.insync.replicas in the ISR also ends the outage. Two kinds of shrink
+// are left to check.WritesResume: one that leaves too few live replicas, and one whose leader has a fault within
+// failoverLimit, which must be detected first. An outage that never ends lasts until the last sample or write. Results
+// overestimate by up to one sampling interval.
 func (e *Evaluation) measureFailover(bound float64) {
 	times := []float64{}
 	acks := ackTimes(e.History, e.Plan.Topic)
@@ -142,15 +141,10 @@ func (e *Evaluation) measureFailover(bound float64) {
 	}
 	faults := e.History.Spans()
 	previous := map[int32]history.Sample{}
-	waiting := map[int32]float64{}
-	for _, s := range e.History.WithoutStaleSamples().Samples(e.Plan.Topic) {
+	samples := e.History.WithoutStaleSamples().Samples(e.Plan.Topic)
+	for n, s := range samples {
 		last, seen := previous[s.ID]
 		previous[s.ID] = s
-		sufficient := s.Leader >= 0 && len(s.ISR) >= e.Plan.MinISR
-		if from, ok := waiting[s.ID]; ok && sufficient {
-			times = append(times, s.At-from)
-			delete(waiting, s.ID)
-		}
 		live := lo.CountBy(s.Brokers, func(id int32) bool { return lo.HasKey(s.LEO, id) })
 		shrank := seen && len(lo.Without(last.ISR, s.ISR...)) > 0
 		leaderFails := slices.ContainsFunc(faults, func(f history.Span) bool {
@@ -160,19 +154,18 @@ func (e *Evaluation) measureFailover(bound float64) {
 			continue
 		}
 		i, _ := slices.BinarySearch(acks[s.ID], s.From)
-		switch {
-		case i == len(acks[s.ID]):
+		if i == len(acks[s.ID]) {
 			times = append(times, end-last.At)
-		case !pausedBetween(faults, last.At, min(acks[s.ID][i], last.At+failoverLimit)):
-			times = append(times, acks[s.ID][i]-last.At)
-		case sufficient:
-			times = append(times, s.At-last.At)
-		default:
-			waiting[s.ID] = cmp.Or(waiting[s.ID], last.At)
+			continue
 		}
-	}
-	for _, from := range waiting {
-		times = append(times, end-from)
+		recovered := acks[s.ID][i]
+		sufficient, found := lo.Find(samples[n:], func(later history.Sample) bool {
+			return later.ID == s.ID && later.Leader >= 0 && len(later.ISR) >= e.Plan.MinISR
+		})
+		if found && pausedBetween(faults, last.At, min(recovered, last.At+failoverLimit)) {
+			recovered = min(recovered, sufficient.At)
+		}
+		times = append(times, recovered-last.At)
 	}
 	e.require("the ISR shrank under load", len(times) > 0, "%d times", len(times))
 	if len(times) > 0 {

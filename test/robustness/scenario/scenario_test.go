@@ -93,6 +93,11 @@ func TestMeasureFailover(t *testing.T) {
 			want:    Pass,
 		},
 		{
+			name:    "writes resume at once, and the next sample is late",
+			history: history.History{pause(0), healthy, shrunk, write(400), isr(4500, two, 1, 4)},
+			want:    Pass,
+		},
+		{
 			name:    "late promotion",
 			history: history.History{pause(0), healthy, isr(300, two, 2), isr(2900, two, 2, 4), write(9000)},
 			want:    Fail,
