@@ -14,12 +14,16 @@ import (
 	"observer-patch/internal/localkafka"
 )
 
-// Set sets a cluster default and waits until every live broker has it.
+// Set sets a cluster default and waits until every live broker has it. It does not wait for the brokers to which the
+// spec gives stock jars, because a broker hides the value of a config that it does not know.
 func (f Fixture) Set(key, value string) {
 	f.Helper()
 	require.NoError(f, f.Cluster.Configure(f.Context(), map[string]*string{key: &value}))
 	f.Await(key+" is applied", func(t *assert.CollectT) {
 		for _, id := range f.Cluster.LiveBrokers() {
+			if f.Cluster.Spec.NodeJars[id] == StockJars {
+				continue
+			}
 			require.Equal(t, &value, f.Defaults(t, id)[key])
 		}
 	})
