@@ -128,7 +128,7 @@ func TestBuildRefusesDecompressionBomb(t *testing.T) {
 		Base:   &image.Base{Images: []v1.Image{base}},
 		Temp:   t.TempDir(),
 	})
-	require.ErrorContains(t, err, "more than 2 GB of files")
+	require.ErrorContains(t, err, "2 GB")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }
 

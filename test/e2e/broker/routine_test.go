@@ -38,13 +38,14 @@ func TestRoutineWork(t *testing.T) {
 	})
 	f.Set("observer.broker.ids", "4")
 	f.Subtest("Reassignment", func(f framework.Fixture) {
-		testAddedObserver(f, "reassigned", 4, func() {
+		testAddedObserver(f, "reassigned", []int32{1, 2}, 4, func() {
 			slowDown(f, 1<<20)
 			f.Reassign("reassigned", 1, 2, 4)
 		})
 	})
 	f.Subtest("Protect", func(f framework.Fixture) {
-		testAddedObserver(f, "protected", 4, func() {
+		// With both full replicas in one rack, protect would also move one, and that does expand the ISR.
+		testAddedObserver(f, "protected", []int32{1, 3}, 4, func() {
 			slowDown(f, 1<<20)
 			f.Command(exit.Done, "protect", "protected")
 		})
@@ -132,9 +133,9 @@ func requireKeys(f framework.Fixture, topic string, count int) {
 }
 
 // testAddedObserver lets add put an observer on the busy partitions of a new topic. In an ISR, however briefly, the
-// observer would make writes wait for it. No other ISR that broker 1 leads may be growing.
-func testAddedObserver(f framework.Fixture, topic string, observer int32, add func()) {
-	createRacing(f, topic, [][]int32{{1, 2}})
+// observer would make writes wait for it. Broker 1 must lead, and none of its other ISRs may be growing.
+func testAddedObserver(f framework.Fixture, topic string, replicas []int32, observer int32, add func()) {
+	createRacing(f, topic, [][]int32{replicas})
 	finish := startLoad(f, topic)
 	expansions := f.Gauge(f, 1, "IsrExpandsPerSec")
 	add()

@@ -33,7 +33,7 @@ func TestZooKeeper(t *testing.T) {
 	f.Subtest("LegacyAlterConfigs", func(f framework.Fixture) { testLegacyAlterConfigs(f, "3") })
 	f.Subtest("PreferredElection", testPreferredElection)
 	f.Subtest("AddedObserverSkipsISR", func(f framework.Fixture) {
-		testAddedObserver(f, "added", 3, func() { f.Reassign("added", 1, 2, 3) })
+		testAddedObserver(f, "added", []int32{1, 2}, 3, func() { f.Reassign("added", 1, 2, 3) })
 	})
 	f.Subtest("ObserverThatReplacesAReplicaLeavesISR", func(f framework.Fixture) {
 		f.Create("replaced", []int32{1, 2})
