@@ -1,0 +1,141 @@
+// Package compat_test holds the promises of "What stays compatible" in CHANGELOG.md for JSON output, recipes and stored
+// state. Golden files cannot, because 'make update' rewrites them.
+//
+// testdata/formats lists the fields of each format, and 'make update' only adds to those lists. testdata/0.1.0 has
+// state as that release stores it, and nothing rewrites it.
+package compat_test
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/test/framework/golden"
+)
+
+const listDir = "testdata/formats"
+
+// formats has the key in [source.documents] of each promised format, by the name of its list. After renaming or moving
+// a Go type, change only the right side.
+var formats = map[string]string{
+	"output-anchors-check":       "maintaincmd: []maintaincmd.anchorRow",
+	"output-anchors-explain":     "maintaincmd: []maintaincmd.explained",
+	"output-build":               "buildcmd: []buildcmd.buildResult",
+	"output-cluster-change":      "clustercmd: clustercmd.Outcome",
+	"output-context-list":        "clustercmd: []clustercmd.contextRow",
+	"output-doctor":              "deploycmd: deploycmd.diagnosis",
+	"output-generate":            "buildcmd: []buildcmd.generateResult",
+	"output-image":               "deploycmd: deploycmd.imageResult",
+	"output-install":             "deploycmd: []host.Jar",
+	"output-lag":                 "clustercmd: []status.ReplicaLag",
+	"output-quorum":              "clustercmd: clustercmd.QuorumOutcome",
+	"output-release":             "deploycmd: recipe.Result",
+	"output-salvage-ranges":      "clustercmd: []export.Range",
+	"output-salvage-report":      "clustercmd: state.Report",
+	"output-salvage-saved":       "clustercmd: []export.SavedFile",
+	"output-salvage-show":        "export: export.line",
+	"output-sentinel":            "maintaincmd: sentinel.Report",
+	"output-sentinel-advisories": "maintaincmd: advisory.Proposal",
+	"output-sentinel-recipe":     "maintaincmd: []recipe.Finding",
+	"output-status":              "clustercmd: status.Report",
+	"output-status-can-restart":  "clustercmd: status.RestartCheck",
+	"output-tarball":             "deploycmd: archive.Result",
+	"output-verify-artifact":     "buildcmd: map[string]any",
+	"output-verify-bundle":       "buildcmd: []buildcmd.passedCheck",
+	"output-versions":            "buildcmd: []buildcmd.listedRelease",
+
+	"watch-events":        "watch: log attributes",
+	"watch-events-broker": "watch: map[string]any",
+	"watch-state":         "watch: watch.storedState",
+
+	"note-incident": "state: state.Incident",
+	"note-layout":   "layout: layout.Layout",
+	"note-recovery": "state: state.boundState",
+	"note-settled":  "state: []string",
+
+	"contexts":        "kafka: kafka.Contexts",
+	"export-manifest": "export: export.Segment",
+	"quorum-origin":   "quorum: quorum.origin",
+	"recipe":          "recipe: recipe.Recipe",
+	"recipe-lock":     "recipe: recipe.Lock",
+	"rollback-plan":   "clustercmd: layout.File",
+}
+
+var inYAML = []string{"contexts", "recipe", "recipe-lock"}
+
+// unpromised says why each other document has no list.
+var unpromised = map[string]string{
+	"clustercmd: map[string]string": "'salvage forget' saves cluster defaults as they are",
+	"cmdutil: []T":                  "PrintRows passes on its argument",
+	"cmdutil: any":                  "EncodeJSON passes on its argument",
+	"democmd: []demo.NodeState":     "everything about demo can change",
+	"democmd: demo.State":           "everything about demo can change",
+	"deploycmd: []table.Row":        "doctor prints these rows only as a table",
+	"kafka: any":                    "a note is listed where it is read",
+	"kafka: kmsg.Request":           "the debug log is for people",
+	"state: T":                      "a copy in memory",
+	"state: map[string]any":         "a note is listed where it is read",
+}
+
+func TestFormats(t *testing.T) {
+	product := loadSource(t)
+
+	t.Run("no document escapes", func(t *testing.T) {
+		unknown, gone := lo.Difference(lo.Keys(product.documents), append(lo.Values(formats), lo.Keys(unpromised)...))
+		assert.Empty(t, unknown, "add each new document to formats and run 'make update', or give a reason in unpromised")
+		assert.Empty(t, gone, "nothing serializes these types; if one was renamed or moved, change its row")
+	})
+
+	t.Run("no list is abandoned", func(t *testing.T) {
+		lists, err := os.ReadDir(listDir)
+		require.NoError(t, err)
+		for _, list := range lists {
+			name := strings.TrimSuffix(list.Name(), ".txt")
+			assert.True(t, lo.HasKey(formats, name), "%s is promised; restore its row in formats", name)
+		}
+	})
+
+	for _, name := range slices.Sorted(maps.Keys(formats)) {
+		t.Run(name, func(t *testing.T) {
+			parts := product.documents[formats[name]]
+			require.NotEmpty(t, parts, "nothing serializes %q; name the present type in formats", formats[name])
+
+			present := &shape{source: product, tag: lo.Ternary(slices.Contains(inYAML, name), "yaml", "json")}
+			for _, part := range parts {
+				present.add("", part, "")
+			}
+			checkList(t, filepath.Join(listDir, name+".txt"), lo.Uniq(present.lines))
+		})
+	}
+}
+
+// checkList writes nothing while a promise is broken, or -update would promise the new name of a renamed field too.
+func checkList(t *testing.T, path string, present []string) {
+	text, err := os.ReadFile(path)
+	if !os.IsNotExist(err) {
+		require.NoError(t, err)
+	}
+	promised := lo.Compact(strings.Split(string(text), "\n"))
+
+	// Whoever copes with a missing value also copes if it is always there.
+	broken := lo.Reject(promised, func(line string, _ int) bool {
+		return lo.Some(present, []string{line, strings.TrimSuffix(line, optional)})
+	})
+	added := lo.Without(present, promised...)
+	if len(broken) > 0 {
+		t.Fatalf("%s promises what the code no longer has:\n\t%s\nNew in the code: %q\n"+
+			"Scripts or stored state rely on these lines; see \"What stays compatible\" in CHANGELOG.md. Restore them, and "+
+			"add a field instead. Delete a line by hand only if no release has had it, or for a new major version.",
+			path, strings.Join(broken, "\n\t"), added)
+	}
+
+	all := slices.Sorted(slices.Values(slices.Concat(promised, added)))
+	golden.Assert(t, path, strings.Join(all, "\n")+"\n")
+}
