@@ -1,0 +1,47 @@
+package watch_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/watch"
+)
+
+// Scripts rely on the names of events. test/compat holds their fields, and other tests have the remaining names.
+func TestEventNames(t *testing.T) {
+	causes := map[string]func(f *fixture){
+		"blocked": func(f *fixture) {
+			f.Pause(4)
+			f.Write("orders", 5)
+			f.Kill(1, 2)
+			f.scan(0, "4,5")
+		},
+		"failed": func(f *fixture) {
+			const neverApplied = `{"pending":{"verb":"promote","broker":4,"updates":{"observer.broker.ids":"5"}}}`
+			require.NoError(f, os.WriteFile(filepath.Join(f.dir, "state.json"), []byte(neverApplied), 0o600))
+			f.restart()
+			f.scan(0, "4,5")
+		},
+		"rehearsal": func(f *fixture) {
+			f.options.Rehearse = []string{"d"}
+			f.watch(&watch.Journal{}, f.options)
+			ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+			defer cancel()
+			f.watcher.Run(ctx)
+		},
+	}
+	for event, cause := range causes {
+		t.Run(event, func(t *testing.T) {
+			withFixture(t, "4.1", func(f *fixture) {
+				cause(f)
+				require.Contains(f, strings.Fields(f.events(f.log.Bytes())), event)
+			})
+		})
+	}
+}
