@@ -57,6 +57,10 @@ func (m Mutation) Measured() []Patch { return m.Patches }
 
 // Problems implements [Suite].
 func (m Mutation) Problems() []string {
+	if len(m.Results) == 0 {
+		return []string{"no mutant has run"}
+	}
+
 	var problems []string
 	for _, r := range m.Results {
 		if r.Outcome != Killed {

@@ -50,7 +50,12 @@ func (Throughput) Title() string { return "Producer throughput" }
 func (t Throughput) Measured() []Patch { return []Patch{t.Patch} }
 
 // Problems implements [Suite]. The comparison has no target to miss.
-func (Throughput) Problems() []string { return nil }
+func (t Throughput) Problems() []string {
+	if len(t.Results) == 0 {
+		return []string{"nothing was compared"}
+	}
+	return nil
+}
 
 const throughputMethod = `Measured on %s with Kafka %s and %d CPUs. Load alternates between three patched and three
 stock brokers of one cluster, over %d restarts. acks=all, 1,000-byte records, three partitions, replication factor 3.

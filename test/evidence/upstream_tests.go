@@ -47,7 +47,7 @@ func (u UpstreamTests) Measured() []Patch { return u.Patches }
 // Problems implements [Suite].
 func (u UpstreamTests) Problems() []string {
 	var problems []string
-	if !u.Complete {
+	if !u.Complete || len(u.Modules) == 0 {
 		problems = append(problems, "the run failed, or covers only some releases or modules")
 	}
 	for _, m := range u.Modules {

@@ -12,7 +12,6 @@ import (
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
-	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -40,11 +39,11 @@ type Task struct {
 }
 
 // ReleaseTasks lists what is stale or missing, in the order in which to repeat it. targets are those that outputs.lock
-// must have. Missed targets and failed runs are not listed: they are published, and repeating them could hide a defect.
-// But the present patch must not have lost an acknowledged record, or broken the invariant of an experiment.
+// must have. It also lists the runs of the present patch that have not passed, and the experiments that have broken an
+// invariant. An experiment's missed target is not listed: it depends on the machine, so it is published, not repeated.
 func (inv *Inventory) ReleaseTasks(targets []release.Target) []Task {
 	// The lock comes first, because a result is stale until its target is locked.
-	return slices.Concat(inv.lockTasks(targets), inv.runTasks(), inv.soakTasks(), inv.lossTasks(),
+	return slices.Concat(inv.lockTasks(targets), inv.runTasks(), inv.soakTasks(), inv.failureTasks(),
 		inv.experimentTasks(), inv.suiteTasks())
 }
 
@@ -98,17 +97,14 @@ func (inv *Inventory) soakTasks() []Task {
 	return []Task{{What: "the soak", Why: why, Command: "make soak"}}
 }
 
-func (inv *Inventory) lossTasks() []Task {
+func (inv *Inventory) failureTasks() []Task {
 	var tasks []Task
 	for _, r := range inv.Runs {
-		lost := slices.ContainsFunc(r.Outcome.Findings, func(f check.Finding) bool {
-			return f.Rule == check.NoLoss && f.Violated()
-		})
-		// A scenario that destroys every copy expects the loss, and passes.
-		if lost && !r.passed() && !r.stale() {
-			what := evidence.Name(r.Plan) + " on " + r.target()
-			tasks = append(tasks, Task{What: what, Why: "acknowledged records were lost", Command: fixTheCause})
+		if r.stale() || r.passed() {
+			continue
 		}
+		what := evidence.Name(r.Plan) + " on " + r.target()
+		tasks = append(tasks, Task{What: what, Why: r.Outcome.Reason(), Command: fixTheCause})
 	}
 	return tasks
 }

@@ -11,7 +11,6 @@ import (
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/maventest"
-	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -20,15 +19,16 @@ func completeInventory() *Inventory {
 	inv := &Inventory{
 		Current: locking(evidence.Patch{Jars: someJars}),
 		Suites: []Suite{
-			{Suite: evidence.Mutation{}},
-			{Suite: evidence.Throughput{}},
-			{Suite: evidence.UpstreamTests{Complete: true}},
+			{Suite: evidence.Mutation{Results: []evidence.MutantResult{{Outcome: evidence.Killed}}}},
+			{Suite: evidence.Throughput{Results: []evidence.ThroughputResult{{}}}},
+			{Suite: evidence.UpstreamTests{Complete: true, Modules: []evidence.UpstreamModule{{}}}},
 		},
 	}
 	for _, target := range strings.Fields(matrixTargets) {
 		version, mode, _ := strings.Cut(target, "-")
 		for _, s := range scenario.All() {
 			run := evidence.Run{Plan: s.NewPlan(version, release.Mode(mode))}
+			run.Outcome.Verdict = scenario.Pass
 			if s.ID == scenario.Soak {
 				run.Outcome.Measurements = []scenario.Measurement{{Name: scenario.SoakDuration, MS: minSoakMinutes * 60_000}}
 			}
@@ -49,8 +49,8 @@ func TestReleaseTasks(t *testing.T) {
 	}{
 		{name: "everything is fresh", change: func(*Inventory) {}},
 		{
-			name:   "a failed run is published, not repeated",
-			change: func(inv *Inventory) { inv.Runs[0].Outcome.Verdict = scenario.Fail },
+			name:   "a missed target is published, not repeated",
+			change: func(inv *Inventory) { inv.Experiments[0].Report.Targets = []experiment.Claim{{Holds: false}} },
 		},
 		{
 			name:   "a target is locked only for another JDK",
@@ -82,12 +82,14 @@ func TestReleaseTasks(t *testing.T) {
 			want: []string{"make soak"},
 		},
 		{
-			name: "a run has lost acknowledged records",
-			change: func(inv *Inventory) {
-				inv.Runs[0].Outcome.Verdict = scenario.Fail
-				inv.Runs[0].Outcome.Findings = []check.Finding{{Rule: check.NoLoss, Status: check.Violated}}
-			},
-			want: []string{fixTheCause},
+			name:   "a run has failed",
+			change: func(inv *Inventory) { inv.Runs[0].Outcome.Verdict = scenario.Fail },
+			want:   []string{fixTheCause},
+		},
+		{
+			name:   "a run is inconclusive",
+			change: func(inv *Inventory) { inv.Runs[0].Outcome.Verdict = scenario.Inconclusive },
+			want:   []string{fixTheCause},
 		},
 		{
 			name:   "an experiment has broken an invariant",
@@ -121,10 +123,19 @@ func TestReleaseTasks(t *testing.T) {
 			want: []string{"make mutation", "make throughput"},
 		},
 		{
+			name: "suites without results",
+			change: func(inv *Inventory) {
+				inv.Suites[0].Suite = evidence.Mutation{}
+				inv.Suites[1].Suite = evidence.Throughput{}
+				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: true}
+			},
+			want: []string{"make mutation", "make throughput", "make upstream-tests"},
+		},
+		{
 			name: "a mutant that has not run, and a part of upstream's tests",
 			change: func(inv *Inventory) {
 				inv.Suites[0].Suite = evidence.Mutation{Results: []evidence.MutantResult{{Outcome: evidence.NotRun}}}
-				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: false}
+				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: false, Modules: []evidence.UpstreamModule{{}}}
 			},
 			want: []string{"make mutation", "make upstream-tests"},
 		},
