@@ -82,6 +82,7 @@ func (f figures) headlines(t *testing.T) string {
 	}
 	items := []string{
 		ofExperiment("Latency", "latency"),
+		ofExperiment("Overhead", "fetches"),
 		ofExperiment("Against MirrorMaker 2", "comparison"),
 		f.cutLinkHeadline(t),
 		ofExperiment("Zone outage", "topologies"),

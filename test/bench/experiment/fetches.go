@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -224,26 +225,34 @@ func evaluateFetches(d Data) Report {
 		},
 	}
 
-	var conclusions []string
+	conclusions := []string{fmt.Sprintf("The target is at most %.0f %% more latency, for at most %d ms more lag.",
+		percentAbove(latencyMargin), addedLagLimit)}
 	for _, p := range paces {
 		conclusions = append(conclusions, evaluatePace(&r, d, p))
 	}
-	r.Conclusion = strings.Join(conclusions, " ")
+	r.Conclusion = strings.Join(conclusions, "\n\n")
+
+	overheads := lo.Map(paces, func(p pace, _ int) float64 { return percentAbove(p.ratio(d, defaultFetches).Mean) })
+	r.Headline = fmt.Sprintf("A nearby observer fetches more often, which costs the leader CPU time. "+
+		"At a round trip of %d ms, it adds up to %.0f %% to the mean latency.",
+		nearbyRoundTrip.Milliseconds(), slices.Max(overheads))
 	return r
+}
+
+// ratio compares the latency under this load with that of the topic without an observer.
+func (p pace) ratio(d Data, f fetchSetting) paired.Ratio {
+	return compare(d.samples(p.name, f.name(), "latency"), d.samples(p.name, noObserver, "latency"))
 }
 
 // evaluatePace adds the rows, the curve and the claims of one load, and returns its conclusion.
 func evaluatePace(r *Report, d Data, p pace) string {
 	mean := func(topic, name string) string { return decimals(2, lo.Mean(d.samples(p.name, topic, name))) }
 	lag := func(q float64, f fetchSetting) float64 { return quantile(q, d.samples(p.name, f.name(), "lag")) }
-	ratioOf := func(f fetchSetting) paired.Ratio {
-		return compare(d.samples(p.name, f.name(), "latency"), d.samples(p.name, noObserver, "latency"))
-	}
 
 	r.Table.Row(p.name, "no observer", mean(noObserver, "latency"), "", "", "", "")
 	r.curves.names = append(r.curves.names, p.name)
 	for _, f := range fetchSettings {
-		ratio := ratioOf(f)
+		ratio := p.ratio(d, f)
 		r.Table.Row(p.name, f.name(), mean(f.name(), "latency"), ratio,
 			decimals(1, lag(0.5, f)), decimals(1, lag(0.99, f)), mean(f.name(), "promoted"))
 		r.curves.points[p.name] = append(r.curves.points[p.name], point{
@@ -255,7 +264,7 @@ func evaluatePace(r *Report, d Data, p pace) string {
 		})
 	}
 
-	ratio := ratioOf(aimedFetches)
+	ratio := p.ratio(d, aimedFetches)
 	addedLag := lag(0.99, aimedFetches) - lag(0.99, defaultFetches)
 	r.invariant(lag(0.5, aimedFetches) > lag(0.5, defaultFetches), "%s: the wait has delayed the fetches", p.name)
 	r.target(addedLag <= addedLagLimit, "%s: a wait of %s adds at most %d ms to the p99 lag; measured: %.1f ms",
@@ -264,10 +273,22 @@ func evaluatePace(r *Report, d Data, p pace) string {
 		"%s: with that wait, at most %v times the mean latency without an observer; measured: %s",
 		p.name, latencyMargin, ratio)
 
-	return fmt.Sprintf("With writes %s, a wait of %s takes the added latency from %.1f %% to %.1f %%, "+
-		"and adds %.0f ms to the p99 lag. The target of %.0f %% is **%s**.",
-		p.name, aimedFetches.wait, percentAbove(ratioOf(defaultFetches).Mean), percentAbove(ratio.Mean), addedLag,
-		percentAbove(latencyMargin), lo.LastOrEmpty(r.Targets).verdict())
+	var waits []string
+	for _, f := range fetchSettings[1:] {
+		growth := lag(0.99, f) - lag(0.99, defaultFetches)
+		waits = append(waits, fmt.Sprintf("%s makes that %.1f %%, for %.1f ms more p99 lag (**%s**)",
+			f.wait, percentAbove(p.ratio(d, f).Mean), growth, bothTargets(p.ratio(d, f), growth).verdict()))
+	}
+	return fmt.Sprintf("With writes %s, the observer adds %.1f %% to the latency. A wait of %s.",
+		p.name, percentAbove(p.ratio(d, defaultFetches).Mean), strings.Join(waits, "; "))
+}
+
+// bothTargets judges the latency and the added lag, in milliseconds, together.
+func bothTargets(latency paired.Ratio, addedLag float64) Claim {
+	if addedLag > addedLagLimit {
+		return Claim{}
+	}
+	return atMost(latency.Low, latency.High, latencyMargin)
 }
 
 func percentAbove(ratio float64) float64 { return 100 * (ratio - 1) }

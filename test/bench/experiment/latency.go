@@ -193,7 +193,7 @@ func latencyConclusion(ratios []paired.Ratio) string {
 	worst := lo.MaxBy(ratios, func(a, b paired.Ratio) bool { return a.Mean > b.Mean })
 	return fmt.Sprintf("**The target of at most %.0f %% overhead is met in %d of %d comparisons**, by the whole "+
 		"confidence interval. It is clearly missed in %d, and %d are inconclusive. "+
-		"The largest overhead is %.0f %%.",
+		"The largest overhead in this table is %.0f %%.",
 		100*(latencyMargin-1), met, len(ratios), missed, len(ratios)-met-missed, 100*(worst.Mean-1))
 }
 

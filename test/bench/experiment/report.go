@@ -74,11 +74,14 @@ func (r *Report) target(met bool, format string, args ...any) {
 
 // targetWithin adds the target that a value is at most limit, if all that is known is an interval around the value.
 func (r *Report) targetWithin(low, high, limit float64, format string, args ...any) {
-	r.Targets = append(r.Targets, Claim{
-		Text:         fmt.Sprintf(format, args...),
-		Holds:        high <= limit,
-		Inconclusive: low <= limit && limit < high,
-	})
+	claim := atMost(low, high, limit)
+	claim.Text = fmt.Sprintf(format, args...)
+	r.Targets = append(r.Targets, claim)
+}
+
+// atMost returns the claim, without a text, that a value within [low, high] is at most limit.
+func atMost(low, high, limit float64) Claim {
+	return Claim{Holds: high <= limit, Inconclusive: low <= limit && limit < high}
 }
 
 // WriteTables adds all tables to a page.
