@@ -209,12 +209,12 @@ func (c *twoCopies) createInEast(topic string, observers ...int32) {
 }
 
 // startMirror starts MirrorMaker beside a broker of the first cluster.
-func (c *twoCopies) startMirror(from, to string, beside int32, extraSetting string) (stop func()) {
-	config := fmt.Sprintf(mirrorSites, c.source.Node(1).Addr(), c.targetAddr) + mirrorTuning + extraSetting
+func (c *twoCopies) startMirror(from, to string, beside int32, overrides string) (stop func()) {
+	config := fmt.Sprintf(mirrorSites, c.source.Node(1).Addr(), c.targetAddr) + mirrorTuning + overrides
 	config = strings.NewReplacer("SOURCE", from, "TARGET", to).Replace(config)
 
 	// The file's place on the command line makes threadTimes count the process for target.
-	path := filepath.Join(c.target.Dir, "mirror-to-"+to)
+	path := filepath.Join(c.target.Dir, "mirror-from-"+from)
 	check(os.WriteFile(path+".properties", []byte(config), 0o644))
 
 	args := []string{"org.apache.kafka.connect.mirror.MirrorMaker", path + ".properties", "--clusters", to}

@@ -79,20 +79,22 @@ func (c *twoCopies) measureWindow(link, replicator string) {
 		used := threadTimes(dirs...).since(cpuBefore[site])
 		c.add(1000*used.Seconds()/megabytes, link, replicator, "cpu", site)
 	}
-	for _, lag := range meter.lags() {
-		c.add(lag, link, replicator, "lag")
+	if replicator != unreplicated {
+		for _, lag := range meter.lags() {
+			c.add(lag, link, replicator, "lag")
+		}
 	}
 	c.env.Log.Info("copied", "link", link, "via", replicator, "MB", megabytes,
 		"east", c.samples(link, replicator, "cpu", "east"), "west", c.samples(link, replicator, "cpu", "west"))
 }
 
 func (c *twoCopies) lagMeter(replicator string) *lagMeter {
-	meter := new(lagMeter)
+	cluster, broker := c.remote(replicator)
 	if replicator == unreplicated {
-		return meter
+		broker = east[0] // polling disturbs the brokers, so the baseline has as much of it
 	}
 
-	cluster, broker := c.remote(replicator)
+	meter := new(lagMeter)
 	for partition := 0; partition < partitions; partition += sampleStride {
 		leader := ledByEast()[partition][0]
 		meter.add(c.source.Node(leader), cluster.Node(broker), topicOf[replicator], partition)

@@ -1,7 +1,6 @@
 package experiment
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -25,6 +24,7 @@ const (
 	lossRate = 500
 	// historyRecords are in each topic before the applications start. Their numbers are negative.
 	historyRecords = 50_000
+	batchBytes     = 65536
 	// commitInterval is the Java consumer's default auto.commit.interval.ms.
 	commitInterval = 5 * time.Second
 )
@@ -45,10 +45,12 @@ own offsets has read all that east has, and is started in west at those offsets.
 because it has copied from offset 0, so that the offsets of both clusters agree until the cut.
 
 **Failback.** The applications are stopped, and the link is healed. The bytes are all that cross the link from then
-on. The times leave out reconnecting east's brokers, and starting MirrorMaker. For the observer, "salvage" exports
-the lost records, and "switchover" makes east lead. MirrorMaker cannot truncate east's diverged topic, so that is
-created anew, and a second MirrorMaker starts in east and copies all of it back. That grows with the topic. It would
-copy less if the applications could read west's records from a topic of another name.`,
+on. The times run from the operator's first command, so they include the start of MirrorMaker, but not the
+reconnection of east's brokers. For the observer, "salvage" exports the lost records, and "switchover" makes east
+lead the topic and the groups. MirrorMaker's times end when the records are in east, and leave out moving the groups.
+It cannot truncate east's diverged topic, which leaves two ways. With IdentityReplicationPolicy, applications know
+one topic, which is created anew and copied back as a whole. With the default policy, they read two topics, and only
+the one that was written in west is copied back. A topic with just the new records stands for that one.`,
 	lossRoundTrip, historyRecords*recordBytes/1_000_000, lossRate, commitInterval, preciseTranslation)
 
 // measureSiteLoss records one trial by profile and replicator: times in seconds, counts of records, and megabytes.
@@ -75,10 +77,7 @@ func (c *twoCopies) measureSiteLoss() {
 	}
 
 	stopMirror()
-	c.measureFailback(viaObserver, c.switchBack)
-	check(c.source.AwaitISR(c.ctx, topicOf[viaObserver], east...))
-	c.recreateMirroredTopic()
-	c.measureFailback(viaMirror, c.mirrorBack)
+	c.measureFailbacks()
 }
 
 func (c *twoCopies) record(value float64, replicator, name string) {
@@ -121,18 +120,22 @@ func (c *twoCopies) startApplications() map[string]*application {
 
 // writeHistory also commits the end of the history for the topic's group, which has the same name.
 func (c *twoCopies) writeHistory(topic string) {
-	client := newClient(c.source, kgo.Dialer(c.source.DialLocally), kgo.ProducerBatchMaxBytes(65536))
+	client := newClient(c.source, kgo.Dialer(c.source.DialLocally), kgo.ProducerBatchMaxBytes(batchBytes))
 	defer client.Close()
+	c.writeEvenly(client, topic, lo.RangeWithSteps[int64](-1, -1-historyRecords, -1))
 
-	records := lo.Times(historyRecords, func(i int) *kgo.Record {
-		record := numbered(topic, int64(-1-i))
+	admin := kadm.NewClient(client)
+	check(admin.CommitAllOffsets(c.ctx, topic, must(admin.ListEndOffsets(c.ctx, topic)).Offsets()))
+}
+
+// writeEvenly writes a record for each number, to each partition in turn.
+func (c *twoCopies) writeEvenly(client *kgo.Client, topic string, numbers []int64) {
+	records := lo.Map(numbers, func(number int64, i int) *kgo.Record {
+		record := numbered(topic, number)
 		record.Partition = int32(i % partitions)
 		return record
 	})
 	check(client.ProduceSync(c.ctx, records...).FirstErr())
-
-	admin := kadm.NewClient(client)
-	check(admin.CommitAllOffsets(c.ctx, topic, must(admin.ListEndOffsets(c.ctx, topic)).Offsets()))
 }
 
 // countRecords compares both sites' logs with what the clients have seen. The application must be working in west.
@@ -185,60 +188,15 @@ func readCopy(cluster *localkafka.Cluster, broker int32, topic string) (numbers 
 	return numbers
 }
 
-// measureFailback calls a function that returns the time from which its work counts.
-func (c *twoCopies) measureFailback(replicator string, failBack func() time.Time) {
-	topic := topicOf[replicator]
-	cluster, broker := c.remote(replicator)
-	inEast, _ := c.readEast(topic)
-	lacking := lo.Without(readCopy(cluster, broker, topic), inEast...)
-	c.record(float64(len(lacking))*recordBytes/1e6, replicator, "lacking MB")
-
-	bytesBefore := must(c.source.LinkBytes())
-	began := failBack()
-
-	c.record(time.Since(began).Seconds(), replicator, "failback")
-	c.record(float64(must(c.source.LinkBytes())-bytesBefore)/1e6, replicator, "failback MB")
-}
-
-func (c *twoCopies) switchBack() (began time.Time) {
-	check(c.source.SetCut(localkafka.CutNothing))
-	check(c.source.AwaitConvergence(c.ctx))
-	began = time.Now()
-
-	topic := topicOf[viaObserver]
-	check(c.command("salvage", "--export-dir", c.exportDir()))
-	check(c.source.Await(c.ctx, waitTimeout, "east has caught up, and leads", func(context.Context) error {
-		return c.command("switchover", "--to", "east", topic, offsetsTopic) // it refuses while a replica is behind
-	}))
-	return began
-}
-
-func (c *twoCopies) recreateMirroredTopic() {
-	must(must(c.source.Admin()).DeleteTopic(c.ctx, topicOf[viaMirror]))
-	check(c.source.AwaitConvergence(c.ctx))
-	c.createInEast(topicOf[viaMirror])
-}
-
-func (c *twoCopies) mirrorBack() (began time.Time) {
-	topic := topicOf[viaMirror]
-	inWest := lo.Sum(c.logEnds(c.target, 1, topic))
-	inEast := func() int64 { return lo.Sum(c.logEnds(c.source, 1, topic)) }
-
-	c.startMirror("west", "east", east[0], "")
-	c.await(c.source, "MirrorMaker has started", func() bool { return inEast() > 0 })
-	began = time.Now()
-
-	c.await(c.source, topic+" is copied back", func() bool { return inEast() >= inWest })
-	return began
-}
-
 func (c *twoCopies) exportDir() string { return filepath.Join(c.source.Dir, "export") }
 
 // command runs observer-patch in west. If that fails, the error has its output.
 func (c *twoCopies) command(args ...string) error {
 	args = append(args, "--yes", "--bootstrap-server", c.source.Node(remoteObserver).Addr())
+	began := time.Now()
 	result := clitest.RunContext(c.ctx, args...)
-	c.env.Log.Debug("command", "name", args[0], "stdout", result.Stdout, "stderr", result.Stderr)
+	c.env.Log.Info("command", "name", args[0], "exit", result.Code, "took", time.Since(began))
+	c.env.Log.Debug("output", "stdout", result.Stdout, "stderr", result.Stderr)
 	if result.Code != exit.Done {
 		return fmt.Errorf("%s exited with %d:\n%s", args[0], result.Code, result.Output())
 	}

@@ -3,6 +3,7 @@ package experiment
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -112,9 +113,7 @@ func (d comparisonData) evaluateCopying(r *Report) {
 func (d comparisonData) evaluateSiteLoss(r *Report) {
 	loss := report.NewTable("timeouts", "replicator", "cut until writes work (s)", "until reads work (s)",
 		"records lost", "duplicated", "skipped by the group", "skipped by a reader with its own offsets")
-	failback := report.NewTable("timeouts", "replicator", "records that east needs (MB)", "failback transfers (MB)",
-		"failback takes (s)")
-	r.FurtherTables = []*report.Table{loss, failback}
+	r.FurtherTables = []*report.Table{loss, d.failbackTable()}
 
 	for _, p := range profiles {
 		for _, via := range replicators {
@@ -124,22 +123,42 @@ func (d comparisonData) evaluateSiteLoss(r *Report) {
 
 			loss.Row(p.name, via+fenced, figure("producer"), figure("group"),
 				count("lost"), count("duplicated"), count("skipped by the group"), count("skipped by the reader"))
-			failback.Row(p.name, via, figure("lacking MB"), figure("failback MB"), figure("failback"))
 		}
 	}
+
+	r.invariant(lo.EveryBy(failbacks, d.isFailbackComplete), "every failback has sent the new records across the link")
 
 	most := func(name string) float64 { return quantile(1, d.inAllProfiles(viaObserver, name)) }
 	for _, p := range profiles {
 		r.invariant(quantile(1, d.samples(p.name, viaObserver, "lost")) > 0,
 			"%s: in some trial, the observer lacked acknowledged records", p.name)
 	}
-	r.invariant(most("skipped by the group") == 0, "after a failover, the group skips no record")
-	r.invariant(most("skipped by the reader") == 0, "after a failover, a reader with its own offsets skips no record")
+	r.invariant(most("skipped by the group") == 0, "with the observer, the group skips no record")
+	r.invariant(most("skipped by the reader") == 0, "with the observer, a reader with its own offsets skips no record")
 
 	slowest := quantile(1, d.untilWorking(recommended, viaObserver))
 	r.target(slowest <= applicationsLimit,
 		"with the profile and under a lease, applications work within %d s of the cut; slowest trial: %.1f s",
 		applicationsLimit, slowest)
+}
+
+func (d comparisonData) failbackTable() *report.Table {
+	table := report.NewTable("timeouts", "failback with", "written in west (MB)", "transferred (MB)", "time (s)")
+	for _, p := range profiles {
+		for _, way := range failbacks {
+			figure := func(name string) string { return spread(1, d.samples(p.name, way, name)) }
+			table.Row(p.name, way, figure("new MB"), figure("failback MB"), figure("failback"))
+		}
+	}
+	return table
+}
+
+// isFailbackComplete reports whether every trial of a failback has sent at least the new records across the link.
+func (d comparisonData) isFailbackComplete(way string) bool {
+	written := d.inAllProfiles(way, "new MB")
+	transferred := d.inAllProfiles(way, "failback MB")
+	covers := func(transferred, written float64) bool { return transferred >= written && written > 0 }
+	return len(written) == comparisonTrials*len(profiles) && slices.EqualFunc(transferred, written, covers)
 }
 
 func (d comparisonData) lagChart() chart {
@@ -189,7 +208,14 @@ func (d comparisonData) mirrorMakerWins() string {
 	compare("the time until applications work", timeouts, 0.5, d.untilWorking)
 	compare("lost records", timeouts, 0.5, stored("lost"))
 	compare("duplicates", timeouts, 0.5, stored("duplicated"))
-	compare("the time of a failback", timeouts, 0.5, stored("failback"))
+
+	toSecondTopic := func(name string) func(condition, via string) []float64 {
+		return func(condition, via string) []float64 {
+			return d.samples(condition, lo.Ternary(via == viaMirror, viaSecondTopic, via), name)
+		}
+	}
+	compare("the bytes of a failback to a second topic", timeouts, 0.5, toSecondTopic("failback MB"))
+	compare("the time of that failback", timeouts, 0.5, toSecondTopic("failback"))
 
 	if len(wins) == 0 {
 		return "MirrorMaker is better in none of these figures."
@@ -200,14 +226,15 @@ func (d comparisonData) mirrorMakerWins() string {
 func (d comparisonData) headline() string {
 	link := lossRoundTrip.String()
 	copying := fmt.Sprintf("With %d partitions and a round trip of %d ms, the p99 lag is %.0f ms for an observer and "+
-		"%.0f ms for MirrorMaker. Per MB, they add %s and %s ms of CPU time in both sites together.",
+		"%.0f ms for MirrorMaker. At %d MB/s, they add %s and %s ms of CPU time per MB in both sites together.",
 		partitions, lossRoundTrip.Milliseconds(), d.lag(0.99, link, viaObserver), d.lag(0.99, link, viaMirror),
-		spread(0, d.totalCPU(link, viaObserver)), spread(0, d.totalCPU(link, viaMirror)))
+		copyingRate*recordBytes/1_000_000, spread(0, d.totalCPU(link, viaObserver)), spread(0, d.totalCPU(link, viaMirror)))
 
 	slowest := func(profile, via string) float64 { return quantile(1, d.untilWorking(profile, via)) }
 	failover := fmt.Sprintf("When the site is cut off, running Java clients work again after %.1f s with tuned timeouts "+
-		"and a lease of %s, and after %.0f s with Kafka's defaults. Moving them to MirrorMaker's cluster, without fencing, "+
-		"takes %.1f and %.0f s (worst of %d trials; the controller survives, and a script fails over at once).",
+		"and a lease of %s, and after %.0f s with Kafka's defaults. With MirrorMaker and no fencing, they work after "+
+		"%.1f and %.0f s, which is mostly the same failure detection "+
+		"(worst of %d trials; the controller survives, and a script fails over at once).",
 		slowest(recommended, viaObserver), d.Texts[key(recommended, "lease")], slowest(defaults, viaObserver),
 		slowest(recommended, viaMirror), slowest(defaults, viaMirror), comparisonTrials)
 	return copying + " " + failover
