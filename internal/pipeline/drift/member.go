@@ -31,8 +31,10 @@ func (c *Change) findMember() (renamed bool) {
 	before := c.oldSpan.of(c.old)
 	indent := indentOf(c.old[c.oldSpan.first-1])
 	oldNames := map[string]bool{}
+	oldHeaders := map[string]bool{}
 	for _, member := range members(c.old, indent) {
 		oldNames[nameOf(c.old[member.first-1])] = true
+		oldHeaders[strings.TrimSpace(c.old[member.first-1])] = true
 	}
 
 	type candidate struct {
@@ -42,7 +44,12 @@ func (c *Change) findMember() (renamed bool) {
 	namesake := candidate{score: -1}
 	successor := candidate{score: half}
 	for _, member := range members(c.new, indent) {
-		memberName := nameOf(c.new[member.first-1])
+		header := strings.TrimSpace(c.new[member.first-1])
+		if header != c.Member && oldHeaders[header] {
+			continue // an overload that existed before is another member, however similar it is
+		}
+
+		memberName := nameOf(header)
 		this := candidate{span: member, score: similarity(before, member.of(c.new))}
 		if memberName == name && this.score > namesake.score {
 			namesake = this
