@@ -105,12 +105,13 @@ func (c *Client) Close() { c.transport.Close() }
 // errClosed replaces the text of [kgo.ErrFirstReadEOF], which knows no other cause than TLS and SASL.
 var errClosed = errors.New("the connection was closed, as a proxy does when its broker is down or waits for a quorum")
 
-// isClosedConnection reports whether a request for metadata has failed because the peer closed the connection. The
-// error is a matter of timing: an EOF, a reset, or, if it was queued behind another request, an error that kgo does not
-// export.
+// isClosedConnection reports whether a request has failed because its connection was closed. The error is a matter of
+// timing: an EOF, a reset, or, if it was queued behind another request, an error that kgo does not export.
 func isClosedConnection(err error) bool {
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
-		return true
+	for _, closed := range []error{io.EOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, closed) {
+			return true
+		}
 	}
 
 	_, isFirstRead := errors.AsType[*kgo.ErrFirstReadEOF](err)
@@ -158,23 +159,13 @@ func (c *Client) explainUnreachable(err error) error {
 	return fmt.Errorf("cannot reach any broker of %s: %w%s", where, err, hint)
 }
 
-// Ask sends a request to the given broker, without retries or hedging.
+// Ask sends a request to the given broker, without hedging. A request that changes something is sent only once.
 func (c *Client) Ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.transport.Broker(broker).Request(ctx, req)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
 	return resp, nil
-}
-
-// askTwice is like [Client.Ask], but retries once. When another request is abandoned, for example because the quorum is
-// lost, the connection that both requests share is closed.
-func (c *Client) askTwice(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := c.Ask(ctx, broker, req)
-	if isRetriable(err) && ctx.Err() == nil {
-		return c.Ask(ctx, broker, req)
-	}
-	return resp, err
 }
 
 // isRetriable reports whether err is a network error or a retriable Kafka error. Authentication and TLS failures are

@@ -118,7 +118,7 @@ func (c *Client) observerConfig(ctx context.Context, broker int32) (config map[s
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType = kmsg.ConfigResourceTypeBroker
 	req.Resources = append(req.Resources, r)
-	resp, err := c.askTwice(ctx, broker, req)
+	resp, err := c.Ask(ctx, broker, req)
 	if err != nil {
 		return nil, false, err
 	}

@@ -158,7 +158,7 @@ func (c *Client) brokerState(ctx context.Context, broker int32) BrokerState {
 		},
 	}}}
 
-	resp, err := c.askTwice(ctx, broker, req)
+	resp, err := c.Ask(ctx, broker, req)
 	if err != nil {
 		return BrokerState{Problem: Reason(err, acl)}
 	}
