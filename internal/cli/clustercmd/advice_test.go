@@ -16,7 +16,7 @@ import (
 func TestSuggestedCommandLinesAreValid(t *testing.T) {
 	topics := []string{"orders", "payments"}
 	roleChange := advice.Targets{Brokers: []int32{4}, Racks: []string{"d"}, Topics: topics, IgnoreFile: true}
-	recovery := advice.Targets{Brokers: []int32{4, 5}, Partitions: []string{"orders-0"}, Path: "incident"}
+	recovery := advice.Targets{Brokers: []int32{4, 5}, Partitions: []string{"orders:0"}, Path: "incident"}
 	steps := []advice.Step{
 		{Kind: advice.Status},
 		{Kind: advice.StatusDetails},

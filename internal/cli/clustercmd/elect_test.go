@@ -146,7 +146,7 @@ func TestElectLeavesOtherPartitionsGuarded(t *testing.T) {
 		c.diverge()
 		kept := c.Records("orders", 1, 4)
 		c.Stop(1, 2, 3)
-		c.run(exit.Done, "failover --elect-only --fenced orders-0 --export-dir x")
+		c.run(exit.Done, "failover --elect-only --fenced orders:0 --export-dir x")
 		c.Start(1, 2, 3)
 		require.Equal(c.t, kept, c.Records("orders", 1, 4))
 		require.Contains(c.t, c.run(exit.Done, "salvage show x/precaution"), kept[4].Value)
@@ -301,7 +301,7 @@ func TestOriginalOffsetsAdviceCoversCompactedTopics(t *testing.T) {
 func TestElectBestLogOfEachPartition(t *testing.T) {
 	onEachCluster(t, twoObservers, func(c *incident) {
 		crossLogs(c)
-		c.run(exit.Done, "failover --elect-only --fenced orders-1")
+		c.run(exit.Done, "failover --elect-only --fenced orders:1")
 		c.follow(c.advised(exit.Done, "failover --elect-only --fenced"), advice.Continue)
 		c.requireRecovered()
 	})

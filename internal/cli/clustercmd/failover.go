@@ -104,7 +104,7 @@ and the ACLs of 'observer-patch status'.`,
 		Example: `  observer-patch failover --to west --dry-run
   observer-patch failover --to west --fenced orders payments
   observer-patch failover --to west --offset-gap clicks=off
-  observer-patch failover --elect-only orders-0 payments --fenced`,
+  observer-patch failover --elect-only orders:0 payments --fenced`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if electOnly && len(racks) > 0 {
 				return errkind.Invalid.Errorf("--elect-only changes no site; leave --to out")

@@ -18,7 +18,7 @@ func NewLag(env *cmdutil.Env) *cobra.Command {
 	var c connection
 	var format cmdutil.Format
 	cmd := &cobra.Command{
-		Use:   "lag [TOPIC | PARTITION]...",
+		Use:   "lag [TOPIC[:PARTITION]]...",
 		Short: "Show the log end offset and lag of each replica",
 		Long: `Show each replica's log end offset, its lag in records and in time, and its condition: in sync, caught up,
 lagging, stalled, diverged, offline or unknown. Without arguments, healthy replicas are omitted. This also works for

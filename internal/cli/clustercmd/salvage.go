@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ func NewSalvage(env *cmdutil.Env) *cobra.Command {
 	var request recovery.SalvageOptions
 	var throttle int64
 	cmd := &cobra.Command{
-		Use:   "salvage [TOPIC | PARTITION]...",
+		Use:   "salvage [TOPIC[:PARTITION]]...",
 		Short: "Export lost records, and finish the recovery after a failover",
 		Long: `Finish the recovery after a failover, or after a leader has lost records. The lost records survive on diverged
 replicas, and in the files that brokers save before they truncate a log. The command shows its plan, asks once, and
@@ -99,12 +100,12 @@ func addDecisionFlags(f *pflag.FlagSet, d *recovery.Decisions) {
 
 func newSalvageShow(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "show DIR [TOPIC | PARTITION]...",
+		Use:   "show DIR [TOPIC[:PARTITION]]...",
 		Short: "Print the records of an export as JSON lines",
 		Long: `Verify an export, and print one line of JSON for each record. Keys, values and headers are strings, null, or
 {"base64": ...} if they are not text. Timestamps are Unix milliseconds. Aborted transactions are left out, and
 the others are marked "committed" or "open".`,
-		Example: `  observer-patch salvage show incident orders-0`,
+		Example: `  observer-patch salvage show incident orders:0`,
 		Args:    needsExport,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			e, err := operate.OpenExport(args[0], args[1:])
@@ -124,15 +125,18 @@ func needsExport(_ *cobra.Command, args []string) error {
 }
 
 func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([]export.SavedFile, error) {
+	var partitions []kafka.PartitionID
 	files, err := export.FindSaved(ctx, logDirs, func(o export.Origin) bool {
-		return names.Matches(o.Topic, o.String())
+		partitions = append(partitions, o.PartitionID())
+		return names.HasPartition(o.PartitionID())
 	})
 	if err != nil {
-		return files, err
+		return nil, err
 	}
-	if len(files) == 0 && len(names) > 0 {
-		return files, errkind.Invalid.Errorf("no saved file belongs to %s; file names cut a topic to 120 characters",
-			textutil.JoinFirst(names))
+
+	if name, hint, found := names.FindUnknown(partitions); found {
+		hint = cmp.Or(hint, "; file names cut a topic to 120 characters")
+		return nil, errkind.Invalid.Errorf("no saved file belongs to %s%s", name, hint)
 	}
 	return files, nil
 }

@@ -27,7 +27,7 @@ type deleteOptions struct {
 func newSalvageDelete(env *cmdutil.Env) *cobra.Command {
 	var o deleteOptions
 	cmd := &cobra.Command{
-		Use:   "delete [TOPIC | PARTITION]... --log-dir DIR",
+		Use:   "delete [TOPIC[:PARTITION]]... --log-dir DIR",
 		Short: "Delete saved files that have been exported",
 		Long: `Delete *.saved.log files, which retention never removes, after verifying that an export has each of their
 batches. The broker may be running.

@@ -37,7 +37,7 @@ func (o *exportOptions) addFlags(cmd *cobra.Command) {
 func newSalvageList(env *cmdutil.Env) *cobra.Command {
 	var o exportOptions
 	cmd := &cobra.Command{
-		Use:   "list [TOPIC | PARTITION]... [--log-dir DIR]",
+		Use:   "list [TOPIC[:PARTITION]]... [--log-dir DIR]",
 		Short: "List the lost offsets that replicas or saved files still have",
 		Long: `List the offsets that online replicas have and their leaders do not. Saved files are not visible over the
 network: use --log-dir on the broker's host to list and verify them.
@@ -59,7 +59,7 @@ Requires the ACLs of 'observer-patch status', or read permission on the log dire
 func newSalvageExport(env *cmdutil.Env) *cobra.Command {
 	var o exportOptions
 	cmd := &cobra.Command{
-		Use:   "export [TOPIC | PARTITION]... [--log-dir DIR]",
+		Use:   "export [TOPIC[:PARTITION]]... [--log-dir DIR]",
 		Short: "Copy diverged or saved records to a directory",
 		Long: `Copy what 'observer-patch salvage list' shows, verifying the CRC of each batch. The cluster is not changed.
 Several runs can share a directory, and may overlap.

@@ -31,7 +31,7 @@ type replayOptions struct {
 func newSalvageReplay(env *cmdutil.Env) *cobra.Command {
 	var o replayOptions
 	cmd := &cobra.Command{
-		Use:   "replay DIR [TOPIC | PARTITION]...",
+		Use:   "replay DIR [TOPIC[:PARTITION]]...",
 		Short: "Produce the exported records that the leaders lack",
 		Long: `Append exported records to their partitions with acks=all, in their original order, with their keys, values,
 headers and timestamps. They get new offsets, after any records written since, and are no longer transactional.

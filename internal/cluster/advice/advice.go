@@ -77,7 +77,7 @@ type Targets struct {
 	Topics []string `json:"topics,omitempty"`
 	// IgnoredTopics are left out when the step applies to all topics.
 	IgnoredTopics []string `json:"ignoredTopics,omitempty"`
-	// Partitions selects by topic ("orders") or by name ("orders-0"). If it is empty, all partitions are selected.
+	// Partitions selects topics ("orders") and partitions ("orders:0"). If it is empty, all partitions are selected.
 	Partitions []string `json:"partitions,omitempty"`
 	// Path is the directory of an export, or the file of a reassignment.
 	Path string `json:"path,omitempty"`

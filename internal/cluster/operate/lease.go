@@ -42,7 +42,7 @@ func unconfirmedBrokers(ctx context.Context, client *kafka.Client, alive []int32
 			unconfirmed = append(unconfirmed, broker)
 		}
 		for id, lease := range state.Leases {
-			if topics.Matches(id.Topic, "") {
+			if topics.HasTopic(id.Topic) {
 				unconfirmed = append(unconfirmed, lease.Unconfirmed...)
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -72,15 +74,13 @@ func OpenExport(dir string, sel Selector) (export.Export, error) {
 		return exported, err
 	}
 
-	for _, name := range sel {
-		named := func(s export.Segment) bool { return s.Topic == name || s.String() == name }
-		if !slices.ContainsFunc(exported.Segments, named) {
-			return exported, errkind.Invalid.Errorf("%s has no topic or partition %q", dir, name)
-		}
+	partitions := lo.Map(exported.Segments, func(s export.Segment, _ int) kafka.PartitionID { return s.PartitionID() })
+	if name, hint, found := sel.FindUnknown(partitions); found {
+		return exported, errkind.Invalid.Errorf("no topic or partition in %s matches %q%s", dir, name, hint)
 	}
 
 	exported.Segments = slices.DeleteFunc(exported.Segments, func(s export.Segment) bool {
-		return !sel.Matches(s.Topic, s.String())
+		return !sel.HasPartition(s.PartitionID())
 	})
 	return exported, nil
 }

@@ -3,8 +3,11 @@ package operate
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
@@ -16,37 +19,61 @@ import (
 // ErrNoTopics indicates that the principal sees no partitions.
 var ErrNoTopics = errors.New("there are no topics, or you need DESCRIBE on them")
 
-// Selector selects partitions by topic ("orders") or by name ("orders-0"). An empty selector selects all.
-// If there is also a topic named "orders-0", that name selects both.
+// Selector selects whole topics ("orders") and single partitions ("orders:0"), as Kafka's own tools do. It cannot use
+// the name under which a partition is shown, because "orders-0" may be another topic. An empty selector selects all.
 type Selector []string
 
-// Matches reports whether the named partition of the topic is selected.
-func (sel Selector) Matches(topic, partition string) bool {
-	return len(sel) == 0 || slices.Contains(sel, topic) || slices.Contains(sel, partition)
+// PartitionArgument returns the element of a [Selector] that selects only this partition.
+func PartitionArgument(id kafka.PartitionID) string {
+	return fmt.Sprintf("%s:%d", id.Topic, id.Partition)
 }
 
-// Selects reports whether the partition is selected.
-func (sel Selector) Selects(p health.Partition) bool { return sel.Matches(p.Topic.Name, p.Name()) }
+// HasTopic reports whether the topic is selected as a whole.
+func (sel Selector) HasTopic(topic string) bool { return len(sel) == 0 || slices.Contains(sel, topic) }
+
+// HasPartition reports whether the partition is selected, alone or with its topic.
+func (sel Selector) HasPartition(id kafka.PartitionID) bool {
+	return sel.HasTopic(id.Topic) || slices.Contains(sel, PartitionArgument(id))
+}
+
+// Selects is [Selector.HasPartition] for a partition of a snapshot.
+func (sel Selector) Selects(p health.Partition) bool { return sel.HasPartition(p.PartitionID()) }
 
 // Validate returns an [errkind.Invalid] error if an element matches nothing in s, else [ErrNoTopics] if s is empty.
 func (sel Selector) Validate(s *kafka.Snapshot) error {
-	known := map[string]bool{}
+	var partitions []kafka.PartitionID
 	for p := range health.Partitions(s) {
-		known[p.Topic.Name] = true
-		known[p.Name()] = true
+		partitions = append(partitions, p.PartitionID())
 	}
 
-	for _, name := range sel {
-		if !known[name] {
-			hint := cmp.Or(textutil.DidYouMean(name, "", slices.Sorted(maps.Keys(known))), ", or you need DESCRIBE on it")
-			return errkind.Invalid.Errorf("there is no topic or partition %q%s", name, hint)
-		}
+	if name, hint, found := sel.FindUnknown(partitions); found {
+		hint = cmp.Or(hint, ", or you need DESCRIBE on it")
+		return errkind.Invalid.Errorf("no topic or partition matches %q%s", name, hint)
 	}
-
-	if len(known) == 0 {
+	if len(partitions) == 0 {
 		return ErrNoTopics
 	}
 	return nil
+}
+
+// FindUnknown returns the first element that selects none of the partitions. The hint continues an error message with
+// what may have been meant, or is empty.
+func (sel Selector) FindUnknown(partitions []kafka.PartitionID) (name, hint string, found bool) {
+	known := map[string]bool{}
+	for _, id := range partitions {
+		known[id.Topic] = true
+		known[PartitionArgument(id)] = true
+	}
+
+	name, found = lo.Find(sel, func(name string) bool { return !known[name] })
+	if !found {
+		return "", "", false
+	}
+
+	if id, isShownSo := lo.Find(partitions, func(id kafka.PartitionID) bool { return id.String() == name }); isShownSo {
+		return name, "; as an argument, that partition is written " + PartitionArgument(id), true
+	}
+	return name, textutil.DidYouMean(name, "", slices.Sorted(maps.Keys(known))), true
 }
 
 // ObservedBy returns the topics whose observer list includes a broker of the rack. It refuses if there are none.

@@ -146,7 +146,7 @@ func SettingCosts(s *kafka.Snapshot, topics Selector) []string {
 	var oneObserver, unobserved, stretched, local []string
 	for p := range health.Partitions(s) {
 		settings := p.Settings()
-		if !topics.Matches(p.Topic.Name, "") || settings.MaxLag.Value+settings.Lease.Value == 0 {
+		if !topics.HasTopic(p.Topic.Name) || settings.MaxLag.Value+settings.Lease.Value == 0 {
 			continue
 		}
 

@@ -23,7 +23,7 @@ func Uncovered(s *kafka.Snapshot, topics Selector) []string {
 		t := &s.Topics[i]
 		settings := s.Observers.Of(t.Name)
 		switch {
-		case !topics.Matches(t.Name, "") || settings.Promotion == kafka.Manual:
+		case !topics.HasTopic(t.Name) || settings.Promotion == kafka.Manual:
 		case slices.ContainsFunc(health.PartitionsOf(s, t), lacksObserver):
 			unobserved = append(unobserved, t.Name)
 		case settings.Promotion == kafka.UnderMinISR && t.MinISR.Known && t.MinISR.Value <= 1:

@@ -132,7 +132,7 @@ func (s *salvaging) resolveDecisions() (map[string]Order, error) {
 
 // mayBeUndecided returns the selected topics that are undecided, or in which this run can find lost records.
 func (s *salvaging) mayBeUndecided() []string {
-	selected := func(topic string, _ int) bool { return s.Selection.Matches(topic, "") }
+	selected := func(topic string, _ int) bool { return s.Selection.HasTopic(topic) }
 	undecided := lo.Filter(s.incident.Undecided(), selected)
 	inDoubt := lo.Filter(lo.Keys(s.state.InDoubt), selected)
 	found := lo.Map(s.sources.tails, func(tail lostTail, _ int) string { return tail.Topic })
@@ -205,7 +205,7 @@ func (s *salvaging) scope(loss *state.TopicLoss, order Order) func(state.Tail) b
 	return func(tail state.Tail) bool {
 		id := kafka.PartitionID{Topic: loss.Topic, Partition: tail.Partition}
 		isOpen := tail.IsUndecided() || revises && !tail.Final
-		return isOpen && s.Selection.Matches(id.Topic, id.String())
+		return isOpen && s.Selection.HasPartition(id)
 	}
 }
 
@@ -257,7 +257,7 @@ func (s *salvaging) decide(ctx context.Context) error {
 
 // acknowledges reports whether an order confirms findings that concern the topic as a whole.
 func (s *salvaging) acknowledges(loss *state.TopicLoss) bool {
-	return loss.Unacknowledged && s.Selection.Matches(loss.Topic, "")
+	return loss.Unacknowledged && s.Selection.HasTopic(loss.Topic)
 }
 
 // carryOut applies an order to one topic's loss. reachable has the exported segments that this machine can read.

@@ -364,7 +364,7 @@ func (r *run) rewindBeyondGaps() {
 	for _, reused := range r.state.Outstanding(r.snapshot, r.store.Settled).Offsets.Reused {
 		id := reused.PartitionID
 		end, planned := r.state.Gaps.Ends.Get(id)
-		if planned && reused.Until > end && r.Selection.Matches(id.Topic, id.String()) {
+		if planned && reused.Until > end && r.Selection.HasPartition(id) {
 			r.state.RequireRewind(id, reused.From)
 			r.state.Gaps.Ends.Set(id, reused.Until) // so that the next run does not rewind the groups again
 		}

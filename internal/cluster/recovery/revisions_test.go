@@ -170,7 +170,7 @@ func TestASideTopicMustRetainTheCopies(t *testing.T) {
 }
 
 func TestADecisionStaysWithinTheSelection(t *testing.T) {
-	first := recovery.Options{Selection: []string{"orders-0"}}
+	first := recovery.Options{Selection: []string{"orders:0"}}
 	decisions := map[string]recovery.Decisions{"keep": {Keep: []string{orders}}, "replay": {Replay: []string{orders}}}
 
 	for name, d := range decisions {
@@ -190,6 +190,19 @@ func TestADecisionStaysWithinTheSelection(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestATopicsNameSelectsNoPartitionOfAnotherTopic(t *testing.T) {
+	withSites(t, func(c *sites) {
+		const successor = orders + "-0"
+		c.CreateTopic(successor, 1, 1, 2, 3, 4)
+		c.killEast()
+
+		c.run(elect(recovery.ElectionOptions{Options: recovery.Options{Selection: []string{successor}}, Fenced: true}))
+		s := c.snapshot()
+		assert.Positive(c.t, s.Topic(successor).Partitions[0].Leader)
+		assert.Negative(c.t, s.Topic(orders).Partitions[0].Leader)
+	})
 }
 
 func TestAFailedReplayAcknowledgesNothing(t *testing.T) {

@@ -137,7 +137,7 @@ func (e *election) planSite(racks []string) error {
 		e.selectTopic(&s.Topics[i])
 	}
 
-	requested := func(topic string) bool { return e.Selection.Matches(topic, "") }
+	requested := func(topic string) bool { return e.Selection.HasTopic(topic) }
 	switch {
 	case slices.ContainsFunc(e.site.Topics, requested) || e.state.Running != nil:
 	case slices.ContainsFunc(e.site.Stranded, requested):
@@ -169,7 +169,7 @@ func (e *election) planSite(racks []string) error {
 // movesWith reports whether a failover of the selection includes a topic. The topics of the group and transaction
 // coordinators are always included, because applications do not work without them.
 func movesWith(selection operate.Selector, topic string) bool {
-	return selection.Matches(topic, "") || topic == group.OffsetsTopic || topic == txn.StateTopic
+	return selection.HasTopic(topic) || topic == group.OffsetsTopic || topic == txn.StateTopic
 }
 
 func (e *election) selectTopic(t *kafka.Topic) {

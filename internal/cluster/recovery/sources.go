@@ -213,7 +213,7 @@ func (s *salvaging) partitionOf(o export.Origin) kafka.PartitionID {
 
 func (s *salvaging) selectsOrigin(o export.Origin) bool {
 	id := s.partitionOf(o)
-	return s.Selection.Matches(id.Topic, id.String())
+	return s.Selection.HasPartition(id)
 }
 
 // findExports opens the run's export directory, and the local directories that the stored recovery and incident refer

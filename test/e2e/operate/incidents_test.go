@@ -97,8 +97,8 @@ func (o operator) replaceLastInSyncDisk() {
 func (o operator) failOverAndBack() {
 	o.lose(1, 2)
 	require.Equal(o, 2, o.awaitOutage(advice.Elect, 1, 2).Leaderless)
-	o.Command(exit.Refused, "failover", "--elect-only", "orders-0", "--yes")
-	o.Command(exit.Done, "failover", "--elect-only", "orders-0", "--yes", "--fenced")
+	o.Command(exit.Refused, "failover", "--elect-only", "orders:0", "--yes")
+	o.Command(exit.Done, "failover", "--elect-only", "orders:0", "--yes", "--fenced")
 	leader := o.lagOf(isLeader)
 	require.EqualValues(o, 4, leader.Broker)
 	require.EqualValues(o, 200+recovery.MinEstimatedGap, leader.LogEnd.Value)

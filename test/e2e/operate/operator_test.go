@@ -148,7 +148,7 @@ func (o operator) logEnds(selector string) []int64 {
 func (o operator) lagOf(match func(status.ReplicaLag) bool) status.ReplicaLag {
 	o.Helper()
 	var lags []status.ReplicaLag
-	o.CommandJSON(o, &lags, "lag", "orders-0")
+	o.CommandJSON(o, &lags, "lag", "orders:0")
 	lag, found := lo.Find(lags, match)
 	require.True(o, found, "%+v", lags)
 	return lag

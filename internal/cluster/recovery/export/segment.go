@@ -51,8 +51,13 @@ func newOrigin(s *kafka.Snapshot, t *kafka.Topic, partition int32) Origin {
 	return Origin{ClusterID: s.ClusterID, Topic: t.Name, TopicID: t.EncodedID(), Partition: partition}
 }
 
+// PartitionID names the partition, without telling it from one of a recreated topic.
+func (o Origin) PartitionID() kafka.PartitionID {
+	return kafka.PartitionID{Topic: o.Topic, Partition: o.Partition}
+}
+
 // String returns the partition name, such as "orders-0".
-func (o Origin) String() string { return fmt.Sprintf("%s-%d", o.Topic, o.Partition) }
+func (o Origin) String() string { return o.PartitionID().String() }
 
 // Find returns the topic that the records come from, or nil if it was deleted or s is another cluster.
 func (o Origin) Find(s *kafka.Snapshot) *kafka.Topic {
