@@ -2,6 +2,7 @@ package drift
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"observer-patch/internal/pipeline/proof"
@@ -31,10 +32,9 @@ func (c *Change) findMember() (renamed bool) {
 	before := c.oldSpan.of(c.old)
 	indent := indentOf(c.old[c.oldSpan.first-1])
 	oldNames := map[string]bool{}
-	oldHeaders := map[string]bool{}
-	for _, member := range members(c.old, indent) {
+	oldMembers := members(c.old, indent)
+	for _, member := range oldMembers {
 		oldNames[nameOf(c.old[member.first-1])] = true
-		oldHeaders[strings.TrimSpace(c.old[member.first-1])] = true
 	}
 
 	type candidate struct {
@@ -44,12 +44,11 @@ func (c *Change) findMember() (renamed bool) {
 	namesake := candidate{score: -1}
 	successor := candidate{score: half}
 	for _, member := range members(c.new, indent) {
-		header := strings.TrimSpace(c.new[member.first-1])
-		if header != c.Member && oldHeaders[header] {
-			continue // an overload that existed before is another member, however similar it is
+		if slices.ContainsFunc(oldMembers, func(other span) bool { return c.descendsFrom(member, other) }) {
+			continue
 		}
 
-		memberName := nameOf(header)
+		memberName := nameOf(c.new[member.first-1])
 		this := candidate{span: member, score: similarity(before, member.of(c.new))}
 		if memberName == name && this.score > namesake.score {
 			namesake = this
@@ -65,6 +64,23 @@ func (c *Change) findMember() (renamed bool) {
 	}
 	c.newSpan = successor.span
 	return successor.first > 0
+}
+
+// descendsFrom reports whether a member of the new file continues another old member than the one that is sought. The
+// first line alone cannot tell, because overloads with wrapped parameters share it.
+func (c *Change) descendsFrom(member, other span) bool {
+	lines := member.of(c.new)
+	otherLines := other.of(c.old)
+	sought := c.oldSpan.of(c.old)
+	if lines[0] != otherLines[0] || slices.Equal(otherLines, sought) {
+		return false
+	}
+
+	otherIsUnchanged := strings.Contains(strings.Join(c.new, "\n"), strings.Join(otherLines, "\n"))
+	if otherIsUnchanged {
+		return slices.Equal(otherLines, lines)
+	}
+	return similarity(otherLines, lines) > similarity(sought, lines)
 }
 
 // members returns the spans of the members that begin at an indentation.

@@ -1,0 +1,40 @@
+package drift
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestFindMemberAmongOverloads(t *testing.T) {
+	const (
+		body        = "    one();\n    two();\n    three();\n  }\n"
+		ofInt       = "  void f(int a) {\n" + body
+		ofTwo       = "  void f(int a, int b) {\n" + body
+		delegator   = "  void f(int a) {\n    f(a, 0);\n  }\n"
+		wrappedInt  = "  void f(\n    int a\n  ) {\n" + body
+		wrappedLong = "  void f(\n    long b\n  ) {\n" + body
+	)
+
+	// The first member of before is sought. The line is 0 if it is gone.
+	for name, test := range map[string]struct {
+		before, after string
+		line          int
+	}{
+		"deleted":                   {ofInt + ofTwo, ofTwo, 0},
+		"deleted, and both wrapped": {wrappedInt + wrappedLong, wrappedLong, 0},
+		"merged into its delegator": {ofTwo + delegator, ofInt, 2},
+		"wrapped like its overload": {ofInt + wrappedLong, wrappedInt + wrappedLong, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			class := func(members string) []string { return strings.Split("class A {\n"+members+"}", "\n") }
+			c := &Change{old: class(test.before), new: class(test.after)}
+			c.oldSpan = members(c.old, 2)[0]
+			c.Member = strings.TrimSpace(c.old[1])
+
+			c.findMember()
+			assert.Equal(t, test.line, c.newSpan.first)
+		})
+	}
+}
