@@ -93,7 +93,8 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 	}
 
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
-	return &Client{transport: network{Client: cl}, seeds: seeds, settings: s}, nil
+	transport := network{Client: cl, requestTimeout: s.Timeouts.request()}
+	return &Client{transport: transport, seeds: seeds, settings: s}, nil
 }
 
 // Name returns how the operator knows the cluster: by its context, or else by the bootstrap servers.

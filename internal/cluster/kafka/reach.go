@@ -116,6 +116,8 @@ func askUntilAnswered[R any](
 
 // toController routes a change through a broker that reaches the controller. Left to itself, kgo may pick a broker of
 // an isolated site, where the request hangs, and from where it can still arrive when the network heals.
+//
+// The request may be sent more than once, so it must be idempotent.
 func (c *Client) toController() kmsg.Requestor {
 	id := c.forwarder.Load()
 	if id == nil {

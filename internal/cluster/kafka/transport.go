@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,9 +23,14 @@ type Transport interface {
 func NewClient(t Transport) *Client { return &Client{transport: t} }
 
 // network is the transport to a real cluster.
-type network struct{ *kgo.Client }
+type network struct {
+	*kgo.Client
+	requestTimeout time.Duration
+}
 
-func (n network) Broker(id int32) kmsg.Requestor { return reconnecting{n.Client.Broker(int(id))} }
+func (n network) Broker(id int32) kmsg.Requestor {
+	return reconnecting{broker: n.Client.Broker(int(id)), timeout: n.requestTimeout}
+}
 
 // readAttempts is the number of attempts after which one has used a new connection. kgo reports a failure before it
 // discards the connection, so the second attempt can still be queued on it.
@@ -32,6 +38,7 @@ const readAttempts = 3
 
 // reads are the requests that change nothing, so that repeating them is safe.
 var reads = []kmsg.Key{
+	kmsg.ApiVersions,
 	kmsg.ConsumerGroupDescribe,
 	kmsg.DescribeCluster,
 	kmsg.DescribeConfigs,
@@ -39,9 +46,11 @@ var reads = []kmsg.Key{
 	kmsg.DescribeLogDirs,
 	kmsg.DescribeProducers,
 	kmsg.DescribeQuorum,
+	kmsg.DescribeTopicPartitions,
 	kmsg.Fetch,
 	kmsg.ListGroups,
 	kmsg.ListOffsets,
+	kmsg.ListPartitionReassignments,
 	kmsg.Metadata,
 	kmsg.OffsetFetch,
 	kmsg.OffsetForLeaderEpoch,
@@ -49,17 +58,24 @@ var reads = []kmsg.Key{
 
 // reconnecting repeats a read whose connection was closed. That says nothing about the broker: requests share a
 // connection, and kgo closes it when any of them is abandoned, for example because the quorum is lost.
-type reconnecting struct{ broker kmsg.Requestor }
+type reconnecting struct {
+	broker kmsg.Requestor
+	// timeout is the time from the first attempt after which repetitions end. When a read of a frozen broker times out,
+	// all that share its connection fail with it, and each would otherwise wait for a new connection in turn.
+	timeout time.Duration
+}
 
 func (r reconnecting) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if !slices.Contains(reads, kmsg.Key(req.Key())) {
 		return r.broker.Request(ctx, req)
 	}
 
-	for attempt := 1; ; attempt++ {
-		resp, err := r.broker.Request(ctx, req)
-		if !isClosedConnection(err) || attempt == readAttempts || ctx.Err() != nil {
-			return resp, err
-		}
+	bounded, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+
+	resp, err := r.broker.Request(ctx, req)
+	for attempt := 1; attempt < readAttempts && isClosedConnection(err) && bounded.Err() == nil; attempt++ {
+		resp, err = r.broker.Request(bounded, req)
 	}
+	return resp, err
 }

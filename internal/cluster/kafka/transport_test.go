@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,9 +44,15 @@ func TestReconnecting(t *testing.T) {
 		"the broker is down":                     {kmsg.ListOffsets, []error{refused}, refused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			broker := reconnecting{&failingBroker{errs: test.errs}}
+			broker := reconnecting{broker: &failingBroker{errs: test.errs}, timeout: time.Hour}
 			_, err := broker.Request(t.Context(), test.request.Request())
 			assert.Equal(t, test.want, err)
 		})
 	}
+}
+
+func TestAReadWhoseTimeIsUpIsNotRepeated(t *testing.T) {
+	broker := reconnecting{broker: &failingBroker{errs: []error{io.EOF}}, timeout: 0}
+	_, err := broker.Request(t.Context(), kmsg.ListOffsets.Request())
+	assert.Equal(t, io.EOF, err)
 }
