@@ -19,6 +19,9 @@ type Throughput struct {
 	Results  []ThroughputResult `json:"results"`
 }
 
+// MinRestarts is the least [Throughput.Restarts] of a complete run. An interrupted run stores what it has.
+const MinRestarts = 12
+
 // ThroughputResult is the comparison under one configuration of the cluster.
 type ThroughputResult struct {
 	Name string `json:"name"`
@@ -53,6 +56,9 @@ func (t Throughput) Measured() []Patch { return []Patch{t.Patch} }
 func (t Throughput) Problems() []string {
 	if len(t.Results) == 0 {
 		return []string{"nothing was compared"}
+	}
+	if t.Restarts < MinRestarts {
+		return []string{fmt.Sprintf("the run ended after %d of at least %d restarts", t.Restarts, MinRestarts)}
 	}
 	return nil
 }

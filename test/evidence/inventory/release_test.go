@@ -20,7 +20,7 @@ func completeInventory() *Inventory {
 		Current: locking(evidence.Patch{Jars: someJars}),
 		Suites: []Suite{
 			{Suite: evidence.Mutation{Results: []evidence.MutantResult{{Outcome: evidence.Killed}}}},
-			{Suite: evidence.Throughput{Results: []evidence.ThroughputResult{{}}}},
+			{Suite: evidence.Throughput{Restarts: evidence.MinRestarts, Results: []evidence.ThroughputResult{{}}}},
 			{Suite: evidence.UpstreamTests{Complete: true, Modules: []evidence.UpstreamModule{{}}}},
 		},
 	}
@@ -130,6 +130,13 @@ func TestReleaseTasks(t *testing.T) {
 				inv.Suites[2].Suite = evidence.UpstreamTests{Complete: true}
 			},
 			want: []string{"make mutation", "make throughput", "make upstream-tests"},
+		},
+		{
+			name: "an interrupted measurement of throughput",
+			change: func(inv *Inventory) {
+				inv.Suites[1].Suite = evidence.Throughput{Restarts: 2, Results: []evidence.ThroughputResult{{}}}
+			},
+			want: []string{"make throughput"},
 		},
 		{
 			name: "a mutant that has not run, and a part of upstream's tests",
