@@ -306,3 +306,24 @@ func TestElectBestLogOfEachPartition(t *testing.T) {
 		c.requireRecovered()
 	})
 }
+
+// A reassignment fixes the order of the replicas, so that the controller prefers broker 4 to the best log.
+func TestTheAdviceUnblocksAnElection(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.DeleteTopic("orders")
+		c.CreateTopic("moving", 1, 1, 2, 4, 5)
+		c.Write("moving", 5)
+		c.Kill(3)
+		require.NoError(c.t, c.Reassign("moving", 0, 1, 3, 4, 5))
+		c.Kill(1, 2, 4, 5)
+		c.Truncate("moving", 0, 4, 2)
+		c.Start(4, 5)
+
+		steps := c.steps(c.advised(exit.Refused, "failover --elect-only --fenced"), advice.Unblock)
+		stop, election := steps[0], steps[1]
+		c.Kill(stop.Targets.Brokers...)
+		c.run(exit.Done, "failover --elect-only --fenced "+strings.Join(election.Targets.Partitions, " "))
+		c.Start(stop.Targets.Brokers...)
+		require.Len(c.t, c.Records("moving", 0, 4), 5)
+	})
+}

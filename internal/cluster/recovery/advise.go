@@ -178,7 +178,7 @@ func (r *run) adviseOnBlocked(blocked []operate.Election) {
 	// exactly these brokers stopped.
 	for _, e := range blocked {
 		if slices.Equal(e.Stop, first.Stop) {
-			election.Targets.Partitions = append(election.Targets.Partitions, e.String())
+			election.Targets.Partitions = append(election.Targets.Partitions, operate.PartitionArgument(e.PartitionID))
 		}
 	}
 	r.advise(advice.Procedure{Goal: advice.Unblock, Steps: duringOutage(first.Stop, election)})

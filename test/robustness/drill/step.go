@@ -170,10 +170,11 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 func (d *drill) narrow(selected []string) []string {
 	var named, listed []string
 	for _, p := range d.partitions {
-		if slices.Contains(selected, p.String()) {
-			named = append(named, p.String())
+		argument := fmt.Sprintf("%s:%d", p.Topic, p.Index)
+		if slices.Contains(selected, argument) {
+			named = append(named, argument)
 		} else if d.listing == nil || d.listing.listed(p) {
-			listed = append(listed, p.String())
+			listed = append(listed, argument)
 		}
 	}
 	switch {
