@@ -403,3 +403,36 @@ func TestObservers(t *testing.T) {
 		})
 	}
 }
+
+// The times are those of a soak run, whose leader logged a shrink, a promotion and a return between two samples.
+func TestObserverJoinsAfterAPause(t *testing.T) {
+	for name, test := range map[string]struct {
+		node     int32
+		from, to float64
+		want     Status
+	}{
+		"the leader has just resumed":  {node: 1, from: 86018, to: 89388, want: Holds},
+		"it resumed a second earlier":  {node: 1, from: 85018, to: 88388, want: Violated},
+		"its followers had not lagged": {node: 1, from: 88388, to: 89388, want: Violated},
+		"another broker has resumed":   {node: 3, from: 86018, to: 89388, want: Violated},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pause := func(at float64, phase string) history.Event {
+				fault := history.Fault{Name: history.PauseFault, Phase: phase, Began: at, Targets: []int32{test.node}}
+				return history.Event{At: at, Fault: &fault}
+			}
+			isr := func(at float64, members ...int32) history.Event {
+				return view(at, history.Partition{Leader: 1, Replicas: []int32{1, 2, 4}, ISR: members})
+			}
+
+			h := history.History{
+				{Config: &history.Config{Observers: []int32{4}, Promote: true}},
+				pause(test.from, history.Inject),
+				pause(test.to, history.Heal),
+				isr(89517, 1, 2),
+				isr(89697, 1, 4, 2),
+			}
+			require.Equal(t, test.want, Observers(h, "t", ObserverRules{MinISR: 2, Window: 4000, Hold: 2000}).Status)
+		})
+	}
+}

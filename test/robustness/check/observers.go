@@ -149,7 +149,7 @@ func (c *observerChecker) checkJoin(r replica, last, s history.Sample) {
 	// A member that has recovered from a fault may have left and rejoined between the two samples.
 	steady := lo.Reject(c.full(s.ISR), func(id int32, _ int) bool { return c.recovered(id, last.From, s.At) })
 	tooFew := min(len(steady), len(c.full(last.ISR))) < c.MinISR
-	promoted := c.config.Promote && tooFew
+	promoted := c.config.Promote && (tooFew || c.mayHaveDroppedFollowers(last, s))
 	if !promoted && !c.added[r] {
 		c.found.add("%v: observer %d joined at %.0f ms, ISR %v after %v", r.partition, r.broker, s.At, s.ISR, last.ISR)
 	}
@@ -159,6 +159,18 @@ func (c *observerChecker) checkJoin(r replica, last, s history.Sample) {
 func (c *observerChecker) recovered(broker int32, from, to float64) bool {
 	return slices.ContainsFunc(c.faults, func(f history.Span) bool {
 		return f.Node == broker && f.To <= to && from <= f.WithBackoff().To
+	})
+}
+
+// shrinkDelay is how long after a pause a sample may still lack the ISR shrink that it has caused, in milliseconds.
+const shrinkDelay = 500
+
+// mayHaveDroppedFollowers reports whether the leader has just resumed from a pause of more than Hold, which is
+// replica.lag.time.max.ms. It then removes its healthy followers, which can be back before the next sample.
+func (c *observerChecker) mayHaveDroppedFollowers(last, s history.Sample) bool {
+	return slices.ContainsFunc(c.faults, func(f history.Span) bool {
+		wasFrozen := f.Node == s.Leader && f.Fault == history.PauseFault && f.To-f.From > c.Hold
+		return wasFrozen && f.To <= s.At && last.From <= f.To+shrinkDelay
 	})
 }
 
