@@ -320,7 +320,8 @@ func TestTheAdviceUnblocksAnElection(t *testing.T) {
 		c.Start(4, 5)
 
 		steps := c.steps(c.advised(exit.Refused, "failover --elect-only --fenced"), advice.Unblock)
-		stop, election := steps[0], steps[1]
+		stop := steps[0]
+		election := steps[1]
 		c.Kill(stop.Targets.Brokers...)
 		c.run(exit.Done, "failover --elect-only --fenced "+strings.Join(election.Targets.Partitions, " "))
 		c.Start(stop.Targets.Brokers...)
