@@ -39,7 +39,7 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 		}
 		first := l.Inject(randomOutage(r, a))
 		l.Await("an observer has joined", func(p history.Partition) bool {
-			return !slices.Contains(p.ISR, a) && len(p.ISR) == 2
+			return !slices.Contains(p.ISR, a) && len(p.ISR) >= l.Plan.MinISR
 		})
 		l.AwaitWrites()
 		second := l.Inject(randomOutage(r, b))
@@ -123,6 +123,7 @@ func randomScenarios() []Scenario {
 				l.Log.Info("cycle", "kind", kind)
 				l.Rec.Mark(cycleMark, 0, kind)
 				cycles[kind](l, r)
+				l.AwaitWrites() // a healed link stays silent until TCP retransmits, so the ISR may still be about to shrink
 				l.AwaitISRWithout(3, 4)
 				l.AwaitWrites()
 			}
