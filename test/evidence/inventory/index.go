@@ -62,6 +62,7 @@ func (inv *Inventory) renderIndex() (string, error) {
 		page.Text("None.")
 	}
 	page.List(problems...)
+	page.Text("The repository's `test/README.md` explains the failed runs that have been replaced.")
 
 	if len(inv.Experiments) > 0 {
 		page.Heading(2, "Experiments")
