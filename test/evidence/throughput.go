@@ -67,9 +67,9 @@ const throughputMethod = `Measured on %s with Kafka %s and %d CPUs. Load alterna
 stock brokers of one cluster, over %d restarts. acks=all, 1,000-byte records, three partitions, replication factor 3.
 
 Throughput captures every effect of the patch, but varies by a few percent between restarts. The profile gives the
-share of Java execution samples in patched lines and their callees. Few samples fall there, and garbage collection and
-native code are not sampled, so it does not establish the CPU overhead. Bounds are at 95%% confidence. The observer
-hosts no replica of the measured topics.`
+share of Java execution samples in added lines and their callees, and in changed lines. Few samples fall there, and
+garbage collection and native code are not sampled, so it does not establish the CPU overhead. Bounds are at 95%%
+confidence. The observer hosts no replica of the measured topics.`
 
 func (t Throughput) describe(page *report.Page) {
 	page.Textf(throughputMethod, t.Date, t.Patch.Release, t.CPUs, t.Restarts)

@@ -42,22 +42,28 @@ func startProfiler(t *testing.T, c *localkafka.Cluster, brokers []int32) func(of
 	}
 }
 
-// addedLines returns the lines that a diff file adds, as class:line.
-func addedLines(t *testing.T, file string) map[string]bool {
+// patchedLines returns the lines that a diff file adds or changes, as class:line.
+func patchedLines(t *testing.T, file string) map[string]lineKind {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	files, err := diff.ParseMultiFileDiff(text)
 	require.NoError(t, err)
-	lines := map[string]bool{}
+	lines := map[string]lineKind{}
 	for _, f := range files {
 		_, class, found := strings.Cut(f.NewName, "/src/main/")
 		require.True(t, found, f.NewName)
 		_, class, _ = strings.Cut(strings.TrimSuffix(class, filepath.Ext(class)), "/") // java or scala
 		for _, h := range f.Hunks {
 			at := int(h.NewStartLine)
+			kind := added
 			for line := range bytes.Lines(h.Body) {
-				if line[0] == '+' {
-					lines[strings.ReplaceAll(class, "/", ".")+":"+strconv.Itoa(at)] = true
+				switch line[0] {
+				case ' ':
+					kind = added
+				case '-':
+					kind = changed
+				case '+':
+					lines[strings.ReplaceAll(class, "/", ".")+":"+strconv.Itoa(at)] = kind
 				}
 				if line[0] != '-' {
 					at++

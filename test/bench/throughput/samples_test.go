@@ -13,13 +13,22 @@ import (
 
 var frame = regexp.MustCompile(`(?m)^\s+([\w.]+)[\w$]*\.[^.]+\(.*\)\s+line: (\d+)`)
 
-// countSamples adds 'jfr print' output to p. A sample is attributed to the patch if any frame is in added
-// (class:line), so callees are included.
-func countSamples(p *evidence.Profile, printed []byte, added map[string]bool) {
+// lineKind says how the patch affects a line. It is zero for an untouched one.
+type lineKind int
+
+const (
+	added lineKind = iota + 1
+	changed
+)
+
+// countSamples adds 'jfr print' output to p. An added line counts with its callees. A changed line counts without
+// them, because it still makes upstream's call, such as the whole round trip of a fetch.
+func countSamples(p *evidence.Profile, printed []byte, lines map[string]lineKind) {
 	for _, sample := range bytes.Split(printed, []byte("jdk.ExecutionSample {"))[1:] {
 		p.Samples++
-		for _, f := range frame.FindAllSubmatch(sample, -1) {
-			if added[string(f[1])+":"+string(f[2])] {
+		for depth, f := range frame.FindAllSubmatch(sample, -1) {
+			kind := lines[string(f[1])+":"+string(f[2])]
+			if kind == added || kind == changed && depth == 0 {
 				p.Patched++
 				break
 			}
@@ -49,6 +58,10 @@ jdk.ExecutionSample {
 }
 `
 	var p evidence.Profile
-	countSamples(&p, []byte(printed), map[string]bool{"a.b.Partition:12": true, "a.b.Partition:13": true})
+	countSamples(&p, []byte(printed), map[string]lineKind{
+		"a.b.Partition:12": added,
+		"a.b.Partition:13": changed,
+		"a.b.Other:12":     changed,
+	})
 	require.Equal(t, evidence.Profile{Samples: 3, Patched: 2}, p)
 }

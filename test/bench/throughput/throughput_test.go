@@ -95,7 +95,7 @@ func (r *result) measure(t *testing.T, c *localkafka.Cluster, producers []*kgo.C
 	speeds := runInterleaved(t, producers)
 	printed := stop(groups[patched])
 	diffFile := filepath.Join(framework.Bundle(t, framework.Release), "observer-patch.diff")
-	countSamples(&r.profile, printed, addedLines(t, diffFile))
+	countSamples(&r.profile, printed, patchedLines(t, diffFile))
 	r.patched = append(r.patched, speeds[patched])
 	r.stock = append(r.stock, speeds[1-patched])
 	t.Logf("%s: patched to stock %.3f; in the patch %v", r.name, speeds[patched]/speeds[1-patched], r.profile)
