@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -76,9 +77,10 @@ func StartDaemon(t testing.TB, program string, args ...string) *Daemon {
 	cmd := exec.Command(program, args...)
 	cmd.Stdout = log
 	cmd.Stderr = log
-	cmd.SysProcAttr = toolchain.Attributes(false) // it also ends if the test is killed
-	require.NoError(t, cmd.Start())
-	d := &Daemon{LogPath: log.Name(), process: cmd.Process, wait: sync.OnceValue(cmd.Wait)}
+	wait, err := startBound(cmd)
+	require.NoError(t, err)
+
+	d := &Daemon{LogPath: log.Name(), process: cmd.Process, wait: wait}
 	t.Cleanup(func() {
 		d.Kill()
 		if t.Failed() {
@@ -87,6 +89,22 @@ func StartDaemon(t testing.TB, program string, args ...string) *Daemon {
 		}
 	})
 	return d
+}
+
+// startBound starts a command that also ends if the test is killed. Linux binds it to the thread that forks it, so that
+// thread is reserved until the command exits: any other can end early, for example after entering a network namespace.
+func startBound(cmd *exec.Cmd) (wait func() error, err error) {
+	cmd.SysProcAttr = toolchain.Attributes(false)
+	started := make(chan error)
+	exited := make(chan error, 1)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+
+		started <- cmd.Start()
+		exited <- cmd.Wait()
+	}()
+	return sync.OnceValue(func() error { return <-exited }), <-started
 }
 
 // Kill sends SIGKILL and waits for the exit. It is idempotent.
