@@ -23,7 +23,8 @@ func wrapHelp(root *cobra.Command) {
 		"{{.Example}}", "{{examples .Example}}",
 		"Flags.FlagUsages ", fmt.Sprintf("Flags.FlagUsagesWrapped %d ", helpWidth),
 		`Use "{{.CommandPath}} [command] --help" for more information about a command.`,
-		`'{{.CommandPath}} COMMAND --help' explains a command.`,
+		`'{{.CommandPath}} COMMAND --help' explains a command.{{if not .HasParent}}
+'{{.CommandPath}} help first-failover' prints the tutorial.{{end}}`,
 	)
 	root.SetUsageTemplate(usage.Replace(root.UsageTemplate()))
 	root.CompletionOptions.HiddenDefaultCmd = true

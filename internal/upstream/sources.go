@@ -246,7 +246,7 @@ func (e *UnavailableError) Error() string {
 		fmt.Fprintln(&b, e.Note)
 	}
 
-	b.WriteString("Get the sources, and name them:\n")
+	b.WriteString("Fix either cause, or get the sources and name them:\n")
 	fmt.Fprintf(&b, "  --dir TREE      the unpacked source release, kafka-%s-src.tgz\n", e.Release)
 	fmt.Fprintf(&b, "  --git-url URL   a copy of upstream's repository with the tag %s", e.Release.Tag)
 	return b.String()

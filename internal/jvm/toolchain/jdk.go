@@ -160,8 +160,8 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 // notFoundError explains that none of the JDKs found has a required major version.
 func (w JDKRequirement) notFoundError(required []int, found string, others bool) error {
 	need := "JDK " + alternatives(required) + " is required"
-	next := fmt.Sprintf("install it (Debian: apt-get install openjdk-%s-jdk-headless; "+
-		"conda-forge: openjdk=%[1]s) or select it with --jdk DIR", packageVersion(required))
+	next := fmt.Sprintf("install it (Debian: apt-get install %s; "+
+		"conda-forge: openjdk=%d) or select it with --jdk DIR", debianPackage(required), required[0])
 	switch {
 	case w.Recorded != "":
 		need += " to verify this bundle, which was built with it"
@@ -178,12 +178,13 @@ func (w JDKRequirement) notFoundError(required []int, found string, others bool)
 	return fmt.Errorf("%s, but JAVA_HOME, PATH and the usual directories have %s; %s", need, found, next)
 }
 
-// packageVersion returns the version to put in a package name. Which of several exists depends on the distribution.
-func packageVersion(majors []int) string {
-	if len(majors) == 1 {
-		return strconv.Itoa(majors[0])
+// debianPackage returns a package with one of the major versions. Debian 12 lacks JDK 21 and Debian 13 lacks JDK 17, so
+// only the default package exists in both.
+func debianPackage(majors []int) string {
+	if lo.Every(majors, []int{17, 21}) {
+		return "default-jdk-headless"
 	}
-	return "VERSION"
+	return fmt.Sprintf("openjdk-%d-jdk-headless", majors[0])
 }
 
 // alternatives formats one or more numbers as "17, 21 or 25".

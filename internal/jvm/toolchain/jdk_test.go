@@ -205,3 +205,13 @@ func TestFindJDKPreferred(t *testing.T) {
 		})
 	}
 }
+
+func TestDebianPackage(t *testing.T) {
+	for want, majors := range map[string][]int{
+		"default-jdk-headless":    {17, 21, 25},
+		"openjdk-17-jdk-headless": {17},
+		"openjdk-21-jdk-headless": {21, 25},
+	} {
+		require.Equal(t, want, debianPackage(majors))
+	}
+}

@@ -89,7 +89,7 @@ func TestFindJDK(t *testing.T) {
 		{name: "an old wrapper takes the JDK that runs it", wrapper: "8.2.1", installed: "9.2.1", wantJDK: 17},
 		{name: "so does an old installed Gradle", installed: "8.2.1", wantJDK: 17},
 		{name: "without that JDK, the generated build runs", wrapper: "8.2.1", installed: "9.2.1", only21: true, wantJDK: 21},
-		{name: "which needs a Gradle", wrapper: "8.2.1", only21: true, wantErr: "make gradle"},
+		{name: "which needs a Gradle", wrapper: "8.2.1", only21: true, wantErr: "help install-tool"},
 		{
 			name:       "and may be forbidden",
 			wrapper:    "8.2.1",

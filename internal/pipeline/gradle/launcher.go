@@ -24,7 +24,7 @@ import (
 const (
 	wrapper           = "./gradlew"
 	wrapperProperties = "gradle/wrapper/gradle-wrapper.properties"
-	howToInstall      = "install a current Gradle (in a clone, run 'make gradle'), name one with --gradle, " +
+	howToInstall      = "install Gradle 9 (see 'observer-patch help install-tool'), name one with --gradle, " +
 		"or use 'observer-patch build', which gives the same jars without Gradle"
 )
 
