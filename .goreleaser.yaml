@@ -56,6 +56,9 @@ nfpms:
       - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/vendor-completions/, packager: deb}
       - {src: bin/docs/_observer-patch, dst: /usr/share/zsh/site-functions/, packager: rpm}
       - {src: monitoring/*, dst: /usr/share/observer-patch/monitoring/}
+      - {src: examples, dst: /usr/share/observer-patch/examples}
+      - {src: ci/Containerfile, dst: /usr/share/observer-patch/ci/}
+      - {src: CHANGELOG.md, dst: /usr/share/doc/observer-patch/}
       - {src: docs, dst: /usr/share/doc/observer-patch/docs} # the alerts link to these pages
       - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
       - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
