@@ -220,8 +220,15 @@ func (n *Node) Kill() error {
 	return err
 }
 
-// Pause sends SIGSTOP. The node becomes unresponsive, but its connections stay open.
-func (n *Node) Pause() error { return n.setPaused(syscall.SIGSTOP, true) }
+// Pause sends SIGSTOP, and waits until every thread has stopped, which takes milliseconds on a busy machine. The node
+// becomes unresponsive, but its connections stay open.
+func (n *Node) Pause() error {
+	pid := n.PID()
+	if err := n.setPaused(syscall.SIGSTOP, true); err != nil || pid == 0 {
+		return err
+	}
+	return awaitStopped(pid)
+}
 
 // Resume sends SIGCONT.
 func (n *Node) Resume() error { return n.setPaused(syscall.SIGCONT, false) }
