@@ -97,7 +97,8 @@ exits with 1 unless the cluster is ready. In a CI job, use --rehearse, which als
 
 --elect-only elects leaders without moving to another site. Each selected partition that has no leader gets the live
 replica with the highest leader epoch and log end offset. Observer lists and min.insync.replicas stay as they are. If
-the offline brokers still have their disks, start them instead: that loses nothing.
+the offline brokers still have their disks, start them instead: that loses nothing. With --elect-only,
+TOPIC:PARTITION selects one partition.
 
 Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all groups,
 and the ACLs of 'observer-patch status'.`,

@@ -135,7 +135,7 @@ func findSaved(ctx context.Context, logDirs []string, names operate.Selector) ([
 	}
 
 	if name, hint, found := names.FindUnknown(partitions); found {
-		hint = cmp.Or(hint, "; file names cut a topic to 120 characters")
+		hint = cmp.Or(hint, "; leave it out, or see what 'observer-patch salvage list --log-dir DIR' names")
 		return nil, errkind.Invalid.Errorf("no saved file belongs to %s%s", name, hint)
 	}
 	return files, nil
