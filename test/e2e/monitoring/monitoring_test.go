@@ -181,8 +181,10 @@ func (m *monitored) awaitHealthy() {
 	m.Helper()
 	m.Await("all alerts resolve", func(t *assert.CollectT) {
 		require.Len(t, m.query(t, "up == 1"), len(m.Cluster.Nodes)+1)
-		require.Empty(t, m.query(t, "ALERTS"))
+		// Alerts trail their metrics, and the rehearsal trails the verdict, so the absence of alerts is not enough.
 		require.NotEmpty(t, m.query(t, `observer_patch_verdict{verdict="ok"} == 1`))
+		require.NotEmpty(t, m.query(t, "observer_patch_failover_ready == 1"))
+		require.Empty(t, m.query(t, "ALERTS"))
 	})
 	m.awaitDocumentedQueries(require.Empty)
 }
