@@ -20,6 +20,8 @@ const (
 	timeoutOverhead = 2 * time.Second
 )
 
+const dialTimeout = 2 * time.Second
+
 // Options configures a producer.
 type Options struct {
 	// Name is embedded in every record and must be unique within a run.
@@ -38,8 +40,11 @@ type Options struct {
 	// ID is the transactional.id, if any.
 	ID string
 	// Dial, if set, opens the connections.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	Dial DialFunc
 }
+
+// DialFunc opens a connection, as [net.Dialer.DialContext] does.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // Producer produces in the background until it is stopped.
 type Producer struct {
@@ -71,7 +76,7 @@ func Start(ctx context.Context, addrs []string, opt Options, rec *history.Record
 
 // producerOpts returns the options shared by all producers.
 func producerOpts(addrs []string, opt Options) []kgo.Opt {
-	connect := kgo.DialTimeout(2 * time.Second)
+	connect := kgo.DialTimeout(dialTimeout)
 	if opt.Dial != nil {
 		connect = kgo.Dialer(opt.Dial)
 	}

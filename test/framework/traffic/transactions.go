@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"net"
+	"os"
 	"sync"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -55,12 +59,34 @@ func LeaveOpen(ctx context.Context, addrs []string, opt Options, rec *history.Re
 }
 
 func newTransactions(addrs []string, opt Options, rec *history.Recorder) (*Transactions, error) {
-	client, err := kgo.NewClient(append(producerOpts(addrs, opt), kgo.TransactionalID(opt.ID),
-		kgo.TransactionTimeout(opt.Timeout))...)
+	opt.Dial = refusalsAsTimeouts(opt.Dial)
+	client, err := kgo.NewClient(append(producerOpts(addrs, opt),
+		kgo.TransactionalID(opt.ID),
+		kgo.TransactionTimeout(opt.Timeout),
+		// As with the Java client, only the timeout ends the wait for a new coordinator.
+		kgo.RequestRetries(math.MaxInt32),
+		kgo.RetryTimeout(opt.Timeout),
+	)...)
 	if err != nil {
 		return nil, fmt.Errorf("transactional producer %s: %w", opt.Name, err)
 	}
 	return &Transactions{opt: opt, rec: rec, client: client, done: make(chan struct{})}, nil
+}
+
+// refusalsAsTimeouts makes kgo retry refused connections. Otherwise it abandons a commit as soon as two lookups of the
+// coordinator in a row have picked a dead broker. A nil dial stands for the default.
+func refusalsAsTimeouts(dial DialFunc) DialFunc {
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	}
+
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
+		}
+		return conn, err
+	}
 }
 
 // Stop finishes the current transaction and returns the error that stopped the producer early, if any.
