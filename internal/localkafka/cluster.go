@@ -71,6 +71,11 @@ func (c *Cluster) start(ctx context.Context) error {
 	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.phase == Migrating })
 	slices.SortStableFunc(nodes, func(a, b *Node) int { return startOrder(a, c.Spec.First) - startOrder(b, c.Spec.First) })
 	for _, n := range nodes {
+		if c.Spec.DynamicQuorum && !n.IsController() {
+			if err := c.awaitCommittedVoters(ctx); err != nil {
+				return err
+			}
+		}
 		if err := n.Start(); err != nil {
 			return err
 		}

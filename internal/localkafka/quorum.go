@@ -2,11 +2,14 @@ package localkafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
@@ -63,6 +66,8 @@ type Quorum struct {
 	Leader int32
 	// Voters is in ascending order.
 	Voters []int32
+	// HighWatermark is the offset after the last committed record, or -1 until this leader has committed one.
+	HighWatermark int64
 }
 
 // DescribeQuorum asks the quorum's leader, through a live broker. It fails if there is no leader.
@@ -71,7 +76,55 @@ func (c *Cluster) DescribeQuorum(ctx context.Context) (Quorum, error) {
 	if err != nil {
 		return Quorum{}, err
 	}
-	r := resp.(*kmsg.DescribeQuorumResponse)
+	return quorumOf(resp.(*kmsg.DescribeQuorumResponse))
+}
+
+// awaitCommittedVoters waits until a new dynamic quorum has committed its first records, which list the voters.
+//
+// A broker must not fetch them earlier. If the leader changes, the broker truncates them, but Kafka's
+// KRaftControlRecordStateMachine does not rewind to read their replacement. The broker then knows no voter, and never
+// registers. This was seen with stock 3.9.2.
+func (c *Cluster) awaitCommittedVoters(ctx context.Context) error {
+	addrs := lo.Map(c.ControllerIDs(), func(id int32, _ int) string { return c.byID[id].QuorumAddr() })
+	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), diagnostic)
+	if err != nil {
+		return fmt.Errorf("client of the controllers: %w", err)
+	}
+	defer client.Close()
+
+	return c.Await(ctx, startTimeout, "the quorum has committed its voters", func(ctx context.Context) error {
+		var errs []error
+		for _, controller := range client.SeedBrokers() {
+			err := checkCommitted(ctx, controller)
+			if err == nil {
+				return nil
+			}
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// checkCommitted fails unless the controller leads the quorum, and has committed a record.
+func checkCommitted(ctx context.Context, controller kmsg.Requestor) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := kafka.DescribeQuorumRequest().RequestWith(ctx, controller)
+	if err != nil {
+		return err
+	}
+
+	quorum, err := quorumOf(resp)
+	if err != nil {
+		return err
+	}
+	if quorum.HighWatermark <= 0 {
+		return fmt.Errorf("leader %d has committed no record", quorum.Leader)
+	}
+	return nil
+}
+
+func quorumOf(r *kmsg.DescribeQuorumResponse) (Quorum, error) {
 	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 		return Quorum{}, fmt.Errorf("describe quorum: %w", err)
 	}
@@ -83,7 +136,7 @@ func (c *Cluster) DescribeQuorum(ctx context.Context) (Quorum, error) {
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		return Quorum{}, fmt.Errorf("describe quorum: %w", err)
 	}
-	quorum := Quorum{Leader: p.LeaderID}
+	quorum := Quorum{Leader: p.LeaderID, HighWatermark: p.HighWatermark}
 	for _, voter := range p.CurrentVoters {
 		quorum.Voters = append(quorum.Voters, voter.ReplicaID)
 	}

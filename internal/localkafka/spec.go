@@ -24,7 +24,8 @@ type Spec struct {
 	Migratable bool
 	// Voters, if nonzero, limits combined nodes to the first brokers.
 	Voters int
-	// DynamicQuorum stores the voters in the metadata log (KIP-853), which needs Kafka 3.9 or later.
+	// DynamicQuorum stores the voters in the metadata log (KIP-853), which needs Kafka 3.9 or later. The
+	// controllers' listeners must be plaintext.
 	DynamicQuorum bool
 	// FormatArgs are further arguments of 'kafka-storage.sh format', such as --add-scram.
 	FormatArgs []string
