@@ -121,24 +121,21 @@ func TestMonitoring(t *testing.T) {
 	m.inject("offline cluster", func() { m.Kill(3, 4) }, "watch/ObserverWatchScanFailing")
 	m.inject("offline watcher", m.watch.Kill, "watch/ObserverWatchDown")
 
-	all, _ := m.alerts(t)
-	require.Subset(t, m.tested, all, "every alert needs a fault")
+	for _, alerts := range m.alertsByState(t) {
+		require.Subset(t, m.tested, alerts, "every alert needs a fault")
+	}
 }
 
-// inject requires that the alerts are silent before the fault, and fire together after it.
+// inject requires that the alerts are neither pending nor firing before the fault, and fire together after it.
 func (m *monitored) inject(name string, fault func(), alerts ...string) {
 	m.Helper()
 	m.Await("silence before: "+name, func(t *assert.CollectT) {
-		_, firing := m.alerts(t)
-		for _, alert := range alerts {
-			require.NotContains(t, firing, alert)
-		}
+		require.Subset(t, m.alertsByState(t)["inactive"], alerts)
 	})
 	start := time.Now()
 	fault()
 	m.Await(name, func(t *assert.CollectT) {
-		_, firing := m.alerts(t)
-		require.Subset(t, firing, alerts)
+		require.Subset(t, m.alertsByState(t)["firing"], alerts)
 	})
 	m.Logf("%s: %v fired within %s", name, alerts, time.Since(start).Round(time.Second))
 	m.tested = append(m.tested, alerts...)
@@ -189,11 +186,12 @@ func (m *monitored) awaitHealthy() {
 	m.awaitDocumentedQueries(require.Empty)
 }
 
+// requireSilenceUnderTraffic requires that no alert fires while a healthy cluster takes writes.
 func (m *monitored) requireSilenceUnderTraffic() {
 	w := m.StartTraffic("orders", 100)
 	m.awaitHealthy()
 	start := time.Now()
-	m.AwaitWrites(w, 300)
+	m.AwaitWrites(w, 300) // at least 15 s, several times what an alert needs to fire
 	w.Stop()
 	window := time.Since(start).Milliseconds()
 	require.Empty(m, m.query(m, fmt.Sprintf(`count_over_time(ALERTS{alertstate="firing"}[%dms])`, window)))

@@ -83,9 +83,9 @@ func (p prometheus) query(t require.TestingT, expr string) []sample {
 	return data.Result
 }
 
-// alerts returns the loaded rules and those that fire, as SOURCE/NAME. It fails if a rule or its templates cannot be
-// evaluated, or if an alert does not name its cluster.
-func (p prometheus) alerts(t require.TestingT) (all, firing []string) {
+// alertsByState returns the loaded rules, as SOURCE/NAME, by their state: inactive, pending or firing. It fails if a
+// rule or its templates cannot be evaluated, or if an alert does not name its cluster.
+func (p prometheus) alertsByState(t require.TestingT) map[string][]string {
 	var data struct {
 		Groups []struct {
 			Rules []struct {
@@ -96,6 +96,8 @@ func (p prometheus) alerts(t require.TestingT) (all, firing []string) {
 		}
 	}
 	p.get(t, "rules", &data)
+
+	byState := map[string][]string{}
 	for _, group := range data.Groups {
 		for _, rule := range group.Rules {
 			name := rule.Labels["source"] + "/" + rule.Name
@@ -105,12 +107,9 @@ func (p prometheus) alerts(t require.TestingT) (all, firing []string) {
 				// A missing label expands to nothing, which leaves a stray space.
 				require.NotRegexp(t, `<error|^ | [ .]`, alert.Annotations["description"], name)
 			}
-			all = append(all, name)
-			if rule.State == "firing" {
-				firing = append(firing, name)
-			}
+			byState[rule.State] = append(byState[rule.State], name)
 		}
 	}
-	require.NotEmpty(t, all, "rules")
-	return all, firing
+	require.NotEmpty(t, byState, "rules")
+	return byState
 }
