@@ -87,20 +87,12 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 	return resp
 }
 
-// generation returns the generation of the patch whose rules a node follows.
-func (c *Cluster) generation(node int32) int {
-	if slices.Contains(c.spec.Generation3, node) || slices.Contains(c.spec.Stateless, node) {
-		return 3
-	}
-	return 4
-}
-
 // describeState is ObserverState.describe.
 func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.DescribeConfigsResponseResourceConfig {
 	id, _ := strconv.Atoi(r.ResourceName)
 	b := c.broker(int32(id))
 	selected := slices.Contains(r.ConfigNames, "observer.state")
-	if slices.Contains(c.spec.Stateless, b.id) || len(r.ConfigNames) > 0 && !selected {
+	if slices.Contains(c.spec.Minimal, b.id) || len(r.ConfigNames) > 0 && !selected {
 		return nil
 	}
 	var entries []kmsg.DescribeConfigsResponseResourceConfig
@@ -113,7 +105,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		})
 	}
 	if selected {
-		add("generation", strconv.Itoa(c.generation(b.id)))
+		add("generation", "4")
 	}
 	for _, f := range b.savedFiles() {
 		if !slices.Contains(b.failedDirs, f.dir) {
@@ -140,9 +132,6 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, r := range req.Resources {
 		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
-		if c.generation(c.activeController()) < 4 && slices.ContainsFunc(r.Configs, setsGeneration4Key) {
-			err = kerr.InvalidConfig
-		}
 		if err == nil { // on a copy first, so that a rejected change leaves nothing behind
 			err = alterResource(maps.Clone(layers[0].values), r)
 		}
@@ -157,12 +146,6 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 	}
 	c.applyConfigs()
 	return resp
-}
-
-var generation4Key = regexp.MustCompile(`^observer\.(release\.\d+|saved\.max\.bytes|.*offset\.gap)$`)
-
-func setsGeneration4Key(op kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
-	return op.Value != nil && generation4Key.MatchString(op.Name)
 }
 
 // alterResource is ConfigurationControlManager.incrementalAlterConfigResource. On error, values is partly changed.

@@ -52,10 +52,8 @@ type Spec struct {
 	LogDirs int
 	// ObserverFile is the content of observer.ids on every node.
 	ObserverFile []int32
-	// Stateless brokers do not answer observer.state, as before generation 3. They still follow its rules.
-	Stateless []int32
-	// Generation3 nodes, brokers or controllers, run generation 3 of the patch. The others run generation 4.
-	Generation3 []int32
+	// Minimal brokers do not answer observer.state.
+	Minimal []int32
 }
 
 // Cluster is a simulated cluster. It implements kafka.Transport and is safe for concurrent use.

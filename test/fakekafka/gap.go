@@ -22,7 +22,7 @@ func (c *Cluster) skipOffsets(p *partition) {
 	}
 	p.recovering = false
 
-	if p.topic.gap < 0 || c.generation(p.Leader) < 4 || slices.Contains(gaplessTopics, p.topic.name) {
+	if p.topic.gap < 0 || slices.Contains(gaplessTopics, p.topic.name) {
 		return
 	}
 

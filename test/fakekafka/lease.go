@@ -31,12 +31,12 @@ func (p *partition) leaseTerms() string {
 
 // gossip lets the leader and the replicas that fetch from it confirm the terms to each other (ObserverGossip).
 func (c *Cluster) gossip(p *partition) {
-	if p.topic.lease < 0 || c.generation(p.Leader) < 4 {
+	if p.topic.lease < 0 {
 		return
 	}
 
 	members := lo.Filter(p.Replicas, func(id int32, _ int) bool {
-		return (id == p.Leader || c.fetching(p, id)) && c.viewOf(id) == c && c.generation(id) >= 4
+		return (id == p.Leader || c.fetching(p, id)) && c.viewOf(id) == c
 	})
 	terms := p.leaseTerms()
 	confirmed := lo.SliceToMap(members, func(id int32) (int32, string) { return id, terms })
@@ -58,7 +58,7 @@ func (p *partition) forgetConfirmations(broker int32) {
 // describeFencing is ObserverFencing.describe. It returns "" if the broker has nothing to report.
 func (c *Cluster) describeFencing(p *partition, broker int32) string {
 	l := p.logs[broker]
-	if p.topic.lease < 0 || !c.online(p, broker) || l == nil || c.generation(broker) < 4 {
+	if p.topic.lease < 0 || !c.online(p, broker) || l == nil {
 		return ""
 	}
 

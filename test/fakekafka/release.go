@@ -11,7 +11,7 @@ import (
 	"github.com/samber/lo"
 )
 
-// guardSetting is the grammar of the keys that generation 4 has added to the truncation guard.
+// guardSetting is the grammar of the truncation guard's keys.
 var guardSetting = regexp.MustCompile(
 	`^observer\.(saved\.max\.bytes=\d+|release\.\d+=(\d+:[\w-]{22}:\d+:\d+(,|$))+)$`)
 
@@ -62,13 +62,13 @@ func (c *Cluster) applyRelease(p *partition, broker int32) {
 
 func (c *Cluster) reportsStop(p *partition, broker int32) bool {
 	l := p.logs[broker]
-	return l != nil && l.stoppedIn == p.LeaderEpoch && c.online(p, broker) && c.generation(broker) >= 4
+	return l != nil && l.stoppedIn == p.LeaderEpoch && c.online(p, broker)
 }
 
 // exceedsSavedLimit applies observer.saved.max.bytes to a new file. Without that key, the model has no limit.
 func (c *Cluster) exceedsSavedLimit(b *node, added savedFile) bool {
 	limit, err := strconv.Atoi(c.viewOf(b.id).defaults["observer.saved.max.bytes"])
-	if err != nil || c.generation(b.id) < 4 {
+	if err != nil {
 		return false
 	}
 

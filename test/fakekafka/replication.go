@@ -217,10 +217,6 @@ func (c *Cluster) holds(p *partition, observers []int32) bool {
 
 // remoteCopies returns the replicas of which one must be within observer.max.lag.ms.
 func (c *Cluster) remoteCopies(p *partition, observers []int32) []int32 {
-	if c.generation(p.Leader) < 4 {
-		return observers
-	}
-
 	rackOf := func(id int32, _ int) string {
 		if b := c.broker(id); b.rack != "" && !b.unregistered {
 			return b.rack

@@ -223,7 +223,9 @@ func (c console) settings() map[string]string {
 // requireRecovered requires the original configuration, and each acknowledged record exactly once on each replica.
 func (c *incident) requireRecovered() {
 	c.t.Helper()
-	require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
+	settings := c.settings()
+	delete(settings, "observer.saved.max.bytes") // set by divergeUnsaved
+	require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, settings)
 	byKey := func(a, b segment.Record) int { return cmp.Compare(a.Key, b.Key) }
 	slices.SortFunc(c.acknowledged, byKey)
 	for _, broker := range c.replicas {

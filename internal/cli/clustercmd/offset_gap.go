@@ -74,10 +74,6 @@ func (s *recoveryScreen) printGapPlan(plan recovery.GapPlan) {
 			s.printf("With ZooKeeper, all topics get the largest gap that any of them needs.")
 		}
 	}
-
-	if plan.ControllerUnchecked {
-		s.printf("Whether the controller accepts an offset gap was not checked: that needs ALTER_CONFIGS on the cluster.")
-	}
 }
 
 func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {

@@ -96,9 +96,9 @@ func TestPolicyRefusals(t *testing.T) {
 			line:  "--lease 9s",
 			want:  "metadata.max.idle.interval.ms",
 		},
-		{name: "a bound on an older patch", spec: olderPatch, line: "--max-lag 10s", want: "broker 2 would ignore"},
-		{name: "a lease on an older patch", spec: olderPatch, line: "--lease 9s", want: "broker 2 would ignore"},
-		{name: "always on an older patch", spec: olderPatch, line: "always", want: "broker 2 would ignore"},
+		{name: "a bound on a minimal broker", spec: oneMinimalBroker, line: "--max-lag 10s", want: "broker 2 would ignore"},
+		{name: "a lease on a minimal broker", spec: oneMinimalBroker, line: "--lease 9s", want: "broker 2 would ignore"},
+		{name: "always on a minimal broker", spec: oneMinimalBroker, line: "always", want: "broker 2 would ignore"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestPolicyRefusals(t *testing.T) {
 	}
 }
 
-var olderPatch = fakekafka.Spec{Stateless: []int32{2}}
+var oneMinimalBroker = fakekafka.Spec{Minimal: []int32{2}}
 
 func TestNoCommandStopsWritesThroughTheBound(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {

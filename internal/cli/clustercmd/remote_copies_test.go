@@ -9,7 +9,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/test/fakekafka"
 )
 
 func (c console) rpoInRecords() kafka.Value[int64] {
@@ -67,18 +66,5 @@ func TestRestartCheckIgnoresLocalObserver(t *testing.T) {
 
 		c.run(exit.Done, "status --can-restart 4")
 		c.run(exit.Failed, "status --can-restart 5", "no other remote copy")
-	})
-}
-
-func TestGeneration3KeepsNeitherBoundNorLease(t *testing.T) {
-	withIncident(t, fakekafka.Spec{Generation3: []int32{2}}, 1, twoObservers, func(c *incident) {
-		c.runReadOnly(exit.Refused, "policy --max-lag 5s", "broker 2 runs generation 3")
-		c.runReadOnly(exit.Refused, "policy --lease 9s", "broker 2 runs generation 3")
-		require.NotContains(c.t, c.run(exit.Done, "status"), "generation 3")
-
-		c.SetDefault("observer.lease.ms", "9000")
-		c.run(exit.Done, "status", "Broker 2 runs generation 3")
-		c.run(exit.Done, "status --can-restart 2")
-		c.run(exit.Done, "policy --lease off")
 	})
 }

@@ -14,12 +14,15 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-// oldObserver cannot truncate in place, so that salvage copies its replicas in full.
-var oldObserver = fakekafka.Spec{Generation3: []int32{4}}
+// divergeUnsaved is like diverge, but the observer cannot save its tail, so that salvage copies its replicas in full.
+func (c *incident) divergeUnsaved() {
+	c.SetDefault(kafka.SavedMaxBytesKey, "1")
+	c.diverge()
+}
 
 func TestRebuildWithOfflineBroker(t *testing.T) {
-	withIncident(t, oldObserver, 2, oneObserver, func(c *incident) {
-		c.diverge()
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.divergeUnsaved()
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if req.Key() == kmsg.AlterPartitionAssignments.Int16() {
 				c.Intercept(nil)
@@ -47,8 +50,7 @@ func TestRebuildNeedsExport(t *testing.T) {
 func TestRebuildAfterBrokerIsLostForGood(t *testing.T) {
 	onEachCluster(t, oneObserver, func(c *incident) {
 		c.run(exit.Done, "promote 5")
-		c.SetDefault(kafka.SavedMaxBytesKey, "1") // This requires a full copy.
-		c.diverge()
+		c.divergeUnsaved()
 		c.Kill(3)
 		c.run(exit.Done, "salvage --force-replay *", "start or replace broker 3")
 		c.runReadOnly(exit.Refused, "reassign "+c.file(`{"replicas":[{"count":3}]}`)+" orders")
@@ -59,8 +61,8 @@ func TestRebuildAfterBrokerIsLostForGood(t *testing.T) {
 }
 
 func TestRebuildThrottlesRebuild(t *testing.T) {
-	withIncident(t, oldObserver, 2, oneObserver, func(c *incident) {
-		c.diverge()
+	withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+		c.divergeUnsaved()
 		c.Pause(4)
 		time.AfterFunc(5*time.Minute, func() { c.Resume(4) })
 		var throttle string // when the replicas are added
@@ -102,8 +104,8 @@ func TestRebuildFailureRestoresAssignments(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			withIncident(t, oldObserver, 2, oneObserver, func(c *incident) {
-				c.diverge()
+			withIncident(t, fakekafka.Spec{}, 2, oneObserver, func(c *incident) {
+				c.divergeUnsaved()
 				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 					if r, ok := req.(*removal); ok {
 						c.Intercept(nil)

@@ -120,8 +120,8 @@ func TestReleaseResumesAfterEachChange(t *testing.T) {
 func TestFullCopyResumesAfterEachChange(t *testing.T) {
 	leftRemoved := false
 	for n, crashed := int32(1), true; crashed; n++ {
-		withIncident(t, oldObserver, 1, oneObserver, func(c *incident) {
-			c.diverge()
+		withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+			c.divergeUnsaved()
 			crashed = c.crash("salvage --force-replay *", n)
 			leftRemoved = leftRemoved || !slices.Contains(c.Partition("orders", 0).Replicas, 4)
 
@@ -150,13 +150,10 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 	compact := func(c *incident) { c.SetTopicConfig("orders", "cleanup.policy", "compact") }
 	tests := []struct {
 		name    string
-		spec    fakekafka.Spec
 		prepare func(*incident)
 		away    time.Duration
 		want    operate.CopyReason
 	}{
-		{name: "an old observer", spec: oldObserver, want: operate.CopyOldPatch},
-		{name: "old controllers", spec: fakekafka.Spec{Generation3: []int32{101, 102, 103}}, want: operate.CopyOldPatch},
 		{
 			name:    "the records exceed the limit",
 			prepare: func(c *incident) { c.SetDefault(kafka.SavedMaxBytesKey, "1") },
@@ -176,7 +173,7 @@ func TestPlanExplainsFullCopy(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			withIncident(t, test.spec, 1, oneObserver, func(c *incident) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 				if test.prepare != nil {
 					test.prepare(c)
 				}

@@ -122,7 +122,6 @@ func (s *recoveryScreen) printIncident(e recovery.Reported) {
 
 var copyReasons = map[operate.CopyReason]string{
 	operate.CopyIncomplete: "the leader's first records are missing there",
-	operate.CopyOldPatch:   "a broker or the controller does not run generation 4 of the patch yet",
 	operate.CopyNoTopicID:  "the topic has no ID",
 	operate.CopyUnsaved: "the broker could not save the records; to avoid the copy, free disk space or raise " +
 		kafka.SavedMaxBytesKey + ", and restart the broker",

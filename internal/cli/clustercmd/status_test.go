@@ -304,8 +304,7 @@ func TestStatusReportsExpiredLease(t *testing.T) {
 }
 
 func TestStatusReportsSavedRecords(t *testing.T) {
-	withIncident(t, olderPatch, 1, oneObserver, func(c *incident) {
-		require.Equal(c.t, status.Unknown, c.status(exit.Failed).Verdict)
+	withIncident(t, oneMinimalBroker, 1, oneObserver, func(c *incident) {
 		c.diverge()
 		c.Stop(3)
 		c.Intercept(func(_ int, broker int32, req kmsg.Request) error {
@@ -317,7 +316,7 @@ func TestStatusReportsSavedRecords(t *testing.T) {
 		})
 		brokers := c.status(exit.Failed).Brokers
 		assert.Equal(c.t, kafka.Known([]kafka.SavedRecords{}), brokers[0].SavedRecords)
-		assert.False(c.t, brokers[1].SavedRecords.Known, "an older patch")
+		assert.False(c.t, brokers[1].SavedRecords.Known, "the minimal profile")
 		assert.False(c.t, brokers[2].SavedRecords.Known, "offline")
 		assert.False(c.t, brokers[4].SavedRecords.Known, "the request fails")
 		require.Len(c.t, brokers[3].SavedRecords.Value, 1)

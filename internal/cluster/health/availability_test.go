@@ -372,7 +372,7 @@ func TestLeaseNeedsEveryFollower(t *testing.T) {
 		broker 2 b
 		broker 3 c dead
 		broker 4 d observer
-		broker 5 e observer generation-3
+		broker 5 e observer unpatched
 		controllers 101
 		config lease.ms=9000
 		orders-0 isr=1,2 ends=1:9,4:9,5:9 replicas=`
@@ -382,5 +382,5 @@ func TestLeaseNeedsEveryFollower(t *testing.T) {
 
 	assert.Equal(t, health.Writable, withoutQuorum("1,2,4"))
 	assert.Equal(t, health.Refused, withoutQuorum("1,2,3,4"), "an offline full replica")
-	assert.Equal(t, health.Refused, withoutQuorum("1,2,5"), "a follower with an older patch")
+	assert.Equal(t, health.Refused, withoutQuorum("1,2,5"), "a follower with stock jars")
 }

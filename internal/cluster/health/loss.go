@@ -71,7 +71,7 @@ func (p Partition) startLeases() {
 	lease := p.Settings().Lease.Value
 	for _, broker := range p.Replicas {
 		state := p.Snapshot.States[broker]
-		if lease == 0 || state.Generation < kafka.RecoveryGeneration || p.IsOffline(broker) {
+		if lease == 0 || !state.Reported() || p.IsOffline(broker) {
 			continue
 		}
 

@@ -63,7 +63,7 @@ func (p Partition) losesLeaseAfter(e Event) bool {
 	// A follower can look healthy to a client although its fetches do not reach the leader.
 	staysExpired := p.RefusedBy == kafka.SettingLease && !slices.ContainsFunc(followers, e.starts)
 	return slices.ContainsFunc(followers, func(follower int32) bool {
-		renewsNothing := p.Snapshot.States[follower].Predates(kafka.RecoveryGeneration)
+		renewsNothing := p.Snapshot.States[follower].LacksFullPatch()
 		return staysExpired || renewsNothing || !e.follows(p, follower)
 	})
 }

@@ -72,14 +72,13 @@ func (p Partition) sameRack(a, b int32) bool {
 }
 
 // boundedCopiesAfter returns the replicas of which one must be within observer.max.lag.ms after e. These are the remote
-// copies, unless the leader ignores racks and accepts any observer: with ZooKeeper, or with an older patch.
+// copies, except with ZooKeeper, where the leader ignores racks and accepts any observer.
 func (p Partition) boundedCopiesAfter(e Event) []int32 {
 	observers := p.observersAfter(e)
-	leader := p.leaderAfter(e)
-	if p.Snapshot.Observers.ZooKeeper || p.Snapshot.States[leader].Predates(kafka.RecoveryGeneration) {
+	if p.Snapshot.Observers.ZooKeeper {
 		return observers
 	}
-	return p.remoteCopies(observers, leader)
+	return p.remoteCopies(observers, p.leaderAfter(e))
 }
 
 // leaderAfter predicts the leader after e, if need be from an unclean election.

@@ -16,7 +16,6 @@ func TestRemoteCopies(t *testing.T) {
 		broker 3 east observer
 		broker 4 west observer
 		broker 5 west observer
-		broker 6 east generation-3
 		broker 7 nearby
 		config max.lag.ms=5000
 		orders-0 min=1 `
@@ -34,8 +33,7 @@ func TestRemoteCopies(t *testing.T) {
 		{name: "one of two observers is promoted", partition: "replicas=1,7,2,4", want: []int32{2, 4}, stops: true},
 		{name: "a single rack", partition: "replicas=1,3", want: []int32{3}, stops: true},
 		{name: "a new observer is no full replica", partition: "replicas=1,3,4,5 adding=5", want: []int32{4, 5}, stops: true},
-		{name: "an old leader accepts a local observer", partition: "replicas=6,3,4", want: []int32{4}},
-		{name: "so does one with ZooKeeper", partition: "replicas=1,3,4\nzookeeper", want: []int32{4}},
+		{name: "with ZooKeeper, a local observer is enough", partition: "replicas=1,3,4\nzookeeper", want: []int32{4}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -3,8 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -151,33 +149,6 @@ func (c *Client) UpdateObservers(ctx context.Context, updates ConfigUpdates) err
 		return nil
 	}
 	return c.AlterConfigs(ctx, defaultsChange(updates))
-}
-
-// ValidateObservers asks whether the cluster would accept the updates, and changes nothing. That is the only way to
-// find a dedicated controller whose patch is too old for a key; see [IsRejectedConfig].
-//
-// It needs ALTER_CONFIGS on the cluster.
-func (c *Client) ValidateObservers(ctx context.Context, updates ConfigUpdates) error {
-	ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.request())
-	defer cancel()
-
-	req := kmsg.IncrementalAlterConfigsRequest{Resources: []ConfigChange{defaultsChange(updates)}, ValidateOnly: true}
-	resp, err := req.RequestWith(ctx, c.toController())
-	if err != nil {
-		return fmt.Errorf("validate the configuration: %w", err)
-	}
-
-	var failed failures
-	for _, r := range resp.Resources {
-		failed.add("broker defaults", r.ErrorCode, r.ErrorMessage, "ALTER_CONFIGS on the cluster")
-	}
-	return failed.err("validate the configuration of")
-}
-
-// IsRejectedConfig reports whether an error says that the cluster does not accept a key or its value.
-func IsRejectedConfig(err error) bool {
-	return errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest) ||
-		errors.Is(err, kerr.PolicyViolation)
 }
 
 func defaultsChange(updates ConfigUpdates) ConfigChange {

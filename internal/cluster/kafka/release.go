@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"context"
 	"encoding/base64"
 	"fmt"
 	"regexp"
@@ -84,9 +83,4 @@ func (o *Observers) ReleaseUpdates(releases []Release) ConfigUpdates {
 		updates[releasePrefix+strconv.Itoa(i)] = new(strings.Join(chunk, ","))
 	}
 	return updates
-}
-
-// RejectsReleases reports whether the controller is known to reject releases, as one with an older patch does.
-func (c *Client) RejectsReleases(ctx context.Context) bool {
-	return IsRejectedConfig(c.ValidateObservers(ctx, new(Observers).ReleaseUpdates([]Release{{}})))
 }

@@ -19,14 +19,6 @@ import (
 
 // This file reads the entries of ObserverState.java, in a broker's own DescribeConfigs answer.
 
-// StateGeneration is the first generation of the patch that reports its state, and knows [Always], [SettingMaxLag] and
-// [SettingLease].
-const StateGeneration = 3
-
-// RecoveryGeneration is the first generation of the patch that leaves an offset gap, truncates a released replica in
-// place, proves that a lease has ended, and applies [SettingMaxLag] to the copies outside the leader's site.
-const RecoveryGeneration = 4
-
 // Broker configuration keys.
 const (
 	stateKey        = "observer.state"
@@ -56,12 +48,11 @@ type BrokerState struct {
 	Problem string
 	// Answered is false if there is a Problem, and for a broker that was not asked.
 	Answered bool
-	// Generation is the generation of the broker's patch. It is 0 for stock jars, and for a patch older than
-	// [StateGeneration].
+	// Generation is the generation of the broker's patch. It is 0 if the broker reports none.
 	Generation int
 	// Saved is sorted by partition, and unknown if Generation is 0.
 	Saved []SavedRecords
-	// Stopped has the replicas that the truncation guard has stopped. It is empty before [RecoveryGeneration].
+	// Stopped has the replicas that the truncation guard has stopped.
 	Stopped map[PartitionID]StoppedReplica
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
@@ -81,10 +72,10 @@ type BrokerState struct {
 }
 
 // Reported tells whether the broker has reported its saved records and the writes that it refuses.
-func (b BrokerState) Reported() bool { return b.Generation >= StateGeneration }
+func (b BrokerState) Reported() bool { return b.Generation > 0 }
 
-// Predates reports whether the broker is known to run stock jars, or a patch before the given generation.
-func (b BrokerState) Predates(generation int) bool { return b.Answered && b.Generation < generation }
+// LacksFullPatch reports whether the broker is known to run stock jars or the minimal profile. They answer alike.
+func (b BrokerState) LacksFullPatch() bool { return b.Answered && !b.Reported() }
 
 // SavedRecords are one file in which a broker has saved records before truncating them. The topic may have been
 // deleted, and its name is cut to 120 characters.

@@ -12,14 +12,13 @@ import (
 
 func TestParseState(t *testing.T) {
 	state := parseState(map[string]string{
-		"observer.state.generation":                                  "3",
+		"observer.state.generation":                                  "4",
 		"observer.state.saved.3.9.-1.none.a.b-1-20":                  "7",
 		"observer.state.saved.0.5.2.x-Yz_0123456789abcdefg.orders-0": "5000000000",
 		"observer.state.refused.a.b-1-2":                             "observer.lease.ms",
 		"observer.state.fencing.orders-1":                            "7:1500:",
 		"observer.state.fencing.orders-2":                            "6:-1:1,2",
 		"observer.state.fencing.malformed-0":                         "7:0:99999999999",
-		"observer.state.lease.generation3-0":                         "0",
 		"observer.state.refused.orders-0":                            "observer.max.lag.ms",
 	})
 	assert.True(t, state.Reported())
@@ -36,7 +35,7 @@ func TestParseState(t *testing.T) {
 		{Topic: "orders", Partition: 2}: {LeaderEpoch: 6, Unconfirmed: []int32{1, 2}},
 	}, state.Leases)
 
-	renamed := parseState(map[string]string{"observer.state.generation": "3", "observer.state.saved.copy": "7"})
+	renamed := parseState(map[string]string{"observer.state.generation": "4", "observer.state.saved.copy": "7"})
 	assert.False(t, renamed.Reported(), "it must not appear to have no saved records")
 }
 

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"slices"
 	"time"
 
 	"observer-patch/internal/cluster/health"
@@ -15,8 +14,6 @@ type CopyReason string
 const (
 	// CopyIncomplete replicas lack the leader's first records, which no truncation brings back.
 	CopyIncomplete CopyReason = "incomplete"
-	// CopyOldPatch means that a broker or the active controller is older than [kafka.RecoveryGeneration].
-	CopyOldPatch CopyReason = "old-patch"
 	// CopyNoTopicID means that a release cannot name the topic.
 	CopyNoTopicID CopyReason = "no-topic-id"
 	// CopyUnsaved stands for [kafka.TailUnsaved].
@@ -37,14 +34,10 @@ const (
 func (d DivergedReplica) CopyReason(s *kafka.Snapshot, recoveryBegan time.Time) CopyReason {
 	p, _ := health.Find(s, d.PartitionID)
 	stopped, isStopped := p.Stopped(d.Observer.Broker)
-	// Any broker may receive the request that stores a release, and validates it.
-	isOld := func(b kafka.Broker) bool { return s.States[b.ID].Predates(kafka.RecoveryGeneration) }
 
 	switch {
 	case d.Observer.Incomplete:
 		return CopyIncomplete
-	case slices.ContainsFunc(s.Brokers, isOld):
-		return CopyOldPatch
 	case p.Topic.ID == [16]byte{}:
 		return CopyNoTopicID
 	case stopped.Tail == kafka.TailUnsaved:

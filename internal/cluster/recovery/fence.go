@@ -108,9 +108,6 @@ func whyUnproven(s *kafka.Snapshot, unproven []health.Partition, states map[int3
 	}
 	unleased := lo.Filter(unproven, func(p health.Partition, _ int) bool { return p.Settings().Lease.Value == 0 })
 	unconfirmed := lo.FlatMap(unproven, func(p health.Partition, _ int) []int32 { return p.Fencing(states).Unconfirmed })
-	outdated := s.BrokersWhere(func(b kafka.Broker) bool {
-		return states[b.ID].Predates(kafka.RecoveryGeneration)
-	})
 
 	switch {
 	case s.Observers.ZooKeeper:
@@ -120,8 +117,6 @@ func whyUnproven(s *kafka.Snapshot, unproven []health.Partition, states map[int3
 	case len(unconfirmed) > 0:
 		return fmt.Sprintf("the lease of %s was not confirmed by %s after the last restart, reassignment or change "+
 			"of the lease", names(unproven), textutil.Brokers(sortedSet(unconfirmed)))
-	case len(outdated) > 0:
-		return "the patch on " + textutil.Brokers(outdated) + " is too old to prove that a lease has expired"
 	default:
 		return "no replica of " + names(unproven) + " has reported on the present leader epoch, which a second " +
 			"attempt may change"

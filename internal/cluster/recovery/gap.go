@@ -3,13 +3,11 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/samber/lo"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -45,8 +43,6 @@ type GapPlan struct {
 	Topics []TopicGap `json:"topics,omitempty"`
 	// OneSize is set with ZooKeeper, where all topics get the largest gap that any of them needs.
 	OneSize bool `json:"oneSize,omitempty"`
-	// ControllerUnchecked is set if a dry run lacks the ACL to ask whether the controller accepts the setting.
-	ControllerUnchecked bool `json:"controllerUnchecked,omitempty"`
 }
 
 // GapOutcome is what the logs of the new leaders show.
@@ -63,7 +59,7 @@ const withoutGapHint = "To go on without a gap, add --offset-gap off; new record
 
 // chooseGaps decides which topics get a gap, and refuses if the cluster cannot write it. Sizes may still be
 // [state.EstimatedGap], until [election.sizeGaps].
-func (e *election) chooseGaps(ctx context.Context) error {
+func (e *election) chooseGaps(_ context.Context) error {
 	if err := checkGapRequest(e.snapshot, e.options.Gaps); err != nil {
 		return err
 	}
@@ -86,7 +82,7 @@ func (e *election) chooseGaps(ctx context.Context) error {
 	if lo.EveryBy(e.gaps.Topics, func(gap TopicGap) bool { return gap.Size == kafka.NoGap }) {
 		return nil
 	}
-	return e.checkGapSupport(ctx)
+	return e.checkGapSupport()
 }
 
 func checkGapRequest(s *kafka.Snapshot, request state.GapRequest) error {
@@ -128,9 +124,8 @@ func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) T
 	return TopicGap{Topic: topic, Source: GapEstimated}
 }
 
-// checkGapSupport refuses if the cluster cannot write offset gaps. It checks every broker that responds, because any
-// broker may have to validate the setting.
-func (e *election) checkGapSupport(ctx context.Context) error {
+// checkGapSupport refuses if the cluster cannot write offset gaps.
+func (e *election) checkGapSupport() error {
 	winners := lo.Values(e.winners)
 	for _, broker := range sortedKeys(e.snapshot.States) {
 		switch reported := e.snapshot.States[broker]; {
@@ -140,23 +135,12 @@ func (e *election) checkGapSupport(ctx context.Context) error {
 		case reported.OldProtocol != "" && e.snapshot.Observers.ZooKeeper:
 			return errkind.Refused.Errorf("broker %d has inter.broker.protocol.version %s, but an offset gap needs 3.2. %s",
 				broker, reported.OldProtocol, withoutGapHint)
-		case reported.Predates(kafka.RecoveryGeneration):
-			return errkind.Refused.Errorf("broker %d cannot write an offset gap, which needs generation %d of the patch. %s",
-				broker, kafka.RecoveryGeneration, withoutGapHint)
+		case reported.LacksFullPatch():
+			return errkind.Refused.Errorf("broker %d cannot write an offset gap, which needs the full patch. %s",
+				broker, withoutGapHint)
 		}
 	}
-
-	probe := kafka.ConfigUpdates{kafka.SettingOffsetGap.Key(kafka.ClusterDefault): new(strconv.Itoa(MinEstimatedGap))}
-	err := e.client.ValidateObservers(ctx, probe)
-	switch {
-	case kafka.IsRejectedConfig(err):
-		return errkind.Refused.Errorf("the controller rejects an offset gap, which needs generation %d of the patch: %w. %s",
-			kafka.RecoveryGeneration, err, withoutGapHint)
-	case errors.Is(err, kerr.ClusterAuthorizationFailed) && e.DryRun:
-		e.gaps.ControllerUnchecked = true
-		return nil
-	}
-	return err
+	return nil
 }
 
 // sizeGaps gives each topic the largest gap that one of its partitions needs.

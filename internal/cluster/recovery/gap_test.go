@@ -207,10 +207,10 @@ func TestGapCostDoesNotGrowWithTheTopics(t *testing.T) {
 	assert.Equal(t, requestsFor(2), requestsFor(50))
 }
 
-func TestGapNeedsGeneration4(t *testing.T) {
-	for name, node := range map[string]int32{"winner": 3, "follower": 4, "controller": 101} {
+func TestGapNeedsTheFullPatch(t *testing.T) {
+	for name, node := range map[string]int32{"winner": 3, "follower": 4} {
 		t.Run(name, func(t *testing.T) {
-			withSpec(t, fakekafka.Spec{Generation3: []int32{node}}, func(c *sites) {
+			withSpec(t, fakekafka.Spec{Minimal: []int32{node}}, func(c *sites) {
 				c.killEast()
 				c.forbidChanges()
 				for _, dryRun := range []bool{true, false} {

@@ -26,13 +26,8 @@ type FullCopy struct {
 
 // planRebuild decides how each diverged or incomplete replica will follow its leader again, and adds the full copies to
 // the run's result. It leaves out the replicas whose records cannot be exported.
-func (s *salvaging) planRebuild(
-	ctx context.Context, diverged []operate.DivergedReplica,
-) (inPlace, copied []operate.DivergedReplica) {
+func (s *salvaging) planRebuild(diverged []operate.DivergedReplica) (inPlace, copied []operate.DivergedReplica) {
 	exportable := lo.Filter(diverged, func(d operate.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
-	// Fall back to a full copy only if the cluster explicitly rejects releases. Any other error will occur again when
-	// the run stores its state, and will stop the run there.
-	rejected := len(exportable) > 0 && s.client.RejectsReleases(ctx)
 
 	replicas := operate.WithIncomplete(s.snapshot, s.Selection, exportable)
 	for _, stale := range s.state.StaleReplicas(s.snapshot) {
@@ -44,9 +39,6 @@ func (s *salvaging) planRebuild(
 
 	for _, d := range lo.UniqBy(replicas, replicaOf) {
 		reason := d.CopyReason(s.snapshot, s.state.Began)
-		if reason == "" && rejected {
-			reason = operate.CopyOldPatch
-		}
 		if reason == "" {
 			inPlace = append(inPlace, d)
 			continue

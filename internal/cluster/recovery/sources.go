@@ -98,7 +98,7 @@ func (src sources) isEmpty() bool {
 func (s *salvaging) findSources(ctx context.Context) (src sources, err error) {
 	src.diverged, _ = operate.DivergedReplicas(s.snapshot, s.Selection)
 	src.ranges, src.uncompared = operate.DivergedRanges(s.snapshot, s.Selection, false)
-	src.inPlace, src.copied = s.planRebuild(ctx, src.diverged)
+	src.inPlace, src.copied = s.planRebuild(src.diverged)
 	for _, d := range src.diverged {
 		s.result.Diverged = append(s.result.Diverged, compare(d))
 	}

@@ -82,14 +82,7 @@ func (rb *builder) addCauses() {
 // addSilentBrokers names the running brokers that cannot tell whether they hold saved records.
 func (rb *builder) addSilentBrokers() {
 	for _, b := range rb.Brokers {
-		reported, asked := rb.s.States[b.ID]
-		reason := reported.Problem
-		// Without any observer setting, this may be a stock cluster. Unpatched brokers have a finding of their own.
-		seemsPatched := len(rb.s.Observers.Configs) > 0 && !rb.s.Broker(b.ID).Unpatched
-		if asked && !reported.Reported() && seemsPatched {
-			reason = cmp.Or(reason, "its patch is too old to report them")
-		}
-		if reason != "" {
+		if reason := rb.s.States[b.ID].Problem; reason != "" {
 			rb.Unknown = append(rb.Unknown, fmt.Sprintf("the saved records and refusals of broker %d: %s", b.ID, reason))
 		}
 	}

@@ -32,10 +32,6 @@ type gates struct {
 	localBound   []string // with ZooKeeper, an observer that is no remote copy satisfies the bound
 	// leaders has the leaders of the partitions in withoutLease.
 	leaders []int32
-	// ignoring are the brokers whose patch is too old for the settings of a partition that they may lead.
-	ignoring []int32
-	// unreliable are the brokers that apply a bound or a lease by the weaker rules of generation 3.
-	unreliable []int32
 }
 
 // rejecting counts the partitions that are known to reject writes with acks=all.
@@ -55,8 +51,7 @@ func (rb *builder) countGates(p health.Partition) {
 		g.nearMaxLag = append(g.nearMaxLag, p.Name())
 	}
 
-	settings := p.Settings()
-	if settings.MaxLag.Value+settings.Lease.Value == 0 && settings.Promotion != kafka.Always {
+	if p.Settings().MaxLag.Value == 0 {
 		return
 	}
 
@@ -65,15 +60,6 @@ func (rb *builder) countGates(p health.Partition) {
 	}
 	if p.BoundMissesRemoteCopies() {
 		g.localBound = append(g.localBound, p.Name())
-	}
-
-	for _, id := range p.Replicas {
-		switch state := rb.s.States[id]; {
-		case state.Predates(kafka.StateGeneration):
-			g.ignoring = insert(g.ignoring, id)
-		case state.Predates(kafka.RecoveryGeneration) && settings.MaxLag.Value+settings.Lease.Value > 0:
-			g.unreliable = insert(g.unreliable, id)
-		}
 	}
 }
 
@@ -94,17 +80,6 @@ func (rb *builder) addRefusalCauses() {
 	if len(g.localBound) > 0 {
 		rb.addCause("observer.max.lag.ms does not bound the RPO of %s: with ZooKeeper, an observer in the rack of a "+
 			"full replica satisfies it too.", textutil.JoinFirst(g.localBound))
-	}
-
-	if len(g.unreliable) > 0 {
-		rb.addCause("%s generation 3 of the patch, in which a lease does not replace fencing by hand, and an observer "+
-			"in the leader's own rack satisfies the bound. Install the current patch.",
-			subject("Broker", g.unreliable, "runs", "run"))
-	}
-
-	if len(g.ignoring) > 0 {
-		rb.addCause("%s observer.max.lag.ms, observer.lease.ms and the policy always: install the current patch.",
-			subject("Broker", g.ignoring, "ignores", "ignore"))
 	}
 }
 

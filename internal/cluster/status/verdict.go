@@ -121,7 +121,6 @@ func (rb *builder) degradation() string {
 	unhealthy := rb.faulty(func(f *fault) bool { return f.observer && f.condition != health.Unknown })
 	down := rb.s.BrokersWhere(unavailable)
 	stale := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched || b.Outdated })
-	stale = sortedUnion(stale, rb.gates.ignoring)
 	unprotected := rb.Protection.Unprotected
 	switch {
 	case rb.UnderReplicated > 0:

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
@@ -48,11 +47,6 @@ func TestUpgradeFromGeneration3(t *testing.T) {
 		f.AwaitWrites(traffic, 20)
 	}
 
-	client, err := kafka.Connect(kafka.Settings{Bootstrap: f.Cluster.Addrs()}, func(string) {})
-	require.NoError(f, err)
-	defer client.Close()
-
-	assert.True(f, client.RejectsReleases(f.Context()))
 	upgrade(controller)
 
 	for _, broker := range []int32{3, 1, 2, 4} {
@@ -75,7 +69,6 @@ func TestUpgradeFromGeneration3(t *testing.T) {
 		f.AwaitReplicated(broker, "orders", 0)
 	}
 
-	assert.False(f, client.RejectsReleases(f.Context()))
 	f.Command(exit.Done, "policy", "--lease", "20s", "--max-lag", "20s", "--yes")
 	assert.NotContains(f, f.Command(exit.Done, "status"), "generation 3")
 }

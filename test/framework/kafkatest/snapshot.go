@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/upstream/release"
 )
 
 // Snapshot parses a snapshot, one entity per line:
@@ -19,7 +20,7 @@ import (
 //	broker 2 b dead
 //	broker 4 d observer
 //	broker 5 ? dead                                   (its rack is unknown)
-//	broker 6 e cordoned                               (or unregistered, unpatched, outdated, silent, generation-N)
+//	broker 6 e cordoned                               (or unregistered, unpatched, outdated, silent)
 //	saved 4 orders 1200                               (bytes of orders-0 on broker 4)
 //	config topic.orders.racks=c,d count=1             (keys below observer.)
 //	zookeeper
@@ -63,11 +64,8 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 			}
 			if b.Alive && !b.Unresponsive {
 				state := kafka.BrokerState{Answered: true, Cordoned: slices.Contains(words, "cordoned")}
-				switch {
-				case slices.Contains(words, "generation-3"):
-					state.Generation = kafka.StateGeneration
-				case !b.Unpatched && !slices.Contains(words, "generation-2"):
-					state.Generation = kafka.RecoveryGeneration
+				if !b.Unpatched {
+					state.Generation = release.Generation
 				}
 				s.States[b.ID] = state
 			}

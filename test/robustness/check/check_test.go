@@ -209,11 +209,10 @@ func TestObservers(t *testing.T) {
 		return e
 	}
 	for _, tc := range []struct {
-		name       string
-		history    history.History
-		hold       float64
-		addsAtOnce bool
-		holds      bool
+		name    string
+		history history.History
+		hold    float64
+		holds   bool
 	}{
 		{
 			name:    "stays out",
@@ -345,8 +344,7 @@ func TestObservers(t *testing.T) {
 			history: history.History{
 				config(1, false, 4, 5), with(50, []int32{1, 2, 4}, 1, 2), added(60, 1, 2), added(90, 1, 2, 5),
 			},
-			addsAtOnce: true,
-			holds:      false,
+			holds: false,
 		},
 		{
 			name: "joins to replace a replica",
@@ -354,8 +352,7 @@ func TestObservers(t *testing.T) {
 				config(1, false, 4, 5), with(50, []int32{1, 2, 4}, 1, 2), added(60, 1, 2), added(90, 1, 2, 5),
 				with(900, []int32{1, 2, 5}, 1, 2),
 			},
-			addsAtOnce: true,
-			holds:      true,
+			holds: true,
 		},
 		{
 			name: "added, and joins again",
@@ -398,7 +395,7 @@ func TestObservers(t *testing.T) {
 		{name: "nothing listed", history: history.History{isr(50, 1, 2)}, holds: false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			f := Observers(tc.history, topic, ObserverRules{MinISR: 2, Window: 1000, Hold: tc.hold, AddsAtOnce: tc.addsAtOnce})
+			f := Observers(tc.history, topic, ObserverRules{MinISR: 2, Window: 1000, Hold: tc.hold})
 			require.Equal(t, tc.holds, f.Holds(), f.Detail)
 		})
 	}

@@ -18,14 +18,13 @@ type ObserverRules struct {
 	Window float64
 	// Hold postpones the window of a promoted follower after a missing full replica has returned.
 	Hold float64
-	// AddsAtOnce forbids an added observer to join, unless its reassignment also removes a replica.
-	AddsAtOnce bool
 }
 
 // Observers checks the ISR membership of observers in topic. An observer may join only through automatic promotion,
 // while the other members number fewer than MinISR. Once they suffice, it must leave.
 //
-// Partitions with replicas only on observers are exempt. A replica added by a reassignment may join once.
+// Partitions with replicas only on observers are exempt. A replica added by a reassignment may join once, if that
+// reassignment also removes a replica.
 func Observers(h history.History, topic string, rules ObserverRules) Finding {
 	c := observerChecker{
 		ObserverRules: rules,
@@ -124,7 +123,7 @@ func (c *observerChecker) checkSample(s history.Sample, controller int32) {
 		r := replica{partition: p, broker: id}
 		if seen && slices.Contains(s.Replicas, id) && !slices.Contains(last.Replicas, id) {
 			removesNothing := lo.Every(c.finalReplicas[p], last.Replicas)
-			c.added[r] = !c.AddsAtOnce || !removesNothing
+			c.added[r] = !removesNothing
 		}
 		if !s.InISR(id) {
 			delete(c.surplus, r)

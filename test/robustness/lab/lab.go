@@ -2,22 +2,17 @@
 package lab
 
 import (
-	"archive/zip"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"time"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
@@ -42,9 +37,6 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	p.Date = time.Now().UTC().Format("2006-01-02 15:04 UTC")
 	p.Java = "JDK " + opt.Launcher.JDK.Version
 	if p.Jars, err = Digests(opt.Launcher.Distribution); err != nil {
-		return run, err
-	}
-	if p.Generation, err = generation(opt.Launcher.Distribution); err != nil {
 		return run, err
 	}
 	dir, err := os.MkdirTemp(framework.ClusterRoot(), "observer-patch-lab-")
@@ -112,24 +104,4 @@ func Digests(d localkafka.Distribution) (map[string]string, error) {
 		out[filepath.Base(path)] = hex.EncodeToString(sum[:])
 	}
 	return out, nil
-}
-
-var generationProperty = regexp.MustCompile(`(?m)^generation=(\d+)$`)
-
-// generation returns the generation that the first patched jar declares, or 0 if there is none.
-func generation(d localkafka.Distribution) (int, error) {
-	path := d.PatchedJars()[0] // a bundle has at least one
-	jar, err := zip.OpenReader(path)
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", path, err)
-	}
-	defer jar.Close()
-	text, err := fs.ReadFile(jar, bundle.PropertiesEntry)
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", path, err)
-	}
-	if match := generationProperty.FindSubmatch(text); match != nil {
-		return strconv.Atoi(string(match[1]))
-	}
-	return 0, nil
 }

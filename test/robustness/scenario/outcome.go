@@ -194,19 +194,14 @@ func (o *Outcome) measure(name string, ms, bound float64) {
 	}
 }
 
-// observerRules returns the rules of the plan's generation of the patch. An observer has the shrink interval
+// observerRules returns the rules for the plan's settings. An observer has the shrink interval
 // (replica.lag.time.max.ms / 2) plus 3 s to leave the ISR.
 func (p Plan) observerRules() check.ObserverRules {
 	lag, err := strconv.Atoi(p.Settings["replica.lag.time.max.ms"])
 	if err != nil {
 		lag = 10000
 	}
-	rules := check.ObserverRules{MinISR: p.MinISR, Window: float64(lag)/2 + 3000}
-	if p.Generation >= 3 {
-		rules.Hold = float64(lag)
-		rules.AddsAtOnce = true
-	}
-	return rules
+	return check.ObserverRules{MinISR: p.MinISR, Window: float64(lag)/2 + 3000, Hold: float64(lag)}
 }
 
 // measureUntil records the time until all partitions satisfied cond, and fails if one never did.

@@ -86,8 +86,6 @@ type Plan struct {
 	Commit string `json:"commit"`
 	// Jars maps patched jar names to their SHA-256.
 	Jars map[string]string `json:"jars"`
-	// Generation is that of the patch in Jars.
-	Generation int `json:"generation,omitempty"`
 }
 
 // Class path names for [Lab.RollingRestart]: the unpatched release, and the patched jars of Plan.Next.
