@@ -38,6 +38,7 @@ nav:
       - Build:
           - Installing the tool: how-to/install-tool.md
           - Patched jars: how-to/build.md
+          - The minimal profile: how-to/minimal-profile.md
           - Recipes: how-to/recipe.md
           - Container images: how-to/image.md
           - Tarballs and AMIs: how-to/tarball.md

@@ -1,5 +1,7 @@
 file: core/src/main/scala/kafka/server/ConfigHelper.scala
-import: org.apache.kafka.metadata.observer.{ObserverConfig, ObserverState}
+import:
+- org.apache.kafka.metadata.observer.ObserverConfig
+- org.apache.kafka.metadata.observer.ObserverState
 anchors:
 - hunk: state
   before: "configResult.setResourceName("

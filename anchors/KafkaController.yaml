@@ -1,5 +1,5 @@
 file: core/src/main/scala/kafka/controller/KafkaController.scala
-import: org.apache.kafka.metadata.observer.{ObserverPlacement, ObserverReplicas, ObserverRoles}
+import: org.apache.kafka.metadata.observer.{ObserverReplicas, ObserverRoles}
 releases: "<4"
 modes: [zk]
 anchors:

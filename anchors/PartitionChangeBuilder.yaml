@@ -1,5 +1,7 @@
 file: metadata/src/main/java/org/apache/kafka/controller/PartitionChangeBuilder.java
-import: org.apache.kafka.metadata.observer.ObserverReplicas
+import:
+- org.apache.kafka.metadata.observer.ObserverReplicas
+- org.apache.kafka.metadata.observer.ObserverRoles
 modes: [kraft]
 anchors:
 - hunk: controller-config

@@ -2,6 +2,7 @@ file: metadata/src/main/java/org/apache/kafka/controller/ReplicationControlManag
 import:
 - org.apache.kafka.metadata.observer.ObserverPlacement
 - org.apache.kafka.metadata.observer.ObserverReplicas
+- org.apache.kafka.metadata.observer.ObserverRoles
 - org.apache.kafka.metadata.placement.ReplicaPlacer
 modes: [kraft]
 anchors:
@@ -32,6 +33,9 @@ anchors:
   at: ".setElection(PartitionChangeBuilder.Election.PREFERRED)"
   replace: .setElection
   older: [{releases: "<3.7", from: ".setElection(", to: "builder.setElection("}]
+- hunk: isr/list
+  in: "private ReplicationControlManager("
+  after: "this.snapshotRegistry = snapshotRegistry;"
 - hunk: leader-preferred
   in: "ApiError electLeader("
   at: "if ((electionType == ElectionType.PREFERRED"

@@ -47,7 +47,8 @@ matrix: build
 
 ## checkstyle: upstream's own checkstyle on patched trees (make checkstyle GIT=URL)
 checkstyle: build
-	ci/checkstyle $(TOOL) $(GIT)
+	PROFILE=minimal ci/checkstyle $(TOOL) $(GIT)
+	PROFILE=full ci/checkstyle $(TOOL) $(GIT)
 
 # The suites of 'make test-all': alone, or with more seeds.
 

@@ -1,5 +1,10 @@
 # The patch as a series: 'observer-patch generate --series' writes one commit per layer, in this order.
-# Every hook and every class belongs to exactly one layer. The series is for reading: only the whole of it builds.
+# Every hook and every class belongs to exactly one layer, and every prefix of the series builds. A hunk or class that
+# earlier layers need has a simpler version in stand-ins/, which is used until its own layer replaces it.
+
+# The last layer of the minimal profile. The full profile has all layers.
+minimal: upstream-fixes
+
 layers:
 - name: observers
   subject: Add observer replicas, which stay out of the ISR
@@ -20,11 +25,11 @@ layers:
     The meaning of the ISR is unchanged: each member has all committed
     records. With an empty list, every decision is the same as before.
 
-    This commit reads the list from the file observer.ids. It refers ahead
-    to ObserverConfig, which hands a topic's list to brokers and controllers,
-    and to ObserverPromotion, which by default admits an observer only if
-    the other replicas are fewer than min.insync.replicas.
-  classes: [ObserverIds, ObserverReplicas, ObserverRoles, ObserverIsr]
+    Each node reads the list from its file observer.ids. The leader admits
+    an observer only if the other replicas are fewer than min.insync.replicas.
+    A reassignment that only adds observers completes at once. They would
+    otherwise pass through the ISR, where writes wait for them.
+  classes: [ObserverIds, ObserverList, ObserverRoles, ObserverIsr]
   hooks:
   - isr
   - isr-admission
@@ -37,6 +42,7 @@ layers:
   - leader-preferred
   - leader-unclean
   - reassignment
+  - reassignment-add
   - reassignment-cancel
   - zk-initial-isr
   - zk-notify
@@ -45,6 +51,20 @@ layers:
   - zk-leader-unclean
   - zk-handover
   - zk-reassignment
+  - zk-reassignment-add
+
+- name: upstream-fixes
+  subject: Fix defects in the handling of eligible leader replicas
+  message: |
+    These defects exist without observers, but operating observers changes
+    assignments and min.insync.replicas, which exposes them.
+
+    A replica that has left the assignment stays in the ELR, and can be
+    elected with an empty log. Clearing the ELR leaves an index entry that
+    later keeps a broker from registering. Replaying that record after a
+    topic was deleted keeps a node from starting. Each fix is applied only
+    to the releases that need it.
+  hooks: [elr-assignment, elr-index, elr-deleted-topic]
 
 - name: configuration
   subject: Configure observers through dynamic cluster defaults
@@ -62,7 +82,7 @@ layers:
     KRaft controller reads them from its own state, because the published
     image can lag behind. Invalid keys and values are rejected, as are
     legacy AlterConfigs requests that would delete them by accident.
-  classes: [ObserverConfig, ObserverSettings, ObserverNotes]
+  classes: [ObserverConfig, ObserverReplicas, ObserverSettings, ObserverNotes, ObserverReleases]
   hooks:
   - config
   - config-cache
@@ -95,11 +115,8 @@ layers:
     too few full replicas, or no observer. Run the placer once on the
     brokers of each kind. observer.count divides the replication factor
     between the two.
-
-    A reassignment that only adds observers now completes at once. They
-    would otherwise pass through the ISR, where writes wait for them.
   classes: [ObserverPlacement]
-  hooks: [placement, reassignment-add, zk-placement, zk-reassignment-add]
+  hooks: [placement, zk-placement]
 
 - name: visibility
   subject: Treat a caught-up observer as a healthy replica
@@ -107,13 +124,12 @@ layers:
     Several features take "outside the ISR" to mean "behind". An observer
     that keeps up now does not count as under-replicated, is exempt from
     replication throttles, and may serve consumers in its rack (KIP-392).
-    When it stops following, it sends them back to the leader.
 
     Add gauges for the number and the lag of observers. State that tools
     need per partition is reported as read-only entries in the broker's
     answer to DescribeConfigs, which avoids a new request type.
   classes: [ObserverState]
-  hooks: [lag, under-replicated, throttle, read-replica, read-stopped, gauges, state]
+  hooks: [lag, under-replicated, throttle, read-replica, gauges, state]
 
 - name: truncation-guard
   subject: Keep committed records that the leader has lost
@@ -127,14 +143,15 @@ layers:
     truncate below its high watermark also keeps its log and stops fetching,
     so that an operator can still elect it. Alternatively, the operator
     releases it with observer.release.N. It then truncates only the saved
-    tail, and follows the leader again.
+    tail, and follows the leader again. An observer that does not follow
+    sends its consumers back to the leader.
 
     observer.saved.max.bytes and the free space limit the saved files. A
     replica that cannot save keeps its log. Leadership changes need the
     fetcher's lock, so the guard sends no request under it, and waits there
     for a copy only if a delay could hide the divergence.
-  classes: [ObserverTruncationGuard, ObserverSavedRecords, ObserverReleases]
-  hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state]
+  classes: [ObserverTruncationGuard, ObserverSavedRecords]
+  hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state, read-stopped]
 
 - name: offset-gap
   subject: Skip offsets after an unclean election
@@ -150,8 +167,8 @@ layers:
   classes: [ObserverOffsetGap]
   hooks: [offset-gap]
 
-- name: write-gate
-  subject: Bound the lag of remote copies, and give leaders a lease
+- name: lease
+  subject: Bound the lag of remote copies, and fence leaders by a lease
   message: |
     A failover to observers loses what they have not fetched, and a leader
     that is only cut off goes on acknowledging writes. Add two settings that
@@ -162,12 +179,7 @@ layers:
     observer.lease.ms, it accepts and commits nothing once it has lost both
     the controllers and at least one replica. An outage of only the
     controllers therefore stops no write.
-  classes: [ObserverWriteGate, ObserverFollowers, ObserverLeaseClock]
-  hooks: [write-gate, write-gate-epoch, write-gate-fetch, write-gate-state, lease-clock, lease-commit, lease-pending]
 
-- name: fencing
-  subject: Prove that a lease has expired, and make clients leave
-  message: |
     The surviving site cannot rely on a lease unless it knows that the lost
     brokers had applied it. While a lease or a bound is set, brokers now
     exchange the metadata offsets that they have applied, in a tagged field
@@ -179,8 +191,22 @@ layers:
     that reach it would never find the new one. It now names no leader of a
     topic with a lease and no coordinator, and disconnects a client that
     asks twice.
-  classes: [ObserverFencing, ObserverLeaseTerms, ObserverGossip, ObserverIsolation]
+  classes:
+  - ObserverWriteGate
+  - ObserverFollowers
+  - ObserverLeaseClock
+  - ObserverFencing
+  - ObserverLeaseTerms
+  - ObserverGossip
+  - ObserverIsolation
   hooks:
+  - write-gate
+  - write-gate-epoch
+  - write-gate-fetch
+  - write-gate-state
+  - lease-clock
+  - lease-commit
+  - lease-pending
   - fencing
   - gossip
   - lease-terms
@@ -189,16 +215,3 @@ layers:
   - isolation
   - isolation-metadata
   - isolation-read
-
-- name: upstream-fixes
-  subject: Fix defects in the handling of eligible leader replicas
-  message: |
-    These defects exist without observers, but operating observers changes
-    assignments and min.insync.replicas, which exposes them.
-
-    A replica that has left the assignment stays in the ELR, and can be
-    elected with an empty log. Clearing the ELR leaves an index entry that
-    later keeps a broker from registering. Replaying that record after a
-    topic was deleted keeps a node from starting. Each fix is applied only
-    to the releases that need it.
-  hooks: [elr-assignment, elr-index, elr-deleted-topic]

@@ -75,8 +75,8 @@ func findBundle(dist string, target release.Target) (string, error) {
 		}
 	}
 	return "", errkind.Invalid.Errorf(
-		"no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --out %s",
-		target, dist, target.Release, target.Mode, dist)
+		"no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --profile %s --out %s",
+		target, dist, target.Release, target.Mode, target.Profile, dist)
 }
 
 // overlay returns stock with the jars in the bundle directory substituted by file name. It fails unless each

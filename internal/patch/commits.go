@@ -3,12 +3,10 @@ package patch
 import (
 	"bytes"
 	"fmt"
+	"io/fs"
 	"mime"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/samber/lo"
 
 	"observer-patch/internal/patch/anchor"
 )
@@ -27,8 +25,8 @@ type Commit struct {
 // order, the commits give the same files as the tree. The extra patches, if any, share a first commit, because the
 // hooks were located on top of them.
 //
-// It fails if the plan has mismatches, or if [anchor.Catalog.Layers] fails.
-func (p *Plan) Commits(catalog *anchor.Catalog) ([]Commit, error) {
+// The arguments are those of [NewPlan]. It fails if the plan has mismatches, or if [anchor.Catalog.Layers] fails.
+func (p *Plan) Commits(fsys fs.FS, catalog *anchor.Catalog) ([]Commit, error) {
 	if err := p.Err(); err != nil {
 		return nil, err
 	}
@@ -37,27 +35,25 @@ func (p *Plan) Commits(catalog *anchor.Catalog) ([]Commit, error) {
 		return nil, err
 	}
 
-	// The hunks of the extra patches are not in stepOf, and so belong to step 0.
-	commits := []Commit{p.ExtraPatches.emptyCommit()}
-	stepOf := map[string]int{}
-	for _, layer := range layers {
-		for _, owner := range slices.Concat(layer.Hooks, layer.Classes) {
-			stepOf[owner] = len(commits)
+	extra := p.ExtraPatches.emptyCommit()
+	if len(p.ExtraPatches) > 0 {
+		if extra.Tree, _, err = p.ExtraPatches.apply(fsys); err != nil {
+			return nil, err
 		}
-		commits = append(commits, Commit{Name: layer.Name, Subject: layer.Subject, Message: layer.Message})
 	}
+	base := overlayFS{FS: fsys, tree: extra.Tree}
 
-	for _, file := range p.Tree.Files {
-		steps := lo.Map(file.Edits, func(edit Edit, _ int) int {
-			if edit.Owner == anchor.ImportID {
-				return file.stepOfImport(edit, stepOf)
-			}
-			return stepOf[edit.Owner]
-		})
-		for _, step := range lo.Uniq(steps) {
-			tree := &commits[step].Tree
-			tree.Files = append(tree.Files, file.changeIn(step, steps))
+	commits := []Commit{extra}
+	var previous Tree
+	for i, layer := range layers {
+		prefix, err := NewPlan(base, catalog.Prefix(i+1), p.Target)
+		if err != nil {
+			return nil, err
 		}
+
+		change := prefix.Tree.since(previous)
+		commits = append(commits, Commit{Name: layer.Name, Subject: layer.Subject, Message: layer.Message, Tree: change})
+		previous = prefix.Tree
 	}
 	return slices.DeleteFunc(commits, func(c Commit) bool { return len(c.Tree.Files) == 0 }), nil
 }
@@ -71,73 +67,47 @@ func (s Series) emptyCommit() Commit {
 	return Commit{Name: "extra-patches", Subject: "Apply the extra patches", Message: message}
 }
 
-var word = regexp.MustCompile(`\w+`)
-
-// stepOfImport returns the first step whose hunks in the file use an imported name. If no hunk has such a name, as with
-// a wildcard, it returns the first step with a hunk in the file.
-func (f File) stepOfImport(statement Edit, stepOf map[string]int) int {
-	lines := anchor.SplitLines(f.After)
-	text := statement.NewLines.of(lines)
-	selectors := text[strings.LastIndexByte(text, '.')+1:]
-	names := lo.Without(word.FindAllString(selectors, -1), "_")
-
-	var all, users []int
-	for _, edit := range f.Edits {
-		step, isHunk := stepOf[edit.Owner]
-		if !isHunk {
-			continue
+// since returns what t changes after previous, which is an earlier prefix of the same series.
+func (t Tree) since(previous Tree) Tree {
+	var change Tree
+	for _, file := range t.Files {
+		if i := slices.IndexFunc(previous.Files, func(f File) bool { return f.Path == file.Path }); i >= 0 {
+			file = file.since(previous.Files[i])
 		}
-		all = append(all, step)
-		if lo.Some(anchor.Tokens(edit.NewLines.of(lines)), names) {
-			users = append(users, step)
-		}
-	}
-
-	if len(users) > 0 {
-		return lo.Min(users)
-	}
-	return lo.Min(all)
-}
-
-// changeIn returns what one step changes in the file after all earlier steps. steps has the step of each of f.Edits.
-func (f File) changeIn(step int, steps []int) File {
-	change := File{
-		Path:   f.Path,
-		Before: f.textAfter(step-1, steps),
-		After:  f.textAfter(step, steps),
-	}
-
-	// These count the net lines added above the current edit, by earlier steps and by this step.
-	grownEarlier := 0
-	grownNow := 0
-	for i, edit := range f.Edits {
-		switch {
-		case steps[i] < step:
-			grownEarlier += edit.growth()
-		case steps[i] == step:
-			edit.OldLines.First += grownEarlier
-			edit.NewLines.First = edit.OldLines.First + grownNow
-			grownNow += edit.growth()
-			change.Edits = append(change.Edits, edit)
+		if len(file.Edits) > 0 {
+			change.Files = append(change.Files, file)
 		}
 	}
 	return change
 }
 
-// textAfter returns the text with the edits of all steps up to the given one. It is nil until a new file is added.
-func (f File) textAfter(step int, steps []int) []byte {
-	if step < slices.Min(steps) {
-		return f.Before
-	}
+// since relies on f having each edit of previous in the same order, with the same text unless that was a stand-in.
+func (f File) since(previous File) File {
+	change := File{Path: f.Path, Before: previous.After, After: f.After}
+	before := anchor.SplitLines(change.Before)
+	after := anchor.SplitLines(change.After)
 
-	lines := anchor.SplitLines(f.Before)
-	patched := anchor.SplitLines(f.After)
-	for i, edit := range slices.Backward(f.Edits) {
-		if steps[i] <= step {
-			lines = slices.Replace(lines, edit.OldLines.start(), edit.OldLines.end(), edit.NewLines.of(patched))
+	earlier := previous.Edits
+	grown := 0 // the net lines that the change adds above the current edit
+	for _, edit := range f.Edits {
+		if len(earlier) > 0 && earlier[0].Pos == edit.Pos {
+			old := earlier[0].NewLines
+			if old.of(before) == edit.NewLines.of(after) {
+				earlier = earlier[1:]
+				continue
+			}
+			// All imports of a file have the same Pos, and none is a stand-in.
+			if edit.Owner != anchor.ImportID {
+				edit.OldLines = old
+				earlier = earlier[1:]
+			}
 		}
+
+		edit.OldLines.First = edit.NewLines.First - grown
+		grown += edit.growth()
+		change.Edits = append(change.Edits, edit)
 	}
-	return []byte(strings.Join(lines, ""))
+	return change
 }
 
 // of returns the text of the range, given all lines of the file.

@@ -12,7 +12,8 @@ import (
 )
 
 // The order of the layers is the reverse of that of their hunks in the file.
-const farmSeries = `layers:
+const farmSeries = `minimal: night
+layers:
 - {name: night, subject: Lock up, message: It is late., hooks: [lock]}
 - {name: loss, subject: Count again, message: Hens are missing., hooks: [fox]}
 - {name: culprit, subject: Add the fox, message: It is sly., classes: [Fox]}
@@ -21,10 +22,25 @@ const farmSeries = `layers:
 func farmCommits(t *testing.T, version string, edits ...textEdit) ([]patch.Commit, error) {
 	t.Helper()
 	data := farmData.edited(t, []textEdit{{file: anchor.SeriesFile, new: farmSeries}}).edited(t, edits)
-	plan, _ := planFarm(t, farmSources, data, version)
 	catalog, err := anchor.ReadCatalog(data.fs())
-	require.NoError(t, err)
-	return plan.Commits(catalog)
+	if err != nil {
+		return nil, err
+	}
+	plan, _ := planFarm(t, farmSources, data, version)
+	return plan.Commits(farmSources.fs(), catalog)
+}
+
+func applyCommits(t *testing.T, commits []patch.Commit) texts {
+	t.Helper()
+	sources := farmSources
+	for _, commit := range commits {
+		diff, err := commit.Tree.Diff()
+		require.NoError(t, err)
+		applied, err := patch.ApplyDiff(sources.fs(), diff)
+		require.NoError(t, err)
+		sources = sources.with(applied)
+	}
+	return sources
 }
 
 func TestCommitsHaveTheirOwnLayerAndAddUp(t *testing.T) {
@@ -36,19 +52,13 @@ func TestCommitsHaveTheirOwnLayerAndAddUp(t *testing.T) {
 			commits, err := farmCommits(t, version)
 			require.NoError(t, err)
 
-			sources := farmSources
 			var owners [][]string
 			for _, commit := range commits {
-				diff, err := commit.Tree.Diff()
-				require.NoError(t, err)
-				applied, err := patch.ApplyDiff(sources.fs(), diff)
-				require.NoError(t, err)
-				sources = sources.with(applied)
 				owners = append(owners, commit.Tree.Hooks())
 			}
 
 			_, whole := planFarm(t, farmSources, farmData, version)
-			assert.Equal(t, whole, sources)
+			assert.Equal(t, whole, applyCommits(t, commits))
 			assert.Equal(t, want, owners)
 		})
 	}
@@ -80,18 +90,19 @@ func TestImportGoesWithItsFirstUser(t *testing.T) {
 	}
 }
 
-// farmCommits also requires that none of these mistakes keeps the patch from being applied.
+// farmCommits also requires that none of these mistakes, except for bad syntax, keeps the full patch from being applied.
 func TestInvalidLayers(t *testing.T) {
 	for _, test := range []struct{ name, old, new, want string }{
 		{name: "no file", want: "is missing"},
 		{name: "a misspelled key", old: "hooks:", new: "hoks:", want: "hoks"},
+		{name: "a profile that ends nowhere", old: "minimal: night", new: "minimal: day", want: `minimal: "day"`},
 		{name: "a hook without a layer", old: "[lock]", new: "[]", want: "hook lock is in no layer"},
 		{name: "a class of other releases without a layer", old: "[Fox]", new: "[]", want: "class Fox is in no layer"},
 		{name: "a hook in two layers", old: "[lock]", new: "[lock, fox]", want: "in layer night and again in loss"},
 		{name: "a hunk instead of its hook", old: "[lock]", new: "[lock, lock/a]", want: "unknown hook lock/a"},
 		{name: "a class that was deleted", old: "[Fox]", new: "[Fox, Wolf]", want: "unknown class Wolf"},
-		{name: "a name that leaves the directory", old: "night", new: "../night", want: "lower-case words"},
-		{name: "two layers of one name", old: "night", new: "loss", want: "the same name"},
+		{name: "a name that leaves the directory", old: "name: night", new: "name: ../night", want: "lower-case words"},
+		{name: "two layers of one name", old: "name: night", new: "name: loss", want: "the same name"},
 		{name: "a subject that adds a mail header", old: "Lock up", new: `"a\nTo: b"`, want: "expected one line"},
 		{name: "no message", old: "It is late.", new: `""`, want: "the message is empty"},
 		{name: "a message that git would cut", old: "It is late.", new: `"a\n---\nb"`, want: "would end the message"},

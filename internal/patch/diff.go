@@ -23,6 +23,7 @@ const devNull = "/dev/null"
 func (t Tree) Header(target release.Target, tool string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "observer-patch for Apache Kafka %s, mode %s\n", target.Release, target.Mode)
+	fmt.Fprintf(&b, "profile: %s\n", target.Profile)
 	fmt.Fprintf(&b, "generation: %d\n", release.Generation)
 	fmt.Fprintf(&b, "hooks: %s\n", strings.Join(t.Hooks(), ", "))
 	fmt.Fprintf(&b, "tool: observer-patch %s\n", tool)

@@ -14,7 +14,9 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/release"
 )
 
 // importer derives the catalog from a patched tree.
@@ -43,6 +45,11 @@ type knownHook struct {
 // holds the current catalog. The plan may have mismatches: a hunk that the tree has in a new place gets a new anchor
 // from this release on. An edit that hooks cannot express is an error that names its line.
 func (p *Plan) Import(upstream, edited, data fs.FS) (Tree, error) {
+	if p.Target.Profile == release.Minimal {
+		return Tree{}, errkind.Invalid.Errorf("only a tree of the full profile can be imported; omit --profile here " +
+			"and for 'apply'. The minimal profile uses the same anchors")
+	}
+
 	catalog, err := anchor.ReadCatalog(data)
 	if err != nil {
 		return Tree{}, err

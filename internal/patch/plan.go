@@ -32,6 +32,12 @@ type Plan struct {
 // NewPlan applies a target's hooks to upstream's sources in fsys. Anchors that do not match are reported by
 // [Plan.Err], not here.
 func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target release.Target) (*Plan, error) {
+	if target.Profile == release.Minimal {
+		if _, err := catalog.Layers(); err != nil {
+			return nil, fmt.Errorf("the layers decide what the minimal profile has: %w", err)
+		}
+	}
+
 	plan := &Plan{Target: target}
 	for _, f := range catalog.For(target) {
 		src, err := fs.ReadFile(fsys, f.Path)

@@ -41,7 +41,7 @@ func newFix(t *testing.T, version, scala string) *fix {
 	require.NoError(t, err)
 	catalog, err := anchor.ReadCatalog(data)
 	require.NoError(t, err)
-	target, err := client.Matrix.Target(version, "kraft", scala)
+	target, err := client.Matrix.Target(version, release.Variant{Mode: "kraft", Scala: scala})
 	require.NoError(t, err)
 	tree, err := client.Fetch(t.Context(), target.Release, upstream.AllModules)
 	require.NoError(t, err)

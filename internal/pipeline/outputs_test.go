@@ -35,7 +35,7 @@ func newLockFixture(t *testing.T) lockFixture {
 	require.NoError(t, err)
 	outputs, err := bundle.ReadOutputs(data)
 	require.NoError(t, err)
-	targets, err := client.Matrix.Targets([]string{release.All}, release.All, release.All)
+	targets, err := client.Matrix.Targets([]string{release.All}, release.AllVariants)
 	require.NoError(t, err)
 	return lockFixture{
 		pipeline: pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log},

@@ -23,7 +23,8 @@ import (
 func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Build, error) {
 	definition := claimed.Statement.Predicate.BuildDefinition
 	external := definition.External
-	target, err := p.Upstream.Matrix.Target(external.Release, external.Mode, external.Scala)
+	variant := release.Variant{Mode: external.Mode, Scala: external.Scala, Profile: external.Profile}
+	target, err := p.Upstream.Matrix.Target(external.Release, variant)
 	if err != nil {
 		return nil, err
 	}

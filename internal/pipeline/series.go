@@ -11,7 +11,6 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/safefs/outdir"
-	"observer-patch/internal/upstream/release"
 )
 
 // SeriesPatch describes a file that [Build.WriteSeries] has written.
@@ -26,7 +25,7 @@ type SeriesPatch struct {
 // order. It replaces an earlier series, and refuses a directory with other files. On error, dir is left unchanged.
 // The Apply stage must have run, without a custom patch.
 func (b *Build) WriteSeries(ctx context.Context, dir string) ([]SeriesPatch, error) {
-	commits, err := b.Plan.Commits(b.config.Catalog)
+	commits, err := b.Plan.Commits(b.Source.FS, b.config.Catalog)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +38,8 @@ func (b *Build) WriteSeries(ctx context.Context, dir string) ([]SeriesPatch, err
 			"properties file that identifies the patch. No code changes.",
 		Tree: patch.Tree{}.With(b.TreeResources()),
 	})
-	note := fmt.Sprintf("observer-patch for Apache Kafka %s, mode %s, generation %d. Build only the whole series.",
-		b.Target.Release, b.Target.Mode, release.Generation)
+	note := fmt.Sprintf("observer-patch for Apache Kafka %s, mode %s, %s profile. Every prefix of the series builds.",
+		b.Target.Release, b.Target.Mode, b.Target.Profile)
 
 	var written []SeriesPatch
 	mayReplace := func() error { return requireOnlySeries(dir) }

@@ -126,7 +126,7 @@ func (p *Project) inputs() map[string]string {
 	return inputs
 }
 
-var jarsInput = regexp.MustCompile(`^(kafka|mode|scala|source|gradle|tool\..*|patches\[\d+\]\.file)$`)
+var jarsInput = regexp.MustCompile(`^(kafka|mode|scala|profile|source|gradle|tool\..*|patches\[\d+\]\.file)$`)
 
 // affects reports whether a product depends on the input with that key.
 func affects(key, product string) bool {

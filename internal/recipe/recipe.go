@@ -36,6 +36,8 @@ type Recipe struct {
 	Kafka string `yaml:"kafka"`
 	Mode  string `yaml:"mode"`
 	Scala string `yaml:"scala"`
+	// Profile is minimal, or full, which is the default.
+	Profile string `yaml:"profile"`
 	// Source is git, maven, or empty for whichever has the sources.
 	Source string `yaml:"source"`
 	// Gradle also compiles with Gradle, as apply does. The jars are the same.
@@ -167,16 +169,24 @@ func (r *Recipe) checkTarget(matrix *release.Matrix) {
 	}
 
 	var err error
-	if _, err = matrix.Target(r.Kafka, "", ""); err != nil {
+	if _, err = matrix.Target(r.Kafka, release.Variant{}); err != nil {
 		r.file.check("kafka", err)
 		return
 	}
-	if _, err = matrix.Target(r.Kafka, r.Mode, ""); err != nil {
+	if _, err = matrix.Target(r.Kafka, release.Variant{Mode: r.Mode}); err != nil {
 		r.file.check("mode", err)
 		return
 	}
-	r.target, err = matrix.Target(r.Kafka, r.Mode, r.Scala)
+	if _, err = matrix.Target(r.Kafka, release.Variant{Profile: r.Profile}); err != nil {
+		r.file.check("profile", err)
+		return
+	}
+	r.target, err = matrix.Target(r.Kafka, r.variant())
 	r.file.check("scala", err)
+}
+
+func (r *Recipe) variant() release.Variant {
+	return release.Variant{Mode: r.Mode, Scala: r.Scala, Profile: r.Profile}
 }
 
 // ruleKey returns the key of the recipe that has a rule.

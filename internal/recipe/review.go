@@ -155,7 +155,7 @@ func (r *review) publishedReleases(ctx context.Context) ([]string, error) {
 
 // tryRelease reports a newer release, and what would have to change in the recipe for it.
 func (r *review) tryRelease(ctx context.Context, version *semver.Version) {
-	target, err := r.Pipeline.Upstream.Matrix.Target(version.String(), r.Recipe.Mode, r.Recipe.Scala)
+	target, err := r.Pipeline.Upstream.Matrix.Target(version.String(), r.Recipe.variant())
 	if err != nil {
 		r.addf(NewerRelease, "kafka", version, "Kafka %s is available, but %v", version, err)
 		return

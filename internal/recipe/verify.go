@@ -25,6 +25,7 @@ import (
 // Verified is what [Verify] has found in an image or tarball.
 type Verified struct {
 	Release release.Release
+	Profile release.Profile
 	// Platforms is empty for a tarball.
 	Platforms []string
 	// Unverified names the jars on the brokers' class path that versions.lock does not have.
@@ -197,11 +198,13 @@ func checkComplete(home string, locked *release.LockedRelease, scala string) err
 }
 
 func (v *verification) rebuild(ctx context.Context, patch host.Patch) error {
-	target, err := v.pipeline.Upstream.Matrix.Target(patch.Release, patch.Mode, patch.Scala)
+	variant := release.Variant{Mode: patch.Mode, Scala: patch.Scala, Profile: patch.Profile}
+	target, err := v.pipeline.Upstream.Matrix.Target(patch.Release, variant)
 	if err != nil {
 		return err
 	}
 	v.Release = target.Release
+	v.Profile = target.Profile
 
 	build := v.pipeline.Start(target)
 	defer build.Close()

@@ -58,6 +58,7 @@ func (c *Checker) check(
 			Release: t.Release.String(),
 			Mode:    t.Mode,
 			Scala:   t.Scala,
+			Profile: t.Profile,
 			Steps:   []StepResult{opened},
 		}
 

@@ -68,7 +68,7 @@ func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
 
 	c.Against = d.Matrix.Before(rel.Version).String()
 	one := release.Matrix{Releases: []release.Release{rel}}
-	targets, err := one.Targets([]string{release.All}, release.All, release.All)
+	targets, err := one.Targets([]string{release.All}, release.AllVariants)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
 // This check can show that the patch needs work, but never that the patch applies.
 func (d *Discoverer) tryBytecode(ctx context.Context, c *Candidate) {
 	var result drift.Bytecode
-	target, err := d.Matrix.Target(c.Version, "", "")
+	target, err := d.Matrix.Target(c.Version, release.Variant{})
 	if err == nil {
 		result, err = d.Bytecode(ctx, target)
 	}
@@ -162,7 +162,8 @@ func Explain(
 			return out, err
 		}
 
-		old := release.Target{Release: r, Mode: t.Mode, Scala: t.Scala}
+		old := t
+		old.Release = r
 		earlier := r.Version.LessThan(t.Release.Version)
 		hasTarget := slices.Contains(r.Modes, t.Mode) && slices.Contains(r.Scala, t.Scala)
 		_, hasHook := hookOf(c, old, mismatch)

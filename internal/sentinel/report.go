@@ -100,11 +100,12 @@ func (s StepResult) failed() bool { return s.Status != Passed && s.Status != Ski
 
 // Result is the result of a target's steps.
 type Result struct {
-	Target  string       `json:"target"`
-	Release string       `json:"release"`
-	Mode    release.Mode `json:"mode"`
-	Scala   string       `json:"scala"`
-	Steps   []StepResult `json:"steps"`
+	Target  string          `json:"target"`
+	Release string          `json:"release"`
+	Mode    release.Mode    `json:"mode"`
+	Scala   string          `json:"scala"`
+	Profile release.Profile `json:"profile"`
+	Steps   []StepResult    `json:"steps"`
 	// Mismatches lists the anchors that did not match exactly once.
 	Mismatches []anchor.Mismatch `json:"misses,omitempty"`
 	// Diff is the SHA-256 of the diff without its header, Jars those of the jars by name.

@@ -70,7 +70,7 @@ func matrix(versions ...string) *release.Matrix {
 
 func all(t *testing.T, m *release.Matrix) []release.Target {
 	t.Helper()
-	list, err := m.Targets([]string{"all"}, "all", "all")
+	list, err := m.Targets([]string{"all"}, release.Variant{Mode: "all", Scala: "all"})
 	require.NoError(t, err)
 	return list
 }

@@ -5,7 +5,7 @@
 private def awaitedReplicas(assignment: ReplicaAssignment): Set[Int] = {
   val roles = new ObserverRoles(ObserverReplicas.ofCluster,
     assignment.replicas.toArray, assignment.addingReplicas.toArray, assignment.removingReplicas.toArray)
-  val addedAtOnce = ObserverPlacement.observersAddedAtOnce(roles)
+  val addedAtOnce = roles.observersAddedAtOnce
   assignment.targetReplicas.filterNot(id => roles.isObserver(id) || addedAtOnce.contains(id)).toSet
 }
 

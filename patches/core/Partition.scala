@@ -25,15 +25,13 @@ def isObserver(replicaId: Int): Boolean = observerRoles.isObserver(replicaId)
 
 // endregion
 
-// region isr: ObserverIsr decides who may be in the ISR, and sees the partition through IsrView
+// region isr: ObserverIsr sees the partition through IsrView
 private class IsrView extends ObserverIsr.Leader {
   override def minIsr: Int = log.fold(1)(_.config.minInSyncReplicas)
   override def isrSize: Int = partitionState.isr.size
   override def isInIsr(replicaId: Int): Boolean = partitionState.isr.contains(replicaId)
   override def isCaughtUp(replicaId: Int): Boolean = isFollowerCaughtUp(replicaId)
 }
-
-private val observerIsr = new ObserverIsr(localBrokerId, new IsrView, observerPromotion)
 
 private def mayJoinIsr(replicaId: Int): Boolean = observerIsr.mayJoin(observerRoles, replicaId)
 
@@ -81,13 +79,14 @@ UPSTREAM.filterNot(replica => isObserver(replica.brokerId))
 
 // Layer: promotion
 
-// region isr-hold/declare: ObserverPromotion decides when the ISR needs observers
-private val observerPromotion = new ObserverPromotion(new IsrView, () => time.hiResClockMs, replicaLagTimeMaxMs)
+// region isr-hold/declare: ObserverPromotion decides who may be in the ISR
+private val observerIsr =
+  new ObserverPromotion(localBrokerId, new IsrView, () => time.hiResClockMs, replicaLagTimeMaxMs)
 
 // endregion
 
 // region isr-hold: promoted observers stay for a while after a full replica has returned
-observerPromotion.onJoin(observerRoles, newInSyncReplicaId)
+observerIsr.onJoin(observerRoles, newInSyncReplicaId)
 // endregion
 
 // Layer: visibility
@@ -119,6 +118,8 @@ UPSTREAM -
   observerRoles.observers.count(id => !partitionState.isr.contains(id) && isCaughtUpObserver(id))
 // endregion
 
+// Layer: truncation-guard
+
 // region read-stopped: on an observer that no longer follows, a consumer would wait forever, or read lost records
 @volatile private var leaderAnsweredMs = 0L
 
@@ -138,8 +139,6 @@ def sendsConsumersToLeader: Boolean = {
 if (isNewLeaderEpoch) leaderAnsweredMs = time.hiResClockMs
 
 // endregion
-
-// Layer: truncation-guard
 
 // region succession/declare: the replica fetcher consults these before it truncates the log
 val truncationGuard = new ObserverTruncationGuard
@@ -192,7 +191,7 @@ if (isUncleanElection) {
 }
 // endregion
 
-// Layer: write-gate
+// Layer: lease
 
 // region write-gate/declare: ObserverWriteGate decides whether the leader accepts writes, and sees it through GateView
 private class GateView(clock: Time) extends ObserverWriteGate.Replica {
@@ -239,8 +238,6 @@ def maybeResumeCommits(): Unit = if (observerWriteGate.hasBeenUsed) {
 }
 
 // endregion
-
-// Layer: fencing
 
 // region fencing/declare: a replica can prove that the former leaders of a leaderless partition have stopped
 val observerFencing = new ObserverFencing(observerWriteGate)

@@ -3,6 +3,10 @@
 
 // Layer: observers
 
+// region isr/list: a node reads observer.ids from its start, so that it keeps a list if the file is damaged later
+ObserverReplicas.ofCluster()
+// endregion
+
 // region isr-eviction: the periodic ISR check removes unneeded observers, and makes leading ones hand over
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
@@ -19,11 +23,6 @@ if (ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
 // region read-replica: consumers may read from a caught-up observer in their rack
 (UPSTREAM ||
     partition.isCaughtUpObserver(replica.brokerId))
-// endregion
-
-// region read-stopped: an observer that no longer follows sends consumers to the leader; some clients ignore an error
-if (replicaId == FetchRequest.CONSUMER_REPLICA_ID && partition.sendsConsumersToLeader)
-  return partition.leaderReplicaIdOpt
 // endregion
 
 // region throttle: an observer that keeps up is exempt from replication throttles, like the ISR
@@ -55,6 +54,11 @@ ObserverState.unregister(config.brokerId)
 // endregion
 
 // Layer: truncation-guard
+
+// region read-stopped: an observer that no longer follows sends consumers to the leader; some clients ignore an error
+if (replicaId == FetchRequest.CONSUMER_REPLICA_ID && partition.sendsConsumersToLeader)
+  return partition.leaderReplicaIdOpt
+// endregion
 
 // region guard-state/names: these gauges are removed with the others on shutdown
 "ObserverDivergedCount", "ObserverSavedBytes",
@@ -93,7 +97,7 @@ private def releaseDivergedReplicas(): Unit = {
 scheduler.schedule("observer-release", () => releaseDivergedReplicas(), 500L, 500L)
 // endregion
 
-// Layer: write-gate
+// Layer: lease
 
 // region lease-commit: an idle partition needs this check to advance its high watermark after a lease renewal
 onlinePartition(topicPartition).foreach(_.maybeResumeCommits())
@@ -112,8 +116,6 @@ ObserverState.register(config.brokerId, "refused", entries => leaderPartitionsIt
 })
 
 // endregion
-
-// Layer: fencing
 
 // region gossip: brokers tell each other what they know of leases and bounds; see ObserverGossip
 private class GossipView(clock: Time) extends ObserverGossip.Broker {

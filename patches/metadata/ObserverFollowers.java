@@ -72,16 +72,18 @@ final class ObserverFollowers {
     /** Returns the replicas to which a partition with observers would fail over if the leader's site were lost. */
     private static int[] remoteCopies(ObserverRoles roles, int leaderId) {
         int[] observers = roles.observers();
-        int[] inStandbyRacks = Arrays.stream(observers).filter(id -> !roles.isBesideFullReplica(id)).toArray();
+        int[] inStandbyRacks = Arrays.stream(observers)
+            .filter(id -> !roles.topic.isBesideFullReplica(roles, id))
+            .toArray();
         if (inStandbyRacks.length > 0 || observers.length == 0) return inStandbyRacks;
 
         // In a stretched cluster every rack has a full replica, and an observer beside the leader is lost with it.
         int[] inOtherRacks = Arrays.stream(roles.replicas)
-            .filter(id -> id != leaderId && !roles.shareRack(id, leaderId))
+            .filter(id -> id != leaderId && !roles.topic.shareRack(id, leaderId))
             .toArray();
         // Racks with an observer are preferred, because another rack may be in the same site as the leader.
         int[] besideObservers = Arrays.stream(inOtherRacks)
-            .filter(id -> Arrays.stream(observers).anyMatch(observer -> roles.shareRack(id, observer)))
+            .filter(id -> Arrays.stream(observers).anyMatch(observer -> roles.topic.shareRack(id, observer)))
             .toArray();
         if (besideObservers.length > 0) return besideObservers;
         return inOtherRacks.length > 0 ? inOtherRacks : observers;

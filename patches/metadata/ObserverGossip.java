@@ -230,7 +230,7 @@ public final class ObserverGossip {
     /** Describes the best remote copy, or returns null if no lag bound would apply with this follower as leader. */
     private Struct describeRemoteCopy(ObserverWriteGate gate, int followerId) {
         ObserverRoles roles = gate.replica.roles();
-        boolean isStandby = roles.isObserver(followerId) && !roles.isBesideFullReplica(followerId);
+        boolean isStandby = roles.isObserver(followerId) && !roles.topic.isBesideFullReplica(roles, followerId);
         if (roles.topic.settings.maxLagMs == OFF || isStandby) return null;
 
         Follower best = gate.followers(roles).bestRemoteCopy();

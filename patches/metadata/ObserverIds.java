@@ -3,6 +3,8 @@ package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.server.util.KafkaScheduler;
 
+import org.slf4j.LoggerFactory;
+
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -10,16 +12,16 @@ import java.nio.file.Paths;
 import java.nio.file.attribute.FileTime;
 import java.util.Set;
 
-/** The observer.ids file, used while neither ids nor racks are configured. A failed read keeps the previous ids. */
+/** The broker ids in the observer.ids file, which each node polls. A failed read keeps the previous ids. */
 final class ObserverIds {
     private static final long INTERVAL_MS = 2000;
     private static final long MAX_BYTES = 1 << 20;
 
     /** Replaced when the ids change, and only then. */
     static volatile Set<Integer> last =
-        ObserverReplicas.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
+        ObserverList.parseIds(System.getenv().getOrDefault("KAFKA_OBSERVER_BROKER_IDS", ""));
     /** Null until a file has been read. */
-    static volatile FileTime lastModified;
+    private static volatile FileTime lastModified;
     private static String lastMessage;
 
     static {
@@ -29,6 +31,11 @@ final class ObserverIds {
         KafkaScheduler scheduler = new KafkaScheduler(1, true, "observer-ids-");
         scheduler.startup();
         scheduler.schedule("observer-ids", ObserverIds::read, INTERVAL_MS, INTERVAL_MS);
+    }
+
+    /** Whether this node has a list, even one that an operator has emptied to promote all observers. */
+    static boolean isConfigured() {
+        return !last.isEmpty() || lastModified != null;
     }
 
     private static void read() {
@@ -45,14 +52,14 @@ final class ObserverIds {
             problem = ": " + e;
         }
         String message = "Observer ids from " + name + ": " + last + problem;
-        if (!message.equals(lastMessage)) ObserverConfig.LOG.info(message);
+        if (!message.equals(lastMessage)) LoggerFactory.getLogger("kafka.observers").info(message);
         lastMessage = message;
     }
 
     private static Set<Integer> parse(Path file) throws IOException {
         if (!Files.isRegularFile(file) || Files.size(file) > MAX_BYTES) throw new IOException("no file or over 1 MB");
         String text = String.join("\n", Files.readAllLines(file)).replaceAll("#.*", "");
-        Set<Integer> ids = ObserverReplicas.parseIds(text);
+        Set<Integer> ids = ObserverList.parseIds(text);
         if (ids.isEmpty() && !text.matches("\\s*")) throw new IOException("no broker id in it");
         return ids;
     }

@@ -4,8 +4,8 @@ package org.apache.kafka.metadata.observer;
 import java.util.Arrays;
 import java.util.function.IntPredicate;
 
-/** How the leader of a partition keeps observers out of the ISR, unless {@link ObserverPromotion} needs them there. */
-public final class ObserverIsr {
+/** How the leader of a partition keeps observers out of the ISR. */
+public class ObserverIsr {
     /** What the leader knows. */
     public interface Leader {
         int minIsr();
@@ -20,19 +20,17 @@ public final class ObserverIsr {
 
     private static final int[] NOBODY = {};
 
+    final Leader leader;
     private final int leaderId;
-    private final Leader leader;
-    private final ObserverPromotion promotion;
 
-    public ObserverIsr(int leaderId, Leader leader, ObserverPromotion promotion) {
+    public ObserverIsr(int leaderId, Leader leader) {
         this.leaderId = leaderId;
         this.leader = leader;
-        this.promotion = promotion;
     }
 
     /** Whether a follower that is in sync may join the ISR. The high watermark waits only for followers that may. */
     public boolean mayJoin(ObserverRoles roles, int follower) {
-        if (roles.isObserver(follower)) return promotion.admits(roles, follower);
+        if (roles.isObserver(follower)) return admits(roles, follower);
 
         // While an observer leads, the first full replica to join takes over, so it must not lag on acks=1 records.
         return !roles.topic.contains(leaderId) || leader.isCaughtUp(follower);
@@ -40,8 +38,8 @@ public final class ObserverIsr {
 
     /** Returns the followers to demote: all observers in the ISR, once it is large enough without them. */
     public int[] surplus(ObserverRoles roles) {
-        int fullReplicas = countFullInIsr(leader, roles, id -> id == leaderId || leader.isCaughtUp(id));
-        if (fullReplicas < leader.minIsr() || promotion.keepsObservers(roles, fullReplicas)) return NOBODY;
+        int fullReplicas = countFullInIsr(roles, id -> id == leaderId || leader.isCaughtUp(id));
+        if (keepsObservers(roles, fullReplicas)) return NOBODY;
 
         return Arrays.stream(roles.observers()).filter(id -> id != leaderId && leader.isInIsr(id)).toArray();
     }
@@ -49,10 +47,25 @@ public final class ObserverIsr {
     /** Whether this leader is an observer that the controller should replace, as it does on any AlterPartition. */
     public boolean shouldHandOver(ObserverRoles roles) {
         return roles.isObserver(leaderId) &&
-            countFullInIsr(leader, roles, id -> !roles.topic.contains(id) && leader.isCaughtUp(id)) > 0;
+            countFullInIsr(roles, id -> !roles.topic.contains(id) && leader.isCaughtUp(id)) > 0;
     }
 
-    static int countFullInIsr(Leader leader, ObserverRoles roles, IntPredicate condition) {
+    /** Whether an observer that has caught up may join the ISR. */
+    boolean admits(ObserverRoles roles, int observer) {
+        return writesDependOnObservers(roles);
+    }
+
+    /** Whether observers stay in an ISR that has this many caught-up full replicas. */
+    boolean keepsObservers(ObserverRoles roles, int fullReplicas) {
+        return fullReplicas < leader.minIsr() || writesDependOnObservers(roles);
+    }
+
+    /** Whether the assignment has too few full replicas to ever accept an acks=all write. */
+    boolean writesDependOnObservers(ObserverRoles roles) {
+        return roles.fullReplicas() < leader.minIsr();
+    }
+
+    private int countFullInIsr(ObserverRoles roles, IntPredicate condition) {
         int count = 0;
         for (int id : roles.replicas) {
             if (!roles.isObserver(id) && leader.isInIsr(id) && condition.test(id)) count++;

@@ -1,12 +1,9 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
-import org.apache.kafka.metadata.Replicas;
 import org.apache.kafka.metadata.placement.UsableBroker;
 
 import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.Iterator;
 import java.util.List;
@@ -59,17 +56,6 @@ public final class ObserverPlacement {
             assignments.add(replicas);
         }
         return assignments;
-    }
-
-    /**
-     * Returns the replicas that a reassignment adds as observers right away. They replace nothing, so they need not pass
-     * through the ISR, where writes would wait for them.
-     */
-    public static List<Integer> observersAddedAtOnce(ObserverRoles roles) {
-        boolean onlyAdds = roles.removing.length == 0 && roles.keepsFullReplica;
-        if (!onlyAdds || ObserverWriteGate.wouldWaitForAddedObservers(roles)) return Collections.emptyList();
-
-        return Replicas.toList(Arrays.stream(roles.adding).filter(roles.topic::contains).toArray());
     }
 
     /** Returns the live listed brokers, and as many fenced ones as it takes to have count. */

@@ -5,11 +5,10 @@ import java.util.Arrays;
 import java.util.function.LongSupplier;
 
 /** When the leader of a partition needs observers in the ISR, according to observer.promotion. */
-public final class ObserverPromotion {
+public final class ObserverPromotion extends ObserverIsr {
     /** The result of {@link #wantedIsrSize} if all observers belong in the ISR. */
     private static final int ALL = Integer.MAX_VALUE;
 
-    private final ObserverIsr.Leader leader;
     private final LongSupplier clockMs;
     private final long holdMs;
     /** The observers that stay in the ISR until heldUntilMs, unless the operator changes their roles. */
@@ -20,52 +19,57 @@ public final class ObserverPromotion {
      * @param clockMs a monotonic clock
      * @param holdMs how long promoted observers stay after a full replica has returned
      */
-    public ObserverPromotion(ObserverIsr.Leader leader, LongSupplier clockMs, long holdMs) {
-        this.leader = leader;
+    public ObserverPromotion(int leaderId, Leader leader, LongSupplier clockMs, long holdMs) {
+        super(leaderId, leader);
         this.clockMs = clockMs;
         this.holdMs = holdMs;
     }
 
-    /** Whether an observer that has caught up may join the ISR. */
+    @Override
     boolean admits(ObserverRoles roles, int observer) {
-        return leader.isrSize() < wantedIsrSize(roles) || restoresRack(roles, observer);
+        int wanted = wantedIsrSize(roles);
+        return leader.isrSize() < wanted || lacksFullReplicas(roles, wanted) && restoresRack(roles, observer);
     }
 
-    /** Whether promoted observers stay in an ISR that has this many caught-up full replicas. */
+    @Override
     boolean keepsObservers(ObserverRoles roles, int fullReplicas) {
         boolean isHeld = Arrays.equals(held, roles.observers()) && clockMs.getAsLong() < heldUntilMs;
-        return isHeld || fullReplicas < wantedIsrSize(roles);
+        return isHeld || fullReplicas < wantedIsrSize(roles) || super.keepsObservers(roles, fullReplicas);
     }
 
     /** Call before a follower joins. A full replica that returns may drop out again, so its stand-ins stay a while. */
     public void onJoin(ObserverRoles roles, int follower) {
-        if (roles.isObserver(follower) || wantedIsrSize(roles) == ALL || !lacksFullReplicas(roles)) return;
+        int wanted = wantedIsrSize(roles);
+        if (roles.isObserver(follower) || wanted == ALL || !lacksFullReplicas(roles, wanted)) return;
 
         heldUntilMs = clockMs.getAsLong() + holdMs;
         held = roles.observers();
     }
 
-    /** Returns the ISR size below which observers join. All join if the full replicas could never accept a write. */
+    /** Returns the ISR size below which observers join. */
     private int wantedIsrSize(ObserverRoles roles) {
-        int minIsr = leader.minIsr();
-        if (roles.fullReplicas() < minIsr) return ALL;
+        if (writesDependOnObservers(roles)) return ALL;
 
         switch (roles.topic.settings.promotion) {
             case ALWAYS: return ALL;
             case UNDER_REPLICATED: return roles.fullReplicas();
-            case UNDER_MIN_ISR: return minIsr;
+            case UNDER_MIN_ISR: return leader.minIsr();
             default: return 0;
         }
     }
 
     /** An observer stands in for the full replica that its rack has lost, even if one in another rack was faster. */
     private boolean restoresRack(ObserverRoles roles, int observer) {
-        return roles.isBesideFullReplica(observer) &&
-            lacksFullReplicas(roles) &&
-            Arrays.stream(roles.replicas).noneMatch(id -> leader.isInIsr(id) && roles.shareRack(id, observer));
+        return roles.topic.isBesideFullReplica(roles, observer) &&
+            Arrays.stream(roles.replicas).noneMatch(id -> leader.isInIsr(id) && roles.topic.shareRack(id, observer));
     }
 
-    private boolean lacksFullReplicas(ObserverRoles roles) {
-        return ObserverIsr.countFullInIsr(leader, roles, id -> true) < wantedIsrSize(roles);
+    /** Every fetch of an observer asks this, so it looks up only the observers, which are few. */
+    private boolean lacksFullReplicas(ObserverRoles roles, int wanted) {
+        int fullReplicas = leader.isrSize();
+        for (int observer : roles.observers()) {
+            if (leader.isInIsr(observer)) fullReplicas--;
+        }
+        return fullReplicas < wanted;
     }
 }

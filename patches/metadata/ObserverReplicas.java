@@ -2,19 +2,12 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.metadata.BrokerRegistration;
-import org.apache.kafka.metadata.Replicas;
 
-import java.util.Arrays;
 import java.util.Collections;
-import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 
-/**
- * The list of observer brokers of one topic. Their replicas fetch everything, but stay out of the ISR.
- * {@link ObserverRoles} applies the list to a partition.
- */
-public final class ObserverReplicas {
+/** The observer brokers of one topic: the configured ids and racks or, if neither is set, the observer.ids file. */
+public final class ObserverReplicas extends ObserverList {
     public static final ObserverReplicas NONE =
         new ObserverConfig(Collections.singletonMap("observer.broker.ids", ""), null).forTopic("");
 
@@ -53,49 +46,44 @@ public final class ObserverReplicas {
 
     /** Whether the topic has an observer list, even one that an operator has emptied to promote all observers. */
     public boolean isConfigured() {
-        return !fromFile || !brokerIds.isEmpty() || ObserverIds.lastModified != null;
+        return !fromFile || ObserverIds.isConfigured();
     }
 
     /** Whether a broker is on the list, by id or by rack. */
+    @Override
     public boolean contains(int brokerId) {
         if (!brokerIds.isEmpty() && brokerIds.contains(brokerId)) return true;
         return !racks.isEmpty() && racks.contains(rackOf(brokerId));
     }
 
-    /** Whether a broker may have been listed by its rack until it was unregistered. */
-    boolean hasLostRack(int brokerId) {
-        return !racks.isEmpty() && !config.brokers.containsKey(brokerId);
+    /** An unregistered broker may have been an observer by its rack, so it does not count as a missing full replica. */
+    @Override
+    boolean countsAsFullReplica(int brokerId) {
+        boolean hasLostRack = !racks.isEmpty() && !config.brokers.containsKey(brokerId);
+        return !hasLostRack && super.countsAsFullReplica(brokerId);
+    }
+
+    @Override
+    boolean boundsLag() {
+        return settings.maxLagMs != ObserverSettings.OFF;
+    }
+
+    /** Whether an observer's rack also has a full replica of the partition, as in a stretched cluster. */
+    boolean isBesideFullReplica(ObserverRoles roles, int observer) {
+        for (int id : roles.before) {
+            if (!contains(id) && shareRack(id, observer)) return true;
+        }
+        return false;
+    }
+
+    boolean shareRack(int broker, int other) {
+        String rack = rackOf(broker);
+        return rack != null && rack.equals(rackOf(other));
     }
 
     /** Returns null if the broker has no rack or no registration. */
-    String rackOf(int brokerId) {
+    private String rackOf(int brokerId) {
         BrokerRegistration broker = config.isKRaft() ? config.brokers.get(brokerId) : null;
         return broker == null ? null : broker.rack().orElse(null);
-    }
-
-    /**
-     * Returns the replicas on brokers that are not listed, in order. If all are listed, none of them is an observer,
-     * and all are returned: elections rely on getting a candidate.
-     */
-    public List<Integer> fullReplicasOrAll(List<Integer> replicas) {
-        List<Integer> full = replicas.stream().filter(id -> !contains(id)).collect(Collectors.toList());
-        return full.isEmpty() ? replicas : full;
-    }
-
-    public int preferredLeader(List<Integer> replicas) {
-        return fullReplicasOrAll(replicas).get(0);
-    }
-
-    /** Applies the list to a partition. Its replicas include those that a reassignment adds and removes. */
-    public ObserverRoles roles(List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
-        return new ObserverRoles(this,
-            Replicas.toArray(replicas), Replicas.toArray(adding), Replicas.toArray(removing));
-    }
-
-    static Set<Integer> parseIds(String text) {
-        return Arrays.stream(text.split("[\\s,]+"))
-            .filter(word -> word.matches("\\d{1,9}"))
-            .map(Integer::valueOf)
-            .collect(Collectors.toSet());
     }
 }

@@ -18,10 +18,10 @@ public final class ObserverRoles {
     final int[] replicas;
     final int[] adding;
     final int[] removing;
+    /** The assignment before the ongoing reassignment, if there is one. */
+    final int[] before;
     private final int[] observers;
-    /** The observers in a rack that also has a full replica, as in a stretched cluster. */
-    private final int[] observersBesideFullReplicas;
-    final boolean keepsFullReplica;
+    private final boolean keepsFullReplica;
     /** The number of full replicas before and after the ongoing reassignment, if there is one. */
     private final int fullBefore;
     private final int fullAfter;
@@ -32,20 +32,17 @@ public final class ObserverRoles {
         this.replicas = replicas;
         this.adding = adding;
         this.removing = removing;
-        int[] before = Replicas.copyWithout(replicas, adding);
+
+        before = Replicas.copyWithout(replicas, adding);
         int[] after = Replicas.copyWithout(replicas, removing);
         keepsFullReplica = !Arrays.stream(after).allMatch(topic::contains);
         observers = keepsFullReplica ? Arrays.stream(before).filter(topic::contains).toArray() : Replicas.NONE;
-        observersBesideFullReplicas = Arrays.stream(observers)
-            .filter(observer -> Arrays.stream(before).anyMatch(id -> !topic.contains(id) && shareRack(id, observer)))
-            .toArray();
-        fullBefore = countFull(before);
-        fullAfter = countFull(after);
+        fullBefore = (int) Arrays.stream(before).filter(topic::countsAsFullReplica).count();
+        fullAfter = (int) Arrays.stream(after).filter(topic::countsAsFullReplica).count();
     }
 
-    // An unregistered broker may have been an observer by its rack, so it does not count as a missing full replica.
-    private int countFull(int[] brokers) {
-        return (int) Arrays.stream(brokers).filter(id -> !topic.contains(id) && !topic.hasLostRack(id)).count();
+    public ObserverRoles(ObserverReplicas topic, List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
+        this(topic, Replicas.toArray(replicas), Replicas.toArray(adding), Replicas.toArray(removing));
     }
 
     /** The caller must not modify the result. */
@@ -57,15 +54,6 @@ public final class ObserverRoles {
         return Replicas.contains(observers, brokerId);
     }
 
-    boolean isBesideFullReplica(int observer) {
-        return Replicas.contains(observersBesideFullReplicas, observer);
-    }
-
-    boolean shareRack(int broker, int other) {
-        String rack = topic.rackOf(broker);
-        return rack != null && rack.equals(topic.rackOf(other));
-    }
-
     /** Returns the number of full replicas before or after the ongoing reassignment, whichever is lower. */
     int fullReplicas() {
         return Math.min(fullBefore, fullAfter);
@@ -74,5 +62,17 @@ public final class ObserverRoles {
     /** Returns the observers that the reassignment does not wait for: all, unless writes will depend on them. */
     public List<Integer> observersNotAwaited(int minIsr) {
         return fullAfter < minIsr ? Collections.emptyList() : Replicas.toList(observers);
+    }
+
+    /**
+     * Returns the replicas that the reassignment adds as observers right away. They replace nothing, so they need not
+     * pass through the ISR, where writes would wait for them.
+     */
+    public List<Integer> observersAddedAtOnce() {
+        boolean onlyAdds = removing.length == 0 && keepsFullReplica;
+        boolean wouldBlockWrites = topic.boundsLag() && observers.length == 0;
+        if (!onlyAdds || wouldBlockWrites) return Collections.emptyList();
+
+        return Replicas.toList(Arrays.stream(adding).filter(topic::contains).toArray());
     }
 }

@@ -72,7 +72,7 @@ public final class ObserverSettings {
     /** @param values the settings that are present, each without a {@link Setting#problem} */
     ObserverSettings(Map<Setting, String> values) {
         hasList = values.containsKey(Setting.BROKER_IDS) || values.containsKey(Setting.RACKS);
-        brokerIds = ObserverReplicas.parseIds(values.getOrDefault(Setting.BROKER_IDS, ""));
+        brokerIds = ObserverList.parseIds(values.getOrDefault(Setting.BROKER_IDS, ""));
         racks = Arrays.stream(values.getOrDefault(Setting.RACKS, "").split(","))
             .map(String::trim)
             .filter(rack -> !rack.isEmpty())

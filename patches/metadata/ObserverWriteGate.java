@@ -74,11 +74,6 @@ public final class ObserverWriteGate {
         this.replica = replica;
     }
 
-    /** Whether adding the first observer at once would block acks=all until it is within observer.max.lag.ms. */
-    static boolean wouldWaitForAddedObservers(ObserverRoles roles) {
-        return roles.topic.settings.maxLagMs != OFF && roles.observers().length == 0;
-    }
-
     /** Call on followers too, because they learn from their leader how far the remote copies are. */
     public void onNewLeaderEpoch(boolean isClean) {
         if (followers == null) return;

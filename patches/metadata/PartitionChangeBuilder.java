@@ -21,8 +21,8 @@ observers.preferredLeader(targetReplicas)
 
 // region reassignment: a reassignment does not wait for existing observers, unless writes will depend on them
 if (reassignmentReplicas.isReassignmentInProgress()) {
-    reassignmentReplicas.setNotAwaited(
-        observers.roles(targetReplicas, targetAdding, targetRemoving).observersNotAwaited(minISR));
+    ObserverRoles roles = new ObserverRoles(observers, targetReplicas, targetAdding, targetRemoving);
+    reassignmentReplicas.setNotAwaited(roles.observersNotAwaited(minISR));
 }
 // endregion
 

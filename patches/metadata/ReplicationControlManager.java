@@ -26,6 +26,10 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 .setObservers(observers(topic.name))UPSTREAM
 // endregion
 
+// region isr/list: a standby controller reads observer.ids too, so that it keeps a list if the file is damaged later
+ObserverReplicas.ofCluster();
+// endregion
+
 // region leader-preferred: the preferred leader is the first replica that is not an observer
 
     partition.leader == observers(topic).preferredLeader(Replicas.toList(partition.replicas))
@@ -36,8 +40,9 @@ isr = observers(topic.name()).fullReplicasOrAll(isr);
 // endregion
 
 // region reassignment-add: if a reassignment removes nothing, new observers usually need not join the ISR
-reassignment.adding().removeAll(ObserverPlacement.observersAddedAtOnce(observers(topics.get(tp.topicId()).name)
-    .roles(reassignment.replicas(), reassignment.adding(), reassignment.removing())));
+ObserverRoles roles = new ObserverRoles(observers(topics.get(tp.topicId()).name),
+    reassignment.replicas(), reassignment.adding(), reassignment.removing());
+reassignment.adding().removeAll(roles.observersAddedAtOnce());
 // endregion
 
 // region reassignment-cancel: canceling a reassignment never makes an observer the leader

@@ -14,6 +14,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/cli"
+	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/framework/clitest"
@@ -44,7 +45,8 @@ func generators(t *testing.T) map[string]generator {
 		"check-output":       commandOutput("check --version 4.1.0 --source maven"),
 		"dry-run-output":     commandOutput("build 4.1.0 --source maven --dry-run"),
 		"hooks":              hookTable,
-		"patch-size":         patchSize,
+		"patch-size":         func(t *testing.T) string { return patchSize(t, release.Full) },
+		"minimal-size":       func(t *testing.T) string { return patchSize(t, release.Minimal) },
 		"recipe-mistake":     recipeMistake,
 		"release-range":      releaseRange,
 		"supported-releases": releaseTable,

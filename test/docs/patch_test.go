@@ -66,8 +66,10 @@ func choices[T ~string](values []T) string {
 	return strings.Join(items, ", ")
 }
 
-func planOf(t *testing.T, version string) *patch.Plan {
-	plan, err := patch.NewPlan(maventest.Sources(t, version), readCatalog(t), maventest.Target(t, version))
+func planOf(t *testing.T, version string, profile release.Profile) *patch.Plan {
+	target := maventest.Target(t, version)
+	target.Profile = profile
+	plan, err := patch.NewPlan(maventest.Sources(t, version), readCatalog(t), target)
 	require.NoError(t, err)
 	require.NoError(t, plan.Err())
 	return plan
@@ -80,7 +82,7 @@ func hookTable(t *testing.T) string {
 	require.NoError(t, err)
 
 	addedLines := func(version string) map[string]int {
-		commits, err := planOf(t, version).Commits(catalog)
+		commits, err := planOf(t, version, release.Full).Commits(maventest.Sources(t, version), catalog)
 		require.NoError(t, err)
 		return lo.Associate(commits, func(c patch.Commit) (string, int) { return c.Name, c.Tree.Summary().Inserted })
 	}
@@ -106,8 +108,8 @@ func TestEveryHookAndClassIsInOneLayer(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func patchSize(t *testing.T) string {
-	addedLines := func(version string) int { return planOf(t, version).Tree.Summary().Inserted }
+func patchSize(t *testing.T, profile release.Profile) string {
+	addedLines := func(version string) int { return planOf(t, version, profile).Tree.Summary().Inserted }
 	return fmt.Sprintf("%d lines to Kafka %s, and %d to %s with ZooKeeper",
 		addedLines(kraftRelease), kraftRelease, addedLines(zooKeeperRelease), zooKeeperRelease)
 }
@@ -128,7 +130,7 @@ func applyOutput(t *testing.T) string {
 }
 
 func TestPatchesReadmeLinksEveryFile(t *testing.T) {
-	files, err := fs.Glob(os.DirFS("patches"), "*/*")
+	files, err := fs.Glob(os.DirFS("patches"), "*/*.*")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	assert.Subset(t, linkTargets(readText(t, "patches/README.md")), files)

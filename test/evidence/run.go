@@ -36,7 +36,7 @@ type Run struct {
 }
 
 // Target returns the plan's column in the fault matrix, e.g. "4.1.0-kraft".
-func Target(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) }
+func Target(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) + p.Profile.Suffix() }
 
 // Name identifies a run within its target, e.g. "S17" or "S16-seed7". A run replaces the stored one of the same name.
 func Name(p scenario.Plan) string {

@@ -30,6 +30,9 @@ var Release = cmp.Or(os.Getenv("VERSION"), "4.1.0")
 // ZooKeeperRelease is the Kafka release of clusters in ZooKeeper mode.
 const ZooKeeperRelease = "3.9.2"
 
+// MinimalZooKeeperRelease is the release on which the original design was tested with ZooKeeper.
+const MinimalZooKeeperRelease = "3.7.1"
+
 // packageDir is recorded before any test changes the working directory.
 var packageDir, _ = os.Getwd() // without it, findRoot fails
 
@@ -62,14 +65,20 @@ func Tool(t testing.TB) string {
 // have. A bundle that is missing there is built there.
 func Bundle(t testing.TB, version string) string {
 	t.Helper()
-	if version != Release {
+	return bundleOf(t, maventest.Target(t, version))
+}
+
+func bundleOf(t testing.TB, target release.Target) string {
+	t.Helper()
+	version := target.Release.String()
+	if version != Release || target.Profile != release.Full {
 		tier.CI(t) // all of 'make test' shares one build
 	}
 
-	name := maventest.Target(t, version).String()
-	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), name)
+	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), target.String())
 	require.NoError(t, createOnce(t.Context(), bundle, func(path string) error {
-		cmd := exec.CommandContext(t.Context(), Tool(t), "build", version, "--out", filepath.Dir(path))
+		cmd := exec.CommandContext(t.Context(), Tool(t),
+			"build", version, "--profile", string(target.Profile), "--out", filepath.Dir(path))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", version, err, out)
 		}
@@ -111,36 +120,21 @@ func CopyStockJars(t testing.TB, version, libs string) []string {
 // Patched returns the launcher for a release's [Bundle].
 func Patched(t testing.TB, version string) Launcher {
 	t.Helper()
-	target := maventest.Target(t, version)
-	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, Dist(t, version), "")
-	require.NoError(t, err)
-	archives := filepath.Join(Dist(t, version), "archives", version)
-	require.NoError(t, os.MkdirAll(archives, 0o755))
-	return Launcher{Distribution: d, ArchiveDir: archives}
+	return PatchedWith(t, version, release.Full)
 }
 
-// PatchedAt returns the class path of a release with the patch of an earlier commit, as that commit's tool builds it.
-// The test requires a clone that has the commit.
-func PatchedAt(t testing.TB, commit, version string) []string {
+// PatchedWith is like [Patched], for either profile.
+func PatchedWith(t testing.TB, version string, profile release.Profile) Launcher {
 	t.Helper()
-	root := RepositoryPath(t, ".")
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit).Run(); err != nil {
-		tier.Requires(t, fmt.Errorf("commit %s is missing (%w); run 'git fetch --unshallow'", commit, err))
-	}
-
-	dist := filepath.Join(filepath.Dir(workspace(t)), fmt.Sprintf("commit-%.8s-%s", commit, version))
-	require.NoError(t, createOnce(t.Context(), dist, func(path string) error {
-		tree := t.TempDir()
-		archive := filepath.Join(t.TempDir(), "tree.tar")
-		Exec(t, "git", "-C", root, "archive", "--output", archive, commit)
-		Exec(t, "tar", "-C", tree, "-xf", archive)
-		Exec(t, "go", "-C", tree, "run", "./cmd/observer-patch", "build", version, "--out", path)
-		return nil
-	}))
-
-	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), maventest.Target(t, version), dist, "")
+	target := maventest.Target(t, version)
+	target.Profile = profile
+	dist := filepath.Dir(bundleOf(t, target))
+	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, dist, "")
 	require.NoError(t, err)
-	return d.Patched
+
+	archives := filepath.Join(dist, "archives", version+profile.Suffix())
+	require.NoError(t, os.MkdirAll(archives, 0o755))
+	return Launcher{Distribution: d, ArchiveDir: archives}
 }
 
 // ReleaseFor returns the release on which clusters of a mode run.

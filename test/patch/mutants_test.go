@@ -87,7 +87,7 @@ var mutants = map[string][]mutant{
 		{
 			hook: "isr-hold",
 			test: "PartitionTest#aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned",
-			from: "observerPromotion.onJoin(observerRoles, newInSyncReplicaId)",
+			from: "observerIsr.onJoin(observerRoles, newInSyncReplicaId)",
 			to:   "",
 		},
 		{

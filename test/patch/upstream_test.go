@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/release"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
@@ -38,19 +39,7 @@ func TestUpstreamSuite(t *testing.T) {
 			record.Patches = append(record.Patches, testedPatch(t, version, plan))
 			for _, module := range modules {
 				t.Run(module, func(t *testing.T) {
-					classes := testClasses(t, plan, version, module)
-					outcomes := runUpstream(t, patched, classes)
-					notPassed := lo.Reject(outcomes, func(o outcome, _ int) bool { return o.Result == "passed" })
-					t.Logf("%d of %d tests passed in %v", len(outcomes)-len(notPassed), len(outcomes), classes)
-					compareWithStock(t, *stock, classes, outcomes)
-					record.Modules = append(record.Modules, evidence.UpstreamModule{
-						Release:   version,
-						Module:    module,
-						Classes:   len(classes),
-						Tests:     len(outcomes),
-						NotPassed: notPassed,
-						Broken:    t.Failed(),
-					})
+					record.Modules = append(record.Modules, runModule(t, *stock, patched, plan, module))
 				})
 			}
 		})
@@ -58,6 +47,37 @@ func TestUpstreamSuite(t *testing.T) {
 	record.Complete = !t.Failed() && len(record.Modules) == len(withTestJars)*len(modules)
 	if golden.Updating() {
 		require.NoError(t, evidence.StoreSuite(evidenceDir, record))
+	}
+}
+
+func TestUpstreamSuiteOnTheMinimalProfile(t *testing.T) {
+	tier.Long(t)
+	stock, in, _ := compileInputs(t, brokerRelease)
+	in.Target.Profile = release.Minimal
+	plan := planWith(t, readCatalog(t), in)
+	in.Tree = plan.Tree
+
+	patched := withPatchedJars(t, *stock, in)
+	for _, module := range in.Modules() {
+		t.Run(module, func(t *testing.T) { runModule(t, *stock, patched, plan, module) })
+	}
+}
+
+// runModule runs upstream's tests of the files that a plan changes in one module.
+func runModule(t *testing.T, stock, patched harness, plan *patch.Plan, module string) evidence.UpstreamModule {
+	classes := testClasses(t, plan, stock.version, module)
+	outcomes := runUpstream(t, patched, classes)
+	notPassed := lo.Reject(outcomes, func(o outcome, _ int) bool { return o.Result == "passed" })
+	t.Logf("%d of %d tests passed in %v", len(outcomes)-len(notPassed), len(outcomes), classes)
+
+	compareWithStock(t, stock, classes, outcomes)
+	return evidence.UpstreamModule{
+		Release:   stock.version,
+		Module:    module,
+		Classes:   len(classes),
+		Tests:     len(outcomes),
+		NotPassed: notPassed,
+		Broken:    t.Failed(),
 	}
 }
 

@@ -39,7 +39,7 @@ func TestLab(t *testing.T) {
 var everyScenario = flag.Bool("every-scenario", false, "run all scenarios, which takes half an hour")
 
 // coreScenarios are those of the original design, and random faults.
-var coreScenarios = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8", scenario.Soak}
+var coreScenarios = slices.Concat(scenario.Original, []string{scenario.Soak})
 
 // TestScenarios runs each scenario once, on the first target that it applies to. Their rules include deadlines, so
 // nothing else should run on the machine.
@@ -52,19 +52,39 @@ func TestScenarios(t *testing.T) {
 			p := firstApplicablePlan(t, s)
 			p.Seed = 1
 			p.Seconds = 60
-			opt := lab.Options{
-				Launcher: framework.Patched(t, p.Release),
-				Out:      t.TempDir(),
-				Log:      slog.New(slog.NewTextHandler(t.Output(), nil)),
-			}
-			if p.Next != "" {
-				opt.Next = framework.Patched(t, p.Next).Patched
-			}
-			run, err := lab.Run(t.Context(), s, p, opt)
-			require.NoError(t, err)
-			require.Equal(t, scenario.Pass, run.Outcome.Verdict, run.Outcome.Reason())
+			requirePass(t, s, p, release.Full)
 		})
 	}
+}
+
+func TestScenariosOnTheMinimalProfile(t *testing.T) {
+	tier.Long(t)
+	for _, id := range scenario.Original {
+		s, err := scenario.Find(id)
+		require.NoError(t, err)
+		for _, p := range []scenario.Plan{
+			s.NewPlan(framework.Release, release.KRaft),
+			s.NewPlan(framework.MinimalZooKeeperRelease, release.ZK),
+		} {
+			t.Run(id+"/"+evidence.Target(p), func(t *testing.T) { requirePass(t, s, p, release.Minimal) })
+		}
+	}
+}
+
+func requirePass(t *testing.T, s scenario.Scenario, p scenario.Plan, profile release.Profile) {
+	p.Profile = profile
+	opt := lab.Options{
+		Launcher: framework.PatchedWith(t, p.Release, profile),
+		Out:      t.TempDir(),
+		Log:      slog.New(slog.NewTextHandler(t.Output(), nil)),
+	}
+	if p.Next != "" {
+		opt.Next = framework.Patched(t, p.Next).Patched
+	}
+
+	run, err := lab.Run(t.Context(), s, p, opt)
+	require.NoError(t, err)
+	require.Equal(t, scenario.Pass, run.Outcome.Verdict, run.Outcome.Reason())
 }
 
 func firstApplicablePlan(t *testing.T, s scenario.Scenario) scenario.Plan {
@@ -73,7 +93,7 @@ func firstApplicablePlan(t *testing.T, s scenario.Scenario) scenario.Plan {
 		s.NewPlan(framework.ZooKeeperRelease, release.ZK),
 		s.NewPlan(framework.ZooKeeperRelease, release.KRaft),
 	} {
-		if s.SkipReason == nil || s.SkipReason(p) == "" {
+		if s.WhyNot(p) == "" {
 			return p
 		}
 	}

@@ -145,7 +145,11 @@ func (s *buildScreen) printStage(b *pipeline.Build, stage pipeline.Stage) {
 			s.passf("anchors", "%d of %[1]d match exactly once", len(b.Plan.Matches))
 		}
 	case pipeline.Apply:
-		s.passf("patch", "%s", addedLines(b.Tree.Summary()))
+		summary := addedLines(b.Tree.Summary())
+		if !b.CustomPatch {
+			summary += fmt.Sprintf(" (%s profile)", b.Target.Profile)
+		}
+		s.passf("patch", "%s", summary)
 		if b.Plan != nil {
 			for _, path := range b.Plan.Skipped {
 				s.warnf("skipped", "%s: not part of the jars", path)
@@ -250,6 +254,9 @@ func (s *buildScreen) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
 		"  or: observer-patch image %[1]s --base docker.io/apache/kafka:%[2]s --push REGISTRY/kafka:%[2]s-observer",
 		dir, b.Target.Release)
+	if b.Target.Profile == release.Minimal {
+		steps += "\nthen: observer-patch help minimal-profile"
+	}
 	if b.InliningUnchecked {
 		var files []string
 		for _, file := range s.flags.src.ExtraPatches {

@@ -50,7 +50,9 @@ func TestSeriesEqualsTheDiff(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 
-	t.Run("every mode", func(t *testing.T) { assertSeriesEqualsDiff(t, "3.9.2", "--mode", "all") })
+	t.Run("every mode and profile", func(t *testing.T) {
+		assertSeriesEqualsDiff(t, "3.9.2", "--mode", "all", "--profile", "all")
+	})
 	t.Run("on top of an extra patch", func(t *testing.T) {
 		fix := clitest.TempFile(t, "fix.diff", insertIntoPartition("    require(true)").Diff(t, "4.1.0"))
 		repository := assertSeriesEqualsDiff(t, "4.1.0", "--with-patch", fix)

@@ -102,7 +102,7 @@ func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) e
 		done("signature", "signed by "+v.sig.Signer)
 	}
 	done("files", "as listed in "+bundle.SumsFile)
-	r, err := v.verify(ctx, p, claimed, done)
+	target, err := v.verify(ctx, p, claimed, done)
 	if isJSON, printErr := v.format.EncodeJSON(env.Out, steps); isJSON {
 		return errors.Join(err, printErr)
 	}
@@ -115,10 +115,11 @@ func (v *verifyOptions) run(ctx context.Context, env *cmdutil.Env, dir string) e
 		return err
 	}
 	scope := "and nothing else"
-	if r.Status == release.Untested {
+	if target.Release.Status == release.Untested {
 		scope = "if its sources and libraries are genuine: versions.lock does not have this release"
 	}
-	_, err = fmt.Fprintf(env.Out, "\nVerified: these are the jars of Kafka %s with %s, %s.\n", r, v.patches(), scope)
+	_, err = fmt.Fprintf(env.Out, "\nVerified: these are the jars of Kafka %s with %s, %s.\n",
+		target.Release, v.patches(target.Profile), scope)
 	if v.home == "" {
 		fmt.Fprintf(env.Out, "\nNext: observer-patch install %s --kafka-home /opt/kafka\n", textutil.ShellQuote(dir))
 	}
@@ -136,7 +137,7 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 	}
 
 	steps := []passedCheck{
-		{Check: "patch", Result: v.patches()},
+		{Check: "patch", Result: v.patches(found.Profile)},
 		{Check: "built again", Result: "the same jars in " + cmp.Or(textutil.JoinAnd(found.Platforms), "the tarball")},
 		{Check: "proof", Result: proofSummary(p.ExtraPatches)},
 	}
@@ -154,21 +155,22 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 	}
 
 	_, err = fmt.Fprintf(env.Out, "\nVerified: it has the jars of Kafka %s with %s. That does not cover jars "+
-		"that are not in versions.lock, scripts, the JVM or the operating system.\n", found.Release, v.patches())
+		"that are not in versions.lock, scripts, the JVM or the operating system.\n",
+		found.Release, v.patches(found.Profile))
 	return err
 }
 
-// verify runs the checks that the flags ask for, and returns the release of the bundle.
+// verify runs the checks that the flags ask for, and returns the target of the bundle.
 func (v *verifyOptions) verify(
 	ctx context.Context, p *pipeline.Pipeline, claimed *bundle.Bundle, done func(check, result string),
-) (release.Release, error) {
+) (release.Target, error) {
 	b, err := p.Reproduce(ctx, claimed)
 	if err != nil {
-		return release.Release{}, err
+		return release.Target{}, err
 	}
 	defer b.Close()
 
-	done("patch", v.patches())
+	done("patch", v.patches(b.Target.Profile))
 	done("built again", "every file is the same")
 	done("proof", proofSummary(p.ExtraPatches))
 	if len(p.ExtraPatches) > 0 && b.Verdict != nil {
@@ -178,29 +180,30 @@ func (v *verifyOptions) verify(
 	if v.whole {
 		classes, err := b.VerifyWholeModules(ctx)
 		if err != nil {
-			return release.Release{}, err
+			return release.Target{}, err
 		}
 		done("whole modules", fmt.Sprintf("%d classes agree", classes))
 	}
 
 	if v.home != "" {
 		if err := host.CheckInstalled(v.home, claimed); err != nil {
-			return release.Release{}, err
+			return release.Target{}, err
 		}
 		done("Kafka home", v.home+" has these jars")
 	}
-	return b.Target.Release, nil
+	return b.Target, nil
 }
 
 // patches describes what the jars are expected to contain.
-func (v *verifyOptions) patches() string {
+func (v *verifyOptions) patches(profile release.Profile) string {
+	own := fmt.Sprintf("this tool's patch (%s profile)", profile)
 	switch {
 	case v.src.CustomPatch != "":
 		return "the patch in " + v.src.CustomPatch
 	case len(v.src.ExtraPatches) > 0:
-		return "this tool's patch and the patch in " + textutil.JoinAnd(v.src.ExtraPatches)
+		return own + " and the patch in " + textutil.JoinAnd(v.src.ExtraPatches)
 	}
-	return "this tool's patch"
+	return own
 }
 
 // writeStep prints the result of one verification step.

@@ -22,11 +22,10 @@ import (
 	"observer-patch/internal/upstream/release"
 )
 
-// TargetFlags select targets with --version, --mode and --scala.
+// TargetFlags select targets with --version, --mode, --scala and --profile.
 type TargetFlags struct {
 	Versions []string
-	Mode     string
-	Scala    string
+	release.Variant
 }
 
 // AddFlagsAndArgs registers the flags, and accepts versions as positional arguments too.
@@ -38,11 +37,12 @@ func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 	}
 }
 
-// AddFlags registers --version, --mode and --scala.
+// AddFlags registers --version, --mode, --scala and --profile.
 func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
 	f.StringVar(&s.Mode, "mode", "", "zk, kraft, both or all; default: both for 3.x, otherwise kraft")
 	f.StringVar(&s.Scala, "scala", "", "2.12, 2.13 or all; default: 2.13")
+	f.StringVar(&s.Profile, "profile", "", "how much of the patch: minimal, full or all; default: full")
 }
 
 // VersionsHelp is the usage text of --version.
@@ -56,7 +56,7 @@ func (s *TargetFlags) Targets(m *release.Matrix) ([]release.Target, error) {
 				expr, strings.ReplaceAll(Join(r), " ", ", "))
 		}
 	}
-	return m.Targets(s.Versions, s.Mode, s.Scala)
+	return m.Targets(s.Versions, s.Variant)
 }
 
 // shortVersion is a range that looks like one release.
@@ -118,6 +118,11 @@ func (s *SourceFlags) AddExtraPatchFlag(f *pflag.FlagSet) {
 
 // Open returns the pipeline that the flags configure, and the selected targets.
 func (s *SourceFlags) Open(env *Env, sel *TargetFlags) (*pipeline.Pipeline, []release.Target, error) {
+	if s.CustomPatch != "" && sel.Profile != "" {
+		return nil, nil, errkind.Invalid.Errorf(
+			"--only-patch replaces this tool's patch, and --profile selects a part of it; expected one of them")
+	}
+
 	p, err := s.NewPipeline(env)
 	if err != nil {
 		return nil, nil, err

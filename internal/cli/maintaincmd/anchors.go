@@ -198,7 +198,7 @@ func (o *explainOptions) open(ctx context.Context, p *pipeline.Pipeline) (*sourc
 	}
 
 	one := release.Matrix{Releases: []release.Release{candidateRelease}}
-	targets, err := one.Targets([]string{release.All}, o.sel.Mode, o.sel.Scala)
+	targets, err := one.Targets([]string{release.All}, o.sel.Variant)
 	return tree, targets, err
 }
 

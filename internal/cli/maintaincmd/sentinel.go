@@ -47,9 +47,9 @@ func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sentinel",
 		Short: "Check, build and prove every target, and report what fails",
-		Long: `Check the patch on every release, mode and Scala version: fetch the sources, match every anchor, build,
-prove, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary), report.json
-and junit.xml.
+		Long: `Check the patch on every release, mode, Scala version and profile: fetch the sources, match every anchor,
+build, prove, and compare the results with outputs.lock. Reports are written to --out: report.md (a summary),
+report.json and junit.xml.
 
 The exit code is 4 if a proof or digest is wrong, otherwise 3 if an anchor does not match, otherwise 1 if something
 else failed.`,
@@ -73,6 +73,7 @@ else failed.`,
 	f.StringArrayVar(&sel.Versions, "version", []string{release.All}, cmdutil.VersionsHelp)
 	f.StringVar(&sel.Mode, "mode", release.All, "zk, kraft, both or all")
 	f.StringVar(&sel.Scala, "scala", release.All, "2.12, 2.13 or all")
+	f.StringVar(&sel.Profile, "profile", release.All, "minimal, full or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
 	f.IntVar(&jobs, "jobs", 0, "releases to check concurrently; default: the number of CPUs, halved when building")
 	f.BoolVar(&whole, "whole", false,

@@ -177,8 +177,7 @@ func (r *Report) checkModules(h *Home) {
 
 // checkAllPatched reports the modules that the patch changes and that have no patched jar.
 func (r *Report) checkAllPatched() {
-	// Before generation 3, a patched jar did not list the changed artifacts, so the list may be empty.
-	artifacts := strings.FieldsFunc(r.Patch.Artifacts, func(c rune) bool { return c == ',' })
+	artifacts := strings.Split(r.Patch.Artifacts, ",")
 	missing := slices.DeleteFunc(artifacts, func(artifact string) bool {
 		named := regexp.MustCompile(`^` + regexp.QuoteMeta(artifact) + `(_|-\d)`)
 		return slices.ContainsFunc(r.Jars, func(j PatchedJar) bool { return named.MatchString(j.Name) })

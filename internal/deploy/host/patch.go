@@ -11,9 +11,10 @@ const propertiesEntry = bundle.PropertiesEntry
 
 // Patch is the content of a jar's META-INF/observer-patch.properties.
 type Patch struct {
-	// Custom is set for a custom patch (--only-patch), which has no Generation (revision of the observer patch).
+	// Custom is set for a custom patch (--only-patch), which has neither a Generation nor a Profile.
 	Custom     bool   `json:"foreign,omitempty"`
 	Generation string `json:"generation,omitempty"`
+	Profile    string `json:"profile,omitempty"`
 	Mode       string `json:"mode"`
 	Release    string `json:"release"`
 	Scala      string `json:"scala"`
@@ -39,8 +40,8 @@ func (p Patch) String() string {
 		build = ", built elsewhere and not proven"
 	}
 
-	text := fmt.Sprintf("generation %s, mode %s, for %s%s, hooks %.12s",
-		p.Generation, p.Mode, p.Release, build, p.HooksSHA256)
+	text := fmt.Sprintf("%s profile, generation %s, mode %s, for %s%s, hooks %.12s",
+		p.Profile, p.Generation, p.Mode, p.Release, build, p.HooksSHA256)
 	if p.Extra != "" {
 		text += ", extra patches " + p.Extra
 	}
@@ -59,6 +60,7 @@ func parsePatch(text string) *Patch {
 	return &Patch{
 		Custom:         v["patch"] == "foreign",
 		Generation:     v["generation"],
+		Profile:        v["profile"],
 		Mode:           v["mode"],
 		Release:        v["release"],
 		Scala:          v["scala"],

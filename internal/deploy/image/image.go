@@ -342,7 +342,7 @@ func inheritedLabels(labels map[string]string) map[string]string {
 // bundleLabels returns the labels for a bundle (OCI image spec, "Annotations").
 func bundleLabels(s bundle.Statement) map[string]string {
 	d := s.Predicate.BuildDefinition
-	what := ""
+	what := d.External.Profile + " profile, "
 	if d.External.Patch != "" {
 		what = "another patch, SHA-256 " + d.External.Patch + ", "
 	}
@@ -357,6 +357,7 @@ func bundleLabels(s bundle.Statement) map[string]string {
 		"org.opencontainers.image.licenses":    "Apache-2.0",
 		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
 		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
+		"observer-patch.profile":               d.External.Profile,
 		"observer-patch.proof":                 d.External.Proof,
 		"observer-patch.tool":                  s.Tool(),
 	}

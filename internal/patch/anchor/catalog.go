@@ -90,6 +90,8 @@ type Hook struct {
 	// Hunk is the name of the region with the code, and HunkPos the location of its header.
 	Hunk    string
 	HunkPos Position
+	// standIn takes the place of this hook in the layers before its own. It is nil for most hooks.
+	standIn *Hook
 }
 
 // Position is a 1-based line in a file of the catalog.
@@ -153,30 +155,30 @@ type Catalog struct {
 	hooks map[string][]Hook
 	// classes has a hook for each new class, whose body is the whole file.
 	classes map[string]Hook
-	// series is the text of [SeriesFile], or nil if there is none.
-	series []byte
-	digest string
+	series  series
+	// omitted has the IDs of the hooks, and the names of the classes, whose layers are left out; see [Catalog.Prefix].
+	omitted []string
+	digest  string
 }
 
 // For returns the hooks of a target, sorted by path; the hooks of a file keep their order.
 func (c *Catalog) For(t release.Target) []FileHooks {
+	if t.Profile == release.Minimal {
+		c = c.Prefix(c.series.minimalLength())
+	}
+
 	var out []FileHooks
 	for path, class := range c.classes {
-		if class.appliesTo(t) {
+		if class, ok := c.resolve(class, t); ok {
 			text := []byte(class.PlaceIn(t).Body)
 			out = append(out, FileHooks{Path: path, New: text, Older: class.Older.For(t.Release.Version)})
 		}
 	}
 
-	for _, path := range slices.Sorted(maps.Keys(c.hooks)) {
-		f := FileHooks{Path: path}
-		for _, h := range c.hooks[path] {
-			if h.appliesTo(t) && !isUnusedImport(h, c.hooks[path], t) {
-				f.Hooks = append(f.Hooks, h)
-			}
-		}
-		if slices.ContainsFunc(f.Hooks, func(h Hook) bool { return h.Place.Op != Import }) {
-			out = append(out, f)
+	for path := range c.hooks {
+		hooks := c.hooksOf(path, t)
+		if slices.ContainsFunc(hooks, func(h Hook) bool { return h.Place.Op != Import }) {
+			out = append(out, FileHooks{Path: path, Hooks: hooks})
 		}
 	}
 
@@ -184,22 +186,59 @@ func (c *Catalog) For(t release.Target) []FileHooks {
 	return out
 }
 
-// isUnusedImport reports whether h imports a name that only the hunks of other targets use. Such an import is left out,
-// because it would cause an unused-import warning.
-func isUnusedImport(h Hook, hooks []Hook, t release.Target) bool {
-	if h.Place.Op != Import {
-		return false
+// resolve returns what a target has of a hook or class: the hook itself, its stand-in, or nothing.
+func (c *Catalog) resolve(h Hook, t release.Target) (Hook, bool) {
+	switch {
+	case !h.appliesTo(t):
+		return Hook{}, false
+	case !slices.Contains(c.omitted, h.ID):
+		return h, true
+	case h.standIn != nil:
+		return *h.standIn, true
 	}
-	name := strings.TrimSuffix(h.Place.Body[strings.LastIndexByte(h.Place.Body, '.')+1:], ";")
-	if !identifier.MatchString(name) {
-		return false
-	}
-	uses := func(p Place) bool { return p.Op != Import && slices.Contains(Tokens(p.Body), name) }
-	usedHere := slices.ContainsFunc(hooks, func(other Hook) bool { return other.appliesTo(t) && uses(other.PlaceIn(t)) })
-	return !usedHere && slices.ContainsFunc(hooks, func(other Hook) bool { return uses(other.Place) })
+	return Hook{}, false
 }
 
-var identifier = regexp.MustCompile(`^[A-Za-z]\w*$`)
+// hooksOf returns the hooks of one file for a target. An import that only the hunks of other targets use is left out,
+// because it would cause an unused-import warning.
+func (c *Catalog) hooksOf(path string, t release.Target) []Hook {
+	var hooks []Hook
+	var usedAnywhere, usedHere []string
+	for _, h := range c.hooks[path] {
+		usedAnywhere = append(usedAnywhere, h.Place.usedNames()...)
+		if h, ok := c.resolve(h, t); ok {
+			hooks = append(hooks, h)
+			usedHere = append(usedHere, h.PlaceIn(t).usedNames()...)
+		}
+	}
+
+	return slices.DeleteFunc(hooks, func(h Hook) bool {
+		names := c.importedNames(h.Place)
+		return lo.Some(usedAnywhere, names) && !lo.Some(usedHere, names)
+	})
+}
+
+var identifier = regexp.MustCompile(`\w+`)
+
+func (p Place) usedNames() []string {
+	if p.Op == Import {
+		return nil
+	}
+	return identifier.FindAllString(p.Body, -1)
+}
+
+// importedNames returns the names that an import provides. Scala's wildcard is taken to provide the patch's classes.
+func (c *Catalog) importedNames(p Place) []string {
+	if p.Op != Import {
+		return nil
+	}
+
+	selectors := p.Body[strings.LastIndexByte(p.Body, '.')+1:]
+	if selectors == "_" {
+		return slices.Collect(maps.Keys(c.classNames()))
+	}
+	return identifier.FindAllString(selectors, -1)
+}
 
 // Modules returns the sorted directories of the modules that the patch changes in a release, in any mode.
 func (c *Catalog) Modules(r release.Release) []string {

@@ -8,11 +8,15 @@ import (
 )
 
 // Digest returns the hex SHA-256 over the files that the catalog was read from. It identifies the patch without
-// upstream's sources: for a given release, the same digest means the same diff. The reverse does not hold.
+// upstream's sources: for a given target, the same digest means the same diff. The reverse does not hold.
 func (c *Catalog) Digest() string { return c.digest }
 
-func digestFiles(fsys fs.FS) (string, error) {
+func digestFiles(fsys fs.FS, s series) (string, error) {
 	sum := sha256.New()
+	for _, layer := range s.Layers[:s.minimalLength()] {
+		fmt.Fprintf(sum, "minimal: %q\n", layer.members())
+	}
+
 	for _, root := range []string{"anchors", "patches"} {
 		err := fs.WalkDir(fsys, root, func(name string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
@@ -22,7 +26,7 @@ func digestFiles(fsys fs.FS) (string, error) {
 				return nil // such as patches/README.md
 			}
 			if name == SeriesFile {
-				return nil // layers and their messages do not affect the diff
+				return nil // only the members of the minimal profile affect a diff
 			}
 
 			text, err := fs.ReadFile(fsys, name)

@@ -3,6 +3,7 @@ package anchor
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"regexp"
@@ -27,27 +28,64 @@ type Layer struct {
 	Hooks   []string `yaml:"hooks"`
 }
 
+func (l Layer) members() []string { return slices.Concat(l.Classes, l.Hooks) }
+
+// series is the content of [SeriesFile].
+type series struct {
+	// Minimal is the name of the last layer of the minimal profile.
+	Minimal string  `yaml:"minimal"`
+	Layers  []Layer `yaml:"layers"`
+}
+
+// readSeries returns the zero series if there is no [SeriesFile].
+func readSeries(fsys fs.FS) (series, error) {
+	var s series
+	text, err := fs.ReadFile(fsys, SeriesFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	}
+	if err != nil {
+		return s, err
+	}
+	if err := textutil.DecodeYAML(text, &s); err != nil {
+		return s, fmt.Errorf("%s: %w", SeriesFile, err)
+	}
+	return s, nil
+}
+
+// minimalLength returns the number of layers in the minimal profile, or 0 if its last layer is unknown.
+func (s series) minimalLength() int {
+	return 1 + slices.IndexFunc(s.Layers, func(l Layer) bool { return l.Name == s.Minimal })
+}
+
+// Prefix returns the catalog of the first n of [Catalog.Layers]. A hunk or class of a later layer is left out, or
+// replaced by its stand-in.
+func (c *Catalog) Prefix(n int) *Catalog {
+	prefix := *c
+	for _, layer := range c.series.Layers[n:] {
+		prefix.omitted = slices.Concat(prefix.omitted, layer.members())
+	}
+	return &prefix
+}
+
 // ClassName returns the name of the class in a source file: "Partition" for "kafka/cluster/Partition.scala".
 func ClassName(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
 
 // Layers returns the layers in reading order. It fails unless every hook and every new class, of any release, is in
 // exactly one layer. The error joins all problems.
 //
-// [ReadCatalog] does not check this, because layers do not affect the jars: a maintainer can import and build a new
-// hook before deciding where it belongs.
+// [ReadCatalog] does not check this, because layers do not affect the full profile: a maintainer can import and build a
+// new hook before deciding where it belongs.
 func (c *Catalog) Layers() ([]Layer, error) {
-	if c.series == nil {
+	series := c.series
+	if len(series.Layers) == 0 {
 		return nil, fmt.Errorf("%s is missing; docs/internals/hooks.md describes how it lists the layers", SeriesFile)
 	}
 
-	var series struct {
-		Layers []Layer `yaml:"layers"`
-	}
-	if err := textutil.DecodeYAML(c.series, &series); err != nil {
-		return nil, fmt.Errorf("%s: %w", SeriesFile, err)
-	}
-
 	var r reader
+	if series.minimalLength() == 0 {
+		r.errorf(SeriesFile, "minimal: %q: expected the name of the last layer of the minimal profile", series.Minimal)
+	}
 	for i, layer := range series.Layers {
 		r.checkLayer(layer, series.Layers[:i])
 	}

@@ -137,6 +137,9 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		}
 	}
 	err = fs.WalkDir(fsys, "patches", func(name string, d fs.DirEntry, err error) error {
+		if name == standInDir {
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() || !isSource(name) || r.described[name] {
 			return err
 		}
@@ -147,7 +150,7 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		}
 
 		upstreamPath, err := NewClassPath(name, text)
-		c.classes[upstreamPath] = Hook{Modes: r.modes(name, nil), Place: Place{Body: string(text)}}
+		c.classes[upstreamPath] = Hook{ID: ClassName(name), Modes: r.modes(name, nil), Place: Place{Body: string(text)}}
 		r.errs = append(r.errs, err)
 		return nil
 	})
@@ -156,12 +159,14 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		return c, err
 	}
 
-	c.series, err = fs.ReadFile(fsys, SeriesFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := c.readStandIns(fsys); err != nil {
+		return c, err
+	}
+	if c.series, err = readSeries(fsys); err != nil {
 		return c, err
 	}
 
-	c.digest, err = digestFiles(fsys)
+	c.digest, err = digestFiles(fsys, c.series)
 	return c, err
 }
 
@@ -190,7 +195,7 @@ func (r *reader) errorf(pos, format string, args ...any) {
 
 // class reads a new class that is limited to some releases or modes, or differs between releases.
 func (r *reader) class(name string, doc document) Hook {
-	h := Hook{Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
+	h := Hook{ID: ClassName(doc.File), Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
 	if doc.Anchors != nil || doc.Import != nil {
 		r.errorf(name, "a new class has neither anchors: nor import:")
 	}

@@ -45,14 +45,14 @@ func (c Contents) writeModifications(b *strings.Builder) {
 func (c Contents) writeAttribution(b *strings.Builder) {
 	b.WriteString(attribution)
 	if !c.CustomPatch {
-		b.WriteString("An observer replica state, added to the files listed above.\n")
+		fmt.Fprintf(b, "An observer replica state (%s profile), added to the files listed above.\n", c.Target.Profile)
 	}
 }
 
 // changes renders CHANGES.md.
 func (c Contents) changes() []byte {
 	var b strings.Builder
-	who := "observer-patch"
+	who := fmt.Sprintf("observer-patch (%s profile)", c.Target.Profile)
 	if c.CustomPatch {
 		who = "a patch given with --only-patch"
 	}

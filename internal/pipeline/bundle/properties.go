@@ -28,7 +28,7 @@ func (c Contents) describePatch(build string) string {
 	if c.CustomPatch {
 		fmt.Fprintf(&b, "patch=foreign\n")
 	} else {
-		fmt.Fprintf(&b, "generation=%d\n", release.Generation)
+		fmt.Fprintf(&b, "generation=%d\nprofile=%s\n", release.Generation, c.Target.Profile)
 	}
 
 	fmt.Fprintf(&b, "mode=%s\nrelease=%s\n%s\nhooks=%s\nhooks.sha256=%s\n",

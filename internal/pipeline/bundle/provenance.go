@@ -59,6 +59,8 @@ type External struct {
 	Release string `json:"release"`
 	Mode    string `json:"mode"`
 	Scala   string `json:"scala"`
+	// Profile is minimal or full. It is empty for a custom patch.
+	Profile string `json:"profile,omitempty"`
 	// Platform is set for images only, e.g. linux/arm64.
 	Platform string `json:"platform,omitempty"`
 	// Patch is the SHA-256 of the custom patch (--only-patch), or empty.
@@ -110,6 +112,9 @@ func (c Contents) provenance() ([]byte, error) {
 		Mode:    string(c.Target.Mode),
 		Scala:   c.Target.Scala,
 		Proof:   "proven",
+	}
+	if !c.CustomPatch {
+		definition.External.Profile = string(c.Target.Profile)
 	}
 
 	definition.Internal = Internal{

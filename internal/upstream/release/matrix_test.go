@@ -177,7 +177,7 @@ func TestTargets(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			targets, err := matrix(t).Targets([]string{test.version}, test.mode, test.scala)
+			targets, err := matrix(t).Targets([]string{test.version}, release.Variant{Mode: test.mode, Scala: test.scala})
 			require.NoError(t, err)
 			var got []string
 			for _, x := range targets {
@@ -216,7 +216,7 @@ func TestTargetErrors(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := matrix(t).Target(test.version, test.mode, test.scala)
+			_, err := matrix(t).Target(test.version, release.Variant{Mode: test.mode, Scala: test.scala})
 			require.ErrorContains(t, err, test.want)
 			require.Equal(t, errkind.Invalid, errkind.Of(err))
 		})
@@ -317,7 +317,7 @@ func FuzzReadMatrix(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, m.Releases, all)
 		for _, r := range all {
-			target, err := m.Target(r.String(), "", "")
+			target, err := m.Target(r.String(), release.Variant{})
 			require.NoError(t, err)
 			require.Equal(t, r, target.Release)
 		}

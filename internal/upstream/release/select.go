@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-// Keywords that select releases. All also selects every mode or Scala version.
+// Keywords that select releases. All also selects every mode, Scala version or profile.
 const (
 	All    = "all"
 	Latest = "latest"
@@ -121,23 +121,38 @@ func (m *Matrix) versions() string {
 	return join(lo.Map(m.Releases, func(r Release, _ int) string { return r.String() }))
 }
 
+// Variant selects among the targets of a release, in a user's words. An empty field selects the release's default,
+// and [All] every value.
+type Variant struct {
+	Mode    string
+	Scala   string
+	Profile string
+}
+
+// AllVariants selects every target of a release.
+var AllVariants = Variant{Mode: All, Scala: All, Profile: All}
+
 // Target is like [Matrix.Targets], but returns an [errkind.Invalid] error unless exactly one target matches.
-func (m *Matrix) Target(version, mode, scala string) (Target, error) {
-	list, err := m.Targets([]string{version}, mode, scala)
+func (m *Matrix) Target(version string, variant Variant) (Target, error) {
+	list, err := m.Targets([]string{version}, variant)
 	if err != nil {
 		return Target{}, err
 	}
 	if len(list) != 1 {
-		return Target{}, errkind.Invalid.Errorf("release %q, mode %q, scala %q match %d targets; expected one",
-			version, mode, scala, len(list))
+		return Target{}, errkind.Invalid.Errorf("release %q, mode %q, scala %q, profile %q match %d targets; expected one",
+			version, variant.Mode, variant.Scala, variant.Profile, len(list))
 	}
 	return list[0], nil
 }
 
-// Targets returns the targets of the selected releases, ordered by release, mode and Scala version. An empty mode
-// or scala selects each release's default, and [All] every value. A value that one of the releases does not support
-// is an [errkind.Invalid] error.
-func (m *Matrix) Targets(exprs []string, mode, scala string) ([]Target, error) {
+// Targets returns the targets of the selected releases, ordered by release, mode, Scala version and profile. A value
+// that one of the releases does not support is an [errkind.Invalid] error.
+func (m *Matrix) Targets(exprs []string, variant Variant) ([]Target, error) {
+	profiles, err := choose("profile", variant.Profile, Profiles)
+	if err != nil {
+		return nil, errkind.Invalid.Wrap(err)
+	}
+
 	releases, err := m.Select(exprs...)
 	if err != nil {
 		return nil, err
@@ -145,19 +160,21 @@ func (m *Matrix) Targets(exprs []string, mode, scala string) ([]Target, error) {
 
 	var out []Target
 	for _, r := range releases {
-		if mode == string(ZK) && !slices.Contains(r.Modes, ZK) {
+		if variant.Mode == string(ZK) && !slices.Contains(r.Modes, ZK) {
 			return nil, errkind.Invalid.Errorf("there is no ZooKeeper mode in Kafka %s", r)
 		}
 
-		modes, modeErr := choose("mode", mode, r.Modes)
-		scalas, scalaErr := choose("Scala version", scala, r.Scala)
+		modes, modeErr := choose("mode", variant.Mode, r.Modes)
+		scalas, scalaErr := choose("Scala version", variant.Scala, r.Scala)
 		if err := errors.Join(modeErr, scalaErr); err != nil {
 			return nil, errkind.Invalid.Errorf("release %s: %w", r, err)
 		}
 
 		for _, mode := range modes {
 			for _, scala := range scalas {
-				out = append(out, Target{Release: r, Mode: mode, Scala: scala})
+				for _, profile := range profiles {
+					out = append(out, Target{Release: r, Mode: mode, Scala: scala, Profile: profile})
+				}
 			}
 		}
 	}

@@ -21,6 +21,27 @@ const (
 // Includes reports whether jars of mode m run on clusters of mode want (zk or kraft).
 func (m Mode) Includes(want Mode) bool { return m == want || m == Both }
 
+// Profile selects how much of the broker patch a build has. patches/series.yaml says where the minimal profile ends.
+type Profile string
+
+const (
+	// Full is the whole patch, and the default.
+	Full Profile = "full"
+	// Minimal has only the observers of the observer.ids file, and the fixes for upstream's defects.
+	Minimal Profile = "minimal"
+)
+
+// Profiles lists the profiles, the default first. Every release has both.
+var Profiles = []Profile{Full, Minimal}
+
+// Suffix returns what the profile adds to the name of an output: "-minimal", or nothing for the default.
+func (p Profile) Suffix() string {
+	if p == Minimal {
+		return "-" + string(p)
+	}
+	return ""
+}
+
 // Release is one upstream release as versions.yaml describes it.
 type Release struct {
 	// Version is upstream's version, e.g. 4.1.0.
@@ -46,19 +67,20 @@ const Untested = "untested"
 // String returns the version, e.g. "4.1.0".
 func (r Release) String() string { return r.Version.String() }
 
-// Target is a buildable combination of release, mode and Scala binary version, such as "2.13".
+// Target is a buildable combination of release, mode, Scala binary version (such as "2.13") and profile.
 type Target struct {
 	Release Release
 	Mode    Mode
 	Scala   string
+	Profile Profile
 }
 
 // String returns the name of the target's output directory:
-// <release>-<mode>[-scala2.12].
+// <release>-<mode>[-scala2.12][-minimal].
 func (t Target) String() string {
 	s := t.Release.String() + "-" + string(t.Mode)
 	if t.Scala != t.Release.Scala[0] {
 		s += "-scala" + t.Scala
 	}
-	return s
+	return s + t.Profile.Suffix()
 }

@@ -93,7 +93,7 @@ func (r Run) setup() []string {
 // describe appends the run's section. setup is the number of its entry under "Setups".
 func (r Run) describe(page *report.Page, s scenario.Scenario, setup int) {
 	p := r.Plan
-	page.Heading(2, "%s (%s)", evidence.Name(p), p.Mode)
+	page.Heading(2, "%s (%s%s)", evidence.Name(p), p.Mode, p.Profile.Suffix())
 	page.Textf("Verdict: **%s**. Scenario: %s. Expected: %s.", r.verdict(), s.Title, s.Expect)
 	page.Textf("%s, commit %s. %d brokers, dedicated controllers: %d, observers %v, replicas `%v`. %s, %s. %s, %s.",
 		p.Date, p.Commit, p.Brokers, p.Controllers, p.Observers, p.Assignment, p.Java, p.Machine,

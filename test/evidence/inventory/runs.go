@@ -33,7 +33,7 @@ func (r Run) verdict() string { return r.Outcome.Verdict + r.Staleness.Label() }
 
 // link returns a link from the root to the run's section, e.g. "4.1.0.md#s17-kraft".
 func (r Run) link(text string) string {
-	section := strings.ToLower(evidence.Name(r.Plan)) + "-" + string(r.Plan.Mode)
+	section := strings.ToLower(evidence.Name(r.Plan)) + "-" + string(r.Plan.Mode) + r.Plan.Profile.Suffix()
 	return report.Link(text, r.Plan.Release+".md#"+section)
 }
 
@@ -137,7 +137,8 @@ func (runs Runs) Longest(name string) Run {
 
 // lacks reports whether the scenario applies to the target of runs, but is not among them. runs must not be empty.
 func (runs Runs) lacks(s scenario.Scenario) bool {
-	p := runs[0].Plan
-	applies := s.SkipReason == nil || s.SkipReason(s.NewPlan(p.Release, p.Mode)) == ""
-	return applies && len(runs.OfScenario(s.ID)) == 0
+	target := runs[0].Plan
+	p := s.NewPlan(target.Release, target.Mode)
+	p.Profile = target.Profile
+	return s.WhyNot(p) == "" && len(runs.OfScenario(s.ID)) == 0
 }

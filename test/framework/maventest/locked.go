@@ -41,15 +41,15 @@ func Matrix(t testing.TB) *release.Matrix {
 // Target returns a release's target in its first mode and with its first Scala version.
 func Target(t testing.TB, version string) release.Target {
 	t.Helper()
-	target, err := Matrix(t).Target(version, "", "")
+	target, err := Matrix(t).Target(version, release.Variant{})
 	require.NoError(t, err)
 	return target
 }
 
-// Targets returns the releases that an expression such as "all" selects, in every mode and with every Scala version.
+// Targets returns the releases that an expression such as "all" selects, in every mode, Scala version and profile.
 func Targets(t testing.TB, versions string) []release.Target {
 	t.Helper()
-	targets, err := Matrix(t).Targets([]string{versions}, release.All, release.All)
+	targets, err := Matrix(t).Targets([]string{versions}, release.AllVariants)
 	require.NoError(t, err)
 	return targets
 }

@@ -121,6 +121,7 @@ func (r *Runner) runTarget(ctx context.Context, t release.Target, scenarios []sc
 
 func (r *Runner) plan(s scenario.Scenario, t release.Target, seed uint64) scenario.Plan {
 	p := s.NewPlan(t.Release.String(), t.Mode)
+	p.Profile = t.Profile
 	p.Machine = DescribeHost()
 	p.Commit = r.Version
 	p.Seed = seed
@@ -130,13 +131,10 @@ func (r *Runner) plan(s scenario.Scenario, t release.Target, seed uint64) scenar
 
 func (r *Runner) runOne(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options) (Summary, error) {
 	start := time.Now()
-	sum := Summary{Target: evidence.Target(p), Scenario: evidence.Name(p)}
-	if s.SkipReason != nil {
-		sum.Reason = s.SkipReason(p)
-		if sum.Reason != "" {
-			sum.Verdict = NotApplicable
-			return sum, nil
-		}
+	sum := Summary{Target: evidence.Target(p), Scenario: evidence.Name(p), Reason: s.WhyNot(p)}
+	if sum.Reason != "" {
+		sum.Verdict = NotApplicable
+		return sum, nil
 	}
 	if r.Resume {
 		var err error
@@ -153,7 +151,7 @@ func (r *Runner) runOne(ctx context.Context, s scenario.Scenario, p scenario.Pla
 		}
 	}
 	if p.Next != "" {
-		target, err := r.Upstream.Matrix.Target(p.Next, string(release.KRaft), r.NextScala)
+		target, err := r.Upstream.Matrix.Target(p.Next, release.Variant{Mode: string(release.KRaft), Scala: r.NextScala})
 		if err != nil {
 			return sum, err
 		}

@@ -26,6 +26,10 @@ func (l *Lab) admin() *kadm.Client {
 // ElectPreferred triggers preferred leader elections until broker leads every partition of the plan's topic.
 func (l *Lab) ElectPreferred(broker int32) {
 	l.Rec.Mark("elect", 0, "preferred")
+	l.elect(kadm.ElectPreferredReplica, broker)
+}
+
+func (l *Lab) elect(how kadm.ElectLeadersHow, broker int32) {
 	l.must(l.Cluster.Await(l.ctx, waitTimeout, fmt.Sprintf("broker %d leads", broker), func(ctx context.Context) error {
 		others := map[int32]struct{}{}
 		for _, p := range l.View() {
@@ -36,7 +40,7 @@ func (l *Lab) ElectPreferred(broker int32) {
 		if len(others) == 0 {
 			return nil
 		}
-		res, err := l.admin().ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{l.Plan.Topic: others})
+		res, err := l.admin().ElectLeaders(ctx, how, kadm.TopicsSet{l.Plan.Topic: others})
 		return errors.Join(err, fmt.Errorf("%d partitions had another leader; the election answered %v", len(others), res))
 	}))
 }

@@ -52,6 +52,11 @@ func (l *Lab) changeRoles(observers []int32, args ...string) {
 
 // ElectObserver runs an election after all other brokers have stopped. The observer leads, and stays listed.
 func (l *Lab) ElectObserver() {
+	if l.Plan.isMinimal() {
+		l.electObserverByHand()
+		return
+	}
+
 	l.changeRoles(l.Plan.Observers, "failover", "--elect-only", "--fenced")
 	l.AwaitLeader(Observer)
 }

@@ -41,7 +41,9 @@ func crashScenarios() []Scenario {
 				l.Heal(all)
 				l.Throttle(0)
 				l.AwaitISRWithout(Observer)
-				l.Salvage(keepAll) // a replay would hide how much the election has lost
+				if !l.Plan.isMinimal() {
+					l.Salvage(keepAll) // a replay would hide how much the election has lost
+				}
 				l.Write("after")
 			},
 			Check: func(e *Evaluation) {

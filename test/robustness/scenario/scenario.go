@@ -46,6 +46,9 @@ type Plan struct {
 	Scenario string       `json:"scenario"`
 	Release  string       `json:"release"`
 	Mode     release.Mode `json:"mode"`
+	// Profile is that of the jars; empty means full. With the minimal profile, a scenario uses only the observer.ids
+	// file and Kafka's own requests.
+	Profile release.Profile `json:"profile,omitempty"`
 	// Topic has one partition per entry of Assignment, each a list of broker ids.
 	Topic      string    `json:"topic"`
 	Assignment [][]int32 `json:"assignment"`
@@ -121,6 +124,22 @@ func (s Scenario) NewPlan(version string, mode release.Mode) Plan {
 	}
 	return p
 }
+
+// Original has the IDs of the scenarios of the original design. Only these apply to the minimal profile.
+var Original = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8"}
+
+// WhyNot returns why the scenario does not apply to a plan, or "" if it does.
+func (s Scenario) WhyNot(p Plan) string {
+	if p.isMinimal() && !slices.Contains(Original, s.ID) {
+		return "the minimal profile runs only S1 to S8"
+	}
+	if s.SkipReason == nil {
+		return ""
+	}
+	return s.SkipReason(p)
+}
+
+func (p Plan) isMinimal() bool { return p.Profile == release.Minimal }
 
 // controllers returns the IDs of the dedicated controllers, or of the ZooKeeper server.
 func (p Plan) controllers() []int32 {

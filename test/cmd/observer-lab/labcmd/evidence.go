@@ -134,7 +134,7 @@ func allTargets(data fs.FS) ([]release.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	return matrix.Targets([]string{release.All}, release.All, release.All)
+	return matrix.Targets([]string{release.All}, release.AllVariants)
 }
 
 // newReport returns the report command.

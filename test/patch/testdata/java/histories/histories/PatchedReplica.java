@@ -26,8 +26,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
     private final Broker broker;
     private final Settings settings;
     private final Set<LeaderHook> hooks;
-    private final ObserverPromotion promotion;
-    private final ObserverIsr isr;
+    private final ObserverPromotion isr;
     private final ObserverWriteGate gate;
     private final ObserverTruncationGuard follower = new ObserverTruncationGuard();
 
@@ -38,8 +37,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
         this.broker = broker;
         this.settings = settings;
         this.hooks = hooks;
-        promotion = new ObserverPromotion(this, this::nowMs, Cluster.REPLICA_LAG_TIME_MAX_MS);
-        isr = new ObserverIsr(broker.id, this, promotion);
+        isr = new ObserverPromotion(broker.id, this, this::nowMs, Cluster.REPLICA_LAG_TIME_MAX_MS);
         gate = new ObserverWriteGate(new TopicPartition(ObserverConfig.TOPIC, 0), broker.id, this);
     }
 
@@ -99,7 +97,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
 
     void onJoin(int replica) {
         if (hooks.contains(LeaderHook.HOLD)) {
-            promotion.onJoin(roles(), replica);
+            isr.onJoin(roles(), replica);
         }
     }
 

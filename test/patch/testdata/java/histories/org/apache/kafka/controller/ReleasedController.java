@@ -19,7 +19,7 @@ import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.observer.ObserverConfig;
-import org.apache.kafka.metadata.observer.ObserverPlacement;
+import org.apache.kafka.metadata.observer.ObserverRoles;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.kafka.server.common.MetadataVersion;
 
@@ -94,7 +94,7 @@ public final class ReleasedController {
         }
 
         public List<Integer> addedAtOnce(List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
-            return ObserverPlacement.observersAddedAtOnce(topic.roles(replicas, adding, removing));
+            return new ObserverRoles(topic, replicas, adding, removing).observersAddedAtOnce();
         }
 
         private int firstFullReplica(List<Integer> replicas) {

@@ -19,7 +19,8 @@ class FollowerTest {
     private static ObserverRoles roles(Map<String, String> settings) {
         Map<String, String> configs = new HashMap<>(settings);
         configs.put("observer.broker.ids", String.valueOf(OBSERVER));
-        return new ObserverConfig(configs, Map.of()).forTopic("t").roles(List.of(1, FULL, OBSERVER), List.of(), List.of());
+        var topic = new ObserverConfig(configs, Map.of()).forTopic("t");
+        return new ObserverRoles(topic, List.of(1, FULL, OBSERVER), List.of(), List.of());
     }
 
     @Test

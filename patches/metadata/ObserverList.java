@@ -1,0 +1,44 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * A list of observer brokers. Their replicas fetch everything, but stay out of the ISR.
+ * {@link ObserverReplicas} says where the list comes from, and {@link ObserverRoles} applies it to a partition.
+ */
+public abstract class ObserverList {
+    public abstract boolean contains(int brokerId);
+
+    /**
+     * Returns the replicas on brokers that are not listed, in order. If all are listed, none of them is an observer,
+     * and all are returned: elections rely on getting a candidate.
+     */
+    public List<Integer> fullReplicasOrAll(List<Integer> replicas) {
+        List<Integer> full = replicas.stream().filter(id -> !contains(id)).collect(Collectors.toList());
+        return full.isEmpty() ? replicas : full;
+    }
+
+    public int preferredLeader(List<Integer> replicas) {
+        return fullReplicasOrAll(replicas).get(0);
+    }
+
+    boolean countsAsFullReplica(int brokerId) {
+        return !contains(brokerId);
+    }
+
+    /** Whether acks=all fails while all observers of a partition are far behind. */
+    boolean boundsLag() {
+        return false;
+    }
+
+    static Set<Integer> parseIds(String text) {
+        return Arrays.stream(text.split("[\\s,]+"))
+            .filter(word -> word.matches("\\d{1,9}"))
+            .map(Integer::valueOf)
+            .collect(Collectors.toSet());
+    }
+}

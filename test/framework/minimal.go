@@ -1,0 +1,66 @@
+package framework
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/renameio/v2"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+)
+
+// StartMinimal is like [Start], on jars of the minimal profile, and with the observers in every node's observer.ids.
+func StartMinimal(t *testing.T, spec localkafka.Spec, observers ...int32) Fixture {
+	t.Helper()
+	spec.Classpath = PatchedWith(t, ReleaseFor(spec.Mode), release.Minimal).Patched
+	f := Start(t, spec)
+	require.NoError(t, WriteObserverIDs(f.Cluster, observers...))
+	require.NoError(t, AwaitObserverIDs(t.Context(), f.Cluster, observers...))
+	return f
+}
+
+// WriteObserverIDs replaces the observer.ids file of every node.
+func WriteObserverIDs(c *localkafka.Cluster, observers ...int32) error {
+	for _, node := range c.Nodes {
+		if err := renameio.WriteFile(node.IDsPath(), []byte(joinIDs(observers)+"\n"), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AwaitObserverIDs waits until every responsive broker and controller has applied the list. Only its log shows that.
+func AwaitObserverIDs(ctx context.Context, c *localkafka.Cluster, observers ...int32) error {
+	want := "[" + joinIDs(observers) + "]"
+	return c.Await(ctx, Patience, "the nodes have read observer.ids", func(context.Context) error {
+		for _, node := range c.Nodes {
+			if node.ID == localkafka.ZooKeeperID || !node.Responsive() {
+				continue
+			}
+
+			log, err := os.ReadFile(node.LogPath())
+			if err != nil {
+				return err
+			}
+			reports := strings.Split(string(log[node.LogStart():]), node.IDsPath()+": ")
+			if !strings.HasPrefix(reports[len(reports)-1], want) {
+				return fmt.Errorf("node %d has not logged the list %s", node.ID, want)
+			}
+		}
+		return nil
+	})
+}
+
+func joinIDs(ids []int32) string {
+	var words []string
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		words = append(words, fmt.Sprint(id))
+	}
+	return strings.Join(words, ", ")
+}
