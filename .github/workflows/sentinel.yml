@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        part: [1, 2, 3, 4, 5, 6]
+        part: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 180
     steps:
@@ -39,7 +39,7 @@ jobs:
           PART: ${{ matrix.part }}
         run: |
           make build GO_COMMAND=go
-          bin/observer-patch sentinel --whole --shard "$PART/6" --out report
+          bin/observer-patch sentinel --whole --shard "$PART/10" --out report
       - name: Summary
         if: always()
         run: if [ -f report/report.md ]; then cat report/report.md >> "$GITHUB_STEP_SUMMARY"; fi

@@ -61,6 +61,8 @@ func TestMistakesNameTheirLine(t *testing.T) {
 		{name: "an empty value", text: minimal + "advisories:", line: 2, key: "advisories", schema: true},
 		{name: "a typo must not mean warn", text: minimal + "advisories: eror", line: 2, key: "advisories", schema: true},
 		{name: "a mode that the release lacks", text: minimal + "mode: zk", line: 2, key: "mode"},
+		{name: "an unknown profile", text: minimal + "profile: small", line: 2, key: "profile", schema: true},
+		{name: "two profiles at once", text: minimal + "profile: all", line: 2, key: "profile", schema: true},
 		{name: "a scalar for a list", text: minimal + "patches: a", line: 2, key: "patches", schema: true},
 		{name: "a missing file", text: minimal + "patches:\n- file: a.tgz\n- file: b", line: 4, key: "patches[1].file"},
 		{name: "no destination", text: minimal + "image: {base: a.tgz}", line: 2, key: "image", schema: true},
@@ -152,4 +154,11 @@ func TestUpdateNeverAcceptsAChangedArtifact(t *testing.T) {
 
 	forged := Product{Digest: "new", Artifacts: map[string]string{url: "forged"}}
 	assert.Equal(t, errkind.Integrity, errkind.Of(lock.checkBuilt(jarsProduct, lock.Jars, forged, true)))
+}
+
+func TestProfileSelectsTheJars(t *testing.T) {
+	r, err := readText(t, minimal+"profile: minimal")
+	require.NoError(t, err)
+	assert.Equal(t, "4.1.0-kraft-minimal", r.target.String())
+	assert.True(t, affects("profile", jarsProduct), "a change of the profile must rebuild the jars")
 }

@@ -37,7 +37,7 @@ func (r Report) Text() string {
 		if !ok {
 			mark = "✗"
 		}
-		fmt.Fprintf(&b, "%s %-28s %s", mark, name, what)
+		fmt.Fprintf(&b, "%s %-29s %s", mark, name, what)
 		if seconds > 0 {
 			fmt.Fprintf(&b, " (%.1f s)", seconds)
 		}

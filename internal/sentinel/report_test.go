@@ -32,7 +32,14 @@ func sample() sentinel.Report {
 		return sentinel.StepResult{Step: s, Status: status, Seconds: seconds, Detail: detail}
 	}
 	target := func(name, version string, list ...sentinel.StepResult) sentinel.Result {
-		return sentinel.Result{Target: name, Release: version, Mode: release.KRaft, Scala: "2.13", Steps: list}
+		return sentinel.Result{
+			Target:  name,
+			Release: version,
+			Mode:    release.KRaft,
+			Scala:   "2.13",
+			Profile: release.Full,
+			Steps:   list,
+		}
 	}
 	passed := target("4.1.0-kraft", "4.1.0",
 		step(sentinel.Source, sentinel.Passed, 0.25, ""),

@@ -26,7 +26,7 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 .setObservers(observers(topic.name))UPSTREAM
 // endregion
 
-// region isr/list: a standby controller reads observer.ids too, so that it keeps a list if the file is damaged later
+// region isr/list: a standby controller reads observer.ids too, in case the file is damaged later
 ObserverReplicas.ofCluster();
 // endregion
 

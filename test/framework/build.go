@@ -65,20 +65,21 @@ func Tool(t testing.TB) string {
 // have. A bundle that is missing there is built there.
 func Bundle(t testing.TB, version string) string {
 	t.Helper()
-	return bundleOf(t, maventest.Target(t, version))
+	return BundleWith(t, version, release.Full)
 }
 
-func bundleOf(t testing.TB, target release.Target) string {
+// BundleWith is like [Bundle], for either profile.
+func BundleWith(t testing.TB, version string, profile release.Profile) string {
 	t.Helper()
-	version := target.Release.String()
-	if version != Release || target.Profile != release.Full {
+	if version != Release || profile != release.Full {
 		tier.CI(t) // all of 'make test' shares one build
 	}
 
-	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), target.String())
+	name := maventest.Target(t, version).String() + profile.Suffix()
+	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), name)
 	require.NoError(t, createOnce(t.Context(), bundle, func(path string) error {
 		cmd := exec.CommandContext(t.Context(), Tool(t),
-			"build", version, "--profile", string(target.Profile), "--out", filepath.Dir(path))
+			"build", version, "--profile", string(profile), "--out", filepath.Dir(path))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", version, err, out)
 		}
@@ -128,7 +129,7 @@ func PatchedWith(t testing.TB, version string, profile release.Profile) Launcher
 	t.Helper()
 	target := maventest.Target(t, version)
 	target.Profile = profile
-	dist := filepath.Dir(bundleOf(t, target))
+	dist := filepath.Dir(BundleWith(t, version, profile))
 	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, dist, "")
 	require.NoError(t, err)
 

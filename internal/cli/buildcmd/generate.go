@@ -113,7 +113,7 @@ func printGenerated(env *cmdutil.Env, f cmdutil.Format, rows []generateResult) e
 
 	var out strings.Builder
 	for _, r := range rows {
-		fmt.Fprintf(&out, "✓ %-24s %s   %s\n", r.Target, addedLines(r.Summary), r.Out)
+		fmt.Fprintf(&out, "✓ %-29s %s   %s\n", r.Target, addedLines(r.Summary), r.Out)
 		for _, p := range r.Patches {
 			fmt.Fprintf(&out, "  %-32s %+5d  %s\n", p.File, p.Inserted, p.Subject)
 		}

@@ -169,7 +169,7 @@ func (c *checker) checkBytecode(ctx context.Context, target release.Target, note
 		c.breaks = append(c.breaks, fmt.Errorf("%s:\n%w", target, err))
 	}
 
-	fmt.Fprintf(&c.summary, "%s %-24s sources not checked; %s\n", mark, target, result.Summary())
+	fmt.Fprintf(&c.summary, "%s %-29s sources not checked; %s\n", mark, target, result.Summary())
 	if note != "" {
 		fmt.Fprintf(&c.summary, "  %s\n", note)
 	}
@@ -179,7 +179,7 @@ func (c *checker) checkBytecode(ctx context.Context, target release.Target, note
 func (c *checker) addPlan(plan *patch.Plan) {
 	c.rows = append(c.rows, anchorRows(plan)...)
 	if len(plan.Mismatches) > 0 {
-		fmt.Fprintf(&c.summary, "✗ %-24s does not apply: %d of %d anchors do not match exactly once\n",
+		fmt.Fprintf(&c.summary, "✗ %-29s does not apply: %d of %d anchors do not match exactly once\n",
 			plan.Target, len(plan.Mismatches), len(plan.Mismatches)+len(plan.Matches))
 		return
 	}
@@ -194,7 +194,7 @@ func (c *checker) addPlan(plan *patch.Plan) {
 		verdict += "; skipped, as not part of the jars: " + textutil.JoinFirst(plan.Skipped)
 	}
 
-	fmt.Fprintf(&c.summary, "✓ %-24s %s: %s in %s, %s\n", plan.Target, verdict, textutil.Count(len(plan.Matches), "hunk"),
+	fmt.Fprintf(&c.summary, "✓ %-29s %s: %s in %s, %s\n", plan.Target, verdict, textutil.Count(len(plan.Matches), "hunk"),
 		textutil.Count(summary.Files-summary.Added, "file"), textutil.Count(summary.Added, "new file"))
 }
 

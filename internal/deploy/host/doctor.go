@@ -294,6 +294,10 @@ func (r *Report) checkProvenance(h *Home) {
 func (r *Report) checkIDsFile(h *Home, name string) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
+		if r.Patch.Profile == "minimal" {
+			r.addFinding(Note, "ids-file-missing", "create it, or set "+IDsFileVariable+" as for the node",
+				"%s does not exist, and the minimal profile takes its observers from that file", name)
+		}
 		return
 	}
 

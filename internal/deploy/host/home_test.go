@@ -454,7 +454,7 @@ func TestInstallRefusals(t *testing.T) {
 				require.NoError(s.t, os.CopyFS(filepath.Join(s.home, "libs"), onlyJars(s)))
 			},
 			code: errkind.Refused,
-			says: "is patched already (generation 1, mode kraft",
+			says: "is patched already (full profile, generation 1, mode kraft",
 		},
 		{
 			name: "another bundle is installed",

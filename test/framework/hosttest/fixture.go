@@ -63,7 +63,7 @@ func Release() map[string]Contents {
 func Changed(generation, hooks string) map[string]Contents {
 	out := Release()
 	delete(out, Clients)
-	properties := fmt.Sprintf("# changed\ngeneration=%s\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
+	properties := fmt.Sprintf("# changed\ngeneration=%s\nprofile=full\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
 		"hooks.sha256=%s\nartifacts=kafka,kafka-metadata\n", generation, sum([]byte(hooks)))
 	for _, c := range out {
 		c[bundle.PropertiesEntry] = properties
@@ -159,7 +159,7 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 	statement := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	definition := &statement.Predicate.BuildDefinition
 	definition.BuildType = "urn:observer-patch:build:overlay:1"
-	definition.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Proof: "proven"}
+	definition.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Profile: "full", Proof: "proven"}
 	definition.Internal.HooksSHA256 = sum(files[bundle.DiffFile])
 	var proofFile struct {
 		Modules []module `json:"modules"`

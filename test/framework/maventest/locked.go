@@ -46,10 +46,11 @@ func Target(t testing.TB, version string) release.Target {
 	return target
 }
 
-// Targets returns the releases that an expression such as "all" selects, in every mode, Scala version and profile.
+// Targets returns the releases that an expression such as "all" selects, in every mode and with every Scala version.
+// All have the full profile.
 func Targets(t testing.TB, versions string) []release.Target {
 	t.Helper()
-	targets, err := Matrix(t).Targets([]string{versions}, release.AllVariants)
+	targets, err := Matrix(t).Targets([]string{versions}, release.Variant{Mode: release.All, Scala: release.All})
 	require.NoError(t, err)
 	return targets
 }

@@ -1,0 +1,37 @@
+package deploy
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+)
+
+func TestMinimalBundleIsNamedAndVerified(t *testing.T) {
+	dir := framework.BundleWith(t, framework.Release, release.Minimal)
+	opened, err := bundle.Open(dir)
+	require.NoError(t, err)
+	assert.Equal(t, "minimal", opened.Statement.Predicate.BuildDefinition.External.Profile)
+	assert.Contains(t, clitest.ReadFile(t, dir, bundle.NoticeFile), "minimal profile")
+
+	home := filepath.Join(t.TempDir(), "kafka")
+	framework.CopyStockJars(t, framework.Release, filepath.Join(home, "libs"))
+	clitest.MustRun(t, "install", dir, "--kafka-home", home)
+
+	t.Setenv(host.IDsFileVariable, filepath.Join(t.TempDir(), "observer.ids"))
+	var report host.Report
+	require.NoError(t, json.Unmarshal([]byte(clitest.MustRun(t, "doctor", home, "-o", "json")), &report))
+	assert.Equal(t, "minimal", report.Patch.Profile)
+	assert.True(t, slices.ContainsFunc(report.Findings, func(f host.Finding) bool { return f.Code == "ids-file-missing" }))
+
+	clitest.MustRun(t, "verify", dir, "--kafka-home", home)
+}
