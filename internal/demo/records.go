@@ -187,9 +187,6 @@ func readValues(dir string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if batch.IsGapMarker() {
-			continue
-		}
 		records, err := batch.Records()
 		if err != nil {
 			return nil, err

@@ -22,6 +22,8 @@ type Outcome struct {
 	Warnings operate.Warnings `json:"warnings,omitzero"`
 	// Policies are the settings that policy shows.
 	Policies []Policy `json:"policies,omitempty"`
+	// KeepGapMarkers is the warning of policy: the compacted or never-expiring topics that have an offset gap.
+	KeepGapMarkers []string `json:"keepGapMarkers,omitempty"`
 	// Advice has alternative procedures.
 	Advice []advice.Procedure `json:"advice"`
 	Error  *Failure           `json:"error,omitempty"`

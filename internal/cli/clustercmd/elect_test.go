@@ -213,8 +213,7 @@ func TestElectRollsBackOnInterrupt(t *testing.T) {
 		})
 		require.Contains(c.t, c.try(ctx, "failover", "--elect-only", "--fenced").Stderr, "interrupted")
 		c.Intercept(nil)
-		// The gap stays, because the election may still take place.
-		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5", "observer.offset.gap": "100000"}, c.settings())
+		require.Equal(c.t, map[string]string{"observer.broker.ids": "4,5"}, c.settings())
 		c.Start(1, 2, 3)
 		c.run(exit.Done, "salvage --force-replay *")
 		c.requireRecovered()

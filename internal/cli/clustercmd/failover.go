@@ -85,8 +85,9 @@ applies to all affected topics, or only to the topics that you name. The command
   4. elects the most up-to-date replicas, and ends hanging transactions;
   5. rewinds the consumer groups of the topics that get no offset gap.
 
-The new leaders skip a range of offsets, so that new records do not reuse the offsets of lost records. The size of
-this offset gap is estimated from each topic's recent traffic, and shown in the plan.
+New records reuse the offsets of lost ones, so a reader that stores its own offsets may skip records. A topic's owner
+can prevent that with an offset gap: beforehand with 'observer-patch policy', or now with --offset-gap. A gap stops some
+applications; see 'observer-patch help offset-gap'.
 
 Records that only the old site has are missing until it returns. The cluster stores this as an open recovery:
 'observer-patch status' reports it, and 'observer-patch salvage' finishes it. After an interruption, run the same
@@ -104,7 +105,7 @@ Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS o
 and the ACLs of 'observer-patch status'.`,
 		Example: `  observer-patch failover --to west --dry-run
   observer-patch failover --to west --fenced orders payments
-  observer-patch failover --to west --offset-gap clicks=off
+  observer-patch failover --to west --offset-gap clicks=auto
   observer-patch failover --elect-only orders:0 payments --fenced`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if electOnly && len(racks) > 0 {

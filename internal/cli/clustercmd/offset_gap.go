@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/textutil"
@@ -16,7 +18,7 @@ import (
 
 func addOffsetGapFlag(cmd *cobra.Command, request *recovery.ElectionOptions) {
 	const usage = "let new leaders skip `[TOPIC=]SIZE` offsets: a number, auto or off; repeatable " +
-		"(default: observer.offset.gap, else auto)"
+		"(default: the topic's policy, else off)"
 
 	request.Gaps = state.GapRequest{}
 	cmd.Flags().Func("offset-gap", usage, func(value string) (err error) {
@@ -46,34 +48,95 @@ func parseGapSize(text string) (int64, error) {
 	return size, nil
 }
 
-var gapSources = map[recovery.GapSource]string{
-	recovery.GapRequested: "--offset-gap",
-	recovery.GapStored:    "observer.offset.gap",
-	recovery.GapEstimated: "estimated; see --offset-gap",
+// setOffsetGap parses the flag of policy. A failover enlarges a stored size where the traffic needs more, so "auto" is
+// stored as the smallest estimate.
+func (o *policyOptions) setOffsetGap(text string) error {
+	size, err := parseGapSize(text)
+	if err != nil {
+		return err
+	}
+
+	if size == state.EstimatedGap {
+		size = recovery.MinEstimatedGap
+	}
+	o.request.OffsetGap = kafka.Known(size)
+	return nil
 }
 
-func (s *recoveryScreen) printGapPlan(plan recovery.GapPlan) {
-	alike := lo.PartitionBy(plan.Topics, func(gap recovery.TopicGap) recovery.TopicGap {
-		gap.Topic = ""
-		return gap
-	})
+func describeGap(settings kafka.ObserverSettings) string {
+	size := settings.OffsetGap.Value
+	if size <= 0 {
+		return "off"
+	}
+	return "on: an uncleanly elected leader skips at least " + textutil.Count(size, "offset")
+}
 
-	for _, gaps := range alike {
-		gap := gaps[0]
-		topics := s.join(lo.Map(gaps, func(gap recovery.TopicGap, _ int) string { return gap.Topic }))
-		if gap.Size == kafka.NoGap {
-			s.printf("New records of %s will reuse the lost offsets (%s).", topics, gapSources[gap.Source])
-			continue
-		}
-
-		s.printf("The new leaders of %s skip %s (%s).", topics, textutil.Count(gap.Size, "offset"), gapSources[gap.Source])
-		if gap.Capped {
-			s.printf("Brokers cannot skip more, so some lost offsets may still be reused.")
-		}
-		if plan.OneSize && len(gaps) > 1 {
-			s.printf("With ZooKeeper, all topics get the largest gap that any of them needs.")
+// keepingGapMarkers returns the selected topics that have a stored gap, and would keep its markers.
+func keepingGapMarkers(s *kafka.Snapshot, selected operate.Selector) (topics []string) {
+	for _, t := range s.Topics {
+		getsGap := kafka.TakesGap(t.Name) && s.Observers.Of(t.Name).OffsetGap.Value > 0
+		if getsGap && selected.HasTopic(t.Name) && t.KeepsGapMarkers() {
+			topics = append(topics, t.Name)
 		}
 	}
+	return topics
+}
+
+func warnOfGapMarkers(w io.Writer, topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+
+	fmt.Fprintf(w, "Warning: an offset gap stays in compacted or never-expiring topics: %s.\n", textutil.JoinAnd(topics))
+	fmt.Fprintln(w, "Debezium, a schema registry or another reader of a whole topic may not start until each partition")
+	fmt.Fprintln(w, "has a new record. See 'observer-patch help offset-gap'.")
+}
+
+var gapSources = map[recovery.GapSource]string{
+	recovery.GapRequested: "--offset-gap",
+	recovery.GapStored:    "stored policy",
+	recovery.GapEstimated: "--offset-gap auto",
+}
+
+// printGapPlan names every topic that gets a gap.
+func printGapPlan(w io.Writer, plan recovery.GapPlan) {
+	const reuse = "new records reuse the offsets of lost ones (see --offset-gap)."
+
+	var withGap []recovery.TopicGap
+	var keepingMarkers []string
+	for _, gap := range plan.Topics {
+		if gap.Size != kafka.NoGap {
+			withGap = append(withGap, gap)
+		}
+		if gap.KeepsMarkers {
+			keepingMarkers = append(keepingMarkers, gap.Topic)
+		}
+	}
+	if len(withGap) == 0 {
+		fmt.Fprintln(w, "No topic gets an offset gap:", reuse)
+		return
+	}
+
+	alike := lo.PartitionBy(withGap, func(gap recovery.TopicGap) recovery.TopicGap {
+		return recovery.TopicGap{Size: gap.Size, Source: gap.Source, Capped: gap.Capped}
+	})
+	for _, gaps := range alike {
+		gap := gaps[0]
+		topics := lo.Map(gaps, func(gap recovery.TopicGap, _ int) string { return gap.Topic })
+		fmt.Fprintf(w, "Offset gap: the new leaders of %s skip %s (%s).\n",
+			textutil.JoinAnd(topics), textutil.Count(gap.Size, "offset"), gapSources[gap.Source])
+		if gap.Capped {
+			fmt.Fprintln(w, "Brokers cannot skip more, so some lost offsets may still be reused.")
+		}
+	}
+
+	if plan.OneSize && len(withGap) > 1 {
+		fmt.Fprintln(w, "With ZooKeeper, all topics get the largest gap that any of them needs.")
+	}
+	if len(withGap) < len(plan.Topics) {
+		fmt.Fprintln(w, "No other topic gets a gap:", reuse)
+	}
+	warnOfGapMarkers(w, keepingMarkers)
 }
 
 func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
@@ -85,7 +148,7 @@ func (s *recoveryScreen) printGapOutcome(outcome recovery.GapOutcome) {
 		s.printStep(true, "offsets", "skipped ahead on %s", textutil.Count(outcome.Written, "partition"))
 	}
 	if len(outcome.Reusing) > 0 {
-		s.printStep(false, "offsets", "reused on %s: readers that store their own offsets may skip records",
+		s.printStep(false, "offsets", "no gap on %s: readers that store their own offsets may skip records",
 			names(outcome.Reusing))
 	}
 	if len(outcome.Unchecked) > 0 {

@@ -73,9 +73,9 @@ func NewPolicy(env *cmdutil.Env) *cobra.Command {
 	var o policyOptions
 	cmd := &cobra.Command{
 		Use:   "policy [on | off | POLICY] [--topic TOPIC]",
-		Short: "Show or set automatic promotion, the RPO bound and the leader lease",
+		Short: "Show or set promotion, the RPO bound, the lease and offset gaps",
 		Long: `Show or change the settings that brokers enforce without this tool: automatic promotion, a bound on the
-recovery point objective (RPO), and the leader lease. A setting that you do not name keeps its value.
+recovery point objective (RPO), the leader lease, and offset gaps. A setting that you do not name keeps its value.
 
 The policy (observer.promotion) decides when caught-up observers join an ISR. They leave replica.lag.time.max.ms
 after enough full replicas are back in sync.
@@ -97,13 +97,19 @@ neither the controllers nor all other replicas for that long. Losing the quorum 
 writes. With metadata.max.idle.interval.ms=0 on the controllers, losing the broker is enough. The command waits until
 the brokers have confirmed the lease to each other; from then on, a failover needs no fencing by hand.
 
+--offset-gap (observer.offset.gap, requires --topic) makes an uncleanly elected leader skip offsets, so that new records
+do not reuse those of lost ones. Choose it for a busy topic whose readers store their own offsets. The size is a
+minimum, which a failover enlarges to suit the topic's traffic; auto is 100000. A gap stops some applications, above all
+on compacted or never-expiring topics; see 'observer-patch help offset-gap'.
+
 A topic's own setting overrides the cluster default until 'observer-patch policy reset' removes it.
 
 Requires the ACLs of 'observer-patch status', and ALTER_CONFIGS on the cluster to change a setting.`,
 		Example: `  observer-patch policy on --bootstrap-server kafka-1:9092
   observer-patch policy under-replicated --topic payments
   observer-patch policy --max-lag 10s --lease 9s
-  observer-patch policy --max-lag off --topic clickstream`,
+  observer-patch policy --max-lag off --topic clickstream
+  observer-patch policy --offset-gap auto --topic clickstream`,
 		ValidArgs: slices.Sorted(maps.Keys(policies)),
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && policies[args[0]] == "" {
@@ -125,6 +131,7 @@ Requires the ACLs of 'observer-patch status', and ALTER_CONFIGS on the cluster t
 	cmd.Flags().StringSliceVar(&o.racks, "rack", nil, "like --topic, for each existing topic that this rack observes")
 	cmd.Flags().Var((*limitFlag)(&o.request.MaxLag), "max-lag", "bound the RPO to this `DURATION`, or off")
 	cmd.Flags().Var((*limitFlag)(&o.request.Lease), "lease", "fence an isolated leader after this `DURATION`, or off")
+	cmd.Flags().Func("offset-gap", "skip at least `SIZE` offsets in a failover: a number, auto or off", o.setOffsetGap)
 	cmd.AddCommand(newPolicyReset(env))
 	return cmd
 }
@@ -179,17 +186,24 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 	printLines(env, slices.Concat(lines, operate.Uncovered(s, topics)))
 	if !changes { // A plan has shown the costs already.
 		printLines(env, operate.SettingCosts(s, topics))
+		o.warnOfGaps(env, s, topics)
 	}
 	return nil
 }
 
-// Policy has the effective settings of a topic. A limit of 0 is off.
+func (o *policyOptions) warnOfGaps(env *cmdutil.Env, s *kafka.Snapshot, topics []string) {
+	o.outcome.KeepGapMarkers = keepingGapMarkers(s, topics)
+	warnOfGapMarkers(env.Out, o.outcome.KeepGapMarkers)
+}
+
+// Policy has the effective settings of a topic. A number of 0 is off.
 type Policy struct {
 	// Topic is empty for the cluster's defaults.
 	Topic     string       `json:"topic,omitempty"`
 	Promotion kafka.Policy `json:"promotion"`
 	MaxLagMs  int64        `json:"maxLagMs"`
 	LeaseMs   int64        `json:"leaseMs"`
+	OffsetGap int64        `json:"offsetGap"`
 }
 
 // policiesOf returns the settings of the topics or, if there are none, the defaults and all overrides.
@@ -205,6 +219,7 @@ func policiesOf(o *kafka.Observers, topics []string) []Policy {
 			Promotion: settings.Promotion,
 			MaxLagMs:  settings.MaxLag.Value.Milliseconds(),
 			LeaseMs:   settings.Lease.Value.Milliseconds(),
+			OffsetGap: max(0, settings.OffsetGap.Value),
 		}
 	})
 }
@@ -240,6 +255,8 @@ func describeSettings(o *kafka.Observers, topics []string) (lines []string, prom
 	add(kafka.SettingLease, "the lease", func(s kafka.ObserverSettings) string {
 		return describeLimit(s.Lease.Value, "an isolated leader turns its clients away after that time")
 	})
+
+	add(kafka.SettingOffsetGap, "the offset gap", describeGap)
 	return lines, promotes
 }
 
@@ -265,6 +282,7 @@ func (o *policyOptions) apply(
 		Show: func() error {
 			printUpdates(env, s, p.Config)
 			printLines(env, operate.SettingCosts(&after, topics))
+			o.warnOfGaps(env, &after, topics)
 			return nil
 		},
 		Question: "Change these settings?",

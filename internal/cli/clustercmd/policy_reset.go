@@ -15,11 +15,12 @@ var resettable = map[string][]kafka.Setting{
 		kafka.SettingIDs, kafka.SettingRacks, kafka.SettingPromotion, kafka.SettingCount,
 		kafka.SettingMaxLag, kafka.SettingLease, kafka.SettingOffsetGap,
 	},
-	"list":      {kafka.SettingIDs, kafka.SettingRacks},
-	"promotion": {kafka.SettingPromotion},
-	"count":     {kafka.SettingCount},
-	"max-lag":   {kafka.SettingMaxLag},
-	"lease":     {kafka.SettingLease},
+	"list":       {kafka.SettingIDs, kafka.SettingRacks},
+	"promotion":  {kafka.SettingPromotion},
+	"count":      {kafka.SettingCount},
+	"max-lag":    {kafka.SettingMaxLag},
+	"lease":      {kafka.SettingLease},
+	"offset-gap": {kafka.SettingOffsetGap},
 }
 
 func newPolicyReset(env *cmdutil.Env) *cobra.Command {
@@ -38,7 +39,7 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if resettable[only] == nil {
-				return errkind.Invalid.Errorf("--only %s: expected list, promotion, count, max-lag or lease", only)
+				return errkind.Invalid.Errorf("--only %s: expected list, promotion, count, max-lag, lease or offset-gap", only)
 			}
 
 			byTopic := len(o.request.Topics) > 0
@@ -55,7 +56,7 @@ Requires ALTER_CONFIGS on the cluster, and the ACLs of 'observer-patch status'.`
 
 	o.addFlags(cmd)
 	cmd.Flags().StringVar(&only, "only", "",
-		"remove only this override: list (ids and racks), promotion, count, max-lag or lease")
+		"remove only this override: list (ids and racks), promotion, count, max-lag, lease or offset-gap")
 	cmd.Flags().BoolVar(&invalid, "invalid", false, "delete the observer.* keys that brokers ignore")
 	return cmd
 }

@@ -248,8 +248,8 @@ func (s *recoveryScreen) printElectionPlan(p recovery.Proposal) {
 	}
 
 	if p.Elections > 0 {
-		s.printGapPlan(p.Gaps)
-		s.printf("Consumer groups may read records twice. Where a topic gets no offset gap, they are rewound.")
+		printGapPlan(s.env.Out, p.Gaps)
+		s.printf("Without a gap, consumer groups are rewound. They may read records twice.")
 		s.printf("Transactional producers, and idempotent ones of librdkafka, may fail and must then restart.")
 	}
 

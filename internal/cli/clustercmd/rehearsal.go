@@ -100,6 +100,11 @@ func printRehearsal(w io.Writer, r *recovery.Rehearsal) {
 		}
 	}
 
+	if len(r.Plan.GapPlan.Topics) > 0 {
+		fmt.Fprintln(w)
+		printGapPlan(w, r.Plan.GapPlan)
+	}
+
 	if len(r.ApplicationsAtRisk) > 0 {
 		fmt.Fprintln(w, "\nIf records are lost, the owners of these applications must act:")
 	}

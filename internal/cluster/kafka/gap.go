@@ -32,6 +32,14 @@ var gaplessTopics = []string{
 // TakesGap reports whether brokers apply [SettingOffsetGap] to the topic.
 func TakesGap(topic string) bool { return !slices.Contains(gaplessTopics, topic) }
 
+// KeepsGapMarkers reports whether the topic is compacted or never expires, or its configuration is unknown.
+// Applications read such a topic up to its last offset when they start, and some never finish if that is a marker.
+func (t *Topic) KeepsGapMarkers() bool {
+	// "Never" is not always -1: Debezium sets retention.ms to the largest number, and accepts five years.
+	const year = 365 * 24 * time.Hour
+	return !t.MinISR.Known || t.Compacted || t.Retains(year)
+}
+
 // OffsetRange is the offsets [From, Until) of a log.
 type OffsetRange struct {
 	From  int64 `json:"from"`

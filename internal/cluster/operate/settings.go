@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
 
@@ -24,6 +25,8 @@ type SettingsRequest struct {
 	Promotion kafka.Policy
 	MaxLag    kafka.Value[time.Duration]
 	Lease     kafka.Value[time.Duration]
+	// OffsetGap is the least number of offsets that an uncleanly elected leader skips, or [kafka.NoGap].
+	OffsetGap kafka.Value[int64]
 }
 
 // PlanSettings plans to change the settings of the topics, or the cluster defaults. It returns an [errkind.Refused]
@@ -35,14 +38,19 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 	if err := r.check(s); err != nil {
 		return safety.Plan{}, err
 	}
+	if r.OffsetGap.Value > 0 {
+		if err := checkGapTopics(s, topics); err != nil {
+			return safety.Plan{}, err
+		}
+	}
 
 	updates := kafka.ConfigUpdates{}
 	for _, topic := range scopes(topics) {
-		setLimit := func(setting kafka.Setting, limit kafka.Value[time.Duration]) {
+		set := func(setting kafka.Setting, requested bool, value int64) {
 			switch key := setting.Key(topic); {
-			case !limit.Known:
-			case limit.Value > 0:
-				updates[key] = new(fmt.Sprint(limit.Value.Milliseconds()))
+			case !requested:
+			case value > 0:
+				updates[key] = new(fmt.Sprint(value))
 			case topic != kafka.ClusterDefault:
 				updates[key] = new("-1") // without the key, the topic would inherit the cluster default
 			default:
@@ -50,13 +58,32 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 			}
 		}
 
-		setLimit(kafka.SettingMaxLag, r.MaxLag)
-		setLimit(kafka.SettingLease, r.Lease)
+		set(kafka.SettingMaxLag, r.MaxLag.Known, r.MaxLag.Value.Milliseconds())
+		set(kafka.SettingLease, r.Lease.Known, r.Lease.Value.Milliseconds())
+		set(kafka.SettingOffsetGap, r.OffsetGap.Known, r.OffsetGap.Value)
 		if r.Promotion != "" {
 			updates[kafka.SettingPromotion.Key(topic)] = new(string(r.Promotion))
 		}
 	}
 	return safety.Plan{Config: updates}, nil
+}
+
+// checkGapTopics rejects a gap as the cluster default, which would reach topics whose owners have not asked for it.
+func checkGapTopics(s *kafka.Snapshot, topics []string) error {
+	if s.Observers.ZooKeeper {
+		return advice.Refusef("with ZooKeeper, a topic cannot store an offset gap; pass --offset-gap to the failover")
+	}
+	if len(topics) == 0 {
+		return errkind.Invalid.Errorf("an offset gap stops some applications, so name its topics with --topic; " +
+			"see 'observer-patch help offset-gap'")
+	}
+
+	for _, topic := range topics {
+		if !kafka.TakesGap(topic) {
+			return errkind.Invalid.Errorf("--offset-gap: the internal topic %s never gets a gap; leave it out", topic)
+		}
+	}
+	return nil
 }
 
 func (r SettingsRequest) check(s *kafka.Snapshot) error {

@@ -10,27 +10,6 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 )
 
-// maxGapOverrides is half of the settings that a KRaft controller accepts in one change.
-const maxGapOverrides = 5000
-
-// shareSizes enlarges the smallest estimated gaps until most topics can share the cluster default.
-func (p GapPlan) shareSizes() {
-	estimated := lo.CountBy(p.Topics, func(gap TopicGap) bool { return gap.Source == GapEstimated })
-	for floor := int64(MinEstimatedGap); ; floor = min(2*floor, kafka.MaxGap) {
-		counts := map[int64]int{}
-		for i, gap := range p.Topics {
-			if gap.Source == GapEstimated {
-				p.Topics[i].Size = max(gap.Size, floor)
-				counts[p.Topics[i].Size]++
-			}
-		}
-
-		if estimated-lo.Max(lo.Values(counts)) <= maxGapOverrides {
-			return
-		}
-	}
-}
-
 // checkCapacity refuses a failover whose state the cluster could not store.
 func (e *election) checkCapacity() error {
 	record := func(stored *state.State, incident *state.Incident) {
@@ -45,8 +24,8 @@ func (e *election) checkCapacity() error {
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
 	}
-	return advice.Refusef("the cluster cannot store the state of this failover: %w. Name the most important topics; "+
-		"with ZooKeeper, name them in %s", err, advice.Step{Kind: advice.Elect})
+	return advice.Refusef("the cluster cannot store the state of this failover: %w. Name the most important topics, "+
+		"or fewer in --offset-gap; with ZooKeeper, name them in %s", err, advice.Step{Kind: advice.Elect})
 }
 
 // checkCapacity refuses a salvage whose incident report is not expected to fit.

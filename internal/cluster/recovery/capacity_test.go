@@ -55,17 +55,6 @@ func planLargeFailover(t *testing.T, s *kafka.Snapshot) *election {
 	e := &election{run: r}
 	_, err = e.plan([]string{"west"})
 	require.NoError(t, err)
-
-	for i, topic := range s.Topics {
-		gap := TopicGap{Topic: topic.Name, Size: MinEstimatedGap, Source: GapEstimated}
-		if !s.Observers.ZooKeeper {
-			gap.Size <<= i % 12
-		}
-		e.gaps.Topics = append(e.gaps.Topics, gap)
-	}
-	e.gaps.shareSizes()
-	e.gapSettings = e.gaps.updates(s.Observers)
-	e.changes.Config = e.gapSettings
 	return e
 }
 
@@ -77,7 +66,7 @@ func TestCapacity(t *testing.T) {
 	}{
 		"KRaft":                   {topics: 50_000, partitions: 1},
 		"ZooKeeper":               {topics: 10_000, partitions: 3, zooKeeper: true},
-		"beyond a ZooKeeper node": {topics: 10_000, partitions: 8, zooKeeper: true, want: errkind.Refused},
+		"beyond a ZooKeeper node": {topics: 10_000, partitions: 12, zooKeeper: true, want: errkind.Refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := planLargeFailover(t, lostSite(test.topics, test.partitions, test.zooKeeper)).checkCapacity()

@@ -64,6 +64,7 @@ func (c *sites) valueOf(key string) string {
 
 func TestSalvageWritesNoRecordAndWaitsForTheOwner(t *testing.T) {
 	withSites(t, func(c *sites) {
+		c.SetDefault(ordersGapKey, "100000")
 		require.NoError(c.t, c.CommitOffset("behind", orders, 0, 5, -1))
 		c.failOverLosing(func() {
 			c.write(3)
@@ -251,7 +252,7 @@ func TestAGroupThatCannotBeRewoundHoldsUpNothing(t *testing.T) {
 			}
 			return nil
 		})
-		result := c.run(toWest(recovery.ElectionOptions{Fenced: true, Gaps: state.GapRequest{orders: kafka.NoGap}}))
+		result := c.run(toWest(fenced))
 		c.Intercept(nil)
 		assert.Contains(c.t, result.FailedGroups, "stubborn")
 		assert.True(c.t, result.Recovery.Groups)

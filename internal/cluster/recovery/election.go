@@ -34,7 +34,7 @@ type ElectionOptions struct {
 	// WholeRack applies when a winning observer is listed by rack. The election then removes the whole rack from the
 	// observer list.
 	WholeRack bool
-	// Gaps overrides the sizes of the offset gaps. A run that resumes another inherits its entries.
+	// Gaps asks for offset gaps, or overrides stored ones. A run that resumes another inherits its entries.
 	Gaps state.GapRequest
 }
 
@@ -122,7 +122,7 @@ func (e *election) perform(ctx context.Context, racks []string) error {
 		return e.reportNothingToDo()
 	}
 
-	if err := e.chooseGaps(ctx); err != nil {
+	if err := e.chooseGaps(); err != nil {
 		return err
 	}
 	if err := e.establishFencing(ctx); err != nil {

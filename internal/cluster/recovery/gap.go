@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/samber/lo"
 
@@ -21,6 +22,7 @@ type GapSource string
 
 // The sources of a size.
 const (
+	GapNotAsked  GapSource = "not-asked" // nobody has asked for a gap, so there is none
 	GapRequested GapSource = "requested" // from [ElectionOptions.Gaps]
 	GapStored    GapSource = "stored"    // from observer.offset.gap or its override
 	GapEstimated GapSource = "estimated" // from the surviving logs
@@ -29,12 +31,14 @@ const (
 // TopicGap is the planned offset gap of each elected partition of a topic.
 type TopicGap struct {
 	Topic string `json:"topic"`
-	// Size is a number of offsets, or -1 if new records reuse the lost offsets. It exceeds a requested or stored value if
-	// offsets beyond a winner's log are known to be in use.
+	// Size is a number of offsets, or -1 if new records reuse the lost offsets. It exceeds a requested value if
+	// offsets beyond a winner's log are known to be in use, and a stored value also if the topic's traffic needs more.
 	Size   int64     `json:"size"`
 	Source GapSource `json:"source"`
 	// Capped is set if the topic needs a larger gap than brokers can write.
 	Capped bool `json:"capped,omitempty"`
+	// KeepsMarkers warns of a gap in a topic for which [kafka.Topic.KeepsGapMarkers] holds.
+	KeepsMarkers bool `json:"keepsMarkers,omitempty"`
 }
 
 // GapPlan has the offset gaps that an election asks the new leaders for.
@@ -59,30 +63,63 @@ const withoutGapHint = "To go on without a gap, add --offset-gap off; new record
 
 // chooseGaps decides which topics get a gap, and refuses if the cluster cannot write it. Sizes may still be
 // [state.EstimatedGap], until [election.sizeGaps].
-func (e *election) chooseGaps(_ context.Context) error {
+func (e *election) chooseGaps() error {
 	if err := checkGapRequest(e.snapshot, e.options.Gaps); err != nil {
 		return err
 	}
 
-	// The advised command for resuming a run has no --offset-gap flags. Inherit them, so that a topic which opted out
-	// of the gap stays opted out.
-	if e.state.Running != nil {
-		e.options.Gaps = lo.Assign(e.state.Running.Gaps, e.options.Gaps)
-	}
-
 	stored := e.snapshot.Observers.With(originalGapSettings(e.snapshot, e.state.Gaps.Settings))
+	e.options.Gaps = lo.Assign(e.inheritedGaps(stored), e.options.Gaps)
 	e.gaps.OneSize = stored.ZooKeeper
+
 	topics := lo.Map(e.possible, func(planned operate.Election, _ int) string { return planned.Topic })
+	var withGap []string
 	for _, topic := range slices.Compact(topics) {
-		if kafka.TakesGap(topic) {
-			e.gaps.Topics = append(e.gaps.Topics, chooseGap(topic, e.options.Gaps, stored))
+		if !kafka.TakesGap(topic) {
+			continue
 		}
+
+		gap := chooseGap(topic, e.options.Gaps, stored)
+		if gap.Size != kafka.NoGap {
+			gap.KeepsMarkers = e.snapshot.Topic(topic).KeepsGapMarkers()
+			withGap = append(withGap, topic)
+		}
+		e.gaps.Topics = append(e.gaps.Topics, gap)
 	}
 
-	if lo.EveryBy(e.gaps.Topics, func(gap TopicGap) bool { return gap.Size == kafka.NoGap }) {
+	if len(withGap) == 0 {
 		return nil
 	}
+	if e.gaps.OneSize && len(withGap) < len(e.gaps.Topics) {
+		return errkind.Refused.Errorf("with ZooKeeper, either all topics of one run get an offset gap or none. "+
+			"First run 'observer-patch failover --elect-only %s' with --offset-gap, and then this command without it",
+			strings.Join(withGap, " "))
+	}
 	return e.checkGapSupport()
+}
+
+// inheritedGaps returns the request of an interrupted run, because the advised command for resuming it has no
+// --offset-gap flags.
+func (e *election) inheritedGaps(stored kafka.Observers) state.GapRequest {
+	running := e.state.Running
+	if running == nil || e.options.Gaps[kafka.ClusterDefault] == kafka.NoGap {
+		return nil
+	}
+	if len(running.Selection) == 0 {
+		return running.Gaps
+	}
+
+	// A size without a topic was meant for the topics of the interrupted run, and this run may have more.
+	inherited := maps.Clone(running.Gaps)
+	delete(inherited, kafka.ClusterDefault)
+	for _, t := range e.snapshot.Topics {
+		gap := chooseGap(t.Name, running.Gaps, stored)
+		byFlag := gap.Source == GapRequested || gap.Source == GapEstimated
+		if byFlag && operate.Selector(running.Selection).HasTopic(t.Name) {
+			inherited[t.Name] = gap.Size
+		}
+	}
+	return inherited
 }
 
 func checkGapRequest(s *kafka.Snapshot, request state.GapRequest) error {
@@ -93,17 +130,13 @@ func checkGapRequest(s *kafka.Snapshot, request state.GapRequest) error {
 			return errkind.Invalid.Errorf("--offset-gap: %w", &kafka.NoTopicError{Topic: topic})
 		case !kafka.TakesGap(topic):
 			return errkind.Invalid.Errorf("--offset-gap: the internal topic %s never gets a gap; leave it out", topic)
-		case s.Observers.ZooKeeper:
-			return errkind.Refused.Errorf("with ZooKeeper, all topics of one run get the same offset gap. "+
-				"First run 'observer-patch failover --elect-only %s' with its own --offset-gap, "+
-				"and then this command without it", topic)
 		}
 	}
 	return nil
 }
 
 // chooseGap picks a topic's gap from the first of these that exists: the request for the topic, its stored setting, the
-// request for all topics, the stored cluster default, an estimate.
+// request for all topics, the stored cluster default. Without any of them, the topic gets no gap.
 //
 // As an exception, "--offset-gap off" for all topics overrides a topic's stored setting. The operator needs that to
 // fail over with brokers that cannot write a gap.
@@ -121,7 +154,7 @@ func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) T
 			return TopicGap{Topic: topic, Size: own.Value, Source: GapStored}
 		}
 	}
-	return TopicGap{Topic: topic, Source: GapEstimated}
+	return TopicGap{Topic: topic, Size: kafka.NoGap, Source: GapNotAsked}
 }
 
 // checkGapSupport refuses if the cluster cannot write offset gaps.
@@ -149,7 +182,7 @@ func (e *election) sizeGaps(ctx context.Context) {
 
 	var estimated []operate.Election
 	for _, gap := range e.gaps.Topics {
-		if gap.Source == GapEstimated {
+		if gap.Size != kafka.NoGap && gap.Source != GapRequested {
 			estimated = append(estimated, byTopic[gap.Topic]...)
 		}
 	}
@@ -163,14 +196,10 @@ func (e *election) sizeGaps(ctx context.Context) {
 
 		var size int64
 		for _, planned := range byTopic[gap.Topic] {
-			room := cmp.Or(gap.Size, max(MinEstimatedGap, gapMargin*losses[planned.PartitionID]))
+			room := doubleUntil(cmp.Or(gap.Size, MinEstimatedGap), gapMargin*losses[planned.PartitionID])
 			size = max(size, e.neededGap(planned, room))
 		}
 		e.gaps.Topics[i].Capped = size > kafka.MaxGap
-
-		if gap.Source == GapEstimated {
-			size = sizeClass(size)
-		}
 		e.gaps.Topics[i].Size = min(size, kafka.MaxGap)
 		largest = max(largest, e.gaps.Topics[i].Size)
 	}
@@ -180,29 +209,22 @@ func (e *election) sizeGaps(ctx context.Context) {
 			e.gaps.Topics[i].Size = largest
 		}
 	}
-	e.gaps.shareSizes()
 	e.result.GapPlan = e.gaps
 }
 
-// updates returns the changes that put the plan into effect. The most common size becomes the cluster default, so that
-// thousands of topics need only a few keys.
+// updates returns the changes that put the plan into effect. Only with ZooKeeper does it use the cluster default, which
+// also applies to the unclean elections that Kafka makes in other topics meanwhile.
 func (p GapPlan) updates(current kafka.Observers) kafka.ConfigUpdates {
 	updates := kafka.ConfigUpdates{}
-	if len(p.Topics) == 0 {
-		return updates
-	}
-
-	set := func(scope string, size, inherited int64) {
-		if size != cmp.Or(current.Own(scope).OffsetGap.Value, inherited) {
-			updates[kafka.SettingOffsetGap.Key(scope)] = new(strconv.FormatInt(size, 10))
-		}
-	}
-
-	counts := lo.CountValuesBy(p.Topics, func(gap TopicGap) int64 { return gap.Size })
-	common := lo.MaxBy(p.Topics, func(a, b TopicGap) bool { return counts[a.Size] > counts[b.Size] }).Size
-	set(kafka.ClusterDefault, common, kafka.NoGap)
 	for _, gap := range p.Topics {
-		set(gap.Topic, gap.Size, common)
+		scope := gap.Topic
+		if p.OneSize {
+			scope = kafka.ClusterDefault
+		}
+
+		if gap.Size != cmp.Or(current.Of(scope).OffsetGap.Value, kafka.NoGap) {
+			updates[kafka.SettingOffsetGap.Key(scope)] = new(strconv.FormatInt(gap.Size, 10))
+		}
 	}
 	return updates
 }
@@ -221,7 +243,7 @@ func (e *election) recordGaps(gaps *state.Gaps) {
 	}
 }
 
-// readGaps waits until the leaders of the partitions that have lost records have handled their elections, and returns a
+// readGaps waits until the leaders of the partitions with a planned gap have handled their elections, and returns a
 // snapshot with their gaps.
 func (r *run) readGaps(ctx context.Context) (*kafka.Snapshot, error) {
 	var s *kafka.Snapshot
@@ -229,7 +251,7 @@ func (r *run) readGaps(ctx context.Context) (*kafka.Snapshot, error) {
 		if s, err = r.client.Snapshot(ctx); err != nil {
 			return "", err
 		}
-		r.client.ReadLeaderGaps(ctx, s, r.state.TruncationOffsets.Get)
+		r.client.ReadLeaderGaps(ctx, s, r.plannedGapStart)
 
 		for t, p := range s.Partitions() {
 			id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
@@ -241,6 +263,13 @@ func (r *run) readGaps(ctx context.Context) (*kafka.Snapshot, error) {
 		return "", nil
 	})
 	return s, err
+}
+
+func (r *run) plannedGapStart(id kafka.PartitionID) (offset int64, planned bool) {
+	if _, planned := r.state.Gaps.Ends.Get(id); !planned {
+		return 0, false
+	}
+	return r.state.TruncationOffsets.Get(id)
 }
 
 // releaseGapSettings hands the temporary settings to the next rollback. s must come from [run.readGaps].
@@ -306,10 +335,11 @@ func (e *election) confirmGaps(ctx context.Context) error {
 		truncatedAt, truncated := e.state.TruncationOffsets.Get(id)
 		electedEarlier := e.resuming && truncated && !slices.Contains(e.state.Brokers, p.Leader)
 		elected := lo.HasKey(e.winners, id) || electedEarlier
+		_, planned := e.plannedGapStart(id)
 
 		switch log := p.Log(p.Leader); {
 		case !elected || !kafka.TakesGap(t.Name):
-		case log.GapsFrom != kafka.Known(truncatedAt):
+		case planned && log.GapsFrom != kafka.Known(truncatedAt):
 			outcome.Unchecked = append(outcome.Unchecked, id)
 		case len(log.Gaps) > 0 && log.Gaps[0].From == truncatedAt:
 			outcome.Written++

@@ -69,13 +69,13 @@ func recordsInWindow(log kafka.Log, first kafka.TimeQuery, now time.Time) int64 
 	return retained + int64(min(expired, float64(log.Start.Value)))
 }
 
-// sizeClass rounds a size up to a doubling of [MinEstimatedGap], so that most topics can share one setting.
-func sizeClass(size int64) int64 {
-	class := int64(MinEstimatedGap)
-	for class < min(size, kafka.MaxGap) {
-		class *= 2
+// doubleUntil doubles a size until it is large enough. Unlike the estimate, the result does not change with every
+// record, so a rehearsal shows the gap that the failover will write.
+func doubleUntil(size, needed int64) int64 {
+	for size < needed && size <= kafka.MaxGap {
+		size *= 2
 	}
-	return class
+	return size
 }
 
 // neededGap returns the size of a gap that leaves room for a number of unknown records after the highest offset that is

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +30,7 @@ const (
 
 var (
 	orders0     = kafka.PartitionID{Topic: orders}
+	estimated   = withGaps(state.GapRequest{allTopics: state.EstimatedGap})
 	planSalvage = salvageWith(recovery.SalvageOptions{Options: recovery.Options{DryRun: true}})
 )
 
@@ -121,7 +123,7 @@ func TestGapEstimate(t *testing.T) {
 				end := c.leaderEnd(clicks)
 				c.killEast()
 
-				plan := c.run(toWest(fenced)).GapPlan
+				plan := c.run(toWest(estimated)).GapPlan
 				assert.Equal(c.t, recovery.TopicGap{Topic: clicks, Size: test.want, Source: recovery.GapEstimated}, plan.Topics[0])
 				assert.Equal(c.t, end+test.want, c.leaderEnd(clicks))
 			})
@@ -137,7 +139,10 @@ func TestGapPrecedence(t *testing.T) {
 		// want has the gaps of orders and of another topic.
 		want [2]int64
 	}{
-		{name: "a topic opts out by flag", request: state.GapRequest{orders: kafka.NoGap}, want: [2]int64{0, minGap}},
+		{name: "nobody asks"},
+		{name: "one topic asks by flag", request: state.GapRequest{orders: state.EstimatedGap}, want: [2]int64{minGap, 0}},
+		{name: "one topic has asked beforehand", stored: map[string]string{ordersGapKey: "70"}, want: [2]int64{70, 0}},
+		{name: "a stored size grows with the traffic", stored: map[string]string{ordersGapKey: "3"}, want: [2]int64{24, 0}},
 		{name: "a stored default", stored: map[string]string{gapKey: "70"}, want: [2]int64{70, 70}},
 		{name: "a stored default turns gaps off", stored: map[string]string{gapKey: "-1"}},
 		{
@@ -171,11 +176,8 @@ func TestGapPrecedence(t *testing.T) {
 				outcome := c.run(elect(withGaps(test.request))).GapOutcome
 				assert.Equal(c.t, test.want, [2]int64{c.leaderEnd(orders) - 5, c.leaderEnd("audit")})
 				assert.Equal(c.t, before, c.settings())
-				if test.want[0] == 0 {
-					assert.Contains(c.t, outcome.Reusing, orders0)
-				} else {
-					assert.Equal(c.t, recovery.GapOutcome{Written: 2}, outcome)
-				}
+				assert.Len(c.t, outcome.Reusing, lo.Count(test.want[:], 0))
+				assert.Equal(c.t, 2-len(outcome.Reusing), outcome.Written)
 			})
 		})
 	}
@@ -196,11 +198,11 @@ func TestGapCostDoesNotGrowWithTheTopics(t *testing.T) {
 				case *kmsg.FetchRequest, *kmsg.ListOffsetsRequest:
 					requests.Add(1)
 				case *kmsg.ElectLeadersRequest:
-					assert.Equal(c.t, map[string]string{"observer.racks": "east", gapKey: "100000", ordersGapKey: "7"}, c.settings())
+					assert.NotContains(c.t, c.settings(), gapKey, "a default would reach other topics")
 				}
 				return nil
 			})
-			c.run(toWest(withGaps(state.GapRequest{orders: 7})))
+			c.run(toWest(estimated))
 		})
 		return requests.Load()
 	}
@@ -214,7 +216,7 @@ func TestGapNeedsTheFullPatch(t *testing.T) {
 				c.killEast()
 				c.forbidChanges()
 				for _, dryRun := range []bool{true, false} {
-					options := fenced
+					options := estimated
 					options.DryRun = dryRun
 					_, err := c.try(toWest(options))
 					assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
@@ -247,6 +249,25 @@ func TestAResumedRunKeepsTheGapsOfTheKilledOne(t *testing.T) {
 	require.Greater(t, kills, int32(5))
 }
 
+func TestAResumedRunGivesNoGapToFurtherTopics(t *testing.T) {
+	kills := int32(0)
+	for killed := true; killed; kills++ {
+		withSites(t, func(c *sites) {
+			c.CreateTopic("audit", 1, 1, 2, 3, 4)
+			c.killEast()
+
+			first := estimated
+			first.Selection = []string{orders}
+			killed = c.killAfter(kills+1, elect(first))
+			c.run(toWest(fenced))
+
+			require.EqualValues(c.t, 5+minGap, c.leaderEnd(orders))
+			require.Zero(c.t, c.leaderEnd("audit"))
+		})
+	}
+	require.Greater(t, kills, int32(3))
+}
+
 func TestGapSettingsOutliveAFailedRun(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.killEast()
@@ -256,15 +277,15 @@ func TestGapSettingsOutliveAFailedRun(t *testing.T) {
 			}
 			return nil
 		})
-		_, err := c.try(elect(fenced))
+		_, err := c.try(elect(estimated))
 		require.Error(c.t, err)
-		assert.Contains(c.t, c.settings(), gapKey)
+		assert.Contains(c.t, c.settings(), ordersGapKey)
 
 		c.Intercept(nil)
 		c.Start(east...)
 		c.run(salvage)
 		c.requireRecovered()
-		assert.NotContains(c.t, c.settings(), gapKey)
+		assert.NotContains(c.t, c.settings(), ordersGapKey)
 	})
 }
 
@@ -273,13 +294,13 @@ func TestAPlannedGapThatIsMissingIsReported(t *testing.T) {
 		c.killEast()
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if _, isElection := req.(*kmsg.ElectLeadersRequest); isElection {
-				c.SetDefault(gapKey, "-1")
+				c.SetDefault(ordersGapKey, "-1")
 			}
 			return nil
 		})
 
-		assert.Equal(c.t, recovery.GapOutcome{Reusing: []kafka.PartitionID{orders0}}, c.run(toWest(fenced)).GapOutcome)
-		assert.Equal(c.t, "-1", c.settings()[gapKey], "somebody else's value stays")
+		assert.Equal(c.t, recovery.GapOutcome{Reusing: []kafka.PartitionID{orders0}}, c.run(toWest(estimated)).GapOutcome)
+		assert.Equal(c.t, "-1", c.settings()[ordersGapKey], "somebody else's value stays")
 	})
 }
 
@@ -294,7 +315,7 @@ func TestASecondElectionEndsBeyondTheFirstGap(t *testing.T) {
 		c.Kill(3)
 		c.Start(4)
 		require.EqualValues(c.t, 5, c.LogEnd(orders, 0, 4))
-		c.run(elect(fenced))
+		c.run(elect(estimated))
 		assert.Greater(c.t, c.leaderEnd(orders), used)
 
 		c.Start(1, 2, 3)
@@ -360,7 +381,7 @@ func TestAGapHasNoRecords(t *testing.T) {
 				c.SetTopicConfig(orders, "min.insync.replicas", "1")
 				c.loseEastWith(4)
 				c.PauseTopics(4, orders)
-				c.run(toWest(fenced))
+				c.run(toWest(estimated))
 				c.write(written)
 				c.Start(1)
 
@@ -384,7 +405,7 @@ func TestALostCommitResumesAtTheCut(t *testing.T) {
 		c.write(4)
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
 		c.killEast()
-		c.run(toWest(fenced))
+		c.run(toWest(estimated))
 
 		c.Start(east...)
 		c.run(salvage)

@@ -38,6 +38,10 @@ func (e *election) repairGroupsAfterElection(ctx context.Context) error {
 // the gap. The groups read the same records either way. But the old commit has the old leader's epoch, so a consumer
 // with auto.offset.reset=none would fail at each start with LogTruncationException.
 func (e *election) moveCommitsOutOfGaps(ctx context.Context, s *kafka.Snapshot) error {
+	if len(e.state.Gaps.Ends) == 0 {
+		return nil
+	}
+
 	repair := group.Repair{Skip: e.SkipGroups, OnlyIdle: true}
 	repair.Resume = func(id kafka.PartitionID, offset int64) (int64, bool) {
 		p := e.leaders.Partition(id.Topic, id.Partition)

@@ -34,7 +34,6 @@ func TestAWriteOffDoesNotGiveUpTheGroups(t *testing.T) {
 		c.Write(orders, 3)
 		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
 		c.killEast()
-		c.SetDefault("observer.offset.gap", "-1")
 		c.run(elect(fenced))
 		assert.NotNil(c.t, c.run(writeOff).Recovery, "the coordinator accepts no commit yet")
 

@@ -87,11 +87,7 @@ func (rb *builder) checkConfig() (fixes []advice.Step) {
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(o.Invalid)) {
-		reason := o.Invalid[key]
-		if key == "observer.topics" && !o.ZooKeeper {
-			reason = "exempt topics with 'observer-patch promote --topic' instead"
-		}
-		rb.addCause("Brokers ignore %q: %s.", key+"="+o.Configs[key], reason)
+		rb.addCause("Brokers ignore %q: %s.", key+"="+o.Configs[key], o.Invalid[key])
 	}
 	if len(o.Invalid) > 0 {
 		rb.misconfigured = true

@@ -64,7 +64,9 @@ func (c *twoCopies) measureSiteLoss() {
 	check(c.source.AwaitConvergence(c.ctx)) // the controller has fenced east
 
 	applications[viaMirror].configure(map[string]string{"bootstrap.servers": c.targetAddr})
-	check(c.command("failover", "--to", "west", "--export-dir", c.exportDir(), topicOf[viaObserver]))
+	// The topic has a reader that stores its own offsets, so its owner asks for a gap.
+	check(c.command("failover", "--to", "west", "--offset-gap", "auto",
+		"--export-dir", c.exportDir(), topicOf[viaObserver]))
 	c.env.Log.Info("failed over", "after", time.Since(cutAt))
 
 	for replicator, a := range applications {

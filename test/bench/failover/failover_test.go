@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -43,26 +44,30 @@ func topic(i int) string { return fmt.Sprint("topic-", i%topics) }
 // TestFailoverTime alternates between failovers with and without an offset gap, each on a new cluster.
 func TestFailoverTime(t *testing.T) {
 	tier.Requested(t, *measure, "make bench")
-	table := report.NewTable("failover: partitions", "groups", "live members", "offset gap", "lease expired to exit",
-		"to a write on every partition")
+	table := report.NewTable("failover: partitions", "groups", "live members", "offset gap",
+		"lease expired to a write on every partition", "to the exit, with all groups repaired")
 
 	toExit := map[string][]time.Duration{}
 	toWrite := map[string][]time.Duration{}
-	for _, gap := range slices.Repeat([]string{"auto", "off"}, *pairs) {
+	for _, gap := range slices.Repeat([]string{"off", "auto"}, *pairs) {
 		require.True(t, t.Run(gap, func(t *testing.T) {
 			returned, written := failOver(t, gap)
 			toExit[gap] = append(toExit[gap], returned)
 			toWrite[gap] = append(toWrite[gap], written)
-			table.Row(topics*partitions, groups, members, gap, returned, written)
+			table.Row(topics*partitions, groups, members, gap, written, returned)
 		}))
 	}
 
-	fmt.Printf("%sThe bound: 8 s to the writes, with a gap.\n", table)
-	fmt.Printf("The bound for the gap: 1 s. Between the medians, it adds %s to the exit, and %s to the writes.\n",
-		median(toExit["auto"])-median(toExit["off"]), median(toWrite["auto"])-median(toWrite["off"]))
+	fmt.Printf("%sThe bounds without a gap: 8 s to the writes, and 20 s to the rewound groups. The medians: %s and %s.\n",
+		table, median(toWrite["off"]), median(toExit["off"]))
+	fmt.Printf("The bound for a gap in every topic: 1 s. Between the medians, it adds %s to the writes.\n",
+		median(toWrite["auto"])-median(toWrite["off"]))
 }
 
 func median(times []time.Duration) time.Duration {
+	if len(times) == 0 { // -run has left these failovers out
+		return 0
+	}
 	return slices.Sorted(slices.Values(times))[len(times)/2]
 }
 
@@ -101,11 +106,7 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 		require.Equal(t, exit.Done, f.TryCommand("status").Code)
 	})
 
-	args := []string{"failover", "--to", "west", "--yes", "--offset-gap", gap}
-	if gap == "off" {
-		// The comparison is about the cost of the gap, not about that of rewinding a running group.
-		args = append(args, "--skip-group", liveGroup)
-	}
+	before := awaitMembers(f, f.Admin)
 
 	f.Kill(1, 2)
 	for _, name := range []string{"__consumer_offsets", topic(topics - 1)} {
@@ -113,12 +114,20 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 	}
 	// The lease runs from the moment at which the observers saw the partitions without a leader.
 	expiry := time.Now().Add(lease)
-	result := f.TryCommand(args...)
-	require.Equal(f, exit.Done, result.Code, result.Output())
-	returned = time.Since(expiry).Round(100 * time.Millisecond)
+	exited := make(chan clitest.Result, 1)
+	go func() {
+		result := f.TryCommand("failover", "--to", "west", "--yes", "--offset-gap", gap)
+		returned = time.Since(expiry).Round(100 * time.Millisecond)
+		exited <- result
+	}()
+
+	// Writes work before the command has repaired the groups, so the producer waits for leaders beside it.
+	f.AwaitPartitions(topic(0), "a leader", func(p localkafka.Partition) bool { return p.Leader >= 0 })
 	records := writeEverywhere(f)
 	written = time.Since(expiry).Round(100 * time.Millisecond)
 
+	result := <-exited
+	require.Equal(f, exit.Done, result.Code, result.Output())
 	f.Log(result.Output())
 	for _, r := range records {
 		require.Equal(f, gap == "auto", r.Offset > 1, "%s-%d continues at offset %d", r.Topic, r.Partition, r.Offset)
@@ -131,13 +140,16 @@ func failOver(t *testing.T, gap string) (returned, written time.Duration) {
 		return returned, written
 	}
 
-	// Without a gap, the idle groups must be rewound. The fixture's client remembers the coordinators in east.
+	// Without a gap, all groups must be rewound. The fixture's client remembers the coordinators in east.
 	admin := kadm.NewClient(f.Client(kgo.SeedBrokers(f.Cluster.Node(3).Addr())))
-	for i := 1; i < groups; i++ {
+	for i := range groups {
 		offsets, err := admin.FetchOffsets(f.Context(), fmt.Sprint("group-", i))
 		require.NoError(f, err)
 		require.Len(f, offsets[topic(i)], partitions)
 		offsets.Each(func(o kadm.OffsetResponse) { require.EqualValues(f, 1, o.At, "group-%d", i) })
+	}
+	for _, member := range awaitMembers(f, admin) {
+		require.NotContains(f, before, member, "a member has kept its position")
 	}
 	return returned, written
 }
@@ -163,17 +175,26 @@ func startMembers(f framework.Fixture) (received func() int) {
 		}()
 	}
 
-	f.Await("all members have joined", func(t *assert.CollectT) {
-		described, err := f.Admin.DescribeGroups(f.Context(), liveGroup)
-		require.NoError(t, err)
-		require.Equal(t, "Stable", described[liveGroup].State)
-		require.Len(t, described[liveGroup].Members, members)
-	})
 	return func() int {
 		mu.Lock()
 		defer mu.Unlock()
 		return len(continued)
 	}
+}
+
+// awaitMembers returns the IDs of the members of liveGroup, once all of them have joined.
+func awaitMembers(f framework.Fixture, admin *kadm.Client) (ids []string) {
+	f.Await("all members have joined", func(t *assert.CollectT) {
+		described, err := admin.DescribeGroups(f.Context(), liveGroup)
+		require.NoError(t, err)
+		require.Equal(t, "Stable", described[liveGroup].State)
+		require.Len(t, described[liveGroup].Members, members)
+
+		for _, member := range described[liveGroup].Members {
+			ids = append(ids, member.MemberID)
+		}
+	})
+	return ids
 }
 
 // fromStart ignores the group's commits, which are beyond the log ends.

@@ -26,6 +26,8 @@ const (
 	commandDone  = "command_done"
 	acknowledged = "producer_send_success"
 	consumed     = "record_data"
+	// The value of schemaRecovered is the number of schema changes, or an exception.
+	schemaRecovered = "schema_recovered"
 )
 
 func startHost(f framework.Fixture) *host {
@@ -33,7 +35,8 @@ func startHost(f framework.Fixture) *host {
 	source := framework.RepositoryPath(f, "test/e2e/applications/testdata/Host.java")
 	log := filepath.Join(f.Cluster.Dir, "applications.log")
 
-	kill, err := f.Cluster.StartClient(log, framework.ApplicationJars(f), source, f.Bootstrap(), h.directory, h.eventFile)
+	jars := append(framework.ApplicationJars(f), debeziumJars(f)...)
+	kill, err := f.Cluster.StartClient(log, jars, source, f.Bootstrap(), h.directory, h.eventFile)
 	require.NoError(f, err)
 	f.Cleanup(kill)
 	return h

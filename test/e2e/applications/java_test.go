@@ -62,9 +62,7 @@ func (billing) judge(s *sites) {
 	row := s.reported(orders)
 	assert.Equal(s, ordersPerPhase, row.Exported)
 	assert.Equal(s, []string{billingGroup}, row.Groups)
-	if s.reusesOffsets {
-		s.assertAction(orders, "rewind-readers")
-	}
+	s.assertAction(orders, "rewind-readers")
 }
 
 // copier is TransactionalMessageCopier. The failover keeps its commits, but loses its output.

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
 
@@ -20,8 +22,6 @@ import (
 type scenario struct {
 	// east has the full replicas, and west the observers.
 	east, west []int32
-	// reusesOffsets turns off the offset gap of the topic that the ten consumers read.
-	reusesOffsets bool
 	// losesTierMetadata makes west lack the end of __remote_log_metadata, which its brokers have consumed.
 	losesTierMetadata bool
 }
@@ -32,7 +32,7 @@ func TestTwoPlusTwo(t *testing.T) {
 
 func TestThreePlusOne(t *testing.T) {
 	tier.Long(t)
-	run(t, scenario{east: []int32{1, 2, 3}, west: []int32{4}, reusesOffsets: true, losesTierMetadata: true})
+	run(t, scenario{east: []int32{1, 2, 3}, west: []int32{4}, losesTierMetadata: true})
 }
 
 // phase is a period in which the applications write.
@@ -65,6 +65,7 @@ func run(t *testing.T, sc scenario) {
 		&counter{id: "visits"},
 		copier{},
 		changeData{},
+		schemaHistory{},
 		expiring{},
 		tiered{},
 	}
@@ -106,13 +107,14 @@ func run(t *testing.T, sc scenario) {
 }
 
 func (s *sites) failOver() {
-	args := []string{"failover", "--to", "west", "--fenced", "--yes"}
-	if s.reusesOffsets {
-		args = append(args, "--offset-gap", orders+"=off")
-	}
-
-	s.command(exit.Done, args...)
+	s.command(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
 	s.assertLeadersIn(s.west)
+
+	for _, t := range s.topics {
+		end, err := framework.LogEnd(s.Context(), s.Cluster, s.Describe(s, 4, t.name).Partitions[0].Leader, t.name)
+		assert.NoError(s, err)
+		assert.Equal(s, t.name == archive, end >= recovery.MinEstimatedGap, "whether %s has an offset gap", t.name)
+	}
 }
 
 // salvage runs while the applications are idle, so any new record is one that no owner has asked for.

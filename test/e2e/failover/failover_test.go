@@ -44,6 +44,8 @@ type variant struct {
 	interrupted bool
 	// inStages fails over one topic first, so that the coordinators run while the others have no leaders.
 	inStages bool
+	// gap makes the owner of orders ask for an offset gap, so that its groups need no rewind.
+	gap bool
 }
 
 func (v variant) cutsLink() bool { return !lo.Every(v.killed, east) }
@@ -61,6 +63,7 @@ func TestSiteFailoverVariants(t *testing.T) {
 		{name: "the command is killed, under a member of KIP-848", interrupted: true, member: newProtocol},
 		{name: "east crashes under a static member", killed: east, member: []string{"group.instance.id=static"}},
 		{name: "one topic first", inStages: true},
+		{name: "an offset gap", gap: true},
 	} {
 		t.Run(v.name, func(t *testing.T) { run(t, v) })
 	}
@@ -69,6 +72,9 @@ func TestSiteFailoverVariants(t *testing.T) {
 func run(t *testing.T, v variant) {
 	s := startSites(t, v.mode, v.version)
 	s.startApplications(v)
+	if v.gap {
+		s.succeed("policy --offset-gap auto --topic orders --yes")
+	}
 	s.fallBehind()
 	rehearsal := s.rehearse(v)
 	s.loseEast(v)
@@ -166,7 +172,9 @@ func (s sites) requireServiceInWest(v variant) {
 	// West's log must pass the offsets that the groups have committed in east, or they could not skip anything.
 	s.inWest.awaitTotal(acknowledged, "west", len(s.inWest.events(s, consumed, "stopped")))
 	s.inWest.do("stop", "west")
-	s.requireNoReusedOffsets("orders")
+	if v.gap {
+		s.requireNoReusedOffsets("orders")
+	}
 	if v.cutsLink() { // otherwise, the producer in east follows the new leader
 		inWest := s.inWest.events(s, acknowledged, "west")
 		inEast := s.inEast.events(s, acknowledged, "east")

@@ -26,7 +26,7 @@ import (
 // The topics.
 const (
 	plain         = "plain"
-	optedOut      = "opted-out"
+	notAsked      = "not-asked"
 	tooSmall      = "too-small"
 	electedTwice  = "elected-twice"
 	compacted     = "compacted"
@@ -54,21 +54,22 @@ func TestReaders(t *testing.T) {
 		},
 	})
 	f.Create(plain, replicas)
-	f.Create(optedOut, replicas)
+	f.Create(notAsked, replicas)
+	f.Command(exit.Done, "policy", "--offset-gap", "auto", "--topic", plain, "--yes")
 	f.Create("__share_group_state", []int32{east, bystander})
 	f.CreatePartitions("__consumer_offsets", slices.Repeat([][]int32{{east, bystander}}, 3))
 
 	running := lo.MapValues(clients, func(consume library, _ string) reader { return consume(f, plain, 0) })
 	shared := java(f, plain, "share")
-	fallBehind(f, plain, optedOut)
+	fallBehind(f, plain, notAsked)
 	for _, r := range append(lo.Values(running), shared) {
 		r.await(f, lost)
 	}
 
-	loseEast(f, plain, optedOut)
-	outcome := run(f, toWest("--offset-gap", optedOut+"=off")...).GapOutcome
-	assert.Equal(f, recovery.GapOutcome{Written: 1, Reusing: []kafka.PartitionID{{Topic: optedOut}}}, outcome)
-	write(f, fresh, plain, optedOut)
+	loseEast(f, plain, notAsked)
+	outcome := run(f, toWest()...).GapOutcome
+	assert.Equal(f, recovery.GapOutcome{Written: 1, Reusing: []kafka.PartitionID{{Topic: notAsked}}}, outcome)
+	write(f, fresh, plain, notAsked)
 
 	for name, consume := range clients {
 		f.Subtest(name+" keeps running", func(f framework.Fixture) {
@@ -78,7 +79,7 @@ func TestReaders(t *testing.T) {
 			consume(f, plain, eastEnd).requireExactly(f, fresh)
 		})
 		f.Subtest(name+" skips records without a gap", func(f framework.Fixture) {
-			consume(f, optedOut, eastEnd).requireExactly(f, fresh[len(lost):])
+			consume(f, notAsked, eastEnd).requireExactly(f, fresh[len(lost):])
 		})
 	}
 	f.Subtest("a share group", func(f framework.Fixture) {
@@ -118,7 +119,8 @@ func TestKindsOfTopics(t *testing.T) {
 	})
 
 	loseEast(f, append(topics, transactional)...)
-	result := run(f, toWest("--offset-gap", tooSmall+"=300", "--offset-gap", electedTwice+"=5000000")...)
+	result := run(f, toWest("--offset-gap", "auto",
+		"--offset-gap", tooSmall+"=300", "--offset-gap", electedTwice+"=5000000")...)
 	assert.Equal(f, recovery.GapOutcome{Written: 5}, result.GapOutcome)
 	write(f, fresh, topics...)
 
@@ -193,7 +195,7 @@ func secondGapEndsBeyondTheFirst(f framework.Fixture) {
 	f.Restart(east)
 	require.EqualValues(f, eastEnd, logEnd(f, f, east, electedTwice))
 
-	run(f, "failover", "--elect-only", electedTwice, "--fenced")
+	run(f, "failover", "--elect-only", electedTwice, "--fenced", "--offset-gap", "auto")
 	require.Greater(f, logEnd(f, f, east, electedTwice), used)
 
 	newest := keys("newest", 10)
@@ -217,7 +219,7 @@ func eastReturns(f framework.Fixture) {
 	assert.EqualValues(f, len(fresh), diverged[tooSmall].OnlyLeader.Value)
 
 	franzGo(f, transactional, 0).requireExactly(f, replicated, fresh, lost)
-	assert.NotContains(f, f.Defaults(f, west), "observer.offset.gap")
+	assert.NotContains(f, f.Defaults(f, west), kafka.SettingOffsetGap.Key(transactional))
 }
 
 func TestZooKeeper(t *testing.T) {
@@ -228,11 +230,16 @@ func TestZooKeeper(t *testing.T) {
 		Properties: map[string]string{"zookeeper.session.timeout.ms": "9000"},
 	})
 	f.Create(plain, replicas)
+	f.Create(notAsked, replicas)
+	f.Command(exit.Refused, "policy", "--offset-gap", "auto", "--yes")
 	fallBehind(f, plain)
 	loseEast(f, plain)
 
-	f.Command(exit.Refused, toWest("--dry-run", "--offset-gap", plain+"=off")...)
-	assert.Equal(f, recovery.GapOutcome{Written: 1}, run(f, toWest()...).GapOutcome)
+	f.Command(exit.Refused, toWest("--dry-run", "--offset-gap", plain+"=auto")...)
+	first := run(f, "failover", "--elect-only", plain, "--fenced", "--offset-gap", "auto")
+	assert.Equal(f, recovery.GapOutcome{Written: 1}, first.GapOutcome)
+	run(f, toWest()...)
+	assert.Zero(f, logEnd(f, f, west, notAsked))
 	assert.NotContains(f, f.Defaults(f, west), "observer.offset.gap")
 
 	write(f, fresh, plain)

@@ -10,7 +10,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
@@ -101,14 +100,14 @@ func (o operator) failOverAndBack() {
 	o.Command(exit.Done, "failover", "--elect-only", "orders:0", "--yes", "--fenced")
 	leader := o.lagOf(isLeader)
 	require.EqualValues(o, 4, leader.Broker)
-	require.EqualValues(o, 200+recovery.MinEstimatedGap, leader.LogEnd.Value)
+	require.EqualValues(o, 200, leader.LogEnd.Value)
 	o.Command(exit.Done, "failover", "--elect-only", "--yes", "--fenced")
 	o.Restart(1, 2)
 	o.AwaitISR("orders", 1, 2)
 	o.awaitVerdict(status.Degraded, 2)
 	o.Command(exit.Done, "salvage", "--force-replay=*", "--yes")
 	o.awaitVerdict(status.OK, 2)
-	ends := slices.Repeat([]int64{200 + recovery.MinEstimatedGap}, 6)
+	ends := slices.Repeat([]int64{200}, 6)
 	require.Equal(o, ends, o.logEnds("orders"), "every replica has every record again")
 }
 

@@ -80,8 +80,9 @@ func sitesWithoutControllers(p *Plan) {
 	p.Settings["replica.high.watermark.checkpoint.interval.ms"] = "200"
 }
 
-// loseEastAndFailOver kills east after it has acknowledged records that west lacks, and returns that fault.
-func (l *Lab) loseEastAndFailOver() fault.Fault {
+// loseEastAndFailOver kills east after it has acknowledged records that west lacks, and returns that fault. The
+// flags are those of the failover.
+func (l *Lab) loseEastAndFailOver(flags ...string) fault.Fault {
 	const unreplicated = time.Second
 
 	load := l.startInEast()
@@ -92,13 +93,13 @@ func (l *Lab) loseEastAndFailOver() fault.Fault {
 	l.Heal(cut)
 
 	l.AwaitLeader(-1)
-	l.Failover(westBrokers...)
+	l.moveTo(westBrokers, append([]string{"failover", "--fenced"}, flags...)...)
 	l.writeInWest()
 	return lost
 }
 
 func resumeAtStoredOffsets(l *Lab) {
-	lost := l.loseEastAndFailOver()
+	lost := l.loseEastAndFailOver("--offset-gap", "auto")
 	stored := endOffsets(l.Rec.History(), inEast)
 
 	for partition, end := range endOffsets(l.Rec.History(), inWest) {

@@ -1,7 +1,12 @@
+import com.fasterxml.jackson.databind.ObjectMapper;
+import io.debezium.config.Configuration;
+import io.debezium.relational.history.SchemaHistoryListener;
+import io.debezium.storage.kafka.history.KafkaSchemaHistory;
 import java.io.FileOutputStream;
 import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
@@ -27,6 +32,8 @@ import org.slf4j.LoggerFactory;
  * count NAME INPUT OUTPUT  starts an exactly-once Streams application that counts the records of each key
  * stop NAME                stops a tool or a Streams application
  * reset NAME INPUT         runs kafka-streams-application-reset
+ * change-schema TOPIC DDL  adds a statement to Debezium's schema history
+ * recover-schema TOPIC     reads that history, as a connector does when it starts
  * </pre>
  */
 public class Host {
@@ -61,6 +68,8 @@ public class Host {
             case "count" -> running.put(name, startCounter(name, words[2], words[3]));
             case "stop" -> running.remove(name).close();
             case "reset" -> reset(name, words[2]);
+            case "change-schema" -> changeSchema(name, words[2]);
+            case "recover-schema" -> recoverSchema(name);
             default -> throw new IllegalArgumentException(words[0]);
         }
     }
@@ -105,6 +114,46 @@ public class Host {
         streams.setUncaughtExceptionHandler((Throwable e) -> StreamThreadExceptionResponse.REPLACE_THREAD);
         streams.start();
         return streams;
+    }
+
+    /** Debezium's history with its default settings. The subclass only spares the test a parser for SQL. */
+    private static class History extends KafkaSchemaHistory implements AutoCloseable {
+        History(String topic) {
+            var settings = Configuration.create()
+                .with(BOOTSTRAP_SERVERS, bootstrap)
+                .with(TOPIC, topic)
+                .with(NAME, topic)
+                .build();
+            configure(settings, null, SchemaHistoryListener.NOOP, true);
+            start();
+        }
+
+        int countChanges() throws Exception {
+            var changes = new ArrayList<Object>();
+            recoverRecords(changes::add);
+            return changes.size();
+        }
+
+        @Override
+        public void close() {
+            stop();
+        }
+    }
+
+    private static void changeSchema(String topic, String statement) {
+        try (var history = new History(topic)) {
+            history.record(Map.of("server", "shop"), Map.of("pos", 0), "shop", statement);
+        }
+    }
+
+    private static void recoverSchema(String topic) throws Exception {
+        String result;
+        try (var history = new History(topic)) {
+            result = Integer.toString(history.countChanges());
+        } catch (RuntimeException e) {
+            result = e.toString();
+        }
+        System.out.println(new ObjectMapper().writeValueAsString(Map.of("name", "schema_recovered", "value", result)));
     }
 
     private static void reset(String id, String input) {

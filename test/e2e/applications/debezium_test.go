@@ -1,0 +1,61 @@
+package applications
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework/maventest"
+)
+
+// schemaHistory is Debezium's KafkaSchemaHistory, which a connector reads up to the last offset at every start. Its
+// topic loses nothing, and its owner has asked for nothing.
+type schemaHistory struct{}
+
+const (
+	historyTopic  = "schema-history"
+	schemaChanges = 3
+)
+
+func (schemaHistory) start(s *sites) {
+	// Debezium would create the topic with this retention, but without observers.
+	s.create(topic{name: historyTopic, settings: []string{fmt.Sprint("retention.ms=", int64(math.MaxInt64))}})
+	for i := range schemaChanges {
+		s.java.send("change-schema", historyTopic, fmt.Sprintf("CREATE TABLE t%d (id INT)", i))
+	}
+}
+
+// The connector restarts in every phase. The schema stays as it is, so no new record follows the failover.
+func (h schemaHistory) work(s *sites, _ phase) { h.judge(s) }
+
+func (schemaHistory) decisions() []string { return nil }
+
+func (schemaHistory) judge(s *sites) {
+	s.java.do("recover-schema", historyTopic)
+
+	results := s.java.values(s, schemaRecovered)
+	assert.Equal(s, fmt.Sprint(schemaChanges), results[len(results)-1], "the schema changes that Debezium has recovered")
+}
+
+func debeziumJars(t testing.TB) (paths []string) {
+	artifact := func(name string, size int64, sha256 string) release.LockedArtifact {
+		return release.LockedArtifact{
+			Coordinates: release.Coordinates{Group: "io.debezium", Artifact: name, Version: "3.3.2.Final"},
+			Digest:      release.Digest{SHA256: sha256, Size: size},
+		}
+	}
+
+	wanted := []release.LockedArtifact{
+		artifact("debezium-api", 30969, "e5f097ed018e0f1970080643f57fee87a793a1bc6c6281a6179678a741fb119b"),
+		artifact("debezium-common", 14827, "921a56c3f38340eecc5cc920bfb9f8cff713c4e39c3ccb08370fa5ea6b98720d"),
+		artifact("debezium-core", 1321130, "cebfb79e74b5ebc7154c6384976dc9bc11ba2bdcd6c97d6d2c62aa61252d8c77"),
+		artifact("debezium-storage-kafka", 16282, "faf791bdc72eb7840f004b1a8bd6bd5a77dbf5ffdaea66ecc13e1ba8142d29d9"),
+	}
+	for _, jar := range maventest.Fetch(t.Context(), t, wanted) {
+		paths = append(paths, jar.Path)
+	}
+	return paths
+}
