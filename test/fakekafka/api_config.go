@@ -79,6 +79,11 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 				}
 			}
 		}
+		for i, entry := range out.Configs {
+			if slices.Contains(c.spec.Minimal, to.broker) && strings.HasPrefix(entry.Name, "observer.") {
+				out.Configs[i].Value = nil
+			}
+		}
 		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeBroker && r.ResourceName != "" {
 			out.Configs = append(out.Configs, c.describeState(r)...)
 		}

@@ -52,7 +52,8 @@ type Spec struct {
 	LogDirs int
 	// ObserverFile is the content of observer.ids on every node.
 	ObserverFile []int32
-	// Minimal brokers do not answer observer.state.
+	// Minimal brokers answer like stock ones: they report no observer.state, and hide the values of observer.* keys. If
+	// all brokers are minimal, only ObserverFile lists observers. The other rules of the full patch still apply.
 	Minimal []int32
 }
 

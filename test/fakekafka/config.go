@@ -135,6 +135,9 @@ func (c *Cluster) resolveSettings(t *topic) {
 	t.byRack = false
 	t.listed = c.spec.ObserverFile
 	t.configured = c.spec.ObserverFile != nil
+	if len(c.spec.Minimal) == len(c.spec.Racks) {
+		return
+	}
 	for _, scope := range []string{"observer.", override} {
 		ids, hasIDs := c.defaults[scope+"broker.ids"]
 		racks, hasRacks := c.defaults[scope+"racks"]

@@ -79,7 +79,8 @@ func (c *connection) connector(env *cmdutil.Env) (func() (*kafka.Client, error),
 	}, nil
 }
 
-// connectToChange is like connect, but also takes a snapshot, and refuses if there is no active controller.
+// connectToChange is like connect, but also takes a snapshot. It refuses without the full patch or an active
+// controller.
 func (c *changer) connectToChange(
 	ctx context.Context, env *cmdutil.Env, topics ...string,
 ) (*kafka.Client, *kafka.Snapshot, error) {
@@ -95,6 +96,10 @@ func (c *changer) connectToChange(
 	}
 
 	c.runner.Cluster = operate.ClusterOf(client, s)
+	if err := operate.CheckFullPatch(s); err != nil {
+		client.Close()
+		return nil, nil, err
+	}
 	if s.NoController {
 		client.Close()
 		return nil, nil, advice.Refusef("no controller responds, so nothing can be changed; %s shows the next steps",

@@ -124,19 +124,24 @@ func loseQuorum(c *incident) {
 }
 
 func TestEveryClusterCommandHasAContract(t *testing.T) {
+	lines := lo.Map(contracts(), func(k contract, _ int) string { return k.line })
+	assert.Empty(t, clusterCommandsWithout(t, append(lines, notChanging...)), "add them to contracts, or to notChanging")
+}
+
+// clusterCommandsWithout returns the cluster commands that none of the command lines runs.
+func clusterCommandsWithout(t *testing.T, lines []string) (missing []string) {
 	root := cli.Commands(clitest.Env(io.Discard, io.Discard))
-	covered := lo.Map(contracts(), func(k contract, _ int) *cobra.Command {
-		cmd, _, err := root.Find(strings.Fields(k.line))
+	covered := lo.Map(lines, func(line string, _ int) *cobra.Command {
+		cmd, _, err := root.Find(strings.Fields(line))
 		require.NoError(t, err)
 		return cmd
 	})
 
 	var visit func(cmd *cobra.Command, inClusterGroup bool)
 	visit = func(cmd *cobra.Command, inClusterGroup bool) {
-		name := strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")
 		reachesCluster := inClusterGroup || cmd.Flags().Lookup("bootstrap-server") != nil
-		if reachesCluster && !slices.Contains(notChanging, name) {
-			assert.True(t, slices.Contains(covered, cmd), "add %q to contracts, or to notChanging", name)
+		if reachesCluster && !slices.Contains(covered, cmd) {
+			missing = append(missing, cmd.CommandPath())
 		}
 
 		for _, sub := range cmd.Commands() {
@@ -144,6 +149,7 @@ func TestEveryClusterCommandHasAContract(t *testing.T) {
 		}
 	}
 	visit(root, false)
+	return missing
 }
 
 func TestContract(t *testing.T) {

@@ -175,9 +175,6 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 	lines, on := describeSettings(&s.Observers, topics)
 	turnsOn := o.request.Promotion != "" && o.request.Promotion != kafka.Manual
 	on = on || turnsOn
-	if err := operate.CheckPatched(s); err != nil && on {
-		return err
-	}
 
 	risk := status.NewQuorum(s, nil).FailoverRisk()
 	if on && risk != "" {
@@ -297,10 +294,8 @@ func (o *policyOptions) apply(
 			return err
 		}
 
-		// Merge the two snapshots. Only the earlier snapshot has the logs, and unpatched brokers may become apparent
-		// only after a setting is stored.
+		// Merge the two snapshots. Only the earlier snapshot has the logs.
 		after.Observers = applied.Observers
-		after.Brokers = applied.Brokers
 		after.Missing = applied.Missing
 		return nil
 	})

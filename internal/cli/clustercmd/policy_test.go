@@ -96,9 +96,6 @@ func TestPolicyRefusals(t *testing.T) {
 			line:  "--lease 9s",
 			want:  "metadata.max.idle.interval.ms",
 		},
-		{name: "a bound on a minimal broker", spec: oneMinimalBroker, line: "--max-lag 10s", want: "broker 2 would ignore"},
-		{name: "a lease on a minimal broker", spec: oneMinimalBroker, line: "--lease 9s", want: "broker 2 would ignore"},
-		{name: "always on a minimal broker", spec: oneMinimalBroker, line: "always", want: "broker 2 would ignore"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -2,7 +2,6 @@ package clustercmd_test
 
 import (
 	"io"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -123,39 +122,6 @@ func TestPromoteUnresponsiveBroker(t *testing.T) {
 	result := clitest.RunProcess(t, "promote", "1", "--yes", "--bootstrap-server", c.ListenAddrs()[0])
 	assert.Equal(t, exit.Failed, result.Code, result.Output())
 	assert.Contains(t, result.Stdout, "writes still fail on 1 partition;")
-}
-
-// Stock brokers accept the settings, ignore them, and hide their values.
-func TestStockBrokersHaveNoObservers(t *testing.T) {
-	for _, args := range [][]string{{"demote", "2"}, {"policy", "on"}} {
-		c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
-		require.NoError(t, err)
-		defer c.Close()
-		var set atomic.Pointer[string]
-		c.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
-			set.Store(&req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].Configs[0].Name)
-			return nil, nil, false
-		})
-		c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
-			c.KeepControl()
-			asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
-			name := set.Load()
-			if asked.ResourceType != kmsg.ConfigResourceTypeBroker || name == nil {
-				return nil, nil, false
-			}
-			resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-			r := kmsg.NewDescribeConfigsResponseResource()
-			entry := kmsg.NewDescribeConfigsResponseResourceConfig()
-			r.ResourceType = asked.ResourceType
-			entry.Name = *name
-			r.Configs = append(r.Configs, entry)
-			resp.Resources = append(resp.Resources, r)
-			return resp, nil, true
-		})
-		result := clitest.RunProcess(t, append(args, "--yes", "--bootstrap-server", c.ListenAddrs()[0])...)
-		assert.Equal(t, exit.Failed, result.Code, result.Output())
-		assert.Contains(t, result.Stderr, "there are no observers on brokers 0, 1 and 2: the patch is missing there")
-	}
 }
 
 func TestPromoteAdvisesItsUndo(t *testing.T) {

@@ -348,11 +348,7 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 }
 
 func (s *recoveryScreen) printLeftOpen(e recovery.LeftOpen) {
-	if e.Durable {
-		s.printf("\nThe recovery is open; %s tracks it.", s.quote(advice.Status))
-	} else {
-		s.printf("\nThe recovery is open, but nothing tracks it: these brokers do not run the current patch.")
-	}
+	s.printf("\nThe recovery is open; %s tracks it.", s.quote(advice.Status))
 	for _, finding := range e.Outstanding.Findings() {
 		s.printf("  %s", finding)
 	}

@@ -112,6 +112,14 @@ func (o *exportOptions) run(ctx context.Context, env *cmdutil.Env, names operate
 	}
 
 	ranges, incomplete := operate.DivergedRanges(s, names, o.bothSides)
+	if err := operate.CheckFullPatch(s); err != nil {
+		// Such a broker truncates without a trace. What the others have kept is still worth a copy.
+		if len(ranges) == 0 {
+			return err
+		}
+		incomplete = err
+	}
+
 	if unseen := operate.UncomparedObservers(s, names); len(unseen) > 0 {
 		fmt.Fprintf(env.Err, "not compared, because the observer or the leader is offline: %s\n", textutil.JoinFirst(unseen))
 	}

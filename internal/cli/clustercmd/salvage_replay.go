@@ -78,6 +78,10 @@ func (o *replayOptions) run(ctx context.Context, env *cmdutil.Env, dir string, n
 	if err != nil {
 		return err
 	}
+	client.ReadStates(ctx, s)
+	if err := operate.CheckFullPatch(s); err != nil {
+		return err
+	}
 
 	plan, err := o.plan(s, e)
 	if err != nil {

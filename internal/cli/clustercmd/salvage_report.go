@@ -68,6 +68,9 @@ func readReport(ctx context.Context, env *cmdutil.Env, c *connection, topics []s
 	if err != nil {
 		return nil, err
 	}
+	if err := operate.CheckFullPatch(s); err != nil {
+		return nil, err
+	}
 	// Without this check, notes that cannot be read would produce an empty report.
 	if err := operate.CheckTopics(s, nil); err != nil {
 		return nil, err

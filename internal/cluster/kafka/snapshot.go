@@ -68,7 +68,7 @@ type Broker struct {
 	Unregistered bool
 	// Unresponsive reports that the broker is not fenced yet, but does not respond.
 	Unresponsive bool
-	// Unpatched reports that the broker runs stock jars. This is detectable only once an observer.* key is set.
+	// Unpatched reports that the broker hides the value of an observer.* key; see [Snapshot.FullPatchBrokers].
 	Unpatched bool
 	// Outdated reports that the broker's observer configuration differs from the most common one.
 	Outdated bool

@@ -77,6 +77,13 @@ func (b BrokerState) Reported() bool { return b.Generation > 0 }
 // LacksFullPatch reports whether the broker is known to run stock jars or the minimal profile. They answer alike.
 func (b BrokerState) LacksFullPatch() bool { return b.Answered && !b.Reported() }
 
+// FullPatchBrokers returns the brokers that are known to run the full patch, and the brokers that are known not to.
+func (s *Snapshot) FullPatchBrokers() (with, without []int32) {
+	with = s.BrokersWhere(func(b Broker) bool { return s.States[b.ID].Reported() })
+	without = s.BrokersWhere(func(b Broker) bool { return b.Unpatched || s.States[b.ID].LacksFullPatch() })
+	return with, without
+}
+
 // SavedRecords are one file in which a broker has saved records before truncating them. The topic may have been
 // deleted, and its name is cut to 120 characters.
 type SavedRecords struct {

@@ -14,7 +14,6 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/textutil"
 )
 
 // Change is a planned update of the observer configuration.
@@ -34,8 +33,6 @@ type Change struct {
 	join, leave map[string][]int32
 	// topics limits the first poll of [Wait]. Nil means all topics.
 	topics []string
-	// demotion is set by [PlanDemotion]. Unpatched brokers ignore a demotion, so [Wait] fails if it finds any.
-	demotion bool
 }
 
 // Edit is the effective list of a topic, or of [kafka.ClusterDefault], before and after a change.
@@ -178,16 +175,6 @@ const (
 	pollBackoff  = 4 // the pause between polls, as a multiple of the last poll's duration
 )
 
-// CheckPatched returns an error naming the brokers that are marked [kafka.Broker.Unpatched], if any.
-func CheckPatched(s *kafka.Snapshot) error {
-	ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched })
-	if len(ids) == 0 {
-		return nil
-	}
-	return fmt.Errorf("there are no observers on %s: the patch is missing there; see 'observer-patch install --help'",
-		textutil.Brokers(ids))
-}
-
 // Wait polls until all ISRs reflect an applied change, and calls progress with the number of pending partitions. It
 // returns ctx.Err() if ctx ends first.
 func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(left int)) error {
@@ -203,9 +190,6 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 			continue
 		}
 		if err != nil {
-			return err
-		}
-		if err := CheckPatched(now); err != nil && c.demotion {
 			return err
 		}
 

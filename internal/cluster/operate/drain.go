@@ -36,7 +36,7 @@ type DrainRequest struct {
 // Confirm the end with [DrainRequest.IsDone].
 func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	plan := newReassignment(s)
-	if err := cmp.Or(CheckComplete(s), CheckPatched(s), r.check(s), r.checkRoles(s)); err != nil {
+	if err := cmp.Or(CheckComplete(s), r.check(s), r.checkRoles(s)); err != nil {
 		return plan, err
 	}
 	if err := r.inheritRoles(s, &plan); err != nil {

@@ -139,7 +139,7 @@ func PlanUnclean(s *kafka.Snapshot, elections []Election, wholeRack bool) (safet
 			p.Assignments = append(p.Assignments, kafka.Assignment{PartitionID: e.PartitionID, Replicas: e.Replicas})
 		}
 
-		fromFile := !s.Observers.Of(e.Topic).List.Known && CheckPatched(s) == nil // unpatched brokers hide a list
+		fromFile := !s.Observers.Of(e.Topic).List.Known
 		if !s.Listed(e.Topic, e.Leader) && !fromFile {
 			continue
 		}

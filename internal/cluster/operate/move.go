@@ -70,11 +70,8 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 		return err
 	}
 
-	s, err := safety.AwaitConfig(ctx, m.Client, updates)
-	if err != nil {
-		return err
-	}
-	return CheckPatched(s)
+	_, err := safety.AwaitConfig(ctx, m.Client, updates)
+	return err
 }
 
 // Run carries out the moves, removes their throttle and returns how many completed, excluding deleted topics. If ctx

@@ -174,7 +174,6 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	}
 
 	c := newChange()
-	c.demotion = true
 	for _, topic := range scopes(r.Topics) {
 		if err := c.list(s, topic, r); err != nil {
 			return Change{}, err
@@ -278,7 +277,7 @@ func (c *Change) addUndo(s *kafka.Snapshot, topic string, kind advice.Kind, r Re
 // PlanReset plans the deletion of the topics' overrides of the given settings and, if invalid is set, of all keys that
 // brokers ignore.
 func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, invalid bool) (Change, error) {
-	if err := cmp.Or(CheckTopics(s, topics), CheckPatched(s)); err != nil {
+	if err := CheckTopics(s, topics); err != nil {
 		return Change{}, err
 	}
 

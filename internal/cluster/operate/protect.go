@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -35,7 +34,7 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 			topics = append(topics, &s.Topics[i])
 		}
 	}
-	return topics, cmp.Or(CheckComplete(s), CheckPatched(s))
+	return topics, CheckComplete(s)
 }
 
 // ProtectRequest asks that every partition of some topics has the shape of the layout.
@@ -268,5 +267,5 @@ func (pr Protection) Verify(s *kafka.Snapshot) error {
 		return advice.Errorf("no observer keeps up with %s; %s shows why. If one is lost for good, replace it with %s",
 			textutil.JoinFirst(unprotected), advice.Step{Kind: advice.Status}, advice.Step{Kind: advice.Drain})
 	}
-	return CheckPatched(s)
+	return CheckFullPatch(s)
 }

@@ -104,9 +104,6 @@ func (r SettingsRequest) check(s *kafka.Snapshot) error {
 		case !asked || state.Problem != "":
 			return advice.Refusef("broker %d cannot be asked whether it supports this setting: %s; %s shows the next steps",
 				id, cmp.Or(state.Problem, "it does not respond"), advice.Step{Kind: advice.Status})
-		case !state.Reported():
-			return advice.Refusef("broker %d would ignore this setting, which needs the full patch; "+
-				"see 'observer-patch install --help'", id)
 		case bound > 0 && bound <= state.FetchWait:
 			return advice.Refusef("a bound of %s would stop writes to idle partitions: %s is %s on broker %d. "+
 				"Choose more than that plus two round trips", bound, kafka.FetchWaitKey, state.FetchWait, id)

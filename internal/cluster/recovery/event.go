@@ -174,10 +174,9 @@ type SettingsRestored struct {
 	MaxLag bool
 }
 
-// LeftOpen reports that the recovery stays open. Durable is false if the brokers cannot store it.
+// LeftOpen reports that the recovery stays open.
 type LeftOpen struct {
 	Outstanding *state.Outstanding
-	Durable     bool
 }
 
 // Closed reports that [Salvage] has finished the recovery. Saving brokers still have files, which are no longer needed.

@@ -59,8 +59,6 @@ type GapOutcome struct {
 	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
 }
 
-const withoutGapHint = "To go on without a gap, add --offset-gap off; new records then reuse the lost offsets"
-
 // chooseGaps decides which topics get a gap, and refuses if the cluster cannot write it. Sizes may still be
 // [state.EstimatedGap], until [election.sizeGaps].
 func (e *election) chooseGaps() error {
@@ -159,18 +157,10 @@ func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) T
 
 // checkGapSupport refuses if the cluster cannot write offset gaps.
 func (e *election) checkGapSupport() error {
-	winners := lo.Values(e.winners)
 	for _, broker := range sortedKeys(e.snapshot.States) {
-		switch reported := e.snapshot.States[broker]; {
-		case reported.Problem != "" && slices.Contains(winners, broker):
-			return errkind.Refused.Errorf("broker %d cannot be asked whether it can write an offset gap: %s. %s",
-				broker, reported.Problem, withoutGapHint)
-		case reported.OldProtocol != "" && e.snapshot.Observers.ZooKeeper:
-			return errkind.Refused.Errorf("broker %d has inter.broker.protocol.version %s, but an offset gap needs 3.2. %s",
-				broker, reported.OldProtocol, withoutGapHint)
-		case reported.LacksFullPatch():
-			return errkind.Refused.Errorf("broker %d cannot write an offset gap, which needs the full patch. %s",
-				broker, withoutGapHint)
+		if protocol := e.snapshot.States[broker].OldProtocol; protocol != "" && e.snapshot.Observers.ZooKeeper {
+			return errkind.Refused.Errorf("broker %d has inter.broker.protocol.version %s, but an offset gap needs 3.2. "+
+				"To go on without a gap, pass --offset-gap off", broker, protocol)
 		}
 	}
 	return nil

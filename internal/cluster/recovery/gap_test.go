@@ -16,7 +16,6 @@ import (
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/errkind"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -207,27 +206,6 @@ func TestGapCostDoesNotGrowWithTheTopics(t *testing.T) {
 		return requests.Load()
 	}
 	assert.Equal(t, requestsFor(2), requestsFor(50))
-}
-
-func TestGapNeedsTheFullPatch(t *testing.T) {
-	for name, node := range map[string]int32{"winner": 3, "follower": 4} {
-		t.Run(name, func(t *testing.T) {
-			withSpec(t, fakekafka.Spec{Minimal: []int32{node}}, func(c *sites) {
-				c.killEast()
-				c.forbidChanges()
-				for _, dryRun := range []bool{true, false} {
-					options := estimated
-					options.DryRun = dryRun
-					_, err := c.try(toWest(options))
-					assert.Equal(c.t, errkind.Refused, errkind.Of(err), err)
-				}
-
-				c.Intercept(nil)
-				result := c.run(toWest(withGaps(state.GapRequest{allTopics: kafka.NoGap})))
-				assert.Equal(c.t, []kafka.PartitionID{orders0}, result.GapOutcome.Reusing)
-			})
-		})
-	}
 }
 
 func TestAResumedRunKeepsTheGapsOfTheKilledOne(t *testing.T) {

@@ -212,7 +212,7 @@ func (r *run) conclude(ctx context.Context) error {
 	}
 
 	r.result.Recovery = outstanding
-	r.operator.Notify(LeftOpen{Outstanding: outstanding, Durable: r.store.Durable()})
+	r.operator.Notify(LeftOpen{Outstanding: outstanding})
 	return nil
 }
 

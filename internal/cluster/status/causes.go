@@ -162,10 +162,6 @@ func (rb *builder) addBrokerCauses() {
 		rb.addCause("No replica fetches from %s, the %s of %s.", textutil.Brokers(rb.unfetched),
 			plural(len(rb.unfetched), "leader", "leaders"), textutil.JoinFirst(rb.unfetchedPartitions))
 	}
-	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched }); len(ids) > 0 {
-		rb.addCause("%s without the patch: %s not know which brokers are observers.",
-			subject("Broker", ids, "runs", "run"), plural(len(ids), "it does", "they do"))
-	}
 	if ids := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated }); len(ids) > 0 {
 		rb.addCause("%s not applied the latest observer configuration.", subject("Broker", ids, "has", "have"))
 	}

@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/state"
 )
 
@@ -136,6 +137,10 @@ type Options struct {
 // NewReport evaluates a snapshot from [kafka.Client.Inspect].
 func NewReport(s *kafka.Snapshot, o Options) *Report {
 	rb := newBuilder(s, o)
+	if err := operate.CheckFullPatch(s); err != nil {
+		return rb.withoutRoles(err)
+	}
+
 	rb.addCauses()
 	rb.checkLayout()
 	fixes := rb.checkConfig()

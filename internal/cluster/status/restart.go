@@ -41,6 +41,11 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 	}
 
 	c := &RestartCheck{Node: node, Blockers: []string{}, Risks: []string{}, Remedies: []advice.Step{}}
+	if err := operate.CheckFullPatch(s); err != nil {
+		c.block("unknown: %v", err)
+		return c, nil
+	}
+
 	for _, missing := range s.Missing {
 		c.block("unknown: %s", missing)
 	}

@@ -120,7 +120,7 @@ func (rb *builder) failure() string {
 func (rb *builder) degradation() string {
 	unhealthy := rb.faulty(func(f *fault) bool { return f.observer && f.condition != health.Unknown })
 	down := rb.s.BrokersWhere(unavailable)
-	stale := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Unpatched || b.Outdated })
+	stale := rb.s.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated })
 	unprotected := rb.Protection.Unprotected
 	switch {
 	case rb.UnderReplicated > 0:

@@ -25,6 +25,11 @@ var errObsolete = errors.New("the cluster has changed since the scan")
 // cluster.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
 	const subject = "action"
+	if err := operate.CheckFullPatch(s); err != nil {
+		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
+		return false
+	}
+
 	w.joins = w.joins.update(s, time.Now())
 	var a *action
 	err := w.reconcile(s)

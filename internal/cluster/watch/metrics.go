@@ -15,6 +15,7 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	recoverystate "observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/status"
 )
@@ -125,6 +126,9 @@ func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Repor
 	all.addReport(s, r)
 	all.addQuorum(s, r.Quorum)
 	all.addBrokers(s)
+	if operate.CheckFullPatch(s) == nil {
+		all.addRoles(s, r)
+	}
 	all.addRecovery(s)
 	if m.options.PartitionMetrics {
 		all.addPartitions(s)
@@ -197,7 +201,6 @@ func (all *series) addReport(s *kafka.Snapshot, r *status.Report) {
 	availability := health.AvailabilityOf(s)
 	all.count(partitions, availability.Failing-r.BelowMinISR-r.Leaderless-r.Refused.Total(), "unresponsive")
 	all.count(partitions, availability.Unknown, "unknown")
-	all.count(underReplicated, r.UnderReplicated)
 	all.count(protection, r.Protection.Protected, "protected")
 	all.count(protection, r.Protection.Impaired, "impaired")
 	all.count(protection, r.Protection.Unprotected, "unprotected")
@@ -232,6 +235,16 @@ func (all *series) addQuorum(s *kafka.Snapshot, q status.Quorum) {
 }
 
 func (all *series) addBrokers(s *kafka.Snapshot) {
+	for _, b := range s.Brokers {
+		all.flag(brokerUp, b.Alive && !b.Unresponsive, label(b.ID), strings.ToValidUTF8(b.Rack, "?"))
+		if reported := s.States[b.ID]; reported.Reported() {
+			all.add(savedBytes, sizeOf(reported.Saved), label(b.ID))
+		}
+	}
+}
+
+// addRoles adds the series that tell observers from full replicas.
+func (all *series) addRoles(s *kafka.Snapshot, r *status.Report) {
 	type group struct {
 		broker    int32
 		observer  bool
@@ -245,11 +258,8 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 		}
 	}
 
+	all.count(underReplicated, r.UnderReplicated)
 	for _, b := range s.Brokers {
-		all.flag(brokerUp, b.Alive && !b.Unresponsive, label(b.ID), strings.ToValidUTF8(b.Rack, "?"))
-		if reported := s.States[b.ID]; reported.Reported() {
-			all.add(savedBytes, sizeOf(reported.Saved), label(b.ID))
-		}
 		for _, c := range health.Conditions {
 			condition := strings.ReplaceAll(string(c), " ", "_")
 			all.count(replicas, counts[group{b.ID, true, c}], label(b.ID), "observer", condition)
@@ -259,7 +269,8 @@ func (all *series) addBrokers(s *kafka.Snapshot) {
 }
 
 func (all *series) addRecovery(s *kafka.Snapshot) {
-	if s.Observers.Unknown {
+	// Brokers without the full patch hide the notes.
+	if with, _ := s.FullPatchBrokers(); len(with) == 0 || s.Observers.Unknown {
 		return
 	}
 

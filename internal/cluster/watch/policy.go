@@ -55,7 +55,7 @@ func configUnsettled(s *kafka.Snapshot) error {
 	if ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.OutdatedSettings }); len(ids) > 0 {
 		return fmt.Errorf("the observer configuration differs on %s", textutil.Brokers(ids))
 	}
-	return operate.CheckPatched(s)
+	return operate.CheckFullPatch(s)
 }
 
 type policy struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
 )
 
@@ -48,6 +49,9 @@ func (w *Watcher) rehearse(ctx context.Context) (*recovery.Rehearsal, error) {
 	defer cancel()
 	s, err := client.Inspect(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := operate.CheckFullPatch(s); err != nil {
 		return nil, err
 	}
 

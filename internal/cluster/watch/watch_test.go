@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -417,6 +418,37 @@ func TestMetricsOfRefusalsAndSavedRecords(t *testing.T) {
 		require.Regexp(f, `observer_patch_saved_bytes{broker="4"} [1-9]`, f.metrics())
 		require.NotContains(f, f.metrics(), `observer_patch_saved_bytes{broker="5"}`)
 	})
+}
+
+func TestWithoutTheFullPatch(t *testing.T) {
+	for name, minimal := range map[string][]int32{"minimal": {1, 2, 3, 4, 5}, "mixed": {3}} {
+		t.Run(name, func(t *testing.T) {
+			withSpec(t, fakekafka.Spec{Minimal: minimal, ObserverFile: []int32{4, 5}}, func(f *fixture) {
+				f.CreateTopic("unprotected", 1, 1, 2, 3)
+				f.options.Protect = true
+				f.options.Rehearse = []string{"d"}
+				f.options.Accept = recovery.AcceptableChecks
+				f.restart()
+				f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					assert.False(f, fakekafka.Mutates(req), "%T", req)
+					return nil
+				})
+
+				ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
+				defer cancel()
+				f.watcher.Run(ctx)
+				assert.Contains(f, f.log.String(), "help minimal-profile")
+				assert.Contains(f, f.metrics(), `observer_patch_protection_partitions{state="unknown"} 3`)
+				assert.Contains(f, f.metrics(), "observer_patch_failover_ready 0")
+				assert.NotContains(f, f.metrics(), "observer_patch_observer_lag_records")
+				assert.NotContains(f, f.metrics(), "observer_patch_replicas")
+
+				f.Kill(1, 2)
+				f.scan(time.Minute, "4,5")
+				assert.Contains(f, f.metrics(), `observer_patch_partitions{state="below_min_isr"} 3`)
+			})
+		})
+	}
 }
 
 func TestMetricsOfARecovery(t *testing.T) {

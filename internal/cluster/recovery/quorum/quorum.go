@@ -17,6 +17,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -354,6 +355,12 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 			s.Quorum.Leader)
 	case !s.NoController:
 		r.warn("the brokers did not tell whether the quorum has a leader: %s", textutil.JoinAnd(s.Missing))
+	}
+
+	// A rolling upgrade cannot be finished without a quorum, so a mixed cluster may recover it.
+	client.ReadStates(ctx, s)
+	if with, without := s.FullPatchBrokers(); len(with) == 0 && len(without) > 0 {
+		return nil, operate.CheckFullPatch(s)
 	}
 
 	for _, b := range s.Brokers {

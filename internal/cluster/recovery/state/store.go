@@ -36,8 +36,7 @@ type Store struct {
 	topics digests
 	// written is the last note of this run. Comparing with it spares decoding a large state to find its owner.
 	written atomic.Pointer[map[string]string]
-	// brokers has the brokers that can report a note. Unpatched brokers cannot; if all are unpatched, the state lasts
-	// only as long as the run.
+	// brokers has the brokers that can report a note.
 	brokers   []int32
 	zooKeeper bool
 	// owner is the run ID that the stored state is expected to have. self is the ID of this run.
@@ -85,9 +84,6 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 // AddTopics lets the state refer to the topics of a later snapshot.
 func (st *Store) AddTopics(s *kafka.Snapshot) { st.topics.add(s) }
 
-// Durable reports whether the cluster stores the state, which needs a patched broker.
-func (st *Store) Durable() bool { return len(st.brokers) > 0 }
-
 // Save stores the state, and waits until the brokers report it. It returns [ErrTakenOver] if another run has saved one.
 //
 // It needs ALTER_CONFIGS on the cluster.
@@ -103,10 +99,6 @@ func (st *Store) Close(ctx context.Context) error {
 }
 
 func (st *Store) write(ctx context.Context, state *State) error {
-	if !st.Durable() {
-		return nil
-	}
-
 	stored, err := st.read(ctx)
 	if err != nil {
 		return err
@@ -210,10 +202,6 @@ func (st *Store) await(ctx context.Context, updates kafka.ConfigUpdates) error {
 // Exclusively calls work, which two runs must not do at the same time, and cancels it if another run takes over. It
 // first waits long enough for the previous owner to notice the takeover. The state must have been saved.
 func (st *Store) Exclusively(ctx context.Context, work func(context.Context) error) error {
-	if !st.Durable() {
-		return work(ctx)
-	}
-
 	select {
 	case <-ctx.Done():
 	case <-time.After(5*watchInterval - time.Since(st.claimed)):
