@@ -43,7 +43,10 @@ func TestEveryClusterCommandIsTriedWithoutTheFullPatch(t *testing.T) {
 	assert.Empty(t, clusterCommandsWithout(t, slices.Concat(needFullPatch, haveOwnTests, handleOnlyFiles)))
 }
 
-var allBrokers = []int32{1, 2, 3, 4, 5}
+var (
+	allBrokers       = []int32{1, 2, 3, 4, 5}
+	oneMinimalBroker = fakekafka.Spec{Minimal: []int32{2}}
+)
 
 // withMinimal runs test on a cluster whose observer.ids files list broker 4.
 func withMinimal(t *testing.T, minimal []int32, test func(*incident)) {
@@ -112,7 +115,7 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 					c.run(exit.Refused, line, minimalPage)
 				}
 				c.run(exit.Failed, "status --can-restart 2", minimalPage)
-				c.t.Log(c.run(exit.Failed, "status -v", minimalPage))
+				c.run(exit.Failed, "status -v", minimalPage)
 
 				report := c.status(exit.Failed)
 				assert.Equal(c.t, test.verdict, report.Verdict)

@@ -110,8 +110,6 @@ func TestPolicyRefusals(t *testing.T) {
 	}
 }
 
-var oneMinimalBroker = fakekafka.Spec{Minimal: []int32{2}}
-
 func TestNoCommandStopsWritesThroughTheBound(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.run(exit.Done, "policy --max-lag 10s")

@@ -83,6 +83,7 @@ func TestPromoteUnknownAvailability(t *testing.T) {
 	empty, err := kfake.NewCluster(kfake.NumBrokers(2))
 	require.NoError(t, err)
 	defer empty.Close()
+	reportGeneration(empty)
 	result := clitest.RunProcess(t, "demote", "1", "--yes", "--bootstrap-server", empty.ListenAddrs()[0])
 	require.Equal(t, exit.Done, result.Code, result.Output())
 	assert.Contains(t, result.Stdout, "there are no topics, or you need DESCRIBE on them")
@@ -91,6 +92,7 @@ func TestPromoteUnknownAvailability(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	defer c.Close()
+	reportGeneration(c)
 	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
@@ -113,6 +115,7 @@ func TestPromoteUnresponsiveBroker(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	defer c.Close()
+	reportGeneration(c)
 	c.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		broken := c.CurrentNode() == 2 &&

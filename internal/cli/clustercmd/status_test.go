@@ -177,6 +177,7 @@ func TestStatusLargeCluster(t *testing.T) {
 	c, err := kfake.NewCluster(opts...)
 	require.NoError(t, err)
 	defer c.Close()
+	reportGeneration(c)
 	address := c.ListenAddrs()[0]
 	demote := clitest.Command(t, "demote", "4", "--yes", "--timeout", "1ms", "--bootstrap-server", address)
 	out, err := demote.CombinedOutput()

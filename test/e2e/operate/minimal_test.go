@@ -1,0 +1,74 @@
+package operate
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/release"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+// TestMinimalProfile shows that real brokers are recognized. Package clustercmd tries every command on the model.
+func TestMinimalProfile(t *testing.T) {
+	t.Run("kraft", func(t *testing.T) { operateMinimal(t, release.KRaft) })
+	t.Run("zk", func(t *testing.T) {
+		tier.Long(t)
+		operateMinimal(t, release.ZK)
+	})
+}
+
+func operateMinimal(t *testing.T, mode release.Mode) {
+	f := framework.StartMinimal(t, localkafka.Spec{
+		Mode:       mode,
+		Brokers:    2,
+		Racks:      map[int32]string{1: "east", 2: "west"},
+		Properties: map[string]string{"min.insync.replicas": "1"},
+	}, 2)
+	t.Chdir(t.TempDir())
+	f.Create("orders", []int32{1, 2})
+	f.AwaitISR("orders", 1)
+	f.Write("orders", 10)
+	f.AwaitReplicated(2, "orders", 0)
+
+	requireOnlyLagWorks(f, status.Unknown, health.CaughtUp)
+
+	f.Stop(1)
+	f.AwaitLeader("orders", -1)
+	requireOnlyLagWorks(f, status.Failing, health.Unknown)
+}
+
+func requireOnlyLagWorks(f framework.Fixture, verdict status.Verdict, observer health.Condition) {
+	defaults := f.Defaults(f, 2)
+	partitions := f.Describe(f, 2, "orders").Partitions
+	for _, line := range []string{
+		"promote 2", "demote 2", "policy on", "protect --all", "drain 2", "switchover --to west --all",
+		"failover --to west --rehearse", "failover --to west --fenced", "salvage",
+	} {
+		assert.Contains(f, f.Command(exit.Refused, strings.Fields(line+" --yes")...), "help minimal-profile")
+	}
+	assert.Equal(f, defaults, f.Defaults(f, 2))
+	assert.Equal(f, partitions, f.Describe(f, 2, "orders").Partitions)
+
+	f.Await("status and lag have read the cluster", func(t *assert.CollectT) {
+		var report status.Report
+		f.CommandJSON(t, &report, "status")
+		assert.Zero(f, report.Protection.Protected)
+		require.Equal(t, verdict, report.Verdict)
+		require.Empty(t, report.Advice)
+
+		var lags []status.ReplicaLag
+		f.CommandJSON(t, &lags, "lag", "orders")
+		require.Len(t, lags, 2)
+		require.Equal(t, kafka.Known[int64](10), lags[1].LogEnd)
+		require.Equal(t, observer, lags[1].Condition)
+	})
+}
