@@ -218,7 +218,7 @@ func (tiered) restartIfUnreadable(s *sites) {
 	readable := true
 	for _, name := range []string{archive, offloaded} {
 		s.assertAction(name, "check-tiered")
-		readable = readable && lo.Every(s.readKeys(name), visibleFromWest(name))
+		readable = readable && lo.Every(s.readKeys(name), numbered(many, inWest))
 	}
 	assert.Equal(s, !s.losesTierMetadata, readable, "whether the new tiered records are readable before a restart")
 	if readable {
@@ -232,31 +232,18 @@ func (tiered) restartIfUnreadable(s *sites) {
 	}
 	s.Converge()
 	for _, name := range []string{archive, offloaded} {
-		assert.Subset(s, s.readKeys(name), visibleFromWest(name), "%s after the restart", name)
+		assert.Subset(s, s.readKeys(name), numbered(many, inWest), "%s after the restart", name)
 	}
-}
-
-// visibleFromWest returns the new records that a reader of the whole topic must receive. Kafka serves a remote segment
-// to its end, so east's first segment delivers lost records. Without a gap, they hide the new ones at their offsets.
-func visibleFromWest(name string) []string {
-	const recordsPerSegment = 10
-	if name == archive {
-		return numbered(many, inWest)
-	}
-	return numbered(many, inWest)[recordsPerSegment-few:]
 }
 
 func (tiered) decisions() []string { return []string{"--replay", archive, "--keep", offloaded} }
 
 func (tiered) judge(s *sites) {
+	// Kafka serves a remote segment to its end, so east's segment may deliver lost records after the replicated ones.
+	surviving := slices.Concat(numbered(few, replicated), numbered(many, inWest), numbered(few, backInEast))
 	for _, name := range []string{archive, offloaded} {
-		surviving := slices.Concat(numbered(few, replicated), visibleFromWest(name), numbered(few, backInEast))
-		uncertain := lo.Without(numbered(many, lost, inWest), surviving...)
-		s.Log("DBG", name, s.readKeys(name))
-		assert.Equal(s, surviving, lo.Without(s.readKeys(name), uncertain...), name)
+		assert.Equal(s, surviving, lo.Without(s.readKeys(name), numbered(many, lost)...), name)
 	}
-	s.assertAction(offloaded, "rewind-readers")
-
 	newest := numbered(few, lost, backInEast)
 	assert.Equal(s, newest, lo.Subset(s.readKeys(archive), -len(newest), uint(len(newest))), "the replayed records")
 
