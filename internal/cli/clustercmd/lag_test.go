@@ -24,6 +24,7 @@ func TestLagReportsProblems(t *testing.T) {
 	empty, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
 	defer empty.Close()
+	reportGeneration(empty)
 	for _, command := range []string{"lag", "failover --elect-only"} {
 		result := clitest.RunProcess(t, append(strings.Fields(command), "--bootstrap-server", empty.ListenAddrs()[0])...)
 		assert.Equal(t, exit.Failed, result.Code, result.Output())
@@ -33,6 +34,7 @@ func TestLagReportsProblems(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	defer c.Close()
+	reportGeneration(c)
 	leader := c.LeaderFor("orders", 0)
 	c.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
