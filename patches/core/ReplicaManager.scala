@@ -107,9 +107,10 @@ onlinePartition(topicPartition).foreach(_.maybeResumeCommits())
 "ObserverMaxLagRefusedCount", "ObserverLeaseRefusedCount",
 // endregion
 
-// region write-gate-state: a leader reports the setting for which it refuses writes
+// region write-gate-state: a leader reports the setting for which it refuses writes, and the age of its metadata
 metricsGroup.newGauge("ObserverMaxLagRefusedCount", () => ObserverWriteGate.Refusal.MAX_LAG.count())
 metricsGroup.newGauge("ObserverLeaseRefusedCount", () => ObserverWriteGate.Refusal.LEASE.count())
+ObserverState.register(config.brokerId, "metadata", entries => ObserverLeaseClock.describe(time, entries))
 ObserverState.register(config.brokerId, "refused", entries => leaderPartitionsIterator.foreach { partition =>
   val refusal = partition.observerWriteGate.refusal
   if (refusal != null) entries.add(partition.topicPartition, refusal.config)
@@ -141,6 +142,9 @@ val observerIsolation =
 // endregion
 
 // region isolation-read: consumers leave a replica whose leader may have been replaced
-if (params.isFromConsumer && ObserverIsolation.isPossible) observerIsolation.checkRead(partition.observerWriteGate)
+if (params.replicaId == FetchRequest.CONSUMER_REPLICA_ID && ObserverIsolation.isPossible) {
+  val clientId = if (params.clientMetadata.isPresent) params.clientMetadata.get.clientId else ""
+  observerIsolation.checkRead(partition.observerWriteGate, clientId)
+}
 
 // endregion

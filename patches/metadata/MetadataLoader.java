@@ -12,5 +12,5 @@ ObserverLeaseClock.onPublished(time, image.offset(), image.provenance().lastCont
 // endregion
 
 // region lease-terms: a new lease must count as unconfirmed before anything reports it
-ObserverLeaseTerms.onImage(image, manifest.type() == LoaderManifestType.SNAPSHOT);
+ObserverLeaseTerms.onImage(delta, image, manifest.type() == LoaderManifestType.SNAPSHOT);
 // endregion

@@ -17,6 +17,9 @@ import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
  * lease length and assignment (the "terms") as this broker. Any replica may be a former leader, so each must have
  * confirmed the terms: it has reported, through {@link ObserverGossip}, a metadata offset at or after their last
  * change. That offset must also cover its latest broker registration, because it may have restarted without this patch.
+ *
+ * <p>A leader does not stop for a broker that it knows to be inactive. So this broker must be active, and the others
+ * must have confirmed that too.
  */
 public final class ObserverFencing {
     private final ObserverWriteGate gate;
@@ -48,10 +51,11 @@ public final class ObserverFencing {
         int leaseMs = roles.topic.settings.leaseMs;
         if (leaseMs == OFF) return null;
 
-        long termsOffset = ObserverLeaseTerms.unchangedSince(gate.partition.topic());
+        boolean isActive = ObserverLeaseTerms.isActive(roles.topic.config, gate.localId);
+        long termsOffset = ObserverLeaseTerms.unchangedSince(gate.partition.topic(), gate.localId);
         String unconfirmed = Arrays.stream(gate.followers(roles).all)
             .map(follower -> follower.brokerId)
-            .filter(id -> !hasConfirmed(roles.topic.config.brokers.get(id), termsOffset, gossip))
+            .filter(id -> !isActive || !hasConfirmed(roles.topic.config.brokers.get(id), termsOffset, gossip))
             .map(String::valueOf)
             .collect(Collectors.joining(","));
         if (leaderlessSinceMs == null) return unconfirmed.isEmpty() ? null : leaderEpoch + ":-1:" + unconfirmed;

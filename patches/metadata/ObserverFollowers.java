@@ -51,6 +51,8 @@ final class ObserverFollowers {
     final ObserverRoles roles;
     /** Every replica but the local one. */
     final Follower[] all;
+    /** Those on active brokers. Together, they renew the lease of a leader without recent metadata. */
+    final Follower[] active;
     /** One of these must be within observer.max.lag.ms while the local replica leads. Empty if no bound applies. */
     private final Follower[] remoteCopies;
 
@@ -60,6 +62,9 @@ final class ObserverFollowers {
         all = Arrays.stream(roles.replicas)
             .filter(id -> id != localId)
             .mapToObj(id -> previous == null || previous.get(id) == null ? new Follower(id) : previous.get(id))
+            .toArray(Follower[]::new);
+        active = Arrays.stream(all)
+            .filter(follower -> ObserverLeaseTerms.isActive(roles.topic.config, follower.brokerId))
             .toArray(Follower[]::new);
 
         int[] remote = remoteCopies(roles, localId);
@@ -97,8 +102,8 @@ final class ObserverFollowers {
         return null;
     }
 
-    boolean haveAllFollowedSince(long timeMs) {
-        for (Follower follower : all) {
+    boolean haveActiveFollowedSince(long timeMs) {
+        for (Follower follower : active) {
             if (follower.followedMs < timeMs) return false;
         }
         return true;

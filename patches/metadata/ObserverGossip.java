@@ -180,7 +180,9 @@ public final class ObserverGossip {
         mergeAppliedOffsets(question);
         long followedMs = question.getLong("leader_clock_ms");
         boolean wantsRemoteCopies = (Boolean) question.get("wants_remote_copies");
-        fetchingMs.merge(request.replicaId(), Math.min(followedMs, broker.nowMs()), Math::max);
+        if (isRegistered(request.replicaId())) {
+            fetchingMs.merge(request.replicaId(), Math.min(followedMs, broker.nowMs()), Math::max);
+        }
 
         boolean cutOff = false;
         Map<String, List<Struct>> remoteCopies = new HashMap<>();
@@ -218,8 +220,8 @@ public final class ObserverGossip {
 
         ObserverRoles roles = gate.replica.roles();
         long leaseStartMs = broker.nowMs() - roles.topic.settings.leaseMs;
-        return Arrays.stream(roles.replicas)
-            .anyMatch(id -> id != brokerId && fetchingMs.getOrDefault(id, NEVER) < leaseStartMs);
+        return Arrays.stream(gate.followers(roles).active)
+            .anyMatch(follower -> fetchingMs.getOrDefault(follower.brokerId, NEVER) < leaseStartMs);
     }
 
     /** Whether a leader has answered since a time, and has not reported being cut off since then. */
@@ -241,9 +243,17 @@ public final class ObserverGossip {
             .set("lag_ms", broker.nowMs() - best.caughtUpMs);
     }
 
+    /** A request can name any number of ids, so only registered ones are remembered. Only leases need them. */
+    private static boolean isRegistered(int id) {
+        ObserverConfig config = ObserverConfig.current();
+        return config.isKRaft() && config.brokers.containsKey(id);
+    }
+
     private void mergeAppliedOffsets(Struct gossip) {
         for (Object element : gossip.getArray("applied")) {
             Struct applied = (Struct) element;
+            if (!isRegistered(applied.getInt("broker"))) continue;
+
             // After a quorum recovery, a higher offset can be from the old log, and must not confirm future changes.
             long offset = Math.min(applied.getLong("offset"), ObserverLeaseClock.offset);
             appliedOffsets.merge(applied.getInt("broker"), offset, Math::max);
@@ -251,6 +261,7 @@ public final class ObserverGossip {
     }
 
     private Object[] describeAppliedOffsets() {
+        appliedOffsets.keySet().removeIf(id -> !isRegistered(id));
         appliedOffsets.put(brokerId, ObserverLeaseClock.offset);
         return appliedOffsets.entrySet().stream()
             .map(entry -> new Struct(APPLIED).set("broker", entry.getKey()).set("offset", entry.getValue()))

@@ -16,6 +16,8 @@ public final class ObserverLeaseClock {
     /** Receives the time at which the metadata that is being published has taken effect. NEVER until then. */
     static volatile AtomicLong nextPublicationMs = new AtomicLong(NEVER);
     private static volatile ObserverConfig publishedConfig;
+    /** How old that metadata looked when it took effect. This includes the difference between two wall clocks. */
+    private static volatile long delayMs;
 
     private ObserverLeaseClock() { }
 
@@ -27,11 +29,20 @@ public final class ObserverLeaseClock {
      */
     public static void onPublished(Time time, long lastOffset, long lastTimestamp) {
         long nowMs = time.hiResClockMs();
-        writtenMs = nowMs - Math.max(0, time.milliseconds() - lastTimestamp);
+        delayMs = time.milliseconds() - lastTimestamp;
+        writtenMs = nowMs - Math.max(0, delayMs);
         offset = lastOffset;
         publishedConfig = ObserverConfig.current();
         nextPublicationMs.set(nowMs);
         nextPublicationMs = new AtomicLong(NEVER);
+    }
+
+    /** Reports observer.state.metadata.* while a lease is set. The delay tells a wrong clock from a broken link. */
+    public static void describe(Time time, ObserverState.Entries entries) {
+        if (writtenMs == NEVER || !ObserverConfig.current().uses(ObserverSettings.Setting.LEASE_MS)) return;
+
+        entries.add("age.ms", time.hiResClockMs() - writtenMs);
+        entries.add("delay.ms", delayMs);
     }
 
     /** Returns the previous configuration while metadata that changes it is being published, and otherwise null. */

@@ -6,6 +6,7 @@ import org.apache.kafka.common.errors.NotEnoughReplicasException;
 import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.metadata.observer.ObserverFollowers.Follower;
 
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
 
 import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
@@ -20,6 +21,7 @@ import static org.apache.kafka.metadata.observer.ObserverSettings.OFF;
  * <p>observer.lease.ms fences an isolated leader. The leader appends no client records and commits nothing once its
  * newest metadata is that old, and at least one follower has not provably fetched for that long. That follower may lead
  * by then. Observers count like any follower, because an isolated leader cannot know who is an observer now.
+ * Brokers that the metadata shows as inactive do not count; {@link ObserverFencing} makes that safe.
  */
 public final class ObserverWriteGate {
     /** What the local replica knows. */
@@ -64,9 +66,10 @@ public final class ObserverWriteGate {
 
     final TopicPartition partition;
     final Replica replica;
-    private final int localId;
+    final int localId;
     /** This is null until observer.max.lag.ms or observer.lease.ms has applied to the partition. */
     private volatile ObserverFollowers followers;
+    private volatile AtomicLong epochPublishedMs = ObserverLeaseClock.nextPublicationMs;
 
     public ObserverWriteGate(TopicPartition partition, int localId, Replica replica) {
         this.partition = partition;
@@ -76,6 +79,7 @@ public final class ObserverWriteGate {
 
     /** Call on followers too, because they learn from their leader how far the remote copies are. */
     public void onNewLeaderEpoch(boolean isClean) {
+        epochPublishedMs = ObserverLeaseClock.nextPublicationMs;
         if (followers == null) return;
         for (Follower follower : followers(replica.roles()).all) {
             follower.onNewLeaderEpoch(isClean);
@@ -145,6 +149,12 @@ public final class ObserverWriteGate {
         return followers != null;
     }
 
+    /** Whether the metadata with the current leader epoch had taken effect before a time. */
+    boolean isEpochOlderThan(long timeMs) {
+        long publishedMs = epochPublishedMs.get();
+        return publishedMs != ObserverLeaseClock.NEVER && publishedMs < timeMs;
+    }
+
     boolean isLeader() {
         return replica.leaderId() == localId;
     }
@@ -164,7 +174,7 @@ public final class ObserverWriteGate {
 
         long leaseStartMs = nowMs - settings.leaseMs;
         boolean hasLostControllers = settings.leaseMs != OFF && replica.metadataTimeMs() < leaseStartMs;
-        if (hasLostControllers && !known.haveAllFollowedSince(leaseStartMs)) return Refusal.LEASE;
+        if (hasLostControllers && !known.haveActiveFollowedSince(leaseStartMs)) return Refusal.LEASE;
 
         Follower best = settings.maxLagMs == OFF ? null : known.bestRemoteCopy();
         return best != null && best.caughtUpMs < nowMs - settings.maxLagMs ? Refusal.MAX_LAG : null;

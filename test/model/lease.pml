@@ -10,9 +10,6 @@
 
 /* ---- Parameters, set with -D ---- */
 
-#ifndef GENERATION
-#define GENERATION 4
-#endif
 #ifndef BROKERS
 #define BROKERS 2
 #endif
@@ -27,12 +24,13 @@
 #define ASSIGNMENT 4
 #define RESTARTS   8
 #define ELECTIONS  16
+#define FENCING    32
 #ifndef CHANGES
-#define CHANGES (ROLES + LEASES + ASSIGNMENT + RESTARTS + ELECTIONS)
+#define CHANGES (ROLES + LEASES + ASSIGNMENT + RESTARTS + ELECTIONS + FENCING)
 #endif
 #define may(change) (((CHANGES) & change) != 0)
 
-/* WITHOUT drops one ingredient of generation 4, to show that the proof needs it. */
+/* WITHOUT drops one ingredient of the protocol, to show that the proof needs it. */
 #define ANY_REPLICA     1  /* The silence of any replica counts, whatever its role. */
 #define METADATA_AGE    2  /* Metadata renews the lease as of when it was written, not when it arrives. */
 #define FETCH_AGE       3  /* A fetch renews the lease as of the time that it echoes, not when it arrives. */
@@ -48,6 +46,9 @@
 #define ANSWER_EPOCH    13 /* So must the unconfirmed replicas. */
 #define SKIPPED_EPOCHS  14 /* The witness waits anew after an epoch that it has not seen. */
 #define PROMPT_ELECTION 15 /* An assumption: no leader comes and goes between the proof and the election. */
+#define ACTIVE_WITNESS  16 /* To a witness that is fenced, every other replica is unconfirmed. */
+#define FENCING_TERMS   17 /* Its own fencing and unfencing change the terms for a witness. */
+#define EXCUSING        18 /* For availability, not for the proof: a leader expects no fetch from a fenced broker. */
 #ifndef WITHOUT
 #define WITHOUT 0
 #endif
@@ -79,6 +80,7 @@ typedef Image {
 	byte isr;        /* without a leader: the brokers that can be elected cleanly */
 	byte observers;
 	byte lease;
+	byte fenced;     /* the set of brokers that are fenced, shutting down or unregistered */
 	byte registered; /* the set of brokers that register at this offset */
 	byte age         /* since the next record was written; until then, an idle controller keeps the image fresh */
 }
@@ -90,9 +92,8 @@ typedef Broker {
 	byte sinceApplied;      /* only without METADATA_AGE */
 	byte followed[BROKERS]; /* as a leader: the time since each replica is known to have followed */
 	byte leaderless;        /* the time for which it has known that the partition has no leader */
-	byte terms;             /* generation 4: the offset of the last change of the terms */
-	byte announced;         /* generation 4: its entry in the gossiped table, which every broker may know at once */
-	byte renewed            /* generation 3: the lease that it believes its last fetch to have renewed */
+	byte terms;             /* the offset of the last change of the terms */
+	byte announced          /* its entry in the gossiped table, which every broker may know at once */
 }
 
 Image metadata[RECORDS + 2];
@@ -105,7 +106,7 @@ bool ledSinceProof; /* whether the controller has elected a leader cleanly since
 byte failoverEpoch; /* 0 until the tool has elected a leader */
 
 /* These hold values only within one indivisible step, and so are not part of the state. */
-hidden byte each, other, silence, acknowledging, committers, needed;
+hidden byte each, other, expired, acknowledging, committers, needed;
 
 #define current       metadata[newest]
 #define view(b)       metadata[broker[b].applied]
@@ -121,6 +122,7 @@ inline append() {
 	current.replicas = metadata[newest - 1].replicas;
 	current.isr = metadata[newest - 1].isr;
 	current.observers = metadata[newest - 1].observers;
+	current.fenced = metadata[newest - 1].fenced;
 	current.lease = metadata[newest - 1].lease
 }
 
@@ -198,27 +200,41 @@ proctype Membership(byte b) {
 		setLeader(current.leader);
 		printf("EVENT remove-replica %d\n", b)
 	}
+	:: d_step {
+		/* A fenced broker may still run, fetch and answer the tool. Kafka takes it out of the ISR first. */
+		mayWrite(FENCING) && !has(current.fenced, b) && !has(current.isr, b);
+		append();
+		current.fenced = current.fenced | only(b);
+		printf("EVENT fence %d\n", b)
+	}
+	:: d_step {
+		mayWrite(FENCING) && has(current.fenced, b);
+		append();
+		current.fenced = without(current.fenced, b);
+		printf("EVENT unfence %d\n", b)
+	}
 	od
 }
 
 /* ---- The brokers ---- */
 
-#define termsDiffer(x, y) ( \
+#define termsDiffer(b, x, y) ( \
 	uses(LEASE_TERMS) && metadata[x].lease != metadata[y].lease || \
+	uses(FENCING_TERMS) && has(metadata[x].fenced ^ metadata[y].fenced, b) || \
 	uses(MEMBER_TERMS) && metadata[x].replicas != metadata[y].replicas)
 
 inline trackTerms(b, offset) {
 	for (each : broker[b].applied + 1 .. offset) {
 		if
-		:: GENERATION == 4 && termsDiffer(each - 1, each) &&
-			(uses(EVERY_RECORD) || termsDiffer(broker[b].applied, offset)) ->
+		:: termsDiffer(b, each - 1, each) &&
+			(uses(EVERY_RECORD) || termsDiffer(b, broker[b].applied, offset)) ->
 			broker[b].terms = each
 		:: else
 		fi
 	}
 }
 
-#define staysLeaderless(b, offset) (GENERATION == 4 && metadata[offset].leader == NOBODY && \
+#define staysLeaderless(b, offset) (metadata[offset].leader == NOBODY && \
 	(metadata[offset].epoch == view(b).epoch + 1 || !uses(SKIPPED_EPOCHS)))
 
 /* The broker applies all records up to an offset as one batch. */
@@ -260,11 +276,8 @@ inline restart(b, ontoStock) {
 	broker[b].stock = ontoStock;
 	apply(b, newest);
 	broker[b].terms = (uses(RESTART_TERMS) -> newest : 0);
-	broker[b].leaderless = 0;
-	broker[b].renewed = OFF
+	broker[b].leaderless = 0
 }
-
-#define leaseToRenew(b) (has(view(b).observers, b) -> view(b).lease : OFF)
 
 proctype Replica(byte b) {
 	byte batchEnd;
@@ -278,10 +291,10 @@ proctype Replica(byte b) {
 		:: break
 		od;
 
-		/* Configs take effect before partition states. The moment in between matters to a leader whose lease changes. */
+		/* Configs and registrations take effect before partition states. The moment in between matters to a leader. */
 		d_step {
 			if
-			:: leads(b) && metadata[batchEnd].lease != view(b).lease ->
+			:: leads(b) && (metadata[batchEnd].lease != view(b).lease || metadata[batchEnd].fenced != view(b).fenced) ->
 				broker[b].configured = batchEnd;
 				printf("EVENT apply-configs-%d %d\n", batchEnd, b)
 			:: else ->
@@ -298,12 +311,6 @@ proctype Replica(byte b) {
 	}
 	:: d_step { restart(b, false); printf("EVENT restart %d\n", b) }
 	:: d_step { restart(b, true); printf("EVENT restart-without-lease %d\n", b) }
-	:: d_step {
-		/* The leader has answered, or a shutdown has aborted the fetch: generation 3 cannot tell the two apart. */
-		GENERATION == 3 && view(b).leader != NOBODY && !leads(b) && broker[b].renewed != leaseToRenew(b);
-		broker[b].renewed = leaseToRenew(b);
-		printf("EVENT end-fetch %d\n", b)
-	}
 	:: d_step {
 		/* The network has held a fetch. With FETCH_AGE, it proves no more than fetch() has already credited. */
 		!uses(FETCH_AGE) && leads(EAST) && b == WEST;
@@ -346,6 +353,8 @@ proctype Clock() {
 #define knowsNoLeader(b) (!broker[b].stock && view(b).leader == NOBODY && has(view(b).replicas, b))
 #define hasWaited(b, time) (time != OFF && (broker[b].leaderless >= time || !uses(WAITING)))
 
+#define isExcused(b) (uses(ACTIVE_WITNESS) && has(view(b).fenced, b))
+
 inline listUnconfirmed(witness) {
 	for (each : 0 .. BROKERS - 1) {
 		needed = broker[witness].terms;
@@ -353,7 +362,7 @@ inline listUnconfirmed(witness) {
 			needed = (uses(REGISTRATION) && has(metadata[other].registered, each) -> other : needed)
 		}
 		if
-		:: GENERATION == 4 && uses(ASKING) && has(view(witness).replicas, each) && broker[each].announced < needed ->
+		:: uses(ASKING) && has(view(witness).replicas, each) && (broker[each].announced < needed || isExcused(witness)) ->
 			unconfirmed = unconfirmed | only(each)
 		:: else
 		fi
@@ -365,11 +374,7 @@ proctype Tool(byte b) {
 	do
 	:: d_step {
 		provenEpoch == 0 && current.leader == NOBODY && knowsNoLeader(b) && hasWaited(b, view(b).lease) &&
-#if GENERATION == 3
-			hasWaited(b, broker[b].renewed);
-#else
 			(view(b).epoch == current.epoch || !uses(WITNESS_EPOCH));
-#endif
 		provenEpoch = current.epoch;
 		listUnconfirmed(b);
 		printf("EVENT report-expiry %d\n", b)
@@ -396,30 +401,39 @@ proctype Tool(byte b) {
 
 /* ---- The property ---- */
 
-#define counts(l, b)   (b != l && has(view(l).replicas, b) && \
-	(GENERATION == 4 && uses(ANY_REPLICA) || has(view(l).observers, b)))
+#define awaits(l, b, image) (b != l && has(view(l).replicas, b) && \
+	(uses(ANY_REPLICA) || has(view(l).observers, b)) && \
+	(!uses(EXCUSING) || !has(image.fenced, b)))
 #define metadataAge(l) (uses(METADATA_AGE) -> view(l).age : broker[l].sinceApplied)
-#define isOver(l, time) (time != OFF && metadataAge(l) >= time && silence >= time)
-#define isExpired(l)   (!broker[l].stock && \
-	(isOver(l, metadata[broker[l].configured].lease) || uses(BOTH_LEASES) && isOver(l, view(l).lease)))
+#define misses(l, b, image) (image.lease != OFF && awaits(l, b, image) && \
+	metadataAge(l) >= image.lease && broker[l].followed[b] >= image.lease)
+#define losesLeaseTo(l, b) (!broker[l].stock && \
+	(misses(l, b, metadata[broker[l].configured]) || uses(BOTH_LEASES) && misses(l, b, view(l))))
 
 /* A leader commits if its lease has not expired, and no member of its ISR has moved on to a later epoch. */
 inline countCommitters() {
 	committers = 0;
 	for (each : 0 .. BROKERS - 1) {
-		silence = 0;
+		expired = false;
 		acknowledging = true;
 		for (other : 0 .. BROKERS - 1) {
-			silence = (counts(each, other) && broker[each].followed[other] > silence ->
-				broker[each].followed[other] : silence);
+			expired = expired || losesLeaseTo(each, other);
 			acknowledging = acknowledging && (!has(view(each).isr, other) || view(other).epoch <= view(each).epoch)
 		}
-		committers = committers + (leads(each) && acknowledging && !isExpired(each))
+		committers = committers + (leads(each) && acknowledging && !expired)
 	}
 }
 
 proctype Property() {
 	do
+#ifdef FIND_OUTAGE
+	:: d_step {
+		/* However old its metadata is, a leader does not stop for a broker that it knows to be fenced. */
+		failoverEpoch == 0 && leads(EAST) && has(view(EAST).fenced & metadata[broker[EAST].configured].fenced, WEST);
+		countCommitters();
+		assert(committers == 1)
+	}
+#endif
 	:: d_step {
 		failoverEpoch != 0;
 		countCommitters();
@@ -451,7 +465,6 @@ init {
 		:: may(LEASES) -> current.lease = OFF
 		fi;
 		printf("EVENT start-with-lease-%d\n", current.lease);
-		broker[WEST].renewed = (GENERATION == 3 -> current.lease : OFF);
 
 		d_step {
 			for (each : 0 .. BROKERS - 1) {

@@ -21,7 +21,7 @@ var model []byte
 
 const modelFile = "lease.pml"
 
-func TestGeneration4NeverHasTwoLeaders(t *testing.T) {
+func TestThereAreNeverTwoLeaders(t *testing.T) {
 	for name, parameters := range map[string]string{
 		"two brokers":   "BROKERS=2 RECORDS=4",
 		"three brokers": "BROKERS=3 RECORDS=3",
@@ -33,7 +33,7 @@ func TestGeneration4NeverHasTwoLeaders(t *testing.T) {
 }
 
 // A tool that always refuses would be safe, too.
-func TestGeneration4FailsOverByLease(t *testing.T) {
+func TestTheToolFailsOverByLease(t *testing.T) {
 	assert.Equal(t, []string{
 		"start-with-lease-1",
 		"lose-leader east",
@@ -44,28 +44,21 @@ func TestGeneration4FailsOverByLease(t *testing.T) {
 	}, shortestViolation(t, "FIND_FAILOVER CHANGES=0"))
 }
 
-func TestGeneration3HasTwoLeadersAfterAPromotion(t *testing.T) {
-	require.Empty(t, shortestViolation(t, "GENERATION=3 CHANGES=0"), "generation 3 is safe while nothing changes")
-
-	// This history was first seen on real brokers.
-	assert.Equal(t, []string{
-		"start-with-lease-1",
-		"change-role west", // 'promote' empties the list of observers.
-		"apply-1 east",     // East has no observer now, and therefore no lease.
-		"lose-leader east",
-		"apply-2 west", // No fetch has ended since the promotion, so west remembers the old lease.
-		"tick",
-		"report-expiry west",
-		"fail-over west",
-	}, shortestViolation(t, "GENERATION=3 CHANGES=ROLES"))
+func TestAFencedFollowerStopsNoLeader(t *testing.T) {
+	assert.Empty(t, shortestViolation(t, "FIND_OUTAGE CHANGES=FENCING"))
+	assert.Contains(t, shortestViolation(t, "FIND_OUTAGE CHANGES=FENCING WITHOUT=EXCUSING"), "fence west")
 }
 
-func TestGeneration3HasTwoLeadersAfterALeaseIsSetDuringACut(t *testing.T) {
-	history := shortestViolation(t, "GENERATION=3 CHANGES=LEASES RECORDS=2")
-	assert.Contains(t, history, "end-fetch west", "west takes an aborted fetch for a renewal of the new lease")
+// A leader that does not wait for fenced followers is safe only with each of these.
+func TestExcusingFencedFollowersNeedsEveryIngredient(t *testing.T) {
+	for _, ingredient := range []string{"ACTIVE_WITNESS", "FENCING_TERMS", "EVERY_RECORD", "BOTH_LEASES"} {
+		t.Run(ingredient, func(t *testing.T) {
+			assert.Contains(t, shortestViolation(t, "CHANGES=FENCING WITHOUT="+ingredient), "fence west")
+		})
+	}
 }
 
-// Each search is a part of one in TestGeneration4NeverHasTwoLeaders, so the missing ingredient causes the violation.
+// Each search is a part of one in TestThereAreNeverTwoLeaders, so the missing ingredient causes the violation.
 func TestEveryIngredientIsNeeded(t *testing.T) {
 	for ingredient, parameters := range map[string]string{
 		"ANY_REPLICA":     "CHANGES=ROLES",

@@ -21,10 +21,12 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.metadata.ConfigRecord;
 import org.apache.kafka.common.metadata.FeatureLevelRecord;
+import org.apache.kafka.common.metadata.FenceBrokerRecord;
 import org.apache.kafka.common.metadata.PartitionChangeRecord;
 import org.apache.kafka.common.metadata.PartitionRecord;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.metadata.TopicRecord;
+import org.apache.kafka.common.metadata.UnfenceBrokerRecord;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.requests.AbstractRequest;
@@ -56,6 +58,7 @@ public class FencingTest extends PartitionFixture {
     /** The patch keeps offsets in static state, so they must not start over with each test. */
     private static long nextOffset = 1000;
 
+    private final long brokerEpoch = nextOffset;
     private MetadataLoader loader;
     private ObserverGossip leader;
     private ObserverGossip otherFollower;
@@ -98,7 +101,15 @@ public class FencingTest extends PartitionFixture {
     }
 
     private static RegisterBrokerRecord registration(int broker) {
-        return new RegisterBrokerRecord().setBrokerId(broker).setBrokerEpoch(nextOffset);
+        return new RegisterBrokerRecord().setBrokerId(broker).setBrokerEpoch(nextOffset).setFenced(false);
+    }
+
+    private FenceBrokerRecord fence(int broker) {
+        return new FenceBrokerRecord().setId(broker).setEpoch(brokerEpoch);
+    }
+
+    private UnfenceBrokerRecord unfence(int broker) {
+        return new UnfenceBrokerRecord().setId(broker).setEpoch(brokerEpoch);
     }
 
     private PartitionChangeRecord assignment(Integer... replicas) {
@@ -200,8 +211,49 @@ public class FencingTest extends PartitionFixture {
     }
 
     @Test
+    public void aFencedWitnessProvesNothing() {
+        commit(fence(LEADER));
+        withReplicaManager(replicas -> {
+            replicate(replicas);
+            assertEquals("1:-1:102,103", report());
+        });
+    }
+
+    @Test
+    public void aWitnessThatIsFencedAndUnfencedInOneBatchNeedsANewConfirmation() {
+        assertReportAfter("1:-1:102,103", fence(LEADER), unfence(LEADER));
+    }
+
+    @Test
+    public void unregisteredBrokersDoNotEnlargeTheGossip() {
+        int before = answerSizeFor(103);
+        for (int stranger = 1000; stranger < 1100; stranger++) {
+            assertEquals(before, answerSizeFor(stranger));
+        }
+    }
+
+    private int answerSizeFor(int follower) {
+        FetchRequest request = new ObserverGossip(follower, mock()).newFetcher(102).ask(fetchOf(follower)).build();
+        return answer(request).data().unknownTaggedFields().get(0).size();
+    }
+
+    @Test
+    public void aBrokerReportsTheAgeOfItsMetadata() {
+        withReplicaManager(replicas -> {
+            applyMetadata(6000);
+            time().sleep(300);
+            assertEquals("6300", describe().get("metadata.age.ms"));
+            assertEquals("6000", describe().get("metadata.delay.ms"));
+
+            applyMetadata(-6000);
+            assertEquals("0", describe().get("metadata.age.ms"));
+            assertEquals("-6000", describe().get("metadata.delay.ms"), "the controller's clock is ahead");
+        });
+    }
+
+    @Test
     public void otherChangesKeepTheConfirmation() {
         assertReportAfter(null, config(LEASE, "9000"), config("observer.topic.other.lease.ms", "-1"),
-            config("observer.racks", ""), assignment(103, 102, LEADER));
+            config("observer.racks", ""), assignment(103, 102, LEADER), fence(102), fence(103));
     }
 }

@@ -38,6 +38,7 @@ import org.apache.kafka.common.requests.RequestContext;
 import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
+import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverGossip;
 import org.apache.kafka.server.ApiVersionManager;
 import org.apache.kafka.server.authorizer.AuthorizationResult;
@@ -69,6 +70,7 @@ public class IsolationTest extends PartitionFixture {
         configure(Map.of("observer.lease.ms", "9000", "observer.topic.exempt.lease.ms", "-1"));
         lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
         when(metadataCache().contains(topicPartition())).thenReturn(true);
+        applyMetadata(0);
         time().sleep(9001);
     }
 
@@ -166,6 +168,32 @@ public class IsolationTest extends PartitionFixture {
         withReplicaManager(replicas -> {
             assertTrue(respond(replicas, fetchOf(-1)).errorCounts().containsKey(Errors.NOT_LEADER_OR_FOLLOWER));
             assertEquals(Set.of(Errors.NONE), respond(replicas, fetchOf(102)).errorCounts().keySet());
+        });
+    }
+
+    @Test
+    public void theDiagnosticClientMayStillRead() {
+        withReplicaManager(replicas -> {
+            RequestChannel channel = handle(replicas, "observer-patch", fetchOf(-1).build());
+            var response = (FetchResponse) call(channel, "sendResponse").get();
+            assertEquals(Set.of(Errors.NONE), response.errorCounts().keySet());
+        });
+    }
+
+    @Test
+    public void replicationUnderANewLeaderHasALeaseToStart() {
+        elect(2, LeaderRecoveryState.RECOVERED, LEADER, 102);
+        withReplicaManager(replicas -> {
+            time().sleep(20_000);
+            assertFalse(closes(replicas, "application", MetadataRequest.Builder.allTopics()), "still publishing");
+
+            applyMetadata(20_000);
+            time().sleep(9000);
+            assertFalse(closes(replicas, "application", MetadataRequest.Builder.allTopics()));
+            assertFalse(acceptsAcksAll(), "the partition itself has no lease yet");
+
+            time().sleep(1000);
+            assertTrue(closes(replicas, "application", MetadataRequest.Builder.allTopics()));
         });
     }
 

@@ -83,8 +83,17 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     }
 
     void configure(Map<String, String> configs) {
-        ObserverConfig.update(configs, Map.of());
+        ObserverConfig.update(configs, active(LEADER, 102, 103, 104, 105));
         applyMetadata(0);
+    }
+
+    /** Registers brokers without a rack, and unfences them. */
+    static Map<Integer, BrokerRegistration> active(int... ids) {
+        Map<Integer, BrokerRegistration> brokers = new HashMap<>();
+        for (int id : ids) {
+            brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setFenced(false)));
+        }
+        return brokers;
     }
 
     /** Registers brokers 101, 102, ... Each letter names the rack of one; a blank leaves it unregistered. */

@@ -9,11 +9,13 @@ package org.apache.kafka.controller;
 import java.util.List;
 import java.util.Map;
 
+import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.ControlRecordType;
 import org.apache.kafka.common.record.EndTransactionMarker;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
+import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.metadata.observer.ObserverWriteGate.Refusal;
@@ -106,6 +108,23 @@ public class WriteGateTest extends PartitionFixture {
     }
 
     @Test
+    public void inactiveBrokersAreExcusedOnceTheirMetadataIsPublished() {
+        leadWithLease();
+        time().sleep(9001);
+
+        // 102 is unregistered.
+        var brokers = active(LEADER);
+        brokers.put(104, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(104).setFenced(true)));
+        brokers.put(105, BrokerRegistration.fromRecord(
+            new RegisterBrokerRecord().setBrokerId(105).setFenced(false).setInControlledShutdown(true)));
+        ObserverConfig.update(Map.of("observer.broker.ids", "104,105", "observer.lease.ms", "9000"), brokers);
+        assertFalse(acceptsAcksAll(), "the same metadata may depose the leader");
+
+        applyMetadata(60_000);
+        assertTrue(acceptsAcksAll());
+    }
+
+    @Test
     public void aLeaderWithoutALeaseCommitsNothing() {
         leadWithLease();
         time().sleep(9001);
@@ -125,7 +144,7 @@ public class WriteGateTest extends PartitionFixture {
             Map.of("observer.broker.ids", "", "observer.lease.ms", "9000"),
             Map.of("observer.broker.ids", "101,102", "observer.lease.ms", "9000"),
             Map.of("observer.broker.ids", "104,105"))) {
-            ObserverConfig.update(configs, Map.of());
+            ObserverConfig.update(configs, active(LEADER, 102, 104, 105));
             fetch(102, 5, 0);
             fetch(102);
             assertFalse(acceptsAcksAll(), configs.toString());
