@@ -23,7 +23,7 @@ endif
 
 # The groups of ci/prerequisites, by tier.
 CI_PREREQUISITES  = gradle lint tests containers kerberos promtool sbom
-ALL_PREREQUISITES = $(CI_PREREQUISITES) prometheus clients interop arm64 spin
+ALL_PREREQUISITES = $(CI_PREREQUISITES) prometheus clients interop arm64 spin faketime
 # Runs a command with this Go first on PATH, and without looking for it again.
 WITH_GO = PATH="$(dir $(GO)):$$PATH" GO_COMMAND=$(GO)
 # list-targets MAKEFILE

@@ -177,8 +177,8 @@ layers:
     With observer.max.lag.ms, a leader refuses acks=all while no replica
     that would survive its site is within that time of its log end. With
     observer.lease.ms, it accepts and commits nothing once it has lost both
-    the controllers and at least one replica. An outage of only the
-    controllers therefore stops no write.
+    the controllers and at least one replica on an unfenced broker. An
+    outage of only the controllers therefore stops no write.
 
     The surviving site cannot rely on a lease unless it knows that the lost
     brokers had applied it. While a lease or a bound is set, brokers now

@@ -134,6 +134,7 @@ func (c *Cluster) prepareNode(node *Node) (err error) {
 	node.spawner = c.spawner
 	node.host = "127.0.0.1"
 	node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])
+	node.env = c.Spec.NodeEnv[node.ID]
 	if node.classpath, err = c.Spec.classpath(c.Spec.NodeJars[node.ID]); err != nil {
 		return err
 	}

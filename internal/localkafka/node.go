@@ -33,6 +33,7 @@ type Node struct {
 	classpath  []string
 	java       string
 	flags      []string
+	env        []string
 	logDirs    int
 	phase      MigrationPhase
 	spawner    *spawner
@@ -112,6 +113,7 @@ func (n *Node) Start() error {
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.Env = append(os.Environ(), "KAFKA_OBSERVER_IDS_FILE="+n.IDsPath())
+	cmd.Env = append(cmd.Env, n.env...)
 	if err := n.spawner.start(cmd); err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}

@@ -38,6 +38,8 @@ type Spec struct {
 	JVMFlags []string
 	// NodeJVMFlags are further flags by node ID.
 	NodeJVMFlags map[int32][]string
+	// NodeEnv has further environment variables by node ID, as NAME=VALUE.
+	NodeEnv map[int32][]string
 	// Properties overrides server properties on all brokers and controllers.
 	Properties map[string]string
 	// NodeProperties are further overrides by node ID.

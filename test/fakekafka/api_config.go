@@ -118,6 +118,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		}
 	}
 	view := c.viewOf(b.id)
+	view.describeMetadata(add)
 	for p := range view.partitions() {
 		if view.reportsStop(p, b.id) {
 			l := p.logs[b.id]

@@ -72,10 +72,14 @@ type world struct {
 	spec     Spec
 	versions *kversion.Versions
 	current  *Cluster
-	nodes    map[int32]*node
-	brokers  []*node // by id
-	cuts     map[link]bool
-	quorate  bool // there was a quorum after the last change
+
+	// controllerClock is how far the controllers' wall clocks are ahead of the brokers'.
+	controllerClock time.Duration
+
+	nodes   map[int32]*node
+	brokers []*node // by id
+	cuts    map[link]bool
+	quorate bool // there was a quorum after the last change
 
 	hook        Hook
 	afterChange func()

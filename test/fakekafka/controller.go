@@ -84,6 +84,7 @@ func (c *Cluster) unfence(b *node) {
 		if l := p.logs[b.id]; l != nil {
 			l.missedElection = true
 			l.caughtUp = false
+			l.confirmed = nil // a leader may still take this broker for fenced
 		}
 		if p.Leader == none {
 			c.alterISR(p, p.ISR)

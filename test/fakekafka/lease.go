@@ -9,11 +9,38 @@ import (
 	"github.com/samber/lo"
 )
 
+// SetControllerClock puts the controllers' wall clocks ahead of the brokers', or behind them if it is negative.
+func (c *Cluster) SetControllerClock(ahead time.Duration) {
+	defer c.lock()()
+	c.controllerClock = ahead
+}
+
+// describeMetadata is ObserverLeaseClock.describe.
+func (c *Cluster) describeMetadata(add func(name, value string)) {
+	leased := false
+	for p := range c.partitions() {
+		leased = leased || p.topic.lease >= 0
+	}
+	if !leased {
+		return
+	}
+
+	delay := -c.controllerClock
+	age := max(0, delay)
+	if !c.frozenAt.IsZero() {
+		age += time.Since(c.frozenAt)
+	}
+	add("metadata.age.ms", fmt.Sprint(age.Milliseconds()))
+	add("metadata.delay.ms", fmt.Sprint(delay.Milliseconds()))
+}
+
 // leaseExpired is rule 22. The lease of a leader that is cut off takes its time; without a quorum it ends at once.
 func (c *Cluster) leaseExpired(p *partition) bool {
 	switch {
-	case p.topic.lease < 0 || c.rival || c.hasQuorum() || !c.hasSilentFollower(p):
+	case p.topic.lease < 0 || c.rival || !c.hasSilentFollower(p):
 		return false
+	case c.hasQuorum():
+		return -c.controllerClock > p.topic.lease
 	case c.frozenAt.IsZero():
 		return true
 	}
@@ -21,7 +48,9 @@ func (c *Cluster) leaseExpired(p *partition) bool {
 }
 
 func (c *Cluster) hasSilentFollower(p *partition) bool {
-	return slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != p.Leader && !c.fetching(p, id) })
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		return id != p.Leader && !c.fenced[id] && !c.fetching(p, id)
+	})
 }
 
 // leaseTerms identifies what a broker must have applied for its lease to count (ObserverLeaseTerms).
@@ -63,7 +92,7 @@ func (c *Cluster) describeFencing(p *partition, broker int32) string {
 	}
 
 	unconfirmed := lo.FilterMap(p.Replicas, func(id int32, _ int) (string, bool) {
-		return fmt.Sprint(id), id != broker && l.confirmed[id] != p.leaseTerms()
+		return fmt.Sprint(id), id != broker && (c.fenced[broker] || l.confirmed[id] != p.leaseTerms())
 	})
 	remainingMs := int64(-1)
 	if p.Leader == none {

@@ -15,6 +15,7 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -180,7 +181,7 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 	if on && risk != "" {
 		lines = append(lines, risk)
 	}
-	printLines(env, slices.Concat(lines, operate.Uncovered(s, topics)))
+	printLines(env, slices.Concat(lines, operate.Uncovered(s, topics), health.ClocksOf(s).Warnings()))
 	if !changes { // A plan has shown the costs already.
 		printLines(env, operate.SettingCosts(s, topics))
 		o.warnOfGaps(env, s, topics)
@@ -306,6 +307,9 @@ func (o *policyOptions) apply(
 				fmt.Fprintf(env.Out, "The lease is not confirmed by %s. Until all replicas are running and replicate, "+
 					"a failover can still require --fenced.\n", textutil.Brokers(unconfirmed))
 			}
+
+			// Brokers report on the clocks only while a lease is set.
+			client.ReadStates(ctx, &after)
 			return err
 		})
 	}

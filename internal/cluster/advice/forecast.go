@@ -126,6 +126,7 @@ const (
 	ShowsReplacement      Effect = "shows-replacement"
 	ShowsProgress         Effect = "shows-progress"
 	ExplainsLostLease     Effect = "explains-lost-lease"
+	ExplainsLateMetadata  Effect = "explains-late-metadata"
 	ComparesRemainingLogs Effect = "compares-remaining-logs"
 	ExplainsUnfetched     Effect = "explains-unfetched"
 )

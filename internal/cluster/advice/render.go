@@ -256,6 +256,7 @@ var effectTexts = map[Effect]string{
 	ShowsReplacement:      "leads through replacing the lost brokers with drain",
 	ShowsProgress:         "shows the progress of each replica",
 	ExplainsLostLease:     "it gets no metadata: check its link to the quorum, and metadata.max.idle.interval.ms",
+	ExplainsLateMetadata:  "new metadata looks old to it: compare its clock with the active controller's",
 	ComparesRemainingLogs: "compares the remaining logs, and asks for confirmation",
 	ExplainsUnfetched:     "and whether the other brokers can connect to its inter-broker listener",
 }

@@ -366,7 +366,7 @@ unknown-0 replicas=1,2
 	assert.Equal(t, 2, got.Writable())
 }
 
-func TestLeaseNeedsEveryFollower(t *testing.T) {
+func TestLeaseNeedsEveryUnfencedFollower(t *testing.T) {
 	const cluster = `
 		broker 1 a
 		broker 2 b
@@ -381,6 +381,6 @@ func TestLeaseNeedsEveryFollower(t *testing.T) {
 	}
 
 	assert.Equal(t, health.Writable, withoutQuorum("1,2,4"))
-	assert.Equal(t, health.Refused, withoutQuorum("1,2,3,4"), "an offline full replica")
+	assert.Equal(t, health.Writable, withoutQuorum("1,2,3,4"), "a fenced broker")
 	assert.Equal(t, health.Refused, withoutQuorum("1,2,5"), "a follower with stock jars")
 }

@@ -53,7 +53,7 @@ func (p Partition) LacksBoundedCopyAfter(e Event, keepsUp func(broker int32) boo
 }
 
 // losesLeaseAfter predicts whether the leader's lease expires after e, if the leader gets no metadata from a
-// controller. A single follower that does not fetch is enough for that.
+// controller. A single follower that does not fetch is enough for that, unless it is fenced already.
 func (p Partition) losesLeaseAfter(e Event) bool {
 	if p.Settings().Lease.Value == 0 {
 		return false
@@ -64,7 +64,9 @@ func (p Partition) losesLeaseAfter(e Event) bool {
 	staysExpired := p.RefusedBy == kafka.SettingLease && !slices.ContainsFunc(followers, e.starts)
 	return slices.ContainsFunc(followers, func(follower int32) bool {
 		renewsNothing := p.Snapshot.States[follower].LacksFullPatch()
-		return staysExpired || renewsNothing || !e.follows(p, follower)
+		// A leader whose lease has expired may not have learned of the fencing.
+		awaited := p.Snapshot.Broker(follower).Alive || p.RefusedBy == kafka.SettingLease
+		return staysExpired || awaited && (renewsNothing || !e.follows(p, follower))
 	})
 }
 

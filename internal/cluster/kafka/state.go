@@ -65,6 +65,11 @@ type BrokerState struct {
 	FetchWait time.Duration
 	// MetadataIdle is the value of [MetadataIdleKey], which has an effect only if the node is also a controller.
 	MetadataIdle Value[time.Duration]
+	// MetadataAge is the time since the controller wrote the newest metadata that the broker has applied.
+	// MetadataDelay is that age when it was applied, which is negative if the controller's clock is ahead. Both are 0
+	// unless a lease is set.
+	MetadataAge   time.Duration
+	MetadataDelay time.Duration
 	// Leases has the partitions under a [SettingLease] that have no leader, or whose lease a replica has not confirmed.
 	Leases map[PartitionID]Lease
 
@@ -182,14 +187,16 @@ func parseState(entries map[string]string) BrokerState {
 	cordoned := splitTrimmed(entries[CordonedKey])
 	dirs := splitTrimmed(cmp.Or(entries[logDirsKey], entries[logDirKey]))
 	state := BrokerState{
-		Answered:     true,
-		Stopped:      map[PartitionID]StoppedReplica{},
-		Cordoned:     slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
-		OldProtocol:  oldProtocol.FindString(entries[protocolKey]),
-		FetchWait:    milliseconds(FetchWaitKey).Value,
-		MetadataIdle: milliseconds(MetadataIdleKey),
-		Leases:       map[PartitionID]Lease{},
-		refused:      map[PartitionID]Setting{},
+		Answered:      true,
+		Stopped:       map[PartitionID]StoppedReplica{},
+		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
+		OldProtocol:   oldProtocol.FindString(entries[protocolKey]),
+		FetchWait:     milliseconds(FetchWaitKey).Value,
+		MetadataIdle:  milliseconds(MetadataIdleKey),
+		MetadataAge:   milliseconds(stateKey + ".metadata.age.ms").Value,
+		MetadataDelay: milliseconds(stateKey + ".metadata.delay.ms").Value,
+		Leases:        map[PartitionID]Lease{},
+		refused:       map[PartitionID]Setting{},
 	}
 
 	if n, err := strconv.ParseInt(entries[MinISRKey], 10, 32); err == nil {

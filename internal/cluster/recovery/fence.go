@@ -115,8 +115,8 @@ func whyUnproven(s *kafka.Snapshot, unproven []health.Partition, states map[int3
 	case len(unleased) > 0:
 		return "there is no observer.lease.ms on " + names(unleased)
 	case len(unconfirmed) > 0:
-		return fmt.Sprintf("the lease of %s was not confirmed by %s after the last restart, reassignment or change "+
-			"of the lease", names(unproven), textutil.Brokers(sortedSet(unconfirmed)))
+		return fmt.Sprintf("the lease of %s was not confirmed by %s after the last restart, expired session, "+
+			"reassignment or change of the lease", names(unproven), textutil.Brokers(sortedSet(unconfirmed)))
 	default:
 		return "no replica of " + names(unproven) + " has reported on the present leader epoch, which a second " +
 			"attempt may change"

@@ -73,6 +73,7 @@ func (rb *builder) addRefusalCauses() {
 		rb.addCause("Clients are turned away from %s: %s heard from neither the controllers nor all replicas within "+
 			"observer.lease.ms.", textutil.JoinFirst(g.withoutLease), subject("broker", g.leaders, "has", "have"))
 	}
+	rb.Cause = append(rb.Cause, health.ClocksOf(rb.s).Warnings()...)
 	if len(g.nearMaxLag) > 0 {
 		rb.addCause("Writes will stop on %s, unless a remote copy catches up within observer.max.lag.ms.",
 			textutil.JoinFirst(g.nearMaxLag))
@@ -87,7 +88,11 @@ func (rb *builder) addRefusalCauses() {
 // repairs, because this advice gives up a guarantee.
 func (rb *builder) suggestLiftingRefusals() {
 	if len(rb.gates.leaders) > 0 {
-		rb.suggest(advice.CheckServerLog, onBrokers(rb.gates.leaders...), advice.Forecast{Effect: advice.ExplainsLostLease})
+		effect := advice.ExplainsLostLease
+		if lo.Every(health.ClocksOf(rb.s).Behind.Brokers, rb.gates.leaders) {
+			effect = advice.ExplainsLateMetadata
+		}
+		rb.suggest(advice.CheckServerLog, onBrokers(rb.gates.leaders...), advice.Forecast{Effect: effect})
 	}
 	rb.suggestLifting(kafka.SettingMaxLag, advice.LiftMaxLag, advice.UnboundsRPO)
 	rb.suggestLifting(kafka.SettingLease, advice.LiftLease, advice.UnfencesLeaders)

@@ -66,6 +66,7 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 		c.block("The leaders of %s have lost their lease.", textutil.JoinFirst(rb.gates.withoutLease))
 	}
 
+	c.checkClocks(s)
 	c.checkOtherNodes(rb)
 	if s.Broker(node).Alive {
 		c.checkPartitions(rb)
@@ -77,6 +78,17 @@ func CanRestart(s *kafka.Snapshot, node int32, o Options) (*RestartCheck, error)
 
 func (c *RestartCheck) block(format string, args ...any) {
 	c.Blockers = append(c.Blockers, fmt.Sprintf(format, args...))
+}
+
+// checkClocks blocks the restart of a broker while leases rest on the followers alone. Clients would be turned away
+// after each change of leader, and from the broker's return until it has fetched.
+func (c *RestartCheck) checkClocks(s *kafka.Snapshot) {
+	clocks := health.ClocksOf(s)
+	if len(clocks.Behind.Brokers) > 0 && s.Broker(c.Node).Alive {
+		c.Blockers = append(c.Blockers, clocks.Warnings()...)
+		return
+	}
+	c.Risks = append(c.Risks, clocks.Warnings()...)
 }
 
 // checkOtherNodes requires that whichever node was restarted before has caught up.

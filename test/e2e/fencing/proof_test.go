@@ -132,3 +132,29 @@ func (s sites) override(topic string, settings overrides, brokers ...int32) {
 		})
 	}
 }
+
+// A leader that last saw west as fenced does not stop for it. So west proves nothing, although it never restarted.
+func TestWitnessesThatTheLeaderSawFenced(t *testing.T) {
+	s := startSites(t)
+	s.Create("orders", replicas)
+	s.Command(exit.Done, "policy", "--lease", shortLease.String(), "--yes")
+	require.NotContains(t, s.ObserverState(3), "fencing.orders-0", "the lease is confirmed")
+	probe := s.ProbeWrites(1, "orders")
+
+	west := []int32{3, 4}
+	for _, broker := range west {
+		require.NoError(t, s.Cluster.Node(broker).Pause())
+	}
+	s.Await("east knows that west is fenced", func(t *assert.CollectT) {
+		require.ElementsMatch(t, west, s.Describe(t, 1, "orders").Partitions[0].OfflineReplicas)
+	})
+
+	s.cut(aroundEast)
+	for _, broker := range west {
+		require.NoError(t, s.Cluster.Node(broker).Resume())
+	}
+	s.awaitLeaderless("orders")
+
+	failOver(s.Fixture, exit.Refused, "orders")
+	s.AwaitAnswer(probe, time.Now().Add(shortLease), nil)
+}

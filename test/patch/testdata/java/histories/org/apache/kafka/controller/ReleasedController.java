@@ -72,8 +72,8 @@ public final class ReleasedController {
         public TopicObservers(Map<String, String> configs, Map<Integer, String> racks, String name) {
             Map<Integer, BrokerRegistration> brokers = new HashMap<>();
             racks.forEach((id, rack) ->
-                brokers.put(id,
-                    BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
+                brokers.put(id, BrokerRegistration.fromRecord(
+                    new RegisterBrokerRecord().setBrokerId(id).setRack(rack).setFenced(false))));
             config = new ObserverConfig(configs, brokers);
             topic = config.forTopic(name);
         }

@@ -1,0 +1,81 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// Clocks compares the brokers' wall clocks with the active controller's, by which they judge the age of metadata.
+type Clocks struct {
+	// Behind has the brokers to which new metadata looks too old to renew a lease reliably.
+	Behind Skew
+	// Ahead has the brokers to which it seems to come from the future.
+	Ahead Skew
+}
+
+// Skew is a difference between clocks, in one direction.
+type Skew struct {
+	// Brokers is sorted, and empty if there is no such difference.
+	Brokers []int32
+	Largest time.Duration
+}
+
+// ClocksOf finds the differences that exceed half of the shortest lease. Without a lease there are none.
+func ClocksOf(s *kafka.Snapshot) Clocks {
+	var clocks Clocks
+	lease := shortestLease(&s.Observers)
+	if lease == 0 {
+		return clocks
+	}
+
+	for _, broker := range slices.Sorted(maps.Keys(s.States)) {
+		state := s.States[broker]
+		sinceApplied := state.MetadataAge - max(0, state.MetadataDelay)
+		switch {
+		case sinceApplied > lease: // No metadata arrives, so the broker knows nothing of the present controller.
+		case state.MetadataDelay > lease/2:
+			clocks.Behind.add(broker, state.MetadataDelay)
+		case state.MetadataDelay < -lease/2:
+			clocks.Ahead.add(broker, -state.MetadataDelay)
+		}
+	}
+	return clocks
+}
+
+func (s *Skew) add(broker int32, difference time.Duration) {
+	s.Brokers = append(s.Brokers, broker)
+	s.Largest = max(s.Largest, difference.Round(100*time.Millisecond))
+}
+
+// shortestLease returns 0 if no lease is set.
+func shortestLease(o *kafka.Observers) time.Duration {
+	shortest := o.Of(kafka.ClusterDefault).Lease.Value
+	for _, topic := range o.Overrides() {
+		lease := o.Of(topic).Lease.Value
+		if lease > 0 && (shortest == 0 || lease < shortest) {
+			shortest = lease
+		}
+	}
+	return shortest
+}
+
+// Warnings describes each difference and its remedy.
+func (c Clocks) Warnings() []string {
+	var warnings []string
+	if len(c.Behind.Brokers) > 0 {
+		warnings = append(warnings, fmt.Sprintf("The active controller's clock is up to %s behind that of %s, or "+
+			"metadata takes that long to apply. Under the lease, a replica that starts or fails can then interrupt "+
+			"clients. Synchronize the clocks.", c.Behind.Largest, textutil.Brokers(c.Behind.Brokers)))
+	}
+	if len(c.Ahead.Brokers) > 0 {
+		warnings = append(warnings, fmt.Sprintf("The active controller's clock is up to %s ahead of that of %s. "+
+			"Metadata that arrives late can extend a lease by that much, even past a failover. Synchronize the clocks.",
+			c.Ahead.Largest, textutil.Brokers(c.Ahead.Brokers)))
+	}
+	return warnings
+}
