@@ -29,6 +29,22 @@ anchors:
   - {releases: "<4.2", from: .RECOVERING, to: .RECOVERING.value}
 - hunk: succession/follower
   before: "// We must restart the fetchers when the leader epoch changed"
+- hunk: failover-offset/declare
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+- hunk: failover-offset
+  before: "// If fetch offset is less than log start"
+- hunk: failover-offset/range
+  at: "if (fetchOffset < initialLogStartOffset)"
+  replace: "fetchOffset < initialLogStartOffset"
+- hunk: restore-epochs/declare
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+  older:
+  - {releases: "<4", from: Option(log.leaderEpochCache), to: log.leaderEpochCache}
+  - {releases: "<4.1", from: forEach, to: foreach}
+- hunk: restore-epochs
+  after: "updateHighWatermark(log)"
 - hunk: write-gate/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

@@ -146,12 +146,18 @@ layers:
     tail, and follows the leader again. An observer that does not follow
     sends its consumers back to the leader.
 
+    A failover notes where it has cut each log. An observer with records
+    beyond that offset stops whatever its high watermark, and also after the
+    leader's retention has passed the offset. A log that has lost its leader
+    epochs in a crash gets them back from its batches.
+
     observer.saved.max.bytes and the free space limit the saved files. A
     replica that cannot save keeps its log. Leadership changes need the
     fetcher's lock, so the guard sends no request under it, and waits there
     for a copy only if a delay could hide the divergence.
-  classes: [ObserverTruncationGuard, ObserverSavedRecords]
-  hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state, read-stopped]
+  classes: [ObserverTruncationGuard, ObserverSavedRecords, ObserverFailovers]
+  hooks: [truncation-guard, succession, divergence, salvage, salvage-wait, release, guard-state, read-stopped,
+    failover-offset, restore-epochs]
 
 - name: offset-gap
   subject: Skip offsets after an unclean election

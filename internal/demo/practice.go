@@ -101,10 +101,6 @@ func startPractice(ctx context.Context, config Config, dir string) (*practice, e
 			"broker.session.timeout.ms":    "15000",
 			"broker.heartbeat.interval.ms": "500",
 			"replica.lag.time.max.ms":      "15000",
-
-			// The truncation guard keeps records below the stored high watermark. The records of --lose-records are less
-			// than a second old, so by default they would usually end up in saved files instead.
-			"replica.high.watermark.checkpoint.interval.ms": "200",
 		},
 	}
 	cluster, err := localkafka.Start(ctx, spec, dir, slog.New(slog.DiscardHandler))

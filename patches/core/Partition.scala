@@ -157,6 +157,48 @@ truncationGuard.onPartitionState(leaderEpoch, leaderReplicaIdOpt.exists(_ >= 0),
 
 // endregion
 
+// region failover-offset/declare: where a failover has cut off a log that ends in this epoch, or Long.MaxValue
+def lostFrom(lastEpoch: Int): Long =
+  if (!ObserverReplicas.of(topic).isConfigured) Long.MaxValue
+  else topicId.fold(Long.MaxValue)(id => ObserverFailovers.current.lostFrom(id.toString, partitionId, lastEpoch))
+
+// endregion
+
+// region failover-offset: Kafka takes an expired epoch to end at the log start, which hides what a failover has lost
+val expiredEpochEnd = if (epochEndOffset.endOffset <= initialLogStartOffset) lostFrom(fetchEpoch) else Long.MaxValue
+val hasLostRecords = expiredEpochEnd < fetchOffset
+if (hasLostRecords) epochEndOffset.setEndOffset(expiredEpochEnd.min(epochEndOffset.endOffset))
+
+// endregion
+
+// region failover-offset/range: a follower that is out of range deletes its log, so it must see the divergence first
+UPSTREAM && !hasLostRecords
+// endregion
+
+// region restore-epochs/declare: a crash can undo DeleteRecords, and Kafka then has the records without their epochs
+private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).foreach { cache =>
+  import org.apache.kafka.storage.internals.log.EpochEntry
+  val known = cache.epochEntries.asScala.toList
+  val from = log.logStartOffset
+  val until = known.headOption.fold(log.logEndOffset)(_.startOffset).max(from)
+
+  val forgotten = scala.collection.mutable.LinkedHashMap.empty[Int, EpochEntry]
+  log.logSegments(from, until).forEach { segment =>
+    segment.log.batches.iterator.asScala.takeWhile(_.baseOffset < until).foreach { batch =>
+      val epoch = batch.partitionLeaderEpoch
+      if (epoch >= 0 && batch.lastOffset >= from)
+        forgotten.getOrElseUpdate(epoch, new EpochEntry(epoch, batch.baseOffset.max(from)))
+    }
+  }
+  if (forgotten.nonEmpty) cache.assign((forgotten.values.toList ++ known).asJava)
+}
+
+// endregion
+
+// region restore-epochs: without its epochs, a diverged log would pass for a prefix of the leader's
+if (ObserverReplicas.of(topic).isConfigured) restoreEpochs(log)
+// endregion
+
 // region release: a stopped replica drops its tail when an operator releases it, provided that this loses nothing
 def tailOf(stop: ObserverTruncationGuard.Stop): ObserverTruncationGuard.Tail = {
   import ObserverTruncationGuard.Tail

@@ -41,11 +41,15 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val log = partition.localLogOrException
   val guard = partition.truncationGuard
   val lastEpoch: Int = latestEpoch(tp).orElse(-1)
-  val committed = state.offset < log.highWatermark && log.size > 0
+  val removesRecords = state.offset.max(log.logStartOffset) < log.logEndOffset && log.size > 0
+  val committed = state.offset < log.highWatermark
+  // After a crash, the high watermark is seconds old, and so tells nothing about the records that a failover has lost.
+  val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
   // A leader that replicated a compacted log can lack whole epochs without having lost an offset.
   val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_ >= log.highWatermark)
   val action =
-    if (state.offset >= log.logEndOffset) Truncation.DISCARD
+    if (!removesRecords) Truncation.DISCARD
+    else if (awaitsSalvage) Truncation.SAVE_AND_STOP
     else guard.onDivergence(partition.observerRoles, brokerConfig.brokerId, committed, lastEpoch,
       log.config.uncleanLeaderElectionEnable, explainedByCompaction)
 
@@ -54,11 +58,14 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val from =
     if (stop && !state.truncationCompleted) divergenceOffsets.getOrElse(tp, 0L).min(state.offset) else state.offset
 
+  // Retention and the cleaner spare the records above the high watermark.
+  if (stop && awaitsSalvage) log.updateHighWatermark(from.min(log.highWatermark))
+
   if (action != Truncation.DISCARD) saveRecords(partition, from, state.offset, lastEpoch)
   try {
     if (stop)
       throw new IllegalStateException(s"The leader of $tp has lost records after $from. This observer keeps " +
-        s"its own up to ${log.highWatermark}, and stops fetching. Run 'observer-patch salvage' to resolve this.")
+        s"its own up to ${log.logEndOffset}, and stops fetching. Run 'observer-patch salvage' to resolve this.")
     val delay = mayDelay && partition.savedRecords.isInProgress && guard.mayDelayTruncation(lastEpoch)
     if (!delay) partition.savedRecords.await(partition.getLeaderEpoch)
     !delay

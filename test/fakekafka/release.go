@@ -3,6 +3,7 @@ package fakekafka
 import (
 	"encoding/base64"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -41,6 +42,29 @@ func divergenceOffset(l, leader *log) int64 {
 		}
 		trial.truncate(offset)
 	}
+}
+
+// lostFrom is ObserverFailovers.lostFrom, for a replica that has missed an election.
+func (c *Cluster) lostFrom(p *partition, l *log) int64 {
+	from := int64(math.MaxInt64)
+	if !l.missedElection || l.latestEpoch() == none || !p.topic.configured {
+		return from
+	}
+
+	prefix := fmt.Sprintf("%s:%d:", base64.RawURLEncoding.EncodeToString(p.topic.id[:]), p.index)
+	for key, list := range c.defaults {
+		if !strings.HasPrefix(key, "observer.note.failovers.") {
+			continue
+		}
+		for _, entry := range strings.Split(list, prefix)[1:] {
+			var epoch int32
+			var offset int64
+			if _, err := fmt.Sscanf(entry, "%d:%d", &epoch, &offset); err == nil && l.latestEpoch() <= epoch {
+				from = min(from, offset)
+			}
+		}
+	}
+	return from
 }
 
 // applyRelease truncates a stopped replica if its broker knows a matching release.

@@ -295,22 +295,29 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	defaults := c.viewOf(broker).defaults
 	recovering := lo.HasKey(defaults, "observer.note.recovery.0") || lo.HasKey(defaults, "observer.note.quorum-recovered")
 	for {
-		if l.end < leader.start {
+		_, epochEnd := leader.epochEnd(l.latestEpoch())
+		lostFrom := c.viewOf(broker).lostFrom(p, l)
+		lostAndExpired := lostFrom < l.end && epochEnd != none && epochEnd <= leader.start
+		if l.end < leader.start && !lostAndExpired {
 			*l = log{start: leader.start, end: leader.start, highWatermark: leader.start, stoppedIn: none}
 		}
 		offset, diverged := truncationOffset(l, leader)
-		if !diverged {
+		if !diverged && !lostAndExpired {
 			break
 		}
-		_, epochEnd := leader.epochEnd(l.latestEpoch())
+		if lostAndExpired {
+			offset = min(offset, lostFrom)
+		}
+
 		committed := offset < l.highWatermark && len(l.batches) > 0
 		compacted := p.topic.compact && epochEnd >= l.highWatermark
 		routine := !l.missedElection && !p.topic.unclean
-		stops := observer && committed && !compacted && !p.topic.unclean
+		awaitsSalvage := lostFrom < l.end && len(l.from(offset)) > 0
+		stops := observer && (awaitsSalvage || committed && !compacted && !p.topic.unclean)
 		if stops {
-			offset = divergenceOffset(l, leader)
+			offset = min(offset, divergenceOffset(l, leader))
 		}
-		saves := p.topic.configured && (committed || (observer || recovering) && !routine)
+		saves := p.topic.configured && (stops || committed || (observer || recovering) && !routine)
 		safe := !saves || c.save(p, broker, offset)
 		if stops || !safe {
 			l.stop(p, offset, safe)

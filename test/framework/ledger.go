@@ -10,11 +10,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/segment"
 )
 
@@ -76,6 +79,31 @@ func (f Fixture) AwaitReplicated(broker int32, topic string, from int64) {
 	})
 }
 
+// AwaitSameLogs ends a recovery: the replicas of each partition must have the same batches on all running brokers.
+func (f Fixture) AwaitSameLogs() {
+	f.Helper()
+	AwaitSameLogs(f, LiveLogDirs(f.Cluster)...)
+}
+
+// AwaitSameLogs waits until a [segment.Comparison] of the log directories succeeds.
+func AwaitSameLogs(t require.TestingT, logDirs ...string) {
+	comparison := segment.NewComparison(logDirs...)
+	check := func(t *assert.CollectT) { require.NoError(t, comparison.Check()) }
+	require.EventuallyWithT(t, check, Patience, 200*time.Millisecond, "all replicas have the same batches")
+}
+
+// LiveLogDirs returns the log directories of the running brokers, except those that a fault has removed.
+func LiveLogDirs(cluster *localkafka.Cluster) (dirs []string) {
+	for _, broker := range cluster.LiveBrokers() {
+		for _, dir := range cluster.Node(broker).LogDirs() {
+			if info, err := os.Stat(dir); err == nil && info.IsDir() {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
 // HighWatermarks is the file in which a broker checkpoints the high watermarks of a log directory.
 const HighWatermarks = "replication-offset-checkpoint"
 
@@ -92,6 +120,17 @@ func (f Fixture) AwaitCommitted(broker int32, topic string, offset int64) {
 		require.NoError(t, err)
 		require.Contains(t, string(text), CheckpointLine(topic, offset))
 	})
+}
+
+// RewindCheckpoint lowers the checkpointed high watermark of a stopped broker.
+func (f Fixture) RewindCheckpoint(broker int32, topic string, from, to int64) {
+	path := f.Path(broker, HighWatermarks)
+	text, err := os.ReadFile(path)
+	require.NoError(f, err)
+
+	before, after, found := strings.Cut(string(text), CheckpointLine(topic, from))
+	require.True(f, found, "%s", text)
+	require.NoError(f, os.WriteFile(path, []byte(before+CheckpointLine(topic, to)+after), 0o644))
 }
 
 // A [Ledger] has Written records in five segments. A power loss that leaves Kept of them cuts the second segment.
@@ -112,8 +151,7 @@ type Ledger struct {
 // LedgerProperties returns the server properties that a [Ledger] needs, followed by more, which take precedence.
 func LedgerProperties(more map[string]string) map[string]string {
 	properties := map[string]string{
-		"min.insync.replicas":                           "1",
-		"replica.high.watermark.checkpoint.interval.ms": "500",
+		"min.insync.replicas": "1",
 	}
 	maps.Copy(properties, more)
 	return properties

@@ -65,7 +65,7 @@ func (o *forgetOptions) run(ctx context.Context, env *cmdutil.Env, name string) 
 		return err
 	}
 
-	configs := s.Observers.NoteConfigs(name)
+	configs := configsToForget(s, name)
 	if len(configs) == 0 {
 		fmt.Fprintf(env.Out, "the cluster has no note %q\n", name)
 		return nil
@@ -87,6 +87,15 @@ func (o *forgetOptions) run(ctx context.Context, env *cmdutil.Env, name string) 
 	return err
 }
 
+// configsToForget returns the cluster defaults of a note. A recovery includes what it has told the brokers.
+func configsToForget(s *kafka.Snapshot, name string) map[string]string {
+	configs := s.Observers.NoteConfigs(name)
+	if name == "recovery" {
+		maps.Copy(configs, s.Observers.NoteConfigs(kafka.FailoversNote))
+	}
+	return configs
+}
+
 func saveNote(env *cmdutil.Env, name string, configs map[string]string) error {
 	f, err := os.CreateTemp(".", "note-"+name+"-*.json")
 	if err != nil {
@@ -102,7 +111,7 @@ func saveNote(env *cmdutil.Env, name string, configs map[string]string) error {
 
 func deleteNote(ctx context.Context, client *kafka.Client, name string, saved map[string]string) error {
 	unchanged := func(now *kafka.Snapshot) error {
-		if !maps.Equal(now.Observers.NoteConfigs(name), saved) {
+		if !maps.Equal(configsToForget(now, name), saved) {
 			return errkind.Refused.Errorf("another client has changed the note %q; run the command again", name)
 		}
 		return nil

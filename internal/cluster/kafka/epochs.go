@@ -11,7 +11,8 @@ import (
 // leader's.
 func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	followers := s.replicas(func(r replica) bool { return !r.trusted && r.comparable() })
-	in.confirmPrefixes(ctx, followers)
+	failovers := s.Observers.Failovers()
+	in.confirmPrefixes(ctx, followers, failovers)
 	followers = slices.DeleteFunc(followers, func(r replica) bool { return r.Common.Known })
 
 	suspect := map[*Partition]bool{}
@@ -28,6 +29,10 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 		leader := r.leader()
 		r.Common = r.CommonEnd(*leader.Log)
 		if r.Common.Known {
+			if expiredOnLeader := r.Common.Value <= leader.Start.Value; expiredOnLeader && !r.Empty() {
+				r.Common.Value = min(r.Common.Value, failovers.lostFrom(r, r.LastEpoch.Value))
+			}
+
 			endsBeyondCommon := r.Common.Value < r.End.Value
 			r.Diverged = endsBeyondCommon && !r.Empty()
 			r.Stalled = r.Stalled || endsBeyondCommon
@@ -42,7 +47,7 @@ func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 
 // confirmPrefixes sets Common for the followers whose last offset has the same epoch in the leader's log. It walks the
 // leader's epochs backwards, which takes one step for an active partition, and two for an idle one.
-func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica) {
+func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica, failovers Failovers) {
 	candidates := make(map[*Log]*EpochEnd, len(followers))
 	for _, r := range followers {
 		candidates[r.Log] = &EpochEnd{Epoch: r.partition.LeaderEpoch, End: r.leader().End.Value}
@@ -69,7 +74,11 @@ func (in *inspection) confirmPrefixes(ctx context.Context, followers []replica) 
 		in.probeEpochs(ctx, pending, itsLeader, epoch, func(r replica, previous Value[EpochEnd]) {
 			*candidates[r.Log] = previous.Value
 			expiredOnLeader := previous.Value.End <= r.leader().Start.Value
-			if r.End.Value <= previous.Value.End && expiredOnLeader {
+			switch {
+			case !expiredOnLeader:
+			case failovers.lostFrom(r, NoEpoch) < r.End.Value:
+				candidates[r.Log].Epoch = NoEpoch // only the follower's own epochs can tell
+			case r.End.Value <= previous.Value.End:
 				r.Common = r.End
 			}
 		})

@@ -363,7 +363,9 @@ func (e *election) recordTruncation(stored *state.State, id kafka.PartitionID, w
 		stored.RequireRewind(id, earlier)
 	}
 
-	stored.Epochs.Set(id, int64(e.snapshot.Partition(id.Topic, id.Partition).LeaderEpoch))
+	p := e.snapshot.Partition(id.Topic, id.Partition)
+	stored.Failovers.Add(e.snapshot.Topic(id.Topic), p, winner)
+	stored.Epochs.Set(id, int64(p.LeaderEpoch))
 	stored.TruncationOffsets.Set(id, winner.End.Value)
 	stored.RequireRewind(id, winner.End.Value) // until the offset gap has been seen
 	stored.Require(state.EndTransactions)

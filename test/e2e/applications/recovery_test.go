@@ -144,4 +144,5 @@ func (s *sites) failBack() {
 
 	s.command(exit.Done, append(switchover, "--yes")...)
 	s.assertLeadersIn(s.east)
+	s.AwaitSameLogs()
 }

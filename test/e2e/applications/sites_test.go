@@ -82,7 +82,6 @@ func startSites(t *testing.T, sc scenario) *sites {
 		"transaction.state.log.num.partitions":  "1",
 		"replication.quota.window.size.seconds": "3600", // see ExhaustQuota
 
-		"replica.high.watermark.checkpoint.interval.ms":            "500",
 		"rlmm.config.remote.log.metadata.topic.replication.factor": "4",
 	})
 	f := framework.StartIn(t, dir, localkafka.Spec{Brokers: 4, Racks: racks, Properties: properties})

@@ -160,7 +160,7 @@ func TestSavingUnderFaults(t *testing.T) {
 	f.Create("healthy", []int32{1, 3})
 
 	f.Kill(2)
-	rewindCheckpoint(f, checkpoint, framework.Kept-1)
+	f.RewindCheckpoint(checkpoint.Observer, checkpoint.Topic, framework.Written, framework.Kept-1)
 	linkSegments(f, linking, 2)
 	links := linkSegments(f, copying, 4)
 	require.NoError(f, os.WriteFile(links[0]+".tmp", make([]byte, 7*framework.RecordSize), 0o644))
@@ -262,16 +262,6 @@ func backUp(f framework.Fixture, l framework.Ledger) (restore func()) {
 		require.NoError(f, os.RemoveAll(replica))
 		require.NoError(f, os.CopyFS(replica, os.DirFS(backup)))
 	}
-}
-
-// rewindCheckpoint lowers the checkpointed high watermark of a stopped observer.
-func rewindCheckpoint(f framework.Fixture, l framework.Ledger, offset int64) {
-	path := f.Path(l.Observer, framework.HighWatermarks)
-	text, err := os.ReadFile(path)
-	require.NoError(f, err)
-	before, after, found := strings.Cut(string(text), framework.CheckpointLine(l.Topic, framework.Written))
-	require.True(f, found, "%s", text)
-	require.NoError(f, os.WriteFile(path, []byte(before+framework.CheckpointLine(l.Topic, offset)+after), 0o644))
 }
 
 // linkSegments creates the first count hard links of a save, as an observer that crashed would have left them.

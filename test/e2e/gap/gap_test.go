@@ -220,6 +220,7 @@ func eastReturns(f framework.Fixture) {
 
 	franzGo(f, transactional, 0).requireExactly(f, replicated, fresh, lost)
 	assert.NotContains(f, f.Defaults(f, west), kafka.SettingOffsetGap.Key(transactional))
+	f.AwaitSameLogs()
 }
 
 func TestZooKeeper(t *testing.T) {

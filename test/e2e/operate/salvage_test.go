@@ -78,13 +78,14 @@ func testSalvage(f framework.Fixture) {
 	clitest.MustRun(f, "salvage", "delete", logDir, "--export-dir", fromBroker, "--yes")
 	require.Empty(f, f.Glob(2, "*.saved.log"))
 
-	f.AwaitReplicated(2, "orders", 0)
+	f.AwaitSameLogs()
 	f.AwaitISR("orders", 1)
 	f.Kill(1)
 	f.AwaitLeader("orders", -1)
 	configs := f.Defaults(f, 2)
 	f.Command(exit.Done, "failover", "--elect-only", "orders", "--yes", "--fenced", "--export-dir", f.TempDir())
-	require.Equal(f, configs, lo.OmitByKeys(f.Defaults(f, 2), []string{"observer.note.recovery.0"}))
+	notes := []string{"observer.note.recovery.0", "observer.note.failovers.0"}
+	require.Equal(f, configs, lo.OmitByKeys(f.Defaults(f, 2), notes))
 	require.Equal(f, want, readCommitted(f, "orders", "elected"), "from the truncated observer")
 }
 

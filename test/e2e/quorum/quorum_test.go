@@ -61,6 +61,7 @@ func TestOldSiteReturns(t *testing.T) {
 	}
 	want = append(want, eastKeys()...)
 	require.Equal(t, want, s.readKeys(len(want)))
+	s.AwaitSameLogs()
 }
 
 // TestVariants loses the quorum and a site, recovers, brings the site back, and restores redundancy. No topic or record

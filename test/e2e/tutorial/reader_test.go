@@ -67,6 +67,12 @@ func (r *reader) removeClusterAtExit() {
 
 func (r *reader) path(name string) string { return filepath.Join(r.dir, name) }
 
+func (r *reader) logDirs() []string {
+	dirs, err := filepath.Glob(r.path("state/*/nodes/*/data"))
+	require.NoError(r, err)
+	return dirs
+}
+
 // enter runs a line in a shell, answers yes if asked, requires the exit code, and returns what a terminal would show.
 func (r *reader) enter(code int, line string) string {
 	shell := exec.CommandContext(r.Context(), "sh", "-c", r.variables+line)

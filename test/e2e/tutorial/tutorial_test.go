@@ -76,6 +76,7 @@ func steps(r *reader) []step {
 		{name: "east has every record", check: func() {
 			r.requireISR(1, 2)
 			require.Empty(r, r.missingRecords())
+			framework.AwaitSameLogs(r, r.logDirs()...)
 			last = r.state()
 		}},
 		{name: "clean up", check: func() { r.requireRemoved(last) }},

@@ -29,7 +29,6 @@ var properties = map[string]string{
 	"broker.heartbeat.interval.ms":                                "200",
 	"replica.fetch.backoff.ms":                                    "50",
 	"replica.fetch.wait.max.ms":                                   "50",
-	"replica.high.watermark.checkpoint.interval.ms":               "50",
 	"log.flush.offset.checkpoint.interval.ms":                     "500",
 	"log.initial.task.delay.ms":                                   "100",
 	"log.retention.check.interval.ms":                             "300",

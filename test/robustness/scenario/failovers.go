@@ -75,9 +75,6 @@ func failoverScenarios() []Scenario {
 func sitesWithoutControllers(p *Plan) {
 	twoLinkedSites(0, nil)(p)
 	p.Controllers = 1
-
-	// A killed replica keeps its log only if the stored high watermark covers some of the lost records.
-	p.Settings["replica.high.watermark.checkpoint.interval.ms"] = "200"
 }
 
 // loseEastAndFailOver kills east after it has acknowledged records that west lacks, and returns that fault. The

@@ -44,6 +44,7 @@ func (st *Store) Check(s *kafka.Snapshot, growth Growth) error {
 	if err != nil {
 		return err
 	}
+	state.Failovers = s.Observers.Failovers()
 	growth.Record(state, incident)
 
 	updates, err := st.updates(s.Observers, state, incident)

@@ -54,6 +54,8 @@ type State struct {
 	TruncationOffsets Offsets `json:"cuts,omitempty"`
 	// Epochs are the last leader epochs that the lost records can have. With the topic ID, they identify a loss.
 	Epochs Offsets `json:"epochs,omitempty"`
+	// Failovers has the truncation offsets of all elections, for the brokers. Only a [Store] loads it.
+	Failovers kafka.Failovers `json:"-"`
 	// Gaps keep new records from taking the lost offsets.
 	Gaps Gaps `json:"gaps,omitzero"`
 	// Rewinds has the offsets to which consumer groups must still be rewound.

@@ -56,6 +56,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 	if state == nil {
 		state = &State{Phase: Waiting, Began: time.Now().UTC().Truncate(time.Second)}
 	}
+	state.Failovers = s.Observers.Failovers()
 
 	incident, err := LoadIncident(s)
 	if err != nil {
@@ -130,14 +131,17 @@ func (st *Store) write(ctx context.Context, state *State) error {
 // updates returns what replaces the stored notes and releases. A nil state ends the recovery.
 func (st *Store) updates(stored kafka.Observers, state *State, incident *Incident) (kafka.ConfigUpdates, error) {
 	notes := map[string]any{stateNote: nil, settledNote: nil, incidentNote: incident.note()}
+	var failovers kafka.Failovers
 	if state != nil {
 		notes[stateNote] = st.topics.bind(state)
+		failovers = state.Failovers
 	}
 	if len(st.Settled) > 0 {
 		notes[settledNote] = slices.Sorted(maps.Keys(st.Settled))
 	}
 
 	updates := stored.ReleaseUpdates(st.Releases)
+	maps.Copy(updates, stored.FailoverUpdates(failovers))
 	for name, content := range notes {
 		chunks, err := stored.NoteUpdates(name, content)
 		if err != nil {

@@ -1,0 +1,159 @@
+package gap
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+// returnCase is a topic, and what happens to it around the failover. In all of them east keeps its lost records.
+type returnCase struct {
+	topic    string
+	settings []string
+	gap      bool
+	// eastDeletes is a log start offset that east forgets in its crash. westDeletes is the new leader's.
+	eastDeletes, westDeletes int64
+	// oldWatermark is set if east has crashed before it checkpointed a lost offset.
+	oldWatermark bool
+}
+
+var returnCases = []returnCase{
+	{topic: "no-epochs-with-gap", eastDeletes: eastEnd, gap: true},
+	{topic: "no-epochs", eastDeletes: eastEnd},
+	{topic: "some-epochs", eastDeletes: cut + 100},
+	{topic: "expired-within-tail", westDeletes: cut + 100},
+	{topic: "expired-to-end-of-tail", westDeletes: eastEnd},
+	{topic: "expired-beyond-tail", westDeletes: eastEnd + 100},
+	{topic: "expired-with-gap", westDeletes: toHighWatermark, gap: true},
+	{topic: "old-watermark", oldWatermark: true},
+	{topic: "old-watermark-compacted", oldWatermark: true, settings: []string{"cleanup.policy=compact"}},
+	{topic: "all-at-once", eastDeletes: eastEnd, westDeletes: toHighWatermark, oldWatermark: true, gap: true},
+}
+
+const (
+	// toHighWatermark makes DeleteRecords delete everything.
+	toHighWatermark = -1
+	// onlyAway loses nothing, but west's log start passes east's log end.
+	onlyAway = "only-away"
+	// emptied has a gap, and east remembers that all its records are deleted.
+	emptied = "emptied"
+)
+
+// TestReturningReplica lets east return to logs in which Kafka itself cannot see where they have diverged.
+func TestReturningReplica(t *testing.T) {
+	tier.CI(t)
+	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
+
+	topics := []string{emptied}
+	failover := []string{"failover", "--to", "west", "--fenced", "--offset-gap", emptied + "=100000"}
+	for _, c := range returnCases {
+		f.Create(c.topic, []int32{east, west}, c.settings...)
+		topics = append(topics, c.topic)
+		if c.gap {
+			failover = append(failover, "--offset-gap", c.topic+"=100000")
+		}
+	}
+	f.Create(emptied, []int32{east, west})
+	f.Create(onlyAway, []int32{east, west})
+	write(f, replicated, onlyAway)
+	f.AwaitReplicated(west, onlyAway, 0)
+
+	fallBehind(f, topics...)
+	deleteRecords(f, east, emptied, eastEnd)
+	for _, c := range returnCases {
+		deleteRecords(f, east, c.topic, c.eastDeletes)
+	}
+	loseEast(f, topics...)
+	ageCheckpoints(f)
+
+	run(f, failover...)
+	write(f, fresh, append(topics, onlyAway)...)
+	deleteRecords(f, west, onlyAway, eastEnd)
+	for _, c := range returnCases {
+		deleteRecords(f, west, c.topic, c.westDeletes)
+	}
+
+	f.Restart(east)
+	awaitStopOrCatchUp(f, onlyAway)
+	assert.Empty(f, f.Glob(east, "*."+onlyAway+"-0.saved.log"))
+	ends := map[string]int64{}
+	for _, c := range returnCases {
+		f.Subtest(c.topic, func(f framework.Fixture) {
+			assert.Regexp(f, fmt.Sprintf(`^\d+:%d:saved$`, cut), awaitStopOrCatchUp(f, c.topic))
+		})
+		ends[c.topic] = logEnd(f, f, west, c.topic)
+	}
+
+	// Without this file, salvage takes the directory for another host's, and has to export over the network.
+	require.NoError(f, os.Remove(f.Path(east, "meta.properties")))
+	run(f, "salvage", "--force-replay=*")
+	for topic, end := range ends {
+		assert.Equal(f, lost, keysFrom(f, topic, end), "replayed to %s", topic)
+	}
+	f.AwaitSameLogs()
+	assert.Equal(f, f.Replica(f, west, emptied), f.Replica(f, east, emptied))
+	assert.NotContains(f, f.Defaults(f, west), "observer.note.failovers.0")
+}
+
+// ageCheckpoints gives east the checkpoints of a broker that was killed just before it would have written them.
+func ageCheckpoints(f framework.Fixture) {
+	logStarts := "0\n1" + framework.CheckpointLine(emptied, eastEnd)
+	require.NoError(f, os.WriteFile(f.Path(east, "log-start-offset-checkpoint"), []byte(logStarts), 0o600))
+
+	for _, c := range returnCases {
+		if c.oldWatermark {
+			f.RewindCheckpoint(east, c.topic, eastEnd, 0)
+		}
+	}
+}
+
+// deleteRecords does nothing for offset 0.
+func deleteRecords(f framework.Fixture, leader int32, topic string, offset int64) {
+	if offset == 0 {
+		return
+	}
+
+	request := kmsg.NewPtrDeleteRecordsRequest()
+	request.Topics = []kmsg.DeleteRecordsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}},
+	}
+	response, err := request.RequestWith(f.Context(), f.Broker(leader))
+	require.NoError(f, err)
+	require.NoError(f, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode), topic)
+}
+
+// awaitStopOrCatchUp returns east's report of its stopped replica, or "" if the replica has caught up.
+func awaitStopOrCatchUp(f framework.Fixture, topic string) (stop string) {
+	f.Await("east has fetched "+topic, func(t *assert.CollectT) {
+		stop = f.ObserverState(east)["diverged."+topic+"-0"]
+		require.NotContains(t, stop, "saving")
+		if stop == "" {
+			require.Equal(t, logEnd(t, f, west, topic), logEnd(t, f, east, topic))
+		}
+	})
+	return stop
+}
+
+// keysFrom reads the keys of as many records as were lost, which must be all that the topic has from an offset on.
+func keysFrom(f framework.Fixture, topic string, offset int64) (read []string) {
+	require.EqualValues(f, len(lost), logEnd(f, f, west, topic)-offset, "records replayed to %s", topic)
+	client := f.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().At(offset)))
+	defer client.Close()
+
+	for len(read) < len(lost) {
+		fetches := client.PollFetches(f.Context())
+		require.NoError(f, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { read = append(read, string(r.Key)) })
+	}
+	return read
+}
