@@ -292,6 +292,24 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	}
 	l := p.logs[broker]
 	leader := p.logs[p.Leader]
+	if !c.truncateTail(p, broker, observer) {
+		return false
+	}
+	l.missedElection = false
+	for _, b := range leader.from(l.end) {
+		if !l.caughtUp && !c.spendQuota(p, broker, len(b.raw)) {
+			c.throttledAt = time.Now()
+			return false
+		}
+		l.append(b)
+	}
+	return true
+}
+
+// truncateTail truncates what the leader lacks. It returns false if the guard stops the replica instead.
+func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
+	l := p.logs[broker]
+	leader := p.logs[p.Leader]
 	defaults := c.viewOf(broker).defaults
 	recovering := lo.HasKey(defaults, "observer.note.recovery.0") || lo.HasKey(defaults, "observer.note.quorum-recovered")
 	for {
@@ -303,7 +321,7 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 		}
 		offset, diverged := truncationOffset(l, leader)
 		if !diverged && !lostAndExpired {
-			break
+			return true
 		}
 		if lostAndExpired {
 			offset = min(offset, lostFrom)
@@ -317,6 +335,9 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 		if stops {
 			offset = min(offset, divergenceOffset(l, leader))
 		}
+		if stops && awaitsSalvage {
+			l.highWatermark = max(l.start, min(l.highWatermark, offset)) // retention spares what lies above
+		}
 		saves := p.topic.configured && (stops || committed || (observer || recovering) && !routine)
 		safe := !saves || c.save(p, broker, offset)
 		if stops || !safe {
@@ -325,15 +346,6 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 		}
 		l.truncate(offset)
 	}
-	l.missedElection = false
-	for _, b := range leader.from(l.end) {
-		if !l.caughtUp && !c.spendQuota(p, broker, len(b.raw)) {
-			c.throttledAt = time.Now()
-			return false
-		}
-		l.append(b)
-	}
-	return true
 }
 
 // truncationOffset is one round of AbstractFetcherThread.getOffsetTruncationState (KIP-279).

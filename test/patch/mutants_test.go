@@ -97,6 +97,13 @@ var mutants = map[string][]mutant{
 			to:   "false",
 		},
 		{hook: "write-gate-state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
+		{
+			hook: "failover-offset",
+			test: "PartitionTest#aLeaderKnowsWhereAnExpiredEpochWasCut",
+			from: "expiredEpochEnd < fetchOffset",
+			to:   "expiredEpochEnd < 0",
+		},
+		{hook: "restore-epochs", test: "PartitionTest#aLogGetsItsEpochsBackFromItsBatches"},
 		{hook: "guard-state", test: "PartitionTest#clientsLearnOfSavedRecords"},
 		{hook: "write-gate-fetch", test: "WriteGateTest#anObserverThatIsOneFetchBehindIsWithinTheBound"},
 		{hook: "write-gate-epoch", test: "WriteGateTest#aMissedElectionNeedsNewEvidenceOfTheLag"},

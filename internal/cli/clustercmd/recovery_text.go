@@ -57,6 +57,9 @@ func (s *recoveryScreen) printPlanning(event recovery.Event) {
 	switch e := event.(type) {
 	case recovery.ExportUnreadable:
 		s.printf("An export is left out: %s.", e.Err)
+	case recovery.TooManyToNote:
+		s.printf("The cluster can note the truncation offsets of only %d partitions. In the others, a returning "+
+			"replica deletes its lost records if the new leader's retention has passed them: copy its disks first.", e.Limit)
 	case recovery.NothingToElect:
 		s.printNothingToElect(e)
 	case recovery.NothingToSalvage:

@@ -310,10 +310,17 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 
 // findIncomplete sets Incomplete. A follower whose log has expired keeps its end offset, and so skips the records of a
 // leader that lost its log and reused offsets. Each replica applies retention by itself, so a later start counts only
-// if the skipped records are too young for that, and the topic has no size limit.
+// if the skipped records are too young for that, and no size limit explains it.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
+	failovers := s.Observers.Failovers()
 	startsLater := s.replicas(func(r replica) bool {
-		return r.comparable() && !r.trusted && r.Start.Value > r.leader().Start.Value && r.topic.retentionBytes < 0
+		if !r.comparable() || r.trusted || r.Start.Value <= r.leader().Start.Value {
+			return false
+		}
+
+		truncatedAt := failovers.lostFrom(r, NoEpoch)
+		skipsFailover := r.leader().Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
+		return r.topic.retentionBytes < 0 || skipsFailover
 	})
 
 	retainedSince := func(r replica) int64 {

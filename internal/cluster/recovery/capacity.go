@@ -14,6 +14,10 @@ import (
 func (e *election) checkCapacity() error {
 	record := func(stored *state.State, incident *state.Incident) {
 		e.record(stored)
+		if limit := e.snapshot.Observers.MaxFailovers(); len(lo.Flatten(lo.Values(stored.Failovers))) > limit {
+			e.operator.Notify(TooManyToNote{Limit: limit})
+		}
+
 		incident.BeginLoss()
 		for _, topic := range e.tiered() {
 			incident.Add(topic, e.snapshot.Topic(topic).EncodedID(), stored.Began)

@@ -268,7 +268,11 @@ func TestAGroupThatCannotBeRewoundHoldsUpNothing(t *testing.T) {
 
 func TestRetentionCausesNoRewindAndHidesNoLoss(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.failOverLosing(func() { c.write(3) }, orders)
+		c.failOverLosing(func() {
+			c.write(2)
+			c.Expire(orders)
+			c.write(1)
+		}, orders)
 		c.write(2)
 		c.Expire(orders)
 		c.write(2)

@@ -35,6 +35,9 @@ type Unreadable struct{ Err error }
 // ExportUnreadable reports the export of another run that is damaged, or that this user may not read.
 type ExportUnreadable struct{ Err error }
 
+// TooManyToNote reports that the brokers learn only Limit of the truncation offsets; see [kafka.Failovers].
+type TooManyToNote struct{ Limit int }
+
 // LogsCompared has the leaderless partitions, first those for which no replica can be elected.
 type LogsCompared struct{ Elections []operate.Election }
 
@@ -193,6 +196,7 @@ type Advised struct{ Alternatives []advice.Procedure }
 
 func (ExportUnreadable) event()    {}
 func (GroupsUnreachable) event()   {}
+func (TooManyToNote) event()       {}
 func (Reported) event()            {}
 func (AwaitingSessions) event()    {}
 func (NothingToElect) event()      {}

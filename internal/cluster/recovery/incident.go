@@ -108,8 +108,8 @@ func (s *salvaging) noteUnrecovered() {
 // noteExpired records the lost offsets that retention deleted before they could be exported: from the truncation offset
 // to the first record that a returned replica still has.
 //
-// If the leader's log now starts after the truncation offset, a returning replica drops its tail without a trace. The
-// end of the range is then unknown.
+// If the leader's log now starts after the truncation offset, a tail that has also expired on the returning replica
+// leaves no trace. The end of the range is then unknown.
 func (s *salvaging) noteExpired(p health.Partition, tails []lostTail) {
 	expired, truncated := s.state.UnknownTail(p.PartitionID(), state.Expired)
 	if !truncated || s.incident.Find(p.Topic.Name, p.Topic.EncodedID()).HasRecordAt(p.ID, expired.From) {

@@ -28,6 +28,32 @@ func (c *sites) loseTail(n int64) {
 	c.Start(east...)
 }
 
+func TestLeaderExpiresTheTruncationOffset(t *testing.T) {
+	for name, test := range map[string]struct{ lost, expired int }{
+		"the leader starts within the lost tail": {lost: 4, expired: 2},
+		"at its end":                             {lost: 4, expired: 4},
+		"beyond it":                              {lost: 4, expired: 6},
+		"east was only away":                     {lost: 0, expired: 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.lagOn(orders)
+				lost := c.Write(orders, test.lost)
+				c.killEast()
+				c.run(toWest(fenced))
+				c.Write(orders, test.expired)
+				c.Expire(orders)
+
+				c.Start(east...)
+				require.Equal(c.t, test.lost > 0, c.status().Recovery.Diverged == len(east))
+				assert.Empty(c.t, c.run(salvage).Copies)
+				assert.Len(c.t, c.Records(orders, 0, east[0]), len(lost))
+				assert.NotContains(c.t, c.Defaults(), "observer.note.failovers.0")
+			})
+		})
+	}
+}
+
 func TestEmptyDisks(t *testing.T) {
 	tests := []struct {
 		name string

@@ -30,6 +30,7 @@ func TestRelease(t *testing.T) {
 			f.Subtest("TailOverSeveralEpochs", func(f framework.Fixture) { testTruncationInPlace(f, l) })
 			f.Subtest("StaleRelease", func(f framework.Fixture) { testStaleRelease(f, l, first) })
 			f.Subtest("LimitOfSavedFiles", testSavedLimit)
+			f.AwaitSameLogs()
 		})
 	}
 }

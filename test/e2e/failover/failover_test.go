@@ -204,6 +204,7 @@ func (s sites) regainEast(v variant) {
 func (s sites) salvage() {
 	s.succeed("salvage --force-replay=* --yes")
 	s.awaitExit(exit.Done)
+	s.AwaitSameLogs()
 	s.requireLeaders(west, slices.Concat(dataTopics, internalTopics)...)
 	s.requireMinISR()
 
@@ -254,6 +255,7 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 	s.Command(exit.Failed, "status")
 	s.succeed("salvage --force-replay=* --yes")
 	s.awaitExit(exit.Done)
+	s.AwaitSameLogs()
 
 	// On an idle topic, the group commits only once, so the earlier commits are counted before it starts.
 	commits := len(s.inWest.events(s, committed, "stopped"))

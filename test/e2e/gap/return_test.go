@@ -45,7 +45,7 @@ const (
 	toHighWatermark = -1
 	// onlyAway loses nothing, but west's log start passes east's log end.
 	onlyAway = "only-away"
-	// emptied has a gap, and east remembers that all its records are deleted.
+	// emptied has a gap, and east remembers that all its records are deleted. Its size limit must not excuse that.
 	emptied = "emptied"
 )
 
@@ -63,7 +63,7 @@ func TestReturningReplica(t *testing.T) {
 			failover = append(failover, "--offset-gap", c.topic+"=100000")
 		}
 	}
-	f.Create(emptied, []int32{east, west})
+	f.Create(emptied, []int32{east, west}, "retention.bytes=1000000000")
 	f.Create(onlyAway, []int32{east, west})
 	write(f, replicated, onlyAway)
 	f.AwaitReplicated(west, onlyAway, 0)

@@ -123,6 +123,7 @@ func TestVariants(t *testing.T) {
 			// Consumers read from the leader, so the broker with the diverged log must lead.
 			s.MoveLeader(topic, s.diverged, s.west)
 			s.RequireSequence(topic, s.written)
+			s.AwaitSameLogs()
 			s.requireNewProducerIDs(outcome)
 			s.requireRedundancy()
 		})

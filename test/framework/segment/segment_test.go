@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
@@ -35,6 +36,33 @@ func TestSummaryRefusesBatchesOutOfOrder(t *testing.T) {
 	_, err := Summarize(dir)
 	require.ErrorIs(t, err, recordbatch.ErrCorrupt)
 	require.ErrorContains(t, err, "base offset 0 after a batch that ends at 12")
+}
+
+func TestComparison(t *testing.T) {
+	first, second, third := batch(0, 1, "a"), batch(1, 1, "b"), batch(2, 1, "c")
+	for name, test := range map[string]struct {
+		file    string
+		batches [][]byte
+		same    bool
+	}{
+		"identical":             {file: "0.log", batches: [][]byte{first, second, third}, same: true},
+		"the start has expired": {file: "2.log", batches: [][]byte{third}, same: true},
+		"another batch":         {file: "0.log", batches: [][]byte{first, batch(1, 1, "x"), third}},
+		"a skipped batch":       {file: "0.log", batches: [][]byte{first, third}},
+		"a shorter log":         {file: "0.log", batches: [][]byte{first, second}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logDir := func(file string, batches ...[]byte) string {
+				dir := filepath.Join(t.TempDir(), "orders-0")
+				require.NoError(t, os.Mkdir(dir, 0o700))
+				require.NoError(t, os.WriteFile(filepath.Join(dir, file), slices.Concat(batches...), 0o600))
+				return filepath.Dir(dir)
+			}
+
+			err := NewComparison(logDir("0.log", first, second, third), logDir(test.file, test.batches...)).Check()
+			require.Equal(t, test.same, err == nil, "%v", err)
+		})
+	}
 }
 
 func TestTruncate(t *testing.T) {

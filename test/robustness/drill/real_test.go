@@ -90,6 +90,7 @@ func TestRealBrokers(t *testing.T) {
 			if t.Failed() {
 				t.Fatal("logs and data are in", shared.cluster.Dir)
 			}
+			framework.AwaitSameLogs(t, framework.LiveLogDirs(shared.cluster)...)
 			if !layout.Applications {
 				shared.reset()
 			}

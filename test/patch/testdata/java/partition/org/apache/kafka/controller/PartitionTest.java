@@ -33,7 +33,9 @@ import org.apache.kafka.common.requests.LeaderAndIsrRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
+import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.storage.internals.log.LogConfig;
+import org.apache.kafka.storage.internals.log.LogReadInfo;
 
 import org.junit.jupiter.api.Test;
 
@@ -660,6 +662,71 @@ public class PartitionTest extends PartitionFixture {
         var data = new FetchRequest.PartitionData(topicId().get(), logEnd(), 0, 1000, Optional.of(4));
         fetcher.processFetchRequest(Map.of(topicPartition(), data), null);
         awaitCopies();
+    }
+
+    /** Each failover is LEADER_EPOCH:OFFSET. */
+    private void noteFailovers(String observers, String... failovers) {
+        String entry = "," + topicId().get() + ":0:";
+        String list = "malformed" + entry + String.join(entry, failovers);
+        configure(Map.of("observer.broker.ids", observers, "observer.note.failovers.0", list));
+    }
+
+    @Test
+    public void afterAFailoverAnObserverKeepsWhatItsCheckpointMissed() {
+        noteFailovers("101", "2:0");
+        assertThrows(IllegalStateException.class, () -> savesItsTailAfter(() -> follow(3, 102)));
+        assertEquals(10, logEnd());
+    }
+
+    @Test
+    public void anElectionAfterAFailoverStopsNoObserver() {
+        noteFailovers("101", "0:0");
+        assertTrue(savesItsTailAfter(() -> follow(3, 102)));
+    }
+
+    @Test
+    public void retentionSparesWhatAFailoverHasLost() throws Exception {
+        noteFailovers("101", "1:0");
+        assertThrows(IllegalStateException.class, this::truncateCommittedRecords);
+        partition().localLogOrException().updateConfig(new LogConfig(Map.of("retention.bytes", "0")));
+        assertEquals(0, partition().localLogOrException().deleteOldSegments());
+    }
+
+    /** Returns where the leader tells a follower that its log has diverged. */
+    private long divergenceOf(int lastEpoch, long logEnd) {
+        var read = (LogReadInfo) Reflect.call(partition(), "readRecords", partition().localLogOrException(),
+            Optional.of(lastEpoch), logEnd, Optional.empty(), 1000, FetchIsolation.LOG_END, true);
+        return read.divergingEpoch.orElseThrow().endOffset();
+    }
+
+    @Test
+    public void aLeaderKnowsWhereAnExpiredEpochWasCut() {
+        noteFailovers("104", "0:3", "1:6");
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 102);
+        fetch(102);
+        elect(2, LeaderRecoveryState.RECOVERED, LEADER, 102);
+        assertEquals(10, divergenceOf(1, 12), "the log takes precedence while it has the epoch");
+
+        partition().deleteRecordsOnLeader(10);
+        for (long logEnd : List.of(8, 10, 12)) {
+            assertEquals(3, divergenceOf(0, logEnd));
+            assertEquals(6, divergenceOf(1, logEnd));
+        }
+    }
+
+    @Test
+    public void aLogGetsItsEpochsBackFromItsBatches() {
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        var log = partition().localLogOrException();
+        log.appendAsFollower(MemoryRecords.withRecords(10L, Compression.NONE, 3, new SimpleRecord(new byte[1])), 3);
+        var cache = log.leaderEpochCache();
+        var epochs = cache.epochEntries();
+
+        for (Runnable forget : List.<Runnable>of(cache::clearAndFlush, () -> cache.truncateFromStartAsyncFlush(10))) {
+            forget.run();
+            partition().createLog(false, false, offsetCheckpoints(), topicId(), Option.empty());
+            assertEquals(epochs, cache.epochEntries());
+        }
     }
 
     /** Returns whether the diverged replica drops its records after this release. */
