@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/pipeline/gradle"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
 )
 
 // NewApply returns the apply command.
@@ -46,6 +47,10 @@ The exit code is 3 if an anchor does not match, and 4 if the tag was moved or th
 			if o.partial && (!o.noBuild || hasUserPatch) {
 				return errkind.Invalid.Errorf("--partial writes a tree in which to repair this tool's patch; " +
 					"expected it with --no-build, and without --with-patch and --only-patch")
+			}
+			if o.partial && o.sel.Profile != "" && o.sel.Profile != string(release.Full) {
+				return errkind.Invalid.Errorf("--partial writes a tree for 'anchors import', which needs the full profile; " +
+					"omit --profile. The minimal profile uses the same anchors")
 			}
 			return o.run(cmd.Context(), env)
 		},
