@@ -80,7 +80,8 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			}
 		}
 		for i, entry := range out.Configs {
-			if slices.Contains(c.spec.Minimal, to.broker) && strings.HasPrefix(entry.Name, "observer.") {
+			isDefined := definedKey.MatchString(entry.Name) && !slices.Contains(c.spec.Minimal, to.broker)
+			if !isDefined && strings.HasPrefix(entry.Name, "observer.") {
 				out.Configs[i].Value = nil
 			}
 		}
@@ -197,6 +198,10 @@ var (
 		`offset\.gap=(-1|[2-9]|[1-9]\d{1,8}|1\d{9}|2000000000)|(max\.lag|lease)\.ms=(-1|[1-9]\d{3,8}))$`)
 	throttledReplicas = regexp.MustCompile(`^(\*|( *(\d+:\d+)? *(,|$))*)$`)
 )
+
+// definedKey is ObserverConfig.isObserverKey. Brokers hide the value of any other key.
+var definedKey = regexp.MustCompile(`^observer\.((note|release)\..+|saved\.max\.bytes|` +
+	`(topic\.[\w.-]+\.)?(broker\.ids|racks|count|promotion|offset\.gap|max\.lag\.ms|lease\.ms))$`)
 
 // maxConfigValue is the length of the longest string in a metadata record.
 const maxConfigValue = 1<<15 - 1

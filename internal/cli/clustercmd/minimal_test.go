@@ -144,15 +144,40 @@ func TestQuorumRecoverWithoutTheFullPatch(t *testing.T) {
 	})
 }
 
+// dropStateRequests is an interceptor under which no broker reports its state.
+func dropStateRequests(_ int, _ int32, req kmsg.Request) error {
+	describe, ok := req.(*kmsg.DescribeConfigsRequest)
+	if ok && slices.Contains(describe.Resources[0].ConfigNames, "observer.state") {
+		return syscall.ECONNRESET
+	}
+	return nil
+}
+
+func TestVisibleSettingsProveTheFullPatch(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.Intercept(dropStateRequests)
+
+		assert.NotEmpty(c.t, c.status(exit.Failed).Advice)
+		c.run(exit.Done, "failover --to d --fenced")
+		assert.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
+	})
+}
+
+// Stock and minimal controllers store any key, and it outlives the upgrade.
+func TestAForeignKeyDoesNotHideTheFullPatch(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.SetDefault("observer.ids", "4")
+		c.Kill(1, 2, 3)
+
+		c.run(exit.Done, "failover --to d --fenced")
+		assert.EqualValues(c.t, 4, c.Partition("orders", 0).Leader)
+	})
+}
+
 func TestAnUnknownPatchIsNotTheFullPatch(t *testing.T) {
 	withMinimal(t, allBrokers, func(c *incident) {
-		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-			describe, ok := req.(*kmsg.DescribeConfigsRequest)
-			if ok && slices.Contains(describe.Resources[0].ConfigNames, "observer.state") {
-				return syscall.ECONNRESET
-			}
-			return nil
-		})
+		c.Intercept(dropStateRequests)
 
 		c.run(exit.Refused, "policy on")
 		require.NotContains(c.t, c.Defaults(), "observer.promotion")

@@ -6,7 +6,7 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// CheckFullPatch returns an [errkind.Refused] error if a running broker lacks the full patch, or if none has said that
+// CheckFullPatch returns an [errkind.Refused] error if a running broker lacks the full patch, or if none has shown that
 // it has it. Every command that reads a cluster applies this rule, except lag. The snapshot needs
 // [kafka.Client.ReadStates].
 //
@@ -20,8 +20,10 @@ func CheckFullPatch(s *kafka.Snapshot) error {
 			"'observer-patch help minimal-profile'", textutil.Brokers(without), advice.Step{Kind: advice.Lag})
 	}
 
+	// Only the full patch shows the values of its settings.
+	showsSettings := len(s.Observers.Configs) > 0
 	// Where not even the settings are readable, each command names the missing permission.
-	if len(with) > 0 || s.Observers.Unknown {
+	if len(with) > 0 || showsSettings || s.Observers.Unknown {
 		return nil
 	}
 	for _, b := range s.Brokers {

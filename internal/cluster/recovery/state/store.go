@@ -73,7 +73,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		Settled:   settled,
 		topics:    topics,
 		client:    client,
-		brokers:   s.BrokersWhere(func(b kafka.Broker) bool { return s.States[b.ID].Reported() }),
+		brokers:   s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !b.Unresponsive && !b.Unpatched }),
 		zooKeeper: s.Observers.ZooKeeper,
 		owner:     state.Owner,
 		self:      rand.Text(),
