@@ -207,7 +207,7 @@ func lossDetails(row state.TopicReport) []string {
 
 	add("export", strings.Join(row.Locations, ", "))
 	add("offset gap", formatRanges(row.Gaps))
-	add("reused offsets", formatRanges(row.Reused))
+	add("possibly reused", formatRanges(row.Reused))
 	add("wrongly visible", formatRanges(row.Published))
 	return lines
 }
@@ -224,7 +224,7 @@ var actionTexts = map[state.ActionKind]string{
 		"output with its input. If the application has produced the lost output again, do not replay it.",
 	state.CheckPublished: "A producer's commit has made aborted records visible. Check the offsets above.",
 	state.RewindReaders: "Readers that store their own offsets may have skipped records. Rewind them to the first " +
-		"reused offset.",
+		"lost offset.",
 	state.Resend:      "Some lost records are in no export. Have their producers send them again.",
 	state.CheckTiered: "Remote segments can have become unreadable: " + advice.TieredRemedy + ".",
 }

@@ -103,7 +103,9 @@ func (e *election) inheritedGaps(stored kafka.Observers) state.GapRequest {
 	if running == nil || e.options.Gaps[kafka.ClusterDefault] == kafka.NoGap {
 		return nil
 	}
-	if len(running.Selection) == 0 {
+
+	_, replacesGeneralSize := e.options.Gaps[kafka.ClusterDefault]
+	if len(running.Selection) == 0 || replacesGeneralSize {
 		return running.Gaps
 	}
 
@@ -137,18 +139,20 @@ func checkGapRequest(s *kafka.Snapshot, request state.GapRequest) error {
 // request for all topics, the stored cluster default. Without any of them, the topic gets no gap.
 //
 // As an exception, "--offset-gap off" for all topics overrides a topic's stored setting. The operator needs that to
-// fail over with brokers that cannot write a gap.
+// fail over with brokers that cannot write a gap. So does a larger size, because a stored size is a minimum.
 func chooseGap(topic string, request state.GapRequest, stored kafka.Observers) TopicGap {
+	general := request[kafka.ClusterDefault]
 	for _, scope := range []string{topic, kafka.ClusterDefault} {
 		size, requested := request[scope]
 		own := stored.Own(scope).OffsetGap
+		isRaised := own.Value > 0 && general > own.Value
 
 		switch {
 		case requested && size == state.EstimatedGap:
 			return TopicGap{Topic: topic, Source: GapEstimated}
 		case requested:
 			return TopicGap{Topic: topic, Size: size, Source: GapRequested}
-		case own.Known && request[kafka.ClusterDefault] != kafka.NoGap:
+		case own.Known && general != kafka.NoGap && !isRaised:
 			return TopicGap{Topic: topic, Size: own.Value, Source: GapStored}
 		}
 	}

@@ -2,6 +2,7 @@ package recovery_test
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -157,6 +158,18 @@ func TestGapPrecedence(t *testing.T) {
 			want:    [2]int64{minGap, 70},
 		},
 		{
+			name:    "a general size raises a stored minimum",
+			stored:  map[string]string{ordersGapKey: "70"},
+			request: state.GapRequest{allTopics: 90},
+			want:    [2]int64{90, 90},
+		},
+		{
+			name:    "a general size does not lower it",
+			stored:  map[string]string{ordersGapKey: "70"},
+			request: state.GapRequest{allTopics: 50},
+			want:    [2]int64{70, 50},
+		},
+		{
 			name:    "off overrides all stored values",
 			stored:  map[string]string{gapKey: "70", ordersGapKey: "80"},
 			request: state.GapRequest{allTopics: kafka.NoGap},
@@ -244,6 +257,22 @@ func TestAResumedRunGivesNoGapToFurtherTopics(t *testing.T) {
 		})
 	}
 	require.Greater(t, kills, int32(3))
+}
+
+func TestAResumedRunTakesItsOwnGeneralSize(t *testing.T) {
+	for _, earlier := range []int64{kafka.NoGap, 70} {
+		withSites(t, func(c *sites) {
+			c.killEast()
+			options := withGaps(state.GapRequest{allTopics: earlier})
+			options.Selection = []string{orders}
+			c.killAfter(1, elect(options))
+			require.EqualValues(c.t, kafka.None, c.Partition(orders, 0).Leader)
+
+			options.Gaps = state.GapRequest{allTopics: 90}
+			c.run(elect(options))
+			assert.EqualValues(c.t, 95, c.leaderEnd(orders))
+		})
+	}
 }
 
 func TestGapSettingsOutliveAFailedRun(t *testing.T) {
@@ -339,6 +368,45 @@ func TestTheGapIsCheckedWhenEastReturns(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestReadersAreRewoundUnlessAGapIsKnownToCoverTheLoss(t *testing.T) {
+	eastReturns := func(c *sites) {
+		c.Start(east...)
+		c.run(salvage)
+	}
+	tests := []struct {
+		name    string
+		options recovery.ElectionOptions
+		finish  func(*sites)
+		want    bool
+	}{
+		{name: "a gap", options: estimated, finish: eastReturns},
+		{name: "no gap", options: fenced, finish: eastReturns, want: true},
+		{name: "east is written off", options: fenced, finish: func(c *sites) { c.run(writeOff) }, want: true},
+		{name: "the leader's log expires before east returns", options: fenced, want: true, finish: func(c *sites) {
+			c.Expire(orders)
+			eastReturns(c)
+		}},
+		{name: "the leader's log expires afterwards", options: fenced, want: true, finish: func(c *sites) {
+			c.Start(east...)
+			c.Expire(orders)
+			require.Equal(c.t, []kafka.PartitionID{orders0}, c.run(salvage).Offsets.Unchecked)
+		}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				c.loseEastWith(4)
+				c.run(toWest(test.options))
+				c.write(6)
+				test.finish(c)
+
+				isRewind := func(a state.Action) bool { return a.Kind == state.RewindReaders }
+				assert.Equal(c.t, test.want, slices.ContainsFunc(c.row(orders).Actions, isRewind))
+			})
+		})
 	}
 }
 

@@ -81,6 +81,20 @@ func (s *salvaging) noteOffsets() {
 	}
 }
 
+// noteUncheckedOffsets counts lost offsets as reused where the leader's log no longer shows whether a gap covers them.
+func (s *salvaging) noteUncheckedOffsets() {
+	for _, tail := range s.sources.tails {
+		if !slices.Contains(s.result.Offsets.Unchecked, tail.PartitionID) {
+			continue
+		}
+
+		for _, offsets := range tail.Without(s.leaderLog(tail.PartitionID).Gaps) {
+			loss := s.lossOf(s.snapshot.Topic(tail.Topic))
+			loss.Reused = lo.Union(loss.Reused, []state.Range{{Partition: tail.Partition, OffsetRange: offsets}})
+		}
+	}
+}
+
 // noteUnrecovered records the lost offsets that are in no export, because they have expired or are written off.
 func (s *salvaging) noteUnrecovered() {
 	tails := lo.GroupBy(s.sources.tails, func(tail lostTail) kafka.PartitionID { return tail.PartitionID })

@@ -93,6 +93,7 @@ func (s *salvaging) recordLoss(ctx context.Context) error {
 	}
 
 	s.noteOffsets()
+	s.noteUncheckedOffsets()
 	s.noteUnrecovered()
 	s.settle()
 	if s.givesUpBrokers() {

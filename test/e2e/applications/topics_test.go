@@ -244,6 +244,8 @@ func (tiered) judge(s *sites) {
 	for _, name := range []string{archive, offloaded} {
 		assert.Equal(s, surviving, lo.Without(s.readKeys(name), numbered(many, lost)...), name)
 	}
+	s.assertAction(offloaded, "rewind-readers")
+
 	newest := numbered(few, lost, backInEast)
 	assert.Equal(s, newest, lo.Subset(s.readKeys(archive), -len(newest), uint(len(newest))), "the replayed records")
 

@@ -44,7 +44,7 @@ type TopicLoss struct {
 	// Tails are sorted by partition, epoch and offset.
 	Tails       []Tail        `json:"tails,omitempty"`
 	Unrecovered []Unrecovered `json:"unrecovered,omitempty"`
-	// Gaps are the offset gaps in place of the lost records, and Reused the lost offsets that new records have taken.
+	// Gaps are the offset gaps in place of the lost records, and Reused the lost offsets that no known gap covers.
 	Gaps   []Range `json:"gaps,omitempty"`
 	Reused []Range `json:"reused,omitempty"`
 

@@ -223,7 +223,7 @@ func (row TopicReport) actions(streams []string) []Action {
 	add(len(readers) > 0, ReconcileReaders, readers...)
 	add(torn && !derived || len(repeating) > 0, CheckTransactions, repeating...)
 	add(len(row.Published) > 0, CheckPublished)
-	add(len(row.Reused) > 0, RewindReaders)
+	add(len(row.Reused) > 0 || gone, RewindReaders) // records that are gone were never compared with a gap
 	add(gone && !derived, Resend)
 	add(row.Tiered, CheckTiered)
 	return actions
