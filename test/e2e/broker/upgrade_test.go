@@ -44,18 +44,10 @@ func rollThroughProfiles(t *testing.T, version string, mode release.Mode) {
 		nodes = append(f.Cluster.ControllerIDs(), nodes...)
 	}
 
-	for _, step := range []struct {
-		jars string
-		isr  []int32
-	}{
-		{jars: "minimal", isr: []int32{1, 2}},
-		{jars: "full", isr: []int32{1, 2}},
-		{jars: "minimal", isr: []int32{1, 2}},
-		{jars: framework.StockJars, isr: []int32{1, 2, observer}},
-	} {
+	for _, jars := range []string{"minimal", "full", "minimal", framework.StockJars} {
 		for _, node := range nodes {
 			f.Stop(node)
-			require.NoError(f, f.Cluster.SetClasspath(node, step.jars))
+			require.NoError(f, f.Cluster.SetClasspath(node, jars))
 			f.Restart(node)
 			f.AwaitPartitions("orders", "the full replicas are in sync", func(p localkafka.Partition) bool {
 				return slices.Contains(p.ISR, 1) && slices.Contains(p.ISR, 2)
@@ -69,8 +61,12 @@ func rollThroughProfiles(t *testing.T, version string, mode release.Mode) {
 			require.NotEmpty(t, f.Replica(t, observer, "orders").From(acknowledged))
 		})
 		f.AwaitWrites(traffic, 20)
-		f.AwaitISR("orders", step.isr...)
-		require.Equal(f, step.jars == "full", len(f.ObserverState(1)) > 0, "only the full profile reports its state")
+		if jars == framework.StockJars {
+			f.AwaitISR("orders", 1, 2, observer)
+		} else {
+			f.AwaitISR("orders", 1, 2)
+		}
+		require.Equal(f, jars == "full", len(f.ObserverState(1)) > 0, "only the full profile reports its state")
 	}
 
 	f.RequireAcknowledged("orders", traffic)
