@@ -144,6 +144,10 @@ func TestGuarantees(t *testing.T) {
 		assert.Zero(f, f.Gauge(f, 1, "ObserverLeaseRefusedCount"))
 	})
 
+	// Broker 3 can fetch before it is unfenced, and the loss of a fenced broker ends no lease.
+	f.Await("the leader knows that broker 3 is unfenced", func(t *assert.CollectT) {
+		require.Empty(t, f.Describe(t, 1, "unbounded").Partitions[0].OfflineReplicas)
+	})
 	f.Kill(localkafka.FirstController)
 	f.Subtest("LeaseHoldsWithoutControllers", func(f framework.Fixture) {
 		f.RequireAcknowledgments(unbounded, time.Now(), limit+2*time.Second)
