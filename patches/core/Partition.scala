@@ -184,7 +184,8 @@ private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).
 
   val forgotten = scala.collection.mutable.LinkedHashMap.empty[Int, EpochEntry]
   log.logSegments(from, until).forEach { segment =>
-    segment.log.batches.iterator.asScala.takeWhile(_.baseOffset < until).foreach { batch =>
+    // Older formats have no epochs, and would be read in full at every start.
+    segment.log.batches.iterator.asScala.takeWhile(batch => batch.magic >= 2 && batch.baseOffset < until).foreach { batch =>
       val epoch = batch.partitionLeaderEpoch
       if (epoch >= 0 && batch.lastOffset >= from)
         forgotten.getOrElseUpdate(epoch, new EpochEntry(epoch, batch.baseOffset.max(from)))
@@ -196,7 +197,13 @@ private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).
 // endregion
 
 // region restore-epochs: without its epochs, a diverged log would pass for a prefix of the leader's
-if (ObserverReplicas.of(topic).isConfigured) restoreEpochs(log)
+try {
+  if (ObserverReplicas.of(topic).isConfigured) restoreEpochs(log)
+} catch {
+  // Any other kind of exception would keep the broker's remaining partitions from starting.
+  case e: org.apache.kafka.common.KafkaException =>
+    throw new KafkaStorageException(s"Cannot restore the leader epochs of $topicPartition", e)
+}
 // endregion
 
 // region release: a stopped replica drops its tail when an operator releases it, provided that this loses nothing

@@ -1,7 +1,6 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -14,8 +13,8 @@ import java.util.regex.Pattern;
  * The logs themselves do not always tell: a leader forgets an epoch when its records expire, and a replica that has
  * crashed returns with an old high watermark.
  *
- * <p>A value lists TOPIC_ID:PARTITION:LEADER_EPOCH:OFFSET. The new leader had no record of that epoch, or of an earlier
- * one, from that offset on. N only divides a long list.
+ * <p>A value lists TOPIC_ID:PARTITION:LEADER_EPOCH:OFFSET. A log that ends in that epoch, or in an earlier one after the
+ * partition's previous entry, differs from the leader's from that offset on. N only divides a long list.
  */
 public final class ObserverFailovers {
     private static final String PREFIX = "observer.note.failovers.";
@@ -51,9 +50,8 @@ public final class ObserverFailovers {
 
     /** Returns the first offset that failovers have cut off a log which ends in lastEpoch, or Long.MAX_VALUE. */
     public long lostFrom(String topicId, int partition, int lastEpoch) {
-        return offsets.getOrDefault(topicId + ":" + partition, Collections.emptyNavigableMap())
-            .tailMap((long) lastEpoch, true)
-            .values().stream()
-            .reduce(Long.MAX_VALUE, Math::min);
+        NavigableMap<Long, Long> byEpoch = offsets.get(topicId + ":" + partition);
+        Map.Entry<Long, Long> entry = byEpoch == null ? null : byEpoch.ceilingEntry((long) lastEpoch);
+        return entry == null ? Long.MAX_VALUE : entry.getValue();
     }
 }

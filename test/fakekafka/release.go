@@ -51,6 +51,7 @@ func (c *Cluster) lostFrom(p *partition, l *log) int64 {
 		return from
 	}
 
+	nearest := int32(math.MaxInt32)
 	prefix := fmt.Sprintf("%s:%d:", base64.RawURLEncoding.EncodeToString(p.topic.id[:]), p.index)
 	for key, list := range c.defaults {
 		if !strings.HasPrefix(key, "observer.note.failovers.") {
@@ -59,8 +60,10 @@ func (c *Cluster) lostFrom(p *partition, l *log) int64 {
 		for _, entry := range strings.Split(list, prefix)[1:] {
 			var epoch int32
 			var offset int64
-			if _, err := fmt.Sscanf(entry, "%d:%d", &epoch, &offset); err == nil && l.latestEpoch() <= epoch {
-				from = min(from, offset)
+			_, err := fmt.Sscanf(entry, "%d:%d", &epoch, &offset)
+			if err == nil && l.latestEpoch() <= epoch && epoch < nearest {
+				nearest = epoch
+				from = offset
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -20,6 +21,9 @@ var failoverEntry = regexp.MustCompile(`^([\w-]{22}:\d{1,10}):(\d{1,10}):(\d{1,1
 
 // Failovers says where the unclean elections of an open recovery have cut the logs, by TOPIC_ID:PARTITION. A leader
 // forgets that when the records around the offset expire. See ObserverFailovers.java.
+//
+// A partition's entries are sorted by epoch. Each is for the logs that end in its epoch, or in an earlier one after the
+// previous entry, and has the offset from which they differ from the current leader's.
 type Failovers map[string][]EpochEnd
 
 func failoverKey(t *Topic, partition int32) string {
@@ -41,33 +45,61 @@ func (o *Observers) Failovers() Failovers {
 			failovers[fields[1]] = append(failovers[fields[1]], EpochEnd{Epoch: int32(epoch), End: end})
 		}
 	}
+
+	for _, entries := range failovers {
+		slices.SortFunc(entries, func(a, b EpochEnd) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	}
 	return failovers
 }
 
-// Add notes that a leaderless partition continues with the log of winner. That undoes the earlier elections whose
-// leaders the winner has never followed. A topic without an ID cannot be noted.
+// Add notes that a leaderless partition continues with the log of winner. A topic without an ID cannot be noted.
 func (f Failovers) Add(t *Topic, p *Partition, winner Log) {
 	if t.ID == [16]byte{} {
 		return
 	}
 
 	key := failoverKey(t, p.ID)
-	isUndone := func(earlier EpochEnd) bool {
-		neverFollowed := !winner.Empty() && winner.LastEpoch.Value <= earlier.Epoch
-		return neverFollowed || earlier.Epoch == p.LeaderEpoch
+	entries := f[key]
+	if entryFor(entries, p.LeaderEpoch) == nil {
+		entries = append(entries, EpochEnd{Epoch: p.LeaderEpoch, End: winner.End.Value})
 	}
-	f[key] = append(slices.DeleteFunc(f[key], isUndone), EpochEnd{Epoch: p.LeaderEpoch, End: winner.End.Value})
+	f[key] = entries
+
+	// A winner that has missed an earlier election shares with the other logs only what came before that election.
+	own := entryFor(entries, winner.LastEpoch.Value)
+	if winner.Empty() || own == nil {
+		own = &entries[len(entries)-1]
+	}
+	shared := min(own.End, winner.End.Value)
+
+	for i := range entries {
+		entries[i].End = min(entries[i].End, shared)
+	}
+	own.End = winner.End.Value
+}
+
+// entryFor returns the entry for a log that ends in lastEpoch, or nil if the log is newer than all of them.
+func entryFor(entries []EpochEnd, lastEpoch int32) *EpochEnd {
+	for i, entry := range entries {
+		if lastEpoch <= entry.Epoch {
+			return &entries[i]
+		}
+	}
+	return nil
 }
 
 // lostFrom returns the first offset that failovers have cut off a log which ends in lastEpoch, or [math.MaxInt64].
+// For [NoEpoch], it returns the lowest such offset of any log.
 func (f Failovers) lostFrom(r replica, lastEpoch int32) int64 {
-	offset := int64(math.MaxInt64)
-	for _, failover := range f[failoverKey(r.topic, r.partition.ID)] {
-		if lastEpoch <= failover.Epoch {
-			offset = min(offset, failover.End)
-		}
+	entries := f[failoverKey(r.topic, r.partition.ID)]
+	entry := entryFor(entries, lastEpoch)
+	switch {
+	case entry == nil:
+		return math.MaxInt64
+	case lastEpoch == NoEpoch:
+		return slices.MinFunc(entries, func(a, b EpochEnd) int { return cmp.Compare(a.End, b.End) }).End
 	}
-	return offset
+	return entry.End
 }
 
 // MaxFailovers returns how many elections are stored at most, so that they leave room for the other notes.

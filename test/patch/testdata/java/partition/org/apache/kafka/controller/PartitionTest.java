@@ -712,6 +712,10 @@ public class PartitionTest extends PartitionFixture {
             assertEquals(3, divergenceOf(0, logEnd));
             assertEquals(6, divergenceOf(1, logEnd));
         }
+
+        noteFailovers("104", "0:6", "1:3");
+        assertEquals(6, divergenceOf(0, 8), "a reversed failover has restored the older log");
+        assertEquals(3, divergenceOf(1, 8));
     }
 
     @Test
