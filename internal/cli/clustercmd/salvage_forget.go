@@ -22,6 +22,7 @@ import (
 // forgettingRisks says what is lost with each note.
 var forgettingRisks = map[string]string{
 	"recovery": "Nothing will restore what a failover has changed, or wait for the records of offline brokers. " +
+		"Replicas that hold lost records may save and truncate them. " +
 		"Check min.insync.replicas, the observer settings and the assignments yourself.",
 	"incident": "The incident report, its decisions and the progress of replays are forgotten.",
 	"settled":  "Saved files that were exported or written off will be reported again.",

@@ -134,8 +134,9 @@ const (
 	// When east returns, retention has not reached the lost offsets of alerts. Its owner wants them in a side topic.
 	alerts     = "alerts"
 	lostAlerts = "lost-alerts"
-	// West's log of metrics then starts after them, so Kafka discards east's whole log.
-	metrics = "metrics"
+	// West's log of metrics then starts after them, so stock Kafka would discard east's whole log.
+	metrics     = "metrics"
+	lostMetrics = "lost-metrics"
 )
 
 func (expiring) start(s *sites) {
@@ -144,6 +145,7 @@ func (expiring) start(s *sites) {
 		s.create(topic{name: name, lags: true, cleanup: byRetention, settings: settings})
 	}
 	s.create(topic{name: lostAlerts})
+	s.create(topic{name: lostMetrics})
 }
 
 func (expiring) work(s *sites, p phase) {
@@ -156,7 +158,7 @@ func (expiring) work(s *sites, p phase) {
 }
 
 func (expiring) decisions() []string {
-	return []string{"--copy", alerts + "=" + lostAlerts, "--keep", metrics}
+	return []string{"--copy", alerts + "=" + lostAlerts, "--copy", metrics + "=" + lostMetrics}
 }
 
 func (expiring) judge(s *sites) {
@@ -167,7 +169,7 @@ func (expiring) judge(s *sites) {
 	retained := s.readKeys(metrics)
 	assert.Greater(s, len(retained), few)
 	assert.Equal(s, lo.Subset(written, -len(retained), uint(len(retained))), retained, metrics)
-	s.assertAction(metrics, "resend")
+	assert.Equal(s, numbered(few, lost), s.readKeys(lostMetrics))
 }
 
 // tiered is two topics on upstream's LocalTieredStorage. In both, east uploads a segment with lost records.
