@@ -20,8 +20,6 @@ jobs:
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # the upgrade test builds an earlier commit
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

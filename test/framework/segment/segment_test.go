@@ -39,7 +39,9 @@ func TestSummaryRefusesBatchesOutOfOrder(t *testing.T) {
 }
 
 func TestComparison(t *testing.T) {
-	first, second, third := batch(0, 1, "a"), batch(1, 1, "b"), batch(2, 1, "c")
+	first := batch(0, 1, "a")
+	second := batch(1, 1, "b")
+	third := batch(2, 1, "c")
 	for name, test := range map[string]struct {
 		file    string
 		batches [][]byte
