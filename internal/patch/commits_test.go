@@ -90,7 +90,7 @@ func TestImportGoesWithItsFirstUser(t *testing.T) {
 	}
 }
 
-// farmCommits also requires that none of these mistakes, except for bad syntax, keeps the full patch from being applied.
+// farmCommits also requires that none of these mistakes, except for bad syntax, keeps the full patch from applying.
 func TestInvalidLayers(t *testing.T) {
 	for _, test := range []struct{ name, old, new, want string }{
 		{name: "no file", want: "is missing"},

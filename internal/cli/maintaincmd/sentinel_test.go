@@ -68,7 +68,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	}
 	require.NoError(t, lock.Write(lockFile))
 
-	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.1.0", "--out", out)
+	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.1.0", "--profile", "full", "--out", out)
 	assert.Equal(t, exit.Integrity, result.Code, result.Stderr)
 	target := readReport(t, out).Targets[0]
 	assert.NotEmpty(t, target.Level)
@@ -89,6 +89,7 @@ func dataWithJavaHooks(t *testing.T) string {
 	t.Helper()
 	data := clitest.Data(t)
 	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches", "core")))
+	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches", "stand-ins")))
 	anchors := filepath.Join(data, "anchors")
 	for name, text := range clitest.Contents(t, anchors) {
 		if strings.Contains(text, ".scala\n") {

@@ -195,7 +195,12 @@ func (r *reader) errorf(pos, format string, args ...any) {
 
 // class reads a new class that is limited to some releases or modes, or differs between releases.
 func (r *reader) class(name string, doc document) Hook {
-	h := Hook{ID: ClassName(doc.File), Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
+	h := Hook{
+		ID:       ClassName(doc.File),
+		Modes:    r.modes(name, doc.Modes),
+		Releases: r.releases(name, doc.Releases),
+		Pos:      name,
+	}
 	if doc.Anchors != nil || doc.Import != nil {
 		r.errorf(name, "a new class has neither anchors: nor import:")
 	}

@@ -103,8 +103,8 @@ func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *local
 	l.Rec.Record(history.Event{Fault: &history.Fault{Name: f.Name, Phase: phase, Targets: f.Nodes, Began: began}})
 }
 
-// SetObservers sets observer.broker.ids, and sets observer.promotion according to the plan. With the minimal profile, it
-// writes observer.ids instead.
+// SetObservers sets observer.broker.ids, and sets observer.promotion according to the plan. With the minimal profile,
+// it writes observer.ids instead.
 func (l *Lab) SetObservers(observers ...int32) {
 	if l.Plan.isMinimal() {
 		l.writeObserverIDs(observers)
