@@ -167,6 +167,7 @@ func (f Fixture) NewLedger(topic string, observer int32, settings ...string) Led
 		l.Suffix = fmt.Sprintf(".%s.%.120s-0.saved.log", base64.RawURLEncoding.EncodeToString(id[:]), topic)
 	})
 	f.Write(topic, Written)
+	f.AwaitReplicated(observer, topic, 0) // the checkpoint may still be that of a deleted topic of this name
 	f.AwaitCommitted(observer, topic, Written)
 	l.Acknowledged = f.Replica(f, 1, topic)
 	require.Len(f, l.Acknowledged, Written)

@@ -149,7 +149,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		stdout := clitest.MustRun(t, "verify", dir, "--data", data, "--with-patch", renamed)
 		assert.Contains(t, stdout, "every file is the same")
 		assert.Contains(t, stdout,
-			"this tool's patch and the patch in "+renamed+", if its sources and libraries are genuine")
+			"this tool's patch (full profile) and the patch in "+renamed+", if its sources and libraries are genuine")
 	})
 	t.Run("the checksum alone detects a modified jar", func(t *testing.T) {
 		require.NoError(t, os.Truncate(filepath.Join(dir, "kafka_2.13-4.3.0.jar"), 1000))
