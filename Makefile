@@ -34,7 +34,7 @@ list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-15s %s\n", $
 ## kafka: build the patched jars of a release into dist/ (make kafka VERSION=4.1.0)
 kafka: build
 	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites gradle' $(ARGS)
-	@echo 'To practice with these jars on a local cluster, follow docs/tutorial/first-failover.md.' >&2
+	@echo 'Next: docs/tutorial/first-failover.md, or docs/how-to/minimal-profile.md for the minimal profile.' >&2
 
 ## build: the binary, in bin/
 build:
