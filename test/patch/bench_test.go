@@ -61,7 +61,7 @@ func BenchmarkObserverCheck(t *testing.B) {
 	text, err := os.ReadFile(resultFile)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &results))
-	require.Len(t, results, 12)
+	require.Len(t, results, 15)
 	table := report.NewTable("check (JMH)", "topics with an override", "time; the bound is 50 ns",
 		"relative to no override; the bound is 2")
 	baseline := map[string]float64{}

@@ -43,6 +43,10 @@ func operateMinimal(t *testing.T, mode release.Mode) {
 
 	f.Stop(1)
 	f.AwaitLeader("orders", -1)
+	// With ZooKeeper, a broker reports a dead leader as missing before the controller has changed the partition.
+	f.Await("the controller has ended the leader's epoch", func(t *assert.CollectT) {
+		require.Positive(t, f.Describe(t, 2, "orders").Partitions[0].LeaderEpoch)
+	})
 	requireOnlyLagWorks(f, status.Failing, health.Unknown)
 }
 

@@ -114,6 +114,12 @@ public class ObserverCheck {
         fixture.tearDown();
     }
 
+    /** The control: checkAppend and trackFetch each read this clock once, and its cost depends on the machine. */
+    @Benchmark
+    public long clockAlone() {
+        return Time.SYSTEM.hiResClockMs();
+    }
+
     @Benchmark
     public boolean isObserver() {
         return partition.isObserver(observer);
