@@ -69,7 +69,7 @@ lint:
 
 ## update: after any change, relock the targets that CI builds, and rewrite golden files, pages and figures
 update: build
-	$(TOOL) build 3.9.2 4.1.0 --profile all --out bin/update --update-outputs-lock outputs.lock
+	$(TOOL) apply --no-gradle 3.9.2 4.1.0 --profile all --out bin/update --update-outputs-lock outputs.lock
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 	$(MAKE) build GO_COMMAND=$(GO) # again, because the binary embeds outputs.lock and the pages
 

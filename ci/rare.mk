@@ -96,7 +96,7 @@ soak: build build-lab
 experiment: experiment-$(or $(NAME),name-is-missing)
 
 experiment-%: build build-lab
-	$(TOOL) build --version $(VERSION) --out dist
+	$(TOOL) apply --no-gradle --version $(VERSION) --out dist
 	$(ON_TMPFS) $(LAB) experiment $* --version $(VERSION) --out evidence/experiments
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 

@@ -130,7 +130,7 @@ jobs:
           {
             ci/prerequisites containers
             make build GO_COMMAND=go
-            bin/observer-patch build "$RELEASE"
+            bin/observer-patch apply --no-gradle "$RELEASE"
           } 2>&1 | tee report/build.log
           echo "KAFKA=$(bin/observer-patch versions --version "$RELEASE" -o json | jq -r '.[0].version')" >> "$GITHUB_ENV"
       - name: A broker from upstream's archive
@@ -184,7 +184,7 @@ jobs:
         run: bin/observer-patch sentinel tags --data . --add >> report/releases/report.md 2>&1
       - name: Every tag builds
         if: ${{ !cancelled() }}
-        run: bin/observer-patch build all --source git
+        run: bin/observer-patch apply --no-gradle all --source git
       - name: A pull request with the releases that work, and the advisories
         if: ${{ !cancelled() }}
         env:

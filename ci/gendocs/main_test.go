@@ -16,8 +16,8 @@ func TestWriteDocs(t *testing.T) {
 		name string
 		want string
 	}{
-		{name: "man/observer-patch.1", want: "observer-patch-build(1)"},
-		{name: "man/observer-patch-build.1", want: "--out"},
+		{name: "man/observer-patch.1", want: "observer-patch-apply(1)"},
+		{name: "man/observer-patch-apply.1", want: "--out"},
 		{name: "observer-patch.bash", want: "__complete"},
 		{name: "_observer-patch", want: "__complete"},
 		{name: "observer-patch.fish", want: "__complete"},

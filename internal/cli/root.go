@@ -176,7 +176,7 @@ func helpCommand(env *Env, root *cobra.Command) *cobra.Command {
 		Short: "Explain a command, or print a page of the documentation",
 		Example: `  observer-patch help promote
   observer-patch help runbook
-  observer-patch help build.md     # 'build' is a command, too
+  observer-patch help image.md     # 'image' is a command, too
   observer-patch help README.md    # names all pages`,
 		GroupID: tryIt,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -260,7 +260,6 @@ func groups(env *Env) []group {
 			commands: []*cobra.Command{
 				buildcmd.NewVersions(env),
 				buildcmd.NewApply(env),
-				buildcmd.NewBuild(env),
 				buildcmd.NewGenerate(env),
 				buildcmd.NewVerify(env),
 				deploycmd.NewImage(env),

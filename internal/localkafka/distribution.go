@@ -64,7 +64,7 @@ func FindDistribution(
 	return d, err
 }
 
-// findBundle prefers a bundle for both modes, which is what 'build' makes of a 3.x release by default.
+// findBundle prefers a bundle for both modes, which is what 'apply' makes of a 3.x release by default.
 func findBundle(dist string, target release.Target) (string, error) {
 	both := target
 	both.Mode = release.Both
@@ -75,7 +75,8 @@ func findBundle(dist string, target release.Target) (string, error) {
 		}
 	}
 	return "", errkind.Invalid.Errorf(
-		"no bundle of %s in %s; build it with: observer-patch build --version %s --mode %s --profile %s --out %s",
+		"no bundle of %s in %s; build it with: "+
+			"observer-patch apply --no-gradle --version %s --mode %s --profile %s --out %s",
 		target, dist, target.Release, target.Mode, target.Profile, dist)
 }
 
@@ -88,7 +89,7 @@ func overlay(stock []string, bundle string) ([]string, error) {
 	}
 	jars, err := filepath.Glob(filepath.Join(bundle, "*.jar"))
 	if err != nil || len(jars) == 0 {
-		return nil, fmt.Errorf("no jar in %s: expected a bundle that 'observer-patch build' has written", bundle)
+		return nil, fmt.Errorf("no jar in %s: expected a bundle that 'observer-patch apply' has written", bundle)
 	}
 	patched := slices.Clone(stock)
 	for _, jar := range jars {

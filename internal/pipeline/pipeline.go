@@ -2,7 +2,7 @@
 //
 //	source → check anchors → apply hunks → compile → verify → bundle
 //
-// Start reading at [Build.Run]. The commands check, generate, apply, build, verify and sentinel differ only in how
+// Start reading at [Build.Run]. The commands check, generate, apply, release, verify and sentinel differ only in how
 // they configure a [Pipeline], how far they run it, and what they do with the result.
 package pipeline
 

@@ -40,7 +40,7 @@ type Recipe struct {
 	Profile string `yaml:"profile"`
 	// Source is git, maven, or empty for whichever has the sources.
 	Source string `yaml:"source"`
-	// Gradle also compiles with Gradle, as apply does. The jars are the same.
+	// Gradle is true unless the recipe says otherwise. The jars are the same without it.
 	Gradle  bool       `yaml:"gradle"`
 	Patches []Backport `yaml:"patches"`
 	// Advisories says what an open advisory causes: warn, which is the default, or error.
@@ -63,7 +63,6 @@ type Backport struct {
 }
 
 var policies = map[string]upstream.Policy{
-	"":      upstream.PreferMaven,
 	"maven": upstream.OnlyMaven,
 	"git":   upstream.OnlyGit,
 }
@@ -80,7 +79,7 @@ func Read(file string, matrix *release.Matrix) (*Recipe, error) {
 		return nil, errkind.Invalid.Errorf("read the recipe: %w; 'observer-patch help recipe' shows how to write one", err)
 	}
 
-	r := &Recipe{digests: map[string]string{}}
+	r := &Recipe{Gradle: true, digests: map[string]string{}}
 	if r.file, err = decode(file, text, r); err != nil {
 		return nil, err
 	}
@@ -100,7 +99,12 @@ func Read(file string, matrix *release.Matrix) (*Recipe, error) {
 }
 
 // Policy returns where the recipe takes upstream's sources from.
-func (r *Recipe) Policy() upstream.Policy { return policies[r.Source] }
+func (r *Recipe) Policy() upstream.Policy {
+	if r.Source == "" {
+		return upstream.DefaultPolicy(r.Gradle)
+	}
+	return policies[r.Source]
+}
 
 // PatchFiles returns the paths of the backports, in order.
 func (r *Recipe) PatchFiles() []string {
@@ -144,7 +148,7 @@ func patchKey(index int) string { return fmt.Sprintf("patches[%d].file", index) 
 
 func (r *Recipe) checkJars(matrix *release.Matrix) {
 	r.checkTarget(matrix)
-	if _, known := policies[r.Source]; !known {
+	if _, known := policies[r.Source]; !known && r.Source != "" {
 		r.file.failf("source", "expected git or maven, found %q", r.Source)
 	}
 	if !slices.Contains([]string{"", "warn", "error"}, r.Advisories) {

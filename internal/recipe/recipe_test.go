@@ -17,6 +17,7 @@ import (
 
 	observerpatch "observer-patch"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -41,6 +42,28 @@ func matchesSchema(t *testing.T, text string) bool {
 	result, err := gojsonschema.Validate(gojsonschema.NewStringLoader(Schema), gojsonschema.NewBytesLoader(document))
 	require.NoError(t, err)
 	return result.Valid()
+}
+
+func TestRecipeHasTheDefaultsOfApply(t *testing.T) {
+	tests := []struct {
+		name   string
+		text   string
+		gradle bool
+		policy upstream.Policy
+	}{
+		{name: "by default, it clones and runs Gradle", gradle: true, policy: upstream.PreferGit},
+		{name: "Gradle also builds Maven's sources", text: "source: maven", gradle: true, policy: upstream.OnlyMaven},
+		{name: "only Gradle needs the clone", text: "gradle: false", policy: upstream.PreferMaven},
+		{name: "the clone can be had without Gradle", text: "gradle: false\nsource: git", policy: upstream.OnlyGit},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			recipe, err := readText(t, minimal+test.text)
+			require.NoError(t, err)
+			assert.Equal(t, test.gradle, recipe.Gradle)
+			assert.Equal(t, test.policy, recipe.Policy())
+		})
+	}
 }
 
 func TestMistakesNameTheirLine(t *testing.T) {

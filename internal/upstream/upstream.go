@@ -33,6 +33,14 @@ const (
 	OnlyGit
 )
 
+// DefaultPolicy returns the policy of a build whose user has chosen none. Only Gradle needs upstream's whole tree.
+func DefaultPolicy(runsGradle bool) Policy {
+	if runsGradle {
+		return PreferGit
+	}
+	return PreferMaven
+}
+
 // Options configure a [Client].
 type Options struct {
 	Policy Policy

@@ -43,7 +43,7 @@ func generators(t *testing.T) map[string]generator {
 		"alerts":             alertTable,
 		"apply-output":       applyOutput,
 		"check-output":       commandOutput("check --version 4.1.0 --source maven"),
-		"dry-run-output":     commandOutput("build 4.1.0 --source maven --dry-run"),
+		"dry-run-output":     commandOutput("apply --no-gradle 4.1.0 --source maven --dry-run"),
 		"hooks":              hookTable,
 		"patch-size":         func(t *testing.T) string { return patchSize(t, release.Full) },
 		"minimal-size":       func(t *testing.T) string { return patchSize(t, release.Minimal) },

@@ -79,7 +79,7 @@ func BundleWith(t testing.TB, version string, profile release.Profile) string {
 	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), name)
 	require.NoError(t, createOnce(t.Context(), bundle, func(path string) error {
 		cmd := exec.CommandContext(t.Context(), Tool(t),
-			"build", version, "--profile", string(profile), "--out", filepath.Dir(path))
+			"apply", "--no-gradle", version, "--profile", string(profile), "--out", filepath.Dir(path))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", version, err, out)
 		}
@@ -88,7 +88,7 @@ func BundleWith(t testing.TB, version string, profile release.Profile) string {
 	return bundle
 }
 
-// Dist returns a directory that has the release's [Bundle], like the one that 'build --out' writes.
+// Dist returns a directory that has the release's [Bundle], like the one that 'apply --out' writes.
 func Dist(t testing.TB, version string) string {
 	t.Helper()
 	return filepath.Dir(Bundle(t, version))

@@ -20,7 +20,7 @@ func TestUnlockedTagMustHaveLockedSources(t *testing.T) {
 	data := clitest.DataWithoutCommits(t)
 	build := func(repo string) []string {
 		clitest.Repository(t, repo, "4.1.0")
-		return []string{"--data", data, "build", "4.1.0", "--git-url", repo, "--dry-run"}
+		return []string{"--data", data, "apply", "--no-gradle", "4.1.0", "--git-url", repo, "--dry-run"}
 	}
 	clitest.MustRun(t, build(clitest.Unpatched(t, "4.1.0"))...)
 
@@ -59,7 +59,7 @@ func TestApplyClonesTagOfUntestedRelease(t *testing.T) {
 
 func TestUnusableKeyIsRefusedFirst(t *testing.T) {
 	t.Parallel()
-	result := clitest.Run(t, "build", "4.1.0", "--dry-run", "--sign", clitest.TempFile(t, "key", "not a key"))
+	result := clitest.Run(t, "apply", "4.1.0", "--dry-run", "--sign", clitest.TempFile(t, "key", "not a key"))
 	assert.Equal(t, exit.Usage, result.Code)
 	assert.Contains(t, result.Stderr, "ssh-keygen")
 	assert.Empty(t, result.Stdout)

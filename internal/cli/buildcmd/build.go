@@ -9,15 +9,13 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/spf13/cobra"
-
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/textutil"
 )
 
-// buildOptions are the options of build and apply, which run the same pipeline.
+// buildOptions are the flags of apply.
 type buildOptions struct {
 	sel      cmdutil.TargetFlags
 	src      cmdutil.SourceFlags
@@ -27,58 +25,13 @@ type buildOptions struct {
 	sign     string
 	dryRun   bool
 
-	// build only
-	noProof bool
-	lockTo  string
-
-	// apply only
-	apply         bool
+	noGradle      bool
 	gradle        string
 	installGradle string
 	noBuild       bool
 	partial       bool
-}
-
-func (o *buildOptions) flags(cmd *cobra.Command) {
-	f := cmd.Flags()
-	o.sel.AddFlagsAndArgs(cmd)
-	o.src.AddFlags(f)
-	o.src.AddExtraPatchFlag(f)
-	o.compiler.AddFlags(f)
-	o.format.AddFlag(cmd)
-	f.StringVar(&o.out, "out", "", `output directory (default "dist")`)
-	f.StringVar(&o.src.CustomPatch, "only-patch", "",
-		"apply the unified diff in this `file` instead of the observer patch")
-	f.StringVar(&o.sign, "sign", "", "sign SHA256SUMS with this SSH key")
-	f.BoolVar(&o.dryRun, "dry-run", false, "check the sources, anchors and JDK, but compile and write nothing")
-}
-
-// NewBuild returns the build command.
-func NewBuild(env *cmdutil.Env) *cobra.Command {
-	var o buildOptions
-	cmd := &cobra.Command{
-		Use:   "build VERSION",
-		Short: "Build patched jars, and prove that only the patch differs",
-		Long: `Build the patched jars of a release, and prove that only the patch differs from it. The result is a
-bundle in OUT/<target>: jars, diff, NOTICE, SBOM, provenance, proof and SHA256SUMS.
-
-With --with-patch, the jars also have your own patch, such as a security fix. The proof assigns each changed method to
-your patch or to this tool's. That bundle is OUT/<target>-with-patches.
-
-With --only-patch, the build uses the diff in that file instead of this tool's own patch.
-
-The exit code is 4 if the proof fails or the result differs from outputs.lock.`,
-		Example: `  observer-patch build 4.1.0
-  observer-patch build '>=3.7,<4' --scala all --sign release_key
-  observer-patch build 4.1.0 --with-patch fix.diff`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) },
-	}
-
-	o.flags(cmd)
-	f := cmd.Flags()
-	f.BoolVar(&o.noProof, "no-proof", false, "skip the proof; the bundle and its provenance record this")
-	f.StringVar(&o.lockTo, "update-outputs-lock", "", "write the digests of the jars to this `file`")
-	return cmd
+	noProof       bool
+	lockTo        string
 }
 
 func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
@@ -148,7 +101,7 @@ type outputPaths struct {
 func (o *buildOptions) outputPaths(name string, targets int) outputPaths {
 	base := filepath.Join(cmp.Or(o.out, "dist"), name)
 	switch {
-	case !o.apply:
+	case o.noGradle:
 		return outputPaths{Bundle: base}
 	case !o.noBuild:
 		return outputPaths{Bundle: base, Tree: base + "-source", GradleLog: base + "-gradle.log"}
@@ -172,7 +125,7 @@ func (o *buildOptions) runStages(ctx context.Context, b *pipeline.Build, paths o
 		}
 	}
 
-	if o.apply {
+	if !o.noGradle {
 		b.UseGradle(o.gradleOptions(paths, screen))
 	}
 
@@ -214,8 +167,8 @@ func (o *buildOptions) publish(ctx context.Context, b *pipeline.Build, paths out
 	return b.LockOutputs(o.lockTo)
 }
 
-// Build runs the build command without printing its stages, and writes the bundle of a release under dir.
+// Build runs 'apply --no-gradle' without printing its stages, and writes the bundle of a release under dir.
 func Build(ctx context.Context, env *cmdutil.Env, version, dir string) error {
-	o := buildOptions{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir}
+	o := buildOptions{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir, noGradle: true}
 	return o.run(ctx, env)
 }

@@ -33,7 +33,7 @@ func insertIntoPartition(line string) clitest.Insertion {
 func TestBuildInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	result := clitest.RunContext(ctx, "build", "4.1.0", "--out", t.TempDir())
+	result := clitest.RunContext(ctx, "apply", "--no-gradle", "4.1.0", "--out", t.TempDir())
 	assert.Equal(t, exit.Failed, result.Code)
 	assert.Equal(t, "No bundle was written.\nobserver-patch: interrupted\n", result.Stderr)
 }
@@ -46,7 +46,7 @@ func TestBuildRejectsHostileSources(t *testing.T) {
 		tree := clitest.Unpatched(t, "4.1.0")
 		file = filepath.Join(tree, "metadata/src/main/java/org/apache/kafka/controller/PartitionChangeBuilder.java")
 		clitest.ReplaceInFile(t, file, `(?m)^    private boolean isValidNewLeader\(int replica\) \{$`, "$0"+trap)
-		return file, clitest.Run(t, "build", "4.1.0", "--dir", tree, "--out", t.TempDir())
+		return file, clitest.Run(t, "apply", "--no-gradle", "4.1.0", "--dir", tree, "--out", t.TempDir())
 	}
 
 	_, result := build(` if ("""` + "\n" + `""" != "") System.exit(1);`)
@@ -96,7 +96,7 @@ func TestExtraPatchFailureWritesNothing(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			fix := clitest.TempFile(t, "fix.diff", test.diff)
 			out := filepath.Join(t.TempDir(), "out")
-			for _, command := range []string{"build", "apply", "generate"} {
+			for _, command := range []string{"apply", "generate"} {
 				result := clitest.Run(t, command, "4.1.0", "--source", "maven", "--with-patch", fix, "--out", out)
 				assert.Equal(t, test.wantCode, result.Code, result.Stderr)
 				for _, want := range test.wantStderr {
@@ -126,7 +126,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 
 	built := t.Run("build", func(t *testing.T) {
 		useUnusualEnvironment(t)
-		result := clitest.Run(t, "build", version, "--data", data, "--with-patch", fix, "--out", out)
+		result := clitest.Run(t, "apply", "--no-gradle", version, "--data", data, "--with-patch", fix, "--out", out)
 		require.Equal(t, exit.Done, result.Code, result.Stderr)
 		assert.Contains(t, result.Stderr, "the patch is untested on this release")
 		assert.Contains(t, result.Stdout, "! untested")

@@ -49,7 +49,7 @@ func proofSummary(extra patch.Series) string {
 	return "only the patch differs from the release"
 }
 
-// buildResult is the JSON output of build and apply for one target.
+// buildResult is the JSON output of apply for one target.
 type buildResult struct {
 	Target string `json:"target"`
 	outputPaths
@@ -103,7 +103,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 	return r
 }
 
-// buildScreen prints the text output of build and apply.
+// buildScreen prints the text output of apply.
 type buildScreen struct {
 	w          io.Writer
 	progress   textutil.Progress

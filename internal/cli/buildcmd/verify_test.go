@@ -48,7 +48,7 @@ func TestVerifyRejectsForgedBundle(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	custom := clitest.TempFile(t, "theirs.diff", customDiff)
-	stdout := clitest.MustRun(t, "build", "--version", "4.1.0", "--only-patch", custom, "--out", out)
+	stdout := clitest.MustRun(t, "apply", "--no-gradle", "--version", "4.1.0", "--only-patch", custom, "--out", out)
 	assert.Contains(t, stdout, "theirs.diff replaces this tool's patch")
 	genuine := filepath.Join(out, "4.1.0-kraft-patch")
 	assert.NotContains(t, clitest.ReadFile(t, genuine, bundle.NoticeFile), "observer replica")

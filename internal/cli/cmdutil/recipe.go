@@ -21,7 +21,7 @@ func (r *RecipeFlags) AddFlags(f *pflag.FlagSet) {
 		"take sources and libraries only from the cache and the local Maven repository")
 }
 
-// Open reads the recipe, and configures the pipeline as the flags of build would.
+// Open reads the recipe, and configures the pipeline as the flags of apply would.
 func (r *RecipeFlags) Open(env *Env) (*recipe.Project, error) {
 	matrix, err := env.Matrix()
 	if err != nil {

@@ -129,7 +129,7 @@ func TestRepairAnAnchor(t *testing.T) {
 			tree := partialTree(t, exit.Drift, altered...)
 			assert.Contains(t, clitest.ReadFile(t, tree, managerFile), "countObservers()")
 			assert.NoDirExists(t, filepath.Join(tree, "core/src/main/resources"), "it must not claim a generation")
-			assert.Equal(t, exit.Refused, clitest.Run(t, "--data", data, "build", "4.1.0", "--dir", tree).Code)
+			assert.Equal(t, exit.Refused, clitest.Run(t, "--data", data, "apply", "--no-gradle", "4.1.0", "--dir", tree).Code)
 			assert.Equal(t, exit.Refused, run("anchors", "import", "4.1.0", "--from", tree).Code)
 
 			test.resolve(t, tree)
@@ -259,18 +259,18 @@ func TestHooksInOtherModules(t *testing.T) {
 	tier.CI(t)
 	t.Run("direct compile", func(t *testing.T) {
 		tier.Full(t)
-		testHooksInOtherModules(t, "build")
+		testHooksInOtherModules(t, "--no-gradle")
 	})
 	t.Run("with Gradle", func(t *testing.T) {
 		tier.Long(t)
-		testHooksInOtherModules(t, "apply")
+		testHooksInOtherModules(t, "--no-gradle=false")
 	})
 }
 
-func testHooksInOtherModules(t *testing.T, command string) {
+func testHooksInOtherModules(t *testing.T, gradleFlag string) {
 	data := importHooksOfOtherModules(t, true)
 	out := t.TempDir()
-	clitest.MustRun(t, "--data", data, command, "4.1.0", "--source", "maven", "--out", out)
+	clitest.MustRun(t, "--data", data, "apply", gradleFlag, "4.1.0", "--source", "maven", "--out", out)
 	dir := filepath.Join(out, "4.1.0-kraft")
 	assert.Contains(t, clitest.ReadFile(t, dir, bundle.ProofFile), "kafka/server/CoreTally.class")
 

@@ -57,7 +57,8 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	data := dataWithJavaHooks(t)
 	out := t.TempDir()
 	lockFile := filepath.Join(data, "outputs.lock")
-	clitest.MustRun(t, "build", "4.1.0", "--data", data, "--out", out, "--update-outputs-lock", lockFile)
+	clitest.MustRun(t, "apply", "--no-gradle", "4.1.0", "--data", data, "--out", out,
+		"--update-outputs-lock", lockFile)
 	lock, err := bundle.ReadOutputs(os.DirFS(data))
 	require.NoError(t, err)
 	// The results of other JDKs are still those of the whole patch, which changes two jars.
@@ -80,7 +81,8 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	assert.Equal(t, sentinel.IntegrityFailed, outputs.Status)
 	assert.Contains(t, outputs.Detail, "the same diff produced jars that differ")
 
-	relock := clitest.Run(t, "build", "4.1.0", "--data", data, "--out", out, "--update-outputs-lock", lockFile)
+	relock := clitest.Run(t, "apply", "--no-gradle", "4.1.0", "--data", data, "--out", out,
+		"--update-outputs-lock", lockFile)
 	assert.Equal(t, exit.Integrity, relock.Code, "relocking one target must not hide the difference")
 }
 

@@ -225,7 +225,7 @@ func (r *Report) checkARM64(h *Home) {
 func (r *Report) checkBackups(h *Home, installed *installation) error {
 	if installed == nil {
 		if r.Patched && r.Patch.BuiltElsewhere {
-			r.addFinding(Note, "built-elsewhere", "for jars with a proof, use 'observer-patch build'",
+			r.addFinding(Note, "built-elsewhere", "for jars with a proof, use 'observer-patch apply'",
 				"the jars declare the patch, but somebody else built them from patched sources; nothing about them is proven")
 		} else if r.Patched {
 			r.addFinding(Note, "not-installed",

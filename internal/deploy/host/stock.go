@@ -56,7 +56,7 @@ func (s Stock) releasesOf(digest string) (releases []string) {
 
 // checkStock reports Kafka jars that declare no patch, yet differ from the release.
 func (r *Report) checkStock(h *Home, stock Stock) {
-	const remedy = "take it from the release's archive; add changes of your own with 'observer-patch build --with-patch'"
+	const remedy = "take it from the release's archive; add changes of your own with 'observer-patch apply --with-patch'"
 	version, _, _ := strings.Cut(r.Release, "-")
 	unknownRelease := len(stock) == 0 || version != "" && stock["kafka-metadata-"+version+".jar"] == StockJar{}
 	if unknownRelease {

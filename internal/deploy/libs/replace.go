@@ -299,7 +299,7 @@ func match(library contents, jars []contents) ([]contents, error) {
 	for _, old := range matches {
 		if old.Coordinates.Group == bundle.KafkaGroup {
 			return nil, errkind.Refused.Errorf("%s would replace %s, which is part of Kafka and not a library; "+
-				"change it with 'observer-patch build --with-patch'", library.name, old.Path)
+				"change it with 'observer-patch apply --with-patch'", library.name, old.Path)
 		}
 	}
 	return matches, nil

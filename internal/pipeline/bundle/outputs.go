@@ -41,7 +41,7 @@ type LockedOutput struct {
 
 const outputsHeader = `# Results by target and JDK: SHA-256 of patches/ and anchors/ (catalog), of the diff (without
 # header) and of each changed jar. An entry for another catalog is stale; only a release needs none to be.
-# Written by "observer-patch build --update-outputs-lock". A build fails if the same diff and JDK give other jars.
+# Written by "observer-patch apply --update-outputs-lock". A build fails if the same diff and JDK give other jars.
 `
 
 // ReadOutputs parses outputs.lock in fsys. A missing file yields an empty lock; unknown fields are an error.

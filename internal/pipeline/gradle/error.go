@@ -93,9 +93,9 @@ func (c *Compiler) diagnose(result toolchain.Result) *BuildError {
 		e.Advice = "Gradle, a plugin or a library could not be downloaded. Configure a proxy or mirror in your " +
 			"Gradle user home, or add --source maven: that build needs no plugins."
 	case memoryError.MatchString(output):
-		e.Advice = "Gradle ran out of memory or was killed. It needs up to 4 GB; 'observer-patch build' needs less."
+		e.Advice = "Gradle ran out of memory or was killed. It needs up to 4 GB. Free some memory, or " + withoutGradle
 	default:
-		e.Advice = "Fix the cause that the log shows, or use 'observer-patch build', which needs no Gradle."
+		e.Advice = "Fix the cause that the log shows, or " + withoutGradle
 	}
 	return e
 }

@@ -25,7 +25,8 @@ const (
 	wrapper           = "./gradlew"
 	wrapperProperties = "gradle/wrapper/gradle-wrapper.properties"
 	howToInstall      = "install Gradle 9 (see 'observer-patch help install-tool'), name one with --gradle, " +
-		"or use 'observer-patch build', which gives the same jars without Gradle"
+		"or " + withoutGradle
+	withoutGradle = "get the same jars without Gradle: --no-gradle, or 'gradle: false' in a recipe"
 )
 
 // launcher is a command that starts Gradle.

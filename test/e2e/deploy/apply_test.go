@@ -53,10 +53,10 @@ func TestApplyFromGit(t *testing.T) {
 	current, err := evidence.ReadCurrent(observerpatch.Data())
 	require.NoError(t, err)
 	if current.Locks(filepath.Base(dir), maventest.JDK(t).Major) {
-		assert.NotContains(t, screen, "unlocked", "the jars are those that 'build' recorded in outputs.lock")
+		assert.NotContains(t, screen, "unlocked", "the jars are those that --no-gradle recorded in outputs.lock")
 	}
 
-	// The other suites run the jars of 'build', so what they show holds for those of 'apply'.
+	// The other suites run the jars of --no-gradle, so what they show holds for those of 'apply'.
 	for _, jar := range framework.Patched(t, version).PatchedJars() {
 		assert.True(t, clitest.ReadFile(t, jar) == clitest.ReadFile(t, dir, filepath.Base(jar)), "%s differs", jar)
 	}

@@ -170,7 +170,7 @@ func runDocExample(t *testing.T, registry, page, section string) string {
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", filepath.Base(bundle)), os.DirFS(bundle)))
 	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/",
 		"4.1.0", framework.Release, "4.3.1", framework.Release, "linux/amd64", "linux/"+runtime.GOARCH,
-		"observer-patch build", "true") // the test has a bundle
+		"observer-patch apply --no-gradle", "true") // the test has a bundle
 	cmd := exec.CommandContext(t.Context(), "bash", "-exc",
 		"trap 'podman rm -f --ignore -t=0 kafka' EXIT\n"+here.Replace(example))
 	cmd.Dir = dir

@@ -145,7 +145,8 @@ func (e *example) newRelease(t *testing.T) {
 	line, err := matrix.Select("~4.1")
 	require.NoError(t, err)
 	newer := line[len(line)-1].String()
-	clitest.MustRun(t, "build", newer, "--with-patch", "patches/jwt.diff", "--dry-run") // fills the cache for the review
+	// This fills the cache for the review.
+	clitest.MustRun(t, "apply", "--no-gradle", newer, "--with-patch", "patches/jwt.diff", "--dry-run")
 
 	findings := review(t, newer)
 	require.Contains(t, findings, recipe.NewerRelease)

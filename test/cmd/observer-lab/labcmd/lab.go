@@ -107,7 +107,7 @@ did not occur.`,
 	f.StringVar(&o.runner.Dist, "dist", "dist", "directory with bundles")
 	f.StringVar(&o.runner.Out, "out", filepath.Join("dist", "lab"), "directory for evidence")
 	f.StringVar(&o.runner.JDKHome, "jdk", "",
-		"directory of the JDK that runs the nodes; default: the one that 'build' finds")
+		"directory of the JDK that runs the nodes; default: the one that 'apply' finds")
 	return cmd
 }
 
