@@ -371,6 +371,8 @@ func (b *Build) bundle(context.Context) (err error) {
 	if b.Natives, err = bundle.CheckARM64(b.Classpath); err != nil {
 		return err
 	}
-	b.Files, err = b.Render()
-	return err
+	if b.Files, err = b.Render(); err != nil {
+		return err
+	}
+	return b.recordProof()
 }

@@ -11,86 +11,95 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/gradle"
-	"observer-patch/internal/upstream"
 )
 
 func bundleDigest(files map[string][]byte) string { return digestOf(bundle.Sums(files)) }
 
-// openJars reuses the bundle in the output directory if its digest matches the lock. It returns true if the directory
-// holds a different or damaged bundle.
-func (r *releaseRun) openJars() (outdated bool) {
-	found, err := bundle.Open(r.Recipe.BundleDir())
+// provideJars takes the jars from the output directory or the cache if this machine has built them, or compiles them.
+func (r *releaseRun) provideJars(ctx context.Context) error {
+	build := r.startBuild()
+	defer build.Close()
+
+	cached, err := build.Request().Path()
 	if err != nil {
-		return errkind.Of(err) == errkind.Integrity
-	}
-	if bundleDigest(found.Files) != r.next.Jars.Digest {
-		return true
+		return err
 	}
 
-	r.useJars(found, Unchanged)
-	return false
+	if files := r.reusableJars(build, r.Recipe.BundleDir()); files != nil {
+		return r.stageJars(ctx, files, Unchanged)
+	}
+	if files := r.reusableJars(build, cached); files != nil {
+		return r.stageJars(ctx, files, Written)
+	}
+
+	if err := r.compile(ctx, build); err != nil {
+		return err
+	}
+	if err := bundle.Write(ctx, cached, build.Files, ""); err != nil {
+		r.Pipeline.Log.Warn("cannot cache the jars", "error", err)
+	}
+	return r.stageJars(ctx, build.Files, Compiled)
 }
 
-func (r *releaseRun) useJars(jars *bundle.Bundle, action Action) {
+// reusableJars returns the files of the bundle in dir, or nil if they cannot stand in for build.
+func (r *releaseRun) reusableJars(build *pipeline.Build, dir string) map[string][]byte {
+	files, err := bundle.ReadVerified(dir)
+	if err != nil || !build.HasYielded(files) {
+		return nil
+	}
+
+	isLocked := bundleDigest(files) == r.locked.Jars.Digest
+	acceptsAnyJDK := r.Update && r.Pipeline.JDK.Home == ""
+	if !isLocked && !acceptsAnyJDK {
+		return nil
+	}
+	return files
+}
+
+// stageJars writes the bundle to the private directory of this run, where nobody can change it before it is signed.
+func (r *releaseRun) stageJars(ctx context.Context, files map[string][]byte, action Action) (err error) {
 	// ECDSA signatures are random, so an image that contained the bundle's signature could not be reproduced.
-	delete(jars.Files, bundle.SignatureFile)
+	delete(files, bundle.SignatureFile)
 
-	r.jars = jars
-	r.result.Jars = Output{Action: action, Location: r.Recipe.BundleDir(), Digest: bundleDigest(jars.Files)}
-}
-
-func (r *releaseRun) stageJars(ctx context.Context, files map[string][]byte, action Action) error {
 	dir := filepath.Join(r.temp, "bundle")
 	if err := bundle.Write(ctx, dir, files, ""); err != nil {
 		return err
 	}
-
-	staged, err := bundle.Open(dir)
-	if err != nil {
+	if r.jars, err = bundle.Open(dir); err != nil {
 		return err
 	}
-	r.useJars(staged, action)
+
+	r.next.Jars = pinJars(r.jars)
+	r.result.Jars = Output{Action: action, Location: r.Recipe.BundleDir(), Digest: r.next.Jars.Digest}
 	return nil
 }
 
-// provideJars compiles only if neither the output directory nor the registry has the locked jars.
-func (r *releaseRun) provideJars(ctx context.Context) error {
-	if r.jars != nil {
-		return nil
+func pinJars(jars *bundle.Bundle) Product {
+	definition := jars.Statement.Predicate.BuildDefinition
+	pins := Product{
+		Digest:    bundleDigest(jars.Files),
+		JDK:       jdkName(definition.Internal.JDK.Version, definition.Internal.JDK.Vendor),
+		Commit:    definition.Internal.Commit,
+		Artifacts: map[string]string{},
 	}
-	digest := r.next.Jars.Digest
-	if digest == "" || !r.hasRegistry() {
-		return r.compile(ctx)
+	for _, artifact := range definition.ResolvedDependencies {
+		pins.Artifacts[artifact.URI] = "sha256:" + artifact.Digest["sha256"]
 	}
-
-	files, err := r.Recipe.Image.Registry().PullBundle(ctx, r.Recipe.Image.Push, digest)
-	if err != nil {
-		r.Pipeline.Log.Warn("cannot read the locked jars from the registry; compiling them instead", "error", err)
-	}
-	if files == nil {
-		return r.compile(ctx)
-	}
-	if found := bundleDigest(files); found != digest {
-		return r.locked.file.at("jars.digest", errkind.Integrity.Errorf(
-			"in the registry, %w; find out who changed the tag that ends in .bundle, and delete it",
-			describeChange(digest, found)))
-	}
-	return r.stageJars(ctx, files, Restored)
+	return pins
 }
 
-func (r *releaseRun) compile(ctx context.Context) error {
+func jdkName(version, vendor string) string { return strings.TrimSpace(version + " " + vendor) }
+
+func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 	// Check the library rules first, so that a mistake in them is reported before the slow compilation.
 	if _, err := r.packager.resolveLibraries(ctx, r.Recipe.Libraries); err != nil {
 		return r.Recipe.file.at("libraries", err)
 	}
-
-	build := r.startBuild()
-	defer build.Close()
 	if err := build.Run(ctx, pipeline.Resolve); err != nil {
 		return err
 	}
 
-	jdk := strings.TrimSpace(build.JDK.Version + " " + build.JDK.Vendor)
+	jdk := jdkName(build.JDK.Version, build.JDK.Vendor)
 	if !r.Update && jdk != r.locked.Jars.JDK {
 		return r.locked.file.at("jars.jdk", errkind.Invalid.Errorf("%w; select that JDK with --jdk or, %s",
 			describeChange(r.locked.Jars.JDK, jdk), updateHint))
@@ -101,29 +110,12 @@ func (r *releaseRun) compile(ctx context.Context) error {
 		return err
 	}
 	r.warnAboutProof(build)
-	if err := r.stageJars(ctx, build.Files, Compiled); err != nil {
-		return err
-	}
-
-	built := Product{Digest: r.result.Jars.Digest, JDK: jdk, Commit: build.Commit, Artifacts: map[string]string{}}
-	for _, artifact := range r.jars.Statement.Predicate.BuildDefinition.ResolvedDependencies {
-		built.Artifacts[artifact.URI] = "sha256:" + artifact.Digest["sha256"]
-	}
-	if built.Digest != r.next.Jars.Digest {
-		r.next.Image.Digest = ""
-		r.next.Tarball.Digest = ""
-	}
-	r.next.Jars = built
-	return r.locked.checkBuilt(jarsProduct, r.locked.Jars, built, r.Update)
+	return nil
 }
 
-// startBuild returns a build that prefers the JDK and the origin of the sources that the lock names.
+// startBuild returns a build that prefers the JDK that the lock names.
 func (r *releaseRun) startBuild() *pipeline.Build {
-	pins := r.next.Jars
-	if pins.Commit != "" {
-		r.Pipeline.Upstream.Policy = upstream.OnlyGit
-	}
-	r.Pipeline.JDK.Suits = func(major int) bool { return strings.HasPrefix(pins.JDK, strconv.Itoa(major)) }
+	r.Pipeline.JDK.Suits = func(major int) bool { return strings.HasPrefix(r.locked.Jars.JDK, strconv.Itoa(major)) }
 
 	build := r.Pipeline.Start(r.Recipe.target)
 	if r.Recipe.Gradle {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/goccy/go-yaml"
 	"github.com/samber/lo"
@@ -19,6 +18,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs"
 	"observer-patch/internal/safefs/outdir"
+	"observer-patch/internal/textutil"
 )
 
 const (
@@ -27,6 +27,9 @@ const (
 )
 
 // Lock pins what a recipe is built from, and what results. Digests have the form sha256:HEX.
+//
+// A lock is untrusted. It selects a digest of the base image and one of the installed JDKs. Everything else in it is
+// only compared with what this machine has built, so it can stop a release but cannot add to one.
 type Lock struct {
 	// Inputs has the inputs that are known without a network, by key: the tool's version, and each value of the recipe
 	// that affects an output. A value that names a file is followed by the file's digest.
@@ -44,33 +47,27 @@ type Lock struct {
 // Product pins one output, and the inputs that were resolved for it.
 type Product struct {
 	// Digest is that of the image's index, of the tarball, or of the SHA256SUMS of the jars.
-	Digest string `yaml:"digest"`
-	// Archive is the digest of the file with the image, and Base that of a base image in a registry.
-	Archive string `yaml:"archive,omitempty"`
-	Base    string `yaml:"base,omitempty"`
+	Digest string `yaml:"digest,omitempty"`
+	// Base is the digest of a base image in a registry.
+	Base string `yaml:"base,omitempty"`
 	// JDK is the version and vendor of the compiler. Commit is set if the sources came from git.
 	JDK    string `yaml:"jdk,omitempty"`
 	Commit string `yaml:"commit,omitempty"`
 	// Binaries has the digest of observer-patch in the image, by platform, or "none" where it was not available.
-	Binaries map[string]string `yaml:"binaries,omitempty"`
+	Binaries map[string]string `json:",omitempty" yaml:"binaries,omitempty"`
 	// Artifacts has the digests of sources, compilers and libraries from Maven, by package URL.
-	Artifacts map[string]string `yaml:"artifacts,omitempty"`
+	Artifacts map[string]string `json:",omitempty" yaml:"artifacts,omitempty"`
 	// Obsolete has the keys of the library rules that the base already fulfills.
-	Obsolete []string `yaml:"obsolete,omitempty"`
+	Obsolete []string `json:",omitempty" yaml:"obsolete,omitempty"`
 }
 
-// The products, by their keys in a lock.
-const (
-	jarsProduct    = "jars"
-	imageProduct   = "image"
-	tarballProduct = "tarball"
-)
+const maxLockBytes = 1 << 20
 
 var digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
 // ReadLock parses a lock. A missing file gives an empty lock, and a damaged one an [*Error].
 func ReadLock(file string) (Lock, error) {
-	text, err := os.ReadFile(file)
+	text, err := safefs.ReadFollowing(file, maxLockBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Lock{}, nil
 	}
@@ -109,9 +106,6 @@ func (p *Project) inputs() map[string]string {
 	for key, digest := range r.digests {
 		inputs[key] += " " + digest
 	}
-	if r.Image != nil && r.Image.Out != "" && r.Image.Push != "" {
-		inputs["image.push"] = r.Image.Push // an archive contains the image's name
-	}
 
 	// The VEX document has the date of the advisory list, and a part of the image's name.
 	if len(r.fixes()) > 0 {
@@ -124,20 +118,6 @@ func (p *Project) inputs() map[string]string {
 	inputs["tool.version"] = p.Pipeline.Tool
 	inputs["tool.patch"] = "sha256:" + p.Pipeline.Catalog.Digest()
 	return inputs
-}
-
-var jarsInput = regexp.MustCompile(`^(kafka|mode|scala|profile|source|gradle|tool\..*|patches\[\d+\]\.file)$`)
-
-// affects reports whether a product depends on the input with that key.
-func affects(key, product string) bool {
-	switch product {
-	case jarsProduct:
-		return jarsInput.MatchString(key)
-	case imageProduct:
-		return !strings.HasPrefix(key, "tarball.")
-	default:
-		return !strings.HasPrefix(key, "image.")
-	}
 }
 
 // changedKeys returns the sorted keys whose values differ, including the keys that only one map has.
@@ -176,41 +156,8 @@ func (l Lock) checkFresh(r *Recipe, inputs map[string]string) error {
 }
 
 func describeChange(locked, found string) error {
+	locked = textutil.Sanitize(locked)
 	return fmt.Errorf("found %s, but the lock has %s", cmp.Or(found, "nothing"), cmp.Or(locked, "nothing"))
-}
-
-// checkBuilt compares a product that was just built with its pins. With update, it still refuses other content under
-// the same Maven coordinates, because published artifacts never change.
-func (l Lock) checkBuilt(product string, locked, built Product, update bool) error {
-	for _, url := range changedKeys(locked.Artifacts, built.Artifacts) {
-		if locked.Artifacts[url] != "" && built.Artifacts[url] != "" {
-			change := describeChange(locked.Artifacts[url], built.Artifacts[url])
-			return l.file.at(product+".artifacts."+url, errkind.Integrity.Errorf("%w; find out who changed it", change))
-		}
-	}
-	if update {
-		return nil
-	}
-
-	var differences []error
-	before := locked.pins()
-	after := built.pins()
-	for _, key := range changedKeys(before, after) {
-		differences = append(differences, l.file.at(subkey(product, key), describeChange(before[key], after[key])))
-	}
-	if len(differences) == 0 {
-		return nil
-	}
-	return errkind.Integrity.Errorf("%w\nNothing was published; %s", errors.Join(differences...), updateHint)
-}
-
-// pins returns what a rebuild must reproduce, by its key below the product.
-func (p Product) pins() map[string]string {
-	pins := map[string]string{"digest": p.Digest, "commit": p.Commit}
-	for platform, digest := range p.Binaries {
-		pins["binaries."+platform] = digest
-	}
-	return pins
 }
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
 )
@@ -101,6 +102,11 @@ type ImageResult struct {
 
 // Image builds an image, and then writes, pushes and signs it. The errors are those of [image.Build].
 func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Libraries) (*ImageResult, error) {
+	if p.Key != nil {
+		if err := checkSignable(b, want); err != nil {
+			return nil, err
+		}
+	}
 	if want.Out != "" {
 		if err := cmp.Or(checkOutsideBundle(b.Dir, want.Out), image.CheckOutput(want.Out)); err != nil {
 			return nil, err
@@ -118,6 +124,14 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 		return nil, err
 	}
 	return p.publishImage(ctx, built, want)
+}
+
+// checkSignable refuses the inputs of an image that nothing on this machine vouches for.
+func checkSignable(b *bundle.Bundle, want Image) error {
+	if want.Tarball != "" && want.SHA512 == "" {
+		return errkind.Invalid.Errorf("--sign needs --sha512, because nothing else checks the scripts in %s", want.Tarball)
+	}
+	return pipeline.CheckProvenHere(b)
 }
 
 // buildImage builds an image in temp, which must outlive the result.

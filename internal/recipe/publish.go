@@ -6,16 +6,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 
 	"github.com/google/renameio/v2"
-	"github.com/samber/lo"
 	"golang.org/x/crypto/ssh"
 
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/cache"
 )
 
 // checkKey loads the signing key and makes a trial signature, so that a missing ssh-keygen or an unusable key is
@@ -32,35 +31,90 @@ func (r *releaseRun) checkKey(ctx context.Context) (err error) {
 	if r.packager.Key, err = image.ReadKey(r.KeyFile); err != nil {
 		return err
 	}
-	return bundle.CheckKey(ctx, r.KeyFile)
+	if err := bundle.CheckKey(ctx, r.KeyFile); err != nil {
+		return err
+	}
+
+	public, err := ssh.NewPublicKey(&r.packager.Key.PublicKey)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(r.allowedSigners(), append([]byte(signer+" "), ssh.MarshalAuthorizedKey(public)...), 0o600)
+}
+
+// signer is the name of the signing key in the file allowedSigners.
+const signer = "release"
+
+func (r *releaseRun) allowedSigners() string { return filepath.Join(r.temp, "allowed_signers") }
+
+// lacksSignature reports whether this run signs, and its key has not signed a file.
+func (r *releaseRun) lacksSignature(ctx context.Context, file string) bool {
+	return r.KeyFile != "" && bundle.CheckFileSignature(ctx, file, r.allowedSigners(), signer) != nil
+}
+
+func (r *releaseRun) sign(ctx context.Context, file string) error {
+	if r.KeyFile == "" {
+		return nil
+	}
+	return bundle.SignFile(ctx, file, r.KeyFile)
 }
 
 // write writes the local outputs and the lock. The lock precedes the push, so that every pushed image has one.
 func (r *releaseRun) write(ctx context.Context) error {
-	if r.jars != nil && r.result.Jars.Action != Unchanged {
-		if err := bundle.Write(ctx, r.Recipe.BundleDir(), r.jars.Files, ""); err != nil {
-			return err
-		}
+	if err := r.writeJars(ctx); err != nil {
+		return err
 	}
 	if err := r.writeArchive(ctx); err != nil {
 		return r.Recipe.file.at("image.out", err)
 	}
-	if err := r.writeTarball(); err != nil {
+	if err := r.writeTarball(ctx); err != nil {
 		return r.Recipe.file.at("tarball.out", err)
 	}
 
+	r.result.Lock = Output{Action: Unchanged, Location: r.Recipe.LockFile()}
 	changed, err := r.next.write(r.Recipe.LockFile())
-	r.result.Lock = Output{Action: lo.Ternary(changed, Written, Unchanged), Location: r.Recipe.LockFile()}
+	if changed {
+		r.result.Lock.Action = Written
+	}
 	return err
 }
 
-func (r *releaseRun) writeArchive(ctx context.Context) (err error) {
+func (r *releaseRun) writeJars(ctx context.Context) error {
+	jars := &r.result.Jars
+	if jars.Action == Unchanged && r.lacksSignature(ctx, filepath.Join(jars.Location, bundle.SumsFile)) {
+		jars.Action = Written
+	}
+	if jars.Action == Unchanged {
+		return nil
+	}
+	return bundle.Write(ctx, jars.Location, r.jars.Files, r.KeyFile)
+}
+
+// archiveRecord says that the image's archive, as it is on disk now, was written here from the image with that digest.
+func (r *releaseRun) archiveRecord(digest string) (cache.Record, error) {
+	want := r.Recipe.Image
+	content, err := fileDigest(want.Out)
+	return cache.Record{"archive", content, digest, want.name(r.Recipe.Kafka)}, err
+}
+
+// hasArchive reports whether the archive of the locked image is in place, or the recipe asks for none.
+func (r *releaseRun) hasArchive(ctx context.Context) bool {
+	file := r.Recipe.Image.Out
+	if file == "" {
+		return true
+	}
+
+	record, err := r.archiveRecord(r.locked.Image.Digest)
+	return err == nil && record.IsStored() && !r.lacksSignature(ctx, file)
+}
+
+func (r *releaseRun) writeArchive(ctx context.Context) error {
 	want := r.Recipe.Image
 	if want == nil || want.Out == "" {
 		return nil
 	}
 	r.result.Archive = Output{Action: Unchanged, Location: want.Out, Digest: r.next.Image.Digest}
-	if r.result.BuiltImages == nil {
+	if r.image == nil {
 		return nil
 	}
 
@@ -71,11 +125,15 @@ func (r *releaseRun) writeArchive(ctx context.Context) (err error) {
 		return err
 	}
 	r.result.Archive.Action = Written
-	r.next.Image.Archive, err = fileDigest(want.Out)
-	return err
+
+	record, err := r.archiveRecord(r.image.Digest)
+	if err != nil {
+		return err
+	}
+	return errors.Join(record.Store(), r.sign(ctx, want.Out))
 }
 
-func (r *releaseRun) writeTarball() error {
+func (r *releaseRun) writeTarball(ctx context.Context) error {
 	want := r.Recipe.Tarball
 	if want == nil {
 		return nil
@@ -97,7 +155,7 @@ func (r *releaseRun) writeTarball() error {
 	}
 	built.File = want.Out
 	r.result.Tarball.Action = Written
-	return nil
+	return r.sign(ctx, want.Out)
 }
 
 // prepareOutput creates the directory of a file, and removes the signature of the file's earlier content.
@@ -125,62 +183,32 @@ func copyFile(from, to string) error {
 	return errors.Join(out.CloseAtomicallyReplace(), out.Cleanup())
 }
 
-// sign signs each local output that has no valid signature by the key.
-func (r *releaseRun) sign(ctx context.Context) error {
-	if r.KeyFile == "" {
-		return nil
-	}
-
-	public, err := ssh.NewPublicKey(&r.packager.Key.PublicKey)
-	if err != nil {
-		return err
-	}
-	const signer = "release"
-	allowed := filepath.Join(r.temp, "allowed_signers")
-	if err := os.WriteFile(allowed, append([]byte(signer+" "), ssh.MarshalAuthorizedKey(public)...), 0o600); err != nil {
-		return err
-	}
-
-	files := map[*Output]string{
-		&r.result.Jars:    filepath.Join(r.result.Jars.Location, bundle.SumsFile),
-		&r.result.Archive: r.result.Archive.Location,
-		&r.result.Tarball: r.result.Tarball.Location,
-	}
-	for output, file := range files {
-		if output.Action == "" || bundle.CheckFileSignature(ctx, file, allowed, signer) == nil {
-			continue
-		}
-		if err := bundle.SignFile(ctx, file, r.KeyFile); err != nil {
-			return err
-		}
-		if output.Action == Unchanged {
-			output.Action = Repaired
-		}
-	}
-	return nil
+func (r *releaseRun) isPublished(ctx context.Context, digest string) (bool, error) {
+	want := r.Recipe.Image
+	published, err := want.Registry().IsPublished(ctx, want.Push, digest, r.packager.Key)
+	return published, r.Recipe.file.at("image.push", err)
 }
 
-// push uploads whatever the registry lacks, which may be nothing, or only a tag or a signature.
+// push uploads and signs the image that this run has built.
 func (r *releaseRun) push(ctx context.Context) error {
 	if !r.pushes() {
 		return nil
 	}
 	want := r.Recipe.Image
-	registry := want.Registry()
-	registry.Written = new(atomic.Bool)
-
-	if r.jars != nil {
-		if err := registry.PushBundle(ctx, want.Push, r.next.Jars.Digest, r.jars.Files); err != nil {
-			return r.Recipe.file.at("image.push", err)
-		}
-	}
-	if _, err := r.image.Push(ctx, want.Push, registry, r.packager.Key); err != nil {
-		return r.Recipe.file.at("image.push", err)
+	r.result.Image = Output{Action: Unchanged, Location: want.Push, Digest: r.next.Image.Digest}
+	if r.image == nil {
+		return nil
 	}
 
-	r.result.Image = Output{Action: Unchanged, Location: want.Push, Digest: r.image.Digest}
-	if registry.Written.Load() {
-		r.result.Image.Action = lo.Ternary(r.result.BuiltImages == nil, Repaired, Pushed)
+	published, err := r.isPublished(ctx, r.image.Digest)
+	if err != nil {
+		return err
 	}
-	return nil
+	if !published {
+		r.result.Image.Action = Pushed
+	}
+
+	// A published image can still lack an attachment. Nothing that the registry has is uploaded again.
+	_, err = r.image.Push(ctx, want.Push, want.Registry(), r.packager.Key)
+	return r.Recipe.file.at("image.push", err)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
@@ -69,6 +68,7 @@ var policies = map[string]upstream.Policy{
 
 var (
 	platformName = regexp.MustCompile(`^[a-z0-9]+(/[a-z0-9]+){1,2}$`)
+	sha512Digest = regexp.MustCompile(`^[0-9a-f]{128}$`)
 	exactRelease = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
 )
 
@@ -220,9 +220,9 @@ func (r *Recipe) checkImage() {
 	want.Base = r.checkBase(want.Base)
 	want.Out = r.locate(want.Out)
 	if want.Tarball != "" {
-		want.Tarball = r.input("image.tarball", want.Tarball)
+		want.Tarball = r.locate(want.Tarball)
+		want.SHA512 = r.checksum("image.sha512", want.SHA512)
 	}
-	want.SHA512 = r.checksum("image.sha512", want.SHA512)
 	if want.SHA512 != "" && want.Tarball == "" {
 		r.file.failf("image.sha512", "this is the digest of a tarball, but the image has none; add the key tarball")
 	}
@@ -269,7 +269,10 @@ func (r *Recipe) hasRemoteBase() bool { return r.Image != nil && r.digests["imag
 
 func (r *Recipe) checkTarball() {
 	want := r.Tarball
-	want.Base = r.input("tarball.base", want.Base)
+	if want.Base == "" {
+		r.file.failf("tarball.base", "missing; name the file with upstream's distribution")
+	}
+	want.Base = r.locate(want.Base)
 	want.SHA512 = r.checksum("tarball.sha512", want.SHA512)
 	want.Out = r.locate(cmp.Or(want.Out, filepath.Join("dist", r.name()+".tgz")))
 
@@ -279,17 +282,15 @@ func (r *Recipe) checkTarball() {
 	}
 }
 
-// checksum returns the SHA-512 digest in value, which is either the digest itself or the name of a checksum file.
+// checksum returns the SHA-512 of upstream's distribution. It must be in the recipe itself: a checksum file comes from
+// the same mirror as the tarball, and the lock is untrusted.
 func (r *Recipe) checksum(key, value string) string {
-	if value == "" {
-		return ""
+	digest := strings.ToLower(strings.Join(strings.Fields(value), ""))
+	if !sha512Digest.MatchString(digest) {
+		r.file.failf(key, "expected the tarball's SHA-512 as 128 hexadecimal digits, found %q; "+
+			"copy them once from upstream's .sha512 file, and commit them", value)
 	}
-	if _, err := os.Stat(r.locate(value)); err == nil {
-		value = r.input(key, value)
-	}
-
-	digest, err := archive.ReadSHA512(value)
-	r.file.check(key, err)
+	r.file.values[key] = digest // so that the lock does not take another spelling for another tarball
 	return digest
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -22,6 +23,8 @@ import (
 )
 
 const minimal = "kafka: 4.1.0\n"
+
+var tarball = "tarball:\n  base: a.tgz\n  sha512: " + strings.Repeat("a", 128) + "\n"
 
 func readText(t *testing.T, text string) (*Recipe, error) {
 	t.Helper()
@@ -90,7 +93,9 @@ func TestMistakesNameTheirLine(t *testing.T) {
 		{name: "a missing file", text: minimal + "patches:\n- file: a.tgz\n- file: b", line: 4, key: "patches[1].file"},
 		{name: "no destination", text: minimal + "image: {base: a.tgz}", line: 2, key: "image", schema: true},
 		{name: "libraries without effect", text: minimal + "libraries: {a: 1}", line: 2, key: "libraries"},
-		{name: "an output over its input", text: minimal + "tarball: {base: a.tgz, out: a.tgz}", line: 2, key: "tarball.out"},
+		{name: "an output over its input", text: minimal + tarball + "  out: a.tgz", line: 5, key: "tarball.out"},
+		{name: "no checksum", text: minimal + "tarball: {base: a.tgz}", line: 2, key: "tarball.sha512"},
+		{name: "a mirror's checksum", text: minimal + "tarball: {base: a, sha512: a.tgz}", line: 2, key: "tarball.sha512"},
 		{name: "the recipe", text: minimal + "image: {base: a.tgz, out: observer-patch.yaml}", line: 2, key: "image.out"},
 		{name: "the lock", text: minimal + "image: {base: a.tgz, out: observer-patch.lock}", line: 2, key: "image.out"},
 	}
@@ -111,7 +116,7 @@ func TestMistakesNameTheirLine(t *testing.T) {
 }
 
 func TestVersionsStayAsWrittenAndPathsFollowTheRecipe(t *testing.T) {
-	text := minimal + "scala: 2.13\ntarball: {base: a.tgz}\nlibraries:\n  org.b:c: a.jar\n  org.a: 2.20 # a family\n"
+	text := minimal + tarball + "scala: 2.13\nlibraries:\n  org.b:c: a.jar\n  org.a: 2.20 # a family\n"
 	r, err := readText(t, text)
 	require.NoError(t, err)
 
@@ -158,30 +163,8 @@ func compareSchema(t *testing.T, key string, node schemaNode, goType reflect.Typ
 	}
 }
 
-func TestUpdateNeverAcceptsAChangedArtifact(t *testing.T) {
-	const url = "pkg:maven/org.a/b@1?classifier=sources"
-	file := filepath.Join(t.TempDir(), "lock")
-	written := Lock{
-		Inputs: map[string]string{"gradle": "true", "libraries.org.a:b": "2.20", "patches[0].file": "a #b: c"},
-		Jars:   Product{Digest: "old", Artifacts: map[string]string{url: "genuine"}},
-	}
-	_, err := written.write(file)
-	require.NoError(t, err)
-	lock, err := ReadLock(file)
-	require.NoError(t, err)
-	require.Equal(t, written.Inputs, lock.Inputs)
-
-	upgraded := Product{Digest: "new", Artifacts: map[string]string{"pkg:maven/org.a/b@2": "other"}}
-	assert.NoError(t, lock.checkBuilt(jarsProduct, lock.Jars, upgraded, true))
-	assert.Equal(t, errkind.Integrity, errkind.Of(lock.checkBuilt(jarsProduct, lock.Jars, upgraded, false)))
-
-	forged := Product{Digest: "new", Artifacts: map[string]string{url: "forged"}}
-	assert.Equal(t, errkind.Integrity, errkind.Of(lock.checkBuilt(jarsProduct, lock.Jars, forged, true)))
-}
-
 func TestProfileSelectsTheJars(t *testing.T) {
 	r, err := readText(t, minimal+"profile: minimal")
 	require.NoError(t, err)
 	assert.Equal(t, "4.1.0-kraft-minimal", r.target.String())
-	assert.True(t, affects("profile", jarsProduct), "a change of the profile must rebuild the jars")
 }

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/upstream/advisory"
+	"observer-patch/internal/upstream/cache"
 )
 
 // Project is a recipe together with the tool that carries it out.
@@ -49,9 +50,7 @@ const (
 	Unchanged Action = "unchanged"
 	Written   Action = "written"
 	Compiled  Action = "compiled"
-	Restored  Action = "restored" // the jars were copied from the registry
 	Pushed    Action = "pushed"
-	Repaired  Action = "repaired" // only a tag or a signature was missing
 )
 
 // Output is one result of a release.
@@ -62,7 +61,7 @@ type Output struct {
 	Digest   string `json:"digest,omitempty"`
 }
 
-// Result describes a release. An output is zero if the recipe does not have it, or if the run did not need it.
+// Result describes a release. An output is zero if the recipe does not have it.
 type Result struct {
 	Target     string              `json:"target"`
 	Advisories advisory.Assessment `json:"advisories"`
@@ -72,6 +71,8 @@ type Result struct {
 	Tarball    Output              `json:"tarball,omitzero"`
 	Lock       Output              `json:"lock"`
 	Signed     bool                `json:"signed"`
+	// Changes has each value of an earlier lock that this run has changed.
+	Changes []Change `json:"changes,omitempty"`
 	// BuiltImages and BuiltTarball have the details of what this run has built.
 	BuiltImages  []image.PlatformImage `json:"builtImages,omitempty"`
 	BuiltTarball *archive.Result       `json:"builtTarball,omitempty"`
@@ -85,17 +86,20 @@ type releaseRun struct {
 	temp     string
 	result   Result
 
-	// locked is the lock on disk. next is the lock to write, in which an outdated product has no digest until it is built.
+	// locked is the lock on disk. next is the lock to write, which has only what this machine has built.
 	locked Lock
 	next   Lock
 
 	jars *bundle.Bundle
-	// image is the image that this run has built, or else the locked image in the registry.
+	// image is the image that this run has built, or nil if the locked one is in place.
 	image *image.Result
 }
 
 // Release builds whichever outputs of the recipe are missing, and then signs and publishes them. It writes no output
 // until all of them are built and agree with the lock. A run that fails while it publishes can be repeated.
+//
+// An output counts as missing unless this machine has built it from the same inputs, and it is in place with its
+// signature. So nothing that was found in the lock, in the registry or in the output directory gets signed.
 //
 // A stale lock is an [errkind.Invalid] error, an output that differs from the lock is [errkind.Integrity], and an
 // advisory that the recipe forbids is [errkind.Refused].
@@ -113,7 +117,18 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, Progress: p.Progress, vex: p.vex},
 		result:   Result{Target: p.Recipe.target.String(), Advisories: p.assess(), Signed: options.KeyFile != ""},
 	}
-	for _, step := range []func(context.Context) error{run.check, run.plan, run.build, run.write, run.sign, run.push} {
+	steps := []func(context.Context) error{
+		run.check,
+		run.checkTarballs,
+		run.checkRegistry,
+		run.provideJars,
+		run.provideImage,
+		run.provideTarball,
+		run.compareWithLock,
+		run.write,
+		run.push,
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -126,9 +141,10 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	if r.locked, err = ReadLock(r.Recipe.LockFile()); err != nil {
 		return err
 	}
+	r.next = Lock{Inputs: r.inputs(), Signed: r.locked.Signed || r.KeyFile != ""}
 	r.Update = r.Update || r.locked.file == nil
 	if !r.Update {
-		if err := r.locked.checkFresh(r.Recipe, r.inputs()); err != nil {
+		if err := r.locked.checkFresh(r.Recipe, r.next.Inputs); err != nil {
 			return err
 		}
 	}
@@ -146,37 +162,41 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	return r.checkKey(ctx)
 }
 
-// plan starts the next lock. A product keeps its locked digests unless one of its inputs has changed.
-func (r *releaseRun) plan(ctx context.Context) error {
-	r.next = Lock{Inputs: r.inputs(), Signed: r.locked.Signed || r.KeyFile != ""}
-	changed := changedKeys(r.locked.Inputs, r.next.Inputs)
-	keep := func(product string, pins Product) Product {
-		if slices.ContainsFunc(changed, func(key string) bool { return affects(key, product) }) {
-			return Product{}
-		}
-		return pins
-	}
-	r.next.Jars = keep(jarsProduct, r.locked.Jars)
-	r.next.Image = keep(imageProduct, r.locked.Image)
-	r.next.Tarball = keep(tarballProduct, r.locked.Tarball)
-
-	for platform, digest := range r.next.Image.Binaries {
-		if r.Update && digest != binaryDigest(platform) {
-			r.next.Image.Digest = ""
+// checkTarballs compares upstream's distributions with the recipe, even if no output has to be built from them.
+func (r *releaseRun) checkTarballs(context.Context) error {
+	if want := r.Recipe.Image; want != nil && want.Tarball != "" {
+		if err := archive.CheckSHA512(want.Tarball, want.SHA512); err != nil {
+			return r.Recipe.file.at("image.tarball", err)
 		}
 	}
-
-	if !r.Update || !r.Recipe.hasRemoteBase() {
-		return nil
-	}
-	base, err := r.Recipe.Image.Registry().Resolve(ctx, r.Recipe.Image.Base)
-	if err != nil {
-		return r.Recipe.file.at("image.base", err)
-	}
-	if base != r.next.Image.Base {
-		r.next.Image = Product{Base: base}
+	if want := r.Recipe.Tarball; want != nil {
+		return r.Recipe.file.at("tarball.base", archive.CheckSHA512(want.Base, want.SHA512))
 	}
 	return nil
+}
+
+// checkRegistry makes sure that the image can be pushed, and selects the digest of its base.
+func (r *releaseRun) checkRegistry(ctx context.Context) (err error) {
+	want := r.Recipe.Image
+	if r.pushes() {
+		if err := want.Registry().CheckPush(want.Push); err != nil {
+			return r.Recipe.file.at("image.push", err)
+		}
+	}
+	if !r.Recipe.hasRemoteBase() {
+		return nil
+	}
+
+	_, digest, isPinned := strings.Cut(want.Base, "@")
+	switch {
+	case isPinned:
+		r.next.Image.Base = digest
+	case r.Update:
+		r.next.Image.Base, err = want.Registry().Resolve(ctx, want.Base)
+	default:
+		r.next.Image.Base = r.locked.Image.Base
+	}
+	return r.Recipe.file.at("image.base", err)
 }
 
 // binaryDigest returns the value of [Product.Binaries] for an image that is built now.
@@ -189,62 +209,50 @@ func binaryDigest(platform string) string {
 	return digest
 }
 
-func (r *releaseRun) hasRegistry() bool { return r.Recipe.Image != nil && r.Recipe.Image.Push != "" }
-
-func (r *releaseRun) pushes() bool { return r.hasRegistry() && !r.NoPush }
-
-func (r *releaseRun) lacksImage() bool {
-	want := r.Recipe.Image
-	if want == nil {
-		return false
-	}
-
-	unpushed := r.pushes() && r.image == nil
-	unwritten := want.Out != "" && !hasDigest(want.Out, r.next.Image.Archive)
-	return r.next.Image.Digest == "" || unpushed || unwritten
+func (r *releaseRun) pushes() bool {
+	return r.Recipe.Image != nil && r.Recipe.Image.Push != "" && !r.NoPush
 }
 
-func (r *releaseRun) lacksTarball() bool {
-	want := r.Recipe.Tarball
-	if want == nil {
-		return false
-	}
-	return !hasDigest(want.Out, r.next.Tarball.Digest) || !archive.HasChecksum(want.Out)
+// builtRecord says that this machine has made a product from the inputs and the jars of this run.
+func (r *releaseRun) builtRecord(kind string, product Product) cache.Record {
+	return cache.Record{kind, r.next.Inputs, r.next.Jars.Digest, product}
 }
 
-// build makes the missing outputs in the temporary directory.
-func (r *releaseRun) build(ctx context.Context) (err error) {
+func (r *releaseRun) provideImage(ctx context.Context) error {
 	want := r.Recipe.Image
-	if r.pushes() && r.next.Image.Digest != "" {
-		if r.image, err = want.Registry().Published(ctx, want.Push, r.next.Image.Digest); err != nil {
-			return r.Recipe.file.at("image.push", err)
-		}
-	}
-
-	// Outdated jars in the output directory are replaced even if nothing needs them, or somebody would install them.
-	outdatedJars := r.openJars()
-	onlyJars := want == nil && r.Recipe.Tarball == nil
-	if !onlyJars && !outdatedJars && !r.lacksImage() && !r.lacksTarball() {
+	if want == nil {
 		return nil
+	}
+	if !r.isImageCurrent() || !r.hasArchive(ctx) {
+		return r.buildImage(ctx)
 	}
 
 	if r.pushes() {
-		if err := want.Registry().CheckPush(want.Push); err != nil {
-			return r.Recipe.file.at("image.push", err)
-		}
-	}
-	if err := r.provideJars(ctx); err != nil {
-		return err
-	}
-	if r.lacksImage() {
-		if err := r.buildImage(ctx); err != nil {
+		published, err := r.isPublished(ctx, r.locked.Image.Digest)
+		if err != nil {
 			return err
 		}
+		if !published {
+			return r.buildImage(ctx)
+		}
 	}
-	if r.lacksTarball() {
-		return r.buildTarball(ctx)
-	}
+	r.next.Image = r.locked.Image
 	return nil
+}
+
+// isImageCurrent reports whether building the image again is known to give the locked one.
+func (r *releaseRun) isImageCurrent() bool {
+	locked := r.locked.Image
+	if locked.Base != r.next.Image.Base || !r.builtRecord("image", locked).IsStored() {
+		return false
+	}
+
+	for platform, digest := range locked.Binaries {
+		if digest != binaryDigest(platform) {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *releaseRun) buildImage(ctx context.Context) (err error) {
@@ -272,7 +280,22 @@ func (r *releaseRun) buildImage(ctx context.Context) (err error) {
 	}
 
 	r.next.Image = built
-	return r.locked.checkBuilt(imageProduct, r.locked.Image, built, r.Update)
+	return r.builtRecord("image", built).Store()
+}
+
+func (r *releaseRun) provideTarball(ctx context.Context) error {
+	want := r.Recipe.Tarball
+	if want == nil {
+		return nil
+	}
+
+	locked := r.locked.Tarball
+	isInPlace := hasDigest(want.Out, locked.Digest) && archive.HasChecksum(want.Out) && !r.lacksSignature(ctx, want.Out)
+	if !isInPlace || !r.builtRecord("tarball", locked).IsStored() {
+		return r.buildTarball(ctx)
+	}
+	r.next.Tarball = locked
+	return nil
 }
 
 func (r *releaseRun) buildTarball(ctx context.Context) error {
@@ -292,7 +315,12 @@ func (r *releaseRun) buildTarball(ctx context.Context) error {
 	if r.next.Tarball.Digest, err = fileDigest(want.Out); err != nil {
 		return err
 	}
-	return r.locked.checkBuilt(tarballProduct, r.locked.Tarball, r.next.Tarball, r.Update)
+	return r.builtRecord("tarball", r.next.Tarball).Store()
+}
+
+func (r *releaseRun) compareWithLock(context.Context) (err error) {
+	r.result.Changes, err = r.locked.compare(r.next, r.Update)
+	return err
 }
 
 // pinLibraries returns a product with the libraries of one or more platforms. Local jars are among the inputs instead.

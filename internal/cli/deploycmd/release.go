@@ -1,6 +1,7 @@
 package deploycmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/recipe"
+	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
 )
 
@@ -35,7 +37,8 @@ func NewRelease(env *cmdutil.Env) *cobra.Command {
 'observer-patch help recipe' describes the file.
 
 The first run writes observer-patch.lock, which pins every input. Later runs give the same bytes, and make only what
-is missing. After a change to the recipe, or to take a newer base image, pass --update.
+is missing. After a change to the recipe, or to take a newer base image, pass --update, which prints each change.
+Only what this machine has built is signed.
 
 The exit code is 2 for a mistake in the recipe or a stale lock, 4 if an output differs from the lock, and 5 for an
 advisory that the recipe forbids. Nothing is published in these cases.`,
@@ -118,6 +121,8 @@ func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 		}
 	}
 
+	printChanges(&b, result.Changes)
+
 	if result.Signed {
 		b.WriteString("\nThe outputs are signed.\n")
 	} else {
@@ -127,6 +132,16 @@ func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 		fmt.Fprintf(&b, "Next: commit %s\n", result.Lock.Location)
 	}
 	return b.String()
+}
+
+func printChanges(w io.Writer, changes []recipe.Change) {
+	if len(changes) > 0 {
+		fmt.Fprint(w, "\nChanges to the lock:\n")
+	}
+	for _, change := range changes {
+		line := fmt.Sprintf("%s: %s → %s", change.Key, cmp.Or(change.From, "(none)"), cmp.Or(change.To, "(none)"))
+		fmt.Fprintf(w, "  %s\n", textutil.Sanitize(line))
+	}
 }
 
 // assess returns the advisories of a release. Only a recipe can say which of them a backport fixes.

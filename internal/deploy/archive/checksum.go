@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/safefs"
 )
 
 // sha512Pattern matches a digest that is either contiguous or in the groups of 'gpg --print-md'.
@@ -39,17 +40,24 @@ func ReadSHA512(value string) (string, error) {
 // HasChecksum reports whether a file has the digest that the checksum file next to it states.
 func HasChecksum(name string) bool {
 	want, err := ReadSHA512(name + ChecksumSuffix)
-	if err != nil {
-		return false
-	}
+	return err == nil && CheckSHA512(name, want) == nil
+}
 
-	file, err := os.Open(name)
+// CheckSHA512 returns an [errkind.Integrity] error unless a file has the given lowercase hex digest.
+func CheckSHA512(name, want string) error {
+	file, err := safefs.OpenFollowing(name)
 	if err != nil {
-		return false
+		return errkind.Invalid.Wrap(err)
 	}
 	defer file.Close()
 
 	sum := sha512.New()
-	_, err = io.Copy(sum, file)
-	return err == nil && hex.EncodeToString(sum.Sum(nil)) == want
+	if _, err := io.Copy(sum, file); err != nil {
+		return err
+	}
+	if found := hex.EncodeToString(sum.Sum(nil)); found != want {
+		return errkind.Integrity.Errorf("%s: expected SHA-512 %s, found %s. A published release never changes: "+
+			"check that both are of the same release, and download it again from another mirror", name, want, found)
+	}
+	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -59,8 +58,6 @@ type Registry struct {
 	Insecure bool
 	// Timeout bounds the wait for response headers. Zero means two minutes.
 	Timeout time.Duration
-	// Written, if not nil, is set when anything is stored in a registry.
-	Written *atomic.Bool
 }
 
 // Check returns an [errkind.Invalid] error unless ref is a valid reference with an explicit registry.
@@ -105,7 +102,7 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 func (r Registry) transport() http.RoundTripper {
 	transport := remote.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = cmp.Or(r.Timeout, 2*time.Minute)
-	return writeRecorder{RoundTripper: transport, written: r.Written}
+	return transport
 }
 
 func (r Registry) options(ctx context.Context) []remote.Option {

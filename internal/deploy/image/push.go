@@ -64,7 +64,7 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 			if err != nil {
 				return fmt.Errorf("sign %s: %w", digest, err)
 			}
-			if err := sign(ctx, key, to, hash, options); err != nil {
+			if err := sign(key, repo, hash, options); err != nil {
 				return fmt.Errorf("sign %s: %w", digest, err)
 			}
 		}

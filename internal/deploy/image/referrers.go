@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
@@ -120,13 +119,12 @@ var inheritedDocuments = []string{
 	bundle.ProvenanceFile,
 }
 
-// mediaTypes has the files that are not of plainType, by name or extension.
+// mediaTypes has the files that are not of plainType, by name.
 var mediaTypes = map[string]types.MediaType{
 	bundle.SBOMFile:       SBOMType,
 	bundle.ProvenanceFile: ProvenanceType,
 	imageProvenance:       ProvenanceType,
 	libs.VEXFile:          VEXType,
-	".jar":                "application/java-archive",
 }
 
 // referrer describes an artifact that is attached to an image.
@@ -141,7 +139,7 @@ func (r referrer) artifact(files map[string][]byte) (v1.Image, error) {
 	for _, name := range r.names {
 		if text, ok := files[name]; ok {
 			layers = append(layers, mutate.Addendum{
-				Layer:       static.NewLayer(text, cmp.Or(mediaTypes[name], mediaTypes[path.Ext(name)], plainType)),
+				Layer:       static.NewLayer(text, cmp.Or(mediaTypes[name], plainType)),
 				Annotations: map[string]string{"org.opencontainers.image.title": name},
 			})
 		}

@@ -1,16 +1,17 @@
 package image
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -65,53 +66,67 @@ type payload struct {
 	Optional map[string]string `json:"optional"`
 }
 
-// sign pushes a signature for digest, unless key has already signed it.
-func sign(
-	ctx context.Context, key *ecdsa.PrivateKey, to name.Reference, digest v1.Hash, options []remote.Option,
-) error {
+// signatures is what a registry has under the signature tag of one digest.
+type signatures struct {
+	tag      name.Tag
+	artifact v1.Image
+	manifest *v1.Manifest
+	// payload is the text that we sign for the digest.
+	payload []byte
+}
+
+func readSignatures(repo name.Repository, digest v1.Hash, options []remote.Option) (s signatures, err error) {
 	var p payload
 	// Like cosign, name the repository without the tag. One signature then serves every tag of this digest, and a
 	// registry with immutable tags never has to replace it.
-	p.Critical.Identity.Reference = to.Context().Name()
+	p.Critical.Identity.Reference = repo.Name()
 	p.Critical.Image.Digest = digest.String()
 	p.Critical.Type = "cosign container image signature"
-	text, err := json.Marshal(p)
-	if err != nil {
-		return err
+	if s.payload, err = json.Marshal(p); err != nil {
+		return s, err
 	}
 
-	tag := to.Context().Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
-	signatures, err := remote.Image(tag, options...)
+	s.tag = repo.Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
+	s.artifact, err = remote.Image(s.tag, options...)
 	if hasStatus(err, http.StatusNotFound) {
-		signatures = asOCI(empty.Image, types.OCIConfigJSON)
+		s.artifact = asOCI(empty.Image, types.OCIConfigJSON)
 	} else if err != nil {
+		return s, err
+	}
+
+	s.manifest, err = s.artifact.Manifest()
+	return s, err
+}
+
+// include reports whether one of the signatures is by key, and is stored with its payload.
+func (s signatures) include(key *ecdsa.PublicKey) bool {
+	sum := sha256.Sum256(s.payload)
+	return slices.ContainsFunc(s.manifest.Layers, func(layer v1.Descriptor) bool {
+		hasPayload := layer.Digest.Hex == hex.EncodeToString(sum[:])
+		signature, err := base64.StdEncoding.DecodeString(layer.Annotations[signatureKey])
+		return err == nil && hasPayload && ecdsa.VerifyASN1(key, sum[:], signature)
+	})
+}
+
+// sign pushes a signature for digest, unless key has already signed it.
+func sign(key *ecdsa.PrivateKey, repo name.Repository, digest v1.Hash, options []remote.Option) error {
+	existing, err := readSignatures(repo, digest, options)
+	if err != nil || existing.include(&key.PublicKey) {
 		return err
 	}
 
-	m, err := signatures.Manifest()
-	if err != nil {
-		return err
-	}
-
-	sum := sha256.Sum256(text)
-	for _, l := range m.Layers {
-		old, err := base64.StdEncoding.DecodeString(l.Annotations[signatureKey])
-		if err == nil && ecdsa.VerifyASN1(&key.PublicKey, sum[:], old) {
-			return nil
-		}
-	}
-
+	sum := sha256.Sum256(existing.payload)
 	signature, err := ecdsa.SignASN1(rand.Reader, key, sum[:])
 	if err != nil {
 		return err
 	}
 
-	signatures, err = mutate.Append(signatures, mutate.Addendum{
-		Layer:       static.NewLayer(text, payloadType),
+	artifact, err := mutate.Append(existing.artifact, mutate.Addendum{
+		Layer:       static.NewLayer(existing.payload, payloadType),
 		Annotations: map[string]string{signatureKey: base64.StdEncoding.EncodeToString(signature)},
 	})
 	if err != nil {
 		return err
 	}
-	return remote.Write(tag, signatures, options...)
+	return remote.Write(existing.tag, artifact, options...)
 }
