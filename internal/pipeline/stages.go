@@ -126,7 +126,7 @@ func (b *Build) resolveInputs(ctx context.Context) error {
 	want.Oldest = pins.Javac
 	want.Scalac = b.Scala
 	if len(b.ExtraPatches) > 0 {
-		want.Preferred = b.Target.Release.UpstreamJDK()
+		want.Preferred = cmp.Or(want.Preferred, b.Target.Release.UpstreamJDK())
 	}
 	if b.JDK, err = b.findJDK(want); err != nil {
 		return fmt.Errorf("%s: %w", b.Target, err)

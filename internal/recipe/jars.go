@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -113,9 +114,11 @@ func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 	return nil
 }
 
+var majorVersion = regexp.MustCompile(`^\d+`)
+
 // startBuild returns a build that prefers the JDK that the lock names.
 func (r *releaseRun) startBuild() *pipeline.Build {
-	r.Pipeline.JDK.Suits = func(major int) bool { return strings.HasPrefix(r.locked.Jars.JDK, strconv.Itoa(major)) }
+	r.Pipeline.JDK.Preferred, _ = strconv.Atoi(majorVersion.FindString(r.locked.Jars.JDK)) // zero prefers none
 
 	build := r.Pipeline.Start(r.Recipe.target)
 	if r.Recipe.Gradle {

@@ -14,12 +14,12 @@ import (
 	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/registrytest"
 )
 
 const pairs = 5
@@ -38,14 +38,14 @@ func BenchmarkRelease(b *testing.B) {
 		return time.Since(start).Seconds()
 	}
 
-	stock := stockImage(b)
+	stock := registrytest.Image(b, registrytest.StockFiles(b, framework.Stock(b, framework.Release).Stock))
 	pushBase := func(revision string) {
 		changed, err := mutate.Config(stock, v1.Config{Env: []string{"REVISION=" + revision}})
 		require.NoError(b, err)
 		require.NoError(b, crane.Push(changed, base))
 	}
 
-	text := fmt.Sprintf("kafka: %s\nimage: {base: %q, push: %q}\n", framework.Release, base, result)
+	text := fmt.Sprintf("kafka: %s\ngradle: false\nimage: {base: %q, push: %q}\n", framework.Release, base, result)
 	b.Chdir(filepath.Dir(clitest.TempFile(b, "observer-patch.yaml", text)))
 	framework.Exec(b, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
 	pushBase("first")
@@ -70,19 +70,3 @@ func BenchmarkRelease(b *testing.B) {
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
-
-func stockImage(b *testing.B) v1.Image {
-	files := map[string][]byte{}
-	for _, jar := range framework.Stock(b, framework.Release).Stock {
-		files["opt/kafka/libs/"+filepath.Base(jar)] = []byte(clitest.ReadFile(b, jar))
-	}
-	layer, err := crane.Layer(files)
-	require.NoError(b, err)
-
-	config := &v1.ConfigFile{OS: "linux", Architecture: "arm64", RootFS: v1.RootFS{Type: "layers"}}
-	stock, err := mutate.ConfigFile(empty.Image, config)
-	require.NoError(b, err)
-	stock, err = mutate.AppendLayers(stock, layer)
-	require.NoError(b, err)
-	return stock
-}
