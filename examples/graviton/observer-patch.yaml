@@ -1,16 +1,28 @@
 # yaml-language-server: $schema=observer-patch.schema.json
-kafka: 4.1.0
+kafka: 4.3.1
 # patches:
-#   - {file: patches/jwt.diff, fixes: [CVE-2026-33557]}
+#   - {file: patches/fix.diff, fixes: [CVE-2026-83525]}
 libraries:
-  org.eclipse.jetty: 12.0.34
-  org.lz4:lz4-java: at.yawk.lz4:lz4-java:1.10.1
+  at.yawk.lz4: 1.11.2
 image:
   base: docker.io/library/amazoncorretto:21-al2023-headless
   tarball: upstream/kafka.tgz
-  sha512: upstream/kafka.tgz.sha512
+  sha512: PASTE-UPSTREAMS-SHA512
   platforms: [linux/arm64]
-  push: registry.example.com/kafka:4.1.0-observer
+  push: 111122223333.dkr.ecr.us-east-1.amazonaws.com/kafka:4.3.1-observer
 tarball:
   base: upstream/kafka.tgz
-  sha512: upstream/kafka.tgz.sha512
+  sha512: PASTE-UPSTREAMS-SHA512
+
+# These are the decisions of an imaginary team. Make your own: 'observer-patch versions --version 4.3.1' has the CVEs.
+accept:
+  - {cve: CVE-2026-112375, reason: Only our own services have credentials, until: 2027-03-31}
+  - {cve: CVE-2026-111108, reason: Only our own services can reach the brokers, until: 2027-03-31}
+  - {cve: CVE-2026-111115, reason: Only our own services can reach the brokers, until: 2027-03-31}
+  - {cve: CVE-2026-114349, reason: Only our own services may produce, until: 2027-03-31}
+  - {cve: CVE-2026-111551, reason: Only our own services may produce, until: 2027-03-31}
+  - {cve: CVE-2026-83525, reason: Only brokers and administrators have CLUSTER_ACTION}
+  - {cve: CVE-2026-110952, reason: We do not use OAUTHBEARER}
+  - {cve: CVE-2026-116593, reason: We do not run Connect}
+  - {cve: CVE-2026-115644, reason: We do not run Connect}
+  - {cve: CVE-2026-111496, reason: We do not run Streams}

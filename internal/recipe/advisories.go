@@ -1,15 +1,15 @@
 package recipe
 
 import (
-	"path"
+	"cmp"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/package-url/packageurl-go"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/advisory"
 )
 
@@ -19,6 +19,7 @@ func (r *Recipe) fixes() []string {
 	return lo.FlatMap(r.Patches, func(b Backport, _ int) []string { return b.Fixes })
 }
 
+// assess returns the CVEs that no backport fixes. An accepted CVE is still open.
 func (p *Project) assess() advisory.Assessment {
 	return p.Advisories.Assess(p.Recipe.target.Release.Version, p.Recipe.fixes())
 }
@@ -34,52 +35,100 @@ func (p *Project) checkFixes() error {
 	return nil
 }
 
-// shortName returns the last element of the image's repository, by which a package URL names an image.
-func (i Image) shortName() string {
-	name, _, _ := strings.Cut(path.Base(i.name("")), ":")
-	return name
+// Acceptance records that the owner of a recipe has decided to live with a risk. It affects no output.
+type Acceptance struct {
+	// Exactly one of CVE and Release is set. Release is a newer bug-fix release to which the owner does not move.
+	CVE     string `yaml:"cve"`
+	Release string `yaml:"release"`
+	Reason  string `yaml:"reason"`
+	// Until is the last day on which the acceptance holds, as YYYY-MM-DD in UTC. Empty means no expiry.
+	Until string `yaml:"until"`
 }
 
-// vex implements [libs.Options.VEX]. The document has the date of the advisory list, so that it is reproducible.
-func (p *Project) vex(imageDigest string, jars []bundle.Library) ([]byte, error) {
-	date, err := time.Parse(time.DateOnly, p.Advisories.Date)
-	if err != nil {
-		return nil, err
-	}
+func acceptanceKey(index int) string { return fmt.Sprintf("accept[%d]", index) }
 
-	id := packageurl.PackageURL{Type: packageurl.TypeGeneric, Name: "observer-patch-tarball", Version: p.Recipe.Kafka}
-	if imageDigest != "" {
-		id = packageurl.PackageURL{Type: packageurl.TypeOCI, Name: p.Recipe.Image.shortName(), Version: imageDigest}
-	}
-	product := advisory.Product{ID: id.String(), Time: date, Subcomponents: fixedPackages(jars, p.Recipe.Kafka)}
-	if len(product.Subcomponents) == 0 {
-		return nil, nil // a statement without subcomponents would cover everything
-	}
+func (a Acceptance) subject() string { return cmp.Or(a.CVE, a.Release) }
 
-	backports := lo.Map(p.Recipe.Patches, func(b Backport, i int) advisory.Backport {
-		applied := p.Pipeline.ExtraPatches[i]
-		return advisory.Backport{File: applied.Name, SHA256: applied.SHA256(), Fixes: b.Fixes}
-	})
-	return advisory.VEX(product, backports)
+func (a Acceptance) hasExpired() bool {
+	return a.Until != "" && a.Until < time.Now().UTC().Format(time.DateOnly)
 }
 
-// fixedPackages returns the package URLs of a release's jars. It leaves out a jar of which there is a different copy,
-// such as one shaded into a plugin: no backport has fixed that copy, and a scanner cannot tell the two apart.
-func fixedPackages(jars []bundle.Library, version string) []string {
-	var urls []string
-	for _, jar := range jars {
-		c := jar.Coordinates
-		isSame := func(other bundle.Coordinates) bool {
-			return other.Group == c.Group && other.Artifact == c.Artifact && other.Version == c.Version
-		}
-		hasCopy := lo.SomeBy(jars, func(other bundle.Library) bool {
-			return other.SHA256 != jar.SHA256 && (isSame(other.Coordinates) || lo.SomeBy(other.Embedded, isSame))
-		})
+// findAcceptance returns the index of the acceptance of a CVE or a release, or -1.
+func (r *Recipe) findAcceptance(subject string) int {
+	return slices.IndexFunc(r.Accept, func(a Acceptance) bool { return a.subject() == subject })
+}
 
-		if c.Group == kafkaGroup && c.Version == version && !hasCopy {
-			url := packageurl.NewPackageURL(packageurl.TypeMaven, c.Group, c.Artifact, version, nil, "")
-			urls = append(urls, url.String())
+// accepts reports whether a CVE or a release has an acceptance that holds today.
+func (r *Recipe) accepts(subject string) bool {
+	i := r.findAcceptance(subject)
+	return i >= 0 && !r.Accept[i].hasExpired()
+}
+
+func (r *Recipe) checkAcceptances() {
+	for i, a := range r.Accept {
+		key := acceptanceKey(i)
+		switch {
+		case (a.CVE == "") == (a.Release == ""):
+			r.file.failf(key, "expected either the key cve or the key release")
+		case a.CVE != "" && !advisory.IsID(a.CVE):
+			r.file.failf(key+".cve", "expected an ID such as CVE-2026-33557, found %q", a.CVE)
+		case a.Release != "" && !exactRelease.MatchString(a.Release):
+			r.file.failf(key+".release", "expected one release such as 4.1.2, found %q", a.Release)
+		case r.findAcceptance(a.subject()) != i:
+			r.file.failf(key, "%s is accepted twice; remove one entry", a.subject())
+		}
+
+		if a.Reason == "" {
+			r.file.failf(key+".reason", "missing; say why the risk is acceptable")
+		}
+		if _, err := time.Parse(time.DateOnly, a.Until); a.Until != "" && err != nil {
+			r.file.failf(key+".until", "expected a day as YYYY-MM-DD, found %q", a.Until)
 		}
 	}
-	return lo.Uniq(urls)
+}
+
+// unaccepted returns a finding for each open CVE that the recipe does not accept today.
+func (r *Recipe) unaccepted(assessment advisory.Assessment) []Finding {
+	var findings []Finding
+	for _, open := range assessment.Open {
+		if r.accepts(open.ID) {
+			continue
+		}
+
+		finding := Finding{Kind: OpenAdvisory, Key: "kafka", CVE: open.ID, Release: r.Kafka, NeedsAction: true}
+		state := "is neither fixed nor accepted"
+		if i := r.findAcceptance(open.ID); i >= 0 {
+			finding.Kind = ExpiredAcceptance
+			finding.Key = acceptanceKey(i) + ".until"
+			state = "was accepted only until " + r.Accept[i].Until
+		}
+
+		finding.Line = r.file.line(finding.Key)
+		finding.Message = fmt.Sprintf("%s %s: %s (%s)", open.ID, state, open.Summary, open.Source)
+		findings = append(findings, finding)
+	}
+	return findings
+}
+
+// Unaccepted counts the open CVEs that the recipe does not accept today.
+func (r *Recipe) Unaccepted(assessment advisory.Assessment) int { return len(r.unaccepted(assessment)) }
+
+// AdvisoryHint says what the owner of a recipe can do about an open CVE.
+const AdvisoryHint = "For each CVE, upgrade Kafka, name it in the fixes of a backport, or list it under accept as " +
+	"{cve: ID, reason: TEXT, until: YYYY-MM-DD}"
+
+// checkAdvisories enforces 'advisories: error'.
+func (p *Project) checkAdvisories() error {
+	assessment := p.assess()
+	findings := p.Recipe.unaccepted(assessment)
+	if p.Recipe.Advisories != "error" || len(findings) == 0 {
+		return nil
+	}
+
+	var list strings.Builder
+	for _, finding := range findings {
+		fmt.Fprintf(&list, "  %s\n", finding.Message)
+	}
+	return p.Recipe.file.at("advisories", errkind.Refused.Errorf(
+		"open in Kafka %s: %s\n%s%s", p.Recipe.Kafka, assessment.Brief(), list.String(), AdvisoryHint))
 }

@@ -169,7 +169,9 @@ func (d *document) entries(key string, node ast.Node) iter.Seq2[string, ast.Node
 }
 
 func (d *document) scalar(key string, node ast.Node) string {
-	switch node.(type) {
+	switch node := node.(type) {
+	case *ast.LiteralNode:
+		d.values[key] = strings.TrimSpace(node.Value.Value)
 	case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode:
 		d.values[key] = strings.TrimSpace(node.GetToken().Value)
 	}

@@ -70,6 +70,12 @@ func (r *releaseRun) stageJars(ctx context.Context, files map[string][]byte, act
 		return err
 	}
 
+	// Cached jars can come from a build that had no pin, or another one.
+	definition := r.jars.Statement.Predicate.BuildDefinition
+	if err := r.Recipe.checkUpstream(definition.Internal.Commit, definition.ResolvedDependencies); err != nil {
+		return err
+	}
+
 	r.next.Jars = pinJars(r.jars)
 	r.result.Jars = Output{Action: action, Location: r.Recipe.BundleDir(), Digest: r.next.Jars.Digest}
 	return nil
@@ -97,6 +103,11 @@ func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 		return r.Recipe.file.at("libraries", err)
 	}
 	if err := build.Run(ctx, pipeline.Resolve); err != nil {
+		return err
+	}
+
+	// The compile runs downloaded code, so the downloads are checked first.
+	if err := r.Recipe.checkUpstream(build.Commit, build.Downloads()); err != nil {
 		return err
 	}
 

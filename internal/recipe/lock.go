@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/goccy/go-yaml"
 	"github.com/samber/lo"
@@ -103,6 +105,7 @@ func (l Lock) write(file string) (bool, error) {
 func (p *Project) inputs() map[string]string {
 	r := p.Recipe
 	inputs := lo.OmitByKeys(r.file.values, []string{"advisories", "image.push", "image.insecure", "tarball.out"})
+	maps.DeleteFunc(inputs, func(key, _ string) bool { return strings.HasPrefix(key, "accept[") })
 	for key, digest := range r.digests {
 		inputs[key] += " " + digest
 	}

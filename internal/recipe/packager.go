@@ -86,8 +86,8 @@ type Packager struct {
 	DryRun   bool
 	Progress io.Writer
 
-	// vex is nil without a recipe; see [libs.Options.VEX].
-	vex libs.VEXFunc
+	// vex is nil unless a recipe names fixed CVEs; see [libs.Options.VEX].
+	vex libs.VEX
 }
 
 // ImageResult describes an image and where it went.

@@ -67,6 +67,9 @@ func (r *releaseRun) write(ctx context.Context) error {
 	if err := r.writeArchive(ctx); err != nil {
 		return r.Recipe.file.at("image.out", err)
 	}
+	if err := r.writeVEX(); err != nil {
+		return err
+	}
 	if err := r.writeTarball(ctx); err != nil {
 		return r.Recipe.file.at("tarball.out", err)
 	}

@@ -39,10 +39,14 @@ type Recipe struct {
 	Profile string `yaml:"profile"`
 	// Source is git, maven, or empty for whichever has the sources.
 	Source string `yaml:"source"`
+	// Upstream pins the downloads of a release that versions.lock does not have, as sha256:HEX.
+	Upstream string `yaml:"upstream"`
 	// Gradle is true unless the recipe says otherwise. The jars are the same without it.
 	Gradle  bool       `yaml:"gradle"`
 	Patches []Backport `yaml:"patches"`
-	// Advisories says what an open advisory causes: warn, which is the default, or error.
+	// Accept has the risks that need no action.
+	Accept []Acceptance `yaml:"accept"`
+	// Advisories says what an open CVE without an acceptance causes: warn, which is the default, or error.
 	Advisories string `yaml:"advisories"`
 	Libraries  `yaml:",inline"`
 	Image      *Image   `yaml:"image"`
@@ -85,6 +89,8 @@ func Read(file string, matrix *release.Matrix) (*Recipe, error) {
 	}
 
 	r.checkJars(matrix)
+	r.checkUpstreamKey()
+	r.checkAcceptances()
 	r.checkLibraries()
 	if r.Image != nil {
 		r.checkImage()
@@ -303,9 +309,9 @@ func (r *Recipe) checkOutput(file string) error {
 		return fmt.Errorf("%s is a directory; name a file", file)
 	}
 
-	for _, own := range []string{r.file.name, r.LockFile(), r.BundleDir()} {
+	for _, own := range []string{r.file.name, r.LockFile(), r.vexFile(), r.BundleDir()} {
 		if resolved(own) == resolved(file) {
-			return fmt.Errorf("%s is the recipe, its lock or the directory of its jars; name another file", file)
+			return fmt.Errorf("%s is the recipe, its lock, its VEX document or its jars; name another file", file)
 		}
 	}
 	for key, value := range r.file.values {

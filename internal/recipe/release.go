@@ -15,7 +15,6 @@ import (
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs/outdir"
@@ -68,6 +67,7 @@ type Result struct {
 	Jars       Output              `json:"jars,omitzero"`
 	Image      Output              `json:"image,omitzero"`
 	Archive    Output              `json:"archive,omitzero"`
+	VEX        Output              `json:"vex,omitzero"`
 	Tarball    Output              `json:"tarball,omitzero"`
 	Lock       Output              `json:"lock"`
 	Signed     bool                `json:"signed"`
@@ -114,7 +114,7 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 		Project:  p,
 		Options:  options,
 		temp:     temp,
-		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, Progress: p.Progress, vex: p.vex},
+		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, Progress: p.Progress, vex: p.vex()},
 		result:   Result{Target: p.Recipe.target.String(), Advisories: p.assess(), Signed: options.KeyFile != ""},
 	}
 	steps := []func(context.Context) error{
@@ -152,9 +152,8 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	if err := r.checkFixes(); err != nil {
 		return err
 	}
-	if r.Recipe.Advisories == "error" && len(r.result.Advisories.Open) > 0 {
-		return r.Recipe.file.at("advisories", errkind.Refused.Errorf(
-			"open in Kafka %s: %s. Upgrade, or add backports that name them in fixes", r.Recipe.Kafka, r.result.Advisories))
+	if err := r.checkAdvisories(); err != nil {
+		return err
 	}
 	if err := cmp.Or(bundle.CheckDir(r.Recipe.BundleDir()), outdir.CheckFile(r.Recipe.LockFile())); err != nil {
 		return err
@@ -223,7 +222,7 @@ func (r *releaseRun) provideImage(ctx context.Context) error {
 	if want == nil {
 		return nil
 	}
-	if !r.isImageCurrent() || !r.hasArchive(ctx) {
+	if !r.isImageCurrent() || !r.hasArchive(ctx) || !r.hasVEX() {
 		return r.buildImage(ctx)
 	}
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -21,14 +21,15 @@ type FindingKind string
 
 // The kinds of findings.
 const (
-	StaleLock        FindingKind = "stale-lock"
-	NewerRelease     FindingKind = "newer-release"
-	NewerBase        FindingKind = "newer-base"
-	OpenAdvisories   FindingKind = "open-advisories"
-	ObsoleteBackport FindingKind = "obsolete-backport"
-	ObsoleteLibrary  FindingKind = "obsolete-library"
-	Conflict         FindingKind = "conflict" // the patches do not apply
-	Unchecked        FindingKind = "unchecked"
+	StaleLock         FindingKind = "stale-lock"
+	NewerRelease      FindingKind = "newer-release"
+	NewerBase         FindingKind = "newer-base"
+	OpenAdvisory      FindingKind = "open-advisory"
+	ExpiredAcceptance FindingKind = "expired-acceptance"
+	ObsoleteBackport  FindingKind = "obsolete-backport"
+	ObsoleteLibrary   FindingKind = "obsolete-library"
+	Conflict          FindingKind = "conflict" // the patches do not apply
+	Unchecked         FindingKind = "unchecked"
 )
 
 // Finding is something that the owner of a recipe should know.
@@ -39,7 +40,11 @@ type Finding struct {
 	Line int    `json:"line"`
 	// Release is the release for which the finding holds: that of the recipe, or a newer one.
 	Release string `json:"release"`
-	// NeedsAction is false for a finding about a later minor release, to which not everybody wants to move.
+	// CVE is set for an open advisory and for an expired acceptance.
+	CVE string `json:"cve,omitempty"`
+	// Fixes counts the open CVEs, accepted or not, that a newer release fixes.
+	Fixes int `json:"fixes,omitempty"`
+	// NeedsAction is false for a note, such as what would change with a newer release.
 	NeedsAction bool   `json:"needsAction"`
 	Message     string `json:"message"`
 }
@@ -47,13 +52,16 @@ type Finding struct {
 // review is the state of one call of [Project.Review].
 type review struct {
 	*Project
-	current  *semver.Version
-	findings []Finding
+	current    *semver.Version
+	assessment advisory.Assessment
+	findings   []Finding
 }
 
 // Review compares the recipe with what upstream and the registry offer now. It applies the patches to the sources of
 // the recipe's release and of newer ones, but compiles and writes nothing. A failed check is an [Unchecked] finding.
-func (p *Project) Review(ctx context.Context) ([]Finding, error) {
+//
+// osvURL names an OSV server to ask for the CVEs that the tool does not know. It may be empty.
+func (p *Project) Review(ctx context.Context, osvURL string) ([]Finding, error) {
 	lock, err := ReadLock(p.Recipe.LockFile())
 	if err != nil {
 		return nil, err
@@ -61,9 +69,8 @@ func (p *Project) Review(ctx context.Context) ([]Finding, error) {
 
 	r := &review{Project: p, current: p.Recipe.target.Release.Version, findings: []Finding{}}
 	r.checkLock(ctx, lock)
-	if assessment := p.assess(); len(assessment.Open) > 0 {
-		r.addf(OpenAdvisories, "kafka", r.current, "open advisories: %s", assessment)
-	}
+	r.assessment = r.currentAdvisories(ctx, osvURL).Assess(r.current, p.Recipe.fixes())
+	r.findings = append(r.findings, p.Recipe.unaccepted(r.assessment)...)
 	r.tryPatches(ctx, p.Recipe.target)
 
 	for _, version := range r.newerReleases(ctx) {
@@ -74,13 +81,14 @@ func (p *Project) Review(ctx context.Context) ([]Finding, error) {
 
 func sameMinor(a, b *semver.Version) bool { return a.Major() == b.Major() && a.Minor() == b.Minor() }
 
+// addf adds a finding, which needs action if it is about the recipe's own release.
 func (r *review) addf(kind FindingKind, key string, version *semver.Version, format string, args ...any) {
 	r.findings = append(r.findings, Finding{
 		Kind:        kind,
 		Key:         key,
 		Line:        r.Recipe.file.line(key),
 		Release:     version.String(),
-		NeedsAction: sameMinor(version, r.current),
+		NeedsAction: version.Equal(r.current),
 		Message:     fmt.Sprintf(format, args...),
 	})
 }
@@ -117,31 +125,47 @@ func (r *review) checkLock(ctx context.Context, lock Lock) {
 	}
 }
 
-// newerReleases returns the newest release of the recipe's minor version, and the newest of all, if they are newer.
+// currentAdvisories returns the tool's list, which is as old as the tool, with what an OSV server adds to it.
+func (r *review) currentAdvisories(ctx context.Context, osvURL string) *advisory.List {
+	if osvURL == "" {
+		return r.Advisories
+	}
+
+	proposal, err := r.Advisories.Propose(ctx, osvURL, []*semver.Version{r.current})
+	if err != nil {
+		r.addf(Unchecked, "kafka", r.current, "could not look for CVEs after %s: %v", r.Advisories.Date, err)
+		return r.Advisories
+	}
+	return r.Advisories.With(proposal)
+}
+
+// newerReleases returns the newest release of each minor version, if it is newer than the recipe's, oldest first.
 func (r *review) newerReleases(ctx context.Context) []*semver.Version {
 	names, err := r.publishedReleases(ctx)
 	if err != nil {
 		r.addf(Unchecked, "kafka", r.current, "could not look for releases that this tool does not know: %v", err)
-	}
-	for _, known := range r.Pipeline.Upstream.Matrix.Releases {
-		names = append(names, known.String())
+		r.findings[len(r.findings)-1].NeedsAction = !r.Pipeline.Upstream.Offline // the user has asked not to look
 	}
 
-	newest := r.current
-	newestFix := r.current
+	var versions []*semver.Version
 	for _, name := range names {
-		version, err := semver.StrictNewVersion(name)
-		if err != nil || version.Prerelease() != "" {
-			continue // a release candidate, or a vendor's build
-		}
-		if version.GreaterThan(newest) {
-			newest = version
-		}
-		if version.GreaterThan(newestFix) && sameMinor(version, r.current) {
-			newestFix = version
+		// A suffix marks a release candidate, or a vendor's build.
+		if version, err := semver.StrictNewVersion(name); err == nil && version.Prerelease() == "" {
+			versions = append(versions, version)
 		}
 	}
-	return lo.Without(lo.Uniq([]*semver.Version{newestFix, newest}), r.current)
+	for _, known := range r.Pipeline.Upstream.Matrix.Releases {
+		versions = append(versions, known.Version)
+	}
+	for _, open := range r.assessment.Open {
+		versions = append(versions, open.Fixed...)
+	}
+
+	versions = slices.DeleteFunc(versions, r.current.GreaterThanEqual)
+	slices.SortFunc(versions, func(a, b *semver.Version) int { return b.Compare(a) })
+	versions = slices.CompactFunc(versions, sameMinor)
+	slices.Reverse(versions)
+	return versions
 }
 
 func (r *review) publishedReleases(ctx context.Context) ([]string, error) {
@@ -157,13 +181,42 @@ func (r *review) publishedReleases(ctx context.Context) ([]string, error) {
 func (r *review) tryRelease(ctx context.Context, version *semver.Version) {
 	target, err := r.Pipeline.Upstream.Matrix.Target(version.String(), r.Recipe.variant())
 	if err != nil {
-		r.addf(NewerRelease, "kafka", version, "Kafka %s is available, but %v", version, err)
+		r.addRelease(version, err.Error())
 		return
 	}
 
-	r.addf(NewerRelease, "kafka", version, "Kafka %s is available (%s)", version, target.Release.Status)
+	r.addRelease(version, target.Release.Status)
 	r.tryPatches(ctx, target)
 	r.tryLibraries(target.Release)
+}
+
+// addRelease reports a newer release. A bug-fix release of which the tool's advisories know nothing needs action: it
+// can be the only sign of a CVE, because OSV lags behind upstream's announcements.
+func (r *review) addRelease(version *semver.Version, status string) {
+	finding := Finding{
+		Kind:    NewerRelease,
+		Key:     "kafka",
+		Line:    r.Recipe.file.line("kafka"),
+		Release: version.String(),
+		Fixes:   r.assessment.FixedBy(version),
+		Message: fmt.Sprintf("Kafka %s is available (%s)", version, status),
+	}
+	if open := len(r.assessment.Open); open > 0 {
+		finding.Message += fmt.Sprintf(", and fixes %d of %s", finding.Fixes, textutil.Count(open, "open CVE"))
+	}
+	if upgrades := r.assessment.Upgrades; len(upgrades) > 0 && finding.Fixes >= upgrades[len(upgrades)-1].Fixes {
+		finding.Message += "; no release fixes more"
+	}
+
+	if sameMinor(version, r.current) {
+		finding.Message += ". A bug-fix release may fix CVEs that this tool does not know"
+		finding.NeedsAction = !r.Advisories.Covers(version) && !r.Recipe.accepts(version.String())
+	}
+	if finding.NeedsAction {
+		finding.Message += fmt.Sprintf(". Read https://kafka.apache.org/cve-list, and then upgrade, or list it under "+
+			"accept as {release: %s, reason: TEXT, until: YYYY-MM-DD}", version)
+	}
+	r.findings = append(r.findings, finding)
 }
 
 // tryPatches reports the backports that a release does not need, and applies the others with the observer patch.
@@ -202,8 +255,8 @@ func (r *review) tryPatches(ctx context.Context, target release.Target) {
 // mayAffect reports whether any of the advisories affects a release. An unknown advisory is assumed to affect it.
 func (r *review) mayAffect(ids []string, version *semver.Version) bool {
 	return slices.ContainsFunc(ids, func(id string) bool {
-		advisory, known := r.Advisories.Find(id)
-		return !known || advisory.Affects(version)
+		listed, known := r.Advisories.Find(id)
+		return !known || listed.Affects(version)
 	})
 }
 

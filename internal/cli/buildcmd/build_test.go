@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -120,7 +119,8 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		Text:  "        Runnable nothing = () -> { };\n        nothing.run();\n",
 	}
 	fix := clitest.TempFile(t, "fix.diff", scalaEdit.Diff(t, version)+javaEdit.Diff(t, version))
-	data := dataWithout(t, version)
+	data := clitest.Data(t)
+	clitest.RemoveRelease(t, data, version)
 	out := filepath.Join(t.TempDir(), "my dist")
 	dir := filepath.Join(out, "4.3.0-kraft-with-patches")
 
@@ -157,16 +157,6 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		assert.Equal(t, exit.Integrity, result.Code)
 		assert.Contains(t, result.Stderr, "kafka_2.13-4.3.0.jar: expected SHA-256")
 	})
-}
-
-// dataWithout returns a directory with the tool's data as it was before a release.
-func dataWithout(t *testing.T, version string) string {
-	t.Helper()
-	dir := clitest.Data(t)
-	quoted := regexp.QuoteMeta(version)
-	clitest.ReplaceInFile(t, filepath.Join(dir, "versions.yaml"), `(?m)^- version: `+quoted+`\n(  .*\n)*`, "")
-	clitest.ReplaceInFile(t, filepath.Join(dir, "versions.lock"), `(?m)^  `+quoted+`:\n(    .*\n)*`, "")
-	return dir
 }
 
 // useUnusualEnvironment changes what must not affect a build, until the test ends.

@@ -111,11 +111,15 @@ func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 		b.WriteString("  tarball\n")
 		printLibraries(&b, "    %-10s %s\n", result.BuiltTarball.Report)
 	}
-	fmt.Fprintf(&b, "  CVEs: %s\n\n", result.Advisories)
+	fmt.Fprintf(&b, "  CVEs: %s\n", result.Advisories)
+	if open := len(result.Advisories.Open); open > 0 {
+		fmt.Fprintf(&b, "        the recipe accepts %d of %d\n", open-want.Unaccepted(result.Advisories), open)
+	}
+	b.WriteString("\n")
 
 	pushed := result.Image
 	pushed.Location += "@" + pushed.Digest
-	for _, output := range []recipe.Output{result.Jars, result.Tarball, result.Archive, pushed, result.Lock} {
+	for _, output := range []recipe.Output{result.Jars, result.Tarball, result.Archive, result.VEX, pushed, result.Lock} {
 		if output.Action != "" {
 			fmt.Fprintf(&b, "  %-10s %s\n", output.Action, output.Location)
 		}

@@ -11,34 +11,36 @@ import (
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/recipe"
+	"observer-patch/internal/upstream/advisory"
 )
 
 func newRecipeCommand(env *cmdutil.Env) *cobra.Command {
 	var file cmdutil.RecipeFlags
 	var format cmdutil.Format
+	var osvURL string
 	cmd := &cobra.Command{
 		Use:   "recipe",
 		Short: "Report what has become outdated in your observer-patch.yaml",
 		Long: `Report a newer release or base image, open advisories, and backports or library versions that are no longer
 needed. The patches are also tried on the sources of newer releases. Nothing is compiled or written.
 
-The exit code is 1 if a finding needs action, or if a check could not be made. Findings about a later minor release
-are only notes.`,
-		Example: "  observer-patch sentinel recipe",
+The exit code is 1 if a finding needs action, or if a check could not be made. A CVE needs no action while the recipe
+accepts it. A newer release is only a note, unless it is a bug-fix release whose CVEs the tool does not know.`,
+		Example: "  observer-patch sentinel recipe --osv-url " + advisory.OSV,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			project, err := file.Open(env)
 			if err != nil {
 				return err
 			}
-			findings, err := project.Review(cmd.Context())
+			findings, err := project.Review(cmd.Context(), osvURL)
 			if err != nil {
 				return err
 			}
 
 			done, err := format.EncodeJSON(env.Out, findings)
 			if !done {
-				_, err = io.WriteString(env.Out, findingsText(file.File, findings, project.Advisories.Date))
+				_, err = io.WriteString(env.Out, findingsText(file.File, findings, project.Advisories.Date, osvURL != ""))
 			}
 			if slices.ContainsFunc(findings, func(f recipe.Finding) bool { return f.NeedsAction }) {
 				return cmp.Or(err, cmdutil.ErrReported)
@@ -47,13 +49,14 @@ are only notes.`,
 		},
 	}
 
+	cmd.Flags().StringVar(&osvURL, "osv-url", "", "also ask this OSV server, for CVEs that are newer than the tool")
 	file.AddFlags(cmd.Flags())
 	format.AddFlag(cmd)
 	return cmd
 }
 
 // findingsText returns a report that reads well both in a terminal and as Markdown.
-func findingsText(file string, findings []recipe.Finding, advisoryDate string) string {
+func findingsText(file string, findings []recipe.Finding, advisoryDate string, asksOSV bool) string {
 	var b strings.Builder
 	for _, finding := range findings {
 		level := "note"
@@ -65,7 +68,13 @@ func findingsText(file string, findings []recipe.Finding, advisoryDate string) s
 	if len(findings) == 0 {
 		fmt.Fprintf(&b, "Nothing in %s was found to be outdated.\n", file)
 	}
+	if slices.ContainsFunc(findings, func(f recipe.Finding) bool { return f.CVE != "" }) {
+		fmt.Fprintf(&b, "\n%s.\n", recipe.AdvisoryHint)
+	}
 
 	fmt.Fprintf(&b, "\nThis tool knows Kafka's advisories up to %s. Use a scanner for libraries.\n", advisoryDate)
+	if !asksOSV {
+		fmt.Fprintf(&b, "To look for newer advisories, add --osv-url %s\n", advisory.OSV)
+	}
 	return b.String()
 }

@@ -254,8 +254,10 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 	if documents[bundle.NativesFile], err = bundle.DistributionNatives(jars); err != nil {
 		return nil, err
 	}
-	if err := spec.VEX.AddTo(documents, "", jars); err != nil {
-		return nil, err
+	if spec.VEX != nil {
+		if documents[libs.VEXFile], err = spec.VEX.Document(spec.Bundle, jars); err != nil {
+			return nil, err
+		}
 	}
 
 	base := bundle.Resource{Name: "base tarball", Digest: map[string]string{"sha512": d.sha512}}

@@ -86,6 +86,11 @@ type Result struct {
 	Index   v1.ImageIndex
 	Digest  string
 	Images  []PlatformImage
+	// VEX is the OpenVEX document of the index and of all its platforms, or nil.
+	VEX []byte
+
+	// attestations has the OpenVEX document of the index and that of each platform, by digest.
+	attestations map[string][]byte
 
 	images      []v1.Image
 	attachments []v1.Image
@@ -100,6 +105,11 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 	}
 
 	labels := bundleLabels(s.Bundle.Statement)
+	if s.VEX != nil {
+		// Other claims give another digest, so a withdrawn claim does not stay attached to the current image.
+		labels["observer-patch.fixes"] = strings.Join(s.VEX.Fixes(), ",")
+	}
+
 	r := &Result{Release: s.Bundle.Statement.Predicate.BuildDefinition.External.Release}
 	for n, base := range bases {
 		temp := filepath.Join(s.Temp, fmt.Sprint("platform-", n))
@@ -116,8 +126,11 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 	}
 
 	digest, err := r.Index.Digest()
+	if err != nil {
+		return nil, err
+	}
 	r.Digest = digest.String()
-	return r, err
+	return r, s.addVEX(r)
 }
 
 // buildPlatform adds the image for one platform to r.

@@ -55,6 +55,12 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 		digests = append(digests, i.Digest)
 	}
 
+	for digest, document := range r.attestations {
+		if err := attest(key, repo.Digest(digest), document, options); err != nil {
+			return fmt.Errorf("attach the VEX document to %s: %w", digest, err)
+		}
+	}
+
 	if key != nil {
 		if err := remote.WriteIndex(repo.Digest(r.Digest), r.Index, upload...); err != nil {
 			return err

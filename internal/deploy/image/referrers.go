@@ -16,7 +16,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/samber/lo"
 
-	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/pipeline/bundle"
 )
 
@@ -24,7 +23,6 @@ import (
 const (
 	SBOMType       = "application/vnd.cyclonedx+json"
 	ProvenanceType = "application/vnd.in-toto+json"
-	VEXType        = "application/vnd.openvex+json"
 	DocumentsType  = "application/vnd.observer-patch.documents.v1"
 	plainType      = "text/plain; charset=utf-8"
 )
@@ -42,7 +40,7 @@ const bundlePrefix = "bundle."
 // imageBuildType is the SLSA buildType of an image.
 const imageBuildType = "urn:observer-patch:build:image:1"
 
-// attach adds referrers to the last image of r. The SBOM, the provenance and the VEX document each get a referrer of
+// attach adds referrers to the last image of r. The SBOM and the provenance each get a referrer of
 // the type that scanners look for. A final referrer has all documents, so that one download matches SHA256SUMS.
 func (s Spec) attach(r *Result) error {
 	report := &r.Images[len(r.Images)-1]
@@ -59,9 +57,6 @@ func (s Spec) attach(r *Result) error {
 	referrers := []referrer{
 		{artifactType: SBOMType, names: []string{bundle.SBOMFile}},
 		{artifactType: ProvenanceType, names: []string{imageProvenance, bundle.ProvenanceFile}},
-	}
-	if report.documents[libs.VEXFile] != nil {
-		referrers = append(referrers, referrer{artifactType: VEXType, names: []string{libs.VEXFile}})
 	}
 	referrers = append(referrers, referrer{artifactType: DocumentsType, names: slices.Sorted(maps.Keys(report.documents))})
 
@@ -100,9 +95,6 @@ func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
 		return err
 	}
 
-	if err := s.VEX.AddTo(files, digest.String(), report.inventory); err != nil {
-		return err
-	}
 	if signature, signed := s.Bundle.Files[bundle.SignatureFile]; signed {
 		files[bundlePrefix+bundle.SumsFile] = s.Bundle.Files[bundle.SumsFile]
 		files[bundlePrefix+bundle.SignatureFile] = signature
@@ -124,7 +116,6 @@ var mediaTypes = map[string]types.MediaType{
 	bundle.SBOMFile:       SBOMType,
 	bundle.ProvenanceFile: ProvenanceType,
 	imageProvenance:       ProvenanceType,
-	libs.VEXFile:          VEXType,
 }
 
 // referrer describes an artifact that is attached to an image.

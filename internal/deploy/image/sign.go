@@ -86,11 +86,8 @@ func readSignatures(repo name.Repository, digest v1.Hash, options []remote.Optio
 		return s, err
 	}
 
-	s.tag = repo.Tag(strings.Replace(digest.String(), ":", "-", 1) + ".sig")
-	s.artifact, err = remote.Image(s.tag, options...)
-	if hasStatus(err, http.StatusNotFound) {
-		s.artifact = asOCI(empty.Image, types.OCIConfigJSON)
-	} else if err != nil {
+	s.tag, s.artifact, err = readCosignTag(repo.Digest(digest.String()), ".sig", options)
+	if err != nil {
 		return s, err
 	}
 
@@ -129,4 +126,15 @@ func sign(key *ecdsa.PrivateKey, repo name.Repository, digest v1.Hash, options [
 		return err
 	}
 	return remote.Write(existing.tag, artifact, options...)
+}
+
+// readCosignTag returns the tag under which cosign keeps the signatures (.sig) or attestations (.att) of subject, and
+// its content, which has one layer for each. A missing tag gives an image without layers.
+func readCosignTag(subject name.Digest, suffix string, options []remote.Option) (name.Tag, v1.Image, error) {
+	tag := subject.Context().Tag(strings.Replace(subject.DigestStr(), ":", "-", 1) + suffix)
+	content, err := remote.Image(tag, options...)
+	if hasStatus(err, http.StatusNotFound) {
+		return tag, asOCI(empty.Image, types.OCIConfigJSON), nil
+	}
+	return tag, content, err
 }

@@ -42,7 +42,7 @@ type Options struct {
 	// Catalog identifies jars. The bundle's own dependencies are always known.
 	Catalog bundle.Catalog
 	// VEX, if not nil, says which advisories the result has fixed.
-	VEX VEXFunc
+	VEX VEX
 }
 
 // Base is the stock image or tarball.

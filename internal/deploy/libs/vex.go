@@ -2,22 +2,14 @@ package libs
 
 import "observer-patch/internal/pipeline/bundle"
 
-// VEXFile is the name of the OpenVEX document among the documents of an image or a tarball.
+// VEXFile is the name of the OpenVEX document among the documents of a tarball.
 const VEXFile = "openvex.json"
 
-// VEXFunc returns the OpenVEX document of a result with these jars, or nil if there is nothing to state. imageDigest is
-// empty for a tarball.
-type VEXFunc func(imageDigest string, jars []bundle.Library) ([]byte, error)
-
-// AddTo adds the document to documents, if there is one. f may be nil.
-func (f VEXFunc) AddTo(documents map[string][]byte, imageDigest string, jars []bundle.Library) error {
-	if f == nil {
-		return nil
-	}
-
-	document, err := f(imageDigest, jars)
-	if document != nil {
-		documents[VEXFile] = document
-	}
-	return err
+// VEX states which CVEs the backports in a bundle fix.
+type VEX interface {
+	// Fixes returns the IDs of these CVEs.
+	Fixes() []string
+	// Document returns the OpenVEX document of a result with these jars. imageDigests has the digests under which the
+	// result can be pulled, and is empty for a tarball.
+	Document(b *bundle.Bundle, jars []bundle.Library, imageDigests ...string) ([]byte, error)
 }

@@ -43,6 +43,12 @@ func (l Library) Resource() Resource {
 	return r
 }
 
+// PatchedURL returns the package URL that a patched jar has in the SBOM of a distribution. Scanners find upstream's
+// advisories by its coordinates. Its checksum lets a VEX statement name this jar without naming the stock jar.
+func (l Library) PatchedURL() string {
+	return purl(l.Coordinates) + "?checksum=sha256:" + l.SHA256
+}
+
 // undeclaredScope is what the SBOM of every distribution omits. Nothing in such a jar states the library's version.
 const undeclaredScope = "Libraries that are shaded into a third-party jar without a pom.properties are not listed."
 
@@ -104,6 +110,8 @@ func (l Library) component(built []cdx.Component) cdx.Component {
 	hash := cdx.Hash{Algorithm: cdx.HashAlgoSHA256, Value: l.SHA256}
 	part, found := lo.Find(built, func(c cdx.Component) bool { return slices.Contains(lo.FromPtr(c.Hashes), hash) })
 	switch {
+	case found && part.Pedigree != nil:
+		part.PackageURL = l.PatchedURL()
 	case found:
 	case l.Evidence != "":
 		part = licensedComponent(l.Coordinates, l.SHA256)

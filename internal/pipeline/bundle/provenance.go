@@ -140,15 +140,21 @@ func (c Contents) provenance() ([]byte, error) {
 		definition.External.With = append(definition.External.With, resource)
 	}
 
-	for _, a := range slices.Concat(c.Sources, c.Classpath, c.ExtraClasspath, c.Scalac) {
-		r := Resource{URI: purl(a.Coordinates), Digest: sha256Set(a.SHA256)}
-		if !slices.ContainsFunc(definition.ResolvedDependencies, func(known Resource) bool { return known.URI == r.URI }) {
-			definition.ResolvedDependencies = append(definition.ResolvedDependencies, r)
-		}
-	}
-
+	definition.ResolvedDependencies = c.Downloads()
 	statement.Predicate.RunDetails.Builder.ID = builderPrefix + c.Tool
 	return marshalJSON(statement)
+}
+
+// Downloads returns the build's inputs from Maven: the sources, the class path in order, and the Scala compiler.
+func (c Contents) Downloads() []Resource {
+	var downloads []Resource
+	for _, a := range slices.Concat(c.Sources, c.Classpath, c.ExtraClasspath, c.Scalac) {
+		r := Resource{URI: purl(a.Coordinates), Digest: sha256Set(a.SHA256)}
+		if !slices.ContainsFunc(downloads, func(known Resource) bool { return known.URI == r.URI }) {
+			downloads = append(downloads, r)
+		}
+	}
+	return downloads
 }
 
 // sha256Set returns an in-toto DigestSet with one digest, in hexadecimal.

@@ -92,6 +92,11 @@ func (l *List) Find(id string) (Advisory, bool) {
 	return lo.Find(l.Advisories, func(a Advisory) bool { return a.ID == id })
 }
 
+// Covers reports whether the list names a release as a fix, and so was written with its announcements at hand.
+func (l *List) Covers(v *semver.Version) bool {
+	return slices.ContainsFunc(l.Advisories, func(a Advisory) bool { return slices.ContainsFunc(a.Fixed, v.Equal) })
+}
+
 // Assessment lists the known advisories of one build. An empty result does not show that the build has no
 // vulnerabilities, because the list ends at Date.
 type Assessment struct {
@@ -120,13 +125,18 @@ func (l *List) Assess(v *semver.Version, fixed []string) Assessment {
 
 	most := 0
 	for _, candidate := range candidates {
-		fixes := lo.CountBy(open, func(a Advisory) bool { return !a.Affects(candidate) })
+		fixes := assessment.FixedBy(candidate)
 		if candidate.GreaterThan(v) && fixes > most {
 			assessment.Upgrades = append(assessment.Upgrades, Upgrade{Release: candidate, Fixes: fixes})
 			most = fixes
 		}
 	}
 	return assessment
+}
+
+// FixedBy counts the open advisories that do not affect another release.
+func (a Assessment) FixedBy(v *semver.Version) int {
+	return lo.CountBy(a.Open, func(open Advisory) bool { return !open.Affects(v) })
 }
 
 // Brief names the first open advisories, the nearest release that fixes any, and the nearest that fixes the most.

@@ -82,11 +82,13 @@ func TestTheEmbeddedList(t *testing.T) {
 	}
 }
 
-func TestVEXMatchesAsAScannerAsks(t *testing.T) {
+func TestVEXIsValid(t *testing.T) {
 	const jar = "pkg:maven/org.apache.kafka/kafka-clients@4.1.0"
-	product := advisory.Product{ID: "pkg:oci/kafka", Subcomponents: []string{jar}, Time: time.Unix(0, 0)}
+	product := advisory.Product{ID: "pkg:oci/kafka", Subcomponents: []string{jar}}
+	backports := []advisory.Backport{{File: "jwt.diff", Fixes: []string{"CVE-2026-33557"}}}
+	date := time.Unix(0, 0)
 
-	text, err := advisory.VEX(product, []advisory.Backport{{File: "jwt.diff", Fixes: []string{"CVE-2026-33557"}}})
+	text, err := advisory.VEX([]advisory.Product{product}, backports, date)
 	require.NoError(t, err)
 	document, err := vex.Parse(text)
 	require.NoError(t, err)
@@ -95,7 +97,7 @@ func TestVEXMatchesAsAScannerAsks(t *testing.T) {
 	require.Len(t, statements, 1)
 	require.NoError(t, statements[0].Validate())
 	assert.Equal(t, vex.StatusFixed, statements[0].Status)
-	assert.True(t, product.Time.Equal(*document.Timestamp))
+	assert.True(t, date.Equal(*document.Timestamp))
 	assert.Empty(t, document.Matches("CVE-2026-35554", product.ID, []string{jar}))
 }
 
@@ -129,6 +131,10 @@ func TestPropose(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, proposal.New, 1)
 	require.Len(t, proposal.Wider, 1)
+
+	merged := read(t, sample).With(proposal)
+	assert.Len(t, merged.Assess(releases[0], nil).Open, 2, "with the wider range")
+	assert.Len(t, merged.Assess(releases[1], nil).Open, 3, "with the new CVE")
 
 	updated, err := proposal.AppendTo([]byte(sample))
 	require.NoError(t, err)

@@ -226,3 +226,11 @@ func (p Proposal) AppendTo(text []byte) ([]byte, error) {
 	_, err = Read(text)
 	return text, err
 }
+
+// With returns a copy of the list that has the proposal's new advisories, and its ranges where they are wider.
+func (l *List) With(p Proposal) *List {
+	kept := slices.DeleteFunc(slices.Clone(l.Advisories), func(a Advisory) bool {
+		return slices.Contains(idsOf(p.Wider), a.ID)
+	})
+	return &List{Date: l.Date, Advisories: slices.Concat(p.New, p.Wider, kept)}
+}

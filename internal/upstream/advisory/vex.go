@@ -8,14 +8,12 @@ import (
 	"github.com/openvex/go-vex/pkg/vex"
 )
 
-// Product is what a VEX document is about.
+// Product is an image or a jar that a VEX document is about.
 type Product struct {
-	// ID is its package URL, such as pkg:oci/kafka@sha256:….
+	// ID is its package URL. It must contain a digest, or the statement would also clear a stock build.
 	ID string
-	// Subcomponents are the package URLs of the Kafka jars in it, under which scanners report the CVEs.
+	// Subcomponents are the package URLs of the fixed jars in an image, under which scanners report the CVEs.
 	Subcomponents []string
-	// Time dates the document. It must come from the inputs, so that the same build gives the same bytes.
-	Time time.Time
 }
 
 // Backport is a patch, with the CVEs that its author says it fixes.
@@ -25,22 +23,27 @@ type Backport struct {
 }
 
 // VEX returns an OpenVEX document with the status "fixed" for each CVE of the backports, or nil if they name none.
-func VEX(product Product, backports []Backport) ([]byte, error) {
-	subject := vex.Product{Component: vex.Component{ID: product.ID}}
-	for _, id := range product.Subcomponents {
-		subject.Subcomponents = append(subject.Subcomponents, vex.Subcomponent{Component: vex.Component{ID: id}})
+// The date must come from the inputs, so that the same build gives the same bytes.
+func VEX(products []Product, backports []Backport, date time.Time) ([]byte, error) {
+	var subjects []vex.Product
+	for _, product := range products {
+		subject := vex.Product{Component: vex.Component{ID: product.ID}}
+		for _, id := range product.Subcomponents {
+			subject.Subcomponents = append(subject.Subcomponents, vex.Subcomponent{Component: vex.Component{ID: id}})
+		}
+		subjects = append(subjects, subject)
 	}
 
 	document := vex.New()
 	document.Author = "the authors of the recipe"
 	document.Tooling = "observer-patch"
-	document.Timestamp = new(product.Time.UTC())
+	document.Timestamp = new(date.UTC())
 
 	for _, backport := range backports {
 		for _, id := range backport.Fixes {
 			document.Statements = append(document.Statements, vex.Statement{
 				Vulnerability: vex.Vulnerability{Name: vex.VulnerabilityID(id)},
-				Products:      []vex.Product{subject},
+				Products:      subjects,
 				Status:        vex.StatusFixed,
 				StatusNotes:   fmt.Sprintf("Backported in %s (SHA-256 %s).", backport.File, backport.SHA256),
 			})

@@ -1,43 +1,62 @@
 package image
 
 import (
+	"crypto/sha512"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/fstest"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"github.com/google/go-containerregistry/pkg/crane"
-	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/recipe"
+	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
 
-// example is a copy of examples/graviton in the working directory, with its registry and upstream's archive.
+// The example's release, and the CVEs that the test's copy of the tool knows.
+const (
+	exampleRelease = "4.3.1"
+	backportedCVE  = "CVE-2026-83525"
+	acceptedCVE    = "CVE-2026-112375"
+	advisories     = `date: "2026-10-28"
+advisories:
+- {id: ` + backportedCVE + `, affected: "<4.3.2", fixed: [4.3.2], source: "https://example.com"}
+- {id: ` + acceptedCVE + `, affected: "<4.3.2", fixed: [4.3.2], source: "https://example.com"}
+`
+)
+
+// example is a copy of examples/graviton in the working directory, with the services that it uses.
 type example struct {
 	repository string
 	image      string
 	base       string
 	key        string
-	archive    string
+	// tarball is the path of the distribution in upstream's archive.
+	tarball string
+	// data is the tool's --data, in which neither a later release nor a later CVE appears.
+	data string
+	// tool runs the real binary with that data, and prints JSON.
+	tool string
+	// inOSV is the ID of the one CVE that OSV knows.
+	inOSV atomic.Value
 }
 
 func newExample(t *testing.T) *example {
@@ -48,31 +67,37 @@ func newExample(t *testing.T) *example {
 	registry := startDistribution(t, "ci", "secret")
 	e := &example{
 		repository: registry + "/kafka",
-		image:      registry + "/kafka:4.1.0-observer",
+		image:      registry + "/kafka:" + exampleRelease + "-observer",
 		base:       registry + "/jre:21",
 		key:        filepath.Join(t.TempDir(), "key"),
-		archive:    t.TempDir(),
+		data:       clitest.Data(t),
 	}
 	login := fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, registry, base64.StdEncoding.EncodeToString([]byte("ci:secret")))
 	t.Setenv("DOCKER_CONFIG", filepath.Dir(clitest.TempFile(t, "config.json", login)))
-	t.Setenv("KAFKA_ARCHIVE", "file://"+e.archive)
 	framework.Exec(t, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", e.key)
 	e.pushBase(t, "operating system")
-	e.publishKafka(t, "4.1.0")
+	e.publishKafka(t)
 
 	// Any change can stand in for the backport.
 	backport := clitest.Insertion{
 		File:  "metadata/src/main/java/org/apache/kafka/controller/ClientQuotaControlManager.java",
 		After: "    public void replay(ClientQuotaRecord record) {\n",
 		Text:  "        java.util.Objects.requireNonNull(record);\n",
-	}.Diff(t, "4.1.0")
+	}.Diff(t, exampleRelease)
 
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.CopyFS(".", os.DirFS(framework.RepositoryPath(t, "examples/graviton"))))
-	require.NoError(t, os.CopyFS("patches", fstest.MapFS{"jwt.diff": {Data: []byte(backport)}}))
-	clitest.ReplaceInFile(t, recipe.DefaultFile, `# patches:\n# `, "patches:\n")
-	clitest.ReplaceInFile(t, recipe.DefaultFile, `docker\.io/.*`, e.base)
-	clitest.ReplaceInFile(t, recipe.DefaultFile, `registry\.example\.com`, registry)
+	require.NoError(t, os.CopyFS("patches", fstest.MapFS{"fix.diff": {Data: []byte(backport)}}))
+	checksum := sha512.Sum512([]byte(clitest.ReadFile(t, e.tarball)))
+	editRecipe(t, `PASTE-UPSTREAMS-SHA512`, fmt.Sprintf("%x", checksum))
+	editRecipe(t, `# patches:\n# `, "patches:\n")
+	editRecipe(t, `docker\.io/.*`, e.base)
+	editRecipe(t, `\S+\.amazonaws\.com`, registry)
+	editRecipe(t, `until: [\d-]+`, "until: 9999-12-31")
+	// Gradle takes minutes, and upstream's own build needs GitHub. The tests of apply cover it.
+	editRecipe(t, `\z`, "source: maven\ngradle: false\n")
+	e.publishTool(t)
+	e.startOSV(t)
 	framework.Exec(t, "./download-kafka")
 
 	origin := t.TempDir()
@@ -81,6 +106,50 @@ func newExample(t *testing.T) *example {
 	framework.Exec(t, "git", "remote", "add", "origin", origin)
 	framework.Exec(t, "git", "config", "push.default", "current")
 	return e
+}
+
+func editRecipe(t *testing.T, pattern, replacement string) {
+	t.Helper()
+	clitest.ReplaceInFile(t, recipe.DefaultFile, pattern, replacement)
+}
+
+// restoreAfter gives a file its present content again when the test ends.
+func restoreAfter(t *testing.T, file string) {
+	content := clitest.ReadFile(t, file)
+	t.Cleanup(func() { require.NoError(t, os.WriteFile(file, []byte(content), 0o644)) })
+}
+
+// publishTool makes a stand-in for the tool's repository, because a cross-compile takes minutes. Its Makefile only
+// checks that the real one has the targets. The sentinel runs offline, so that upstream cannot change its result.
+func (e *example) publishTool(t *testing.T) {
+	require.NoError(t, os.WriteFile(filepath.Join(e.data, advisory.FileName), []byte(advisories), 0o644))
+	clitest.ReplaceInFile(t, filepath.Join(e.data, "versions.yaml"),
+		`(- version: `+exampleRelease+`\n(  .*\n)*)(?s:.*)`, "$1")
+
+	makefile := fmt.Sprintf("%%:\n\t$(MAKE) -C '%s' --dry-run $@ GO_COMMAND=go\n", framework.RepositoryPath(t, "."))
+	script := fmt.Sprintf(`#!/bin/sh
+[ "$1" != sentinel ] || set -- "$@" --offline
+exec '%s' "$@" --data '%s' -o json
+`, framework.Tool(t), e.data)
+
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
+		"Makefile":           {Data: []byte(makefile)},
+		"bin/observer-patch": {Data: []byte(script), Mode: 0o755},
+	}))
+	e.tool = filepath.Join(dir, "bin/observer-patch")
+	clitest.ReplaceInFile(t, workflowFile, `PASTE-THE-URL-OF-OBSERVER-PATCH`, dir)
+	clitest.ReplaceInFile(t, workflowFile, `PASTE-A-REVIEWED-COMMIT`, clitest.Repository(t, dir, "reviewed"))
+}
+
+func (e *example) startOSV(t *testing.T) {
+	e.inOSV.Store(acceptedCVE)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"vulns": [{"id": %q, "affected": [
+			{"package": {"name": "org.apache.kafka:kafka-clients"}, "versions": [%q]}]}]}`, e.inOSV.Load(), exampleRelease)
+	}))
+	t.Cleanup(server.Close)
+	clitest.ReplaceInFile(t, workflowFile, advisory.OSV, server.URL)
 }
 
 // pushBase publishes a stand-in for a JRE image, which is never started.
@@ -101,55 +170,32 @@ func (e *example) pushBase(t *testing.T, system string) {
 	require.NoError(t, crane.Push(base, e.base))
 }
 
-// publishKafka adds a distribution to the archive. It has the published jars of Kafka, Jetty, SLF4J and lz4-java.
-func (e *example) publishKafka(t *testing.T, version string) {
-	groups := regexp.MustCompile(`^org\.(apache\.kafka|eclipse\.jetty|slf4j)|^jakarta\.servlet|lz4$`)
+// publishKafka adds a distribution to the archive. It has the published jars of Kafka, SLF4J and lz4-java.
+func (e *example) publishKafka(t *testing.T) {
+	groups := regexp.MustCompile(`^org\.(apache\.kafka|slf4j)|lz4$`)
 	isWanted := func(c maven.Coordinates) bool { return groups.MatchString(c.Group) }
 
 	files := fstest.MapFS{"kafka/bin/kafka-server-start.sh": {}}
-	for _, use := range []string{"classpath/2.13", release.ExtraClasspath} {
-		for _, jar := range maventest.Resolve(t.Context(), t, version, use, isWanted) {
-			files["kafka/libs/"+jar.Coordinates.File()] = &fstest.MapFile{Data: []byte(clitest.ReadFile(t, jar.Path))}
-		}
+	for _, jar := range maventest.Resolve(t.Context(), t, exampleRelease, "classpath/2.13", isWanted) {
+		files["kafka/libs/"+jar.Coordinates.File()] = &fstest.MapFile{Data: []byte(clitest.ReadFile(t, jar.Path))}
 	}
 
-	dir := filepath.Join(e.archive, version)
-	require.NoError(t, os.CopyFS(dir, files))
+	archive := t.TempDir()
+	t.Setenv("KAFKA_ARCHIVE", "file://"+archive)
+	e.tarball = filepath.Join(archive, exampleRelease, "kafka_2.13-"+exampleRelease+".tgz")
+	require.NoError(t, os.CopyFS(filepath.Dir(e.tarball), files))
+	e.packKafka(t)
+}
+
+// packKafka makes the archive's tarball, and a matching checksum file, from the directory next to them.
+func (e *example) packKafka(t *testing.T) {
 	framework.Exec(t, "sh", "-c", `cd "$0" && tar -c kafka | gzip -1 > "$1" && sha512sum "$1" > "$1.sha512"`,
-		dir, "kafka_2.13-"+version+".tgz")
+		filepath.Dir(e.tarball), filepath.Base(e.tarball))
 }
 
-// runWorkflow runs the steps of the weekly workflow that have an ID, without the files of an earlier run.
-func (e *example) runWorkflow(t *testing.T) (result recipe.Result) {
-	var workflow struct {
-		Jobs map[string]struct {
-			Steps []struct{ ID, Run string }
-		}
-	}
-	require.NoError(t, yaml.Unmarshal([]byte(clitest.ReadFile(t, ".github/workflows/weekly.yml")), &workflow))
-
-	temp := t.TempDir()
-	t.Setenv("RUNNER_TEMP", temp)
-	t.Setenv("SIGNING_KEY", clitest.ReadFile(t, e.key))
-	framework.Exec(t, "git", "clean", "-fdX")
-
-	const recordResult = `observer-patch() { "$0" "$@" -o json > "$RUNNER_TEMP/result"; }` + "\n"
-	for _, step := range workflow.Jobs["release"].Steps {
-		if step.ID != "" {
-			framework.Exec(t, "bash", "-e", "-c", recordResult+step.Run, framework.Tool(t))
-		}
-	}
-
-	committed := framework.Exec(t, "git", "show", "origin/main:observer-patch.lock")
-	require.Equal(t, clitest.ReadFile(t, "observer-patch.lock"), committed)
-	require.NoError(t, json.Unmarshal([]byte(clitest.ReadFile(t, temp, "result")), &result))
-	return result
-}
-
-// runTool runs the real binary, whose version the lock has.
-func runTool(t *testing.T, args ...string) clitest.Result {
+// outcomeOf runs a command that may fail.
+func outcomeOf(t *testing.T, cmd *exec.Cmd) clitest.Result {
 	var stdout, stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), framework.Tool(t), args...)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	err := cmd.Run()
@@ -157,60 +203,41 @@ func runTool(t *testing.T, args ...string) clitest.Result {
 	return clitest.Result{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-func (e *example) release(t *testing.T, flags ...string) (result recipe.Result) {
-	ran := runTool(t, append([]string{"release", "--sign", e.key, "-o", "json"}, flags...)...)
-	require.Equal(t, exit.Done, ran.Code, ran.Stderr)
-	require.NoError(t, json.Unmarshal([]byte(ran.Stdout), &result))
-	return result
+// outputOf decodes the JSON that a command has printed.
+func outputOf[T any](t *testing.T, ran clitest.Result) (output T) {
+	t.Helper()
+	require.NoError(t, json.Unmarshal([]byte(ran.Stdout), &output), ran.Stderr)
+	return output
 }
 
-// requireRefusal requires that release fails and writes nothing. It has no JDK, so a compile would fail differently.
-func (e *example) requireRefusal(t *testing.T, code int, message string, flags ...string) {
+func (e *example) run(t *testing.T, args ...string) clitest.Result {
+	return outcomeOf(t, exec.CommandContext(t.Context(), e.tool, args...))
+}
+
+func (e *example) release(t *testing.T, flags ...string) recipe.Result {
+	return outputOf[recipe.Result](t, e.run(t, append([]string{"release", "--sign", e.key}, flags...)...))
+}
+
+// requireRefusal requires that release fails and writes nothing, and returns its message.
+func (e *example) requireRefusal(t *testing.T, code int, message string, flags ...string) string {
 	before := modificationTimes(t)
-	ran := runTool(t, append([]string{"release", "--jdk", t.TempDir()}, flags...)...)
+	ran := e.run(t, append([]string{"release"}, flags...)...)
 
 	require.Equal(t, code, ran.Code, ran.Stderr)
 	require.Contains(t, ran.Stderr, message)
 	require.Equal(t, before, modificationTimes(t))
+	return ran.Stderr
 }
 
-// review returns the keys of the sentinel's findings about one release. It runs offline, so that a new release of
-// upstream cannot change the result; the sentinel reports that search as unchecked.
-func review(t *testing.T, version string) map[recipe.FindingKind][]string {
-	ran := runTool(t, "sentinel", "recipe", "--offline", "-o", "json")
-	require.Equal(t, exit.Failed, ran.Code, ran.Stderr)
-	var findings []recipe.Finding
-	require.NoError(t, json.Unmarshal([]byte(ran.Stdout), &findings), ran.Stderr)
-
-	keys := map[recipe.FindingKind][]string{}
-	for _, finding := range findings {
+// review returns the sentinel's findings about one release, by kind.
+func (e *example) review(t *testing.T, version string) map[recipe.FindingKind]recipe.Finding {
+	byKind := map[recipe.FindingKind]recipe.Finding{}
+	for _, finding := range outputOf[[]recipe.Finding](t, e.run(t, "sentinel", "recipe")) {
 		if finding.Release == version {
-			keys[finding.Kind] = append(keys[finding.Kind], finding.Key)
+			byKind[finding.Kind] = finding
 		}
 	}
-	return keys
-}
-
-func (e *example) tagFor(digest, suffix string) string {
-	return e.repository + ":" + strings.Replace(digest, ":", "-", 1) + suffix
-}
-
-// attachment returns the document of a type that refers to an image.
-func (e *example) attachment(t *testing.T, digest, artifactType string) string {
-	subject, err := name.NewDigest(e.repository + "@" + digest)
-	require.NoError(t, err)
-	options := append(crane.GetOptions().Remote, remote.WithFilter("artifactType", artifactType))
-	referrers, err := remote.Referrers(subject, options...)
-	require.NoError(t, err)
-	index, err := referrers.IndexManifest()
-	require.NoError(t, err)
-	require.Len(t, index.Manifests, 1)
-
-	artifact, err := crane.Pull(e.repository + "@" + index.Manifests[0].Digest.String())
-	require.NoError(t, err)
-	var text strings.Builder
-	require.NoError(t, crane.Export(artifact, &text))
-	return text.String()
+	return byKind
 }
 
 func digestOf(t *testing.T, ref string) string {

@@ -35,6 +35,16 @@ func DataWithoutCommits(t testing.TB) string {
 	return dir
 }
 
+// RemoveRelease makes a directory from [Data] what it was before a release, which becomes an untested one.
+func RemoveRelease(t testing.TB, data, version string) {
+	t.Helper()
+	quoted := regexp.QuoteMeta(version)
+	lock := filepath.Join(data, "versions.lock")
+	ReplaceInFile(t, filepath.Join(data, "versions.yaml"), `(?m)^- version: `+quoted+`\n(  .*\n)*`, "")
+	ReplaceInFile(t, lock, `(?m)^  `+quoted+`:\n(    .*\n)*`, "")
+	ReplaceInFile(t, lock, `(?m)^  org\.apache\.kafka:\S+:`+quoted+`\b.*\n`, "")
+}
+
 // Unpatched returns a directory with the files in a release's sources jars. It needs Maven.
 func Unpatched(t testing.TB, version string) string {
 	t.Helper()

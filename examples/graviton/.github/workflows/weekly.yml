@@ -8,6 +8,11 @@ on:
   workflow_dispatch:
 permissions:
   contents: write
+  id-token: write
+env:
+  TOOL_REPOSITORY: PASTE-THE-URL-OF-OBSERVER-PATCH
+  TOOL_COMMIT: PASTE-A-REVIEWED-COMMIT
+  OSV_URL: https://api.osv.dev
 concurrency: release
 defaults:
   run:
@@ -18,42 +23,62 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false # Gradle could read the token
       - uses: actions/setup-java@b6effb05e454b25005698d916606bdc6ffcbf961 # v5.7.0
         with:
           distribution: corretto
           java-version: "21"
-      - name: Install observer-patch
-        env:
-          URL: ${{ vars.OBSERVER_PATCH_URL }}
-          SHA256: ${{ vars.OBSERVER_PATCH_SHA256 }}
+      - name: Build observer-patch
+        id: tool
         run: |
-          curl -fsSL --retry 3 -o "$RUNNER_TEMP/observer-patch" "${URL:?set the variable OBSERVER_PATCH_URL}"
-          echo "$SHA256  $RUNNER_TEMP/observer-patch" | sha256sum --check --strict
-          sudo install "$RUNNER_TEMP/observer-patch" /usr/local/bin/
-      - name: Log in to the registry
+          if [[ ! $TOOL_COMMIT =~ ^[0-9a-f]{40}$ ]]; then
+            echo "TOOL_COMMIT is '$TOOL_COMMIT'; set it to the full ID of a commit" >&2
+            exit 1
+          fi
+          git init --quiet "$RUNNER_TEMP/tool"
+          cd "$RUNNER_TEMP/tool"
+          git fetch --depth 1 "$TOOL_REPOSITORY" "$TOOL_COMMIT"
+          git checkout --quiet "$TOOL_COMMIT"
+          make build binary-arm64
+          echo "$PWD/bin" >> "$GITHUB_PATH"
+      # Upstream's Gradle build runs third-party code, so it comes before the key and the registry's credentials.
+      - name: Build Kafka
+        id: build
+        run: |
+          ./download-kafka
+          observer-patch release --update --no-push
+      - uses: aws-actions/configure-aws-credentials@61815dcd50bd041e203e49132bacad1fd04d2708 # v5.1.1
+        with:
+          role-to-assume: ${{ vars.AWS_ROLE }}
+          aws-region: ${{ vars.AWS_REGION }}
+      - name: Log in to ECR
         env:
           REGISTRY: ${{ vars.REGISTRY }}
-          USERNAME: ${{ vars.REGISTRY_USER }}
-          PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
-        run: docker login "${REGISTRY:?set this variable}" --username "$USERNAME" --password-stdin <<<"$PASSWORD"
-      - name: Build, sign and publish
-        id: release
+        run: aws ecr get-login-password | docker login "${REGISTRY:?set this variable}" --username AWS --password-stdin
+      # This compiles nothing: it takes the jars that this runner has just built.
+      - name: Sign and publish
+        id: publish
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
         run: |
+          trap 'rm -f "$RUNNER_TEMP/key"' EXIT
           (umask 077 && echo "${SIGNING_KEY:?add this secret}" > "$RUNNER_TEMP/key")
           unset SIGNING_KEY
-          ./download-kafka
-          observer-patch release --update --sign "$RUNNER_TEMP/key"
+          observer-patch release --sign "$RUNNER_TEMP/key"
       - name: Commit the lock
         id: commit
+        env:
+          GH_TOKEN: ${{ github.token }}
         run: |
           git add observer-patch.lock
           if ! git diff --cached --quiet; then
             git -c user.name='github-actions[bot]' -c user.email='41898282+github-actions[bot]@users.noreply.github.com' \
               commit --message "Lock the published image"
-            git push
+            git -c credential.helper='!gh auth git-credential' push
           fi
-      - name: Report what is outdated
+      # The pinned tool's list of CVEs does not grow, so newer ones come from OSV.
+      - name: Report the news
+        id: sentinel
         if: ${{ !cancelled() }}
-        run: observer-patch sentinel recipe | tee -a "$GITHUB_STEP_SUMMARY"
+        run: observer-patch sentinel recipe --osv-url "$OSV_URL" | tee -a "$GITHUB_STEP_SUMMARY"

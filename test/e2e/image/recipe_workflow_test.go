@@ -1,0 +1,105 @@
+package image
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/recipe"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+)
+
+const workflowFile = ".github/workflows/weekly.yml"
+
+// week is one run of the example's workflow.
+type week struct {
+	// steps has the steps that ran, by ID.
+	steps map[string]clitest.Result
+	// failed is the ID of the first step that failed. It is empty if the job is green.
+	failed string
+}
+
+// runWorkflow runs the steps that have an ID, as GitHub does. Of an earlier run, only the tool's cache remains.
+func (e *example) runWorkflow(t *testing.T) week {
+	var workflow struct {
+		Env  map[string]string
+		Jobs map[string]struct {
+			Steps []struct {
+				ID, If, Run string
+				Env         map[string]string
+			}
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(clitest.ReadFile(t, workflowFile)), &workflow))
+
+	temp := t.TempDir()
+	addedPath := clitest.TempFile(t, "path", "")
+	secrets := strings.NewReplacer("${{ secrets.SIGNING_KEY }}", clitest.ReadFile(t, e.key))
+	framework.Exec(t, "git", "clean", "-fdX")
+
+	w := week{steps: map[string]clitest.Result{}}
+	for _, step := range workflow.Jobs["release"].Steps {
+		isSkipped := w.failed != "" && step.If != "${{ !cancelled() }}"
+		if step.ID == "" || isSkipped {
+			continue
+		}
+
+		cmd := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", step.Run)
+		cmd.Env = append(os.Environ(),
+			"RUNNER_TEMP="+temp,
+			"GITHUB_PATH="+addedPath,
+			"GITHUB_STEP_SUMMARY="+filepath.Join(temp, "summary"),
+			"PATH="+strings.ReplaceAll(clitest.ReadFile(t, addedPath), "\n", ":")+os.Getenv("PATH"))
+		for _, variables := range []map[string]string{workflow.Env, step.Env} {
+			for name, value := range variables {
+				cmd.Env = append(cmd.Env, name+"="+secrets.Replace(value))
+			}
+		}
+
+		hasKey := strings.Contains(strings.Join(cmd.Env, " "), clitest.ReadFile(t, e.key))
+		require.Equal(t, step.ID == "publish", hasKey, "only one step gets the key")
+		require.NoFileExists(t, filepath.Join(temp, "key"))
+
+		w.steps[step.ID] = outcomeOf(t, cmd)
+		if w.failed == "" && w.steps[step.ID].Code != exit.Done {
+			w.failed = step.ID
+		}
+	}
+	return w
+}
+
+// requireGreen returns the result of the step that publishes.
+func (w week) requireGreen(t *testing.T) recipe.Result {
+	t.Helper()
+	require.Empty(t, w.failed, w.steps[w.failed])
+	require.Contains(t, w.steps, "sentinel")
+
+	committed := framework.Exec(t, "git", "show", "origin/main:observer-patch.lock")
+	require.Equal(t, clitest.ReadFile(t, "observer-patch.lock"), committed)
+
+	result := outputOf[recipe.Result](t, w.steps["publish"])
+	require.NotEqual(t, recipe.Compiled, result.Jars.Action, "Gradle must not run next to the key")
+	return result
+}
+
+// requireNews requires that the job is red because of exactly one finding, and returns it.
+func (w week) requireNews(t *testing.T) recipe.Finding {
+	t.Helper()
+	require.Equal(t, "sentinel", w.failed, w.steps[w.failed])
+
+	var news []recipe.Finding
+	for _, finding := range outputOf[[]recipe.Finding](t, w.steps["sentinel"]) {
+		if finding.NeedsAction {
+			news = append(news, finding)
+		}
+	}
+	require.Len(t, news, 1)
+	return news[0]
+}
