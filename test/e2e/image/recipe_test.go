@@ -155,7 +155,7 @@ func (e *example) newBase(t *testing.T) {
 func (e *example) obsoleteAfterUpgrade(t *testing.T) {
 	clitest.ReplaceInFile(t, filepath.Join(e.data, advisory.FileName), `4\.3\.2`, exampleRelease)
 	editRecipe(t, `(?m)^kafka: .*`, "kafka: 4.2.1")
-	editRecipe(t, `lz4: .*`, "lz4: 1.10.2")
+	editRecipe(t, `lz4:lz4-java: .*`, "lz4: 1.10.2")
 	e.requireRefusal(t, exit.Usage, "observer-patch.yaml:2: kafka:", "--sign", e.key)
 
 	findings := e.review(t, exampleRelease)
