@@ -10,7 +10,6 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -26,11 +25,6 @@ type Candidate struct {
 	Branch    string `json:"branch,omitempty"`
 	Commit    string `json:"commit,omitempty"`
 	Published bool   `json:"published"`
-	// Changes compares the published jars with the previous release. It is nil unless Published is set.
-	Changes *drift.Changes `json:"changes,omitempty"`
-	// Breaks lists the symbols that the patch needs, and that are gone or changed in the published jars. The jars are
-	// checked only if the sources cannot be fetched.
-	Breaks []drift.Finding `json:"breaks,omitempty"`
 	// Origin describes where the sources came from.
 	Origin string `json:"origin,omitempty"`
 	// Verdict is one sentence that begins with "would work as is", "anchors moved", "needs
@@ -156,22 +150,6 @@ func (c Candidate) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "\n### %s\n\n**%s**\n\n", c.Name, escapeText(c.Verdict))
 	if c.Origin != "" {
 		fmt.Fprintf(b, "Tried from %s, compared with %s.\n", escapeText(c.Origin), c.Against)
-	}
-
-	if changes := c.Changes; changes != nil {
-		fmt.Fprintf(b, "\nThe jars show that upstream has changed %d of the %d files of the patch since %s.\n",
-			len(changes.Files), changes.Of, changes.Since)
-		for _, f := range changes.Files {
-			hooks := "no hook is in a changed method"
-			if len(f.Hooks) > 0 {
-				hooks = "**changed around " + strings.Join(f.Hooks, ", ") + "**"
-			}
-			fmt.Fprintf(b, "- `%s`: %d methods differ, %s\n", f.Path, len(f.Methods), hooks)
-		}
-	}
-
-	for _, finding := range c.Breaks {
-		fmt.Fprintf(b, "\n- `%s`\n", escapeCode(finding.String()))
 	}
 
 	for _, d := range c.Drifts {

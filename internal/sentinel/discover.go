@@ -21,10 +21,6 @@ type Discoverer struct {
 	Known SourceFunc
 	// New returns a candidate's sources; it may correct the candidate's version and commit.
 	New func(context.Context, *Candidate) (*source.Tree, error)
-	// Changes compares a release's published jars with its predecessor's.
-	Changes func(context.Context, release.Release) (drift.Changes, error)
-	// Bytecode checks the published jars of a target whose sources cannot be fetched.
-	Bytecode func(context.Context, release.Target) (drift.Bytecode, error)
 	// Checker returns the checker for a candidate. Its Open field is not used.
 	Checker func(Candidate) *Checker
 }
@@ -32,28 +28,10 @@ type Discoverer struct {
 // Try checks c in every mode and Scala version, and records the results and any drift in c. Unavailable sources and
 // failed steps are reported in the verdict, not as errors.
 func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
-	if c.Published {
-		rel, err := c.Release(d.Matrix)
-		if err != nil {
-			return err
-		}
-
-		changes, err := d.Changes(ctx, rel)
-		if err != nil {
-			c.Status = Failed
-			c.Verdict = "not tried: " + firstLine(err.Error())
-			return ctx.Err()
-		}
-		c.Changes = &changes
-	}
-
 	tree, err := d.New(ctx, c)
 	if err != nil {
 		c.Status = Failed
 		c.Verdict = "not tried: " + firstLine(err.Error())
-		if c.Published {
-			d.tryBytecode(ctx, c)
-		}
 		return ctx.Err()
 	}
 
@@ -87,27 +65,6 @@ func (d *Discoverer) Try(ctx context.Context, c *Candidate) error {
 		c.Entry, err = rel.Entry()
 	}
 	return err
-}
-
-// tryBytecode checks the published jars of a release whose sources are unavailable, and adds the result to the verdict.
-// This check can show that the patch needs work, but never that the patch applies.
-func (d *Discoverer) tryBytecode(ctx context.Context, c *Candidate) {
-	var result drift.Bytecode
-	target, err := d.Matrix.Target(c.Version, release.Variant{})
-	if err == nil {
-		result, err = d.Bytecode(ctx, target)
-	}
-
-	c.Breaks = result.Breaks()
-	switch {
-	case err != nil:
-		c.Verdict += "; nor was the bytecode checked: " + firstLine(err.Error())
-	case len(c.Breaks) > 0:
-		c.Status = Drifted
-		c.Verdict = "needs work: no sources, and " + result.Summary()
-	default:
-		c.Verdict += "; " + result.Summary() + ", which is weaker than a build"
-	}
 }
 
 // explain adds one entry to c.Drifts per distinct mismatch.

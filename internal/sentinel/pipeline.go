@@ -36,12 +36,10 @@ func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []st
 	// An unpublished candidate has no jars to compile against.
 	sourceSteps := lo.Without(steps, Build, Proof, Outputs, Whole)
 	d := &Discoverer{
-		Matrix:   p.Upstream.Matrix,
-		Catalog:  p.Catalog,
-		Known:    p.Sources,
-		Changes:  p.UpstreamChanges,
-		Bytecode: p.CheckBytecode,
-		New:      func(ctx context.Context, c *Candidate) (*source.Tree, error) { return c.Sources(ctx, p) },
+		Matrix:  p.Upstream.Matrix,
+		Catalog: p.Catalog,
+		Known:   p.Sources,
+		New:     func(ctx context.Context, c *Candidate) (*source.Tree, error) { return c.Sources(ctx, p) },
 		Checker: func(c Candidate) *Checker {
 			if c.Published {
 				return NewChecker(p, steps)

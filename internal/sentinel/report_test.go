@@ -9,7 +9,6 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
-	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/golden"
@@ -108,14 +107,6 @@ func sample() sentinel.Report {
 		Against:   "4.3.1",
 		Targets:   []sentinel.Result{passed},
 		Entry:     "- version: 4.3.2\n",
-		Changes: &drift.Changes{
-			Since: "4.3.1",
-			Of:    9,
-			Files: []drift.FileChange{
-				{Path: "core/src/main/scala/farm/Barn.scala", Methods: []string{"sleep", "wake"}, Hooks: []string{"lock-door"}},
-				{Path: "core/src/main/scala/farm/Shed.scala", Methods: []string{"fields"}},
-			},
-		},
 	}
 	same.Evaluate()
 	out := sentinel.Candidate{

@@ -14,7 +14,6 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/internal/upstream/source"
@@ -173,19 +172,12 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 		Catalog: c.Pipeline.Catalog,
 		Known:   c.Open,
 		New: func(ctx context.Context, n *sentinel.Candidate) (*source.Tree, error) {
-			if n.Version == "4.3.0" || n.Version == "4.4.0" {
+			if n.Version == "4.3.0" {
 				return nil, errors.New("no sources\nanywhere")
 			}
 			rel, err := n.Release(m)
 			require.NoError(t, err)
 			return c.Open(ctx, rel)
-		},
-		Changes: func(context.Context, release.Release) (drift.Changes, error) {
-			return drift.Changes{Since: "4.1.0", Of: 3}, nil
-		},
-		Bytecode: func(_ context.Context, target release.Target) (drift.Bytecode, error) {
-			outcomes := map[string]drift.Outcome{"4.3.0": drift.Present, "4.4.0": drift.Gone}
-			return drift.Bytecode{Since: "4.1.0", Findings: []drift.Finding{{Outcome: outcomes[target.Release.String()]}}}, nil
 		},
 		Checker: func(sentinel.Candidate) *sentinel.Checker { return c },
 	}
@@ -199,7 +191,6 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	assert.Equal(t, sentinel.Passed, same.Status)
 	assert.Contains(t, same.Entry, "version: 4.1.1")
 	assert.Contains(t, same.Entry, "sources: [git]", "the tree is from no sources jars")
-	assert.Equal(t, 3, same.Changes.Of)
 	assert.False(t, same.Proven(), "it was only checked")
 
 	moved := try("4.2.0")
@@ -213,13 +204,8 @@ func TestDiscovererExplainsDrift(t *testing.T) {
 	assert.Zero(t, d.Added)
 
 	out := try("4.3.0")
-	assert.Contains(t, out.Verdict, "weaker than a build")
-	assert.Equal(t, sentinel.Failed, out.Status, "intact bytecode is no pass")
+	assert.Equal(t, sentinel.Failed, out.Status, "without sources, it neither passes nor has drifted")
 	assert.False(t, out.Proven())
-
-	broken := try("4.4.0")
-	assert.Equal(t, sentinel.Drifted, broken.Status)
-	assert.Len(t, broken.Breaks, 1)
 }
 
 func TestBranchVersion(t *testing.T) {

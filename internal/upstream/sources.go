@@ -228,8 +228,6 @@ type UnavailableError struct {
 	Release release.Release
 	Maven   error
 	Git     error
-	// Note is an optional line with what is known about the release without its sources.
-	Note string
 }
 
 // Error implements error.
@@ -242,9 +240,6 @@ func (e *UnavailableError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "the sources of Kafka %s could not be fetched\n", e.Release)
 	fmt.Fprintf(&b, "  from Maven: %s\n  from git: %v\n", mavenReason, e.Git)
-	if e.Note != "" {
-		fmt.Fprintln(&b, e.Note)
-	}
 
 	b.WriteString("Fix either cause, or get the sources and name them:\n")
 	fmt.Fprintf(&b, "  --dir TREE      the unpacked source release, kafka-%s-src.tgz\n", e.Release)

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
@@ -19,10 +18,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
-	"observer-patch/internal/pipeline/drift"
 	"observer-patch/internal/textutil"
-	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/release"
 )
 
 // anchorRow is the result of matching one anchor in one target.
@@ -36,9 +32,6 @@ type anchorRow struct {
 	Place string `json:"place"`
 	// Miss describes what happened when Count is not 1.
 	Miss *anchor.Mismatch `json:"miss,omitempty"`
-	// Bytecode is set if the row is not about an anchor, but about a symbol that the patch needs in a release whose
-	// sources were not read. Count is then 1 if the symbol is present, and 0 otherwise.
-	Bytecode *drift.Finding `json:"bytecode,omitempty"`
 }
 
 // NewCheck returns the check command.
@@ -46,30 +39,24 @@ func NewCheck(env *cmdutil.Env) *cobra.Command {
 	var sel cmdutil.TargetFlags
 	var src cmdutil.SourceFlags
 	var format cmdutil.Format
-	var verbose, bytecode bool
+	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "check VERSION",
 		Short: "Check that the patch applies to the sources of a release",
 		Long: `Match every anchor against upstream's sources. If one does not match exactly once, print the cause and the
 most similar lines, and exit with code 3.
 
-If a new release has jars but its sources cannot be fetched, compile the patch for the release before it, and
-report every class, method and field that it needs and that is gone or has changed its type in those jars. That
-needs a JDK, and is weaker than a build.`,
+If the sources cannot be fetched, nothing is checked, and the exit code is 1.`,
 		Example: `  observer-patch check all
   observer-patch check 4.1.0 --verbose
-  observer-patch check 4.1.0 --dir TREE
-  observer-patch check 4.4.0 --bytecode`,
+  observer-patch check 4.1.0 --dir TREE`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, targets, err := src.Open(env, &sel)
 			if err != nil {
 				return err
 			}
-			if bytecode && (src.Dir != "" || len(src.ExtraPatches) > 0) {
-				return errkind.Invalid.Errorf("--bytecode reads no sources of the release; remove it, or --dir and --with-patch")
-			}
 
-			c := checker{pipeline: p, bytecode: bytecode, originFlags: src.OriginFlags(), rows: []anchorRow{}}
+			c := checker{originFlags: src.OriginFlags(), rows: []anchorRow{}}
 			if env.DataDir != "" {
 				c.dataFlag = " --data " + textutil.ShellQuote(env.DataDir)
 			}
@@ -82,7 +69,7 @@ needs a JDK, and is weaker than a build.`,
 			if format == "table" && err == nil {
 				err = c.writeSummary(env.Out, len(targets))
 			}
-			return errors.Join(append(c.breaks, checkErr, err)...)
+			return errors.Join(checkErr, err)
 		},
 	}
 
@@ -90,15 +77,12 @@ needs a JDK, and is weaker than a build.`,
 	src.AddFlags(cmd.Flags())
 	src.AddExtraPatchFlag(cmd.Flags())
 	format.AddFlag(cmd)
-	cmd.Flags().BoolVar(&bytecode, "bytecode", false, "check the published jars of a new release, even if it has sources")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the file and line of every anchor")
 	return cmd
 }
 
 // checker collects the results of all targets.
 type checker struct {
-	pipeline *pipeline.Pipeline
-	bytecode bool
 	// dataFlag and originFlags repeat the user's flags in a suggested command.
 	dataFlag    string
 	originFlags string
@@ -107,28 +91,14 @@ type checker struct {
 	summary strings.Builder
 	// explain is the command that explains the first target with drift, if there is one.
 	explain string
-	// applies counts the targets whose anchors all match, and withoutSources those whose bytecode was checked instead.
-	applies        int
-	withoutSources int
-	// breaks has the drift errors of bytecode checks. The method check does not return them, because an error for a
-	// target without sources would make ForEach skip the remaining targets.
-	breaks []error
+	// applies counts the targets whose anchors all match.
+	applies int
 }
 
 func (c *checker) check(ctx context.Context, b *pipeline.Build) error {
-	if c.bytecode {
-		return c.checkBytecode(ctx, b.Target, "")
-	}
-
 	err := b.Run(ctx, pipeline.Check)
-	unavailable, ok := errors.AsType[*upstream.UnavailableError](err)
-	if ok && b.Target.Release.Status == release.Untested && len(b.ExtraPatches) == 0 {
-		if bytecodeErr := c.checkBytecode(ctx, b.Target, unavailable.Note); bytecodeErr != nil {
-			return errors.Join(err, bytecodeErr)
-		}
-		c.pipeline.Log.Warn("the sources could not be fetched, so only the bytecode was checked; name them with --dir "+
-			"or --git-url", "release", b.Target.Release.String(), "git", unavailable.Git)
-		return nil
+	if err != nil && b.Source == nil {
+		return fmt.Errorf("cannot check whether the patch applies to Kafka %s: %w", b.Target.Release, err)
 	}
 
 	if b.Plan != nil {
@@ -141,39 +111,6 @@ func (c *checker) check(ctx context.Context, b *pipeline.Build) error {
 			c.dataFlag, b.Target.Release, b.Target.Mode, c.originFlags)
 	}
 	return err
-}
-
-// checkBytecode checks the published jars of a target, and records the result. note is an optional line for the
-// summary.
-func (c *checker) checkBytecode(ctx context.Context, target release.Target, note string) error {
-	result, err := c.pipeline.CheckBytecode(ctx, target)
-	if err != nil {
-		return err
-	}
-
-	c.withoutSources++
-	for _, finding := range result.Findings {
-		c.rows = append(c.rows, anchorRow{
-			Target:   target.String(),
-			Hook:     finding.Hook,
-			Path:     finding.Path,
-			Count:    lo.Ternary(finding.Outcome == drift.Present, 1, 0),
-			Place:    finding.Title(),
-			Bytecode: &finding,
-		})
-	}
-
-	mark := "!"
-	if err := result.Err(); err != nil {
-		mark = "✗"
-		c.breaks = append(c.breaks, fmt.Errorf("%s:\n%w", target, err))
-	}
-
-	fmt.Fprintf(&c.summary, "%s %-29s sources not checked; %s\n", mark, target, result.Summary())
-	if note != "" {
-		fmt.Fprintf(&c.summary, "  %s\n", note)
-	}
-	return nil
 }
 
 func (c *checker) addPlan(plan *patch.Plan) {
@@ -198,14 +135,11 @@ func (c *checker) addPlan(plan *patch.Plan) {
 		textutil.Count(summary.Files-summary.Added, "file"), textutil.Count(summary.Added, "new file"))
 }
 
-// writeSummary writes one line for each target, and a verdict if the sources of several were to be checked.
+// writeSummary writes one line for each target, and a verdict if there are several.
 func (c *checker) writeSummary(w io.Writer, targets int) error {
 	text := c.summary.String()
-	if c.withoutSources > 0 {
-		text += "\n" + drift.WeakerThanBuild + "\n"
-	}
-	if withSources := targets - c.withoutSources; withSources > 1 {
-		text += fmt.Sprintf("\nThe patch applies to %d of %d targets.\n", c.applies, withSources)
+	if targets > 1 {
+		text += fmt.Sprintf("\nThe patch applies to %d of %d targets.\n", c.applies, targets)
 	}
 	if c.explain != "" {
 		text += "\nNext: compare with the last release that matched, which tells more about each change:\n  " +

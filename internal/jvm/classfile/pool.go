@@ -47,8 +47,6 @@ type operand struct {
 	text  string
 	shape string
 	refs  []string // name and descriptor
-	// symbols are the classes and members that the constant names.
-	symbols []Symbol
 }
 
 // pool is a constant pool together with the bootstrap methods it needs to be resolved.
@@ -191,9 +189,7 @@ func (p *pool) describe(i, depth int) (*operand, error) {
 		case tagString:
 			return plain("String " + strconv.Quote(text)), nil
 		case tagClass:
-			o := plain("class " + symbol(text))
-			o.symbols = []Symbol{{Class: elementClass(text)}}
-			return o, nil
+			return plain("class " + symbol(text)), nil
 		}
 		return plain("MethodType " + symbol(text)), nil
 	case tagField, tagMethod, tagInterface:
@@ -207,7 +203,7 @@ func (p *pool) describe(i, depth int) (*operand, error) {
 			return nil, fmt.Errorf("method handle %d: %w", i, err)
 		}
 		kind := "handle " + strconv.Itoa(c.a) + " "
-		return &operand{text: kind + o.text, shape: kind + o.shape, refs: o.refs, symbols: o.symbols}, nil
+		return &operand{text: kind + o.text, shape: kind + o.shape, refs: o.refs}, nil
 	case tagDynamic, tagInvokeDynamic:
 		return p.dynamic(c, depth)
 	}
@@ -252,7 +248,6 @@ func (p *pool) member(c constant) (*operand, error) {
 	}
 
 	o := plain(kind + symbol(owner) + "." + symbol(name) + ":" + symbol(desc))
-	o.symbols = []Symbol{{Class: owner, Name: name, Descriptor: desc}}
 	if c.tag != tagField && owner == p.this && p.synthetic[name+desc] {
 		o.shape = kind + symbol(owner) + "." + syntheticStem(name) + "*:" + symbol(desc)
 		o.refs = []string{name + desc}
@@ -280,7 +275,6 @@ func (p *pool) dynamic(c constant, depth int) (*operand, error) {
 	text.WriteString(head)
 	shape.WriteString(head)
 	var refs []string
-	var symbols []Symbol
 	for _, arg := range p.bootstraps[c.a] {
 		o, err := p.resolve(arg, depth-1)
 		if err != nil {
@@ -293,7 +287,6 @@ func (p *pool) dynamic(c constant, depth int) (*operand, error) {
 		text.WriteString(" {" + o.text + "}")
 		shape.WriteString(" {" + o.shape + "}")
 		refs = append(refs, o.refs...)
-		symbols = append(symbols, o.symbols...)
 	}
-	return &operand{text: text.String(), shape: shape.String(), refs: refs, symbols: symbols}, nil
+	return &operand{text: text.String(), shape: shape.String(), refs: refs}, nil
 }

@@ -3,7 +3,6 @@ package linkage
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -61,27 +60,6 @@ func (p *ClassPath) Close() (err error) {
 		err = errors.Join(err, file.Close())
 	}
 	return err
-}
-
-// Names returns the internal names of all classes, sorted.
-func (p *ClassPath) Names() []string { return slices.Sorted(maps.Keys(p.providers)) }
-
-// ClassFile returns the class file that a JVM would load for an internal name, or nil if no jar has one.
-func (p *ClassPath) ClassFile(name string) ([]byte, error) {
-	if a := p.providers[name]; a != nil {
-		return a.Read(name + ".class")
-	}
-	return nil, nil
-}
-
-// Hierarchy returns the names of a class and its supertypes in lookup order. Those that cannot be loaded come last.
-func (p *ClassPath) Hierarchy(name string) []string {
-	classes, external := p.hierarchy(name)
-	var names []string
-	for _, class := range classes {
-		names = append(names, class.Name)
-	}
-	return append(names, external...)
 }
 
 // load returns a class, or nil if no jar has a readable one of that name.

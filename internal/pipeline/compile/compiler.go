@@ -3,7 +3,6 @@ package compile
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/internal/upstream/release"
@@ -46,12 +45,7 @@ const (
 
 // Options returns the compiler options of a module.
 func (in Inputs) Options(module string) Options {
-	options := optionsFor(module, in.Target.Release, in.Target.Scala, in.Scalac, in.Scala)
-	if in.NoInlining {
-		isOptimizer := func(flag string) bool { return strings.HasPrefix(flag, "-opt") }
-		options.ScalaFlags = slices.DeleteFunc(options.ScalaFlags, isOptimizer)
-	}
-	return options
+	return optionsFor(module, in.Target.Release, in.Target.Scala, in.Scalac, in.Scala)
 }
 
 // ClasspathOf returns the jars that a module is compiled against, in lookup order.

@@ -43,9 +43,6 @@ type Inputs struct {
 	// SkipUnpatched omits the baseline compile. The proof cannot run without it, and only warnings within hunks count
 	// as new.
 	SkipUnpatched bool
-	// NoInlining turns off scalac's optimizer, so that the classes refer to just what their sources name. Such classes
-	// are for analysis: they do not reproduce the release.
-	NoInlining bool
 	// CacheDir caches the unpatched output; empty disables caching. It must be trusted: a forged entry can hide that
 	// the sources differ from the release.
 	CacheDir string

@@ -98,25 +98,6 @@ func ModuleJar(rel release.Release, artifact string) Coordinates {
 	return jar(kafka, artifact, rel.String())
 }
 
-// BrokerJars returns Kafka's own jars on the class path of core, for a release that need not be locked. It fails in
-// offline mode.
-func (r *Resolver) BrokerJars(ctx context.Context, rel release.Release, scala string) ([]Artifact, error) {
-	if r.Offline {
-		return nil, errors.New("--offline: cannot resolve the dependencies of a release that versions.lock lacks")
-	}
-
-	core := Project{Name: "core", Roots: []Coordinates{ModuleJar(rel, "kafka_"+scala)}}
-	var classpaths map[string][]Coordinates
-	err := r.Cache.Stage(ctx, func(dir string) (err error) {
-		classpaths, err = resolveClasspaths(ctx, dir, []Project{core}, nil)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return r.ResolveUnlocked(ctx, modules(classpaths[core.Name]))
-}
-
 // ResolveUnlocked is like [Resolver.Resolve] for artifacts that are not pinned: their digests are computed, not
 // verified. It prefers the local Maven repository.
 func (r *Resolver) ResolveUnlocked(ctx context.Context, files []Coordinates) ([]Artifact, error) {
