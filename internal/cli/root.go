@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,6 +27,7 @@ import (
 	"observer-patch/internal/cli/maintaincmd"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/release"
 )
 
 // Env is the process environment of a command.
@@ -100,7 +102,8 @@ func newRoot(env *Env, name, short string) *cobra.Command {
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version { // not cobra's own flag, which wins over a misspelled command
-				_, err := fmt.Fprintf(env.Out, "%s version %s\n", name, env.Version)
+				_, err := fmt.Fprintf(env.Out, "%s version %s, patch generation %d, %s %s/%s\n",
+					name, env.Version, release.Generation, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 				return err
 			}
 			return cmd.Help()
@@ -155,6 +158,9 @@ func flagError(cmd *cobra.Command, err error) error {
 			want = "expected true or false"
 		case "duration":
 			want = "expected a duration, for example 30s or 2m"
+		}
+		if invalid.GetFlag().Name == "output" && cmd.Flags().Lookup("out") != nil {
+			want += "; did you mean --out " + textutil.ShellQuote(invalid.GetValue()) + "?"
 		}
 		err = fmt.Errorf("--%s %q: %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 	}
@@ -237,6 +243,10 @@ func didYouMeanCommand(parent *cobra.Command, args []string) string {
 	if parent == nil || len(args) == 0 {
 		return ""
 	}
+	if args[0] == "version" && !parent.HasParent() { // the closest command, versions, lists Kafka's releases
+		return `; did you mean "--version"?`
+	}
+
 	var known []string
 	for _, c := range parent.Commands() {
 		known = append(known, c.Name())
@@ -316,8 +326,6 @@ func groups(env *Env) []group {
 				maintaincmd.NewCheck(env),
 				maintaincmd.NewSentinel(env),
 				maintaincmd.NewAnchors(env),
-				maintaincmd.NewLock(env),
-				newVersionCommand(env),
 			},
 		},
 	}

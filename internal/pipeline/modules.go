@@ -52,7 +52,7 @@ func (b *Build) requireModuleJars() error {
 
 func unpinnedError(r release.Release, m release.Module) error {
 	reason := "its jar, its sources or a dependency was unavailable from Maven when the release was locked"
-	command := "lock --data . --version " + r.String()
+	command := "sentinel --data . --add --steps check --version " + r.String()
 	if r.Status == release.Untested {
 		reason = "the release is untested"
 		command = "sentinel discover --data . --add --steps build,proof"

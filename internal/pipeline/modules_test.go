@@ -26,7 +26,7 @@ func TestExtraPatchWithUnpinnedModule(t *testing.T) {
 	assertRefused := func(stage pipeline.Stage) {
 		err := f.start().Run(t.Context(), stage)
 		assert.Equal(t, errkind.Refused, errkind.Of(err))
-		assert.Regexp(t, `(?s)does not pin kafka-streams .*unavailable from Maven.*lock --data . --version 4.1.0`, err)
+		assert.Regexp(t, `(?s)does not pin kafka-streams .*unavailable from Maven.*--add .*--version 4.1.0`, err)
 	}
 	var log bytes.Buffer
 	f.config.Log = slog.New(slog.NewTextHandler(&log, nil))

@@ -136,7 +136,7 @@ func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRe
 		return nil, err
 	}
 	if lock.Releases[r.String()] == nil {
-		return nil, fmt.Errorf("versions.lock does not have release %s; add it with 'observer-patch lock'", r)
+		return nil, fmt.Errorf("versions.lock does not have release %s; add it with 'observer-patch sentinel --add'", r)
 	}
 	return lock.Releases[r.String()], nil
 }

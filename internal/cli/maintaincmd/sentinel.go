@@ -42,7 +42,7 @@ func NewSentinel(env *cmdutil.Env) *cobra.Command {
 	var s sentinelOptions
 	sel := cmdutil.TargetFlags{}
 	var shard string
-	var whole bool
+	var whole, add bool
 	var jobs int
 	cmd := &cobra.Command{
 		Use:   "sentinel",
@@ -65,6 +65,11 @@ else failed.`,
 			if s.requireLocked {
 				s.steps = append(s.steps, string(sentinel.Outputs))
 			}
+			if add {
+				if err := s.addInputs(cmd.Context(), env, sel.Versions); err != nil {
+					return err
+				}
+			}
 			return s.runMatrix(cmd.Context(), env, sel, shard, jobs)
 		},
 	}
@@ -79,10 +84,28 @@ else failed.`,
 	f.BoolVar(&whole, "whole", false,
 		"also compile whole modules and compare class by class (takes minutes for each target)")
 	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target for this patch and JDK")
+	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the directory of --data")
 	s.src.AddFlags(f)
 	s.addFlags(cmd, []string{"check", "generate", "build", "proof", "outputs"})
 	cmd.AddCommand(newRecipeCommand(env), newDiscoverCommand(env), newAdvisoriesCommand(env), newTagsCommand(env))
 	return cmd
+}
+
+// addInputs completes versions.lock for the selected releases.
+func (s *sentinelOptions) addInputs(ctx context.Context, env *cmdutil.Env, versions []string) error {
+	if env.DataDir == "" {
+		return errkind.Invalid.Errorf("--add writes versions.lock into a directory; name it with --data")
+	}
+
+	client, err := s.src.NewClient(env)
+	if err != nil {
+		return err
+	}
+	releases, err := client.Matrix.Select(versions...)
+	if err != nil {
+		return err
+	}
+	return client.UpdateLock(ctx, env.DataDir, releases)
 }
 
 // runMatrix checks the selected targets of versions.yaml.

@@ -202,7 +202,7 @@ func (l *Lock) parseUse(uses map[string][]string, use string) ([]Coordinates, er
 func (l *Lock) Artifacts(version, use string) ([]LockedArtifact, error) {
 	r, ok := l.Releases[version]
 	if !ok {
-		return nil, fmt.Errorf("release %s is not in versions.lock; 'observer-patch lock --version %s' adds it",
+		return nil, fmt.Errorf("release %s is not in versions.lock; 'observer-patch sentinel --add --version %s' adds it",
 			version, version)
 	}
 

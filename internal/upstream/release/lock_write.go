@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/errkind"
 )
 
-const lockHeader = `# Inputs of every build, by SHA-256 and size in bytes. Written by "observer-patch lock", which only
+const lockHeader = `# Inputs of every build, by SHA-256 and size in bytes. Written by "sentinel --add", which only
 # adds: a known file whose digest changes is an error. A use may begin with "+" and another
 # use of the same release, which stands for that list. Order counts in class paths.
 # Kafka's own jars have a second SHA-256, over their class files, for "observer-patch doctor".
