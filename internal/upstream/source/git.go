@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing/fstest"
 
@@ -43,7 +44,7 @@ type GitSpec struct {
 // Git returns the tree of a tag or branch. It makes a shallow clone on first use and adds it to the cache
 // atomically.
 //
-// A tag at an unexpected commit is an [errkind.Integrity] error. A network failure, or a cache miss in offline
+// A tag at an unexpected commit is an [errkind.Integrity] error. A failed transfer, or a cache miss in offline
 // mode, is an [*UnreachableError].
 func Git(ctx context.Context, spec GitSpec) (*Tree, error) {
 	name := sha256.Sum256([]byte(spec.URL))
@@ -156,10 +157,8 @@ func clone(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir st
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
 
-	if err := cloneWithLibrary(ctx, spec, ref, tmp); err != nil {
-		if err := cloneWithProgram(ctx, spec, ref, tmp, err); err != nil {
-			return err
-		}
+	if err := fetch(ctx, spec, ref, tmp); err != nil {
+		return err
 	}
 
 	// Another process may have cloned the same tag meanwhile.
@@ -170,6 +169,19 @@ func clone(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir st
 }
 
 var errMissingRef = errors.New("that repository does not have it; if it is a copy, run 'git fetch --tags' there")
+
+// fetch clones ref into dir. It does not tell the causes of a failure apart, because each transport reports them in its
+// own way, and the git program only as text.
+func fetch(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string) error {
+	err := cloneWithLibrary(ctx, spec, ref, dir)
+	if err != nil {
+		err = cloneWithProgram(ctx, spec, ref, dir, err)
+	}
+	if err == nil || ctx.Err() != nil || errors.Is(err, errMissingRef) {
+		return err
+	}
+	return &UnreachableError{Reason: err.Error()}
+}
 
 func cloneWithLibrary(ctx context.Context, spec GitSpec, ref plumbing.ReferenceName, dir string) error {
 	spec.URL = rewriteURL(ctx, spec.URL)
@@ -196,7 +208,7 @@ func cloneWithLibrary(ctx context.Context, spec GitSpec, ref plumbing.ReferenceN
 		return errors.New("that repository has a detached HEAD; check out a branch there, for example 'git checkout trunk'")
 	}
 	if err != nil {
-		return classifyCloneError(err, spec.URL)
+		return briefError(err, spec.URL)
 	}
 	return nil
 }
@@ -264,33 +276,23 @@ func Redacted(address string) string {
 	return u.String()
 }
 
-// redactedError hides the credentials of a URL in the text of an error, as the HTTP client quotes URLs.
-type redactedError struct {
-	error
-	url string
-}
+// userInfo matches the credentials of a URL: a user with a password, or any user of HTTP, which may be a token.
+var userInfo = regexp.MustCompile(`(https?://)[^/\s]+@|(://)[^/\s]*:[^/\s]*@`)
 
-// Error returns the text without credentials.
-func (e redactedError) Error() string {
-	text := e.error.Error()
-	u, err := url.Parse(e.url)
+// redact removes the credentials of address from a message. A user name goes only where it is part of a URL, because it
+// may be an ordinary word, such as "git".
+func redact(text, address string) string {
+	text = userInfo.ReplaceAllString(text, "${1}${2}xxxxx@")
+	u, err := url.Parse(address)
 	if err != nil {
 		return text
 	}
 
 	password, _ := u.User.Password()
-	secrets := []string{u.User.String(), password, u.RawQuery}
-	if strings.HasPrefix(u.Scheme, "http") {
-		secrets = append(secrets, u.User.Username())
-	}
-
-	for _, secret := range secrets {
+	for _, secret := range []string{password, u.RawQuery} {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "xxxxx")
 		}
 	}
 	return text
 }
-
-// Unwrap returns the unredacted error.
-func (e redactedError) Unwrap() error { return e.error }

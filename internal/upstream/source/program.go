@@ -22,11 +22,10 @@ import (
 // fetched.
 
 // listWithProgram lists the tags and branches after go-git has failed with libraryErr. If the program fails too, the
-// error wraps libraryErr, whose type tells whether the repository is unreachable.
+// error wraps libraryErr.
 func listWithProgram(ctx context.Context, url string, libraryErr error) ([]*plumbing.Reference, error) {
 	args := []string{"ls-remote", "--heads", "--tags", "--", url}
-	unreachable, isUnreachable := errors.AsType[*UnreachableError](libraryErr)
-	if isUnreachable && unreachable.silent {
+	if errors.Is(libraryErr, errSilent) {
 		// Behind a firewall that drops packets, git would wait for minutes.
 		if _, err := toolchain.Run(ctx, toolchain.Command{Path: "git", Args: args, Timeout: responseTimeout}); err != nil {
 			return nil, cmp.Or(ctx.Err(), libraryErr)
@@ -88,7 +87,7 @@ func runProgram(ctx context.Context, url string, args ...string) (string, error)
 	output, err := cmd.Output()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // a shared SSH connection keeps the pipes open
 		reason := cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error())
-		return "", redactedError{error: errors.New("the git program failed: " + reason), url: rewriteURL(ctx, url)}
+		return "", errors.New("the git program failed: " + redact(reason, rewriteURL(ctx, url)))
 	}
 	return string(output), nil
 }

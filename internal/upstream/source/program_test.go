@@ -79,3 +79,37 @@ func TestGitSettingsApply(t *testing.T) {
 		})
 	}
 }
+
+func TestEveryFailedTransferIsUnreachable(t *testing.T) {
+	private := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer private.Close()
+
+	mirrors := map[string]string{
+		"SSH refuses the connection":           "ssh://git@127.0.0.1:1/",
+		"SSH has a password":                   "ssh://git:secret@127.0.0.1:1/",
+		"the user of HTTP is an ordinary word": "http://git@127.0.0.1:1/",
+		"the token has expired":                "http://secret@" + private.Listener.Addr().String() + "/",
+		"the remote helper is missing":         "nohelper://host.invalid/",
+		"the mirror is not mounted":            t.TempDir() + "/",
+	}
+	for name, mirror := range mirrors {
+		t.Run(name, func(t *testing.T) {
+			const upstream = "https://upstream.invalid/"
+			t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+			t.Setenv("GIT_TERMINAL_PROMPT", "0")
+			t.Setenv("GIT_CONFIG_COUNT", "1")
+			t.Setenv("GIT_CONFIG_KEY_0", "url."+mirror+".insteadOf")
+			t.Setenv("GIT_CONFIG_VALUE_0", upstream)
+
+			_, err := source.Git(t.Context(), source.GitSpec{URL: upstream + "kafka.git", Tag: "1", Cache: t.TempDir()})
+
+			var unreachable *source.UnreachableError
+			require.ErrorAs(t, err, &unreachable)
+			assert.NotContains(t, unreachable.Reason, "upstream.invalid", "the mirror was asked")
+			assert.Contains(t, err.Error(), "the git program")
+			assert.NotContains(t, err.Error(), "secret")
+		})
+	}
+}

@@ -25,7 +25,7 @@ func ListRefs(ctx context.Context, url string) (Refs, error) {
 	address := rewriteURL(ctx, url)
 	list, err := listWithLibrary(ctx, address)
 	if err != nil {
-		list, err = listWithProgram(ctx, url, redactedError{error: err, url: address})
+		list, err = listWithProgram(ctx, url, briefError(err, address))
 	}
 	if err != nil {
 		return Refs{}, fmt.Errorf("list tags and branches of %s: %w", Redacted(url), err)

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http/httptrace"
-	"net/url"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/transport"
 
 	"observer-patch/internal/jvm/toolchain"
@@ -21,17 +18,18 @@ import (
 // responseTimeout is how long a remote repository may take to send its first byte. Tests extend it.
 var responseTimeout = 5 * time.Second
 
-// UnreachableError reports that a repository could not be contacted, as opposed to one that lacks a tag.
+// UnreachableError reports that neither go-git nor the git program could fetch from a repository, for whatever
+// reason. A repository that answers, but lacks a tag or has moved it, is not unreachable.
 type UnreachableError struct {
 	// Reason contains no credentials.
 	Reason string
-
-	// silent is set if the repository neither answered nor refused the connection.
-	silent bool
 }
 
 // Error implements error.
 func (e *UnreachableError) Error() string { return e.Reason }
+
+// errSilent means that a repository neither answered nor refused the connection.
+var errSilent = errors.New("did not respond")
 
 // rewriteURL applies the user's url.<base>.insteadOf settings, if git is installed.
 func rewriteURL(ctx context.Context, address string) string {
@@ -46,7 +44,7 @@ func rewriteURL(ctx context.Context, address string) string {
 	return strings.TrimSpace(string(result.Stdout))
 }
 
-// awaitResponse returns an [*UnreachableError] if a remote repository stays silent, as behind a firewall that
+// awaitResponse returns [errSilent] if a remote repository stays silent, as behind a firewall that
 // drops packets. Any other failure is left for the clone to report.
 func awaitResponse(ctx context.Context, address string) error {
 	endpoint, _ := transport.NewEndpoint(address)
@@ -70,26 +68,15 @@ func awaitResponse(ctx context.Context, address string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(responseTimeout):
-		reason := fmt.Sprintf("%s did not respond within %s", endpoint.Host, responseTimeout)
-		return &UnreachableError{Reason: reason, silent: true}
+		return fmt.Errorf("%s %w within %s", endpoint.Host, errSilent, responseTimeout)
 	}
 }
 
-// classifyCloneError turns network failures, and refusals by a proxy or server, into an [*UnreachableError].
-func classifyCloneError(err error, address string) error {
+// briefError shortens an error of go-git to one line without credentials.
+func briefError(err error, address string) error {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return &UnreachableError{Reason: "cannot resolve " + dns.Name}
+		return errors.New("cannot resolve " + dns.Name)
 	}
-
-	_, socket := errors.AsType[*net.OpError](err)
-	_, request := errors.AsType[*url.Error](err)
-	_, status := errors.AsType[*plumbing.UnexpectedError](err)
-	refused := errors.Is(err, transport.ErrAuthorizationFailed)
-	cutOff := errors.Is(err, io.ErrUnexpectedEOF)
-	redacted := redactedError{error: err, url: address}
-	if socket || request || status || refused || cutOff {
-		reason, _, _ := strings.Cut(redacted.Error(), "\n")
-		return &UnreachableError{Reason: reason}
-	}
-	return redacted
+	line, _, _ := strings.Cut(redact(err.Error(), address), "\n")
+	return errors.New(line)
 }
