@@ -133,7 +133,13 @@ func (r *releaseRun) startBuild() *pipeline.Build {
 
 	build := r.Pipeline.Start(r.Recipe.target)
 	if r.Recipe.Gradle {
-		build.UseGradle(gradle.Options{LogFile: r.Recipe.BundleDir() + "-gradle.log"})
+		build.UseGradle(gradle.Options{
+			SigningKey: r.KeyFile,
+			LogFile:    r.Recipe.BundleDir() + "-gradle.log",
+			OnFallback: func(reason string) {
+				r.Pipeline.Log.Warn("the tree's own Gradle build cannot run; using the generated build", "reason", reason)
+			},
+		})
 	}
 	return build
 }

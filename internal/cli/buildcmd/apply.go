@@ -114,9 +114,10 @@ func (o *buildOptions) gradleOptions(paths outputPaths, screen *buildScreen) gra
 	}
 
 	options := gradle.Options{
-		Path:     o.gradle,
-		LogFile:  paths.GradleLog,
-		Progress: screen.showTask,
+		Path:       o.gradle,
+		SigningKey: o.sign,
+		LogFile:    paths.GradleLog,
+		Progress:   screen.showTask,
 		OnFallback: func(reason string) {
 			note("the tree's own Gradle build cannot run (" + reason + "); using the generated build")
 		},

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -110,6 +112,31 @@ try { java.nio.channels.SocketChannel.open(StandardProtocolFamily.UNIX); println
 	// This script would fail verify, if verify ran it.
 	require.NoError(t, os.WriteFile(filepath.Join(tree.dir, "settings.gradle"), []byte("assert false"), 0o644))
 	clitest.MustRun(t, "verify", dir, "--dir", tree.dir, "--only-patch", tree.patch)
+}
+
+// In 'make test', package gradle shows this with a script in place of Gradle.
+func TestApplyHidesTheKeyFromGradle(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	dir, err := toolchain.MkdirTemp("key-")
+	require.NoError(t, err)
+	defer os.RemoveAll(dir)
+	key := filepath.Join(dir, "key")
+	require.NoError(t, exec.CommandContext(t.Context(), "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", key).Run())
+	if os.Geteuid() == 0 {
+		// Gradle runs as another user, who must not be stopped by the mode. ssh-keygen accepts that for a foreign key.
+		require.NoError(t, errors.Join(os.Chown(key, 1234, 1234), os.Chmod(key, 0o644)))
+	}
+	tree := newSmallTree(t, javaBuild+`
+try { println new File('`+key+`').text } catch (IOException e) { println 'denied' }
+`, "")
+
+	clitest.MustRun(t, tree.applyArgs("--sign", key)...)
+
+	log := clitest.ReadFile(t, tree.out, "4.1.0-kraft-patch-gradle.log")
+	assert.Contains(t, log, "denied")
+	assert.NotContains(t, log, "PRIVATE KEY")
+	assert.FileExists(t, filepath.Join(tree.out, "4.1.0-kraft-patch", bundle.SignatureFile))
 }
 
 func TestApplyFailures(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"unsafe"
@@ -30,6 +31,12 @@ func confine(c Command) (user *syscall.Credential, retained []string, err error)
 		return nil, nil, fmt.Errorf("prctl: %w", err)
 	}
 
+	// The calling thread shares the command's sandbox, so Landlock alone would let the command reach this process's
+	// memory and environment through that thread.
+	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
+		return nil, nil, fmt.Errorf("prctl: %w", err)
+	}
+
 	if os.Geteuid() == 0 {
 		id := firstUser + rand.IntN(lastUser-firstUser+1)
 		if mayChangeUser() && c.runsAsAnyUser() && chownTree(c.Writable, id) == nil {
@@ -39,7 +46,7 @@ func confine(c Command) (user *syscall.Credential, retained []string, err error)
 		}
 	}
 
-	complete, err := denyWrites(c.Writable)
+	complete, err := restrictFiles(c.Writable, c.Secrets)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -48,10 +55,21 @@ func confine(c Command) (user *syscall.Credential, retained []string, err error)
 	}
 
 	isolated := c.Network != Loopback || isolateNetwork() == nil
-	if denySockets(c.Network) != nil || !isolated {
+	filtered := denySockets(c.Network) == nil
+	if !filtered || !isolated {
 		retained = append(retained, PrivilegeNetwork)
 	}
-	return user, retained, nil
+
+	switch {
+	case len(c.Secrets) == 0:
+		return user, retained, nil
+	case !complete || !filtered:
+		return nil, nil, fmt.Errorf("%w: it needs seccomp, and the Landlock of Linux 6.2", ErrUnconfined)
+	case slices.Contains(retained, PrivilegeRoot):
+		return nil, nil, fmt.Errorf("%w: to give up root, it needs the right to change users, and a JDK and TMPDIR "+
+			"that other users can reach", ErrUnconfined)
+	}
+	return user, retained, checkHidden(c.Secrets)
 }
 
 // mayChangeUser reports whether this process can start another one as any user.
@@ -66,9 +84,9 @@ func capable(need uint32) bool {
 	return unix.Capget(&h, &have[0]) == nil && have[0].Effective&need == need
 }
 
-// denyWrites uses Landlock to restrict writes to one directory and /dev/null. It reports whether the restriction is
-// complete; covering truncation needs Linux 6.2.
-func denyWrites(below string) (complete bool, err error) {
+// restrictFiles uses Landlock to restrict writes to one directory and /dev/null, and to deny reading the secrets. It
+// reports whether the restriction is complete; covering truncation needs Linux 6.2.
+func restrictFiles(below string, secrets []string) (complete bool, err error) {
 	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
 	if errno != 0 {
 		return false, nil
@@ -94,6 +112,10 @@ func denyWrites(below string) (complete bool, err error) {
 		file |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 	}
 
+	if len(secrets) > 0 {
+		access |= unix.LANDLOCK_ACCESS_FS_READ_FILE
+	}
+
 	attr := unix.LandlockRulesetAttr{Handled_access_fs: access}
 	rules, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)),
 		unsafe.Sizeof(attr.Handled_access_fs), 0)
@@ -103,24 +125,35 @@ func denyWrites(below string) (complete bool, err error) {
 	defer unix.Close(int(rules))
 
 	for path, allowed := range map[string]uint64{below: access, os.DevNull: file} {
-		fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
-		if err != nil {
-			return false, fmt.Errorf("open %s: %w", path, err)
+		if err := allow(rules, path, allowed); err != nil {
+			return false, err
 		}
-
-		beneath := unix.LandlockPathBeneathAttr{Allowed_access: allowed, Parent_fd: int32(fd)}
-		_, _, errno = unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, rules, unix.LANDLOCK_RULE_PATH_BENEATH,
-			uintptr(unsafe.Pointer(&beneath)), 0, 0, 0)
-		unix.Close(fd)
-		if errno != 0 {
-			return false, fmt.Errorf("add %s to a Landlock ruleset: %w", path, errno)
-		}
+	}
+	for _, path := range allExcept(secrets) {
+		_ = allow(rules, path, unix.LANDLOCK_ACCESS_FS_READ_FILE) // what fails, such as a deleted file, stays unreadable
 	}
 
 	if _, _, errno := unix.Syscall(unix.SYS_LANDLOCK_RESTRICT_SELF, rules, 0, 0); errno != 0 {
 		return false, fmt.Errorf("apply a Landlock ruleset: %w", errno)
 	}
 	return abi >= 3, nil
+}
+
+// allow adds a rule for a file, or for everything below a directory, to a Landlock ruleset.
+func allow(rules uintptr, path string, access uint64) error {
+	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("open %s: %w", path, err)
+	}
+	defer unix.Close(fd)
+
+	beneath := unix.LandlockPathBeneathAttr{Allowed_access: access, Parent_fd: int32(fd)}
+	_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, rules, unix.LANDLOCK_RULE_PATH_BENEATH,
+		uintptr(unsafe.Pointer(&beneath)), 0, 0, 0)
+	if errno != 0 {
+		return fmt.Errorf("add %s to a Landlock ruleset: %w", path, errno)
+	}
+	return nil
 }
 
 // denySockets makes the creation of sockets fail, except for IP and netlink sockets where network allows them.

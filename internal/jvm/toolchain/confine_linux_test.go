@@ -2,6 +2,7 @@ package toolchain
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -57,4 +58,24 @@ func TestSandboxLeavesNoProcess(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.NoError(t, exec.CommandContext(t.Context(), "flock", "-n", filepath.Join(dir, "out", "alive"), "true").Run())
+}
+
+// The tool has the signing key in its memory, and a CI job often has it in the environment.
+func TestSandboxHasNoWayToSecrets(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(confinedDirectory(t))
+	require.NoError(t, err)
+	secret := filepath.Join(dir, "other", "old")
+	const script = `for file in /etc/passwd "$0" /proc/$1/task/*/environ /proc/$1/task/*/mem; do
+		(: <"$file") && echo "$file"
+	done; true`
+
+	result, err := Run(t.Context(), Command{
+		Path:     "/bin/sh",
+		Args:     []string{"-c", script, secret, fmt.Sprint(os.Getpid())},
+		Dir:      "/",
+		Writable: filepath.Join(dir, "out"),
+		Secrets:  []string{secret},
+	})
+	require.NoError(t, err)
+	require.Equal(t, "/etc/passwd\n", string(result.Stdout))
 }

@@ -99,4 +99,8 @@ func TestSandboxReportsRetainedPrivileges(t *testing.T) {
 	said, r := try(t, dir, filepath.Join(dir, "out"))
 	assert.Equal(t, []string{PrivilegeRoot}, r.Unconfined)
 	assert.Equal(t, "0; wrote below its directory; wrote to /dev/null", said)
+
+	secret := filepath.Join(dir, "other", "old")
+	_, err := Run(t.Context(), Command{Path: "/bin/true", Writable: filepath.Join(dir, "out"), Secrets: []string{secret}})
+	assert.ErrorIs(t, err, ErrUnconfined, "nothing can be hidden from root")
 }

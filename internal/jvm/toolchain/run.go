@@ -43,6 +43,9 @@ type Command struct {
 	Network Network
 	// Reads lists directories that a confined command must be able to enter, in addition to Dir.
 	Reads []string
+	// Secrets lists files that a confined command must not read, by absolute paths without symbolic links. With any,
+	// the sandbox is mandatory: if this system cannot provide it, the error wraps [ErrUnconfined].
+	Secrets []string
 	// Log, if not nil, receives stdout and stderr in full. It must be safe for concurrent use.
 	Log io.Writer
 	// Descendants also kills processes that left the process group, such as daemons, even after a normal exit. It
@@ -79,6 +82,9 @@ const (
 	PrivilegeWrite   = "changing other files"
 	PrivilegeNetwork = "the network"
 )
+
+// ErrUnconfined means that a command was not started, because it could have read one of [Command.Secrets].
+var ErrUnconfined = errors.New("the sandbox is incomplete")
 
 // ExitError reports a non-zero exit status.
 type ExitError struct {

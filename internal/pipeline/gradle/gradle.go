@@ -32,6 +32,9 @@ type Options struct {
 	Install func(context.Context) error
 	// OnFallback, if not nil, is called with one line that says why the generated build replaces the tree's own.
 	OnFallback func(reason string)
+	// SigningKey is the path of a key that Gradle must not read. If it is set and this system cannot confine Gradle,
+	// the build fails with an [errkind.Refused] error before Gradle starts.
+	SigningKey string
 	// LogFile receives all of Gradle's output. It is kept whether or not the build succeeds.
 	LogFile string
 	// Progress, if not nil, is called with the path of each task that Gradle reports, such as ":core:compileScala".
@@ -116,6 +119,10 @@ func (c *Compiler) build(ctx context.Context, in compile.Inputs, log *os.File) (
 	if err := w.populate(ctx, in); err != nil {
 		return nil, err
 	}
+	if err := w.hideKey(); err != nil {
+		return nil, err
+	}
+
 	found, err := w.findLauncher(ctx)
 	if err != nil {
 		return nil, err

@@ -80,12 +80,14 @@ func TestFindJDK(t *testing.T) {
 		name       string
 		wrapper    string // its version; without one, the tree has no build
 		installed  string
+		locked     int
 		only21     bool
 		noFallback bool
 		wantJDK    int
 		wantErr    string
 	}{
 		{name: "a recent wrapper takes the first JDK", wrapper: "8.10.2", wantJDK: 21},
+		{name: "unless a lock names another", wrapper: "8.10.2", locked: 17, wantJDK: 17},
 		{name: "an old wrapper takes the JDK that runs it", wrapper: "8.2.1", installed: "9.2.1", wantJDK: 17},
 		{name: "so does an old installed Gradle", installed: "8.2.1", wantJDK: 17},
 		{name: "without that JDK, the generated build runs", wrapper: "8.2.1", installed: "9.2.1", only21: true, wantJDK: 21},
@@ -112,6 +114,9 @@ func TestFindJDK(t *testing.T) {
 			t.Setenv("JAVA_HOME", fakeJDK(t, 21))
 			t.Setenv("PATH", filepath.Join(fakeJDK(t, 17), "bin"))
 			var want toolchain.JDKRequirement
+			if test.locked != 0 {
+				want.Suits = func(major int) bool { return major == test.locked }
+			}
 			if test.only21 {
 				want.Home = os.Getenv("JAVA_HOME")
 			}

@@ -149,12 +149,18 @@ func (c *Compiler) FindJDK(want toolchain.JDKRequirement) (toolchain.JDK, error)
 		return toolchain.JDK{}, err
 	}
 
-	want.Suits = func(jdk int) bool {
+	runsGradle := func(jdk int) bool {
 		return slices.ContainsFunc(launchers, func(l launcher) bool { return l.checkJDK(jdk) == nil })
 	}
 
+	// The caller may have a preference of its own, such as the JDK in a recipe's lock.
+	if jdk, err := toolchain.FindJDK(want); err == nil && runsGradle(jdk.Major) {
+		return jdk, nil
+	}
+
+	want.Suits = runsGradle
 	jdk, err := toolchain.FindJDK(want)
-	if err != nil || want.Suits(jdk.Major) || c.mayInstall() {
+	if err != nil || runsGradle(jdk.Major) || c.mayInstall() {
 		return jdk, err
 	}
 	if len(launchers) == 0 {

@@ -49,6 +49,8 @@ type workspace struct {
 	log *os.File
 	// noexec is set if nothing in dir can be executed, or loaded as a native library.
 	noexec bool
+	// secrets is the value of [toolchain.Command.Secrets].
+	secrets []string
 }
 
 func newWorkspace(c *Compiler, jdk toolchain.JDK, log *os.File) (*workspace, error) {
@@ -178,12 +180,16 @@ func (w *workspace) run(ctx context.Context, program string, args ...string) (to
 		Line:        w.reportTask,
 		Writable:    w.path(sandboxDir),
 		Reads:       []string{w.jdk.Home},
+		Secrets:     w.secrets,
 		Network:     network,
 		Descendants: true,
 	})
 
 	if cause := context.Cause(watched); cause != nil && ctx.Err() == nil {
 		return result, cause
+	}
+	if errors.Is(err, toolchain.ErrUnconfined) {
+		return result, keyExposed(err)
 	}
 	if _, failed := errors.AsType[*toolchain.ExitError](err); failed {
 		return result, w.diagnose(result)
