@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/release"
 )
 
 // Image describes a container image.
@@ -138,7 +139,7 @@ func checkSignable(b *bundle.Bundle, want Image) error {
 func (p *Packager) buildImage(
 	ctx context.Context, b *bundle.Bundle, want Image, l Libraries, temp string,
 ) (*image.Result, error) {
-	options, err := p.resolveLibraries(ctx, l)
+	options, err := p.options(ctx, b, l)
 	if err != nil {
 		return nil, err
 	}
@@ -208,8 +209,25 @@ func (p *Packager) Tarball(ctx context.Context, b *bundle.Bundle, want Tarball, 
 			return nil, fmt.Errorf("--sha512: %w", err)
 		}
 	}
-	if spec.Options, err = p.resolveLibraries(ctx, l); err != nil {
+	if spec.Options, err = p.options(ctx, b, l); err != nil {
 		return nil, err
 	}
 	return archive.Build(ctx, spec)
+}
+
+// options resolves the libraries, and adds the digests with which the result is verified.
+func (p *Packager) options(ctx context.Context, b *bundle.Bundle, l Libraries) (libs.Options, error) {
+	options, err := p.resolveLibraries(ctx, l)
+	if err != nil {
+		return options, err
+	}
+
+	built := b.Statement.Predicate.BuildDefinition.External
+	variant := release.Variant{Mode: built.Mode, Scala: built.Scala, Profile: built.Profile}
+	target, err := p.Upstream.Matrix.Target(built.Release, variant)
+	if err != nil {
+		return options, err
+	}
+	options.Published, err = publishedJars(ctx, p.Upstream, target)
+	return options, err
 }

@@ -2,10 +2,9 @@ package recipe
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
+	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,10 +14,11 @@ import (
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
 )
 
@@ -28,8 +28,13 @@ type Verified struct {
 	Profile release.Profile
 	// Platforms is empty for a tarball.
 	Platforms []string
-	// Unverified names the jars on the brokers' class path that versions.lock does not have.
-	Unverified []string
+	// Digest is empty unless the image is in a registry.
+	Digest string
+	// Dirs has the directories whose jars were verified.
+	Dirs []string
+	// Commands has what the containers of an image run by default. They are not verified.
+	Commands []string
+	libs.Coverage
 }
 
 // IsArtifact reports whether ref names an image or a tarball, and not the directory of a bundle.
@@ -43,9 +48,11 @@ func IsArtifact(ref string) bool {
 	return !info.IsDir() || err == nil
 }
 
-// Verify builds and proves the jars again, with the pipeline's patches, and compares them with those that the brokers
-// of an image or tarball run. Kafka's other jars must have the release's classes. It trusts no attached document, and
-// does not cover libraries, scripts, the JVM or the operating system. A difference is an [errkind.Integrity] error.
+// Verify builds and proves the jars again, with the pipeline's patches and the JDK that an image or tarball records,
+// and then runs [libs.Base.Verify]. The record only selects the compiler, so a false one cannot make other jars pass.
+//
+// A difference is an [errkind.Integrity] error, and an ambiguous archive is [errkind.Refused]. Any other error means
+// that the jars could not be checked.
 func Verify(ctx context.Context, p *pipeline.Pipeline, ref string, registry image.Registry) (Verified, error) {
 	temp, err := os.MkdirTemp("", "observer-patch-verify-")
 	if err != nil {
@@ -53,158 +60,141 @@ func Verify(ctx context.Context, p *pipeline.Pipeline, ref string, registry imag
 	}
 	defer os.RemoveAll(temp)
 
-	homes, platforms, err := extractHomes(ctx, ref, registry, temp)
-	if err != nil {
-		return Verified{}, err
-	}
-
-	v := verification{pipeline: p, temp: temp, Verified: Verified{Platforms: platforms}}
-	for i, home := range homes {
-		if err := v.check(ctx, home); err != nil {
-			return Verified{}, fmt.Errorf("%s: %w", lo.NthOr(platforms, i, ref), err)
-		}
-	}
-	return v.Verified, nil
-}
-
-func extractHomes(
-	ctx context.Context, ref string, registry image.Registry, temp string,
-) (homes, platforms []string, err error) {
+	v := verification{pipeline: *p, temp: temp}
 	if strings.HasSuffix(ref, ".tgz") || strings.HasSuffix(ref, ".tar.gz") {
-		tarball, err := archive.Extract(ctx, ref, "", temp)
-		if err != nil {
-			return nil, nil, err
-		}
-		if err := tarball.CheckNoBuildOutput(path.Join(tarball.KafkaHome, "libs")); err != nil {
-			return nil, nil, err
-		}
-
-		home, _, err := tarball.Home(tarball.Dirs[0])
-		return []string{home}, nil, err
+		err = v.checkTarball(ctx, ref)
+	} else {
+		err = v.checkImages(ctx, ref, registry)
 	}
 
-	opened, err := image.Open(ctx, ref, registry, temp)
-	if err != nil {
-		return nil, nil, err
+	switch errkind.Of(err) {
+	case errkind.None:
+		return v.Verified, nil
+	case errkind.Integrity:
+		return Verified{}, fmt.Errorf("%s differs from what was expected: %w", ref, err)
+	default:
+		return Verified{}, fmt.Errorf("cannot check %s: %w", ref, err)
 	}
-	if len(opened.Disguised) > 0 {
-		return nil, nil, errkind.Integrity.Errorf("%s: %s is marked as an artifact, but has a platform, "+
-			"so a container engine may run it", ref, opened.Disguised[0])
-	}
-
-	images, err := opened.SelectPlatforms(nil)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	for i, img := range images {
-		platform, err := image.Platform(img)
-		if err != nil {
-			return nil, nil, err
-		}
-		home, err := image.ExtractHome(ctx, img, filepath.Join(temp, strconv.Itoa(i)))
-		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", platform, err)
-		}
-
-		homes = append(homes, home)
-		platforms = append(platforms, platform)
-	}
-	return homes, platforms, nil
 }
 
 // verification compares all platforms with one build.
 type verification struct {
 	Verified
-	pipeline *pipeline.Pipeline
+	pipeline pipeline.Pipeline
 	temp     string
-	rebuilt  *bundle.Bundle
+
+	// These are set by rebuild.
+	rebuilt *bundle.Bundle
+	options libs.Options
 }
 
-func (v *verification) check(ctx context.Context, dir string) error {
-	report, err := v.diagnose(dir)
+func (v *verification) checkTarball(ctx context.Context, file string) error {
+	tarball, err := archive.Extract(ctx, file, "", v.temp)
+	if err != nil {
+		return err
+	}
+	jdk, err := tarball.RecordedJDK()
+	if err != nil {
+		return err
+	}
+	return v.check(ctx, tarball.Base, jdk)
+}
+
+func (v *verification) checkImages(ctx context.Context, ref string, registry image.Registry) error {
+	opened, err := image.Open(ctx, ref, registry, v.temp)
+	if err != nil {
+		return err
+	}
+	if len(opened.Disguised) > 0 {
+		return errkind.Integrity.Errorf("%s is not listed as an image in the index, but a container engine may run it",
+			opened.Disguised[0])
+	}
+	images, err := opened.SelectPlatforms(nil)
 	if err != nil {
 		return err
 	}
 
-	if v.rebuilt == nil {
-		if err := v.rebuild(ctx, *report.Patch); err != nil {
+	v.Digest = opened.Digest
+	for i, img := range images {
+		platform, err := image.Platform(img)
+		if err != nil {
 			return err
 		}
-	}
-	if err := host.CheckInstalled(dir, v.rebuilt); err != nil {
-		return fmt.Errorf("%w\nUse the version of observer-patch, the JDK and the patches that have built it", err)
-	}
-
-	// The comparison with the release skips a jar that declares a patch.
-	for _, patched := range report.Jars {
-		if v.rebuilt.Files[patched.Name] == nil {
-			return errkind.Integrity.Errorf("%s declares a patch, but these patches do not change it", patched.Name)
+		files, err := image.Extract(ctx, img, filepath.Join(v.temp, strconv.Itoa(i)))
+		if err != nil {
+			return fmt.Errorf("%s: %w", platform, err)
 		}
-	}
-	return v.noteUnverified(dir)
-}
+		if err := v.check(ctx, files.Base, files.JDK); err != nil {
+			return fmt.Errorf("%s: %w", platform, err)
+		}
 
-// diagnose makes the checks that need no build.
-func (v *verification) diagnose(dir string) (*host.Report, error) {
-	home, err := host.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer home.Close()
-
-	stock := StockJars(v.pipeline.Upstream.Lock)
-	report, err := home.Diagnose(filepath.Join(dir, "observer.ids"), stock)
-	if err != nil {
-		return nil, err
-	}
-	broken, isBroken := lo.Find(report.Findings, func(f host.Finding) bool { return f.Severity == host.Error })
-
-	fail := errkind.Integrity.Errorf
-	switch patch := report.Patch; {
-	case patch == nil:
-		return nil, fail("its jars declare no patch")
-	case isBroken:
-		return nil, fail("%s", broken.Text)
-	case len(report.Modified) > 0:
-		return nil, fail("the classes of %s are not the release's", textutil.JoinAnd(report.Modified))
-	case patch.Custom && v.pipeline.CustomPatch == nil:
-		return nil, fail("it has a custom patch; review it, and pass it with --only-patch")
-	case patch.Extra != strings.Join(v.pipeline.ExtraPatches.Names(), ","):
-		return nil, fail("it declares the extra patches [%s]; review them, and pass exactly these with --with-patch",
-			patch.Extra)
-	}
-
-	if err := home.CheckUnshadowed(stock); err != nil {
-		return nil, err
-	}
-	return report, checkComplete(dir, v.pipeline.Upstream.Lock.Releases[report.Release], report.Scala)
-}
-
-// checkComplete verifies that home has each Kafka jar that a broker needs, under its usual name. A renamed jar would be
-// taken for a third-party library, and would escape the comparison with the release.
-func checkComplete(home string, locked *release.LockedRelease, scala string) error {
-	if locked == nil {
-		return nil // all of its jars are reported as unverified
-	}
-
-	for _, c := range locked.Uses["classpath/"+scala] {
-		name := c.Artifact + "-" + c.Version + ".jar"
-		if _, err := os.Stat(filepath.Join(home, "libs", name)); err != nil && c.Group == kafkaGroup {
-			return errkind.Integrity.Errorf("it lacks %s, which brokers need", name)
+		v.Platforms = append(v.Platforms, platform)
+		if len(files.Command) > 0 {
+			v.Commands = lo.Union(v.Commands, []string{strings.Join(files.Command, " ")})
 		}
 	}
 	return nil
 }
 
-func (v *verification) rebuild(ctx context.Context, patch host.Patch) error {
-	variant := release.Variant{Mode: patch.Mode, Scala: patch.Scala, Profile: patch.Profile}
-	target, err := v.pipeline.Upstream.Matrix.Target(patch.Release, variant)
+// check verifies a tarball or one platform of an image. jdk is the version that it records, or "".
+func (v *verification) check(ctx context.Context, files libs.Base, jdk string) error {
+	isFirst := v.rebuilt == nil
+	if isFirst {
+		v.pipeline.JDK.Recorded = jdk
+		if err := v.rebuild(ctx, files); err != nil {
+			return err
+		}
+	}
+	if first := v.pipeline.JDK.Recorded; jdk != first {
+		return errkind.Integrity.Errorf("it records JDK %q, but another platform records JDK %q", jdk, first)
+	}
+
+	coverage, err := files.Verify(v.rebuilt, v.options)
+	if isFirst && errkind.Of(err) == errkind.Integrity {
+		return v.explainOtherJars(err)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, dir := range files.Dirs {
+		v.Dirs = lo.Union(v.Dirs, []string{files.Root + dir})
+	}
+	v.Unverified = lo.Union(v.Unverified, coverage.Unverified)
+	v.Rebuilt = lo.Union(v.Rebuilt, coverage.Rebuilt)
+	v.Variables = lo.Union(v.Variables, coverage.Variables)
+	v.Archives = lo.Union(v.Archives, coverage.Archives)
+	v.Copies = lo.Union(v.Copies, coverage.Copies)
+	return nil
+}
+
+// explainOtherJars completes the error for patched jars that are not the rebuilt ones. Another major version of the JDK
+// yields other bytes, so the difference means nothing if the JDK was a guess.
+func (v *verification) explainOtherJars(err error) error {
+	used := v.rebuilt.Statement.Predicate.BuildDefinition.Internal.JDK.Version
+	if jdk := v.pipeline.JDK; jdk.Recorded == "" && jdk.Home == "" {
+		return errkind.Other.Errorf("it records no JDK, and JDK %s yields other jars: %w\n"+
+			"Select the JDK that has built it with --jdk DIR", used, err)
+	}
+	return fmt.Errorf("%w\nThe bundle was built again with JDK %s. Unless another version of observer-patch or of "+
+		"your patches has built these jars, they were altered", err, used)
+}
+
+// rebuild builds the bundle that files claim to have. It first makes the checks that need no compiler.
+func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
+	target, err := v.declaredTarget(files)
 	if err != nil {
 		return err
 	}
 	v.Release = target.Release
 	v.Profile = target.Profile
+
+	if v.options.Published, err = publishedJars(ctx, v.pipeline.Upstream, target); err != nil {
+		return err
+	}
+	if _, err := files.Verify(nil, v.options); err != nil {
+		return err
+	}
 
 	build := v.pipeline.Start(target)
 	defer build.Close()
@@ -220,25 +210,57 @@ func (v *verification) rebuild(ctx context.Context, patch host.Patch) error {
 	return err
 }
 
-func (v *verification) noteUnverified(home string) error {
-	entries, err := os.ReadDir(filepath.Join(home, "libs"))
+// declaredTarget returns the target that the jars claim to be built for. They must declare the pipeline's patches.
+func (v *verification) declaredTarget(files libs.Base) (release.Target, error) {
+	home, _, err := files.Home(files.Dirs[0])
 	if err != nil {
-		return err
+		return release.Target{}, err
+	}
+	patch, err := host.DeclaredPatch(home)
+	if err != nil {
+		return release.Target{}, err
 	}
 
-	known := bundle.NewCatalog(v.pipeline.Upstream.Lock).With(v.rebuilt)
-	stock := StockJars(v.pipeline.Upstream.Lock)
-	for _, entry := range entries {
-		if lo.HasKey(stock, entry.Name()) || !host.IsLoaded(entry.Name()) {
-			continue
-		}
+	fail := errkind.Integrity.Errorf
+	switch {
+	case patch == nil:
+		return release.Target{}, fail("the jars in %s declare no patch", files.Root+files.Dirs[0])
+	case patch.Custom && v.pipeline.CustomPatch == nil:
+		return release.Target{}, fail("it has a custom patch; review it, and pass it with --only-patch")
+	case patch.Extra != strings.Join(v.pipeline.ExtraPatches.Names(), ","):
+		return release.Target{}, fail("it declares the extra patches [%s]; review them, and pass exactly these with "+
+			"--with-patch", patch.Extra)
+	}
 
-		content, _ := os.ReadFile(filepath.Join(home, "libs", entry.Name())) // a directory is unverified too
-		if !lo.HasKey(known, fmt.Sprintf("%x", sha256.Sum256(content))) {
-			v.Unverified = lo.Union(v.Unverified, []string{entry.Name()})
+	variant := release.Variant{Mode: patch.Mode, Scala: patch.Scala, Profile: patch.Profile}
+	return v.pipeline.Upstream.Matrix.Target(patch.Release, variant)
+}
+
+// publishedJars returns what versions.lock knows, and for an untested release also what its first use has pinned.
+func publishedJars(ctx context.Context, client *upstream.Client, target release.Target) (host.Published, error) {
+	own, err := client.LockFor(ctx, target.Release)
+	if err != nil {
+		return host.Published{}, err
+	}
+	all := release.NewLock()
+	maps.Copy(all.Digests, own.Digests)
+	maps.Copy(all.Digests, client.Lock.Digests)
+
+	published := host.Published{Release: target.Release.String(), Kafka: StockJars(all), Libraries: map[string][]string{}}
+	for c, digest := range all.Digests {
+		if c.Group != bundle.KafkaGroup {
+			published.Libraries[c.File()] = append(published.Libraries[c.File()], digest.SHA256)
 		}
 	}
-	return nil
+
+	if pins := own.Releases[published.Release]; pins != nil {
+		for _, c := range pins.Uses["classpath/"+target.Scala] {
+			if c.IsKafkaJar() {
+				published.Required = append(published.Required, c.File())
+			}
+		}
+	}
+	return published, nil
 }
 
 // StockJars returns the published jars of all releases in a lock.

@@ -131,7 +131,7 @@ func (c *Client) Repository() string { return cmp.Or(c.GitURL, DefaultGitURL) }
 // Pins returns the compiler versions and artifacts of a release. An untested release, which versions.lock does not
 // have, is pinned in the cache on first use.
 func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRelease, error) {
-	lock, err := c.lockFor(ctx, r)
+	lock, err := c.LockFor(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (c *Client) Pins(ctx context.Context, r release.Release) (*release.LockedRe
 
 // Artifacts fetches the files of one use of a release, such as "classpath/2.13", in their locked order.
 func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) ([]maven.Artifact, error) {
-	lock, err := c.lockFor(ctx, r)
+	lock, err := c.LockFor(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) (
 	return resolver.Resolve(ctx, locked)
 }
 
-func (c *Client) lockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
+func (c *Client) LockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
 	if r.Status != release.Untested {
 		return c.Lock, nil
 	}

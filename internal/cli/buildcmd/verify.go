@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli/cmdutil"
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
@@ -25,6 +25,13 @@ import (
 type passedCheck struct {
 	Check  string `json:"check"`
 	Result string `json:"result"`
+}
+
+// artifactResult is the JSON output for an image or tarball.
+type artifactResult struct {
+	Checks   []passedCheck `json:"checks"`
+	Commands []string      `json:"commands,omitempty"`
+	libs.Coverage
 }
 
 type verifyOptions struct {
@@ -53,8 +60,9 @@ With --kafka-home, also check that a Kafka installation has these jars. With --w
 compare every class. With --signer, check the signature of SHA256SUMS.
 
 For an image (a name with its registry, an archive or an OCI layout) or a .tgz file, it compares the jars that brokers
-run with those that it builds, and Kafka's other jars with the release. It names the libraries that it does not know,
-and does not cover scripts, the JVM, the operating system or the image's signature.`,
+run with those that it builds with the recorded JDK, and all other jars with versions.lock. It names what it cannot
+judge, and does not cover scripts, the JVM, the operating system or the image's signature. Exit code 4 means that
+something differs. Any other failure means that it could not check, for example without that JDK.`,
 		Example: `  observer-patch verify dist/4.1.0-kraft
   observer-patch verify dist/4.1.0-kraft --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
   observer-patch verify registry.example/kafka:4.1.0-observer --with-patch fix.diff
@@ -141,7 +149,10 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 		{Check: "built again", Result: "the same jars in " + cmp.Or(textutil.JoinAnd(found.Platforms), "the tarball")},
 		{Check: "proof", Result: proofSummary(p.ExtraPatches)},
 	}
-	result := map[string]any{"checks": steps, "unverified": found.Unverified}
+	if found.Digest != "" {
+		steps = append(steps, passedCheck{Check: "digest", Result: found.Digest})
+	}
+	result := artifactResult{Checks: steps, Commands: found.Commands, Coverage: found.Coverage}
 	if printed, err := v.format.EncodeJSON(env.Out, result); printed {
 		return err
 	}
@@ -150,13 +161,23 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 	for _, s := range steps {
 		writeStep(env.Out, "✓", s.Check, s.Result)
 	}
-	if len(found.Unverified) > 0 {
-		writeStep(env.Out, "!", "not in versions.lock", strings.Join(found.Unverified, ", "))
-	}
 
-	_, err = fmt.Fprintf(env.Out, "\nVerified: it has the jars of Kafka %s with %s. That does not cover jars "+
-		"that are not in versions.lock, scripts, the JVM or the operating system.\n",
-		found.Release, v.patches(found.Profile))
+	notCovered := func(what string, names []string) {
+		if len(names) > 0 {
+			writeStep(env.Out, "!", "not covered", fmt.Sprintf("%s: %q", what, names))
+		}
+	}
+	notCovered("files that are not in versions.lock", found.Unverified)
+	notCovered("the resources of other builds of Kafka's jars", found.Rebuilt)
+	notCovered("variables that load code", found.Variables)
+	notCovered("class data archives", found.Archives)
+	notCovered("other copies of Kafka", found.Copies)
+	notCovered("the image's command", found.Commands)
+
+	_, err = fmt.Fprintf(env.Out, "\nVerified: the Kafka jars in %s are those of %s with %s.\n"+
+		"Not covered: the lines marked with !, scripts, settings, the JVM and the operating system. "+
+		"Each can change what a broker runs.\n",
+		textutil.JoinAnd(found.Dirs), found.Release, v.patches(found.Profile))
 	return err
 }
 

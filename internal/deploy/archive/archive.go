@@ -72,7 +72,7 @@ type Result struct {
 // space for the extracted base, and writes no output unless every check passes.
 //
 // A corrupt base or a wrong digest is an [errkind.Integrity] error. An unsafe path or link, or a base that fails
-// [libs.NewPlan] or [libs.Plan.CheckARM64], is [errkind.Refused].
+// [libs.NewPlan] or [libs.Plan.CheckARM64], is [errkind.Refused]. The result must pass [libs.Base.Verify].
 func Build(ctx context.Context, spec Spec) (*Result, error) {
 	if err := spec.checkOutput(); err != nil {
 		return nil, err
@@ -162,6 +162,12 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 	if err := plan.CheckARM64(); err != nil {
 		return nil, err
 	}
+
+	coverage, err := d.base().Verify(spec.Bundle, spec.Options)
+	if err != nil {
+		return nil, err
+	}
+	plan.Warnings = append(plan.Warnings, coverage.Warnings()...)
 
 	documents, err := d.documents(spec, plan)
 	if err != nil {

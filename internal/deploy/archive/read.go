@@ -3,7 +3,6 @@ package archive
 import (
 	"archive/tar"
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/sha512"
@@ -29,8 +28,6 @@ const (
 	maxBytes       = 4 << 30
 	maxHeaderBytes = 32 << 20
 )
-
-const blockSize = 512
 
 // distribution is a tarball whose files are spooled to disk. Spool files have generated names, so nothing is ever
 // written through a path or link of the archive.
@@ -75,7 +72,7 @@ func readBase(ctx context.Context, spec Spec, temp string) (*distribution, error
 	d := &distribution{temp: temp, tree: tartree.Tree{}, files: map[string]spoolFile{}}
 	sum := sha512.New()
 	hashed := io.TeeReader(contextReader{ctx: ctx, in: file}, sum)
-	err = d.readEntries(bufio.NewReaderSize(hashed, 1<<16))
+	err = d.readEntries(ctx, bufio.NewReaderSize(hashed, 1<<16))
 
 	// The gzip and tar readers have no common error type, so their errors are recognized by ruling out the other
 	// causes.
@@ -99,68 +96,26 @@ func readBase(ctx context.Context, spec Spec, temp string) (*distribution, error
 	return d, d.checkLinks()
 }
 
-func (d *distribution) readEntries(compressed io.Reader) error {
+func (d *distribution) readEntries(ctx context.Context, compressed io.Reader) error {
 	z, err := gzip.NewReader(compressed)
 	if err != nil {
 		return err
 	}
 
-	stream := &io.LimitedReader{R: z, N: maxBytes + 2*maxHeaderBytes}
-	var headers, content int64
-	for r := tar.NewReader(stream); ; {
-		before := stream.N
-		h, err := r.Next()
-		consumed := before - stream.N
-		if errors.Is(err, io.EOF) {
-			if consumed < 2*blockSize { // archive/tar tolerates a missing end-of-archive marker
-				return io.ErrUnexpectedEOF
-			}
-			return readPadding(stream)
-		}
-		if err != nil {
-			return err
-		}
-
-		headers += consumed
-		if headers > maxHeaderBytes || h.Size > maxBytes-content {
-			return refusef("it has more than %d GiB of files or %d MiB of headers", maxBytes>>30, maxHeaderBytes>>20)
-		}
-
-		content += max(h.Size, 0)
-		if err := d.readEntry(h, r); err != nil {
-			return err
-		}
-	}
+	reader := tartree.Reader{MaxContent: maxBytes, MaxHeaders: maxHeaderBytes, RequireEnd: true}
+	return reader.Walk(ctx, z, d.readEntry)
 }
 
-// readPadding consumes the zeros after the end-of-archive marker, which makes gzip verify its checksum.
-func readPadding(stream io.Reader) error {
-	const maxPadding = 4 << 20
-	rest, err := io.ReadAll(io.LimitReader(stream, maxPadding))
-	if err == nil && (len(rest) == maxPadding || len(bytes.Trim(rest, "\x00")) > 0) {
-		err = errors.New("data follows the end of the archive")
-	}
-	return err
-}
-
-func (d *distribution) readEntry(h *tar.Header, content io.Reader) error {
-	if h.Typeflag == tar.TypeXGlobalHeader {
-		return nil
-	}
-	if !isPlain(h.Name) {
+func (d *distribution) readEntry(name string, h *tar.Header, content io.Reader) error {
+	if path.IsAbs(h.Name) {
 		return refusef("the path %q leaves the archive", h.Name)
-	}
-
-	name := path.Clean(h.Name)
-	if earlier := d.tree[name]; earlier != nil && (earlier.Typeflag != tar.TypeDir || h.Typeflag != tar.TypeDir) {
-		return refusef("%q occurs twice", name)
 	}
 
 	switch h.Typeflag {
 	case tar.TypeReg:
 		return d.putFile(name, h, content)
 	case tar.TypeLink:
-		if _, ok := d.files[path.Clean(h.Linkname)]; !ok || !isPlain(h.Linkname) {
+		if _, ok := d.files[path.Clean(h.Linkname)]; !ok {
 			return refusef("the hard link %q leaves the archive: %q is not an earlier file", name, h.Linkname)
 		}
 	case tar.TypeDir, tar.TypeSymlink:
@@ -170,11 +125,6 @@ func (d *distribution) readEntry(h *tar.Header, content io.Reader) error {
 
 	d.put(name, h)
 	return nil
-}
-
-// isPlain reports whether name is relative and has no ".." element.
-func isPlain(name string) bool {
-	return !path.IsAbs(name) && !slices.Contains(strings.Split(name, "/"), "..")
 }
 
 // put adds an entry, or replaces it in its position.
@@ -225,12 +175,6 @@ func (d *distribution) findHome() error {
 // checkLinks verifies that links stay inside the Kafka home, so that 'tar --strip-components 1' is safe as well.
 func (d *distribution) checkLinks() error {
 	for _, name := range d.order {
-		for _, parent := range append(tartree.Parents(name), ".") {
-			if h := d.tree[parent]; h != nil && h.Typeflag != tar.TypeDir {
-				return refusef("%q is below %q, which is a link or a file", name, parent)
-			}
-		}
-
 		relative, inside := strings.CutPrefix(name, d.home+"/")
 		// macOS adds an AppleDouble file next to the top-level directory.
 		if !inside && d.home != "." && !slices.Contains([]string{".", d.home, "._" + d.home}, name) {
@@ -248,7 +192,7 @@ func (d *distribution) checkLinks() error {
 			target = strings.TrimPrefix(target, "../")
 		}
 
-		if !isPlain(target) {
+		if path.IsAbs(target) || tartree.HasDotDot(target) {
 			return refusef("the link %q to %q leaves the archive", name, h.Linkname)
 		}
 	}

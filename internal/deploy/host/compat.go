@@ -130,11 +130,15 @@ func CheckInstalled(home string, b *bundle.Bundle) error {
 	}
 	defer h.Close()
 
-	set, err := loadInstallSet(b)
-	if err != nil {
+	if err := h.scan(); err != nil {
 		return err
 	}
-	if err := h.scan(); err != nil {
+	return h.checkInstalled(b)
+}
+
+func (h *Home) checkInstalled(b *bundle.Bundle) error {
+	set, err := loadInstallSet(b)
+	if err != nil {
 		return err
 	}
 
@@ -154,7 +158,7 @@ func CheckInstalled(home string, b *bundle.Bundle) error {
 			problems = append(problems, err)
 		case sum != j.sha256:
 			problems = append(problems,
-				fmt.Errorf("%s is not the jar of this bundle; 'observer-patch doctor %s' says what it is", name, home))
+				fmt.Errorf("%s is not the jar of this bundle: expected SHA-256 %s, found %s", name, j.sha256, sum))
 		}
 
 		for _, f := range h.filesWith(j.classes()...) {

@@ -232,6 +232,7 @@ func (h *Home) read(f *libFile) error {
 		names := j.Names()
 		for _, name := range names {
 			name = multiReleasePrefix.ReplaceAllString(name, "")
+			name = strings.TrimSuffix(name, "/") // a JVM that finds no A.class loads the entry A.class/
 			if isClass(name) {
 				f.classes[name] = true
 			}

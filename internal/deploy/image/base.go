@@ -8,13 +8,17 @@ import (
 	"archive/tar"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +32,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
+	"observer-patch/internal/deploy/tartree"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs"
 )
@@ -47,8 +52,10 @@ type Base struct {
 	// Name is the registry reference. It is empty for local images, whose paths are not portable.
 	Name   string
 	Images []v1.Image
-	// Disguised has the digests of index entries that are marked as artifacts, but name a real platform. Images omits
-	// these entries, although a container engine may run them.
+	// Digest is what Name referred to when it was opened.
+	Digest string
+	// Disguised names the entries of an index or of manifest.json that Images omits, although a container engine may
+	// run them.
 	Disguised []string
 }
 
@@ -152,7 +159,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 			"run 'podman save -o base.tar %[1]s' and use --base base.tar", ref, withLoginHint(err))
 	}
 
-	b := &Base{Name: ref}
+	b := &Base{Name: ref, Digest: found.Digest.String()}
 	if err := b.addRemote(found); err != nil {
 		return nil, fmt.Errorf("base image %s: %w", ref, err)
 	}
@@ -173,8 +180,34 @@ func (b *Base) addRemote(found *remote.Descriptor) error {
 	if err != nil {
 		return err
 	}
+	return b.add(img)
+}
 
+func (b *Base) add(img v1.Image) error {
+	if err := checkOneType(img); err != nil {
+		return err
+	}
 	b.Images = append(b.Images, img)
+	return nil
+}
+
+// checkOneType refuses a manifest that can be read as more than one type. Its digest would not determine the image,
+// because the registry's Content-Type selects the reading (CVE-2021-41190).
+func checkOneType(manifest remote.Taggable) error {
+	text, err := manifest.RawManifest()
+	if err != nil {
+		return err
+	}
+
+	var lists struct{ Manifests, Layers, FSLayers []json.RawMessage }
+	if err := json.Unmarshal(text, &lists); err != nil {
+		return err
+	}
+	isIndexAndImage := len(lists.Manifests) > 0 && len(lists.Layers) > 0
+	if isIndexAndImage || len(lists.FSLayers) > 0 {
+		return refusef("the manifest sha256:%x mixes the fields of several formats, so container engines may run "+
+			"different images; find out who made it", sha256.Sum256(text))
+	}
 	return nil
 }
 
@@ -204,7 +237,7 @@ func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Ba
 		if err := copyFiles(ref, private); err != nil {
 			return nil, err
 		}
-	} else if err := extractArchive(ref, private); err != nil {
+	} else if err := extractArchive(ctx, ref, private); err != nil {
 		return nil, err
 	}
 
@@ -228,8 +261,44 @@ func openLocal(ctx context.Context, ref string, isDir bool, private string) (*Ba
 	}
 
 	b := &Base{}
-	return b, b.collect(index, map[v1.Hash]bool{})
+	if err := b.collect(index, map[v1.Hash]bool{}); err != nil {
+		return nil, err
+	}
+	return b, b.compareDockerManifest(private)
 }
+
+// compareDockerManifest finds the images that only manifest.json has. Docker may read that file instead of index.json.
+func (b *Base) compareDockerManifest(dir string) error {
+	text, err := safefs.ReadFollowing(filepath.Join(dir, "manifest.json"), maxConfigBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var listed []dockerImage
+	if err := json.Unmarshal(text, &listed); err != nil {
+		return fmt.Errorf("manifest.json: %w", err)
+	}
+
+	isBlob := func(file string, d v1.Descriptor) bool { return file == blobPath(d.Digest) }
+	for _, img := range b.Images {
+		m, err := img.Manifest()
+		if err != nil {
+			return err
+		}
+		listed = slices.DeleteFunc(listed, func(d dockerImage) bool {
+			return isBlob(d.Config, m.Config) && slices.EqualFunc(d.Layers, m.Layers, isBlob)
+		})
+	}
+
+	for _, d := range listed {
+		b.Disguised = append(b.Disguised, fmt.Sprintf("%q in manifest.json", d.Config))
+	}
+	return nil
+}
+
+func blobPath(digest v1.Hash) string { return path.Join("blobs", digest.Algorithm, digest.Hex) }
 
 // copyFiles copies a directory tree, dereferencing symlinks. Links that escape the tree are an error.
 func copyFiles(from, to string) error {
@@ -270,31 +339,34 @@ func copyFiles(from, to string) error {
 
 // checkBlobs verifies the digest of every blob in an OCI layout.
 func checkBlobs(dir string) error {
-	blobs := filepath.Join(dir, "blobs", "sha256")
-	entries, err := os.ReadDir(blobs)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	blobs, err := fs.Glob(os.DirFS(dir), "blobs/*/*")
+	if err != nil {
+		return err
 	}
 
-	for _, e := range entries {
-		f, err := os.Open(filepath.Join(blobs, e.Name()))
+	for _, blob := range blobs {
+		sum, err := v1.Hasher(path.Base(path.Dir(blob)))
+		if err != nil {
+			return fmt.Errorf("%s: %w", blob, err)
+		}
+		f, err := os.Open(filepath.Join(dir, blob))
 		if err != nil {
 			return err
 		}
 
-		hash, _, err := v1.SHA256(f)
+		_, err = io.Copy(sum, f)
 		if err := errors.Join(err, f.Close()); err != nil {
 			return err
 		}
-		if hash.Hex != e.Name() {
-			return errkind.Integrity.Errorf("blob %s is damaged: it has SHA-256 %s", e.Name(), hash.Hex)
+		if found := fmt.Sprintf("%x", sum.Sum(nil)); found != path.Base(blob) {
+			return errkind.Integrity.Errorf("%s is damaged: it has the digest %s", blob, found)
 		}
 	}
-	return err
+	return nil
 }
 
 // extractArchive extracts the regular files of a tar archive, rejecting path traversal.
-func extractArchive(file, dir string) error {
+func extractArchive(ctx context.Context, file, dir string) error {
 	in, err := os.Open(file)
 	if err != nil {
 		return err
@@ -315,38 +387,30 @@ func extractArchive(file, dir string) error {
 	}
 	defer root.Close()
 
-	remaining := info.Size()
-	for r := tar.NewReader(in); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
+	reader := tartree.Reader{MaxContent: info.Size(), MaxHeaders: maxHeaderBytes}
+	err = reader.Walk(ctx, in, func(name string, h *tar.Header, content io.Reader) error {
+		isLegacyLayer := h.Typeflag == tar.TypeSymlink && path.Base(name) == "layer.tar" // its diff ID pins it
+		if h.Typeflag == tar.TypeDir || isLegacyLayer {
 			return nil
 		}
-		if err != nil {
-			return fmt.Errorf("expected an archive of 'podman save' or 'docker save': %w", err)
-		}
 		if h.Typeflag != tar.TypeReg {
-			continue
+			return refusef("%q is not a regular file", name)
 		}
 
-		// Only sparse files can exceed the size of the archive.
-		remaining -= h.Size
-		if remaining < 0 {
-			return refusef("the archive unpacks to more than its own size")
-		}
-		if err := root.MkdirAll(filepath.Dir(filepath.Clean(h.Name)), 0o755); err != nil {
+		if err := root.MkdirAll(path.Dir(name), 0o755); err != nil {
 			return err
 		}
-
-		out, err := root.Create(filepath.Clean(h.Name))
+		out, err := root.Create(name)
 		if err != nil {
 			return err
 		}
-
-		_, err = io.Copy(out, r)
-		if err := errors.Join(err, out.Close()); err != nil {
-			return err
-		}
+		_, err = io.Copy(out, content)
+		return errors.Join(err, out.Close())
+	})
+	if err != nil {
+		return fmt.Errorf("expected an archive of 'podman save' or 'docker save': %w", err)
 	}
+	return nil
 }
 
 func refusef(format string, args ...any) error {
@@ -356,6 +420,9 @@ func refusef(format string, args ...any) error {
 // collect recursively adds the images of an index, skipping artifacts. Each index is visited once; otherwise 40
 // nested indexes could expand to 2^40.
 func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
+	if err := checkOneType(index); err != nil {
+		return err
+	}
 	m, err := index.IndexManifest()
 	if err != nil {
 		return err
@@ -363,10 +430,9 @@ func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
 
 	for _, d := range m.Manifests {
 		switch {
-		case d.Platform != nil && d.Platform.OS == "unknown": // an attestation, which no container engine runs
-		case isArtifact(d) && d.Platform != nil:
+		case isAttachment(index, d):
+		case isArtifact(d), !d.MediaType.IsIndex() && !d.MediaType.IsImage():
 			b.Disguised = append(b.Disguised, d.Digest.String())
-		case isArtifact(d): // not an image
 		case d.MediaType.IsIndex() && seen[d.Digest]: // already collected
 		case d.MediaType.IsIndex():
 			seen[d.Digest] = true
@@ -380,18 +446,41 @@ func (b *Base) collect(index v1.ImageIndex, seen map[v1.Hash]bool) error {
 		case d.MediaType.IsImage():
 			img, err := index.Image(d.Digest)
 			if err == nil {
-				_, err = img.RawManifest()
+				err = b.add(img)
 			}
-			if errors.Is(err, fs.ErrNotExist) {
+			if errors.Is(err, fs.ErrNotExist) && d.Data == nil {
 				continue // 'docker save' lists all platforms but includes only those pulled
 			}
 			if err != nil {
 				return err
 			}
-			b.Images = append(b.Images, img)
 		}
 	}
 	return nil
+}
+
+// isAttachment reports whether no container engine would run an entry of an index. Engines ignore the artifact type.
+// They select an entry by its name or its platform, and an entry without a platform suits them all.
+func isAttachment(index v1.ImageIndex, d v1.Descriptor) bool {
+	tag := cmp.Or(d.Annotations["org.opencontainers.image.ref.name"], d.Annotations["io.containerd.image.name"])
+	if d.Platform != nil && tag == "" {
+		return d.Platform.OS == "unknown"
+	}
+
+	if !isArtifact(d) || !d.MediaType.IsImage() {
+		return false
+	}
+
+	img, err := index.Image(d.Digest)
+	if err != nil {
+		return false
+	}
+	m, err := img.Manifest()
+	if err != nil {
+		return false
+	}
+	hasFileSystem := slices.ContainsFunc(m.Layers, func(layer v1.Descriptor) bool { return layer.MediaType.IsLayer() })
+	return !hasFileSystem && !m.Config.MediaType.IsConfig()
 }
 
 // isArtifact reports whether d describes an artifact. Some tools set the artifactType of ordinary images to the

@@ -105,3 +105,9 @@ func gunzip(file string) (io.ReadCloser, error) {
 	}
 	return readCloser{Reader: z, Closer: in}, nil
 }
+
+// readCloser pairs a decompressor with its underlying file.
+type readCloser struct {
+	io.Reader
+	io.Closer
+}

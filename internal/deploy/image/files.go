@@ -1,143 +1,75 @@
 package image
 
 import (
-	"archive/tar"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/mutate"
-	"github.com/klauspost/compress/s2"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/deploy/tartree"
+	"observer-patch/internal/errkind"
 )
 
-// walkFiles calls visit for every file of the flattened image. Paths that escape the root are an error.
-func walkFiles(ctx context.Context, img v1.Image, visit func(*tar.Header, io.Reader) error) (err error) {
-	stream := mutate.Extract(img)
-	defer func() { err = errors.Join(err, stream.Close()) }()
-	for r := tar.NewReader(stream); ; {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("files of the base image: %w", err)
-		}
-
-		h.Name = strings.TrimPrefix(path.Clean("/"+h.Name), "/")
-		if err := visit(h, r); err != nil {
-			return fmt.Errorf("files of the base image: %w", err)
-		}
-	}
-}
-
-func listFiles(ctx context.Context, img v1.Image) (tartree.Tree, error) {
-	all := tartree.Tree{}
-	return all, walkFiles(ctx, img, func(h *tar.Header, _ io.Reader) error {
-		all[h.Name] = h
-		return nil
-	})
-}
-
-// cachedImage is an image whose layers are cached on disk in S2 format. Layers are read twice, and gzip would dominate
-// the run time; uncompressed, they could fill the disk.
-type cachedImage struct {
-	v1.Image
-	layers []v1.Layer
-}
-
-func (r cachedImage) Layers() ([]v1.Layer, error) { return r.layers, nil }
-
-type cachedLayer struct {
-	v1.Layer
-	file string
-}
-
-func (l cachedLayer) Uncompressed() (io.ReadCloser, error) {
-	in, err := os.Open(l.file)
-	if err != nil {
-		return nil, err
-	}
-	return readCloser{Reader: s2.NewReader(in), Closer: in}, nil
-}
-
-// readCloser pairs a decompressor with its underlying file.
-type readCloser struct {
-	io.Reader
-	io.Closer
-}
-
-// cacheLayers caches the layers in dir, enforcing the size limits. A few compressed kilobytes can expand to gigabytes
-// of headers or an enormous sparse file.
-func cacheLayers(ctx context.Context, img v1.Image, dir string) (v1.Image, error) {
+// unpack reads each layer of an image once. The caller closes the result, and removes dir.
+func unpack(ctx context.Context, img v1.Image, dir string) (*tartree.Stack, error) {
 	layers, err := img.Layers()
 	if err != nil {
 		return nil, err
 	}
-
-	repacked := cachedImage{Image: img}
-	content := int64(maxBaseBytes)
-	headers := maxHeaderBytes
-	check := func(text io.Reader) error {
-		for r := tar.NewReader(text); ; {
-			h, err := r.Next()
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err := errors.Join(err, ctx.Err()); err != nil {
-				return err
-			}
-
-			headers -= 512 + len(h.Name) + len(h.Linkname)
-			for key, value := range h.PAXRecords {
-				headers -= len(key) + len(value)
-			}
-
-			content -= h.Size
-			if content < 0 || headers < 0 {
-				return refusef("they have more than %d GB, or names and attributes of more than %d MB",
-					int64(maxBaseBytes)>>30, maxHeaderBytes>>20)
-			}
-		}
-	}
-
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	config, err := img.ConfigFile()
+	if err != nil {
 		return nil, err
 	}
-
-	for n, l := range layers {
-		file := filepath.Join(dir, fmt.Sprint(n))
-		out, err := os.Create(file)
-		if err != nil {
-			return nil, err
-		}
-
-		fast := s2.NewWriter(out)
-		text, err := l.Uncompressed()
-		if err == nil {
-			err = errors.Join(check(io.TeeReader(text, fast)), text.Close())
-		}
-		if err := errors.Join(err, fast.Close(), out.Close()); err != nil {
-			return nil, fmt.Errorf("files of the base image: %w", err)
-		}
-		repacked.layers = append(repacked.layers, cachedLayer{Layer: l, file: file})
+	diffIDs := config.RootFS.DiffIDs
+	if len(layers) != len(diffIDs) {
+		return nil, refusef("the image has %d layers, but its configuration names %d", len(layers), len(diffIDs))
 	}
-	return repacked, nil
+
+	files, err := tartree.NewStack(dir, tartree.Reader{MaxContent: maxBaseBytes, MaxHeaders: maxHeaderBytes})
+	if err != nil {
+		return nil, err
+	}
+	for n, layer := range layers {
+		if err := applyLayer(ctx, files, baseLayer{Layer: layer, content: diffIDs[n]}); err != nil {
+			return nil, errors.Join(fmt.Errorf("layer %d of %d: %w", n+1, len(layers), err), files.Close())
+		}
+	}
+	return files, nil
+}
+
+// applyLayer also verifies the layer's diff ID. A runtime that has a layer with that ID uses it without a download.
+func applyLayer(ctx context.Context, files *tartree.Stack, layer v1.Layer) error {
+	want, err := layer.DiffID()
+	if err != nil {
+		return err
+	}
+	sum, err := v1.Hasher(want.Algorithm)
+	if err != nil {
+		return err
+	}
+	content, err := layer.Uncompressed()
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+
+	if err := files.Apply(ctx, io.TeeReader(content, sum)); err != nil {
+		return err
+	}
+	if found := fmt.Sprintf("%x", sum.Sum(nil)); found != want.Hex {
+		return errkind.Integrity.Errorf("the image's configuration names the diff ID %s, but the content has %s; "+
+			"find out who changed the image", want.Hex, found)
+	}
+	return nil
 }
 
 // serverScript distinguishes a Kafka home from other applications that ship Kafka's jars, such as Cruise Control.
@@ -145,7 +77,7 @@ const serverScript = "bin/kafka-server-start.sh"
 
 // brokerLibs returns the directory that contains jars. If several do, it selects the one in a Kafka home and returns
 // the rest as others.
-func brokerLibs(files tartree.Tree, jars []string) (libs string, others []string, err error) {
+func brokerLibs(files tartree.Tree, jars []string) (chosen string, others []string, err error) {
 	directories := map[string]bool{}
 	for _, jar := range jars {
 		for name := range files {
@@ -167,7 +99,7 @@ func brokerLibs(files tartree.Tree, jars []string) (libs string, others []string
 		})
 	})
 
-	cores := coreJars(files)
+	cores := libs.CoreJars(files)
 	inHome := func(dir string) bool { return files[files.Resolve(path.Join(path.Dir(dir), serverScript))] != nil }
 	hasCore := func(dir string) bool {
 		return slices.ContainsFunc(cores, func(core string) bool { return path.Dir(core) == "/"+dir })
@@ -185,25 +117,14 @@ func brokerLibs(files tartree.Tree, jars []string) (libs string, others []string
 			"Name the one that brokers run with --libs", strings.Join(found, ", /"))
 	}
 
-	libs = homes[0]
+	chosen = homes[0]
 	for _, core := range cores {
-		if !inHome(libs) && inHome(path.Dir(core)) {
+		if !inHome(chosen) && inHome(path.Dir(core)) {
 			return "", nil, refusef("brokers run %s, but the bundle's jars are in /%s; "+
-				"build the bundle for the brokers' release, or name the directory with --libs", core, libs)
+				"build the bundle for the brokers' release, or name the directory with --libs", core, chosen)
 		}
 	}
-	return libs, lo.Without(found, libs), nil
-}
-
-// coreJars returns the sorted absolute paths of the core jars of any release.
-func coreJars(files tartree.Tree) (cores []string) {
-	for name := range files {
-		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
-			cores = append(cores, "/"+name)
-		}
-	}
-	slices.Sort(cores)
-	return cores
+	return chosen, lo.Without(found, chosen), nil
 }
 
 // nativeExecutable is the name of the broker in upstream's image kafka-native.
@@ -211,7 +132,7 @@ const nativeExecutable = "kafka.Kafka"
 
 // missingJarsError reports which Kafka the base contains instead, if any.
 func missingJarsError(files tartree.Tree, jars []string) error {
-	other := coreJars(files)
+	other := libs.CoreJars(files)
 	if len(other) > 0 {
 		return refusef("the base image has a different Kafka version from the bundle, which replaces %s: found %s%s",
 			strings.Join(jars, " and "), strings.Join(other, ", "), host.ExplainVendor(other[0]))

@@ -21,11 +21,18 @@ import (
 
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/deploy/libs"
+	"observer-patch/internal/deploy/tartree"
 	"observer-patch/internal/pipeline/bundle"
 )
 
 // Title is the org.opencontainers.image.title of every built image.
 const Title = "observer-patch for Apache Kafka"
+
+// jdkLabel has the major version of the JDK that compiled the jars. Unlike an attachment, a label survives every copy.
+const jdkLabel = "observer-patch.jdk"
+
+// filesDir is where the files of a platform are unpacked, below its temporary directory.
+const filesDir = "files"
 
 // Spec holds the inputs of [Build].
 type Spec struct {
@@ -97,7 +104,8 @@ type Result struct {
 }
 
 // Build builds one image per platform. The same base, bundle and binary yield the same digests. The error is
-// [errkind.Refused] if the base fails [libs.NewPlan] or, for arm64, [libs.Plan.CheckARM64].
+// [errkind.Refused] if the base fails [libs.NewPlan] or, for arm64, [libs.Plan.CheckARM64]. Each image must pass
+// [libs.Base.Verify].
 func Build(ctx context.Context, s Spec) (*Result, error) {
 	bases, err := s.Base.SelectPlatforms(s.Platforms)
 	if err != nil {
@@ -150,14 +158,22 @@ func (s Spec) buildPlatform(
 			return err
 		}
 	}
+
+	defer os.RemoveAll(filepath.Join(temp, filesDir))
+	files, err := unpack(ctx, base, filepath.Join(temp, filesDir))
+	if err != nil {
+		return fmt.Errorf("%s: base image: %w", platform, err)
+	}
+	defer files.Close()
+
 	if s.Kafka != nil {
-		if base, err = s.Kafka.onto(ctx, base, filepath.Join(temp, "jre")); err != nil {
+		if base, err = s.Kafka.onto(ctx, base, files); err != nil {
 			return fmt.Errorf("%s: %w", platform, err)
 		}
 	}
 
 	report := PlatformImage{Platform: platform, Base: digest.String(), Removed: []string{}, Unchanged: []string{}}
-	top, err := s.buildLayer(ctx, &report, base, temp)
+	top, err := s.buildLayer(ctx, &report, base, files, temp)
 	if err != nil {
 		return fmt.Errorf("%s: %w", platform, err)
 	}
@@ -179,20 +195,16 @@ func (s Spec) buildPlatform(
 	return nil
 }
 
-// buildLayer verifies the base's jars and returns the layer that replaces them.
-func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Image, temp string) (v1.Layer, error) {
-	layers := filepath.Join(temp, "layers")
-	defer os.RemoveAll(layers)
-	base, err := cacheLayers(ctx, base, layers)
+// buildLayer returns the layer that replaces the jars among the base's files, and verifies the result.
+func (s Spec) buildLayer(
+	ctx context.Context, report *PlatformImage, base v1.Image, files *tartree.Stack, temp string,
+) (v1.Layer, error) {
+	config, err := base.ConfigFile()
 	if err != nil {
 		return nil, err
 	}
 
-	below, err := listFiles(ctx, base)
-	if err != nil {
-		return nil, err
-	}
-
+	below := files.Tree
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(s.Bundle.Files)) {
 		if path.Ext(name) == ".jar" {
@@ -214,10 +226,7 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 
 	directories = lo.Map(directories, func(dir string, _ int) string { return below.Resolve(dir) })
 	slices.Sort(directories)
-	jars := filepath.Join(temp, "jars")
-	defer os.RemoveAll(jars)
-
-	stock, stale, err := extractJars(ctx, below, base, slices.Compact(directories), changed, jars)
+	stock, err := extractJars(files, config.Config, slices.Compact(directories), filepath.Join(temp, filesDir))
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +236,7 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 		return nil, err
 	}
 
-	config, err := base.ConfigFile()
+	stale, err := staleCDSArchives(files, changed)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +246,22 @@ func (s Spec) buildLayer(ctx context.Context, report *PlatformImage, base v1.Ima
 	if err := s.addBinary(ctx, top, report); err != nil {
 		return nil, err
 	}
-	return top.write(filepath.Join(temp, "layer.tar.gz"))
+
+	layer, err := top.write(filepath.Join(temp, "layer.tar.gz"))
+	if err != nil {
+		return nil, err
+	}
+	if err := applyLayer(ctx, files, layer); err != nil {
+		return nil, err
+	}
+	patched, err := extractJars(files, config.Config, stock.Dirs, stock.Temp)
+	if err != nil {
+		return nil, err
+	}
+
+	coverage, err := patched.Verify(s.Bundle, s.Options)
+	report.Warnings = append(report.Warnings, coverage.Warnings()...)
+	return layer, err
 }
 
 // replaceJars adds the patched jars and the replaced libraries to top, and describes the result in report.
@@ -296,11 +320,6 @@ func assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, 
 	}
 
 	config := baseConfig.DeepCopy()
-	if len(below) != len(baseConfig.RootFS.DiffIDs) {
-		return nil, refusef("the base has %d layers, but its configuration names %d",
-			len(below), len(baseConfig.RootFS.DiffIDs))
-	}
-
 	var all []mutate.Addendum
 	for n, l := range below {
 		all = append(all, mutate.Addendum{Layer: baseLayer{Layer: l, content: baseConfig.RootFS.DiffIDs[n]}})
@@ -374,6 +393,8 @@ func bundleLabels(s bundle.Statement) map[string]string {
 		"observer-patch.proof":                 d.External.Proof,
 		"observer-patch.tool":                  s.Tool(),
 	}
+
+	labels[jdkLabel], _, _ = strings.Cut(d.Internal.JDK.Version, ".")
 
 	var extra []string
 	for _, p := range d.External.With {

@@ -14,6 +14,8 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/archive"
+	"observer-patch/internal/deploy/libs"
+	"observer-patch/internal/deploy/tartree"
 	"observer-patch/internal/textutil"
 )
 
@@ -76,13 +78,17 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	return &KafkaLayer{layer: layer, sha512: stock.SHA512}, err
 }
 
-// onto returns a runnable image with stock Kafka. It refuses a base that has Kafka, or that cannot run its scripts.
-func (k *KafkaLayer) onto(ctx context.Context, jre v1.Image, temp string) (v1.Image, error) {
+// onto returns a runnable image with stock Kafka, and adds Kafka to the base's files. It refuses a base that has Kafka,
+// or that cannot run its scripts.
+func (k *KafkaLayer) onto(ctx context.Context, jre v1.Image, files *tartree.Stack) (v1.Image, error) {
 	file, err := jre.ConfigFile()
 	if err != nil {
 		return nil, err
 	}
-	if err := checkJRE(ctx, jre, file.Config.Env, temp); err != nil {
+	if err := checkJRE(files.Tree, file.Config.Env); err != nil {
+		return nil, err
+	}
+	if err := applyLayer(ctx, files, k.layer); err != nil {
 		return nil, err
 	}
 
@@ -102,18 +108,8 @@ func (k *KafkaLayer) onto(ctx context.Context, jre v1.Image, temp string) (v1.Im
 	return mutate.Config(stock, config)
 }
 
-func checkJRE(ctx context.Context, jre v1.Image, env []string, temp string) error {
-	defer os.RemoveAll(temp)
-	jre, err := cacheLayers(ctx, jre, temp)
-	if err != nil {
-		return err
-	}
-	files, err := listFiles(ctx, jre)
-	if err != nil {
-		return err
-	}
-
-	if len(coreJars(files)) > 0 || files[kafkaHome] != nil {
+func checkJRE(files tartree.Tree, env []string) error {
+	if len(libs.CoreJars(files)) > 0 || len(files.Glob("", kafkaHome)) > 0 {
 		return refusef("the base image has Kafka already; leave the tarball out, or use a base with only a JRE")
 	}
 	for _, dir := range []string{kafkaHome, dataDir} {

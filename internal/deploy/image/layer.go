@@ -23,9 +23,6 @@ type entry struct {
 	content []byte
 }
 
-// whiteoutPrefix is the name prefix that deletes a file from lower layers.
-const whiteoutPrefix = ".wh."
-
 // layerBuilder accumulates the entries of a new layer by path.
 type layerBuilder struct {
 	base tartree.Tree
@@ -49,7 +46,7 @@ func (b layerBuilder) add(name string, header tar.Header, content []byte) {
 
 // remove adds a whiteout for name.
 func (b layerBuilder) remove(name string) {
-	whiteout := path.Join(path.Dir(name), whiteoutPrefix+path.Base(name))
+	whiteout := path.Join(path.Dir(name), tartree.WhiteoutPrefix+path.Base(name))
 	b.add(whiteout, tar.Header{Typeflag: tar.TypeReg, ModTime: b.base[name].ModTime}, nil)
 }
 

@@ -5,34 +5,27 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"path"
-	"path/filepath"
+	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/deploy/tartree"
 )
 
-// maxExtractedBytes limits the bytes extracted from a base image. Kafka's jars total about 150 MB.
-const maxExtractedBytes = 2 << 30
-
-// extractJars copies the files that [libs.NewPlan] needs into temp: everything below dirs, and every other jar.
-// It also returns the CDS archives that reference a changed jar.
-func extractJars(
-	ctx context.Context, tree tartree.Tree, img v1.Image, dirs, changed []string, temp string,
-) (base libs.Base, archives []string, err error) {
-	base = libs.Base{Tree: tree, Files: map[string]string{}, Dirs: dirs, Root: "/", Temp: temp}
+// extractJars extracts the files that package libs needs: everything below dirs, and every other jar.
+func extractJars(files *tartree.Stack, config v1.Config, dirs []string, temp string) (libs.Base, error) {
+	tree := files.Tree
+	base := libs.Base{Tree: tree, Files: map[string]string{}, Dirs: dirs, Env: config.Env, Root: "/", Temp: temp}
 	wanted := map[string]bool{}
 	for _, dir := range dirs {
-		files, err := tree.Files(dir)
+		sources, err := tree.Files(dir)
 		if err != nil {
-			return base, nil, err
+			return base, err
 		}
-		for _, source := range files {
+		for _, source := range sources {
 			wanted[source] = true
 		}
 		wanted[tree.Resolve(libs.LicenseFile(dir))] = true
@@ -49,79 +42,71 @@ func extractJars(
 		}
 	}
 
-	if err := os.MkdirAll(temp, 0o755); err != nil {
-		return base, nil, err
+	for name, h := range tree {
+		if !wanted[name] || h.Typeflag != tar.TypeReg {
+			continue
+		}
+		file, err := files.Extract(name)
+		if err != nil {
+			return base, err
+		}
+		base.Files[name] = file
 	}
-
-	remaining := int64(maxExtractedBytes)
-	err = walkFiles(ctx, img, func(h *tar.Header, content io.Reader) error {
-		if h.Typeflag != tar.TypeReg {
-			return nil
-		}
-
-		isArchive := path.Ext(h.Name) == ".jsa"
-		if wanted[h.Name] {
-			remaining -= h.Size
-			if remaining < 0 {
-				return refusef("its jars and the files beside Kafka's have more than %d GB", maxExtractedBytes>>30)
-			}
-
-			out, err := os.CreateTemp(temp, "")
-			if err != nil {
-				return err
-			}
-			defer out.Close()
-
-			base.Files[h.Name] = out.Name()
-			if _, err := io.Copy(out, content); err != nil {
-				return err
-			}
-			content = io.NewSectionReader(out, 0, h.Size)
-		}
-
-		if !isArchive {
-			return nil
-		}
-
-		stale, err := containsAny(content, changed)
-		if stale {
-			archives = append(archives, h.Name)
-		}
-		return err
-	})
-	return base, archives, err
+	return base, nil
 }
 
-// ExtractHome copies the jars that an image's brokers run into a new Kafka home below temp, and returns its path.
-func ExtractHome(ctx context.Context, img v1.Image, temp string) (string, error) {
-	img, err := cacheLayers(ctx, img, filepath.Join(temp, "layers"))
+// Extracted is an image whose jars are on disk.
+type Extracted struct {
+	libs.Base
+	// JDK is the version of the JDK that the image claims to be built with, or "".
+	JDK string
+	// Command is what a container runs by default.
+	Command []string
+}
+
+// Extract copies the jars of an image into temp, and finds the directories from which its brokers load them.
+func Extract(ctx context.Context, img v1.Image, temp string) (Extracted, error) {
+	file, err := img.ConfigFile()
 	if err != nil {
-		return "", err
+		return Extracted{}, err
 	}
-	tree, err := listFiles(ctx, img)
+	files, err := unpack(ctx, img, temp)
 	if err != nil {
-		return "", err
+		return Extracted{}, err
+	}
+	defer files.Close()
+
+	dirs := libs.ScriptLibs(files.Tree)
+	if len(dirs) == 0 {
+		for _, core := range libs.CoreJars(files.Tree) {
+			dirs = append(dirs, files.Tree.Resolve(path.Dir(core)))
+		}
+	}
+	if len(dirs) == 0 {
+		return Extracted{}, refusef("the image has no jars of Kafka")
 	}
 
-	cores := lo.Map(coreJars(tree), func(core string, _ int) string { return path.Base(core) })
-	if len(cores) == 0 {
-		return "", refusef("the image has no jars of Kafka")
-	}
-	dir, _, err := brokerLibs(tree, cores)
-	if err != nil {
-		return "", err
-	}
+	config := file.Config
+	base, err := extractJars(files, config, slices.Compact(dirs), temp)
+	return Extracted{Base: base, JDK: config.Labels[jdkLabel], Command: slices.Concat(config.Entrypoint, config.Cmd)}, err
+}
 
-	base, _, err := extractJars(ctx, tree, img, []string{dir}, nil, filepath.Join(temp, "jars"))
-	if err != nil {
-		return "", err
+// staleCDSArchives returns the class data sharing archives that reference a changed jar.
+func staleCDSArchives(files *tartree.Stack, changed []string) (stale []string, err error) {
+	for name, h := range files.Tree {
+		if path.Ext(name) != ".jsa" || h.Typeflag != tar.TypeReg {
+			continue
+		}
+		isStale, err := containsAny(files.Open(name), changed)
+		if err != nil {
+			return nil, err
+		}
+		if isStale {
+			stale = append(stale, name)
+		}
 	}
-	if err := base.CheckNoBuildOutput(dir); err != nil {
-		return "", err
-	}
-
-	home, _, err := base.Home(dir)
-	return home, err
+	slices.Sort(stale)
+	return stale, nil
 }
 
 // containsAny reports whether the stream contains any of words.

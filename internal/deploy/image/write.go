@@ -155,7 +155,7 @@ func (a archiveWriter) writeImage(img v1.Image) (d dockerImage, err error) {
 }
 
 func (a archiveWriter) writeBlob(digest v1.Hash, size int64, content io.Reader) (string, error) {
-	name := "blobs/" + digest.Algorithm + "/" + digest.Hex
+	name := blobPath(digest)
 	if a.done[name] {
 		return name, nil
 	}

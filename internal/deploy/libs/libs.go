@@ -41,11 +41,13 @@ type Options struct {
 	ARM64Exceptions []string
 	// Catalog identifies jars. The bundle's own dependencies are always known.
 	Catalog bundle.Catalog
+	// Published is what [Base.Verify] compares the jars with.
+	Published host.Published
 	// VEX, if not nil, says which advisories the result has fixed.
 	VEX VEX
 }
 
-// Base is the stock image or tarball.
+// Base has the files of an image or tarball.
 type Base struct {
 	Tree tartree.Tree
 	// Files maps regular files of Tree to local copies: all those below Dirs, every other jar, and each [LicenseFile].
@@ -54,6 +56,8 @@ type Base struct {
 	Dirs []string
 	// Homes are the directories whose jars must pass the arm64 check. Nil means all jars.
 	Homes []string
+	// Env has the environment of an image, as NAME=VALUE.
+	Env []string
 	// Root precedes paths in messages and results: "/" for an image.
 	Root string
 	// Temp is a scratch directory on the file system of Files. It must outlive the Plan.
@@ -142,7 +146,7 @@ func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) 
 
 // addLinks adds the jars that are links. A symbolic link leads to a patched jar; a hard link keeps its content.
 func (p *Plan) addLinks() {
-	symlinks := lo.PickBy(p.base.Tree, func(_ string, h *tar.Header) bool { return h.Typeflag == tar.TypeSymlink })
+	symlinks := p.base.Tree.Symlinks()
 	for name := range p.base.Tree {
 		if !IsJar(name) || p.files[name] != "" {
 			continue

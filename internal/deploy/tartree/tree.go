@@ -1,4 +1,5 @@
-// Package tartree navigates the file system that tar headers describe, without extracting it.
+// Package tartree reads tar archives and image layers, and navigates the files that they describe. It refuses what two
+// unpackers could unpack differently, so that these files are the ones that a broker would see.
 package tartree
 
 import (
@@ -57,36 +58,77 @@ func (t Tree) Files(dir string) (map[string]string, error) {
 	return files, nil
 }
 
-// Resolve resolves hard and symbolic links within the tree.
-func (t Tree) Resolve(name string) string {
-	name = strings.TrimPrefix(path.Clean("/"+name), "/")
-	for range 40 { // Linux's MAXSYMLINKS
-		above := append(Parents(name), name)
-		i := slices.IndexFunc(above, func(p string) bool { return t.target(p) != "" })
-		if i < 0 {
-			break
+// Glob returns the sorted entries below dir that match a pattern of [path.Match]. Links are resolved, except for the
+// last element of each result.
+func (t Tree) Glob(dir, pattern string) []string {
+	matches := map[string]bool{dir: true}
+	for element := range strings.SplitSeq(pattern, "/") {
+		dirs := map[string]bool{}
+		for match := range matches {
+			dirs[t.Resolve(match)] = true
 		}
-		link := above[i]
-		below := strings.TrimPrefix(name, link)
-		name = strings.TrimPrefix(path.Join(t.target(link), below), "/")
+
+		clear(matches)
+		for name := range t {
+			parent := ""
+			for _, entry := range append(Parents(name), name) {
+				if dirs[parent] && entry != "." && hasName(entry, element) {
+					matches[entry] = true
+				}
+				parent = entry
+			}
+		}
 	}
-	return name
+	return slices.Sorted(maps.Keys(matches))
 }
 
-// target returns the absolute target of a link, or "" if name is not a link.
-func (t Tree) target(name string) string {
-	h := t[name]
-	switch {
-	case h == nil:
-		return ""
-	case h.Typeflag == tar.TypeLink:
-		return path.Join("/", h.Linkname)
-	case h.Typeflag == tar.TypeSymlink && path.IsAbs(h.Linkname):
-		return h.Linkname
-	case h.Typeflag == tar.TypeSymlink:
-		return path.Join("/", path.Dir(name), h.Linkname)
+func hasName(entry, pattern string) bool {
+	matches, _ := path.Match(pattern, path.Base(entry)) // a malformed pattern matches nothing
+	return matches
+}
+
+// IsKernelDir reports whether a container's runtime mounts a file system of the kernel at name. Links in there, such as
+// /proc/self/root, can lead to any file.
+func IsKernelDir(name string) bool { return name == "proc" || name == "sys" || name == "dev" }
+
+// Resolve follows hard and symbolic links as Linux does: ".." leaves the directory that a link has led to. The root is
+// "". It stops at a link that is part of a cycle, and where a link enters a directory of the kernel.
+func (t Tree) Resolve(name string) string {
+	const maxLinks = 40 // Linux's MAXSYMLINKS
+
+	resolved := ""
+	links := 0
+	for rest := strings.Split(name, "/"); len(rest) > 0; {
+		next := path.Join("/", resolved, rest[0])[1:]
+		rest = rest[1:]
+		if links > 0 && IsKernelDir(next) {
+			return next
+		}
+
+		h := t[next]
+		switch {
+		case h != nil && h.Typeflag == tar.TypeLink:
+			resolved = clean(h.Linkname)
+		case h == nil || h.Typeflag != tar.TypeSymlink:
+			resolved = next
+		case links == maxLinks:
+			return next
+		default:
+			links++
+			rest = append(strings.Split(h.Linkname, "/"), rest...)
+			if path.IsAbs(h.Linkname) {
+				resolved = ""
+			}
+		}
 	}
-	return ""
+	return resolved
+}
+
+// Symlinks returns a tree with only the symbolic links, in which a hard link resolves to itself.
+func (t Tree) Symlinks() Tree {
+	links := maps.Clone(t)
+	maps.DeleteFunc(links, func(_ string, h *tar.Header) bool { return h.Typeflag != tar.TypeSymlink })
+	return links
 }
 
 // Parents returns the ancestors of name, outermost first.

@@ -48,6 +48,10 @@ const (
 	maxRatio = 1032
 )
 
+// endSearchSize is how far from the end of a file a parser may find the end record. The format allows for a comment of
+// 64 KiB, and a JVM searches in blocks that reach beyond that.
+const endSearchSize = 66 << 10
+
 // ErrNotZip means that a file has no end of central directory record. It is wrapped in a [*FormatError].
 var ErrNotZip = errors.New("not a zip file, or truncated")
 
@@ -122,7 +126,7 @@ func readArchive(r io.ReaderAt, size int64) ([]record, error) {
 
 // readDirectory returns the central directory, its offset and its entry count.
 func readDirectory(r io.ReaderAt, size int64) (directory []byte, start int64, count int, err error) {
-	tail := make([]byte, min(size, endSize+0xffff)) // the range that lenient parsers search
+	tail := make([]byte, min(size, endSearchSize))
 	if _, err := r.ReadAt(tail, size-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
 		return nil, 0, 0, err
 	}

@@ -74,7 +74,7 @@ func hasOneDirectory(r io.ReaderAt, size int64) bool {
 		return b
 	}
 
-	offset := max(0, size-endSize-0xffff)
+	offset := max(0, size-endSearchSize)
 	tail := read(offset, size-offset)
 	signature := le.AppendUint32(nil, endSignature)
 	at := bytes.LastIndex(tail, signature)

@@ -33,22 +33,32 @@ func WithoutBuild(manifest []byte) []byte {
 
 var (
 	continuation       = regexp.MustCompile(`(\r\n|\r|\n) `)
+	indexedJar         = regexp.MustCompile(`[^\r\n]*\.jar\b`)
 	classPathAttribute = regexp.MustCompile(`(?i)(?:^|[\r\n])Class-Path:([^\r\n]*)`)
 )
 
-// ClassPath returns the URLs that a jar's manifest adds to the class path. Like the JVM, it ignores the case of names.
+// indexEntry lists further jars, which Java 17 loads (JAR File Specification, "JAR Index").
+const indexEntry = "META-INF/INDEX.LIST"
+
+// ClassPath returns the URLs that a jar's manifest and index add to the class path. Like the JVM, it ignores the case
+// of names, and a slash at their end.
 func ClassPath(j Reader) ([]string, error) {
 	var urls []string
 	for _, name := range j.Names() {
-		if !strings.EqualFold(name, ManifestEntry) {
+		entry := strings.ToUpper(strings.TrimSuffix(name, "/"))
+		if entry != ManifestEntry && entry != indexEntry {
 			continue
 		}
-		manifest, err := j.Read(name)
+		text, err := j.Read(name)
 		if err != nil {
 			return nil, err
 		}
 
-		for _, match := range classPathAttribute.FindAllSubmatch(continuation.ReplaceAll(manifest, nil), -1) {
+		if entry == indexEntry {
+			urls = append(urls, indexedJar.FindAllString(string(text), -1)...)
+			continue
+		}
+		for _, match := range classPathAttribute.FindAllSubmatch(continuation.ReplaceAll(text, nil), -1) {
 			urls = append(urls, strings.Fields(string(match[1]))...)
 		}
 	}

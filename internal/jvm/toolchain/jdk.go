@@ -56,7 +56,7 @@ type JDKRequirement struct {
 	Oldest int
 	// Scalac is the version of the Scala compiler that must work on the JDK, e.g. 2.13.16; empty if none runs.
 	Scalac string
-	// Recorded is the JDK version in the provenance of a bundle being verified, e.g. 21.0.4. If set, only that major
+	// Recorded is the JDK version that a bundle, image or tarball records, e.g. 21.0.4. If set, only that major
 	// version is accepted, even with AnyVersion: another javac generates other bytes from the same sources.
 	Recorded string
 	// Preferred is a major version to choose over the others, if it is installed and acceptable. Builds with extra
@@ -117,11 +117,11 @@ func findJDK(want JDKRequirement, patterns []string) (JDK, error) {
 	if want.Recorded != "" {
 		major, err := majorOf(want.Recorded)
 		if err != nil {
-			return JDK{}, errkind.Integrity.Errorf("the bundle's provenance: JDK %w", err)
+			return JDK{}, errkind.Integrity.Errorf("the recorded JDK %w", err)
 		}
 		if !slices.Contains(majors, major) && !want.AnyVersion {
-			return JDK{}, fmt.Errorf("the bundle was built with JDK %d, but this release supports JDK %s; "+
-				"pass --any-jdk to verify it with JDK %[1]d", major, alternatives(majors))
+			return JDK{}, fmt.Errorf("the jars were built with JDK %d, but this release supports JDK %s; "+
+				"pass --any-jdk to verify them with JDK %[1]d", major, alternatives(majors))
 		}
 		required = []int{major}
 	}
@@ -164,7 +164,7 @@ func (w JDKRequirement) notFoundError(required []int, found string, others bool)
 		"conda-forge: openjdk=%d) or select it with --jdk DIR", debianPackage(required), required[0])
 	switch {
 	case w.Recorded != "":
-		need += " to verify this bundle, which was built with it"
+		need += " to verify these jars, which were built with it"
 	case w.Scalac != "":
 		need += " for this release (scalac " + w.Scalac + ")"
 	}

@@ -1,0 +1,219 @@
+package libs
+
+import (
+	"archive/tar"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"observer-patch/internal/deploy/host"
+	"observer-patch/internal/deploy/tartree"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
+)
+
+// Coverage lists what [Base.Verify] has seen and cannot judge. Honest bases have all of these.
+type Coverage struct {
+	// Unverified has the names of the files in libs that the lock does not know.
+	Unverified []string `json:"unverified"`
+	// Rebuilt has the names of the Kafka jars whose classes were compared, but not their resources.
+	Rebuilt []string `json:"classesOnly,omitempty"`
+	// Variables has the names of the environment variables that load code, such as a Java agent.
+	Variables []string `json:"variables,omitempty"`
+	// Archives has the paths of the class data archives, from which a JVM takes classes without reading the jars.
+	Archives []string `json:"classArchives,omitempty"`
+	// Copies has the paths of the core jars outside the verified directories.
+	Copies []string `json:"otherCopies,omitempty"`
+}
+
+// Warnings describes the findings that upstream's own image and distribution do not have.
+func (c Coverage) Warnings() (warnings []string) {
+	for _, name := range slices.Concat(c.Variables, c.Archives) {
+		warnings = append(warnings, "the base's "+name+" can change what a broker runs, and is not checked; review it")
+	}
+	return warnings
+}
+
+// Verify checks that upstream's start scripts would load Kafka's classes only from the jars of the bundle and of the
+// release; see [host.Verify], also for a nil bundle. It is the check of the command verify, and of every image and
+// tarball before it is written. A failure is an [errkind.Integrity] error.
+func (b Base) Verify(patched *bundle.Bundle, options Options) (Coverage, error) {
+	published := options.Published
+	published.Libraries = maps.Clone(published.Libraries)
+	for _, library := range options.Libraries {
+		if library.Coordinates.Artifact == "" { // the user's own file may have a published name
+			delete(published.Libraries, library.name())
+		}
+	}
+
+	var coverage Coverage
+	for _, dir := range b.Dirs {
+		home, _, err := b.Home(dir)
+		if err != nil {
+			return Coverage{}, err
+		}
+		verdict, err := host.Verify(home, b.Root+dir, patched, published)
+		if err != nil {
+			return Coverage{}, err
+		}
+
+		coverage.Rebuilt = append(coverage.Rebuilt, verdict.Rebuilt...)
+		for _, entry := range b.Tree.Glob(dir, "*") {
+			name := path.Base(entry)
+			if err := b.checkClassPathEntry(entry, verdict.ClassPath[name]); err != nil {
+				return Coverage{}, err
+			}
+			if !slices.Contains(verdict.Genuine, name) {
+				coverage.Unverified = append(coverage.Unverified, name)
+			}
+		}
+	}
+
+	if err := b.checkHomes(); err != nil {
+		return Coverage{}, err
+	}
+	if err := b.checkEnv(&coverage); err != nil {
+		return Coverage{}, err
+	}
+	b.findOtherClasses(&coverage)
+	return coverage, nil
+}
+
+// relativeURL matches a URL that is a plain path below the directory of its jar.
+var relativeURL = regexp.MustCompile(`^\w[\w.+-]*(/\w[\w.+-]*)*/?$`)
+
+// checkClassPathEntry refuses an entry of libs that extends the class path beyond the checked files. urls are those
+// that the jar names; many libraries name files that do not exist.
+func (b Base) checkClassPathEntry(entry string, urls []string) error {
+	if strings.Contains(entry, ":") {
+		return errkind.Integrity.Errorf("the colon in %q adds another path to the class path; rename it", b.Root+entry)
+	}
+	if target := b.Tree.Resolve(entry); tartree.IsKernelDir(target) {
+		return errkind.Integrity.Errorf("%s is a link into /%s, and may lead to any file; remove it", b.Root+entry, target)
+	}
+	if len(urls) == 0 {
+		return nil
+	}
+
+	dir := path.Dir(b.Tree.Symlinks().Resolve(entry)) // a JVM resolves the links to a jar first
+	for _, url := range urls {
+		url = strings.TrimPrefix(url, "./")
+		first, _, _ := strings.Cut(url, "/")
+		isChecked := dir == path.Dir(entry) && url == first && path.Ext(url) == ".jar"
+		isHarmless := isChecked || len(b.Tree.Glob(dir, first)) == 0
+		if !relativeURL.MatchString(url) || !isHarmless {
+			return errkind.Integrity.Errorf("%s adds %q to the class path, which may shadow Kafka's classes; "+
+				"use a jar without that Class-Path or index", b.Root+entry, url)
+		}
+	}
+	return nil
+}
+
+// scriptHomes returns the directories that Kafka's start scripts take for their home.
+func scriptHomes(files tartree.Tree) []string {
+	homes := map[string]bool{}
+	for name := range files {
+		if script := path.Base(name); script == "kafka-server-start.sh" || script == "kafka-run-class.sh" {
+			homes[path.Dir(path.Dir(name))] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(homes))
+}
+
+// ScriptLibs returns the directories from which Kafka's start scripts load jars, sorted and with links resolved.
+func ScriptLibs(files tartree.Tree) []string {
+	dirs := map[string]bool{}
+	for _, home := range scriptHomes(files) {
+		for _, dir := range files.Glob(home, "libs") {
+			dirs[files.Resolve(dir)] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(dirs))
+}
+
+// CoreJars returns the sorted absolute paths of the core jars of any release.
+func CoreJars(files tartree.Tree) (cores []string) {
+	for name := range files {
+		if ok, _ := path.Match("kafka_2.*-*.jar", path.Base(name)); ok {
+			cores = append(cores, "/"+name)
+		}
+	}
+	slices.Sort(cores)
+	return cores
+}
+
+// checkHomes refuses the other places in which a start script looks for jars: the libs of a second Kafka home, and the
+// build directories of a source tree.
+func (b Base) checkHomes() error {
+	for _, dir := range ScriptLibs(b.Tree) {
+		if !slices.Contains(b.Dirs, dir) {
+			return errkind.Integrity.Errorf("a start script of Kafka loads the jars in %s, which are not checked; "+
+				"remove that Kafka home or, in an image, patch it too with --libs", b.Root+dir)
+		}
+	}
+
+	homes := scriptHomes(b.Tree)
+	for _, dir := range b.Dirs {
+		homes = append(homes, path.Dir(dir))
+	}
+	for _, home := range slices.Compact(homes) {
+		found := slices.Concat(b.Tree.Glob(home, "*/build/*libs*/*"), b.Tree.Glob(home, "*/*/build/*libs*/*"))
+		if len(found) > 0 {
+			return errkind.Integrity.Errorf("the start scripts may load %s before the jars in libs; remove it",
+				b.Root+found[0])
+		}
+	}
+	return nil
+}
+
+// These match NAME=VALUE. The names are those of the JVM, bin/kafka-run-class.sh, bash and the dynamic linker.
+var (
+	classPathVariable = regexp.MustCompile(`(?s)^(CLASSPATH|UPGRADE_KAFKA_STREAMS_TEST_VERSION)=.|^INCLUDE_TEST_JARS=true`)
+	classPathOption   = regexp.MustCompile(
+		`[=\s](-cp|-classpath|--class-path|-Djava\.class\.path|-Xbootclasspath|--patch-module|--(upgrade-)?module-path)\b`)
+
+	codeVariable = regexp.MustCompile(`(?s)^(LD_PRELOAD|LD_AUDIT|BASH_ENV|BASH_FUNC_[^=]*)=.`)
+	codeOption   = regexp.MustCompile(`[=\s](@|-p\s|-jar\s|-javaagent|-agent|-Xrun|-Djava\.system\.class\.loader|` +
+		`-XX:(SharedArchiveFile|AOTCache|VMOptionsFile|Flags)=)`)
+)
+
+// checkEnv refuses a variable that puts classes before Kafka's, and notes those that load other code.
+func (b Base) checkEnv(coverage *Coverage) error {
+	unquote := strings.NewReplacer(`"`, "", "'", "") // as the JVM does
+	for _, variable := range b.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		options := unquote.Replace(variable)
+		namesLibs := slices.ContainsFunc(b.Dirs, func(dir string) bool { return value == "/"+dir+"/*" })
+		switch {
+		case name == "CLASSPATH" && namesLibs:
+		case classPathVariable.MatchString(variable), classPathOption.MatchString(options):
+			return errkind.Integrity.Errorf("the image sets %q, which can put other classes before Kafka's; "+
+				"move those jars to libs, or set the variable when you start the container", variable)
+		case codeVariable.MatchString(variable), codeOption.MatchString(options):
+			coverage.Variables = append(coverage.Variables, name)
+		}
+	}
+	return nil
+}
+
+// jdkArchive matches the class data archives that belong to a JDK (JEP 341).
+var jdkArchive = regexp.MustCompile(`/lib/\w+/classes\w*\.jsa$`)
+
+// findOtherClasses notes the files with classes that a broker runs only if a script or an option names them.
+func (b Base) findOtherClasses(coverage *Coverage) {
+	for name, h := range b.Tree {
+		isArchive := path.Ext(name) == ".jsa" || path.Ext(name) == ".aot"
+		if isArchive && h.Typeflag != tar.TypeDir && !jdkArchive.MatchString(b.Tree.Resolve(name)) {
+			coverage.Archives = append(coverage.Archives, b.Root+name)
+		}
+	}
+	slices.Sort(coverage.Archives)
+
+	for _, core := range CoreJars(b.Tree) {
+		if name := core[1:]; !slices.Contains(b.Dirs, path.Dir(name)) {
+			coverage.Copies = append(coverage.Copies, b.Root+name)
+		}
+	}
+}
