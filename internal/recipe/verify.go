@@ -51,8 +51,8 @@ func IsArtifact(ref string) bool {
 // Verify builds and proves the jars again, with the pipeline's patches and the JDK that an image or tarball records,
 // and then runs [libs.Base.Verify]. The record only selects the compiler, so a false one cannot make other jars pass.
 //
-// A difference is an [errkind.Integrity] error, and an ambiguous archive is [errkind.Refused]. Any other error means
-// that the jars could not be checked.
+// A difference is an [errkind.Integrity] error, and an ambiguous archive is [errkind.Refused]. Every kind but the first
+// means that the jars could not be checked.
 func Verify(ctx context.Context, p *pipeline.Pipeline, ref string, registry image.Registry) (Verified, error) {
 	temp, err := os.MkdirTemp("", "observer-patch-verify-")
 	if err != nil {
@@ -186,6 +186,9 @@ func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 	if err != nil {
 		return err
 	}
+	if err := v.checkPinned(target.Release); err != nil {
+		return err
+	}
 	v.Release = target.Release
 	v.Profile = target.Profile
 
@@ -208,6 +211,23 @@ func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 	}
 	v.rebuilt, err = bundle.Open(dir)
 	return err
+}
+
+// checkPinned keeps an artifact from choosing what is trusted on first use. Otherwise, whoever controls a mirror could
+// invent a release, and have it verified.
+func (v *verification) checkPinned(r release.Release) error {
+	if r.Status != release.Untested {
+		return nil
+	}
+	resolver, err := v.pipeline.Upstream.Maven()
+	if err != nil {
+		return err
+	}
+	if !resolver.HasFirstUse(r) {
+		return errkind.Refused.Errorf("it claims to have Kafka %s, which is not in versions.lock; if you expect that "+
+			"release and trust your Maven repository, run 'observer-patch apply --version %[1]s' first", r)
+	}
+	return nil
 }
 
 // declaredTarget returns the target that the jars claim to be built for. They must declare the pipeline's patches.

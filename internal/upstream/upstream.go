@@ -160,6 +160,7 @@ func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) (
 	return resolver.Resolve(ctx, locked)
 }
 
+// LockFor returns versions.lock or, for an untested release, the lock of [maven.Resolver.FirstUse].
 func (c *Client) LockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
 	if r.Status != release.Untested {
 		return c.Lock, nil

@@ -47,7 +47,7 @@ var formats = map[string]string{
 	"output-status":              "clustercmd: status.Report",
 	"output-status-can-restart":  "clustercmd: status.RestartCheck",
 	"output-tarball":             "deploycmd: archive.Result",
-	"output-verify-artifact":     "buildcmd: map[string]any",
+	"output-verify-artifact":     "buildcmd: buildcmd.artifactResult",
 	"output-verify-bundle":       "buildcmd: []buildcmd.passedCheck",
 	"output-versions":            "buildcmd: []buildcmd.listedRelease",
 

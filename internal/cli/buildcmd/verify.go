@@ -167,6 +167,9 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 			writeStep(env.Out, "!", "not covered", fmt.Sprintf("%s: %q", what, names))
 		}
 	}
+	if found.Release.Status == release.Untested {
+		notCovered("releases whose inputs were trusted on first use", []string{found.Release.String()})
+	}
 	notCovered("files that are not in versions.lock", found.Unverified)
 	notCovered("the resources of other builds of Kafka's jars", found.Rebuilt)
 	notCovered("variables that load code", found.Variables)

@@ -30,6 +30,7 @@ func TestGuideToDeploying(t *testing.T) {
 	require.NoError(t, hosttest.MakeHome("kafka"))
 	require.NoError(t, hosttest.MakeBundle(filepath.Join(dir, "dist", "4.1.0-kraft"), "1", "full", true))
 	require.NoError(t, exec.CommandContext(t.Context(), "tar", "-czf", "kafka_2.13-4.1.0.tgz", "kafka").Run())
+	require.NoError(t, writeFixtureLock("stock"))
 	writeBaseImage("my-kafka.tar", func(err error) { require.NoError(t, err) })
 
 	for _, line := range []string{
@@ -38,7 +39,7 @@ func TestGuideToDeploying(t *testing.T) {
 		"install dist/4.1.0-kraft --kafka-home kafka",
 		"rollback --kafka-home kafka",
 	} {
-		args := strings.Fields(line)
+		args := append(strings.Fields(line), "--data", "stock")
 		output, err := exec.CommandContext(t.Context(), "observer-patch", args...).CombinedOutput()
 		require.NoError(t, err, "%s\n%s", line, output)
 

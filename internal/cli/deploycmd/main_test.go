@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"io/fs"
 	"log"
 	"net/http/httptest"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	observerpatch "observer-patch"
 	"observer-patch/internal/upstream/release"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/hosttest"
@@ -107,6 +109,16 @@ func writeFixtureLock(dir string) error {
 	if err != nil {
 		return err
 	}
+	for _, file := range []string{"versions.yaml", "advisories.yaml"} {
+		text, err := fs.ReadFile(observerpatch.Data(), file)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, file), text, 0o644); err != nil {
+			return err
+		}
+	}
+
 	lock := release.NewLock()
 	for file, published := range stock {
 		jar := release.Coordinates{

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/stretchr/testify/require"
@@ -85,8 +86,9 @@ func TestOpenRefusesDigestMismatch(t *testing.T) {
 // bomb is a layer that streams a huge file.
 type bomb struct {
 	v1.Layer
-	name string
-	size int64
+	name   string
+	size   int64
+	diffID v1.Hash
 }
 
 func (b bomb) Uncompressed() (io.ReadCloser, error) {
@@ -108,22 +110,20 @@ func (zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-type bombImage struct {
-	v1.Image
-	bomb v1.Layer
-}
-
-func (b bombImage) Layers() ([]v1.Layer, error) {
-	layers, err := b.Image.Layers()
-	return append(layers, b.bomb), err
-}
+func (b bomb) DiffID() (v1.Hash, error) { return b.diffID, nil }
 
 // A decompression bomb must not fill the disk.
 func TestBuildRefusesDecompressionBomb(t *testing.T) {
 	tier.Long(t) // writes 2 GB
 	layer := bomb{Layer: static.NewLayer(nil, types.OCILayer), name: "opt/kafka/libs/zeros.jar", size: 2<<30 + 512}
-	base := bombImage{newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer}
-	_, err := image.Build(t.Context(), image.Spec{
+	content, err := layer.Uncompressed()
+	require.NoError(t, err)
+	layer.diffID, _, err = v1.SHA256(content)
+	require.NoError(t, err)
+	base, err := mutate.AppendLayers(newBaseImage(t, both[0], stockFiles(t, "opt/kafka/libs")), layer)
+	require.NoError(t, err)
+
+	_, err = image.Build(t.Context(), image.Spec{
 		Bundle: newBundle(t),
 		Base:   &image.Base{Images: []v1.Image{base}},
 		Temp:   t.TempDir(),
@@ -142,6 +142,6 @@ func TestOpenRefusesSparseArchive(t *testing.T) {
 	out, err := exec.Command("tar", "--format=posix", "-Scf", packed, "-C", dir, "huge").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	_, err = image.Open(t.Context(), packed, image.Registry{}, t.TempDir())
-	require.ErrorContains(t, err, "more than its own size")
+	require.ErrorContains(t, err, "unpacks to more than")
 	require.Equal(t, errkind.Refused, errkind.Of(err))
 }

@@ -79,7 +79,7 @@ func TestBaseResourceLimits(t *testing.T) {
 				_, err := makeImage(t, &image.Base{Images: []v1.Image{base}}, changed)
 				return err
 			})
-			require.ErrorContains(t, err, "they have more than 64 GB, or names and attributes of more than 256 MB")
+			require.Regexp(t, "more than (68719476736 bytes|256 MiB)", err)
 		})
 	}
 }

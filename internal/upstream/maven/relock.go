@@ -79,7 +79,7 @@ const firstUseDirectory = "untested/2"
 // FirstUse returns a trust-on-first-use lock for a release that is not in versions.lock. The lock is stored in the
 // cache and reused by later builds. The first call fails in offline mode.
 func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.Lock, error) {
-	path := filepath.Join(r.Cache.Root(), firstUseDirectory, rel.String()+".lock")
+	path := r.firstUsePath(rel)
 	text, err := os.ReadFile(path)
 	if err == nil {
 		return readFirstUseLock(text, path)
@@ -101,6 +101,16 @@ func (r *Resolver) FirstUse(ctx context.Context, rel release.Release) (*release.
 		return nil, err
 	}
 	return lock, renameio.WriteFile(path, lock.Format(), 0o644)
+}
+
+// HasFirstUse reports whether an earlier call of [Resolver.FirstUse] has pinned a release on this machine.
+func (r *Resolver) HasFirstUse(rel release.Release) bool {
+	_, err := os.Stat(r.firstUsePath(rel))
+	return err == nil
+}
+
+func (r *Resolver) firstUsePath(rel release.Release) string {
+	return filepath.Join(r.Cache.Root(), firstUseDirectory, rel.String()+".lock")
 }
 
 func readFirstUseLock(text []byte, path string) (*release.Lock, error) {

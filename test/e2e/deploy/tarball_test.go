@@ -18,6 +18,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
@@ -70,7 +71,7 @@ func TestTarball(t *testing.T) {
 	t.Run("the SBOM agrees with syft", func(t *testing.T) { requireSyftAgrees(t, home) })
 }
 
-// requireVerified checks patched.tgz, which is extracted to home, and a copy with other classes in its client jar.
+// requireVerified checks patched.tgz, which is extracted to home, and copies with another JDK record or client jar.
 func requireVerified(t *testing.T, home string) {
 	var result struct{ Unverified []string }
 	verified := clitest.Run(t, "verify", "patched.tgz", "-o", "json")
@@ -79,6 +80,20 @@ func requireVerified(t *testing.T, home string) {
 	require.Subset(t, []string{"lz4-java-1.10.2.jar"}, result.Unverified)
 
 	require.NoError(t, os.CopyFS("forged", os.DirFS(home)))
+	for jdk, want := range map[string]int{"99": exit.Failed, "none": exit.Integrity} {
+		var statement bundle.Statement
+		statement.Predicate.BuildDefinition.Internal.JDK.Version = jdk
+		text, err := json.Marshal(statement)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile("forged/observer-patch/"+bundle.ProvenanceFile, text, 0o644))
+		framework.Exec(t, "tar", "-I", "gzip -1", "-cf", "forged.tgz", "forged")
+
+		failed := clitest.Run(t, "verify", "forged.tgz")
+		require.Equal(t, want, failed.Code, failed.Output())
+		require.Contains(t, failed.Stderr, jdk)
+	}
+	require.NoError(t, os.RemoveAll("forged/observer-patch"))
+
 	other, err := filepath.Glob("forged/libs/lz4-java-*.jar")
 	require.NoError(t, err)
 	require.NoError(t, os.Rename(other[0], "forged/libs/kafka-clients-"+framework.Release+".jar"))
