@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
+	"debug/elf"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -151,6 +152,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 	stock := newSmallRelease(t)
 	clients := hosttest.Release()[hosttest.Clients]
 	altered := jarWith(t, clients, clientClass, "altered")
+	native := hosttest.LinkedSharedObject(elf.EM_AARCH64, "libc.so.6")
 	link := func(to string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(to), Mode: fs.ModeSymlink} }
 
 	slashed := jarWith(t, nil, clientClass+"_", "altered")
@@ -166,7 +168,7 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 		"another class":         {culprit: clientsPath, file: altered},
 		"a versioned class":     {culprit: clientsPath, file: jarWith(t, clients, "META-INF/versions/17/A.class", "")},
 		"a foreign service":     {culprit: clientsPath, file: jarWith(t, clients, "META-INF/services/a.B", "#\r c.D")},
-		"native code":           {culprit: clientsPath, file: jarWith(t, clients, "darwin/a.dylib", "")},
+		"native code":           {culprit: clientsPath, file: jarWith(t, clients, "aarch64/a.so", native)},
 		"Log4j's settings":      {culprit: clientsPath, file: jarWith(t, clients, "log4j2.component.properties", "")},
 		"a renamed jar":         {culprit: clientsPath, more: fstest.MapFS{clientsPath: nil, plugin: altered}},
 		"another library":       {culprit: slf4jPath, file: jarWith(t, nil, "README", "altered")},

@@ -142,11 +142,12 @@ func TestAmbiguousHeaders(t *testing.T) {
 	prefixed := encode(tar.Header{Name: long[:99] + "/file", Format: tar.FormatUSTAR})
 	copy(prefixed[263:], "/1") // another version with the same checksum: only GNU tar still reads the prefix
 
+	rename := map[string]string{"path": "a"}
 	opaque := map[string]string{"SCHILY.xattr.trusted.overlay.opaque": "y"}
 	for name, archive := range map[string][]byte{
 		"a PAX and a GNU name": slices.Concat(paxName, encode(tar.Header{Name: long + "b", Format: tar.FormatGNU})),
 		"a doubtful prefix":    prefixed,
-		"a global name":        encode(tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"path": "a"}}),
+		"a global name":        encode(tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: rename}),
 		"a link with content":  encode(tar.Header{Typeflag: tar.TypeSymlink, Name: "a", Size: 512}),
 		"a hint to overlayfs":  encode(tar.Header{Name: "a/", PAXRecords: opaque}),
 	} {
