@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -155,9 +156,12 @@ func (r imageResult) printDocuments(b *strings.Builder) {
 	}
 
 	for _, img := range r.Images {
-		if r.File != "" {
+		switch {
+		case r.File != "":
 			fmt.Fprintf(b, "  %s/\n", image.DocumentsDir(r.File, img.Platform))
-		} else {
+		case slices.Contains(img.Unattached, image.DocumentsType):
+			fmt.Fprintf(b, "  %s: not in the registry; add --out FILE to get them\n", img.Platform)
+		default:
 			fmt.Fprintf(b, "  %s -o %s %s@%s\n",
 				pull, textutil.ShellQuote(image.DocumentsDir("image", img.Platform)), repository, img.Documents)
 		}

@@ -80,11 +80,14 @@ type PlatformImage struct {
 	BinarySHA256 string `json:"programSha256,omitempty"`
 	// Documents is the digest of the attachment that has all documents of this image.
 	Documents string `json:"documents"`
+	// Unattached has the media types of the attachments that a registry has refused. [Result.Push] sets it.
+	Unattached []string `json:"unattached,omitempty"`
 	libs.Report
 
 	inventory []bundle.Library
 	// documents maps the names of that attachment's files to their contents.
-	documents map[string][]byte
+	documents   map[string][]byte
+	attachments []v1.Image
 }
 
 // Result is a multi-platform index and its attachments.
@@ -99,8 +102,7 @@ type Result struct {
 	// attestations has the OpenVEX document of the index and that of each platform, by digest.
 	attestations map[string][]byte
 
-	images      []v1.Image
-	attachments []v1.Image
+	images []v1.Image
 }
 
 // Build builds one image per platform. The same base, bundle and binary yield the same digests. The error is
@@ -129,7 +131,7 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 		}
 	}
 
-	if r.Index, err = newIndex(r.images, r.attachments, labels); err != nil {
+	if r.Index, err = newIndex(r.images, r.Images, labels); err != nil {
 		return nil, err
 	}
 

@@ -196,7 +196,7 @@ func requireValid(t *testing.T, r *image.Result) {
 	require.NoError(t, err)
 	for _, d := range m.Manifests {
 		require.NotNil(t, d.Platform)
-		require.Equal(t, d.Platform.OS == "unknown", d.ArtifactType != "")
+		require.Empty(t, d.ArtifactType)
 	}
 }
 
@@ -327,19 +327,11 @@ func TestBuildReproducible(t *testing.T) {
 func TestAttachmentSubjects(t *testing.T) {
 	r, err := makeImage(t, baseOf(t, "opt/kafka/libs"), newBundle(t))
 	require.NoError(t, err)
-	index, err := r.Index.IndexManifest()
-	require.NoError(t, err)
 	var got []string
-	for _, d := range index.Manifests {
-		if d.ArtifactType == "" {
-			continue
-		}
-		a, err := r.Index.Image(d.Digest)
-		require.NoError(t, err)
+	for _, a := range pushedAttachments(t, r) {
 		m, err := a.Manifest()
 		require.NoError(t, err)
 		require.Contains(t, []string{r.Images[0].Digest, r.Images[1].Digest}, m.Subject.Digest.String())
-		require.Equal(t, m.Subject.Digest.String(), d.Annotations["vnd.docker.reference.digest"])
 		got = append(got, string(m.Config.MediaType))
 		if m.Config.MediaType != image.ProvenanceType {
 			continue

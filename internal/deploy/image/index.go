@@ -2,7 +2,6 @@ package image
 
 import (
 	"fmt"
-	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
@@ -20,35 +19,29 @@ type indexedImage struct {
 // Descriptor implements the optional interface used by partial.Descriptor.
 func (l indexedImage) Descriptor() (*v1.Descriptor, error) { return &l.entry, nil }
 
-// newIndex indexes images and attachments. Attachments get the platform unknown/unknown and attestation annotations,
-// so that container engines never run them.
-func newIndex(images, attached []v1.Image, labels map[string]string) (v1.ImageIndex, error) {
+// documentsAnnotation has [PlatformImage.Documents], so that a signature of the index covers the documents.
+const documentsAnnotation = "observer-patch.documents"
+
+// newIndex lists the images, but not their attachments: a registry that refuses one entry refuses the whole index.
+func newIndex(images []v1.Image, reports []PlatformImage, labels map[string]string) (v1.ImageIndex, error) {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
-	for _, img := range slices.Concat(images, attached) {
+	for i, img := range images {
 		d, err := partial.Descriptor(img)
 		if err != nil {
 			return nil, fmt.Errorf("descriptor: %w", err)
 		}
 
-		manifest, err := img.Manifest()
+		config, err := img.ConfigFile()
 		if err != nil {
-			return nil, fmt.Errorf("manifest: %w", err)
+			return nil, fmt.Errorf("configuration: %w", err)
 		}
 
-		entry := v1.Descriptor{MediaType: d.MediaType, Size: d.Size, Digest: d.Digest}
-		if subject := manifest.Subject; subject != nil {
-			entry.ArtifactType = string(manifest.Config.MediaType)
-			entry.Platform = &v1.Platform{OS: "unknown", Architecture: "unknown"}
-			entry.Annotations = map[string]string{
-				"vnd.docker.reference.type":   "attestation-manifest",
-				"vnd.docker.reference.digest": subject.Digest.String(),
-			}
-		} else {
-			c, err := img.ConfigFile()
-			if err != nil {
-				return nil, fmt.Errorf("configuration: %w", err)
-			}
-			entry.Platform = c.Platform()
+		entry := v1.Descriptor{
+			MediaType:   d.MediaType,
+			Size:        d.Size,
+			Digest:      d.Digest,
+			Platform:    config.Platform(),
+			Annotations: map[string]string{documentsAnnotation: reports[i].Documents},
 		}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: indexedImage{Image: img, entry: entry}})
 	}

@@ -3,7 +3,9 @@ package image_test
 import (
 	"debug/elf"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,23 +28,24 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// attached returns the files that are attached to the only image of r, by name.
+// attached returns the files of the attachment that the index names for the first image of r, by name.
 func attached(t *testing.T, r *image.Result) map[string]string {
 	t.Helper()
-	dir := writeAndExtract(t, r)
 	index, err := r.Index.IndexManifest()
 	require.NoError(t, err)
+	require.Equal(t, r.Images[0].Documents, index.Manifests[0].Annotations["observer-patch.documents"])
+	artifact, found := lo.Find(pushedAttachments(t, r), func(attachment v1.Image) bool {
+		return lo.Must(attachment.Digest()).String() == r.Images[0].Documents
+	})
+	require.True(t, found)
+
 	files := map[string]string{}
-	for _, d := range index.Manifests[1:] {
-		artifact, err := r.Index.Image(d.Digest)
+	for _, d := range lo.Must(artifact.Manifest()).Layers {
+		content, err := lo.Must(artifact.LayerByDigest(d.Digest)).Compressed()
 		require.NoError(t, err)
-		manifest, err := artifact.Manifest()
-		require.NoError(t, err)
-		for _, layer := range manifest.Layers {
-			text, err := os.ReadFile(filepath.Join(dir, "blobs/sha256", layer.Digest.Hex))
-			require.NoError(t, err)
-			files[layer.Annotations["org.opencontainers.image.title"]] = string(text)
-		}
+		text, err := io.ReadAll(content)
+		require.NoError(t, errors.Join(err, content.Close()))
+		files[d.Annotations["org.opencontainers.image.title"]] = string(text)
 	}
 	return files
 }
@@ -78,9 +81,6 @@ func TestBuildReplacesLibrary(t *testing.T) {
 	assert.Equal(t, documents, lo.MapValues(written, func(text []byte, _ string) string { return string(text) }))
 	assert.Equal(t, spec.Bundle.Files[bundle.SumsFile], written["bundle.SHA256SUMS"])
 	assert.Equal(t, "signature", documents["bundle.SHA256SUMS.sig"])
-	all, err := r.Index.Image(lo.Must(v1.NewHash(r.Images[0].Documents)))
-	require.NoError(t, err)
-	assert.Len(t, lo.Must(all.Layers()), len(written), "one attachment has them all")
 }
 
 func TestBuildChecksNativeCodeForARM64(t *testing.T) {

@@ -64,7 +64,7 @@ func isPublished(ref name.Reference, digest string, key *ecdsa.PrivateKey, optio
 		if _, err := remote.Head(ref.Context().Digest(entry.Digest.String()), options...); err != nil {
 			return false, err
 		}
-		if key == nil || isArtifact(entry) {
+		if key == nil {
 			continue
 		}
 

@@ -21,7 +21,8 @@ import (
 // API get fallback tags. If key is non-nil, the index and each image are signed, since a policy may verify either.
 //
 // Each tag is written at most once, as registries with immutable tags require. ref is written last, so it never names
-// an image whose signature or attachments are missing.
+// an image whose signature or attachments are missing. The exception is an attachment that the registry refuses, as
+// GitLab does for a media type that it does not know: see [PlatformImage.Unattached].
 func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *ecdsa.PrivateKey) (string, error) {
 	to, err := registry.parse(ref)
 	if err != nil {
@@ -37,19 +38,22 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 	repo := to.Context()
 	options := registry.options(ctx)
 	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{RoundTripper: registry.transport()}))
-	for _, i := range slices.Concat(r.images, r.attachments) { // subjects precede their referrers
-		digest, err := i.Digest()
-		if err != nil {
-			return err
-		}
-		if err := remote.Write(repo.Digest(digest.String()), i, upload...); err != nil {
-			return err
-		}
-	}
 
 	digests := []string{r.Digest}
-	for _, i := range r.Images {
-		if err := r.pushReferrers(repo.Digest(i.Digest), options); err != nil {
+	for n, img := range r.images {
+		i := &r.Images[n]
+		if err := remote.Write(repo.Digest(i.Digest), img, upload...); err != nil {
+			return err
+		}
+
+		attached, err := i.pushAttachments(repo, upload)
+		if err != nil {
+			return fmt.Errorf("attach the documents of %s: %w", i.Platform, err)
+		}
+		err = pushReferrers(repo.Digest(i.Digest), attached, options)
+		if isRefusal(err) {
+			i.noteRefusal(string(types.OCIImageIndex), err)
+		} else if err != nil {
 			return fmt.Errorf("list the attachments of %s: %w", i.Platform, err)
 		}
 		digests = append(digests, i.Digest)
@@ -78,9 +82,53 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 	return remote.WriteIndex(to, r.Index, upload...)
 }
 
+// pushAttachments uploads the attachments of an image, and returns those that the registry has accepted.
+func (p *PlatformImage) pushAttachments(repo name.Repository, options []remote.Option) ([]v1.Descriptor, error) {
+	var accepted []v1.Descriptor
+	for _, attachment := range p.attachments {
+		manifest, err := attachment.Manifest()
+		if err != nil {
+			return nil, err
+		}
+		d, err := partial.Descriptor(attachment)
+		if err != nil {
+			return nil, err
+		}
+		d.ArtifactType = string(manifest.Config.MediaType)
+		d.Annotations = manifest.Annotations
+
+		err = remote.Write(repo.Digest(d.Digest.String()), attachment, options...)
+		if isRefusal(err) {
+			p.noteRefusal(d.ArtifactType, err)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		accepted = append(accepted, *d)
+	}
+	return accepted, nil
+}
+
+// isRefusal reports whether a registry objects to the content of an upload, so that trying again cannot help.
+func isRefusal(err error) bool {
+	return hasStatus(err, http.StatusBadRequest) ||
+		hasStatus(err, http.StatusMethodNotAllowed) ||
+		hasStatus(err, http.StatusUnsupportedMediaType)
+}
+
+func (p *PlatformImage) noteRefusal(mediaType string, err error) {
+	if slices.Contains(p.Unattached, mediaType) {
+		return
+	}
+	p.Unattached = append(p.Unattached, mediaType)
+	p.Warnings = append(p.Warnings, fmt.Sprintf("the registry refused the attachment %s (%v); "+
+		"--out, or image.out in a recipe, keeps the documents as files", mediaType, err))
+}
+
 // pushReferrers adds the attachments of subject that the registry does not list to the fallback tag, in one write (OCI
 // distribution spec, "Referrers Tag Schema").
-func (r *Result) pushReferrers(subject name.Digest, options []remote.Option) error {
+func pushReferrers(subject name.Digest, attachments []v1.Descriptor, options []remote.Option) error {
 	index, err := remote.Referrers(subject, options...)
 	if err != nil {
 		return err
@@ -92,22 +140,9 @@ func (r *Result) pushReferrers(subject name.Digest, options []remote.Option) err
 	}
 
 	all := slices.Clone(listed.Manifests)
-	for _, a := range r.attachments {
-		m, err := a.Manifest()
-		if err != nil {
-			return err
-		}
-
-		d, err := partial.Descriptor(a)
-		if err != nil {
-			return err
-		}
-
-		present := slices.ContainsFunc(all, func(e v1.Descriptor) bool { return e.Digest == d.Digest })
-		if m.Subject.Digest.String() == subject.DigestStr() && !present {
-			d.ArtifactType = string(m.Config.MediaType)
-			d.Annotations = m.Annotations
-			all = append(all, *d)
+	for _, d := range attachments {
+		if !slices.ContainsFunc(all, func(e v1.Descriptor) bool { return e.Digest == d.Digest }) {
+			all = append(all, d)
 		}
 	}
 

@@ -4,12 +4,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	"github.com/stretchr/testify/require"
@@ -38,14 +37,78 @@ func TestPushWithImmutableTags(t *testing.T) {
 	}
 }
 
+func TestPushToRegistryWithAListOfMediaTypes(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	r, err := makeImage(t, baseOf(t, "libs"), newBundle(t))
+	require.NoError(t, err)
+	host := registrytest.WithMediaTypes(t, startRegistry(t, false), "application/vnd.dev.cosign.", image.SBOMType)
+
+	_, err = r.Push(t.Context(), host+"/kafka:1", image.Registry{}, key)
+	require.NoError(t, err)
+
+	signed, err := image.Registry{}.IsPublished(t.Context(), host+"/kafka:1", r.Digest, key)
+	require.NoError(t, err)
+	require.True(t, signed)
+	for _, img := range r.Images {
+		require.Equal(t, []string{image.ProvenanceType, image.DocumentsType}, img.Unattached)
+		require.Len(t, img.Warnings, len(img.Unattached))
+		require.Len(t, referrersOf(t, host+"/kafka@"+img.Digest), 1, "the SBOM can still be found")
+	}
+}
+
+func TestImageCopiesToRegistryThatKnowsOnlyImages(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	r, err := makeImage(t, baseOf(t, "libs"), newBundle(t))
+	require.NoError(t, err)
+	pushed, err := r.Push(t.Context(), startRegistry(t, true)+"/kafka:1", image.Registry{}, key)
+	require.NoError(t, err)
+	strict := registrytest.WithMediaTypes(t, startRegistry(t, false))
+
+	require.NoError(t, crane.Copy(pushed, strict+"/copy:1"))
+
+	_, err = r.Push(t.Context(), strict+"/signed:1", image.Registry{}, key)
+	require.Error(t, err, "unlike an attachment, a signature is never left out")
+	_, err = crane.Digest(strict + "/signed:1")
+	require.Error(t, err)
+}
+
+// referrersOf returns the attachments that a registry lists for a reference with a digest.
+func referrersOf(t *testing.T, ref string) (attachments []v1.Image) {
+	t.Helper()
+	subject, err := name.NewDigest(ref)
+	require.NoError(t, err)
+	index, err := remote.Referrers(subject)
+	require.NoError(t, err)
+	listed, err := index.IndexManifest()
+	require.NoError(t, err)
+
+	for _, d := range listed.Manifests {
+		attachment, err := remote.Image(subject.Context().Digest(d.Digest.String()))
+		require.NoError(t, err)
+		attachments = append(attachments, attachment)
+	}
+	return attachments
+}
+
+// pushedAttachments pushes r, and returns the attachments of all platforms.
+func pushedAttachments(t *testing.T, r *image.Result) (attachments []v1.Image) {
+	t.Helper()
+	repository := startRegistry(t, true) + "/kafka"
+	_, err := r.Push(t.Context(), repository+":1", image.Registry{}, nil)
+	require.NoError(t, err)
+
+	for _, img := range r.Images {
+		attachments = append(attachments, referrersOf(t, repository+"@"+img.Digest)...)
+	}
+	return attachments
+}
+
 func TestSBOMStatesScope(t *testing.T) {
 	r, err := makeImage(t, baseOf(t, "libs"), newBundle(t))
 	require.NoError(t, err)
-	out := filepath.Join(t.TempDir(), "image.tar")
-	require.NoError(t, r.Write(t.Context(), out, "localhost/kafka:1"))
-	content, err := os.ReadFile(out)
-	require.NoError(t, err)
-	for _, text := range []string{`"aggregate": "incomplete"`, "omits the base image's operating system"} {
-		require.Equal(t, len(both), strings.Count(string(content), text), text)
-	}
+	sbom := attached(t, r)["sbom.cdx.json"]
+	require.Contains(t, sbom, `"aggregate": "incomplete"`)
+	require.Contains(t, sbom, "omits the base image's operating system")
 }

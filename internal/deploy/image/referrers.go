@@ -65,9 +65,9 @@ func (s Spec) attach(r *Result) error {
 		if err != nil {
 			return fmt.Errorf("bundle %s: %w", s.Bundle.Dir, err)
 		}
-		r.attachments = append(r.attachments, mutate.Subject(attachment, subject).(v1.Image))
+		report.attachments = append(report.attachments, mutate.Subject(attachment, subject).(v1.Image))
 	}
-	digest, err := r.attachments[len(r.attachments)-1].Digest()
+	digest, err := report.attachments[len(report.attachments)-1].Digest()
 	report.Documents = digest.String()
 	return err
 }
@@ -139,7 +139,7 @@ func (r referrer) artifact(files map[string][]byte) (v1.Image, error) {
 		return nil, fmt.Errorf("it has none of %v", r.names)
 	}
 
-	// Validators compare the platform in the config with that in the index; see newIndex.
+	// No container engine runs this platform.
 	config := &v1.ConfigFile{OS: "unknown", Architecture: "unknown", RootFS: v1.RootFS{Type: "layers"}}
 	artifact, err := mutate.ConfigFile(empty.Image, config)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // plus manifest.json for Docker's classic image store. That store holds one platform per tag, so in a multi-platform
 // archive the tags in manifest.json get an architecture suffix.
 //
-// Container engines drop the attachments, so their files are also written to [DocumentsDir]. Neither output appears
+// Container engines drop attachments, so their files are written to [DocumentsDir] instead. Neither output appears
 // before both are complete. It refuses what [CheckOutput] refuses.
 func (r *Result) Write(ctx context.Context, file, name string) (err error) {
 	if err := CheckOutput(file); err != nil {
@@ -89,12 +89,6 @@ func (a archiveWriter) writeResult(r *Result, name string) error {
 			d.RepoTags[0] += "-" + strings.ReplaceAll(arch, "/", "-")
 		}
 		docker = append(docker, d)
-	}
-
-	for _, img := range r.attachments {
-		if _, err := a.writeImage(img); err != nil {
-			return err
-		}
 	}
 
 	raw, err := r.Index.RawManifest()

@@ -2,10 +2,15 @@
 package registrytest
 
 import (
+	"bytes"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +28,35 @@ func WithImmutableTags(t *testing.T, registry string) string {
 				return
 			}
 		}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(s.Close)
+	return s.Listener.Addr().String()
+}
+
+// WithMediaTypes returns the address of a proxy for a registry that, like GitLab's, rejects a manifest with an unknown
+// media type. It knows those of images, and those that begin with one of the prefixes.
+func WithMediaTypes(t *testing.T, registry string, prefixes ...string) string {
+	t.Helper()
+	known := append([]string{"application/vnd.oci.image.", "application/vnd.docker."}, prefixes...)
+	mediaType := regexp.MustCompile(`"(?:media|artifact)Type":\s*"([^"]*)"`)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry})
+
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPut || !strings.Contains(r.URL.Path, "/manifests/") {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+
+		manifest, _ := io.ReadAll(r.Body) // the registry rejects half a manifest
+		for _, match := range mediaType.FindAllStringSubmatch(string(manifest), -1) {
+			if !slices.ContainsFunc(known, func(prefix string) bool { return strings.HasPrefix(match[1], prefix) }) {
+				w.WriteHeader(http.StatusBadRequest)
+				fmt.Fprintf(w, `{"errors": [{"code": "MANIFEST_INVALID", "detail": "unknown media type: %s"}]}`, match[1])
+				return
+			}
+		}
+		r.Body = io.NopCloser(bytes.NewReader(manifest))
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)
