@@ -25,6 +25,8 @@ import (
 type Libraries struct {
 	// Replace has values of --replace-library.
 	Replace LibraryRules `yaml:"libraries"`
+	// Add has values of --add-library.
+	Add []string `yaml:"add-libraries"`
 	// AllowDowngrade accepts a library that is older than the one of the base.
 	AllowDowngrade bool `yaml:"allow-downgrade"`
 	// ARM64Exceptions has patterns for the names of jars that may fail the arm64 check.
@@ -58,13 +60,21 @@ func parseLibrary(text string) (libs.Library, error) {
 		}
 	}
 
-	l, err := parseReplacement(replacement)
+	l, err := parseJar(replacement)
 	l.Rule = text
 	l.Replaces = replaces
 	return l, err
 }
 
-func parseReplacement(text string) (l libs.Library, err error) {
+// parseAddition parses a value of --add-library.
+func parseAddition(text string) (libs.Library, error) {
+	l, err := parseJar(text)
+	l.Rule = text
+	l.Add = true
+	return l, err
+}
+
+func parseJar(text string) (l libs.Library, err error) {
 	source, digest, pinned := strings.Cut(text, "@sha256:")
 	l.SHA256 = strings.ToLower(digest)
 	if pinned && !sha256Digest.MatchString(l.SHA256) {
@@ -103,17 +113,26 @@ func (p *Packager) resolveLibraries(ctx context.Context, l Libraries) (libs.Opti
 		return lo.MapValues(found, func(a maven.Artifact, _ maven.Coordinates) string { return a.Path }), nil
 	}
 
-	if err := addRules(ctx, &options, l.Replace); err != nil {
+	if err := addRules(ctx, &options, l.Replace, parseLibrary); err != nil {
 		return options, fmt.Errorf("--replace-library: %w", err)
+	}
+	if err := addRules(ctx, &options, l.Add, parseAddition); err != nil {
+		return options, fmt.Errorf("--add-library: %w", err)
 	}
 	return options, nil
 }
 
 // addRules adds the families, and the other libraries with a local file each.
-func addRules(ctx context.Context, options *libs.Options, rules LibraryRules) error {
+func addRules(
+	ctx context.Context, options *libs.Options, rules []string, parse func(string) (libs.Library, error),
+) error {
+	if len(rules) == 0 {
+		return nil
+	}
+
 	var wanted []maven.Coordinates
 	for _, rule := range rules {
-		library, err := parseLibrary(rule)
+		library, err := parse(rule)
 		if err != nil {
 			return errkind.Invalid.Wrap(err)
 		}

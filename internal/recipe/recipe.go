@@ -206,8 +206,10 @@ func ruleKey(rule string) string {
 }
 
 func (r *Recipe) checkLibraries() {
-	if len(r.Replace) > 0 && r.Image == nil && r.Tarball == nil {
-		r.file.failf("libraries", "only an image or a tarball has libraries; add the key image or tarball")
+	for _, key := range []string{"libraries", "add-libraries"} {
+		if r.file.lines[key] != 0 && r.Image == nil && r.Tarball == nil {
+			r.file.failf(key, "only an image or a tarball has libraries; add the key image or tarball")
+		}
 	}
 
 	for i, rule := range r.Replace {
@@ -215,10 +217,24 @@ func (r *Recipe) checkLibraries() {
 		r.file.check(ruleKey(rule), err)
 
 		name, value, _ := strings.Cut(rule, "=")
-		if file, _, _ := strings.Cut(value, "@sha256:"); libs.IsJar(file) {
-			r.Replace[i] = name + "=" + r.input(ruleKey(rule), file) + strings.TrimPrefix(value, file)
-		}
+		r.Replace[i] = name + "=" + r.libraryInput(ruleKey(rule), value)
 	}
+
+	for i, value := range r.Add {
+		key := fmt.Sprintf("add-libraries[%d]", i)
+		_, err := parseAddition(value)
+		r.file.check(key, err)
+		r.Add[i] = r.libraryInput(key, value)
+	}
+}
+
+// libraryInput is like [Recipe.input] if value names a jar file. It returns Maven coordinates as they are.
+func (r *Recipe) libraryInput(key, value string) string {
+	file, _, _ := strings.Cut(value, "@sha256:")
+	if !libs.IsJar(file) {
+		return value
+	}
+	return r.input(key, file) + strings.TrimPrefix(value, file)
 }
 
 func (r *Recipe) checkImage() {

@@ -17,7 +17,9 @@ import (
 	"github.com/xeipuuv/gojsonschema"
 
 	observerpatch "observer-patch"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/release"
 )
@@ -67,6 +69,18 @@ func TestRecipeHasTheDefaultsOfApply(t *testing.T) {
 			assert.Equal(t, test.policy, recipe.Policy())
 		})
 	}
+}
+
+func TestAddedLibrariesAreLocked(t *testing.T) {
+	recipe, err := readText(t, minimal+"add-libraries: [a.jar, 'g:agent:1']\nimage: {base: a.tgz, out: b.tar}")
+	require.NoError(t, err)
+	assert.Equal(t, []string{recipe.locate("a.jar"), "g:agent:1"}, recipe.Add)
+	assert.Equal(t, digestOf(nil), recipe.digests["add-libraries[0]"], "a file is an input")
+
+	agent := bundle.Resource{URI: "pkg:maven/g/agent@1", Digest: map[string]string{"sha256": "ab"}}
+	run := releaseRun{Project: &Project{Recipe: recipe}}
+	pins := run.pinLibraries(libs.Report{Replacements: []bundle.Replacement{{New: agent}}})
+	assert.Equal(t, map[string]string{agent.URI: "sha256:ab"}, pins.Artifacts)
 }
 
 func TestMistakesNameTheirLine(t *testing.T) {

@@ -28,6 +28,8 @@ func (l *libraryFlags) addFlags(f *pflag.FlagSet) {
 	f.StringArrayVar((*[]string)(&l.Replace), "replace-library", nil,
 		"replace a library by this one: GROUP:ARTIFACT:VERSION or "+
 			"a .jar file, optionally followed by @sha256:DIGEST; GROUP=VERSION raises a whole family; repeatable")
+	f.StringArrayVar(&l.Add, "add-library", nil,
+		"add this jar to libs: GROUP:ARTIFACT:VERSION or a .jar file, optionally followed by @sha256:DIGEST; repeatable")
 	f.BoolVar(&l.AllowDowngrade, "allow-downgrade", false, "accept a library that is older than the one of the base")
 	f.StringArrayVar(&l.ARM64Exceptions, "arm64-exception", nil,
 		"accept this jar although its native code does not load "+
@@ -45,8 +47,11 @@ func (l *libraryFlags) newPackager(env *cmdutil.Env) (*recipe.Packager, error) {
 // printLibraries writes the lines of a report. format takes a label and a text.
 func printLibraries(w io.Writer, format string, r libs.Report) {
 	for _, replaced := range r.Replacements {
-		fmt.Fprintf(w, format, "library", fmt.Sprintf("%s instead of %s, SHA-256 %s",
-			replaced.New.Name, path.Base(replaced.Old.Name), replaced.New.Digest["sha256"]))
+		change := replaced.New.Name + " added"
+		if !replaced.IsAddition() {
+			change = replaced.New.Name + " instead of " + path.Base(replaced.Old.Name)
+		}
+		fmt.Fprintf(w, format, "library", change+", SHA-256 "+replaced.New.Digest["sha256"])
 	}
 
 	if r.ARM64 != nil {

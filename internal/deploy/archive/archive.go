@@ -223,6 +223,9 @@ func (d *distribution) putJar(change libs.Change, h tar.Header) error {
 func (d *distribution) replaceLibraries(plan *libs.Plan) error {
 	headers := lo.Map(plan.Libraries, func(change libs.Change, _ int) tar.Header { return plan.Header(change) })
 	for _, change := range plan.Libraries {
+		if change.Old == "" {
+			continue
+		}
 		delete(d.tree, change.Old)
 		delete(d.files, change.Old)
 		d.order = lo.Without(d.order, change.Old)

@@ -173,7 +173,7 @@ func TestBuildRefusesLibraries(t *testing.T) {
 			extra: []entry{jarFile(t, "k/libs/plugin.jar", lo.Assign(yaml, hosttest.Library("y:yaml:1", "yaml/A"),
 				hosttest.Contents{"acme/Authorizer.class": hosttest.Class("acme/Authorizer")}))},
 			kind: errkind.Refused,
-			want: "matches no jar",
+			want: "shaded into k/libs/plugin.jar",
 		},
 		{
 			name:         "a stub without classes",

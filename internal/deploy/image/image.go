@@ -295,7 +295,7 @@ func (s Spec) replaceJars(ctx context.Context, top layerBuilder, report *Platfor
 	}
 
 	for _, change := range plan.Libraries {
-		if _, overwritten := top.all[change.Old]; !overwritten {
+		if _, overwritten := top.all[change.Old]; !overwritten && change.Old != "" {
 			top.remove(change.Old)
 		}
 	}

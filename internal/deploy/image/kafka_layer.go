@@ -69,9 +69,9 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	}
 	builder.add(startScript, tar.Header{Typeflag: tar.TypeReg, Mode: 0o755, ModTime: released}, startScriptText)
 
-	// Group 0 may write too, for platforms that assign a user of their own.
+	// Any user may write, as in /tmp, because a platform may assign a user and a group of its own.
 	for _, dir := range []string{dataDir, kafkaHome + "/logs"} {
-		builder.add(dir, tar.Header{Typeflag: tar.TypeDir, Mode: 0o770, Uid: kafkaUID, ModTime: released}, nil)
+		builder.add(dir, tar.Header{Typeflag: tar.TypeDir, Mode: 0o1777, Uid: kafkaUID, ModTime: released}, nil)
 	}
 
 	layer, err := builder.write(filepath.Join(temp, "kafka.tar.gz"))

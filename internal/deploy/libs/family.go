@@ -24,14 +24,16 @@ type Family struct {
 // Downloader returns the local file of each artifact.
 type Downloader func(context.Context, []bundle.Coordinates) (map[bundle.Coordinates]string, error)
 
+func (f Family) hasGroupOf(c bundle.Coordinates) bool {
+	return strings.HasPrefix(c.Group+".", f.Group+".")
+}
+
 // members returns the artifacts in all that belong to the family. A project releases its modules together, so the
 // members share a major version: the major version of the rule or, if no artifact has it, the most common one. This
 // excludes artifacts such as Jetty's copy of the servlet API.
 func (f Family) members(all []bundle.Coordinates) []bundle.Coordinates {
 	major := func(c bundle.Coordinates) string { return digits.FindString(c.Version) }
-	inGroup := lo.Filter(all, func(c bundle.Coordinates, _ int) bool {
-		return strings.HasPrefix(c.Group+".", f.Group+".")
-	})
+	inGroup := lo.Filter(all, func(c bundle.Coordinates, _ int) bool { return f.hasGroupOf(c) })
 
 	byMajor := lo.PartitionBy(inGroup, major)
 	for _, members := range byMajor {
@@ -61,6 +63,9 @@ func (p *Plan) expandFamilies(ctx context.Context, classPaths []classPath) ([]Li
 	for _, family := range families {
 		members := family.members(present)
 		if len(members) == 0 {
+			if err := p.refuseShaded(family.Rule, classPaths, family.hasGroupOf); err != nil {
+				return nil, err
+			}
 			return nil, errkind.Refused.Errorf("%s: no jar on the brokers' class path is of the group %s; check its spelling",
 				family.Rule, family.Group)
 		}

@@ -30,7 +30,7 @@ import (
 
 // Options are the choices that images and tarballs share.
 type Options struct {
-	// Libraries replace those of the base.
+	// Libraries replace those of the base, or are added to them.
 	Libraries []Library
 	// Families are rules that upgrade a whole Maven group. Download fetches the jars that these rules need.
 	Families []Family
@@ -67,7 +67,8 @@ type Base struct {
 // Change is a jar to write. Paths are keys of [Base.Tree].
 type Change struct {
 	Path string
-	// Old is the entry that Path takes its owner and mode from. If the two differ, Old is to be removed.
+	// Old is the entry that Path takes its owner and mode from. If the two differ, Old is to be removed. It is empty
+	// for an added library.
 	Old string
 	// File is the local file with the content.
 	File string
@@ -232,7 +233,12 @@ func (p *Plan) patch(dir string, b *bundle.Bundle) (classPath, error) {
 // Header returns the tar header for a changed jar: the owner and mode of the old jar, and a later modification time.
 // The time must change because the JVM's CDS archives and rsync detect changes only by size and time.
 func (p *Plan) Header(c Change) tar.Header {
-	h := *p.base.Tree[p.base.Tree.Resolve(c.Old)]
+	model := c.Old
+	if model == "" {
+		model = p.Kafka[0].Old // whoever can read Kafka's jars can read an added library
+	}
+
+	h := *p.base.Tree[p.base.Tree.Resolve(model)]
 	h.ModTime = h.ModTime.Add(time.Second)
 	return h
 }

@@ -24,7 +24,7 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// Library is a jar that replaces one of the base.
+// Library is a jar that replaces one of the base, or is added to it.
 type Library struct {
 	// File is its local path.
 	File string
@@ -34,12 +34,14 @@ type Library struct {
 	SHA256 string
 	// Rule is the text that the user wrote. Replaces is the artifact ID of the old jar, if the rule names one.
 	Rule, Replaces string
+	// Add means that the library is new, and must not match a jar of the base.
+	Add bool
 }
 
 // isFor reports whether the library is meant to replace an artifact.
 func (l Library) isFor(artifact string) bool {
 	named, _ := bundle.SplitJarName(l.name())
-	return artifact == cmp.Or(l.Replaces, l.Coordinates.Artifact, named)
+	return !l.Add && artifact == cmp.Or(l.Replaces, l.Coordinates.Artifact, named)
 }
 
 // name returns the file name that l gets in the result.
@@ -98,7 +100,7 @@ func (c contents) hasOtherCode(library contents) bool {
 	return !lo.Every(namespaces(library), namespaces(c))
 }
 
-// replaceLibraries plans the replacements in each class path. Every library must match a jar in one of them.
+// replaceLibraries plans the replacements in each class path. A replacement must match a jar in one of them.
 func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) error {
 	if len(p.options.Families) > 0 {
 		members, err := p.expandFamilies(ctx, classPaths)
@@ -121,13 +123,39 @@ func (p *Plan) replaceLibraries(ctx context.Context, classPaths []classPath) err
 		}
 	}
 	for _, library := range libraries {
-		if !slices.ContainsFunc(p.Libraries, func(c Change) bool { return c.File == library.file }) {
-			return errkind.Refused.Errorf("%s matches no jar in %s%s: none is another version of it, or has mostly "+
-				"the same classes. A library can be replaced, but not added; check the artifact id",
-				library.name, p.base.Root, strings.Join(p.base.Dirs, ", "+p.base.Root))
+		if slices.ContainsFunc(p.Libraries, func(c Change) bool { return c.File == library.file }) {
+			continue
 		}
+
+		isLibrary := func(c bundle.Coordinates) bool { return library.request.isFor(c.Artifact) }
+		if err := p.refuseShaded(library.name, classPaths, isLibrary); err != nil {
+			return err
+		}
+		return errkind.Refused.Errorf("%s matches no jar in %s%s: none is another version of it, or has mostly the same "+
+			"classes. Check the artifact id; for a new jar, use --add-library, or add-libraries in a recipe",
+			library.name, p.base.Root, strings.Join(p.base.Dirs, ", "+p.base.Root))
 	}
 	return p.checkLinks()
+}
+
+// refuseShaded explains a rule that matches no jar, if the library that it means is shaded into one.
+func (p *Plan) refuseShaded(rule string, classPaths []classPath, isMeant func(bundle.Coordinates) bool) error {
+	for _, name := range slices.Concat(classPaths...) {
+		file, isKept := p.files[name]
+		if !isKept {
+			continue
+		}
+
+		l, err := p.identify(name, file)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(l.Embedded, isMeant); i >= 0 {
+			return errkind.Refused.Errorf("%s: %s is shaded into %s, and changes only with a newer release of that jar; "+
+				"remove the rule", rule, l.Embedded[i].Artifact, l.Path)
+		}
+	}
+	return nil
 }
 
 // CheckLibraries runs the checks of [NewPlan] that need no base, so that a caller can fail early. A file that is not a
@@ -232,7 +260,13 @@ func (p *Plan) replaceIn(ctx context.Context, names classPath, libraries []conte
 		if err != nil {
 			return err
 		}
-		if len(matches) == 0 {
+		switch {
+		case library.request.Add && len(matches) > 0:
+			return errkind.Refused.Errorf("cannot add %s, because the base has %s; replace that library instead",
+				library.name, matches[0].Path)
+		case library.request.Add:
+			p.recordAddition(path.Dir(names[0]), library)
+		case len(matches) == 0:
 			continue
 		}
 
@@ -317,6 +351,15 @@ func (p *Plan) record(old, library contents) {
 	p.files[name] = library.file
 }
 
+// recordAddition plans that library becomes a new jar in dir.
+func (p *Plan) recordAddition(dir string, library contents) {
+	name := path.Join(dir, library.name)
+	library.Path = p.base.Root + name
+	p.Libraries = append(p.Libraries, Change{Path: name, File: library.file, After: library.SHA256})
+	p.Replacements = append(p.Replacements, bundle.Replacement{New: library.Resource()})
+	p.files[name] = library.file
+}
+
 // compareNatives records the platforms for which old has native code and library has none. Without this comparison, a
 // jar built only for macOS would pass the arm64 check as if it needed no native code.
 func (p *Plan) compareNatives(old, library contents) {
@@ -366,6 +409,14 @@ func checkOverlap(kept, removed, added []contents) error {
 	return nil
 }
 
+// optionalPackages has, by artifact ID, the packages that a library which our pages recommend is tested without.
+var optionalPackages = map[string][]string{
+	"jmx_prometheus_javaagent": {
+		"io.opentelemetry.api.trace",
+		"io.opentelemetry.javaagent.shaded.io.opentelemetry.api.trace",
+	},
+}
+
 func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) error {
 	names := strings.Join(lo.Map(exchange.Added, func(file string, _ int) string { return filepath.Base(file) }), ", ")
 	report, err := linkage.Check(ctx, exchange)
@@ -387,6 +438,10 @@ func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) erro
 			"replace the jars that belong together in the same command", names, strings.Join(lines, "\n  "))
 	}
 
+	for _, file := range exchange.Added {
+		artifact, _ := bundle.SplitJarName(filepath.Base(file))
+		report.Absent = lo.Without(report.Absent, optionalPackages[artifact]...)
+	}
 	if len(report.Absent) > 0 {
 		p.warnf("%s: no jar has the newly used packages %s; make sure that they are optional",
 			names, strings.Join(report.Absent, ", "))
@@ -403,7 +458,7 @@ func (p *Plan) checkLinkage(ctx context.Context, exchange linkage.Exchange) erro
 // checkLinks refuses replacements that would overwrite another file, or leave a link dangling.
 func (p *Plan) checkLinks() error {
 	tree := p.base.Tree
-	removed := lo.SliceToMap(p.Libraries, func(c Change) (string, bool) { return c.Old, true })
+	removed := lo.SliceToMap(p.swaps, func(s swap) (string, bool) { return s.old.name, true })
 	for _, c := range p.Libraries {
 		if tree[c.Path] != nil && !removed[c.Path] {
 			return errkind.Refused.Errorf("%s exists, and is not the jar to be replaced; rename the library",

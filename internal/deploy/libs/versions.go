@@ -100,7 +100,11 @@ func (p *Plan) warnAboutCopies(name string, l bundle.Library) {
 
 		for _, c := range declared {
 			if c.Version == "" || c.Version == s.old.version() || isOlder(c.Version, s.library.version()) {
-				p.warnf("%s still has %s, which %s does not replace there", l.Path, c, s.library.name)
+				shaded := ""
+				if c != l.Coordinates {
+					shaded = ", because it is shaded"
+				}
+				p.warnf("%s still has %s, which %s does not replace there%s", l.Path, c, s.library.name, shaded)
 			}
 		}
 

@@ -28,11 +28,14 @@ type Distribution struct {
 	Replacements []Replacement
 }
 
-// Replacement records that a library of the base gave way to another.
+// Replacement records that a library of the base gave way to another or, without Old, that one was added.
 type Replacement struct {
-	Old Resource `json:"old"`
+	Old Resource `json:"old,omitzero"`
 	New Resource `json:"new"`
 }
+
+// IsAddition reports whether New replaces nothing.
+func (r Replacement) IsAddition() bool { return r.Old.Name == "" }
 
 // Resource describes l by its path, digest and, if it is identified, package URL.
 func (l Library) Resource() Resource {
@@ -83,7 +86,7 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 	for _, l := range d.Jars {
 		part := l.component(built)
 		for _, r := range d.Replacements {
-			if r.New.Name == l.Path {
+			if r.New.Name == l.Path && !r.IsAddition() {
 				// Record the old jar as a property. If it were a pedigree ancestor with a package URL, scanners would
 				// report the advisories of a jar that is gone.
 				replaced := path.Base(r.Old.Name) + "@sha256:" + r.Old.Digest["sha256"]
@@ -145,10 +148,13 @@ func ReplacementNotice(replacements []Replacement) []byte {
 	if len(replacements) == 0 {
 		return nil
 	}
-	text := []byte("\nThese libraries of the upstream distribution were replaced. Their own licenses and notices " +
-		"apply:\n\n")
+	text := []byte("\nThese libraries differ from the upstream distribution. Their own licenses and notices apply:\n\n")
 	for _, r := range replacements {
-		text = fmt.Appendf(text, "replaced %s by %s (%s, SHA-256 %s)\n", path.Base(r.Old.Name), path.Base(r.New.Name),
+		action := "added"
+		if !r.IsAddition() {
+			action = "replaced " + path.Base(r.Old.Name) + " by"
+		}
+		text = fmt.Appendf(text, "%s %s (%s, SHA-256 %s)\n", action, path.Base(r.New.Name),
 			cmp.Or(r.New.URI, "no Maven coordinates"), r.New.Digest["sha256"])
 	}
 	return text

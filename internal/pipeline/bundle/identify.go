@@ -158,6 +158,13 @@ func (c Catalog) byName(name string) (Coordinates, bool) {
 		}
 	}
 
+	// Upstream also ships its shaded libraries as jars, but its POMs do not name them, so no lock has them.
+	for _, library := range shadedLibraries {
+		if library.artifact == artifact {
+			groups[library.group] = true
+		}
+	}
+
 	exact = lo.Uniq(exact)
 	if len(exact) == 1 {
 		return exact[0], true

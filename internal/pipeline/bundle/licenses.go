@@ -48,6 +48,7 @@ var licenses = map[string]string{
 	"org.bitbucket.b_c:jose4j":              "Apache-2.0",
 	"org.checkerframework:checker-qual":     "MIT",
 	"org.hdrhistogram:":                     "CC0-1.0 OR BSD-2-Clause",
+	"org.jline:":                            "BSD-3-Clause",
 	"org.jspecify:":                         "Apache-2.0",
 	"org.lz4:":                              "Apache-2.0",
 	"org.pcollections:":                     "MIT",

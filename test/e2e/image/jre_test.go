@@ -2,9 +2,12 @@ package image
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +41,7 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 	archive := filepath.Join(dir, "kafka.tar")
 	image := startRegistry(t) + "/kafka:jre"
 	command := []string{"image", framework.Bundle(t, framework.Release), "--no-binary", "--tarball", distribution(t)}
+	command = append(command, "--add-library", "io.prometheus.jmx:jmx_prometheus_javaagent:1.0.1")
 	clitest.MustRun(t, append(command, "--base", jre, "--out", archive, "--push", image)...)
 
 	refused := clitest.Run(t, append(command, "--base", archive, "--dry-run")...)
@@ -46,14 +50,31 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 	run(t, "podman", "pull", "--tls-verify=false", "--platform=linux/"+arch, image)
 	t.Cleanup(func() { remove(t, image) })
 
+	require.Equal(t, "1000:1000", strings.TrimSpace(run(t, "podman", "inspect", "--format={{.Config.User}}", image)))
+
+	exporter := framework.Loopback(framework.ReservePort(t))
 	b := startWith(t, image, func(client, controller int) []string {
 		config := filepath.Join(dir, "server.properties")
 		require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, serverProperties, client, controller), 0o644))
-		return []string{"--env=CLUSTER_ID=5L6g3nShT-eMCtK--X86sw", "-v", config + ":/etc/kafka/server.properties", image}
+		return []string{
+			"--user=12345:12345",
+			"--env=CLUSTER_ID=5L6g3nShT-eMCtK--X86sw",
+			"--env=KAFKA_OPTS=-javaagent:/opt/kafka/libs/jmx_prometheus_javaagent-1.0.1.jar=" + exporter + ":/etc/jmx.yaml",
+			"-v", framework.RepositoryPath(t, "monitoring/jmx-exporter.yaml") + ":/etc/jmx.yaml",
+			"-v", config + ":/etc/kafka/server.properties",
+			image,
+		}
 	})
 	b.requireRecompression(t)
-	require.Equal(t, "1000", b.exec(t, "id", "-u"))
+	require.Equal(t, "12345", b.exec(t, "id", "-G"))
 	require.Equal(t, "/opt/kafka/logs", b.exec(t, "find", "/opt/kafka", "-writable", "-prune"))
+
+	response, err := http.Get("http://" + exporter + "/metrics")
+	require.NoError(t, err)
+	defer response.Body.Close()
+	metrics, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	require.Contains(t, string(metrics), "kafka_server_replicamanager_underreplicatedpartitions")
 	return archive
 }
 
@@ -75,7 +96,7 @@ func distribution(t *testing.T) string {
 	classes := map[string]string{"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka"}
 	for script, class := range classes {
 		text := "#!/bin/bash\nexec $JAVA_HOME/bin/java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m " +
-			"-cp '/opt/kafka/libs/*' " + class + ` "$@"`
+			"$KAFKA_OPTS -cp '/opt/kafka/libs/*' " + class + ` "$@"`
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "kafka", "bin", script), []byte(text), 0o755))
 	}
 
