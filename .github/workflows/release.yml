@@ -98,7 +98,7 @@ jobs:
         run: |
           (umask 077 && echo "$SIGNING_KEY" > "$RUNNER_TEMP/key")
           echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          ./observer-patch-linux-amd64 build "$KAFKA" --sign "$RUNNER_TEMP/key"
+          ./observer-patch-linux-amd64 apply --no-gradle "$KAFKA" --sign "$RUNNER_TEMP/key"
           ./observer-patch-linux-amd64 image dist/"$KAFKA"-* --base "docker.io/apache/kafka:$KAFKA" \
             --sign "$RUNNER_TEMP/key" \
             --push "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/kafka-observer:$KAFKA-${GITHUB_REF_NAME#v}"

@@ -60,7 +60,12 @@ func (r *Result) push(ctx context.Context, to name.Reference, registry Registry,
 	}
 
 	for digest, document := range r.attestations {
-		if err := attest(key, repo.Digest(digest), document, options); err != nil {
+		err := attest(key, repo.Digest(digest), document, options)
+		if isRefusal(err) {
+			for n := range r.Images {
+				r.Images[n].noteRefusal(envelopeType, err)
+			}
+		} else if err != nil {
 			return fmt.Errorf("attach the VEX document to %s: %w", digest, err)
 		}
 	}
