@@ -37,7 +37,8 @@ kafka: build
 	@echo 'Next: docs/tutorial/first-failover.md, or docs/how-to/minimal-profile.md for the minimal profile.' >&2
 
 ## build: the binary, in bin/
-build:
+# A binary that 'make binary-ARCH' has made is kept up to date, or images would get an older tool.
+build: $(patsubst $(TOOL)-linux-%,binary-%,$(wildcard $(TOOL)-linux-amd64 $(TOOL)-linux-arm64))
 	$(GO) build $(STAMP) -o $(TOOL) ./cmd/observer-patch
 
 ## quick: the tests that need neither Java nor a network; after every edit

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"fmt"
-	"io"
 	"os"
 
 	"observer-patch/internal/deploy/archive"
@@ -84,8 +83,7 @@ type Packager struct {
 	// Key signs pushed images. Without it, they are unsigned.
 	Key *ecdsa.PrivateKey
 	// DryRun builds an image, but neither writes nor pushes it.
-	DryRun   bool
-	Progress io.Writer
+	DryRun bool
 
 	// vex is nil unless a recipe names fixed CVEs; see [libs.Options.VEX].
 	vex libs.VEX
@@ -162,7 +160,6 @@ func (p *Packager) buildImage(
 		return nil, err
 	}
 	if !want.NoBinary {
-		spec.Progress = p.Progress
 		if spec.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("locate this binary to add it to the image (--no-binary leaves it out): %w", err)
 		}

@@ -114,7 +114,7 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 		Project:  p,
 		Options:  options,
 		temp:     temp,
-		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, Progress: p.Progress, vex: p.vex()},
+		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, vex: p.vex()},
 		result:   Result{Target: p.Recipe.target.String(), Advisories: p.assess(), Signed: options.KeyFile != ""},
 	}
 	steps := []func(context.Context) error{

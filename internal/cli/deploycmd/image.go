@@ -176,7 +176,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Kafka %s, patched, from %s\n", r.Release, o.Base)
 	for _, img := range r.Images {
-		printPlatform(&b, img, o.Image)
+		printPlatform(&b, img)
 	}
 
 	fmt.Fprintf(&b, "  CVEs: %s\n", r.advisories)
@@ -205,7 +205,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 }
 
 // printPlatform lists what has changed in the image of one platform.
-func printPlatform(w io.Writer, img image.PlatformImage, want recipe.Image) {
+func printPlatform(w io.Writer, img image.PlatformImage) {
 	fmt.Fprintf(w, "  %s  %s\n", img.Platform, img.Digest)
 	for _, j := range img.Jars {
 		fmt.Fprintf(w, "    replaced   %s\n", j.Path)
@@ -220,11 +220,7 @@ func printPlatform(w io.Writer, img image.PlatformImage, want recipe.Image) {
 	}
 
 	printLibraries(w, "    %-10s %s\n", img.Report)
-	switch {
-	case img.Binary != "":
+	if img.Binary != "" {
 		fmt.Fprintf(w, "    added      %s\n", img.Binary)
-	case !want.NoBinary:
-		fmt.Fprintf(w, "    missing    the observer-patch binary: put %s next to this one (in a checkout: "+
-			"make binary-%s)\n", image.BinaryName(img.Platform), strings.TrimPrefix(img.Platform, "linux/"))
 	}
 }

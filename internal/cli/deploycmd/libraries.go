@@ -41,7 +41,7 @@ func (l *libraryFlags) addFlags(f *pflag.FlagSet) {
 func (l *libraryFlags) newPackager(env *cmdutil.Env) (*recipe.Packager, error) {
 	source := cmdutil.SourceFlags{Offline: l.offline}
 	client, err := source.NewClient(env)
-	return &recipe.Packager{Upstream: client, Tool: env.Version, Progress: env.Err}, err
+	return &recipe.Packager{Upstream: client, Tool: env.Version}, err
 }
 
 // printLibraries writes the lines of a report. format takes a label and a text.

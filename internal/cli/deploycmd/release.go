@@ -105,7 +105,7 @@ func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Kafka %s, patched\n", want.Kafka)
 	for _, img := range result.BuiltImages {
-		printPlatform(&b, img, *want.Image)
+		printPlatform(&b, img)
 	}
 	if result.BuiltTarball != nil {
 		b.WriteString("  tarball\n")

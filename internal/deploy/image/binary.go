@@ -2,11 +2,11 @@ package image
 
 import (
 	"archive/tar"
-	"context"
 	"crypto/sha256"
 	"debug/elf"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,21 +19,24 @@ const binaryPath = "usr/local/bin/observer-patch"
 // binaryModTime is a fixed mtime that keeps digests reproducible.
 var binaryModTime = time.Date(1980, 2, 1, 0, 0, 0, 0, time.UTC)
 
-// addBinary adds the observer-patch binary if one is available for the platform.
-func (s Spec) addBinary(ctx context.Context, top layerBuilder, report *PlatformImage) error {
+// addBinary adds the observer-patch binary, and refuses if it is missing. For a platform that this tool is not built
+// for, such as s390x, it only warns.
+func (s Spec) addBinary(top layerBuilder, report *PlatformImage) error {
 	if s.Binary == "" {
 		return nil
 	}
 
-	if s.Progress != nil {
-		if err := CrossCompile(ctx, s.Binary, report.Platform, s.Progress); err != nil {
-			return err
-		}
+	if _, supported := machines[report.Platform]; !supported {
+		report.Warnings = append(report.Warnings,
+			"there is no observer-patch binary for this platform; --platform selects the ones that you run")
+		return nil
 	}
 
 	file := FindBinary(s.Binary, report.Platform)
 	if file == "" {
-		return nil
+		return refusef("the image is to contain observer-patch, but there is no static %s in %s.\n"+
+			"In a clone, run 'make binary-%s'. To leave it out, use --no-binary, or image.no-binary in a recipe",
+			binaryName(report.Platform), filepath.Dir(s.Binary), path.Base(report.Platform))
 	}
 
 	content, err := os.ReadFile(file)
@@ -48,14 +51,14 @@ func (s Spec) addBinary(ctx context.Context, top layerBuilder, report *PlatformI
 	return nil
 }
 
-// BinaryName returns the release file name for a platform, e.g. observer-patch-linux-arm64 for linux/arm64.
-func BinaryName(platform string) string {
+// binaryName returns the release file name for a platform, e.g. observer-patch-linux-arm64 for linux/arm64.
+func binaryName(platform string) string {
 	return "observer-patch-" + strings.ReplaceAll(platform, "/", "-")
 }
 
-// FindBinary returns binary or its sibling named by BinaryName, whichever is statically linked for platform, or "".
+// FindBinary returns binary or its sibling named by binaryName, whichever is statically linked for platform, or "".
 func FindBinary(binary, platform string) string {
-	for _, file := range []string{binary, filepath.Join(filepath.Dir(binary), BinaryName(platform))} {
+	for _, file := range []string{binary, filepath.Join(filepath.Dir(binary), binaryName(platform))} {
 		if isStatic(file, platform) {
 			return file
 		}

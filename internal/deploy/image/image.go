@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path"
@@ -47,8 +46,6 @@ type Spec struct {
 	Libs []string
 	// Binary is the path of an observer-patch binary to include. Optional.
 	Binary string
-	// Progress receives the output of [CrossCompile]. If it is nil, only existing binaries are used.
-	Progress io.Writer
 	// Tool is the observer-patch version recorded in the provenance.
 	Tool string
 	// Temp is a scratch directory that must outlive the Result.
@@ -74,7 +71,7 @@ type PlatformImage struct {
 	Removed []string `json:"removed"`
 	// Unchanged lists directories with stock jars that brokers do not use.
 	Unchanged []string `json:"unchanged"`
-	// Binary is the path of observer-patch in the image, or empty if none was available for the platform.
+	// Binary is the path of observer-patch in the image, or empty if it has none.
 	Binary string `json:"program,omitempty"`
 	// BinarySHA256 is the hex digest of that binary.
 	BinarySHA256 string `json:"programSha256,omitempty"`
@@ -245,7 +242,7 @@ func (s Spec) buildLayer(
 
 	replaceCDSArchives(top, report, stale, config.Config)
 	checkLibc(below, stock.Dirs, report)
-	if err := s.addBinary(ctx, top, report); err != nil {
+	if err := s.addBinary(top, report); err != nil {
 		return nil, err
 	}
 

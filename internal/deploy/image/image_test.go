@@ -599,20 +599,19 @@ func TestBuildAddsBinary(t *testing.T) {
 		Binary: binary("observer-patch", "amd64"),
 		Temp:   t.TempDir(),
 	}
-	r, err := image.Build(t.Context(), s)
-	require.NoError(t, err)
-	require.Equal(t, "/usr/bin/observer-patch", r.Images[0].Binary)
-	require.Empty(t, r.Images[1].Binary)
-	h := flatten(t, images(t, r.Index)[0])["usr/bin/observer-patch"]
-	require.NotNil(t, h)
-	require.Equal(t, int64(0o755), h.Mode)
+	_, err := image.Build(t.Context(), s)
+	require.Equal(t, errkind.Refused, errkind.Of(err), "the binary for arm64 is missing")
 
 	other := binary("observer-patch-linux-arm64", "arm64")
 	require.NoError(t, os.Rename(other, filepath.Join(filepath.Dir(s.Binary), filepath.Base(other))))
 	s.Temp = t.TempDir()
-	r, err = image.Build(t.Context(), s)
+	r, err := image.Build(t.Context(), s)
 	require.NoError(t, err)
 	require.Equal(t, "/usr/bin/observer-patch", r.Images[1].Binary)
+	require.NotEqual(t, r.Images[0].BinarySHA256, r.Images[1].BinarySHA256)
+	h := flatten(t, images(t, r.Index)[0])["usr/bin/observer-patch"]
+	require.NotNil(t, h)
+	require.Equal(t, int64(0o755), h.Mode)
 }
 
 func TestOpenSources(t *testing.T) {

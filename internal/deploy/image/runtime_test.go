@@ -2,15 +2,11 @@ package image_test
 
 import (
 	"debug/elf"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/deploy/image"
 	"observer-patch/test/framework/hosttest"
 )
 
@@ -54,19 +50,4 @@ func TestBuildAcceptsPluginsUnlessTheyShadow(t *testing.T) {
 	require.NoError(t, err)
 	_, err = makeImage(t, baseWith(t, append(files, file{name: "libs/plugin/kafka/Kafka.class"})), newBundle(t))
 	require.ErrorContains(t, err, "2 files with the classes")
-}
-
-func TestCrossCompileOnlyInOwnCheckout(t *testing.T) {
-	root := t.TempDir()
-	require.NoError(t, os.CopyFS(root, fstest.MapFS{
-		"bin/observer-patch":         {},
-		"cmd/observer-patch/main.go": {},
-		"Makefile":                   {Data: []byte("binary-arm64:\n\techo compiled\n")},
-	}))
-	for mode, want := range map[os.FileMode]bool{0o755: true, 0o777: false} {
-		require.NoError(t, os.Chmod(root, mode))
-		var out strings.Builder
-		require.NoError(t, image.CrossCompile(t.Context(), filepath.Join(root, "bin/observer-patch"), "linux/arm64", &out))
-		require.Equal(t, want, strings.Contains(out.String(), "compiled"), mode)
-	}
 }
