@@ -13,7 +13,7 @@ before:
 
 builds:
   - main: ./cmd/observer-patch
-    binary: observer-patch-{{ .Os }}-{{ .Arch }} # see image.BinaryName
+    binary: observer-patch-{{ .Os }}-{{ .Arch }} # see image.FindBinary
     no_unique_dist_dir: true
     targets: [linux_amd64, linux_arm64, darwin_arm64]
     flags: [-trimpath, -buildvcs=true]

@@ -45,7 +45,8 @@ func BenchmarkRelease(b *testing.B) {
 		require.NoError(b, crane.Push(changed, base))
 	}
 
-	text := fmt.Sprintf("kafka: %s\ngradle: false\nimage: {base: %q, push: %q}\n", framework.Release, base, result)
+	text := fmt.Sprintf("kafka: %s\ngradle: false\nimage: {base: %q, push: %q, no-binary: true}\n",
+		framework.Release, base, result)
 	b.Chdir(filepath.Dir(clitest.TempFile(b, "observer-patch.yaml", text)))
 	framework.Exec(b, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
 	pushBase("first")
@@ -54,7 +55,7 @@ func BenchmarkRelease(b *testing.B) {
 	var unchanged, updated, ratios []float64
 	for i := range pairs {
 		pushBase(fmt.Sprint("image-", i))
-		alone := seconds("image", "dist/observer-patch", "--base", base, "--push", result)
+		alone := seconds("image", "dist/observer-patch", "--base", base, "--push", result, "--no-binary")
 
 		// Without a JDK, a release that compiles fails.
 		pushBase(fmt.Sprint("release-", i))
