@@ -39,7 +39,7 @@ func requireContainers(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(root, "program"), program, 0o755))
 	out, err := exec.CommandContext(t.Context(), "podman", "run", "--rm", "--network=host", "--rootfs", root, "/program",
-		"version").CombinedOutput()
+		"--version").CombinedOutput()
 	if err != nil {
 		tier.Requires(t, fmt.Errorf("podman cannot run containers here: %w: %s", err, out))
 	}
