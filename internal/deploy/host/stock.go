@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/samber/lo"
 
@@ -19,6 +20,10 @@ type StockJar struct {
 	Classes string
 }
 
+// parsedJars maps the SHA-256 of a file to its [jar.ClassesDigest]. Parsing takes seconds, and the platforms of an
+// image have the same jars.
+var parsedJars sync.Map
+
 // classesDigest returns the [jar.ClassesDigest] of f. Hashing a file is far cheaper than parsing its classes, so if f
 // is byte for byte a published jar, the digest is taken from s.
 func (s Stock) classesDigest(h *Home, f *libFile) (digest string, err error) {
@@ -33,11 +38,19 @@ func (s Stock) classesDigest(h *Home, f *libFile) (digest string, err error) {
 		}
 	}
 
+	if parsed, exists := parsedJars.Load(sum); exists {
+		return parsed.(string), nil
+	}
+
 	err = h.inspect(f, func(j jar.Reader) (err error) {
 		digest, err = jar.ClassesDigest(j)
 		return err
 	})
-	return digest, err
+	if err != nil {
+		return "", err
+	}
+	parsedJars.Store(sum, digest)
+	return digest, nil
 }
 
 // versionedJar captures the artifact and the version of a file name, without a suffix such as -SNAPSHOT.
