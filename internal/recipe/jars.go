@@ -72,7 +72,7 @@ func (r *releaseRun) stageJars(ctx context.Context, files map[string][]byte, act
 
 	// Cached jars can come from a build that had no pin, or another one.
 	definition := r.jars.Statement.Predicate.BuildDefinition
-	if err := r.Recipe.checkUpstream(definition.Internal.Commit, definition.ResolvedDependencies); err != nil {
+	if err := r.checkDownloads(ctx, definition.Internal.Commit, definition.ResolvedDependencies); err != nil {
 		return err
 	}
 
@@ -107,7 +107,7 @@ func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
 	}
 
 	// The compile runs downloaded code, so the downloads are checked first.
-	if err := r.Recipe.checkUpstream(build.Commit, build.Downloads()); err != nil {
+	if err := r.checkDownloads(ctx, build.Commit, build.Downloads()); err != nil {
 		return err
 	}
 

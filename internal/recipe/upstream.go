@@ -1,7 +1,10 @@
 package recipe
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
@@ -29,6 +32,27 @@ func upstreamDigest(commit string, downloads []bundle.Resource) string {
 		list = fmt.Appendln(list, download.URI, download.Digest["sha256"])
 	}
 	return digestOf(list)
+}
+
+// checkDownloads is [Recipe.checkUpstream] for the downloads of a build, and for all else that the first use of an
+// untested release has pinned. A base is compared with those digests, so a mirror must not be able to choose them.
+func (p *Project) checkDownloads(ctx context.Context, commit string, downloads []bundle.Resource) error {
+	kafka := p.Recipe.target.Release
+	if kafka.Status != release.Untested {
+		return p.Recipe.checkUpstream(commit, downloads)
+	}
+
+	firstUse, err := p.Pipeline.Upstream.LockFor(ctx, kafka)
+	if err != nil {
+		return err
+	}
+
+	var pinned []bundle.Resource
+	for c, digest := range firstUse.Digests {
+		pinned = append(pinned, bundle.Resource{URI: c.String(), Digest: map[string]string{"sha256": digest.SHA256}})
+	}
+	slices.SortFunc(pinned, func(a, b bundle.Resource) int { return strings.Compare(a.URI, b.URI) })
+	return p.Recipe.checkUpstream(commit, slices.Concat(downloads, pinned))
 }
 
 // checkUpstream requires that the recipe pins the downloads of a release that versions.lock does not have. The recipe's

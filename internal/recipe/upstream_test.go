@@ -1,13 +1,20 @@
 package recipe
 
 import (
+	"os"
+	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	observerpatch "observer-patch"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/cache"
 )
 
 func TestTheRecipePinsEveryDownloadOfAnUntestedRelease(t *testing.T) {
@@ -33,4 +40,27 @@ func TestTheRecipePinsEveryDownloadOfAnUntestedRelease(t *testing.T) {
 	} {
 		assert.Equal(t, errkind.Integrity, errkind.Of(err), name)
 	}
+}
+
+// kafka-tools is no input of the compile, but a base image is compared with it, and brokers load it.
+func TestThePinCoversJarsThatTheBuildDoesNotUse(t *testing.T) {
+	const tools = "org.apache.kafka:kafka-tools:4.1.99"
+	genuine := bundle.Resource{URI: tools, Digest: map[string]string{"sha256": strings.Repeat("1", 64)}}
+	recipe, err := readText(t, "kafka: 4.1.99\nsource: git\nupstream: "+upstreamDigest("", []bundle.Resource{genuine}))
+	require.NoError(t, err)
+
+	checkAfterDownloading := func(digest string) error {
+		dir := t.TempDir()
+		t.Setenv(cache.Variable, dir)
+		firstUse := "releases:\nartifacts:\n  " + tools + ": " + digest + " 1 " + digest + "\n"
+		require.NoError(t, os.CopyFS(dir, fstest.MapFS{"untested/2/4.1.99.lock": {Data: []byte(firstUse)}}))
+
+		client, err := upstream.New(observerpatch.Data(), upstream.Options{Offline: true})
+		require.NoError(t, err)
+		project := Project{Recipe: recipe, Pipeline: &pipeline.Pipeline{Upstream: client}}
+		return project.checkDownloads(t.Context(), "", nil)
+	}
+
+	require.NoError(t, checkAfterDownloading(genuine.Digest["sha256"]))
+	assert.Equal(t, errkind.Integrity, errkind.Of(checkAfterDownloading(strings.Repeat("2", 64))))
 }
