@@ -110,6 +110,9 @@ func writeFixtureLock(dir string) error {
 		return err
 	}
 	for _, file := range []string{"versions.yaml", "advisories.yaml"} {
+		if _, err := os.Stat(filepath.Join(dir, file)); err == nil {
+			continue // the script has its own
+		}
 		text, err := fs.ReadFile(observerpatch.Data(), file)
 		if err != nil {
 			return err
