@@ -28,6 +28,9 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	if err != nil {
 		return nil, err
 	}
+	if err := p.Upstream.CheckPinned(target.Release); err != nil {
+		return nil, fmt.Errorf("cannot check %s: %w", claimed.Dir, err)
+	}
 	if err := p.checkPatches(claimed); err != nil {
 		return nil, errkind.Integrity.Wrap(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -113,15 +114,30 @@ func (r *review) checkLock(ctx context.Context, lock Lock) {
 		}
 	}
 
-	if !r.Recipe.hasRemoteBase() {
+	if r.Recipe.hasRemoteBase() {
+		r.checkBase(ctx, lock.Image.Base)
+	}
+}
+
+// checkBase reports that the base's tag has moved away from the locked digest, or from the one that the recipe pins.
+func (r *review) checkBase(ctx context.Context, locked string) {
+	want := r.Recipe.Image
+	name, pinned, isPinned := strings.Cut(want.Base, "@")
+	hasTag := strings.Contains(path.Base(name), ":")
+	if isPinned && !hasTag {
 		return
 	}
-	want := r.Recipe.Image
-	digest, err := want.Registry().Resolve(ctx, want.Base)
+
+	next := "run 'observer-patch release --update'"
+	if isPinned {
+		next = "review that image, put its digest into the recipe, and " + next
+	}
+
+	digest, err := want.Registry().Resolve(ctx, name)
 	if err != nil {
 		r.addf(Unchecked, "image.base", r.current, "could not look for a newer base image: %v", err)
-	} else if digest != lock.Image.Base {
-		r.addf(NewerBase, "image.base", r.current, "%s is now %s; run 'observer-patch release --update'", want.Base, digest)
+	} else if digest != cmp.Or(pinned, locked) {
+		r.addf(NewerBase, "image.base", r.current, "%s is now %s; %s", name, digest, next)
 	}
 }
 

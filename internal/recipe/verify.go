@@ -186,7 +186,7 @@ func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 	if err != nil {
 		return err
 	}
-	if err := v.checkPinned(target.Release); err != nil {
+	if err := v.pipeline.Upstream.CheckPinned(target.Release); err != nil {
 		return err
 	}
 	v.Release = target.Release
@@ -211,23 +211,6 @@ func (v *verification) rebuild(ctx context.Context, files libs.Base) error {
 	}
 	v.rebuilt, err = bundle.Open(dir)
 	return err
-}
-
-// checkPinned keeps an artifact from choosing what is trusted on first use. Otherwise, whoever controls a mirror could
-// invent a release, and have it verified.
-func (v *verification) checkPinned(r release.Release) error {
-	if r.Status != release.Untested {
-		return nil
-	}
-	resolver, err := v.pipeline.Upstream.Maven()
-	if err != nil {
-		return err
-	}
-	if !resolver.HasFirstUse(r) {
-		return errkind.Refused.Errorf("it claims to have Kafka %s, which is not in versions.lock; if you expect that "+
-			"release and trust your Maven repository, run 'observer-patch apply --version %[1]s' first", r)
-	}
-	return nil
 }
 
 // declaredTarget returns the target that the jars claim to be built for. They must declare the pipeline's patches.

@@ -189,6 +189,16 @@ func TestAlteredCodeIsNeitherPackagedNorVerified(t *testing.T) {
 			file:    link("../x/a.jar"),
 			more:    fstest.MapFS{"k/x/a.jar": jarWith(t, nil, manifest, "Class-Path: b.jar\n"), "k/x/b.jar": altered},
 		},
+		"a package through /proc": {
+			culprit:   "k/libs/classes/org",
+			file:      link("/proc/self/root/x"),
+			onlyImage: true,
+		},
+		"build output through /dev": {
+			culprit:   "k/clients",
+			file:      link("/dev/fd/../root/x"),
+			onlyImage: true,
+		},
 		"a second home": {
 			culprit: "k/x/libs",
 			more:    fstest.MapFS{"k/x/bin/kafka-run-class.sh": {}, "k/x/libs/b.jar": altered},
@@ -227,6 +237,7 @@ func TestVerifyNamesWhatItCannotJudge(t *testing.T) {
 	r := newSmallRelease(t).with(t, fstest.MapFS{
 		clientsPath:                  jarWith(t, hosttest.Release()[hosttest.Clients], "META-INF/MANIFEST.MF", manifest),
 		"k/libs/a.jar":               jarWith(t, nil, "kafka/Plugin.class", ""),
+		"k/logs/server.log":          {Data: []byte("/dev/stdout"), Mode: fs.ModeSymlink},
 		"k/other.jsa":                {},
 		"jdk/lib/server/classes.jsa": {},
 		"app/" + hosttest.Core:       {},
@@ -305,6 +316,17 @@ func TestVerifyDoesNotPinTheReleaseThatJarsClaim(t *testing.T) {
 	r := newSmallRelease(t).with(t, fstest.MapFS{"k/libs/a.jar": claim})
 
 	_, err := Verify(t.Context(), &pipeline.Pipeline{Upstream: r.packager.Upstream}, r.tarball(), image.Registry{})
+	require.Equal(t, errkind.Refused, errkind.Of(err), err)
+}
+
+func TestVerifyDoesNotPinTheReleaseThatABundleClaims(t *testing.T) {
+	t.Setenv("OBSERVER_PATCH_CACHE", t.TempDir())
+	r := newSmallRelease(t)
+	r.packager.Upstream.Offline = true
+	r.bundle.Statement.Predicate.BuildDefinition.External.Release = "4.1.99"
+
+	p := pipeline.Pipeline{Upstream: r.packager.Upstream}
+	_, err := p.Reproduce(t.Context(), r.bundle)
 	require.Equal(t, errkind.Refused, errkind.Of(err), err)
 }
 

@@ -160,6 +160,23 @@ func (c *Client) Artifacts(ctx context.Context, r release.Release, use string) (
 	return resolver.Resolve(ctx, locked)
 }
 
+// CheckPinned keeps an artifact from choosing what is trusted on first use. Otherwise, whoever controls a mirror could
+// invent a release, and have it verified. The error is [errkind.Refused].
+func (c *Client) CheckPinned(r release.Release) error {
+	if r.Status != release.Untested {
+		return nil
+	}
+	resolver, err := c.Maven()
+	if err != nil {
+		return err
+	}
+	if !resolver.HasFirstUse(r) {
+		return errkind.Refused.Errorf("it claims to have Kafka %s, which is not in versions.lock; if you expect that "+
+			"release and trust your Maven repository, run 'observer-patch apply --version %[1]s' first", r)
+	}
+	return nil
+}
+
 // LockFor returns versions.lock or, for an untested release, the lock of [maven.Resolver.FirstUse].
 func (c *Client) LockFor(ctx context.Context, r release.Release) (*release.Lock, error) {
 	if r.Status != release.Untested {

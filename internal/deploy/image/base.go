@@ -109,7 +109,19 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 func (r Registry) transport() http.RoundTripper {
 	transport := remote.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = cmp.Or(r.Timeout, 2*time.Minute)
-	return transport
+	return noClaimedDigests{RoundTripper: transport}
+}
+
+// noClaimedDigests hides the digest that a registry claims for a download. For the Content-Type of a signed schema 1
+// manifest, go-containerregistry would believe it instead of hashing, so a registry could serve any image for a digest.
+type noClaimedDigests struct{ http.RoundTripper }
+
+func (t noClaimedDigests) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(r)
+	if err == nil && r.Method == http.MethodGet {
+		response.Header.Del("Docker-Content-Digest")
+	}
+	return response, err
 }
 
 func (r Registry) options(ctx context.Context) []remote.Option {

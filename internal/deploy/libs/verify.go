@@ -90,9 +90,6 @@ func (b Base) checkClassPathEntry(entry string, urls []string) error {
 	if strings.Contains(entry, ":") {
 		return errkind.Integrity.Errorf("the colon in %q adds another path to the class path; rename it", b.Root+entry)
 	}
-	if target := b.Tree.Resolve(entry); tartree.IsKernelDir(target) {
-		return errkind.Integrity.Errorf("%s is a link into /%s, and may lead to any file; remove it", b.Root+entry, target)
-	}
 	if len(urls) == 0 {
 		return nil
 	}
@@ -159,10 +156,29 @@ func (b Base) checkHomes() error {
 		homes = append(homes, path.Dir(dir))
 	}
 	for _, home := range slices.Compact(homes) {
-		found := slices.Concat(b.Tree.Glob(home, "*/build/*libs*/*"), b.Tree.Glob(home, "*/*/build/*libs*/*"))
-		if len(found) > 0 {
-			return errkind.Integrity.Errorf("the start scripts may load %s before the jars in libs; remove it",
-				b.Root+found[0])
+		for _, pattern := range []string{"*/build/*libs*/*", "*/*/build/*libs*/*"} {
+			if err := b.checkAbsent(home, pattern); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkAbsent refuses a file below home that matches a pattern, and a link behind which one could be hidden.
+func (b Base) checkAbsent(home, pattern string) error {
+	if found := b.Tree.Glob(home, pattern); len(found) > 0 {
+		return errkind.Integrity.Errorf("the start scripts may load %s before the jars in libs; remove it", b.Root+found[0])
+	}
+
+	if home == "." && b.Root != "" {
+		return nil // every system has such links, for example /etc/mtab
+	}
+	for _, parent := range tartree.Parents(pattern) {
+		for _, entry := range b.Tree.Glob(home, parent) {
+			if err := b.Tree.CheckVisible(entry); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -22,7 +22,8 @@ const (
 )
 
 // Files returns the regular files below dir, following links. It maps each path relative to dir to the entry that
-// holds the content. Dangling links are omitted; a cycle is an [errkind.Refused] error.
+// holds the content. Dangling links are omitted; a cycle is an [errkind.Refused] error, and each link must pass
+// [Tree.CheckVisible].
 func (t Tree) Files(dir string) (map[string]string, error) {
 	names := slices.Sorted(maps.Keys(t))
 	files := map[string]string{}
@@ -33,6 +34,10 @@ func (t Tree) Files(dir string) (map[string]string, error) {
 
 	queue := []directory{{relative: "", source: t.Resolve(dir)}}
 	for n := 0; n < len(queue); n++ {
+		if err := t.CheckVisible(path.Join(dir, queue[n].relative)); err != nil {
+			return nil, err
+		}
+
 		prefix := strings.TrimPrefix(queue[n].source+"/", "/")
 		first, _ := slices.BinarySearch(names, prefix)
 		for _, name := range names[first:] {
@@ -43,7 +48,7 @@ func (t Tree) Files(dir string) (map[string]string, error) {
 
 			relative := path.Join(queue[n].relative, rest)
 			source := t.Resolve(name)
-			if h := t[source]; h != nil && h.Typeflag == tar.TypeReg {
+			if h := t[source]; h != nil && h.Typeflag == tar.TypeReg && !isKernelDir(source) {
 				files[relative] = source
 			} else if t[name].Typeflag == tar.TypeSymlink {
 				queue = append(queue, directory{relative: relative, source: source})
@@ -87,9 +92,22 @@ func hasName(entry, pattern string) bool {
 	return matches
 }
 
-// IsKernelDir reports whether a container's runtime mounts a file system of the kernel at name. Links in there, such as
+// streams are the files of the kernel to which images link their logs.
+var streams = []string{"/dev/null", "/dev/stdout", "/dev/stderr", "/proc/1/fd/1", "/proc/1/fd/2"}
+
+// CheckVisible returns an [errkind.Integrity] error if the tree cannot tell what a container finds at name.
+func (t Tree) CheckVisible(name string) error {
+	top, _, _ := strings.Cut(t.Resolve(name), "/")
+	isStream := t[name] != nil && t[name].Typeflag == tar.TypeSymlink && slices.Contains(streams, t[name].Linkname)
+	if isKernelDir(top) && !isStream {
+		return errkind.Integrity.Errorf("%q leads into /%s, and from there to any file; remove it", name, top)
+	}
+	return nil
+}
+
+// isKernelDir reports whether a container's runtime mounts a file system of the kernel at name. Links in there, such as
 // /proc/self/root, can lead to any file.
-func IsKernelDir(name string) bool { return name == "proc" || name == "sys" || name == "dev" }
+func isKernelDir(name string) bool { return name == "proc" || name == "sys" || name == "dev" }
 
 // Resolve follows hard and symbolic links as Linux does: ".." leaves the directory that a link has led to. The root is
 // "". It stops at a link that is part of a cycle, and where a link enters a directory of the kernel.
@@ -101,7 +119,7 @@ func (t Tree) Resolve(name string) string {
 	for rest := strings.Split(name, "/"); len(rest) > 0; {
 		next := path.Join("/", resolved, rest[0])[1:]
 		rest = rest[1:]
-		if links > 0 && IsKernelDir(next) {
+		if links > 0 && isKernelDir(next) {
 			return next
 		}
 
