@@ -43,7 +43,7 @@ func (e *example) trivyAppliesVEX(t *testing.T) {
 	arm64, err := crane.Digest(e.image, crane.WithPlatform(&v1.Platform{OS: "linux", Architecture: "arm64"}))
 	require.NoError(t, err)
 	platform := e.repository + "@" + arm64
-	sbom := clitest.TempFile(t, bundle.SBOMFile, e.attachedFile(t, bundle.SBOMFile))
+	sbom := clitest.TempFile(t, bundle.SBOMFile, e.attachedFile(t, arm64, bundle.SBOMFile))
 	inTarball := func(name string) string {
 		text := framework.Exec(t, "tar", "-xOf", "dist/observer-patch.tgz", "kafka/observer-patch/"+name)
 		return clitest.TempFile(t, name, text)
@@ -90,9 +90,10 @@ func (e *example) pushStockImage(t *testing.T) string {
 	return name
 }
 
-// attachedFile returns one of the documents in the index of the release.
-func (e *example) attachedFile(t *testing.T, name string) string {
-	index, err := v1.ParseIndexManifest(strings.NewReader(manifestOf(t, e.image)))
+// attachedFile returns one of the documents that refer to the image with that digest.
+func (e *example) attachedFile(t *testing.T, digest, name string) string {
+	referrers := e.repository + ":" + strings.Replace(digest, ":", "-", 1)
+	index, err := v1.ParseIndexManifest(strings.NewReader(manifestOf(t, referrers)))
 	require.NoError(t, err)
 
 	for _, entry := range index.Manifests {
