@@ -1,7 +1,13 @@
 package pipeline
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"io"
+	"os"
+	"sync"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
@@ -27,12 +33,29 @@ func provenRecord(files map[string][]byte) cache.Record {
 func (b *Build) Request() cache.Record {
 	p := b.config
 	usesGradle := b.gradleOptions != nil
-	request := cache.Record{"build", b.Name(), p.Tool, p.Catalog.Digest(), p.Upstream.Policy, usesGradle}
+	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy, usesGradle}
 	for _, extra := range p.ExtraPatches {
 		request = append(request, extra.Name, extra.SHA256())
 	}
 	return request
 }
+
+// toolDigest tells apart builds of the tool that have the same version, such as those of a modified checkout. If the
+// binary is unreadable, the result matches no other process.
+var toolDigest = sync.OnceValue(func() string {
+	self, _ := os.Executable() // opening it reports the error
+	binary, err := os.Open(self)
+	if err != nil {
+		return rand.Text()
+	}
+	defer binary.Close()
+
+	sum := sha256.New()
+	if _, err := io.Copy(sum, binary); err != nil {
+		return rand.Text()
+	}
+	return hex.EncodeToString(sum.Sum(nil))
+})
 
 // HasYielded reports whether the same request has yielded these files on this machine.
 func (b *Build) HasYielded(files map[string][]byte) bool {
